@@ -1,0 +1,189 @@
+// Package backup reads and writes a backup directory. It knows no network.
+//
+// A directory holds the logs of volumes, byte for byte, in segment files. A run file names one prefix
+// of a log for each volume. No file is ever changed. daemon/docs/BACKUP-FORMAT.md draws every byte.
+//
+// A Dir only reads, and needs neither a lock nor a disk that can be written. A Session holds the lock,
+// and adds or removes files.
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+// Format is the version of the files that this build writes, and the highest that it reads.
+const Format = 1
+
+// The names in a backup directory.
+const (
+	markerFile    = "weedd-backup"
+	lockFile      = "weedd-backup.lock"
+	runsFolder    = "runs"
+	volumesFolder = "volumes"
+	tempFolder    = "tmp"
+)
+
+// The errors of a backup directory.
+var (
+	ErrNotBackup = errors.New("not a backup directory")
+	ErrNewer     = errors.New("written by a newer weedd")
+	ErrLocked    = errors.New("another backup or prune is using the directory")
+	ErrWrite     = errors.New("cannot write to the backup directory")
+	ErrDamaged   = errors.New("the backup is damaged") // a file of the directory is missing, or fails its checksum
+	// ErrUnproven says that a later part of the log is lost, which may have deleted or replaced a file.
+	// It is ErrDamaged.
+	ErrUnproven = fmt.Errorf("%w: a later part of the volume is lost, which may have deleted or replaced the file", ErrDamaged)
+)
+
+// Dir is a backup directory. Safe for concurrent use, also beside a Session of another process.
+type Dir struct {
+	fs   vfs.FS
+	path string
+}
+
+// Open opens a backup directory for reading. It does without the marker if there are runs.
+func Open(fs vfs.FS, path string) (*Dir, error) {
+	d := &Dir{fs: vfs.Private(fs), path: filepath.Clean(path)}
+	err := d.checkMarker()
+	if errors.Is(err, ErrDamaged) {
+		err = d.checkUnmarked()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func (d *Dir) join(names ...string) string { return filepath.Join(d.path, filepath.Join(names...)) }
+
+const markerKind = "weedd-backup"
+
+func (d *Dir) checkMarker() error {
+	f, err := d.fs.OpenFile(d.join(markerFile), os.O_RDONLY)
+	if errors.Is(err, syscall.ENOTDIR) {
+		return fmt.Errorf("%s is %w", d.path, ErrNotBackup)
+	}
+	if err != nil {
+		return readError(markerFile, err)
+	}
+	defer f.Close()
+	return checkFirstLine(f, markerFile, markerKind)
+}
+
+// checkUnmarked returns nil if the directory is ours although its marker is missing or damaged.
+func (d *Dir) checkUnmarked() error {
+	if _, err := d.fs.Stat(d.path); errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%s is %w: it does not exist", d.path, ErrNotBackup)
+	}
+	if locked, err := vfs.Exists(d.fs, d.join(lockFile)); locked || err != nil {
+		return err
+	}
+	if runs, err := d.runNames(); len(runs) > 0 || err != nil {
+		return err
+	}
+	return fmt.Errorf("%s is %w: it has no file %s", d.path, ErrNotBackup, markerFile)
+}
+
+// harmless matches what an otherwise empty directory may hold: the folders of file systems and
+// file servers, hidden files, and the folders that backup.yml once named by their time.
+var harmless = regexp.MustCompile(`^(lost\+found|\..*|[#@].*|\$RECYCLE\.BIN|System Volume Information|\d{4}-?\d\d-?\d\d[T_-]?\d\d.*)$`)
+
+func (d *Dir) checkEmpty() error {
+	names, err := d.fs.ReadDir(d.path)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(names, func(name string) bool { return !harmless.MatchString(name) }); i >= 0 {
+		return fmt.Errorf("%s is %w and not empty: it holds %q; name a new or empty one", d.path, ErrNotBackup, names[i])
+	}
+	return nil
+}
+
+// list returns the names in a folder. A copy may have lost an empty one.
+func (d *Dir) list(folder string) ([]string, error) {
+	names, err := d.fs.ReadDir(d.join(folder))
+	if volume.IsAny(err, os.ErrNotExist, syscall.ENOTDIR) {
+		return nil, nil
+	}
+	return names, err
+}
+
+// volumeIDs returns the volumes that have a folder, in order.
+func (d *Dir) volumeIDs() (ids []volume.ID, err error) {
+	names, err := d.list(volumesFolder)
+	for _, name := range names {
+		if id, err := volume.ParseID(name); err == nil && id.String() == name {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids, err
+}
+
+func volumeFolder(id volume.ID) string { return filepath.Join(volumesFolder, id.String()) }
+
+// damageError says what is wrong with one file. It is ErrDamaged.
+type damageError struct {
+	file string // within the directory
+	why  string
+}
+
+const whyMissing = "is missing"
+
+func (e *damageError) Error() string { return fmt.Sprintf("%v: %s %s", ErrDamaged, e.file, e.why) }
+func (e *damageError) Unwrap() error { return ErrDamaged }
+
+func damaged(file, why string, args ...any) error {
+	return &damageError{file, fmt.Sprintf(why, args...)}
+}
+
+// readError turns the errors that mean lost bytes into ErrDamaged. Others, such as a missing
+// permission, say nothing about the backup.
+func readError(file string, err error) error {
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return damaged(file, whyMissing)
+	case errors.Is(err, io.EOF):
+		return damaged(file, "is truncated")
+	case volume.IsAny(err, syscall.EIO, syscall.EBADMSG, syscall.EISDIR):
+		return damaged(file, "cannot be read: %v", err)
+	}
+	return err
+}
+
+func newerError(file string, format uint64) error {
+	return fmt.Errorf("%s was %w, in format %d; this one reads format %d, so upgrade it", file, ErrNewer, format, Format)
+}
+
+// checkFirstLine checks the line that begins a text file: its kind, and the format.
+func checkFirstLine(f io.ReaderAt, file, kind string) error {
+	var b [64]byte
+	n, err := f.ReadAt(b[:], 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return readError(file, err)
+	}
+	line, _, whole := strings.Cut(string(b[:n]), "\n")
+	got, value, ok := parseLine([]byte(line))
+	format, err := strconv.ParseUint(string(value), 10, 32)
+	switch {
+	case !whole || !ok || got != kind || err != nil || format == 0:
+		return damaged(file, "has a bad first line")
+	case format > Format:
+		return newerError(file, format)
+	}
+	return nil
+}
+
+func firstLine(kind string) []byte { return appendLine(nil, kind, []byte(strconv.Itoa(Format))) }

@@ -1,0 +1,247 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+// Limits of one Log.
+const (
+	maxOpenFiles    = 8
+	maxRebuiltBytes = 8 << 20 // of indexes that exist only in memory
+)
+
+// segmentFiles reads the segment files of one volume, and keeps a few of them open.
+type segmentFiles struct {
+	dir     *Dir
+	volume  volume.ID
+	open    []openSegment // the one used last comes last
+	rebuilt int           // bytes
+}
+
+type openSegment struct {
+	name segment
+	vfs.File
+}
+
+func (c *segmentFiles) get(s segment) (vfs.File, error) {
+	if i := slices.IndexFunc(c.open, func(o openSegment) bool { return o.name == s }); i >= 0 {
+		o := c.open[i]
+		c.open = append(slices.Delete(c.open, i, i+1), o)
+		return o.File, nil
+	}
+	f, err := c.dir.fs.OpenFile(c.dir.join(s.file()), os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	if len(c.open) == maxOpenFiles {
+		_ = c.open[0].Close() // it was only read
+		c.open = slices.Delete(c.open, 0, 1)
+	}
+	c.open = append(c.open, openSegment{s, f})
+	return f, nil
+}
+
+func (c *segmentFiles) close() {
+	for _, o := range c.open {
+		_ = o.Close() // it was only read
+	}
+	c.open = nil
+}
+
+// segmentReader reads one file from an offset on.
+type segmentReader struct {
+	files *segmentFiles
+	name  segment
+	base  int64
+}
+
+func (r segmentReader) ReadAt(p []byte, off int64) (int, error) {
+	f, err := r.files.get(r.name)
+	if err != nil {
+		return 0, err
+	}
+	return f.ReadAt(p, r.base+off)
+}
+
+// part reads one span of a log from whichever of its twins is intact. A gap has no twins.
+type part struct {
+	Span
+	files *segmentFiles
+	twins []segment
+
+	index    *index
+	verified bool  // all rows of index were read, or there are none to be had
+	lost     error // why some of the records are unknown; index is then nil, or has the first of them
+}
+
+// eachTwin calls try until it returns something other than ErrDamaged. If none does, it returns the first error.
+func (p *part) eachTwin(try func(segmentReader) error) (first error) {
+	for _, twin := range p.twins {
+		err := try(segmentReader{files: p.files, name: twin})
+		if !errors.Is(err, ErrDamaged) {
+			return err
+		}
+		first = cmp.Or(first, err)
+	}
+	if first == nil {
+		return gapError(p.files.volume, p.Span)
+	}
+	return first
+}
+
+func gapError(id volume.ID, gap Span) error {
+	return damaged(volumeFolder(id), "lacks the segments for the bytes from %d to %d", gap.From.End, gap.To.End)
+}
+
+func (r segmentReader) openIndex() (*index, error) {
+	r.base = r.name.length()
+	return openIndex(r, r.name)
+}
+
+// loadIndex sets index, lost, or both. With verify, it makes sure that all rows can be read.
+func (p *part) loadIndex(verify bool) error {
+	if p.verified || p.index != nil && !verify {
+		return nil
+	}
+	p.index = nil
+	err := p.eachTwin(func(r segmentReader) error {
+		x, err := r.openIndex()
+		if err == nil && verify {
+			err = x.verifyRows()
+		}
+		if err == nil {
+			p.index, p.verified = x, verify
+		}
+		return err
+	})
+	if !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	x, failed := p.rebuildIndex(maxRebuiltBytes - p.files.rebuilt)
+	if failed != nil {
+		return failed
+	}
+	if p.index, p.verified = x, true; x != nil {
+		p.files.rebuilt += int(x.pageOffset(x.pages()))
+	}
+	if x == nil || x.Span != p.Span {
+		p.lost = err
+	}
+	return nil
+}
+
+// rebuildIndex makes an index of at most that many bytes from the data, or returns nil. The index is
+// proven if it has the span of the part. Otherwise it has the records before the first bad one.
+func (p *part) rebuildIndex(most int) (best *index, err error) {
+	for _, twin := range p.twins {
+		var x indexBuilder
+		if err := scanSegment(&x, segmentReader{files: p.files, name: twin}); err != nil {
+			return nil, err
+		}
+		var b bytes.Buffer
+		_ = x.encode(twin.volume, func(p []byte) error { b.Write(p); return nil })
+		got := x.span()
+		if b.Len() > most || best != nil && got != p.Span && got.length() <= best.length() {
+			continue
+		}
+		name := twin
+		name.Span = got
+		if best, err = openIndex(bytes.NewReader(b.Bytes()), name); err != nil || got == p.Span {
+			return best, err
+		}
+	}
+	return best, nil
+}
+
+// scanSegment adds the records of a file to x, up to the first damage.
+func scanSegment(x *indexBuilder, r segmentReader) error {
+	buf := blocks.Get().(*[blockSize]byte)
+	defer blocks.Put(buf)
+	x.reset(r.name.From)
+	s := scanner{start: r.name.From.End}
+	for at := int64(0); at < r.name.length(); at += blockSize {
+		n, err := r.ReadAt(buf[:min(blockSize, r.name.length()-at)], at)
+		if err != nil && !errors.Is(readError("", err), ErrDamaged) {
+			return err
+		}
+		if _, full, bad := x.add(buf[:n], &s, limits{bytes: maxSegment, rows: maxRows}); full || bad != nil || err != nil {
+			break
+		}
+	}
+	return nil
+}
+
+// find returns the row of a key. If there is none, lost may hide it.
+func (p *part) find(key volume.Key) (r row, found bool, err error) {
+	for _, verify := range []bool{false, true} {
+		if err = p.loadIndex(verify); err != nil || p.index == nil {
+			break
+		}
+		if r, found, err = p.index.find(key); !errors.Is(err, ErrDamaged) {
+			break
+		}
+	}
+	return r, found, err
+}
+
+// readSums returns the checksums of the blocks, as index.readSums does.
+func (p *part) readSums() (sums []uint32, err error) {
+	err = p.eachTwin(func(r segmentReader) error {
+		x, err := r.openIndex()
+		if err == nil {
+			sums, err = x.readSums()
+		}
+		return err
+	})
+	if !errors.Is(err, ErrDamaged) {
+		return sums, err
+	}
+	if x, failed := p.rebuildIndex(maxRebuiltBytes); failed != nil {
+		return nil, failed
+	} else if x != nil && x.Span == p.Span {
+		return x.readSums()
+	}
+	return nil, err
+}
+
+// copyTo writes the bytes between two offsets of the part to w. Each block is checked before it is
+// written, and may come from another twin.
+func (p *part) copyTo(w io.Writer, from, to int64) error {
+	sums, err := p.readSums()
+	if err != nil {
+		return err
+	}
+	buf := blocks.Get().(*[blockSize]byte)
+	defer blocks.Put(buf)
+	for at := from / blockSize * blockSize; at < to; at += blockSize {
+		var block []byte
+		err := p.eachTwin(func(r segmentReader) (err error) {
+			block, err = readBlock(r, r.name, int(at/blockSize), sums, buf[:])
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if _, err := w.Write(block[max(from-at, 0):min(to-at, int64(len(block)))]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropCache takes the part's files out of the page cache, after they were read from end to end.
+func (p *part) dropCache() {
+	for _, o := range p.files.open {
+		if o.name.Span == p.Span {
+			o.DropCache(0, 0)
+		}
+	}
+}

@@ -1,0 +1,346 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/iolock"
+	"weedd/volume/vfs"
+)
+
+// Run is one backup, without its volumes. Its JSON is part of the format.
+type Run struct {
+	Cluster      string        `json:"cluster"`
+	Ancestors    []string      `json:"ancestors,omitempty"` // the clusters that it has taken over, or was restored from
+	Began        time.Time     `json:"began"`               // by the masters' clock
+	Ended        time.Time     `json:"ended"`
+	Ceiling      volume.Key    `json:"ceiling"` // keys below it may have been given out
+	MaxVolume    volume.ID     `json:"max_volume"`
+	Replications []Replication `json:"replications,omitempty"`
+	// Missing says in sentences what the run lacks, apart from what its volumes say.
+	Missing []string `json:"missing,omitempty"`
+
+	// Commit sets the other fields.
+
+	// Number counts the runs of the directory from 1. It orders them, since clocks may go back.
+	Number uint64 `json:"number"`
+	Totals
+	Added int64 `json:"added"` // bytes of the segments that it wrote
+}
+
+// Totals sums up the volumes of a run.
+type Totals struct {
+	Volumes           int    `json:"volumes"`
+	Files             uint64 `json:"files"`
+	Bytes             int64  `json:"bytes"`
+	LogBytes          int64  `json:"log_bytes"` // the length of all logs, which a restore copies
+	IncompleteVolumes int    `json:"incomplete_volumes,omitempty"`
+	MissingFiles      int    `json:"missing_files,omitempty"` // as far as they can be counted
+}
+
+func (t *Totals) add(v Volume) {
+	t.Volumes++
+	t.Files += v.Files
+	t.Bytes += v.Bytes
+	t.LogBytes += v.Log.End
+	t.MissingFiles += v.Missing.Count
+	if !v.Complete() {
+		t.IncompleteVolumes++
+	}
+}
+
+// Replication is the placement that new volumes of a collection get.
+type Replication struct {
+	Collection string           `json:"collection"`
+	Placement  volume.Placement `json:"placement"`
+}
+
+// Volume is one volume of a run. Its JSON is part of the format.
+type Volume struct {
+	ID         volume.ID        `json:"id"`
+	Origin     string           `json:"origin"` // the id of the cluster in which it was first made
+	Spec       volume.Spec      `json:"spec"`
+	Super      volume.Placement `json:"super"`      // as in the super block of the log
+	Generation uint32           `json:"generation"` // its lower 16 bits are the revision in that super block
+	Epoch      volume.Epoch     `json:"epoch"`
+	ReadOnly   bool             `json:"readonly,omitempty"`
+	Adopted    bool             `json:"adopted,omitempty"`
+	Form       volume.Form      `json:"form,omitempty"`
+
+	Log   volume.LogPrefix `json:"log"` // zero if nothing of the volume could be saved
+	Files uint64           `json:"files"`
+	Bytes int64            `json:"bytes"` // of the files
+
+	// Fingerprint and Deleted are those of bulk.Description, for a foreign volume.
+	Fingerprint uint64 `json:"fingerprint,omitempty"`
+	Deleted     uint64 `json:"deleted,omitempty"`
+
+	// Source is zero unless the volume's own log was damaged on every copy. It is that log, and Log was made from its files.
+	Source volume.LogPrefix `json:"source,omitzero"`
+
+	// CarriedFrom is zero unless the volume could not be read. Log is then of the run that began at that time.
+	CarriedFrom time.Time    `json:"carried_from,omitzero"`
+	Missing     bulk.Missing `json:"missing,omitzero"`
+}
+
+// Complete reports whether the run had all files of the volume when it was written.
+func (v Volume) Complete() bool { return !v.Missing.Any() && v.CarriedFrom.IsZero() }
+
+// Complete reports whether the run had all files when it was written.
+func (r Run) Complete() bool { return len(r.Missing) == 0 && r.IncompleteVolumes == 0 }
+
+// The kinds of lines in a run file.
+const (
+	runFileKind = "weedd-run"
+	volumeKind  = "volume"
+	runKind     = "run"
+)
+
+const (
+	runTimeLayout = "20060102T150405Z"
+	maxLine       = 16 << 20
+)
+
+// File returns the path of the run's file within the directory.
+func (r Run) File() string {
+	return filepath.Join(runsFolder, fmt.Sprintf("%08d-%s.run", r.Number, r.Began.UTC().Format(runTimeLayout)))
+}
+
+// parseRunName returns a Run with the Number and the Began of a file name.
+func parseRunName(name string) (r Run, ok bool) {
+	number, began, _ := strings.Cut(strings.TrimSuffix(name, ".run"), "-")
+	r.Number, _ = strconv.ParseUint(number, 10, 63)
+	r.Began, _ = time.Parse(runTimeLayout, began)
+	return r, r.File() == runsFolder+"/"+name
+}
+
+// runNames returns what the names of the run files say, oldest first.
+func (d *Dir) runNames() (runs []Run, err error) {
+	names, err := d.list(runsFolder)
+	for _, name := range names {
+		if r, ok := parseRunName(name); ok {
+			runs = append(runs, r)
+		}
+	}
+	slices.SortStableFunc(runs, func(a, b Run) int { return cmp.Compare(a.Number, b.Number) })
+	return runs, err
+}
+
+// UnreadableRun is a run file that cannot be used. Number and Began are from its name.
+type UnreadableRun struct {
+	File   string
+	Number uint64
+	Began  time.Time
+	Err    error // names the file; ErrDamaged or ErrNewer
+}
+
+// Runs returns the runs, oldest first. It reads only the first and the last line of each file.
+func (d *Dir) Runs() (runs []Run, unreadable []UnreadableRun, err error) {
+	names, err := d.runNames()
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, name := range names {
+		switch r, err := d.readRun(name.File()); {
+		case err == nil:
+			runs = append(runs, r)
+		case isMissing(err): // pruned meanwhile
+		case volume.IsAny(err, ErrDamaged, ErrNewer):
+			unreadable = append(unreadable, UnreadableRun{name.File(), name.Number, name.Began, err})
+		default:
+			return nil, nil, err
+		}
+	}
+	return runs, unreadable, nil
+}
+
+func isMissing(err error) bool {
+	e, ok := errors.AsType[*damageError](err)
+	return ok && e.why == whyMissing
+}
+
+func (d *Dir) openRun(file string) (f vfs.File, size int64, err error) {
+	if f, err = d.fs.OpenFile(d.join(file), os.O_RDONLY); err != nil {
+		return nil, 0, readError(file, err)
+	}
+	if size, err = f.Size(); err == nil {
+		err = checkFirstLine(f, file, runFileKind)
+	}
+	if err != nil {
+		_ = f.Close()
+		return nil, 0, err
+	}
+	return f, size, nil
+}
+
+func (d *Dir) readRun(file string) (r Run, err error) {
+	f, size, err := d.openRun(file)
+	if err != nil {
+		return r, err
+	}
+	defer f.Close()
+	line, err := lastLine(f, size)
+	if err != nil {
+		return r, readError(file, err)
+	}
+	kind, value, ok := parseLine(line)
+	if !ok || kind != runKind || json.Unmarshal(value, &r) != nil {
+		return Run{}, damaged(file, "is truncated, or has a bad last line")
+	}
+	if r.File() != file {
+		return Run{}, damaged(file, "was renamed from %s", r.File())
+	}
+	return r, nil
+}
+
+// lastLine returns the last line of a file without its newline, and nil if there is none.
+func lastLine(f io.ReaderAt, size int64) ([]byte, error) {
+	for n := int64(4 << 10); ; n *= 8 {
+		b := make([]byte, min(n, size))
+		if _, err := f.ReadAt(b, size-int64(len(b))); err != nil {
+			return nil, err
+		}
+		b, whole := bytes.CutSuffix(b, []byte("\n"))
+		if i := bytes.LastIndexByte(b, '\n'); whole && i >= 0 {
+			return b[i+1:], nil
+		}
+		if !whole || n >= min(size, maxLine) {
+			return nil, nil
+		}
+	}
+}
+
+// Volumes yields the volumes of a run in the order in which they were added, with constant memory.
+// If lines are damaged, it yields the other volumes, and then ErrDamaged. An error comes last.
+func (d *Dir) Volumes(r Run) iter.Seq2[Volume, error] {
+	return func(yield func(Volume, error) bool) {
+		if err := d.eachVolume(r, func(v Volume) bool { return yield(v, nil) }); err != nil {
+			yield(Volume{}, err)
+		}
+	}
+}
+
+func (d *Dir) eachVolume(r Run, do func(Volume) bool) error {
+	f, size, err := d.openRun(r.File())
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	lines := bufio.NewScanner(io.NewSectionReader(f, 0, size))
+	lines.Buffer(make([]byte, min(size+1, 64<<10)), maxLine)
+	count, bad := 0, 0
+	for lines.Scan() {
+		var v Volume
+		switch kind, value, ok := parseLine(lines.Bytes()); {
+		case !ok, kind == volumeKind && json.Unmarshal(value, &v) != nil:
+			bad++
+		case kind == volumeKind:
+			if count++; !do(v) {
+				return nil
+			}
+		}
+	}
+	if err := lines.Err(); err != nil && !errors.Is(err, bufio.ErrTooLong) {
+		return readError(r.File(), err)
+	}
+	if bad > 0 || count != r.Volumes || lines.Err() != nil {
+		return damaged(r.File(), "has bad lines: %d of its %d volumes can be read", count, r.Volumes)
+	}
+	return nil
+}
+
+// RunWriter writes a run file, with constant memory. Safe for concurrent use.
+type RunWriter struct {
+	session *Session
+
+	mu     iolock.Mutex
+	file   *tempFile
+	totals Totals
+	err    error // the first one; it ends the run
+}
+
+// BeginRun starts a run file. The caller must call Commit or Abort.
+func (s *Session) BeginRun() (*RunWriter, error) {
+	t, err := s.newTemp()
+	if err != nil {
+		return nil, err
+	}
+	return &RunWriter{session: s, file: t, err: t.write(firstLine(runFileKind))}, nil
+}
+
+// Add adds a volume, which must be the only one with its id. Its Log must be zero, one of
+// Candidates, what a Writer has reached, or that of an earlier run.
+func (w *RunWriter) Add(v Volume) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.totals.add(v)
+	return w.writeLocked(volumeKind, v, new(Volume))
+}
+
+// writeLocked writes a line, after making sure that it can be read into probe.
+func (w *RunWriter) writeLocked(kind string, value, probe any) error {
+	if w.err != nil {
+		return w.err
+	}
+	b, err := json.Marshal(value)
+	if err == nil {
+		err = json.Unmarshal(b, probe)
+	}
+	line := appendLine(nil, kind, b)
+	if err == nil && len(line) >= maxLine {
+		err = volume.ErrTooLarge
+	}
+	if err != nil {
+		w.err = fmt.Errorf("encode a %s of the backup: %w", kind, err)
+		return w.err
+	}
+	w.err = w.file.write(line)
+	return w.err
+}
+
+// Commit makes the segments durable, and then the run. It returns the run as Runs will.
+func (w *RunWriter) Commit(r Run) (Run, error) {
+	defer w.Abort()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.session
+	r.Began, r.Ended, r.Totals = r.Began.UTC(), r.Ended.UTC(), w.totals
+	s.mu.Lock()
+	r.Number, r.Added = s.number, s.added
+	s.mu.Unlock()
+	if err := w.writeLocked(runKind, r, new(Run)); err != nil {
+		return Run{}, err
+	}
+	if err := s.syncFolders(); err != nil {
+		return Run{}, err
+	}
+	if err := s.publish(w.file, r.File()); err != nil {
+		return Run{}, err
+	}
+	s.mu.Lock()
+	s.number, s.added = r.Number+1, 0
+	s.mu.Unlock()
+	return r, s.syncFolders()
+}
+
+// Abort ends the run without a file. Its segments stay for the next run. After Commit it does nothing.
+func (w *RunWriter) Abort() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.file.discard()
+	w.err = cmp.Or(w.err, volume.ErrClosed)
+}

@@ -1,0 +1,228 @@
+package backup
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+
+	"weedd/volume/vfs"
+)
+
+// Session is a backup directory whose lock this process holds. Safe for concurrent use, with at
+// most one Writer for each volume.
+type Session struct {
+	*Dir
+	lock   io.Closer
+	limits limits
+
+	mu       sync.Mutex
+	number   uint64          // of the next run
+	added    int64           // bytes of segments since the last run
+	unsynced map[string]bool // folders with new names
+	writing  bool            // the file tmp/writing exists
+}
+
+// writingFile exists while names may not be durable. It tells the next session so, which may
+// build on the segments of a killed one.
+const writingFile = "writing"
+
+// Create locks a backup directory for a run. It makes one if path is empty, or if only its last
+// element is missing.
+func Create(fs vfs.FS, path string) (*Session, error) {
+	d := &Dir{fs: vfs.Private(fs), path: filepath.Clean(path)}
+	switch err := d.fs.Mkdir(d.path); {
+	case errors.Is(err, os.ErrNotExist):
+		return nil, fmt.Errorf("%w: %s does not exist; is its disk mounted?", ErrWrite, filepath.Dir(d.path))
+	case err != nil && !errors.Is(err, os.ErrExist):
+		return nil, writeError(err)
+	}
+	_, err := Open(fs, path)
+	if errors.Is(err, ErrNotBackup) {
+		err = d.checkEmpty()
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := d.Lock()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.prepare(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Lock locks the directory for a prune, and removes temporary files. It needs no free space.
+func (d *Dir) Lock() (*Session, error) {
+	if f, err := d.fs.OpenFile(d.join(lockFile), os.O_RDWR|os.O_CREATE); err == nil {
+		_ = f.Close() // it was only opened to give it its mode
+	}
+	lock, err := d.fs.Lock(d.join(lockFile))
+	if errors.Is(err, vfs.ErrLocked) {
+		return nil, fmt.Errorf("%w %s; try again when it has ended", ErrLocked, d.path)
+	}
+	if err != nil {
+		return nil, writeError(err)
+	}
+	s := &Session{Dir: d, lock: lock, limits: defaultLimits, unsynced: map[string]bool{}}
+	if err := s.recover(); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return s, nil
+}
+
+var tempName = regexp.MustCompile(`^[0-9a-f]{16}\.tmp$`)
+
+// recover continues after the session before, which may have been killed.
+func (s *Session) recover() error {
+	runs, err := s.runNames()
+	if err != nil {
+		return err
+	}
+	if s.number = 1; len(runs) > 0 {
+		s.number = runs[len(runs)-1].Number + 1
+	}
+	names, err := s.list(tempFolder)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if tempName.MatchString(name) {
+			if err := s.fs.Remove(s.join(tempFolder, name)); err != nil {
+				return writeError(err)
+			}
+		}
+	}
+	if s.writing = slices.Contains(names, writingFile); !s.writing {
+		return nil
+	}
+	ids, err := s.volumeIDs()
+	for _, id := range ids {
+		s.unsynced[volumeFolder(id)] = true
+	}
+	s.unsynced[volumesFolder], s.unsynced[runsFolder] = true, true
+	return err
+}
+
+// prepare makes the folders and the marker.
+func (s *Session) prepare() error {
+	for _, folder := range []string{tempFolder, runsFolder, volumesFolder} {
+		if err := s.mkdir(folder); err != nil {
+			return err
+		}
+	}
+	f, err := s.fs.OpenFile(s.join(tempFolder, writingFile), os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		return writeError(err)
+	}
+	_ = f.Close() // nothing was written
+	s.writing = true
+	s.unsynced["."], s.unsynced[".."] = true, true
+	if err := s.checkMarker(); !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	t, err := s.newTemp()
+	if err != nil {
+		return err
+	}
+	defer t.discard()
+	if err := t.write(firstLine(markerKind)); err != nil {
+		return err
+	}
+	return s.publish(t, markerFile)
+}
+
+func (s *Session) mkdir(folder string) error {
+	switch err := s.fs.Mkdir(s.join(folder)); {
+	case err == nil:
+		s.noteUnsynced(filepath.Dir(folder))
+	case !errors.Is(err, os.ErrExist):
+		return writeError(err)
+	}
+	return nil
+}
+
+func (s *Session) noteUnsynced(folder string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unsynced[folder] = true
+}
+
+// syncFolders makes all new names durable.
+func (s *Session) syncFolders() error {
+	s.mu.Lock()
+	folders := slices.Sorted(maps.Keys(s.unsynced))
+	clear(s.unsynced)
+	s.mu.Unlock()
+	for i, folder := range folders {
+		err := s.fs.SyncDir(s.join(folder))
+		if err == nil || errors.Is(err, os.ErrNotExist) || folder == ".." && errors.Is(err, os.ErrPermission) {
+			continue
+		}
+		for _, left := range folders[i:] {
+			s.noteUnsynced(left)
+		}
+		return writeError(err)
+	}
+	return nil
+}
+
+// Close makes the segments durable that no run names yet, and releases the lock. All Writers must
+// be closed. A second call does nothing.
+func (s *Session) Close() error {
+	if s.lock == nil {
+		return nil
+	}
+	err := s.syncFolders()
+	if err == nil && s.writing {
+		_ = s.fs.Remove(s.join(tempFolder, writingFile)) // if it stays, the next session syncs more
+	}
+	err = errors.Join(err, s.lock.Close())
+	s.lock = nil
+	return err
+}
+
+func writeError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrWrite, err)
+}
+
+func random64() uint64 {
+	var b [8]byte
+	rand.Read(b[:]) // never fails
+	return binary.BigEndian.Uint64(b[:])
+}
+
+// publish makes the bytes of t durable and gives it its name. The name is durable after syncFolders.
+func (s *Session) publish(t *tempFile, file string) error {
+	if err := t.finish(); err != nil {
+		return err
+	}
+	s.noteUnsynced(filepath.Dir(file))
+	if err := s.fs.Rename(t.path, s.join(file)); err != nil {
+		return writeError(err)
+	}
+	t.path = ""
+	return nil
+}
+
+func (s *Session) newTemp() (*tempFile, error) {
+	path := s.join(tempFolder, fmt.Sprintf("%016x.tmp", random64()))
+	f, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		return nil, writeError(err)
+	}
+	block := blocks.Get().(*[blockSize]byte)
+	return &tempFile{fs: s.fs, path: path, f: f, block: block, buf: block[:0]}, nil
+}

@@ -1,0 +1,109 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+
+	"weedd/volume/needle"
+	"weedd/volume/vfs"
+)
+
+// blockSet says which blocks of a segment are bad. nil means none.
+type blockSet []bool
+
+// verifySegment reads every byte of a file from the disk. With ErrDamaged it returns the blocks of
+// data that are bad, or cannot be proven. progress, if not nil, is told of the bytes of data.
+func (d *Dir) verifySegment(ctx context.Context, s segment, progress func(int64)) (bad blockSet, err error) {
+	f, err := d.fs.OpenFile(d.join(s.file()), os.O_RDONLY)
+	if err != nil {
+		return allBlocks(s), readError(s.file(), err)
+	}
+	defer f.Close()
+	f.DropCache(0, 0) // to its end
+	defer f.DropCache(0, 0)
+	sums, indexErr := verifyIndex(f, s)
+	if indexErr != nil && !errors.Is(indexErr, ErrDamaged) {
+		return nil, indexErr
+	}
+	bad, err = verifyData(ctx, f, s, sums, progress)
+	if err == nil {
+		err = indexErr
+	}
+	return bad, err
+}
+
+func allBlocks(s segment) blockSet {
+	all := make(blockSet, header{Span: s.Span}.blocks())
+	for i := range all {
+		all[i] = true
+	}
+	return all
+}
+
+// verifyIndex returns the checksums of the blocks if they are intact, also with an error.
+func verifyIndex(f vfs.File, s segment) (sums []uint32, err error) {
+	x, err := openIndex(io.NewSectionReader(f, s.length(), maxSegment), s)
+	if err != nil {
+		return nil, err
+	}
+	if sums, err = x.readSums(); err != nil {
+		return nil, err
+	}
+	if err := x.verifyRows(); err != nil {
+		return sums, err
+	}
+	size, err := f.Size()
+	if extra := size - s.length() - x.pageOffset(x.pages()); err == nil && extra != 0 {
+		err = damaged(x.file, "has %d bytes after its end", extra)
+	}
+	return sums, err
+}
+
+// verifyData checks each block. Without sums it checks all of them together, by the file's name.
+func verifyData(ctx context.Context, f io.ReaderAt, s segment, sums []uint32, progress func(int64)) (bad blockSet, damage error) {
+	buf := blocks.Get().(*[blockSize]byte)
+	defer blocks.Put(buf)
+	sum, count := s.From.Sum, header{Span: s.Span}.blocks()
+	for i := range count {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		p, err := readBlock(f, s, i, sums, buf[:])
+		switch {
+		case err == nil && sums == nil:
+			sum = needle.UpdateChecksum(sum, p)
+		case err != nil && !errors.Is(err, ErrDamaged):
+			return nil, err
+		case err != nil:
+			if bad == nil {
+				bad, damage = make(blockSet, count), err
+			}
+			bad[i] = true
+		}
+		if progress != nil {
+			progress(int64(len(p)))
+		}
+	}
+	if sums == nil && damage == nil && sum != s.To.Sum {
+		damage = damaged(s.file(), "fails its checksum")
+	}
+	if sums == nil && damage != nil {
+		bad = allBlocks(s)
+	}
+	return bad, damage
+}
+
+// readBlock reads block i of a segment into buf, and checks it unless sums is nil.
+func readBlock(f io.ReaderAt, s segment, i int, sums []uint32, buf []byte) ([]byte, error) {
+	at := int64(i) * blockSize
+	p := buf[:min(blockSize, s.length()-at)]
+	if _, err := f.ReadAt(p, at); err != nil {
+		return p, readError(s.file(), err)
+	}
+	if sums != nil && needle.UpdateChecksum(sums[i], p) != sums[i+1] {
+		return p, damaged(s.file(), "fails its checksum in the MiB at byte %d", at)
+	}
+	return p, nil
+}
