@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 
 	"weedd/volume/needle"
 	"weedd/volume/vfs"
@@ -12,6 +13,11 @@ import (
 
 // blockSet says which blocks of a segment are bad. nil means none.
 type blockSet []bool
+
+func (bad blockSet) touches(r row) bool {
+	first, last := int64(r.offset)/blockSize, (int64(r.offset)+r.length()-1)/blockSize
+	return slices.Contains(bad[min(first, int64(len(bad))):min(last+1, int64(len(bad)))], true)
+}
 
 // verifySegment reads every byte of a file from the disk. With ErrDamaged it returns the blocks of
 // data that are bad, or cannot be proven. progress, if not nil, is told of the bytes of data.

@@ -1,0 +1,276 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+)
+
+// MaxDamage is the most entries in Report.Damage.
+const MaxDamage = 1000
+
+// Report is the result of a Check.
+type Report struct {
+	Runs     int   `json:"runs"`
+	Segments int   `json:"segments"`
+	Bytes    int64 `json:"bytes"` // of the logs in them
+
+	Damaged  int      `json:"damaged"`             // files, and gaps between segments
+	Damage   []Damage `json:"damage,omitempty"`    // the first of them
+	HurtRuns []uint64 `json:"hurt_runs,omitempty"` // the numbers of the runs that cannot be restored as they were written
+}
+
+// Damage is one damaged file, or the missing segments between two others.
+type Damage struct {
+	File   string    `json:"file"` // within the directory; the volume's folder for missing segments
+	Why    string    `json:"why"`  // it continues a sentence that begins with File
+	Volume volume.ID `json:"volume,omitempty"`
+	// Twin says that another file has the same bytes intact. A prune removes this one.
+	Twin bool `json:"twin,omitempty"`
+	// Runs are the numbers of the runs that it hurts. There are none if no run needs the file, or if
+	// what is damaged can be had in another way.
+	Runs []uint64 `json:"runs,omitempty"`
+	// Files are those that the first of these runs has lost with it. Later ones may have deleted some.
+	Files bulk.Missing `json:"files,omitzero"`
+	// Unproven counts the intact files that a lost part may have deleted or replaced; see ErrUnproven.
+	Unproven int `json:"unproven,omitempty"`
+}
+
+func newDamage(id volume.ID, err error) *Damage {
+	e, _ := errors.AsType[*damageError](err)
+	return &Damage{File: e.file, Why: e.why, Volume: id}
+}
+
+func (r *Report) add(d *Damage) {
+	if r.Damaged++; len(r.Damage) < MaxDamage {
+		r.Damage = append(r.Damage, *d)
+	}
+	for _, run := range d.Runs {
+		if i, found := slices.BinarySearch(r.HurtRuns, run); !found {
+			r.HurtRuns = slices.Insert(r.HurtRuns, i, run)
+		}
+	}
+}
+
+// Check reads every run and every segment, each once. Damage is in the report, and no error. Files
+// that a run or a prune adds or removes meanwhile are left out. progress may be nil.
+func (d *Dir) Check(ctx context.Context, progress func(done, total int64)) (Report, error) {
+	refs, err := d.readReferences(ctx)
+	if err != nil {
+		return Report{}, err
+	}
+	c := &checker{dir: d, refs: refs, progress: progress}
+	if err := c.checkTextFiles(); err != nil {
+		return Report{}, err
+	}
+	for _, step := range []func(context.Context, volume.ID, *Segments) error{c.measure, c.checkVolume} {
+		for _, id := range refs.volumes {
+			g, err := d.Segments(id)
+			if err = cmp.Or(err, ctx.Err()); err == nil {
+				err = step(ctx, id, g)
+			}
+			if err != nil {
+				return c.report, err
+			}
+		}
+	}
+	return c.report, nil
+}
+
+type checker struct {
+	dir         *Dir
+	refs        *references
+	progress    func(done, total int64)
+	done, total int64
+	report      Report
+}
+
+func (c *checker) checkTextFiles() error {
+	if err := c.dir.checkMarker(); errors.Is(err, ErrDamaged) {
+		if !isMissing(err) || len(c.refs.runs) > 0 { // else the first run is just making it, or was killed
+			c.report.add(newDamage(0, err))
+		}
+	} else if err != nil {
+		return err
+	}
+	c.report.Runs = len(c.refs.runs)
+	for _, u := range c.refs.unreadable {
+		if !isMissing(u.Err) {
+			damage := newDamage(0, u.Err)
+			damage.Runs = []uint64{u.Number}
+			c.report.add(damage)
+		}
+	}
+	return nil
+}
+
+func (c *checker) measure(_ context.Context, _ volume.ID, g *Segments) error {
+	for _, s := range g.all {
+		c.total += s.length()
+	}
+	return nil
+}
+
+func (c *checker) advance(n int64) {
+	if c.done += n; c.progress != nil {
+		c.progress(c.done, max(c.done, c.total))
+	}
+}
+
+// finding is a damaged file or a gap.
+type finding struct {
+	*Damage
+	bad   blockSet
+	named bool // its files were looked for
+}
+
+// findings are those of one volume. The key of a gap has only a Span.
+type findings map[segment]*finding
+
+func (c *checker) checkVolume(ctx context.Context, id volume.ID, g *Segments) (err error) {
+	found, vanished := findings{}, false
+	for _, s := range g.all {
+		switch bad, err := c.dir.verifySegment(ctx, s, c.advance); {
+		case isMissing(err):
+			vanished = true
+			continue
+		case errors.Is(err, ErrDamaged):
+			found[s] = &finding{Damage: newDamage(id, err), bad: bad}
+		case err != nil:
+			return err
+		}
+		c.report.Segments++
+		c.report.Bytes += s.length()
+	}
+	if vanished {
+		if g, err = c.dir.Segments(id); err != nil {
+			return err
+		}
+	}
+	if err := c.findHurt(ctx, id, g, found); err != nil {
+		return err
+	}
+	var all []*Damage
+	for s, f := range found {
+		f.Twin = slices.ContainsFunc(g.twins(s.Span), func(twin segment) bool { return found[twin] == nil })
+		slices.Sort(f.Runs)
+		all = append(all, f.Damage)
+	}
+	slices.SortFunc(all, func(a, b *Damage) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Why, b.Why)) })
+	for _, damage := range all {
+		c.report.add(damage)
+	}
+	return nil
+}
+
+// findHurt adds the gaps to found, and notes the runs and files that each finding hurts.
+func (c *checker) findHurt(ctx context.Context, id volume.ID, g *Segments, found findings) error {
+	for _, u := range c.refs.uses[id] {
+		if len(found) == 0 && g.Has(u.log) {
+			continue
+		}
+		runs, err := c.existingRuns(u)
+		if err != nil {
+			return err
+		}
+		if len(runs) == 0 {
+			continue
+		}
+		l := c.dir.newLog(Volume{ID: id, Log: u.log, Generation: uint32(u.revision)}, g)
+		err = nameFiles(ctx, l, found.hurt(l, runs))
+		l.Close()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// existingRuns leaves out the runs that were pruned meanwhile. A prune removes runs first, so a
+// segment that was missing before this call is truly missing from the others.
+func (c *checker) existingRuns(u use) (numbers []uint64, err error) {
+	for _, r := range c.refs.runs[u.first : u.last+1] {
+		if _, err := c.dir.fs.Stat(c.dir.join(r.File())); err == nil {
+			numbers = append(numbers, r.Number)
+		} else if err = readError(r.File(), err); !isMissing(err) {
+			return nil, err
+		}
+	}
+	return numbers, nil
+}
+
+// hurt adds runs to the findings that l cannot do without. It returns, by part, those of them whose
+// files are not named yet.
+func (found findings) hurt(l *Log, runs []uint64) map[int]*finding {
+	unnamed := map[int]*finding{}
+	for i, p := range l.parts {
+		keys := p.twins
+		if gap := (segment{Span: p.Span}); len(keys) == 0 {
+			if keys = []segment{gap}; found[gap] == nil {
+				found[gap] = &finding{Damage: newDamage(l.volume.ID, gapError(l.volume.ID, p.Span))}
+			}
+		} else if !found.spoilAll(keys) {
+			continue
+		}
+		for _, key := range keys {
+			found[key].Runs = append(found[key].Runs, runs...)
+		}
+		if f := found[keys[0]]; !f.named {
+			f.named, unnamed[i] = true, f
+		}
+	}
+	return unnamed
+}
+
+// spoilAll reports whether some block is bad in all twins.
+func (found findings) spoilAll(twins []segment) bool {
+	if slices.ContainsFunc(twins, func(s segment) bool { return found[s] == nil || found[s].bad == nil }) {
+		return false
+	}
+	for block := range found[twins[0]].bad {
+		if !slices.ContainsFunc(twins, func(s segment) bool { return !found[s].bad[block] }) {
+			return true
+		}
+	}
+	return false
+}
+
+// nameFiles notes the live files of l that are lost in some of its parts.
+func nameFiles(ctx context.Context, l *Log, parts map[int]*finding) error {
+	if len(parts) == 0 {
+		return nil
+	}
+	live := make([]int, len(l.parts))
+	err := l.eachLive(ctx, func(e liveRow) error {
+		live[e.part]++
+		found := parts[e.part]
+		if found == nil || !found.bad.touches(e.row) {
+			return nil
+		}
+		f := l.newFile(&l.parts[e.part], e.row)
+		err := f.loadFrame()
+		if err == nil {
+			err = f.WriteData(io.Discard)
+		}
+		if errors.Is(err, ErrDamaged) {
+			found.Files.Add(f.ID.String())
+			return nil
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, ErrDamaged) { // a prune may be removing the files
+		return err
+	}
+	sum := 0
+	for i, p := range l.parts {
+		if sum += live[i]; p.lost != nil && parts[i] != nil {
+			parts[i].Files.Why, parts[i].Unproven = "files are lost whose ids are unknown", sum
+		}
+	}
+	return nil
+}
