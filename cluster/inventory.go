@@ -21,11 +21,11 @@ type Inventory struct {
 	Cluster string `json:"cluster"`
 	// Ancestors are the clusters that this one has taken over, or from whose backups it was restored.
 	Ancestors    []string                `json:"ancestors,omitempty"`
-	Now          time.Time               `json:"now"`     // the masters' time
-	Ceiling      volume.Key              `json:"ceiling"` // keys below it may have been given out
-	MaxVolume    volume.ID               `json:"max_volume"`
-	Replications []CollectionReplication `json:"replications,omitempty"`
-	Masters      []string                `json:"masters"` // host:port of their public HTTP ports
+	Now          time.Time               `json:"now"`                    // the masters' time
+	Ceiling      volume.Key              `json:"ceiling"`                // keys below it may have been given out
+	MaxVolume    volume.ID               `json:"max_volume"`             // foreign volumes included
+	Replications []CollectionReplication `json:"replications,omitempty"` // only on the first page of all volumes
+	Masters      []string                `json:"masters"`                // host:port of their public HTTP ports
 	Names        Names                   `json:"names,omitempty"`
 
 	Volumes []InventoryVolume `json:"volumes"`        // by id, foreign ones too
@@ -43,12 +43,15 @@ type CollectionReplication struct {
 
 // InventoryVolume is one volume of an Inventory.
 type InventoryVolume struct {
-	// Entry is not a decision if the volume is foreign, see volume.Entry.Foreign.
+	// Entry is not a decision if the volume is foreign, see volume.Entry.Foreign. Its Origin is always set.
 	Entry volume.Entry `json:"entry"`
 	// Readers are the nodes that are up and can supply all its files, the primary first.
 	Readers []NodeID `json:"readers"`
 	// Marked says that an operator, or SeaweedFS, has marked it read-only.
 	Marked bool `json:"marked,omitempty"`
+	// Differs is "" unless the copies of a foreign volume have different files. It says so, and what to
+	// do. Readers then have the most files, but may lack some.
+	Differs string `json:"differs,omitempty"`
 	// Size and Files are of one copy as last reported, without the deleted files; 0 if unknown.
 	Size  int64  `json:"size"`
 	Files uint64 `json:"files"`

@@ -1,6 +1,10 @@
 package cluster
 
-import "weedd/volume"
+import (
+	"slices"
+
+	"weedd/volume"
+)
 
 // PrepareRestore raises keys and volume ids far above those of a backup, and sets what the backup
 // says of collections without a setting here (rule R27). Repeating it changes nothing.
@@ -23,6 +27,30 @@ type Restore struct {
 	// Replication, if set, replaces that of the volumes.
 	Replication *volume.Placement `json:"replication,omitempty"`
 	DryRun      bool              `json:"dry_run,omitempty"`
+	// Planned is what the earlier pages of a dry run would take, see Plan.
+	Planned []PlannedLoad `json:"planned,omitempty"`
+}
+
+// PlannedLoad is what a dry run would put on the disks of one type of a node.
+type PlannedLoad struct {
+	Node   NodeID          `json:"node"`
+	Disk   volume.DiskType `json:"disk,omitempty"`
+	Copies int             `json:"copies"`
+	Bytes  int64           `json:"bytes"`
+}
+
+// Plan adds the outcomes of a dry run of r to r.Planned. The next page then finds that space taken.
+func (r *Restore) Plan(outcomes []RestoreOutcome) {
+	for i, o := range outcomes[:min(len(outcomes), len(r.Volumes))] {
+		for _, node := range o.Nodes {
+			at := slices.IndexFunc(r.Planned, func(l PlannedLoad) bool { return l.Node == node && l.Disk == o.Spec.Disk })
+			if at < 0 {
+				at, r.Planned = len(r.Planned), append(r.Planned, PlannedLoad{Node: node, Disk: o.Spec.Disk})
+			}
+			r.Planned[at].Copies++
+			r.Planned[at].Bytes += r.Volumes[i].Restoring.Log.End
+		}
+	}
 }
 
 // RestoreVolume is what a backup says of one volume.
@@ -55,7 +83,9 @@ type RestoreOutcome struct {
 	// Spec is what the volume gets. It has the cluster's default replication or disk type if no set of
 	// its nodes could meet the backup's.
 	Spec volume.Spec `json:"spec"`
-	// Why is the reason for a refusal, with what to do. For a volume in use it is "" unless no copy
-	// of it can be read.
+	// Nodes get its new copies, the primary first. It is empty if this request makes none.
+	Nodes []NodeID `json:"nodes,omitempty"`
+	// Why is the reason for a refusal, with what to do. Otherwise it is "" unless no copy of the volume
+	// can be read.
 	Why string `json:"why,omitempty"`
 }

@@ -6,7 +6,7 @@
 // no clock, no random numbers and no map order; whoever proposes a command puts such values
 // into it.
 //
-// Apply also enforces the safety rules R1, R6, R7, R8, R9, R13, R17, R19 and R23 on the
+// Apply also enforces the safety rules R1, R6, R7, R8, R9, R13, R17, R19, R23 and R27 on the
 // masters' side: it refuses a command that would break one, whoever proposes it. See
 // daemon/docs/MASTERS.md.
 package catalog
@@ -39,6 +39,8 @@ type Catalog struct {
 
 	replications []Replication // sorted by collection
 	inherited    Inherited
+	restoredFrom []string // sorted; other clusters whose backups were restored here
+	lives        []life   // sorted by volume
 }
 
 // idRange is the ids From to To, both included.
@@ -116,6 +118,9 @@ type Command struct {
 
 	Replicate *Replicate `json:"replicate,omitempty"`
 	TakeOver  *TakeOver  `json:"take_over,omitempty"`
+
+	PrepareRestore *PrepareRestore `json:"prepare_restore,omitempty"`
+	Restore        *Restore        `json:"restore,omitempty"`
 }
 
 // Found creates the cluster: it sets the cluster id, which never changes.
@@ -180,7 +185,7 @@ type Change struct {
 	Rewind bool `json:"rewind,omitempty"`
 }
 
-// Delete deletes volumes permanently. Unknown ids are ignored.
+// Delete deletes volumes. Only a Restore brings one back. Unknown ids are ignored.
 type Delete struct {
 	Volumes []volume.ID `json:"volumes"`
 	Forget  bool        `json:"forget,omitempty"` // an operator said that all their copies are lost; see Catalog.Forgotten
@@ -196,8 +201,8 @@ type Block struct {
 type Result struct {
 	Err     error           // the whole command was refused
 	Keys    Block           // of Keys
-	Entries []*volume.Entry // of Grow, Adopt, TakeOver and Batch, in the order given; nil where refused
-	Errs    []error         // of Batch, in the order given
+	Entries []*volume.Entry // of Grow, Adopt, TakeOver, Restore and Batch, in the order given; nil where refused
+	Errs    []error         // of Restore and Batch, in the order given
 }
 
 // Encode returns the command as it is stored in the raft log.
@@ -220,7 +225,8 @@ func Decode(b []byte) (Command, error) {
 		return cmd, fmt.Errorf("decode command: %w", err)
 	}
 	known := 0
-	for _, set := range []bool{cmd.Found != nil, cmd.Keys != nil, cmd.Grow != nil, cmd.Change != nil, cmd.Delete != nil, cmd.Adopt != nil, cmd.Drain != nil, cmd.Replicate != nil, cmd.TakeOver != nil} {
+	for _, set := range []bool{cmd.Found != nil, cmd.Keys != nil, cmd.Grow != nil, cmd.Change != nil, cmd.Delete != nil, cmd.Adopt != nil, cmd.Drain != nil, cmd.Replicate != nil, cmd.TakeOver != nil,
+		cmd.PrepareRestore != nil, cmd.Restore != nil} {
 		if set {
 			known++
 		}
@@ -274,6 +280,10 @@ func (c *Catalog) Apply(cmd Command) (*Catalog, Result) {
 		res = next.replicate(*cmd.Replicate)
 	case cmd.TakeOver != nil:
 		res = next.takeOver(*cmd.TakeOver)
+	case cmd.PrepareRestore != nil:
+		res = next.prepareRestore(*cmd.PrepareRestore)
+	case cmd.Restore != nil:
+		res = next.restore(*cmd.Restore)
 	default:
 		res.Err = ErrNewer
 	}
@@ -370,7 +380,7 @@ func (c *Catalog) applyChange(ch Change) (*volume.Entry, error) {
 	next.InSync, next.Joining = sortHolders(next.InSync), sortHolders(next.Joining)
 	next.Leaving = sortHolders(slices.DeleteFunc(slices.Clone(next.Leaving), func(h volume.Holder) bool { return !slices.Contains(next.InSync, h) }))
 	next.Coding = sortCoding(next.Coding)
-	if err := checkEntry(&next); err != nil {
+	if err := cmp.Or(carryOverRestoring(old, &next), checkEntry(&next)); err != nil {
 		return nil, err
 	}
 	check := checkTransition
@@ -400,15 +410,16 @@ func (c *Catalog) delete(cmd Delete) {
 			deleted[id] = true
 		}
 	}
-	var remaining []*volume.Entry
+	var remaining, removed []*volume.Entry
 	var ranges []idRange
 	for _, e := range c.volumes {
 		if deleted[e.Volume] {
-			ranges = append(ranges, idRange{e.Volume, e.Volume})
+			ranges, removed = append(ranges, idRange{e.Volume, e.Volume}), append(removed, e)
 		} else {
 			remaining = append(remaining, e)
 		}
 	}
+	c.endLives(removed)
 	c.volumes = remaining
 	if cmd.Forget {
 		c.forgotten = mergeRanges(c.forgotten, ranges)
@@ -463,7 +474,7 @@ func checkEntry(e *volume.Entry) error {
 	}
 	switch e.State {
 	case volume.StateNew, volume.StateOpen, volume.StateFull, volume.StateNoRoom, volume.StateReadOnly, volume.StateExpired:
-		return checkCoding(e)
+		return cmp.Or(checkCoding(e), checkRestoring(e))
 	}
 	return fmt.Errorf("%w: volume %d: unknown state %q", volume.ErrBadRequest, e.Volume, e.State)
 }
@@ -546,11 +557,13 @@ type snapshot struct {
 
 	Replications []Replication `json:"replications,omitempty"`
 	Inherited    Inherited     `json:"inherited,omitzero"`
+	RestoredFrom []string      `json:"restored_from,omitempty"`
+	Lives        []life        `json:"lives,omitempty"`
 }
 
 // Write writes the catalog for Read.
 func (c *Catalog) Write(w io.Writer) error {
-	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited})
+	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited, c.restoredFrom, c.lives})
 	if err != nil {
 		return fmt.Errorf("write catalog snapshot: %w", err)
 	}
@@ -573,7 +586,7 @@ func Read(r io.Reader) (*Catalog, error) {
 	if err := s.check(); err != nil {
 		return nil, fmt.Errorf("read catalog snapshot: %w", err)
 	}
-	return &Catalog{uint8(s.Format), s.Cluster, s.Ceiling, s.MaxVolume, s.Deleted, s.Forgotten, s.Volumes, s.Drains, s.Waived, s.Replications, s.Inherited}, nil
+	return &Catalog{uint8(s.Format), s.Cluster, s.Ceiling, s.MaxVolume, s.Deleted, s.Forgotten, s.Volumes, s.Drains, s.Waived, s.Replications, s.Inherited, s.RestoredFrom, s.Lives}, nil
 }
 
 // check refuses a snapshot that no commands can produce. A master that went on with it
@@ -595,5 +608,5 @@ func (s *snapshot) check() error {
 		}
 		last = e.Volume
 	}
-	return errors.Join(checkDrains(s.Drains), checkReplications(s.Replications))
+	return errors.Join(checkDrains(s.Drains), checkReplications(s.Replications), checkRestored(s.RestoredFrom, s.Lives))
 }

@@ -31,7 +31,7 @@ func checkCoding(e *volume.Entry) error {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, e.Volume, fmt.Sprintf(format, args...))
 	}
-	if !slices.Contains([]volume.Form{"", volume.FormShards, volume.FormPlain}, e.Form) {
+	if !isKnownForm(e.Form) {
 		return refuse("unknown form %q", e.Form)
 	}
 	c := e.Coding
@@ -65,6 +65,10 @@ func checkCoding(e *volume.Entry) error {
 		}
 	}
 	return nil
+}
+
+func isKnownForm(f volume.Form) bool {
+	return f == "" || f == volume.FormShards || f == volume.FormPlain
 }
 
 func copiesOf(hs []volume.Holder) (ids []volume.CopyID) {

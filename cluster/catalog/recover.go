@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -62,6 +63,9 @@ func resolveUnsure(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	carryOverReplication(old, &next)
 	next.Epoch, next.Version, next.Compacted = max(old.Epoch, ch.Sure)+epochsAhead, old.Version+1, old.Compacted
 	next.InSync, next.Joining, next.Coding = sortHolders(next.InSync), sortHolders(next.Joining), sortCoding(next.Coding)
+	if isLaterLife(ch.Sure, old.Epoch) && ch.Sure <= maxTakeoverEpoch { // a restore is among the lost decisions
+		next.Version = max(next.Version, firstVersionAt(next.Epoch))
+	}
 	rewind := ch.Lost && ch.Rewind
 	if ch.Lost {
 		if len(next.InSync) != 1 || slices.Contains(old.InSync, next.InSync[0]) && !rewind || old.State == volume.StateNew {
@@ -79,7 +83,7 @@ func resolveUnsure(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	if next.State == volume.StateNew || old.Adopted() && next.State == volume.StateOpen {
 		return nil, fmt.Errorf("%w: volume %d: state %q is not allowed after a recovery", volume.ErrBadRequest, old.Volume, next.State)
 	}
-	if err := checkEntry(&next); err != nil {
+	if err := cmp.Or(carryOverRestoring(old, &next), checkEntry(&next)); err != nil {
 		return nil, err
 	}
 	return &next, nil

@@ -33,7 +33,14 @@ var laterFeatures = []Feature{
 	{"change.changes.next.fork", 3, "merging copies that differ after a host was restored", anyNextEntry(func(e volume.Entry) bool { return e.Fork != nil })},
 	{"keys.above", 3, "skipping keys that a restored master has forgotten", func(c Command) bool { return c.Keys != nil && c.Keys.Above != 0 }},
 	{"take_over", 3, "taking over the volumes of a lost cluster", func(c Command) bool { return c.TakeOver != nil }},
+	{"prepare_restore", RestoreVersion, "restoring a backup", func(c Command) bool { return c.PrepareRestore != nil }},
+	{"restore", RestoreVersion, "restoring a backup", func(c Command) bool { return c.Restore != nil }},
+	{"change.changes.next.restoring", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Restoring != nil })},
+	{"change.changes.next.origin", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Origin != "" })},
 }
+
+// RestoreVersion is the first protocol version whose masters and volume servers know restores.
+const RestoreVersion = 3
 
 // anyNextEntry returns a function that reports whether has holds for any entry in a Change.
 func anyNextEntry(has func(volume.Entry) bool) func(Command) bool {

@@ -122,6 +122,8 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	}
 	if news {
 		s.hasNewReport = true
+	}
+	if cat, _ := s.t.opt.Log.Catalog(); news || completesRestore(cat, r) {
 		s.t.observed.Raise()
 	}
 	return nil

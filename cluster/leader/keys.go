@@ -43,7 +43,7 @@ func (k *keyBlocks) highestUngranted(copies []volume.CopyReport) (highest volume
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, c := range copies {
-		if e, ok := cat.Volume(c.Volume); !ok || e.Adopted() || c.Copy == 0 || c.MaxKey > catalog.LastRaisingKey {
+		if e, ok := cat.Volume(c.Volume); !ok || e.Adopted() || e.Restoring != nil && e.Restoring.Adopted || c.Copy == 0 || c.MaxKey > catalog.LastRaisingKey {
 			continue
 		}
 		if c.MaxKey >= cat.Ceiling() || k.first != 0 && c.MaxKey >= k.first && c.Modified.Before(k.firstAt) {
@@ -59,10 +59,15 @@ func (k *keyBlocks) jump(ctx context.Context, key volume.Key) error {
 	if err := cmp.Or(err, res.Err); err != nil {
 		return err
 	}
+	k.noteJump()
+	return nil
+}
+
+// noteJump forgets the first block. The keys above it include some that other masters have granted.
+func (k *keyBlocks) noteJump() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.first = 0
-	return nil
 }
 
 // skipUngrantedKeys examines a node's full report. The node is ready for uploads only once

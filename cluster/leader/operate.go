@@ -51,6 +51,15 @@ func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, e
 	if out.Replication != nil {
 		out.Replication.Why = texts.Replace(out.Replication.Why)
 	}
+	if out.Inventory != nil {
+		out.Inventory.Names = names
+		for i := range out.Inventory.Volumes {
+			out.Inventory.Volumes[i].Differs = texts.Replace(out.Inventory.Volumes[i].Differs)
+		}
+	}
+	for i := range out.Restore {
+		out.Restore[i].Why = texts.Replace(out.Restore[i].Why)
+	}
 	for i := range out.Volumes {
 		x := &out.Volumes[i]
 		out.Names, x.Why = names, texts.Replace(x.Why)
@@ -112,6 +121,12 @@ func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (clu
 		return t.handleCode(ctx, *op.Code)
 	case op.TakeOver != nil:
 		return t.handleTakeOver(ctx, *op.TakeOver)
+	case op.Inventory != nil:
+		return t.handleInventory(ctx, *op.Inventory)
+	case op.PrepareRestore != nil:
+		return cluster.Outcome{}, t.handlePrepareRestore(ctx, *op.PrepareRestore)
+	case op.Restore != nil:
+		return t.handleRestore(ctx, *op.Restore)
 	case op.Remove != nil && t.opt.Remove != nil:
 		return cluster.Outcome{}, t.removeMaster(ctx, op.Remove.Master)
 	}

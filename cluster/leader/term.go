@@ -73,6 +73,8 @@ type term struct {
 	moves         moveTracker
 	leftOvers     leftOverDrops
 	volatile      volatileState
+	restoreEnds   restoreEnds
+	restores      restoreMonitor
 	stats         atomic.Pointer[viewStats] // nil until they are counted for the first time
 	repairs       repairCounters
 
@@ -210,6 +212,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 	steps := t.deferRebuilds(placement.Reconcile(view, t.opt.Placement), cat, now)
 	t.progress.noteFailedCopies(view)
 	t.lostDecisions.update(view, now)
+	t.restores.update(view, now)
 	t.planDuration = time.Since(now)
 	queued := t.growQueue.popAll()
 	if len(steps) > 0 {
@@ -288,7 +291,7 @@ func (t *term) noteAbandonedVolumes(steps []placement.Step, cat *catalog.Catalog
 	maps.DeleteFunc(t.growBackoff, func(_ volume.Spec, a backoff) bool { return a.expired(now) })
 	for _, s := range steps {
 		e, ok := cat.Volume(s.Volume)
-		if !ok || !s.Delete() || e.State != volume.StateNew {
+		if !ok || !s.Delete() || e.State != volume.StateNew || e.Restoring != nil {
 			continue
 		}
 		if a := t.growBackoff[e.Spec]; a.lastAt != now {
@@ -315,7 +318,7 @@ func (t *term) deferRebuilds(steps []placement.Step, cat *catalog.Catalog, now t
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, a := range t.rebuildBackoff {
-		if a.expired(now) {
+		if e, ok := cat.Volume(id); a.expired(now) || ok && e.Restoring != nil && e.State == volume.StateNew { // or it is of an earlier life
 			delete(t.rebuildBackoff, id)
 		}
 	}

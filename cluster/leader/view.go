@@ -73,7 +73,7 @@ func (t *term) view() cluster.View {
 	for _, s := range observed.Strays {
 		v.Problems = append(v.Problems, adv.damagedRecordProblems(s.Node, s.Report, nil)...)
 	}
-	v.Problems = append(v.Problems, forkProblems(observed)...)
+	v.Problems = slices.Concat(v.Problems, forkProblems(observed), t.restores.problems(observed, now))
 	v.Problems = append(v.Problems, t.rewriteProblems(observed, &adv)...)
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
 	ours := func(s placement.Stray) bool {
@@ -170,7 +170,7 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 		return errorProblem(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
 	case shown.Degraded():
 		return warnProblem(volumeDegraded, "volume %d: %s", e.Volume, copies), true
-	case e.State == volume.StateReadOnly: // with all its copies, so it waits only for an operator
+	case e.State == volume.StateReadOnly && e.Restoring == nil: // with all its copies, so it waits only for an operator
 		return withCommand(infoProblem(volumeReadOnly, "volume %d is read-only", e.Volume), "", "weedd readonly --undo", e.Volume.String()), true
 	}
 	return cluster.ViewProblem{}, false

@@ -202,14 +202,14 @@ func (b *balancer) countStoredCopies(vol *Volume) {
 		switch {
 		case b.isLeaving(vol, h):
 			d.fs.pendingFreeBytes += size
-		case i < len(e.InSync):
+		case i < len(e.InSync) && e.Restoring == nil: // else it still grows to its size, and stays in place
 			d.volumeBytes += size
 			if movable && !r.Compacting {
 				d.copies = append(d.copies, &movableCopy{vol, h, size})
 			}
 		default:
-			d.volumeBytes += vol.expectedBytes(h)
-			d.fs.pendingFreeBytes -= max(vol.expectedBytes(h)-size, 0)
+			d.volumeBytes += vol.finalBytes(h)
+			d.fs.pendingFreeBytes -= max(vol.finalBytes(h)-size, 0)
 		}
 	}
 }
@@ -226,8 +226,8 @@ func (b *balancer) countIncomingCopies(vol *Volume) {
 			old = b.diskOf(h.Node, r.Dir)
 		}
 		if d := b.emptiestDisk(h.Node, vol.Entry.Spec.Disk, old); d != nil {
-			d.volumeBytes += vol.expectedBytes(h)
-			d.fs.pendingFreeBytes -= vol.expectedBytes(h)
+			d.volumeBytes += vol.finalBytes(h)
+			d.fs.pendingFreeBytes -= vol.finalBytes(h)
 		}
 	}
 }

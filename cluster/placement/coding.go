@@ -216,6 +216,8 @@ func (p *planner) planConversion(vol *Volume, code CodeSettings) (s Step, blocke
 	switch {
 	case e.Unsure:
 		return s, noConversion{why: "the masters were recovered and are waiting for reports on its copies"}
+	case e.Restoring != nil:
+		return s, noConversion{why: "it is being restored from a backup first"}
 	case e.State == volume.StateNew:
 		if e.Adopted() {
 			return s, noConversion{why: "it is being adopted from SeaweedFS's files first"}

@@ -60,7 +60,7 @@ func Compactable(v View, share float64) []Volume {
 	s := newCandidates(v)
 	awaitsDrop := map[volume.ID]bool{}
 	for _, c := range v.Strays {
-		if n := s.byID[c.Node]; n != nil && n.Alive && c.Report.Copy != 0 && c.Report.State == volume.CopyHealthy {
+		if n := s.byID[c.Node]; n != nil && n.Alive && c.Report.Copy != 0 && !c.EarlierLife && c.Report.State == volume.CopyHealthy {
 			awaitsDrop[c.Report.Volume] = true
 		}
 	}

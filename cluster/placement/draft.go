@@ -262,7 +262,7 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 // (these are set aside for it), then any that fits. Nodes that still hold a copy are excluded.
 func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Holder) (volume.NodeID, bool) {
 	holdsNone := func(s *candidate) bool {
-		return !d.blockedByForeign(s.ID, &d.next) && !slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Node == s.ID })
+		return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Node == s.ID })
 	}
 	usable := func(s *candidate) bool { return s.joining < d.settings.RepairCopies && holdsNone(s) }
 	for _, node := range d.lostOn {

@@ -24,7 +24,7 @@ func PlanDrops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []vo
 			continue
 		}
 		e, ok := entry(r.Volume)
-		if !ok || e.Unsure || e.State == volume.StateNew || len(e.InSync) < e.Spec.Placement.Copies() || !allShardsInSync(e) {
+		if !ok || e.Unsure || e.State == volume.StateNew || s.EarlierLife && e.Restoring != nil || len(e.InSync) < e.Spec.Placement.Copies() || !allShardsInSync(e) {
 			continue
 		}
 		if _, named := e.Names(volume.Holder{Node: s.Node, Copy: r.Copy}); named {

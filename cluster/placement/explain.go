@@ -133,11 +133,14 @@ func (p *planner) waitReasons(vol *Volume) (out []string) {
 		addf("node %s is adopting it from SeaweedFS's files, which serve reads meanwhile", e.Primary)
 		return out
 	}
+	if e.Restoring != nil {
+		addf("%s", vol.describeRestore())
+	}
 	if e.State == volume.StateNew {
 		addf("it is new and opens when all its holders have reported their copies")
 		return out
 	}
-	if e.State == volume.StateReadOnly {
+	if e.State == volume.StateReadOnly && e.Restoring == nil {
 		addf("%s", vol.WhyReadOnly())
 	}
 	if !p.hasLivePrimary(vol) {
@@ -224,6 +227,8 @@ func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) 
 			reason = "is being drained"
 		case !s.Ready:
 			reason = "is not ready"
+		case !s.understands(&d.next):
+			reason = "runs a version of weedd that cannot restore volumes"
 		case slices.Contains(s.Blocked, d.next.Volume) || d.blockedByForeign(s.ID, &d.next):
 			reason = "has another program's files with this volume number"
 		case !d.fitsPlacement(d.next.Spec.Placement, append(slices.Clip(staying), s.ID)):

@@ -32,7 +32,7 @@ func PlanGrowth(v View, settings Settings) []GrowRequest {
 	demands := map[volume.Spec]*demand{}
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
-		if e.Adopted() || !v.specMayGrow(e) {
+		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
 			continue // nobody has asked for new files of that kind yet
 		}
 		d := demands[e.Spec]
@@ -224,7 +224,7 @@ func NewVolumes(v View, req GrowRequest) []*volume.Entry {
 	var out []*volume.Entry
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
-		if s := c.byID[e.Primary]; e.State == volume.StateNew && !e.Unsure && !e.Adopted() && e.Spec == req.Spec && s != nil && req.allowsPrimary(s) {
+		if s := c.byID[e.Primary]; e.State == volume.StateNew && !e.Unsure && !e.Adopted() && e.Restoring == nil && e.Spec == req.Spec && s != nil && req.allowsPrimary(s) {
 			out = append(out, e)
 		}
 	}

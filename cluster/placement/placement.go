@@ -41,10 +41,11 @@ type Node struct {
 	Replaced bool
 	// Blocked lists the volumes of which it cannot hold a copy, because it has foreign
 	// files with their numbers.
-	Blocked        []volume.ID
-	Drain          volume.DrainOrder // what is being drained on it
-	SupportsShards bool              // its build can keep shards
-	Reported       bool              // all its copies are known: it has a heartbeat that began with a full report
+	Blocked         []volume.ID
+	Drain           volume.DrainOrder // what is being drained on it
+	SupportsShards  bool              // its build can keep shards
+	SupportsRestore bool              // its build can hold a volume that is being restored
+	Reported        bool              // all its copies are known: it has a heartbeat that began with a full report
 }
 
 // Volume is one volume of the catalog with what its holders report.
@@ -73,7 +74,10 @@ type Stray struct {
 	Node      volume.NodeID
 	Report    *volume.CopyReport
 	Deleted   bool // the whole volume was deleted
-	Forgotten bool // it was deleted because all its copies were declared lost
+	Forgotten bool // with Deleted: this copy is set aside, see catalog.Catalog.KeepsCopy
+	// EarlierLife says that the copy is from before the volume was restored. It is dropped, and has no
+	// part in any other decision (rule R27).
+	EarlierLife bool
 }
 
 // Settings are the operator's limits and timeouts. The zero value means the defaults.

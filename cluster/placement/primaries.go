@@ -34,7 +34,7 @@ func BalancePrimaries(v View, settings Settings, inCooldown func(volume.ID) bool
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		e := vol.Entry
-		if e.State == volume.StateNew || e.State == volume.StateExpired || inCooldown(e.Volume) || !p.needsNothing(vol) {
+		if e.State == volume.StateNew || e.State == volume.StateExpired || e.Restoring != nil || inCooldown(e.Volume) || !p.needsNothing(vol) {
 			continue
 		}
 		for _, h := range e.InSync {

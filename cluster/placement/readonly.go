@@ -51,6 +51,8 @@ func (p *planner) whyCannotSetReadOnly(vol *Volume, undo bool) string {
 	switch {
 	case e.Unsure:
 		return "it has been waiting since the masters were recovered; weedd explain shows why"
+	case e.Restoring != nil:
+		return "it is being restored from a backup; try again when weedd restore has finished"
 	case e.State == volume.StateNew:
 		return "it is new and has no files yet; the masters open or delete it automatically"
 	case e.State == volume.StateExpired:

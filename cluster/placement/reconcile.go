@@ -109,7 +109,9 @@ type planner struct {
 func newPlanner(v View, settings Settings) *planner {
 	p := &planner{candidates: newCandidates(v), settings: settings.WithDefaults(), strays: map[volume.ID][]Stray{}, waived: v.Waived}
 	for _, s := range v.Strays {
-		p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
+		if !s.EarlierLife {
+			p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
+		}
 	}
 	p.specHasSpace = p.specsWithSpace(v)
 	if slices.ContainsFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Unsure }) {
@@ -170,6 +172,8 @@ func (p *planner) reconcile(vol *Volume) (Step, bool) {
 		return p.reconcileForked(vol)
 	case vol.Entry.Coding != nil:
 		return p.reconcileInShards(vol)
+	case vol.IsFilled():
+		return p.finishRestore(vol)
 	}
 	if s, ok := p.rejoinContestingCopy(vol); ok {
 		return s, true
@@ -256,7 +260,10 @@ func (p *planner) reachedSizeLimit(vol *Volume) bool {
 // one of them cannot make its copy. No file id was given out for it, so nothing is lost.
 func (p *planner) reconcileNew(vol *Volume) (Step, bool) {
 	e := vol.Entry
-	ready := true
+	ready, timeout := true, 5*p.settings.NewTimeout
+	if e.Restoring != nil {
+		timeout *= restoreCreationFactor
+	}
 	for _, h := range e.InSync {
 		why := ""
 		switch {
@@ -264,8 +271,8 @@ func (p *planner) reconcileNew(vol *Volume) (Step, bool) {
 			why = fmt.Sprintf("node %s could not create its copy: %s", h.Node, vol.describeBad(h))
 		case !p.isAlive(h) && p.awayFor(h) > p.settings.NewTimeout:
 			why = fmt.Sprintf("node %s went down before the volume was opened", h.Node)
-		case vol.InStateFor > 5*p.settings.NewTimeout && !vol.isHealthy(h):
-			why = fmt.Sprintf("node %s has not created its copy within %v", h.Node, 5*p.settings.NewTimeout)
+		case vol.InStateFor > timeout && !vol.isHealthy(h):
+			why = fmt.Sprintf("node %s has not created its copy within %v", h.Node, timeout)
 		}
 		if why != "" {
 			return Step{Volume: e.Volume, Reason: why}, true
@@ -277,5 +284,8 @@ func (p *planner) reconcileNew(vol *Volume) (Step, bool) {
 	}
 	next := *e
 	next.State = volume.StateOpen
+	if e.Restoring != nil {
+		next.State = volume.StateReadOnly
+	}
 	return Step{Volume: e.Volume, Change: &catalog.Change{Version: e.Version, Next: next}, Reason: "all holders have their copies"}, true
 }

@@ -159,3 +159,17 @@ func (d *draft) largestFittingSubset(copies []volume.Holder) (best []volume.Hold
 func (v *View) specMayGrow(e *volume.Entry) bool {
 	return e.Super == nil || slices.Contains(v.Replications, catalog.Replication{Collection: e.Spec.Collection, Placement: e.Spec.Placement})
 }
+
+// AllowsReplication reports whether CheckReplication accepts p for some disk type that the nodes have.
+func AllowsReplication(v View, p volume.Placement) bool {
+	tried := map[volume.DiskType]bool{}
+	for _, n := range v.Nodes {
+		for _, d := range n.Disks {
+			if !tried[d.Disk] && CheckReplication(View{Nodes: v.Nodes}, volume.Spec{Placement: p, Disk: d.Disk}) == nil {
+				return true
+			}
+			tried[d.Disk] = true
+		}
+	}
+	return false
+}

@@ -63,6 +63,8 @@ func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 	}
 	recoverCoding(&next, append([]reportedCopy{best}, others...))
 	switch {
+	case next.Restoring != nil:
+		recoverRestoring(&next, vol.Entry, best.report)
 	case next.State == volume.StateNew && next.Adopted():
 		next.State = volume.StateFull
 	case next.State == volume.StateNew:

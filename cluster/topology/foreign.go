@@ -31,6 +31,34 @@ func (m *Map) Foreign(id volume.ID) (e volume.Entry, ok bool) {
 	return e, true
 }
 
+// Uncataloged lists the numbers above after that nodes report and cat has never used: of foreign
+// volumes, sorted, and whether there are any that weedd made.
+func (m *Map) Uncataloged(cat *catalog.Catalog, after volume.ID) (foreign []volume.ID, ours bool) {
+	for _, s := range m.AllStrays(cat) {
+		switch id := s.Report.Volume; {
+		case cat.HasUsed(id):
+		case s.Report.Copy != 0:
+			ours = true
+		case id > after:
+			foreign = append(foreign, id)
+		}
+	}
+	slices.Sort(foreign)
+	return slices.Compact(foreign), ours
+}
+
+// ForeignView is View for the foreign copies of one volume, and their nodes.
+func (m *Map) ForeignView(cat *catalog.Catalog, id volume.ID, now time.Time) (v placement.View) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, n := range m.nodes {
+		if r := n.copies[id]; r != nil && r.Copy == 0 && r.State != volume.CopyLost && !r.Blocked && !n.isAbandoned(cat) {
+			v.Nodes, v.Strays = append(v.Nodes, m.placementNodeLocked(n, now)), append(v.Strays, placement.Stray{Node: n.info.ID, Report: r})
+		}
+	}
+	return v
+}
+
 // AllStrays is Strays of all nodes.
 func (m *Map) AllStrays(cat *catalog.Catalog) (out []placement.Stray) {
 	m.mu.Lock()

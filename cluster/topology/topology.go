@@ -44,6 +44,7 @@ type Map struct {
 // transientState records since when a volume has been seen in a transient state.
 type transientState struct {
 	state volume.State
+	life  volume.Epoch // see catalog.Catalog.RestoredAt
 	since time.Time
 }
 
@@ -335,6 +336,7 @@ func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 		p.Replaced = n.replacedBy != ""
 	}
 	p.Blocked, p.SupportsShards = slices.Clone(n.blocked), n.supportsShards
+	p.SupportsRestore = n.info.Version >= catalog.RestoreVersion
 	p.Reported = n.stream != 0 && n.fullOnStream
 	p.Ready = p.Alive && n.stream != 0 && n.fullOnStream && n.info.Ready
 	return p
@@ -354,7 +356,7 @@ func (m *Map) View(cat *catalog.Catalog, now time.Time) placement.View {
 	}
 	slices.SortFunc(v.Nodes, func(a, b placement.Node) int { return cmp.Compare(a.ID, b.ID) })
 	for _, e := range cat.Volumes() {
-		v.Volumes = append(v.Volumes, m.volumeLocked(e, now))
+		v.Volumes = append(v.Volumes, m.volumeLocked(cat, e, now))
 	}
 	for _, n := range v.Nodes {
 		v.Strays = append(v.Strays, m.straysLocked(cat, n.ID)...)
@@ -381,7 +383,7 @@ func Draining(cat *catalog.Catalog, id volume.NodeID) (d volume.DrainOrder) {
 func (m *Map) VolumeView(cat *catalog.Catalog, e *volume.Entry, now time.Time) (placement.View, placement.Volume) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	vol := m.volumeLocked(e, now)
+	vol := m.volumeLocked(cat, e, now)
 	v := placement.View{Volumes: []placement.Volume{vol}}
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		p := m.placementNodeLocked(m.nodeLocked(h.Node), now)
@@ -393,7 +395,7 @@ func (m *Map) VolumeView(cat *catalog.Catalog, e *volume.Entry, now time.Time) (
 
 // volumeLocked joins the entry e with the reports of its holders, and with the ages that
 // placement needs.
-func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
+func (m *Map) volumeLocked(cat *catalog.Catalog, e *volume.Entry, now time.Time) placement.Volume {
 	vol := placement.Volume{Entry: e, Copies: make([]placement.Copy, 0, len(e.InSync)+len(e.Joining))}
 	for _, hs := range [][]volume.Holder{e.InSync, e.Joining} {
 		for _, h := range hs {
@@ -403,7 +405,7 @@ func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 					r = nil
 				}
 			}
-			if r != nil {
+			if r != nil && (r.Copy == h.Copy || !cat.IsEarlierLife(e.Volume, r.Epoch)) {
 				vol.Copies = append(vol.Copies, placement.Copy{Node: h.Node, Report: r})
 			}
 		}
@@ -411,8 +413,8 @@ func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 	vol.Unfit = m.unfit[e.Volume]
 	if e.State == volume.StateNew || e.State == volume.StateExpired {
 		p := m.transient[e.Volume]
-		if p.state != e.State {
-			p = transientState{e.State, now}
+		if life := cat.RestoredAt(e.Volume); p.state != e.State || p.life != life {
+			p = transientState{e.State, life, now}
 			m.transient[e.Volume] = p
 		}
 		vol.InStateFor = now.Sub(p.since)
@@ -539,10 +541,15 @@ func (m *Map) Strays(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	return m.straysLocked(cat, id)
 }
 
+// isAbandoned reports whether the node is down, and drained or replaced.
+func (n *node) isAbandoned(cat *catalog.Catalog) bool {
+	return !n.awaySince.IsZero() && (n.replacedBy != "" || Draining(cat, n.info.ID).Node)
+}
+
 // straysLocked is Strays.
 func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	n := m.nodeLocked(id)
-	if !n.awaySince.IsZero() && (n.replacedBy != "" || Draining(cat, id).Node) {
+	if n.isAbandoned(cat) {
 		return nil
 	}
 	var out []placement.Stray
@@ -557,7 +564,9 @@ func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.S
 					continue
 				}
 			}
-			out = append(out, placement.Stray{Node: id, Report: r, Deleted: !known && cat.Deleted(vid), Forgotten: !known && cat.Forgotten(vid)})
+			deleted := !known && cat.Deleted(vid)
+			out = append(out, placement.Stray{Node: id, Report: r, Deleted: deleted, Forgotten: deleted && cat.KeepsCopy(vid, r.Epoch),
+				EarlierLife: known && cat.IsEarlierLife(vid, r.Epoch)})
 		}
 	}
 	slices.SortFunc(out, func(a, b placement.Stray) int { return cmp.Compare(a.Report.Volume, b.Report.Volume) })

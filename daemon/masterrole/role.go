@@ -215,7 +215,7 @@ func (m *Role) Start(s Services) http.Handler {
 	m.leader = leader.New(leader.Options{
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Logger: m.opts.Log,
-		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections,
+		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication,
 		WhyBalancePaused: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: writableTargets(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},

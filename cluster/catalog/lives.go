@@ -1,0 +1,139 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+
+	"weedd/volume"
+)
+
+// A life of a volume lasts from its creation or restore to its deletion. Epochs jump by lifeEpochs
+// from one life to the next, so the epoch of a copy tells which life it belongs to (rule R27).
+
+// life is what a catalog remembers of the last life of a restored volume, also after its deletion.
+type life struct {
+	Volume volume.ID    `json:"volume"`
+	Origin string       `json:"origin"`
+	First  volume.Epoch `json:"first,omitempty"` // with which it began; 0 if that was before a takeover
+	Last   volume.Epoch `json:"last"`            // at which it was deleted; First while it lasts
+	// KeepBelow ends the epochs of lives that nobody has deleted: they were forgotten, or are of another
+	// cluster.
+	KeepBelow volume.Epoch `json:"keep_below,omitempty"`
+}
+
+func (c *Catalog) findLife(id volume.ID) (int, bool) {
+	return slices.BinarySearchFunc(c.lives, id, func(l life, id volume.ID) int { return cmp.Compare(l.Volume, id) })
+}
+
+func (c *Catalog) lifeOf(id volume.ID) (l life, ok bool) {
+	i, ok := c.findLife(id)
+	if ok {
+		l = c.lives[i]
+	}
+	return l, ok
+}
+
+// setLife changes the lives in place. The caller has cloned them.
+func (c *Catalog) setLife(l life) {
+	if i, ok := c.findLife(l.Volume); ok {
+		c.lives[i] = l
+	} else {
+		c.lives = slices.Insert(c.lives, i, l)
+	}
+}
+
+// endLives notes the last epochs of deleted volumes that were restored, here or before a takeover.
+func (c *Catalog) endLives(deleted []*volume.Entry) {
+	if c.version < RestoreVersion { // older masters could not read the snapshot
+		return
+	}
+	c.lives = slices.Clone(c.lives)
+	for _, e := range deleted {
+		if e.Epoch >= lifeEpochs/2 {
+			l, _ := c.lifeOf(e.Volume)
+			l.Volume, l.Origin, l.Last = e.Volume, c.OriginOf(e.Volume), e.Epoch
+			c.setLife(l)
+		}
+	}
+}
+
+// RestoredAt returns the epoch with which the last restore of a volume began; 0 if there was none.
+func (c *Catalog) RestoredAt(id volume.ID) volume.Epoch {
+	l, _ := c.lifeOf(id)
+	return l.First
+}
+
+// IsEarlierLife reports whether a copy at that epoch is from before the volume was last restored.
+func (c *Catalog) IsEarlierLife(id volume.ID, epoch volume.Epoch) bool {
+	return epoch != 0 && epoch < c.RestoredAt(id)
+}
+
+// KeepsCopy reports whether a copy of a deleted volume, at that epoch, is set aside instead of deleted.
+// That is so unless an operator has deleted its life. The life may be a later one than this catalog
+// knows, if the masters have lost the decision to restore it.
+func (c *Catalog) KeepsCopy(id volume.ID, epoch volume.Epoch) bool {
+	l, _ := c.lifeOf(id)
+	return c.Forgotten(id) || epoch != 0 && epoch < l.KeepBelow || isLaterLife(epoch, l.Last)
+}
+
+// isLaterLife reports whether a restore lies between the epochs known and epoch.
+func isLaterLife(epoch, known volume.Epoch) bool { return epoch >= known+lifeEpochs/2 }
+
+// nextLifeEpoch returns the first epoch of a volume's next life. seen is an epoch of an earlier one.
+func (c *Catalog) nextLifeEpoch(id volume.ID, seen volume.Epoch) volume.Epoch {
+	l, _ := c.lifeOf(id)
+	if e, ok := c.Volume(id); ok {
+		seen = max(seen, e.Epoch)
+	}
+	return max(seen, l.Last) + lifeEpochs
+}
+
+// HasEpochsLeft reports whether a volume that was seen at that epoch can have another life.
+func (c *Catalog) HasEpochsLeft(id volume.ID, seen volume.Epoch) bool {
+	return seen < maxTakeoverEpoch && c.nextLifeEpoch(id, seen)+lifeEpochs <= maxTakeoverEpoch
+}
+
+// firstVersionAt returns the version of a life that begins with that epoch. It is above those of
+// earlier lives, and below the one that a takeover would choose.
+func firstVersionAt(epoch volume.Epoch) uint64 { return uint64(epoch) / epochsAhead * versionsPerJump }
+
+// HasUsed reports whether a volume of this catalog has that number, or had it.
+func (c *Catalog) HasUsed(id volume.ID) bool {
+	_, exists := c.find(id)
+	return exists || c.Deleted(id)
+}
+
+// OriginOf returns the id of the cluster in which a volume was first made, as far as that is known.
+func (c *Catalog) OriginOf(id volume.ID) string {
+	if l, ok := c.lifeOf(id); ok {
+		return l.Origin
+	}
+	if e, ok := c.Volume(id); ok && e.Version >= versionsPerJump && len(c.inherited.Clusters) == 1 {
+		return c.inherited.Clusters[0]
+	}
+	return c.cluster
+}
+
+// SharesVolume reports whether a number means the same volume here as in a backup. A cluster uses a
+// number for one volume only. So it is enough that both volumes have been in one cluster: the one
+// that was backed up, or the origin that the backup names.
+func (c *Catalog) SharesVolume(id volume.ID, backup, origin string) bool {
+	ours := []string{c.cluster, c.OriginOf(id)}
+	if c.isInherited(id) {
+		ours = append(ours, c.inherited.Clusters...)
+	}
+	return slices.Contains(ours, backup) || slices.Contains(ours, origin)
+}
+
+// isInherited reports whether a number means what it meant in the clusters that were taken over. In a
+// cluster that had volumes before, only an entry can tell: a takeover gives it a high version.
+func (c *Catalog) isInherited(id volume.ID) bool {
+	if l, restored := c.lifeOf(id); restored {
+		return slices.Contains(c.inherited.Clusters, l.Origin)
+	}
+	e, ok := c.Volume(id)
+	if ok && e.Version >= versionsPerJump {
+		return true
+	}
+	return c.inherited.BeganWithTakeover() && (!ok || e.Adopted())
+}

@@ -1,0 +1,139 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// handleInventory lists volumes for a backup or a restore. It first confirms that this node leads: an
+// old catalog would lack volumes with acknowledged files. It proposes no command.
+func (t *term) handleInventory(ctx context.Context, q cluster.InventoryQuery) (cluster.Outcome, error) {
+	if len(q.Volumes) > cluster.InventoryPage {
+		return cluster.Outcome{}, fmt.Errorf("%w: %d volumes in one request; the limit is %d", volume.ErrBadRequest, len(q.Volumes), cluster.InventoryPage)
+	}
+	began := t.mastersTime()
+	t.awaitAllReports(ctx)
+	if t.opt.ConfirmLeadership != nil {
+		if err := t.opt.ConfirmLeadership(ctx); err != nil {
+			return cluster.Outcome{}, err
+		}
+	}
+	inv, cat := t.inventoryPage(q)
+	for newer, _ := t.opt.Log.Catalog(); newer.MaxVolume() != cat.MaxVolume() || len(newer.Volumes()) != len(cat.Volumes()); newer, _ = t.opt.Log.Catalog() {
+		if ctx.Err() != nil { // a volume that was adopted meanwhile may be neither in cat nor reported as foreign
+			return cluster.Outcome{}, fmt.Errorf("%w: volumes are being created or adopted: %w", volume.ErrUnavailable, ctx.Err())
+		}
+		inv, cat = t.inventoryPage(q)
+	}
+	inv.Now, inv.Masters = began, t.masterAddresses()
+	t.restoreEnds.propagate(cat, inv.Volumes, func() { t.propagateDecisions(ctx) })
+	return cluster.Outcome{Inventory: inv}, nil
+}
+
+// awaitAllReports gives the volume servers a moment to report to a new leader.
+func (t *term) awaitAllReports(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, min(unreportedTimeout, startupGrace-time.Since(t.began)))
+	defer cancel()
+	for observed := t.observed.Wait(); ctx.Err() == nil && !t.topo.AllReported(); observed = t.observed.Wait() {
+		select {
+		case <-observed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (t *term) masterAddresses() []string {
+	addresses := []string{}
+	if t.opt.Masters != nil {
+		masters, _ := t.opt.Masters()
+		for _, m := range masters {
+			if m.ID != "" { // else its public address is not known
+				addresses = append(addresses, m.Address)
+			}
+		}
+	}
+	return addresses
+}
+
+// inventoryPage returns one page, and the catalog that it was made from.
+func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *catalog.Catalog) {
+	now := time.Now()
+	cat, _ := t.opt.Log.Catalog()
+	inv := &cluster.Inventory{Cluster: cat.ClusterID(), Ancestors: cat.Ancestors(), Ceiling: cat.Ceiling(), MaxVolume: cat.MaxVolume(),
+		Volumes: []cluster.InventoryVolume{}, Unheard: t.topo.Unreported(cat, now)} // before the reports are read
+	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
+	if len(ids) == 0 {
+		foreign, unknown := t.topo.Uncataloged(cat, q.After)
+		if unknown && (cat.Unused() || cat.Inherited().BeganWithTakeover()) {
+			inv.Unheard = append(inv.Unheard, "volumes of an earlier cluster wait for weedd takeover")
+		}
+		ids, inv.MaxVolume = nextPageIDs(cat, foreign, q.After), max(inv.MaxVolume, t.topo.HighestID(maxForeignID))
+	}
+	if len(q.Volumes) == 0 && q.After == 0 {
+		for _, r := range cat.Replications() {
+			inv.Replications = append(inv.Replications, cluster.CollectionReplication(r))
+		}
+	}
+	for _, id := range ids {
+		v, ok := t.describeForBackup(cat, id, now)
+		if !ok || id <= q.After {
+			continue
+		}
+		if inv.More = len(inv.Volumes) == cluster.InventoryPage; inv.More {
+			break
+		}
+		v.Entry.Origin = cat.OriginOf(id)
+		inv.Volumes = append(inv.Volumes, v)
+	}
+	return inv, cat
+}
+
+// nextPageIDs returns the sorted ids above after, at least as many as fill a page and begin the next.
+func nextPageIDs(cat *catalog.Catalog, foreign []volume.ID, after volume.ID) []volume.ID {
+	first, found := slices.BinarySearchFunc(cat.Volumes(), after, func(e *volume.Entry, id volume.ID) int { return cmp.Compare(e.Volume, id) })
+	if found {
+		first++
+	}
+	ids, listed := foreign, 0
+	for _, e := range cat.Volumes()[first:] {
+		if ids = append(ids, e.Volume); e.State != volume.StateNew { // a new one may be left out
+			listed++
+		}
+		if listed > cluster.InventoryPage {
+			break
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func (t *term) describeForBackup(cat *catalog.Catalog, id volume.ID, now time.Time) (cluster.InventoryVolume, bool) {
+	e, ok := cat.Volume(id)
+	switch {
+	case ok && e.Adopting(): // its sources are no holders
+		_, vol := t.topo.VolumeView(cat, e, now)
+		view, _ := t.topo.VolumeView(cat, &volume.Entry{Volume: id, InSync: holdersOn(e.Readers())}, now)
+		return placement.InventoryOf(view.Nodes, &vol)
+	case ok:
+		view, vol := t.topo.VolumeView(cat, e, now)
+		return placement.InventoryOf(view.Nodes, &vol)
+	case cat.Deleted(id):
+		return cluster.InventoryVolume{}, false
+	}
+	return placement.ForeignInventory(t.topo.ForeignView(cat, id, now))
+}
+
+func holdersOn(nodes []volume.NodeID) (hs []volume.Holder) {
+	for _, node := range nodes {
+		hs = append(hs, volume.Holder{Node: node})
+	}
+	return hs
+}

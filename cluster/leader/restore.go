@@ -1,0 +1,137 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// handlePrepareRestore raises keys and volume ids above those of a backup (rule R27). Collections whose
+// replication the nodes cannot meet get no setting.
+func (t *term) handlePrepareRestore(ctx context.Context, p cluster.PrepareRestore) error {
+	return t.withRestoreView(ctx, func(cat *catalog.Catalog, view placement.View) error {
+		cmd := catalog.PrepareRestore{Cluster: p.Cluster, Ceiling: p.Ceiling, MaxVolume: p.MaxVolume}
+		for _, r := range p.Replications {
+			if _, err := volume.ParseCollection(r.Collection); err != nil {
+				return err
+			}
+			if placement.AllowsReplication(view, r.Placement) {
+				cmd.Replications = append(cmd.Replications, catalog.Replication(r))
+			}
+		}
+		if cat.IsPrepared(cmd) {
+			return nil
+		}
+		if _, res := cat.Apply(catalog.Command{PrepareRestore: &cmd}); res.Err != nil { // a refused command would end the way back, too
+			return res.Err
+		}
+		res, err := t.opt.Log.Propose(ctx, catalog.Command{PrepareRestore: &cmd})
+		if err := cmp.Or(err, res.Err); err != nil {
+			return fmt.Errorf("prepare the restore: %w", err)
+		}
+		if next, _ := t.opt.Log.Catalog(); next.KeyFloor() >= cat.Ceiling() {
+			t.keys.noteJump()
+		}
+		t.log.Info("operator prepared a restore", "cluster", p.Cluster, "ceiling", p.Ceiling, "max_volume", p.MaxVolume)
+		return nil
+	})
+}
+
+// withRestoreView calls f while no volume is created or taken over. It refuses while the leader does not
+// know which volumes the disks hold (rule R26).
+func (t *term) withRestoreView(ctx context.Context, f func(*catalog.Catalog, placement.View) error) error {
+	t.awaitAllReports(ctx)
+	if t.opt.ConfirmLeadership != nil { // f may respond without a proposal
+		if err := t.opt.ConfirmLeadership(ctx); err != nil {
+			return err
+		}
+	}
+	select {
+	case t.growLock <- struct{}{}:
+	case <-ctx.Done():
+		return fmt.Errorf("restore: %w: %w", volume.ErrUnavailable, ctx.Err())
+	}
+	defer func() { <-t.growLock }()
+	cat, _ := t.opt.Log.Catalog()
+	view := t.topo.View(cat, time.Now())
+	switch {
+	case awaitsTakeover(cat, view):
+		s := placement.UnknownCopies(view)[0]
+		return fmt.Errorf("%w: the disks hold volumes of an earlier cluster, such as %s on node %s, which may be newer than the backup; run weedd takeover first, and restore what is missing then; "+
+			"or move those files out of the volume directories, and restart weedd there", volume.ErrBadRequest, s.Path(), s.Node)
+	case len(view.Nodes) == 0, time.Since(t.began) < startupGrace && slices.ContainsFunc(view.Nodes, func(n placement.Node) bool { return n.Alive && !n.Reported }):
+		return fmt.Errorf("%w: not all volume servers have reported their volumes yet", volume.ErrUnavailable)
+	}
+	return f(cat, view)
+}
+
+// handleRestore gives the volumes of a backup their entries, or for a dry run reports what it would do.
+// The round loop of this leader, or of the next, ends each restore.
+func (t *term) handleRestore(ctx context.Context, r cluster.Restore) (out cluster.Outcome, err error) {
+	if err := checkRestore(r); err != nil {
+		return out, err
+	}
+	err = t.withRestoreView(ctx, func(cat *catalog.Catalog, view placement.View) error {
+		plan, err := placement.PlanRestore(view, cat, t.opt.Placement, placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication, Unheard: t.topo.Unreported(cat, time.Now())})
+		if out.Restore = plan.Outcomes; err != nil || len(plan.Volumes) == 0 {
+			return err
+		}
+		if err := t.opt.Log.Allows(catalog.RestoreVersion); err != nil || r.DryRun {
+			return err
+		}
+		return t.proposeRestore(ctx, cat, catalog.Restore{Cluster: r.Cluster, Volumes: plan.Volumes, Born: t.mastersTime().Unix()})
+	})
+	if err != nil {
+		return cluster.Outcome{}, fmt.Errorf("restore: %w", err)
+	}
+	return out, nil
+}
+
+// checkRestore refuses a request that no backup leads to.
+func checkRestore(r cluster.Restore) error {
+	if r.Cluster == "" || len(r.Volumes) > cluster.RestorePage {
+		return fmt.Errorf("%w: a restore names a cluster, and at most %d volumes in one request", volume.ErrBadRequest, cluster.RestorePage)
+	}
+	seen := map[volume.ID]bool{}
+	for _, v := range r.Volumes {
+		_, badCollection := volume.ParseCollection(v.Spec.Collection)
+		disk, badDisk := volume.ParseDiskType(string(v.Spec.Disk))
+		switch {
+		case badCollection != nil || badDisk != nil:
+			return fmt.Errorf("volume %d: %w", v.Volume, cmp.Or(badCollection, badDisk))
+		case v.Volume == 0 || seen[v.Volume] || v.Origin == "" || disk != v.Spec.Disk || v.Restoring.Log.End < catalog.MinLog:
+			return fmt.Errorf("%w: volume %d is listed twice, or lacks its number, origin, disk type or log", volume.ErrBadRequest, v.Volume)
+		}
+		seen[v.Volume] = true
+	}
+	return nil
+}
+
+// proposeRestore gives the new copies their ids, and proposes cmd, which was planned on cat.
+func (t *term) proposeRestore(ctx context.Context, cat *catalog.Catalog, cmd catalog.Restore) error {
+	for _, v := range cmd.Volumes {
+		for i := range v.NewVolume.Holders {
+			v.NewVolume.Holders[i].Copy = volume.NewCopyID()
+		}
+	}
+	if _, res := cat.Apply(catalog.Command{Restore: &cmd}); cmp.Or(res.Err, cmp.Or(res.Errs...)) != nil {
+		return cmp.Or(res.Err, cmp.Or(res.Errs...))
+	}
+	res, err := t.opt.Log.Propose(ctx, catalog.Command{Restore: &cmd})
+	if err := cmp.Or(err, res.Err); err != nil {
+		return err
+	}
+	if err := errors.Join(res.Errs...); err != nil {
+		return fmt.Errorf("%w: volumes have changed meanwhile; repeat the request: %v", volume.ErrUnavailable, err)
+	}
+	t.log.Info("restoring volumes at an operator's request", "volumes", len(cmd.Volumes), "first", cmd.Volumes[0].Volume, "cluster", cmd.Cluster)
+	return nil
+}

@@ -1,0 +1,106 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// This file watches the volumes that are being filled from a backup (rule R27).
+
+const (
+	restoreRuns    problemType = "restore-runs"
+	restoreStalled problemType = "restore-stalled"
+)
+
+// completesRestore reports whether r says that a volume has the whole log of its backup.
+func completesRestore(cat *catalog.Catalog, r volume.Report) bool {
+	return slices.ContainsFunc(r.Copies, func(c volume.CopyReport) bool {
+		e, ok := cat.Volume(c.Volume)
+		return ok && e.Restoring != nil && e.Primary == r.Node && c.Committed >= e.Restoring.Log.End
+	})
+}
+
+// restoreEnds remembers the restores whose end all nodes were told of. It is safe for concurrent use.
+type restoreEnds struct {
+	mu   sync.Mutex
+	told map[volume.ID]volume.Epoch // see catalog.Catalog.RestoredAt
+}
+
+// propagate calls tell if listed shows the end of a restore for the first time. A client that has seen the
+// end reads files at once, and a node that does not know of it would refuse them.
+func (r *restoreEnds) propagate(cat *catalog.Catalog, listed []cluster.InventoryVolume, tell func()) {
+	untold := map[volume.ID]volume.Epoch{}
+	r.mu.Lock()
+	for _, v := range listed {
+		if id := v.Entry.Volume; v.Entry.Restoring == nil && cat.RestoredAt(id) != r.told[id] {
+			untold[id] = cat.RestoredAt(id)
+		}
+	}
+	r.mu.Unlock()
+	if len(untold) == 0 {
+		return
+	}
+	tell()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.told == nil {
+		r.told = map[volume.ID]volume.Epoch{}
+	}
+	maps.Copy(r.told, untold)
+}
+
+// restoreMonitor notices a restore that stands still. It is safe for concurrent use.
+type restoreMonitor struct {
+	mu       sync.Mutex
+	progress progressReading
+}
+
+// restoreSum adds up the volumes that are being restored.
+type restoreSum struct {
+	volumes        int
+	first          volume.ID
+	arrived, total int64
+}
+
+func sumRestores(view placement.View) (s restoreSum) {
+	for i := range view.Volumes {
+		if vol := &view.Volumes[i]; vol.Entry.Restoring != nil {
+			if s.volumes++; s.first == 0 {
+				s.first = vol.Entry.Volume
+			}
+			s.arrived, s.total = s.arrived+vol.RestoredBytes(), s.total+vol.Entry.Restoring.Log.End
+		}
+	}
+	return s
+}
+
+// update returns the state of the restores, and for how long that has not changed.
+func (m *restoreMonitor) update(view placement.View, now time.Time) (s restoreSum, still time.Duration) {
+	s = sumRestores(view)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.progress = m.progress.updated(s.total-s.arrived+int64(s.volumes), now)
+	return s, now.Sub(m.progress.since)
+}
+
+// problems returns one problem for all volumes that are being restored.
+func (m *restoreMonitor) problems(view placement.View, now time.Time) []cluster.ViewProblem {
+	s, still := m.update(view, now)
+	if s.volumes == 0 {
+		return nil
+	}
+	p := warnProblem(restoreRuns, "%s %s being restored from a backup and cannot be read yet (the first is %d): %s of %s have arrived",
+		volume.Count(s.volumes, "volume"), volume.Agree(s.volumes, "is", "are"), s.first, cluster.Bytes(s.arrived), cluster.Bytes(s.total))
+	if still >= copyStallAfter {
+		p = errorProblem(restoreStalled, "%s, and nothing for %v", p.What, still.Round(time.Minute))
+		p = withFirstStep(p, "repeat weedd restore with the same arguments, which continues where it stopped; or give the volumes up by deleting their collections")
+	}
+	return []cluster.ViewProblem{p}
+}

@@ -1,0 +1,217 @@
+package placement
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/volume"
+)
+
+// RestorePlan is what a restore does with the volumes of one request.
+type RestorePlan struct {
+	Outcomes []cluster.RestoreOutcome // in the order of the request
+	// Volumes need an entry. Their holders need copy ids first.
+	Volumes []catalog.RestoredVolume
+}
+
+// RestoreRequest is the request of an operator, with what the leader adds.
+type RestoreRequest struct {
+	cluster.Restore
+	Usual   volume.Placement // the default replication
+	Unheard []string         // nodes that may have foreign volumes which the view lacks
+}
+
+// PlanRestore decides for each volume of a backup whether it is restored, and on which nodes (rule R27).
+// v must be a view of cat. The error is ErrAway if volumes would fit once nodes are back.
+func PlanRestore(v View, cat *catalog.Catalog, settings Settings, req RestoreRequest) (plan RestorePlan, err error) {
+	p := newRestorePlanner(v, cat, settings, req)
+	for _, b := range req.Volumes {
+		o, decided := p.judge(b)
+		if !decided {
+			if o, err = p.place(b); err != nil {
+				return RestorePlan{}, fmt.Errorf("%s: %w", describeBackedUp(b), err)
+			}
+		}
+		if o.Volume = b.Volume; o.Why != "" {
+			o.Why = describeBackedUp(b) + ": " + o.Why
+		}
+		if plan.Outcomes = append(plan.Outcomes, o); len(o.Nodes) > 0 {
+			plan.Volumes = append(plan.Volumes, p.newLife(b, o))
+		}
+	}
+	return plan, nil
+}
+
+func describeBackedUp(b cluster.RestoreVolume) string {
+	return fmt.Sprintf("volume %d%s", b.Volume, inCollection(b.Spec.Collection))
+}
+
+// restorePlanner plans one request.
+type restorePlanner struct {
+	restoreSpace
+	view      View
+	cat       *catalog.Catalog
+	req       RestoreRequest
+	volumes   map[volume.ID]*Volume
+	allStrays map[volume.ID][]Stray // those of earlier lives, too
+}
+
+func newRestorePlanner(v View, cat *catalog.Catalog, settings Settings, req RestoreRequest) *restorePlanner {
+	p := &restorePlanner{restoreSpace: newRestoreSpace(v, settings, req.Planned), view: v, cat: cat, req: req,
+		volumes: map[volume.ID]*Volume{}, allStrays: map[volume.ID][]Stray{}}
+	for i := range v.Volumes {
+		p.volumes[v.Volumes[i].Entry.Volume] = &v.Volumes[i]
+	}
+	for _, s := range v.Strays {
+		p.allStrays[s.Report.Volume] = append(p.allStrays[s.Report.Volume], s)
+	}
+	return p
+}
+
+func refusal(b cluster.RestoreVolume, format string, args ...any) cluster.RestoreOutcome {
+	return cluster.RestoreOutcome{State: cluster.RestoreRefused, Spec: b.Spec, Why: fmt.Sprintf(format, args...)}
+}
+
+const otherFilesAdvice = "restore into a cluster that has stored nothing yet, or leave this collection out with --collection"
+
+// judge returns the outcome for a volume, or false if it needs new copies.
+func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcome, decided bool) {
+	vol, same := p.volumes[b.Volume], p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin)
+	switch {
+	case vol != nil && (!same || vol.Entry.Spec.Collection != b.Spec.Collection):
+		return refusal(b, "this cluster uses that number for other files%s; %s", inCollection(vol.Entry.Spec.Collection), otherFilesAdvice), true
+	case vol != nil:
+		o, decided = p.judgeExisting(b, vol)
+	case !p.cat.Deleted(b.Volume):
+		o, decided = p.judgeUnused(b, same)
+	case !same:
+		return refusal(b, "this cluster has used that number for other files, which were deleted; %s", otherFilesAdvice), true
+	}
+	switch {
+	case decided:
+		return o, true
+	case b.Restoring.Log.End > catalog.MaxLog:
+		return refusal(b, "it has %s, and a volume of weedd holds at most %s; get its files one by one with weedd restore -o", cluster.Bytes(b.Restoring.Log.End), cluster.Bytes(catalog.MaxLog)), true
+	case b.Volume >= catalog.MaxAdoptedID && b.Restoring.Adopted && !p.cat.HasUsed(b.Volume):
+		return refusal(b, "weedd cannot take a volume of SeaweedFS with so high a number; get its files one by one with weedd restore -o"), true
+	case !p.cat.HasEpochsLeft(b.Volume, p.newestEpoch(b)):
+		return refusal(b, "it was restored too often; get its files one by one with weedd restore -o"), true
+	}
+	return o, false
+}
+
+// judgeExisting is judge for a volume that the catalog has. An unfinished restore starts over if it is of
+// another backup, or has lost its copies.
+func (p *restorePlanner) judgeExisting(b cluster.RestoreVolume, vol *Volume) (o cluster.RestoreOutcome, decided bool) {
+	e := vol.Entry
+	o = cluster.RestoreOutcome{State: cluster.RestoreInUse, Spec: e.Spec, Why: p.whyUnreadable(vol)}
+	if e.Restoring == nil {
+		return o, true
+	}
+	o.State = cluster.RestoreFilling
+	usable := func(h volume.Holder) bool { return !vol.isBad(h) && !p.isOverdue(h) }
+	switch sameLog := e.Restoring.Log == b.Restoring.Log && e.Generation == b.Generation; {
+	case e.Unsure && !sameLog:
+		return refusal(b, "%s", o.Why), true
+	case e.Unsure:
+		return o, true
+	default:
+		return o, sameLog && slices.ContainsFunc(e.InSync, usable)
+	}
+}
+
+// whyUnreadable says why no copy of vol can be read, and what to do; "" if one can.
+func (p *restorePlanner) whyUnreadable(vol *Volume) string {
+	switch e := vol.Entry; {
+	case e.Unsure:
+		return "it has been waiting since the masters were recovered; do what weedd status says, and repeat the restore"
+	case e.State == volume.StateNew, len(readersOf(p.view.Nodes, vol)) > 0:
+		return ""
+	}
+	return fmt.Sprintf("no copy of it can be read; bring one back, or give the volume up with weedd forget %d and repeat the restore", vol.Entry.Volume)
+}
+
+// judgeUnused is judge for a number that the catalog has never used. Nodes may have files with it.
+func (p *restorePlanner) judgeUnused(b cluster.RestoreVolume, same bool) (o cluster.RestoreOutcome, decided bool) {
+	strays, ownForeign := p.allStrays[b.Volume], same && b.Restoring.Adopted
+	for _, s := range strays {
+		switch {
+		case s.Report.Copy != 0:
+			return refusal(b, "node %s has %s, which is not in the catalog; run weedd takeover first, or move that volume's files out of the directory and restart weedd there", s.Node, s.Path()), true
+		case !ownForeign || s.Report.Spec.Collection != b.Spec.Collection:
+			return refusal(b, "node %s has SeaweedFS's files with that number, %s; move them out of the directory and restart weedd there, or %s", s.Node, s.Path(), otherFilesAdvice), true
+		}
+	}
+	if listed, ok := ForeignInventory(View{Nodes: p.view.Nodes, Strays: strays}); ok {
+		o = cluster.RestoreOutcome{State: cluster.RestoreInUse, Spec: listed.Entry.Spec}
+		if len(listed.Readers) == 0 {
+			o.Why = "SeaweedFS's files of it cannot be read; bring them back, or give them up and repeat the restore: weedd drain a node that is lost, and move what is left of the files out of the directories"
+		}
+		return o, true
+	}
+	if ownForeign && len(p.req.Unheard) > 0 {
+		return refusal(b, "SeaweedFS's files of it may still exist, because %s; if that is permanently lost, run weedd drain on it", p.req.Unheard[0]), true
+	}
+	return o, false
+}
+
+// place chooses the spec and the nodes of a volume, and counts their space as taken.
+func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome, error) {
+	spec, err := p.chooseSpec(b.Spec)
+	if err != nil {
+		return refusal(b, "%v; add volume servers, or choose another with --replication", err), nil
+	}
+	blocked := func(s *candidate) bool {
+		return slices.Contains(s.Blocked, b.Volume) || slices.ContainsFunc(p.allStrays[b.Volume], func(o Stray) bool { return o.Node == s.ID && o.Report.Copy == 0 })
+	}
+	nodes, err := p.reserve(spec, b.Restoring.Log.End, blocked)
+	switch {
+	case errors.Is(err, ErrAway):
+		return cluster.RestoreOutcome{}, err
+	case err != nil:
+		return refusal(b, "%v", err), nil
+	}
+	return cluster.RestoreOutcome{State: cluster.RestoreFilling, Spec: spec, Nodes: nodes}, nil
+}
+
+// chooseSpec returns the spec that is closest to the backup's, of those that the nodes could meet if all
+// were up. Redundancy matters more than the disk type.
+func (p *restorePlanner) chooseSpec(backup volume.Spec) (spec volume.Spec, err error) {
+	placements := []volume.Placement{backup.Placement, p.cat.Replication(backup.Collection, p.req.Usual), p.req.Usual}
+	if p.req.Replication != nil {
+		placements = []volume.Placement{*p.req.Replication}
+	}
+	spec = backup
+	for _, spec.Placement = range placements {
+		for _, spec.Disk = range []volume.DiskType{backup.Disk, ""} {
+			if err = CheckReplication(View{Nodes: p.view.Nodes}, spec); err == nil {
+				return spec, nil
+			}
+		}
+	}
+	return backup, err
+}
+
+// newestEpoch returns the highest epoch of a volume in the backup and in any report.
+func (p *restorePlanner) newestEpoch(b cluster.RestoreVolume) volume.Epoch {
+	epoch := b.Epoch
+	for _, s := range p.allStrays[b.Volume] {
+		epoch = max(epoch, s.Report.Epoch)
+	}
+	return epoch
+}
+
+func (p *restorePlanner) newLife(b cluster.RestoreVolume, o cluster.RestoreOutcome) catalog.RestoredVolume {
+	v := catalog.RestoredVolume{NewVolume: catalog.NewVolume{Spec: o.Spec, Primary: o.Nodes[0]}, Volume: b.Volume, Origin: b.Origin,
+		Super: b.Super, Generation: b.Generation, Epoch: p.newestEpoch(b), Restoring: b.Restoring}
+	for _, node := range o.Nodes {
+		v.NewVolume.Holders = append(v.NewVolume.Holders, volume.Holder{Node: node})
+	}
+	if vol := p.volumes[b.Volume]; vol != nil {
+		v.Version = vol.Entry.Version
+	}
+	return v
+}

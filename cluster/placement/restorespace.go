@@ -1,0 +1,128 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// restoreFillLimit is the share of a file system that a restore may fill. Nodes stop writing near its end.
+const restoreFillLimit = 0.99
+
+// restoreSpace chooses nodes for volumes whose size is known before they are filled.
+type restoreSpace struct{ *balancer }
+
+// newRestoreSpace counts what the disks hold, what is on its way to them, and what is planned for them.
+func newRestoreSpace(v View, settings Settings, planned []cluster.PlannedLoad) restoreSpace {
+	r := restoreSpace{newBalancer(v, settings)}
+	for _, l := range planned {
+		s := r.byID[l.Node]
+		if s == nil || l.Copies <= 0 {
+			continue
+		}
+		copies := min(l.Copies, maxPlannedCopies)
+		for range copies { // one by one, so that they spread over the node's disks
+			r.addBytes(s, l.Disk, l.Bytes/int64(copies))
+		}
+		s.freeSlots[l.Disk] -= l.Copies
+		s.copies += l.Copies
+	}
+	for _, s := range r.all { // directories without a limit report only a few free slots at a time
+		for _, d := range s.Disks {
+			if d.Max-d.Used == volume.SpareSlots && d.Fenced == "" && !d.Missing && !s.Drain.Has(d.Dir) {
+				s.freeSlots[d.Disk] += unlimitedSlots
+			}
+		}
+	}
+	return r
+}
+
+const (
+	// maxPlannedCopies bounds the steps in which a planned load is spread.
+	maxPlannedCopies = 64
+	unlimitedSlots   = 1 << 24
+)
+
+// roomiestDisk returns the disk of s with the most room; nil if its size is not known.
+func (r restoreSpace) roomiestDisk(s *candidate, kind volume.DiskType) (best *disk) {
+	room := func(d *disk) int64 { return d.fs.freeBytes + d.fs.pendingFreeBytes }
+	for _, d := range r.disks {
+		usable := func(dir volume.DiskReport) bool { return dir.Fenced == "" && dir.Used < dir.Max }
+		if d.node == s && d.diskType == kind && slices.ContainsFunc(d.dirs, usable) && (best == nil || room(d) > room(best)) {
+			best = d
+		}
+	}
+	return best
+}
+
+func (r restoreSpace) addBytes(s *candidate, kind volume.DiskType, n int64) {
+	if d := r.roomiestDisk(s, kind); d != nil {
+		d.volumeBytes += n
+		d.fs.pendingFreeBytes -= n
+	}
+}
+
+// hasRoom reports whether s has a slot for a copy of that size, on a disk that stays below a share.
+func (r restoreSpace) hasRoom(s *candidate, kind volume.DiskType, size int64, share float64) bool {
+	d := r.roomiestDisk(s, kind)
+	return s.hasFreeSlot(kind) && (d == nil || d.fsUsageWith(size) <= share)
+}
+
+// reserve returns the nodes for all copies of a volume, the primary first, and counts their space as
+// taken. Emptier disks come first, and then nodes as for a new volume.
+func (r restoreSpace) reserve(spec volume.Spec, size int64, blocked func(*candidate) bool) ([]volume.NodeID, error) {
+	for _, s := range r.all {
+		s.specCopies = 0 // the first criterion of findFullLayout
+		if d := r.roomiestDisk(s, spec.Disk); d != nil {
+			s.specCopies = int(100 * d.fullnessWith(0))
+		}
+	}
+	for _, share := range []float64{highWatermark, restoreFillLimit} {
+		usable := func(s *candidate) bool {
+			return s.SupportsRestore && !blocked(s) && r.hasRoom(s, spec.Disk, size, share)
+		}
+		if nodes := r.findFullLayout(GrowRequest{Spec: spec}, usable); nodes != nil {
+			for _, id := range nodes {
+				r.addBytes(r.byID[id], spec.Disk, size)
+			}
+			r.reserveVolume(nodes, spec.Disk)
+			return nodes, nil
+		}
+	}
+	return nil, r.errNoNodes(spec, size, blocked)
+}
+
+// errNoNodes says why reserve has found no nodes. It is ErrAway if those that are not ready would do.
+func (r restoreSpace) errNoNodes(spec volume.Spec, size int64, blocked func(*candidate) bool) error {
+	var why []string
+	hopeless := map[*candidate]bool{}
+	for _, s := range r.all {
+		reason := ""
+		switch hopeless[s] = s.Ready || !s.isStaying(); {
+		case !s.isStaying():
+		case !s.Ready:
+			reason = "is down or not ready: start it, or weedd drain it if it is lost"
+		case !s.SupportsRestore:
+			reason = "runs an older version of weedd: upgrade it"
+		case blocked(s):
+			reason = "has SeaweedFS's files with that number: move them out of the directory"
+		case !s.hasFreeSlot(spec.Disk):
+			reason = fmt.Sprintf("has no slot left for it (%s)", s.whyFull(spec.Disk))
+		case !r.hasRoom(s, spec.Disk, size, restoreFillLimit):
+			reason = "has too little space left for it"
+		default:
+			hopeless[s] = false
+		}
+		if reason != "" {
+			why = append(why, fmt.Sprintf("node %s %s", s.ID, reason))
+		}
+	}
+	text := fmt.Sprintf("it has %s, and replication %s needs %s; %s", cluster.Bytes(size), spec.Placement, describePlacement(spec.Placement), strings.Join(why, "; "))
+	if slices.ContainsFunc(r.all, (*candidate).locationUnknown) || r.findFullLayout(GrowRequest{Spec: spec}, func(s *candidate) bool { return !hopeless[s] }) != nil {
+		return fmt.Errorf("%w: %s", ErrAway, text)
+	}
+	return fmt.Errorf("%s; add disks or volume servers, or restore less with --collection or --replication", text)
+}

@@ -1,0 +1,89 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// This file is about a volume while it is being filled from a backup (rule R27). It is read-only, which
+// keeps compactions, shards, expiry and new file ids away from it.
+
+// restoreCreationFactor is how much longer than usual its copies may take to be created. A restore
+// creates all its volumes at once.
+const restoreCreationFactor = 12
+
+// understands reports whether the build of the node can hold a copy of e.
+func (s *candidate) understands(e *volume.Entry) bool { return e.Restoring == nil || s.SupportsRestore }
+
+// finalBytes is expectedBytes, including what a restore has yet to append.
+func (vol *Volume) finalBytes(h volume.Holder) int64 {
+	if r := vol.Entry.Restoring; r != nil {
+		return r.Log.End
+	}
+	return vol.expectedBytes(h)
+}
+
+// RestoredBytes returns how much of its log a volume that is being restored has, as its primary reports.
+func (vol *Volume) RestoredBytes() int64 {
+	h, _, _ := vol.Entry.Holder(vol.Entry.Primary)
+	if r := vol.exactReport(h); r != nil {
+		return min(r.Committed, vol.Entry.Restoring.Log.End)
+	}
+	return 0
+}
+
+// IsFilled reports whether a volume is being restored, and every copy in sync has its whole log. Only
+// the primary of the present epoch can tell.
+func (vol *Volume) IsFilled() bool {
+	e := vol.Entry
+	if e.Restoring == nil || e.State == volume.StateNew {
+		return false
+	}
+	h, _, _ := e.Holder(e.Primary)
+	r := vol.exactReport(h)
+	return r != nil && !vol.isBad(h) && r.Epoch == e.Epoch && r.Committed >= e.Restoring.Log.End
+}
+
+// finishRestore puts a volume that IsFilled into use. It gets new file ids if it has room, or small
+// volumes would take up all slots.
+func (p *planner) finishRestore(vol *Volume) (Step, bool) {
+	d, r := p.draftOf(vol), vol.Entry.Restoring
+	endRestoring(&d.next)
+	d.addReason("it has all %d bytes of the backup", r.Log.End)
+	ages := !d.next.Spec.TTL.IsZero() && r.Log.End > superBlockSize // new files would keep its expired ones
+	if d.next.State == volume.StateFull && !r.Adopted && !ages && d.next.Form != volume.FormShards && r.Log.End <= p.settings.VolumeLimit/4*3 {
+		d.next.State = volume.StateOpen
+		d.updateSpaceState()
+	}
+	return d.toStep()
+}
+
+// endRestoring gives e the marks that it had in the backup. It stays closed to new file ids.
+func endRestoring(e *volume.Entry) {
+	r := e.Restoring
+	e.Restoring, e.State = nil, volume.StateFull
+	if r.ReadOnly {
+		e.State = volume.StateReadOnly
+	}
+	if e.Coding == nil && !(r.ReadOnly && r.Form == volume.FormShards) { // a read-only volume cannot go into shards
+		e.Form = cmp.Or(e.Form, r.Form)
+	}
+}
+
+// recoverRestoring decides whether the restore of an unsure volume goes on. Its end may be among the lost
+// decisions: the newest copy was then written to, compacted or put into shards.
+func recoverRestoring(next, old *volume.Entry, newest *volume.CopyReport) {
+	next.State = volume.StateReadOnly
+	if next.Generation != old.Generation || next.Coding != nil || newest.Size > old.Restoring.Log.End {
+		endRestoring(next)
+	}
+}
+
+// describeRestore says, for weedd explain, how far the restore of a volume has come.
+func (vol *Volume) describeRestore() string {
+	return fmt.Sprintf("it is being restored from a backup, and serves no files until that has ended: %s of %s have arrived; if no weedd restore is running, repeat it",
+		cluster.Bytes(vol.RestoredBytes()), cluster.Bytes(vol.Entry.Restoring.Log.End))
+}
