@@ -1,6 +1,7 @@
 package bulkhttp
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -76,7 +77,7 @@ var callHandlers = map[string]callHandler{
 func withArgs[Args any](h func(context.Context, received, Args) (any, error)) callHandler {
 	return func(ctx context.Context, c received) (any, error) {
 		var args Args
-		if err := json.Unmarshal([]byte(c.args), &args); err != nil {
+		if err := json.Unmarshal([]byte(cmp.Or(c.args, "{}")), &args); err != nil {
 			return nil, fmt.Errorf("%w: args: %w", volume.ErrBadRequest, err)
 		}
 		return h(ctx, c, args)
