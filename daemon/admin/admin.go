@@ -5,13 +5,10 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -24,7 +21,6 @@ import (
 	"weedd/volume"
 	"weedd/volume/bulk"
 	"weedd/volume/bulk/bulkhttp"
-	"weedd/volume/progress"
 )
 
 // Options say where the cluster is, and how to be admitted there.
@@ -110,8 +106,8 @@ func (t withToken) RoundTrip(r *http.Request) (*http.Response, error) {
 // Close closes idle connections. Running calls continue.
 func (c *Cluster) Close() { c.transport.CloseIdleConnections() }
 
-// Operate has the leader carry out op, which must be safe to repeat. A refusal is a
-// *client.RequestError.
+// Operate has the leader carry out op, which must be safe to repeat. A refusal is an error of
+// package volume, in the leader's words.
 func (c *Cluster) Operate(ctx context.Context, op cluster.Operation) (out cluster.Outcome, err error) {
 	body, err := json.Marshal(op)
 	if err != nil {
@@ -183,7 +179,7 @@ func (c *Cluster) addPage(ctx context.Context, all *cluster.Inventory, q cluster
 	return nil
 }
 
-// Get decodes the JSON of a route into v. A refusal is a *client.RequestError.
+// Get decodes the JSON of a route into v. Errors are as for Operate.
 func (c *Cluster) Get(ctx context.Context, path string, query url.Values, v any) error {
 	if len(query) > 0 {
 		path += "?" + query.Encode()
@@ -214,82 +210,3 @@ func (c *Cluster) Logs(node cluster.NodeID) bulk.Logs {
 }
 
 func nameOf(master string) string { return "master " + master[strings.LastIndexByte(master, '/')+1:] }
-
-// request asks one master after another.
-func (c *Cluster) request(ctx context.Context, method, path string, body []byte, v any) error {
-	return c.masters.try(ctx, "", func(master string) error { return c.requestAt(ctx, master, method, path, body, v) })
-}
-
-// requestAt sends one request, and decodes its response into v.
-func (c *Cluster) requestAt(ctx context.Context, master, method, path string, body []byte, v any) error {
-	ctx, cancel := progress.Limit(ctx, requestStall)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, master+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	if body != nil {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	defer progress.Inquire(req, c.http.RoundTrip, requestStall/4, func() { progress.Made(ctx) }).Stop()
-	failed := &client.RequestError{Method: method, URL: master + req.URL.Path} // the query may have file ids
-	resp, err := c.http.RoundTrip(req)
-	if err != nil {
-		failed.Err = err
-		return judge(master, failed, "")
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		failed.Status, failed.Text = resp.StatusCode, bulkhttp.ErrorText(resp)
-		return judge(master, failed, resp.Header.Get("Content-Type"))
-	}
-	text, err := io.ReadAll(io.LimitReader(progressReader{ctx, resp.Body}, maxJSON))
-	if err != nil {
-		failed.Err = err
-		return judge(master, failed, "")
-	}
-	if err := json.Unmarshal(text, v); err != nil {
-		return &masterFailure{err: fmt.Errorf("%s does not respond like a master: %w", master, err), lasting: true}
-	}
-	return nil
-}
-
-const maxJSON = 256 << 20
-
-// progressReader reports each read as progress.
-type progressReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (p progressReader) Read(b []byte) (int, error) {
-	defer progress.Made(p.ctx)
-	return p.r.Read(b)
-}
-
-// judge returns a *masterFailure if another master, or a later attempt, may do better than failed.
-func judge(master string, failed *client.RequestError, contentType string) error {
-	if err := client.CheckTLS(master, failed.Text, failed.Err); err != nil {
-		return &masterFailure{err: err, lasting: true}
-	}
-	// Released builds have no code for what they do not know. Their words no longer change.
-	badRequest := failed.Status == http.StatusBadRequest
-	switch {
-	case failed.Status == http.StatusNotFound && contentType != "application/json",
-		badRequest && strings.Contains(failed.Text, "operation: json: unknown field"):
-		return &masterFailure{err: fmt.Errorf("%s %w", nameOf(master), ErrUpgrade), lasting: true}
-	case badRequest && strings.Contains(failed.Text, ": 0 operations in one request"):
-		return fmt.Errorf("the leading master %w", ErrUpgrade)
-	case errors.Is(failed, volume.ErrUnauthorized):
-		return &masterFailure{err: failed, lasting: true}
-	case client.Temporary(failed) && failed.Status != http.StatusInsufficientStorage:
-		return &masterFailure{err: failed}
-	}
-	return failed
-}
-
-// identify asks a master who it is. Only one that accepts this host as an admin says so.
-func (c *Cluster) identify(ctx context.Context, master string) (id identity, err error) {
-	err = c.requestAt(ctx, master, http.MethodGet, "/cluster/self", nil, &id)
-	return id, err
-}

@@ -95,9 +95,12 @@ func (l *masterList) try(ctx context.Context, near cluster.NodeID, attempt func(
 	if near != "" {
 		l.probe(ctx, time.Now().Add(-probeEvery))
 	}
-	began := time.Now()
+	var began time.Time // when the first round had failed; an attempt may work for long before it fails
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		failures, err := l.tryEach(ctx, near, attempt)
+		if began.IsZero() {
+			began = time.Now()
+		}
 		switch {
 		case failures == nil:
 			return err

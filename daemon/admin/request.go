@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"weedd/daemon/client"
+	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
+	"weedd/volume/progress"
+)
+
+// request asks one master after another.
+func (c *Cluster) request(ctx context.Context, method, path string, body []byte, v any) error {
+	return c.masters.try(ctx, "", func(master string) error { return c.requestAt(ctx, master, method, path, body, v) })
+}
+
+// requestAt sends one request, and decodes its response into v.
+func (c *Cluster) requestAt(ctx context.Context, master, method, path string, body []byte, v any) error {
+	ctx, cancel := progress.Limit(ctx, requestStall)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, master+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	if body != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	defer progress.Inquire(req, c.http.RoundTrip, requestStall/4, func() { progress.Made(ctx) }).Stop()
+	failed := &client.RequestError{Method: method, URL: master + req.URL.Path} // the query may have file ids
+	resp, err := c.http.RoundTrip(req)
+	if err != nil {
+		failed.Err = err
+		return classify(master, failed, "")
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		failed.Status, failed.Text = resp.StatusCode, bulkhttp.ErrorText(resp)
+		return classify(master, failed, resp.Header.Get("Content-Type"))
+	}
+	text, err := io.ReadAll(io.LimitReader(progressReader{ctx, resp.Body}, maxJSON))
+	if err != nil {
+		failed.Err = err
+		return classify(master, failed, "")
+	}
+	if err := json.Unmarshal(text, v); err != nil {
+		return &masterFailure{err: fmt.Errorf("%s does not respond like a master: %w", master, err), lasting: true}
+	}
+	return nil
+}
+
+const maxJSON = 256 << 20
+
+// progressReader reports each read as progress.
+type progressReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (p progressReader) Read(b []byte) (int, error) {
+	defer progress.Made(p.ctx)
+	return p.r.Read(b)
+}
+
+// classify returns a *masterFailure if another master, or a later attempt, may do better than failed.
+// Otherwise it returns the error of the call.
+func classify(master string, failed *client.RequestError, contentType string) error {
+	if err := client.CheckTLS(master, failed.Text, failed.Err); err != nil {
+		return &masterFailure{err: err, lasting: true}
+	}
+	// Released builds have no code for an operation that they do not know, but their words no longer
+	// change. A master finds an unknown field, and a leader behind a newer master finds no operation.
+	badRequest := failed.Status == http.StatusBadRequest
+	switch {
+	case failed.Status == http.StatusNotFound && contentType != "application/json",
+		badRequest && strings.Contains(failed.Text, "operation: json: unknown field"):
+		return &masterFailure{err: fmt.Errorf("%s %w", nameOf(master), ErrUpgrade), lasting: true}
+	case badRequest && strings.Contains(failed.Text, ": 0 operations in one request"):
+		return fmt.Errorf("the leading master %w", ErrUpgrade)
+	case errors.Is(failed, volume.ErrUnauthorized):
+		return &masterFailure{err: failed, lasting: true}
+	case failed.Status == http.StatusInsufficientStorage:
+		return volume.FromCode(volume.Code(volume.ErrNoSpace), failed.Text)
+	case failed.Status == http.StatusConflict:
+		return volume.FromCode(volume.Code(volume.ErrExists), failed.Text)
+	case client.Temporary(failed):
+		return &masterFailure{err: failed}
+	}
+	return volume.FromCode(volume.Code(failed), failed.Text)
+}
+
+// identify asks a master who it is. Only one that accepts this host as an admin says so.
+func (c *Cluster) identify(ctx context.Context, master string) (id identity, err error) {
+	err = c.requestAt(ctx, master, http.MethodGet, "/cluster/self", nil, &id)
+	return id, err
+}
