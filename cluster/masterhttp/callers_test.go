@@ -263,8 +263,10 @@ func (w *walk) tokens(role, from, page, method, path, body string) string {
 	return strings.Join(good, ", ")
 }
 
+var parameters = strings.NewReplacer(":fid", fileInTable, ":node", "NODE", ":volume", "3", ":call", "CALL")
+
 // routesIn lists the paths in the functions route and routeFiles of a source file, with the
-// table's example file in place of parameters. Volume servers have no fixed paths for files,
+// table's examples in place of parameters. Volume servers have no fixed paths for files,
 // because they parse them.
 func routesIn(t *testing.T, file string) (paths []string) {
 	f, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
@@ -283,7 +285,7 @@ func routesIn(t *testing.T, file string) (paths []string) {
 		ast.Inspect(fn, func(n ast.Node) bool {
 			if lit, ok := n.(*ast.BasicLit); ok && strings.HasPrefix(lit.Value, `"/`) {
 				path, _ := strconv.Unquote(lit.Value)
-				if path = strings.Replace(path, ":fid", fileInTable, 1); !slices.Contains(paths, path) {
+				if path = parameters.Replace(path); !slices.Contains(paths, path) {
 					paths = append(paths, path)
 				}
 			}

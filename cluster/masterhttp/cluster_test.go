@@ -62,7 +62,7 @@ func options(t testing.TB, c *mastertest.Cluster, g *group) masterhttp.Options {
 			t.Errorf("close: %v", err)
 		}
 	})
-	return masterhttp.Options{Master: m, Group: g, Self: self, Ready: func() []string { return nil }, Log: log, Version: "1.2.3", VolumeLimit: 64 << 20}
+	return masterhttp.Options{Master: m, Group: g, Self: self, Ready: func() []string { return nil }, Log: log, Version: "1.2.3", VolumeLimit: 64 << 20, Bulk: noCopies}
 }
 
 // single is one API over a cluster of three volume servers, called without a
