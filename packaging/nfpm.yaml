@@ -33,9 +33,12 @@ contents:
   - {src: packaging/systemd/weedd@.service, dst: /usr/lib/systemd/system/weedd@.service, file_info: {mode: 0644}}
   - {src: packaging/systemd/10-common.conf, dst: /usr/lib/systemd/system/weedd.service.d/10-common.conf, file_info: {mode: 0644}}
   - {src: packaging/systemd/10-common.conf, dst: /usr/lib/systemd/system/weedd@.service.d/10-common.conf, file_info: {mode: 0644}}
+  - {src: packaging/systemd/weedd-backup.service, dst: /usr/lib/systemd/system/weedd-backup.service, file_info: {mode: 0644}}
+  - {src: packaging/systemd/weedd-backup.timer, dst: /usr/lib/systemd/system/weedd-backup.timer, file_info: {mode: 0644}}
+  - {src: packaging/systemd/weedd-backup, dst: /usr/libexec/weedd-backup, file_info: {mode: 0755}}
   - {src: packaging/systemd/weedd.sysusers, dst: /usr/lib/sysusers.d/weedd.conf, file_info: {mode: 0644}}
 
-  # For the operator's weedd.toml and cluster.key. The package puts no file there.
+  # For the operator's weedd.toml, cluster.key and backup.env. The package puts no file there.
   - {dst: /etc/weedd, type: dir, file_info: {mode: 0755}}
 
   - {src: "dist/build/man/*.1.gz", dst: /usr/share/man/man1, file_info: {mode: 0644}}
@@ -65,3 +68,4 @@ contents:
   - {src: configs/default.toml, dst: /usr/share/doc/weedd/examples/weedd.toml, file_info: {mode: 0644}}
   - {src: packaging/one-node.toml, dst: /usr/share/doc/weedd/examples/one-node.toml, file_info: {mode: 0644}}
   - {src: packaging/systemd/disks.conf, dst: /usr/share/doc/weedd/examples/disks.conf, file_info: {mode: 0644}}
+  - {src: packaging/systemd/backup.env, dst: /usr/share/doc/weedd/examples/backup.env, file_info: {mode: 0644}}

@@ -91,6 +91,23 @@ groups:
             Their checksums are wrong, and no other copy has them intact. Upload these files again, and check the disk.
           command: "weedd status --problems"
 
+      # Without master.backup_overdue, a cluster that has had a backup is expected to get one every two days.
+      # A cluster that has had none has the time 0, so its backup is overdue as soon as the key is set.
+      - alert: WeeddBackupOverdue
+        expr: |
+          time() - max by (cluster) (weedd_backup_last_good_timestamp_seconds)
+            > (max by (cluster) (weedd_backup_overdue_after_seconds) > 0)
+          or (time() - (max by (cluster) (weedd_backup_last_good_timestamp_seconds) > 0) > 2 * 86400
+            and max by (cluster) (weedd_backup_overdue_after_seconds) == 0)
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The last good backup is too old, or there is none"
+          description: >-
+            Backups fail, lack files, or do not run. If they are meant to be rarer, set master.backup_overdue on the
+            masters; without it, the limit is two days.
+          command: "weedd status; journalctl -u weedd-backup -n 50 # on the host that makes the backups"
+
       - record: instance_dir:weedd_volume_disk_free:ratio
         expr: weedd_volume_disk_bytes{kind="free"} / ignoring (kind) weedd_volume_disk_bytes{kind="all"}
 

@@ -339,6 +339,42 @@ tests:
         eval_time: 72m
         exp_samples: [{labels: '{alertname="WeeddCertificateEnds",section="tls"}', value: 1}]
 
+  # The time of a test begins at 0, so a backup that never was seems as old as the test.
+  # Master b of the cluster "daily" has not learned of any backup.
+  - name: backups
+    interval: 4m
+    input_series:
+      - {series: 'weedd_backup_last_good_timestamp_seconds{cluster="daily",instance="a"}', values: "1x359 86400x359 172800x40"}
+      - {series: 'weedd_backup_overdue_after_seconds{cluster="daily",instance="a"}', values: "129600x760"}
+      - {series: 'weedd_backup_last_good_timestamp_seconds{cluster="daily",instance="b"}', values: "0x760"}
+      - {series: 'weedd_backup_overdue_after_seconds{cluster="daily",instance="b"}', values: "129600x760"}
+      - {series: 'weedd_backup_last_good_timestamp_seconds{cluster="stopped",instance="a"}', values: "1x760"}
+      - {series: 'weedd_backup_overdue_after_seconds{cluster="stopped",instance="a"}', values: "129600x760"}
+      - {series: 'weedd_backup_last_good_timestamp_seconds{cluster="never",instance="a"}', values: "0x760"}
+      - {series: 'weedd_backup_overdue_after_seconds{cluster="never",instance="a"}', values: "60x760"}
+      - {series: 'weedd_backup_last_good_timestamp_seconds{cluster="no-key",instance="a"}', values: "1x760"}
+      - {series: 'weedd_backup_overdue_after_seconds{cluster="no-key",instance="a"}', values: "0x760"}
+      - {series: 'weedd_backup_last_good_timestamp_seconds{cluster="weekly",instance="a"}', values: "1x760"}
+      - {series: 'weedd_backup_overdue_after_seconds{cluster="weekly",instance="a"}', values: "691200x760"}
+      - {series: 'weedd_backup_last_good_timestamp_seconds{cluster="unused",instance="a"}', values: "0x760"}
+      - {series: 'weedd_backup_overdue_after_seconds{cluster="unused",instance="a"}', values: "0x760"}
+    promql_expr_test:
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 36h
+        exp_samples:
+          - {labels: '{alertname="WeeddBackupOverdue",cluster="never"}', value: 1}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 38h
+        exp_samples:
+          - {labels: '{alertname="WeeddBackupOverdue",cluster="never"}', value: 1}
+          - {labels: '{alertname="WeeddBackupOverdue",cluster="stopped"}', value: 1}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 50h
+        exp_samples:
+          - {labels: '{alertname="WeeddBackupOverdue",cluster="never"}', value: 1}
+          - {labels: '{alertname="WeeddBackupOverdue",cluster="stopped"}', value: 1}
+          - {labels: '{alertname="WeeddBackupOverdue",cluster="no-key"}', value: 1}
+
   - name: clocks
     interval: 1m
     input_series:
