@@ -10,7 +10,7 @@
   roles:
     - role: weedd
 
-- name: Check the cluster and update Prometheus
+- name: Check the cluster, and update backups and Prometheus
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
@@ -20,6 +20,11 @@
         name: weedd
         tasks_from: healthy
       when: not ansible_check_mode
+
+    - name: Update the timer for backups
+      ansible.builtin.include_role:
+        name: weedd
+        tasks_from: backup_timer
 
     - name: Update the files for Prometheus
       ansible.builtin.include_role:

@@ -47,7 +47,7 @@ func TestOperators(t *testing.T) {
 		{"an upgrade and a changed setting cost no request", (*story).upgrade, restarted},
 		{"a follower's host is lost, and replaced by one at another address", (*story).replace, powerLost},
 		{"a second run changes nothing", (*story).secondRun, nil},
-		{"a cluster that is lost comes back from a backup", (*story).restore, migrated},
+		{"a cluster that is lost comes back from a backup", (*story).restore, nil},
 	})
 }
 
@@ -253,7 +253,7 @@ func (x *story) leader() int {
 
 func (x *story) showLogs() {
 	for _, h := range hosts {
-		out, _ := labCommand("exec", h, "journalctl", "--no-pager", "--unit", "weedd", "--lines", "60")
+		out, _ := labCommand("exec", h, "journalctl", "--no-pager", "--unit", "weedd", "--unit", "weedd-backup", "--lines", "60")
 		x.t.Logf("the end of the journal of %s:\n%s", h, out)
 	}
 }
@@ -337,8 +337,10 @@ func (x *story) badSetting() {
 	}
 }
 
-// upgrade brings another version and another setting in one run.
+// upgrade brings another version, another setting and the timer for backups in one run. The timer's
+// day never comes, so that restore decides when backups are made.
 func (x *story) upgrade() {
+	x.extra = append(x.extra, "-e", "weedd_backup="+backupDir, "-e", "weedd_backup_schedule=2199-01-01")
 	x.underLoad(addresses, func(*testkit.Load) {
 		x.version = "2"
 		x.set(`, "repair_after": "7m"`)

@@ -134,39 +134,6 @@ func (x *story) decommission() {
 	x.lab("wipe", "weedd4")
 }
 
-// restore loses the cluster as a whole, and goes back to a backup as README.md
-// says.
-func (x *story) restore() {
-	l := x.startLoad(addresses)
-	l.Await(5 * roundsPerSecond)
-	l.Stop()
-	x.mustPlay("backup.yml", "-e", "weedd_backup=/var/backups/weedd")
-	backups, volumes := map[string]string{}, 0
-	for _, h := range hosts {
-		volumes += strings.Count(x.lab("exec", h, "bash", "-c", "find /var/backups/weedd -name '*.dat'"), "\n")
-		backups[h] = x.lab("exec", h, "tar", "-c", "-C", "/var/backups/weedd", ".")
-	}
-	x.power("wipe", hosts)
-	x.power("start", hosts)
-	x.mustPlay("site.yml")
-	for _, h := range hosts {
-		x.lab("exec", h, "systemctl", "stop", "weedd")
-	}
-	for _, h := range hosts {
-		x.give(h, strings.NewReader(backups[h]), "mkdir -p /mnt/backup && tar -x -C /mnt/backup")
-		x.typed(h, `for f in $(find /mnt/backup -name '*.dat'); do [ -e "${f%%.dat}.wcode" ] || cp "${f%%.dat}".* /srv/data/weedd/; done`)
-		x.give(hosts[0], strings.NewReader(backups[h]), "mkdir /mnt/host-"+h+" && tar -x -C /mnt/host-"+h)
-	}
-	cold, _, _ := strings.Cut(x.cold.deleted, ",")
-	x.typed(hosts[0], "set -o pipefail; weedd volume export /mnt/host*/* --volume %s --out - | weedd volume import /srv/data/weedd --volume %[1]s -", cold)
-	for _, h := range hosts {
-		x.typed(h, "chown -R weedd:weedd /srv/data/weedd && systemctl start weedd")
-	}
-	x.holds(volumes + 1)
-	l.Verify(endpoints(addresses)...)
-	x.uploadsEverywhere()
-}
-
 // give runs a command on a host that reads from r.
 func (x *story) give(host string, r io.Reader, command string) {
 	x.t.Helper()

@@ -21,8 +21,10 @@ from ansible.plugins.action import ActionBase
 class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         host, name = task_vars["inventory_hostname"], self._task.name
+        env = {}
+        self._compute_environment_string(env)
         with open("tasks.json", "a") as f:
-            f.write(json.dumps({**self._task.args, "host": host, "name": name, "retries": self._task.retries}) + "\\n")
+            f.write(json.dumps({**self._task.args, "host": host, "name": name, "retries": self._task.retries, "env": env}) + "\\n")
         with open("results.json") as f:
             results = json.load(f)
         result = {"changed": False, "rc": 0, "stdout": "", **results.get(name, {})}
@@ -33,10 +35,8 @@ class ActionModule(ActionBase):
 def status(**changes):
     """The result of weedd status --json for a healthy cluster, with changes to the nodes that are named."""
     nodes = [{"id": h, "url": a + ":8080", "alive": True, "ready": True, "disks": [], **changes.get(h, {})} for h, a in ADDRESSES.items()]
-    copies = [{"node": "a", "report": {"dir": "/srv/1", "volume": 7}}]
     return {"stdout": json.dumps({
         "nodes": nodes, "masters": [{"address": a + ":9333", "alive": True} for a in ADDRESSES.values()],
-        "volumes": [{"entry": {"primary": "a"}, "copies": copies}, {"entry": {"primary": "a", "coding": {"stage": "coded"}}, "copies": copies}],
         "coding": {"coded": {"volumes": 1, "bytes": 1000}},
     })}
 
@@ -48,6 +48,7 @@ RESULTS = {
     "Create a temporary directory": {"path": "/tmp/x"},
     "Run weedd config check": {"stdout": "3\n2"},
     "Look for the firewall unit": {"stat": {"exists": True}},
+    "Look for a timer for backups that Ansible has set up": {"stat": {"exists": False}},
     "Find out which data directories exist": {"stat": {"exists": True}},
     "Read when weedd started and when its files changed": {"stdout": "ActiveState=active\nExecMainStartTimestamp=@20\nchanged=10"},
     "Find out whether weedd is running": {"stdout": "active"},
@@ -88,5 +89,5 @@ class Run:
             self.tasks = [json.loads(line) for line in (tmp / "tasks.json").read_text().splitlines()]
 
     def did(self, name):
-        """Each time that the task of this name ran: its arguments, with host and retries."""
+        """Each time that the task of this name ran: its arguments, with host, retries and env."""
         return [task for task in self.tasks if task["name"] == name]

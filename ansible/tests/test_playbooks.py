@@ -99,6 +99,56 @@ class NewDisk(Case):
         self.assertEqual([task["name"] for task in run.tasks[1:3]], ["Wait until nothing is missing", "Restart weedd"])
 
 
+class Backups(Case):
+    TLS = {"tls": {"cert": "/c.pem", "key": "/k%.pem", "ca": "/ca.pem"}}
+    TIMER = {**FACTS, "weedd_backup": "/home/my backup", "weedd_backup_schedule": "Mon 03:00"}
+    SET_UP = {"Look for a timer for backups that Ansible has set up": {"stat": {"exists": True}}}
+
+    def lines(self, run, name):
+        return run.did(name)[0]["content"].splitlines()
+
+    def test_the_first_master_gets_the_timer(self):
+        run = self.play(parts=["node", "backup_timer"], hosts="ab", variables={**self.TIMER, "weedd_settings": self.TLS})
+        self.assertIn('backup_overdue = "36h"', self.lines(run, "Write the configuration"))
+        self.assertEqual(self.lines(run, "Write the schedule for backups")[-2:], ["OnCalendar=", "OnCalendar=Mon 03:00"])
+        self.assertEqual(self.lines(run, "Write the settings for backups")[1:], [
+            "BACKUP_DIR='/home/my backup'", "BACKUP_MASTERS=https://localhost:9333", "BACKUP_KEEP='--keep-daily 7 --keep-weekly 4'",
+            "WEED_HTTPS_CLIENT_CERT=/run/credentials/weedd-backup.service/client.pem",
+            "WEED_HTTPS_CLIENT_KEY=/run/credentials/weedd-backup.service/client.key", "WEED_HTTPS_CLIENT_INSECURE_SKIP_VERIFY=true"])
+        for line in 'RequiresMountsFor="/home/my backup"', "LoadCredential=client.key:/k%%.pem", 'BindPaths="/home/my backup"':
+            self.assertIn(line, self.lines(run, "Write the drop-in for the backup service"))
+        self.assertTrue(run.did("Enable and start the timer for backups")[0]["enabled"])
+
+    def test_another_host_loses_it(self):
+        settings = {"master": {"backup_overdue": "8d"}}
+        run = self.play(parts=["node", "backup_timer"], hosts="ab", results=self.SET_UP,
+                        variables={**self.TIMER, "weedd_backup_host": "b", "weedd_settings": settings})
+        self.assertEqual([line for line in self.lines(run, "Write the configuration") if "backup" in line], ['backup_overdue = "8d"'])
+        self.assertTrue(run.did("Stop and remove the timer for backups"))
+
+    def test_without_a_schedule_older_releases_can_read_the_configuration(self):
+        run = self.play(parts=["node", "backup_timer"], variables={**FACTS, "weedd_backup": "/b"}, results=self.SET_UP)
+        self.assertNotIn("backup", run.did("Write the configuration")[0]["content"])
+        self.assertTrue(run.did("Stop and remove the timer for backups"))
+
+    def test_the_playbooks_touch_one_host(self):
+        run = self.play("-e", "weedd_backup=/b", "-e", "weedd_backup_host=b", "-e", "weedd_restore_at=2030-01-01T00:00:00Z", "backup.yml", "restore.yml",
+                        hosts="ab", variables={"weedd_settings": {**self.TLS, "access": {"admin": [ADDRESSES["b"]]}}})
+        self.assertEqual({task["host"] for task in run.tasks}, {"b"})
+        masters = "https://%(a)s:9333,https://%(b)s:9333" % ADDRESSES
+        save, restore = run.did("Run weedd backup")[0], run.did("Run weedd restore")[0]
+        self.assertEqual(save["argv"][-5:], ["weedd", "backup", "/b", "--master", masters])
+        self.assertEqual(restore["argv"][-6:], ["restore", "/b", "--master", masters, "--at", "2030-01-01T00:00:00Z"])
+        for task in save, restore:
+            self.assertEqual(task["env"], {"WEED_HTTPS_CLIENT_CA": "", "WEED_HTTPS_CLIENT_CERT": "/c.pem", "WEED_HTTPS_CLIENT_KEY": "/k%.pem"})
+
+    def test_a_run_that_would_save_nothing_fails(self):
+        for args, says in ("-e weedd_backup_host=c", "that is not leaving"), ("--limit b", "--limit leaves out a"):
+            run = Run(*args.split(), "backup.yml", hosts="abc", leaving="c", variables={"weedd_backup": "/b"})
+            self.assertFalse(run.ok)
+            self.assertIn(says, run.output)
+
+
 class Names(unittest.TestCase):
     @unittest.skipUnless(shutil.which("systemd-escape"), "systemd is not installed")
     def test_units_are_named_as_systemd_does(self):
@@ -149,7 +199,7 @@ class AllPlaybooks(Case):
             ("upgrade.yml -l a -e weedd_package=/weedd_2_amd64.deb", "Restart weedd", {"hosts": "abc"}),
             ("replace.yml", "Remove the leaving hosts from the masters", {"hosts": "ab", "leaving": "b"}),
             ("decommission.yml -l a,d", "Remove the keys", {"hosts": "abcd", "leaving": "d"}),
-            ("backup.yml -e weedd_backup=/b", "Copy and verify the volumes", {}),
+            ("site.yml -e weedd_backup=/b -e weedd_backup_schedule=daily", "Enable and start the timer for backups", {}),
             ("migrate.yml --check", "Run weedd config check", {"results": {**self.SEAWEEDFS, **self.BLANK}}),
             ("migrate.yml", "Stop SeaweedFS", {"results": {**self.SEAWEEDFS, **self.BLANK}}),
             ("migrate_back.yml", "Start SeaweedFS", {"results": self.SEAWEEDFS}),

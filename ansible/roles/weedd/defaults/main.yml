@@ -15,6 +15,11 @@ weedd_wait: 600
 weedd_whole: true
 weedd_drain_wait: 86400
 weedd_backup: ""
+weedd_backup_host: ""
+weedd_backup_schedule: ""
+weedd_backup_keep: {daily: 7, weekly: 4}
+weedd_backup_overdue: 36h
+weedd_restore_at: ""
 weedd_prometheus: ""
 weedd_prometheus_dir: /etc/prometheus/weedd
 weedd_prometheus_labels: {}

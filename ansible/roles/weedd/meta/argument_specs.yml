@@ -97,8 +97,31 @@ argument_specs:
         type: int
       weedd_backup:
         description:
-          - Directory on every host for backup.yml, such as a mount of your backup storage.
-          - Each run adds one directory there, named by the time.
+          - The directory for backups on weedd_backup_host, such as one on a mount of your backup storage.
+          - The timer, backup.yml and restore.yml use it. It is created if it does not exist, and given to weedd.
+        type: str
+      weedd_backup_host:
+        description:
+          - The host that makes backups and restores them, by its name in the inventory. Empty means the first master.
+          - With its address in access.admin it uses all masters; otherwise only its own.
+        type: str
+      weedd_backup_schedule:
+        description:
+          - When the timer starts a backup, as for OnCalendar= of systemd, such as daily. Empty means no timer.
+          - It must be the same for all hosts. Put quotes around a time, as in "22:30".
+        type: str
+      weedd_backup_keep:
+        description:
+          - Which backups the timer keeps. Each key NAME is the flag --keep-NAME of "weedd backup prune".
+          - Empty means all.
+        type: dict
+      weedd_backup_overdue:
+        description:
+          - The value of master.backup_overdue while there is a timer, unless weedd_settings has that key.
+          - Allow for the time between two backups, and for the time that one takes.
+        type: str
+      weedd_restore_at:
+        description: The time of the backup for restore.yml, as "weedd backup list" shows it. Empty means the newest.
         type: str
       weedd_prometheus:
         description:

@@ -18,7 +18,7 @@
     quiet: true
   vars:
     weedd_strings: "{{ dict(weedd_roles=weedd_roles, weedd_disks=weedd_disks, weedd_settings=weedd_settings,
-      weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels)
+      weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels, weedd_backup_keep=weedd_backup_keep)
       | dict2items | selectattr('value', 'string') | selectattr('value') | map(attribute='key') }}"
 
 - name: Check that the address is IPv4, for the firewall
@@ -27,6 +27,10 @@
     fail_msg: The firewall needs an IPv4 address, not {{ weedd_address }}. Use one, or set weedd_firewall to false.
     quiet: true
   when: weedd_firewall | bool
+
+- name: Check the settings for backups
+  ansible.builtin.import_tasks: backup_check.yml
+  when: weedd_backup_schedule is truthy
 
 - name: Inspect the host # noqa: command-instead-of-module
   ansible.builtin.shell:
@@ -47,6 +51,14 @@
   register: weedd_host
   changed_when: false
   check_mode: false
+
+# systemd would ignore a schedule that it cannot read, and leave the timer without any.
+- name: Check the schedule for backups
+  ansible.builtin.command:
+    argv: [systemd-analyze, calendar, --, "{{ weedd_backup_schedule }}"]
+  changed_when: false
+  check_mode: false
+  when: weedd_backup_schedule is truthy and inventory_hostname == weedd_backup_node
 
 - name: Find the leader
   ansible.builtin.uri:

@@ -2,6 +2,9 @@
 # Runs after the drain. The keys are removed because they give access to the cluster, and so that
 # nobody starts the node by mistake. The package, configuration and data directories stay.
 
+- name: Remove the timer for backups
+  ansible.builtin.include_tasks: backup_timer_off.yml
+
 - name: Stop and disable weedd
   ansible.builtin.systemd:
     name: weedd.service

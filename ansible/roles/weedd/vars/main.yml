@@ -59,18 +59,26 @@ weedd_same: "{{ weedd_package | basename is match('weedd_' ~ (weedd_host.stdout_
 weedd_leaving_nodes: "{{ (weedd_view.stdout | from_json).nodes | selectattr('url', 'in', weedd_leavers
   | map(attribute='weedd_address') | product([':' ~ weedd_volume_port]) | map('join')) }}"
 
-# The volumes whose primary is on this host. In a whole cluster each volume that is not in shards
-# is in exactly one host's list.
-weedd_node: "{{ (weedd_view.stdout | from_json).nodes
-  | selectattr('url', '==', weedd_address ~ ':' ~ weedd_volume_port) | map(attribute='id') | first | default('') }}"
-weedd_led: "{{ (weedd_view.stdout | from_json).volumes | reject('in', weedd_in_shards)
-  | selectattr('entry.primary', '==', weedd_node)
-  | map(attribute='copies') | flatten | selectattr('node', '==', weedd_node) | map(attribute='report') }}"
-# The volumes that no copy need have whole, and this host's copies of them.
-weedd_in_shards: "{{ (weedd_view.stdout | from_json).volumes | selectattr('entry.coding', 'defined')
-  | rejectattr('entry.coding.stage', '==', 'coding') | list }}"
-weedd_parts: "{{ weedd_in_shards | map(attribute='copies') | flatten
-  | selectattr('node', '==', weedd_node) | map(attribute='report') }}"
+# The host for backups. It is an admin at its own master, and at the others only if they list its address.
+weedd_backup_node: "{{ weedd_backup_host or weedd_members | selectattr('weedd_roles', 'contains', 'master')
+  | map(attribute='inventory_hostname') | first | default('') }}"
+weedd_backup_by_address: "{{ hostvars[weedd_backup_node].weedd_address in weedd_settings.access.admin | default([]) }}"
+weedd_backup_masters: "{{ [weedd_scheme ~ '://'] | product(weedd_masters) | map('join') | join(',')
+  if weedd_backup_by_address | bool else weedd_here }}"
+weedd_backup_env: "{{ weedd_env if weedd_backup_by_address | bool or weedd_scheme == 'http' else weedd_here_env }}"
+# The names under which systemd gives the files for TLS to the backup service. Only root may be able to read them.
+weedd_tls_files:
+  WEED_HTTPS_CLIENT_CA: ca.pem
+  WEED_HTTPS_CLIENT_CERT: client.pem
+  WEED_HTTPS_CLIENT_KEY: client.key
+# Runs a command that writes as the user weedd, and can read those files.
+weedd_as_user:
+  - setpriv
+  - --reuid=weedd
+  - --regid=weedd
+  - --init-groups
+  - --inh-caps=+dac_read_search
+  - --ambient-caps=+dac_read_search
 
 # What happens to SeaweedFS's volumes, and the keys that its processes sign tokens with (after
 # seaweedfs.yml on all hosts).

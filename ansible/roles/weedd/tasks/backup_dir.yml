@@ -1,0 +1,22 @@
+---
+# The files of a backup belong to weedd, whether the timer or backup.yml has written them.
+
+- name: Prepare the backup directory
+  ansible.builtin.shell:
+    cmd: |
+      set -eu
+      dir={{ weedd_backup | quote }}
+      path=$(realpath -m -- "$dir")
+      while [ -n "$path" ]; do
+        if findmnt --fstab --mountpoint "$path" >/dev/null && ! findmnt --mountpoint "$path" >/dev/null; then
+          echo "$path is in /etc/fstab, but is not mounted: backups would go to the disk below it" >&2; exit 1
+        fi
+        path=${path%/*}
+      done
+      writable() { setpriv --reuid=weedd --regid=weedd --init-groups test -w "$dir"; }
+      writable && exit
+      install -d -o weedd -g weedd -m 750 "$dir"
+      writable || { echo "the user weedd may not enter a directory above $dir" >&2; exit 1; }
+      echo prepared
+  register: weedd_backup_dir
+  changed_when: weedd_backup_dir.stdout == 'prepared'
