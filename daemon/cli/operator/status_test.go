@@ -36,6 +36,14 @@ func TestStatusShowsTheClusterAndExitsByIt(t *testing.T) {
 	if out, _, _ := clitest.RunCommand(t, newStatusCommand(), "-m", masters, "--volumes"); !strings.Contains(out, "primary") || !strings.Contains(out, "no report") {
 		t.Errorf("no volumes in\n%s", out)
 	}
+	if strings.Contains(out, "last backup") {
+		t.Errorf("a leader that says nothing of backups seems to have none:\n%s", out)
+	}
+	view.Backup = &cluster.ViewBackup{Last: time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC), AgeSeconds: 5 * 3600}
+	fake.SetView(view)
+	if out, _, _ := clitest.RunCommand(t, newStatusCommand(), "-m", masters); !strings.Contains(out, "  2026-03-01 02:00 UTC, 5 h ago\n") {
+		t.Errorf("no backup in\n%s", out)
+	}
 	many := view
 	for i := range 4 {
 		many.Problems = append(many.Problems, cluster.ViewProblem{Severity: cluster.SeverityWarn, What: fmt.Sprintf("disk %d is full", i), Command: "df -h", On: "host-b"})

@@ -1,0 +1,41 @@
+package masterrole
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"weedd/daemon/datadir"
+	"weedd/volume/vfs"
+)
+
+func TestTheTimeOfTheLastBackupRisesButNotIntoTheFuture(t *testing.T) {
+	t.Parallel()
+	dir := datadir.Unlocked(vfs.OS{}, t.TempDir())
+	if err := dir.Write(datadir.BackupFile, "damaged"); err != nil {
+		t.Fatal(err)
+	}
+	day := func(n int) time.Time { return time.Date(2030, 1, n, 0, 0, 0, 0, time.UTC) }
+	for _, step := range []struct {
+		name            string
+		now, told, want time.Time
+	}{
+		{"a damaged file is no backup", day(5), time.Time{}, time.Time{}},
+		{"the first backup", day(5), day(3), day(3)},
+		{"an older one changes nothing", day(5), day(2), day(3)},
+		{"one from the future is not believed", day(5), day(6), day(3)},
+		{"a clock that is behind sees none", time.Unix(1, 0), day(4), time.Time{}},
+		{"and has lost nothing", day(5), time.Time{}, day(3)},
+		{"a clock that is ahead", day(20), day(19), day(19)},
+		{"hides no later backup once it is right", day(6), day(5), day(5)},
+	} {
+		open := func() *lastBackup {
+			return openLastBackup(dir, func() time.Time { return step.now }, slog.New(slog.DiscardHandler))
+		}
+		b := open()
+		b.raise(step.told)
+		if got, reopened := b.time(), open().time(); !got.Equal(step.want) || !reopened.Equal(step.want) {
+			t.Errorf("%s: got %v, after a restart %v, want %v", step.name, got, reopened, step.want)
+		}
+	}
+}
