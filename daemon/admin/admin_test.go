@@ -332,7 +332,8 @@ func TestOlderMastersAskForAnUpgrade(t *testing.T) {
 		_, err := mixed.Inventory(t.Context())
 		must(t, errors.Join(err, describe(t, mixed, "n1")))
 
-		w.change(func() { w.refusal = cluster.Operation{}.Check() }) // as by an older leader
+		olderLeader := fmt.Errorf("%w: unknown operation, from a newer version; upgrade the masters", volume.ErrBadRequest)
+		w.change(func() { w.refusal = olderLeader })
 		_, atOld := old.Inventory(t.Context())
 		_, atMixed := mixed.Inventory(t.Context())
 		for _, err := range []error{atOld, atMixed, describe(t, old, "n1"), old.Get(t.Context(), "/cluster/self", nil, new(any))} {

@@ -75,13 +75,13 @@ func classify(master string, failed *client.RequestError, contentType string) er
 		return &masterFailure{err: err, lasting: true}
 	}
 	// Released builds have no code for an operation that they do not know, but their words no longer
-	// change. A master finds an unknown field, and a leader behind a newer master finds no operation.
+	// change. The first are a master's, the second those of a leader behind a newer master.
 	badRequest := failed.Status == http.StatusBadRequest
 	switch {
 	case failed.Status == http.StatusNotFound && contentType != "application/json",
 		badRequest && strings.Contains(failed.Text, "operation: json: unknown field"):
 		return &masterFailure{err: fmt.Errorf("%s %w", nameOf(master), ErrUpgrade), lasting: true}
-	case badRequest && strings.Contains(failed.Text, ": 0 operations in one request"):
+	case badRequest && strings.Contains(failed.Text, "unknown operation, from a newer version"):
 		return fmt.Errorf("the leading master %w", ErrUpgrade)
 	case errors.Is(failed, volume.ErrUnauthorized):
 		return &masterFailure{err: failed, lasting: true}
