@@ -94,7 +94,7 @@ func callOperatorRoutes(master, volumeServer caller) {
 		"/vol/grow?count=1&collection=old", "/vol/vacuum?garbageThreshold=0.9", "/vol/status", "/dir/status",
 		"/collection/info?collection=old", "/collection/info?collection=old&detail=true",
 		"/cluster/status", "/cluster/healthz", "/cluster/view", "/cluster/known", "/cluster/events?since=2h&limit=5",
-		"/cluster/traffic?last=10m", "/cluster/gossip", "/raft/stats", "/?q=old&all=1",
+		"/cluster/traffic?last=10m", "/cluster/gossip", "/cluster/self", "/raft/stats", "/?q=old&all=1",
 	} {
 		master.call(200, "GET "+target, "")
 	}
