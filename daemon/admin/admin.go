@@ -122,8 +122,8 @@ func (c *Cluster) Operate(ctx context.Context, op cluster.Operation) (out cluste
 	return out, nil
 }
 
-// Inventory returns all volumes. Now is that of the first page, so every decision before that time is
-// in the result. The other fields are of the last page, so they cover all its volumes.
+// Inventory returns all volumes. Now and Replications are of the first page, so every decision before
+// that time is in the result. Ceiling and MaxVolume are of the last page, so they cover all its volumes.
 func (c *Cluster) Inventory(ctx context.Context) (cluster.Inventory, error) {
 	var all cluster.Inventory
 	for q := (cluster.InventoryQuery{}); ; q.After = all.Volumes[len(all.Volumes)-1].Entry.Volume {
@@ -136,7 +136,7 @@ func (c *Cluster) Inventory(ctx context.Context) (cluster.Inventory, error) {
 	}
 }
 
-// InventoryOf is Inventory for some volumes. Those that do not exist are left out. Without ids it
+// InventoryOf is Inventory for some volumes, without Replications. Those that do not exist are left out. Without ids it
 // returns no volumes.
 func (c *Cluster) InventoryOf(ctx context.Context, ids ...volume.ID) (all cluster.Inventory, err error) {
 	if len(ids) == 0 {
@@ -167,7 +167,7 @@ func (c *Cluster) addPage(ctx context.Context, all *cluster.Inventory, q cluster
 	case all.Cluster != page.Cluster:
 		return fmt.Errorf("the masters belong to two clusters, %s and %s; give only those of one", all.Cluster, page.Cluster)
 	}
-	page.Now, page.Volumes = all.Now, append(all.Volumes, page.Volumes...)
+	page.Now, page.Replications, page.Volumes = all.Now, all.Replications, append(all.Volumes, page.Volumes...)
 	page.Unheard = slices.Compact(slices.Sorted(slices.Values(append(all.Unheard, page.Unheard...))))
 	for id, name := range all.Names {
 		if page.Names == nil {

@@ -143,6 +143,9 @@ func (w *world) Operate(_ context.Context, op cluster.Operation) (cluster.Outcom
 		Cluster: "ours", Now: time.Now(), Ceiling: volume.Key(q.After), Masters: []string{address(1), address(2), address(3)},
 		Unheard: []string{"always", fmt.Sprint(q.After)}, Names: cluster.Names{cluster.NodeID(fmt.Sprint(q.After)): "a"},
 	}
+	if q.After == 0 {
+		page.Replications = []cluster.CollectionReplication{{Collection: "photos"}}
+	}
 	for id := volume.ID(1); id <= volume.ID(w.volumes) && !page.More; id++ {
 		if id > q.After && (q.Volumes == nil || slices.Contains(q.Volumes, id)) {
 			if page.More = len(page.Volumes) == cluster.InventoryPage; !page.More {
@@ -174,6 +177,9 @@ func TestAnInventoryJoinsItsPages(t *testing.T) {
 		must(t, err)
 		if len(all.Volumes) != w.volumes || all.More || all.Now.Sub(began) != time.Second || all.Ceiling != cluster.InventoryPage || len(all.Unheard) != 3 || len(all.Names) != 2 {
 			t.Errorf("%d volumes, of %v, with the ceiling %d, %v and %v", len(all.Volumes), all.Now.Sub(began), all.Ceiling, all.Unheard, all.Names)
+		}
+		if len(all.Replications) != 1 {
+			t.Errorf("the replications are %v", all.Replications)
 		}
 		var many []volume.ID
 		for id := range volume.ID(cluster.InventoryPage + 9) {
