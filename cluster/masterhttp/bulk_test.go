@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -63,18 +62,5 @@ func TestBulkCallsReachTheirNodeAndAreNotCounted(t *testing.T) {
 	}
 	if err := describe(others); !errors.Is(err, volume.ErrUnauthorized) || counted() == 0 {
 		t.Errorf("others get %v, and %v is counted", err, counted())
-	}
-}
-
-func TestOnlyAnAdminMaySendALongOperation(t *testing.T) {
-	t.Parallel()
-	h := newSingle(t).api.Handler()
-	for from, tooLarge := range map[string]bool{thisHost: false, others: true} {
-		r := httptest.NewRequest("POST", "/cluster/operation", strings.NewReader(strings.Repeat(" ", 100<<10)+`{"explain":1}`))
-		r.Header.Set("Content-Type", "application/json")
-		resp, err := fromAddress{from, h}.RoundTrip(r)
-		if err != nil || (resp.StatusCode == http.StatusRequestEntityTooLarge) != tooLarge {
-			t.Errorf("from %s: %s, %v", from, resp.Status, err)
-		}
 	}
 }

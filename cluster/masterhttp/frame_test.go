@@ -179,7 +179,9 @@ func TestWhoMayOperate(t *testing.T) {
 		{"another two at once", "127.0.0.1:5", "application/json", `{"forget":{"volumes":[3]},"explain":3}`, 400},
 		{"what is not known", "127.0.0.1:5", "application/json", `{"dance":{}}`, 400},
 		{"no JSON", "127.0.0.1:5", "application/json", `{`, 400},
-		{"too much", "127.0.0.1:5", "application/json", `{"drain":{"node":"` + strings.Repeat("x", 70<<10) + `"}}`, 413},
+		{"too much", "10.1.2.3:5", "application/json", `{"drain":{"node":"` + strings.Repeat("x", 70<<10) + `"}}`, 413},
+		{"as much from an admin", "127.0.0.1:5", "application/json", `{"drain":{"node":"` + strings.Repeat("x", 70<<10) + `"}}`, 200},
+		{"too much from an admin", "127.0.0.1:5", "application/json", `{"drain":{"node":"` + strings.Repeat("x", 1<<20) + `"}}`, 413},
 	} {
 		r := httptest.NewRequest("POST", "/cluster/operation", strings.NewReader(c.body))
 		r.RemoteAddr = c.from
