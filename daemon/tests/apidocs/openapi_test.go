@@ -99,6 +99,7 @@ func callOperatorRoutes(master, volumeServer caller) {
 		master.call(200, "GET "+target, "")
 	}
 	master.call(200, "POST /cluster/operation", `{"explain":1}`, "Content-Type: application/json")
+	master.call(200, "POST /cluster/operation", `{"inventory":{}}`, "Content-Type: application/json")
 	master.call(400, "POST /cluster/operation", `{}`, "Content-Type: application/json")
 	master.call(204, "DELETE /col/delete?collection=old", "")
 	master.call(400, "DELETE /col/delete?collection=old", "")
