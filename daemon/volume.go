@@ -97,7 +97,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v := d.volume
 	v.remote = volumepeer.NewClient(conns{d.pool}, 0)
 	v.server = server.New(server.Options{
-		Node: d.dir.Node(), Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.remoteShards,
+		Node: d.dir.Node(), Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.remoteShards, Uploads: d.uploads,
 		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
 		Logger: d.log, Tracer: d.tracer, Now: d.clock.Now, HostNow: d.clock.Host, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
 		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate),
@@ -112,7 +112,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
 	})
 	d.closers.push(v.api.Close)
-	v.bulk = localBulk{}
+	v.bulk = localBulk{Logs: v.server.Logs()}
 	forPeers := bulkhttp.Handler{Log: d.log, Stopping: d.stopping}.Before(v.api.PeerHandler(), v.bulk)
 	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.PublicHandler(), false), d.newHTTPServer(forPeers, true)
 	v.startGRPC(d)

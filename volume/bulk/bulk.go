@@ -14,8 +14,9 @@ import (
 // ErrUnavailable if another node, or a later attempt, may succeed. Safe for concurrent use.
 type Logs interface {
 	// Describe returns the state of a copy, once it has everything that was acknowledged before the
-	// call. It tells which of earlier, at most MaxEarlier, are prefixes of the committed log.
-	// Of a volume that is being restored it describes what has arrived, at the primary.
+	// call. It finds the longest of earlier, at most MaxEarlier, that is a prefix of the committed log.
+	// The error is ErrCorrupt if damage prevents that. Of a volume that is being restored it describes
+	// what has arrived.
 	Describe(ctx context.Context, id volume.ID, earlier []volume.LogPrefix) (Description, error)
 
 	// ReadLog writes the bytes of the log between two of its prefixes to w. Every MiB has passed its
@@ -26,6 +27,7 @@ type Logs interface {
 	// ReadFiles writes a new log to w, with every file of the volume that can be read: a super block,
 	// and one record for each file, as weedd would append them. It is for volumes whose own log is of
 	// no use: foreign ones, and those that are damaged on every copy. The same files give the same bytes.
+	// The marks of lost files are kept, and only Describe counts them.
 	ReadFiles(ctx context.Context, id volume.ID, w io.Writer) (Missing, error)
 
 	// DeletedKeys lists the files that were deleted from a volume in SeaweedFS's shards.
@@ -37,9 +39,17 @@ type Logs interface {
 	AppendLog(ctx context.Context, id volume.ID, from volume.LogPrefix, r io.Reader) error
 
 	// PutRecord stores the file of one record, of that many bytes, in a volume that is in use. The file
-	// keeps its name, type, headers and date, and expires about when it would have. Without overwrite, a
-	// file with other bytes under that id is ErrExists.
-	PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, overwrite bool) (volume.PutResult, error)
+	// keeps its name, type, headers and date, and expires about when it would have. Without Overwrite, a
+	// file with other bytes under that id is ErrExists; another cookie always is. An expired file is
+	// ErrNotFound. A manifest is stored like any file, and no chunk is touched.
+	PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, o PutOptions) (volume.PutResult, error)
+}
+
+// PutOptions say how PutRecord stores a file.
+type PutOptions struct {
+	Overwrite bool
+	// DryRun returns the same result and writes nothing. It needs a node with a copy in sync.
+	DryRun bool
 }
 
 // MaxEarlier is the most prefixes that one call of Describe checks.
@@ -50,11 +60,15 @@ type Description struct {
 	// Log is the committed log, and zero for a foreign volume.
 	Log        volume.LogPrefix `json:"log"`
 	Generation uint32           `json:"generation"`
-	// Has says for each of the earlier prefixes whether Log begins with it.
+	// Restoring says that the volume is being restored, so that Log is only what has arrived.
+	Restoring bool `json:"restoring,omitempty"`
+	// Has is true for the longest of the earlier prefixes that Log begins with. Shorter ones are not
+	// checked, because each would cost a read.
 	Has []bool `json:"has,omitempty"`
 	// Files counts the files that are not deleted.
 	Files uint64 `json:"files"`
-	// Lost are the files that were lost with their shards. The log has only their marks.
+	// Lost are the files that were lost with their shards. The log has only their marks. Of a foreign
+	// volume it says which other copies cannot be queried now.
 	Lost Missing `json:"lost,omitzero"`
 
 	// Fingerprint is 0 unless the volume is foreign. While it stays the same, so do the files, except

@@ -37,7 +37,8 @@ type Needle struct {
 	AppendedAt uint64 // ns since 1970; when it was written to the volume
 	Tombstone  bool   // the record deletes Key
 
-	Stamped bool // Modified is the time of the upload, not one that its writer chose; not stored
+	Stamped  bool // Modified is the time of the upload, not one that its writer chose; not stored
+	Restored bool // it comes from a backup, see replica.CompareRestored; not stored
 
 	Long  Long   // the data of a long file, and Data is nil; usually nil
 	Frame *Frame // in which Data lies, or did; nil for none

@@ -400,11 +400,17 @@ func (c *Core) Writable() error {
 		return fmt.Errorf("%w: volume %d is new, and not all of its copies exist yet", volume.ErrUnavailable, c.id)
 	case c.writesPaused():
 		return fmt.Errorf("%w: volume %d: writes are paused while a compaction finishes", volume.ErrUnavailable, c.id)
-	case !c.hasMinCopies():
-		return fmt.Errorf("%w: volume %d has %s in sync and needs %d", volume.ErrUnavailable, c.id,
-			volume.Count(len(c.entry.InSync), "copy"), c.entry.MinCopies())
 	}
-	return nil
+	return c.checkMinCopies()
+}
+
+// checkMinCopies returns an error unless hasMinCopies.
+func (c *Core) checkMinCopies() error {
+	if c.hasMinCopies() {
+		return nil
+	}
+	return fmt.Errorf("%w: volume %d has %s in sync and needs %d", volume.ErrUnavailable, c.id,
+		volume.Count(len(c.entry.InSync), "copy"), c.entry.MinCopies())
 }
 
 // hasMinCopies reports whether enough copies are in sync to acknowledge a write.

@@ -26,13 +26,18 @@ func (r *Replica) decidePut(o *writeOp) (appends bool) {
 		o.res.err = err
 		return false
 	}
+	if o.needle.Restored && (o.after == 0 || !row.Deleted()) { // else the file may have been deleted again
+		o.res.put = volume.PutResult{Checksum: needle.Checksum(o.needle.Data), Size: o.needle.Len()}
+		o.res.put.Unchanged, o.res.err = CompareRestored(r.opts.Log, row, o.needle, !o.createOnly, r.opts.Now())
+		return o.res.err == nil && !o.res.put.Unchanged && !overwritten
+	}
 	h, err := r.opts.Log.ReadHeader(row)
 	if err != nil {
 		o.res.err = err
 		return false
 	}
 	if h.Cookie != o.needle.Cookie {
-		o.res.err = fmt.Errorf("%w: file %d was stored with a different cookie", volume.ErrCookie, o.needle.Key)
+		o.res.err = errOtherCookie(o.needle.Key)
 		return false
 	}
 	same, date := r.compareWithStored(o, row)
@@ -53,6 +58,10 @@ func (r *Replica) decidePut(o *writeOp) (appends bool) {
 		return true
 	}
 	return false
+}
+
+func errOtherCookie(key volume.Key) error {
+	return fmt.Errorf("%w: file %d was stored with a different cookie", volume.ErrCookie, key)
 }
 
 // decideDelete checks what is stored under the key of f, pending records included, and

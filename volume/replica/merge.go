@@ -10,9 +10,9 @@ import (
 	"weedd/volume/progress"
 )
 
-// mergeTimeout is how long Merge waits for copies in sync that make no progress. Too
-// few of them may be left.
-const mergeTimeout = time.Minute
+// commitTimeout is how long a merge or a restore waits for copies in sync that make no progress.
+// Too few of them may be left.
+const commitTimeout = time.Minute
 
 // Merge appends records that only a forked copy has, with new append times, and returns when
 // every copy in sync has them (rule R25). They are the only writes that a forked volume takes,
@@ -22,7 +22,17 @@ func (r *Replica) Merge(ctx context.Context, records []*needle.Needle) error {
 	if err := r.appendMerged(o, records); err != nil {
 		return err
 	}
-	ctx, cancel := progress.Limit(ctx, mergeTimeout)
+	return o.await(ctx, r)
+}
+
+// await waits for the outcome of o at r, for as long as the copies make progress.
+func (o *writeOp) await(ctx context.Context, r *Replica) error {
+	select {
+	case res := <-o.done:
+		return res.err
+	default:
+	}
+	ctx, cancel := progress.Limit(ctx, commitTimeout)
 	defer cancel()
 	defer progress.Watch(ctx, r.LastProgress)()
 	select {

@@ -3,7 +3,10 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"time"
 
+	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store"
 )
@@ -14,25 +17,57 @@ func (r *Replica) compareWithStored(o *writeOp, row store.Row) (same bool, date 
 	if row.Size < 0 {
 		return false, needle.UnknownDate
 	}
-	old, err := r.readStored(o, row)
+	old, err := readStored(r.opts.Log, o.needle, row, r.opts.Now())
 	if err != nil {
 		return false, needle.UnknownDate // a bad record is best replaced
 	}
 	defer old.Release()
-	same = old.Flags == o.needle.Flags && old.TTL == o.needle.TTL && bytes.Equal(old.Name, o.needle.Name) &&
-		bytes.Equal(old.Mime, o.needle.Mime) && bytes.Equal(old.Pairs, o.needle.Pairs) && hasData(old, o.needle.Data)
-	return same, old.Modified
+	return old.Flags == o.needle.Flags && old.TTL == o.needle.TTL && sameFile(old, o.needle), old.Modified
 }
 
-// readStored reads the file at row, the newest record of the key of o. It leaves the data of a
+// CompareRestored decides whether n, which comes from a backup, may replace the newest record of
+// its key, at row. A deleted, expired or lost file is always replaced. same says that the file is
+// there, perhaps with another TTL. The error is volume.ErrCookie, or volume.ErrExists if another
+// version stays.
+func CompareRestored(l Log, row store.Row, n *needle.Needle, overwrite bool, now time.Time) (same bool, err error) {
+	h, err := l.ReadHeader(row)
+	if err != nil {
+		return false, err
+	}
+	old, err := readStored(l, n, row, now)
+	if err == nil {
+		defer old.Release()
+	}
+	switch lost := errors.Is(err, volume.ErrLost); {
+	case lost && h.Cookie == 0: // its cookie was lost with it
+	case h.Cookie != n.Cookie:
+		return false, errOtherCookie(n.Key)
+	case lost, row.Deleted(), err == nil && l.Expired(old, now):
+	case err != nil && !errors.Is(err, volume.ErrCorrupt):
+		return false, err
+	case err == nil && sameFile(old, n):
+		return true, nil
+	case !overwrite:
+		return false, fmt.Errorf("%w: file %d", volume.ErrExists, n.Key)
+	}
+	return false, nil
+}
+
+// readStored reads the file at row, the newest record of the key of n. It leaves the data of a
 // long one on disk if it can, because nobody was charged for it.
-func (r *Replica) readStored(o *writeOp, row store.Row) (*needle.Needle, error) {
+func readStored(l Log, n *needle.Needle, row store.Row, now time.Time) (*needle.Needle, error) {
 	if row.Size > needle.LongPiece && !row.Pending {
-		if n, err := r.opts.Log.Get(o.needle.Key, o.needle.Cookie, r.opts.Now(), false); err == nil {
-			return n, nil
+		if old, err := l.Get(n.Key, n.Cookie, now, false); err == nil {
+			return old, nil
 		}
 	}
-	return r.opts.Log.Read(row)
+	return l.Read(row)
+}
+
+// sameFile reports whether old is n, apart from its date and TTL.
+func sameFile(old, n *needle.Needle) bool {
+	return old.Flags|needle.FlagTTL == n.Flags|needle.FlagTTL && bytes.Equal(old.Name, n.Name) &&
+		bytes.Equal(old.Mime, n.Mime) && bytes.Equal(old.Pairs, n.Pairs) && hasData(old, n.Data)
 }
 
 func hasData(n *needle.Needle, data []byte) bool {

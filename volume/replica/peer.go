@@ -114,6 +114,9 @@ func (p *peer) timedOutLocked(r *Replica, since, now time.Time) bool {
 	}
 	// A large record has to arrive and be written before it is acknowledged.
 	limit := ackTimeout + time.Duration(max(p.nextOffset-p.durable, 0))*time.Second/minFollowerRate
+	if r.core.entry.Restoring != nil {
+		limit += restoreGrace
+	}
 	return now.Sub(p.unackedSince) > limit && now.Sub(since) > limit && now.Sub(p.deliveredAt) > limit && now.UnixNano()-p.lastMessageAt.Load() > int64(limit)
 }
 

@@ -15,8 +15,11 @@ import (
 // returns volume.ErrNotFound only once it is certain that this copy lacks no acknowledged write
 // (rule R12). For that, the primary waits until every copy in sync has confirmed that it still
 // leads; another copy asks the primary how much is committed. If that fails, the error is
-// volume.ErrUnavailable.
+// volume.ErrUnavailable. So it is for every file while the volume is being restored (rule R27).
 func (r *Replica) Get(ctx context.Context, key volume.Key, cookie volume.Cookie, readDeleted bool) (*needle.Needle, error) {
+	if r.entry.Load().Restoring != nil {
+		return nil, ErrRestoring(r.opts.Volume)
+	}
 	// First check whether a newer record is pending: if it is published after
 	// the check, the log finds it. In the other order it might be missed in
 	// between.
@@ -28,6 +31,9 @@ func (r *Replica) Get(ctx context.Context, key volume.Key, cookie volume.Cookie,
 	}
 	if err := r.CatchUp(ctx); err != nil {
 		return nil, fmt.Errorf("read file %d of volume %d: %w", key, r.opts.Volume, err)
+	}
+	if r.entry.Load().Restoring != nil { // the entry may have come meanwhile
+		return nil, ErrRestoring(r.opts.Volume)
 	}
 	return r.readPublished(ctx, key, cookie, readDeleted)
 }

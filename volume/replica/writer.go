@@ -344,9 +344,13 @@ func (r *Replica) checkWritableLocked() error {
 		return err
 	}
 	if r.handingOver {
-		return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, r.opts.Volume)
+		return errHandingOver(r.opts.Volume)
 	}
 	return nil
+}
+
+func errHandingOver(id volume.ID) error {
+	return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, id)
 }
 
 // bufferSizeFor returns the buffer size that encodeBatch may need for the first ops of batch. It
@@ -577,7 +581,9 @@ func (r *Replica) releaseWaitersLocked() {
 	}
 	if i > 0 {
 		r.lastAckAt = time.Now()
-		r.opts.Throttle.observeWrite(r.lastAckAt.Sub(r.waiters[0].appendedAt))
+		if r.core.entry.Restoring == nil { // a restore yields to uploads, and is none
+			r.opts.Throttle.observeWrite(r.lastAckAt.Sub(r.waiters[0].appendedAt))
+		}
 	}
 	left := copy(r.waiters, r.waiters[i:])
 	clear(r.waiters[left:])

@@ -49,7 +49,7 @@ func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, cr
 // Get reads a file; the caller calls Release on it. *volume.ElsewhereError names the nodes
 // to ask if this one has no copy, or its copy cannot answer.
 func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
-	if err := s.volumes.checkNotDeleted(id.Volume); err != nil {
+	if err := s.router.checkNotDeleted(ctx, id.Volume); err != nil {
 		return nil, err
 	}
 	v, err := s.opts.Store.Served(id.Volume)
@@ -67,7 +67,7 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 			return s.Get(ctx, id, readDeleted)
 		}
 	case *foreign.Volume:
-		if s.isLeftover(ctx, id.Volume) {
+		if s.local.isLeftover(ctx, id.Volume) {
 			break
 		}
 		if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {
@@ -179,6 +179,9 @@ func (s *Server) retryGet(ctx context.Context, r *replica.Replica, id volume.Fil
 		n, err := r.Get(ctx, id.Key, id.Cookie, readDeleted)
 		if err == nil || !isRetryable(err) {
 			return n, err
+		}
+		if r.Entry().Restoring != nil { // that may take hours
+			return nil, replica.ErrRestoring(id.Volume)
 		}
 		rep := r.Report()
 		h, inSync, _ := r.Entry().Holder(s.opts.Node)

@@ -166,7 +166,7 @@ func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) ti
 	if err != nil || ctx.Err() != nil {
 		return 0
 	}
-	if !heavy {
+	if !heavy && e.Restoring == nil { // marks of lost files may still arrive
 		if err := v.FindLostFiles(); err != nil {
 			cd.log.Debug("cannot check the volume for lost files yet", "volume", e.Volume, "err", err)
 		}

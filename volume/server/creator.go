@@ -140,6 +140,9 @@ func (cr *creator) mayBeLastCopy(e volume.Entry) bool {
 
 // removeOldCopy deletes an old copy if it is redundant, and else sets it aside with the note why.
 func (cr *creator) removeOldCopy(e volume.Entry, old volume.CopyID, why string) error {
+	if p := cr.volumes.state(e.Volume).drop; p != nil && p.Deleted && p.Copy == old && cr.opts.Ledger.IsOfCluster(e.Volume, old) {
+		return cr.remover.remove(p.Drop) // it is of an earlier life of the volume
+	}
 	d := volume.Drop{Volume: e.Volume, Copy: old, Epoch: e.Epoch, Remaining: e.InSync}
 	if cr.isRedundant(e, d) {
 		return cr.remover.remove(d)

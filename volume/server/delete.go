@@ -184,7 +184,7 @@ func (s *Server) DeleteHere(ctx context.Context, id volume.FileID, after volume.
 
 // deleteLocal deletes from a copy of this node.
 func (s *Server) deleteLocal(ctx context.Context, r *replica.Replica, d volume.Deletions) ([]volume.Deleted, error) {
-	if err := cmp.Or(checkWritable(r), s.reach(d.Volume).Fenced); err != nil {
+	if err := cmp.Or(s.router.checkNotRestoring(ctx, r), checkWritable(r), s.reach(d.Volume).Fenced); err != nil {
 		return nil, err
 	}
 	res, err := r.Delete(ctx, d)

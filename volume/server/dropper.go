@@ -155,7 +155,9 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	switch {
 	case errors.Is(err, volume.ErrNoVolume):
 		if d.VolumeRemoved() {
-			dr.runner.pruneLedger(finalEntry(d.Volume))
+			dr.runner.lock(d.Volume)
+			defer dr.runner.unlock(d.Volume)
+			dr.pruneLedgerLocked(finalEntry(d.Volume))
 		}
 		dr.runner.reportGone(d.Volume)
 		return nil
@@ -173,6 +175,9 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	}
 	dr.runner.lock(d.Volume)
 	defer dr.runner.unlock(d.Volume)
+	if now, err := dr.opts.Store.Served(d.Volume); err != nil || now != served { // a new copy must not be closed in its place
+		return fmt.Errorf("%w: its files were replaced meanwhile", volume.ErrStale)
+	}
 	if r := dr.volumes.copy(d.Volume); r != nil && !d.VolumeRemoved() {
 		if h, _, ok := r.Entry().Holder(dr.opts.Node); ok && h.Copy == d.Copy && r.Entry().Epoch >= d.Epoch {
 			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
@@ -185,13 +190,22 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 		dr.runner.serveLocked(v) // only a copy that runs is reported, and the leader must keep ordering its drop
 		return err
 	}
-	dr.runner.pruneLedger(e)
+	dr.pruneLedgerLocked(e)
 	if other, err := dr.opts.Store.Served(d.Volume); err == nil { // another copy, which was beside it
 		dr.runner.serveLocked(other)
 		return nil
 	}
 	dr.runner.reportGone(d.Volume)
 	return nil
+}
+
+// pruneLedgerLocked is runner.pruneLedger after a drop. The final entry of a volume says nothing of
+// the copies that were created for a later life (rule R6).
+func (dr *dropper) pruneLedgerLocked(e volume.Entry) {
+	if p := dr.volumes.state(e.Volume).drop; p != nil && p.newLife != 0 {
+		e.Version = min(e.Version, p.newLife)
+	}
+	dr.runner.pruneLedger(e)
 }
 
 // closeIfRemoved ends the runtime of the copy that d names if the store no longer has its files.
@@ -239,7 +253,7 @@ func (dr *dropper) dropBeside(ctx context.Context, d volume.Drop, v *store.Volum
 	if err := remove(d); err != nil {
 		return err
 	}
-	dr.runner.pruneLedger(e)
+	dr.pruneLedgerLocked(e)
 	dr.volumes.markChanged(d.Volume)
 	return nil
 }

@@ -210,15 +210,7 @@ func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *foreign.Volume,
 	if err != nil {
 		return err
 	}
-	surveys := [][]foreign.SurveyRow{own.Rows}
-	for _, src := range sources[1:] {
-		rows, err := ad.holders.survey(ctx, e.Volume, src)
-		if err != nil {
-			return err
-		}
-		surveys = append(surveys, rows)
-	}
-	picks, partial, err := foreign.Merge(surveys...)
+	picks, partial, err := ad.holders.mergeSurveys(ctx, e.Volume, own, sources[1:])
 	if err != nil {
 		return err
 	}
@@ -227,11 +219,7 @@ func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *foreign.Volume,
 	}
 	a.Survey, a.Picks = own, picks
 	a.Fetch = func(ctx context.Context, p foreign.Pick) ([]byte, error) {
-		n, err := ad.router.findNode(ctx, e.Volume, sources[p.Source].Node)
-		if err != nil {
-			return nil, err
-		}
-		return ad.opts.Remote.Record(ctx, n, e.Volume, sources[p.Source].Print, p.SurveyRow)
+		return ad.holders.foreignRecord(ctx, e.Volume, sources[p.Source], p.SurveyRow)
 	}
 	return nil
 }

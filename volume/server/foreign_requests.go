@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"weedd/volume"
 	"weedd/volume/store/foreign"
@@ -16,21 +15,6 @@ import (
 func (s *Server) NoForeign() bool {
 	return !slices.ContainsFunc(s.opts.Store.Disks(), func(d volume.DiskReport) bool { return d.Missing }) &&
 		!slices.ContainsFunc(s.opts.Store.ForeignVolumes(), func(v *foreign.Volume) bool { return !s.volumes.isSuperseded(v.ID()) })
-}
-
-// isLeftover reports whether files of SeaweedFS here are left over, as the cluster has the
-// volume elsewhere or has deleted it. Their content may be outdated then. After a start it
-// waits a few seconds for the leader's orders; without them the files are served, which is
-// better than nothing.
-func (s *Server) isLeftover(ctx context.Context, id volume.ID) bool {
-	wait := time.NewTimer(time.Until(s.startedAt.Add(adoptionGrace)))
-	defer wait.Stop()
-	select {
-	case <-s.fullOrders:
-	case <-wait.C:
-	case <-ctx.Done():
-	}
-	return s.volumes.isSuperseded(id) || s.volumes.checkNotDeleted(id) != nil
 }
 
 // explainForeign replaces volume.ErrNoVolume by a clearer error if the volume is here, but only

@@ -62,7 +62,7 @@ func (s *Server) HasHere(ctx context.Context, id volume.FileID) error {
 // putLocal writes to a copy of this node.
 func (s *Server) putLocal(ctx context.Context, r *replica.Replica, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
 	id := r.Entry().Volume
-	if err := cmp.Or(checkWritable(r), s.reach(id).Fenced); err != nil {
+	if err := cmp.Or(s.router.checkNotRestoring(ctx, r), checkWritable(r), s.reach(id).Fenced); err != nil {
 		return volume.PutResult{}, err
 	}
 	res, err := r.Put(ctx, n, createOnly, after)
@@ -122,8 +122,12 @@ func (s *Server) AdvancedHere(id volume.ID) time.Time {
 }
 
 // VerifyHere says how far a copy on this node has got, with the checksum of its bytes
-// below at, or of all committed ones if they are fewer.
+// below at, or of all committed ones if they are fewer. Copy 0 is a foreign one.
 func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (Verification, error) {
+	if v, err := s.opts.Store.Foreign(id); copy == 0 && err == nil {
+		rep := foreignReport(v)
+		return Verification{Foreign: &rep}, nil
+	}
 	r, err := s.volumes.requireCopy(id)
 	if err != nil {
 		return Verification{}, err

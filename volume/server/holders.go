@@ -54,6 +54,28 @@ func (hc *holderClient) survey(ctx context.Context, id volume.ID, src volume.Sou
 	return hc.opts.Remote.Survey(ctx, n, id, src.Print)
 }
 
+// mergeSurveys is foreign.Merge of the foreign copy here, which is source 0, and the others.
+func (hc *holderClient) mergeSurveys(ctx context.Context, id volume.ID, own *foreign.Survey, others []volume.Source) (picks []foreign.Pick, doubtful []volume.Key, err error) {
+	surveys := [][]foreign.SurveyRow{own.Rows}
+	for _, src := range others {
+		rows, err := hc.survey(ctx, id, src)
+		if err != nil {
+			return nil, nil, err
+		}
+		surveys = append(surveys, rows)
+	}
+	return foreign.Merge(surveys...)
+}
+
+// foreignRecord reads a record of the foreign copy src; see Server.RecordHere.
+func (hc *holderClient) foreignRecord(ctx context.Context, id volume.ID, src volume.Source, row foreign.SurveyRow) ([]byte, error) {
+	n, err := hc.router.findNode(ctx, id, src.Node)
+	if err != nil {
+		return nil, err
+	}
+	return hc.opts.Remote.Record(ctx, n, id, src.Print, row)
+}
+
 // fetchRecord reads a record from another copy in sync by e; see replica.Options. Joining copies
 // are asked last: one that was away may have the only good bytes, and cannot join without
 // the repair.

@@ -18,6 +18,8 @@ type Verification struct {
 	BadFiles   bool         `json:"bad_files,omitempty"` // it has damaged files that no holder which is up can repair
 
 	Former []store.Prefix `json:"former,omitempty"` // see store.FormerPrefixes
+
+	Foreign *volume.CopyReport `json:"foreign,omitempty"` // the only field for a foreign copy
 }
 
 // RecordRef names one record of one copy: Length bytes of .dat at Offset, padding included.

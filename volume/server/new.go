@@ -65,6 +65,7 @@ func (s *Server) createParts() {
 	remover := &remover{env: ev, volumes: volumes, holders: s.holders}
 	s.dropper = &dropper{env: ev, volumes: volumes, runner: s.runner, remover: remover, wakeup: newSignal()}
 	s.adopter = &adopter{env: ev, volumes: volumes, router: s.router, holders: s.holders, runner: s.runner, foreignShards: s.foreignShards, wakeup: newSignal()}
+	s.local = &localCopies{env: ev, volumes: volumes, router: s.router, adopter: s.adopter, scrubber: s.scrubber}
 	creator := &creator{env: ev, volumes: volumes, runner: s.runner, remover: remover, holders: s.holders, reporter: s.reporter}
 	joiner := &joiner{env: ev, volumes: volumes, runner: s.runner, creator: creator, holders: s.holders, heavySlot: s.coder.heavySlot}
 	s.reconciler = &reconciler{env: ev, volumes: volumes, router: s.router, runner: s.runner, creator: creator, joiner: joiner, adopter: s.adopter,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
@@ -113,6 +114,8 @@ type Options struct {
 	Remote Remote
 	// Elsewhere lets Store read shards on other nodes; nil if there are none.
 	Elsewhere *Elsewhere
+	// Uploads is charged for the long records of backups and restores; nil is no limit.
+	Uploads *membudget.Uploads
 	// ClusterID is the cluster that the data directory belongs to, "" for none yet.
 	// SetClusterID records it durably. Orders of another cluster are refused.
 	ClusterID    func() string

@@ -27,6 +27,7 @@ func (s *Server) obey(o volume.Orders) {
 		}
 	}
 	for _, e := range o.Entries {
+		s.volumes.noteNewLife(e)
 		s.dropper.revoke(e)
 		s.reconciler.reconcile(e)
 	}

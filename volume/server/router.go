@@ -53,7 +53,7 @@ type target struct {
 // master first. volume.ErrNoVolume means that the masters say so, and volume.ErrReadOnly
 // that the volume is foreign.
 func (rt *router) findPrimary(ctx context.Context, id volume.ID, fresh bool) (target, error) {
-	if err := rt.volumes.checkNotDeleted(id); err != nil {
+	if err := rt.checkNotDeleted(ctx, id); err != nil {
 		return target{}, err
 	}
 	r := rt.volumes.copy(id)
@@ -85,6 +85,31 @@ func (rt *router) findPrimary(ctx context.Context, id volume.ID, fresh bool) (ta
 	}
 	n, err := rt.findNode(ctx, id, e.Primary)
 	return target{entry: e, node: n}, err
+}
+
+// checkNotDeleted is volumeTable.checkNotDeleted. Before it refuses, it asks a master whether the
+// volume was restored since.
+func (rt *router) checkNotDeleted(ctx context.Context, id volume.ID) error {
+	if rt.volumes.checkNotDeleted(id) == nil {
+		return nil
+	}
+	if known, err := rt.locate(ctx, id, false); err == nil {
+		rt.volumes.noteNewLife(known.entry)
+	}
+	return rt.volumes.checkNotDeleted(id)
+}
+
+// checkNotRestoring refuses the copy r, which may be nil, while its volume is being restored (rule
+// R27). Before it refuses, it asks a master whether that has ended.
+func (rt *router) checkNotRestoring(ctx context.Context, r *replica.Replica) error {
+	if r == nil || r.Entry().Restoring == nil {
+		return nil
+	}
+	id := r.Entry().Volume
+	if _, _ = rt.findPrimary(ctx, id, true); r.Entry().Restoring == nil { // r learns the entry
+		return nil
+	}
+	return replica.ErrRestoring(id)
 }
 
 // locate asks a master where a volume is, unless the last response is recent. If that fails,
@@ -262,6 +287,13 @@ func (rt *router) write(ctx context.Context, id volume.ID, do attempt) error {
 	fresh := false
 	for wait := retryMin; ; {
 		t, err := rt.findPrimary(ctx, id, fresh)
+		if err == nil && t.entry.Restoring != nil {
+			if fresh { // that may take hours
+				return cmp.Or(unknown, replica.ErrRestoring(id))
+			}
+			fresh = true
+			continue
+		}
 		if err == nil && (unknown == nil || t.entry.Epoch > lastUnknown) {
 			if err = rt.attemptAt(ctx, t, firstUnknown, do); err == nil {
 				return nil

@@ -28,6 +28,9 @@
 //	adopter            creates copies out of foreign files
 //	creator, joiner    create copies: empty ones, or from shards
 //	reconciler         decides what an entry calls for
+//	localCopies        finds the copy here for requests that are not forwarded
+//	logReader          serves backups, with foreignReader
+//	logWriter          serves restores
 //
 // Locks are taken in this order: that of a volume (runner.lock), that of a copy or of the
 // scrubber, that of the table. The other locks guard a few fields, and nothing waits under them.
@@ -55,6 +58,7 @@ type Server struct {
 	// These answer requests.
 	router        *router
 	holders       *holderClient
+	local         *localCopies
 	foreignShards *foreignShards
 	surveying     chan struct{} // holds a token while a survey runs for another node
 

@@ -47,6 +47,19 @@ func (st *volumeState) lacks(id volume.CopyID) bool {
 	return st.lost != nil && st.lost.Copy == id || st.lostSuccessor != nil && st.lostSuccessor.Copy == id
 }
 
+// isRestoredBy reports whether the volume counts as deleted here, and e is of a later life of it.
+// Such an entry names no copy of the earlier life.
+func (st *volumeState) isRestoredBy(e volume.Entry, self volume.NodeID) bool {
+	if st.drop == nil || !st.drop.VolumeRemoved() || st.drop.newLife != 0 || e.Origin == "" {
+		return false
+	}
+	_, named := e.Names(volume.Holder{Node: self, Copy: st.drop.Copy})
+	if st.copy != nil && !named {
+		_, named = e.Names(st.copy.Self())
+	}
+	return !named
+}
+
 // volumeLock is the lock of one volume. It is held while an entry is obeyed, and while files
 // are created, moved or removed. Each volume has its own, because a disk may be slow.
 type volumeLock struct {
@@ -100,12 +113,16 @@ type pendingDrop struct {
 	silentUntil time.Time     // failures before this time are not worth a warning
 	retryAt     time.Time     // of the next attempt
 	backoff     time.Duration // before retryAt
+	newLife     uint64        // the version of an entry that has restored the removed volume; 0 for none
 }
 
 // order returns the state after the leader has sent d. A repeated order keeps its pause.
 func (p pendingDrop) order(d volume.Drop, now time.Time) pendingDrop {
 	if p.orderedAt.IsZero() {
 		p.silentUntil = now.Add(dropWarnAfter)
+	}
+	if p.Copy != d.Copy {
+		p.newLife = 0 // the restored volume may be deleted in turn
 	}
 	if p.Copy != d.Copy || p.Epoch != d.Epoch || p.VolumeRemoved() != d.VolumeRemoved() {
 		p.retryAt, p.backoff = time.Time{}, 0
@@ -125,7 +142,7 @@ func (p pendingDrop) failed(now time.Time) (pendingDrop, slog.Level) {
 	return p, slog.LevelWarn
 }
 
-// expired reports whether the leader no longer wants the drop. The end of a volume is final.
+// expired reports whether the leader no longer wants the drop. The end of a volume is final for its copies.
 func (p pendingDrop) expired(now time.Time) bool {
 	return !p.VolumeRemoved() && now.Sub(p.orderedAt) > dropExpires
 }

@@ -144,10 +144,32 @@ func (t *volumeTable) knowsNewer(e volume.Entry) bool {
 // checkNotDeleted returns volume.ErrNoVolume if the volume was deleted and a copy of it is
 // still here. Requests for the volume are refused from the order on, including those under way.
 func (t *volumeTable) checkNotDeleted(id volume.ID) error {
-	if drop := t.state(id).drop; drop != nil && drop.VolumeRemoved() {
+	if drop := t.state(id).drop; drop != nil && drop.VolumeRemoved() && drop.newLife == 0 {
 		return fmt.Errorf("%w: volume %d was deleted", volume.ErrNoVolume, id)
 	}
 	return nil
+}
+
+// noteNewLife ends the refusal of requests for a deleted volume if e says that it was restored
+// (rule R27). The old copy learns e first, so it neither leads nor counts as in sync. Its drop
+// stays ordered.
+func (t *volumeTable) noteNewLife(e volume.Entry) {
+	was := t.state(e.Volume)
+	if !was.isRestoredBy(e, t.opts.Node) {
+		return
+	}
+	for _, r := range []*replica.Replica{was.copy, was.successor} {
+		if r != nil {
+			r.Learn(e)
+		}
+	}
+	t.update(e.Volume, func(st *volumeState) {
+		if st.isRestoredBy(e, t.opts.Node) {
+			p := *st.drop
+			p.newLife = e.Version
+			st.drop, st.superseded = &p, st.superseded || p.Copy == 0
+		}
+	})
 }
 
 // isSuperseded reports whether the cluster has a volume of its own in place of the foreign one here.

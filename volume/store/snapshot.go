@@ -23,7 +23,11 @@ func (v *Volume) Snapshot() *snapshot.Snapshot {
 	defer v.mu.Unlock()
 	info := snapshot.Info{
 		Spec: v.Spec(), Version: v.super.Version, Revision: v.super.Revision, Modified: v.modified, Files: v.counts.Files,
-		Dat: v.committed, Idx: v.idxSize + int64(len(v.unflushedRows)), ReadOnly: v.markedReadOnly,
+		Live: v.counts.Files - v.counts.Deleted,
+		Dat:  v.committed, Idx: v.idxSize + int64(len(v.unflushedRows)), ReadOnly: v.markedReadOnly,
+	}
+	if n := len(v.epochs); n > 0 {
+		info.Generation = v.epochs[n-1].Generation
 	}
 	if v.lastPublishedTime > 0 {
 		info.Modified = time.Unix(0, int64(v.lastPublishedTime)) // what is pending came later

@@ -49,14 +49,14 @@ func NewClient(conns Conns, signOfLife time.Duration) *Client {
 // Put asks node to write n, which it does if it leads the volume. Unless the
 // error is volume.ErrOutcomeUnknown, nothing was written.
 func (c *Client) Put(ctx context.Context, node volume.Node, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
-	if createOnly && after == 0 && len(n.Data) > 0 && len(n.Data) <= maxSmallFile && trace.From(ctx) == nil { // a Store carries no trace
+	if createOnly && after == 0 && len(n.Data) > 0 && len(n.Data) <= maxSmallFile && trace.From(ctx) == nil && !n.Restored { // a Store carries neither
 		if res, err := c.storeStreamTo(node.ID).put(ctx, node, id.Volume, n); err != errNoStore {
 			return res, err
 		}
 	}
 	h := &writeHeader{
 		Volume: id.Volume, Key: id.Key, Cookie: id.Cookie, CreateOnly: createOnly, After: after, Flags: n.Flags, Name: n.Name, Mime: n.Mime,
-		Pairs: n.Pairs, Modified: n.Modified, Stamped: n.Stamped, TTL: n.TTL, Size: int64(len(n.Data)),
+		Pairs: n.Pairs, Modified: n.Modified, Stamped: n.Stamped, Restored: n.Restored, TTL: n.TTL, Size: int64(len(n.Data)),
 	}
 	n.Frame.Retain()
 	a, err := c.write(ctx, node, h, n.Data)

@@ -61,6 +61,7 @@ type writeHeader struct {
 	Pairs      []byte        `json:"pairs,omitempty"`
 	Modified   uint64        `json:"modified,omitempty"`
 	Stamped    bool          `json:"stamped,omitempty"`
+	Restored   bool          `json:"restored,omitempty"`
 	TTL        volume.TTL    `json:"ttl"`
 	Size       int64         `json:"size"` // bytes of data in all frames
 }
@@ -108,7 +109,7 @@ func (f *writeFrame) Unframe(b []byte) error {
 // needle returns the needle that the header describes, without its data.
 func (h *writeHeader) needle() *needle.Needle {
 	return &needle.Needle{Key: h.Key, Cookie: h.Cookie, Flags: h.Flags, Name: h.Name, Mime: h.Mime, Pairs: h.Pairs,
-		Modified: h.Modified, Stamped: h.Stamped, TTL: h.TTL}
+		Modified: h.Modified, Stamped: h.Stamped, Restored: h.Restored, TTL: h.TTL}
 }
 
 func (h *writeHeader) id() volume.FileID {

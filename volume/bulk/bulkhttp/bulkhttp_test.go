@@ -65,7 +65,7 @@ func TestEveryCallArrivesAndReturnsUnchanged(t *testing.T) {
 			return nil, n.AppendLog(ctx, 7, from, bytes.NewReader(data))
 		}},
 		"PutRecord": {`{"unchanged":true,"size":3}`, func(ctx context.Context, n bulkhttp.Node, _ io.Writer) (any, error) {
-			return n.PutRecord(ctx, 7, bytes.NewReader(data), 1000, true)
+			return n.PutRecord(ctx, 7, bytes.NewReader(data), 1000, bulk.PutOptions{Overwrite: true, DryRun: true})
 		}},
 		"ListFiles": {`{"files":[{"fid":"7,01","name":"ä"}],"next":5}`, func(ctx context.Context, n bulkhttp.Node, _ io.Writer) (any, error) {
 			return n.ListFiles(ctx, 7, bulk.ListQuery{From: 3, Limit: 9, Filter: bulk.Filter{Name: "a&b=%;+ ä\x7f*"}})

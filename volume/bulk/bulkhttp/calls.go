@@ -63,7 +63,7 @@ var callHandlers = map[string]callHandler{
 		return nil, c.node.AppendLog(ctx, c.volume, a.From, c.in)
 	}),
 	"put-record": withArgs(func(ctx context.Context, c received, a recordArgs) (any, error) {
-		return c.node.PutRecord(ctx, c.volume, c.in, a.Length, a.Overwrite)
+		return c.node.PutRecord(ctx, c.volume, c.in, a.Length, bulk.PutOptions{Overwrite: a.Overwrite, DryRun: a.DryRun})
 	}),
 	"list-files": withArgs(func(ctx context.Context, c received, q bulk.ListQuery) (any, error) {
 		return c.node.ListFiles(ctx, c.volume, q)
@@ -96,6 +96,7 @@ type logArgs struct {
 type recordArgs struct {
 	Length    int64 `json:"length"`
 	Overwrite bool  `json:"overwrite,omitempty"`
+	DryRun    bool  `json:"dry_run,omitempty"`
 }
 
 type chunksArgs struct {
@@ -131,8 +132,8 @@ func (send Sender) AppendLog(ctx context.Context, id volume.ID, from volume.LogP
 }
 
 // PutRecord implements bulk.Logs.
-func (send Sender) PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, overwrite bool) (put volume.PutResult, err error) {
-	err = send(ctx, Call{Volume: id, Name: "put-record", Args: recordArgs{length, overwrite}, In: io.LimitReader(record, length), Result: &put})
+func (send Sender) PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, o bulk.PutOptions) (put volume.PutResult, err error) {
+	err = send(ctx, Call{Volume: id, Name: "put-record", Args: recordArgs{length, o.Overwrite, o.DryRun}, In: io.LimitReader(record, length), Result: &put})
 	return put, err
 }
 

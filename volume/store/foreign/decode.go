@@ -1,7 +1,6 @@
 package foreign
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -80,15 +79,7 @@ func (v *Volume) FetchSuperBlock(ctx context.Context, remote erasure.Remote) err
 
 // Picks lists the files that are not deleted. It reads all of them.
 func (d *Decoding) Picks(ctx context.Context) ([]Pick, error) {
-	var picks []Pick
-	d.v.mu.Lock() // nothing is deleted meanwhile
-	for key, at := range d.v.files.Load().Index.All() {
-		if at.Live() {
-			picks = append(picks, Pick{1, SurveyRow{Key: key, Offset: at.Offset(), Size: at.Size()}})
-		}
-	}
-	d.v.mu.Unlock()
-	slices.SortFunc(picks, func(a, b Pick) int { return cmp.Compare(a.Offset, b.Offset) })
+	picks := d.v.livePicks(1)
 	for i := range picks {
 		p := &picks[i]
 		rec, err := d.Record(ctx, *p)

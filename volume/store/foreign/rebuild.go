@@ -110,10 +110,22 @@ func (b *rebuilder) sortedPicks() []Pick {
 			picks = append(picks, Pick{0, r})
 		}
 	}
-	slices.SortFunc(picks, func(x, y Pick) int {
-		return cmp.Or(cmp.Compare(x.Time, y.Time), cmp.Compare(x.Source, y.Source), cmp.Compare(x.Offset, y.Offset), cmp.Compare(x.Key, y.Key))
-	})
+	slices.SortFunc(picks, comparePicks)
 	return picks
+}
+
+// comparePicks orders records by their age.
+func comparePicks(x, y Pick) int {
+	return cmp.Or(cmp.Compare(x.Time, y.Time), cmp.Compare(x.Source, y.Source), cmp.Compare(x.Offset, y.Offset), cmp.Compare(x.Key, y.Key))
+}
+
+// appendTime returns the time that a record of v with this append time gets in a log of ours.
+// Records of old versions do not say when they were written: not later than the file's own time.
+func (v *Volume) appendTime(recorded uint64) uint64 {
+	if recorded == 0 {
+		return uint64(min(v.header.Modified.UnixNano(), v.opts.Now().UnixNano()))
+	}
+	return min(recorded, v.latestPlausibleTime())
 }
 
 // checkSpace returns an error if the new files would fill the disk.
@@ -142,13 +154,7 @@ func (b *rebuilder) addRecord(ctx context.Context, p Pick) error {
 		}
 		n.Tombstone = false
 	}
-	// Records of old versions do not say when they were written: not later than
-	// the file's own time.
-	n.AppendedAt = min(p.Time, b.v.latestPlausibleTime())
-	if p.Time == 0 {
-		n.AppendedAt = uint64(min(b.v.header.Modified.UnixNano(), b.v.opts.Now().UnixNano()))
-	}
-	n.AppendedAt = max(n.AppendedAt, b.last+1)
+	n.AppendedAt = max(b.v.appendTime(p.Time), b.last+1)
 	row := format.Row{Key: p.Key, Offset: b.end, Size: int32(n.BodySize(needle.V3))}
 	if n.Tombstone {
 		row.Size = -1

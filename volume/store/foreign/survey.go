@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/store/format"
 )
 
@@ -118,6 +119,7 @@ func (s *surveyor) walk(ctx context.Context) error {
 		if n%1024 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
+		progress.Made(ctx)
 		pos := w.Pos
 		rec, err := w.Next()
 		if errors.Is(err, format.ErrEnd) {

@@ -4,7 +4,7 @@
 // removal of SeaweedFS's read-only mark.
 //
 //   - Reading: volume.go has the type, load.go builds its index, shards.go opens SeaweedFS's shards,
-//     and backup.go gives out its files. compaction.go finishes what SeaweedFS began.
+//     and backup.go and files.go give out its files. compaction.go finishes what SeaweedFS began.
 //   - Changes: deletions.go, hold.go and mark.go.
 //   - Adoption: survey.go lists the records, merge.go joins the lists of several copies, decode.go
 //     reads shards, and adopt.go and rebuild.go make a copy of ours. leftover.go is for files that

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
@@ -101,22 +102,7 @@ func (s *Snapshot) walkAfter(ctx context.Context, since uint64) (int64, error) {
 // valid until do returns. Expired files are left out. reserve is called before a file is
 // read into memory.
 func (s *Snapshot) Needles(ctx context.Context, reserve func(size int64) error, do func(n *needle.Needle) error) error {
-	live := s.src.Files.Index
-	if !s.foreign { // the index of the volume goes on changing
-		live = index.New(int(s.Idx / format.RowSize))
-		err := s.eachRow(func(r format.Row) error {
-			live.Apply(r)
-			return ctx.Err()
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return s.eachRow(func(r format.Row) error {
-		p, base := live.Locate(r.Key)
-		if !p.Live() || p.Offset()+base != r.Offset || p.Size() != r.Size {
-			return ctx.Err()
-		}
+	return s.LiveRows(ctx, func(r format.Row) error {
 		if err := reserve(int64(r.Size)); err != nil {
 			return err
 		}
@@ -135,6 +121,31 @@ func (s *Snapshot) Needles(ctx context.Context, reserve func(size int64) error, 
 		return errors.Join(ctx.Err(), do(n))
 	})
 }
+
+// LiveRows calls do with the rows of the files that are live in s, in the order of .idx.
+func (s *Snapshot) LiveRows(ctx context.Context, do func(r format.Row) error) error {
+	live := s.src.Files.Index
+	if !s.foreign { // the index of the volume goes on changing
+		live = index.New(int(s.Idx / format.RowSize))
+		err := s.eachRow(func(r format.Row) error {
+			live.Apply(r)
+			return ctx.Err()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return s.eachRow(func(r format.Row) error {
+		p, base := live.Locate(r.Key)
+		if !p.Live() || p.Offset()+base != r.Offset || p.Size() != r.Size {
+			return ctx.Err()
+		}
+		return do(r)
+	})
+}
+
+// ExpiresAt returns when a file of s expires; zero for never.
+func (s *Snapshot) ExpiresAt(n *needle.Needle) time.Time { return s.src.Reader.ExpiresAt(n) }
 
 func (s *Snapshot) eachRow(do func(r format.Row) error) error {
 	width, decode := format.RowWidth(s.Wide), format.DecodeRow

@@ -27,6 +27,10 @@ type Info struct {
 	Wide     bool      // the rows of .idx have 5-byte offsets
 	ReadOnly bool      // as the volume info of SeaweedFS says
 	Rebuilt  bool      // .idx lacks rows; those of the snapshot come from the index in memory
+
+	// These are set for a copy of ours.
+	Generation uint32
+	Live       uint64 // files that are not deleted
 }
 
 // Source is the volume that a snapshot is of.
@@ -131,36 +135,7 @@ func (s *Snapshot) Grow() (bool, error) {
 // which are valid until do returns. In a copy of ours they are checked against what was
 // appended; if they differ the error is a *volume.CorruptError.
 func (s *Snapshot) ReadDat(from int64, do func(p []byte) error) error {
-	if from >= s.Dat {
-		return nil
-	}
-	n, buf := needle.Get(format.SumBlock)
-	defer n.Release()
-	for at := from - from%format.SumBlock; at < s.Dat; at += format.SumBlock {
-		p := buf[:min(format.SumBlock, s.Dat-at)]
-		if _, err := s.datFile.ReadAt(p, at); err != nil {
-			return fmt.Errorf("read volume %d at %d: %w", s.src.ID, at, err)
-		}
-		if !s.matchesSum(at, p) {
-			if d, ok := s.datFile.(*datfile.File); ok && d.InShards(at) { // a shard may be bad
-				if _, err := d.ReadChecked(p, at); err != nil {
-					return fmt.Errorf("read volume %d at %d: %w", s.src.ID, at, err)
-				}
-			}
-		}
-		if !s.matchesSum(at, p) {
-			return &volume.CorruptError{Volume: s.src.ID, Offset: at, Reason: "the MiB that starts there differs from what was written"}
-		}
-		if err := do(p[max(from-at, 0):]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// matchesSum compares the MiB at an offset with its sum, if there is one.
-func (s *Snapshot) matchesSum(at int64, p []byte) bool {
-	return s.sums.End == 0 || s.sums.Matches(p, at)
+	return s.ReadRange(from, s.Dat, do)
 }
 
 // ReadIdx calls do with the bytes of .idx, as ReadDat does.

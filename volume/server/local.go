@@ -1,0 +1,158 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+	"weedd/volume/store/foreign"
+)
+
+// localCopies finds the copy on this node for requests that are not forwarded.
+type localCopies struct {
+	*env
+	volumes  *volumeTable
+	router   *router
+	adopter  *adopter
+	scrubber *scrubber
+}
+
+// find returns the copy of a volume, unless it may lack acknowledged writes. The volume may be
+// one that is being restored.
+func (lc *localCopies) find(ctx context.Context, id volume.ID) (store.Served, error) {
+	if err := lc.router.checkNotDeleted(ctx, id); err != nil {
+		return nil, err
+	}
+	v, err := lc.opts.Store.Served(id)
+	if err != nil {
+		return nil, err
+	}
+	if reach := v.Health(); reach.Unreadable {
+		return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, reach.Fenced)
+	}
+	r := lc.volumes.copy(id)
+	if r == nil {
+		switch v.(type) {
+		case *store.Volume: // its copy does not run, or not yet
+			if lc.adopter.awaitCopy(ctx, id) {
+				return lc.find(ctx, id)
+			}
+		case *foreign.Volume:
+			if !lc.isLeftover(ctx, id) {
+				return v, nil
+			}
+		}
+		return nil, fmt.Errorf("%w: volume %d is kept by other nodes", volume.ErrNoVolume, id)
+	}
+	if r.SyncState() == replica.SyncUnknown {
+		_, _ = lc.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
+	}
+	if r.SyncState() == replica.SyncBehind || r.Self().Copy != v.CopyID() {
+		return nil, fmt.Errorf("%w: volume %d: the copy on this node is catching up", volume.ErrUnavailable, id)
+	}
+	return v, nil
+}
+
+// findReadable is find for a volume that serves files.
+func (lc *localCopies) findReadable(ctx context.Context, id volume.ID) (store.Served, error) {
+	v, err := lc.find(ctx, id)
+	if err == nil {
+		err = lc.router.checkNotRestoring(ctx, lc.volumes.copy(id))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+// findCaughtUp is findReadable, once the copy has committed all that was acknowledged before the call.
+func (lc *localCopies) findCaughtUp(ctx context.Context, id volume.ID) (store.Served, error) {
+	return lc.awaitCopy(ctx, id, lc.findReadable, func(ctx context.Context, r *replica.Replica, _ store.Served) error {
+		return cmp.Or(r.CatchUp(ctx), lc.router.checkNotRestoring(ctx, r)) // the entry may have come meanwhile
+	})
+}
+
+// findCommitted is findCaughtUp for backups and restores. Of a volume that is being restored, it
+// waits until all that has arrived is committed.
+func (lc *localCopies) findCommitted(ctx context.Context, id volume.ID) (v store.Served, restoring bool, err error) {
+	ctx, cancel := lc.router.limitHold(ctx)
+	defer cancel()
+	v, err = lc.awaitCopy(ctx, id, lc.find, func(ctx context.Context, r *replica.Replica, v store.Served) error {
+		restoring = lc.router.checkNotRestoring(ctx, r) != nil
+		e, end := r.Entry(), v.End()
+		switch {
+		case restoring && e.State == volume.StateNew:
+			return fmt.Errorf("%w: not all of its copies exist yet", volume.ErrUnavailable)
+		case isOnlyCopy(e, r) && v.Committed() >= end:
+			return nil
+		}
+		err := r.CatchUp(ctx)
+		if restoring = restoring || r.Entry().Restoring != nil; err == nil && restoring && v.Committed() < end {
+			err = fmt.Errorf("%w: not all of its copies have the last records yet", volume.ErrUnavailable)
+		}
+		return err
+	})
+	return v, restoring, err
+}
+
+// isOnlyCopy reports whether no other copy than r can have acknowledged anything. r then need not
+// lead to know its length. So it may be frozen, and a backup after a restart begins no new epochs.
+func isOnlyCopy(e volume.Entry, r *replica.Replica) bool {
+	return len(e.InSync) == 1 && e.InSync[0] == r.Self() && len(e.Joining) == 0 && e.Restoring == nil && r.Report().Epoch != 0
+}
+
+// awaitCopy returns what find returns, once check accepts it. The request is held while the error of
+// check is worth a retry. A foreign volume is not checked.
+func (lc *localCopies) awaitCopy(ctx context.Context, id volume.ID, find func(context.Context, volume.ID) (store.Served, error),
+	check func(context.Context, *replica.Replica, store.Served) error,
+) (store.Served, error) {
+	held, cancel := lc.router.limitHold(ctx)
+	defer cancel()
+	for wait := retryMin; ; ctx = held {
+		v, err := find(ctx, id)
+		if err != nil || v.CopyID() == 0 {
+			return v, err
+		}
+		err = volume.ErrClosed
+		if r := lc.volumes.copy(id); r != nil && r.Self().Copy == v.CopyID() {
+			err = check(ctx, r, v)
+		}
+		if err == nil {
+			return v, nil
+		}
+		if !isRetryable(err) || !lc.router.awaitRetry(held, id, &wait) {
+			return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, err)
+		}
+		_, _ = lc.router.findPrimary(held, id, true) // the outcome does not matter: what could not be learned is asked again
+	}
+}
+
+// isLeftover reports whether files of SeaweedFS here are left over, as the cluster has the
+// volume elsewhere or has deleted it. Their content may be outdated then. After a start it
+// waits a few seconds for the leader's orders; without them the files are served, which is
+// better than nothing.
+func (lc *localCopies) isLeftover(ctx context.Context, id volume.ID) bool {
+	wait := time.NewTimer(time.Until(lc.startedAt.Add(adoptionGrace)))
+	defer wait.Stop()
+	select {
+	case <-lc.fullOrders:
+	case <-wait.C:
+	case <-ctx.Done():
+	}
+	return lc.volumes.isSuperseded(id) || lc.volumes.checkNotDeleted(id) != nil
+}
+
+// repairIfCorrupt is Server.RepairIfCorrupt.
+func (lc *localCopies) repairIfCorrupt(id volume.ID, err error) {
+	if !errors.Is(err, volume.ErrCorrupt) {
+		return
+	}
+	lc.metrics.corrupt.Inc()
+	lc.log.Error("cannot read all of the volume's files from this copy", "volume", id, "err", err)
+	lc.scrubber.repairLater(id, err)
+}

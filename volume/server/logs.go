@@ -1,0 +1,259 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/progress"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/logstream"
+	"weedd/volume/store/snapshot"
+)
+
+// logStallLimit is how long a backup may leave a piece of a log untaken. Its open files would
+// otherwise keep the space of a compacted or deleted volume.
+const logStallLimit = 2 * time.Minute
+
+// Logs returns the copies of this node, for backups and restores.
+func (s *Server) Logs() bulk.Logs {
+	return struct {
+		*logReader
+		*logWriter
+	}{
+		&logReader{env: s.env, local: s.local, holders: s.holders, foreign: &foreignReader{env: s.env, router: s.router, holders: s.holders, shards: s.foreignShards}},
+		&logWriter{env: s.env, volumes: s.volumes, router: s.router, local: s.local, put: s.Put},
+	}
+}
+
+// logReader is the half of bulk.Logs that backups use.
+type logReader struct {
+	*env
+	local   *localCopies
+	holders *holderClient
+	foreign *foreignReader
+}
+
+// Describe implements bulk.Logs.
+func (lr *logReader) Describe(ctx context.Context, id volume.ID, earlier []volume.LogPrefix) (d bulk.Description, err error) {
+	if len(earlier) > bulk.MaxEarlier {
+		return d, fmt.Errorf("%w: %d earlier prefixes, and at most %d are checked", volume.ErrBadRequest, len(earlier), bulk.MaxEarlier)
+	}
+	served, restoring, err := lr.local.findCommitted(ctx, id)
+	switch v := served.(type) {
+	case *foreign.Volume:
+		d, err = lr.foreign.describe(ctx, v)
+		d.Has = make([]bool, len(earlier))
+	case *store.Volume:
+		d, err = describeCopy(v, earlier, restoring)
+		lr.local.repairIfCorrupt(id, err)
+	}
+	return d, bulkError(err)
+}
+
+// describeCopy describes a copy of ours. It opens no file if the log is one of earlier.
+func describeCopy(v *store.Volume, earlier []volume.LogPrefix, restoring bool) (d bulk.Description, err error) {
+	snap := v.Snapshot()
+	if len(earlier) > 0 && !slices.Contains(earlier, snap.Log()) {
+		if snap, err = v.OpenSnapshot(); err != nil {
+			return d, err
+		}
+		defer snap.Close() // it was only read
+	}
+	d = bulk.Description{Log: snap.Log(), Generation: snap.Generation, Files: snap.Live, Restoring: restoring}
+	if d.Has, err = markLongestPrefix(snap, earlier); err != nil || restoring {
+		return d, err
+	}
+	if err := v.FindLostFiles(); err != nil {
+		return d, fmt.Errorf("%w: %v", volume.ErrUnavailable, err)
+	}
+	for _, id := range v.LostFiles() {
+		d.Lost.Add(id.String())
+		d.Lost.Why = "lost with damaged shards"
+	}
+	return d, nil
+}
+
+// markLongestPrefix returns bulk.Description.Has.
+func markLongestPrefix(snap *snapshot.Snapshot, earlier []volume.LogPrefix) ([]bool, error) {
+	has := make([]bool, len(earlier))
+	for _, p := range slices.SortedFunc(slices.Values(earlier), func(a, b volume.LogPrefix) int { return cmp.Compare(b.End, a.End) }) {
+		ok, err := snap.Has(p)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			for i := range earlier {
+				has[i] = earlier[i] == p
+			}
+			break
+		}
+	}
+	return has, nil
+}
+
+// ReadLog implements bulk.Logs.
+func (lr *logReader) ReadLog(ctx context.Context, id volume.ID, from, to volume.LogPrefix, w io.Writer) error {
+	if from.End < 0 || from.End > to.End {
+		return fmt.Errorf("%w: a log cannot be read from offset %d to %d", volume.ErrBadRequest, from.End, to.End)
+	}
+	served, err := lr.local.find(ctx, id)
+	if err == nil && served.Committed() < to.End { // another copy may have described it
+		served, _, err = lr.local.findCommitted(ctx, id)
+	}
+	if err != nil {
+		return bulkError(err)
+	}
+	v, ours := served.(*store.Volume)
+	if !ours {
+		return fmt.Errorf("%w: volume %d is foreign, so only its files can be read", volume.ErrStale, id)
+	}
+	snap, err := v.OpenSnapshot()
+	if err != nil {
+		return bulkError(err)
+	}
+	defer snap.Close() // it was only read
+	out := &backupWriter{env: lr.env, ctx: ctx, w: w, snapshot: snap}
+	if err = checkPrefixes(id, snap, from, to); err == nil {
+		err = snap.ReadRange(from.End, to.End, out.write)
+	}
+	if out.err == nil {
+		lr.local.repairIfCorrupt(id, err)
+	}
+	return cmp.Or(out.err, bulkError(err))
+}
+
+// checkPrefixes returns volume.ErrStale unless the log begins with each of the prefixes.
+func checkPrefixes(id volume.ID, snap *snapshot.Snapshot, prefixes ...volume.LogPrefix) error {
+	for _, p := range prefixes {
+		if ok, err := snap.Has(p); err != nil || !ok {
+			return cmp.Or(err, fmt.Errorf("%w: the first %d bytes of volume %d are not the requested ones; it may have been compacted", volume.ErrStale, p.End, id))
+		}
+	}
+	return nil
+}
+
+// ReadFiles implements bulk.Logs.
+func (lr *logReader) ReadFiles(ctx context.Context, id volume.ID, w io.Writer) (missing bulk.Missing, err error) {
+	out := &backupWriter{env: lr.env, ctx: ctx, w: w}
+	served, restoring, err := lr.local.findCommitted(ctx, id)
+	if restoring {
+		return missing, replica.ErrRestoring(id)
+	}
+	switch v := served.(type) {
+	case *foreign.Volume:
+		missing, err = lr.foreign.writeFiles(ctx, v, out)
+	case *store.Volume:
+		missing, err = lr.writeFiles(ctx, v, out)
+	}
+	return missing, cmp.Or(out.err, bulkError(err))
+}
+
+// writeFiles writes the files of a copy of ours as a new log.
+func (lr *logReader) writeFiles(ctx context.Context, v *store.Volume, out *backupWriter) (bulk.Missing, error) {
+	snap, err := v.OpenSnapshot()
+	if err != nil {
+		return bulk.Missing{}, err
+	}
+	defer snap.Close() // it was only read
+	out.snapshot = snap
+	id := v.ID()
+	c := logstream.Copy{
+		ID: id, Snapshot: snap, Super: format.SuperBlock{Placement: v.SuperBlockPlacement(), TTL: snap.Spec.TTL, Revision: snap.Revision},
+		Damaged: func(err error) { lr.local.repairIfCorrupt(id, err) },
+		Fetch: func(ctx context.Context, offset, length int64) ([]byte, error) {
+			ctx, cancel := progress.Limit(ctx, repairTimeout)
+			defer cancel()
+			record, err := lr.holders.fetchRecord(ctx, lr.holders.router.newestEntry(id), snap.Generation, offset, length)
+			if errors.Is(err, store.ErrOthersDown) { // the other files are not to wait for them
+				err = fmt.Errorf("%w: %v", volume.ErrCorrupt, err)
+			}
+			return record, err
+		},
+	}
+	return logstream.WriteFiles(ctx, out, c.Source(ctx), lr.reserveMemory)
+}
+
+// DeletedKeys implements bulk.Logs.
+func (lr *logReader) DeletedKeys(ctx context.Context, id volume.ID) ([]volume.Key, error) {
+	served, err := lr.local.find(ctx, id)
+	if err != nil {
+		return nil, bulkError(err)
+	}
+	v := store.AsForeignShards(served)
+	if v == nil {
+		return nil, fmt.Errorf("%w: volume %d is not in SeaweedFS's shards", volume.ErrStale, id)
+	}
+	keys, err := lr.foreign.deletedKeys(ctx, v)
+	return keys, bulkError(err)
+}
+
+// backupWriter passes bytes to a backup, at the rate of repairs.
+type backupWriter struct {
+	*env
+	ctx      context.Context
+	w        io.Writer
+	snapshot *snapshot.Snapshot // is closed if w stalls; may be nil
+	err      error              // of a write
+}
+
+// Write implements io.Writer.
+func (bw *backupWriter) Write(p []byte) (int, error) {
+	for piece := range slices.Chunk(p, format.SumBlock) {
+		if err := bw.write(piece); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+// write writes a MiB at most.
+func (bw *backupWriter) write(p []byte) error {
+	bw.throttle.Wait(bw.ctx, int64(len(p)))
+	if bw.err = context.Cause(bw.ctx); bw.err != nil {
+		return bw.err
+	}
+	closed := make(chan struct{})
+	stall := time.AfterFunc(logStallLimit, func() {
+		defer close(closed)
+		if bw.snapshot != nil {
+			_ = bw.snapshot.Close() // it was only read
+		}
+	})
+	if _, bw.err = bw.w.Write(p); !stall.Stop() {
+		<-closed
+		bw.err = fmt.Errorf("%w: the backup took no data for %v", volume.ErrUnavailable, logStallLimit)
+	}
+	return bw.err
+}
+
+// bulkError returns err as bulk.Logs promises it: as volume.ErrUnavailable if another node or a
+// later attempt may succeed.
+func bulkError(err error) error {
+	if volume.IsAny(err, volume.ErrNotPrimary, volume.ErrOutcomeUnknown, volume.ErrClosed, volume.ErrBusy, os.ErrClosed) {
+		return fmt.Errorf("%w: %v", volume.ErrUnavailable, err)
+	}
+	return err
+}
+
+// reserveMemory is a logstream.Memory that charges the budget of uploads.
+func (ev *env) reserveMemory(ctx context.Context, n int64) (release func(), err error) {
+	if ev.opts.Uploads == nil {
+		return func() {}, nil
+	}
+	charge, err := ev.opts.Uploads.AdmitWhole(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	return charge.End, nil
+}

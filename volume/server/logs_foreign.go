@@ -1,0 +1,251 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"syscall"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/erasure"
+	"weedd/volume/needle"
+	"weedd/volume/progress"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/logstream"
+	"weedd/volume/store/reader"
+)
+
+// foreignReader reads foreign volumes for backups, together with the other nodes that have files of them.
+type foreignReader struct {
+	*env
+	router  *router
+	holders *holderClient
+	shards  *foreignShards
+}
+
+// foreignCopies are the copies of a foreign volume that is not in shards.
+type foreignCopies struct {
+	distinct []volume.Source // one for each fingerprint; the copy on this node is the first
+	twins    []volume.Source // other copies with the fingerprint of the first
+	skipped  []volume.NodeID // nodes whose copies cannot be used
+	why      []string        // for each of them
+}
+
+func (c *foreignCopies) skip(node volume.NodeID, why error) {
+	c.skipped = append(c.skipped, node)
+	c.why = append(c.why, fmt.Sprintf("the copy on node %s may have more files, and is left out: %v", node, why))
+}
+
+// fingerprint is the same on every node that finds the same copies.
+func (c *foreignCopies) fingerprint() uint64 {
+	h := fnv.New64a() // a hash never fails
+	for _, src := range slices.SortedFunc(slices.Values(c.distinct), func(a, b volume.Source) int { return cmp.Compare(a.Print, b.Print) }) {
+		h.Write(binary.BigEndian.AppendUint64(nil, src.Print))
+	}
+	for _, node := range c.skipped {
+		h.Write([]byte(node))
+	}
+	return h.Sum64()
+}
+
+// describe is Describe for a foreign volume.
+func (fr *foreignReader) describe(ctx context.Context, v *foreign.Volume) (d bulk.Description, err error) {
+	if v.IsErasureCoded() {
+		keys, err := fr.deletedKeys(ctx, v)
+		if err != nil {
+			return d, err
+		}
+		d.Fingerprint, d.Deleted = foreignReport(v).Print(), uint64(len(keys))
+	} else {
+		copies, err := fr.findCopies(ctx, v)
+		if err != nil {
+			return d, err
+		}
+		d.Fingerprint, d.Lost.Why = copies.fingerprint(), strings.Join(copies.why, "; ")
+	}
+	stats := v.Stats()
+	d.Files = stats.Files - stats.Deleted
+	return d, nil
+}
+
+// findCopies queries the other nodes that the masters know to have files of v.
+func (fr *foreignReader) findCopies(ctx context.Context, v *foreign.Volume) (c foreignCopies, err error) {
+	own := foreignReport(v)
+	c.distinct = []volume.Source{{Node: fr.opts.Node, Print: own.Print()}}
+	known, err := fr.router.locate(ctx, v.ID(), false)
+	switch e := known.entry; {
+	case err != nil && !errors.Is(err, volume.ErrNoVolume):
+		return c, err
+	case err != nil, v.Disowned(): // the other copies are like this one
+		return c, nil
+	case !e.Foreign() && !e.Adopting():
+		return c, fmt.Errorf("%w: volume %d: the files on this node are not the cluster's any more", volume.ErrUnavailable, v.ID())
+	}
+	for _, node := range slices.Sorted(slices.Values(known.entry.Readers())) {
+		if node == fr.opts.Node {
+			continue
+		}
+		other, err := fr.reportOf(ctx, v.ID(), node)
+		switch src := (volume.Source{Node: node, Print: other.Print()}); {
+		case errors.Is(err, volume.ErrNoVolume) && known.entry.Adopting():
+			return c, fmt.Errorf("%w: volume %d is being adopted on node %s", volume.ErrUnavailable, v.ID(), node)
+		case err != nil:
+			c.skip(node, err)
+		case other.Shards.Data > 0: // SeaweedFS has made them of a .dat like this one
+		case other.Spec.Collection != own.Spec.Collection || other.Spec.TTL != own.Spec.TTL || other.Version != own.Version:
+			c.skip(node, errors.New("it has another collection, TTL or version"))
+		case src.Print == own.Print():
+			c.twins = append(c.twins, src)
+		case !slices.ContainsFunc(c.distinct, func(s volume.Source) bool { return s.Print == src.Print }):
+			c.distinct = append(c.distinct, src)
+		}
+	}
+	return c, nil
+}
+
+// reportOf returns the report on the foreign copy of another node.
+func (fr *foreignReader) reportOf(ctx context.Context, id volume.ID, node volume.NodeID) (volume.CopyReport, error) {
+	if !fr.opts.Peers.Alive(node) {
+		return volume.CopyReport{}, errors.New("the node is down")
+	}
+	ctx, cancel := progress.Limit(ctx, shardRequestTimeout)
+	defer cancel()
+	got, err := fr.holders.verify(ctx, id, volume.Holder{Node: node}, 0)
+	if err != nil || got.Foreign == nil {
+		return volume.CopyReport{}, fmt.Errorf("it is gone, or the node needs an upgrade: %w", cmp.Or(err, volume.ErrNoVolume))
+	}
+	return *got.Foreign, nil
+}
+
+// deletedKeys returns, sorted, every key whose deletion from SeaweedFS's shards was acknowledged.
+// One of any holders that have enough shards together knows of it.
+func (fr *foreignReader) deletedKeys(ctx context.Context, v *foreign.Volume) ([]volume.Key, error) {
+	if fr.shards.isAdopted(ctx, v) {
+		return nil, fmt.Errorf("%w: %v", volume.ErrUnavailable, errAdopted)
+	}
+	set, err := fr.shards.findShards(ctx, v, 0, true)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range set.holders[1:] {
+		if err := fr.shards.fetchDeletions(ctx, set, h); err != nil {
+			return nil, fmt.Errorf("%w: volume %d: get the deletions of node %s: %v", volume.ErrUnavailable, v.ID(), h.ID, err)
+		}
+	}
+	if err := v.FetchSuperBlock(ctx, set); err != nil {
+		return nil, err
+	}
+	keys := v.DeletedKeys(0, math.MaxInt)
+	slices.Sort(keys)
+	return keys, nil
+}
+
+// writeFiles writes the files of v as a new log.
+func (fr *foreignReader) writeFiles(ctx context.Context, v *foreign.Volume, w io.Writer) (bulk.Missing, error) {
+	src := logstream.Source{ID: v.ID(), Version: v.Version(), ExpiresAt: v.ExpiresAt}
+	list := fr.listCopies
+	if v.IsErasureCoded() {
+		list = fr.listShards
+	}
+	picks, why, err := list(ctx, v, &src)
+	if err != nil {
+		return bulk.Missing{}, err
+	}
+	picks = v.InAppendOrder(picks)
+	src.Super = format.SuperBlock{Placement: v.Spec().Placement, TTL: v.Spec().TTL}
+	src.Each = func(do func(foreign.Pick) error) (err error) {
+		for i := 0; i < len(picks) && err == nil; i++ {
+			err = do(picks[i])
+		}
+		return err
+	}
+	missing, err := logstream.WriteFiles(ctx, w, src, fr.reserveMemory)
+	if missing.Why != "" {
+		why = append(why, missing.Why)
+	}
+	missing.Why = strings.Join(why, "; ")
+	return missing, err
+}
+
+// listShards lists the files of a volume in SeaweedFS's shards, and sets how src reads them.
+func (fr *foreignReader) listShards(ctx context.Context, v *foreign.Volume, src *logstream.Source) (picks []foreign.Pick, why []string, err error) {
+	if _, err := fr.deletedKeys(ctx, v); err != nil {
+		return nil, nil, err
+	}
+	d := v.Decode(
+		func(ctx context.Context) (erasure.Remote, error) { return fr.shards.findShards(ctx, v, 0, true) },
+		func(ctx context.Context, _ int64) { progress.Made(ctx) }, // what is written is throttled
+	)
+	src.Read = d.Record
+	src.Cookie = func(p foreign.Pick) (volume.Cookie, bool) {
+		return logstream.ReadCookie(p, func(b []byte, offset int64) error { return d.ReadAt(ctx, b, offset) })
+	}
+	picks, err = d.Files(ctx)
+	return picks, nil, err
+}
+
+// listCopies lists the files of v and of its copies on other nodes, and sets how src reads them.
+// why says which copies are left out.
+func (fr *foreignReader) listCopies(ctx context.Context, v *foreign.Volume, src *logstream.Source) (picks []foreign.Pick, why []string, err error) {
+	copies, err := fr.findCopies(ctx, v)
+	if err != nil {
+		return nil, nil, err
+	}
+	read := func(b []byte, offset int64) error { return v.ReadFull(nil, b, offset) }
+	src.Read = func(ctx context.Context, p foreign.Pick) ([]byte, error) { return fr.readRecord(ctx, v, copies, p) }
+	src.Cookie = func(p foreign.Pick) (volume.Cookie, bool) {
+		if p.Source != 0 {
+			return p.Cookie, true
+		}
+		return logstream.ReadCookie(p, read)
+	}
+	if len(copies.distinct) > 1 {
+		picks, err = fr.merge(ctx, v, copies.distinct[1:])
+		if !volume.IsAny(err, volume.ErrExists, volume.ErrCorrupt, volume.ErrReadOnly) { // these would stop an adoption, too
+			return picks, copies.why, err
+		}
+		copies.why = append(copies.why, fmt.Sprintf("the copies differ and cannot be merged, so only that on node %s is saved: %v", fr.opts.Node, err))
+	}
+	picks, err = v.Files(ctx)
+	return picks, copies.why, err
+}
+
+// merge lists the files of v and of the other copies together (rule R16).
+func (fr *foreignReader) merge(ctx context.Context, v *foreign.Volume, others []volume.Source) ([]foreign.Pick, error) {
+	own, err := v.Survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	picks, _, err := fr.holders.mergeSurveys(ctx, v.ID(), own, others)
+	return picks, err
+}
+
+// readRecord reads a record from its source. A damaged one on this node is sought in the twins.
+func (fr *foreignReader) readRecord(ctx context.Context, v *foreign.Volume, copies foreignCopies, p foreign.Pick) ([]byte, error) {
+	if p.Source != 0 {
+		return fr.holders.foreignRecord(ctx, v.ID(), copies.distinct[p.Source], p.SurveyRow)
+	}
+	record := make([]byte, needle.Length(p.Size, v.Version()))
+	err := v.ReadFull(nil, record, p.Offset)
+	if errors.Is(err, syscall.EIO) {
+		err = &volume.CorruptError{Volume: v.ID(), Offset: p.Offset, Reason: err.Error()}
+	}
+	if len(copies.twins) == 0 || err == nil && reader.Decode(new(needle.Needle), record, p.Size, v.Version()) == nil {
+		return record, err
+	}
+	for _, twin := range copies.twins {
+		if good, err := fr.holders.foreignRecord(ctx, v.ID(), twin, p.SurveyRow); err == nil {
+			return good, nil
+		}
+	}
+	return record, err
+}

@@ -1,0 +1,136 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/needle"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+	"weedd/volume/store/format"
+	"weedd/volume/store/logstream"
+)
+
+// logWriter is the half of bulk.Logs that restores use.
+type logWriter struct {
+	*env
+	volumes *volumeTable
+	router  *router
+	local   *localCopies
+	put     func(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error)
+}
+
+// AppendLog implements bulk.Logs.
+func (lw *logWriter) AppendLog(ctx context.Context, id volume.ID, from volume.LogPrefix, in io.Reader) error {
+	r, e, err := lw.findRestoring(ctx, id)
+	if err == nil && from == (volume.LogPrefix{}) {
+		from, err = readSuperBlock(in, e)
+	}
+	if err != nil {
+		return bulkError(err)
+	}
+	defer lw.volumes.markChanged(id) // the leader ends the restore when it hears that the log is complete
+	restorer := replica.NewRestorer(r, from)
+	if err = restorer.Append(ctx, nil); err == nil { // a refusal comes before anything is read
+		err = logstream.EachBatch(ctx, in, e.Restoring.Log.End-from.End, lw.reserveMemory, func(records []byte) error {
+			lw.throttle.Wait(ctx, int64(len(records)))
+			return restorer.Append(ctx, records)
+		})
+	}
+	err = cmp.Or(err, restorer.Commit(ctx))
+	return bulkError(retryableIfReplaceable(r, err))
+}
+
+// findRestoring returns the copy here of a volume that is being restored, and its entry.
+func (lw *logWriter) findRestoring(ctx context.Context, id volume.ID) (*replica.Replica, volume.Entry, error) {
+	r := lw.volumes.copy(id)
+	if r == nil || r.Entry().Restoring == nil || r.Entry().Primary != lw.opts.Node {
+		if _, err := lw.router.findPrimary(ctx, id, true); err != nil { // the order may be on its way
+			return nil, volume.Entry{}, err
+		}
+	}
+	r, err := lw.volumes.requireCopy(id)
+	if err != nil {
+		return nil, volume.Entry{}, err
+	}
+	e := r.Entry()
+	if e.Restoring == nil {
+		return nil, e, fmt.Errorf("%w: volume %d is not being restored", volume.ErrStale, id)
+	}
+	return r, e, lw.reach(id).Fenced
+}
+
+// readSuperBlock reads the beginning of a log, which must be that of the copies of e.
+func readSuperBlock(in io.Reader, e volume.Entry) (volume.LogPrefix, error) {
+	var got [format.SuperBlockSize]byte
+	if _, err := io.ReadFull(in, got[:]); err != nil {
+		return volume.LogPrefix{}, fmt.Errorf("%w: read the super block of volume %d: %w", volume.ErrBadRequest, e.Volume, err)
+	}
+	want := format.SuperBlock{Version: needle.V3, Placement: e.Made().Placement, TTL: e.Spec.TTL, Revision: uint16(e.Generation)}.Encode()
+	if got != want {
+		return volume.LogPrefix{}, fmt.Errorf("%w: the log has the super block %x, and volume %d has %x", volume.ErrBadRequest, got, e.Volume, want)
+	}
+	return volume.LogPrefix{End: format.SuperBlockSize, Sum: needle.Checksum(got[:])}, nil
+}
+
+// PutRecord implements bulk.Logs.
+func (lw *logWriter) PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, o bulk.PutOptions) (res volume.PutResult, err error) {
+	t, err := lw.router.findPrimary(ctx, id, false)
+	if err != nil {
+		return res, bulkError(err)
+	}
+	n, release, err := logstream.ReadFile(ctx, record, length, lw.reserveMemory)
+	if err != nil {
+		return res, bulkError(err)
+	}
+	defer release()
+	file := volume.FileID{Volume: id, Key: n.Key, Cookie: n.Cookie}
+	if !shortenTTL(n, t.entry.Spec.TTL, lw.opts.Now()) {
+		return res, fmt.Errorf("%w: file %s has expired", volume.ErrNotFound, file)
+	}
+	if n.Restored = true; o.DryRun {
+		res, err = lw.previewPut(ctx, id, n, o.Overwrite)
+	} else {
+		res, err = lw.put(ctx, file, n, !o.Overwrite)
+	}
+	if errors.Is(err, volume.ErrCookie) {
+		err = fmt.Errorf("%w: %v", volume.ErrExists, err)
+	}
+	return res, bulkError(err)
+}
+
+// shortenTTL gives n the rest of its lifetime as its TTL, because it gets a new append time. It
+// reports false if n has expired.
+func shortenTTL(n *needle.Needle, ofVolume volume.TTL, now time.Time) bool {
+	whole := logstream.Lifetime(n, ofVolume)
+	age := max(now.Sub(time.Unix(0, int64(n.AppendedAt))), 0) // the backup's clock may have been ahead
+	return whole == 0 || logstream.SetLifetime(n, whole-age, ofVolume)
+}
+
+// previewPut returns what storing n would, by the copy on this node.
+func (lw *logWriter) previewPut(ctx context.Context, id volume.ID, n *needle.Needle, overwrite bool) (res volume.PutResult, err error) {
+	served, err := lw.local.findCaughtUp(ctx, id)
+	if err != nil {
+		return res, err
+	}
+	v, ours := served.(*store.Volume)
+	if !ours {
+		return res, errForeign(id)
+	}
+	if r := lw.volumes.copy(id); r != nil {
+		if err := checkWritable(r); err != nil {
+			return res, err
+		}
+	}
+	res = volume.PutResult{Checksum: n.Checksum, Size: n.Len()}
+	if row, ok := v.Lookup(n.Key); ok {
+		res.Unchanged, err = replica.CompareRestored(v, row, n, overwrite, lw.opts.Now())
+	}
+	return res, err
+}

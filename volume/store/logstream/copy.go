@@ -1,0 +1,69 @@
+package logstream
+
+import (
+	"context"
+	"errors"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/snapshot"
+)
+
+// Copy is a copy of ours that may be damaged.
+type Copy struct {
+	ID       volume.ID
+	Snapshot *snapshot.Snapshot // open
+	Super    format.SuperBlock
+	// Fetch reads a record from another copy. The error is volume.ErrCorrupt if none has it.
+	Fetch func(ctx context.Context, offset, length int64) ([]byte, error)
+	// Damaged is told of the damage that is found.
+	Damaged func(error)
+}
+
+// Source returns the files of c.
+func (c Copy) Source(ctx context.Context) Source {
+	checked := snapshot.NewCheckedReader(c.Snapshot)
+	return Source{
+		ID: c.ID, Super: c.Super, Version: needle.V3, Latest: uint64(c.Snapshot.Modified.UnixNano()), ExpiresAt: c.Snapshot.ExpiresAt,
+		Each: func(do func(foreign.Pick) error) error {
+			return c.Snapshot.LiveRows(ctx, func(r format.Row) error {
+				return do(foreign.Pick{SurveyRow: foreign.SurveyRow{Key: r.Key, Offset: r.Offset, Size: r.Size}})
+			})
+		},
+		Read:   func(ctx context.Context, p foreign.Pick) ([]byte, error) { return c.readRecord(ctx, checked, p) },
+		Cookie: func(p foreign.Pick) (volume.Cookie, bool) { return ReadCookie(p, c.Snapshot.ReadUnchecked) },
+	}
+}
+
+// readRecord reads a record. If there is damage near it, another copy is preferred: the record's
+// own checksum covers only its data.
+func (c Copy) readRecord(ctx context.Context, checked *snapshot.CheckedReader, p foreign.Pick) ([]byte, error) {
+	record := make([]byte, needle.Length(p.Size, needle.V3))
+	err := checked.ReadFull(record, p.Offset)
+	if !errors.Is(err, volume.ErrCorrupt) {
+		return record, err
+	}
+	if err = c.Snapshot.ReadUnchecked(record, p.Offset); err == nil {
+		if bad := format.DecodeMatching(new(needle.Needle), format.Row{Key: p.Key, Offset: p.Offset, Size: p.Size}, record); bad != nil {
+			err = &volume.CorruptError{Volume: c.ID, Offset: p.Offset, Reason: bad.Error()}
+		}
+	}
+	if err != nil {
+		c.Damaged(err)
+	}
+	fetched, fetchErr := c.Fetch(ctx, p.Offset, int64(len(record)))
+	if err == nil && fetchErr != nil || errors.Is(fetchErr, volume.ErrCorrupt) {
+		return record, err
+	}
+	return fetched, fetchErr
+}
+
+// ReadCookie returns the cookie of p, if read returns a header that fits p.
+func ReadCookie(p foreign.Pick, read func(b []byte, offset int64) error) (volume.Cookie, bool) {
+	var b [needle.HeaderSize]byte
+	err := read(b[:], p.Offset)
+	h := needle.ParseHeader(b[:])
+	return h.Cookie, err == nil && h.Key == p.Key && h.Size == p.Size
+}

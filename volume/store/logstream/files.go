@@ -1,0 +1,190 @@
+package logstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strconv"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/needle"
+	"weedd/volume/progress"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/reader"
+)
+
+// Source is a volume whose files are written as a new log.
+type Source struct {
+	ID      volume.ID
+	Super   format.SuperBlock // of the new log; its version is ignored
+	Version needle.Version    // of the records that Read returns
+	// Each calls do with the files, oldest first. Their Time is the append time in the new log, or
+	// 0 for that of the record.
+	Each func(do func(foreign.Pick) error) error
+	// Read returns a record, which is valid until the next call. After volume.ErrCorrupt the file
+	// counts as missing, and any other error ends the log.
+	Read func(ctx context.Context, p foreign.Pick) ([]byte, error)
+	// Cookie returns the cookie of a file that cannot be read, if it is known.
+	Cookie    func(p foreign.Pick) (volume.Cookie, bool)
+	ExpiresAt func(n *needle.Needle) time.Time
+	Latest    uint64 // no record was appended later, whatever a damaged one says; 0: not known
+}
+
+// errFull says that a file does not fit into the new log.
+var errFull = errors.New("the volume is longer than the 32 GiB that a weedd volume can hold")
+
+// logWriter writes one new log.
+type logWriter struct {
+	Source
+	w       io.Writer
+	memory  Memory
+	limit   int64  // records must start below this offset
+	buf     []byte // not yet written
+	end     int64  // of the log, including buf
+	last    uint64 // append time
+	missing bulk.Missing
+}
+
+// WriteFiles writes a log with the files of src to w, which store.Volume.Append accepts. Each file
+// expires there when it would have in src, as far as the units of a TTL allow, and never earlier.
+func WriteFiles(ctx context.Context, w io.Writer, src Source, memory Memory) (bulk.Missing, error) {
+	return (&logWriter{Source: src, w: w, memory: memory, limit: format.DataLimit}).run(ctx)
+}
+
+func (lw *logWriter) run(ctx context.Context) (bulk.Missing, error) {
+	lw.Super.Version = needle.V3
+	if lw.Super.TTL.Duration() == 0 {
+		lw.Super.TTL = volume.TTL{} // an entry knows only this form of none
+	}
+	super := lw.Super.Encode()
+	lw.buf, lw.end = super[:], format.SuperBlockSize
+	err := lw.Each(func(p foreign.Pick) error {
+		progress.Made(ctx)
+		err := lw.addFile(ctx, p)
+		if volume.IsAny(err, volume.ErrCorrupt, errFull) {
+			lw.addMissing(p, err)
+			err = nil
+		}
+		if err == nil && len(lw.buf) >= batchSize {
+			err = lw.flush()
+		}
+		return errors.Join(err, context.Cause(ctx))
+	})
+	if err == nil {
+		err = lw.flush()
+	}
+	return lw.missing, err
+}
+
+// addFile adds the record of one file.
+func (lw *logWriter) addFile(ctx context.Context, p foreign.Pick) error {
+	if lw.end >= lw.limit {
+		return errFull
+	}
+	release, err := lw.memory.reserve(ctx, 2*needle.Length(p.Size, needle.V3))
+	if err != nil {
+		return err
+	}
+	defer release()
+	record, err := lw.Read(ctx, p)
+	if err != nil {
+		return err
+	}
+	var n needle.Needle
+	if err = reader.Decode(&n, record, p.Size, lw.Version); err == nil && n.Key != p.Key {
+		err = errors.New("key does not match the index")
+	}
+	if err != nil {
+		return &volume.CorruptError{Volume: lw.ID, Offset: p.Offset, Reason: err.Error()}
+	}
+	if n.Tombstone = false; !lw.setTimes(&n, p.Time) { // an empty file may look like a tombstone
+		return nil
+	}
+	buf, err := needle.Append(lw.buf, &n)
+	if err != nil {
+		return &volume.CorruptError{Volume: lw.ID, Offset: p.Offset, Reason: err.Error()}
+	}
+	lw.end += int64(len(buf) - len(lw.buf))
+	if lw.buf, lw.last = buf, n.AppendedAt; len(buf) > freeBuffer {
+		return lw.flush() // while its memory is charged
+	}
+	return nil
+}
+
+// setTimes gives n an append time that rises, and a TTL that keeps its expiry. It reports false if
+// n has expired by that time.
+func (lw *logWriter) setTimes(n *needle.Needle, appended uint64) bool {
+	if appended != 0 {
+		n.AppendedAt = appended
+	}
+	if lw.Latest != 0 {
+		n.AppendedAt = min(n.AppendedAt, lw.Latest)
+	}
+	expires := lw.ExpiresAt(n)
+	n.AppendedAt = max(n.AppendedAt, lw.last+1)
+	if n.Lost() {
+		return true // another flag would make it a file
+	}
+	if expires.IsZero() {
+		if lw.Super.TTL.IsZero() {
+			return true
+		}
+		return SetLifetime(n, math.MaxInt64, lw.Super.TTL)
+	}
+	return SetLifetime(n, expires.Sub(time.Unix(0, int64(n.AppendedAt))), lw.Super.TTL)
+}
+
+func (lw *logWriter) addMissing(p foreign.Pick, why error) {
+	name := fmt.Sprintf("%d,%x", lw.ID, uint64(p.Key))
+	if len(lw.missing.Files) < bulk.MaxMissing {
+		if cookie, ok := lw.Cookie(p); ok {
+			name = volume.FileID{Volume: lw.ID, Key: p.Key, Cookie: cookie}.String()
+		}
+	}
+	if lw.missing.Add(name); lw.missing.Why == "" {
+		lw.missing.Why = why.Error()
+	}
+}
+
+func (lw *logWriter) flush() error {
+	if len(lw.buf) == 0 {
+		return nil
+	}
+	_, err := lw.w.Write(lw.buf)
+	if lw.buf = lw.buf[:0]; cap(lw.buf) > freeBuffer {
+		lw.buf = nil
+	}
+	return err
+}
+
+// longestTTL is the longest TTL that the format has.
+var longestTTL = volume.TTL{Count: math.MaxUint8, Unit: 6}
+
+// Lifetime returns how long n lives in a volume with this TTL; 0 is for ever.
+func Lifetime(n *needle.Needle, ofVolume volume.TTL) time.Duration {
+	if n.Has(needle.FlagTTL) && !n.TTL.IsZero() {
+		return n.TTL.Duration()
+	}
+	return ofVolume.Duration()
+}
+
+// SetLifetime makes n live for d in a volume with this TTL, rounded up to what a TTL can say. It
+// changes nothing if n does already, and reports false if d is over.
+func SetLifetime(n *needle.Needle, d time.Duration, ofVolume volume.TTL) bool {
+	if d <= 0 {
+		return false
+	}
+	ttl, err := volume.ParseTTL(strconv.FormatInt(int64((d-1)/time.Minute+1), 10))
+	if err != nil {
+		ttl = longestTTL
+	}
+	if ttl.Duration() != Lifetime(n, ofVolume) {
+		n.Flags, n.TTL = n.Flags|needle.FlagTTL, ttl
+	}
+	return true
+}
