@@ -157,6 +157,9 @@ func (g *Segments) Candidates(last volume.LogPrefix) (best []volume.LogPrefix) {
 		add(s.To)
 	}
 	for _, tip := range slices.Clone(best) {
+		if len(best) == bulk.MaxEarlier {
+			break
+		}
 		chain := g.chain(tip, 0)
 		for back := 1; back < len(chain); back += 1 + back/4 {
 			add(chain[len(chain)-back].From)

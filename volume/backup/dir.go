@@ -98,7 +98,7 @@ func (d *Dir) checkUnmarked() error {
 
 // harmless matches what an otherwise empty directory may hold: the folders of file systems and
 // file servers, hidden files, and the folders that backup.yml once named by their time.
-var harmless = regexp.MustCompile(`^(lost\+found|\..*|[#@].*|\$RECYCLE\.BIN|System Volume Information|\d{4}-?\d\d-?\d\d[T_-]?\d\d.*)$`)
+var harmless = regexp.MustCompile(`^(lost\+found|\..*|[#@].*|\$RECYCLE\.BIN|System Volume Information|\d{8}T\d{6}Z)$`)
 
 func (d *Dir) checkEmpty() error {
 	names, err := d.fs.ReadDir(d.path)

@@ -39,12 +39,21 @@ func (d *Dir) newLog(v Volume, g *Segments) *Log {
 // Close closes the files.
 func (l *Log) Close() { l.files.close() }
 
-// Present returns ErrDamaged if a segment is missing. It reads nothing.
-func (l *Log) Present() error {
+// Gaps returns the spans that have no file. It reads nothing. The From of a gap is a guess: the end of
+// the nearest earlier segment with the same revision.
+func (l *Log) Gaps() (gaps []Span) {
 	for _, p := range l.parts {
 		if len(p.twins) == 0 {
-			return gapError(l.volume.ID, p.Span)
+			gaps = append(gaps, p.Span)
 		}
+	}
+	return gaps
+}
+
+// Present returns ErrDamaged if there are Gaps.
+func (l *Log) Present() error {
+	if gaps := l.Gaps(); len(gaps) > 0 {
+		return gapError(l.volume.ID, gaps[0])
 	}
 	return nil
 }
@@ -61,9 +70,11 @@ func (l *Log) CopyTo(ctx context.Context, w io.Writer, from, to int64) error {
 			continue
 		}
 		err := p.copyTo(contextWriter{ctx, w}, max(from-p.From.End, 0), min(to-p.From.End, p.length()))
-		p.dropCache()
 		if err != nil {
 			return err
+		}
+		if to >= p.To.End {
+			p.dropCache()
 		}
 	}
 	return nil

@@ -12,7 +12,9 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"syscall"
 
+	"weedd/volume"
 	"weedd/volume/vfs"
 )
 
@@ -62,6 +64,7 @@ func Create(fs vfs.FS, path string) (*Session, error) {
 }
 
 // Lock locks the directory for a prune, and removes temporary files. It needs no free space.
+// A run needs Create.
 func (d *Dir) Lock() (*Session, error) {
 	if f, err := d.fs.OpenFile(d.join(lockFile), os.O_RDWR|os.O_CREATE); err == nil {
 		_ = f.Close() // it was only opened to give it its mode
@@ -74,7 +77,7 @@ func (d *Dir) Lock() (*Session, error) {
 		return nil, writeError(err)
 	}
 	s := &Session{Dir: d, lock: lock, limits: defaultLimits, unsynced: map[string]bool{}}
-	if err := s.recover(); err != nil {
+	if err := s.resume(); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	return s, nil
@@ -82,8 +85,8 @@ func (d *Dir) Lock() (*Session, error) {
 
 var tempName = regexp.MustCompile(`^[0-9a-f]{16}\.tmp$`)
 
-// recover continues after the session before, which may have been killed.
-func (s *Session) recover() error {
+// resume continues after the session before, which may have been killed.
+func (s *Session) resume() error {
 	runs, err := s.runNames()
 	if err != nil {
 		return err
@@ -115,6 +118,14 @@ func (s *Session) recover() error {
 
 // prepare makes the folders and the marker.
 func (s *Session) prepare() error {
+	marker := s.checkMarker()
+	if errors.Is(marker, ErrDamaged) {
+		if err := s.syncFolder("."); err != nil { // until there is a marker, the lock file says that the folders are ours
+			return err
+		}
+	} else if marker != nil {
+		return marker
+	}
 	for _, folder := range []string{tempFolder, runsFolder, volumesFolder} {
 		if err := s.mkdir(folder); err != nil {
 			return err
@@ -127,9 +138,13 @@ func (s *Session) prepare() error {
 	_ = f.Close() // nothing was written
 	s.writing = true
 	s.unsynced["."], s.unsynced[".."] = true, true
-	if err := s.checkMarker(); !errors.Is(err, ErrDamaged) {
-		return err
+	if marker == nil {
+		return nil
 	}
+	return s.writeMarker()
+}
+
+func (s *Session) writeMarker() error {
 	t, err := s.newTemp()
 	if err != nil {
 		return err
@@ -164,13 +179,23 @@ func (s *Session) syncFolders() error {
 	clear(s.unsynced)
 	s.mu.Unlock()
 	for i, folder := range folders {
-		err := s.fs.SyncDir(s.join(folder))
-		if err == nil || errors.Is(err, os.ErrNotExist) || folder == ".." && errors.Is(err, os.ErrPermission) {
-			continue
+		if err := s.syncFolder(folder); err != nil {
+			for _, left := range folders[i:] {
+				s.noteUnsynced(left)
+			}
+			return err
 		}
-		for _, left := range folders[i:] {
-			s.noteUnsynced(left)
-		}
+	}
+	return nil
+}
+
+func (s *Session) syncFolder(folder string) error {
+	err := s.fs.SyncDir(s.join(folder))
+	switch {
+	case errors.Is(err, os.ErrNotExist): // a prune has removed it
+	case volume.IsAny(err, syscall.EINVAL, syscall.ENOTSUP): // some network file systems have no such call
+	case folder == ".." && volume.IsAny(err, os.ErrPermission, syscall.EROFS): // then somebody else has made the directory
+	default:
 		return writeError(err)
 	}
 	return nil

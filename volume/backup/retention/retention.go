@@ -98,7 +98,7 @@ func (r rule) apply(backups []Backup, zone *time.Location, reasons [][]string) {
 	for i := range slices.Backward(backups) {
 		if name := period(i); !recent[name] && len(recent) < r.count {
 			if recent[name] = true; !filled[name] {
-				reasons[i] = append(reasons[i], name+" (for want of a good one)")
+				reasons[i] = append(reasons[i], name+" (not good)")
 			}
 		}
 	}
