@@ -15,7 +15,7 @@ import (
 type blockSet []bool
 
 func (bad blockSet) touches(r row) bool {
-	first, last := int64(r.offset)/blockSize, (int64(r.offset)+r.length()-1)/blockSize
+	first, last := int64(r.offset)/blockSize, (int64(r.offset)+max(r.length()-1, 0))/blockSize
 	return slices.Contains(bad[min(first, int64(len(bad))):min(last+1, int64(len(bad)))], true)
 }
 

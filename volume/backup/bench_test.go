@@ -1,0 +1,43 @@
+package backup
+
+import (
+	"io"
+	"path/filepath"
+	"testing"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/vfs"
+)
+
+// BenchmarkLog writes 256 MiB to the disk, and reads them from it.
+func BenchmarkLog(b *testing.B) {
+	for name, size := range map[string]int{"1KiB": 1 << 10, "1MiB": 1 << 20} {
+		log := newTestLog(7, 0)
+		log.bytes = append(make([]byte, 0, 258<<20), log.bytes...)
+		for n := (needle.Needle{Data: make([]byte, size)}); len(log.bytes) < 256<<20; n.Key++ {
+			log.bytes, _ = needle.Append(log.bytes, &n)
+		}
+		v := log.volume()
+		write := func(b *testing.B) *Session {
+			s, err := Create(vfs.OS{}, filepath.Join(b.TempDir(), "b"))
+			must(b, err)
+			must(b, saveSpan(s, log, Span{volume.LogPrefix{}, v.Log}))
+			must(b, s.Close())
+			return s
+		}
+		b.Run("write/"+name, func(b *testing.B) {
+			for b.SetBytes(v.Log.End); b.Loop(); {
+				write(b)
+			}
+		})
+		b.Run("read/"+name, func(b *testing.B) {
+			l, err := write(b).OpenLog(v)
+			must(b, err)
+			defer l.Close()
+			for b.SetBytes(v.Log.End); b.Loop(); {
+				must(b, l.CopyTo(b.Context(), io.Discard, 0, v.Log.End))
+			}
+		})
+	}
+}
