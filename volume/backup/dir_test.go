@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"weedd/volume"
@@ -156,5 +157,46 @@ func TestRunsAreOrderedByNumberAndMayBeLong(t *testing.T) {
 	}
 	if got, _, err := s.Runs(); err != nil || !reflect.DeepEqual(got, want) || got[2].Number != 3 || got[2].Complete() {
 		t.Errorf("%d runs, %v", len(got), err)
+	}
+}
+
+// ownedFS gives the directory to one user, and new files to another.
+type ownedFS struct {
+	vfs.OS
+	dir, files uint32
+}
+
+type ownedFile struct {
+	vfs.File
+	uid uint32
+}
+
+type ownedInfo struct {
+	os.FileInfo
+	uid uint32
+}
+
+func (f ownedFile) Stat() (os.FileInfo, error) { return ownedInfo{uid: f.uid}, nil }
+func (i ownedInfo) Sys() any                   { return &syscall.Stat_t{Uid: i.uid} }
+
+func (o ownedFS) OpenFile(path string, flag int) (vfs.File, error) {
+	f, err := o.OS.OpenFile(path, flag)
+	if flag&os.O_CREATE != 0 {
+		return ownedFile{f, o.files}, err
+	}
+	return ownedFile{f, o.dir}, err
+}
+
+func TestRootMayNotWriteIntoTheDirectoryOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	other := uint32(os.Geteuid()) + 1
+	for fs, want := range map[ownedFS]error{{dir: other}: ErrWrite, {dir: other, files: other}: nil, {files: other}: nil} {
+		path := t.TempDir()
+		s, err := Create(fs, path)
+		if wantError(t, err, want); err == nil {
+			must(t, s.Close())
+		} else if names, _ := fs.ReadDir(path); len(names) > 0 {
+			t.Errorf("the refusal leaves %v", names)
+		}
 	}
 }

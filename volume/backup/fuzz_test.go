@@ -21,7 +21,11 @@ func sampleLog() testLog {
 
 // The scanner accepts exactly the records that a volume accepts, in whatever pieces they come.
 func FuzzScanner(f *testing.F) {
-	f.Add(sampleLog().bytes[8:], uint8(3))
+	for i := range sampleLog().bytes[8:] {
+		records := sampleLog().bytes[8:]
+		records[i] ^= 2
+		f.Add(records, uint8(i))
+	}
 	f.Fuzz(func(t *testing.T, records []byte, piece uint8) {
 		log := append(newTestLog(7, 0).bytes, records...)
 		var x indexBuilder

@@ -50,6 +50,9 @@ func Create(fs vfs.FS, path string) (*Session, error) {
 	if errors.Is(err, ErrNotBackup) {
 		err = d.checkEmpty()
 	}
+	if err == nil {
+		err = d.checkOwner()
+	}
 	if err != nil {
 		return nil, err
 	}
