@@ -1,0 +1,259 @@
+// Package backuprun carries out one run of a backup: from a running cluster into a backup directory.
+//
+// The promise rests on an order. The inventory comes first, and its time is that of the run. Each
+// volume is described later, by a copy that has everything acknowledged until then. The run file comes
+// last. All volumes are described before any is copied, so that they are of nearly the same moment.
+//
+// A run works in rounds. A round tries each unsaved volume at its readers, and a new inventory follows.
+// So all volumes that cannot be read share one patience.
+package backuprun
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+	"weedd/volume/backup"
+	"weedd/volume/bulk"
+)
+
+// Cluster is what a run needs of a cluster. admin.Cluster documents the methods.
+type Cluster interface {
+	Inventory(ctx context.Context) (cluster.Inventory, error)
+	InventoryOf(ctx context.Context, ids ...volume.ID) (cluster.Inventory, error)
+	Logs(node cluster.NodeID) bulk.Logs
+	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
+}
+
+// Progress is told how a run goes on, by several goroutines.
+type Progress interface {
+	Start(total int64) // an estimate of the bytes to copy or verify
+	Add(n int64)
+	Notice(line string)
+}
+
+// Options adjust a run.
+type Options struct {
+	// Verify reads what the run builds on, and copies damaged segments again.
+	Verify bool
+	// Patience is how long the run goes on trying while no volume advances.
+	Patience time.Duration
+	Progress Progress
+}
+
+// Result is a run that was written. It may be incomplete.
+type Result struct {
+	backup.Run
+	// Incomplete are the volumes that lack files, by id.
+	Incomplete []backup.Volume `json:"incomplete,omitempty"`
+	// Repaired counts the missing or damaged segments that were copied again.
+	Repaired int `json:"repaired,omitempty"`
+}
+
+// ErrOtherCluster says that the directory has the backups of another cluster.
+var ErrOtherCluster = errors.New("the directory has the backups of another cluster")
+
+// The pauses between two rounds.
+const firstPause, maxPause = 100 * time.Millisecond, 4 * time.Second
+
+// Run backs up a cluster. After an error there is no new run, and the next one continues with the
+// segments that this one has saved.
+func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result, error) {
+	past, err := readHistory(dir.Dir)
+	if err != nil {
+		return Result{}, err
+	}
+	inventory, err := c.Inventory(ctx)
+	if err != nil {
+		return Result{}, fmt.Errorf("ask the masters for the volumes: %w", err)
+	}
+	if err := past.checkLineage(inventory); err != nil {
+		return Result{}, err
+	}
+	r := &run{
+		cluster: c, options: o, began: time.Now(), plan: newPlan(inventory),
+		copier: &copier{cluster: c, dir: dir, history: past, verify: o.Verify, progress: o.Progress},
+	}
+	if err := r.saveVolumes(ctx); err != nil {
+		return Result{}, err
+	}
+	result, err := r.commit(ctx, dir, past)
+	if err == nil && result.Complete() {
+		r.reportToMasters(ctx, result.Began)
+	}
+	return result, err
+}
+
+// run is the state of Run.
+type run struct {
+	cluster Cluster
+	options Options
+	began   time.Time // by this host's clock
+	plan    *plan
+	copier  *copier
+}
+
+// saveVolumes runs rounds until all volumes are saved, or none has advanced for the patience.
+func (r *run) saveVolumes(ctx context.Context) error {
+	var advancedAt time.Time
+	pause, announced := firstPause, false
+	for first := true; ; first = false {
+		advanced, err := r.runRound(ctx, first)
+		if err != nil {
+			return err
+		}
+		if len(r.plan.unsaved()) == 0 && len(r.plan.unheard) == 0 {
+			return nil
+		}
+		if advanced || first {
+			advancedAt, pause = time.Now(), firstPause
+		}
+		if time.Since(advancedAt) >= r.options.Patience {
+			return r.salvage(ctx)
+		}
+		if pause == maxPause && !announced {
+			announced = true
+			r.options.Progress.Notice(fmt.Sprintf("waiting up to %v: %s", r.options.Patience, r.plan.obstacle()))
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(pause):
+		}
+		pause = min(2*pause, maxPause)
+		if err := r.refresh(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// runRound tries all unsaved volumes, and reports whether any has advanced.
+func (r *run) runRound(ctx context.Context, first bool) (advanced bool, err error) {
+	tasks := r.plan.unsaved()
+	before := sumAdvances(tasks)
+	round := newRound(r.copier)
+	if err := round.describeAll(ctx, tasks); err != nil {
+		return false, err
+	}
+	if first {
+		var total int64
+		for _, t := range tasks {
+			total += r.copier.estimate(t)
+		}
+		r.options.Progress.Start(total)
+	}
+	err = round.copyAll(ctx, tasks)
+	return sumAdvances(tasks) > before, err
+}
+
+// salvage reads the files of the volumes whose only readable copies are damaged.
+func (r *run) salvage(ctx context.Context) error {
+	damaged := slices.DeleteFunc(r.plan.unsaved(), func(t *task) bool { return len(t.damagedAt) == 0 })
+	for _, t := range damaged {
+		t.byFiles = true
+	}
+	round := newRound(r.copier)
+	if err := round.describeAll(ctx, damaged); err != nil {
+		return err
+	}
+	return round.copyAll(ctx, damaged)
+}
+
+// refresh fetches a new inventory. Without a leader the old one stays.
+func (r *run) refresh(ctx context.Context) error {
+	inventory, err := r.cluster.Inventory(ctx)
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, volume.ErrUnavailable):
+		return nil
+	case err != nil:
+		return fmt.Errorf("ask the masters for the volumes: %w", err)
+	}
+	return r.plan.update(inventory)
+}
+
+// commit writes the run file.
+func (r *run) commit(ctx context.Context, dir *backup.Session, past *history) (result Result, err error) {
+	w, err := dir.BeginRun()
+	if err != nil {
+		return result, err
+	}
+	defer w.Abort()
+	volumes, err := r.volumes(ctx, past)
+	if err != nil {
+		return result, err
+	}
+	for _, v := range volumes {
+		if err := w.Add(v); err != nil {
+			return result, err
+		}
+		if !v.Complete() {
+			result.Incomplete = append(result.Incomplete, v)
+		}
+	}
+	result.Repaired = int(r.copier.repaired.Load())
+	result.Run, err = w.Commit(r.summary(ctx))
+	return result, err
+}
+
+// volumes returns what the run has of each volume, by id.
+func (r *run) volumes(ctx context.Context, past *history) (volumes []backup.Volume, err error) {
+	for _, t := range r.plan.tasks {
+		v := t.saved
+		if v == nil {
+			if v, err = r.copier.substitute(ctx, t, r.plan.first.Now); err != nil {
+				return nil, err
+			}
+		}
+		volumes = append(volumes, *v)
+	}
+	for id, v := range past.volumes {
+		if len(r.plan.unheard) > 0 && v.Fingerprint != 0 && r.plan.tasks[id] == nil {
+			v.CarriedFrom = cmp.Or(v.CarriedFrom, past.newest.Began)
+			v.Missing.Why = "no volume server reports it, and one that is silent may have it"
+			volumes = append(volumes, v)
+		}
+	}
+	slices.SortFunc(volumes, func(a, b backup.Volume) int { return cmp.Compare(a.ID, b.ID) })
+	return volumes, nil
+}
+
+// lateCallTimeout limits the calls without which the run is still good.
+const lateCallTimeout = 20 * time.Second
+
+// summary returns the run without its volumes. The ceiling is the latest that can be had, because the
+// logs have keys that were given out during the run.
+func (r *run) summary(ctx context.Context) backup.Run {
+	first, latest := r.plan.first, r.plan.latest
+	ctx, cancel := context.WithTimeout(ctx, lateCallTimeout)
+	defer cancel()
+	if now, err := r.cluster.InventoryOf(ctx); err == nil && now.Cluster == first.Cluster {
+		latest = now
+	}
+	summary := backup.Run{
+		Cluster: first.Cluster, Began: first.Now, Ended: first.Now.Add(time.Since(r.began)),
+		Ceiling: max(first.Ceiling, latest.Ceiling), MaxVolume: max(first.MaxVolume, latest.MaxVolume),
+	}
+	for _, c := range first.Replications {
+		summary.Replications = append(summary.Replications, backup.Replication(c))
+	}
+	if unheard := r.plan.unheard; len(unheard) > 0 {
+		summary.Missing = []string{"any volumes that the masters do not know: " + strings.Join(unheard, ", ")}
+	}
+	return summary
+}
+
+func (r *run) reportToMasters(ctx context.Context, began time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, lateCallTimeout)
+	defer cancel()
+	if _, err := r.cluster.Operate(ctx, cluster.Operation{BackedUp: &cluster.BackedUp{Began: began}}); err != nil {
+		r.options.Progress.Notice(fmt.Sprintf("warning: the backup is good, but `weedd status` will not show it: %v", err))
+	}
+}
