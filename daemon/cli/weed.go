@@ -40,8 +40,8 @@ in weedd; "weed server -h" lists them. With -toml, they start nothing. Instead t
 the equivalent configuration for "weedd run", and the steps to install it as a service.
 
 weed upload, download, benchmark, fix, export and version work too. SeaweedFS's other
-commands print what to use instead. All of weedd's own commands also work under this
-name, as in "weed status".`,
+commands print what to use instead. weedd's own commands also work under this name, as
+in "weed status", except backup, which is also a command of SeaweedFS.`,
 		Example: `  # three nodes on one host; they find one another:
   weed server -master.port=9333 -dir=./1 -volume.port=8080
   weed server -master.port=9334 -dir=./2 -volume.port=8081 -master.peers=localhost:9333

@@ -126,7 +126,7 @@ var weedInstead = map[string]string{
 	"admin":                  "use `weedd status` or the web page on any master's port; SeaweedFS's own program, run by its full path, works too",
 	"autocomplete":           "`weedd completion bash` prints a completion script; zsh and fish are supported too",
 	"autocomplete.uninstall": "remove the file that `weedd completion` was written to",
-	"backup":                 "on a host that has a copy, `weedd volume export DIR --volume N` writes the volume to a tar file, even while the daemon runs; SeaweedFS's own program, run by its full path, works too",
+	"backup":                 "`weedd backup DIR` backs up the whole cluster, and `weedd volume export DIR --volume N` writes one volume to a tar file; SeaweedFS's own program, run by its full path, works too",
 	"compact":                "volumes are compacted automatically; to compact them now, run `curl http://MASTER:9333/vol/vacuum`",
 	"filer":                  useSeaweedFS,
 	"filer.backup":           useSeaweedFS,

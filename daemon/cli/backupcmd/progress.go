@@ -3,6 +3,7 @@ package backupcmd
 import (
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
@@ -70,4 +71,10 @@ func (m *meter) Done() {
 	defer m.mu.Unlock()
 	m.bar.Done()
 	m.bar = output.Lines(m.out)
+}
+
+// Write prints one line, for code that takes a writer for its notices.
+func (m *meter) Write(line []byte) (int, error) {
+	m.Notice(strings.TrimSuffix(string(line), "\n"))
+	return len(line), nil
 }

@@ -1,0 +1,142 @@
+package backupcmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+	"weedd/volume/backup"
+)
+
+func newCheckCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "check DIR",
+		Short: "Read every byte of the backups in a directory",
+		Long: `Read every file in DIR, and compare it with its checksums. The result names the damaged
+and missing parts, the backups that need them, and the files that are lost with them.
+
+No cluster is needed, and nothing is written. So it also checks a copy at another site,
+or on storage that cannot be changed. It may run beside a backup or a prune.
+
+Exit codes: 0 if all backups are intact, 3 if there is damage that is not repaired, 1 if
+DIR cannot be read or has no backup, 2 if the command line is wrong.`,
+		Example: `  weedd backup check /mnt/backup
+  weedd backup check /mnt/backup --json`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			report, err := checkDir(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				err = output.PrintJSON(cmd.OutOrStdout(), struct {
+					Intact bool `json:"intact"`
+					backup.Report
+				}{isIntact(report), report})
+			} else {
+				_, err = fmt.Fprint(cmd.OutOrStdout(), describeReport(report, args[0]))
+			}
+			switch {
+			case err != nil:
+				return err
+			case !isIntact(report):
+				return command.WithExitCode(exitIncomplete, fmt.Errorf("%s is damaged", args[0]))
+			case report.Runs == 0:
+				return fmt.Errorf("%s has no backup yet", args[0])
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+func checkDir(cmd *cobra.Command, path string) (backup.Report, error) {
+	dir, err := openDir(cmd, path)
+	if err != nil {
+		return backup.Report{}, err
+	}
+	meter := newMeter(cmd.ErrOrStderr(), "checking")
+	defer meter.Done()
+	var shown int64
+	report, err := dir.Check(cmd.Context(), func(done, total int64) {
+		if shown == 0 {
+			meter.Start(total)
+		}
+		meter.Add(done - shown)
+		shown = done
+	})
+	if cmd.Context().Err() != nil {
+		return report, errors.New("interrupted")
+	}
+	return report, err
+}
+
+// isIntact reports whether all damaged files have intact twins. Storage that cannot be changed keeps
+// such files for good.
+func isIntact(r backup.Report) bool {
+	return len(r.HurtRuns) == 0 && r.Damaged == len(r.Damage) && !slices.ContainsFunc(r.Damage, func(d backup.Damage) bool { return !d.Twin })
+}
+
+func describeReport(r backup.Report, path string) string {
+	var b strings.Builder
+	for _, d := range r.Damage {
+		fmt.Fprintln(&b, output.EscapeLine(describeDamage(d)))
+	}
+	if more := r.Damaged - len(r.Damage); more > 0 {
+		fmt.Fprintf(&b, "and %s\n", volume.Count(more, "more damaged part"))
+	}
+	fmt.Fprintf(&b, "read %s, with %s in %s", volume.Count(r.Runs, "backup"), output.FormatBytes(r.Bytes), volume.Count(r.Segments, "segment"))
+	switch {
+	case isIntact(r):
+		return b.String() + ": intact\n"
+	case len(r.HurtRuns) == 0:
+		b.WriteString(": damaged, but no backup has lost a file\n")
+	default:
+		fmt.Fprintf(&b, ": %s lost files\n", runNumbers(r.HurtRuns, "has", "have"))
+	}
+	if strings.HasPrefix(path, "-") || slices.Contains([]string{"list", "check", "prune"}, path) {
+		path = "./" + path
+	}
+	fmt.Fprintf(&b, "\nTo copy again what the cluster still has:\n  weedd backup %s --verify\n", shellWord(path))
+	b.WriteString("For what is still damaged then, take the files from another copy of the directory, or\nprune the backups that need them.\n")
+	if slices.ContainsFunc(r.Damage, func(d backup.Damage) bool { return d.Volume == 0 && len(d.Runs) > 0 }) {
+		b.WriteString("A prune leaves a damaged file in runs/ alone: replace it, or delete it to give that backup up.\n")
+	}
+	return b.String()
+}
+
+func describeDamage(d backup.Damage) string {
+	text := d.File + " " + d.Why
+	switch {
+	case d.Twin:
+		return text + "; it was replaced, and a prune removes it"
+	case len(d.Runs) == 0:
+		return text
+	}
+	text += "; " + runNumbers(d.Runs, "needs", "need") + " it"
+	if d.Files.Any() {
+		text += "; lost: " + listFiles(d.Files)
+	}
+	if d.Unproven > 0 {
+		text += fmt.Sprintf("; it may have deleted or replaced some of %s", volume.Count(d.Unproven, "earlier file"))
+	}
+	return text
+}
+
+// runNumbers names backups as the subject of a verb.
+func runNumbers(numbers []uint64, one, many string) string {
+	switch n := len(numbers); {
+	case n == 1:
+		return fmt.Sprintf("backup %d %s", numbers[0], one)
+	case n > maxListed:
+		return fmt.Sprintf("%d backups between %d and %d %s", n, numbers[0], numbers[n-1], many)
+	}
+	return "backups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(numbers), "[]"), " ", ", ") + " " + many
+}

@@ -1,0 +1,117 @@
+package backupcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+	"weedd/volume/backup"
+)
+
+func newListCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "list DIR",
+		Short: "List the backups in a directory",
+		Long: `List the backups in DIR, oldest first. No cluster is needed. "weedd restore --at" takes
+a time from this list. ADDED is the space that a backup took when it was written.
+
+A backup is complete if it had all files then. If the newest is not, the list ends with
+what it lacks; --json says that of all. "weedd backup check" tells whether they are intact.
+
+Exit codes: 0 on success, 1 if DIR or the file of a backup cannot be read, 2 if the
+command line is wrong.`,
+		Example: `  weedd backup list /mnt/backup
+  weedd backup list /mnt/backup --json`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dir, err := openDir(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			list, err := readList(dir, asJSON)
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				err = output.PrintJSON(cmd.OutOrStdout(), list)
+			} else {
+				_, err = fmt.Fprint(cmd.OutOrStdout(), list.text())
+			}
+			if err == nil && len(list.Unreadable) > 0 {
+				err = fmt.Errorf("%s cannot be read", volume.Count(len(list.Unreadable), "backup"))
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the list as JSON")
+	return cmd
+}
+
+// runList is the result of backup list.
+type runList struct {
+	Backups    []listedRun     `json:"backups"`
+	Unreadable []unreadableRun `json:"unreadable,omitempty"`
+}
+
+type listedRun struct {
+	Complete bool `json:"complete"`
+	backup.Run
+	Incomplete []backup.Volume `json:"incomplete,omitempty"`
+}
+
+type unreadableRun struct {
+	File  string `json:"file"`
+	Error string `json:"error"`
+}
+
+func unreadableRuns(runs []backup.UnreadableRun) (list []unreadableRun) {
+	for _, u := range runs {
+		list = append(list, unreadableRun{u.File, u.Err.Error()})
+	}
+	return list
+}
+
+// readList reads the runs, with the incomplete volumes of all, or only of the newest.
+func readList(dir *backup.Dir, allDetails bool) (runList, error) {
+	runs, unreadable, err := dir.Runs()
+	list := runList{Backups: []listedRun{}, Unreadable: unreadableRuns(unreadable)}
+	for i, run := range runs {
+		listed := listedRun{Complete: run.Complete(), Run: run}
+		if run.IncompleteVolumes > 0 && (allDetails || i == len(runs)-1) {
+			for v, err := range dir.Volumes(run) {
+				if err != nil {
+					list.Unreadable = append(list.Unreadable, unreadableRun{run.File(), err.Error()})
+				} else if !v.Complete() {
+					listed.Incomplete = append(listed.Incomplete, v)
+				}
+			}
+		}
+		list.Backups = append(list.Backups, listed)
+	}
+	return list, err
+}
+
+func (l runList) text() string {
+	var b strings.Builder
+	if len(l.Backups) == 0 {
+		b.WriteString("no backups\n")
+	} else {
+		table := output.NewTable(&b)
+		fmt.Fprintln(table, "BACKUP\tTIME\tVOLUMES\tFILES\tSIZE\tADDED\tSTATE")
+		for _, r := range l.Backups {
+			fmt.Fprintf(table, "%d\t%s\t%d\t%d\t%s\t%s\t%s\n", r.Number, formatTime(r.Began), r.Volumes, r.Files,
+				output.FormatBytes(r.Bytes), output.FormatBytes(r.Added), runState(r.Run))
+		}
+		table.Flush()
+		if newest := l.Backups[len(l.Backups)-1]; !newest.Complete {
+			fmt.Fprintf(&b, "\nbackup %d:\n%s", newest.Number, describeMissing(newest.Run, newest.Incomplete))
+		}
+	}
+	for _, u := range l.Unreadable {
+		fmt.Fprintln(&b, output.EscapeLine(u.Error))
+	}
+	return b.String()
+}

@@ -1,0 +1,139 @@
+package backupcmd
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+	"weedd/volume/backup"
+	"weedd/volume/backup/retention"
+)
+
+func newPruneCommand() *cobra.Command {
+	policy := retention.Policy{Zone: time.Local}
+	var dryRun, asJSON bool
+	cmd := &cobra.Command{
+		Use:   "prune DIR",
+		Short: "Remove old backups from a directory",
+		Long: `Remove the backups in DIR that no rule keeps, and the data that only they need. No cluster
+and no free space are needed. A prune refuses to run beside a backup or another prune.
+
+--keep-daily 7 keeps the newest good backup of each of the last 7 days that have one. The
+other rules work alike. Days begin in this host's time zone, and weeks on Monday. The
+newest backup and the last good one always stay. A backup is good if it was complete and
+none of its files is missing; a prune does not read them, as "weedd backup check" does.
+
+Exit codes: 0 on success, 3 if no space was freed because the file of a backup is
+damaged, 1 if the prune failed, 2 if the command line is wrong.`,
+		Example: `  weedd backup prune /mnt/backup --keep-daily 7 --keep-weekly 4 --dry-run
+  weedd backup prune /mnt/backup --keep-daily 7 --keep-weekly 4`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := policy.Validate(); err != nil {
+				return command.WithExitCode(command.ExitUsage, fmt.Errorf("%w; example: --keep-daily 7 --keep-weekly 4", err))
+			}
+			plan, err := pruneDir(cmd, args[0], policy, dryRun)
+			if cmd.Context().Err() != nil {
+				return errors.New("interrupted. The backups that stay are unharmed, and the next prune continues")
+			}
+			if err != nil {
+				return err
+			}
+			result := newPruneResult(plan, dryRun)
+			if asJSON {
+				err = output.PrintJSON(cmd.OutOrStdout(), result)
+			} else {
+				_, err = fmt.Fprint(cmd.OutOrStdout(), result.text())
+			}
+			if err == nil && len(plan.Unreadable) > 0 {
+				err = command.WithExitCode(exitIncomplete, fmt.Errorf("all data stays, because %s may need it; replace that file, or delete it to give that backup up", plan.Unreadable[0].File))
+			}
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&policy.Last, "keep-last", 0, "keep the newest `N` backups")
+	f.IntVar(&policy.Daily, "keep-daily", 0, "keep one backup for each of `N` days")
+	f.IntVar(&policy.Weekly, "keep-weekly", 0, "keep one backup for each of `N` weeks")
+	f.IntVar(&policy.Monthly, "keep-monthly", 0, "keep one backup for each of `N` months")
+	f.IntVar(&policy.Yearly, "keep-yearly", 0, "keep one backup for each of `N` years")
+	f.BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
+	f.BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+func pruneDir(cmd *cobra.Command, path string, policy retention.Policy, dryRun bool) (*backup.Plan, error) {
+	dir, err := openDir(cmd, path)
+	if err != nil {
+		return nil, err
+	}
+	if dryRun {
+		return dir.PlanPrune(cmd.Context(), policy)
+	}
+	session, err := dir.Lock()
+	if err != nil {
+		return nil, err
+	}
+	plan, err := session.Prune(cmd.Context(), policy)
+	return plan, errors.Join(err, session.Close())
+}
+
+// pruneResult is what a prune has done, or would do.
+type pruneResult struct {
+	DryRun     bool            `json:"dry_run"`
+	Backups    []prunedRun     `json:"backups"`
+	Removed    int             `json:"removed"` // backups
+	Segments   int             `json:"segments"`
+	Freed      int64           `json:"freed"`
+	Unreadable []unreadableRun `json:"unreadable,omitempty"`
+}
+
+type prunedRun struct {
+	Number  uint64    `json:"number"`
+	Began   time.Time `json:"began"`
+	Good    bool      `json:"good"`
+	Keep    bool      `json:"keep"`
+	Reasons []string  `json:"reasons,omitempty"`
+}
+
+func newPruneResult(plan *backup.Plan, dryRun bool) pruneResult {
+	r := pruneResult{DryRun: dryRun, Backups: []prunedRun{}, Segments: plan.Segments, Freed: plan.Bytes, Unreadable: unreadableRuns(plan.Unreadable)}
+	for _, d := range plan.Runs {
+		r.Backups = append(r.Backups, prunedRun{d.Run.Number, d.Run.Began, d.Good, d.Keep, d.Reasons})
+		if !d.Keep {
+			r.Removed++
+		}
+	}
+	return r
+}
+
+func (r pruneResult) text() string {
+	var b strings.Builder
+	table := output.NewTable(&b)
+	fmt.Fprintln(table, "BACKUP\tTIME\tGOOD\tACTION")
+	for _, run := range r.Backups {
+		good, action := "no", "remove"
+		if run.Good {
+			good = "yes"
+		}
+		if run.Keep {
+			action = "keep: " + strings.Join(run.Reasons, ", ")
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", run.Number, formatTime(run.Began), good, action)
+	}
+	table.Flush()
+	for _, u := range r.Unreadable {
+		fmt.Fprintln(&b, output.EscapeLine(u.Error))
+	}
+	format := "removed %s of %d, and freed %s\n"
+	if r.DryRun {
+		format = "would remove %s of %d, and free %s; nothing was changed\n"
+	}
+	fmt.Fprintf(&b, format, volume.Count(r.Removed, "backup"), len(r.Backups), output.FormatBytes(r.Freed))
+	return b.String()
+}
