@@ -90,6 +90,22 @@ func TestFlipEachByte(t *testing.T) {
 	}
 }
 
+// The two sides of a gap are joined by a guess, which must not give a log that a volume refuses.
+func TestSalvageLeavesOutWhatIsOlderThanItsPredecessor(t *testing.T) {
+	t.Parallel()
+	fs, base := faultfs.New(1), newTestLog(7, 0)
+	mustBackUp(t, fs, 9, base.put(9, "").put(1, "of another branch"))
+	log := base.put(2, strings.Repeat("lost", 40))
+	gap := log.volume().Log
+	log.bytes, _ = needle.Append(log.bytes, &needle.Needle{Key: 3, Cookie: 21, Data: []byte("early"), AppendedAt: 1})
+	mustBackUp(t, fs, 1, log)
+	l := openLog(t, fs, log)
+	fs.Unlink(dirPath + "/" + l.parts[slices.IndexFunc(l.parts, func(p part) bool { return p.To == gap })].twins[0].file())
+	if s, _ := salvage(t, openLog(t, fs, log), true); !slices.Equal(s.Missing.Files, []string{log.fid(3).String()}) {
+		t.Errorf("%+v", s)
+	}
+}
+
 func TestEachTruncationIsFound(t *testing.T) {
 	t.Parallel()
 	fs, log := faultfs.New(1), newTestLog(7, 0).put(1, "old").put(1, "new")
@@ -179,6 +195,12 @@ func TestATwinRepairsAllRuns(t *testing.T) {
 	fs.Flip(twin, blockSize-1) // each block is still intact in one of them
 	wantBytes(t, fs, first)
 	wantFiles(t, openLog(t, fs, second), second)
+	f, err := openLog(t, fs, first).Find(first.fid(2), epoch)
+	must(t, err)
+	data := make([]byte, f.Size)
+	if _, err := f.Data().ReadAt(data, 0); err != nil || needle.Checksum(data) != f.Needle.Checksum {
+		t.Fatalf("Data differs: %v", err)
+	}
 	if plan, err := prune(t, fs, 9); err != nil || plan.Segments != 0 || check(t, fs).HurtRuns != nil {
 		t.Fatalf("%+v, %v", plan, err)
 	}

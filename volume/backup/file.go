@@ -82,9 +82,21 @@ func (l *Log) matchFile(p *part, r row, id volume.FileID, now time.Time) (*File,
 // A file that cannot be read comes with ErrDamaged and only its ID, and the others follow. An error
 // without a file comes last; it is ErrDamaged if a part of the log is lost.
 func (l *Log) Files(ctx context.Context, now time.Time) iter.Seq2[*File, error] {
+	return l.filesWhere(ctx, now, func(row) bool { return true })
+}
+
+// Manifests is Files for the chunk manifests. It reads no other record.
+func (l *Log) Manifests(ctx context.Context, now time.Time) iter.Seq2[*File, error] {
+	return l.filesWhere(ctx, now, func(r row) bool { return r.kind == rowManifest })
+}
+
+func (l *Log) filesWhere(ctx context.Context, now time.Time, wanted func(row) bool) iter.Seq2[*File, error] {
 	return func(yield func(*File, error) bool) {
 		stopped := errors.New("stopped")
 		err := l.eachLive(ctx, func(e liveRow) error {
+			if !wanted(e.row) {
+				return nil
+			}
 			f := l.newFile(&l.parts[e.part], e.row)
 			f.Unproven = e.unproven
 			err := l.load(f)
@@ -156,6 +168,28 @@ func (f *File) loadFrame() error {
 		f.frame, f.Size = frame, data
 		return nil
 	})
+}
+
+// Data returns the data without checking it, for a caller that needs a few bytes of it.
+func (f *File) Data() *io.SectionReader { return io.NewSectionReader(dataReader{f}, 0, f.Size) }
+
+type dataReader struct{ *File }
+
+func (d dataReader) ReadAt(p []byte, off int64) (int, error) {
+	at := int64(d.row.offset) + headSize + off
+	if len(d.part.twins) > 1 { // then one of them is likely to be damaged
+		if err := d.part.copyTo(bytes.NewBuffer(p[:0]), at, at+int64(len(p))); err == nil {
+			return len(p), nil
+		}
+	}
+	err := d.part.eachTwin(func(r segmentReader) error {
+		_, err := r.ReadAt(p, at)
+		return readError(r.name.file(), err)
+	})
+	if err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // RecordLength is how many bytes WriteRecord writes.

@@ -51,6 +51,16 @@ func TestFindKnowsCookiesExpiryAndLostFiles(t *testing.T) {
 	if len(files) != 2 || errs[0] != nil || files[1].ID != log.fid(3) || !errors.Is(errs[1], ErrDamaged) {
 		t.Fatalf("%v, %v", files, errs)
 	}
+	var manifests []string
+	for f, err := range l.Manifests(t.Context(), epoch) {
+		must(t, err)
+		data, err := io.ReadAll(f.Data())
+		must(t, err)
+		manifests = append(manifests, string(data))
+	}
+	if len(manifests) != 1 || manifests[0] != "an hour" {
+		t.Errorf("the manifests are %q", manifests)
+	}
 	var data bytes.Buffer
 	must(t, files[0].WriteData(&data))
 	if f := files[0]; data.String() != "a day" || f.Size != 5 || string(f.Needle.Name) != "file1" || f.Expires.Sub(epoch).Round(time.Second) != 24*time.Hour {
