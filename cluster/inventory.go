@@ -49,9 +49,6 @@ type InventoryVolume struct {
 	Readers []NodeID `json:"readers"`
 	// Marked says that an operator, or SeaweedFS, has marked it read-only.
 	Marked bool `json:"marked,omitempty"`
-	// Differs is "" unless the copies of a foreign volume have different files. It says so, and what to
-	// do. Readers then have the most files, but may lack some.
-	Differs string `json:"differs,omitempty"`
 	// Size and Files are of one copy as last reported, without the deleted files; 0 if unknown.
 	Size  int64  `json:"size"`
 	Files uint64 `json:"files"`

@@ -550,7 +550,7 @@ func checkStep(t *rapid.T, old, next *catalog.Catalog, cmd catalog.Command) {
 func FuzzDecode(f *testing.F) {
 	for _, cmd := range []catalog.Command{
 		{Found: &catalog.Found{Cluster: "x"}}, {Keys: &catalog.Keys{Count: 3}}, {Delete: &catalog.Delete{Volumes: []volume.ID{1}, Forget: true}}, {Drain: &catalog.Drain{Node: "a", Dir: "/d"}},
-		{Replicate: &catalog.Replicate{Placement: 1}},
+		{Replicate: &catalog.Replicate{Placement: 1}}, prepareCommand("x", 5, 5), restoreCommand("", backedUp(1, "x")),
 		growCommand(catalog.NewVolume{Primary: "a", Holders: holders("a1 b2")}), changeCommand(catalog.Change{Version: 1, Next: volume.Entry{Volume: 1, State: volume.StateOpen, Primary: "b", InSync: holders("a1 b2")}}),
 	} {
 		f.Add(cmd.Encode())

@@ -117,9 +117,15 @@ func (c *Catalog) OriginOf(id volume.ID) string {
 // SharesVolume reports whether a number means the same volume here as in a backup. A cluster uses a
 // number for one volume only. So it is enough that both volumes have been in one cluster: the one
 // that was backed up, or the origin that the backup names.
+//
+// A takeover does not learn the lost cluster's id if all data directories were lost. Any backup then
+// counts as one of that cluster, or it could never get back what the disks lacked.
 func (c *Catalog) SharesVolume(id volume.ID, backup, origin string) bool {
 	ours := []string{c.cluster, c.OriginOf(id)}
 	if c.isInherited(id) {
+		if len(c.inherited.Clusters) == 0 {
+			return true
+		}
 		ours = append(ours, c.inherited.Clusters...)
 	}
 	return slices.Contains(ours, backup) || slices.Contains(ours, origin)
@@ -132,8 +138,8 @@ func (c *Catalog) isInherited(id volume.ID) bool {
 		return slices.Contains(c.inherited.Clusters, l.Origin)
 	}
 	e, ok := c.Volume(id)
-	if ok && e.Version >= versionsPerJump {
+	if ok && e.Version >= versionsPerJump && c.inherited.FirstKey != 0 {
 		return true
 	}
-	return c.inherited.BeganWithTakeover() && (!ok || e.Adopted())
+	return c.inherited.BeganWithTakeover() && (!ok || e.Adopted()) // its own numbers are far above
 }

@@ -122,8 +122,8 @@ func (c *Catalog) restoredEntry(cmd Restore, v RestoredVolume) (*volume.Entry, e
 	e := &volume.Entry{Volume: v.Volume, Spec: v.NewVolume.Spec, State: volume.StateNew, Epoch: epoch, Version: firstVersionAt(epoch),
 		Generation: v.Generation, Primary: v.NewVolume.Primary, InSync: sortHolders(v.NewVolume.Holders), Born: cmd.Born,
 		Restoring: &v.Restoring, Origin: v.Origin}
-	if c.HasUsed(v.Volume) {
-		e.Origin = c.OriginOf(v.Volume)
+	if l, ok := c.lifeOf(v.Volume); ok {
+		e.Origin = l.Origin
 	}
 	if v.Super != e.Spec.Placement {
 		e.Super = &v.Super

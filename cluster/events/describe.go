@@ -47,6 +47,17 @@ func describeCommand(before, after *catalog.Catalog, cmd catalog.Command) []clus
 				s.addVolumeNote(v.Entry.Volume, cluster.EventVolume, cluster.SeverityWarn, "taken over from an earlier cluster on", v.Entry.Primary)
 			}
 		}
+	case cmd.PrepareRestore != nil:
+		if before.Ceiling() != after.Ceiling() || before.MaxVolume() != after.MaxVolume() {
+			s.addNote(cluster.EventVolume, cluster.SeverityInfo, "New file ids skip ahead, past those in a backup of cluster %s", cmd.PrepareRestore.Cluster)
+		}
+	case cmd.Restore != nil:
+		for _, v := range cmd.Restore.Volumes {
+			old, _ := before.Volume(v.Volume)
+			if e, _ := after.Volume(v.Volume); e != old {
+				s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "being restored from a backup"+inCollection(e.Spec.Collection)+" on", nodesOf(e.InSync)...)
+			}
+		}
 	case cmd.Replicate != nil:
 		s.describeReplication(before, after, *cmd.Replicate)
 	}
@@ -89,6 +100,9 @@ func (s *noteBuilder) describeChange(old, next *volume.Entry, promoted bool) {
 		return
 	case old.Unsure && !next.Unsure:
 		about(cluster.SeverityInfo, "in use again after the masters were recovered, with the primary on", next.Primary)
+		return
+	case old.Restoring != nil && next.Restoring == nil:
+		about(cluster.SeverityInfo, "restored from a backup, and in use")
 		return
 	}
 	s.describeCopies(old, next)
@@ -193,6 +207,8 @@ func (s *noteBuilder) describeDeletion(before, after *catalog.Catalog, cmd catal
 		e, there := before.Volume(id)
 		switch {
 		case !there:
+		case e.Restoring != nil:
+			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityWarn, "deleted before the restore had ended")
 		case cmd.Forget:
 			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityError, "forgotten: no copy is left, and the data is lost")
 		case e.State == volume.StateNew:

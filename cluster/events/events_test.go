@@ -112,6 +112,11 @@ func (m *master) change(causes cluster.Causes, by string, ids []volume.ID, edit 
 	m.apply(catalog.Command{Change: &batch}, causes)
 }
 
+func restored(id volume.ID) catalog.RestoredVolume {
+	return catalog.RestoredVolume{Volume: id, Origin: "k", Restoring: volume.Restoring{Log: volume.LogPrefix{End: 8}},
+		NewVolume: catalog.NewVolume{Spec: volume.Spec{Collection: "p"}, Primary: "a", Holders: holders("a7")}}
+}
+
 func state(s volume.State) func(*volume.Entry) { return func(e *volume.Entry) { e.State = s } }
 
 func sets(primary, inSync, joining, leaving string) func(*volume.Entry) {
@@ -171,6 +176,17 @@ func TestDecisionsAreToldInAnOperatorsWords(t *testing.T) {
 		{"files of SeaweedFS are adopted", func(m *master) {
 			m.apply(catalog.Command{Adopt: &catalog.Adopt{Volume: 9, Holder: holders("a1")[0], Sources: []volume.Source{{Node: "a"}}}}, nil)
 		}, "Volume 9: adopted from SeaweedFS's files on 10.0.0.1:8080"},
+		{"a deleted volume is restored", func(m *master) {
+			m.apply(catalog.Command{Restore: &catalog.Restore{Cluster: "k", Volumes: []catalog.RestoredVolume{restored(2), restored(3)}}}, by)
+		}, `Volumes 2 and 3: being restored from a backup in collection "p" on 10.0.0.1:8080 by 10.9.9.9`},
+		{"that it is read-only meanwhile goes without saying", func(m *master) { m.change(nil, "", []volume.ID{2}, state(volume.StateReadOnly)) }, ""},
+		{"it is filled", func(m *master) {
+			m.change(nil, "", []volume.ID{2}, func(e *volume.Entry) { e.State, e.Restoring = volume.StateOpen, nil })
+		}, "Volume 2: restored from a backup, and in use"},
+		{"the other is not", func(m *master) { m.apply(catalog.Command{Delete: &catalog.Delete{Volumes: []volume.ID{3}}}, nil) }, "Volume 3: deleted before the restore had ended"},
+		{"keys skip past a backup", func(m *master) {
+			m.apply(catalog.Command{PrepareRestore: &catalog.PrepareRestore{Cluster: "k", Ceiling: 99}}, nil)
+		}, "New file ids skip ahead, past those in a backup of cluster k"},
 		{"300 volumes are one line", func(m *master) { m.grow(300, "", "a1 b2") }, "Volumes 10, 11, 12 and 297 more: created on 10.0.0.1:8080 and 10.0.0.2:8080"},
 	}
 	m := newMaster(t)
@@ -199,8 +215,8 @@ func TestDecisionsAreToldInAnOperatorsWords(t *testing.T) {
 			of3++
 		}
 	}
-	if of3 != 6 {
-		t.Errorf("%d events of volume 3 alone, want 6", of3)
+	if of3 != 8 {
+		t.Errorf("%d events of volume 3 alone, want 8", of3)
 	}
 }
 

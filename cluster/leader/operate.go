@@ -53,9 +53,6 @@ func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, e
 	}
 	if out.Inventory != nil {
 		out.Inventory.Names = names
-		for i := range out.Inventory.Volumes {
-			out.Inventory.Volumes[i].Differs = texts.Replace(out.Inventory.Volumes[i].Differs)
-		}
 	}
 	for i := range out.Restore {
 		out.Restore[i].Why = texts.Replace(out.Restore[i].Why)

@@ -99,8 +99,8 @@ func (m *restoreMonitor) problems(view placement.View, now time.Time) []cluster.
 	p := warnProblem(restoreRuns, "%s %s being restored from a backup and cannot be read yet (the first is %d): %s of %s have arrived",
 		volume.Count(s.volumes, "volume"), volume.Agree(s.volumes, "is", "are"), s.first, cluster.Bytes(s.arrived), cluster.Bytes(s.total))
 	if still >= copyStallAfter {
-		p = errorProblem(restoreStalled, "%s, and nothing for %v", p.What, still.Round(time.Minute))
-		p = withFirstStep(p, "repeat weedd restore with the same arguments, which continues where it stopped; or give the volumes up by deleting their collections")
+		p = errorProblem(restoreStalled, "%s, and nothing more for %s", p.What, volume.Count(int(still.Minutes()), "minute"))
+		p = withFirstStep(p, "repeat weedd restore with the same arguments, which continues where it stopped; or give each volume up, as with weedd forget %d", s.first)
 	}
 	return []cluster.ViewProblem{p}
 }

@@ -12,7 +12,7 @@ import (
 // Forget reports what is lost with the volumes ids, by rising id. An operator has declared
 // every copy of them permanently lost. It refuses, with a reason for each, volumes that do not
 // exist, that may have a usable copy on an alive node, or that the masters open or delete by
-// themselves. The nodes set the files of failed copies aside.
+// themselves. An unfinished restore may always be given up. The nodes set the files of failed copies aside.
 func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	p := newPlanner(v, Settings{})
 	err = forEachVolume(v, ids, func(vol *Volume) (why string) {
@@ -30,6 +30,9 @@ func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 // whyNotForgettable says why vol may not be forgotten; "" if no node that is there has a usable copy.
 func (p *planner) whyNotForgettable(vol *Volume) string {
 	e := vol.Entry
+	if e.Restoring != nil && !e.Unsure { // it has nothing that its backup lacks
+		return ""
+	}
 	isNew := e.State == volume.StateNew && !e.Unsure
 	if isNew && !e.Adopted() {
 		return "it is new and has no files; the masters open or delete it automatically"

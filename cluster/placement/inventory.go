@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"weedd/cluster"
@@ -41,13 +40,8 @@ func readersOf(nodes []Node, vol *Volume) []volume.NodeID {
 	switch {
 	case e.Unsure:
 		return readers
-	case e.Adopting(): // if its sources differ, only their merge will have all files
-		for _, node := range e.Readers() {
-			if isAliveIn(nodes, node) && !slices.ContainsFunc(e.Sources, func(s volume.Source) bool { return s.Print != e.Sources[0].Print }) {
-				readers = append(readers, node)
-			}
-		}
-		return readers
+	case e.Adopting():
+		return append(readers, slices.DeleteFunc(e.Readers(), func(node volume.NodeID) bool { return !isAliveIn(nodes, node) })...)
 	case e.State == volume.StateNew:
 		return readers
 	}
@@ -84,7 +78,7 @@ func (vol *Volume) isMarked() bool {
 }
 
 // ForeignInventory describes a foreign volume for a backup. The strays of v are its copies, and it returns
-// false if there are none.
+// false if there are none. A node merges its files with those of the other copies when it is read.
 func ForeignInventory(v View) (out cluster.InventoryVolume, ok bool) {
 	if len(v.Strays) == 0 {
 		return out, false
@@ -97,11 +91,8 @@ func ForeignInventory(v View) (out cluster.InventoryVolume, ok bool) {
 	for _, c := range copies {
 		r := c.Report
 		out.Entry.InSync, out.Marked = append(out.Entry.InSync, volume.Holder{Node: c.Node}), out.Marked || r.Marked
-		switch {
-		case r.State != volume.CopyHealthy:
-		case haveOtherFiles(best, r):
-			out.Differs = fmt.Sprintf("SeaweedFS's copies on node %s and node %s have different files; weedd explain %d says how to have them merged", copies[0].Node, c.Node, r.Volume)
-		case isAliveIn(v.Nodes, c.Node) && (r.Shards.Data > 0) == (best.Shards.Data > 0):
+		sameKind := r.Shards.Data == best.Shards.Data && (r.Shards.Data == 0 || r.Shards.Fits(best.Shards))
+		if r.State == volume.CopyHealthy && sameKind && isAliveIn(v.Nodes, c.Node) {
 			out.Readers, shards = append(out.Readers, c.Node), shards|r.Shards.Here
 		}
 	}
@@ -111,28 +102,21 @@ func ForeignInventory(v View) (out cluster.InventoryVolume, ok bool) {
 	return out, true
 }
 
-// compareForeign orders the copies of a foreign volume: healthy before failed, whole before shards, and
-// then by their numbers of files.
+// compareForeign orders the copies of a foreign volume, the one with the newest files first. Shards from
+// which files were deleted are newer than a .dat, and other shards are slower to read.
 func compareForeign(a, b Stray) int {
-	rank := map[bool]int{true: 1}
+	rank := func(r *volume.CopyReport) int {
+		switch {
+		case r.State != volume.CopyHealthy:
+			return 3
+		case r.Shards.Data == 0:
+			return 1
+		case r.Shards.Deleted != 0:
+			return 0
+		}
+		return 2
+	}
 	_, filesA := liveContents(a.Report)
 	_, filesB := liveContents(b.Report)
-	return cmp.Or(cmp.Compare(rank[a.Report.State != volume.CopyHealthy], rank[b.Report.State != volume.CopyHealthy]),
-		cmp.Compare(rank[a.Report.Shards.Data > 0], rank[b.Report.Shards.Data > 0]), cmp.Compare(filesB, filesA), cmp.Compare(a.Node, b.Node))
-}
-
-// haveOtherFiles reports whether the reports on two foreign copies prove that their files differ. Their
-// lengths prove nothing, because SeaweedFS compacts each copy on its own.
-func haveOtherFiles(best, other *volume.CopyReport) bool {
-	_, files := liveContents(best)
-	_, otherFiles := liveContents(other)
-	switch {
-	case mergeConflict(best, other) != "":
-		return true
-	case best.Shards.Data > 0:
-		return !other.Shards.Fits(best.Shards)
-	case other.Shards.Data > 0:
-		return other.Shards.Deleted != 0
-	}
-	return files != otherFiles
+	return cmp.Or(cmp.Compare(rank(a.Report), rank(b.Report)), cmp.Compare(filesB, filesA), cmp.Compare(a.Node, b.Node))
 }

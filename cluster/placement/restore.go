@@ -81,7 +81,7 @@ const otherFilesAdvice = "restore into a cluster that has stored nothing yet, or
 func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcome, decided bool) {
 	vol, same := p.volumes[b.Volume], p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin)
 	switch {
-	case vol != nil && (!same || vol.Entry.Spec.Collection != b.Spec.Collection):
+	case vol != nil && (!same || vol.Entry.Spec.Collection != b.Spec.Collection || vol.Entry.Spec.TTL != b.Spec.TTL):
 		return refusal(b, "this cluster uses that number for other files%s; %s", inCollection(vol.Entry.Spec.Collection), otherFilesAdvice), true
 	case vol != nil:
 		o, decided = p.judgeExisting(b, vol)

@@ -35,8 +35,7 @@ func (vol *Volume) RestoredBytes() int64 {
 	return 0
 }
 
-// IsFilled reports whether a volume is being restored, and every copy in sync has its whole log. Only
-// the primary of the present epoch can tell.
+// IsFilled reports whether a volume is being restored, and every copy in sync has its whole log.
 func (vol *Volume) IsFilled() bool {
 	e := vol.Entry
 	if e.Restoring == nil || e.State == volume.StateNew {
@@ -44,7 +43,7 @@ func (vol *Volume) IsFilled() bool {
 	}
 	h, _, _ := e.Holder(e.Primary)
 	r := vol.exactReport(h)
-	return r != nil && !vol.isBad(h) && r.Epoch == e.Epoch && r.Committed >= e.Restoring.Log.End
+	return r != nil && !vol.isBad(h) && r.Committed >= e.Restoring.Log.End
 }
 
 // finishRestore puts a volume that IsFilled into use. It gets new file ids if it has room, or small

@@ -108,9 +108,6 @@ func (t *task) noteDamage(node cluster.NodeID) {
 
 // finish notes the volume as saved, with what even a good copy lacks.
 func (t *task) finish(v backup.Volume) {
-	if differs := t.listed.Differs; differs != "" {
-		v.Missing.Why = joinCauses(v.Missing.Why, t.names.Replacer().Replace(differs))
-	}
 	if t.listed.Entry.Fork != nil {
 		v.Missing.Why = joinCauses(v.Missing.Why, fmt.Sprintf("its copies took different writes, and only one is saved; run `weedd merge %d`", v.ID))
 	}

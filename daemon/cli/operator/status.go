@@ -171,6 +171,9 @@ func missingForWhole(view cluster.View) (problems []cluster.ViewProblem) {
 			lacks("removed files of volume %d are not written back yet", v.Entry.Volume)
 		}
 	}
+	if i := slices.IndexFunc(view.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Restoring != nil }); i >= 0 {
+		lacks("volumes are still being restored, such as volume %d", view.Volumes[i].Entry.Volume)
+	}
 	if n := len(view.Adopting); n > 0 {
 		lacks("%s not adopted yet, such as volume %d", volume.Count(n, "SeaweedFS volume"), view.Adopting[0])
 	}
