@@ -104,7 +104,7 @@ func TestAVolumeThatIsBeingAdoptedIsReadFromItsSources(t *testing.T) {
 		l := readyLab(t, "a", "b")
 		for _, node := range []volume.NodeID{"a", "b"} {
 			l.with(node, func(s *server) { s.foreign = true }) // so that the adoption lasts
-			l.server(node).set(volume.CopyReport{Volume: 1, State: volume.CopyHealthy, Adoptable: true, Files: 3})
+			l.server(node).set(volume.CopyReport{Volume: 1, State: volume.CopyHealthy, Adoptable: true, Files: 3, Size: 100})
 		}
 		l.within(10*time.Second, "the adoption", func() bool { return l.entryOf(1).Adopting() })
 		if got := l.inventory().Volumes; len(got) != 1 || len(got[0].Readers) != 2 || got[0].Files != 3 {
