@@ -1,0 +1,113 @@
+// Package restore puts what a backup has back into a running cluster.
+//
+// Volumes restores whole volumes, by rule R27. Files puts single files back into volumes that are in
+// use. Either may be interrupted at any moment, and repeated: all state is in the cluster.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/admin"
+	"weedd/volume"
+	"weedd/volume/bulk"
+)
+
+// Cluster is the cluster that a backup is restored into. Errors are those of package volume. Safe
+// for concurrent use.
+type Cluster interface {
+	// Operate has the leader carry out an operation. It repeats the request until a leader responds,
+	// or gives up.
+	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
+	// Logs returns the copies of one node.
+	Logs(node volume.NodeID) bulk.Logs
+}
+
+// Progress is told how far a restore has come. Safe for concurrent use.
+type Progress interface {
+	// Start begins to count up to total bytes.
+	Start(total int64)
+	// Add counts n bytes. n is negative if bytes must be sent again.
+	Add(n int64)
+	// Notice shows one line.
+	Notice(line string)
+}
+
+// patience is how long a restore goes on trying while nothing advances. It covers the election of
+// a leader, a failover and the restart of a host.
+const patience = 3 * time.Minute
+
+// backoff spaces the attempts of a restore, and ends them.
+type backoff struct {
+	advanced time.Time // when something last advanced
+}
+
+func newBackoff() *backoff { return &backoff{advanced: time.Now()} }
+
+func (b *backoff) reset() { b.advanced = time.Now() }
+
+func (b *backoff) stalled() time.Duration { return time.Since(b.advanced) }
+
+// wait sleeps before the next attempt. It reports false if there shall be none.
+func (b *backoff) wait(ctx context.Context) bool {
+	if b.stalled() > patience {
+		return false
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(min(5*time.Millisecond+b.stalled()/4, 2*time.Second)):
+		return true
+	}
+}
+
+// isFinal reports whether a call that has failed with err would fail again.
+func isFinal(err error) bool {
+	return volume.IsAny(err, volume.ErrUnauthorized, volume.ErrBadRequest, volume.ErrBadSpec, volume.ErrTooLarge, admin.ErrUpgrade)
+}
+
+func inventory(ctx context.Context, c Cluster, query cluster.InventoryQuery) (*cluster.Inventory, error) {
+	out, err := c.Operate(ctx, cluster.Operation{Inventory: &query})
+	if err == nil && out.Inventory == nil {
+		err = errors.New("the leader has sent no inventory")
+	}
+	return out.Inventory, err
+}
+
+// lookUp returns those of the volumes that exist.
+func lookUp(ctx context.Context, c Cluster, ids []volume.ID) (map[volume.ID]cluster.InventoryVolume, error) {
+	found := make(map[volume.ID]cluster.InventoryVolume, len(ids))
+	for page := range slices.Chunk(ids, cluster.InventoryPage) {
+		inv, err := inventory(ctx, c, cluster.InventoryQuery{Volumes: page})
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range inv.Volumes {
+			found[v.Entry.Volume] = v
+		}
+	}
+	return found, nil
+}
+
+// requestVolumes sends request in pages, and returns an outcome for each of its volumes.
+func requestVolumes(ctx context.Context, c Cluster, request cluster.Restore) (outcomes []cluster.RestoreOutcome, err error) {
+	for page := range slices.Chunk(request.Volumes, cluster.RestorePage) {
+		request.Volumes = page
+		out, err := c.Operate(ctx, cluster.Operation{Restore: &request})
+		if err != nil {
+			return nil, err
+		}
+		if len(out.Restore) != len(page) {
+			return nil, fmt.Errorf("the leader has sent %d outcomes for %s", len(out.Restore), volume.Count(len(page), "volume"))
+		}
+		if request.DryRun {
+			request.Plan(out.Restore)
+		}
+		outcomes = append(outcomes, out.Restore...)
+	}
+	return outcomes, nil
+}

@@ -1,0 +1,48 @@
+package restore
+
+import (
+	"errors"
+	"io"
+)
+
+// sourceError says that the backup, not the cluster, has failed.
+type sourceError struct{ error }
+
+func (e *sourceError) Unwrap() error { return e.error }
+
+// stream passes what write writes to call, and counts it. progress may be nil. A
+// failure of write is a *sourceError.
+func stream(progress Progress, write func(io.Writer) error, call func(io.Reader) error) (counted int64, err error) {
+	r, w := io.Pipe()
+	counter := &countingWriter{w: w, progress: progress}
+	written := make(chan error)
+	go func() {
+		err := write(counter)
+		w.CloseWithError(err)
+		written <- err
+	}()
+	err = call(r)
+	r.CloseWithError(errCallEnded)
+	if failure := <-written; failure != nil && !errors.Is(failure, errCallEnded) {
+		err = &sourceError{failure}
+	}
+	return counter.n, err
+}
+
+var errCallEnded = errors.New("the call has ended")
+
+type countingWriter struct {
+	w        io.Writer
+	progress Progress // may be nil
+	n        int64
+}
+
+// Write implements io.Writer.
+func (p *countingWriter) Write(b []byte) (int, error) {
+	n, err := p.w.Write(b)
+	p.n += int64(n)
+	if p.progress != nil {
+		p.progress.Add(int64(n))
+	}
+	return n, err
+}
