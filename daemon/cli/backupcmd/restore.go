@@ -1,0 +1,183 @@
+package backupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/config"
+	"weedd/daemon/restore"
+	"weedd/volume"
+	"weedd/volume/backup"
+)
+
+type restoreOptions struct {
+	command.AdminFlags
+	dir         string
+	at          string
+	collections []string
+	replication string
+	output      string
+
+	overwrite, force, unproven, dryRun, json bool
+}
+
+func newRestoreCommand() *cobra.Command {
+	var opt restoreOptions
+	cmd := &cobra.Command{
+		Use:   "restore DIR [ID]...",
+		Short: "Restore volumes or single files from a backup",
+		Long: `Restore from the backup directory DIR into a running cluster: a new one of any size, or
+the one that was backed up. File ids stay the same. The command needs an admin's rights.
+It may be interrupted and repeated, and goes on where it was.
+
+Without ids, it restores the volumes that the cluster does not have, from the newest
+backup. A volume that is in use stays as it is. If the cluster has used the number of a
+volume for other files, nothing is restored.
+
+With ids, it puts those files back into volumes that are in use, with their chunks. The
+id - reads a list from standard input: ids, the output of weedd ls, or a manifest. A
+file that has other content now stays as it is, unless --overwrite is given. With
+--output, one file is written to a local file instead, and no cluster is needed.
+
+A file or a named collection comes from the newest backup that has it. --at chooses a
+backup by its number or time in weedd backup list, or the last one that began by a local
+time such as "2026-01-31 14:30", by the end of a date, or a duration such as 2d ago.
+
+The exit code is 0 if everything is in the cluster; 3 if some of it is missing or was
+left as it is against the backup; 1 if the restore has failed or was refused; and 2 for
+a wrong command line.`,
+		Example: `  weedd restore /mnt/backup
+  weedd restore /mnt/backup --at 2026-01-31 --dry-run
+
+  # after a collection was deleted by mistake:
+  weedd restore /mnt/backup --collection photos
+
+  # after files were deleted by mistake:
+  weedd restore /mnt/backup 3,01637037d6
+  weedd ls photos --backup /mnt/backup --at 2d --name '*.jpg' | weedd restore /mnt/backup -
+
+  # without a cluster:
+  weedd restore /mnt/backup 3,01637037d6 -o cat.jpg`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			opt.dir = args[0]
+			if err := opt.check(cmd, args[1:]); err != nil {
+				return command.WithExitCode(command.ExitUsage, err)
+			}
+			source, err := openSource(cmd.Context(), opt.dir, opt.at)
+			switch {
+			case err != nil:
+				return err
+			case len(args) == 1:
+				return restoreVolumes(cmd, source, opt)
+			case opt.output != "":
+				return extractFile(cmd, source, args[1], opt)
+			}
+			return restoreFiles(cmd, source, args[1:], opt)
+		},
+	}
+	opt.Add(cmd)
+	f := cmd.Flags()
+	f.StringVar(&opt.at, "at", "", "use the backup with this number, or the last by this time, date, or duration ago")
+	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "" is the unnamed one`)
+	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's)")
+	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files that have other content now")
+	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file here instead; - is standard output")
+	f.BoolVar(&opt.force, "force", false, "replace an existing output file")
+	f.BoolVar(&opt.unproven, "unproven", false, "from a damaged backup, also take files that its lost part may have deleted or replaced")
+	f.BoolVar(&opt.dryRun, "dry-run", false, "only show what would be restored")
+	f.BoolVar(&opt.json, "json", false, "print the result as JSON; with ids, a line for each file")
+	return cmd
+}
+
+// check refuses what the command line alone shows to be wrong.
+func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
+	given := cmd.Flags().Changed
+	switch {
+	case len(ids) == 0 && o.overwrite:
+		return errors.New("--overwrite is for named files, because a volume in use is never replaced. " +
+			"To take a collection back in time, delete it first with weedd collection delete; " +
+			"to replace its files, pipe weedd ls COLLECTION --backup DIR into weedd restore DIR - --overwrite")
+	case len(ids) > 0 && (given("collection") || given("replication")):
+		return errors.New("--collection and --replication are for whole volumes; give either them or ids")
+	case given("output") && (len(ids) != 1 || ids[0] == "-" || o.output == ""):
+		return errors.New("--output needs a file name and exactly one id; example: weedd restore /mnt/backup 3,01637037d6 -o cat.jpg")
+	case given("output") && (o.overwrite || o.dryRun || o.json):
+		return errors.New("--overwrite, --dry-run and --json do not go with --output; --force replaces an existing file")
+	case o.force && !given("output"):
+		return errors.New("--force is for --output; --overwrite replaces named files in the cluster")
+	case given("at") && o.at == "":
+		return errors.New("--at is empty")
+	}
+	for _, id := range ids {
+		if _, err := volume.ParseFileID(id); err != nil && id != "-" {
+			return fmt.Errorf("%q is not a file id (such as 3,01637037d6); --collection names a collection", id)
+		}
+	}
+	_, err := volume.ParsePlacement(o.replication)
+	return err
+}
+
+// openSource opens the runs of a directory that --at allows.
+func openSource(ctx context.Context, path, at string) (*restore.Source, error) {
+	limit, err := parseAt(at, time.Now())
+	if err != nil {
+		return nil, command.WithExitCode(command.ExitUsage, err)
+	}
+	dir, err := backup.Open(command.EnvOf(ctx).FS, path)
+	if err != nil {
+		return nil, err
+	}
+	source, err := restore.NewSource(dir, limit)
+	if bad, ok := errors.AsType[*restore.UnreadableError](err); ok {
+		err = fmt.Errorf("%w; --at %d uses the backup before it", err, bad.Earlier.Number)
+	}
+	return source, err
+}
+
+// parseAt reads the value of --at. A time without a zone is in that of now, and stands for the last
+// second that it covers.
+func parseAt(s string, now time.Time) (restore.At, error) {
+	if number, err := strconv.ParseUint(s, 10, 64); s == "" || err == nil && number > 0 {
+		return restore.At{Number: number}, nil
+	}
+	if ago, err := config.ParseDuration(s); err == nil && ago > 0 {
+		return restore.At{Time: now.Add(-ago)}, nil
+	}
+	text := strings.Replace(s, " ", "T", 1)
+	for _, form := range []struct {
+		layout        string
+		days, minutes int // that it covers
+	}{{time.RFC3339, 0, 0}, {"2006-01-02T15:04:05", 0, 0}, {"2006-01-02T15:04", 0, 1}, {time.DateOnly, 1, 0}} {
+		t, err := time.ParseInLocation(form.layout, text, now.Location())
+		if err != nil || t.Year() < 1970 {
+			continue
+		}
+		if form.days+form.minutes > 0 {
+			t = t.AddDate(0, 0, form.days).Add(time.Duration(form.minutes)*time.Minute - time.Second)
+		}
+		return restore.At{Time: t}, nil
+	}
+	return restore.At{}, fmt.Errorf(`--at %q is neither the number of a backup nor a time; examples: 12, 2026-01-31T12:00:00Z, "2026-01-31 14:30", 2026-01-31, 36h, 2d`, s)
+}
+
+// commandLine returns a command for advice. It reaches the same cluster as the running one.
+func commandLine(cmd *cobra.Command, flags command.AdminFlags, words ...string) string {
+	if cmd.Flags().Changed("master") {
+		words = append(words, "--master", strings.Join(flags.Masters, ","))
+	}
+	if flags.TokenFile != "" && words[0] == "restore" {
+		words = append(words, "--token-file", flags.TokenFile)
+	}
+	line := "weedd"
+	for _, word := range words {
+		line += " " + shellWord(word)
+	}
+	return line
+}
