@@ -28,7 +28,7 @@ import (
 )
 
 // closed starts a cluster whose public ports require TLS, and tokens for everything.
-func closed(t *testing.T) *Cluster {
+func closed(t *testing.T, change ...func(int, *config.Config)) *Cluster {
 	c, dir := New(t), TempDir(t)
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
@@ -59,9 +59,10 @@ func closed(t *testing.T) *Cluster {
 		Loopback: true, Monitor: []string{"192.0.2.1"}}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(cert)
-	c.HTTP.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
+	c.HTTP.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+	guard := func(_ int, cfg *config.Config) { cfg.TLS, cfg.Access = set, access }
 	for range 3 {
-		c.Add(3, func(_ int, cfg *config.Config) { cfg.TLS, cfg.Access = set, access })
+		c.Add(3, append([]func(int, *config.Config){guard}, change...)...)
 	}
 	c.AwaitReady()
 	return c
