@@ -316,6 +316,22 @@ func TestAClientThatHangsDoesNotDelayAStop(t *testing.T) {
 	}
 }
 
+// A handshake for each record would take longer than the record.
+func TestARecordLeavesItsConnectionsOpen(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, plain, func(_ context.Context, c bulkhttp.Call) error {
+			_, err := io.ReadFull(c.In, make([]byte, 100<<10)) // it never sees io.EOF
+			return err
+		})
+		_, err := r.PutRecord(t.Context(), 7, bytes.NewReader(make([]byte, 100<<10)), 100<<10, bulk.PutOptions{})
+		time.Sleep(time.Second)
+		if err != nil || r.node.Sockets() != 2 || r.master.Sockets() != 3 { // with their listeners
+			t.Errorf("the node has %d sockets, and the master %d: %v", r.node.Sockets(), r.master.Sockets(), err)
+		}
+	})
+}
+
 func TestAnOlderNodeAsksForAnUpgrade(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -68,6 +68,9 @@ func (h Handler) Serve(w http.ResponseWriter, r *http.Request, node Node, id, na
 		err = whyEnded(ctx)
 	}
 	h.Log.Debug("bulk call", "path", r.URL.Path, "peer", r.RemoteAddr, "err", err)
+	if err == nil && in.begun {
+		_, _ = in.Read(make([]byte, 1)) // a call that knows the length stops before io.EOF
+	}
 	if r.ContentLength != 0 && in.err != io.EOF && r.ProtoMajor == 1 {
 		w.Header().Set("Connection", "close") // or the server would wait for the rest of the body first
 	}
@@ -161,9 +164,10 @@ func whyEnded(ctx context.Context) error {
 
 // requestStream is the stream that a call reads. One that breaks off never reaches io.EOF.
 type requestStream struct {
-	ctx  context.Context
-	body io.Reader
-	err  error // repeated from then on
+	ctx   context.Context
+	body  io.Reader
+	begun bool
+	err   error // repeated from then on
 }
 
 func (s *requestStream) Read(b []byte) (int, error) {
@@ -173,6 +177,7 @@ func (s *requestStream) Read(b []byte) (int, error) {
 	if s.err != nil {
 		return 0, s.err
 	}
+	s.begun = true
 	n, err := s.body.Read(b)
 	progress.Made(s.ctx)
 	if s.err = err; err != nil && err != io.EOF {
