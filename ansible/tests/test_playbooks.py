@@ -119,6 +119,10 @@ class Backups(Case):
             self.assertIn(line, self.lines(run, "Write the drop-in for the backup service"))
         self.assertTrue(run.did("Enable and start the timer for backups")[0]["enabled"])
 
+    def test_site_reaches_the_timer(self):
+        run = self.play("-e", "weedd_backup=/b", "-e", "weedd_backup_schedule=daily", "site.yml")
+        self.assertTrue(run.did("Check the schedule for backups") and run.did("Enable and start the timer for backups"), run.output)
+
     def test_another_host_loses_it(self):
         settings = {"master": {"backup_overdue": "8d"}}
         run = self.play(parts=["node", "backup_timer"], hosts="ab", results=self.SET_UP,
@@ -199,7 +203,7 @@ class AllPlaybooks(Case):
             ("upgrade.yml -l a -e weedd_package=/weedd_2_amd64.deb", "Restart weedd", {"hosts": "abc"}),
             ("replace.yml", "Remove the leaving hosts from the masters", {"hosts": "ab", "leaving": "b"}),
             ("decommission.yml -l a,d", "Remove the keys", {"hosts": "abcd", "leaving": "d"}),
-            ("site.yml -e weedd_backup=/b -e weedd_backup_schedule=daily", "Enable and start the timer for backups", {}),
+            ("backup.yml -e weedd_backup=/b", "Run weedd backup", {}),
             ("migrate.yml --check", "Run weedd config check", {"results": {**self.SEAWEEDFS, **self.BLANK}}),
             ("migrate.yml", "Stop SeaweedFS", {"results": {**self.SEAWEEDFS, **self.BLANK}}),
             ("migrate_back.yml", "Start SeaweedFS", {"results": self.SEAWEEDFS}),

@@ -121,7 +121,7 @@ argument_specs:
           - Allow for the time between two backups, and for the time that one takes.
         type: str
       weedd_restore_at:
-        description: The time of the backup for restore.yml, as "weedd backup list" shows it. Empty means the newest.
+        description: The backup for restore.yml, as for "weedd restore --at". Empty means the newest.
         type: str
       weedd_prometheus:
         description:

@@ -1,6 +1,6 @@
 ---
 - name: Create the directory if it is missing
-  ansible.builtin.import_tasks: backup_dir.yml
+  ansible.builtin.include_tasks: backup_dir.yml
 
 - name: Create the directories for the drop-ins of backups
   ansible.builtin.file:
