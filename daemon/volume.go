@@ -22,6 +22,7 @@ import (
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
+	"weedd/volume/lister"
 	"weedd/volume/server"
 	"weedd/volume/store"
 	"weedd/volume/store/ledger"
@@ -112,7 +113,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
 	})
 	d.closers.push(v.api.Close)
-	v.bulk = localBulk{Logs: v.server.Logs()}
+	v.bulk = localBulk{Logs: v.server.Logs(), Lists: lister.New(v.server, d.clock.Now)}
 	forPeers := bulkhttp.Handler{Log: d.log, Stopping: d.stopping}.Before(v.api.PeerHandler(), v.bulk)
 	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.PublicHandler(), false), d.newHTTPServer(forPeers, true)
 	v.startGRPC(d)

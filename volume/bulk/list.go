@@ -15,7 +15,7 @@ import (
 // are those of Logs. Safe for concurrent use.
 type Lists interface {
 	// ListFiles returns the files of a volume that are neither deleted nor expired, by key. Files
-	// with a Fault are returned whatever the filter says.
+	// that are Damaged are returned whatever the filter says.
 	ListFiles(ctx context.Context, id volume.ID, q ListQuery) (FileList, error)
 	// ListChunks returns the chunks that the manifests of a volume name, wherever they are stored.
 	// from is 0 or the Next of a response.
@@ -41,7 +41,7 @@ type FileList struct {
 // ChunkList is a page of the chunks that the manifests of one volume name.
 type ChunkList struct {
 	Chunks []string   `json:"chunks"`
-	Unread int        `json:"unread,omitempty"` // manifests that are damaged on this copy
+	Unread int        `json:"unread,omitempty"` // records that are damaged on this copy, and may be manifests
 	Next   volume.Key `json:"next,omitempty"`   // 0 if there are no more
 }
 

@@ -1,0 +1,13 @@
+package foreign
+
+import (
+	"context"
+
+	"weedd/volume/erasure"
+	"weedd/volume/vfs"
+)
+
+// RemoteDat returns the .dat of a volume in shards, where remote reads those on other nodes.
+func (v *Volume) RemoteDat(ctx context.Context, remote erasure.Remote) vfs.File {
+	return v.shards.file.With(ctx, remote)
+}
