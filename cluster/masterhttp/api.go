@@ -178,6 +178,7 @@ func (a *API) route() {
 	a.handle("/cluster/operation", withRequester(a.handleOperation), []string{"POST"})
 	a.handle("/cluster/self", withCheck(a.opts.Access.CheckAdmin, a.handleSelf), read)
 	a.fixed.POST("/cluster/nodes/:node/volumes/:volume/:call", a.handleBulk)
+	a.routeListing()
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
 	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)

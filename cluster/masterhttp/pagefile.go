@@ -88,15 +88,7 @@ func (a *API) findFile(ctx context.Context, input string) *pageFile {
 func (a *API) fetchMetadata(ctx context.Context, n volume.Node, f *pageFile) error {
 	ctx, cancel := context.WithTimeout(ctx, fileWait)
 	defer cancel()
-	host := n.URL
-	if a.opts.DialFiles != nil {
-		host = n.Internal
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodHead, (&url.URL{Scheme: "http", Host: host, Path: "/" + f.ID}).String(), nil)
-	if err != nil {
-		return err
-	}
-	resp, err := a.fileClient.Do(r)
+	resp, err := a.requestFile(ctx, http.MethodHead, n, f.ID, "")
 	if err != nil {
 		return err
 	}
@@ -120,7 +112,20 @@ func (a *API) fetchMetadata(ctx context.Context, n volume.Node, f *pageFile) err
 	return nil
 }
 
-// newFileClient makes the client that asks volume servers for the metadata of files.
+// requestFile sends a request for a file to a node.
+func (a *API) requestFile(ctx context.Context, method string, n volume.Node, fid, query string) (*http.Response, error) {
+	host := n.URL
+	if a.opts.DialFiles != nil {
+		host = n.Internal
+	}
+	r, err := http.NewRequestWithContext(ctx, method, (&url.URL{Scheme: "http", Host: host, Path: "/" + fid, RawQuery: query}).String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	return a.fileClient.Do(r)
+}
+
+// newFileClient makes the client that asks volume servers about files.
 func newFileClient(dial func(ctx context.Context, addr string) (net.Conn, error)) *http.Client {
 	t := &http.Transport{DisableKeepAlives: true, DisableCompression: true}
 	if dial != nil {

@@ -1,0 +1,106 @@
+package masterhttp
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"weedd/cluster"
+	"weedd/cluster/listing"
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/bulk/bulkhttp"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/respond"
+)
+
+// routeListing adds the routes with which an admin sees what is stored. They accept POST, because over
+// plain HTTP a browser tells only with POST which page is calling.
+func (a *API) routeListing() {
+	listings := listing.New(listedCluster{a.opts.Master, a.opts.Bulk})
+	forAdmin := func(h handler) handler { return withCheck(a.opts.Access.CheckAdmin, h) }
+	a.handle("/cluster/files", forAdmin(func(w http.ResponseWriter, r *http.Request) error {
+		return handleListing(w, r, listings)
+	}), []string{"GET", "POST"})
+	a.handle("/cluster/thumbnail", forAdmin(a.handleThumbnail), []string{"GET", "POST"})
+	a.handle("/cluster/collection", forAdmin(withRequester(a.handleRemoveCollection)), []string{"DELETE"})
+}
+
+// listedCluster implements listing.Cluster.
+type listedCluster struct {
+	master Master
+	nodes  func(cluster.NodeID) bulkhttp.Node
+}
+
+func (c listedCluster) Lists(node cluster.NodeID) bulk.Lists { return c.nodes(node) }
+
+func (c listedCluster) Inventory(ctx context.Context, q cluster.InventoryQuery) (cluster.Inventory, error) {
+	out, err := c.master.Operate(ctx, cluster.Operation{Inventory: &q})
+	if err != nil {
+		return cluster.Inventory{}, err
+	}
+	if out.Inventory == nil {
+		return cluster.Inventory{}, fmt.Errorf("%w: the leading master %v", volume.ErrBadRequest, bulkhttp.ErrUpgrade)
+	}
+	return *out.Inventory, nil
+}
+
+func handleListing(w http.ResponseWriter, r *http.Request, listings *listing.Listings) error {
+	params, err := parseParams(w, r)
+	if err != nil {
+		return err
+	}
+	q, err := parseListingQuery(params)
+	if err != nil {
+		return err
+	}
+	page, err := listings.Page(r.Context(), q)
+	if err != nil {
+		return err
+	}
+	respond.JSON(w, r, http.StatusOK, page)
+	return nil
+}
+
+func parseListingQuery(params url.Values) (q listing.Query, err error) {
+	q = listing.Query{
+		Collection: params.Get("collection"), Cursor: params.Get("cursor"), WithChunks: httpparam.Yes(params.Get("chunks")),
+		Filter: bulk.Filter{Name: params.Get("name")},
+	}
+	invalid := func(name, want string) error {
+		return fmt.Errorf("%w: %s %s is not %s", volume.ErrBadRequest, name, shorten(params.Get(name)), want)
+	}
+	if q.Limit, err = strconv.Atoi(cmp.Or(params.Get("limit"), "1000")); err != nil {
+		return q, invalid("limit", "a number")
+	}
+	if s := params.Get("since"); s != "" {
+		if err := q.Filter.Since.UnmarshalText([]byte(s)); err != nil {
+			return q, invalid("since", "a time such as 2026-01-31T12:00:00Z")
+		}
+	}
+	if q.Filter.MinSize, err = strconv.ParseInt(cmp.Or(params.Get("min_size"), "0"), 10, 64); err != nil || q.Filter.MinSize < 0 {
+		return q, invalid("min_size", "a number of bytes")
+	}
+	return q, nil
+}
+
+// handleRemoveCollection is /col/delete for an admin, whatever else restricts the callers of this master.
+func (a *API) handleRemoveCollection(w http.ResponseWriter, r *http.Request) error {
+	name := r.URL.Query().Get("collection")
+	if name == "" {
+		return fmt.Errorf("%w: collection is required", volume.ErrBadRequest)
+	}
+	away, err := a.opts.Master.DeleteCollection(r.Context(), name)
+	if volume.IsAny(err, volume.ErrNotFound, volume.ErrNoVolume) {
+		return fmt.Errorf("%w: there is no collection %s", volume.ErrNotFound, shorten(name))
+	} else if err != nil {
+		return err
+	}
+	respond.JSON(w, r, http.StatusOK, struct {
+		Away []string `json:"away"`
+	}{append([]string{}, away...)})
+	return nil
+}
