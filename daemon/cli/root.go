@@ -50,6 +50,7 @@ on volume files.`,
 		newVersionCommand(),
 	)
 	root.AddCommand(transfer.Commands()...)
+	root.AddCommand(transfer.NewLsCommand(backupcmd.OpenListing))
 	root.AddCommand(operator.Commands()...)
 	root.AddCommand(backupcmd.Commands()...)
 	addCompletion(root)

@@ -11,6 +11,6 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		newStatusCommand(), newReadyCommand(), newEventsCommand(), newExplainCommand(),
 		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(),
-		newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newTakeoverCommand(),
+		newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newTakeoverCommand(), newCollectionCommand(),
 	}
 }

@@ -43,11 +43,16 @@ is kept if its content is correct, and replaced otherwise. Paths that lead outsi
 through .. or a symbolic link, are refused.
 
 MANIFEST may be - for standard input. You can edit it in an editor or a spreadsheet: CSV
-and tab-separated tables are accepted too, if they have the columns path, fid and sha256.`,
+and tab-separated tables are accepted too, if they have the columns path, fid and sha256.
+
+The output of "weedd ls", or one id on each line, can take the place of a manifest. Names
+need not be unique, so each such file is saved as ID-NAME. It is verified by the sha256
+that the cluster has.`,
 		Example: `  weedd download weedd-manifest.jsonl /tmp/restored
   weedd download --master 192.168.100.117:9333,192.168.100.172:9333 --jobs 32 pics.jsonl .
   grep '"pics/2024/' pics.jsonl | weedd download - 2024
-  weedd download pics.csv .`,
+  weedd download pics.csv .
+  weedd ls photos --since 24h | weedd download - today`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return download(cmd.Context(), opt, args[0], args[1], cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
@@ -166,7 +171,14 @@ func (d *downloader) downloadFile(ctx context.Context, e filelist.Entry) error {
 	if err != nil {
 		return err
 	}
-	err = d.client.Get(ctx, id, func(o client.Object) error { return d.fetch(f, o.Body, &e) })
+	if e.SHA256 != "" {
+		err = d.client.Get(ctx, id, func(o client.Object) error { return d.fetch(f, o.Body, &e) })
+	} else {
+		err = d.client.GetWithDigest(ctx, id, func(o client.Object) error {
+			e = withStoredDigest(e, o)
+			return d.fetch(f, o.Body, &e)
+		})
+	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = d.root.Rename(temp, path)
 	}
@@ -178,6 +190,13 @@ func (d *downloader) downloadFile(ctx context.Context, e filelist.Entry) error {
 	d.report.Files++
 	d.report.Bytes += e.Size
 	return nil
+}
+
+// withStoredDigest completes the entry of a listed file, which may have changed since it was listed.
+// A file in chunks may have no sha256.
+func withStoredDigest(e filelist.Entry, o client.Object) filelist.Entry {
+	e.Size, e.SHA256 = max(o.Size, filelist.SizeUnknown), hex.EncodeToString(o.SHA256)
+	return e
 }
 
 // fetch writes body to f from the beginning. If the content does not match the entry, it
@@ -207,7 +226,7 @@ func (d *downloader) fetch(f *os.File, body io.Reader, e *filelist.Entry) (err e
 		return fmt.Errorf("%w: more than the expected %d bytes", volume.ErrCorrupt, e.Size)
 	case n < e.Size:
 		return fmt.Errorf("%w: got %d of %d bytes", volume.ErrCorrupt, n, e.Size)
-	case got != e.SHA256:
+	case e.SHA256 != "" && got != e.SHA256:
 		return fmt.Errorf("%w: sha256 is %s, should be %s", volume.ErrCorrupt, got, e.SHA256)
 	}
 	e.Size = n
@@ -219,6 +238,13 @@ func (d *downloader) isPresent(ctx context.Context, path string, e filelist.Entr
 	info, err := d.root.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return false
+	}
+	if e.SHA256 == "" {
+		o, err := d.client.Stat(ctx, e.ID())
+		if err != nil || o.SHA256 == nil {
+			return false
+		}
+		e = withStoredDigest(e, o)
 	}
 	same, err := matchesEntry(ctx, e, client.Source{Open: func() (io.ReadCloser, int64, error) {
 		f, err := d.root.Open(path)
