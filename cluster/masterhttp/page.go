@@ -32,9 +32,11 @@ var (
 	pageStyle string
 	//go:embed page.js
 	pageScript string
+	//go:embed pagelisting.js
+	pageListingScript string
 )
 
-var pageTemplate = htmlpage.New(pageText, pageStyle, pageScript, template.FuncMap{
+var pageTemplate = htmlpage.New(pageText, pageStyle, pageScript+pageListingScript, template.FuncMap{
 	"gather": cluster.GroupProblems, "size": formatSize, "available": formatAvailable, "percent": percent, "plural": plural, "number": formatNumber, "duration": formatDuration, "state": pageState,
 })
 

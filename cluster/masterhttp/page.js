@@ -132,7 +132,7 @@
   document.addEventListener('submit', event => {
     event.preventDefault();
     if (event.target.id === 'upload') upload(event.target);
-    else go(event.target);
+    else if (event.target.id !== 'names') go(event.target); // pagelisting.js has that form
   });
   document.addEventListener('click', event => {
     if (event.target.matches('.copy')) copy(event.target);

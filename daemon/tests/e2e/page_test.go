@@ -72,6 +72,7 @@ func pageOfThree(t *testing.T, binary string) {
 	b.until(`document.querySelector('#health').dataset.state === 'ok'`)
 	b.until(`document.querySelectorAll('#traffic [data-graph]').length === 3`)
 	b.until(`document.querySelectorAll('#events [data-event]').length > 0`)
+	b.browse(at, picture)
 	b.audit()
 	b.usableByKeyboard()
 	b.compare(at)
@@ -125,6 +126,39 @@ func pageOfMany(t *testing.T, binary string) {
 	if problems := strings.Join(shown.Problems, "\n"); len(shown.Collections) != 100 || !strings.Contains(problems, full) {
 		t.Errorf("%d collections, problems: %s", len(shown.Collections), problems)
 	}
+}
+
+// browse lists a collection of two pages, and leaves its first page open. All its files but the picture
+// have markup as their names and contents.
+func (b *browser) browse(n *node, picture string) {
+	b.t.Helper()
+	args := []string{"put", "--master", n.master(), "--collection", "album", picture}
+	for i := range 52 {
+		path := filepath.Join(filepath.Dir(picture), fmt.Sprintf(`<img src=x onerror="window.ran=%d">%s.svg`, i, strings.Repeat("w", i)))
+		if err := os.WriteFile(path, []byte(`<svg xmlns="http://www.w3.org/2000/svg" onload="top.ran=1"/>`), 0o600); err != nil {
+			b.t.Fatal(err)
+		}
+		args = append(args, path)
+	}
+	if code, _, errOut := tool(b.t, n.binary, args...); code != 0 {
+		b.t.Fatal(errOut)
+	}
+	const link = `[data-collection="album"] a`
+	shows := func(files int, text string) {
+		b.t.Helper()
+		b.until(fmt.Sprintf(`document.querySelectorAll('#stored li').length === %d && document.querySelector('#stored').innerText.includes(%q) && !window.ran`, files, text))
+	}
+	b.do("click", link, nil)
+	shows(50, `<img src=x onerror="window.ran=`)
+	b.do("click", `#stored [data-go="next"]`, nil)
+	shows(3, "Files 51 to 53.")
+	b.do("search", "leaf*", nil)
+	shows(1, "leaf & <b>stem.png")
+	b.until(`document.querySelector('#stored canvas')?.getContext('2d').getImageData(0, 0, 1, 1).data[1] === 200`)
+	b.do("refuse", link, nil)
+	shows(0, "Only an admin may list files")
+	b.do("click", link, nil)
+	shows(50, "Files 1 to 50.")
 }
 
 // draw returns a small picture.

@@ -67,6 +67,23 @@ const commands = {
     return page.evaluate(() => document.querySelector('#found').innerText);
   },
 
+  click: selector => page.click(selector),
+
+  // search looks for files by name in the collection that is listed.
+  async search(pattern) {
+    await page.fill('#pattern', pattern);
+    await page.press('#pattern', 'Enter');
+  },
+
+  // refuse clicks the link of a collection, and answers the page as a master answers whoever is no admin.
+  async refuse(selector) {
+    await page.route('**/cluster/files', route => route.fulfill({ status: 401, json: { error: 'unauthorized' } }), { times: 1 });
+    const before = troubles.length;
+    await page.click(selector);
+    await page.waitForSelector('#stored .warn');
+    troubles.push(...troubles.splice(before).filter(trouble => !trouble.includes('status of 401')));
+  },
+
   // audit looks for what makes the page hard to use, on small and large screens, by day and
   // by night.
   async audit() {
