@@ -21,7 +21,8 @@
 // One master comes back with an empty disk. The leadership is handed over. Masters are
 // added, up to five. Volumes move away from fuller disks, and are coded into shards and
 // back. Clients at every master ask for ids, blocks of keys and volumes, look volumes up,
-// and delete collections. Some proposals are arbitrary, and some arrive late.
+// list them, delete collections and restore volumes. Some proposals are arbitrary, and some
+// arrive late.
 //
 // These must hold at every moment:
 //
@@ -40,7 +41,9 @@
 //     the volume has no shards, it is complete on all copies in sync.
 //   - Once a client was told that a collection is deleted, no node assigns an id on one
 //     of its volumes or writes to one, except nodes that the response listed as down.
-//   - No leader reports a volume as unknown once a client has been told of it.
+//   - No leader reports a volume as unknown once a client has been told of it, or leaves it
+//     out of an inventory.
+//   - A restore replaces no volume in use, and begins above all earlier epochs and versions.
 //
 // At the end of every run all faults end. Within 90 s all masters must be members, have the
 // same catalog and have one leader, and every volume must accept writes.

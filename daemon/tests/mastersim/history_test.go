@@ -24,22 +24,22 @@ type history struct {
 	broken   error
 	stopped  chan struct{} // closed when broken
 	story    []string
-	entries  map[[2]uint64]string       // of all logs, by index and term
-	terms    map[string]string          // leader by term
-	commands [][]byte                   // committed, in order
-	cats     []*catalog.Catalog         // after each number of commands
-	used     map[volume.ID]bool         // all volume numbers ever used
-	blocks   map[volume.Key]volume.Key  // assigned blocks of keys, from and to
-	ids      map[volume.FileID]struct{} // assigned file ids, without cookies
-	promised map[volume.ID]bool         // volumes that a client was told of
-	ended    map[volume.ID]ending       // volumes that a client was told are deleted
-	acks     map[string]int             // counts of successes, for the log
+	entries  map[[2]uint64]string        // of all logs, by index and term
+	terms    map[string]string           // leader by term
+	commands [][]byte                    // committed, in order
+	cats     []*catalog.Catalog          // after each number of commands
+	last     map[volume.ID]*volume.Entry // the newest entry of every volume ever made
+	blocks   map[volume.Key]volume.Key   // assigned blocks of keys, from and to
+	ids      map[volume.FileID]struct{}  // assigned file ids, without cookies
+	promised map[volume.ID]bool          // volumes that a client was told of
+	ended    map[volume.ID]ending        // volumes that a client was told are deleted
+	acks     map[string]int              // counts of successes, for the log
 }
 
 func newHistory() *history {
 	return &history{
 		began: time.Now(), stopped: make(chan struct{}), entries: map[[2]uint64]string{}, terms: map[string]string{},
-		cats: []*catalog.Catalog{catalog.New()}, used: map[volume.ID]bool{}, blocks: map[volume.Key]volume.Key{},
+		cats: []*catalog.Catalog{catalog.New()}, last: map[volume.ID]*volume.Entry{}, blocks: map[volume.Key]volume.Key{},
 		ids: map[volume.FileID]struct{}{}, ended: map[volume.ID]ending{}, promised: map[volume.ID]bool{}, acks: map[string]int{},
 	}
 }
@@ -124,12 +124,14 @@ func (h *history) judgeLocked(old, next *catalog.Catalog, res catalog.Result) {
 	for _, e := range next.Volumes() {
 		was, ok := old.Volume(e.Volume)
 		switch {
+		case old.RestoredAt(e.Volume) != next.RestoredAt(e.Volume):
+			h.judgeLifeLocked(old, e)
 		case ok && !reflect.DeepEqual(was, e):
 			h.judgeEntryLocked(was, e)
-		case !ok && h.used[e.Volume]:
+		case !ok && h.last[e.Volume] != nil:
 			h.failLocked("R1: volume %d is made a second time", e.Volume)
 		}
-		h.used[e.Volume] = true
+		h.last[e.Volume] = e
 	}
 }
 
@@ -211,7 +213,7 @@ func (h *history) end(ids []volume.ID, away []string) {
 func (h *history) uses(node string, since, came time.Time, id volume.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if e, ok := h.ended[id]; ok && came.After(e.at) && !since.After(e.at) && !slices.Contains(e.away, node) {
+	if e, ok := h.ended[id]; ok && came.After(e.at) && !since.After(e.at) && !slices.Contains(e.away, node) && !h.wasRestoredLocked(id) {
 		h.failLocked("%s goes by volume %d, whose end was answered %v ago with %v away", node, id, came.Sub(e.at), e.away)
 	}
 }
@@ -248,7 +250,7 @@ func (h *history) known(pick func(int) int) volume.ID {
 func (h *history) denied(who string, id volume.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.cats[len(h.cats)-1].Deleted(id) {
+	if !h.cats[len(h.cats)-1].Deleted(id) && !h.wasRestoredLocked(id) {
 		h.failLocked("%s leads and says that there is no volume %d, of which somebody knows", who, id)
 	}
 }

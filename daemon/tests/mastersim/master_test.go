@@ -569,7 +569,7 @@ func (r *run) clients() {
 var collections = []string{"", "", "photos", "short"}
 
 func (r *run) ask(ctx context.Context) {
-	switch n := r.pick(21); {
+	switch n := r.pick(23); {
 	case n < 10:
 		spec := volume.Spec{Placement: volume.Placement(r.pick(3)), Collection: collections[r.pick(4)]}
 		came := time.Now()
@@ -587,6 +587,10 @@ func (r *run) ask(ctx context.Context) {
 		_, _ = caller{r}.DeleteCollection(ctx, "short")
 	case n < 20:
 		r.wishForm(ctx)
+	case n < 21:
+		r.restore(ctx)
+	case n < 22:
+		r.askForInventory(ctx)
 	default:
 		_, _ = r.Propose(ctx, r.whim())
 	}

@@ -310,9 +310,9 @@ func (s *server) dropLocked(d volume.Drop) {
 	now, _ := s.w.newest()
 	e, there := now.Volume(d.Volume)
 	switch {
-	case d.Deleted && !now.Deleted(d.Volume):
+	case d.Deleted && !now.Deleted(d.Volume) && now.RestoredAt(d.Volume) == 0:
 		s.w.fail("R14: %s is to drop its copy of volume %d, which was not deleted", s.id, d.Volume)
-	case !d.Deleted && there:
+	case there:
 		if h, _, _ := e.Holder(s.id); h == c.self {
 			s.w.fail("R14: %s is to drop copy %s of volume %d, which is one of %+v", s.id, d.Copy, d.Volume, *e)
 		}
@@ -455,7 +455,7 @@ func (s *server) writeLocked(ctx context.Context, id volume.ID, e volume.Entry, 
 			delete(c.attached, h)
 		}
 	}
-	s.w.truth[id] = append(s.w.truth[id], s.w.writes)
+	s.w.truth[lifeOf(&e)] = append(s.w.truth[lifeOf(&e)], s.w.writes)
 }
 
 func (s *server) addLocked(ctx context.Context, id volume.ID, e volume.Entry, c *replica) {

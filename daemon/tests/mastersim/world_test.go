@@ -34,11 +34,11 @@ type world struct {
 	wiped     bool // a master has lost its disk
 	founders  int
 	writes    int
-	truth     map[volume.ID][]int // acknowledged writes
+	truth     map[life][]int // acknowledged writes
 }
 
 func newWorld(seed uint64) *world {
-	w := &world{history: newHistory(), seed: seed, rng: source(seed, "troubles"), listeners: map[string]*listener{}, truth: map[volume.ID][]int{}}
+	w := &world{history: newHistory(), seed: seed, rng: source(seed, "troubles"), listeners: map[string]*listener{}, truth: map[life][]int{}}
 	w.net = newNetwork(seed, &w.mu)
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.gossip = newGossip(w)
@@ -126,7 +126,7 @@ func (w *world) judgeLocked() {
 		w.judgeShardsLocked(e)
 		for _, h := range e.InSync {
 			c := w.server(h.Node).copies[e.Volume]
-			if c != nil && c.self == h && !slices.Equal(c.log[:min(len(c.log), len(w.truth[e.Volume]))], w.truth[e.Volume]) {
+			if c != nil && c.self == h && !slices.Equal(c.log[:min(len(c.log), len(w.truth[lifeOf(e)]))], w.truth[lifeOf(e)]) {
 				w.fail("R7: the copy of volume %d on %s, in sync by %+v, lacks what was acknowledged", e.Volume, h.Node, *e)
 			}
 		}
