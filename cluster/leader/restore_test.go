@@ -179,7 +179,7 @@ func TestARestoreOutlivesItsPrimaryAndItsLeader(t *testing.T) {
 			t.Fatalf("no failover, or an older build has got a copy: %+v", e)
 		}
 		l.operate(cluster.Operation{Drain: &cluster.Drain{Node: string(third), Undo: true}})
-		l.within(time.Second, "the repair", func() bool { return len(l.entryOf(1).InSync) == 2 })
+		l.within(time.Second, "the repair", func() bool { return len(l.entryOf(1).InSync) == 2 && len(l.entryOf(1).Joining) == 0 })
 		was = l.entryOf(1)
 		if l.restore(inBackup("old", 1, 1)); l.entryOf(1).Version != was.Version || was.Restoring == nil {
 			t.Errorf("%+v became %+v", was, l.entryOf(1))
