@@ -39,6 +39,8 @@ type Store interface {
 	Disks() []volume.DiskReport
 	// AvoidDirs names the directories that get no new copies.
 	AvoidDirs(dirs []string)
+	// ExpectLength says how long a log is about to become, for the choice of directories.
+	ExpectLength(id volume.ID, length int64)
 	// Watch checks the directories until ctx ends, and calls changed when something has
 	// changed. found are the volumes of a directory that has just appeared.
 	Watch(ctx context.Context, changed func(found []store.Served))

@@ -61,6 +61,11 @@ func (rc *reconciler) reconcileLocked(e volume.Entry) (toCreate volume.Holder) {
 	if rc.joiner.learn(e) {
 		return volume.Holder{}
 	}
+	if e.Restoring != nil {
+		rc.opts.Store.ExpectLength(e.Volume, e.Restoring.Log.End)
+	} else if e.Origin != "" {
+		rc.opts.Store.ExpectLength(e.Volume, 0)
+	}
 	h, inSync, named := e.Holder(rc.opts.Node)
 	rc.runner.serveSuccessorLocked(e, h.Copy)
 	v, _ := rc.opts.Store.Served(e.Volume) // nil if there is none

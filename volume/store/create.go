@@ -47,7 +47,7 @@ func (s *Store) createWith(o *operation, id volume.ID, spec volume.Spec, copy vo
 		if beside {
 			return s.dirForMove(id, spec.Disk)
 		}
-		return s.dirWithMostSpace(spec.Disk)
+		return s.dirWithMostSpace(id, spec.Disk)
 	})
 	if err != nil {
 		return nil, err
@@ -100,14 +100,19 @@ func (s *Store) chooseDir(o *operation, pick func() (*volumedir.Dir, error)) (*v
 // bytes a volume, the new one included. By free bytes alone two directories of
 // one file system would differ only by noise, and of two equal disks one would
 // get every volume that is made before the first file is written.
-func (s *Store) dirWithMostSpace(disk volume.DiskType) (*volumedir.Dir, error) {
+// A directory with room for the expected length comes before one without.
+func (s *Store) dirWithMostSpace(id volume.ID, disk volume.DiskType) (*volumedir.Dir, error) {
 	s.mu.Lock()
-	avoid := s.avoided
+	avoid, need, promised := s.avoided, uint64(s.expected[id]), s.promisedLocked()
 	s.mu.Unlock()
 	best, most, known := -1, uint64(0), false
 	for i, r := range s.Disks() {
 		known = known || r.Disk == disk
-		share := r.FreeB / uint64(r.Used+1)
+		free := r.FreeB - min(promised[r.Dir], r.FreeB)
+		share := free / uint64(r.Used+1)
+		if need > 0 && free >= need+s.opts.MinFree {
+			share |= 1 << 63 // no share is as large
+		}
 		if r.Disk == disk && r.Fenced == "" && r.Used < r.Max && !slices.Contains(avoid, r.Dir) && (best < 0 || share > most) {
 			best, most = i, share
 		}
@@ -119,6 +124,32 @@ func (s *Store) dirWithMostSpace(disk volume.DiskType) (*volumedir.Dir, error) {
 		return nil, fmt.Errorf("%w: no directory of disk type %q", volume.ErrNoSpace, disk)
 	}
 	return nil, fmt.Errorf("%w: every directory of disk type %q is full, out of slots, being drained or not in use", volume.ErrNoSpace, disk)
+}
+
+// ExpectLength says how long the log of a volume is about to become, as in a restore; 0 for not known.
+// A restore creates all volumes before it fills any, so free space alone would mislead Create.
+func (s *Store) ExpectLength(id volume.ID, length int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.expected == nil {
+		s.expected = map[volume.ID]int64{}
+	}
+	if s.expected[id] = length; length <= 0 {
+		delete(s.expected, id)
+	}
+}
+
+// promisedLocked returns how many expected bytes have yet to arrive in each directory.
+func (s *Store) promisedLocked() map[string]uint64 {
+	promised := map[string]uint64{}
+	for id, length := range s.expected {
+		if v := s.volumes[id]; v != nil {
+			promised[v.Dir()] += uint64(max(length-v.End(), 0))
+		} else if o := s.operations[id]; o != nil && o.dir != nil {
+			promised[o.dir.Path] += uint64(length)
+		}
+	}
+	return promised
 }
 
 // AvoidDirs sets the directories that get no new volumes from now on. Volumes that

@@ -107,9 +107,10 @@ type Store struct {
 	volumes    map[volume.ID]Served
 	beside     []Served // by id; see CreateBeside
 	aside      []aside
-	stray      []aside  // shards without an index next to them; see isReadLocked
-	retired    []Served // frozen copies that were to be removed; see retire
-	avoided    []string // directories that get no new volumes
+	stray      []aside             // shards without an index next to them; see isReadLocked
+	retired    []Served            // frozen copies that were to be removed; see retire
+	avoided    []string            // directories that get no new volumes
+	expected   map[volume.ID]int64 // see ExpectLength
 	closed     bool
 }
 
