@@ -161,6 +161,7 @@ func (s goldenState) test(t *testing.T, from string, content map[string]string) 
 	}
 	s.wantShown(t, n, found)
 	s.wantNoWrites(t, n, found)
+	s.wantBackedUp(t, n)
 	n.close()
 	s.wantFiles(t, n, from)
 }

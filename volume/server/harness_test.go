@@ -462,6 +462,9 @@ func (m *fakeMaster) heardLocked(node volume.NodeID, rep volume.Report) {
 				if e.State = volume.StateOpen; e.Adopted() {
 					e.State = volume.StateFull
 				}
+				if e.Restoring != nil {
+					e.State = volume.StateReadOnly
+				}
 			})
 		}
 	}
@@ -480,7 +483,7 @@ func (m masterOf) Heartbeat(ctx context.Context, reports <-chan volume.Report, o
 		o := volume.Orders{Full: full, Cluster: m.cluster, Drop: slices.Clone(m.drops[m.node]), Decided: m.decided, Yield: m.yields[m.node]}
 		for _, e := range m.entries {
 			_, _, holds := e.Holder(m.node)
-			if _, has := m.reports[m.node][e.Volume]; holds || has && e.Adopted() {
+			if _, has := m.reports[m.node][e.Volume]; holds || has && (e.Adopted() || e.Origin != "") {
 				o.Entries = append(o.Entries, e)
 			}
 		}
@@ -524,6 +527,9 @@ func (m masterOf) SendRequest(ctx context.Context, ask volume.Request) (volume.E
 			for _, h := range ask.Copies { // one on the same node makes way
 				e.InSync = append(slices.DeleteFunc(e.InSync, func(old volume.Holder) bool { return old.Node == h.Node }), h)
 			}
+		case volume.RequestCompact:
+			e.Epoch++
+			e.Generation, e.Compacted = ask.Generation, e.Epoch
 		case volume.RequestYield:
 			for _, h := range e.InSync {
 				if h != ask.From {

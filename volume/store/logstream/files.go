@@ -1,6 +1,7 @@
 package logstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,7 @@ type logWriter struct {
 	end     int64  // of the log, including buf
 	last    uint64 // append time
 	missing bulk.Missing
+	failed  error // of w; whatever it is, it is not the damage of a file
 }
 
 // WriteFiles writes a log with the files of src to w, which store.Volume.Append accepts. Each file
@@ -70,15 +72,12 @@ func (lw *logWriter) run(ctx context.Context) (bulk.Missing, error) {
 			lw.addMissing(p, err)
 			err = nil
 		}
-		if err == nil && len(lw.buf) >= batchSize {
-			err = lw.flush()
-		}
-		return errors.Join(err, context.Cause(ctx))
+		return cmp.Or(err, lw.failed, context.Cause(ctx))
 	})
-	if err == nil {
-		err = lw.flush()
+	if err == nil && len(lw.buf) > 0 {
+		lw.flush()
 	}
-	return lw.missing, err
+	return lw.missing, cmp.Or(err, lw.failed)
 }
 
 // addFile adds the record of one file.
@@ -110,8 +109,8 @@ func (lw *logWriter) addFile(ctx context.Context, p foreign.Pick) error {
 		return &volume.CorruptError{Volume: lw.ID, Offset: p.Offset, Reason: err.Error()}
 	}
 	lw.end += int64(len(buf) - len(lw.buf))
-	if lw.buf, lw.last = buf, n.AppendedAt; len(buf) > freeBuffer {
-		return lw.flush() // while its memory is charged
+	if lw.buf, lw.last = buf, n.AppendedAt; len(buf) >= batchSize {
+		lw.flush() // while its memory is charged
 	}
 	return nil
 }
@@ -151,15 +150,11 @@ func (lw *logWriter) addMissing(p foreign.Pick, why error) {
 	}
 }
 
-func (lw *logWriter) flush() error {
-	if len(lw.buf) == 0 {
-		return nil
-	}
-	_, err := lw.w.Write(lw.buf)
+func (lw *logWriter) flush() {
+	_, lw.failed = lw.w.Write(lw.buf)
 	if lw.buf = lw.buf[:0]; cap(lw.buf) > freeBuffer {
 		lw.buf = nil
 	}
-	return err
 }
 
 // longestTTL is the longest TTL that the format has.
