@@ -52,7 +52,10 @@ func (lc *localCopies) find(ctx context.Context, id volume.ID) (store.Served, er
 	if r.SyncState() == replica.SyncUnknown {
 		_, _ = lc.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
 	}
-	if r.SyncState() == replica.SyncBehind || r.Self().Copy != v.CopyID() {
+	if now, _ := lc.opts.Store.Served(id); now != v { // another copy on this node took its place
+		return lc.find(ctx, id)
+	}
+	if r.SyncState() == replica.SyncBehind {
 		return nil, fmt.Errorf("%w: volume %d: the copy on this node is catching up", volume.ErrUnavailable, id)
 	}
 	return v, nil
