@@ -69,10 +69,14 @@ func TestEachNamedFileHasItsOwnResult(t *testing.T) {
 		a.commit()
 		a.put(1, 1, "", 0)
 		a.put(7, 11, "lost", 0)
+		var mark needle.Needle
+		mark.MarkLost(2, 7)
+		a.put(1, 2, string(mark.Data), mark.Flags)
 		a.commit()
 		a.damage(a.file("volumes/1", 0), "damaged")
 		a.must(a.fs.Remove(a.file("volumes/7", 1)))
 		a.put(1, 3, "new", 0)
+		a.put(1, 2, "kept", 0)
 		c := a.mirror()
 		delete(c.volumes, 3)
 		c.volumes[4].entry.Origin = "another"

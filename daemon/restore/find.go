@@ -133,7 +133,7 @@ func (x *Finder) findRecord(run backup.Run, v *backup.Volume, f *File) {
 		}
 		return nil
 	})
-	if !volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie) {
+	if !volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie, backup.ErrLost) {
 		f.Err = err
 	}
 }

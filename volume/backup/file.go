@@ -15,6 +15,9 @@ import (
 	"weedd/volume/needle"
 )
 
+// ErrLost says that a run has only the mark of a file. An earlier run may have the file. It is ErrDamaged.
+var ErrLost = fmt.Errorf("%w: the file was lost with its shards before the backup", ErrDamaged)
+
 // File is a stored file in a backup. It can be read until its Log is closed.
 type File struct {
 	ID      volume.FileID
@@ -121,7 +124,7 @@ func (l *Log) newFile(p *part, r row) *File {
 // load reads all of a file but its data.
 func (l *Log) load(f *File) error {
 	if f.row.kind == rowLost {
-		return fmt.Errorf("%w: %s was lost with its shards before the backup", ErrDamaged, f.ID)
+		return fmt.Errorf("%s: %w", f.ID, ErrLost)
 	}
 	if err := f.loadFrame(); err != nil {
 		return err
