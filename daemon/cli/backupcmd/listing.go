@@ -133,7 +133,9 @@ func eachListedOf(ctx context.Context, s *restore.Selection, v backup.Volume, wa
 		if err == nil {
 			listed, chunks, err = lister.Describe(v.ID, &f.Needle, f.Data(), f.Expires)
 		}
-		if err != nil {
+		if errors.Is(err, backup.ErrLost) {
+			listed = bulk.File{ID: f.ID.String(), Fault: bulk.Lost}
+		} else if err != nil {
 			listed = bulk.File{ID: f.ID.String(), Fault: bulk.Damaged}
 		}
 		if err := found(listed, chunks); err != nil {

@@ -35,6 +35,9 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	if err != nil {
 		return err
 	}
+	if !opt.json {
+		printRuns(linePrinter{cmd.OutOrStdout()}, selection.Runs)
+	}
 	progress := newMeter(cmd.ErrOrStderr(), "restoring")
 	c, err := opt.Connect(cmd.Context(), progress)
 	if err != nil {
@@ -114,9 +117,6 @@ func problemsOf(v restore.VolumeResult) (problems []string) {
 	return problems
 }
 
-// mostNamed is how many volumes or files a line names.
-const mostNamed = 20
-
 func describeLoss(m bulk.Missing) string {
 	if m.Count == 0 {
 		return m.Why
@@ -125,7 +125,7 @@ func describeLoss(m bulk.Missing) string {
 }
 
 func nameSome(names []string, all int) string {
-	names = names[:min(len(names), mostNamed)]
+	names = names[:min(len(names), maxListed)]
 	if more := all - len(names); more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names, " "), more)
 	}
@@ -157,12 +157,6 @@ func (p linePrinter) linef(format string, args ...any) {
 
 // print shows the report. advise makes a command line of words.
 func (r volumesReport) print(p linePrinter, dir string, advise func(words ...string) string) {
-	for _, b := range r.Backups {
-		p.linef("%sfrom %s", nameCollections(b.Collections), b.RunID)
-		for _, missing := range b.Missing {
-			p.linef("that backup is incomplete: %s", missing)
-		}
-	}
 	r.printRestored(p)
 	if inUse := r.inState(restore.VolumeInUse); len(inUse) > 0 {
 		p.linef("in use and left alone: %s", nameVolumes(inUse))
@@ -181,7 +175,7 @@ func (r volumesReport) print(p linePrinter, dir string, advise func(words ...str
 			volume.Count(unproven, "file")+volume.Agree(unproven, " is", " are"))
 	}
 	if len(r.Unfinished) > 0 {
-		p.linef("not finished by an earlier restore, and serving no file: %s; repeat that restore", nameVolumeIDs(r.Unfinished))
+		p.linef("not finished by an earlier restore, and serving no file: %s; repeat that restore, or give them up with weedd forget", nameVolumeIDs(r.Unfinished))
 	}
 	if e := r.Earlier; e != nil {
 		words := []string{"restore", dir, "--at", fmt.Sprint(e.Number)}
@@ -189,6 +183,16 @@ func (r volumesReport) print(p linePrinter, dir string, advise func(words ...str
 			words = append(words, "--collection", name)
 		}
 		p.linef("%s has more volumes; if they were deleted by mistake: %s", e.RunID, advise(words...))
+	}
+}
+
+// printRuns says which backups are used. That comes before the work, so that a wrong choice can be interrupted.
+func printRuns(p linePrinter, runs []restore.SelectedRun) {
+	for _, run := range runs {
+		p.linef("%sfrom %s", nameCollections(run.Collections), run.RunID)
+		for _, missing := range run.Missing {
+			p.linef("that backup is incomplete: %s", missing)
+		}
 	}
 }
 
