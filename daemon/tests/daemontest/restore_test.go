@@ -1,0 +1,542 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/cli"
+	"weedd/daemon/config"
+	"weedd/daemon/masterrole"
+	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
+	"weedd/volume"
+	"weedd/volume/backup"
+	"weedd/volume/vfs"
+)
+
+// restoreDesk is an operator with a backup directory, next to a cluster.
+type restoreDesk struct {
+	*daemontest.Cluster
+	t     *testing.T
+	dir   string
+	files map[string][]byte // that were acknowledged; nil for one that was deleted
+
+	stdin string
+	// midway, if set, is called once, when a command has sent a MiB. kill ends that command.
+	midway func(kill func())
+}
+
+func restoreSettings(_ int, c *config.Config) {
+	c.Master.VolumeSizeLimit, c.Master.WritableVolumes, c.Master.Balance = 64*config.MiB, 1, config.Hours{Off: true}
+	c.Master.RepairAfter, c.Limits.Hold = time.Hour, 2*time.Second
+}
+
+func newRestoreDesk(t *testing.T, hosts int, change ...func(int, *config.Config)) *restoreDesk {
+	c := daemontest.Start(t, hosts, append([]func(int, *config.Config){restoreSettings}, change...)...)
+	return &restoreDesk{Cluster: c, t: t, dir: filepath.Join(daemontest.TempDir(t), "backup"), files: map[string][]byte{}}
+}
+
+// burnDown stops the cluster, and goes on with a new one.
+func (d *restoreDesk) burnDown(hosts int) {
+	for _, n := range d.Nodes {
+		n.Kill()
+	}
+	d.Cluster = d.Neighbor().Start(hosts, restoreSettings)
+}
+
+func (d *restoreDesk) up() *daemontest.Node {
+	return d.Nodes[slices.IndexFunc(d.Nodes, (*daemontest.Node).Running)]
+}
+
+// run runs a command, in which DIR stands for the backup directory, and checks what it says.
+func (d *restoreDesk) run(wantExit int, line string, says ...string) (stdout string) {
+	d.t.Helper()
+	args := strings.Fields(strings.ReplaceAll(line, "DIR", d.dir))
+	if !slices.Contains(args, "--backup") {
+		var masters []string
+		for _, n := range d.Nodes {
+			masters = append(masters, n.Self.MasterHTTP)
+		}
+		args = append(args, "--master", strings.Join(masters, ","))
+	}
+	ctx, kill := context.WithCancel(d.t.Context())
+	defer kill()
+	var out, stderr strings.Builder
+	env := cli.Env{Stdin: strings.NewReader(d.stdin), Stdout: &out, Stderr: &stderr, Dial: d.Dial}
+	if midway := d.midway; midway != nil {
+		var sent atomic.Int64
+		env.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := d.Dial(ctx, network, addr)
+			return watchedConn{conn, func(n int64) {
+				if all := sent.Add(n); all >= 1<<20 && all-n < 1<<20 {
+					midway(kill)
+				}
+			}}, err
+		}
+		defer func() {
+			if sent.Load() < 1<<20 {
+				d.t.Errorf("%s has sent only %d bytes", line, sent.Load())
+			}
+		}()
+	}
+	d.stdin, d.midway = "", nil
+	exit := cli.Run(ctx, env, args)
+	all := out.String() + stderr.String()
+	if exit != wantExit || slices.ContainsFunc(says, func(text string) bool { return !strings.Contains(all, text) }) {
+		d.t.Fatalf("%s: exit code %d, want %d and %q:\n%.3000s", line, exit, wantExit, says, all)
+	}
+	return out.String()
+}
+
+type watchedConn struct {
+	net.Conn
+	wrote func(int64)
+}
+
+func (c watchedConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.wrote(int64(n))
+	return n, err
+}
+
+func (d *restoreDesk) put(query string, size int) (fid string) {
+	d.t.Helper()
+	data := make([]byte, size)
+	rand.Read(data)
+	d.Await("an upload with "+query, func() (err error) {
+		fid, err = d.up().Submit(query, data)
+		return err
+	})
+	for old := range d.files {
+		if key := func(fid string) string { return fid[strings.IndexByte(fid, ',') : len(fid)-8] }; key(old) == key(fid) {
+			d.t.Fatalf("%s has the key of %s", fid, old)
+		}
+	}
+	d.files[fid] = data
+	return fid
+}
+
+// change overwrites a file, or deletes it for nil, and returns what it had.
+func (d *restoreDesk) change(fid string, data []byte) (was []byte) {
+	d.t.Helper()
+	method, want := http.MethodPut, http.StatusCreated
+	if data == nil {
+		method, want = http.MethodDelete, http.StatusAccepted
+	}
+	if status, body, err := d.up().Do(method, "/"+fid, data); status != want {
+		d.t.Fatalf("%s %s: %d %s %v", method, fid, status, body, err)
+	}
+	was, d.files[fid] = d.files[fid], data
+	return was
+}
+
+// check reads every file at every node, once.
+func (d *restoreDesk) check() {
+	d.t.Helper()
+	for i, n := range d.Nodes {
+		if !n.Running() {
+			continue
+		}
+		for fid, data := range d.files {
+			status, body, err := n.Do(http.MethodGet, "/"+fid, nil)
+			if data == nil && status != http.StatusNotFound || data != nil && !bytes.Equal(body, data) {
+				d.t.Errorf("node %d: %s has %d bytes, not %d: %d %.200q %v", i+1, fid, len(body), len(data), status, body[:min(len(body), 200)], err)
+			}
+		}
+	}
+}
+
+func (d *restoreDesk) deleteCollection(name string) {
+	d.t.Helper()
+	if status, body, err := d.Leader().Master(http.MethodPost, "/col/delete?collection="+name); status != http.StatusNoContent {
+		d.t.Fatalf("delete collection %s: %d %s %v", name, status, body, err)
+	}
+}
+
+func (d *restoreDesk) volumeOf(fid string) cluster.InventoryVolume {
+	d.t.Helper()
+	return d.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{Volumes: []volume.ID{volumeOf(d.t, fid)}}}).Inventory.Volumes[0]
+}
+
+func (d *restoreDesk) primaryOf(fid string) *daemontest.Node {
+	primary := d.volumeOf(fid).Entry.Primary
+	return d.Nodes[slices.IndexFunc(d.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == primary })]
+}
+
+// wantNothingToCopy makes a backup, which must add no segment to a volume that the one before has.
+func (d *restoreDesk) wantNothingToCopy() {
+	d.t.Helper()
+	d.run(0, "backup DIR")
+	dir, err := backup.Open(vfs.OS{}, d.dir)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	if runs, _, err := dir.Runs(); err != nil || runs[len(runs)-1].Added > 1<<10 {
+		d.t.Errorf("%+v, %v", runs, err)
+	}
+}
+
+func restoreTest(t *testing.T, test func(t *testing.T)) {
+	t.Parallel()
+	daemontest.Run(t, test)
+}
+
+// Three hosts burn down. Their backup goes to one host, and that one's backup to five.
+func TestABackupIsRestoredIntoClustersOfOtherShapes(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		seaweed := daemontest.TempDir(t)
+		seaweedVolume(t, seaweed, 50, 0, seaweedFile{key: 1, at: 10, data: "adopted"})
+		d := newRestoreDesk(t, 3, func(i int, c *config.Config) {
+			if i == 0 {
+				c.Volume.Disks[0].Path = seaweed
+			}
+		})
+		d.files[fidOf(50, 1)] = []byte("adopted")
+		d.Await("volume 50 is adopted", func() error { _, err := allAdopted(d.Cluster, []volume.ID{50}); return err })
+		cold := d.put("collection=cold&replication=001", 7<<19) // nearly fills one row of 4+2 shards
+		d.Await("the volume is in shards", func() error {
+			_, err := d.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{volumeOf(t, cold)}}})
+			if c := d.volumeOf(cold).Entry.Coding; c == nil || c.Stage != volume.CodingDone {
+				return fmt.Errorf("%+v, %v", c, err)
+			}
+			return nil
+		})
+		d.run(0, "replication three 002")
+		three, brief, marked := d.put("collection=three", 5000), d.put("ttl=3d&replication=001", 100), d.put("collection=marked", 100)
+		d.put("maxMB=1&replication=001", 1<<20+1)
+		d.change(d.put("replication=001", 100), nil)
+		d.run(0, fmt.Sprint("readonly ", volumeOf(t, marked)))
+		d.run(0, "backup DIR")
+
+		d.burnDown(1)
+		d.run(0, "restore DIR --dry-run", "would restore", "replication 000 instead of 002")
+		if v, err := d.View(); err != nil || len(v.Volumes) > 0 {
+			t.Fatalf("a dry run has made %+v, %v", v.Volumes, err)
+		}
+		d.run(0, "restore DIR", "from backup 1 of 2030-", "replication 000 instead of 001")
+		d.check()
+		d.wantNothingToCopy()
+		d.run(0, "restore DIR", "restored 0 volumes", "in use and left alone")
+
+		d.burnDown(5)
+		d.run(0, "restore DIR --at 1")
+		d.check()
+		if e := d.volumeOf(three).Entry; e.Spec.Placement != 2 || len(e.InSync) != 3 {
+			t.Errorf("%+v", e)
+		}
+		if !d.volumeOf(marked).Marked || !d.volumeOf(fidOf(50, 1)).Entry.Adopted() {
+			t.Errorf("%+v\n%+v", d.volumeOf(marked), d.volumeOf(fidOf(50, 1)))
+		}
+		if e := d.volumeOf(d.put("collection=three", 10)).Entry; e.Spec.Placement != 2 {
+			t.Errorf("the collection has lost its setting: %+v", e)
+		}
+		d.put("collection=new", 10)
+		d.change(three, []byte("overwritten"))
+		d.check()
+		d.Skip(3 * 24 * time.Hour)
+		wantRead(t, d.up(), brief, "")
+	})
+}
+
+func TestADeletedCollectionReturnsFromABackup(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 3)
+		const pics = "collection=pics&replication=002"
+		kept := d.put(pics, 3000)
+		d.put("collection=other", 100)
+		d.run(0, "backup DIR")
+
+		// At once, and although a later backup lacks it.
+		d.deleteCollection("pics")
+		d.run(0, "restore DIR --collection pics", "restored")
+		d.check()
+		d.deleteCollection("pics")
+		d.run(0, "backup DIR")
+		d.run(0, "restore DIR", "restored 0 volumes", "--at 1 --collection pics")
+		d.run(0, "restore DIR --collection pics", `collection "pics": from backup 1 of`)
+		d.check()
+
+		// A host is down, and returns with a longer copy of the earlier life.
+		d.files[d.put(pics, 100)] = nil
+		was := d.change(kept, make([]byte, 9000))
+		d.files[kept] = was
+		d.AwaitWhole()
+		down := d.primaryOf(kept)
+		down.Kill()
+		d.Expect("copy set aside")
+		d.deleteCollection("pics")
+		d.run(0, "restore DIR --collection pics --replication 001")
+		d.check()
+		down.Start()
+		d.AwaitReady()
+		d.check()
+		d.Await("the old copy is gone", func() error {
+			if path := copyOf(down, volumeOf(t, kept)); path != "" {
+				return fmt.Errorf("%s is there", path)
+			}
+			return nil
+		})
+		d.put("collection=pics&replication=001", 100)
+		d.AwaitWhole()
+		d.check()
+	})
+}
+
+func TestAForgottenVolumeReturnsFromABackup(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 3)
+		fid := d.put("collection=single&replication=000", 100)
+		d.run(0, "backup DIR")
+		was := d.change(fid, []byte("only on the lost host"))
+		lost := d.primaryOf(fid)
+		lost.Kill()
+		d.Await("the leader knows that the host is gone", func() error {
+			if v := d.volumeOf(fid); len(v.Readers) > 0 {
+				return fmt.Errorf("%+v", v)
+			}
+			return nil
+		})
+		d.run(3, "restore DIR", "weedd forget")
+		d.Expect("volume forgotten at an operator's request", "copy set aside")
+		for _, v := range d.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory.Volumes {
+			if len(v.Readers) == 0 {
+				d.Await("the volume is forgotten", func() error {
+					_, err := d.TryOperate(cluster.Operation{Forget: &cluster.Forget{Volumes: []volume.ID{v.Entry.Volume}}})
+					return err
+				})
+			}
+		}
+		d.run(0, "restore DIR")
+		d.files[fid] = was
+		d.check()
+		lost.Start()
+		d.AwaitReady()
+		d.AwaitWhole()
+		d.check()
+	})
+}
+
+func TestDeletedFilesReturnWhenTheyAreNamed(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 3)
+		const pics = "collection=pics&replication=001"
+		large, small, newer := d.put(pics+"&maxMB=1", 1<<20+100), d.put(pics, 100), d.put(pics, 100)
+		brief, other := d.put("ttl=1h", 100), d.put("collection=other", 100)
+		d.run(0, "backup DIR")
+		listed := d.run(0, "ls pics --backup DIR")
+		if live := d.run(0, "ls pics"); live != listed {
+			t.Errorf("the cluster lists\n%s\nand the backup\n%s", live, listed)
+		}
+		wasLarge, wasSmall, wasNewer := d.change(large, nil), d.change(small, nil), d.change(newer, []byte("newer"))
+		d.run(0, "backup DIR")
+		d.run(0, "restore DIR", "return only when they are named")
+		d.run(0, "restore DIR --dry-run "+large, "would restore 1 file from backup 1")
+		d.check()
+		if got := d.run(0, "restore DIR -o - "+large); got != string(wasLarge) {
+			t.Errorf("%d bytes of %d", len(got), len(wasLarge))
+		}
+
+		d.stdin = listed
+		d.run(3, "restore DIR - --at 1", "restored 2 files", newer, "--overwrite replaces")
+		d.files[large], d.files[small] = wasLarge, wasSmall
+		d.check()
+		d.stdin = d.run(0, "ls pics --backup DIR --at 1 --json")
+		d.run(0, "restore DIR - --at 1 --overwrite", "restored 1 file", "2 files are in the cluster already")
+		d.files[newer] = wasNewer
+		d.check()
+
+		// The advice works.
+		d.change(small, nil)
+		id := volumeOf(t, small).String()
+		d.run(0, "readonly "+id)
+		d.run(3, "restore DIR "+small, "weedd readonly --undo "+id)
+		d.run(0, "readonly --undo "+id)
+		d.run(0, "restore DIR "+small)
+		d.files[small] = wasSmall
+		d.deleteCollection("other")
+		d.run(3, "restore DIR "+other, "--at 2 --collection other")
+		d.run(0, "restore DIR --at 2 --collection other")
+		d.check()
+
+		d.change(brief, nil)
+		d.Skip(2 * time.Hour)
+		d.run(3, "restore DIR --json "+brief, `"state":"expired"`)
+	})
+}
+
+func TestAnInterruptedRestoreGoesOn(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 3)
+		d.Expect(warnings.Died...)
+		first := d.put("collection=pics&replication=002", 100)
+		grow := func(size int) (added []string) { // the volume of first
+			for ; size > 0; size -= 256 << 10 {
+				fid := fmt.Sprintf("%s_%d", first, 1000+len(d.files))
+				d.change(fid, bytes.Repeat([]byte{byte(len(d.files))}, 256<<10))
+				added = append(added, fid)
+			}
+			return added
+		}
+		deleted := grow(2 << 20)[0]
+		d.change(deleted, nil)
+		d.run(0, "backup DIR")
+		later := grow(1)[0]
+		d.run(0, "backup DIR")
+		servesNothing := func() {
+			for _, n := range d.Nodes {
+				if status, _, _ := n.Do(http.MethodGet, "/"+deleted, nil); status == http.StatusOK {
+					t.Errorf("%s serves a file of a volume that is being restored", n.Self.VolumeHTTP)
+				}
+			}
+		}
+		killCommand := func(kill func()) {
+			time.Sleep(time.Second) // what was sent arrives
+			kill()
+		}
+
+		d.deleteCollection("pics")
+		d.midway = killCommand
+		d.run(1, "restore DIR", "repeat the command")
+		servesNothing()
+		d.run(3, "backup "+filepath.Join(daemontest.TempDir(t), "meanwhile")+" --wait 1s")
+		d.run(0, "restore DIR")
+		d.check()
+
+		for _, victim := range []func() *daemontest.Node{func() *daemontest.Node { return d.primaryOf(first) }, d.Leader} {
+			d.AwaitWhole()
+			d.deleteCollection("pics")
+			var killed *daemontest.Node
+			d.midway = func(func()) {
+				killed = victim()
+				killed.Kill()
+			}
+			d.run(0, "restore DIR")
+			d.check()
+			killed.Start()
+			d.AwaitReady()
+		}
+
+		d.AwaitWhole()
+		d.deleteCollection("pics")
+		d.midway = killCommand
+		d.run(1, "restore DIR")
+		d.run(0, "restore DIR --at 1")
+		d.files[later] = nil
+		d.check()
+		d.run(3, "restore DIR", "less than the backup")
+	})
+}
+
+func TestADamagedBackupIsRestoredAsFarAsItIsIntact(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 1)
+		early, damaged := d.put("collection=a", 100), d.put("collection=b", 100)
+		d.put("collection=b", 100)
+		d.run(0, "backup DIR")
+		segments := func(fid string) []string {
+			paths, _ := filepath.Glob(filepath.Join(d.dir, "volumes", volumeOf(t, fid).String(), "*"))
+			return paths
+		}
+		flip(t, segments(damaged)[0], d.files[damaged])
+		lost := d.put("collection=a", 100)
+		d.run(0, "backup DIR")
+		if err := os.Remove(segments(lost)[1]); err != nil {
+			t.Fatal(err)
+		}
+		d.run(1, "ls a --backup DIR", early, "lacks the segments")
+		d.burnDown(1)
+		d.run(3, "restore DIR --dry-run", "lacks the segments")
+		d.Expect("copy set aside") // the one that was begun before the damage showed
+		d.run(3, "restore DIR", damaged, early, "--unproven")
+		d.run(3, "restore DIR", "restored 0 volumes")
+		d.run(3, "restore DIR "+early, "--unproven restores")
+		d.run(0, "restore DIR --unproven "+early)
+		out := filepath.Join(daemontest.TempDir(t), "out")
+		d.run(1, "restore DIR -o "+out+" "+damaged, "damaged")
+		d.run(0, "restore DIR --at 1 -o "+out+" "+early)
+		if got, err := os.ReadFile(out); !bytes.Equal(got, d.files[early]) {
+			t.Errorf("%d bytes, %v", len(got), err)
+		}
+		d.files[damaged], d.files[lost] = nil, nil
+		d.check()
+	})
+}
+
+func TestAClusterWithOtherFilesUnderTheSameNumbersRefuses(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 1)
+		old := d.put("collection=old", 100)
+		d.put("collection=more", 100)
+		d.run(0, "backup DIR")
+		d.burnDown(1)
+		clear(d.files)
+		d.put("collection=new", 100)
+		var report struct{ Volumes []struct{ State string } }
+		text := d.run(1, "restore DIR --json", "nothing was restored", fmt.Sprintf("volume %d of collection", volumeOf(t, old)))
+		if err := json.Unmarshal([]byte(text), &report); err != nil || report.Volumes[0].State != "refused" {
+			t.Errorf("%+v, %v", report, err)
+		}
+		d.run(1, "restore DIR "+old, "-o FILE")
+		if inv := d.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory; len(inv.Ancestors) > 0 || inv.MaxVolume > 100 {
+			t.Errorf("the cluster was changed: %+v", inv)
+		}
+		d.check()
+	})
+}
+
+// The masters lose their state after a restore: first in part, then all of it.
+func TestRecoverAndTakeoverAfterARestore(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 1)
+		fid := d.put("collection=pics", 3000)
+		d.run(0, "backup DIR")
+		d.burnDown(1)
+		d.run(0, "restore DIR")
+		n := d.Nodes[0]
+		d.Expect(warnings.StateLost...)
+
+		n.Kill()
+		if _, err := masterrole.Recover(vfs.OS{}, n.Config, nil); err != nil {
+			t.Fatal(err)
+		}
+		n.Start()
+		d.AwaitReady()
+		d.put("collection=pics", 100)
+		d.check()
+		d.run(0, "restore DIR", "restored 0 volumes")
+
+		n.Kill()
+		if err := os.RemoveAll(n.Config.Data); err != nil {
+			t.Fatal(err)
+		}
+		n.Start()
+		d.AwaitReady()
+		d.AwaitReported()
+		d.run(1, "restore DIR", "weedd takeover")
+		d.run(0, "takeover --yes")
+		d.AwaitWhole()
+		d.put("collection=pics", 100)
+		d.check()
+		was := d.change(fid, nil)
+		d.run(0, "restore DIR "+fid)
+		d.files[fid] = was
+		d.check()
+		d.run(0, "restore DIR", "restored 0 volumes") // now the cluster descends from the backup's again
+		d.run(0, "backup DIR")
+	})
+}

@@ -1,0 +1,58 @@
+//go:build !race
+
+package daemontest
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/daemon/cli"
+	"weedd/volume/web/access"
+)
+
+// With TLS and tokens for everything, a restore needs an admin's token, and nothing more.
+func TestAClosedClusterIsRestoredByAnAdmin(t *testing.T) {
+	t.Parallel()
+	Run(t, func(t *testing.T) {
+		c, dir := closed(t), TempDir(t)
+		first := c.Nodes[0]
+		run := func(wantExit int, stdin, line string) string {
+			t.Helper()
+			var out, stderr strings.Builder
+			env := cli.Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &stderr, Dial: c.Dial,
+				Environ: []string{"WEED_HTTPS_CLIENT_CA=" + first.Config.TLS.Cert}}
+			if exit := cli.Run(t.Context(), env, strings.Fields(strings.ReplaceAll(line, "DIR", dir)+" --master https://"+first.Self.MasterHTTP)); exit != wantExit {
+				t.Fatalf("%s: exit code %d:\n%s%s", line, exit, &out, &stderr)
+			}
+			return strings.TrimSpace(out.String())
+		}
+		fid := strings.Fields(run(0, "secret", "put - --collection pics --replication 001"))[0]
+		for _, n := range c.Nodes {
+			n.Kill()
+			n.Config.Access.Loopback = false
+			n.Start()
+		}
+		c.AwaitReady()
+		rules := access.Rules{WriteKey: []byte("write-key"), WriteLife: time.Hour}
+		if err := os.WriteFile(filepath.Join(dir, "token"), []byte(rules.Token(access.AdminFileID, true)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		const admin = " --token-file DIR/token"
+		run(0, "", "backup DIR/backup"+admin)
+		for _, step := range []struct{ mistake, remedy string }{
+			{"rm " + fid, "restore DIR/backup " + fid},
+			{"collection delete pics --yes" + admin, "restore DIR/backup"},
+		} {
+			run(0, "", step.mistake)
+			run(1, "", step.remedy)
+			run(1, "", "get "+fid)
+			run(0, "", step.remedy+admin)
+			if got := run(0, "", "get "+fid); got != "secret" {
+				t.Errorf("after %s: %q", step.remedy, got)
+			}
+		}
+	})
+}
