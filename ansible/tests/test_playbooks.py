@@ -112,7 +112,7 @@ class Backups(Case):
         self.assertIn('backup_overdue = "36h"', self.lines(run, "Write the configuration"))
         self.assertEqual(self.lines(run, "Write the schedule for backups")[-2:], ["OnCalendar=", "OnCalendar=Mon 03:00"])
         self.assertEqual(self.lines(run, "Write the settings for backups")[1:], [
-            "BACKUP_DIR='/home/my backup'", "BACKUP_MASTERS=https://localhost:9333", "BACKUP_KEEP='--keep-daily 7 --keep-weekly 4'",
+            "BACKUP_DIR='/home/my backup'", "BACKUP_MASTERS=https://localhost:9333", "BACKUP_KEEP='--keep-daily 7 --keep-last 3 --keep-weekly 4'",
             "WEED_HTTPS_CLIENT_CERT=/run/credentials/weedd-backup.service/client.pem",
             "WEED_HTTPS_CLIENT_KEY=/run/credentials/weedd-backup.service/client.key", "WEED_HTTPS_CLIENT_INSECURE_SKIP_VERIFY=true"])
         for line in 'RequiresMountsFor="/home/my backup"', "LoadCredential=client.key:/k%%.pem", 'BindPaths="/home/my backup"':

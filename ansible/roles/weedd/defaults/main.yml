@@ -17,7 +17,7 @@ weedd_drain_wait: 86400
 weedd_backup: ""
 weedd_backup_host: ""
 weedd_backup_schedule: ""
-weedd_backup_keep: {daily: 7, weekly: 4}
+weedd_backup_keep: {last: 3, daily: 7, weekly: 4}
 weedd_backup_overdue: 36h
 weedd_restore_at: ""
 weedd_prometheus: ""
