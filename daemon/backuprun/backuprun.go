@@ -59,8 +59,10 @@ type Result struct {
 // ErrOtherCluster says that the directory has the backups of another cluster.
 var ErrOtherCluster = errors.New("the directory has the backups of another cluster")
 
-// The pauses between two rounds.
-const firstPause, maxPause = 100 * time.Millisecond, 4 * time.Second
+const (
+	firstPause, maxPause = 100 * time.Millisecond, 4 * time.Second // between two rounds
+	noticeAfter          = 3 * time.Second                         // without an advance
+)
 
 // Run backs up a cluster. After an error there is no new run, and the next one continues with the
 // segments that this one has saved.
@@ -115,9 +117,9 @@ func (r *run) saveVolumes(ctx context.Context) error {
 			advancedAt, pause = time.Now(), firstPause
 		}
 		if time.Since(advancedAt) >= r.options.Patience {
-			return r.salvage(ctx)
+			return r.saveParts(ctx)
 		}
-		if pause == maxPause && !announced {
+		if time.Since(advancedAt) >= noticeAfter && !announced {
 			announced = true
 			r.options.Progress.Notice(fmt.Sprintf("waiting up to %v: %s", r.options.Patience, r.plan.obstacle()))
 		}
@@ -152,17 +154,17 @@ func (r *run) runRound(ctx context.Context, first bool) (advanced bool, err erro
 	return sumAdvances(tasks) > before, err
 }
 
-// salvage reads the files of the volumes whose only readable copies are damaged.
-func (r *run) salvage(ctx context.Context) error {
-	damaged := slices.DeleteFunc(r.plan.unsaved(), func(t *task) bool { return len(t.damagedAt) == 0 })
-	for _, t := range damaged {
-		t.byFiles = true
+// saveParts saves what can be had of the volumes whose readers lack files.
+func (r *run) saveParts(ctx context.Context) error {
+	tasks := slices.DeleteFunc(r.plan.unsaved(), func(t *task) bool { return len(t.damagedAt) == 0 && !t.copyAway })
+	for _, t := range tasks {
+		t.lastResort, t.byFiles = true, len(t.damagedAt) > 0
 	}
 	round := newRound(r.copier)
-	if err := round.describeAll(ctx, damaged); err != nil {
+	if err := round.describeAll(ctx, tasks); err != nil {
 		return err
 	}
-	return round.copyAll(ctx, damaged)
+	return round.copyAll(ctx, tasks)
 }
 
 // refresh fetches a new inventory. Without a leader the old one stays.

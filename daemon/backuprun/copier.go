@@ -55,6 +55,9 @@ func (c *copier) describe(ctx context.Context, t *task, node cluster.NodeID) err
 	if err == nil {
 		err = checkDescription(got, t.listed.Entry, len(earlier))
 	}
+	if err == nil && got.Fingerprint != 0 && got.Lost.Any() && !t.lastResort { // another copy may return
+		t.copyAway, err = true, fmt.Errorf("%w: %s", volume.ErrUnavailable, got.Lost.Why)
+	}
 	if err == nil && !t.byFiles {
 		err = c.detectShortening(ctx, t, node, got)
 	}

@@ -74,5 +74,6 @@ func (h *history) checkLineage(inventory cluster.Inventory) error {
 	if was == "" || was == inventory.Cluster || slices.Contains(inventory.Ancestors, was) {
 		return nil
 	}
-	return fmt.Errorf("%w, %s, and the masters are of %s; check --master, or name a new directory", ErrOtherCluster, was, inventory.Cluster)
+	return fmt.Errorf("%w, %s, and the masters are of %s; check --master, or name a new directory. "+
+		"If this cluster has taken over the other's disks, `weedd restore` from this directory tells it so, and leaves volumes in use alone", ErrOtherCluster, was, inventory.Cluster)
 }

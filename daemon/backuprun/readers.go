@@ -46,3 +46,10 @@ func (c *readerChooser) release(node cluster.NodeID, timeout error) {
 	c.calls[node]--
 	c.avoided[node] = timeout
 }
+
+// readmit ends the avoiding of a node.
+func (c *readerChooser) readmit(node cluster.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.avoided, node)
+}

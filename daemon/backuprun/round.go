@@ -44,6 +44,7 @@ func (r *round) copyAll(ctx context.Context, tasks []*task) error {
 	for _, t := range tasks {
 		if t.description != nil && !r.copier.saveUnchanged(t) {
 			changed = append(changed, t)
+			r.readers.readmit(t.description.by) // it works for this volume, whatever it did for others
 		}
 	}
 	return r.tryAll(ctx, changed, copiers, r.copier.save)

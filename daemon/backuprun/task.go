@@ -27,6 +27,9 @@ type task struct {
 	advances          int              // how often it was saved further than before
 	damagedAt         []cluster.NodeID // the readers whose copies are damaged at reached
 	byFiles           bool             // its own log cannot be had, so its files are read
+	copyAway          bool             // it is foreign, and a copy that may have more files did not respond
+	// lastResort says that the patience is over, so that a part of its files is better than none.
+	lastResort bool
 
 	attempts int
 	err      error          // of the last attempt
@@ -108,6 +111,9 @@ func (t *task) noteDamage(node cluster.NodeID) {
 
 // finish notes the volume as saved, with what even a good copy lacks.
 func (t *task) finish(v backup.Volume) {
+	if v.Missing.Why != "" {
+		v.Missing.Why = t.names.Replacer().Replace(v.Missing.Why)
+	}
 	if t.listed.Entry.Fork != nil {
 		v.Missing.Why = joinCauses(v.Missing.Why, fmt.Sprintf("its copies took different writes, and only one is saved; run `weedd merge %d`", v.ID))
 	}
