@@ -9,6 +9,7 @@ import (
 	"weedd/cluster"
 	"weedd/volume"
 	"weedd/volume/backup"
+	"weedd/volume/iolock"
 )
 
 // history is what the earlier runs of a directory say. A damaged run file counts as far as it can be
@@ -37,7 +38,13 @@ func readHistory(dir *backup.Dir) (*history, error) {
 		}
 	}
 	h := &history{volumes: map[volume.ID]backup.Volume{}}
-	h.logs = sync.OnceValues(func() (map[volume.ID][]namedLog, error) { return readLogs(dir, runs) })
+	var reading iolock.Mutex // the callers wait here, and not in the sync.Mutex of once
+	once := sync.OnceValues(func() (map[volume.ID][]namedLog, error) { return readLogs(dir, runs) })
+	h.logs = func() (map[volume.ID][]namedLog, error) {
+		reading.Lock()
+		defer reading.Unlock()
+		return once()
+	}
 	if len(runs) == 0 {
 		return h, nil
 	}
