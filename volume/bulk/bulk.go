@@ -67,6 +67,8 @@ type Description struct {
 	Has []bool `json:"has,omitempty"`
 	// Files counts the files that are not deleted.
 	Files uint64 `json:"files"`
+	// Garbage is the bytes of deleted and replaced files in Log.
+	Garbage int64 `json:"garbage,omitempty"`
 	// Lost are the files that were lost with their shards. The log has only their marks. Of a foreign
 	// volume it says which other copies cannot be queried now.
 	Lost Missing `json:"lost,omitzero"`

@@ -70,7 +70,7 @@ func describeCopy(v *store.Volume, earlier []volume.LogPrefix, restoring bool) (
 		}
 		defer snap.Close() // it was only read
 	}
-	d = bulk.Description{Log: snap.Log(), Generation: snap.Generation, Files: snap.Live, Restoring: restoring}
+	d = bulk.Description{Log: snap.Log(), Generation: snap.Generation, Files: snap.Live, Garbage: snap.Garbage, Restoring: restoring}
 	if d.Has, err = markLongestPrefix(snap, earlier); err != nil || restoring {
 		return d, err
 	}

@@ -23,8 +23,8 @@ func (v *Volume) Snapshot() *snapshot.Snapshot {
 	defer v.mu.Unlock()
 	info := snapshot.Info{
 		Spec: v.Spec(), Version: v.super.Version, Revision: v.super.Revision, Modified: v.modified, Files: v.counts.Files,
-		Live: v.counts.Files - v.counts.Deleted,
-		Dat:  v.committed, Idx: v.idxSize + int64(len(v.unflushedRows)), ReadOnly: v.markedReadOnly,
+		Live: v.counts.Files - v.counts.Deleted, Garbage: v.counts.DeletedBytes,
+		Dat: v.committed, Idx: v.idxSize + int64(len(v.unflushedRows)), ReadOnly: v.markedReadOnly,
 	}
 	if n := len(v.epochs); n > 0 {
 		info.Generation = v.epochs[n-1].Generation

@@ -184,7 +184,9 @@ func TestBackupsOfAClusterFromFirstRunToPrune(t *testing.T) {
 		h.put("replication=001&ttl=3d", 100)
 		h.delete(h.put("replication=001", 100))
 		h.run(1, "backup list /b", "does not exist")
-		h.backUp()
+		if r := h.backUp(); r.Bytes < 2_300_000 || r.Bytes > 2_302_000 {
+			t.Errorf("the files have %d bytes", r.Bytes)
+		}
 		first := maps.Clone(h.files)
 		h.wantNothingAdded("without changes")
 		h.put("replication=001", 1000)

@@ -31,6 +31,7 @@ type Info struct {
 	// These are set for a copy of ours.
 	Generation uint32
 	Live       uint64 // files that are not deleted
+	Garbage    int64  // bytes of the others
 }
 
 // Source is the volume that a snapshot is of.
