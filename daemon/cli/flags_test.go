@@ -55,7 +55,7 @@ func TestDurationsMayBeDays(t *testing.T) {
 
 func TestAListingIsNotTakenForARemoval(t *testing.T) {
 	t.Parallel()
-	if _, _, said := weedd("ls"); strings.Contains(said, "\trm\n") || !strings.Contains(said, "\tstatus\n") {
+	if _, _, said := weedd("list"); strings.Contains(said, "\trm\n") || !strings.Contains(said, "\tls\n") || !strings.Contains(said, "\tstatus\n") {
 		t.Error(said)
 	}
 }

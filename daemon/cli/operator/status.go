@@ -33,7 +33,7 @@ func newStatusCommand() *cobra.Command {
 	var opt statusOptions
 	cmd := &cobra.Command{
 		Use:        "status",
-		SuggestFor: []string{"ls", "list"},
+		SuggestFor: []string{"list"},
 		Short:      "Show the cluster's nodes, leader, volumes and problems",
 		Long: `Print a master's view of the cluster. Each master given with --master is also asked
 whether it is up and which leader it follows.

@@ -34,8 +34,9 @@ type lsOptions struct {
 func NewLsCommand(openBackup filelist.OpenBackup) *cobra.Command {
 	var opt lsOptions
 	cmd := &cobra.Command{
-		Use:   "ls [COLLECTION]",
-		Short: "List the collections, or the files of one",
+		Use:        "ls [COLLECTION]",
+		Short:      "List the collections, or the files of one",
+		SuggestFor: []string{"list"},
 		Long: `Without COLLECTION, list the collections with their files and bytes. These figures come
 from the counters of the volumes, so each chunk of a large file counts as a file.
 

@@ -36,8 +36,8 @@ func newPutCommand() *cobra.Command {
 either. With several files, each gets a line that ends with its name. FILE may be - for
 standard input, which is buffered in $TMPDIR until it is stored.
 
-Keep the id: it is the only way to find the file again. To store directories, or to keep
-a list of many files, use "weedd upload".`,
+Keep the id: without it only an admin can find the file again, with "weedd ls". To store
+directories, or to keep a list of many files, use "weedd upload".`,
 		Example: `  weedd put photo.jpg
   weedd put --collection pics --replication 001 *.jpg
   tar c src | weedd put --name src.tar -
