@@ -20,6 +20,7 @@ import (
 type fakeCluster struct {
 	volumes    []volume.ID
 	restoring  volume.ID
+	forked     volume.ID
 	callTime   time.Duration
 	fails      func(node cluster.NodeID, id volume.ID) error
 	damaged    func(node cluster.NodeID, id volume.FileID) bool
@@ -42,6 +43,9 @@ func (c *fakeCluster) Inventory(_ context.Context, q cluster.InventoryQuery) (in
 		e := volume.Entry{Volume: id, State: volume.StateOpen, Spec: volume.Spec{Collection: "c"}}
 		if id == c.restoring {
 			e.Restoring = &volume.Restoring{}
+		}
+		if id == c.forked {
+			e.Fork = &volume.Fork{}
 		}
 		if id > q.After {
 			inv.Volumes = append(inv.Volumes, cluster.InventoryVolume{Entry: e, Readers: []cluster.NodeID{"a", "b"}})
@@ -160,6 +164,7 @@ func TestAListingContinuesAfterFailures(t *testing.T) {
 			c.fails = func(cluster.NodeID, volume.ID) error { c.volumes = c.volumes[:3]; return nil }
 		}},
 		"a volume is being restored": {keys: "1:456789a 2:456789a 3:123456789a", problems: "1 volume is being restored", change: func(c *fakeCluster) { c.restoring = 4 }},
+		"copies differ":              {keys: allOfFour, problems: "the copies of 1 volume have different records", change: func(c *fakeCluster) { c.forked = 2 }},
 		"one copy is damaged": {keys: allOfFour, change: func(c *fakeCluster) {
 			c.damaged = func(node cluster.NodeID, id volume.FileID) bool { return node == "a" && id.Key == 5 }
 		}},

@@ -49,8 +49,11 @@ func findVolumes(ctx context.Context, c Cluster, collection string) (*volumeSet,
 	for _, node := range inventory.Unheard {
 		s.problems = append(s.problems, fmt.Sprintf("volume server %s has not reported, and may have volumes of SeaweedFS that are not listed", node))
 	}
-	restoring := 0
+	restoring, forked := 0, 0
 	for _, v := range inventory.Volumes {
+		if v.Entry.Fork != nil {
+			forked++
+		}
 		switch e := v.Entry; {
 		case e.Restoring != nil:
 			restoring++
@@ -58,6 +61,9 @@ func findVolumes(ctx context.Context, c Cluster, collection string) (*volumeSet,
 		default:
 			s.ids = append(s.ids, e.Volume)
 		}
+	}
+	if forked > 0 {
+		s.problems = append(s.problems, fmt.Sprintf("the copies of %s have different records, and only one of them is listed", volume.Count(forked, "volume")))
 	}
 	if restoring > 0 {
 		s.problems = append(s.problems, fmt.Sprintf("%s %s being restored, and not listed", volume.Count(restoring, "volume"), volume.Agree(restoring, "is", "are")))
