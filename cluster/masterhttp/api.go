@@ -25,6 +25,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster"
+	"weedd/cluster/listing"
 	"weedd/cluster/master"
 	"weedd/cluster/placement"
 	"weedd/volume"
@@ -111,6 +112,7 @@ type API struct {
 	version    string // as shown in responses
 	frame      middleware.Frame
 	keys       *keyTable
+	listings   *listing.Listings
 	fileLimit  atomic.Int64 // Options.FileLimit
 	maxHeld    atomic.Int64 // Options.HeldRequests
 	held       atomic.Int64 // requests that wait
@@ -140,6 +142,7 @@ func New(o Options) *API {
 		opts: o, version: "weedd " + o.Version, frame: middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("master", traffic.Submit, traffic.Assign, traffic.Lookup), History: o.History},
 	}
 	a.keys = newKeyTable(a.isDeleted)
+	a.listings = listing.New(listedCluster{o.Master, o.Bulk})
 	a.fileClient = newFileClient(o.DialFiles)
 	a.SetLimits(o.FileLimit, o.HeldRequests)
 	a.route()
@@ -178,7 +181,9 @@ func (a *API) route() {
 	a.handle("/cluster/operation", withRequester(a.handleOperation), []string{"POST"})
 	a.handle("/cluster/self", withCheck(a.opts.Access.CheckAdmin, a.handleSelf), read)
 	a.fixed.POST("/cluster/nodes/:node/volumes/:volume/:call", a.handleBulk)
-	a.routeListing()
+	a.handle("/cluster/files", withCheck(a.opts.Access.CheckAdmin, a.handleListing), []string{"GET", "POST"})
+	a.handle("/cluster/thumbnail", withCheck(a.opts.Access.CheckAdmin, a.handleThumbnail), []string{"GET", "POST"})
+	a.handle("/cluster/collection", withCheck(a.opts.Access.CheckAdmin, withRequester(a.handleRemoveCollection)), []string{"DELETE"})
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
 	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)

@@ -17,18 +17,6 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// routeListing adds the routes with which an admin sees what is stored. They accept POST, because over
-// plain HTTP a browser tells only with POST which page is calling.
-func (a *API) routeListing() {
-	listings := listing.New(listedCluster{a.opts.Master, a.opts.Bulk})
-	forAdmin := func(h handler) handler { return withCheck(a.opts.Access.CheckAdmin, h) }
-	a.handle("/cluster/files", forAdmin(func(w http.ResponseWriter, r *http.Request) error {
-		return handleListing(w, r, listings)
-	}), []string{"GET", "POST"})
-	a.handle("/cluster/thumbnail", forAdmin(a.handleThumbnail), []string{"GET", "POST"})
-	a.handle("/cluster/collection", forAdmin(withRequester(a.handleRemoveCollection)), []string{"DELETE"})
-}
-
 // listedCluster implements listing.Cluster.
 type listedCluster struct {
 	master Master
@@ -48,7 +36,9 @@ func (c listedCluster) Inventory(ctx context.Context, q cluster.InventoryQuery) 
 	return *out.Inventory, nil
 }
 
-func handleListing(w http.ResponseWriter, r *http.Request, listings *listing.Listings) error {
+// handleListing sends a page of the files of a collection. The route accepts POST, because over plain
+// HTTP a browser tells only with POST which page is calling.
+func (a *API) handleListing(w http.ResponseWriter, r *http.Request) error {
 	params, err := parseParams(w, r)
 	if err != nil {
 		return err
@@ -57,7 +47,7 @@ func handleListing(w http.ResponseWriter, r *http.Request, listings *listing.Lis
 	if err != nil {
 		return err
 	}
-	page, err := listings.Page(r.Context(), q)
+	page, err := a.listings.Page(r.Context(), q)
 	if err != nil {
 		return err
 	}

@@ -119,7 +119,11 @@
   };
 
   document.addEventListener('click', ({ target }) => {
-    if (target.matches('#stored [data-go]')) actions[target.dataset.go]();
+    if (target.matches('#stored [data-go]')) {
+      actions[target.dataset.go]();
+      section().focus({ preventScroll: true }); // the button may be disabled now
+      section().scrollIntoView();
+    }
     if (!target.matches('a.browse')) return;
     section().hidden = false; // the link then leads there
     $('h2 span').textContent = target.textContent;

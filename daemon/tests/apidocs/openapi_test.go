@@ -17,6 +17,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/tests/daemontest"
+	"weedd/volume/bulk"
 	"weedd/volume/chunked"
 	"weedd/volume/server"
 	"weedd/volume/web/nodestatus"
@@ -33,6 +34,7 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"Outcome":      reflect.TypeFor[cluster.Outcome](),
 		"Event":        reflect.TypeFor[cluster.Event](),
 		"Traffic":      reflect.TypeFor[cluster.Traffic](),
+		"FilePage":     reflect.TypeFor[bulk.Page](),
 		"Manifest":     reflect.TypeFor[chunked.Manifest](),
 		"Scrub":        reflect.TypeFor[server.ScrubReport](),
 		"Ready":        reflect.TypeFor[nodestatus.ReadyResponse](),
@@ -103,6 +105,13 @@ func callOperatorRoutes(master, volumeServer caller) {
 	master.call(400, "POST /cluster/operation", `{}`, "Content-Type: application/json")
 	master.call(204, "DELETE /col/delete?collection=old", "")
 	master.call(400, "DELETE /col/delete?collection=old", "")
+	fid := master.call(201, "POST /submit?collection=listed", "hello").fid()
+	master.call(200, "GET /cluster/files?collection=listed&limit=5&name=*&since=2000-01-01T00:00:00Z&min_size=1&chunks=false&cursor=", "")
+	master.call(400, "GET /cluster/files?cursor=x", "")
+	master.call(404, "GET /cluster/thumbnail?fid="+fid, "")
+	master.call(200, "DELETE /cluster/collection?collection=listed", "")
+	master.call(404, "DELETE /cluster/collection?collection=listed", "")
+	master.call(404, "GET /cluster/files?collection=listed", "")
 
 	volumeServer.call(200, "GET /status", "")
 	volumeServer.call(202, "POST /admin/scrub?volume=1", "")

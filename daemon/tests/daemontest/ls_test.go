@@ -252,7 +252,10 @@ func TestOnlyAnAdminListsAndDeletesACollection(t *testing.T) {
 
 		thumbnail := func(as shell, name string) (int, []byte) {
 			client := http.Client{Transport: &http.Transport{DialContext: as.dial, DisableKeepAlives: true}}
-			resp, err := client.Get("http://" + c.Nodes[0].Self.MasterHTTP + "/cluster/thumbnail?fid=" + admin.ls(0, "pics", "--name", name)[0].ID)
+			origin := "http://" + c.Nodes[0].Self.MasterHTTP
+			req, _ := http.NewRequest(http.MethodPost, origin+"/cluster/thumbnail?fid="+admin.ls(0, "pics", "--name", name)[0].ID, nil)
+			req.Header = http.Header{"User-Agent": {"Mozilla/5.0"}, "Origin": {origin}} // as the page sends it over plain HTTP
+			resp, err := client.Do(req)
 			if err != nil {
 				t.Fatal(err)
 			}
