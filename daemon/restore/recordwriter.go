@@ -17,8 +17,8 @@ import (
 	"weedd/volume/bulk"
 )
 
-// parallelRecords are written at a time. Those of one volume share syncs.
-const parallelRecords = 32
+// parallelRecords are written at a time. Those of one volume share syncs. Each takes over a MiB of buffers.
+const parallelRecords = 16
 
 var errNewer = errors.New("the cluster has other content under this id")
 
