@@ -12,11 +12,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// result is the outcome of one call of drive.
+// result is the outcome of one call of drive or timeCommand.
 type result struct {
 	rate    float64       // answers a second
 	cpu     time.Duration // of the server, for one response
 	latency *hdr.Histogram
+	memory  int64 // peak bytes, of a command
 }
 
 // drive sends requests over conc connections, spread over the lanes, each waiting for its

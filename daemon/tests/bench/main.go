@@ -8,7 +8,7 @@
 // They are driven in turns: each round drives every server once, and the report has the
 // median of the rounds' ratios. So noise of the machine affects all alike. The load
 // generator writes HTTP itself, over keep-alive connections, so that it is not what is
-// measured.
+// measured. Backups and restores are compared with cp in the same way.
 //
 //	go build -o weedd ./daemon/weedd
 //	go run -tags e2e ./daemon/tests/bench -weedd ./weedd -only 'GET 4M|submit'
@@ -40,6 +40,7 @@ type options struct {
 	size        int
 	files       int
 	connections int
+	copyMiB     int
 	peers       peers
 	only        *regexp.Regexp
 	json        bool
@@ -57,6 +58,7 @@ func main() {
 	flag.IntVar(&o.size, "size", 1024, "file size in bytes")
 	flag.IntVar(&o.files, "files", 2000, "number of files to read from")
 	flag.IntVar(&o.connections, "connections", 0, "use only this number of connections, e.g. for profiling (default 16, then 64; fewer for large files)")
+	flag.IntVar(&o.copyMiB, "copy-mib", 512, "MiB of files to back up and restore; the disk needs three times as much")
 	only := flag.String("only", "", "measure only the series whose names match this regular expression, e.g. for profiling")
 	flag.BoolVar(&o.json, "json", false, "print JSON instead of a table")
 	flag.Var(&o.peers, "peer", peerUsage)
@@ -89,13 +91,13 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if o.dir, err = filepath.Abs(dir); err != nil { // servers run in directories of their own
 		return err
 	}
-	all := choose(o)
-	if len(all) == 0 {
+	all, copies := choose(o), chooseCopies(o)
+	if len(all)+len(copies) == 0 {
 		return errors.New("-only matches no series; series have names such as \"GET weedd\"")
 	}
 	s := &servers{o: o, started: map[string]cluster{}}
 	defer func() { err = errors.Join(err, s.stop()) }()
-	rep, err := measure(ctx, o, all, s)
+	rep, err := measure(ctx, o, all, copies, s)
 	if err != nil {
 		return err
 	}

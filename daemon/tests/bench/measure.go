@@ -23,7 +23,15 @@ type turn struct {
 // measure drives all series as hard as it can, those with small files first. It then
 // drives these once more at half of the rates that they reached, over the largest number
 // of connections that each has.
-func measure(ctx context.Context, o options, all []*series, s *servers) (*report, error) {
+func measure(ctx context.Context, o options, all []*series, copies []copyTurns, s *servers) (*report, error) {
+	// The copies come first, while this process is small: Linux counts its peak memory as that of a child.
+	var copied []*turn
+	for _, c := range copies {
+		if err := c.measure(ctx, o); err != nil {
+			return nil, err
+		}
+		copied = append(copied, c.all()...)
+	}
 	if err := prepare(ctx, o, all, s); err != nil {
 		return nil, err
 	}
@@ -55,7 +63,7 @@ func measure(ctx context.Context, o options, all []*series, s *servers) (*report
 	if err := drives(ctx, o, large); err != nil {
 		return nil, err
 	}
-	return newReport(o, small, half, large), nil
+	return newReport(o, small, half, large, copied), nil
 }
 
 // prepare starts the servers, stores what is read and takes ids for what is written.

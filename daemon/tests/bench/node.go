@@ -16,6 +16,8 @@ type node struct {
 	master bool
 	sync   string
 	join   string // gossip address of another node
+
+	unthrottled bool // backups and restores have no rate limit
 }
 
 const config = `data = %q
@@ -32,6 +34,7 @@ join = [%s]
 [volume]
 http = %s
 sync = %q
+%s
 [limits]
 stop = "5s"
 `
@@ -56,7 +59,11 @@ func startNode(ctx context.Context, weedd, dir string, n node) (*process, error)
 	if n.join != "" {
 		join = fmt.Sprintf("%q", n.join)
 	}
-	text := fmt.Sprintf(config, filepath.Join(dir, "data"), roles, ports[0], ports[1], join, master, ports[3], n.sync)
+	rate := ""
+	if n.unthrottled {
+		rate = `repair_rate = "0B"`
+	}
+	text := fmt.Sprintf(config, filepath.Join(dir, "data"), roles, ports[0], ports[1], join, master, ports[3], n.sync, rate)
 	file := filepath.Join(dir, "weedd.toml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func TestPeerIsDriven(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &servers{o: o, started: map[string]cluster{}}
-	rep, err := measure(t.Context(), o, choose(o), s)
+	rep, err := measure(t.Context(), o, choose(o), nil, s)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,14 @@ var ratios = []ratio{
 	{"PUT 4M weedd", "PUT 4M bare", false, nil},
 	{"GET 64M weedd", "GET 64M bare", false, nil},
 	{"PUT 64M weedd", "PUT 64M bare", false, nil},
+	{"copy 4M backup", "copy 4M cp", false, aims{0: 0.7}},
+	{"copy 4M restore", "copy 4M cp", false, aims{0: 0.7}},
+	{"copy 4K backup", "copy 4K cp", false, aims{0: 0.7}},
+	{"copy 4K restore", "copy 4K cp", false, aims{0: 0.7}},
 }
+
+// memoryAim is the most memory that a backup or a restore should take, in MiB.
+const memoryAim = 128
 
 // against are the aims for a peer with SeaweedFS's API.
 var against = map[string]aims{

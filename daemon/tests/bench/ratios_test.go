@@ -26,7 +26,12 @@ func TestReport(t *testing.T) {
 			}
 		}
 	}
-	rep := newReport(o, small, small, large)
+	var copied []*turn
+	for _, c := range chooseCopies(o) {
+		c.cp.runs, c.backup.runs, c.restore.runs = []result{{rate: 10}}, []result{{rate: 9, memory: 20 * mib}}, []result{{rate: 6, memory: 129 * mib}}
+		copied = append(copied, c.all()...)
+	}
+	rep := newReport(o, small, small, large, copied)
 	named := map[string]bool{}
 	for _, r := range rep.Ratios {
 		named[r.Name] = true
@@ -45,7 +50,7 @@ func TestReport(t *testing.T) {
 	if err := rep.print(&out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"GET weedd / GET old", "GET 4M weedd / GET 4M files", "1.10 missed", "0.70 reached", "s/GiB"} {
+	for _, want := range []string{"GET weedd / GET old", "GET 4M weedd / GET 4M files", "1.10 missed", "0.70 reached", "s/GiB", "0.70 missed", "128 reached", "128 missed"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in the report:\n%s", want, out.String())
 		}

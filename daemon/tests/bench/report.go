@@ -19,6 +19,7 @@ type report struct {
 	Rates   []rateRow `json:"rates"`
 	Half    []rateRow `json:"half"` // at half of the rates
 	Large   []rateRow `json:"large"`
+	Copies  []copyRow `json:"copies"`
 	Ratios  []rateCmp `json:"ratios"`
 }
 
@@ -33,14 +34,23 @@ type rateRow struct {
 	Size        int     `json:"size,omitempty"` // bytes of a large file
 }
 
-func newReport(o options, small, half, large []*turn) *report {
-	rep := &report{Size: o.size, Rounds: o.rounds, Seconds: o.duration.Seconds(), Rates: rows(small), Half: rows(half), Large: rows(large)}
+// copyRow is what one way to copy volumes did, over all rounds.
+type copyRow struct {
+	Series      string  `json:"series"`
+	MBPerSecond float64 `json:"mb_per_second"` // median of the rounds
+	CPU         float64 `json:"cpu_s_per_gib"` // of the command and the server; median of the rounds
+	Memory      float64 `json:"memory_mib"`    // of the command; the peak of all rounds
+	MemoryAim   float64 `json:"memory_aim_mib,omitempty"`
+}
+
+func newReport(o options, small, half, large, copied []*turn) *report {
+	rep := &report{Size: o.size, Rounds: o.rounds, Seconds: o.duration.Seconds(), Rates: rows(small), Half: rows(half), Large: rows(large), Copies: copyRows(copied)}
 	type key struct {
 		series      string
 		connections int
 	}
 	turns := map[key]*turn{}
-	all := slices.Concat(small, large)
+	all := slices.Concat(small, large, copied)
 	for _, t := range all {
 		turns[key{t.String(), t.connections}] = t
 	}
@@ -64,6 +74,21 @@ func rows(turns []*turn) (rows []rateRow) {
 		}
 		rows = append(rows, rateRow{t.String(), t.connections, t.perSecond(), median(cpu),
 			float64(latency.ValueAtQuantile(50)) / 1000, float64(latency.ValueAtQuantile(99)) / 1000, t.size})
+	}
+	return rows
+}
+
+func copyRows(turns []*turn) (rows []copyRow) {
+	for _, t := range turns {
+		var cpu, memory []float64
+		for _, r := range t.runs {
+			cpu, memory = append(cpu, r.cpu.Seconds()), append(memory, float64(r.memory)/mib)
+		}
+		row := copyRow{Series: t.String(), MBPerSecond: t.perSecond(), CPU: median(cpu)}
+		if t.doer.name != "cp" {
+			row.Memory, row.MemoryAim = slices.Max(memory), memoryAim
+		}
+		rows = append(rows, row)
 	}
 	return rows
 }
@@ -99,17 +124,36 @@ func (rep *report) print(out io.Writer) error {
 		}
 		fmt.Fprint(w, "\t\t\t\t\t\t\n")
 	}
+	rep.printCopies(w)
 	fmt.Fprintf(w, "ratio, median of %d\tconnections\tratio\trange\taim\t\n", rep.Rounds)
 	for _, r := range rep.Ratios {
 		aim := ""
-		switch {
-		case r.Aim == 0:
-		case r.Reached:
-			aim = fmt.Sprintf("%.2f reached", r.Aim)
-		default:
-			aim = fmt.Sprintf("%.2f missed", r.Aim)
+		if r.Aim != 0 {
+			aim = fmt.Sprintf("%.2f %s", r.Aim, verdict(r.Reached))
 		}
 		fmt.Fprintf(w, "%s\t%d\t%.2f\t%.2f-%.2f\t%s\t\n", r.Name, r.Connections, r.Ratio, r.Low, r.High, aim)
 	}
 	return w.Flush()
+}
+
+func (rep *report) printCopies(w io.Writer) {
+	if len(rep.Copies) == 0 {
+		return
+	}
+	fmt.Fprint(w, "all volumes of a node\tMB/s\tprocessor time, s/GiB\tcommand's memory, MiB\taim\t\n")
+	for _, r := range rep.Copies {
+		memory := "\t"
+		if r.MemoryAim != 0 {
+			memory = fmt.Sprintf("%.0f\t%.0f %s", r.Memory, r.MemoryAim, verdict(r.Memory <= r.MemoryAim))
+		}
+		fmt.Fprintf(w, "%s\t%.0f\t%.2f\t%s\t\n", r.Series, r.MBPerSecond, r.CPU, memory)
+	}
+	fmt.Fprint(w, "\t\t\t\t\t\t\n")
+}
+
+func verdict(reached bool) string {
+	if reached {
+		return "reached"
+	}
+	return "missed"
 }
