@@ -31,7 +31,7 @@ func golden() (logs []testLog, r Run, other Volume) {
 	other = Volume{
 		ID: 9, Origin: "c1", Spec: volume.Spec{Collection: "photos", Placement: 10, TTL: volume.TTL{Count: 3, Unit: 3}, Disk: "ssd"},
 		Super: 1, Generation: 65537, Epoch: 4, ReadOnly: true, Adopted: true, Form: volume.FormPlain, Files: 3, Bytes: 30,
-		Fingerprint: 1<<64 - 1, Deleted: 2, Source: volume.LogPrefix{End: 80, Sum: 5}, CarriedFrom: epoch,
+		Fingerprint: 1<<64 - 1, Deleted: 2, CarriedFrom: epoch,
 		Missing: bulk.Missing{Count: 1, Files: []string{"9,01637037d6"}, Why: "damaged"},
 	}
 	return []testLog{first, second}, r, other

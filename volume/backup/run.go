@@ -89,9 +89,6 @@ type Volume struct {
 	Fingerprint uint64 `json:"fingerprint,omitempty"`
 	Deleted     uint64 `json:"deleted,omitempty"`
 
-	// Source is zero unless the volume's own log was damaged on every copy. It is that log, and Log was made from its files.
-	Source volume.LogPrefix `json:"source,omitzero"`
-
 	// CarriedFrom is zero unless the volume could not be read. Log is then of the run that began at that time.
 	CarriedFrom time.Time    `json:"carried_from,omitzero"`
 	Missing     bulk.Missing `json:"missing,omitzero"`
