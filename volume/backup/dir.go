@@ -1,4 +1,4 @@
-// Package backup reads and writes a backup directory. It knows no network.
+// Package backup keeps backups in a directory. It knows no network.
 //
 // A directory holds the logs of volumes, byte for byte, in segment files. A run file names one prefix
 // of a log for each volume. No file is ever changed. daemon/docs/BACKUP-FORMAT.md draws every byte.

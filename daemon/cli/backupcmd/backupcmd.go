@@ -1,4 +1,4 @@
-// Package backupcmd has the commands that write, inspect and restore backups.
+// Package backupcmd has the commands that work with backups.
 package backupcmd
 
 import "github.com/spf13/cobra"

@@ -27,21 +27,22 @@ var layers = []layer{
 	{name: "words", packages: []string{"volume", "cluster"}},
 	{name: "basics", packages: []string{
 		"volume/iolock", "volume/lazy", "volume/progress", "volume/vfs", "volume/vnet", "volume/trace",
-		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk",
+		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk", "volume/backup/retention",
 	}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/datfile", "volume/store/reader", "volume/store/snapshot",
-		"volume/store/ledger", "volume/store/volumedir", "volume/store/foreign", "volume/store/offline",
+		"volume/store/ledger", "volume/store/volumedir", "volume/store/foreign", "volume/store/offline", "volume/store/logstream",
 	}},
-	{name: "engine", packages: []string{"volume/store", "volume/replica"}},
+	{name: "engine", packages: []string{"volume/store", "volume/replica", "volume/backup"}},
 	{name: "roles", closed: true, packages: []string{"volume/server", "cluster/master", "cluster/leader", "cluster/ring"}},
 	{name: "parts of protocols", skips: []string{"decisions", "parts of the engine", "engine", "roles"}, packages: []string{
 		"volume/web/access", "volume/web/byterange", "volume/web/conditional", "volume/web/htmlpage",
 		"volume/web/httpdigest", "volume/web/httpparam", "volume/web/mediatype", "volume/web/middleware",
 		"volume/web/nodestatus", "volume/web/respond", "volume/web/traffic", "volume/web/upload",
-		"volume/chunked", "volume/picture", "volume/peercall", "volume/volumepb", "cluster/masterpb",
+		"volume/chunked", "volume/picture", "volume/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp",
 	}},
+	{name: "listings", closed: true, skips: []string{"engine", "roles"}, packages: []string{"volume/lister", "cluster/listing"}},
 	{name: "edges", closed: true, packages: []string{
 		"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "volume/archive",
 		"cluster/masterhttp", "cluster/mastergrpc", "cluster/masterpeer", "cluster/events", "cluster/consensus", "cluster/gossip",
@@ -52,8 +53,10 @@ var layers = []layer{
 	}},
 	{name: "checks of a host", packages: []string{"daemon/doctor"}},
 	{name: "the process", closed: true, packages: []string{"daemon", "daemon/weedflags"}},
-	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/output", "daemon/cli/command"}},
-	{name: "groups of commands", closed: true, skips: node, packages: []string{"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd"}},
+	{name: "the client of admins", skips: node, packages: []string{"daemon/admin"}},
+	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backuprun", "daemon/restore"}},
+	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/output", "daemon/cli/command", "daemon/cli/filelist"}},
+	{name: "groups of commands", closed: true, skips: node, packages: []string{"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd"}},
 	{name: "the command line", packages: []string{"daemon/cli"}},
 	{name: "programs", closed: true, packages: []string{"daemon/weedd", "volume/volumepb/generate"}},
 	{name: "for tests", packages: []string{
@@ -84,7 +87,7 @@ var owners = map[string][]string{
 	"golang.org/x/image":                  {"volume/picture"},
 	"go.opentelemetry.io/otel":            {"volume/trace"},
 	"github.com/spf13/cobra": {
-		"daemon/cli", "daemon/cli/command", "daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/clitest",
+		"daemon/cli", "daemon/cli/command", "daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/cli/clitest",
 	},
 	"google.golang.org/grpc": {
 		"volume/peercall", "volume/volumepeer", "cluster/masterpeer", "daemon/nodepeer", "daemon/internalnet",
