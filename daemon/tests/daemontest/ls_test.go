@@ -77,6 +77,19 @@ func (s shell) wantIDs(want []string, args ...string) {
 	}
 }
 
+// withoutSingleDeletes is a connection on which files may be deleted only in batches.
+type withoutSingleDeletes struct {
+	net.Conn
+	t *testing.T
+}
+
+func (c withoutSingleDeletes) Write(b []byte) (int, error) {
+	if bytes.HasPrefix(b, []byte("DELETE /")) {
+		c.t.Errorf("a file is deleted on its own: %.30s", b)
+	}
+	return c.Conn.Write(b)
+}
+
 func TestAListingCanBeDownloadedAndRemoved(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -138,7 +151,11 @@ func TestAListingCanBeDownloadedAndRemoved(t *testing.T) {
 		sh.run(0, text, "rm", "--dry-run", "-")
 		sh.wantIDs(ids, "pics")
 		sh.run(0, "", "rm", ids[0])
-		if _, said := sh.run(1, text+"nonsense\n", "rm", "-"); !strings.Contains(said, "deleted 4 files; 1 was not there") || !strings.Contains(said, "line 6") {
+		inBatches := shell{c, func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := c.Dial(ctx, network, addr)
+			return withoutSingleDeletes{conn, t}, err
+		}}
+		if _, said := inBatches.run(1, text+"nonsense\n", "rm", "-"); !strings.Contains(said, "deleted 4 files; 1 was not there") || !strings.Contains(said, "line 6") {
 			t.Errorf("rm: %s", said)
 		}
 		sh.wantIDs(nil, "pics", "--chunks")
