@@ -21,6 +21,10 @@ const (
 	overdueAt    = 256 << 20 // the same at most: past this, writes wait for a checkpoint
 )
 
+// maxSpareRows is the most rows for which an idle volume keeps room. A restore or a repair has far
+// more pending than uploads have, and a node would keep that room for each of its volumes.
+const maxSpareRows = 1024
+
 // Append writes whole version 3 records, encoded as by package needle, at End
 // with one write. Their append times must rise. The records are pending until
 // Publish, and may be lost until Sync. If there is no space nothing is appended
@@ -108,7 +112,9 @@ func (v *Volume) parseRecords(records []byte, end int64, last uint64) ([]pending
 		rows = append(rows, row)
 		off += int(length)
 	}
-	v.scratch = rows
+	if len(rows) <= maxSpareRows {
+		v.scratch = rows
+	}
 	return rows, nil
 }
 
@@ -198,6 +204,9 @@ func (v *Volume) Publish(committed int64) {
 		n++
 	}
 	v.pending = v.pending[:copy(v.pending, v.pending[n:])]
+	if len(v.pending) == 0 && cap(v.pending) > maxSpareRows {
+		v.pending, v.pendingByKey = nil, map[volume.Key]format.Row{}
+	}
 	v.mu.Unlock()
 }
 
