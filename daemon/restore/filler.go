@@ -23,6 +23,8 @@ const (
 	// parallelLongLogs are sent at a time. More would only make the backup's disk seek.
 	parallelLongLogs = 4
 	longLog          = 4 << 20 // bytes
+	// parallelSalvages run at a time. Each holds the rows of a whole segment in memory.
+	parallelSalvages = 2
 	// lookUpPage is how many entries are looked up at a time. It limits the calls that go to a
 	// primary which has died since.
 	lookUpPage = 64
@@ -95,6 +97,7 @@ type filler struct {
 	cluster   Cluster
 	selection *Selection
 	opt       VolumeOptions
+	salvages  *semaphore.Weighted // of parallelSalvages
 }
 
 // restore creates all entries before it sends a log. So a backup that is made meanwhile knows what
@@ -273,6 +276,12 @@ func (f filler) sendRest(ctx context.Context, v *filling, primary volume.NodeID)
 	if f.confirm(v, d.Log.End); d.Log == v.target {
 		return nil
 	}
+	if v.salvaged {
+		if err := f.salvages.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer f.salvages.Release(1)
+	}
 	log, err := f.selection.OpenLog(v.saved)
 	if err != nil {
 		return &sourceError{err}
@@ -333,6 +342,10 @@ func (f filler) salvage(ctx context.Context, v *filling, damage error) error {
 	if err := f.selection.checkNotPruned(); err != nil {
 		return err
 	}
+	if err := f.salvages.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer f.salvages.Release(1)
 	f.opt.Progress.Notice(fmt.Sprintf("volume %d: %v; restoring the files that are intact", v.saved.ID, damage))
 	log, err := f.selection.OpenLog(v.saved)
 	if err != nil {

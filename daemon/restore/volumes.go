@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"weedd/cluster"
 	"weedd/volume"
@@ -75,7 +76,7 @@ func Volumes(ctx context.Context, c Cluster, s *Selection, opt VolumeOptions) (r
 			all = append(all, &filling{saved: v, target: v.Log, result: &report.Volumes[i]})
 		}
 	}
-	f := filler{cluster: c, selection: s, opt: opt}
+	f := filler{cluster: c, selection: s, opt: opt, salvages: semaphore.NewWeighted(parallelSalvages)}
 	if err := f.request(ctx, all, true); err != nil {
 		return report, err
 	}
