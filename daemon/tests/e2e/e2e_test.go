@@ -117,6 +117,7 @@ func TestE2E(t *testing.T) {
 
 	// These call t.Parallel, and run last.
 	run("volumes go into shards, and outlive a host there", coding)
+	run("a backup outlives a kill, and fills a new node", backingUp)
 	run("the tools fetch the tokens they need", toolsWithTokens)
 	run("other people's programs are served", otherPrograms)
 	run("the lane is switched, and left, without a lost request", laneUnderLoad)
