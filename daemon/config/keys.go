@@ -176,7 +176,7 @@ var keys = []key{
 	{name: "volume.scrub", max: int64(365 * 24 * time.Hour), field: func(c *Config) any { return &c.Volume.Scrub },
 		doc: "How often every volume is read in full and checked. Damaged data is repaired from another copy.\n\"0s\" means only on request."},
 	{name: "volume.repair_rate", live: true, max: int64(TiB), field: func(c *Config) any { return &c.Volume.RepairRate },
-		doc: "The maximum bytes per second that this node sends to backups, and to copies that are being rebuilt\nor are catching up. The limit keeps these transfers from slowing down clients. \"0B\" means no\nlimit."},
+		doc: "The maximum bytes per second that this node sends to backups, and to copies that are being rebuilt\nor are catching up, or takes from a restore. The limit keeps these transfers from slowing down\nclients. \"0B\" means no limit."},
 	{name: disksKey, sample: "", field: func(c *Config) any { return &c.Volume.Disks },
 		doc: "Directories for volumes, one table each. If there are none, volumes go to \"volumes\" in the data\ndirectory. type is hdd, ssd or a name of your choice. max is the maximum number of volumes, or 0\nfor as many as fit. index is the directory where SeaweedFS kept the indexes of the volumes in path\n(-dir.idx); weedd uses them to read those volumes."},
 
