@@ -246,6 +246,8 @@ func (a advice) follow() bool {
 		return a.sure() && named != nil && a.restartWith(h, func(h *host) {
 			a.exportAndRemove(h, func(on *disk, name string) bool { return on == d && baseOf(name) == named[1] })
 		})
+	case says("repeat weedd restore") && a.backups.repeatRestore():
+		return true
 	case says("permanently lost, and add --yes"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
 	case forgetPattern.MatchString(a.First):

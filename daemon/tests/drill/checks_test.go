@@ -20,6 +20,8 @@ const (
 	checkAdvice = "advice" // following it makes the cluster healthy
 	checkRest   = "rest"   // the cluster comes to rest
 	checkLog    = "log"    // no warning without a fault that explains it
+	checkBackup = "backup" // each backup keeps its promise
+	checkList   = "ls"     // the listing has exactly the files
 )
 
 // noticeTime is how long the status may take to show a fault.
@@ -36,6 +38,9 @@ func (w *world) recoverAndCheck(pick int) {
 	w.clients.pause()
 	w.sleep(noticeTime / 2)
 	view := w.followAdvice()
+	if w.backups.finish() {
+		view = w.followAdvice()
+	}
 	if w.scrub() {
 		view = w.followAdvice()
 	}

@@ -136,6 +136,7 @@ func (c *clients) submit(master, query string, f *file, data []byte) error {
 	change := m.begin(contentOf(data))
 	status, body := c.send(http.MethodPost, master+"/submit?"+query, data)
 	if status != http.StatusCreated || !parseID(body, f) {
+		m.noteUnanswered(append(slices.Clip(f.chunks), change.to))
 		return fmt.Errorf("status %d at %s: %s", status, master, body)
 	}
 	m.doubt(m.add(f), change)

@@ -29,6 +29,38 @@ var themes = []theme{
 
 // draw returns the story of a seed.
 func draw(seed uint64) story {
+	s := drawFaults(seed)
+	s.steps = addBackups(seed, s.steps)
+	return s
+}
+
+// measuredSeeds are in the table of DRILL.md. They get no step that changes the cluster.
+var measuredSeeds = []uint64{1, 4, 7, 9, 12, 20, 26, 30}
+
+// addBackups puts backups and restores shortly before or after some steps. They have random numbers of
+// their own, and use a part of a pause, so that the other steps and their times stay as they are.
+func addBackups(seed uint64, steps []step) []step {
+	r := rand.New(rand.NewPCG(seed, 3))
+	var added []string
+	for range oneOf(r, 0, 1, 2, 3) {
+		added = append(added, oneOf(r, "backup", "backup", "kill-backup"))
+	}
+	if !slices.Contains(measuredSeeds, seed) {
+		added = append(added, oneOf(r, nil, nil, nil, []string{"restore-files"}, []string{"restore-collection"},
+			[]string{"restore-collection", oneOf(r, "restore-files", "restore-collection", "abandon-restore")})...)
+	}
+	for _, verb := range added {
+		i, next := r.IntN(len(steps)+1), step{verb: verb, host: 1, pick: r.IntN(1000)}
+		if i < len(steps) {
+			lead := min(steps[i].after, time.Duration(r.IntN(oneOf(r, 20, 200, 1000, 10000)))*time.Millisecond)
+			next.after, steps[i].after = steps[i].after-lead, lead
+		}
+		steps = slices.Insert(steps, i, next)
+	}
+	return steps
+}
+
+func drawFaults(seed uint64) story {
 	r := rand.New(rand.NewPCG(seed, 1))
 	s, theme := story{shape: drawShape(r)}, drawTheme(r)
 	for theme.shards && (s.shape.replication != "001" || strings.Count(s.shape.hosts, "v") < 3 || s.shape.disks != 2) {

@@ -40,11 +40,13 @@ type file struct {
 	chunks     []content // nil for a file in one piece
 	ttl        time.Duration
 
+	firstSent time.Time
+
 	busy    bool
 	acked   content // the last acknowledged write or deletion
 	ackedAt time.Time
 	doubts  []content // of requests that failed or are under way: they may take effect at any time
-	past    []content // all that was ever sent
+	past    []content // all that was ever sent or restored, in order
 	dropped bool      // its collection was deleted
 	retired bool      // nothing remembers its volume, whose number may go to another one; no client uses it
 	// doomed says that faults have destroyed every copy of acked. The volumes of its chunks
@@ -66,6 +68,11 @@ func (f *file) valid() []content {
 	return valid
 }
 
+// expiresAt reports whether f may expire at t. The zero time is never.
+func (f *file) expiresAt(t time.Time) bool {
+	return t.IsZero() == (f.ttl == 0) && (f.ttl == 0 || t.Sub(f.firstSent.Add(f.ttl)).Abs() <= ttlSlack)
+}
+
 // files is the model: what the cluster has promised. Safe for concurrent use.
 type files struct {
 	w *world
@@ -73,12 +80,13 @@ type files struct {
 	// the steps uses it.
 	latent bool
 
-	mu      sync.Mutex
-	all     []*file
-	byID    map[volume.FileID]*file
-	damages int                // calls of assess
-	broken  map[volume.ID]bool // a copy of these takes writes, and will not open again
-	doubted map[string]bool    // collections whose deletion failed or is under way
+	mu         sync.Mutex
+	all        []*file
+	byID       map[volume.FileID]*file
+	damages    int                // calls of assess
+	broken     map[volume.ID]bool // a copy of these takes writes, and will not open again
+	doubted    map[string]bool    // collections whose deletion failed or is under way
+	unanswered []content          // of uploads that have failed, so that no client knows their ids
 }
 
 func newFiles(w *world) *files {
@@ -89,13 +97,14 @@ func newFiles(w *world) *files {
 type change struct {
 	to      content
 	damages int
+	sent    time.Time
 }
 
 // begin is called before the request is sent.
 func (m *files) begin(to content) change {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return change{to, m.damages}
+	return change{to, m.damages, time.Now()}
 }
 
 // add records a file id that a master has given out. The file is busy.
@@ -115,15 +124,29 @@ func (m *files) add(f *file) *file {
 func (m *files) doubt(f *file, c change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if len(f.past) == 0 {
+		f.firstSent = c.sent
+	}
 	f.doubts, f.past = append(f.doubts, c.to), append(f.past, c.to)
+}
+
+func (m *files) noteUnanswered(contents []content) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unanswered = append(m.unanswered, contents...)
+}
+
+// without removes the first c from list.
+func without(list []content, c content) []content {
+	i := slices.Index(list, c)
+	return slices.Delete(list, i, i+1)
 }
 
 // acknowledge records that the change, which was the last one in doubt, has taken effect.
 func (m *files) acknowledge(f *file, c change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	i := slices.Index(f.doubts, c.to)
-	f.acked, f.ackedAt, f.doubts = c.to, time.Now(), slices.Delete(f.doubts, i, i+1)
+	f.acked, f.ackedAt, f.doubts = c.to, time.Now(), without(f.doubts, c.to)
 	if m.doubted[f.collection] {
 		f.doubts = append(f.doubts, gone)
 	}
@@ -167,7 +190,7 @@ func (m *files) dropCollection(name string, request func() (acknowledged bool)) 
 	m.doubted[name] = true
 	for _, f := range m.all {
 		if f.collection == name {
-			f.doubts, f.dropped, before = append(f.doubts, gone), true, append(before, f)
+			f.doubts, f.past, f.dropped, before = append(f.doubts, gone), append(f.past, gone), true, append(before, f)
 		}
 	}
 	m.mu.Unlock()

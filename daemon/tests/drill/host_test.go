@@ -80,7 +80,7 @@ func (w *world) newIP() netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 9, 0, w.lastIP})
 }
 
-func (h *host) String() string     { return fmt.Sprintf("h%d", h.number) }
+func (h *host) String() string     { return fmt.Sprintf("%sh%d", h.w.prefix, h.number) }
 func (h *host) masterAddr() string { return h.ip.String() + ":9333" }
 func (h *host) serverAddr() string { return h.ip.String() + ":8080" }
 func (h *host) dataDir() string    { return filepath.Join(h.w.dir, h.String()) }

@@ -42,6 +42,10 @@ func newOperator(w *world) *operator {
 func (o *operator) exec(fs vfs.FS, args ...string) (stdout []byte, stderr string, code int) {
 	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
+	return o.execUntil(ctx, fs, args...)
+}
+
+func (o *operator) execUntil(ctx context.Context, fs vfs.FS, args ...string) (stdout []byte, stderr string, code int) {
 	var out, errs bytes.Buffer
 	code = cli.Run(ctx, cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Dial: o.dial, FS: fs}, args)
 	return out.Bytes(), errs.String(), code
@@ -139,7 +143,7 @@ func (o *operator) dial(ctx context.Context, network, addr string) (net.Conn, er
 // tappedConn prints the kind of each cluster.Operation that a command sends.
 type tappedConn struct{ net.Conn }
 
-var operationBody = regexp.MustCompile(`(?:^|\r\n\r\n)\{"(\w+)":`) // no other request has a body in JSON
+var operationBody = regexp.MustCompile(`(?:^|\r\n\r\n)\{"(\w+)":`) // other bodies in JSON only add names that nothing asks for
 
 func (c tappedConn) Write(p []byte) (int, error) {
 	if m := operationBody.FindSubmatch(p); m != nil {

@@ -83,9 +83,8 @@ func (w *world) await(what string, f func() error) {
 	}
 }
 
-// checkRest deletes everything: first file by file, then by collection.
+// checkRest deletes everything: first file by file, then by collection. No client runs.
 func (w *world) checkRest(empty usage) {
-	w.clients.pause()
 	w.blame(operated)
 	w.await("work goes on without clients", w.idle)
 	w.deleteFiles()

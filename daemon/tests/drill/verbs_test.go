@@ -73,6 +73,12 @@ var verbs = []verb{
 	{"restore-host", 3, died | partitioned | restored, restoreHost},
 	{"restore-disk", 1, died | partitioned | restored, restoreDisk},
 
+	{"backup", 0, 0, backUp},
+	{"kill-backup", 0, 0, killBackup},
+	{"restore-collection", 0, operated, restoreCollection},
+	{"abandon-restore", 0, operated, abandonRestore},
+	{"restore-files", 0, operated, restoreFiles},
+
 	{"snapshot", 0, 0, takeSnapshot},
 	{"inspect", 0, 0, inspect},
 	{"recover-by-advice", 0, 0, func(w *world, _ *host, s step) { w.recoverAndCheck(s.pick) }},

@@ -27,6 +27,8 @@ type world struct {
 	files    *files
 	clients  *clients
 	operator *operator
+	backups  *backups
+	prefix   string // of the hosts' names, in a cluster that a backup is restored into
 
 	addresses atomic.Pointer[addresses]
 	lastIP    byte
@@ -77,14 +79,19 @@ var (
 	lan        = faultnet.Link{Delay: 200 * time.Microsecond}
 )
 
+func newWorld(s shape, dir string, j *journal) *world {
+	w := &world{shape: s, dir: dir, net: faultnet.New(s.seed), journal: j}
+	w.net.SetDefault(lan)
+	w.files, w.operator, w.clients, w.backups = newFiles(w), newOperator(w), newClients(w), &backups{w: w}
+	return w
+}
+
 // play runs a story in the present bubble. It ends the process if a check fails.
 func play(t *testing.T, s story, dir string) {
-	w := &world{shape: s.shape, dir: dir, net: faultnet.New(s.shape.seed), journal: newJournal(t)}
-	w.net.SetDefault(lan)
+	w := newWorld(s.shape, dir, newJournal(t))
 	if s.shape.slots < 30 { // the last slot may go to another copy after the leader has chosen it
 		w.journal.log.Expect("could not create a volume", "copy is missing on this node", "ignored an order to drop", "deleting volumes", failedCopy)
 	}
-	w.files, w.operator, w.clients = newFiles(w), newOperator(w), newClients(w)
 	w.found()
 	empty := w.measure()
 	w.clients.start()
@@ -98,6 +105,9 @@ func play(t *testing.T, s story, dir string) {
 	}
 	w.sleep(3 * time.Second)
 	w.recoverAndCheck(int(s.shape.seed % 100))
+	w.backups.check()
+	w.clients.pause()
+	w.checkListing()
 	w.checkRest(empty)
 	w.close()
 }
@@ -127,11 +137,16 @@ func (w *world) found() {
 // close stops everything, and checks that the daemons have released what they had.
 func (w *world) close() {
 	w.checkLog()
+	w.killAll()
+	time.Sleep(time.Minute) // memberlist does not wait for its last probes
+}
+
+// killAll returns when the daemons' goroutines have returned.
+func (w *world) killAll() {
 	w.clients.close()
 	for _, h := range w.hosts {
 		h.kill()
 	}
-	time.Sleep(time.Minute) // memberlist does not wait for its last probes
 	for _, h := range w.hosts {
 		h.reap()
 	}

@@ -38,7 +38,7 @@ var (
 	// ForeignSurplus is for SeaweedFS's files that the adopted volume does not need.
 	ForeignSurplus = []string{"SeaweedFS's files set aside"}
 	// RecordDamaged is for wrong bytes in a volume.
-	RecordDamaged = []string{cannotRead, noChecksum, "damage was repaired", "damage could not be repaired", "a damaged record is kept as it is"}
+	RecordDamaged = []string{cannotRead, cannotReadAll, noChecksum, "damage was repaired", "damage could not be repaired", "a damaged record is kept as it is"}
 	// DiskGone is for a directory that vanishes, or is empty at a start.
 	DiskGone = []string{
 		"data directory is fenced", "data directory is not used", "an old copy stays on a disk that cannot be used",
@@ -126,7 +126,7 @@ var (
 		"deleting volumes",
 		"operator promoted a copy",
 		"volume forgotten at an operator's request",
-		copyMissing, cannotRead, orderIgnored,
+		copyMissing, cannotRead, cannotReadAll, orderIgnored,
 	)
 	dataLost = with(copyLost, "operator decided about copies that differ", "cannot merge the copies yet")
 )
@@ -142,6 +142,7 @@ const (
 	cannotDrop      = "cannot drop a copy yet"
 	cannotHandOver  = "cannot hand over a volume yet"
 	cannotRead      = "cannot read a file from this copy"
+	cannotReadAll   = "cannot read all of the volume's files from this copy"
 	noChecksum      = "cannot compute the checksum"
 	copyMissing     = "copy is missing on this node"
 	copySetAside    = "copy set aside"

@@ -1,0 +1,122 @@
+//go:build e2e
+
+package drill
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/daemon/backuprun"
+)
+
+// This file restores each backup into a new cluster, and holds it to its promise.
+
+// check makes a last backup of the whole cluster while its clients write, and then restores all.
+func (b *backups) check() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.disk == nil {
+		return
+	}
+	w, quick := b.w, attempt{limit: commandLimit, delay: time.Millisecond}
+	last, stderr := b.saveLocked(quick)
+	w.clients.pause()
+	if strings.Contains(stderr, backuprun.ErrOtherCluster.Error()) && w.chapter.ever&(stateLost|restored) != 0 { // no host may know the old id
+		b.checkAllLocked()
+		b.disk, b.runs = nil, nil
+		last, stderr = b.saveLocked(quick)
+	}
+	if last == nil || !last.IsComplete {
+		w.fail(checkBackup, "the cluster is whole, and its backup is not:\n%s", stderr)
+	}
+	b.checkAllLocked()
+}
+
+// checkAllLocked restores the newest run after a prune, and the others before it.
+func (b *backups) checkAllLocked() {
+	b.mustRunLocked("backup", "check", backupDir)
+	for _, run := range b.runs[:len(b.runs)-1] {
+		b.checkRunLocked(run, shape{hosts: "mv", replication: "000"})
+	}
+	b.mustRunLocked("backup", "prune", backupDir, "--keep-last", "1")
+	other := shape{hosts: "mv", replication: "000", guards: !b.w.shape.guards}
+	if strings.Count(b.w.shape.hosts, "v") < 3 {
+		other.hosts, other.replication = "m,v,v", "001"
+	}
+	b.checkRunLocked(b.runs[len(b.runs)-1], other)
+}
+
+func (b *backups) mustRunLocked(args ...string) {
+	if stdout, stderr, code := b.execLocked(attempt{limit: commandLimit}, args...); code != 0 {
+		b.w.fail(checkBackup, "weedd %s fails:\n%s%s", strings.Join(args, " "), stdout, stderr)
+	}
+}
+
+// foundAnother starts an empty cluster on a network of its own, with the hosts, replication and guards of s.
+func (w *world) foundAnother(name string, s shape) *world {
+	s.seed, s.disks, s.racks, s.volumeMiB, s.slots, s.writable, s.shards, s.repairAfter = w.shape.seed, 1, 1, 4, 200, 1, "auto", 24*time.Hour
+	dir, err := os.MkdirTemp(w.dir, name)
+	w.must(err)
+	other := newWorld(s, dir, w.journal)
+	other.prefix = name + "-"
+	other.found()
+	return other
+}
+
+func (b *backups) checkRunLocked(run *savedRun, s shape) {
+	w, other := b.w, b.w.foundAnother("backup"+run.number(), s)
+	defer other.killAll()
+	stdout, stderr, code := other.operator.exec(b.disk, other.operator.withMasters("restore", backupDir, "--at", run.number())...)
+	w.journal.note("$ weedd restore --at %d, into %s\n%s%sexit code %d", run.Number, s.hosts, stdout, stderr, code)
+	if code != map[bool]int{true: 0, false: exitIncomplete}[run.IsComplete] {
+		w.fail(checkBackup, "backup %d is complete: %t, and its restore exits with %d:\n%s%s", run.Number, run.IsComplete, code, stdout, stderr)
+	}
+	listed, servers := other.list(checkBackup), other.addresses.Load().servers
+	for i, f := range w.files.list() {
+		states, timed := run.statesOf(f), f.ttl > 0 && w.chapter.ever&(wrongClock|restored) == 0
+		if f.ttl > 0 && (!timed || time.Since(f.firstSent) > f.ttl-ttlSlack) {
+			states = append(slices.Clone(states), gone)
+		}
+		r := other.readRestored(choose(i, servers...), f, states)
+		switch l, isListed := listed[f.id]; {
+		case !r.answered() && mayLackChunks(f, states):
+		case !r.answered() || !slices.Contains(states, r.content):
+			w.fail(checkBackup, "%s is wrong in backup %d: %s, and it must be one of %v", f.id, run.Number, r, states)
+		case isListed && (f.ttl == 0 || timed) && !f.expiresAt(l.Expires):
+			w.fail(checkBackup, "%s was stored at %v to live for %v, and in backup %d it expires at %v", f.id, f.firstSent, f.ttl, run.Number, l.Expires)
+		}
+	}
+	for _, name := range collections {
+		if err := w.checkNewID(other, name, run); err != nil {
+			w.fail(checkBackup, "after the restore of backup %d: %v", run.Number, err)
+		}
+	}
+}
+
+// mayLackChunks reports whether a file was stored or deleted chunk by chunk during a run.
+func mayLackChunks(f *file, states []content) bool { return f.chunks != nil && len(states) > 1 }
+
+func (w *world) readRestored(server string, f *file, states []content) reading {
+	if mayLackChunks(f, states) {
+		defer w.journal.log.Expect("response interrupted", "request failed")()
+	}
+	return w.clients.read(server, f)
+}
+
+// checkNewID stores a file in a restored cluster. Its key must be above all of the old cluster, unless
+// that has lost its masters and skipped ahead since the run.
+func (w *world) checkNewID(other *world, collection string, run *savedRun) error {
+	fresh := &file{collection: collection}
+	if err := other.clients.submit(other.addresses.Load().masters[0], "collection="+collection, fresh, []byte("after the restore")); err != nil {
+		return err
+	}
+	for _, f := range w.files.list() {
+		if _, known := run.promised[f]; f.id.Key >= fresh.id.Key && (w.chapter.ever&(stateLost|restored) == 0 || known && !slices.Contains(run.statesOf(f), gone)) {
+			return fmt.Errorf("the new id %s is not above %s", fresh.id, f.id)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+//go:build e2e
+
+package drill
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+)
+
+// list returns the files that weedd ls shows in all collections of a whole cluster.
+func (w *world) list(check string) map[volume.FileID]bulk.File {
+	all := map[volume.FileID]bulk.File{}
+	for _, name := range collections {
+		stdout, stderr, code := w.operator.exec(nil, w.operator.withMasters("ls", name, "--json")...)
+		if code != 0 && !strings.Contains(stderr, "there is no collection") {
+			w.fail(check, "weedd ls %s fails:\n%s%s", name, stdout, stderr)
+		}
+		for line := range bytes.Lines(stdout) {
+			var f bulk.File
+			w.must(json.Unmarshal(line, &f))
+			id, err := volume.ParseFileID(f.ID)
+			if _, twice := all[id]; err != nil || twice {
+				w.fail(check, "weedd ls %s has this line twice, or its id is wrong: %s", name, line)
+			}
+			all[id] = f
+		}
+	}
+	return all
+}
+
+// checkListing holds weedd ls against the model. No client runs.
+func (w *world) checkListing() {
+	listed := w.list(checkList)
+	for _, f := range w.files.list() {
+		l, isListed := listed[f.id]
+		delete(listed, f.id)
+		switch {
+		case !slices.ContainsFunc(f.valid(), func(c content) bool { return isListed == (c != gone) && int64(c.size) == l.Size }):
+			w.fail(checkList, "%s must be one of %v, and is listed as %+v", f.id, f.valid(), l)
+		case isListed && (l.Chunks != len(f.chunks) || !f.expiresAt(l.Expires) && w.chapter.ever&(wrongClock|restored) == 0):
+			w.fail(checkList, "%s has %d chunks and was stored at %v to live for %v, and is listed as %+v", f.id, len(f.chunks), f.firstSent, f.ttl, l)
+		}
+	}
+	for id, l := range listed {
+		if r := w.clients.read(w.addresses.Load().servers[0], &file{id: id}); !w.files.mayBeLeftOver(l, r) {
+			w.fail(checkList, "no client knows of this file: %+v, with %s", l, r)
+		}
+	}
+}
+
+// mayBeLeftOver reports whether a fault explains a file that no client knows. It may be of a request that has
+// failed, an attempt that /submit has repeated in another volume, or a chunk of a file that was taken apart.
+func (m *files) mayBeLeftOver(l bulk.File, r reading) bool {
+	isIt := func(c content) bool { return int64(c.size) == l.Size && (c == r.content || r.content == gone) } // it may have expired since
+	if slices.ContainsFunc(m.unanswered, isIt) {
+		return true
+	}
+	return m.w.chapter.ever != 0 && slices.ContainsFunc(m.list(), func(f *file) bool {
+		return len(f.past) > 0 && isIt(f.past[0]) ||
+			slices.ContainsFunc(f.chunks, isIt) && (slices.Contains(f.valid(), gone) || m.w.readDisks().countKeys(r.content) > 1)
+	})
+}
+
+// countKeys returns under how many keys the disks have some content.
+func (s stored) countKeys(want content) int {
+	keys := map[volume.Key]bool{}
+	for _, copies := range s {
+		for _, c := range copies {
+			for _, latest := range c.latest {
+				for key, found := range latest {
+					if found == want {
+						keys[key] = true
+					}
+				}
+			}
+		}
+	}
+	return len(keys)
+}
