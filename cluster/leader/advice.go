@@ -98,9 +98,9 @@ func (a *adviser) adviseOnStuckDrain(p cluster.ViewProblem, d cluster.ViewDrain)
 		p.First, p.Command, p.On = cause.First, cause.Command, cause.On
 		return p
 	}
-	place := shellQuote(string(d.Node))
+	place := volume.ShellQuote(string(d.Node))
 	if d.Dir != "" {
-		place += " " + shellQuote(d.Dir)
+		place += " " + volume.ShellQuote(d.Dir)
 	}
 	return withFirstStep(p, "%s; or give up the drain with weedd drain --undo %s", addSpaceAdvice, place)
 }
@@ -165,7 +165,7 @@ func (a *adviser) adviseOnVolume(p cluster.ViewProblem, vol placement.Volume) cl
 	case r.Failed:
 		instead := "weedd forget " + id.String()
 		if r.Promote != "" {
-			instead = fmt.Sprintf("weedd promote %d %s", id, shellQuote(a.address(r.Promote)))
+			instead = fmt.Sprintf("weedd promote %d %s", id, volume.ShellQuote(a.address(r.Promote)))
 		}
 		return withFirstStep(p, "repair the disk of the failed copy, or add a directory on that host; the copy then continues by itself, at the latest after a restart of weedd there. If it cannot, save its files with weedd volume export, and give it up with %s", instead)
 	case r.Promote != "":

@@ -127,7 +127,7 @@ func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) clust
 // it lost.
 func (a *adviser) adviseOnAwaited(p cluster.ViewProblem, at placement.Location) cluster.ViewProblem {
 	if at.Dir != "" {
-		return withFirstStep(p, "mount that disk again; only if it is permanently lost, run weedd drain %s %s", shellQuote(a.address(at.Node)), shellQuote(at.Dir))
+		return withFirstStep(p, "mount that disk again; only if it is permanently lost, run weedd drain %s %s", volume.ShellQuote(a.address(at.Node)), volume.ShellQuote(at.Dir))
 	}
 	if n, ok := a.expectedBack(at.Node); ok {
 		return a.adviseOnDownServer(withGiveUpHint(p, "weedd drain", a.address(at.Node)), n)

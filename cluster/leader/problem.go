@@ -3,9 +3,9 @@ package leader
 import (
 	"fmt"
 	"net"
-	"strings"
 
 	"weedd/cluster"
+	"weedd/volume"
 )
 
 // problemType is the value of cluster.ViewProblem.Type. Declare each as a constant of this
@@ -100,7 +100,7 @@ const startCommand = "systemctl start weedd"
 func withCommand(p cluster.ViewProblem, address, command string, arguments ...string) cluster.ViewProblem {
 	p.On = hostOf(address)
 	for _, a := range arguments {
-		command += " " + shellQuote(a)
+		command += " " + volume.ShellQuote(a)
 	}
 	p.Command = command
 	return p
@@ -111,15 +111,4 @@ func hostOf(address string) string {
 		return host
 	}
 	return address
-}
-
-// shellQuote quotes s so that a shell reads it as one word.
-func shellQuote(s string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._-/:,@+=", r)
-	}
-	if s != "" && strings.TrimLeftFunc(s, plain) == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

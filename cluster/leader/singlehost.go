@@ -109,9 +109,9 @@ func replicationCommand(seen placement.View, collection string) (command string,
 			return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(ids, ","), twoCopies), nil
 		}
 		if strings.HasPrefix(collection, "-") {
-			return fmt.Sprintf("weedd replication -- %s %s", shellQuote(collection), twoCopies), nil
+			return fmt.Sprintf("weedd replication -- %s %s", volume.ShellQuote(collection), twoCopies), nil
 		}
-		return fmt.Sprintf("weedd replication %s %s", shellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
+		return fmt.Sprintf("weedd replication %s %s", volume.ShellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
 	}
 	return "", err
 }

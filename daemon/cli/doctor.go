@@ -25,6 +25,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/doctor"
+	"weedd/volume"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vnet"
 )
@@ -199,7 +200,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"
 	if path != config.DefaultPath {
-		f.Start += " " + shellQuote(path)
+		f.Start += " " + volume.ShellQuote(path)
 	}
 	f.NTP = doctor.InspectClock()
 	for i, d := range f.Dirs {

@@ -9,6 +9,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume"
 )
 
 // A guide suggests the next commands to somebody who has just started a node.
@@ -55,9 +56,9 @@ func (g guide) status() string {
 	case "":
 		return ""
 	case fmt.Sprintf("localhost:%d", config.DefaultMasterPort): // the default of the tools
-		return shellQuote(g.program) + " status"
+		return volume.ShellQuote(g.program) + " status"
 	default:
-		return shellQuote(g.program) + " status --master " + shellQuote(list)
+		return volume.ShellQuote(g.program) + " status --master " + volume.ShellQuote(list)
 	}
 }
 
@@ -101,15 +102,4 @@ func (g guide) text() string {
 	}
 	fmt.Fprintf(&b, "Ctrl-C stops this node. Its data stays in %s.\n\n", strings.Join(g.storageDirs(), ", "))
 	return b.String()
-}
-
-// shellQuote quotes a word for the shell.
-func shellQuote(word string) string {
-	special := func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_-+.,:/@%", r))
-	}
-	if word != "" && strings.IndexFunc(word, special) < 0 {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

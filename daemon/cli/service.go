@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume"
 )
 
 // serviceInstructions returns comments for the end of a configuration file. They say how to run the
@@ -37,16 +38,16 @@ func serviceInstructions(cfg config.Config, weedCommand string) string {
 	dropIn := []string{"[Service]", "UnsetEnvironment=WEEDD_DATA"}
 	var places, key []string
 	for _, dir := range dirs {
-		places = append(places, shellQuote(dir))
+		places = append(places, volume.ShellQuote(dir))
 		dropIn = append(dropIn, "ReadWritePaths=\"-"+strings.NewReplacer("%", "%%", `\`, `\\`, `"`, `\"`).Replace(dir)+`"`)
 	}
 	if cfg.ClusterKey != "" { // systemd passes the key to the service
-		key = []string{"install -m 600 " + shellQuote(cfg.ClusterKey) + " /etc/weedd/cluster.key"}
+		key = []string{"install -m 600 " + volume.ShellQuote(cfg.ClusterKey) + " /etc/weedd/cluster.key"}
 	} else { // the units require a key by default
 		dropIn = append(dropIn, "LoadCredential=", "[Unit]", "AssertPathExists=")
 	}
 	for i, line := range dropIn {
-		dropIn[i] = shellQuote(line)
+		dropIn[i] = volume.ShellQuote(line)
 	}
 	unit := "weedd@" + name
 	steps := slices.Concat([]string{"install -m 644 FILE /etc/weedd/" + name + ".toml"}, key, []string{

@@ -64,7 +64,7 @@ func (t *translation) stateDir(homes []string) string {
 			if other != t.command && (other == "server" || t.command == "server") && t.exists(filepath.Join(dir, "weedd-"+other)) {
 				dirFlag := map[string]string{"server": "-dir", "master": "-mdir", "volume": "-dir"}[other]
 				t.faults.add(t.name(t.dirFlag()), "%s belongs to a node that `weed %s` started; continue with `weed %[2]s %s=%s`, or use another directory, such as %s",
-					dir, other, dirFlag, shellQuote(dir), shellQuote(dir+"-"+t.command))
+					dir, other, dirFlag, volume.ShellQuote(dir), volume.ShellQuote(dir+"-"+t.command))
 			}
 		}
 		if own := filepath.Join(dir, "weedd-"+t.command); t.exists(own) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"weedd/daemon/config"
+	"weedd/volume"
 )
 
 // keys finds the cluster key, which makes the cluster private. Without a key, a node may
@@ -53,7 +54,7 @@ func (s *Start) Trust(cfg config.Config) (warning string, err error) {
 	steps := fmt.Sprintf(`  1. stop all nodes;
   2. create a key:  mkdir -p %s && (umask 077; head -c 32 /dev/urandom | base64 > %s)
   3. copy it to every node, as cluster.key in its first directory, or pass it with -clusterKey=FILE;
-  4. start them as before.`, shellQuote(filepath.Dir(s.keyFile)), shellQuote(s.keyFile))
+  4. start them as before.`, volume.ShellQuote(filepath.Dir(s.keyFile)), volume.ShellQuote(s.keyFile))
 	risk := fmt.Sprintf("anyone who can reach ports %d and %d of %s can read, change and delete every file", cfg.Internal.Port, cfg.Gossip.Port, ip)
 	switch {
 	case s.certs != "":

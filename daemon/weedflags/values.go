@@ -140,11 +140,3 @@ func shorten(s string) string {
 	}
 	return strings.ToValidUTF8(s, "?")
 }
-
-// shellQuote quotes a path for the shell.
-func shellQuote(path string) string {
-	if isName(strings.ReplaceAll(path, "/", "")) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-}

@@ -104,7 +104,7 @@ func describeReport(r backup.Report, path string) string {
 	if strings.HasPrefix(path, "-") || slices.Contains([]string{"list", "check", "prune"}, path) {
 		path = "./" + path
 	}
-	fmt.Fprintf(&b, "\nTo copy again what the cluster still has:\n  weedd backup %s --verify\n", shellWord(path))
+	fmt.Fprintf(&b, "\nTo copy again what the cluster still has:\n  weedd backup %s --verify\n", volume.ShellQuote(path))
 	b.WriteString("For what is still damaged then, take the files from another copy of the directory, or\nprune the backups that need them.\n")
 	if slices.ContainsFunc(r.Damage, func(d backup.Damage) bool { return d.Volume == 0 && len(d.Runs) > 0 }) {
 		b.WriteString("A prune leaves a damaged file in runs/ alone: replace it, or delete it to give that backup up.\n")

@@ -1,8 +1,6 @@
 package backupcmd
 
 import (
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,13 +19,3 @@ func openDir(cmd *cobra.Command, path string) (*backup.Dir, error) {
 
 // formatTime writes the time of a run as --at reads it.
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
-var plainWord = regexp.MustCompile(`^[\w./:,=@+-]+$`)
-
-// shellWord quotes a word of a printed command.
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}

@@ -177,7 +177,7 @@ func commandLine(cmd *cobra.Command, flags command.AdminFlags, words ...string) 
 	}
 	line := "weedd"
 	for _, word := range words {
-		line += " " + shellWord(word)
+		line += " " + volume.ShellQuote(word)
 	}
 	return line
 }

@@ -30,7 +30,7 @@ type volumesReport struct {
 func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptions) error {
 	selection, err := source.Select(opt.collections)
 	if errors.Is(err, volume.ErrNotFound) {
-		err = fmt.Errorf("%w; weedd ls --backup %s lists the collections", err, shellWord(opt.dir))
+		err = fmt.Errorf("%w; weedd ls --backup %s lists the collections", err, volume.ShellQuote(opt.dir))
 	}
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (r volumesReport) print(p linePrinter, dir string, advise func(words ...str
 	if inUse := r.inState(restore.VolumeInUse); len(inUse) > 0 {
 		p.linef("in use and left alone: %s", nameVolumes(inUse))
 		p.linef("  files that were deleted from a volume in use return only when they are named:")
-		p.linef("  weedd ls COLLECTION --backup %s --at TIME | %s", shellWord(dir), advise("restore", dir, "-"))
+		p.linef("  weedd ls COLLECTION --backup %s --at TIME | %s", volume.ShellQuote(dir), advise("restore", dir, "-"))
 	}
 	unproven := 0
 	for _, v := range r.Volumes {
