@@ -28,7 +28,10 @@ import (
 // promise that: if all wait for one another, the slowest is aborted.
 //
 // An upload that needs over half of the budget is charged half of it, and only one such
-// runs at a time. Safe for concurrent use.
+// runs at a time.
+//
+// Backups and restores run in the background: they hold memory for long, so they use the
+// share of clients, and no upload waits behind one that waits. Safe for concurrent use.
 type Uploads struct {
 	// Collect frees the memory of large buffers that are garbage. It is called when they may
 	// take an eighth of the budget, one call at a time. nil leaves that to the runtime,
@@ -45,6 +48,8 @@ type Uploads struct {
 	large   *UploadCharge   // the one that needs over half
 	waiting []*UploadCharge // longest waiting first
 
+	background int // charges in the background that hold memory; active counts them too
+
 	garbage    int64 // bytes of buffers released since Collect was last called
 	collecting bool
 }
@@ -53,7 +58,17 @@ type Uploads struct {
 func (b *Uploads) Waiting() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return int64(len(b.waiting))
+	return int64(b.countWaitingLocked())
+}
+
+// countWaitingLocked counts the uploads that wait. Those in the background are none.
+func (b *Uploads) countWaitingLocked() (n int) {
+	for _, c := range b.waiting {
+		if !c.background {
+			n++
+		}
+	}
+	return n
 }
 
 // uploadSource is who sends an upload.
@@ -93,14 +108,15 @@ const (
 // UploadCharge is one upload's share of the budget; nil means no limit. It is used by one
 // goroutine.
 type UploadCharge struct {
-	budget    *Uploads
-	ctx       context.Context // of the upload
-	source    uploadSource
-	gauge     *atomic.Int64 // shows the bytes held; nil for none
-	startedAt time.Time
-	waited    time.Duration // time spent waiting for memory
-	retained  int64         // bytes that stay in memory in addition to the buffer
-	frame     *needle.Frame // the buffer; nil for a small one
+	budget     *Uploads
+	ctx        context.Context // of the upload
+	source     uploadSource
+	background bool          // see AdmitBackground
+	gauge      *atomic.Int64 // shows the bytes held; nil for none
+	startedAt  time.Time
+	waited     time.Duration // time spent waiting for memory
+	retained   int64         // bytes that stay in memory in addition to the buffer
+	frame      *needle.Frame // the buffer; nil for a small one
 
 	// Guarded by budget.mu.
 	held       int64
@@ -126,6 +142,16 @@ func (b *Uploads) Admit(r *http.Request, maxInMemory int64, gauge *atomic.Int64)
 // forwards.
 func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error) {
 	return b.admit(ctx, fromNode, n+1, n+1, nil)
+}
+
+// AdmitBackground waits until there is memory for n bytes of a backup or a restore, and no upload
+// waits. Several of them share what is given out step by step. The wait ends only with ctx.
+func (b *Uploads) AdmitBackground(ctx context.Context, n int64) (*UploadCharge, error) {
+	c := &UploadCharge{budget: b, ctx: ctx, source: fromClient, background: true, startedAt: time.Now()}
+	if _, err := c.reserve(n, n, 0); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 func (b *Uploads) admit(ctx context.Context, from uploadSource, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
@@ -217,7 +243,7 @@ func (c *UploadCharge) reserve(next, all, read int64) (int64, error) {
 	b.mu.Lock()
 	c.minBuffer, c.fullBuffer = next, max(next, all)
 	begun := c.held > 0
-	if begun || !b.hasQueueLocked(c.source) {
+	if begun || !b.hasQueueLocked(c) {
 		if n := b.grantLocked(c); n > 0 {
 			b.mu.Unlock()
 			return n, nil
@@ -239,7 +265,7 @@ func (c *UploadCharge) reserve(next, all, read int64) (int64, error) {
 // hangs up.
 func (c *UploadCharge) awaitGrant(begun bool, hold time.Duration) (n int64, err error) {
 	var timeout <-chan time.Time
-	if !begun && c.source == fromClient {
+	if !begun && c.source == fromClient && !c.background {
 		t := time.NewTimer(hold)
 		defer t.Stop()
 		timeout = t.C
@@ -276,11 +302,15 @@ func (c *UploadCharge) stopWaiting() int64 {
 // setHeldLocked sets what c holds to n bytes.
 func (b *Uploads) setHeldLocked(c *UploadCharge, n int64) {
 	if c.source == fromClient {
+		change := 0
 		switch {
 		case c.held == 0 && n > 0:
-			b.active++
+			change = 1
 		case c.held > 0 && n == 0:
-			b.active--
+			change = -1
+		}
+		if b.active += change; c.background {
+			b.background += change
 		}
 	}
 	if n != c.held && c.held > largeBuffer { // a buffer that grows is replaced by a new one
@@ -336,7 +366,8 @@ func (b *Uploads) grantLocked(c *UploadCharge) int64 {
 			}
 			cost = b.total / 2
 		}
-		if more := cost - c.held; b.total == 0 || more <= 0 || b.fitsLocked(c.source, more, n < c.fullBuffer) {
+		step := n < c.fullBuffer || c.background && b.background > 0
+		if more := cost - c.held; b.total == 0 || more <= 0 || b.fitsLocked(c.source, more, step) {
 			if b.total > 0 && cost == b.total/2 {
 				b.large = c
 			}
@@ -376,13 +407,13 @@ func (b *Uploads) countStuckLocked() (n int) {
 
 // hasQueueLocked reports whether a new upload has to wait behind others: those that have
 // begun go first.
-func (b *Uploads) hasQueueLocked(from uploadSource) bool {
-	return slices.ContainsFunc(b.waiting, func(c *UploadCharge) bool { return c.source == from })
+func (b *Uploads) hasQueueLocked(c *UploadCharge) bool {
+	return slices.ContainsFunc(b.waiting, func(w *UploadCharge) bool { return c.background || !w.background && w.source == c.source })
 }
 
 // resumeWaitingLocked resumes the waiting uploads that now fit. Those that have begun
 // come first, and may overtake each other. New ones keep their order. New ones of clients
-// only start when none that has begun is waiting.
+// only start when none that has begun is waiting. Those in the background come last.
 func (b *Uploads) resumeWaitingLocked() {
 	if len(b.waiting) == 0 {
 		return
@@ -391,9 +422,12 @@ func (b *Uploads) resumeWaitingLocked() {
 	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == fromNode })
 	switch stuck := b.countStuckLocked(); {
 	case stuck == 0:
-		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == fromClient })
+		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == fromClient && !c.background })
 	case stuck == b.active && b.used[fromNode] <= b.total/4: // nobody will give anything back
 		b.abortSlowestLocked()
+	}
+	if b.countWaitingLocked() == 0 {
+		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.background })
 	}
 }
 

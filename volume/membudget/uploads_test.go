@@ -287,3 +287,41 @@ func TestBudgetChangesLive(t *testing.T) {
 		}
 	})
 }
+
+func TestBackgroundWorkYieldsToUploads(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const total, holding = 64 << 20, time.Minute
+		b := NewUploads(total, time.Second)
+		var work sync.WaitGroup
+		for _, size := range []int64{5 << 20, 40 << 20, 20 << 20, 5 << 20, 5 << 20, 5 << 20, 5 << 20, 5 << 20, 5 << 20, 100 << 20} {
+			work.Go(func() {
+				c, err := b.AdmitBackground(t.Context(), size)
+				if err != nil {
+					t.Errorf("%d bytes in the background: %v", size, err)
+					return
+				}
+				time.Sleep(holding)
+				c.End()
+			})
+			synctest.Wait()
+		}
+		other := NewUploads(total, time.Second)
+		for range 8 {
+			for _, s := range []sender{{size: 8 << 20, rate: 1 << 30}, {size: 8 << 20, rate: 1 << 30, at: 1}} {
+				began := time.Now()
+				if end := s.upload([]*Uploads{b, other}); end.err != nil || time.Since(began) > 2*storing {
+					t.Errorf("an upload at node %d took %v: %v", s.at, time.Since(began), end.err)
+				}
+			}
+			if n := b.Waiting(); n != 0 {
+				t.Errorf("%d uploads are said to wait", n)
+			}
+			time.Sleep(holding)
+		}
+		work.Wait()
+		if b.used != [2]int64{} || b.active != 0 || b.background != 0 || b.large != nil {
+			t.Errorf("at the end: %d bytes held, %d uploads, %d in the background", b.used, b.active, b.background)
+		}
+	})
+}

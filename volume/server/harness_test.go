@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/server"
@@ -64,6 +65,8 @@ type cluster struct {
 	parts  atomic.Int64  // pieces of shards that nodes asked for
 	unseen atomic.Value  // volume.NodeID: gossip does not know it, and only the master has its address
 	verify atomic.Value  // func(): is called before a node asks another to confirm its bytes
+
+	uploads *membudget.Uploads // for the backups and restores of nodes started from now on
 
 	mu    sync.Mutex
 	nodes map[volume.NodeID]*node
@@ -144,7 +147,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	n.Server = server.New(server.Options{
 		Node: id, Store: disk, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
-		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), ReportEvery: 200 * time.Millisecond, Scrub: c.scrub,
+		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), ReportEvery: 200 * time.Millisecond, Scrub: c.scrub, Uploads: c.uploads,
 	})
 	n.rpc = grpc.NewServer(grpc.MaxRecvMsgSize(16 << 20))
 	volumepeer.Register(n.rpc, n.Server, volumepeer.Limits{})

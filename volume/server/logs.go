@@ -251,7 +251,7 @@ func (ev *env) reserveMemory(ctx context.Context, n int64) (release func(), err 
 	if ev.opts.Uploads == nil {
 		return func() {}, nil
 	}
-	charge, err := ev.opts.Uploads.AdmitWhole(ctx, n)
+	charge, err := ev.opts.Uploads.AdmitBackground(ctx, n)
 	if err != nil {
 		return nil, err
 	}

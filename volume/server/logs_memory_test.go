@@ -1,0 +1,58 @@
+package server_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/membudget"
+)
+
+func TestSlowRestoresOfLargeFilesHoldUpNoUpload(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		uploads := membudget.NewUploads(8<<20, time.Second)
+		c := (&cluster{t: t, uploads: uploads}).start("a")
+		c.master.grow(7, volume.Spec{}, "a")
+		c.open(7, 1)
+		var restores sync.WaitGroup
+		var resume []func()
+		for key := 1; key <= 2; key++ {
+			n := file(fileID(7, key), strings.Repeat("x", 2<<20))
+			record := encode(t, n)
+			in, out := io.Pipe()
+			restores.Go(func() {
+				if _, err := c.node("a").Logs().PutRecord(t.Context(), 7, in, int64(len(record)), bulk.PutOptions{}); err != nil {
+					t.Errorf("restore file %d: %v", key, err)
+				}
+			})
+			_, _ = out.Write(record[:16]) // its header
+			resume = append(resume, func() { _, _ = out.Write(record[16:]) })
+			synctest.Wait()
+		}
+		time.Sleep(time.Minute)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if forwarded, err := uploads.AdmitWhole(ctx, 1000); err != nil {
+			t.Errorf("an upload that another node forwards: %v", err)
+		} else {
+			forwarded.End()
+		}
+		if direct, err := uploads.Admit(&http.Request{ContentLength: 1000}, 1000, nil); err != nil {
+			t.Errorf("an upload of a client: %v", err)
+		} else {
+			direct.End()
+		}
+		for _, send := range resume {
+			send()
+		}
+		restores.Wait()
+	})
+}
