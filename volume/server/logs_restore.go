@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"weedd/volume"
 	"weedd/volume/bulk"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/replica"
 	"weedd/volume/store"
 	"weedd/volume/store/format"
@@ -39,12 +41,21 @@ func (lw *logWriter) AppendLog(ctx context.Context, id volume.ID, from volume.Lo
 	restorer := replica.NewRestorer(r, from)
 	if err = restorer.Append(ctx, nil); err == nil { // a refusal comes before anything is read
 		err = logstream.EachBatch(ctx, in, e.Restoring.Log.End-from.End, lw.reserveMemory, func(records []byte) error {
-			lw.throttle.Wait(ctx, int64(len(records)))
+			lw.awaitThrottle(ctx, records)
 			return restorer.Append(ctx, records)
 		})
 	}
 	err = cmp.Or(err, restorer.Commit(ctx))
 	return bulkError(retryableIfReplaceable(r, err))
+}
+
+// awaitThrottle waits until records may be appended, a MiB at a time. A long record charged at once
+// would stop the node's repairs for all its time, and the throttle would take that for a pause.
+func (lw *logWriter) awaitThrottle(ctx context.Context, records []byte) {
+	for piece := range slices.Chunk(records, format.SumBlock) {
+		lw.throttle.Wait(ctx, int64(len(piece)))
+		progress.Made(ctx)
+	}
 }
 
 // findRestoring returns the copy here of a volume that is being restored, and its entry.

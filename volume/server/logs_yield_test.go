@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -54,5 +55,23 @@ func TestSlowRestoresOfLargeFilesHoldUpNoUpload(t *testing.T) {
 			send()
 		}
 		restores.Wait()
+	})
+}
+
+func TestARestoreOfLargeFilesReachesTheRepairRate(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t, "a")
+		c.master.grow(8, volume.Spec{}, "a")
+		c.open(8, 1)
+		c.node("a").mustPut(t, fileID(8, 1), "a client") // so the throttle begins with its smallest share
+		c.node("a").SetRepair(32 << 20)
+		l := saveLog(t, slices.Repeat([]string{strings.Repeat("x", 3<<20)}, 6)...)
+		c.beginRestore(l, "a")
+		time.Sleep(2 * time.Second)
+		began := time.Now()
+		c.finishRestore(l)
+		if took := time.Since(began); took < time.Second/2 || took > 5*time.Second {
+			t.Errorf("18 MiB took %v; the share begins with 2 MiB a second, and doubles each second", took)
+		}
 	})
 }
