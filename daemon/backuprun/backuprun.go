@@ -4,7 +4,10 @@
 // volume is described later, by a copy that has everything acknowledged until then. The run file comes
 // last. All volumes are described before any is copied, so that they are of nearly the same moment.
 //
-// A run works in rounds. A round tries each unsaved volume at its readers, and a new inventory follows.
+// A pass saves every volume once. Further passes save what has changed meanwhile, until one has the
+// chunks of all its manifests.
+//
+// A pass works in rounds. A round tries each unsaved volume at its readers, and a new inventory follows.
 // So all volumes that cannot be read share one patience.
 package backuprun
 
@@ -13,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -79,13 +83,14 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 		return Result{}, err
 	}
 	r := &run{
-		cluster: c, options: o, began: time.Now(), plan: newPlan(inventory),
+		cluster: c, options: o, began: time.Now(), plan: newPlan(inventory), readers: newReaderChooser(),
 		copier: &copier{cluster: c, dir: dir, history: past, verify: o.Verify, progress: o.Progress},
 	}
-	if err := r.saveVolumes(ctx); err != nil {
+	saved, err := r.savePasses(ctx)
+	if err != nil {
 		return Result{}, err
 	}
-	result, err := r.commit(ctx, dir, past)
+	result, err := r.commit(ctx, dir, saved)
 	if err == nil && result.Complete() {
 		r.reportToMasters(ctx, result.Began)
 	}
@@ -99,25 +104,28 @@ type run struct {
 	began   time.Time // by this host's clock
 	plan    *plan
 	copier  *copier
+	readers *readerChooser // renewed after a round that has left volumes
+	started bool           // Progress has its estimate
 }
 
 // saveVolumes runs rounds until all volumes are saved, or none has advanced for the patience.
-func (r *run) saveVolumes(ctx context.Context) error {
+func (r *run) saveVolumes(ctx context.Context) (allSaved bool, err error) {
 	var advancedAt time.Time
 	pause, announced := firstPause, false
 	for first := true; ; first = false {
-		advanced, err := r.runRound(ctx, first)
+		advanced, err := r.runRound(ctx)
 		if err != nil {
-			return err
+			return false, err
 		}
 		if len(r.plan.unsaved()) == 0 && len(r.plan.unheard) == 0 {
-			return nil
+			return true, nil
 		}
+		r.readers = newReaderChooser()
 		if advanced || first {
 			advancedAt, pause = time.Now(), firstPause
 		}
 		if time.Since(advancedAt) >= r.options.Patience {
-			return r.saveParts(ctx)
+			return false, r.saveParts(ctx)
 		}
 		if time.Since(advancedAt) >= noticeAfter && !announced {
 			announced = true
@@ -125,25 +133,26 @@ func (r *run) saveVolumes(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return false, context.Cause(ctx)
 		case <-time.After(pause):
 		}
 		pause = min(2*pause, maxPause)
-		if err := r.refresh(ctx); err != nil {
-			return err
+		if _, err := r.refresh(ctx, r.plan.update); err != nil {
+			return false, err
 		}
 	}
 }
 
 // runRound tries all unsaved volumes, and reports whether any has advanced.
-func (r *run) runRound(ctx context.Context, first bool) (advanced bool, err error) {
+func (r *run) runRound(ctx context.Context) (advanced bool, err error) {
 	tasks := r.plan.unsaved()
 	before := sumAdvances(tasks)
-	round := newRound(r.copier)
+	round := &round{copier: r.copier, readers: r.readers}
 	if err := round.describeAll(ctx, tasks); err != nil {
 		return false, err
 	}
-	if first {
+	if !r.started {
+		r.started = true
 		var total int64
 		for _, t := range tasks {
 			total += r.copier.estimate(t)
@@ -160,39 +169,36 @@ func (r *run) saveParts(ctx context.Context) error {
 	for _, t := range tasks {
 		t.lastResort, t.byFiles = true, len(t.damagedAt) > 0
 	}
-	round := newRound(r.copier)
+	round := &round{copier: r.copier, readers: r.readers}
 	if err := round.describeAll(ctx, tasks); err != nil {
 		return err
 	}
 	return round.copyAll(ctx, tasks)
 }
 
-// refresh fetches a new inventory. Without a leader the old one stays.
-func (r *run) refresh(ctx context.Context) error {
+// refresh fetches a new inventory for apply. Without a leader it reports false.
+func (r *run) refresh(ctx context.Context, apply func(cluster.Inventory) error) (bool, error) {
 	inventory, err := r.cluster.Inventory(ctx)
 	switch {
 	case ctx.Err() != nil:
-		return context.Cause(ctx)
+		return false, context.Cause(ctx)
 	case errors.Is(err, volume.ErrUnavailable):
-		return nil
+		return false, nil
 	case err != nil:
-		return fmt.Errorf("ask the masters for the volumes: %w", err)
+		return false, fmt.Errorf("ask the masters for the volumes: %w", err)
 	}
-	return r.plan.update(inventory)
+	return true, apply(inventory)
 }
 
 // commit writes the run file.
-func (r *run) commit(ctx context.Context, dir *backup.Session, past *history) (result Result, err error) {
+func (r *run) commit(ctx context.Context, dir *backup.Session, saved pass) (result Result, err error) {
 	w, err := dir.BeginRun()
 	if err != nil {
 		return result, err
 	}
 	defer w.Abort()
-	volumes, err := r.volumes(ctx, past)
-	if err != nil {
-		return result, err
-	}
-	for _, v := range volumes {
+	for _, id := range slices.Sorted(maps.Keys(saved)) {
+		v := saved[id]
 		if err := w.Add(v); err != nil {
 			return result, err
 		}
@@ -205,8 +211,9 @@ func (r *run) commit(ctx context.Context, dir *backup.Session, past *history) (r
 	return result, err
 }
 
-// volumes returns what the run has of each volume, by id.
-func (r *run) volumes(ctx context.Context, past *history) (volumes []backup.Volume, err error) {
+// volumes returns what the run has of each volume.
+func (r *run) volumes(ctx context.Context) (volumes pass, err error) {
+	volumes, past := pass{}, r.copier.history
 	for _, t := range r.plan.tasks {
 		v := t.saved
 		if v == nil {
@@ -214,16 +221,15 @@ func (r *run) volumes(ctx context.Context, past *history) (volumes []backup.Volu
 				return nil, err
 			}
 		}
-		volumes = append(volumes, *v)
+		volumes[v.ID] = *v
 	}
 	for id, v := range past.volumes {
 		if len(r.plan.unheard) > 0 && v.Fingerprint != 0 && r.plan.tasks[id] == nil {
 			v.CarriedFrom = cmp.Or(v.CarriedFrom, past.newest.Began)
 			v.Missing.Why = "no volume server reports it, and one that is silent may have it"
-			volumes = append(volumes, v)
+			volumes[id] = v
 		}
 	}
-	slices.SortFunc(volumes, func(a, b backup.Volume) int { return cmp.Compare(a.ID, b.ID) })
 	return volumes, nil
 }
 

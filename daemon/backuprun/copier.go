@@ -133,6 +133,8 @@ func (c *copier) saveUnchanged(t *task) bool {
 	previous, same := c.sameForeignFiles(t)
 	switch {
 	case c.verify || d.gaps:
+	case t.byFiles && d.Log.End > 0 && d.Log == t.savedLog: // the pass before has read these files
+		t.saved = &previous
 	case same && d.Deleted == previous.Deleted:
 		t.finish(rewrittenLike(t, previous))
 	case d.Fingerprint == 0 && d.base == d.Log:

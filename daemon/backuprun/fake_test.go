@@ -36,7 +36,7 @@ type fakeVolume struct {
 }
 
 func (v *fakeVolume) append(n needle.Needle) {
-	n.Cookie, n.AppendedAt, v.offsets[n.Key] = 7, uint64(len(v.log)), len(v.log)
+	n.Cookie, n.AppendedAt, v.offsets[n.Key] = 7, cmp.Or(n.AppendedAt, uint64(len(v.log))), len(v.log)
 	v.log, _ = needle.Append(v.log, &n)
 	v.Size, v.Files = int64(len(v.log)), uint64(len(v.files))
 }
@@ -89,6 +89,7 @@ type fakeCluster struct {
 	// before is called, with mu, before each call and each piece of a stream (the method "Write"), and
 	// before each inventory. An error fails the call. errHangs does so after a timeout.
 	before   func(call) error
+	late     volume.ID      // is described after the others
 	calls    map[string]int // by method, and by method and node
 	sent     int
 	backedUp []time.Time
@@ -196,6 +197,9 @@ type fakeNode struct {
 }
 
 func (n fakeNode) Describe(ctx context.Context, id volume.ID, earlier []volume.LogPrefix) (bulk.Description, error) {
+	if id == n.c.late {
+		time.Sleep(10 * time.Millisecond)
+	}
 	v, err := n.c.enter(ctx, call{"Describe", n.id, id})
 	d := bulk.Description{Files: uint64(len(v.files)), Has: make([]bool, len(earlier)), Restoring: v.Entry.Restoring != nil}
 	if err != nil || v.fingerprint != 0 {

@@ -16,7 +16,7 @@ import (
 // read. Safe for concurrent use.
 type history struct {
 	newest  backup.Run                  // zero in a new directory
-	volumes map[volume.ID]backup.Volume // of newest
+	volumes map[volume.ID]backup.Volume // of newest, and from a run's second pass on of the pass before
 	// logs returns the logs of all runs, oldest first. It reads all run files, so only repairs call it.
 	logs func() (map[volume.ID][]namedLog, error)
 }

@@ -65,6 +65,26 @@ func (p *plan) update(inventory cluster.Inventory) error {
 	return nil
 }
 
+// reopen begins another pass, with all volumes of a later inventory. Foreign volumes stay saved, since
+// they get neither manifests nor chunks.
+func (p *plan) reopen(inventory cluster.Inventory) error {
+	for _, v := range inventory.Volumes {
+		switch t := p.tasks[v.Entry.Volume]; {
+		case v.Entry.Foreign():
+		case t == nil:
+			p.add(v, inventory)
+		case t.listed.Entry.Foreign():
+			t.reopen()
+		}
+	}
+	for _, t := range p.tasks {
+		if !t.listed.Entry.Foreign() {
+			t.reopen()
+		}
+	}
+	return p.update(inventory)
+}
+
 // unsaved returns the volumes that are left. Those with few attempts come first, so that volumes that
 // always fail slowly cannot keep the others from their turn.
 func (p *plan) unsaved() (tasks []*task) {

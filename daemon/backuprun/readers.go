@@ -12,7 +12,7 @@ import (
 // slowFailure is how long a call must stand still before its failure counts against its node.
 const slowFailure = time.Second
 
-// readerChooser spreads the calls of one round over the nodes. It avoids a node whose last call has
+// readerChooser spreads calls over the nodes. It avoids a node whose last call has
 // failed slowly, so that a dead node costs one timeout in a round, and not one for each volume. Safe
 // for concurrent use.
 type readerChooser struct {

@@ -28,8 +28,6 @@ type round struct {
 	noMaster atomic.Pointer[error]
 }
 
-func newRound(c *copier) *round { return &round{copier: c, readers: newReaderChooser()} }
-
 // attempt works on a volume at one reader.
 type attempt func(ctx context.Context, t *task, node cluster.NodeID) error
 

@@ -34,6 +34,8 @@ type task struct {
 	attempts int
 	err      error          // of the last attempt
 	saved    *backup.Volume // nil until it is saved
+	// savedLog is the volume's own log as it was described for the pass before.
+	savedLog volume.LogPrefix
 }
 
 // description is the state of a volume, with the part of it that the directory has.
@@ -46,6 +48,9 @@ type description struct {
 }
 
 func (t *task) id() volume.ID { return t.listed.Entry.Volume }
+
+// reopen has a saved volume described and saved again.
+func (t *task) reopen() { t.savedLog, t.saved, t.description = t.described.Log, nil, nil }
 
 // readers returns the nodes to read from. The primary is last, because it serves the writes.
 func (t *task) readers() []cluster.NodeID {

@@ -85,21 +85,26 @@ func (l *Log) matchFile(p *part, r row, id volume.FileID, now time.Time) (*File,
 // A file that cannot be read comes with ErrDamaged and only its ID, and the others follow. An error
 // without a file comes last; it is ErrDamaged if a part of the log is lost.
 func (l *Log) Files(ctx context.Context, now time.Time) iter.Seq2[*File, error] {
-	return l.filesWhere(ctx, now, func(row) bool { return true })
+	return l.filesOf(now, func(do func(liveRow) error) error { return l.eachLive(ctx, do) })
 }
 
 // Manifests is Files for the chunk manifests. It reads no other record.
 func (l *Log) Manifests(ctx context.Context, now time.Time) iter.Seq2[*File, error] {
-	return l.filesWhere(ctx, now, func(r row) bool { return r.kind == rowManifest })
-}
-
-func (l *Log) filesWhere(ctx context.Context, now time.Time, wanted func(row) bool) iter.Seq2[*File, error] {
-	return func(yield func(*File, error) bool) {
-		stopped := errors.New("stopped")
-		err := l.eachLive(ctx, func(e liveRow) error {
-			if !wanted(e.row) {
+	return l.filesOf(now, func(do func(liveRow) error) error {
+		return l.eachLive(ctx, func(e liveRow) error {
+			if e.kind != rowManifest {
 				return nil
 			}
+			return do(e)
+		})
+	})
+}
+
+// filesOf is Files for the rows that each calls do for.
+func (l *Log) filesOf(now time.Time, each func(do func(liveRow) error) error) iter.Seq2[*File, error] {
+	return func(yield func(*File, error) bool) {
+		stopped := errors.New("stopped")
+		err := each(func(e liveRow) error {
 			f := l.newFile(&l.parts[e.part], e.row)
 			f.Unproven = e.unproven
 			err := l.load(f)

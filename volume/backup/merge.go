@@ -8,7 +8,7 @@ import (
 // mergeMemory is how many bytes of rows a merge reads ahead. Each segment gets at least a page.
 const mergeMemory = 2 << 20
 
-// liveRow is the newest record of a key, which is no tombstone.
+// liveRow is the newest record of a key.
 type liveRow struct {
 	row
 	part     int
@@ -54,6 +54,16 @@ func (h *cursors) Pop() any {
 
 // eachLive calls do for the files of the log, by key. Afterwards lost tells whether they were all.
 func (l *Log) eachLive(ctx context.Context, do func(liveRow) error) error {
+	return l.eachNewest(ctx, func(e liveRow) error {
+		if e.kind == rowDeleted {
+			return nil
+		}
+		return do(e)
+	})
+}
+
+// eachNewest is eachLive with the tombstones.
+func (l *Log) eachNewest(ctx context.Context, do func(liveRow) error) error {
 	pages := min(max(mergeMemory/pageSize/max(len(l.parts), 1), 1), 64)
 	h, err := l.openCursors(ctx, pages)
 	if err != nil {
@@ -61,10 +71,8 @@ func (l *Log) eachLive(ctx context.Context, do func(liveRow) error) error {
 	}
 	for len(h) > 0 {
 		newest := h[0].liveRow
-		if newest.kind != rowDeleted {
-			if err := do(newest); err != nil {
-				return err
-			}
+		if err := do(newest); err != nil {
+			return err
 		}
 		for len(h) > 0 && h[0].key == newest.key {
 			switch ok, err := h[0].next(pages); {
