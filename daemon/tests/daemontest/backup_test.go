@@ -371,6 +371,29 @@ func TestABackupKeepsItsPromiseWhateverHappensMeanwhile(t *testing.T) {
 	}
 }
 
+// Some of the volumes are being copied when they expire, and others are only described.
+func TestVolumesThatExpireDuringABackupAreLeftOut(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newBackupHost(t, daemontest.Start(t, 1, backupSettings))
+		h.backUp()
+		h.put("", 1000)
+		expiring := map[volume.ID]bool{}
+		for i := range 6 {
+			fid := h.put(fmt.Sprint("ttl=1m&collection=c", i), 1000)
+			h.files[fid], expiring[volumeOf(t, fid)] = nil, true
+		}
+		h.meanwhile(func() {
+			time.Sleep(150 * time.Second)
+			if view, err := h.c.View(); err != nil || slices.ContainsFunc(view.Volumes, func(v cluster.ViewVolume) bool { return expiring[v.Entry.Volume] }) {
+				t.Errorf("not all volumes have expired: %v", err)
+			}
+		})
+		if r := h.backUp(); r.Files != 1 {
+			t.Errorf("it has %d files", r.Files)
+		}
+	})
+}
+
 func TestABackupThatIsInterruptedOrFindsTheDiskFull(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newBackupHost(t, daemontest.Start(t, 1, backupSettings))
