@@ -11,8 +11,8 @@ import (
 	"weedd/volume/bulk"
 )
 
-// MaxDamage is the most entries in Report.Damage.
-const MaxDamage = 1000
+// maxDamage is the most entries in Report.Damage.
+const maxDamage = 1000
 
 // Report is the result of a Check.
 type Report struct {
@@ -47,7 +47,7 @@ func newDamage(id volume.ID, err error) *Damage {
 }
 
 func (r *Report) add(d *Damage) {
-	if r.Damaged++; len(r.Damage) < MaxDamage {
+	if r.Damaged++; len(r.Damage) < maxDamage {
 		r.Damage = append(r.Damage, *d)
 	}
 	for _, run := range d.Runs {

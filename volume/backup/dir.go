@@ -37,14 +37,15 @@ const (
 
 // The errors of a backup directory.
 var (
-	ErrNotBackup = errors.New("not a backup directory")
-	ErrNewer     = errors.New("written by a newer weedd")
-	ErrLocked    = errors.New("another backup or prune is using the directory")
-	ErrWrite     = errors.New("cannot write to the backup directory")
-	ErrDamaged   = errors.New("the backup is damaged") // a file of the directory is missing, or fails its checksum
+	ErrNewer   = errors.New("written by a newer weedd")
+	ErrWrite   = errors.New("cannot write to the backup directory")
+	ErrDamaged = errors.New("the backup is damaged") // a file of the directory is missing, or fails its checksum
 	// ErrUnproven says that a later part of the log is lost, which may have deleted or replaced a file.
 	// It is ErrDamaged.
 	ErrUnproven = fmt.Errorf("%w: a later part of the volume is lost, which may have deleted or replaced the file", ErrDamaged)
+
+	errNotBackup = errors.New("not a backup directory")
+	errLocked    = errors.New("another backup or prune is using the directory")
 )
 
 // Dir is a backup directory. Safe for concurrent use, also beside a Session of another process.
@@ -73,7 +74,7 @@ const markerKind = "weedd-backup"
 func (d *Dir) checkMarker() error {
 	f, err := d.fs.OpenFile(d.join(markerFile), os.O_RDONLY)
 	if errors.Is(err, syscall.ENOTDIR) {
-		return fmt.Errorf("%s is %w", d.path, ErrNotBackup)
+		return fmt.Errorf("%s is %w", d.path, errNotBackup)
 	}
 	if err != nil {
 		return readError(markerFile, err)
@@ -85,7 +86,7 @@ func (d *Dir) checkMarker() error {
 // checkUnmarked returns nil if the directory is ours although its marker is missing or damaged.
 func (d *Dir) checkUnmarked() error {
 	if _, err := d.fs.Stat(d.path); errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s is %w: it does not exist", d.path, ErrNotBackup)
+		return fmt.Errorf("%s is %w: it does not exist", d.path, errNotBackup)
 	}
 	if locked, err := vfs.Exists(d.fs, d.join(lockFile)); locked || err != nil {
 		return err
@@ -93,7 +94,7 @@ func (d *Dir) checkUnmarked() error {
 	if runs, err := d.runNames(); len(runs) > 0 || err != nil {
 		return err
 	}
-	return fmt.Errorf("%s is %w: it has no file %s", d.path, ErrNotBackup, markerFile)
+	return fmt.Errorf("%s is %w: it has no file %s", d.path, errNotBackup, markerFile)
 }
 
 // harmless matches what an otherwise empty directory may hold: the folders of file systems and
@@ -106,7 +107,7 @@ func (d *Dir) checkEmpty() error {
 		return err
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return !harmless.MatchString(name) }); i >= 0 {
-		return fmt.Errorf("%s is %w and not empty: it holds %q; name a new or empty one", d.path, ErrNotBackup, names[i])
+		return fmt.Errorf("%s is %w and not empty: it holds %q; name a new or empty one", d.path, errNotBackup, names[i])
 	}
 	return nil
 }

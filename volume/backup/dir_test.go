@@ -21,12 +21,12 @@ func TestCreateTakesOnlyAnEmptyDirectory(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]error{
 		"lost+found": nil, ".snapshot": nil, "#recycle": nil, "20260301T120000Z": nil,
-		"photos": ErrNotBackup, "tmp": ErrNotBackup, "volumes": ErrNotBackup, "weedd-backup": ErrNotBackup, "2026-03-01": ErrNotBackup,
+		"photos": errNotBackup, "tmp": errNotBackup, "volumes": errNotBackup, "weedd-backup": errNotBackup, "2026-03-01": errNotBackup,
 	} {
 		fs := faultfs.New(1)
 		must(t, fs.MkdirAll(dirPath+"/"+name))
 		_, err := Open(fs, dirPath)
-		wantError(t, err, ErrNotBackup)
+		wantError(t, err, errNotBackup)
 		if _, err = backUp(fs, 9); !errors.Is(err, want) || want != nil && len(fs.Files()) > 0 {
 			t.Errorf("beside %s: %v, and %d files", name, err, len(fs.Files()))
 		}
@@ -34,7 +34,7 @@ func TestCreateTakesOnlyAnEmptyDirectory(t *testing.T) {
 	_, err := Create(faultfs.New(1), "/mnt/backup")
 	wantError(t, err, ErrWrite)
 	_, err = Open(faultfs.New(1), dirPath)
-	wantError(t, err, ErrNotBackup)
+	wantError(t, err, errNotBackup)
 }
 
 func TestTheLockRefusesOthersAndEndsWithItsProcess(t *testing.T) {
@@ -43,9 +43,9 @@ func TestTheLockRefusesOthersAndEndsWithItsProcess(t *testing.T) {
 	_, err := create(t, fs).BeginRun()
 	must(t, err)
 	_, err = Create(fs, dirPath)
-	wantError(t, err, ErrLocked)
+	wantError(t, err, errLocked)
 	_, err = open(t, fs).Lock()
-	wantError(t, err, ErrLocked)
+	wantError(t, err, errLocked)
 	fs = fs.Kill()
 	mustBackUp(t, fs, 9)
 	if left := filesIn(fs, tempFolder); len(left) > 0 || fs.OpenFiles() > 0 {

@@ -37,7 +37,7 @@ func (w *workload) run(t *testing.T, fs *faultfs.FS) error {
 // verify makes sure that the last committed run is there, and that every run is whole.
 func (w *workload) verify(t *testing.T, fs *faultfs.FS) {
 	t.Helper()
-	if _, err := Open(fs, dirPath); errors.Is(err, ErrNotBackup) && w.committed == 0 {
+	if _, err := Open(fs, dirPath); errors.Is(err, errNotBackup) && w.committed == 0 {
 		return
 	}
 	numbers := runNumbers(t, fs)

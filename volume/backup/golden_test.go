@@ -25,7 +25,7 @@ func golden() (logs []testLog, r Run, other Volume) {
 	}
 	second := first.put(10, "again").with(needle.Needle{Key: 5, Data: []byte("{}"), Flags: needle.FlagManifest}).with(lost).delete(11)
 	r = Run{
-		Cluster: "c2", Ancestors: []string{"c1"}, Began: epoch.AddDate(0, 0, 2), Ended: epoch.AddDate(0, 0, 2).Add(time.Minute), Ceiling: 1 << 60, MaxVolume: 9,
+		Cluster: "c2", Began: epoch.AddDate(0, 0, 2), Ended: epoch.AddDate(0, 0, 2).Add(time.Minute), Ceiling: 1 << 60, MaxVolume: 9,
 		Replications: []Replication{{"photos", 10}}, Missing: []string{"a node has not reported"},
 	}
 	other = Volume{

@@ -25,8 +25,7 @@ import (
 // Run is one backup, without its volumes. Its JSON is part of the format.
 type Run struct {
 	Cluster      string        `json:"cluster"`
-	Ancestors    []string      `json:"ancestors,omitempty"` // the clusters that it has taken over, or was restored from
-	Began        time.Time     `json:"began"`               // by the masters' clock
+	Began        time.Time     `json:"began"` // by the masters' clock
 	Ended        time.Time     `json:"ended"`
 	Ceiling      volume.Key    `json:"ceiling"` // keys below it may have been given out
 	MaxVolume    volume.ID     `json:"max_volume"`

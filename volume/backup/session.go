@@ -47,7 +47,7 @@ func Create(fs vfs.FS, path string) (*Session, error) {
 		return nil, writeError(err)
 	}
 	_, err := Open(fs, path)
-	if errors.Is(err, ErrNotBackup) {
+	if errors.Is(err, errNotBackup) {
 		err = d.checkEmpty()
 	}
 	if err == nil {
@@ -74,7 +74,7 @@ func (d *Dir) Lock() (*Session, error) {
 	}
 	lock, err := d.fs.Lock(d.join(lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("%w %s; try again when it has ended", ErrLocked, d.path)
+		return nil, fmt.Errorf("%w %s; try again when it has ended", errLocked, d.path)
 	}
 	if err != nil {
 		return nil, writeError(err)
