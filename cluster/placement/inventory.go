@@ -91,6 +91,9 @@ func ForeignInventory(v View) (out cluster.InventoryVolume, ok bool) {
 	for _, c := range copies {
 		r := c.Report
 		out.Entry.InSync, out.Marked = append(out.Entry.InSync, volume.Holder{Node: c.Node}), out.Marked || r.Marked
+		if r.Shards.Data > 0 { // as after an adoption
+			out.Entry.Form = volume.FormShards
+		}
 		sameKind := r.Shards.Data == best.Shards.Data && (r.Shards.Data == 0 || r.Shards.Fits(best.Shards))
 		if r.State == volume.CopyHealthy && sameKind && isAliveIn(v.Nodes, c.Node) {
 			out.Readers, shards = append(out.Readers, c.Node), shards|r.Shards.Here

@@ -82,8 +82,17 @@ func (t *task) settings() backup.Volume {
 	e := t.listed.Entry
 	return backup.Volume{
 		ID: e.Volume, Origin: e.Origin, Spec: e.Spec, Super: e.Made().Placement, Generation: e.Generation, Epoch: e.Epoch,
-		ReadOnly: t.listed.Marked, Adopted: e.Adopted() || e.Foreign(), Form: e.Form, Bytes: t.listed.Size,
+		ReadOnly: t.listed.Marked, Adopted: e.Adopted() || e.Foreign(), Form: formOf(e), Bytes: t.listed.Size,
 	}
+}
+
+// formOf returns the form that a restore gives the volume again. An entry loses its mark for shards when the
+// conversion begins.
+func formOf(e volume.Entry) volume.Form {
+	if e.Form == "" && e.Coding != nil && e.Coding.Stage != volume.CodingPlain {
+		return volume.FormShards
+	}
+	return e.Form
 }
 
 func sumAdvances(tasks []*task) (sum int) {
