@@ -150,6 +150,8 @@ type Entry struct {
 	Restoring *Restoring `json:"restoring,omitempty"`
 	// Origin is the id of the cluster in which a restored volume was first made; "" for other volumes.
 	Origin string `json:"origin,omitempty"`
+	// Abandoned lists earlier restores of the volume that never ended.
+	Abandoned AbandonedRestores `json:"abandoned,omitempty"`
 }
 
 // Made returns the Spec that its files are made with. It is the same on every node and at

@@ -19,6 +19,30 @@ type life struct {
 	// KeepBelow ends the epochs of lives that nobody has deleted: they were forgotten, or are of another
 	// cluster.
 	KeepBelow volume.Epoch `json:"keep_below,omitempty"`
+	// Abandoned is that of the last entry, with that entry's own restore if it never ended.
+	Abandoned volume.AbandonedRestores `json:"abandoned,omitempty"`
+}
+
+// maxAbandoned bounds the abandoned restores that are remembered of a volume. Copies of older ones are set aside.
+const maxAbandoned = 8
+
+// AbandonedWith returns the restores of a volume that count as abandoned once its entry e is removed.
+func AbandonedWith(e *volume.Entry) volume.AbandonedRestores {
+	if e.Restoring == nil || e.Unsure { // an unsure restore may have ended
+		return e.Abandoned
+	}
+	last := volume.AbandonedRestore{Generation: e.Generation, End: e.Restoring.Log.End}
+	for _, h := range slices.Concat(e.InSync, e.Joining) {
+		last.Copies = append(last.Copies, h.Copy)
+	}
+	all := append(slices.Clone(e.Abandoned), last)
+	return all[max(len(all)-maxAbandoned, 0):]
+}
+
+// Abandoned lists the restores of a volume that started over, or were given up.
+func (c *Catalog) Abandoned(id volume.ID) volume.AbandonedRestores {
+	l, _ := c.lifeOf(id)
+	return l.Abandoned
 }
 
 func (c *Catalog) findLife(id volume.ID) (int, bool) {
@@ -51,7 +75,7 @@ func (c *Catalog) endLives(deleted []*volume.Entry) {
 	for _, e := range deleted {
 		if e.Epoch >= lifeEpochs/2 {
 			l, _ := c.lifeOf(e.Volume)
-			l.Volume, l.Origin, l.Last = e.Volume, c.OriginOf(e.Volume), e.Epoch
+			l.Volume, l.Origin, l.Last, l.Abandoned = e.Volume, c.OriginOf(e.Volume), e.Epoch, AbandonedWith(e)
 			c.setLife(l)
 		}
 	}

@@ -123,7 +123,10 @@ func (c *Catalog) restoredEntry(cmd Restore, v RestoredVolume) (*volume.Entry, e
 		Generation: v.Generation, Primary: v.NewVolume.Primary, InSync: sortHolders(v.NewVolume.Holders), Born: cmd.Born,
 		Restoring: &v.Restoring, Origin: v.Origin}
 	if l, ok := c.lifeOf(v.Volume); ok {
-		e.Origin = l.Origin
+		e.Origin, e.Abandoned = l.Origin, l.Abandoned
+	}
+	if old, ok := c.Volume(v.Volume); ok {
+		e.Abandoned = AbandonedWith(old)
 	}
 	if v.Super != e.Spec.Placement {
 		e.Super = &v.Super
@@ -181,7 +184,7 @@ func carryOverRestoring(old, next *volume.Entry) error {
 	refuse := func(why string) error {
 		return fmt.Errorf("%w: volume %d: %s (rule R27)", volume.ErrBadRequest, old.Volume, why)
 	}
-	next.Origin = old.Origin
+	next.Origin, next.Abandoned = old.Origin, old.Abandoned
 	switch r := old.Restoring; {
 	case r == nil || next.Restoring != nil:
 		if next.Restoring = r; r != nil && next.Generation != old.Generation {
@@ -213,7 +216,7 @@ func withoutID(ranges []idRange, id volume.ID) (out []idRange) {
 // beginLife puts e into the catalog. The caller has cloned the volumes and the lives.
 func (c *Catalog) beginLife(e *volume.Entry) {
 	was, _ := c.lifeOf(e.Volume)
-	l := life{Volume: e.Volume, Origin: e.Origin, First: e.Epoch, Last: e.Epoch, KeepBelow: was.KeepBelow}
+	l := life{Volume: e.Volume, Origin: e.Origin, First: e.Epoch, Last: e.Epoch, KeepBelow: was.KeepBelow, Abandoned: e.Abandoned}
 	if i, exists := c.find(e.Volume); exists {
 		c.volumes[i] = e
 	} else {

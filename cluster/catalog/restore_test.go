@@ -248,6 +248,42 @@ func TestOnlyCopiesOfADeletedLifeAreDeleted(t *testing.T) {
 	}
 }
 
+// Rule R27.
+func TestOnlyARestoreThatSurelyNeverEndedIsAbandoned(t *testing.T) {
+	t.Parallel()
+	fresh, _ := mustRestore(t, founded("B"), "A", backedUp(1, "A"))
+	filling, e, _ := edited(fresh, toReadOnly)
+	old := e.InSync[0].Copy
+	again := backedUp(1, "A")
+	again.NewVolume.Holders = holders("b9")
+	ended, _, _ := edited(filling, func(ch *catalog.Change) { ch.Next.State, ch.Next.Restoring = volume.StateFull, nil })
+	unsure, _ := filling.Recovered(nil)
+	for name, tt := range map[string]struct {
+		c    *catalog.Catalog
+		want bool
+	}{"filling": {filling, true}, "ended": {ended, false}, "unsure": {unsure, false}} {
+		forgotten, _ := tt.c.Apply(deleteCommand(1, true))
+		_, next := mustRestore(t, forgotten, "A", again)
+		if forgotten.Abandoned(1).LeftPartial(old, 2, 799) != tt.want || next.Abandoned.LeftPartial(old, 2, 799) != tt.want {
+			t.Errorf("%s: %+v, then %+v", name, forgotten.Abandoned(1), next.Abandoned)
+		}
+	}
+
+	again.Version = e.Version
+	c, _ := mustRestore(t, filling, "A", again)
+	c, e, _ = edited(c, func(ch *catalog.Change) { toReadOnly(ch); ch.Next.Abandoned = nil })
+	if a := e.Abandoned; !a.LeftPartial(old, 2, 799) || a.LeftPartial(old, 2, 800) || a.LeftPartial(old, 3, 8) || a.LeftPartial(e.InSync[0].Copy, 2, 8) {
+		t.Errorf("after it has started over: %+v", a)
+	}
+	for range 20 {
+		again.Version = e.Version
+		c, e = mustRestore(t, c, "A", again)
+	}
+	if len(e.Abandoned) != 8 || e.Abandoned.LeftPartial(old, 2, 799) {
+		t.Errorf("after many attempts: %+v", e.Abandoned)
+	}
+}
+
 func first(c *catalog.Catalog, _ catalog.Result) *catalog.Catalog { return c }
 
 func TestMastersThatLostARestoreGetAboveItsVersion(t *testing.T) {

@@ -37,6 +37,7 @@ var laterFeatures = []Feature{
 	{"restore", RestoreVersion, "restoring a backup", func(c Command) bool { return c.Restore != nil }},
 	{"change.changes.next.restoring", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Restoring != nil })},
 	{"change.changes.next.origin", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Origin != "" })},
+	{"change.changes.next.abandoned", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return len(e.Abandoned) > 0 })},
 }
 
 // RestoreVersion is the first protocol version whose masters and volume servers know restores.

@@ -279,6 +279,55 @@ func TestAFailedCreationDeletesNoForgottenCopy(t *testing.T) {
 	})
 }
 
+// Rule R27. A copy that is not partial shows that the masters have lost the end of the restore.
+func TestOnlyPartialCopiesOfAnAbandonedRestoreAreDeleted(t *testing.T) {
+	for name, tt := range map[string]struct {
+		edit    func(*volume.CopyReport)
+		deleted bool
+	}{
+		"partial":    {func(*volume.CopyReport) {}, true},
+		"complete":   {func(c *volume.CopyReport) { c.Size = 400 }, false},
+		"written to": {func(c *volume.CopyReport) { c.Size = 408 }, false},
+		"compacted":  {func(c *volume.CopyReport) { c.Generation++ }, false},
+		"failed":     {func(c *volume.CopyReport) { c.State = volume.CopyFailed }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in(t, func(t *testing.T) {
+				l := readyLab(t, "a")
+				l.restore(inBackup("old", 1, 0))
+				l.fill(1, 100)
+				l.kill("a")
+				l.editCopies(1, tt.edit)
+				l.operate(cluster.Operation{Forget: &cluster.Forget{Volumes: []volume.ID{1}}})
+				l.start("a")
+				time.Sleep(time.Second)
+				if got := l.server("a").dropsSeen(); len(got) != 1 || got[0].Deleted != tt.deleted || got[0].Forgotten == tt.deleted {
+					t.Errorf("drops %+v", got)
+				}
+			})
+		})
+	}
+}
+
+func TestARestoreStartsOverInTheSpaceOfItsPartialCopies(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := readyLab(t, "a")
+		l.with("a", func(s *server) { s.disk = 600 })
+		time.Sleep(time.Second)
+		v := inBackup("old", 1, 0)
+		l.restore(v)
+		l.fill(1, 300)
+		time.Sleep(time.Second)
+		v.Restoring.Log.Sum++
+		if o := l.dryRun(v); o.State != cluster.RestoreFilling {
+			t.Errorf("from another backup: %+v", o)
+		}
+		if o := l.dryRun(inBackup("old", 2, 0)); o.State != cluster.RestoreRefused {
+			t.Errorf("another volume: %+v", o)
+		}
+	})
+}
+
 // Rule R27.
 func TestARestoreRefusesOtherFilesByName(t *testing.T) {
 	in(t, func(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 // deleted volumes, and copies that an entry with enough copies in sync does not name.
 // Copies of forgotten volumes are set aside instead. entry returns the newest entry of a
 // volume. The node checks again before it deletes. SeaweedFS's files are only ever set
-// aside: here if their volume was deleted, else by LeftOvers.
+// aside: here if their volume was deleted, else by LeftOvers. The partial copies of an
+// abandoned restore are deleted without waiting for others (rule R27).
 func PlanDrops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []volume.Drop {
 	var out []volume.Drop
 	for _, s := range strays {
@@ -20,11 +21,15 @@ func PlanDrops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []vo
 			continue
 		}
 		if s.Deleted {
-			out = append(out, volume.Drop{Volume: r.Volume, Copy: r.Copy, Deleted: !s.Forgotten, Forgotten: s.Forgotten})
+			keep := s.Forgotten && !s.Partial
+			out = append(out, volume.Drop{Volume: r.Volume, Copy: r.Copy, Deleted: !keep, Forgotten: keep})
 			continue
 		}
 		e, ok := entry(r.Volume)
-		if !ok || e.Unsure || e.State == volume.StateNew || s.EarlierLife && e.Restoring != nil || len(e.InSync) < e.Spec.Placement.Copies() || !allShardsInSync(e) {
+		if !ok || e.Unsure || e.State == volume.StateNew {
+			continue
+		}
+		if !s.Partial && (s.EarlierLife && e.Restoring != nil || len(e.InSync) < e.Spec.Placement.Copies() || !allShardsInSync(e)) {
 			continue
 		}
 		if _, named := e.Names(volume.Holder{Node: s.Node, Copy: r.Copy}); named {

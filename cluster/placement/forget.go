@@ -12,7 +12,8 @@ import (
 // Forget reports what is lost with the volumes ids, by rising id. An operator has declared
 // every copy of them permanently lost. It refuses, with a reason for each, volumes that do not
 // exist, that may have a usable copy on an alive node, or that the masters open or delete by
-// themselves. An unfinished restore may always be given up. The nodes set the files of failed copies aside.
+// themselves. An unfinished restore may always be given up, and its partial copies are deleted. The nodes
+// set the files of failed copies aside.
 func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	p := newPlanner(v, Settings{})
 	err = forEachVolume(v, ids, func(vol *Volume) (why string) {

@@ -78,6 +78,8 @@ type Stray struct {
 	// EarlierLife says that the copy is from before the volume was restored. It is dropped, and has no
 	// part in any other decision (rule R27).
 	EarlierLife bool
+	// Partial says that an abandoned restore has left the copy incomplete. It is deleted (rule R27).
+	Partial bool
 }
 
 // Settings are the operator's limits and timeouts. The zero value means the defaults.

@@ -160,12 +160,15 @@ func (p *restorePlanner) judgeUnused(b cluster.RestoreVolume, same bool) (o clus
 
 // place chooses the spec and the nodes of a volume, and counts their space as taken.
 func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome, error) {
-	spec, err := p.chooseSpec(b.Spec)
+	spec, err := p.chooseSpec(b.Spec, b.Restoring.Form)
 	if err != nil {
 		return refusal(b, "%v; add volume servers, or choose another with --replication", err), nil
 	}
 	blocked := func(s *candidate) bool {
 		return slices.Contains(s.Blocked, b.Volume) || slices.ContainsFunc(p.allStrays[b.Volume], func(o Stray) bool { return o.Node == s.ID && o.Report.Copy == 0 })
+	}
+	if vol := p.volumes[b.Volume]; vol != nil {
+		p.release(vol)
 	}
 	nodes, err := p.reserve(spec, b.Restoring.Log.End, blocked)
 	switch {
@@ -179,8 +182,11 @@ func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome,
 
 // chooseSpec returns the spec that is closest to the backup's, of those that the nodes could meet if all
 // were up. Redundancy matters more than the disk type.
-func (p *restorePlanner) chooseSpec(backup volume.Spec) (spec volume.Spec, err error) {
+func (p *restorePlanner) chooseSpec(backup volume.Spec, form volume.Form) (spec volume.Spec, err error) {
 	placements := []volume.Placement{backup.Placement, p.cat.Replication(backup.Collection, p.req.Usual), p.req.Usual}
+	if form == volume.FormShards && backup.Placement.Copies() == 1 { // SeaweedFS's shards have survived the loss of a host
+		placements = append([]volume.Placement{1, 10, 100}, placements...)
+	}
 	if p.req.Replication != nil {
 		placements = []volume.Placement{*p.req.Replication}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"weedd/cluster"
+	"weedd/cluster/catalog"
 	"weedd/volume"
 )
 
@@ -62,6 +63,18 @@ func (r restoreSpace) addBytes(s *candidate, kind volume.DiskType, n int64) {
 	if d := r.roomiestDisk(s, kind); d != nil {
 		d.volumeBytes += n
 		d.fs.pendingFreeBytes -= n
+	}
+}
+
+// release counts the space and the slots of an unfinished restore as free. Its partial copies are
+// deleted when it starts over.
+func (r restoreSpace) release(vol *Volume) {
+	e, abandoned := vol.Entry, catalog.AbandonedWith(vol.Entry)
+	for _, c := range vol.Copies {
+		if s := r.byID[c.Node]; s != nil && IsPartial(abandoned, c.Report) {
+			r.addBytes(s, e.Spec.Disk, -e.Restoring.Log.End)
+			s.freeSlots[e.Spec.Disk]++
+		}
 	}
 }
 

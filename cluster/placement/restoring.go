@@ -81,6 +81,12 @@ func recoverRestoring(next, old *volume.Entry, newest *volume.CopyReport) {
 	}
 }
 
+// IsPartial reports whether r proves that one of the restores has left its copy incomplete. Only a
+// healthy copy knows its length.
+func IsPartial(abandoned volume.AbandonedRestores, r *volume.CopyReport) bool {
+	return r.State == volume.CopyHealthy && r.Shards.Data == 0 && abandoned.LeftPartial(r.Copy, r.Generation, r.Size)
+}
+
 // describeRestore says, for weedd explain, how far the restore of a volume has come.
 func (vol *Volume) describeRestore() string {
 	return fmt.Sprintf("it is being restored from a backup, and serves no files until that has ended: %s of %s have arrived; if no weedd restore is running, repeat it",

@@ -566,7 +566,7 @@ func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.S
 			}
 			deleted := !known && cat.Deleted(vid)
 			out = append(out, placement.Stray{Node: id, Report: r, Deleted: deleted, Forgotten: deleted && cat.KeepsCopy(vid, r.Epoch),
-				EarlierLife: known && cat.IsEarlierLife(vid, r.Epoch)})
+				EarlierLife: known && cat.IsEarlierLife(vid, r.Epoch), Partial: placement.IsPartial(cat.Abandoned(vid), r)})
 		}
 	}
 	slices.SortFunc(out, func(a, b placement.Stray) int { return cmp.Compare(a.Report.Volume, b.Report.Volume) })

@@ -161,6 +161,9 @@ func (cr *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
 	if served, err := cr.opts.Store.Volume(d.Volume); err == nil && served.CopyID() == d.Copy {
 		v = served
 	}
+	if v != nil && isPartial(e, v) {
+		return true
+	}
 	if v == nil || v.Failed() != nil || v.Health().Fenced != nil || e.State == volume.StateNew || len(d.Remaining) < e.Wholes() {
 		return false
 	}

@@ -58,7 +58,14 @@ func (c *cluster) beginRestore(l savedLog, nodes ...volume.NodeID) volume.Entry 
 	clear(c.master.drops)
 	epoch := c.master.entries[7].Epoch + 1<<26
 	return c.master.changeLocked(7, func(e *volume.Entry) {
-		*e = volume.Entry{Volume: 7, Spec: volume.Spec{Placement: volume.Placement(len(nodes) - 1), TTL: l.super.TTL}, Super: &l.super.Placement, State: volume.StateNew,
+		var abandoned volume.AbandonedRestores
+		if e.Restoring != nil {
+			abandoned = append(abandoned, volume.AbandonedRestore{Generation: e.Generation, End: e.Restoring.Log.End})
+			for _, h := range e.InSync {
+				abandoned[0].Copies = append(abandoned[0].Copies, h.Copy)
+			}
+		}
+		*e = volume.Entry{Volume: 7, Spec: volume.Spec{Placement: volume.Placement(len(nodes) - 1), TTL: l.super.TTL}, Super: &l.super.Placement, State: volume.StateNew, Abandoned: abandoned,
 			Epoch: epoch, Version: uint64(epoch), Generation: 1<<16 + uint32(l.super.Revision), Primary: nodes[0], Restoring: &volume.Restoring{Log: prefixOf(l.bytes)}, Origin: "c0"}
 		for _, n := range nodes {
 			e.InSync = append(e.InSync, volume.Holder{Node: n, Copy: volume.NewCopyID()})
@@ -383,6 +390,33 @@ func TestCopiesOfAnEarlierLifeAreSetAside(t *testing.T) {
 		c.eventually("both old copies are set aside", func() bool { return len(a.disk.Aside()) == 1 && len(c.node("b").disk.Aside()) == 1 })
 		c.wantFile("b", fileID(7, 9), "new")
 	})
+}
+
+// Rule R27. Node a gets a new copy, and node b an order to drop the old one.
+func TestANodeDeletesOnlyPartialCopiesOfAnAbandonedRestore(t *testing.T) {
+	for name, tt := range map[string]struct{ lacks, aside int }{"partial": {1, 0}, "complete": {0, 1}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				c := start(t, "a", "b")
+				l := saveLog(t, "one", "two")
+				old := c.beginRestore(l, "a", "b")
+				synctest.Wait()
+				if err := c.node("a").Logs().AppendLog(t.Context(), 7, volume.LogPrefix{}, bytes.NewReader(l.bytes[:l.ends[2-tt.lacks]])); err != nil {
+					t.Fatal(err)
+				}
+				c.node("b").describe(t, 7) // so b knows what is committed
+				l = saveLog(t, "another")
+				e := c.beginRestore(l, "a")
+				c.finishRestore(l)
+				c.master.order("b", volume.Drop{Volume: 7, Copy: old.InSync[1].Copy, Epoch: e.Epoch, Remaining: e.InSync})
+				c.eventually("the old copy is gone", func() bool { return len(c.node("b").disk.Volumes()) == 0 })
+				if a, b := c.node("a").disk.Aside(), c.node("b").disk.Aside(); len(a) != tt.aside || len(b) != tt.aside {
+					t.Errorf("set aside: %+v and %+v", a, b)
+				}
+				c.wantFile("b", fileID(7, 1), "another")
+			})
+		})
+	}
 }
 
 func TestARecordComesBackUnlessAnotherFileIsThere(t *testing.T) {

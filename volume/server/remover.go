@@ -79,6 +79,9 @@ func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.V
 	if err != nil {
 		return e, fmt.Errorf("get the volume's entry: %w", err)
 	}
+	if isPartial(e, v) {
+		return e, nil
+	}
 	mine := Verification{Committed: v.Committed(), Size: v.End(), Generation: newestGeneration(v)}
 	if r := rm.volumes.copy(d.Volume); r != nil {
 		if known := r.Entry(); known.Version > e.Version {
@@ -118,6 +121,11 @@ func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.V
 		v.SaveTail(mine.Committed)
 	}
 	return e, nil
+}
+
+// isPartial reports whether a restore that e lists as abandoned has left the copy v incomplete (rule R27).
+func isPartial(e volume.Entry, v *store.Volume) bool {
+	return v.Failed() == nil && v.Coding().End == 0 && e.Abandoned.LeftPartial(v.CopyID(), newestGeneration(v), v.End())
 }
 
 // othersHavePending reports whether one of holders has committed the pending records of v, which

@@ -401,6 +401,8 @@ healthy copy of one of these volumes. "weedd promote" may be able to use that co
 abandon it too, first stop the daemon on that node. Shards that are too few to read the
 volume do not count, nor does a copy that has missed a compaction: they are set aside.
 
+A volume whose restore has not ended can always be given up. Its partial copies are deleted.
+
 Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
 		Example: `  weedd repair --dry-run
   weedd forget 7 12
