@@ -160,6 +160,16 @@ func (n *Node) Isolate() {
 // Reconnect ends Isolate.
 func (n *Node) Reconnect() { n.setLinks(link) }
 
+// Freeze holds back all that the node sends and receives, until Thaw is called. It needs the network
+// in memory.
+func (n *Node) Freeze() {
+	n.cluster.expectUnreachable()
+	n.process.net.(*faultnet.Host).Freeze(true)
+}
+
+// Thaw ends Freeze.
+func (n *Node) Thaw() { n.process.net.(*faultnet.Host).Freeze(false) }
+
 func (n *Node) setLinks(l faultnet.Link) {
 	here := netip.MustParseAddr(n.Config.Address)
 	for _, other := range n.cluster.Nodes {

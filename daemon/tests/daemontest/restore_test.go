@@ -27,6 +27,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/backup"
 	"weedd/volume/vfs"
+	"weedd/volume/volumetest"
 )
 
 // restoreDesk is an operator with a backup directory, next to a cluster.
@@ -191,6 +192,30 @@ func (d *restoreDesk) wantNothingToCopy() {
 	}
 }
 
+// awaitShards waits until the volume of a file is in shards.
+func (d *restoreDesk) awaitShards(fid string) {
+	d.t.Helper()
+	d.Await("the volume of "+fid+" is in shards", func() error {
+		if e := d.volumeOf(fid).Entry; e.Coding == nil || e.Coding.Stage != volume.CodingDone {
+			return fmt.Errorf("%+v", e)
+		}
+		return nil
+	})
+}
+
+// awaitNoCopy waits until no node has files of the volume of a file.
+func (d *restoreDesk) awaitNoCopy(fid string) {
+	d.t.Helper()
+	d.Await("the volume of "+fid+" has left the disks", func() error {
+		for _, n := range d.Nodes {
+			if path := copyOf(n, volumeOf(d.t, fid)); path != "" {
+				return fmt.Errorf("%s is there", path)
+			}
+		}
+		return nil
+	})
+}
+
 func restoreTest(t *testing.T, test func(t *testing.T)) {
 	t.Parallel()
 	daemontest.Run(t, test)
@@ -248,6 +273,7 @@ func TestABackupIsRestoredIntoClustersOfOtherShapes(t *testing.T) {
 		d.put("collection=new", 10)
 		d.change(three, []byte("overwritten"))
 		d.check()
+		d.awaitShards(cold)
 		d.Skip(3 * 24 * time.Hour)
 		wantRead(t, d.up(), brief, "")
 	})
@@ -417,25 +443,49 @@ func TestAnInterruptedRestoreGoesOn(t *testing.T) {
 		d.run(0, "restore DIR")
 		d.check()
 
-		for _, victim := range []func() *daemontest.Node{func() *daemontest.Node { return d.primaryOf(first) }, d.Leader} {
+		primary := func() *daemontest.Node { return d.primaryOf(first) }
+		for _, fault := range []struct {
+			victim     func() *daemontest.Node
+			begin, end func(*daemontest.Node)
+		}{
+			{primary, (*daemontest.Node).Kill, (*daemontest.Node).Start},
+			{d.Leader, (*daemontest.Node).Kill, (*daemontest.Node).Start},
+			{primary, (*daemontest.Node).Freeze, (*daemontest.Node).Thaw},
+			{d.Leader, (*daemontest.Node).Isolate, (*daemontest.Node).Reconnect},
+		} {
 			d.AwaitWhole()
 			d.deleteCollection("pics")
-			var killed *daemontest.Node
+			var away *daemontest.Node
 			d.midway = func(func()) {
-				killed = victim()
-				killed.Kill()
+				away = fault.victim()
+				fault.begin(away)
 			}
 			d.run(0, "restore DIR")
-			d.check()
-			killed.Start()
+			if !away.Running() {
+				d.check()
+			}
+			fault.end(away)
 			d.AwaitReady()
+			d.AwaitWhole()
+			d.check()
 		}
 
-		d.AwaitWhole()
+		// No partial copy is set aside, which would be a warning.
 		d.deleteCollection("pics")
 		d.midway = killCommand
 		d.run(1, "restore DIR")
-		d.run(0, "restore DIR --at 1")
+		d.Expect("volume forgotten at an operator's request")
+		d.run(0, "forget --yes "+volumeOf(t, first).String())
+		d.awaitNoCopy(first)
+		d.midway = killCommand
+		d.run(1, "restore DIR")
+		d.run(0, "restore DIR --at 1 --replication 001")
+		d.run(0, "status --whole --wait 1m")
+		for _, n := range d.AwaitWhole().Nodes {
+			if len(n.Aside) > 0 {
+				t.Errorf("set aside: %+v", n.Aside)
+			}
+		}
 		d.files[later] = nil
 		d.check()
 		d.run(3, "restore DIR", "less than the backup")
@@ -461,7 +511,6 @@ func TestADamagedBackupIsRestoredAsFarAsItIsIntact(t *testing.T) {
 		d.run(1, "ls a --backup DIR", early, "lacks the segments")
 		d.burnDown(1)
 		d.run(3, "restore DIR --dry-run", "lacks the segments")
-		d.Expect("copy set aside") // the one that was begun before the damage showed
 		d.run(3, "restore DIR", damaged, early, "--unproven")
 		d.run(3, "restore DIR", "restored 0 volumes")
 		d.run(3, "restore DIR "+early, "--unproven restores")
@@ -536,7 +585,101 @@ func TestRecoverAndTakeoverAfterARestore(t *testing.T) {
 		d.run(0, "restore DIR "+fid)
 		d.files[fid] = was
 		d.check()
-		d.run(0, "restore DIR", "restored 0 volumes") // now the cluster descends from the backup's again
+
+		// The advice works.
+		d.run(1, "backup DIR", "`weedd restore` from this directory")
+		d.run(0, "restore DIR", "restored 0 volumes")
 		d.run(0, "backup DIR")
+	})
+}
+
+// A holder of shards is down while their collection is deleted and restored.
+func TestAVolumeReturnsToTheFormThatItHad(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 3)
+		cold, plain := d.put("collection=cold&replication=001", 7<<19), d.put("collection=plain&replication=001", 100)
+		d.AwaitWhole()
+		d.run(0, fmt.Sprint("code ", volumeOf(t, cold)))
+		d.run(0, fmt.Sprint("code --undo ", volumeOf(t, plain)))
+		d.awaitShards(cold)
+		d.run(0, "backup DIR")
+
+		down := d.primaryOf(cold)
+		down.Kill()
+		d.Expect(warnings.Died...)
+		d.deleteCollection("cold")
+		d.deleteCollection("plain")
+		d.run(0, "restore DIR")
+		d.check()
+		down.Start()
+		d.AwaitReady()
+		d.check()
+		d.awaitShards(cold)
+		d.run(0, "status --whole --wait 1m")
+		if e := d.volumeOf(plain).Entry; e.Form != volume.FormPlain {
+			t.Errorf("%+v", e)
+		}
+		d.primaryOf(cold).Kill()
+		d.Await("the shards that are left serve the file", func() error { _, err := d.up().Read(cold); return err })
+		d.check()
+	})
+}
+
+func TestVolumesThatWereNeverAdoptedAreRestoredIntoANewCluster(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		const vectors = "../../../volume/store/testdata/vectors/"
+		dirs := []string{volumetest.UnpackSome(t, vectors+"read-only/files.tar.gz", "marked/"), daemontest.TempDir(t), volumetest.UnpackSome(t, vectors+"ec-small/files.tar.gz", "encoded/")}
+		old := []*volumetest.Golden{volumetest.OpenGolden(t, vectors+"v1-basic", dirs[1]), volumetest.OpenGolden(t, vectors+"v2-basic", dirs[1])}
+		for _, dir := range dirs[:2] {
+			seaweedVolume(t, dir, 50, 1, seaweedFile{key: 1, at: 10, data: "one"}, seaweedFile{key: 2, at: 20, data: "two"}, seaweedFile{key: 2, at: 30, data: "-"})
+		}
+		d := newRestoreDesk(t, 3, func(i int, c *config.Config) { c.Master.Adopt, c.Volume.Disks[0].Path = false, dirs[i] })
+		d.AwaitReported()
+		for _, fid := range append([]string{markedFile, fidOf(50, 1)}, codedFiles...) {
+			d.Await(fid+" is served", func() (err error) { d.files[fid], err = d.up().Read(fid); return err })
+		}
+		d.files[fidOf(50, 2)] = nil
+		d.change(codedFiles[2], nil)
+		d.run(0, "backup DIR")
+
+		d.burnDown(3)
+		d.run(0, "restore DIR", "restored 5 volumes", "replication 001 instead of 000")
+		d.check()
+		for _, g := range old {
+			readAdopted(t, d.up(), g)
+		}
+		if v := d.volumeOf(markedFile); !v.Marked || !v.Entry.Adopted() {
+			t.Errorf("%+v", v)
+		}
+		d.awaitShards(codedFiles[0]) // so it still survives the loss of a host
+		d.wantNothingToCopy()
+		d.change(fidOf(50, 1), []byte("overwritten"))
+		if id := volumeOf(t, d.put("replication=001", 10)); id <= 50 {
+			t.Errorf("volume %d has got a new file id", id)
+		}
+		d.check()
+	})
+}
+
+func TestARestoredVolumeExpiresWhenItWouldHave(t *testing.T) {
+	restoreTest(t, func(t *testing.T) {
+		d := newRestoreDesk(t, 1)
+		fid, written := d.put("ttl=1m", 100), time.Now()
+		d.run(0, "backup DIR")
+		d.burnDown(1)
+		time.Sleep(30 * time.Second)
+		d.run(0, "restore DIR")
+		d.check()
+		time.Sleep(time.Until(written.Add(61 * time.Second)))
+		d.files[fid] = nil
+		d.check()
+		time.Sleep(time.Minute) // the grace of a volume
+		d.awaitNoCopy(fid)
+		if age := time.Since(written); age > 140*time.Second {
+			t.Errorf("it was deleted after %v", age)
+		}
+		d.run(0, "restore DIR")
+		d.check()
+		d.awaitNoCopy(fid)
 	})
 }
