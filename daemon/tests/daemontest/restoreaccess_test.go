@@ -27,11 +27,14 @@ func TestAClosedClusterIsRestoredByAnAdmin(t *testing.T) {
 			if exit := cli.Run(t.Context(), env, strings.Fields(strings.ReplaceAll(line, "DIR", dir)+" --master https://"+first.Self.MasterHTTP)); exit != wantExit {
 				t.Fatalf("%s: exit code %d:\n%s%s", line, exit, &out, &stderr)
 			}
+			if wantExit != 0 {
+				return stderr.String()
+			}
 			return strings.TrimSpace(out.String())
 		}
 		fid := strings.Fields(run(0, "secret", "put - --collection pics --replication 001"))[0]
 		for _, n := range c.Nodes {
-			n.Kill()
+			n.Kill() // a reload does not apply the key
 			n.Config.Access.Loopback = false
 			n.Start()
 		}
@@ -47,7 +50,9 @@ func TestAClosedClusterIsRestoredByAnAdmin(t *testing.T) {
 			{"collection delete pics --yes" + admin, "restore DIR/backup"},
 		} {
 			run(0, "", step.mistake)
-			run(1, "", step.remedy)
+			if why := run(1, "", step.remedy); !strings.Contains(why, "401 Unauthorized") {
+				t.Errorf("%s without a token: %s", step.remedy, why)
+			}
 			run(1, "", "get "+fid)
 			run(0, "", step.remedy+admin)
 			if got := run(0, "", "get "+fid); got != "secret" {
