@@ -69,7 +69,7 @@ func (f *backupFlags) run(cmd *cobra.Command, path string) error {
 		return command.WithExitCode(command.ExitUsage, errors.New("--wait cannot be negative"))
 	}
 	meter := newMeter(cmd.ErrOrStderr(), "backing up")
-	cluster, err := f.admin.Connect(ctx, meter)
+	cluster, err := connectAsAdmin(ctx, &f.admin, meter)
 	if err != nil {
 		return err
 	}
@@ -108,8 +108,6 @@ func explainFailure(cmd *cobra.Command, path string, err error) error {
 		return fmt.Errorf("interrupted. %s", kept)
 	case errors.Is(err, backup.ErrWrite) && volume.IsAny(err, syscall.ENOSPC, syscall.EDQUOT):
 		return fmt.Errorf("the disk of %s is full. %s. Make room, for example with `weedd backup prune`", path, kept)
-	case errors.Is(err, volume.ErrUnauthorized):
-		return fmt.Errorf("a backup needs an admin's rights; run it on a master's host or on one in access.admin, or give --token-file: %w", output.EscapeError(err))
 	}
 	return output.EscapeError(err)
 }

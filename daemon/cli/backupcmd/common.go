@@ -1,16 +1,40 @@
 package backupcmd
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
 	"weedd/volume/backup"
 )
 
 // exitIncomplete is the exit code of work that was done as far as possible, and lacks files.
 const exitIncomplete = 3
+
+// connectAsAdmin fails unless a master accepts this host as an admin. The first calls of a command need
+// only the rights of a monitor, so their refusal would name the wrong remedy.
+func connectAsAdmin(ctx context.Context, flags *command.AdminFlags, notices io.Writer) (*admin.Cluster, error) {
+	c, err := flags.Connect(ctx, notices)
+	if err != nil {
+		return nil, err
+	}
+	if err = c.Get(ctx, "/cluster/self", nil, new(struct{})); err == nil {
+		return c, nil
+	}
+	c.Close()
+	if errors.Is(err, volume.ErrUnauthorized) {
+		err = fmt.Errorf("this command needs an admin's rights; run it on a master's host or on one in access.admin, or give --token-file: %w", output.EscapeError(err))
+	}
+	return nil, err
+}
 
 // openDir opens a backup directory for reading.
 func openDir(cmd *cobra.Command, path string) (*backup.Dir, error) {

@@ -23,7 +23,7 @@ const fileBatch = 10_000
 func restoreFiles(cmd *cobra.Command, source *restore.Source, args []string, opt restoreOptions) error {
 	ctx := cmd.Context()
 	progress := newMeter(cmd.ErrOrStderr(), "restoring")
-	c, err := opt.Connect(ctx, progress)
+	c, err := connectAsAdmin(ctx, &opt.AdminFlags, progress)
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func TestAClosedClusterIsRestoredByAnAdmin(t *testing.T) {
 			{"collection delete pics --yes" + admin, "restore DIR/backup"},
 		} {
 			run(0, "", step.mistake)
-			if why := run(1, "", step.remedy); !strings.Contains(why, "401 Unauthorized") {
+			if why := run(1, "", step.remedy); !strings.Contains(why, "access.admin") || !strings.Contains(why, "--token-file") {
 				t.Errorf("%s without a token: %s", step.remedy, why)
 			}
 			run(1, "", "get "+fid)
