@@ -156,7 +156,9 @@ func (c *fakeCluster) enter(ctx context.Context, got call) (v fakeVolume, err er
 		return v, cmp.Or(err, ctx.Err())
 	}
 	if has := c.volumes[got.volume]; has != nil && slices.Contains(has.Readers, got.node) {
-		return *has, nil
+		v = *has
+		v.files = maps.Clone(has.files)
+		return v, nil
 	}
 	return v, volume.ErrNoVolume
 }
