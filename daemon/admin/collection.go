@@ -2,11 +2,16 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster"
+	"weedd/volume"
 	"weedd/volume/bulk"
 )
 
@@ -31,6 +36,36 @@ func (c *Cluster) ListFiles(ctx context.Context, collection string, filter bulk.
 		}
 		q.Set("cursor", p.Next)
 	}
+}
+
+const (
+	recountTimeout  = time.Second // for all volumes together
+	parallelRecount = 32
+)
+
+// Recount updates the figures of the open volumes from their copies, because the reports in an
+// inventory lack the last second's writes. A volume keeps its figures if no copy responds in time.
+func (c *Cluster) Recount(ctx context.Context, volumes []cluster.InventoryVolume) {
+	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
+	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelRecount)
+	for i := range volumes {
+		v := &volumes[i]
+		if v.Entry.State != volume.StateOpen || len(v.Readers) == 0 || ctx.Err() != nil {
+			continue
+		}
+		g.Go(func() error {
+			d, err := c.Logs(v.Readers[0]).Describe(ctx, v.Entry.Volume, nil)
+			if err == nil {
+				v.Files, v.Size = d.Files, d.LiveBytes()
+			} else if errors.Is(err, volume.ErrUnauthorized) {
+				return err
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // a caller who is no admin gets the reported figures
 }
 
 // DeleteCollection deletes all volumes of a collection, and returns the nodes that are down and do not

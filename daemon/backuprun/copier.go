@@ -296,7 +296,7 @@ func (c *copier) saveFiles(ctx context.Context, t *task, node cluster.NodeID) er
 func ownLog(t *task) backup.Volume {
 	v, d := t.settings(), t.description
 	v.Log, v.Generation, v.Files, v.Missing = d.Log, d.Generation, d.Files, d.Lost
-	v.Bytes = max(d.Log.End-d.Garbage, 0) // the inventory may lag behind the last writes
+	v.Bytes = d.LiveBytes() // the inventory may lag behind the last writes
 	return v
 }
 

@@ -79,6 +79,9 @@ type Description struct {
 	Deleted     uint64 `json:"deleted,omitempty"`
 }
 
+// LiveBytes is the length of Log without its garbage.
+func (d Description) LiveBytes() int64 { return max(d.Log.End-d.Garbage, 0) }
+
 // MaxMissing is the most files that a Missing names.
 const MaxMissing = 1000
 

@@ -102,6 +102,7 @@ func planCollectionDeletion(cmd *cobra.Command, c *admin.Cluster, name string) (
 	if len(volumes) == 0 {
 		return d, fmt.Errorf("there is no collection %q; weedd ls lists the collections", name)
 	}
+	c.Recount(cmd.Context(), volumes)
 	var view struct {
 		Backup *cluster.ViewBackup `json:"backup"`
 	}

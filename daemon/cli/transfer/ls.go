@@ -141,6 +141,7 @@ func (s clusterSource) Collections(ctx context.Context) (_ []filelist.Collection
 	if err != nil {
 		return nil, nil, command.WithAdminExitCode(err)
 	}
+	s.cluster.Recount(ctx, inventory.Volumes)
 	return filelist.CollectionsOf(inventory.Volumes), filelist.Uncounted(inventory.Volumes, inventory.Unheard), nil
 }
 

@@ -104,6 +104,11 @@ func TestAListingCanBeDownloadedAndRemoved(t *testing.T) {
 			return fid
 		}
 		ids := []string{put("a.jpg", "one"), put("a.jpg", "two"), put("\u202e-x 1,0100000000.tmp", "three"), put("empty", "")}
+		for _, args := range [][]string{{"ls", "--json"}, {"collection", "delete", "pics", "--dry-run", "--json"}} {
+			if out, _ := sh.run(0, "", args...); !strings.Contains(strings.ReplaceAll(out, " ", ""), `"files":4,`) {
+				t.Errorf("%v does not count the last uploads: %s", args, out)
+			}
+		}
 		large := strings.Repeat("0123456789", 250_000)
 		chunked, err := c.Nodes[0].Submit("collection=pics&replication=001&maxMB=1", []byte(large))
 		if err != nil {
