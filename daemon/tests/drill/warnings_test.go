@@ -2,7 +2,11 @@
 
 package drill
 
-import "weedd/daemon/tests/warnings"
+import (
+	"slices"
+
+	"weedd/daemon/tests/warnings"
+)
 
 // disaster is every cause by which stored bytes are gone.
 const disaster = damaged | restored | stateLost
@@ -13,7 +17,7 @@ var explainedBy = map[cause][]string{
 	stopped:     warnings.Stopped,
 	died:        warnings.Died,
 	partitioned: warnings.Partitioned,
-	diskTrouble: warnings.DiskTrouble,
+	diskTrouble: slices.Concat(warnings.DiskTrouble, warnings.RecordDamaged), // what a backup cannot read is repaired
 	damaged:     warnings.Damaged,
 	restored:    warnings.Restored,
 	stateLost:   warnings.StateLost,
