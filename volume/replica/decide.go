@@ -29,7 +29,10 @@ func (r *Replica) decidePut(o *writeOp) (appends bool) {
 	if o.needle.Restored && (o.after == 0 || !row.Deleted()) { // else the file may have been deleted again
 		o.res.put = volume.PutResult{Checksum: needle.Checksum(o.needle.Data), Size: o.needle.Len()}
 		o.res.put.Unchanged, o.res.err = CompareRestored(r.opts.Log, row, o.needle, !o.createOnly, r.opts.Now())
-		return o.res.err == nil && !o.res.put.Unchanged && !overwritten
+		if o.res.err == nil && !o.res.put.Unchanged && overwritten {
+			o.res.err = errOrderUnknown(o.needle.Key)
+		}
+		return o.res.err == nil && !o.res.put.Unchanged
 	}
 	h, err := r.opts.Log.ReadHeader(row)
 	if err != nil {
@@ -52,12 +55,19 @@ func (r *Replica) decidePut(o *writeOp) (appends bool) {
 	case same && (o.createOnly || o.after != 0 || r.opts.Log.Spec().TTL.IsZero() && o.needle.TTL.IsZero() && len(o.needle.Data) > 0):
 		o.res.put = volume.PutResult{Unchanged: true, Checksum: needle.Checksum(o.needle.Data), Size: int64(len(o.needle.Data))}
 	case overwritten:
-		o.res.put = volume.PutResult{Checksum: needle.Checksum(o.needle.Data), Size: int64(len(o.needle.Data))}
+		o.res.err = errOrderUnknown(o.needle.Key)
 	default:
 		o.needle.Supersede(date, r.opts.Now())
 		return true
 	}
 	return false
+}
+
+// errOrderUnknown ends a repeated request whose file was changed in a later epoch. The change may be
+// newer than the request, and must stay then. It may also be older: a primary that is cut off takes
+// requests long after its epoch has ended.
+func errOrderUnknown(key volume.Key) error {
+	return fmt.Errorf("%w: file %d was changed before or during the request", volume.ErrOutcomeUnknown, key)
 }
 
 func errOtherCookie(key volume.Key) error {
@@ -94,9 +104,11 @@ func (r *Replica) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted,
 		res.Err = volume.ErrNotFound
 	case o.rule == volume.DeletePlain && f.manifest:
 		res.Err = volume.ErrManifest
+	case overwritten:
+		res.Err = errOrderUnknown(f.Key)
 	default:
 		res.Size = int64(row.Size)
-		return !overwritten
+		return true
 	}
 	return false
 }

@@ -57,8 +57,8 @@ func TestAFileIsWrittenReadOverwrittenAndDeleted(t *testing.T) {
 }
 
 // A write is repeated in the next epoch, because the outcome of its first attempt
-// is unknown. Changes made since then happened while the write was under way, and
-// stay.
+// is unknown. Changes of that epoch stay. They may be older than the write, so it
+// is not acknowledged then.
 func TestAWriteIsRepeatedInTheNextEpoch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestAWriteIsRepeatedInTheNextEpoch(t *testing.T) {
 		for _, want := range []struct {
 			key  volume.Key
 			text string // afterwards
-		}{{1, "mine"}, {2, "by another"}, {4, "mine"}, {4, "mine"}, {6, "mine"}} {
+		}{{1, "mine"}, {4, "mine"}, {4, "mine"}, {6, "mine"}} {
 			res, err := b.Put(ctx, file(want.key, "mine"), false, before)
 			if err != nil || res.Size != 4 || res.Checksum != needle.Checksum([]byte("mine")) {
 				t.Errorf("file %d: %+v, %v", want.key, res, err)
@@ -86,6 +86,12 @@ func TestAWriteIsRepeatedInTheNextEpoch(t *testing.T) {
 				t.Errorf("file %d: %q, %v; want %q", want.key, got, err, want.text)
 			}
 		}
+		if _, err := b.Put(ctx, file(2, "mine"), false, before); !errors.Is(err, volume.ErrOutcomeUnknown) {
+			t.Errorf("over a file that was changed in the new epoch: %v", err)
+		}
+		if got, err := b.read(2); got != "by another" || err != nil {
+			t.Errorf("file 2: %q, %v", got, err)
+		}
 		if _, err := b.Put(ctx, file(3, "mine"), false, before); !errors.Is(err, volume.ErrNotFound) {
 			t.Errorf("over a file that was deleted, before or meanwhile: %v", err)
 		}
@@ -93,7 +99,7 @@ func TestAWriteIsRepeatedInTheNextEpoch(t *testing.T) {
 			t.Errorf("create-only over other bytes: %v", err)
 		}
 		for key, there := range map[volume.Key]bool{2: true, 5: false} {
-			if _, err := b.DeleteOne(ctx, key, 7, before); err != nil {
+			if _, err := b.DeleteOne(ctx, key, 7, before); there && !errors.Is(err, volume.ErrOutcomeUnknown) || !there && err != nil {
 				t.Errorf("delete %d: %v", key, err)
 			}
 			if _, err := b.read(key); there != (err == nil) {

@@ -75,9 +75,8 @@ func (o *writeOp) refuse(err error) { o.res, o.refused = writeResult{err: err}, 
 //
 // after is for a repeated write: the epoch of an earlier attempt whose outcome is unknown, or 0.
 // That epoch is over, so everything that the attempt appended lies before the next one. If the file
-// was changed in a later epoch, this happened while the write was under way. Put then reports
-// success as if the write came just before that change, and leaves the change in place, because
-// somebody may have been told of it.
+// was changed in a later epoch, Put leaves the change in place, because somebody may have been told
+// of it. The outcome stays unknown then, since the write may have begun after that change.
 func (r *Replica) Put(ctx context.Context, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
 	if size := n.BodySize(needle.V3); size > math.MaxInt32 {
 		return volume.PutResult{}, fmt.Errorf("%w: a record of %d bytes", volume.ErrTooLarge, size)
