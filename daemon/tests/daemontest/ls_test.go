@@ -117,7 +117,7 @@ func TestAListingCanBeDownloadedAndRemoved(t *testing.T) {
 		ids, content[chunked] = append(ids, chunked), large
 		sh.run(0, "", "rm", put("deleted", "x"))
 		expiring := put("expires", "x", "--ttl", "1m")
-		if f := sh.ls(0, "pics", "--name", "exp*"); len(f) != 1 || f[0].ID != expiring || f[0].Expires.Sub(f[0].Time) != time.Minute {
+		if f := sh.ls(0, "pics", "--name", "exp*"); len(f) != 1 || f[0].ID != expiring || f[0].Expires.Sub(f[0].Time).Truncate(2*time.Second) != time.Minute { // it may be appended in the second after its date
 			t.Errorf("a file with a TTL: %+v", f)
 		}
 		c.Skip(61 * time.Second)
