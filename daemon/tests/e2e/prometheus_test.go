@@ -77,6 +77,10 @@ func alerting(t *testing.T, binary string) {
 		t.Errorf("the alert fires %s after the death: a restart would do the same", took)
 	}
 	work(t, stopped)
+	if code, _, said := tool(t, binary, "backup", "--master", stopped.master(), t.TempDir()); code != 0 {
+		t.Fatalf("backup: exit code %d: %s", code, said)
+	}
+	testkit.Await(t, "the backup is seen", func() error { return p.shows(`weedd_backup_last_good_timestamp_seconds > 0`) })
 	p.dashboard(t)
 	fired, err := p.query(`count by (alertname, instance) (count_over_time(ALERTS{alertstate="firing"}[10m]))`)
 	if want := fmt.Sprintf(`{"alertname":"WeeddNodeDown","instance":"%s"}`, leader.master()); err != nil || len(fired) != 1 || string(fired[0].Metric) != want {
