@@ -69,10 +69,10 @@ func coding(t *testing.T, binary string) {
 	code(all...)
 	restart(victim(t, nodes, "makes shards", func(v cluster.ViewVolume, c cluster.ViewCopy, _ *node) bool {
 		e := v.Entry.Coding
-		return e.Stage == volume.CodingBegun && c.Report.Shards.Here&e.Shards(c.Report.Copy) == 0
+		return e != nil && e.Stage == volume.CodingBegun && c.Report.Shards.Here&e.Shards(c.Report.Copy) == 0
 	}))
 	restart(victim(t, nodes, "gives the beginning of a volume up", func(v cluster.ViewVolume, _ cluster.ViewCopy, n *node) bool {
-		return v.Entry.Coding.Stage == volume.CodingDone && fileOf(n, v, ".dat") != ""
+		return v.Entry.Coding != nil && v.Entry.Coding.Stage == volume.CodingDone && fileOf(n, v, ".dat") != ""
 	}))
 	coded := awaitCoded(t, nodes[0], len(all), nodes)
 	forgetBit(t, coded[0], nodes)
@@ -80,13 +80,17 @@ func coding(t *testing.T, binary string) {
 	kill(nodes[2])
 	awaitCoded(t, nodes[0], len(all), nodes)
 
-	args := []string{"--undo"}
+	args, inShards := []string{"--undo"}, map[volume.ID]bool{}
 	for _, v := range coded[:4] {
-		args = append(args, fmt.Sprint(v.Entry.Volume))
+		args, inShards[v.Entry.Volume] = append(args, fmt.Sprint(v.Entry.Volume)), true
 	}
 	code(args...)
 	restart(victim(t, nodes, "writes back what was in shards", func(v cluster.ViewVolume, c cluster.ViewCopy, _ *node) bool {
 		e := v.Entry.Coding
+		if e == nil { // that step takes 0.1 s, and may fall between two views for all four
+			delete(inShards, v.Entry.Volume)
+			return len(inShards) == 0
+		}
 		return e.Stage == volume.CodingPlain && slices.Contains(e.Whole, c.Report.Copy) && c.Report.Whole < v.Entry.Version
 	}))
 	testkit.AwaitWithin(t, wholeWithin, "four volumes are copies again", func() error {
@@ -184,7 +188,7 @@ func victim(t *testing.T, nodes []*node, at string, is func(cluster.ViewVolume, 
 		for _, vol := range v.Volumes {
 			for _, c := range vol.Copies {
 				i := slices.IndexFunc(nodes, func(n *node) bool { return n.volume() == names.Of(c.Node) })
-				if i >= 0 && vol.Entry.Coding != nil && c.Report != nil && is(vol, c, nodes[i]) {
+				if i >= 0 && c.Report != nil && is(vol, c, nodes[i]) {
 					found = nodes[i]
 					return nil
 				}
