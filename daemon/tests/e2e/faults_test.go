@@ -89,7 +89,7 @@ func faults(t *testing.T, binary string) {
 	}
 	t.Run("rolling restart", func(t *testing.T) {
 		opt.Masters, opt.MoveOn = []string{nodes[0].master(), nodes[1].master(), nodes[2].master()}, true
-		opt.For = time.Second
+		opt.For, opt.Client = time.Second, keptConnections(int32(len(nodes)))
 		reports = append(reports, probed(t, opt, probe.Fault{Name: "rolling restart", Inject: func(ctx context.Context) error { return rolling(ctx, nodes) }}))
 	})
 	show(t, reports)

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -58,6 +59,30 @@ func (t closedIsRefused) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
+// keptConnections returns a client for so many planned stops of this build. Each may reset one
+// connection: the kernel does that with a request that arrives just as its port or its idle connection
+// is closed. The node has not read that request, so it counts as refused.
+func keptConnections(stops int32) func() *http.Client {
+	return func() *http.Client {
+		t := &fewResets{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
+		t.left.Store(stops)
+		return &http.Client{Transport: t}
+	}
+}
+
+type fewResets struct {
+	*http.Transport
+	left atomic.Int32
+}
+
+func (t *fewResets) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.Transport.RoundTrip(r)
+	if errors.Is(err, syscall.ECONNRESET) && t.left.Add(-1) >= 0 {
+		err = errors.Join(err, syscall.ECONNREFUSED)
+	}
+	return resp, err
+}
+
 // upgrading tries every release, all at once.
 func upgrading(t *testing.T, binary string) {
 	var all sync.WaitGroup
@@ -97,7 +122,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	for _, to := range []struct{ name, binary string }{{"upgrade", binary}, {"back", released}} {
 		for i, n := range nodes {
 			n.binary = to.binary
-			if opt.Client = nil; to.binary == binary { // a release stops
+			if opt.Client = keptConnections(1); to.binary == binary { // a release stops
 				opt.Client = newConnections
 			}
 			reports = append(reports, probed(t, opt, probe.Fault{
