@@ -499,3 +499,37 @@ func TestANodeThatStopsWhileItMakesShardsLogsNoFailure(t *testing.T) {
 		}
 	})
 }
+
+// The leader orders a new copy while a disk is away, and the disk is back before the order is obeyed.
+func TestANewCopyDoesNotDisplaceTheShardsThatItWouldRebuild(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b", "c")
+		w := inShards(t, c, "a", "b")
+		old := volume.Holder{Node: "c", Copy: volume.NewCopyID()}
+		w.begin(old)
+		w.complete()
+		w.shed()
+		shards := c.master.entry(w.id).Coding.Shards(old.Copy)
+		order := func(h volume.Holder) {
+			c.master.change(w.id, func(e *volume.Entry) {
+				e.InSync, e.Joining = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h.Node == "c" }), []volume.Holder{h}
+				e.Coding = e.Coding.Of(e.InSync, nil)
+				e.Coding.Parts = append(e.Coding.Parts, volume.Part{Copy: h.Copy, Shards: shards})
+			})
+		}
+		fresh := volume.Holder{Node: "c", Copy: volume.NewCopyID()}
+		order(fresh)
+		c.eventually("the order is refused, and the old copy is reported", func() bool {
+			r := c.master.report("c", w.id)
+			return r.Copy == fresh.Copy && r.State == volume.CopyFailed && r.Beside != nil && r.Beside.Copy == old.Copy && r.Beside.Shards.Here == shards
+		})
+		order(old)
+		w.complete()
+		w.check("c")
+
+		order(volume.Holder{Node: "c", Copy: volume.NewCopyID()}) // the leader insists
+		w.complete()
+		w.check("c")
+	})
+}

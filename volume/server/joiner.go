@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"weedd/volume"
@@ -26,6 +27,7 @@ type joiner struct {
 	creator   *creator
 	holders   *holderClient
 	heavySlot chan struct{} // see coder.heavySlot
+	spared    sync.Map      // the ids of old copies for which an order was refused
 }
 
 // start begins to build the copy h, to which e assigns shards. It removes what is in its place.
@@ -37,7 +39,7 @@ func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 	err := error(nil)
 	if j.isSuccessor {
 		err = jn.opts.Ledger.RecordCreation(e.Volume, h.Copy, e.Version)
-	} else {
+	} else if err = jn.spareOldShards(e, h); err == nil {
 		j.oldCopyStays, err = jn.creator.clearOldCopies(e, h)
 	}
 	if err != nil {
@@ -56,6 +58,23 @@ func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 		cancel()
 		jn.postpone(j)
 	}
+}
+
+// spareOldShards refuses to build h in the place of a copy that has all its shards, as on a disk that has
+// come back since the order. The other shards may be too damaged to rebuild them. The leader then lets the
+// old copy join again. It is spared only once, because the primary may find it unfit.
+func (jn *joiner) spareOldShards(e volume.Entry, h volume.Holder) error {
+	old, err := jn.opts.Store.Volume(e.Volume)
+	if err != nil || old.Failed() != nil || newestGeneration(old) != e.Generation || e.Coding.Stage != volume.CodingDone {
+		return nil
+	}
+	if old.Coding().End != e.Coding.End || e.Coding.Shards(h.Copy)&^jn.localShards(e.Volume) != 0 {
+		return nil
+	}
+	if _, before := jn.spared.LoadOrStore(old.CopyID(), true); before {
+		return nil
+	}
+	return fmt.Errorf("this node keeps its old copy %s, which has these shards", old.CopyID())
 }
 
 // postpone lets the next run of this node build a copy that its stop has interrupted. Otherwise the
