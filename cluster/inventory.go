@@ -30,8 +30,8 @@ type Inventory struct {
 
 	Volumes []InventoryVolume `json:"volumes"`        // by id, foreign ones too
 	More    bool              `json:"more,omitempty"` // ask again with After
-	// Unheard names the volume servers that have not reported, and may have foreign volumes that
-	// Volumes lacks.
+	// Unheard has a clause, such as "10.0.0.2:8080 is down", for each volume server that may have foreign
+	// volumes which Volumes lacks.
 	Unheard []string `json:"unheard,omitempty"`
 }
 

@@ -47,7 +47,7 @@ func findVolumes(ctx context.Context, c Cluster, collection string) (*volumeSet,
 		return nil, fmt.Errorf("%w: there is no collection %.128q", volume.ErrNotFound, collection)
 	}
 	for _, node := range inventory.Unheard {
-		s.problems = append(s.problems, fmt.Sprintf("volume server %s has not reported, and may have volumes of SeaweedFS that are not listed", node))
+		s.problems = append(s.problems, fmt.Sprintf("volumes of SeaweedFS may be missing from the list: %s", node))
 	}
 	restoring, forked := 0, 0
 	for _, v := range inventory.Volumes {

@@ -33,7 +33,7 @@ func Uncounted(volumes []cluster.InventoryVolume, unheard []string) (problems []
 		problems = append(problems, fmt.Sprintf("the files of %s are not counted: no node that is up has reported them", volume.Count(unknown, "volume")))
 	}
 	for _, node := range unheard {
-		problems = append(problems, fmt.Sprintf("volume server %s has not reported, and may have volumes of SeaweedFS that are not counted", node))
+		problems = append(problems, fmt.Sprintf("volumes of SeaweedFS may be missing from the count: %s", node))
 	}
 	return problems
 }

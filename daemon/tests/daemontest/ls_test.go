@@ -201,6 +201,7 @@ func TestShardsAreListed(t *testing.T) {
 			c.Nodes[2].Kill()
 			wantStatus(t, c.Nodes[3], http.MethodDelete, codedFiles[0], http.StatusAccepted, "")
 			c.Nodes[2].Start()
+			c.AwaitReported()
 			if after := sh.ls(0, volume.NoCollection); before[0].ID != codedFiles[0] || !slices.Equal(after, before[1:]) {
 				t.Errorf("after a deletion that a node has missed: %+v, before it: %+v", after, before)
 			}
