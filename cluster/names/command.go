@@ -1,0 +1,208 @@
+package names
+
+import (
+	"time"
+
+	"weedd/volume"
+)
+
+// Command is one change of the names. Exactly one of its pointers is set.
+type Command struct {
+	// Store.Do sets these three.
+	Request RequestID
+	Store   string // the id of the store that it is meant for
+	After   uint64 // a log index from before its first attempt; see rule N3
+
+	Caller Caller
+	Bucket BucketRef
+
+	CreateBucket *CreateBucket
+	UpdateBucket *UpdateBucket
+	DeleteBucket *struct{}
+
+	PutObject     *PutObject
+	UpdateObject  *UpdateObject
+	DeleteObjects *DeleteObjects
+
+	CreateUpload   *CreateUpload
+	PutPart        *PutPart
+	CompleteUpload *CompleteUpload
+	AbortUpload    *UploadRef
+
+	// Only admins send these.
+	PutKey        *PutKey
+	DeleteKey     *string // its name; its rights go with it, and its buckets lose their owner
+	Grant         *Grant
+	RestoreObject *RestoreObject
+	Hold          *Hold
+	Collected     *Collected
+	NoteCeiling   *NoteCeiling
+	Recovered     *Recovered
+	ResumeSweep   *struct{} // the operator's consent after Recovered
+}
+
+// RequestID makes a repeated command recognisable. It is random.
+type RequestID [16]byte
+
+// Result is what a command has done.
+type Result struct {
+	Bucket   BucketID     // of CreateBucket
+	Object   *Object      // of PutObject, UpdateObject and CompleteUpload; as in listings
+	UploadID string       // of CreateUpload
+	Refused  []RefusedKey // of DeleteObjects
+}
+
+// RefusedKey says why one key of a DeleteObjects stays.
+type RefusedKey struct {
+	Index   int // in DeleteObjects.Objects
+	Code    string
+	Message string
+}
+
+// CreateBucket makes Command.Bucket. The caller owns it.
+type CreateBucket struct {
+	Region  string
+	ACL     ACL
+	Owner   string    // for admins: the name of a key
+	Created time.Time // for admins, who restore it; zero for now
+}
+
+// UpdateBucket replaces the settings that are not nil.
+type UpdateBucket struct {
+	ACL   *ACL
+	CORS  *[]CORSRule
+	Tags  *[]Pair
+	Owner *string // for admins
+}
+
+// Condition is what must hold for the present object. Apply decides it (rule N2).
+type Condition struct {
+	IfMatch     string     // an ETag without quotes, or *
+	IfNoneMatch string     // likewise
+	Size        *int64     // for deletions
+	Modified    *time.Time // for deletions; to the second
+}
+
+// PutObject gives a content a name. Whatever its answer, the blobs now belong to the names
+// (rule N4).
+type PutObject struct {
+	Key       string
+	Meta      Meta
+	Content   Content
+	Condition Condition
+}
+
+// UpdateObject replaces what is not nil in an object. It moves no bytes.
+type UpdateObject struct {
+	Key  string
+	Tags *[]Pair
+	ACL  *ACL
+	// Meta is for a copy of an object onto itself, which also sets its time. The copy is refused
+	// with ConditionalRequestConflict unless the object's first part still is IfContent.
+	Meta      *Meta
+	IfContent ContentID
+	Condition Condition
+}
+
+// DeleteObjects deletes up to MaxPage objects. A missing object is no error.
+type DeleteObjects struct {
+	Objects []Deletion
+}
+
+// Deletion is one object to delete.
+type Deletion struct {
+	Key       string
+	Condition Condition
+}
+
+// CreateUpload begins a multipart upload.
+type CreateUpload struct {
+	Key      string
+	Meta     Meta
+	Checksum Checksum // without Sum
+}
+
+// UploadRef names a multipart upload.
+type UploadRef struct {
+	Key, ID string
+}
+
+// PutPart adds a part to an upload, or replaces it. Rule N4 holds as for PutObject.
+type PutPart struct {
+	Upload  UploadRef
+	Number  int
+	Content Content
+}
+
+// CompleteUpload makes an object of parts. Apply computes its ETag and its checksum. The same
+// completion gets the same result for as long as the object stays.
+type CompleteUpload struct {
+	Upload    UploadRef
+	Parts     []ChosenPart
+	Checksum  Checksum // what the client expects, if it says so
+	Size      *int64   // likewise
+	Condition Condition
+}
+
+// ChosenPart is a part as the client names it in a completion.
+type ChosenPart struct {
+	Number   int
+	ETag     string // without quotes
+	Checksum Checksum
+}
+
+// PutKey adds an access key, or with Replace also changes the one of that name. Its serial
+// changes only if its access key or its secret does. An empty access key and secret keep those
+// that it has.
+type PutKey struct {
+	Key     Key
+	Replace bool
+}
+
+// Grant sets the right of a key on Command.Bucket.
+type Grant struct {
+	Key   string // its name
+	Right Right
+}
+
+// RestoreObject is PutObject for an object from a backup: it keeps the time, the owner, the ETag
+// and the checksum. An object in parts is restored as an upload: CreateUpload, PutPart, and then
+// this with Upload instead of Content.
+type RestoreObject struct {
+	Object    Object // without Parts
+	Content   Content
+	Upload    string
+	Condition Condition
+}
+
+// Hold keeps the blobs of all contents that have a name now, until it expires or is released.
+// The same ID renews it. Renewing a hold that has lapsed is refused.
+type Hold struct {
+	ID    string
+	For   time.Duration // 0 releases it
+	Renew bool
+}
+
+// Collected removes the rows of garbage whose blobs are deleted.
+type Collected struct {
+	Garbage []GarbageRef
+}
+
+// GarbageRef names a content that has lost its name.
+type GarbageRef struct {
+	Since   time.Time
+	Content ContentID
+}
+
+// NoteCeiling records the catalog's ceiling of file keys. If the one noted before is older than
+// MinAge by the store's time, that becomes the floor; if it is younger, nothing changes.
+type NoteCeiling struct {
+	Ceiling volume.Key
+	MinAge  time.Duration
+}
+
+// Recovered records that the names may lack their newest rows. Until ResumeSweep, no blob with a
+// key below Ceiling counts as an orphan (rule N10).
+type Recovered struct {
+	Ceiling volume.Key
+}

@@ -1,0 +1,185 @@
+// Package names holds the buckets, objects and access keys of S3 as rows. It decides what a
+// command changes and what a query may see. It knows no HTTP, no raft and no clock, so the same
+// commands give the same rows on every master. The bytes of objects are blobs in ordinary
+// volumes.
+package names
+
+import (
+	"context"
+	"time"
+
+	"weedd/volume"
+)
+
+// Store is the names as a gateway sees them, wherever their leader is. Both calls are
+// linearizable (rule N8), and wait for a leader as long as the node holds requests. A refusal is
+// an *s3error.Error. Other errors match volume.ErrUnavailable or volume.ErrNoSpace if nothing has
+// changed, and volume.ErrOutcomeUnknown if something may have.
+type Store interface {
+	// Do carries out a command at most once (rule N3).
+	Do(ctx context.Context, c Command) (Result, error)
+	// Ask answers a query from one snapshot.
+	Ask(ctx context.Context, q Query) (Answer, error)
+}
+
+// S3's limits.
+const (
+	MaxKeyLength    = 1024    // bytes of an object's key
+	MaxMetadataSize = 2 << 10 // bytes of the names and values of user metadata
+	MaxPutSize      = 5 << 30 // of one upload, part or copy
+	MinPartSize     = 5 << 20 // of each part but the last
+	MaxParts        = 10_000
+	MaxObjectSize   = 5 << 40
+	MaxPage         = 1000 // rows in a listing, and keys in one deletion
+	MaxObjectTags   = 10
+	MaxBucketTags   = 50
+	MaxCORSRules    = 100
+)
+
+// MaxBlobSize is the size of the largest blob.
+const MaxBlobSize = 8 << 20
+
+// Blob is one stored file. It never changes, and belongs to exactly one content (rule N5).
+type Blob struct {
+	ID   volume.FileID
+	Size int64
+}
+
+// ContentID names the blobs that one upload, or one part, has brought. It is never used again.
+type ContentID uint64
+
+// BucketID names a bucket. It is never used again, even if the bucket's name is.
+type BucketID uint64
+
+// ACL is one of S3's canned access control lists. The zero value is private.
+type ACL string
+
+// The lists that give others a right. On a bucket, reading means listing.
+const (
+	Private           ACL = ""
+	PublicRead        ACL = "public-read"
+	PublicReadWrite   ACL = "public-read-write"
+	AuthenticatedRead ACL = "authenticated-read"
+)
+
+// Right is what an access key may do with a bucket. Each includes those before it.
+type Right uint8
+
+// The rights.
+const (
+	NoRight Right = iota
+	Read          // list, and read objects
+	Write         // also write and delete objects
+	Own           // also change the settings of the bucket, and delete it
+)
+
+// Key is an access key.
+type Key struct {
+	Name      string // chosen by the operator; it is the owner's id in S3
+	AccessKey string
+	Secret    string // only in the answer to Query.Secret, and in a backup
+	Serial    uint64 // changes with the secret, and is never used again
+	MayCreate bool   // buckets
+	Created   time.Time
+}
+
+// Caller is who sends a command or a query. The zero value is anonymous. The leader refuses a
+// key that is gone or has another serial with InvalidAccessKeyId, so revoking is immediate.
+type Caller struct {
+	AccessKey string
+	Serial    uint64 // of the secret against which the gateway has checked the signature
+	Admin     bool   // an admin of the cluster, or weedd itself
+}
+
+// Pair is a header, a tag, or an item of user metadata.
+type Pair struct {
+	Name, Value string
+}
+
+// CORSRule says which pages of other origins may use a bucket.
+type CORSRule struct {
+	ID                                       string
+	Origins, Methods, Headers, ExposeHeaders []string
+	MaxAgeSeconds                            *int
+}
+
+// Bucket is a bucket with its settings.
+type Bucket struct {
+	Name    string
+	ID      BucketID
+	Owner   string           // the name of a key; "" for none
+	Grants  map[string]Right // of other keys, by name
+	Created time.Time
+	Region  string // as its creator named it
+	ACL     ACL
+	CORS    []CORSRule
+	Tags    []Pair
+	Usage   Usage
+}
+
+// Usage counts what is stored. Bytes include the parts of open uploads.
+type Usage struct {
+	Objects, Uploads, Bytes int64
+}
+
+// BucketRef names the bucket of a command or a query. With an ID, another bucket of that name
+// counts as missing.
+type BucketRef struct {
+	Name string
+	ID   BucketID // 0 for any
+}
+
+// Checksum is the checksum that a client chose for an object or a part.
+type Checksum struct {
+	Algorithm string // CRC32, CRC32C, CRC64NVME, SHA1 or SHA256; "" for none
+	Composite bool   // it is the checksum of the parts' checksums, not of the bytes
+	Sum       []byte
+}
+
+// Meta is what the writer of an object says about it.
+type Meta struct {
+	Headers []Pair // Content-Type and the like, by their canonical names
+	User    []Pair // x-amz-meta-*, in lower case, without that prefix
+	Tags    []Pair
+	ACL     ACL
+}
+
+// Content is what one upload, or one part, brings.
+type Content struct {
+	Blobs    []Blob // none if it is empty
+	MD5      [16]byte
+	Checksum Checksum
+}
+
+// Part is a content that has a place in an object, or in an open upload.
+type Part struct {
+	Number   int // 0 in an object that was not uploaded in parts
+	Content  ContentID
+	Size     int64
+	MD5      [16]byte
+	Checksum Checksum
+	Modified time.Time
+}
+
+// Object is an object without its bytes. Listings leave out Meta and Parts.
+type Object struct {
+	Key       string
+	Size      int64
+	ETag      string // without quotes
+	Checksum  Checksum
+	Modified  time.Time
+	Owner     string // the name of the key that wrote it
+	PartCount int    // 0 if it was not uploaded in parts
+	Meta      Meta
+	Parts     []Part // one, if it was not uploaded in parts
+}
+
+// Upload is a multipart upload that is neither completed nor aborted.
+type Upload struct {
+	Key      string
+	ID       string
+	Started  time.Time
+	Owner    string
+	Meta     Meta
+	Checksum Checksum // without Sum
+}

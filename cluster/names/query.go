@@ -1,0 +1,137 @@
+package names
+
+import (
+	"time"
+
+	"weedd/volume"
+)
+
+// Query is one question to the names. Exactly one of its pointers is set.
+type Query struct {
+	Caller Caller
+	Bucket BucketRef
+
+	// Secret asks for the key with this access key, and CORS for Bucket.CORS. Neither needs a
+	// right: the gateway asks them for itself.
+	Secret *string
+	CORS   *struct{}
+
+	GetBucket   *Right // the right that the caller must have, by grant or by ACL
+	ListBuckets *Page  // those on which the caller has a right, without their CORS rules
+	GetObject   *GetObject
+	GetBlobs    *GetBlobs
+	ListObjects *Page
+	GetUpload   *UploadRef // needs the right to write
+	ListUploads *ListUploads
+	ListParts   *ListParts
+
+	// Only admins ask these.
+	ListKeys *struct{} // without secrets
+	Summary  *struct{}
+	Garbage  *GarbagePage
+	Unnamed  *Unnamed
+	BlobRows *BlobRows
+}
+
+// Answer is the answer to a query. Bucket is set for each query that names one; only GetBucket
+// and CORS get its grants, tags and CORS rules.
+type Answer struct {
+	Bucket *Bucket
+
+	Key      *Key     // of Secret
+	Keys     []Key    // of ListKeys
+	Buckets  []Bucket // of ListBuckets
+	Object   *Object  // of GetObject
+	Blobs    [][]Blob // of GetBlobs, for each content; of GetObject, for the first parts
+	Objects  []Object // of ListObjects
+	Prefixes []string // of ListObjects and ListUploads
+	Upload   *Upload  // of GetUpload and ListParts
+	Uploads  []Upload // of ListUploads
+	Parts    []Part   // of ListParts
+	More     bool     // the listing goes on after the greatest key or prefix of this page
+
+	Summary  *Summary     // of Summary, Unnamed and BlobRows
+	Garbage  []Garbage    // of Garbage
+	Unnamed  []volume.Key // of Unnamed
+	BlobRows []BlobRow    // of BlobRows
+}
+
+// Page selects a page of a listing.
+type Page struct {
+	Prefix, Delimiter string
+	After             string // a key, or a common prefix whose keys are skipped too
+	Limit             int    // of keys and prefixes together, at most MaxPage
+}
+
+// GetObject asks for an object.
+type GetObject struct {
+	Key   string
+	Blobs bool  // also the blobs of its first parts, as many as fit a small answer
+	Needs Right // 0 to read it, which its ACL may allow; else the right on the bucket
+}
+
+// GetBlobs asks for the blobs of contents that GetObject has named, even if they are garbage by
+// now. It needs no right. A content that is gone is an InternalError.
+type GetBlobs struct {
+	Contents []ContentID
+}
+
+// ListUploads asks for a page of the open uploads.
+type ListUploads struct {
+	Page    Page
+	AfterID string // with Page.After: that key's later uploads are listed too
+}
+
+// ListParts asks for a page of the parts of an upload.
+type ListParts struct {
+	Upload       UploadRef
+	After, Limit int
+}
+
+// Summary describes the whole store. It costs the same whatever is stored.
+type Summary struct {
+	Store         string
+	Index         uint64 // of the last entry applied
+	Now           time.Time
+	Buckets, Keys int64
+	Usage         Usage
+	Garbage       int64     // contents
+	GarbageBytes  int64     // in these
+	OldestGarbage time.Time // zero without garbage
+	Floor         volume.Key
+	Spared        volume.Key // see Recovered; 0 for none
+	Holds         int
+}
+
+// GarbagePage asks for garbage that no hold keeps, the oldest first.
+type GarbagePage struct {
+	MinAge time.Duration // by the store's time
+	After  GarbageRef
+	Limit  int
+}
+
+// Garbage is a content that has lost its name. It never gets one again (rule N5).
+type Garbage struct {
+	Ref   GarbageRef
+	Blobs []Blob
+}
+
+// Unnamed asks which of a volume's keys have no row. Those among them that are below
+// Summary.Floor, and not below Summary.Spared, are orphans (rule N6).
+type Unnamed struct {
+	Volume volume.ID
+	Keys   []volume.Key
+}
+
+// BlobRows asks for a page of all blobs that have a row, by volume and key.
+type BlobRows struct {
+	After volume.FileID
+	Limit int
+}
+
+// BlobRow is a blob with its owner.
+type BlobRow struct {
+	Blob        Blob
+	Content     ContentID
+	Bucket, Key string // of the object or the upload; "" for garbage
+}

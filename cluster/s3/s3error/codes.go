@@ -1,0 +1,95 @@
+package s3error
+
+// The codes. NoSuchEntity and EntityAlreadyExists are about access keys.
+const (
+	AccessControlListNotSupported        Code = "AccessControlListNotSupported"
+	AccessDenied                         Code = "AccessDenied"
+	AccessForbidden                      Code = "AccessForbidden"
+	AuthorizationHeaderMalformed         Code = "AuthorizationHeaderMalformed"
+	AuthorizationQueryParametersError    Code = "AuthorizationQueryParametersError"
+	BadDigest                            Code = "BadDigest"
+	BadRequest                           Code = "BadRequest"
+	BucketAlreadyExists                  Code = "BucketAlreadyExists"
+	BucketAlreadyOwnedByYou              Code = "BucketAlreadyOwnedByYou"
+	BucketNotEmpty                       Code = "BucketNotEmpty"
+	ConditionalRequestConflict           Code = "ConditionalRequestConflict"
+	EntityAlreadyExists                  Code = "EntityAlreadyExists"
+	EntityTooLarge                       Code = "EntityTooLarge"
+	EntityTooSmall                       Code = "EntityTooSmall"
+	IncompleteBody                       Code = "IncompleteBody"
+	IncorrectNumberOfFilesInPostRequest  Code = "IncorrectNumberOfFilesInPostRequest"
+	InsufficientStorage                  Code = "InsufficientStorage"
+	InternalError                        Code = "InternalError"
+	InvalidAccessKeyID                   Code = "InvalidAccessKeyId"
+	InvalidArgument                      Code = "InvalidArgument"
+	InvalidBucketName                    Code = "InvalidBucketName"
+	InvalidDigest                        Code = "InvalidDigest"
+	InvalidPart                          Code = "InvalidPart"
+	InvalidPartNumber                    Code = "InvalidPartNumber"
+	InvalidPartOrder                     Code = "InvalidPartOrder"
+	InvalidPolicyDocument                Code = "InvalidPolicyDocument"
+	InvalidRange                         Code = "InvalidRange"
+	InvalidRequest                       Code = "InvalidRequest"
+	InvalidStorageClass                  Code = "InvalidStorageClass"
+	InvalidTag                           Code = "InvalidTag"
+	InvalidToken                         Code = "InvalidToken"
+	InvalidURI                           Code = "InvalidURI"
+	KeyTooLongError                      Code = "KeyTooLongError"
+	MalformedACLError                    Code = "MalformedACLError"
+	MalformedPOSTRequest                 Code = "MalformedPOSTRequest"
+	MalformedTrailerError                Code = "MalformedTrailerError"
+	MalformedXML                         Code = "MalformedXML"
+	MaxMessageLengthExceeded             Code = "MaxMessageLengthExceeded"
+	MaxPostPreDataLengthExceededError    Code = "MaxPostPreDataLengthExceededError"
+	MetadataTooLarge                     Code = "MetadataTooLarge"
+	MethodNotAllowed                     Code = "MethodNotAllowed"
+	MissingContentLength                 Code = "MissingContentLength"
+	NoSuchBucket                         Code = "NoSuchBucket"
+	NoSuchBucketPolicy                   Code = "NoSuchBucketPolicy"
+	NoSuchCORSConfiguration              Code = "NoSuchCORSConfiguration"
+	NoSuchEntity                         Code = "NoSuchEntity"
+	NoSuchKey                            Code = "NoSuchKey"
+	NoSuchLifecycleConfiguration         Code = "NoSuchLifecycleConfiguration"
+	NoSuchTagSet                         Code = "NoSuchTagSet"
+	NoSuchUpload                         Code = "NoSuchUpload"
+	NoSuchVersion                        Code = "NoSuchVersion"
+	NotImplemented                       Code = "NotImplemented"
+	ObjectLockConfigurationNotFoundError Code = "ObjectLockConfigurationNotFoundError"
+	PreconditionFailed                   Code = "PreconditionFailed"
+	RequestTimeTooSkewed                 Code = "RequestTimeTooSkewed"
+	RequestTimeout                       Code = "RequestTimeout"
+	ServiceUnavailable                   Code = "ServiceUnavailable"
+	SignatureDoesNotMatch                Code = "SignatureDoesNotMatch"
+	SlowDown                             Code = "SlowDown"
+	TooManyBuckets                       Code = "TooManyBuckets"
+	XAmzContentSHA256Mismatch            Code = "XAmzContentSHA256Mismatch"
+)
+
+// Status returns the HTTP status that goes with c.
+func (c Code) Status() int {
+	switch c {
+	case AccessDenied, AccessForbidden, InvalidAccessKeyID, RequestTimeTooSkewed, SignatureDoesNotMatch:
+		return 403
+	case NoSuchBucket, NoSuchBucketPolicy, NoSuchCORSConfiguration, NoSuchEntity, NoSuchKey, NoSuchLifecycleConfiguration, NoSuchTagSet, NoSuchUpload, NoSuchVersion, ObjectLockConfigurationNotFoundError:
+		return 404
+	case MethodNotAllowed:
+		return 405
+	case BucketAlreadyExists, BucketAlreadyOwnedByYou, BucketNotEmpty, ConditionalRequestConflict, EntityAlreadyExists:
+		return 409
+	case MissingContentLength:
+		return 411
+	case PreconditionFailed:
+		return 412
+	case InvalidPartNumber, InvalidRange:
+		return 416
+	case InternalError:
+		return 500
+	case NotImplemented:
+		return 501
+	case ServiceUnavailable, SlowDown:
+		return 503
+	case InsufficientStorage:
+		return 507
+	}
+	return 400
+}
