@@ -3,6 +3,7 @@ package blobs
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"weedd/cluster/names"
@@ -12,7 +13,8 @@ import (
 type Store interface {
 	// Write stores the size bytes of r, a few blobs at a time, and reads r to its end. With a size
 	// of -1 the length is not known. All blobs are durable when it returns (rule N1). If it fails,
-	// it discards what it has stored; an error of r is returned as it is.
+	// it discards what it has stored; an error of r is returned as it is. If r has less than size
+	// the error is io.ErrUnexpectedEOF, and if it has more, ErrTooLong.
 	Write(ctx context.Context, origin Origin, r io.Reader, size int64) ([]names.Blob, error)
 	// Discard deletes, in the background, blobs that were never put into a command (rule N4).
 	Discard([]names.Blob)
@@ -20,6 +22,9 @@ type Store interface {
 	// fails, also in the middle of a blob. A missing blob is an error.
 	Read(ctx context.Context, w io.Writer, blobs []names.Blob, offset, length int64) error
 }
+
+// ErrTooLong says that a reader had more bytes than its stated size.
+var ErrTooLong = errors.New("the body is longer than its stated size")
 
 // Origin is recorded in each blob, with the blob's offset, so that objects can be salvaged
 // without their names.
