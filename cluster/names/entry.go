@@ -1,6 +1,12 @@
 package names
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+)
 
 // Entry is one entry of the log: all commands that waited when the leader made it.
 type Entry struct {
@@ -9,4 +15,24 @@ type Entry struct {
 	// the greatest of these.
 	Now      time.Time
 	Commands []Command
+}
+
+// Outcome is the answer to one command of an entry.
+type Outcome struct {
+	Result  Result
+	Refusal *s3error.Error
+	// Unknown means that the command is older than the results that the store remembers. This
+	// attempt has changed nothing, but an earlier one may have (rule N3).
+	Unknown bool
+}
+
+// Err returns the error that Store.Do gives for o, or nil.
+func (o Outcome) Err() error {
+	switch {
+	case o.Unknown:
+		return fmt.Errorf("%w: the names no longer remember whether this request was carried out", volume.ErrOutcomeUnknown)
+	case o.Refusal != nil:
+		return o.Refusal
+	}
+	return nil
 }

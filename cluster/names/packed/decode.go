@@ -1,0 +1,163 @@
+package packed
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+)
+
+// ErrUnknownField means that a newer build has written the bytes, unless they are damaged.
+var ErrUnknownField = errors.New("a field is unknown to this build of weedd; upgrade it")
+
+var (
+	errShort     = errors.New("the bytes end early")
+	errMalformed = errors.New("the bytes are malformed")
+)
+
+// Decode replaces *v by the value that all of b encodes. The value shares no memory with b.
+func Decode[T any](b []byte, v *T) error {
+	rest, err := DecodePrefix(b, v)
+	if err == nil && len(rest) > 0 {
+		return fmt.Errorf("%d bytes follow the end of a %T", len(rest), *v)
+	}
+	return err
+}
+
+// DecodePrefix replaces *v by the value at the start of b, and returns the bytes after it.
+func DecodePrefix[T any](b []byte, v *T) (rest []byte, err error) {
+	*v = *new(T)
+	d := decoder{rest: b}
+	d.value(reflect.ValueOf(v).Elem())
+	if d.err != nil {
+		return nil, fmt.Errorf("decode %T: %w", *v, d.err)
+	}
+	return d.rest, nil
+}
+
+// decoder consumes bytes. After its first error it yields only zeros.
+type decoder struct {
+	rest []byte
+	err  error
+}
+
+func (d *decoder) require(ok bool, err error) {
+	if !ok && d.err == nil {
+		d.rest, d.err = nil, err
+	}
+}
+
+func (d *decoder) unsigned() uint64 {
+	x, n := binary.Uvarint(d.rest)
+	d.require(n != 0, errShort)
+	d.require(n == 1 || n > 1 && d.rest[n-1] != 0, errMalformed)
+	if d.err != nil {
+		return 0
+	}
+	d.rest = d.rest[n:]
+	return x
+}
+
+func (d *decoder) signed() int64 {
+	x := d.unsigned()
+	return int64(x>>1) ^ -int64(x&1)
+}
+
+// length reads a count of things, each of which needs at least one byte.
+func (d *decoder) length() int {
+	n := d.unsigned()
+	if d.require(n <= uint64(len(d.rest)), errShort); d.err != nil {
+		return 0
+	}
+	return int(n)
+}
+
+func (d *decoder) bytes(n int) []byte {
+	if d.require(n <= len(d.rest), errShort); d.err != nil {
+		return nil
+	}
+	b := d.rest[:n]
+	d.rest = d.rest[n:]
+	return b
+}
+
+func (d *decoder) value(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Bool:
+		x := d.unsigned()
+		d.require(x <= 1, errMalformed)
+		v.SetBool(x == 1)
+	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
+		x := d.unsigned()
+		d.require(!v.OverflowUint(x), errMalformed)
+		v.SetUint(x)
+	case reflect.Int, reflect.Int64:
+		x := d.signed()
+		d.require(!v.OverflowInt(x), errMalformed)
+		v.SetInt(x)
+	case reflect.String:
+		v.SetString(string(d.bytes(d.length())))
+	case reflect.Array:
+		copy(v.Bytes(), d.bytes(v.Len()))
+	case reflect.Slice:
+		d.elements(v)
+	case reflect.Map:
+		d.pairs(v)
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		d.value(v.Elem())
+	case reflect.Struct:
+		d.fields(v)
+	default:
+		panic("packed: no encoding for " + v.Type().String())
+	}
+}
+
+func (d *decoder) elements(v reflect.Value) {
+	n := d.length()
+	if isBytes(v) {
+		v.SetBytes(append([]byte(nil), d.bytes(n)...))
+		return
+	}
+	// The slice grows with what is decoded, so a wrong length allocates little.
+	v.Grow(min(n, 1024))
+	for i := 0; i < n && d.err == nil; i++ {
+		v.Grow(1)
+		v.SetLen(i + 1)
+		d.value(v.Index(i))
+	}
+}
+
+func (d *decoder) pairs(v reflect.Value) {
+	n := d.length()
+	if n > 0 {
+		v.Set(reflect.MakeMap(v.Type()))
+	}
+	var previous string
+	for i := 0; i < n && d.err == nil; i++ {
+		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		d.value(key)
+		d.value(value)
+		d.require(i == 0 || previous < key.String(), errMalformed)
+		previous = key.String()
+		v.SetMapIndex(key, value)
+	}
+}
+
+func (d *decoder) fields(v reflect.Value) {
+	if t, ok := reflect.TypeAssert[*time.Time](v.Addr()); ok {
+		seconds, nanoseconds := d.signed(), d.unsigned()
+		d.require(nanoseconds < 1e9, errMalformed)
+		*t = time.Unix(seconds, int64(nanoseconds)).UTC()
+		return
+	}
+	present := d.unsigned()
+	d.require(present>>v.NumField() == 0, ErrUnknownField)
+	for i := 0; present>>i != 0 && d.err == nil; i++ {
+		if present>>i&1 == 1 {
+			d.value(v.Field(i))
+			d.require(!isEmpty(v.Field(i)), errMalformed)
+		}
+	}
+}
