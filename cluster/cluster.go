@@ -105,6 +105,9 @@ type Node struct {
 	PublicURL  string // host:port of volume HTTP to give to clients
 	DataCenter string
 	Rack       string
+	S3HTTP     string // host:port at which it serves S3; "" without the section [s3]
+	NamesID    string // its raft id among the names of S3; "" while it has none
+	Founding   uint64 // of the names, to which NamesID belongs
 	Stranger   string // a host whose gossip it receives, but with another cluster key or none; "" for no such host
 	Denied     string // a host whose deletes over gRPC it has refused lately; "" for no such host
 	Alive      bool   // set by the receiver: gossip does not suspect the node of being dead

@@ -6,7 +6,7 @@
 // no clock, no random numbers and no map order; whoever proposes a command puts such values
 // into it.
 //
-// Apply also enforces the safety rules R1, R6, R7, R8, R9, R13, R17, R19, R23 and R27 on the
+// Apply also enforces the safety rules R1, R6, R7, R8, R9, R13, R17, R19, R23, R27 and N10 on the
 // masters' side: it refuses a command that would break one, whoever proposes it. See
 // daemon/docs/MASTERS.md.
 package catalog
@@ -41,6 +41,7 @@ type Catalog struct {
 	inherited    Inherited
 	restoredFrom []string // sorted; other clusters whose backups were restored here
 	lives        []life   // sorted by volume
+	names        Names
 }
 
 // idRange is the ids From to To, both included.
@@ -121,6 +122,8 @@ type Command struct {
 
 	PrepareRestore *PrepareRestore `json:"prepare_restore,omitempty"`
 	Restore        *Restore        `json:"restore,omitempty"`
+
+	Names *NamesChange `json:"names,omitempty"`
 }
 
 // Found creates the cluster: it sets the cluster id, which never changes.
@@ -226,7 +229,7 @@ func Decode(b []byte) (Command, error) {
 	}
 	known := 0
 	for _, set := range []bool{cmd.Found != nil, cmd.Keys != nil, cmd.Grow != nil, cmd.Change != nil, cmd.Delete != nil, cmd.Adopt != nil, cmd.Drain != nil, cmd.Replicate != nil, cmd.TakeOver != nil,
-		cmd.PrepareRestore != nil, cmd.Restore != nil} {
+		cmd.PrepareRestore != nil, cmd.Restore != nil, cmd.Names != nil} {
 		if set {
 			known++
 		}
@@ -284,6 +287,8 @@ func (c *Catalog) Apply(cmd Command) (*Catalog, Result) {
 		res = next.prepareRestore(*cmd.PrepareRestore)
 	case cmd.Restore != nil:
 		res = next.restore(*cmd.Restore)
+	case cmd.Names != nil:
+		res = next.changeNames(*cmd.Names)
 	default:
 		res.Err = ErrNewer
 	}
@@ -559,11 +564,12 @@ type snapshot struct {
 	Inherited    Inherited     `json:"inherited,omitzero"`
 	RestoredFrom []string      `json:"restored_from,omitempty"`
 	Lives        []life        `json:"lives,omitempty"`
+	Names        Names         `json:"names,omitzero"`
 }
 
 // Write writes the catalog for Read.
 func (c *Catalog) Write(w io.Writer) error {
-	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited, c.restoredFrom, c.lives})
+	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited, c.restoredFrom, c.lives, c.names})
 	if err != nil {
 		return fmt.Errorf("write catalog snapshot: %w", err)
 	}
@@ -586,7 +592,7 @@ func Read(r io.Reader) (*Catalog, error) {
 	if err := s.check(); err != nil {
 		return nil, fmt.Errorf("read catalog snapshot: %w", err)
 	}
-	return &Catalog{uint8(s.Format), s.Cluster, s.Ceiling, s.MaxVolume, s.Deleted, s.Forgotten, s.Volumes, s.Drains, s.Waived, s.Replications, s.Inherited, s.RestoredFrom, s.Lives}, nil
+	return &Catalog{uint8(s.Format), s.Cluster, s.Ceiling, s.MaxVolume, s.Deleted, s.Forgotten, s.Volumes, s.Drains, s.Waived, s.Replications, s.Inherited, s.RestoredFrom, s.Lives, s.Names}, nil
 }
 
 // check refuses a snapshot that no commands can produce. A master that went on with it
@@ -608,5 +614,5 @@ func (s *snapshot) check() error {
 		}
 		last = e.Volume
 	}
-	return errors.Join(checkDrains(s.Drains), checkReplications(s.Replications), checkRestored(s.RestoredFrom, s.Lives))
+	return errors.Join(checkDrains(s.Drains), checkReplications(s.Replications), checkRestored(s.RestoredFrom, s.Lives), s.Names.check())
 }

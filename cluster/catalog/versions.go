@@ -38,6 +38,7 @@ var laterFeatures = []Feature{
 	{"change.changes.next.restoring", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Restoring != nil })},
 	{"change.changes.next.origin", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Origin != "" })},
 	{"change.changes.next.abandoned", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return len(e.Abandoned) > 0 })},
+	{"names", NamesVersion, "buckets and objects of S3", func(c Command) bool { return c.Names != nil }},
 }
 
 // RestoreVersion is the first protocol version whose masters and volume servers know restores.

@@ -103,6 +103,39 @@ func (g *Group) promote(ctx context.Context, m Member, index uint64) error {
 	if err := g.awaitCaughtUp(ctx, m.RaftID, index); err != nil {
 		return fmt.Errorf("wait for %s at %s to catch up: %w", m.RaftID, m.Addr, err)
 	}
+	return g.addVoter(ctx, m)
+}
+
+// Join adds m without a vote, or gives a member its new address. It does not wait for m. Only the
+// leader can do it.
+func (g *Group) Join(ctx context.Context, m Member) error {
+	done, err := g.addJoining(m)
+	if err == nil {
+		defer done()
+		_, err = g.changeMembership(ctx, func() raft.IndexFuture { // a voter keeps its vote
+			return g.raft.AddNonvoter(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr), 0, queueTimeout)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("admit %s at %s: %w", m.RaftID, m.Addr, err)
+	}
+	return nil
+}
+
+// Promote gives a member its vote if it gets the whole present log within maxLag, and reports
+// whether it did. A voter that is further behind would delay commits as soon as another one fails.
+func (g *Group) Promote(ctx context.Context, m Member, maxLag time.Duration) (bool, error) {
+	g.transport.progress.forget(m.RaftID) // what it acknowledged earlier does not show that it still runs
+	short, cancel := context.WithTimeout(ctx, maxLag)
+	defer cancel()
+	if g.awaitCaughtUp(short, m.RaftID, g.raft.LastIndex()) != nil {
+		return false, ctx.Err()
+	}
+	err := g.addVoter(ctx, m)
+	return err == nil, err
+}
+
+func (g *Group) addVoter(ctx context.Context, m Member) error {
 	_, err := g.changeMembership(ctx, func() raft.IndexFuture {
 		return g.raft.AddVoter(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr), 0, queueTimeout)
 	})

@@ -3,6 +3,7 @@ package gossip
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"net"
 	"strings"
 
@@ -36,6 +37,8 @@ const longestID = 40
 //	a host with another key, if there is room              text
 //	gRPC ports of master and volume server, 0 for none     uvarints
 //	a host whose deletes are refused, if there is room     text
+//	S3's address, the raft id among the names              texts; only if it has either
+//	the founding of the names                              uvarint; likewise
 //
 // A text is preceded by its length, as a uvarint. Addresses on the host of the gossip address omit
 // the host. A public URL equal to the volume HTTP address is "=".
@@ -59,27 +62,51 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	}
 	host, _, _ := net.SplitHostPort(n.Gossip)
 	for _, addr := range []string{n.Internal, n.MasterHTTP, n.VolumeHTTP, public} {
-		if h, port, err := net.SplitHostPort(addr); err == nil && h == host {
-			addr = ":" + port
-		}
-		b = appendText(b, addr)
+		b = appendText(b, shortAddr(addr, host))
 	}
 	for _, s := range []string{n.ClusterID, n.RaftID, n.DataCenter, n.Rack} {
 		b = appendText(b, s)
 	}
 	ports := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(n.MasterGRPC)), uint64(n.VolumeGRPC))
-	if least := len(b) + 1 + len(ports); least > maxMeta {
+	var names []byte
+	if n.S3HTTP != "" || n.NamesID != "" {
+		names = binary.AppendUvarint(appendText(appendText(nil, shortAddr(n.S3HTTP, host)), n.NamesID), n.Founding)
+	}
+	least := len(b) + 1 + len(ports)
+	if names != nil {
+		least += 1 + len(names)
+	}
+	if least > maxMeta {
 		return nil, fmt.Errorf("%w: this node's gossip metadata takes %d bytes, but the limit is %d; shorten data_center (%d), rack (%d) or public_url (%d)",
 			volume.ErrTooLarge, least, maxMeta, len(n.DataCenter), len(n.Rack), len(n.PublicURL))
 	}
-	if len(b)+len(appendText(nil, n.Stranger))+len(ports) > maxMeta {
+	if least-1+len(appendText(nil, n.Stranger)) > maxMeta {
 		n.Stranger = ""
 	}
 	b = append(appendText(b, n.Stranger), ports...)
-	if len(b)+len(appendText(nil, n.Denied)) > maxMeta {
-		return b, nil
+	if len(b)+len(appendText(nil, n.Denied))+len(names) > maxMeta {
+		if names == nil {
+			return b, nil
+		}
+		n.Denied = ""
 	}
-	return appendText(b, n.Denied), nil
+	return append(appendText(b, n.Denied), names...), nil
+}
+
+// shortAddr leaves host out of an address on that host.
+func shortAddr(addr, host string) string {
+	if h, port, err := net.SplitHostPort(addr); err == nil && h == host {
+		return ":" + port
+	}
+	return addr
+}
+
+// fullAddr undoes shortAddr.
+func fullAddr(addr, host string) string {
+	if port, short := strings.CutPrefix(addr, ":"); short {
+		return net.JoinHostPort(host, port)
+	}
+	return addr
 }
 
 // withLongestFields returns n with the longest ids and ports that it may get later.
@@ -91,6 +118,9 @@ func withLongestFields(n cluster.Node) cluster.Node {
 	}
 	if len(n.RaftID) < longestID && n.Roles&cluster.RoleMaster != 0 {
 		n.RaftID = long
+	}
+	if n.S3HTTP != "" {
+		n.NamesID, n.Founding = long, math.MaxUint64
 	}
 	return n
 }
@@ -137,10 +167,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	n.Expect = int(r.number() & 0xffff)
 	host, _, _ := net.SplitHostPort(gossipAddr)
 	for _, addr := range []*string{&n.Internal, &n.MasterHTTP, &n.VolumeHTTP, &n.PublicURL} {
-		*addr = r.text()
-		if port, short := strings.CutPrefix(*addr, ":"); short {
-			*addr = net.JoinHostPort(host, port)
-		}
+		*addr = fullAddr(r.text(), host)
 	}
 	if n.PublicURL == "=" {
 		n.PublicURL = n.VolumeHTTP
@@ -159,6 +186,9 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	}
 	if len(r.b) > 0 { // else it comes from an older build, or there was no room
 		n.Denied = r.text()
+	}
+	if len(r.b) > 0 { // else it has no part in S3
+		n.S3HTTP, n.NamesID, n.Founding = fullAddr(r.text(), host), r.text(), r.number()
 	}
 	return n, started, nil
 }

@@ -56,6 +56,7 @@ type Port struct {
 	raft     *protoListener
 	grpc     *protoListener
 	http     *protoListener
+	names    atomic.Pointer[protoListener] // nil before ListenNames
 	ctx      context.Context
 	stop     context.CancelFunc
 	limit    atomic.Pointer[func(net.Conn) bool]
@@ -99,6 +100,16 @@ func (p *Port) GRPC() net.Listener { return p.grpc }
 // other nodes.
 func (p *Port) HTTP() net.Listener { return p.http }
 
+// ListenNames returns a new listener for ProtoNames connections, in place of the last one. Such
+// connections are refused while none is open.
+func (p *Port) ListenNames() net.Listener {
+	l := newProtoListener(p.Addr())
+	if last := p.names.Swap(l); last != nil {
+		last.Close()
+	}
+	return l
+}
+
 // Close stops listening and ends handshakes in progress. Accepted connections stay open;
 // they belong to their users. It may be called twice.
 func (p *Port) Close() error {
@@ -107,6 +118,9 @@ func (p *Port) Close() error {
 	p.raft.Close()
 	p.grpc.Close()
 	p.http.Close()
+	if l := p.names.Load(); l != nil {
+		l.Close()
+	}
 	p.wg.Wait()
 	if err != nil && !errors.Is(err, net.ErrClosed) {
 		return fmt.Errorf("close internal port: %w", err)
@@ -187,7 +201,10 @@ func (p *Port) handshake(conn *tls.Conn) {
 		to = p.grpc
 	case ProtoHTTP:
 		to = p.http
-	default: // no ALPN at all; a wrong one fails the handshake
+	case ProtoNames:
+		to = p.names.Load()
+	}
+	if to == nil { // no names here, or no ALPN at all; a wrong one fails the handshake
 		conn.Close()
 		return
 	}

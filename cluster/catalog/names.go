@@ -1,0 +1,111 @@
+package catalog
+
+import (
+	"fmt"
+	"math"
+
+	"weedd/volume"
+)
+
+// NamesVersion is the first protocol version whose masters know the names of S3, and whose volume
+// servers know the reserved collection.
+const NamesVersion = 3
+
+// Names says which raft group holds the names of S3. The zero value means that there has never
+// been one.
+type Names struct {
+	// Store is the id of the store; "" while there is none.
+	Store string `json:"store,omitempty"`
+	// Founding rises with each founding and recovery. State with another number is never served.
+	Founding uint64 `json:"founding,omitempty"`
+	// Founder is the master with which this founding began.
+	Founder volume.NodeID `json:"founder,omitempty"`
+	// Opened says that the store may hold names. It is then never founded again (rule N10).
+	Opened bool `json:"opened,omitempty"`
+	// Spare is a key above all that were given out before a recovery. The store is closed until it
+	// has recorded that key (rule N10); then Spare is 0.
+	Spare volume.Key `json:"spare,omitempty"`
+}
+
+// IsOpen reports whether the store may be served and swept.
+func (n Names) IsOpen() bool { return n.Opened && n.Spare == 0 }
+
+// Names returns what the catalog knows of the names of S3.
+func (c *Catalog) Names() Names { return c.names }
+
+// NamesStep is what a NamesChange does.
+type NamesStep string
+
+// The steps. Each but OpenNames begins a founding with a higher number.
+const (
+	FoundNames   NamesStep = "found"   // begins a new store, in place of one that was never opened
+	OpenNames    NamesStep = "open"    // lets the store be served
+	RecoverNames NamesStep = "recover" // continues with the names that the founder has
+	AbandonNames NamesStep = "abandon" // gives up the store, whose names an operator has declared lost
+)
+
+// NamesChange is one step in the life of the names.
+type NamesChange struct {
+	Step     NamesStep     `json:"step"`
+	Store    string        `json:"store,omitempty"`
+	Founding uint64        `json:"founding"`
+	Founder  volume.NodeID `json:"founder,omitempty"`
+	// Spared, with OpenNames, is the Names.Spare that the store has recorded.
+	Spared volume.Key `json:"spared,omitempty"`
+	// Floor, with OpenNames, is the store's floor. The store refuses lower keys, so the ceiling
+	// jumps above it if a takeover has left it below.
+	Floor volume.Key `json:"floor,omitempty"`
+}
+
+// changeNames checks a step against rule N10, and carries it out.
+func (c *Catalog) changeNames(cmd NamesChange) Result {
+	have := c.names
+	refuse := func(kind error, why string) Result {
+		return Result{Err: fmt.Errorf("%w: cannot %s the names: %s", kind, cmd.Step, why)}
+	}
+	next := Names{Store: cmd.Store, Founding: cmd.Founding, Founder: cmd.Founder}
+	switch {
+	case cmd.Step == OpenNames:
+		return c.openNames(cmd)
+	case cmd.Founding <= have.Founding:
+		return refuse(volume.ErrStale, fmt.Sprintf("founding %d does not follow %d", cmd.Founding, have.Founding))
+	case cmd.Step == AbandonNames && cmd.Store != have.Store:
+		return refuse(volume.ErrStale, fmt.Sprintf("the store is %q, not %q", have.Store, cmd.Store))
+	case cmd.Step == AbandonNames:
+		next = Names{Founding: cmd.Founding}
+	case cmd.Store == "" || cmd.Founder == "":
+		return refuse(volume.ErrBadRequest, "the store or its founder is missing")
+	case cmd.Step == FoundNames && have.Opened:
+		return refuse(volume.ErrExists, fmt.Sprintf("store %s has been opened (rule N10)", have.Store))
+	case cmd.Step == FoundNames:
+	case cmd.Step == RecoverNames && have.Opened && cmd.Store != have.Store:
+		return refuse(volume.ErrExists, fmt.Sprintf("the cluster has store %s, not %s", have.Store, cmd.Store))
+	case cmd.Step == RecoverNames:
+		next.Opened, next.Spare = true, c.ceiling
+	default:
+		return refuse(volume.ErrBadRequest, "no such step")
+	}
+	c.names = next
+	return Result{}
+}
+
+// openNames opens the present founding.
+func (c *Catalog) openNames(cmd NamesChange) Result {
+	have := c.names
+	if have.Store == "" || cmd.Store != have.Store || cmd.Founding != have.Founding || cmd.Spared != have.Spare {
+		return Result{Err: fmt.Errorf("%w: cannot open the names: founding %d of store %q has been overtaken", volume.ErrStale, cmd.Founding, cmd.Store)}
+	}
+	if cmd.Floor > c.ceiling && cmd.Floor < math.MaxUint64-keysAhead {
+		c.ceiling = cmd.Floor + keysAhead
+	}
+	c.names.Opened, c.names.Spare = true, 0
+	return Result{}
+}
+
+// check refuses names that no commands can produce.
+func (n Names) check() error {
+	if n.Store == "" && n != (Names{Founding: n.Founding}) || n.Store != "" && (n.Founding == 0 || n.Founder == "") || n.Spare != 0 && !n.Opened {
+		return fmt.Errorf("invalid state of the names: %+v", n)
+	}
+	return nil
+}
