@@ -35,7 +35,7 @@ type Form string
 
 // The forms. Without one, the masters' settings decide whether a volume is coded.
 const (
-	FormShards Form = "shards" // code it as soon as possible; the form is cleared then
+	FormShards Form = "shards" // code it as soon as possible; the form is cleared once it is coded, or has failed
 	FormPlain  Form = "plain"  // do not code it; if it is in shards, restore whole copies
 )
 

@@ -178,7 +178,7 @@ func SetForm(v View, settings Settings, code CodeSettings, ids []volume.ID, undo
 		switch {
 		case undo:
 			desired.Form = volume.FormPlain
-		case e.Coding != nil && e.Coding.Stage != volume.CodingPlain:
+		case e.Coding != nil && e.Coding.Stage == volume.CodingDone:
 			desired.Form = "" // it is in shards already
 		default:
 			desired.Form = volume.FormShards
@@ -340,7 +340,7 @@ func (p *planner) planEncoding(vol *Volume, code CodeSettings) (s Step, blocker 
 		return s, noConversion{why: why, tooFewNodes: true}
 	}
 	d := p.draftOf(vol)
-	d.next.Form, d.next.Coding = "", &volume.Coding{Stage: volume.CodingBegun, End: r.Committed, Data: l.data, Parity: l.parity}
+	d.next.Coding = &volume.Coding{Stage: volume.CodingBegun, End: r.Committed, Data: l.data, Parity: l.parity}
 	for i, s := range l.nodes {
 		h, _, ok := e.Holder(s.ID)
 		if !ok {

@@ -110,7 +110,7 @@ func (d *draft) finishCodingStage() {
 	case volume.CodingBegun:
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
 			if r := d.vol.exactReport(h); r != nil && r.CodingErr != "" {
-				d.beginDecoding(fmt.Sprintf("node %s cannot create its shards: %s", h.Node, r.CodingErr))
+				d.giveUpCoding(fmt.Sprintf("node %s cannot create its shards: %s", h.Node, r.CodingErr))
 				return
 			}
 			if part := c.Shards(h.Copy); d.confirmedShards(h)&part != part {
@@ -118,6 +118,7 @@ func (d *draft) finishCodingStage() {
 			}
 		}
 		c.Stage = volume.CodingDone
+		d.endRequestForShards()
 		d.addReason("all its shards are complete")
 	case volume.CodingPlain:
 		var whole []volume.Holder
@@ -136,6 +137,21 @@ func (d *draft) finishCodingStage() {
 		}
 		d.next.InSync, d.next.Joining, d.next.Coding = whole, nil, nil
 		d.addReason("enough whole copies are rebuilt")
+	}
+}
+
+// endRequestForShards removes an operator's mark, which stays until the shards are complete. So a
+// conversion that was reversed begins again.
+func (d *draft) endRequestForShards() {
+	if d.next.Form == volume.FormShards {
+		d.next.Form = ""
+	}
+}
+
+// giveUpCoding reverses a conversion that would fail again at once.
+func (d *draft) giveUpCoding(why string) {
+	if d.beginDecoding(why) == "" {
+		d.endRequestForShards()
 	}
 }
 
@@ -467,7 +483,12 @@ func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 	case busy:
 		return
 	case s == nil && d.next.Coding.Stage == volume.CodingBegun:
-		d.beginDecoding(fmt.Sprintf("%s, and no other node can create its shards", d.whyShardsMove(h)))
+		why := fmt.Sprintf("%s, and no other node can create its shards", d.whyShardsMove(h))
+		if r := d.vol.exactReport(h); r != nil && r.State == volume.CopyFailed {
+			d.giveUpCoding(why)
+		} else {
+			d.beginDecoding(why)
+		}
 		return
 	case s == nil:
 		d.giveShardsToHolders(h, shards)

@@ -86,3 +86,34 @@ func TestDecodingDoesNotWaitForANodeThatIsDownAndDrained(t *testing.T) {
 	w.node(chosen.Node).Drain.Node = true
 	w.want("plain on 2")
 }
+
+// A conversion that an operator has asked for is reversed if a copy cannot go on. It begins again if
+// the cause can pass, as when a node has restarted while it created its copy.
+func TestARequestForShardsOutlivesAReversalWhoseCausePasses(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		hit  func(*world, volume.Holder)
+		want string
+	}{
+		"the new copy is lost":   {func(w *world, h volume.Holder) { delete(w.kept, h) }, "coded: 2 2 2"},
+		"the new copy fails":     {func(w *world, h volume.Holder) { w.kept[h].failed = true }, "plain on 2"},
+		"it cannot make a shard": {func(w *world, h volume.Holder) { w.kept[h].whyNot = "no holes" }, "plain on 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
+			w.setForm(volume.FormShards)
+			w.obey()
+			s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+			w.propose(s.Reason, *s.Change)
+			w.obey()
+			joining := w.entry().Joining[0]
+			c.hit(w, joining)
+			w.node(joining.Node).Blocked = []volume.ID{1} // for a moment it takes no new copy
+			w.until(func() bool { return w.entry().Coding == nil })
+			w.node(joining.Node).Blocked = nil
+			if w.want(c.want); w.entry().Form != "" {
+				w.fail("the volume is still marked %q", w.entry().Form)
+			}
+		})
+	}
+}
