@@ -1,0 +1,200 @@
+// Package signature proves that an S3 request comes unchanged from the holder of a key.
+//
+// A server takes three steps. Parse says which access key a request claims. Claim.Verify checks the
+// claim with that key's secret, which the caller has fetched in between. Claim.Body checks the
+// bytes as they are read. Every error is an *s3error.Error. Signer is the client's side.
+package signature
+
+import (
+	"crypto/hmac"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster/s3/s3error"
+)
+
+const (
+	maxSkew   = 15 * time.Minute
+	amzPrefix = "x-amz-"
+)
+
+// Claim is what a request says about its sender. It is not safe for concurrent use.
+type Claim struct {
+	// AccessKey is "" for an anonymous request.
+	AccessKey string
+	// Header has the request's headers, and the x-amz-* parameters of its query, which S3 treats
+	// as headers. A signature covers every x-amz-* in it but x-amz-content-sha256.
+	Header http.Header
+
+	signature string
+	texts     []string // what the client may have signed; the first is by the specification
+	canonical string   // the canonical request behind the first text, in version 4
+	scope     *scope   // nil in version 2
+	verified  bool
+	key       []byte // the signing key of version 4, once verified
+}
+
+// Parse returns the claim of r. It refuses what no secret could make valid, such as an expired
+// URL. hostBucket is the bucket that r's host names, or "" if the bucket is in the path.
+// The signature covers r.URL.Path as it is, so the caller must not clean it.
+func Parse(r *http.Request, hostBucket string, now time.Time) (*Claim, error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, s3error.New(s3error.InvalidURI, "The query cannot be parsed: %v.", err)
+	}
+	header, err := mergeQuery(r.Header, query)
+	if err != nil {
+		return nil, err
+	}
+	if err := refuseSessionToken(header); err != nil {
+		return nil, err
+	}
+	return request{r, query, header, hostBucket, now}.claim()
+}
+
+// request is an HTTP request with what Parse knows about it.
+type request struct {
+	*http.Request
+	query      url.Values
+	merged     http.Header // becomes Claim.Header
+	hostBucket string
+	now        time.Time
+}
+
+func (r request) claim() (*Claim, error) {
+	authorization := r.Header.Get("Authorization")
+	inURL4 := r.query.Has("X-Amz-Algorithm") || r.query.Has("X-Amz-Credential") || r.query.Has("X-Amz-Signature")
+	inURL2 := r.query.Has("AWSAccessKeyId") || r.query.Has("Signature")
+	switch {
+	case inURL4 && inURL2, authorization != "" && (inURL4 || inURL2), len(r.Header["Authorization"]) > 1:
+		return nil, s3error.New(s3error.InvalidArgument, "A request may have only one signature, in the Authorization header or in the query.")
+	case inURL4:
+		return r.urlClaim4()
+	case inURL2:
+		return r.urlClaim2()
+	case authorization == "":
+		return &Claim{Header: r.merged}, nil
+	}
+	scheme, rest, _ := strings.Cut(authorization, " ")
+	if scheme == "AWS" {
+		return r.headerClaim2(rest)
+	}
+	if err := checkAlgorithm(scheme, s3error.InvalidArgument); err != nil {
+		return nil, err
+	}
+	return r.headerClaim4(rest)
+}
+
+// Verify checks that the holder of secret made the claim. Its only error is SignatureDoesNotMatch,
+// after which it may be called with another secret. An anonymous claim always holds.
+func (c *Claim) Verify(secret string) error {
+	if c.AccessKey == "" {
+		return nil
+	}
+	key, sign := []byte(secret), sign2
+	if c.scope != nil {
+		key, sign = c.scope.signingKey(secret), sign4
+	}
+	c.key, c.verified = nil, false
+	for _, text := range c.texts {
+		// Anybody can sign with an empty secret, so none is valid.
+		if secret != "" && hmac.Equal([]byte(sign(key, text)), []byte(c.signature)) {
+			c.key, c.verified = key, true
+			return nil
+		}
+	}
+	err := s3error.New(s3error.SignatureDoesNotMatch, "The signature does not match the one that the server computed. Check the secret key, and that no proxy changes the host, the path or a signed header.").
+		With("AWSAccessKeyId", c.AccessKey).With("StringToSign", c.texts[0]).With("SignatureProvided", c.signature)
+	if c.canonical != "" {
+		return err.With("CanonicalRequest", c.canonical)
+	}
+	return err
+}
+
+// requireVerified keeps a caller that forgot Verify from reading a body.
+func (c *Claim) requireVerified() error {
+	if c.AccessKey != "" && !c.verified {
+		return s3error.New(s3error.InternalError, "The signature of the request has not been verified.")
+	}
+	return nil
+}
+
+// mergeQuery returns header with the x-amz-* parameters of query. It does not change header.
+func mergeQuery(header http.Header, query url.Values) (http.Header, error) {
+	merged := make(http.Header, len(header))
+	maps.Copy(merged, header)
+	for name, values := range query {
+		if !isAmz(name) || isSignatureParameter(name) {
+			continue
+		}
+		if len(values) > 1 || !ValidHeader(name, values[0]) {
+			return nil, s3error.New(s3error.InvalidArgument, "The parameter %.64q is repeated, or has a character that no header may have.", name)
+		}
+		if other := merged.Values(name); other != nil && !slices.Equal(other, values) {
+			return nil, s3error.New(s3error.InvalidArgument, "The request gives %.64q two different values.", name)
+		}
+		merged.Set(name, values[0])
+	}
+	return merged, nil
+}
+
+func isAmz(name string) bool {
+	return len(name) >= len(amzPrefix) && strings.EqualFold(name[:len(amzPrefix)], amzPrefix)
+}
+
+func isSignatureParameter(name string) bool {
+	switch strings.ToLower(name[len(amzPrefix):]) {
+	case "algorithm", "credential", "date", "expires", "signedheaders", "signature":
+		return true
+	}
+	return false
+}
+
+// ValidHeader reports whether HTTP can carry a header with this name and value.
+func ValidHeader(name, value string) bool {
+	badInName := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }
+	badInValue := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
+	return name != "" && !strings.ContainsFunc(name, badInName) && !strings.ContainsFunc(value, badInValue)
+}
+
+func refuseSessionToken(header http.Header) error {
+	if header.Get("X-Amz-Security-Token") != "" {
+		return s3error.New(s3error.InvalidToken, "Session tokens are not supported. Sign with an access key and its secret alone, and unset AWS_SESSION_TOKEN.")
+	}
+	return nil
+}
+
+// signingTime returns the time in the headers of r, which must be near the server's.
+func (r request) signingTime() (time.Time, error) {
+	text := r.Header.Get("X-Amz-Date")
+	if text == "" {
+		text = r.Header.Get("Date")
+	}
+	for _, layout := range []string{timeLayout, http.TimeFormat, time.RFC1123Z, "Mon, 02 Jan 2006 15:04:05 UTC"} {
+		t, err := time.Parse(layout, text)
+		if err != nil {
+			continue
+		}
+		if r.now.Sub(t).Abs() > maxSkew {
+			return t, s3error.New(s3error.RequestTimeTooSkewed, "The request was signed at %s, but the server's time is %s. The clocks may differ by %.0f minutes at most.", formatTime(t), formatTime(r.now), maxSkew.Minutes()).
+				With("RequestTime", text).With("ServerTime", formatTime(r.now))
+		}
+		return t, nil
+	}
+	return time.Time{}, s3error.New(s3error.AccessDenied, "A signed request needs a valid x-amz-date or Date header.")
+}
+
+func (r request) checkExpiry(expires time.Time) error {
+	if r.now.Before(expires) {
+		return nil
+	}
+	// Clients look for Amazon's first sentence.
+	return s3error.New(s3error.AccessDenied, "Request has expired. The URL was valid until %s, and the server's time is %s.", formatTime(expires), formatTime(r.now)).
+		With("Expires", formatTime(expires)).With("ServerTime", formatTime(r.now))
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

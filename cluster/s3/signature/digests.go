@@ -1,0 +1,132 @@
+package signature
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
+	"hash"
+	"net/http"
+	"strings"
+
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+)
+
+// digest is one hash of a payload, with the sum that the client gave. Either may be nil.
+type digest struct {
+	hash.Hash
+	want []byte
+}
+
+func (d digest) differs() bool { return d.want != nil && !bytes.Equal(d.Sum(nil), d.want) }
+
+// digests compares a payload with all the sums that a request gives for it.
+type digests struct {
+	md5, payload, checksum digest
+	algorithm              checksum.Algorithm
+	inTrailer              bool // the client's checksum follows the payload
+}
+
+// newDigests reads the sums in header. sent is header without what came from the query.
+func newDigests(header, sent http.Header, options BodyOptions) (*digests, error) {
+	d := &digests{md5: digest{Hash: md5.New()}}
+	if values := header.Values("Content-Md5"); len(values) > 0 {
+		want, err := base64.StdEncoding.DecodeString(values[0])
+		if err != nil || len(want) != md5.Size || len(values) > 1 {
+			return nil, s3error.New(s3error.InvalidDigest, "Content-MD5 must be the 16 bytes of an MD5 in base64.")
+		}
+		d.md5.want = want
+	}
+	if err := d.chooseChecksum(header, options); err != nil {
+		return nil, err
+	}
+	d.checksum.Hash = d.algorithm.New()
+	// Amazon's client for JavaScript signs a URL before it knows the body, and puts the checksum
+	// of no bytes into the query. That sum says nothing about the upload.
+	if d.checksum.want != nil && sent != nil && sent.Get(d.algorithm.Header()) == "" && !d.checksum.differs() {
+		d.checksum.want = nil
+	}
+	return d, nil
+}
+
+func (d *digests) chooseChecksum(header http.Header, options BodyOptions) error {
+	names := header.Values("X-Amz-Trailer")
+	d.inTrailer = len(names) > 0
+	named := ""
+	if !options.IgnoreChecksum {
+		names = append(checksumHeaders(header), names...)
+		named = header.Get("X-Amz-Sdk-Checksum-Algorithm")
+	}
+	switch {
+	case len(names) > 1:
+		return s3error.New(s3error.InvalidRequest, "A request may have only one x-amz-checksum-* header or trailer.")
+	case len(names) == 1:
+		var ok bool
+		if named, ok = strings.CutPrefix(strings.ToLower(names[0]), checksum.HeaderPrefix); !ok {
+			return s3error.New(s3error.InvalidRequest, "x-amz-trailer must name one x-amz-checksum-* trailer.")
+		}
+	case named == "":
+		d.algorithm = options.Algorithm
+		return nil
+	}
+	var ok bool
+	if d.algorithm, ok = checksum.Parse(named); !ok {
+		return s3error.New(s3error.InvalidRequest, "The checksum algorithm %.32q is not supported. Use one of %v.", named, checksum.Algorithms())
+	}
+	if options.Algorithm != "" && options.Algorithm != d.algorithm {
+		return s3error.New(s3error.InvalidRequest, "The upload was created with %s checksums, but this request has %s.", options.Algorithm, d.algorithm)
+	}
+	if len(names) == 0 || d.inTrailer {
+		return nil
+	}
+	return d.expectChecksum(strings.Join(header.Values(names[0]), ","))
+}
+
+// checksumHeaders returns the names of the headers that carry a checksum.
+func checksumHeaders(header http.Header) (names []string) {
+	for _, name := range amzNames(header) {
+		if rest, ok := strings.CutPrefix(name, checksum.HeaderPrefix); ok && rest != "algorithm" && rest != "mode" && rest != "type" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// trailerName returns the trailer that the request announces, or "".
+func (d *digests) trailerName() string {
+	if !d.inTrailer {
+		return ""
+	}
+	return d.algorithm.Header()
+}
+
+func (d *digests) expectChecksum(text string) error {
+	var ok bool
+	if d.checksum.want, ok = d.algorithm.Decode(text); !ok {
+		return s3error.New(s3error.BadDigest, "%s must be %d bytes in base64.", d.algorithm.Header(), d.algorithm.Size())
+	}
+	return nil
+}
+
+func (d *digests) write(p []byte) {
+	for _, h := range [...]hash.Hash{d.md5.Hash, d.payload.Hash, d.checksum.Hash} {
+		if h != nil {
+			h.Write(p)
+		}
+	}
+}
+
+func (d *digests) verify() error {
+	encode := base64.StdEncoding.EncodeToString
+	switch {
+	case d.payload.differs():
+		return s3error.New(s3error.XAmzContentSHA256Mismatch, "The SHA-256 of the body is not the one in x-amz-content-sha256.").
+			With("ClientComputedContentSHA256", hex.EncodeToString(d.payload.want)).With("S3ComputedContentSHA256", hex.EncodeToString(d.payload.Sum(nil)))
+	case d.md5.differs():
+		return s3error.New(s3error.BadDigest, "The MD5 of the body is %s, but Content-MD5 says %s.", encode(d.md5.Sum(nil)), encode(d.md5.want))
+	case d.checksum.differs():
+		return s3error.New(s3error.BadDigest, "The %s of the body is %s, but the request says %s.", d.algorithm, encode(d.checksum.Sum(nil)), encode(d.checksum.want))
+	}
+	return nil
+}
