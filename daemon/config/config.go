@@ -41,6 +41,7 @@ type Config struct {
 	Master   Master   `mapstructure:"master"` // ignored without the role
 	Volume   Volume   `mapstructure:"volume"` // ignored without the role
 	Limits   Limits   `mapstructure:"limits"`
+	S3       S3       `mapstructure:"s3"` // see HasS3
 }
 
 // Log says what is logged, to standard error.
@@ -213,6 +214,7 @@ func Default() Config {
 			Stop:         30 * time.Second,
 			Lane:         true,
 		},
+		S3: S3{GarbageAfter: 6 * time.Hour},
 	}
 }
 

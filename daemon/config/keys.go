@@ -41,6 +41,8 @@ var sections = []struct {
 	{"master", cluster.RoleMaster, "The master role: masters agree on which volumes exist, assign file ids and accept uploads at\n/submit.", false},
 	{"volume", cluster.RoleVolume, "The volume role: stores files in volumes and serves them.", false},
 	{"limits", 0, "Limits on the load that one daemon accepts. All keys are (live).", true},
+	// It is the last, so that its key http is an error, and no other role's port, while its header is a comment.
+	{s3Section, 0, "Buckets and objects by Amazon's S3 protocol. The section turns S3 on, even if it is empty, and so\ndoes any WEEDD_S3_ variable. Add it on all masters. They then keep the names of the objects, and\ncannot go back to a release without S3.", false},
 }
 
 const (
@@ -194,6 +196,13 @@ var keys = []key{
 		doc: "How long a planned stop waits for requests in flight."},
 	{name: "limits.lane", live: true, field: func(c *Config) any { return &c.Limits.Lane },
 		doc: "Serve simple requests to the public ports on a fast path. If false, they take the same, slower\npath as all other requests, which can help with debugging."},
+
+	{name: "s3.http", sample: "9000", optional: true, field: func(c *Config) any { return &c.S3.HTTP },
+		doc: "Port of the S3 API, or \"address:port\" to bind one address only. The default is 9000. 0 is the same\nas having no section. [tls], access.allow and [limits] apply as on master.http."},
+	{name: "s3.domains", sample: `["s3.example.org"]`, field: func(c *Config) any { return &c.S3.Domains },
+		doc: "Domains under which the host names the bucket, as in http://photos.s3.example.org:9000/cat.jpg.\nUnder any other host, the path names it: http://s3.example.org:9000/photos/cat.jpg."},
+	{name: "s3.garbage_after", min: int64(time.Second), max: int64(24 * time.Hour), field: func(c *Config) any { return &c.S3.GarbageAfter },
+		doc: "How long the bytes of a replaced or deleted object are kept for downloads that have begun. A\ndownload that takes longer is broken off. Use the same value on every master."},
 }
 
 // diskKeys are the keys of one [[volume.disks]].

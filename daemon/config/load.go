@@ -209,6 +209,7 @@ func (in *input) complete(cfg *Config) {
 		in.bad[key] = in.bad[key] || in.lines[key] == 0
 	}
 	in.checkSections(*cfg)
+	in.completeS3(cfg)
 	in.findCredentials(cfg)
 	local, err := in.Interfaces()
 	if err != nil {

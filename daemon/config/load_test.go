@@ -78,9 +78,9 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 			text: "repair_afer = \"1m\"\n" + both + "expct = 3\n",
 			want: []string{"weedd.toml:1: repair_afer: unknown key; did you mean master.repair_after?", "weedd.toml:6: volume.expct: unknown key; did you mean master.expect?"},
 		},
-		"a key that is in two other sections is shown both": {
+		"a key that is in several other sections is shown all": {
 			text: "http = 80\n" + both,
-			want: []string{"weedd.toml:1: http: unknown key; did you mean master.http or volume.http?"},
+			want: []string{"weedd.toml:1: http: unknown key; did you mean master.http or volume.http or s3.http?"},
 		},
 		"a key in capitals is unknown": {
 			text: both + "HTTP = 80\n",
@@ -104,7 +104,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 		},
 		"a section like no other is shown all": {
 			text: both + "[filer]\n",
-			want: []string{"weedd.toml:5: filer: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits"},
+			want: []string{"weedd.toml:5: filer: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits, s3"},
 		},
 		"a key twice": {
 			text: both + "http = 1\nhttp = 2\n",
@@ -306,7 +306,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 			want: []string{
 				"weedd.toml:1: roles: the role needs a section [volume]; add one, even if it is empty",
 				`weedd.toml:4: master.http: "= 5" is not a port; ports are numbers from 1 to 65535`,
-				"weedd.toml:5: nonsense: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits",
+				"weedd.toml:5: nonsense: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits, s3",
 			},
 		},
 		"members that are no addresses": {
@@ -434,6 +434,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"volume.disks":     {"/a,/b:ssd,/c:hdd:7,/d::0:/dir", []Disk{{Path: "/a"}, {Path: "/b", Type: "ssd"}, {Path: "/c", Max: 7}, {Path: "/d", Index: "/dir"}}},
 		"limits.file_size": {"1MiB", MiB}, "limits.in_flight": {"0B", Memory{}}, "limits.held_bytes": {"35%", Memory{Percent: 35}}, "limits.held_requests": {"7", 7},
 		"limits.hold": {"3s", 3 * time.Second}, "limits.stop": {"4s", 4 * time.Second}, "limits.lane": {"false", false},
+		"s3.http": {"9100", Listen{"", 9100}}, "s3.domains": {"a.example,b", []string{"a.example", "b"}}, "s3.garbage_after": {"1h", time.Hour},
 	}
 	seen := map[string]string{}
 	for _, k := range keys {

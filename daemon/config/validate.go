@@ -60,6 +60,7 @@ func (c *check) all() {
 	c.announcedNames()
 	if c.Has(cluster.RoleMaster) {
 		c.master()
+		c.s3()
 	}
 	if c.Has(cluster.RoleVolume) {
 		c.disks()
@@ -264,6 +265,9 @@ func (c *check) ports() {
 		add("volume.http", c.Volume.HTTP)
 		addGRPC("volume", c.Volume.HTTP, c.Volume.GRPC)
 		add("volume.public", c.Volume.Public)
+	}
+	if c.HasS3() {
+		add("s3.http", c.S3.HTTP)
 	}
 	for i, p := range ports {
 		for _, q := range ports[:i] {

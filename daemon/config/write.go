@@ -17,7 +17,7 @@ import (
 func (l Loaded) Write(w io.Writer) error {
 	var b bytes.Buffer
 	for _, sec := range sections {
-		if sec.role != 0 && !l.Has(sec.role) {
+		if sec.role != 0 && !l.Has(sec.role) || sec.name == s3Section && !l.HasS3() {
 			continue
 		}
 		if sec.name != "" {
@@ -64,7 +64,9 @@ func WriteDefault(w io.Writer) error {
 # Keys marked (live) change without a restart: edit the file, then send SIGHUP.
 `)
 	for _, sec := range sections {
-		if sec.name != "" {
+		if sec.name == s3Section { // the header alone would turn it on
+			fmt.Fprintf(&b, "\n%s#[%s]\n", comment(sec.doc), sec.name)
+		} else if sec.name != "" {
 			fmt.Fprintf(&b, "\n%s[%s]\n", comment(sec.doc), sec.name)
 		}
 		for _, k := range keys {

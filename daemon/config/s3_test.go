@@ -1,0 +1,47 @@
+package config
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func TestS3IsOnWhereItsSectionIs(t *testing.T) {
+	t.Parallel()
+	const master, volumeOnly = "roles = [\"master\"]\n[master]\n", "roles = [\"volume\"]\n[volume]\n"
+	for name, c := range map[string]struct{ file, env, addr, complaint string }{
+		"no section":              {file: master},
+		"an empty section":        {file: master + "[s3]\n", addr: "127.0.0.1:9000"},
+		"a port":                  {file: master + "[s3]\nhttp = 9100\n", addr: "127.0.0.1:9100"},
+		"a variable":              {file: master, env: "WEEDD_S3_DOMAINS=s3.example.org", addr: "127.0.0.1:9000"},
+		"a variable turns it off": {file: master + "[s3]\n", env: "WEEDD_S3_HTTP=0"},
+		"off without the role":    {file: volumeOnly, env: "WEEDD_S3_HTTP=0"},
+		"on without the role":     {file: volumeOnly + "[s3]\n", complaint: `weedd.toml:3: s3: only masters serve S3; add "master" to roles (line 1)`},
+		"the port of another":     {file: master + "http = 9000\n[s3]\n", complaint: "master.http: port 9000 is also used by s3.http (default)"},
+		"a wildcard":              {file: master + "[s3]\ndomains = [\"*.example.org\"]\n", complaint: `"*.example.org" is not a domain`},
+		"a leading dot":           {file: master + "[s3]\ndomains = [\".example.org\"]\n", complaint: "is not a domain"},
+		"an address":              {file: master + "[s3]\ndomains = [\"10.0.0.1\"]\n", complaint: "is not a domain"},
+	} {
+		l := onHost("127.0.0.1")
+		l.Env = []string{"WEEDD_ADDRESS=127.0.0.1", c.env}
+		got, err := l.Parse("weedd.toml", []byte(c.file))
+		if c.complaint != "" {
+			if err == nil || !strings.Contains(err.Error(), c.complaint) {
+				t.Errorf("%s: %v, want %s", name, err, c.complaint)
+			}
+			continue
+		}
+		if err != nil || got.S3Addr() != c.addr {
+			t.Errorf("%s: %q, %v, want %q", name, got.S3Addr(), err, c.addr)
+			continue
+		}
+		var shown strings.Builder
+		if err := got.Write(&shown); err != nil {
+			t.Fatal(err)
+		}
+		again, err := onHost("127.0.0.1").Parse("shown.toml", []byte(shown.String()))
+		if err != nil || !reflect.DeepEqual(again.S3, got.S3) {
+			t.Errorf("%s: what is shown loads as %+v, %v, want %+v", name, again.S3, err, got.S3)
+		}
+	}
+}
