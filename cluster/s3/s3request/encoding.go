@@ -1,0 +1,39 @@
+package s3request
+
+import (
+	"net/url"
+	"strings"
+
+	"weedd/cluster/s3/s3xml"
+)
+
+// KeyEncoding is how a listing writes keys and prefixes. XML cannot carry every key, so clients ask
+// for "url".
+type KeyEncoding string
+
+// KeyEncoding returns the parameter encoding-type.
+func (r *Request) KeyEncoding() (KeyEncoding, error) {
+	const name = "encoding-type"
+	if text := r.Query.Get(name); r.Query.Has(name) && text != "url" {
+		return "", InvalidArgument(name, text, `must be "url"`)
+	}
+	return KeyEncoding(r.Query.Get(name)), nil
+}
+
+// A space becomes %20, which every client decodes; not all of them know +.
+var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/")
+
+// Encode returns a key or a prefix as the listing has it.
+func (e KeyEncoding) Encode(key string) string {
+	if e == "" {
+		return key
+	}
+	return keyEscapes.Replace(url.QueryEscape(key))
+}
+
+// WritePrefixes adds the common prefixes to a listing.
+func (e KeyEncoding) WritePrefixes(d *s3xml.Document, prefixes []string) {
+	for _, p := range prefixes {
+		d.Open("CommonPrefixes").Text("Prefix", e.Encode(p)).Close()
+	}
+}

@@ -1,0 +1,125 @@
+// Package s3request is what the handlers of S3's operations have in common.
+package s3request
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+// Handler answers one operation. The gateway answers for an error, and drops the headers that the
+// handler has set. If the response has begun, the gateway breaks the connection instead.
+//
+// The gateway calls a handler again if the leader knows a newer secret of the caller, unless the
+// handler has begun the response or has called Request.Body.
+type Handler func(w http.ResponseWriter, r *Request) error
+
+// Request is a request whose signature is checked. The gateway has also checked the length and the
+// encoding of its key, and has refused the headers and parameters that weedd does not support.
+type Request struct {
+	HTTP        *http.Request // its body is unchecked; only a form is read from there
+	ID          string
+	Bucket, Key string // "" if the operation has none
+	Query       url.Values
+	Caller      names.Caller
+	CallerName  string // of its access key; "" if it is anonymous
+
+	// Claim is what the request says about its signature.
+	Claim *signature.Claim
+	// Authenticate sets Caller for a form, which has its signature in its body. verify checks
+	// that signature against a secret.
+	Authenticate func(accessKey string, verify func(secret string) error) error
+	// Explain returns what the client is told of an error, and logs what it is not told. It is
+	// for a handler that must send the error itself, inside a 200.
+	Explain func(error) *s3error.Error
+
+	streamed bool
+	document []byte // nil until it is read
+}
+
+// Context ends when the client has gone.
+func (r *Request) Context() context.Context { return r.HTTP.Context() }
+
+// Header returns the first value of a header.
+func (r *Request) Header(name string) string { return r.HTTP.Header.Get(name) }
+
+// BucketRef names the bucket of the request.
+func (r *Request) BucketRef() names.BucketRef { return names.BucketRef{Name: r.Bucket} }
+
+// ErrorDocument returns the document that tells the client of err.
+func (r *Request) ErrorDocument(err error) *s3xml.Document {
+	return s3xml.Error(r.Explain(err), r.HTTP.URL.EscapedPath(), r.ID)
+}
+
+// Body returns the body, which fails at its end unless its signatures and digests are right. The
+// first read sends "100 Continue".
+func (r *Request) Body(o signature.BodyOptions) (*signature.Body, error) {
+	r.streamed = true
+	return r.Claim.Body(r.HTTP, o)
+}
+
+// Repeatable reports whether another call of the handler would find the whole body.
+func (r *Request) Repeatable() bool { return !r.streamed || r.document != nil }
+
+// MaxSettingSize is the size of the largest ACL, set of tags or other setting, as XML.
+const MaxSettingSize = 64 << 10
+
+// Document returns a checked body of at most limit bytes. A handler with a limit above
+// MaxSettingSize checks the caller's right first, so that strangers cannot fill the memory.
+func (r *Request) Document(limit int64, o signature.BodyOptions) ([]byte, error) {
+	if r.document != nil {
+		return r.document, nil
+	}
+	body, err := r.Body(o)
+	if err != nil {
+		return nil, err
+	}
+	tooLong := s3error.New(s3error.MaxMessageLengthExceeded, "The XML of this operation may have at most %d bytes.", limit)
+	if body.Size() > limit {
+		return nil, tooLong
+	}
+	document, err := io.ReadAll(io.LimitReader(body, limit+1))
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(document)) > limit {
+		return nil, tooLong
+	}
+	r.document = document
+	return document, nil
+}
+
+// ReadXML decodes the Document into v.
+func (r *Request) ReadXML(v any, limit int64, o signature.BodyOptions) error {
+	document, err := r.Document(limit, o)
+	if err != nil {
+		return err
+	}
+	return s3xml.Decode(document, v)
+}
+
+// Int returns a parameter that is a number from 0 up, or absent if the query lacks it.
+func (r *Request) Int(name string, absent int) (int, error) {
+	text := r.Query.Get(name)
+	if text == "" {
+		return absent, nil
+	}
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err != nil {
+		return 0, InvalidArgument(name, text, "must be an integer between 0 and 2147483647")
+	}
+	return int(n), nil
+}
+
+// InvalidArgument returns the error for a parameter or a header. problem follows its name, as in
+// "must be a number".
+func InvalidArgument(name, value, problem string) *s3error.Error {
+	return s3error.New(s3error.InvalidArgument, "Argument %s %s.", name, problem).With("ArgumentName", name).With("ArgumentValue", value)
+}

@@ -1,0 +1,71 @@
+package s3request
+
+import (
+	"encoding/xml"
+	"net/url"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+// ParseTagHeader reads the tags of x-amz-tagging, which has the form of a query. The names check
+// their number and their text.
+func ParseTagHeader(header string) (tags []names.Pair, err error) {
+	for item := range strings.SplitSeq(header, "&") {
+		if item == "" {
+			continue
+		}
+		name, value, _ := strings.Cut(item, "=")
+		name, nameErr := url.QueryUnescape(name)
+		value, valueErr := url.QueryUnescape(value)
+		if nameErr != nil || valueErr != nil {
+			return nil, InvalidArgument("x-amz-tagging", header, "must be encoded like the query of a URL")
+		}
+		tags = append(tags, names.Pair{Name: name, Value: value})
+	}
+	return tags, nil
+}
+
+// ParseTags reads a document Tagging. The names check the number and the text of the tags.
+func ParseTags(document []byte) (tags []names.Pair, err error) {
+	var tagging struct {
+		XMLName xml.Name `xml:"Tagging"`
+		TagSet  *struct {
+			Tag []struct{ Key, Value *string }
+		}
+	}
+	if err := s3xml.Decode(document, &tagging); err != nil {
+		return nil, err
+	}
+	if tagging.TagSet == nil {
+		return nil, s3error.New(s3error.MalformedXML, "Tagging needs a TagSet.")
+	}
+	for _, tag := range tagging.TagSet.Tag {
+		if tag.Key == nil || tag.Value == nil {
+			return nil, s3error.New(s3error.MalformedXML, "Each Tag needs a Key and a Value.")
+		}
+		tags = append(tags, names.Pair{Name: *tag.Key, Value: *tag.Value})
+	}
+	return tags, nil
+}
+
+// ReadTags reads the tags in the body.
+func (r *Request) ReadTags() ([]names.Pair, error) {
+	document, err := r.Document(MaxSettingSize, signature.BodyOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return ParseTags(document)
+}
+
+// TagsDocument returns the document Tagging.
+func TagsDocument(tags []names.Pair) *s3xml.Document {
+	d := s3xml.New("Tagging").Open("TagSet")
+	for _, tag := range tags {
+		d.Open("Tag").Text("Key", tag.Name).Text("Value", tag.Value).Close()
+	}
+	return d
+}
