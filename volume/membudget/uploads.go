@@ -112,6 +112,7 @@ type UploadCharge struct {
 	ctx        context.Context // of the upload
 	source     uploadSource
 	background bool          // see AdmitBackground
+	continues  bool          // see AdmitPiece
 	gauge      *atomic.Int64 // shows the bytes held; nil for none
 	startedAt  time.Time
 	waited     time.Duration // time spent waiting for memory
@@ -142,6 +143,16 @@ func (b *Uploads) Admit(r *http.Request, maxInMemory int64, gauge *atomic.Int64)
 // forwards.
 func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error) {
 	return b.admit(ctx, fromNode, n+1, n+1, nil)
+}
+
+// AdmitPiece is Admit for one of the pieces in which a client's upload is stored. It waits for a buffer
+// of first bytes, which may grow to all. A piece that continues an upload waits until ctx ends.
+func (b *Uploads) AdmitPiece(ctx context.Context, first, all int64, continues bool) (*UploadCharge, error) {
+	c := &UploadCharge{budget: b, ctx: ctx, source: fromClient, continues: continues, startedAt: time.Now()}
+	if _, err := c.reserve(first, all, 0); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // AdmitBackground waits until there is memory for n bytes of a backup or a restore, and no upload
@@ -265,7 +276,7 @@ func (c *UploadCharge) reserve(next, all, read int64) (int64, error) {
 // hangs up.
 func (c *UploadCharge) awaitGrant(begun bool, hold time.Duration) (n int64, err error) {
 	var timeout <-chan time.Time
-	if !begun && c.source == fromClient && !c.background {
+	if !begun && c.source == fromClient && !c.background && !c.continues {
 		t := time.NewTimer(hold)
 		defer t.Stop()
 		timeout = t.C
