@@ -54,6 +54,9 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 	}
 	v, err := s.opts.Store.Served(id.Volume)
 	if err == nil {
+		if err := volume.CheckAccess(ctx, v.Spec().Collection); err != nil {
+			return nil, err
+		}
 		if reach := v.Health(); reach.Unreadable {
 			return nil, s.router.redirect(ctx, id.Volume, reach.Fenced)
 		}

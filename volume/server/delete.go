@@ -76,13 +76,13 @@ func (s *Server) deleteTogether(ctx context.Context, ids []volume.FileID, rule v
 	return out
 }
 
-// deleteInVolume deletes files of one volume, and returns the outcomes in their order.
+// deleteInVolume deletes files of one volume for weedd itself, and returns the outcomes in their order.
 func (s *Server) deleteInVolume(ctx context.Context, d volume.Deletions) []volume.Deleted {
 	at, out := make([]int, len(d.Files)), make([]volume.Deleted, len(d.Files))
 	for i := range at {
 		at[i] = i
 	}
-	s.deletePending(ctx, &pendingDeletions{d, at, out})
+	s.deletePending(volume.WithReservedAccess(ctx), &pendingDeletions{d, at, out})
 	return out
 }
 

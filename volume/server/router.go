@@ -287,6 +287,7 @@ func (rt *router) write(ctx context.Context, id volume.ID, do attempt) error {
 	fresh := false
 	for wait := retryMin; ; {
 		t, err := rt.findPrimary(ctx, id, fresh)
+		err = cmp.Or(volume.CheckAccess(ctx, t.entry.Spec.Collection), err)
 		if err == nil && t.entry.Restoring != nil {
 			if fresh { // that may take hours
 				return cmp.Or(unknown, replica.ErrRestoring(id))
