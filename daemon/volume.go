@@ -21,6 +21,7 @@ import (
 	"weedd/daemon/httpfront"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
+	"weedd/volume/blobpeer"
 	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/lister"
 	"weedd/volume/server"
@@ -47,6 +48,7 @@ type volumeRole struct {
 	remote       *volumepeer.Client
 	api          *volumehttp.API
 	bulk         bulkhttp.Node
+	reserved     blobpeer.Node // for S3's gateways
 }
 
 // minFree is how much space a disk keeps free: with less, no volume is created there.
@@ -106,7 +108,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	d.closers.push(v.server.Close)
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
-		Blobs: blobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
+		Blobs: volumeBlobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
 		Access: d.access, TLS: d.cfg.TLS.Cert != "", WrongKeyHosts: d.hostsWithOtherKey, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
@@ -114,7 +116,8 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	})
 	d.closers.push(v.api.Close)
 	v.bulk = localBulk{Logs: v.server.Logs(), Lists: lister.New(v.server, d.clock.Now)}
-	forPeers := bulkhttp.Handler{Log: d.log, Stopping: d.stopping}.Before(v.api.PeerHandler(), v.bulk)
+	v.reserved = blobpeer.Local{Volumes: v.server, Memory: v.api.ReadMemory()}
+	forPeers := bulkhttp.Handler{Log: d.log, Stopping: d.stopping}.Before(blobpeer.Handler(v.reserved, v.api.PeerHandler()), v.bulk)
 	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.PublicHandler(), false), d.newHTTPServer(forPeers, true)
 	v.startGRPC(d)
 }
@@ -154,8 +157,8 @@ func (d *Daemon) volumeLimits(cfg config.Config) volumehttp.Limits {
 	return volumehttp.Limits{File: int64(cfg.Limits.FileSize), Downloads: cfg.Limits.Downloads.Of(d.opts.Memory), Hold: cfg.Limits.Hold}
 }
 
-// blobs adapts the volume role to its public API.
-type blobs struct{ *server.Server }
+// volumeBlobs adapts the volume role to its public API.
+type volumeBlobs struct{ *server.Server }
 
 // scrubber lets the public API scrub volumes.
 type scrubber struct{ *server.Server }
@@ -167,7 +170,7 @@ func (b scrubber) Scrub(ids ...volume.ID) (int, error) { return b.ScrubNow(ids..
 func (b scrubber) ScrubProgress() any { return b.ScrubStatus() }
 
 // Status implements volumehttp.Blobs.
-func (b blobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
+func (b volumeBlobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
 
 // conns gives the RPC packages the pool of connections.
 type conns struct{ pool *internalnet.Pool }

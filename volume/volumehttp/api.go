@@ -170,6 +170,9 @@ func (a *API) PeerHandler() http.Handler { return a.routes(true) }
 // Waiting is how many reads and deletes wait for Limits.Downloads.
 func (a *API) Waiting() int64 { return a.readMemory.Waiting() + a.deleteMemory.Waiting() }
 
+// ReadMemory is the budget of Limits.Downloads, for the node's other readers.
+func (a *API) ReadMemory() *membudget.Gate { return a.readMemory }
+
 // Collectors is what the process registers with Prometheus.
 func (a *API) Collectors() []prometheus.Collector { return a.frame.Metrics.Collectors() }
 
