@@ -1,0 +1,231 @@
+package blobs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/volume"
+	"weedd/volume/blobpeer"
+	"weedd/volume/progress"
+)
+
+const (
+	// hedgeAfter is how long a copy may take to begin its response before the next one is asked, too.
+	hedgeAfter = 250 * time.Millisecond
+	// roundTime is how long all copies are awaited before they are looked up again.
+	roundTime  = 3 * time.Second
+	retryPause = 50 * time.Millisecond
+)
+
+// Read implements Store.
+func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []names.Blob, offset, length int64) error {
+	d := download{opts: &c.opts, hold: c.limits.Load().Hold, out: countingWriter{w: w}}
+	for _, b := range blobs {
+		if length == 0 {
+			break
+		}
+		if offset >= b.Size {
+			offset -= b.Size
+			continue
+		}
+		part := blobpeer.Range{Blob: b.ID, Size: b.Size, Offset: offset, Length: min(length, b.Size-offset)}
+		if err := d.copyRange(ctx, part); err != nil {
+			return cmp.Or(d.out.err, ctx.Err(), fmt.Errorf("read blob %s: %w", b.ID, err))
+		}
+		offset, length = 0, length-part.Length
+	}
+	if length > 0 {
+		return fmt.Errorf("%w: the range ends %d bytes after the last blob", volume.ErrBadRequest, length)
+	}
+	return nil
+}
+
+// download reads the blobs of one response. It remembers the nodes that have failed it, so that each
+// delays it once, and not for every blob.
+type download struct {
+	opts     *Options
+	hold     time.Duration
+	out      countingWriter
+	failures map[volume.NodeID]int
+}
+
+// countingWriter tells the client's errors from those of a copy.
+type countingWriter struct {
+	w       io.Writer
+	written int64
+	err     error
+}
+
+// Write implements io.Writer.
+func (c *countingWriter) Write(p []byte) (n int, err error) {
+	n, c.err = c.w.Write(p)
+	c.written += int64(n)
+	return n, c.err
+}
+
+// copyRange writes a part of a blob. It gives up when no byte has come for the time of hold.
+func (d *download) copyRange(ctx context.Context, part blobpeer.Range) error {
+	deadline := time.Now().Add(d.hold)
+	for patience := roundTime; ; patience *= 2 {
+		before := d.out.written
+		final, err := d.copyOnce(ctx, part, min(patience, time.Until(deadline)))
+		n := d.out.written - before
+		if part.Offset, part.Length = part.Offset+n, part.Length-n; part.Length == 0 || d.out.err != nil {
+			return d.out.err
+		}
+		switch {
+		case final || ctx.Err() != nil:
+			return err
+		case n > 0:
+			deadline = time.Now().Add(d.hold)
+		case time.Until(deadline) <= retryPause:
+			return fmt.Errorf("%w: no copy has answered for %v: %v", volume.ErrUnavailable, d.hold, err)
+		default:
+			sleep(ctx, retryPause)
+		}
+		patience = min(patience, d.hold)
+	}
+}
+
+// copyOnce writes as much of a range as the first copy that answers sends. final says that another
+// attempt would not help.
+func (d *download) copyOnce(ctx context.Context, part blobpeer.Range, patience time.Duration) (final bool, err error) {
+	holders, err := d.opts.Master.Lookup(ctx, part.Blob.Volume, "")
+	if err != nil {
+		return volume.IsAny(err, volume.ErrNoVolume, volume.ErrClosed), err
+	}
+	r := race{node: d.opts.Node, part: part, results: make(chan opened)}
+	winner, final, err := r.run(ctx, d.inOrder(holders), patience)
+	for _, id := range r.started {
+		if id == winner.node {
+			break
+		}
+		d.noteFailure(id)
+	}
+	if err != nil {
+		return final, err
+	}
+	defer winner.close()
+	if err = winner.stream.CopyTo(&d.out); err != nil {
+		d.noteFailure(winner.node)
+	}
+	return false, err
+}
+
+func (d *download) noteFailure(id volume.NodeID) {
+	if d.failures == nil {
+		d.failures = map[volume.NodeID]int{}
+	}
+	d.failures[id]++
+}
+
+// inOrder returns the holders in the order to ask them: those that have failed least first, among
+// these this node, and the others at random.
+func (d *download) inOrder(holders []volume.Node) []volume.NodeID {
+	ids := make([]volume.NodeID, len(holders))
+	for i, at := range rand.Perm(len(holders)) {
+		ids[i] = holders[at].ID
+	}
+	if i := slices.Index(ids, d.opts.Self); i > 0 {
+		ids[0], ids[i] = ids[i], ids[0]
+	}
+	slices.SortStableFunc(ids, func(a, b volume.NodeID) int { return cmp.Compare(d.failures[a], d.failures[b]) })
+	return ids
+}
+
+// race opens a range at the first copy that answers.
+type race struct {
+	node    func(volume.NodeID) blobpeer.Node
+	part    blobpeer.Range
+	results chan opened
+
+	started []volume.NodeID
+	cancels []context.CancelFunc // of the started ones
+}
+
+// opened is the response of one copy.
+type opened struct {
+	node   volume.NodeID
+	stream blobpeer.Stream // nil with err
+	cancel context.CancelFunc
+	err    error
+}
+
+func (o opened) close() {
+	o.stream.Close()
+	o.cancel()
+}
+
+// run asks the holders in their order, the next one when one fails or is slow. It waits until none
+// has made progress for the time of patience. final says that all have refused for good.
+func (r *race) run(ctx context.Context, holders []volume.NodeID, patience time.Duration) (winner opened, final bool, err error) {
+	defer func() { r.cancelLosers(winner.node) }()
+	waiting, stop := progress.Limit(ctx, patience)
+	defer stop()
+	ctx = progress.Notify(ctx, func(time.Time) { progress.Made(waiting) })
+	hedge := time.NewTicker(hedgeAfter)
+	defer hedge.Stop()
+	final = true
+	for answered := 0; answered < len(holders); {
+		if len(r.started) < len(holders) {
+			r.start(ctx, holders[len(r.started)])
+		}
+		select {
+		case <-hedge.C:
+		case <-waiting.Done():
+			return opened{}, false, cmp.Or(err, context.Cause(waiting))
+		case o := <-r.results:
+			if answered++; o.err == nil {
+				return o, false, nil
+			}
+			err, final = fmt.Errorf("node %s: %w", o.node, o.err), final && isFinal(o.err)
+		}
+	}
+	return opened{}, final, err
+}
+
+// isFinal reports whether a copy would give the same error again. A node that lacks memory has waited
+// for it already.
+func isFinal(err error) bool {
+	return volume.IsAny(err, volume.ErrNotFound, volume.ErrCorrupt, volume.ErrBadRequest, volume.ErrBusy)
+}
+
+// start asks one node. A response that comes too late is closed.
+func (r *race) start(ctx context.Context, id volume.NodeID) {
+	ctx, cancel := context.WithCancel(ctx)
+	r.started, r.cancels = append(r.started, id), append(r.cancels, cancel)
+	go func() {
+		o := opened{node: id, cancel: cancel}
+		o.stream, o.err = r.node(id).Open(ctx, r.part)
+		select {
+		case r.results <- o:
+		case <-ctx.Done():
+			if o.err == nil {
+				o.close()
+			}
+		}
+	}()
+}
+
+func (r *race) cancelLosers(winner volume.NodeID) {
+	for i, id := range r.started {
+		if id != winner {
+			r.cancels[i]()
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+	case <-t.C:
+	}
+}

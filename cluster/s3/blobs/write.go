@@ -1,0 +1,272 @@
+package blobs
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster/master"
+	"weedd/cluster/names"
+	"weedd/volume"
+	"weedd/volume/membudget"
+	"weedd/volume/needle"
+)
+
+// parallelBlobs is how many blobs of one upload are being stored while the next one arrives.
+const parallelBlobs = 3
+
+// maxBlobs is the most blobs of one content; a command has room for that many. Only a small
+// limits.file_size reaches it.
+const maxBlobs = 1 << 16
+
+// Write implements Store.
+func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size int64) ([]names.Blob, error) {
+	req, err := c.request()
+	if err != nil {
+		return nil, err
+	}
+	u := upload{master: c.opts.Master, request: req, origin: origin, id: rand.Text()[:uploadIDLength]}
+	body := &splitter{r: r, left: size, blobSize: min(names.MaxBlobSize, c.limits.Load().FileSize), budget: c.opts.Uploads}
+	if size > maxBlobs*body.blobSize {
+		return nil, errTooManyBlobs(body.blobSize)
+	}
+	blobs, err := u.storeAll(volume.WithReservedAccess(ctx), body)
+	if err != nil {
+		c.Discard(blobs)
+		return nil, err
+	}
+	return blobs, nil
+}
+
+func errTooManyBlobs(blobSize int64) error {
+	return fmt.Errorf("%w: one request may bring %d blobs of %d bytes; upload in parts, or raise limits.file_size", volume.ErrTooLarge, maxBlobs, blobSize)
+}
+
+// upload stores the blobs of one content.
+type upload struct {
+	master  Master
+	request master.Request
+	origin  Origin
+	id      string // tells its blobs from those of other writes of the same key
+}
+
+const uploadIDLength = 8
+
+// storeAll stores the pieces of body. It returns the blobs that it has stored, also with an error.
+func (u *upload) storeAll(ctx context.Context, body *splitter) ([]names.Blob, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelBlobs)
+	var slots []*names.Blob
+	var readErr error
+	for !body.ended {
+		p, err := body.next(ctx)
+		if err != nil {
+			if ctx.Err() == nil || err != ctx.Err() { // else a blob has failed, or the caller has given up
+				readErr = err
+			}
+			cancel()
+			break
+		}
+		if len(p.data) == 0 {
+			p.release()
+			continue
+		}
+		slot := new(names.Blob)
+		slots = append(slots, slot)
+		g.Go(func() (err error) {
+			defer p.release()
+			*slot, err = u.store(ctx, p)
+			return err
+		})
+	}
+	err := cmp.Or(readErr, g.Wait())
+	if err == nil && !body.ended {
+		err = ctx.Err()
+	}
+	return storedBlobs(slots), err
+}
+
+// storedBlobs returns the blobs in those slots that have one.
+func storedBlobs(slots []*names.Blob) (blobs []names.Blob) {
+	for _, b := range slots {
+		if b.Size > 0 {
+			blobs = append(blobs, *b)
+		}
+	}
+	return blobs
+}
+
+// store stores a piece as it is: without compression, a name or a type.
+func (u *upload) store(ctx context.Context, p piece) (names.Blob, error) {
+	pairs, err := json.Marshal(label{u.origin.Bucket, u.origin.Key, u.origin.Upload, u.origin.Part, u.id, p.offset, p.last})
+	if err != nil {
+		return names.Blob{}, err
+	}
+	a, _, err := u.master.Submit(ctx, u.request, &needle.Needle{Flags: needle.FlagPairs, Pairs: pairs, Data: p.data, Frame: p.frame})
+	if err != nil {
+		return names.Blob{}, err
+	}
+	return names.Blob{ID: a.ID, Size: int64(len(p.data))}, nil
+}
+
+// label is the pairs of a blob's record. Their values are strings, as the format demands.
+type label struct {
+	Bucket string `json:"Bucket"`
+	Key    string `json:"Key"`
+	Upload string `json:"Upload,omitempty"`
+	Part   int    `json:"Part,string,omitempty"`
+	Write  string `json:"Write"`
+	Offset int64  `json:"Offset,string,omitempty"`
+	Last   bool   `json:"Last,string,omitempty"`
+}
+
+// piece is the bytes of one blob, with their memory.
+type piece struct {
+	data   []byte
+	frame  *needle.Frame // in which data lies; nil if it is small
+	charge *membudget.UploadCharge
+	offset int64 // in the content
+	last   bool
+}
+
+func (p piece) release() { p.charge.End() }
+
+const (
+	// A client that needs more than slowTime for slowBlobSize bytes gets blobs of that size, so that it
+	// holds little memory.
+	slowBlobSize = 1 << 20
+	slowTime     = time.Second
+)
+
+// splitter reads a body in pieces.
+//
+// Each piece is an upload of its own to the budget. So one that has arrived is stored and frees its
+// memory whatever the next one waits for, and uploads cannot block each other.
+type splitter struct {
+	r        io.Reader
+	left     int64 // bytes that r still has; negative if that is not known
+	blobSize int64
+	budget   *membudget.Uploads
+
+	offset int64
+	pieces int
+	fast   bool    // the last piece came fast, so the next one gets its whole buffer at once
+	ahead  []byte  // the first byte of the next piece, if it has been read
+	probe  [1]byte // ahead lies in it
+	ended  bool    // r has ended as it should
+}
+
+// next returns the next piece, which the caller releases. Only the first one may be empty. The last
+// one is returned after r has ended, so a wrong digest stores no small object.
+func (s *splitter) next(ctx context.Context) (p piece, err error) {
+	if s.pieces++; s.pieces > maxBlobs {
+		return p, errTooManyBlobs(s.blobSize)
+	}
+	full := s.blobSize
+	if s.left >= 0 {
+		full = min(full, s.left)
+	}
+	first := min(full, membudget.FirstPiece)
+	if s.fast {
+		first = full
+	}
+	if p.charge, err = s.budget.AdmitPiece(ctx, max(first, 1), full, s.offset > 0); err != nil {
+		return p, err
+	}
+	p.grow(first)
+	p.data, s.ahead = append(p.data, s.ahead...), nil
+	if err = s.fill(ctx, &p, full); err == nil {
+		err = s.findEnd(int64(len(p.data)))
+	}
+	if err != nil {
+		p.release()
+		return piece{}, err
+	}
+	p.offset, p.last = s.offset, s.ended
+	s.offset += int64(len(p.data))
+	return p, nil
+}
+
+// grow moves the data to a buffer of n bytes, which the budget has allowed.
+func (p *piece) grow(n int64) {
+	if p.data == nil && n <= membudget.FirstPiece {
+		p.data = make([]byte, 0, n)
+		return
+	}
+	p.frame, p.data = p.charge.Frame(p.data, n)
+}
+
+// fill reads up to full bytes into p. Its buffer grows as they arrive.
+func (s *splitter) fill(ctx context.Context, p *piece, full int64) error {
+	var reading time.Duration
+	for {
+		began := time.Now()
+		if err := s.readInto(ctx, p); err != nil {
+			return err
+		}
+		reading += time.Since(began)
+		have := int64(len(p.data))
+		s.fast = reading <= slowTime*time.Duration(have)/slowBlobSize
+		if s.ended || have == full || have >= slowBlobSize && !s.fast {
+			return nil
+		}
+		next := min(4*have, full)
+		if have >= slowBlobSize {
+			next = full
+		}
+		next, err := p.charge.Grow(next, full, have)
+		if err != nil {
+			return err
+		}
+		p.grow(next)
+	}
+}
+
+// readInto reads until the buffer of p is full, or r ends.
+func (s *splitter) readInto(ctx context.Context, p *piece) error {
+	for len(p.data) < cap(p.data) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		n, err := s.r.Read(p.data[len(p.data):cap(p.data)])
+		p.data = p.data[:len(p.data)+n]
+		if s.ended = err == io.EOF; s.ended {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findEnd finds out whether r ends after a piece of n bytes, and whether it should.
+func (s *splitter) findEnd(n int64) error {
+	known := s.left >= 0
+	if known {
+		s.left -= n
+	}
+	for !s.ended && len(s.ahead) == 0 && s.left <= 0 {
+		n, err := s.r.Read(s.probe[:])
+		if err != nil && err != io.EOF {
+			return err
+		}
+		s.ahead, s.ended = s.probe[:n], n == 0 && err == io.EOF
+	}
+	switch {
+	case known && len(s.ahead) > 0:
+		return ErrTooLong
+	case s.ended && s.left > 0:
+		s.ended = false
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
