@@ -28,6 +28,7 @@ import (
 	"weedd/cluster/listing"
 	"weedd/cluster/master"
 	"weedd/cluster/placement"
+	"weedd/cluster/s3/s3admin"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/membudget"
@@ -93,6 +94,7 @@ type Options struct {
 	// Bulk returns the bulk calls of a node. They fail if it cannot be reached.
 	Bulk     func(cluster.NodeID) bulkhttp.Node
 	Stopping <-chan struct{} // closed when a planned stop begins; may be nil
+	S3       []s3admin.Route // for admins
 
 	DefaultReplication volume.Placement
 	GarbageThreshold   float64            // default for /vol/vacuum; 0 is 0.3
@@ -184,6 +186,9 @@ func (a *API) route() {
 	a.handle("/cluster/files", withCheck(a.opts.Access.CheckAdmin, a.handleListing), []string{"GET", "POST"})
 	a.handle("/cluster/thumbnail", withCheck(a.opts.Access.CheckAdmin, a.handleThumbnail), []string{"GET", "POST"})
 	a.handle("/cluster/collection", withCheck(a.opts.Access.CheckAdmin, withRequester(a.handleRemoveCollection)), []string{"DELETE"})
+	for _, route := range a.opts.S3 {
+		a.fixed.Handle(route.Method, route.Path, a.wrap(traffic.Other, withCheck(a.opts.Access.CheckAdmin, withRequester(route.Handle))))
+	}
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
 	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)

@@ -109,11 +109,7 @@ func (c *Cluster) Close() { c.transport.CloseIdleConnections() }
 // Operate has the leader carry out op, which must be safe to repeat. A refusal is an error of
 // package volume, in the leader's words.
 func (c *Cluster) Operate(ctx context.Context, op cluster.Operation) (out cluster.Outcome, err error) {
-	body, err := json.Marshal(op)
-	if err != nil {
-		return out, fmt.Errorf("encode operation: %w", err)
-	}
-	if err := c.request(ctx, http.MethodPost, "/cluster/operation", body, &out); err != nil {
+	if err := c.Post(ctx, "/cluster/operation", op, &out); err != nil {
 		return out, err
 	}
 	if out.Inventory != nil {
@@ -185,6 +181,16 @@ func (c *Cluster) Get(ctx context.Context, path string, query url.Values, v any)
 		path += "?" + query.Encode()
 	}
 	return c.request(ctx, http.MethodGet, path, nil, v)
+}
+
+// Post sends in as JSON to a route, and decodes the response into out. The request must be safe to
+// repeat. Errors are as for Operate.
+func (c *Cluster) Post(ctx context.Context, path string, in, out any) error {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return fmt.Errorf("encode the request for %s: %w", path, err)
+	}
+	return c.request(ctx, http.MethodPost, path, body, out)
 }
 
 // Logs returns the copies of a node. A call goes on at another master as long as its stream is unused.

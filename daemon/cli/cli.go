@@ -1,7 +1,7 @@
 // Package cli runs a command line of weedd.
 //
-// The commands for files, for operators, for backups and for volumes on disk are in the packages
-// transfer, operator, backupcmd and volumecmd. Here are the others: those about the node of this host
+// The commands for files, for operators, for backups, for S3 and for volumes on disk are in the packages
+// transfer, operator, backupcmd, s3cmd and volumecmd. Here are the others: those about the node of this host
 // (run, config, doctor, recover), SeaweedFS's (weed), and those that make load (bench, chaos).
 package cli
 

@@ -7,6 +7,7 @@ import (
 
 	"weedd/daemon/cli/backupcmd"
 	"weedd/daemon/cli/operator"
+	"weedd/daemon/cli/s3cmd"
 	"weedd/daemon/cli/transfer"
 	"weedd/daemon/cli/volumecmd"
 )
@@ -53,6 +54,7 @@ on volume files.`,
 	root.AddCommand(transfer.NewLsCommand(backupcmd.OpenListing))
 	root.AddCommand(operator.Commands()...)
 	root.AddCommand(backupcmd.Commands()...)
+	root.AddCommand(s3cmd.Command())
 	addCompletion(root)
 	checkOperands(root)
 	acceptDayUnits(root)

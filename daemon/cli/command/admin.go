@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"weedd/daemon/admin"
 	"weedd/daemon/client"
@@ -47,6 +49,20 @@ var tokenPattern = regexp.MustCompile(`^[\w-]+\.[\w-]+\.[\w-]+$`)
 
 // readToken reads a JWT. Anything else is refused, so that a key in its place is not sent anywhere.
 func readToken(path string) (string, error) {
+	text, err := ReadSecret(path)
+	if err != nil {
+		return "", err
+	}
+	token := strings.TrimPrefix(text, "Bearer ")
+	if !tokenPattern.MatchString(token) {
+		return "", fmt.Errorf("%s has no token; it must have one JWT for the file id *, not the key that signs it", path)
+	}
+	return token, nil
+}
+
+// ReadSecret returns the text of a small file that not everybody can read, without the space around
+// it and without a byte order mark.
+func ReadSecret(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return "", err
@@ -55,13 +71,6 @@ func readToken(path string) (string, error) {
 	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o004 != 0 {
 		return "", fmt.Errorf("every user can read %s; give it mode 600", path)
 	}
-	text, err := io.ReadAll(io.LimitReader(file, 16<<10))
-	if err != nil {
-		return "", err
-	}
-	token := strings.TrimPrefix(strings.TrimSpace(string(text)), "Bearer ")
-	if !tokenPattern.MatchString(token) {
-		return "", fmt.Errorf("%s has no token; it must have one JWT for the file id *, not the key that signs it", path)
-	}
-	return token, nil
+	text, err := io.ReadAll(transform.NewReader(io.LimitReader(file, 16<<10), unicode.BOMOverride(transform.Nop)))
+	return strings.TrimSpace(string(text)), err
 }

@@ -1,0 +1,155 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+)
+
+// Key is an access key as admins see it. No response has a secret.
+type Key struct {
+	Name          string           `json:"name"`
+	AccessKey     string           `json:"access_key"`
+	CreateBuckets bool             `json:"create_buckets"`
+	Rights        map[string]Right `json:"rights,omitempty"` // by bucket
+	Created       time.Time        `json:"created"`
+}
+
+// KeyList is the response to a GET of KeysPath.
+type KeyList struct {
+	Keys []Key `json:"keys"`
+}
+
+// KeyChange is the body of a POST to KeysPath. What is nil or empty stays as it is. Adding a key
+// that exists is refused unless it has the same access key and secret.
+type KeyChange struct {
+	Action        Action           `json:"action"`
+	Name          string           `json:"name"`
+	AccessKey     string           `json:"access_key,omitempty"`
+	Secret        string           `json:"secret,omitempty"`
+	CreateBuckets *bool            `json:"create_buckets,omitempty"` // a new key may, unless this says no
+	Rights        map[string]Right `json:"rights,omitempty"`         // by bucket
+}
+
+// ChangedKey is the response to a KeyChange.
+type ChangedKey struct {
+	Key     Key  `json:"key"`
+	Changed bool `json:"changed"`
+}
+
+func (s admin) listKeys(ctx context.Context) (KeyList, error) {
+	a, err := s.ask(ctx, names.Query{ListKeys: &struct{}{}})
+	if err != nil {
+		return KeyList{}, err
+	}
+	list, byName := KeyList{Keys: []Key{}}, map[string]map[string]Right{}
+	for _, k := range a.Keys {
+		byName[k.Name] = map[string]Right{}
+		list.Keys = append(list.Keys, Key{Name: k.Name, AccessKey: k.AccessKey, CreateBuckets: k.MayCreate, Rights: byName[k.Name], Created: k.Created.UTC()})
+	}
+	buckets, err := s.listBuckets(ctx)
+	for _, b := range buckets.Buckets {
+		b.Rights[b.Owner] = Own
+		for key, right := range b.Rights {
+			if granted := byName[key]; granted != nil {
+				granted[b.Name] = right
+			}
+		}
+	}
+	return list, err
+}
+
+func (s admin) key(ctx context.Context, name string) (Key, error) {
+	list, err := s.listKeys(ctx)
+	if err != nil {
+		return Key{}, err
+	}
+	i := slices.IndexFunc(list.Keys, func(k Key) bool { return k.Name == name })
+	if i < 0 {
+		return Key{}, s3error.New(s3error.NoSuchEntity, "there is no key %q; weedd s3 key list shows the keys", name)
+	}
+	return list.Keys[i], nil
+}
+
+func (s admin) changeKey(ctx context.Context, c KeyChange) (out ChangedKey, err error) {
+	if c.Action != Add && c.Action != Set && c.Action != Remove {
+		return out, unknownAction(c.Action)
+	}
+	old, err := s.key(ctx, c.Name)
+	isNew := c.Action == Add && s3error.CodeOf(err) == s3error.NoSuchEntity
+	switch {
+	case isNew:
+		old.CreateBuckets = true
+	case err != nil:
+		return out, err
+	case c.Action == Remove:
+		return ChangedKey{old, true}, s.do(ctx, names.Command{DeleteKey: &c.Name})
+	}
+	commands, err := s.planKey(ctx, c, old, isNew)
+	if err != nil {
+		return out, err
+	}
+	grants, err := s.planGrants(ctx, c)
+	if err != nil {
+		return out, err
+	}
+	commands = append(commands, grants...)
+	for _, command := range commands {
+		if err := s.do(ctx, command); err != nil {
+			return out, err
+		}
+	}
+	out.Key, err = s.key(ctx, c.Name)
+	out.Changed = len(commands) > 0
+	return out, err
+}
+
+// planKey returns the command that makes the key as c asks for, or none if it is so already.
+func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([]names.Command, error) {
+	next := names.Key{Name: c.Name, AccessKey: c.AccessKey, Secret: c.Secret, MayCreate: *cmp.Or(c.CreateBuckets, &old.CreateBuckets)}
+	if (c.AccessKey == "") != (c.Secret == "") || c.Action == Add && c.Secret == "" {
+		return nil, fmt.Errorf("%w: give both access_key and secret", volume.ErrBadRequest)
+	}
+	if !isNew {
+		a, err := s.ask(ctx, names.Query{Secret: &old.AccessKey})
+		if err != nil {
+			return nil, err
+		}
+		same := c.Secret == "" || c.AccessKey == old.AccessKey && c.Secret == a.Key.Secret
+		if !same && c.Action == Add {
+			return nil, s3error.New(s3error.EntityAlreadyExists, "key %s exists; weedd s3 key set changes it, or gives it a new secret", c.Name)
+		}
+		if same && next.MayCreate == old.CreateBuckets {
+			return nil, nil
+		}
+	}
+	return []names.Command{{PutKey: &names.PutKey{Key: next, Replace: !isNew}}}, nil
+}
+
+// planGrants returns the commands that change the key's rights. A missing bucket is thus refused
+// before anything has changed.
+func (s admin) planGrants(ctx context.Context, c KeyChange) (commands []names.Command, err error) {
+	for _, name := range slices.Sorted(maps.Keys(c.Rights)) {
+		right, err := c.Rights[name].parse()
+		if err != nil {
+			return nil, err
+		}
+		b, err := s.bucket(ctx, name)
+		switch {
+		case err != nil:
+			return nil, err
+		case b.Owner == c.Name && right != names.Own:
+			return nil, fmt.Errorf("%w: key %s is the owner of bucket %s; first give it another with weedd s3 bucket set %[3]s --owner KEY", volume.ErrBadRequest, c.Name, name)
+		case b.Owner != c.Name && b.Grants[c.Name] != right:
+			commands = append(commands, names.Command{Bucket: names.BucketRef{Name: name, ID: b.ID}, Grant: &names.Grant{Key: c.Name, Right: right}})
+		}
+	}
+	return commands, nil
+}

@@ -1,0 +1,150 @@
+// Package s3admin is the HTTP API with which admins manage S3. Its routes are on the master's port,
+// which checks who is an admin.
+//
+// Each request is safe to repeat, because a command tries another master if one does not respond.
+package s3admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+	"weedd/volume/web/respond"
+)
+
+// The paths of the routes.
+const (
+	KeysPath    = "/cluster/s3/keys"
+	BucketsPath = "/cluster/s3/buckets"
+)
+
+// Route is one route for admins. An error of Handle is one of package volume.
+type Route struct {
+	Method, Path string
+	Handle       func(http.ResponseWriter, *http.Request) error
+}
+
+// Routes returns the routes for keys and buckets.
+func Routes(store names.Store) []Route {
+	s := admin{store}
+	return []Route{
+		{http.MethodGet, KeysPath, withoutBody(s.listKeys)},
+		{http.MethodPost, KeysPath, withBody(s.changeKey)},
+		{http.MethodGet, BucketsPath, withoutBody(s.listBuckets)},
+		{http.MethodPost, BucketsPath, withBody(s.changeBucket)},
+	}
+}
+
+// Action is what a change does to a key or a bucket.
+type Action string
+
+// The actions.
+const (
+	Add    Action = "add"
+	Set    Action = "set"
+	Remove Action = "remove"
+)
+
+func unknownAction(a Action) error {
+	return fmt.Errorf("%w: action %q is none of add, set and remove", volume.ErrBadRequest, a)
+}
+
+// admin is the names with the rights of an admin.
+type admin struct{ store names.Store }
+
+func (s admin) ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	q.Caller.Admin = true
+	return s.store.Ask(ctx, q)
+}
+
+func (s admin) do(ctx context.Context, c names.Command) error {
+	c.Caller.Admin = true
+	_, err := s.store.Do(ctx, c)
+	return err
+}
+
+func withoutBody[Out any](f func(context.Context) (Out, error)) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		out, err := f(r.Context())
+		if err == nil {
+			respond.JSON(w, r, http.StatusOK, out)
+		}
+		return VolumeError(err)
+	}
+}
+
+const maxBody = 1 << 20
+
+func withBody[In, Out any](f func(context.Context, In) (Out, error)) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		var in In
+		dec := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody))
+		dec.DisallowUnknownFields()
+		if err := dec.Decode(&in); err != nil {
+			return fmt.Errorf("%w: the body must be one JSON object: %v", volume.ErrBadRequest, err)
+		}
+		return withoutBody(func(ctx context.Context) (Out, error) { return f(ctx, in) })(w, r)
+	}
+}
+
+// VolumeError turns a refusal of the names into the error of package volume that has a like status.
+func VolumeError(err error) error {
+	refusal, ok := errors.AsType[*s3error.Error](err)
+	if !ok {
+		return err
+	}
+	kind := volume.ErrBadRequest
+	switch refusal.Code.Status() {
+	case http.StatusNotFound:
+		kind = volume.ErrNotFound
+	case http.StatusConflict:
+		kind = volume.ErrExists
+	case http.StatusInternalServerError, http.StatusServiceUnavailable:
+		kind = volume.ErrUnavailable
+	case http.StatusInsufficientStorage:
+		kind = volume.ErrNoSpace
+	}
+	return volume.FromCode(volume.Code(kind), refusal.Message)
+}
+
+// Right is the text of a names.Right.
+type Right string
+
+// The rights.
+const (
+	None  Right = "none"
+	Read  Right = "read"
+	Write Right = "write"
+	Own   Right = "own"
+)
+
+var rights = []Right{names.NoRight: None, names.Read: Read, names.Write: Write, names.Own: Own}
+
+func (r Right) parse() (names.Right, error) {
+	for i, text := range rights {
+		if r == text {
+			return names.Right(i), nil
+		}
+	}
+	return 0, fmt.Errorf("%w: right %q is none of none, read, write and own", volume.ErrBadRequest, r)
+}
+
+const private = "private"
+
+func parseACL(text string) (names.ACL, error) {
+	known := []string{private, string(names.PublicRead), string(names.PublicReadWrite), string(names.AuthenticatedRead)}
+	switch {
+	case text == private:
+		return names.Private, nil
+	case slices.Contains(known, text):
+		return names.ACL(text), nil
+	}
+	return "", fmt.Errorf("%w: ACL %q is none of %s", volume.ErrBadRequest, text, strings.Join(known, ", "))
+}

@@ -1,0 +1,196 @@
+package s3cmd
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+)
+
+const rightsHelp = `
+
+A key has one right on each bucket. read lists it and reads its objects. write also
+stores and deletes objects. own also changes its settings, and deletes it.`
+
+func newKeyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "key",
+		Short: "List, add, change and remove access keys",
+		Long:  `Manage the access keys with which clients sign their requests. There is no default key.` + rightsHelp,
+		Example: `  weedd s3 key add app
+  weedd s3 key list`,
+	}
+	cmd.AddCommand(
+		newKeyListCommand(),
+		changingKey(s3admin.Add, &cobra.Command{
+			Use:   "add NAME",
+			Short: "Add an access key",
+			Long: `Add an access key, and print it with its secret as lines for a shell. The secret is
+never shown again. The key may create buckets, and owns those, unless you say otherwise.
+
+With --access-key and --secret-file the key gets those instead, and no secret is
+printed. Adding it again with the same ones is no error.` + rightsHelp + adminHelp,
+			Example: `  weedd s3 key add app
+  weedd s3 key add viewer --create-buckets=false --read photos
+  weedd s3 key add backup --access-key BACKUP01 --secret-file backup.secret`,
+		}),
+		changingKey(s3admin.Set, &cobra.Command{
+			Use:   "set NAME",
+			Short: "Change the rights or the secret of an access key",
+			Long: `Change an access key. What you do not name stays as it is. The change holds for the
+next request at every master, also for URLs that were signed before.` + rightsHelp + adminHelp,
+			Example: `  weedd s3 key set viewer --write photos --none invoices
+  weedd s3 key set app --rotate`,
+		}),
+		changingKey(s3admin.Remove, &cobra.Command{
+			Use:   "remove NAME",
+			Short: "Remove an access key",
+			Long: `Remove an access key. Its next request is refused at every master. Its buckets stay,
+without an owner.` + adminHelp,
+			Example: `  weedd s3 key remove viewer`,
+		}),
+	)
+	return cmd
+}
+
+func newKeyListCommand() *cobra.Command {
+	var o common
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the access keys",
+		Long:  `List all access keys with their rights. Secrets are not shown.` + adminHelp,
+		Example: `  weedd s3 key list
+  weedd s3 key list --json`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var list s3admin.KeyList
+			if err := o.get(cmd, s3admin.KeysPath, &list); err != nil {
+				return err
+			}
+			return o.print(cmd, list, keyTable(list.Keys))
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+func keyTable(keys []s3admin.Key) string {
+	if len(keys) == 0 {
+		return "there are no keys; weedd s3 key add NAME adds one\n"
+	}
+	var b strings.Builder
+	table := output.NewTable(&b)
+	fmt.Fprintln(table, "KEY\tACCESS KEY\tCREATES BUCKETS\tBUCKETS")
+	for _, k := range keys {
+		creates := "no"
+		if k.CreateBuckets {
+			creates = "yes"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", k.Name, k.AccessKey, creates, describeRights(k.Rights))
+	}
+	table.Flush()
+	return b.String()
+}
+
+type keyOptions struct {
+	common
+	action                s3admin.Action
+	accessKey, secretFile string
+	rotate, createBuckets bool
+	buckets               map[s3admin.Right]*[]string
+}
+
+// changingKey gives cmd the flags and the work of an action.
+func changingKey(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
+	o := &keyOptions{action: action, buckets: map[s3admin.Right]*[]string{}}
+	o.addFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) }
+	if action == s3admin.Remove {
+		return cmd
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.accessKey, "access-key", "", "use this access key instead of a random one")
+	f.StringVar(&o.secretFile, "secret-file", "", "file with the secret for --access-key")
+	f.BoolVar(&o.createBuckets, "create-buckets", action == s3admin.Add, "whether the key may create buckets")
+	for _, right := range []s3admin.Right{s3admin.Read, s3admin.Write, s3admin.Own} {
+		o.buckets[right] = f.StringSlice(string(right), nil, fmt.Sprintf("`buckets` on which the key gets the right %s", right))
+	}
+	if action == s3admin.Set {
+		o.buckets[s3admin.None] = f.StringSlice("none", nil, "`buckets` on which the key loses its right")
+		f.BoolVar(&o.rotate, "rotate", false, "replace the access key and the secret by new ones, and print them")
+	}
+	return cmd
+}
+
+// changedKey is the output of --json.
+type changedKey struct {
+	s3admin.ChangedKey
+	Secret string `json:"secret,omitempty"` // if the command has made it up
+}
+
+func (o *keyOptions) run(cmd *cobra.Command, name string) error {
+	change, err := o.change(cmd, name)
+	if err != nil {
+		return err
+	}
+	var done changedKey
+	if err := o.post(cmd, s3admin.KeysPath, change, &done.ChangedKey); err != nil {
+		return err
+	}
+	if change.Secret == "" || o.secretFile != "" {
+		return o.print(cmd, done, outcome("key", name, o.action, done.Changed))
+	}
+	done.Secret, done.Changed = change.Secret, true // also if a lost attempt has done the work
+	if !o.json {
+		fmt.Fprintln(cmd.ErrOrStderr(), strings.TrimSpace(outcome("key", name, o.action, true))+"; its secret is shown only now")
+	}
+	return o.print(cmd, done, fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", change.AccessKey, change.Secret))
+}
+
+// change returns the request that the flags ask for.
+func (o *keyOptions) change(cmd *cobra.Command, name string) (c s3admin.KeyChange, err error) {
+	c = s3admin.KeyChange{Action: o.action, Name: name, AccessKey: o.accessKey, Rights: map[string]s3admin.Right{}}
+	switch {
+	case (o.accessKey == "") != (o.secretFile == ""):
+		return c, usageError("give both --access-key and --secret-file, or neither")
+	case o.accessKey != "" && o.rotate:
+		return c, usageError("--rotate makes up a new key; leave it out to set your own")
+	case o.accessKey != "":
+		if c.Secret, err = command.ReadSecret(o.secretFile); err != nil {
+			return c, usageError("--secret-file: %w", err)
+		}
+		if c.Secret == "" {
+			return c, usageError("--secret-file: %s is empty", o.secretFile)
+		}
+	case o.rotate || o.action == s3admin.Add:
+		c.AccessKey, c.Secret = newCredentials()
+	}
+	if cmd.Flags().Changed("create-buckets") {
+		c.CreateBuckets = &o.createBuckets
+	}
+	for right, buckets := range o.buckets {
+		for _, b := range *buckets {
+			if other, ok := c.Rights[b]; ok && other != right {
+				return c, usageError("bucket %q is named for two rights; each includes the lower ones, so give only the highest", b)
+			}
+			c.Rights[b] = right
+		}
+	}
+	if o.action == s3admin.Set && c.Secret == "" && c.CreateBuckets == nil && len(c.Rights) == 0 {
+		return c, usageError("nothing to change; see weedd s3 key set --help")
+	}
+	return c, nil
+}
+
+// newCredentials returns a random access key and secret, as long as Amazon's. They need no quotes in
+// a shell, a URL or a file of settings.
+func newCredentials() (accessKey, secret string) {
+	random := make([]byte, 30)
+	rand.Read(random)
+	return rand.Text()[:20], strings.NewReplacer("+", "0", "/", "1").Replace(base64.StdEncoding.EncodeToString(random))
+}

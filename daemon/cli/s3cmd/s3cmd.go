@@ -1,0 +1,103 @@
+// Package s3cmd has the commands under "weedd s3", with which admins manage S3.
+package s3cmd
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/admin"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+)
+
+// Command returns "weedd s3".
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "s3",
+		Short: "Manage the access keys and buckets of S3",
+		Long: `Manage S3. The masters serve it once each has an [s3] section in its configuration.
+Objects are stored and fetched with any S3 client.`,
+		Example: `  weedd s3 key add app
+  weedd s3 bucket list`,
+	}
+	cmd.AddCommand(newKeyCommand(), newBucketCommand())
+	return cmd
+}
+
+const adminHelp = `
+
+Run this command on a master's host, or on a host listed in access.admin.
+
+Exit codes: 0 on success, 1 if the request was refused, 2 if no master could answer or
+the command line is wrong.`
+
+// common has the flags of all commands here.
+type common struct {
+	cluster command.AdminFlags
+	json    bool
+}
+
+func (o *common) addFlags(cmd *cobra.Command) {
+	o.cluster.Add(cmd)
+	cmd.Flags().BoolVar(&o.json, "json", false, "print the result as JSON")
+}
+
+// call runs f with a client of the cluster.
+func (o *common) call(cmd *cobra.Command, f func(*admin.Cluster) error) error {
+	c, err := o.cluster.Connect(cmd.Context(), cmd.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return command.WithAdminExitCode(f(c))
+}
+
+func (o *common) get(cmd *cobra.Command, path string, out any) error {
+	return o.call(cmd, func(c *admin.Cluster) error { return c.Get(cmd.Context(), path, nil, out) })
+}
+
+func (o *common) post(cmd *cobra.Command, path string, in, out any) error {
+	return o.call(cmd, func(c *admin.Cluster) error { return c.Post(cmd.Context(), path, in, out) })
+}
+
+// print prints v as JSON, or else text.
+func (o *common) print(cmd *cobra.Command, v any, text string) error {
+	if o.json {
+		return output.PrintJSON(cmd.OutOrStdout(), v)
+	}
+	_, err := fmt.Fprint(cmd.OutOrStdout(), text)
+	return err
+}
+
+// outcome says what a change has done, as in "key app was added".
+func outcome(kind, name string, action s3admin.Action, changed bool) string {
+	what := map[s3admin.Action]string{s3admin.Add: "was added", s3admin.Set: "was changed", s3admin.Remove: "was removed"}[action]
+	if !changed {
+		what = "is so already"
+	}
+	return fmt.Sprintf("%s %s %s\n", kind, name, what)
+}
+
+// maxRightsShown bounds one cell of a table. --json has all rights.
+const maxRightsShown = 8
+
+func describeRights(rights map[string]s3admin.Right) string {
+	var each []string
+	for _, name := range slices.Sorted(maps.Keys(rights)) {
+		if len(each) == maxRightsShown {
+			each = append(each, fmt.Sprintf("and %d more", len(rights)-maxRightsShown))
+			break
+		}
+		each = append(each, fmt.Sprintf("%s (%s)", name, rights[name]))
+	}
+	return output.OrDash(strings.Join(each, ", "))
+}
+
+func usageError(format string, args ...any) error {
+	return command.WithExitCode(command.ExitUsage, fmt.Errorf(format, args...))
+}
