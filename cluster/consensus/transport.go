@@ -19,7 +19,7 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's network transport, with seven additions:
+// transport is raft's network transport, with eight additions:
 //
 //   - The target's raft id is passed with its address to the stream layer, which has
 //     the other side check it (see stream).
@@ -29,6 +29,7 @@ import (
 //   - A member that was away gets entries as soon as it is back (see awaitResponse).
 //   - A leader waits longer for a member that has been late before (see leases).
 //   - After an outage a candidate yields to a member with a newer log (see preVotes).
+//   - It counts the responses that confirm reads (see Leadership).
 type transport struct {
 	*raft.NetworkTransport
 	group      *Group
@@ -39,6 +40,9 @@ type transport struct {
 	preVotes   preVotes
 	quietUntil time.Time
 	silent     atomic.Bool // send neither heartbeats nor entries
+
+	leadership atomic.Pointer[Leadership] // nil unless LeadConfirmed runs a term
+	confirming tasks                      // its calls
 }
 
 // rpcTimeout is how long a call to another member may make no progress. A follower syncs its
@@ -66,6 +70,7 @@ func (t *transport) closeAll() error {
 	err := t.NetworkTransport.Close()
 	t.NetworkTransport.CloseStreams()
 	t.stream.closeConns()
+	t.confirming.stop()
 	return err
 }
 
@@ -94,7 +99,8 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 // appendEntries sends entries or a heartbeat to a member, and records its progress. If entries
 // could not be sent, it returns only once the member responds again; see awaitResponse.
 func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	began := time.Now()
+	began, leadership := time.Now(), t.leadership.Load()
+	ticket := leadership.ticketFor(args.Term)
 	err := t.noteCall(id, addr, t.NetworkTransport.AppendEntries(id, target(id, addr), args, resp))
 	// A heartbeat succeeds on any log; it has neither entries nor predecessor.
 	last := args.PrevLogEntry + uint64(len(args.Entries))
@@ -102,6 +108,9 @@ func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 		t.progress.note(string(id), last, resp.Success)
 		if resp.Term == args.Term {
 			t.progress.noteFollows(string(id), began)
+			if ticket > 0 {
+				leadership.noteAccepted(string(id), ticket)
+			}
 		}
 	} else if last > 0 {
 		t.awaitResponse(string(id), began)

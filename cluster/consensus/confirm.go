@@ -1,0 +1,236 @@
+package consensus
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// Leadership is one term of this node as the leader, after its barrier. It confirms reads without
+// a write to any disk, and without a clock.
+//
+// Each read draws a ticket. A call to a member carries the last ticket drawn before it began. A
+// ticket is confirmed once a majority of the voters has accepted this term in calls that carry it,
+// or a later one. Then no later leader was elected before the ticket was drawn:
+//
+//   - A member stores a later term before it votes in it, and refuses this term from then on. A
+//     member that has lost its disk has another raft id, and refuses the connection (see stream).
+//   - The voters are read after the ticket was drawn. The barrier has committed an entry of this
+//     term, and raft changes one member at a time. So the next leader is elected by these voters,
+//     or by a set that differs in one member, and any two such majorities overlap.
+//   - This node counts itself only while it is a voter, and only while the term holds.
+//
+// Raft's own calls count too. VerifyLeader does not: see Group.Confirm.
+type Leadership struct {
+	group *Group
+	term  uint64
+	ctx   context.Context // ends with the term
+
+	mu        sync.Mutex
+	drawn     uint64            // the last ticket
+	confirmed uint64            // all tickets up to this one
+	accepted  map[string]uint64 // by raft id: the last ticket in a call that it has accepted
+	calling   map[string]bool   // by raft id: callMember runs for it
+	advanced  cluster.Signal    // confirmed has risen
+}
+
+// LeadConfirmed is Lead for work that confirms reads. Only one call may run at a time.
+func (g *Group) LeadConfirmed(ctx context.Context, f func(context.Context, *Leadership)) {
+	g.lead(ctx, func(ctx context.Context) {
+		term, ok := g.passBarrier(ctx)
+		if !ok {
+			return
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		l := &Leadership{group: g, term: term, ctx: ctx, accepted: map[string]uint64{}, calling: map[string]bool{}}
+		g.transport.leadership.Store(l)
+		defer g.transport.leadership.Store(nil)
+		f(ctx, l)
+	})
+}
+
+// passBarrier returns a term in which this node has committed and applied an entry. It tries until
+// ctx ends, since a barrier also fails during a hand-over that comes to nothing.
+func (g *Group) passBarrier(ctx context.Context) (term uint64, ok bool) {
+	for {
+		term = g.raft.CurrentTerm()
+		_, err := await(g, ctx, func() raft.Future { return g.raft.Barrier(0) })
+		if err == nil && g.raft.CurrentTerm() == term {
+			return term, true
+		}
+		select {
+		case <-time.After(g.opt.Heartbeat / 3):
+		case <-ctx.Done():
+			return 0, false
+		}
+	}
+}
+
+// Check returns a *cluster.NotLeaderError if the term is over, as far as this node knows. If it
+// returns nil, the Machine has applied no entry of a later leader.
+func (l *Leadership) Check() error {
+	g := l.group
+	if l.ctx.Err() != nil || g.raft.State() != raft.Leader || g.raft.CurrentTerm() != l.term {
+		return g.errNotLeader()
+	}
+	return nil
+}
+
+// Confirm returns nil once a majority has accepted this term in calls that began after Confirm
+// did. The Machine then has every command for which Propose had returned, on any member. All
+// callers that wait at one time share their calls.
+func (l *Leadership) Confirm(ctx context.Context) error {
+	ticket := l.draw()
+	for {
+		advanced := l.advanced.Wait()
+		if l.isConfirmed(ticket) {
+			return l.Check()
+		}
+		select {
+		case <-advanced:
+		case <-l.ctx.Done():
+			return l.Check()
+		case <-ctx.Done():
+			return fmt.Errorf("%w: no majority has confirmed the leader: %w", volume.ErrUnavailable, ctx.Err())
+		}
+	}
+}
+
+// draw returns the next ticket, and starts a call to each voter that has none under way.
+func (l *Leadership) draw() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.drawn++
+	voters := l.voters()
+	for _, s := range voters {
+		if id := string(s.ID); id != l.group.raftID && !l.calling[id] {
+			l.calling[id] = l.group.transport.confirming.start(func() { l.callMember(s) })
+		}
+	}
+	l.countLocked(voters)
+	return l.drawn
+}
+
+func (l *Leadership) voters() []raft.Server {
+	all := l.group.raft.GetConfiguration().Configuration().Servers // never fails, and never waits
+	return slices.DeleteFunc(slices.Clone(all), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+}
+
+func (l *Leadership) isConfirmed(ticket uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.confirmed >= ticket
+}
+
+// callMember sends heartbeats to a member, one at a time, while tickets wait for it. A slow member
+// delays no other.
+func (l *Leadership) callMember(s raft.Server) {
+	g := l.group
+	addr := []byte(g.opt.Advertise)
+	for l.needsCall(string(s.ID)) {
+		var resp raft.AppendEntriesResponse
+		err := g.transport.appendEntries(s.ID, s.Address, &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.raftID), Addr: addr},
+			Term:      l.term, Leader: addr,
+		}, &resp)
+		if err != nil || resp.Term != l.term {
+			select { // raft's own heartbeats go on meanwhile
+			case <-time.After(g.opt.Heartbeat):
+			case <-l.ctx.Done():
+			}
+			l.endCalls(string(s.ID))
+			return
+		}
+	}
+}
+
+// needsCall reports whether a ticket waits for a member. If none does, its calls end. A leader
+// that has stopped its heartbeats sends none here either.
+func (l *Leadership) needsCall(raftID string) bool {
+	leads := l.Check() == nil && !l.group.transport.silent.Load()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.calling[raftID] = leads && max(l.confirmed, l.accepted[raftID]) < l.drawn
+	return l.calling[raftID]
+}
+
+func (l *Leadership) endCalls(raftID string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.calling, raftID)
+}
+
+// ticketFor returns the ticket that a call of that term carries if it begins now; 0 for none. l may
+// be nil.
+func (l *Leadership) ticketFor(term uint64) uint64 {
+	if l == nil || l.term != term {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.confirmed == l.drawn {
+		return 0
+	}
+	return l.drawn
+}
+
+// noteAccepted records that a member has accepted this term in a call with that ticket.
+func (l *Leadership) noteAccepted(raftID string, ticket uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.accepted[raftID] = max(l.accepted[raftID], ticket)
+	if ticket > l.confirmed {
+		l.countLocked(l.voters())
+	}
+}
+
+// countLocked confirms the tickets that a majority of voters has accepted.
+func (l *Leadership) countLocked(voters []raft.Server) {
+	if len(voters) == 0 {
+		return
+	}
+	tickets := make([]uint64, len(voters))
+	for i, s := range voters {
+		if tickets[i] = l.accepted[string(s.ID)]; string(s.ID) == l.group.raftID {
+			tickets[i] = l.drawn
+		}
+	}
+	slices.Sort(tickets)
+	if reached := tickets[(len(tickets)-1)/2]; reached > l.confirmed {
+		l.confirmed = reached
+		l.advanced.Raise()
+	}
+}
+
+// tasks are goroutines that anybody may start until they are stopped.
+type tasks struct {
+	mu      sync.Mutex
+	stopped bool
+	running sync.WaitGroup
+}
+
+// start runs f, and reports whether it does.
+func (t *tasks) start(f func()) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.stopped {
+		t.running.Go(f)
+	}
+	return !t.stopped
+}
+
+// stop waits for all that were started.
+func (t *tasks) stop() {
+	t.mu.Lock()
+	t.stopped = true
+	t.mu.Unlock()
+	t.running.Wait()
+}
