@@ -168,7 +168,11 @@ func TestAServerAcceptsWhatClientsSign(t *testing.T) {
 				r := newPut(server.URL, key, data)
 				r.Header.Add("X-Amz-Meta-Color", "blue")
 				r.Header.Set("Expect", "100-continue")
-				response := must(server.Client().Do(sign(r, data)))
+				r = sign(r, data)
+				if r.Body != http.NoBody { // minio-go's reader must not be closed during a read, as HTTP/2 may do
+					r.Body = io.NopCloser(bytes.NewReader(must(io.ReadAll(r.Body))))
+				}
+				response := must(server.Client().Do(r))
 				got := string(must(io.ReadAll(response.Body)))
 				response.Body.Close()
 				if want := fmt.Sprintln(accessKey, "/bucket/"+key, hexSHA256(data)); got != want {
