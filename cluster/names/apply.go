@@ -1,15 +1,202 @@
 package names
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"weedd/cluster/s3/s3error"
+)
 
 // Apply carries out the entry at a log index, and returns one outcome for each command. It skips
 // an entry at or below Applied, and returns no outcomes then. After an error the caller must
 // discard the batch, and stop (rule N9).
-func Apply(b Batch, index uint64, e Entry) ([]Outcome, error) { return nil, errors.ErrUnsupported }
+//
+// Members of different builds apply the same log. So whatever changes a decision here, even a
+// limit, needs a new field in Entry or Command, which the leader sets once all members know it.
+func Apply(b Batch, index uint64, e Entry) ([]Outcome, error) {
+	w := &writer{reader: &reader{table: b}, batch: b}
+	w.state = w.reader.state()
+	if w.err != nil || index <= w.state.Index {
+		return nil, w.err
+	}
+	if err := w.state.advance(index, e); err != nil {
+		return nil, err
+	}
+	forgetRequests(w, len(e.Commands))
+	outcomes := make([]Outcome, len(e.Commands))
+	for i := range e.Commands {
+		outcomes[i] = applyOnce(w, &e.Commands[i])
+	}
+	if w.err != nil {
+		return nil, fmt.Errorf("apply entry %d: %w", index, w.err)
+	}
+	put(w, stateKey(), w.state)
+	return outcomes, nil
+}
 
 // Applied returns the index of the last entry that was applied, or 0.
-func Applied(r Reader) (uint64, error) { return 0, errors.ErrUnsupported }
+func Applied(table Reader) (uint64, error) {
+	r := &reader{table: table}
+	s := r.state()
+	return s.Index, r.err
+}
 
-// Ask answers a query. A refusal is an *s3error.Error. Any other error means that the rows could
-// not be read.
-func Ask(r Reader, q Query) (Answer, error) { return Answer{}, errors.ErrUnsupported }
+// advance moves s to the index and the time of an entry.
+func (s *state) advance(index uint64, e Entry) error {
+	s.Store = cmp.Or(s.Store, e.Store)
+	if e.Store != s.Store {
+		return fmt.Errorf("entry %d is of store %q, but the rows are of store %q", index, e.Store, s.Store)
+	}
+	s.Format, s.Index = format, index
+	if e.Now.After(s.Now) {
+		s.Now = e.Now.UTC()
+	}
+	s.Holds = unexpired(s.Holds, s.Now)
+	return nil
+}
+
+// applyOnce carries out a command, unless an earlier attempt may have (rule N3).
+func applyOnce(w *writer, c *Command) Outcome {
+	switch {
+	case c.Store != w.state.Store:
+		// Its blobs are in another store's collection, so they are not this store's garbage.
+		return Outcome{Refusal: s3error.New(s3error.ServiceUnavailable, "The request is for store %.32q, but this is store %q.", c.Store, w.state.Store)}
+	case c.Request == RequestID{}:
+		return Outcome{Refusal: s3error.New(s3error.InternalError, "The command has no request id.")}
+	case !w.state.Requests.covers(c.After, w.state.Index):
+		return Outcome{Unknown: true}
+	}
+	key := requestKey(c.After, c.Request)
+	outcome, found := get[Outcome](w.reader, key)
+	if found {
+		return outcome
+	}
+	result, err := execute(w, c)
+	if err == nil {
+		outcome.Result = result
+	} else if refusal, ok := errors.AsType[*s3error.Error](err); ok {
+		outcome.Refusal = refusal
+		discardRefused(w, c.blobs())
+	} else {
+		w.fail(err)
+	}
+	put(w, key, outcome)
+	return outcome
+}
+
+// execute carries out a command. Each command makes all its checks before its first change, so
+// a refusal leaves the rows as they were.
+func execute(w *writer, c *Command) (Result, error) {
+	if err := checkOneOperation(c); err != nil {
+		return Result{}, err
+	}
+	who, err := identify(w.reader, c.Caller)
+	if err != nil {
+		return Result{}, err
+	}
+	if c.CreateBucket != nil {
+		return createBucket(w, who, c.Bucket.Name, c.CreateBucket)
+	}
+	if c.forAdmins() && !who.admin {
+		return Result{}, adminsOnly()
+	}
+	if right := c.needs(); right != NoRight {
+		a, err := openBucket(w.reader, who, c.Bucket, right)
+		if err != nil {
+			return Result{}, err
+		}
+		return executeInBucket(w, a, c)
+	}
+	return Result{}, executeInStore(w, c)
+}
+
+func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
+	switch {
+	case c.PutObject != nil:
+		return putObject(w, a, c.PutObject)
+	case c.UpdateObject != nil:
+		return updateObject(w, a, c.UpdateObject)
+	case c.DeleteObjects != nil:
+		return deleteObjects(w, a.bucket, c.DeleteObjects.Objects)
+	case c.RestoreObject != nil:
+		return restoreObject(w, a.bucket, c.RestoreObject)
+	case c.CreateUpload != nil:
+		return createUpload(w, a, c.CreateUpload)
+	case c.PutPart != nil:
+		return Result{}, putPart(w, a.bucket, c.PutPart)
+	case c.CompleteUpload != nil:
+		return completeUpload(w, a.bucket, c.CompleteUpload)
+	case c.AbortUpload != nil:
+		return Result{}, abortUpload(w, a.bucket, *c.AbortUpload)
+	case c.UpdateBucket != nil:
+		return Result{}, updateBucket(w, a, c.UpdateBucket)
+	case c.Grant != nil:
+		return Result{}, grant(w, a.bucket, c.Grant)
+	}
+	return Result{}, deleteBucket(w, a.bucket)
+}
+
+func executeInStore(w *writer, c *Command) error {
+	switch {
+	case c.PutKey != nil:
+		return putKey(w, c.PutKey)
+	case c.DeleteKey != nil:
+		return deleteKey(w, *c.DeleteKey)
+	case c.Hold != nil:
+		return w.state.hold(c.Hold)
+	case c.Collected != nil:
+		return removeCollected(w, c.Collected.Garbage)
+	case c.NoteCeiling != nil:
+		w.state.noteCeiling(c.NoteCeiling)
+	case c.Recovered != nil:
+		w.state.recovered(c.Recovered)
+	case c.ResumeSweep != nil:
+		w.state.Spared = 0
+	}
+	return nil
+}
+
+// needs returns the right that c needs on its bucket, or NoRight if it is about no existing bucket.
+func (c *Command) needs() Right {
+	switch {
+	case c.UpdateBucket != nil, c.DeleteBucket != nil, c.Grant != nil, c.RestoreObject != nil:
+		return Own
+	case c.PutObject != nil, c.UpdateObject != nil, c.DeleteObjects != nil,
+		c.CreateUpload != nil, c.PutPart != nil, c.CompleteUpload != nil, c.AbortUpload != nil:
+		return Write
+	}
+	return NoRight
+}
+
+func (c *Command) forAdmins() bool {
+	return c.needs() == NoRight || c.Grant != nil || c.RestoreObject != nil
+}
+
+// blobs returns the blobs that c brings.
+func (c *Command) blobs() []Blob {
+	switch {
+	case c.PutObject != nil:
+		return c.PutObject.Content.Blobs
+	case c.PutPart != nil:
+		return c.PutPart.Content.Blobs
+	case c.RestoreObject != nil:
+		return c.RestoreObject.Content.Blobs
+	}
+	return nil
+}
+
+// checkOneOperation refuses a command or a query unless exactly one of its pointers is set.
+func checkOneOperation[M Command | Query](m *M) error {
+	v, set := reflect.ValueOf(m).Elem(), 0
+	for i := range v.NumField() {
+		if field := v.Field(i); field.Kind() == reflect.Pointer && !field.IsNil() {
+			set++
+		}
+	}
+	if set != 1 {
+		return s3error.New(s3error.InternalError, "The request names %d operations instead of one.", set)
+	}
+	return nil
+}

@@ -8,7 +8,7 @@ import (
 
 // Command is one change of the names. Exactly one of its pointers is set.
 type Command struct {
-	// Store.Do sets these three.
+	// Store.Do sets these three. All attempts of a command must have the same.
 	Request RequestID
 	Store   string // the id of the store that it is meant for
 	After   uint64 // a log index from before its first attempt; see rule N3
@@ -188,10 +188,12 @@ type Collected struct {
 	Garbage []GarbageRef
 }
 
-// GarbageRef names a content that has lost its name.
+// GarbageRef names a content that has lost its name. Pass it on as Query.Garbage gave it.
 type GarbageRef struct {
 	Since   time.Time
 	Content ContentID
+	Upload  uint64 // with Part, the place of a part that became garbage with all others of its upload
+	Part    int
 }
 
 // NoteCeiling records the catalog's ceiling of file keys. If the one noted before is older than

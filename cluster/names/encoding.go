@@ -16,7 +16,7 @@ const MaxCommandSize = 2 << 20
 
 // Message is what goes into the log, from node to node, or into a backup.
 type Message interface {
-	Entry | Command | Outcome | Result | Query | Answer
+	Entry | Command | Outcome | Result | Query | Answer | Item
 }
 
 // Encode returns the bytes of m. Decode gives the same value back, except that times are in UTC,

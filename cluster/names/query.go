@@ -17,7 +17,7 @@ type Query struct {
 	CORS   *struct{}
 
 	GetBucket   *Right // the right that the caller must have, by grant or by ACL
-	ListBuckets *Page  // those on which the caller has a right, without their CORS rules
+	ListBuckets *Page  // those on which the caller has a right, with grants and tags for admins
 	GetObject   *GetObject
 	GetBlobs    *GetBlobs
 	ListObjects *Page
@@ -33,8 +33,8 @@ type Query struct {
 	BlobRows *BlobRows
 }
 
-// Answer is the answer to a query. Bucket is set for each query that names one; only GetBucket
-// and CORS get its grants, tags and CORS rules.
+// Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
+// its grants, tags and CORS rules, unless it asks for Write. CORS adds only the rules.
 type Answer struct {
 	Bucket *Bucket
 
@@ -46,7 +46,7 @@ type Answer struct {
 	Objects  []Object // of ListObjects
 	Prefixes []string // of ListObjects and ListUploads
 	Upload   *Upload  // of GetUpload and ListParts
-	Uploads  []Upload // of ListUploads
+	Uploads  []Upload // of ListUploads, without Meta
 	Parts    []Part   // of ListParts
 	More     bool     // the listing goes on after the greatest key or prefix of this page
 
@@ -56,7 +56,8 @@ type Answer struct {
 	BlobRows []BlobRow    // of BlobRows
 }
 
-// Page selects a page of a listing.
+// Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.
+// For buckets, garbage and the rows of blobs it means MaxPage.
 type Page struct {
 	Prefix, Delimiter string
 	After             string // a key, or a common prefix whose keys are skipped too
@@ -67,11 +68,11 @@ type Page struct {
 type GetObject struct {
 	Key   string
 	Blobs bool  // also the blobs of its first parts, as many as fit a small answer
-	Needs Right // 0 to read it, which its ACL may allow; else the right on the bucket
+	Needs Right // 0 to read it, which its ACL may allow; else the right that a grant must give
 }
 
-// GetBlobs asks for the blobs of contents that GetObject has named, even if they are garbage by
-// now. It needs no right. A content that is gone is an InternalError.
+// GetBlobs asks for the blobs of up to MaxPage contents that GetObject has named, even if they are
+// garbage by now. It needs no right. A content that is gone is an InternalError.
 type GetBlobs struct {
 	Contents []ContentID
 }

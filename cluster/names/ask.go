@@ -1,0 +1,150 @@
+package names
+
+import "weedd/cluster/s3/s3error"
+
+// firstBlobs bounds the blobs in the answer to GetObject. Those of the first part always fit.
+const firstBlobs = 256
+
+// Ask answers a query. A refusal is an *s3error.Error. Any other error means that the rows could
+// not be read.
+func Ask(table Reader, q Query) (Answer, error) {
+	r := &reader{table: table}
+	a, err := answer(r, &q)
+	if r.err != nil {
+		err = r.err
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	return a, nil
+}
+
+func answer(r *reader, q *Query) (Answer, error) {
+	if err := checkOneOperation(q); err != nil {
+		return Answer{}, err
+	}
+	who, err := identify(r, q.Caller)
+	if err != nil {
+		return Answer{}, err
+	}
+	if right, ok := q.needs(); ok {
+		a, err := openBucket(r, who, q.Bucket, right)
+		if err != nil {
+			return Answer{}, err
+		}
+		answer, err := answerInBucket(r, a, q)
+		answer.Bucket = describeBucket(r, a.bucket, q)
+		return answer, err
+	}
+	switch {
+	case q.Secret != nil:
+		return getSecret(r, *q.Secret)
+	case q.GetBlobs != nil:
+		return getBlobs(r, q.GetBlobs.Contents)
+	case q.ListBuckets != nil:
+		return listBuckets(r, who, *q.ListBuckets)
+	case !who.admin:
+		return Answer{}, adminsOnly()
+	case q.ListKeys != nil:
+		return listKeys(r), nil
+	case q.Garbage != nil:
+		return listGarbage(r, q.Garbage), nil
+	case q.Unnamed != nil:
+		return findUnnamed(r, q.Unnamed)
+	case q.BlobRows != nil:
+		return listBlobRows(r, q.BlobRows), nil
+	}
+	return summarize(r), nil
+}
+
+// needs returns the right that q needs on its bucket, if it is about one.
+func (q *Query) needs() (Right, bool) {
+	switch {
+	case q.GetBucket != nil:
+		return *q.GetBucket, true
+	case q.CORS != nil, q.GetObject != nil: // the object's own list may allow reading it
+		return NoRight, true
+	case q.ListObjects != nil, q.ListUploads != nil:
+		return Read, true
+	case q.GetUpload != nil, q.ListParts != nil:
+		return Write, true
+	}
+	return NoRight, false
+}
+
+func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
+	switch {
+	case q.GetObject != nil:
+		return getObject(r, a, q.GetObject)
+	case q.ListObjects != nil:
+		return listObjects(r, a.bucket.ID, *q.ListObjects), nil
+	case q.ListUploads != nil:
+		return listUploads(r, a.bucket.ID, q.ListUploads), nil
+	case q.GetUpload != nil:
+		return listParts(r, a.bucket, &ListParts{Upload: *q.GetUpload})
+	case q.ListParts != nil:
+		return listParts(r, a.bucket, q.ListParts)
+	}
+	return Answer{}, nil
+}
+
+// describeBucket reads no settings for GetBucket(Write), which comes before each upload.
+func describeBucket(r *reader, b *bucket, q *Query) *Bucket {
+	described := b.brief()
+	settings := q.GetBucket != nil && *q.GetBucket != Write
+	if settings {
+		addSettings(r, described)
+	}
+	if settings || q.CORS != nil {
+		addCORS(r, described)
+	}
+	return described
+}
+
+func getSecret(r *reader, accessKey string) (Answer, error) {
+	key, found := get[Key](r, textKey(accessKeyTable, accessKey))
+	if !found {
+		return Answer{}, unknownAccessKey()
+	}
+	return Answer{Key: &key}, nil
+}
+
+func getObject(r *reader, a *access, q *GetObject) (Answer, error) {
+	if err := a.require(q.Needs, Private); err != nil {
+		return Answer{}, err
+	}
+	o := r.object(a.bucket.ID, q.Key)
+	if o == nil {
+		return Answer{}, a.missingObject(q.Key)
+	}
+	if err := a.require(Read, o.Meta.ACL); err != nil {
+		return Answer{}, err
+	}
+	answer := Answer{Object: r.wholeObject(q.Key, o)}
+	if !q.Blobs {
+		return answer, nil
+	}
+	count := 0
+	for i, part := range answer.Object.Parts {
+		blobs := r.blobs(part.Content)
+		if count += max(len(blobs), 1); i > 0 && count > firstBlobs {
+			break
+		}
+		answer.Blobs = append(answer.Blobs, blobs)
+	}
+	return answer, nil
+}
+
+func getBlobs(r *reader, contents []ContentID) (a Answer, err error) {
+	if len(contents) > MaxPage {
+		return a, s3error.New(s3error.InvalidArgument, "The query names %d contents; the limit is %d.", len(contents), MaxPage)
+	}
+	for _, id := range contents {
+		_, blobs, found := r.content(id)
+		if !found {
+			return a, s3error.New(s3error.InternalError, "The object was replaced or deleted long ago, and its bytes are gone.")
+		}
+		a.Blobs = append(a.Blobs, blobs)
+	}
+	return a, nil
+}

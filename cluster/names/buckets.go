@@ -1,0 +1,134 @@
+package names
+
+import (
+	"bytes"
+	"cmp"
+	"time"
+
+	"weedd/cluster/s3/s3error"
+)
+
+func createBucket(w *writer, who principal, name string, c *CreateBucket) (Result, error) {
+	switch {
+	case !who.admin && who.name == "":
+		return Result{}, s3error.New(s3error.AccessDenied, "Access denied: a request to create a bucket must be signed.")
+	case !who.admin && (c.Owner != "" || !c.Created.IsZero()):
+		return Result{}, adminsOnly()
+	}
+	if err := cmp.Or(CheckBucketName(name), checkACL(c.ACL), checkName("region", c.Region), checkOwner(w.reader, c.Owner)); err != nil {
+		return Result{}, err
+	}
+	if b, exists := w.bucket(name); exists {
+		return recreateBucket(accessTo(w.reader, who, b), c)
+	}
+	switch {
+	case !who.mayCreate:
+		return Result{}, s3error.New(s3error.AccessDenied, "Access denied: key %q may not create buckets.", who.name)
+	case w.state.Buckets >= MaxBuckets:
+		return Result{}, s3error.New(s3error.TooManyBuckets, "There are %d buckets already, which is the limit.", MaxBuckets)
+	}
+	b := &bucket{name, bucketRow{ID: BucketID(w.newID()), Created: w.state.timeOr(c.Created), Region: c.Region, ACL: c.ACL}}
+	setOwner(w, b, cmp.Or(c.Owner, who.name))
+	w.state.Buckets++
+	return Result{Bucket: b.ID}, nil
+}
+
+// recreateBucket answers the creation of a bucket that exists. In us-east-1 alone, Amazon lets
+// the owner succeed, and resets the ACL. Clients create a bucket just in case, so a request that
+// would change the ACL gets the answer of the other regions.
+func recreateBucket(a *access, c *CreateBucket) (Result, error) {
+	const legacy = "us-east-1"
+	b := a.bucket
+	switch {
+	case a.who.admin || a.right != Own:
+		return Result{}, s3error.New(s3error.BucketAlreadyExists, "Bucket %q exists already.", b.name)
+	case cmp.Or(c.Region, legacy) == legacy && cmp.Or(b.Region, legacy) == legacy && c.ACL == b.ACL:
+		return Result{Bucket: b.ID}, nil
+	}
+	return Result{}, s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already, and you own it.", b.name)
+}
+
+func checkOwner(r *reader, name string) error {
+	if name == "" {
+		return nil
+	}
+	return checkKeyExists(r, name)
+}
+
+// timeOr returns the time that a restore has brought, or else the store's.
+func (s *state) timeOr(restored time.Time) time.Time {
+	if restored.IsZero() {
+		return s.Now
+	}
+	return restored.UTC()
+}
+
+// orZero returns what p points to, or the zero value.
+func orZero[T any](p *T) (v T) {
+	if p != nil {
+		v = *p
+	}
+	return v
+}
+
+func updateBucket(w *writer, a *access, c *UpdateBucket) error {
+	if c.Owner != nil && !a.who.admin {
+		return adminsOnly()
+	}
+	err := cmp.Or(checkACL(orZero(c.ACL)), CheckCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)))
+	if err != nil {
+		return err
+	}
+	b := a.bucket
+	if c.ACL != nil {
+		b.ACL = *c.ACL
+		w.putBucket(b)
+	}
+	if c.CORS != nil {
+		put(w, idKey(corsTable, b.ID), *c.CORS)
+	}
+	if c.Tags != nil {
+		settings := w.settings(b.ID)
+		settings.Tags = *c.Tags
+		put(w, idKey(settingsTable, b.ID), settings)
+	}
+	if c.Owner != nil {
+		setOwner(w, b, *c.Owner)
+	}
+	return nil
+}
+
+// deleteBucket aborts the open uploads, since at Amazon they do not keep a bucket alive.
+func deleteBucket(w *writer, b *bucket) error {
+	switch {
+	case b.Usage.Objects > 0:
+		return s3error.New(s3error.BucketNotEmpty, "Bucket %q is not empty. Delete its objects first.", b.name)
+	case b.Usage.Uploads > MaxAbortedUploads:
+		return s3error.New(s3error.BucketNotEmpty, "Bucket %q has %d open multipart uploads. Abort them first; its deletion aborts at most %d.", b.name, b.Usage.Uploads, MaxAbortedUploads)
+	case b.Usage.Uploads > 0:
+		for key, value := range w.under(uploadPrefix(b.ID, "")...) {
+			discardUpload(w, b, &upload{bytes.Clone(key), decode[uploadRow](w.reader, key, value)})
+		}
+	}
+	for keyName := range w.settings(b.ID).Grants {
+		w.batch.Delete(rightKey(keyName, b.name))
+	}
+	w.batch.Delete(rightKey(b.Owner, b.name))
+	w.batch.Delete(idKey(settingsTable, b.ID))
+	w.batch.Delete(idKey(corsTable, b.ID))
+	w.batch.Delete(textKey(bucketTable, b.name))
+	w.state.Buckets--
+	return nil
+}
+
+// brief returns the bucket without its grants, tags and CORS rules.
+func (b *bucket) brief() *Bucket {
+	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage}
+}
+
+func addSettings(r *reader, b *Bucket) {
+	settings := r.settings(b.ID)
+	b.Grants, b.Tags = settings.Grants, settings.Tags
+}
+
+func addCORS(r *reader, b *Bucket) { b.CORS, _ = get[[]CORSRule](r, idKey(corsTable, b.ID)) }

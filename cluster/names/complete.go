@@ -1,0 +1,141 @@
+package names
+
+import (
+	"cmp"
+	"crypto/md5"
+	"encoding/hex"
+	"slices"
+
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+)
+
+func completeUpload(w *writer, b *bucket, c *CompleteUpload) (Result, error) {
+	key := c.Upload.Key
+	old := w.object(b.ID, key)
+	u, err := findUpload(w.reader, b, c.Upload)
+	if err != nil {
+		if repeatsCompletion(w.reader, c, old) {
+			return Result{Object: new(old.listed(key))}, nil
+		}
+		return Result{}, err
+	}
+	chosen, omitted, err := chooseParts(w.allParts(u.id(), u.Parts), c.Parts)
+	if err != nil {
+		return Result{}, err
+	}
+	o := objectOfParts(u, chosen)
+	o.Modified = w.state.Now
+	o.Checksum, err = checksumOfParts(u.Checksum, c, chosen)
+	if err := cmp.Or(checkPartSizes(chosen), checkSize(c.Size, o.Size), err, c.Condition.check(key, old)); err != nil {
+		return Result{}, err
+	}
+	for _, part := range omitted {
+		w.batch.Delete(partKey(u.id(), part.Number))
+		w.discardContent(part.Content, part.Size)
+	}
+	closeUpload(w, b, u)
+	return w.replaceObject(b, key, old, o), nil
+}
+
+// repeatsCompletion reports whether c has made the object o. Its condition held then.
+func repeatsCompletion(r *reader, c *CompleteUpload, o *object) bool {
+	if o == nil || o.Upload == 0 || o.Upload != parseUploadID(c.Upload.ID) {
+		return false
+	}
+	_, omitted, err := chooseParts(r.allParts(o.Upload, o.PartCount), c.Parts)
+	return err == nil && len(omitted) == 0 && checkSize(c.Size, o.Size) == nil &&
+		(len(c.Checksum.Sum) == 0 || c.Checksum.sameSum(o.Checksum))
+}
+
+// chooseParts divides the stored parts into those that the client names, and the rest.
+func chooseParts(stored []Part, named []ChosenPart) (chosen, omitted []Part, err error) {
+	if len(named) == 0 {
+		return nil, nil, s3error.New(s3error.MalformedXML, "A completion must name at least one part.")
+	}
+	for i := 1; i < len(named); i++ {
+		if named[i].Number <= named[i-1].Number {
+			return nil, nil, s3error.New(s3error.InvalidPartOrder, "The parts must be in ascending order, but %d follows %d.", named[i].Number, named[i-1].Number)
+		}
+	}
+	for _, want := range named {
+		i, found := slices.BinarySearchFunc(stored, want.Number, func(p Part, number int) int { return cmp.Compare(p.Number, number) })
+		switch {
+		case !found:
+			return nil, nil, s3error.New(s3error.InvalidPart, "Part %d has not been uploaded.", want.Number)
+		case want.ETag != hex.EncodeToString(stored[i].MD5[:]):
+			return nil, nil, s3error.New(s3error.InvalidPart, "Part %d has another ETag than %.64q.", want.Number, want.ETag)
+		case want.Checksum.Algorithm != "" && !want.Checksum.sameSum(stored[i].Checksum):
+			return nil, nil, s3error.New(s3error.InvalidPart, "Part %d was not uploaded with the checksum that the completion names.", want.Number)
+		}
+		chosen, omitted = append(chosen, stored[i]), append(omitted, stored[:i]...)
+		stored = stored[i+1:]
+	}
+	return chosen, append(omitted, stored...), nil
+}
+
+func checkPartSizes(parts []Part) error {
+	for _, part := range parts[:len(parts)-1] {
+		if part.Size < MinPartSize {
+			return s3error.New(s3error.EntityTooSmall, "Part %d has %d bytes; each part but the last needs %d.", part.Number, part.Size, MinPartSize)
+		}
+	}
+	return nil
+}
+
+// objectOfParts returns an object without its time and its checksum.
+func objectOfParts(u *upload, parts []Part) *object {
+	o := &object{objectHead{Owner: u.Owner, PartCount: len(parts)}, objectTail{Meta: u.Meta, Upload: u.id()}}
+	sums := make([]byte, 0, md5.Size*len(parts))
+	for _, part := range parts {
+		o.Size += part.Size
+		sums = append(sums, part.MD5[:]...)
+	}
+	o.MD5 = md5.Sum(sums)
+	return o
+}
+
+// checksumOfParts computes the kind of checksum that the upload began with. Without one, it
+// computes the kind that the completion expects, or else Amazon's default if the parts allow it.
+func checksumOfParts(kind Checksum, c *CompleteUpload, parts []Part) (Checksum, error) {
+	expected := c.Checksum
+	if kind.Composite {
+		if i := slices.IndexFunc(c.Parts, func(p ChosenPart) bool { return p.Checksum.Algorithm == "" }); i >= 0 {
+			return Checksum{}, s3error.New(s3error.InvalidRequest, "The upload was created with the checksum %s, so the completion must name that of part %d.", kind.Algorithm, c.Parts[i].Number)
+		}
+	}
+	if kind.Algorithm == "" {
+		kind.Algorithm = cmp.Or(expected.Algorithm, string(checksum.CRC64NVME))
+		kind.Composite = expected.Algorithm != "" && (expected.Composite || !kind.algorithm().CanCombine())
+	}
+	sum, ok := joinChecksums(kind, parts)
+	switch {
+	case !ok && expected.Algorithm == "":
+		return Checksum{}, nil
+	case !ok, expected.Algorithm != "" && expected.Algorithm != sum.Algorithm, expected.Composite && !sum.Composite:
+		return Checksum{}, s3error.New(s3error.InvalidRequest, "The upload and its parts do not have the kind of checksum that the completion names.")
+	case len(expected.Sum) > 0 && !expected.sameSum(sum):
+		return Checksum{}, s3error.New(s3error.BadDigest, "The %s of the object differs from the one that the completion names.", sum.Algorithm)
+	}
+	return sum, nil
+}
+
+// joinChecksums fails unless each part has a sum of kind's algorithm.
+func joinChecksums(kind Checksum, parts []Part) (Checksum, bool) {
+	if kind.checkKind() != nil {
+		return Checksum{}, false
+	}
+	sums := make([]checksum.Part, len(parts))
+	for i, part := range parts {
+		if part.Checksum.Algorithm != kind.Algorithm {
+			return Checksum{}, false
+		}
+		sums[i] = checksum.Part{Sum: part.Checksum.Sum, Size: part.Size}
+	}
+	if kind.Composite {
+		kind.Sum = kind.algorithm().Compose(sums)
+	} else {
+		kind.Sum = kind.algorithm().Combine(sums)
+	}
+	return kind, true
+}

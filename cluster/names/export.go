@@ -1,0 +1,59 @@
+package names
+
+import "iter"
+
+// Item is one thing that a backup holds. Exactly one of its pointers is set.
+type Item struct {
+	Key    *Key     // with its secret
+	Bucket *Bucket  // with all its settings
+	Object *Object  // of the latest Bucket, with its metadata and its parts
+	Blobs  [][]Blob // for each part of Object
+}
+
+// Export passes all keys to visit, and then each bucket followed by its objects, all in the order
+// of their names. It leaves out open uploads, and holds one item at a time. It ends at the first
+// error, and passes no item that a failed read has touched.
+func Export(table Reader, visit func(Item) error) error {
+	r := &reader{table: table}
+	for item := range items(r) {
+		if r.err != nil {
+			break
+		}
+		if err := visit(item); err != nil {
+			return err
+		}
+	}
+	return r.err
+}
+
+func items(r *reader) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
+		for row, value := range r.under(keyNameTable) {
+			if !yield(Item{Key: new(need[Key](r, textKey(accessKeyTable, decode[string](r, row, value))))}) {
+				return
+			}
+		}
+		for row, value := range r.under(bucketTable) {
+			b := (&bucket{string(row[1:]), decode[bucketRow](r, row, value)}).brief()
+			addSettings(r, b)
+			addCORS(r, b)
+			objects := objectKey(b.ID, "")
+			if !yield(Item{Bucket: b}) {
+				return
+			}
+			for row, value := range r.under(objects...) {
+				if !yield(objectItem(r, string(row[len(objects):]), r.decodeObject(row, value))) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func objectItem(r *reader, key string, o *object) Item {
+	item := Item{Object: r.wholeObject(key, o)}
+	for _, part := range item.Object.Parts {
+		item.Blobs = append(item.Blobs, r.blobs(part.Content))
+	}
+	return item
+}

@@ -1,0 +1,119 @@
+package names
+
+import (
+	"cmp"
+
+	"weedd/cluster/s3/s3error"
+)
+
+func putKey(w *writer, c *PutKey) error {
+	old, exists := w.keyByName(c.Key.Name)
+	key := c.Key
+	key.AccessKey, key.Secret = cmp.Or(key.AccessKey, old.AccessKey), cmp.Or(key.Secret, old.Secret)
+	if err := CheckAccessKey(key); err != nil {
+		return err
+	}
+	switch {
+	case exists && !c.Replace:
+		return s3error.New(s3error.EntityAlreadyExists, "A key named %q exists already.", key.Name)
+	case key.AccessKey != old.AccessKey && w.has(textKey(accessKeyTable, key.AccessKey)):
+		return s3error.New(s3error.EntityAlreadyExists, "Another key has the access key %q.", key.AccessKey)
+	case !exists && w.state.Keys >= MaxAccessKeys:
+		return s3error.New(s3error.InvalidRequest, "There are %d keys already, which is the limit.", MaxAccessKeys)
+	}
+	if exists {
+		key.Created = old.Created
+		w.batch.Delete(textKey(accessKeyTable, old.AccessKey))
+	} else {
+		key.Created = w.state.timeOr(key.Created)
+		w.state.Keys++
+	}
+	key.Serial = old.Serial
+	if key.AccessKey != old.AccessKey || key.Secret != old.Secret {
+		key.Serial = w.newID()
+	}
+	put(w, textKey(keyNameTable, key.Name), key.AccessKey)
+	put(w, textKey(accessKeyTable, key.AccessKey), key)
+	return nil
+}
+
+// deleteKey also removes the key's rights, so that a later key of its name inherits none.
+func deleteKey(w *writer, name string) error {
+	key, found := w.keyByName(name)
+	if !found {
+		return noSuchEntity(name)
+	}
+	prefix := rightKey(name, "")
+	for row := range w.under(prefix...) {
+		b := &bucket{name: string(row[len(prefix):])}
+		b.bucketRow = need[bucketRow](w.reader, textKey(bucketTable, b.name))
+		if b.Owner == name {
+			setOwner(w, b, "")
+		} else {
+			setGrant(w, b, name, NoRight)
+		}
+	}
+	w.batch.Delete(textKey(keyNameTable, name))
+	w.batch.Delete(textKey(accessKeyTable, key.AccessKey))
+	w.state.Keys--
+	return nil
+}
+
+func grant(w *writer, b *bucket, c *Grant) error {
+	if err := checkKeyExists(w.reader, c.Key); err != nil {
+		return err
+	}
+	grants := w.settings(b.ID).Grants
+	switch {
+	case c.Right > Own:
+		return s3error.New(s3error.InvalidArgument, "The right %d is unknown.", c.Right)
+	case c.Key == b.Owner && c.Right == Own:
+		return nil
+	case c.Key == b.Owner:
+		return s3error.New(s3error.InvalidRequest, "Key %q is the owner of bucket %q. Give the bucket another owner first.", c.Key, b.name)
+	case c.Right != NoRight && grants[c.Key] == NoRight && len(grants) >= MaxGrants:
+		return s3error.New(s3error.InvalidRequest, "%d keys have a right on bucket %q already, which is the limit.", MaxGrants, b.name)
+	}
+	setGrant(w, b, c.Key, c.Right)
+	return nil
+}
+
+// setGrant writes a right where the bucket finds it, and where the key does.
+func setGrant(w *writer, b *bucket, keyName string, right Right) {
+	settings := w.settings(b.ID)
+	if right == NoRight {
+		delete(settings.Grants, keyName)
+		w.batch.Delete(rightKey(keyName, b.name))
+	} else {
+		if settings.Grants == nil {
+			settings.Grants = map[string]Right{}
+		}
+		settings.Grants[keyName] = right
+		put(w, rightKey(keyName, b.name), right)
+	}
+	put(w, idKey(settingsTable, b.ID), settings)
+}
+
+// setOwner gives a bucket to a key, or to none. The former owner keeps no right.
+func setOwner(w *writer, b *bucket, keyName string) {
+	if b.Owner != "" {
+		w.batch.Delete(rightKey(b.Owner, b.name))
+	}
+	if keyName != "" {
+		setGrant(w, b, keyName, NoRight)
+		put(w, rightKey(keyName, b.name), Own)
+	}
+	b.Owner = keyName
+	w.putBucket(b)
+}
+
+func checkKeyExists(r *reader, name string) error {
+	if !r.has(textKey(keyNameTable, name)) {
+		return noSuchEntity(name)
+	}
+	return nil
+}
+
+func noSuchEntity(name string) error {
+	return s3error.New(s3error.NoSuchEntity, "There is no key named %.64q.", name)
+}

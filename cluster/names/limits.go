@@ -1,0 +1,187 @@
+package names
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+)
+
+// The store's own limits. They bound the size of each row, and the work of each command.
+const (
+	MaxBuckets        = 10_000
+	MaxAccessKeys     = 10_000
+	MaxGrants         = 1000     // on one bucket
+	MaxHeadersSize    = 8 << 10  // bytes of the names and values of Meta.Headers
+	MaxCORSSize       = 64 << 10 // bytes of text in a bucket's rules
+	MaxAbortedUploads = 10_000   // that the deletion of a bucket aborts
+	MaxHolds          = 32
+	MaxUnnamedKeys    = 100_000 // in one query
+)
+
+const (
+	maxNameLength   = 64  // of a key's name, a region, a hold's id, and a restored ETag
+	maxSecretLength = 128 // and of an access key
+	maxTagName      = 128 // characters
+	maxTagValue     = 256
+
+	digits  = "0123456789"
+	lower   = "abcdefghijklmnopqrstuvwxyz"
+	letters = lower + "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+)
+
+func madeOf(s, alphabet string) bool { return strings.Trim(s, alphabet) == "" }
+
+// CheckBucketName refuses what S3 does not allow as the name of a bucket.
+func CheckBucketName(name string) error {
+	labels := strings.Split(name, ".")
+	badLabel := func(label string) bool { return label == "" || strings.Trim(label, "-") != label }
+	var rule string
+	switch {
+	case len(name) < 3 || len(name) > 63:
+		rule = "have 3 to 63 characters"
+	case !madeOf(name, lower+digits+".-"):
+		rule = "have only lower-case letters, digits, dots and hyphens"
+	case slices.ContainsFunc(labels, badLabel):
+		rule = "have a letter or a digit at each end, and on each side of a dot"
+	case len(labels) == 4 && madeOf(name, digits+"."):
+		rule = "not look like an IP address"
+	default:
+		return nil
+	}
+	return s3error.New(s3error.InvalidBucketName, "The bucket name %.64q must %s.", name, rule)
+}
+
+// CheckKey refuses what S3 does not allow as the key of an object.
+func CheckKey(key string) error {
+	switch {
+	case key == "":
+		return s3error.New(s3error.InvalidArgument, "The object key is empty.")
+	case len(key) > MaxKeyLength:
+		return s3error.New(s3error.KeyTooLongError, "The object key has %d bytes; the limit is %d.", len(key), MaxKeyLength)
+	case !utf8.ValidString(key):
+		return s3error.New(s3error.InvalidURI, "The object key is not valid UTF-8.")
+	}
+	return nil
+}
+
+// CheckMeta refuses metadata that is beyond a limit.
+func CheckMeta(m Meta) error {
+	return cmp.Or(
+		checkPairs("user metadata", m.User, MaxMetadataSize),
+		checkPairs("headers to store", m.Headers, MaxHeadersSize),
+		CheckTags(m.Tags, MaxObjectTags),
+		checkACL(m.ACL))
+}
+
+func checkPairs(what string, pairs []Pair, limit int) error {
+	size := 0
+	for _, p := range pairs {
+		if p.Name == "" {
+			return s3error.New(s3error.InvalidArgument, "A name in the %s is empty.", what)
+		}
+		size += len(p.Name) + len(p.Value)
+	}
+	if size > limit {
+		return s3error.New(s3error.MetadataTooLarge, "The size of the %s is %d bytes; the limit is %d.", what, size, limit)
+	}
+	return nil
+}
+
+// CheckTags refuses tags that S3 does not allow. The limit is MaxObjectTags or MaxBucketTags.
+func CheckTags(tags []Pair, limit int) error {
+	if len(tags) > limit {
+		return s3error.New(s3error.InvalidTag, "There are %d tags; the limit is %d.", len(tags), limit)
+	}
+	for i, tag := range tags {
+		switch {
+		case !utf8.ValidString(tag.Name) || !utf8.ValidString(tag.Value):
+			return s3error.New(s3error.InvalidTag, "A tag is not valid UTF-8.")
+		case tag.Name == "" || utf8.RuneCountInString(tag.Name) > maxTagName:
+			return s3error.New(s3error.InvalidTag, "The key of a tag must have 1 to %d characters.", maxTagName)
+		case utf8.RuneCountInString(tag.Value) > maxTagValue:
+			return s3error.New(s3error.InvalidTag, "The value of tag %q has more than %d characters.", tag.Name, maxTagValue)
+		case slices.ContainsFunc(tags[:i], func(p Pair) bool { return p.Name == tag.Name }):
+			return s3error.New(s3error.InvalidTag, "Two tags have the key %q.", tag.Name)
+		}
+	}
+	return nil
+}
+
+// CheckCORS refuses rules that are too many or too large.
+func CheckCORS(rules []CORSRule) error {
+	if len(rules) > MaxCORSRules {
+		return s3error.New(s3error.InvalidRequest, "There are %d CORS rules; the limit is %d.", len(rules), MaxCORSRules)
+	}
+	size := 0
+	for _, rule := range rules {
+		size += len(rule.ID)
+		for _, text := range slices.Concat(rule.Origins, rule.Methods, rule.Headers, rule.ExposeHeaders) {
+			size += 1 + len(text)
+		}
+	}
+	if size > MaxCORSSize {
+		return s3error.New(s3error.InvalidRequest, "The CORS rules have %d bytes; the limit is %d.", size, MaxCORSSize)
+	}
+	return nil
+}
+
+// CheckAccessKey refuses a key whose name, access key or secret cannot be stored, or could not
+// stand in a signed request.
+func CheckAccessKey(k Key) error {
+	control := func(c rune) bool { return c < ' ' || c > '~' }
+	switch {
+	case k.Name == "" || len(k.Name) > maxNameLength || !madeOf(k.Name, letters+digits+"._@+-"):
+		return s3error.New(s3error.InvalidArgument, "The name of a key must have 1 to %d letters, digits or characters of ._@+-", maxNameLength)
+	case k.AccessKey == "" || len(k.AccessKey) > maxSecretLength || !madeOf(k.AccessKey, letters+digits+"._@+-"):
+		return s3error.New(s3error.InvalidArgument, "An access key must have 1 to %d letters, digits or characters of ._@+-", maxSecretLength)
+	case k.Secret == "" || len(k.Secret) > maxSecretLength || strings.ContainsFunc(k.Secret, control):
+		return s3error.New(s3error.InvalidArgument, "A secret must have 1 to %d printable ASCII characters.", maxSecretLength)
+	}
+	return nil
+}
+
+func checkACL(list ACL) error {
+	switch list {
+	case Private, PublicRead, PublicReadWrite, AuthenticatedRead:
+		return nil
+	}
+	return s3error.New(s3error.InvalidArgument, "The canned ACL %.64q is unknown.", list)
+}
+
+func checkName(what, name string) error {
+	if len(name) > maxNameLength {
+		return s3error.New(s3error.InvalidArgument, "The %s has %d bytes; the limit is %d.", what, len(name), maxNameLength)
+	}
+	return nil
+}
+
+func (c Checksum) algorithm() checksum.Algorithm { return checksum.Algorithm(c.Algorithm) }
+
+func (c Checksum) sameSum(other Checksum) bool {
+	return c.Algorithm == other.Algorithm && bytes.Equal(c.Sum, other.Sum)
+}
+
+// checkSum refuses a checksum whose sum does not fit its algorithm.
+func (c Checksum) checkSum() error {
+	if size := c.algorithm().Size(); len(c.Sum) != size || size == 0 && c.Algorithm != "" {
+		return s3error.New(s3error.InvalidRequest, "%d bytes are no checksum of the algorithm %.16q.", len(c.Sum), c.Algorithm)
+	}
+	return nil
+}
+
+// checkKind refuses a kind of checksum that cannot be computed from the checksums of parts.
+func (c Checksum) checkKind() error {
+	switch {
+	case c.Algorithm == "":
+	case c.Composite && !c.algorithm().CanCompose():
+		return s3error.New(s3error.InvalidRequest, "The checksum type COMPOSITE cannot be used with the algorithm %.16q.", c.Algorithm)
+	case !c.Composite && !c.algorithm().CanCombine():
+		return s3error.New(s3error.InvalidRequest, "The checksum type FULL_OBJECT cannot be used with the algorithm %.16q.", c.Algorithm)
+	}
+	return nil
+}

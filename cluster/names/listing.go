@@ -1,0 +1,144 @@
+package names
+
+import (
+	"bytes"
+	"math"
+	"strings"
+
+	"weedd/cluster/s3/s3error"
+)
+
+// keyOrder maps the keys of one bucket to rows that sort as they do.
+type keyOrder struct {
+	rowPrefix func(prefix string) []byte // begins the rows of all keys that begin with prefix
+	keyOf     func(row []byte) string
+}
+
+// list passes the rows of a page to add, beginning at start. It seeks past each common prefix, so
+// it reads one row for each key or prefix, and at most two more.
+func (o keyOrder) list(r *reader, p Page, start []byte, add func(key string, row, value []byte)) (prefixes []string, more bool) {
+	room, lower := min(p.Limit, MaxPage), o.rowPrefix(p.Prefix)
+	if room <= 0 {
+		return nil, false
+	}
+	if bytes.Compare(start, lower) < 0 {
+		start = lower
+	}
+	r.cursor(start, prefixEnd(lower), func(c Cursor) {
+		for ok := c.Seek(start); ok && r.valid(c); {
+			key := o.keyOf(c.Key())
+			prefix, grouped := p.commonPrefix(key)
+			if !grouped || prefix > p.After {
+				if more = room == 0; more {
+					return
+				}
+				room--
+			}
+			if !grouped {
+				add(key, c.Key(), c.Value())
+				ok = c.Next()
+				continue
+			}
+			if prefix > p.After {
+				prefixes = append(prefixes, prefix)
+			}
+			ok = c.Seek(prefixEnd(o.rowPrefix(prefix)))
+		}
+	})
+	return prefixes, more
+}
+
+// commonPrefix returns a key up to the end of the first delimiter after the page's prefix.
+func (p Page) commonPrefix(key string) (string, bool) {
+	rest := strings.TrimPrefix(key, p.Prefix)
+	i := strings.Index(rest, p.Delimiter)
+	if p.Delimiter == "" || i < 0 {
+		return "", false
+	}
+	return key[:len(key)-len(rest)+i+len(p.Delimiter)], true
+}
+
+func listObjects(r *reader, bucket BucketID, p Page) (a Answer) {
+	order := keyOrder{
+		rowPrefix: func(prefix string) []byte { return objectKey(bucket, prefix) },
+		keyOf:     func(row []byte) string { return string(row[9:]) },
+	}
+	a.Prefixes, a.More = order.list(r, p, successor(objectKey(bucket, p.After)), func(key string, row, value []byte) {
+		head, _ := decodeHead[objectHead](r, row, value)
+		a.Objects = append(a.Objects, head.listed(key))
+	})
+	return a
+}
+
+func listUploads(r *reader, bucket BucketID, q *ListUploads) (a Answer) {
+	order := keyOrder{rowPrefix: func(prefix string) []byte { return uploadPrefix(bucket, prefix) }, keyOf: keyOfUpload}
+	after := uploadID(math.MaxUint64)
+	if q.AfterID != "" {
+		after = parseUploadID(q.AfterID)
+	}
+	a.Prefixes, a.More = order.list(r, q.Page, successor(uploadKey(bucket, q.Page.After, after)), func(_ string, row, value []byte) {
+		u := upload{row, decode[uploadRow](r, row, value)}
+		u.Meta = Meta{}
+		a.Uploads = append(a.Uploads, u.public())
+	})
+	return a
+}
+
+func listParts(r *reader, b *bucket, q *ListParts) (Answer, error) {
+	u, err := findUpload(r, b, q.Upload)
+	if err != nil {
+		return Answer{}, err
+	}
+	a := Answer{Upload: new(u.public())}
+	if q.Limit <= 0 {
+		return a, nil
+	}
+	for part := range r.parts(u.id(), q.After) {
+		if a.More = len(a.Parts) == min(q.Limit, MaxPage); a.More {
+			break
+		}
+		a.Parts = append(a.Parts, part)
+	}
+	return a, nil
+}
+
+// limitOrMax returns the size of a page that has no use for being empty.
+func limitOrMax(limit int) int {
+	if limit <= 0 {
+		return MaxPage
+	}
+	return min(limit, MaxPage)
+}
+
+// listBuckets walks over all buckets for an admin, and over its own rights for a key.
+func listBuckets(r *reader, who principal, p Page) (a Answer, err error) {
+	table := []byte{bucketTable}
+	if !who.admin {
+		if who.name == "" {
+			return a, s3error.New(s3error.AccessDenied, "Access denied: a request to list buckets must be signed.")
+		}
+		table = rightKey(who.name, "")
+	}
+	order := keyOrder{
+		rowPrefix: func(prefix string) []byte { return append(bytes.Clone(table), prefix...) },
+		keyOf:     func(row []byte) string { return string(row[len(table):]) },
+	}
+	p = Page{Prefix: p.Prefix, After: p.After, Limit: limitOrMax(p.Limit)}
+	_, a.More = order.list(r, p, successor(order.rowPrefix(p.After)), func(name string, _, _ []byte) {
+		b := (&bucket{name, need[bucketRow](r, textKey(bucketTable, name))}).brief()
+		if who.admin {
+			addSettings(r, b)
+		}
+		a.Buckets = append(a.Buckets, *b)
+	})
+	return a, nil
+}
+
+func listKeys(r *reader) (a Answer) {
+	for row, value := range r.under(keyNameTable) {
+		key := need[Key](r, textKey(accessKeyTable, decode[string](r, row, value)))
+		key.Secret = ""
+		a.Keys = append(a.Keys, key)
+	}
+	return a
+}

@@ -1,0 +1,133 @@
+package names_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+)
+
+func TestAnObjectComesBackAsItWasPut(t *testing.T) {
+	l := newLab(t)
+	content := l.content(names.MaxBlobSize, 3)
+	content.Checksum = names.Checksum{Algorithm: "CRC32", Sum: []byte{1, 2, 3, 4}}
+	meta := names.Meta{Headers: []names.Pair{{"Content-Type", "a/b"}}, User: []names.Pair{{"u", "\xff"}}, Tags: []names.Pair{{"t", ""}}, ACL: names.PublicRead}
+	result := l.must(l.inPhotos(names.Command{PutObject: &names.PutObject{Key: "k", Meta: meta, Content: content}}))
+
+	want := names.Object{Key: "k", Size: names.MaxBlobSize + 3, ETag: etagOf(content), Checksum: content.Checksum, Modified: epoch, Owner: "owner"}
+	equal(t, *result.Object, want)
+	equal(t, l.ask(names.Query{ListObjects: &names.Page{Limit: 5}}).Objects, []names.Object{want})
+	got := l.ask(names.Query{GetObject: &names.GetObject{Key: "k", Blobs: true}})
+	want.Meta = meta
+	want.Parts = []names.Part{{Content: got.Object.Parts[0].Content, Size: want.Size, MD5: content.MD5, Checksum: content.Checksum, Modified: epoch}}
+	equal(t, *got.Object, want)
+	equal(t, got.Blobs, [][]names.Blob{content.Blobs})
+	equal(t, got.Bucket.Usage, names.Usage{Objects: 1, Bytes: want.Size})
+}
+
+func TestConditions(t *testing.T) {
+	const own = "the object's ETag"
+	for _, c := range []struct {
+		match, noneMatch string
+		present, absent  s3error.Code
+	}{
+		{"", "", "", ""},
+		{"*", "", "", s3error.NoSuchKey},
+		{own, "", "", s3error.NoSuchKey},
+		{"other", "", s3error.PreconditionFailed, s3error.NoSuchKey},
+		{"", "*", s3error.PreconditionFailed, ""},
+		{"", own, s3error.PreconditionFailed, ""},
+		{"", "other", "", ""},
+		{own, "*", s3error.PreconditionFailed, s3error.NoSuchKey},
+	} {
+		t.Run(c.match+","+c.noneMatch, func(t *testing.T) {
+			l := newLab(t)
+			for _, write := range []func(string, names.Condition) names.Command{
+				func(key string, cond names.Condition) names.Command { return l.putIf(key, l.content(1), cond) },
+				func(key string, cond names.Condition) names.Command {
+					upload := l.largeUpload(key, 1)
+					upload.Condition = cond
+					return l.complete(upload)
+				},
+			} {
+				l.must(l.delete("absent"))
+				etag := l.must(l.put("present", l.content(1))).Object.ETag
+				cond := names.Condition{IfMatch: strings.Replace(c.match, own, etag, 1), IfNoneMatch: strings.Replace(c.noneMatch, own, etag, 1)}
+				l.expect(c.absent, write("absent", cond))
+				l.expect(c.present, write("present", cond))
+				equal(t, l.object("present").ETag == etag, c.present != "")
+			}
+		})
+	}
+}
+
+func TestOneOfTheWritersInAnEntryWins(t *testing.T) {
+	l := newLab(t)
+	first, second, create := l.content(1), l.content(2), names.Condition{IfNoneMatch: "*"}
+	outcomes := l.apply(l.stamp(l.putIf("lock", first, create)), l.stamp(l.putIf("lock", second, create)))
+	wantCode(t, outcomes[0].Err(), "")
+	wantCode(t, outcomes[1].Err(), s3error.PreconditionFailed)
+	equal(t, l.object("lock").ETag, etagOf(first))
+	equal(t, l.garbageBlobs(), second.Blobs)
+}
+
+func TestADeletionDecidesEachKeyByItself(t *testing.T) {
+	l := newLab(t)
+	l.pass(time.Millisecond)
+	etag := l.must(l.put("a", l.content(5))).Object.ETag
+	l.must(l.put("b", l.content(5)))
+	result := l.must(l.inPhotos(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{
+		{"b", names.Condition{IfMatch: etag}},
+		{"b", names.Condition{Size: new(int64(0))}},
+		{"b", names.Condition{Modified: new(epoch.Add(time.Second))}},
+		{Key: strings.Repeat("k", names.MaxKeyLength+1)},
+		{"a", names.Condition{IfMatch: etag, Size: new(int64(5)), Modified: &epoch}},
+		{"a", names.Condition{IfMatch: "gone by now"}},
+	}}}))
+	var codes []string
+	for i, refused := range result.Refused {
+		equal(t, refused.Index, i)
+		codes = append(codes, refused.Code)
+	}
+	equal(t, codes, []string{"PreconditionFailed", "PreconditionFailed", "PreconditionFailed", "KeyTooLongError"})
+	equal(t, l.summary().Usage, names.Usage{Objects: 1, Bytes: 5})
+	l.object("b")
+}
+
+func TestAnUpdateMovesNoBytes(t *testing.T) {
+	l := newLab(t)
+	l.must(l.put("small", l.content(1)))
+	l.must(l.complete(l.largeUpload("large", 2)))
+	update := func(u names.UpdateObject) names.Command { return l.inPhotos(names.Command{UpdateObject: &u}) }
+	for _, key := range []string{"small", "large"} {
+		want := l.object(key)
+		l.pass(time.Second)
+		want.Meta = names.Meta{Tags: []names.Pair{{"a", "b"}}, ACL: names.PublicRead}
+		l.must(update(names.UpdateObject{Key: key, Tags: &want.Meta.Tags}))
+		l.must(update(names.UpdateObject{Key: key, ACL: &want.Meta.ACL}))
+		equal(t, l.object(key), want)
+
+		meta, content := names.Meta{User: []names.Pair{{"mtime", "1"}}}, want.Parts[0].Content
+		l.expect(s3error.ConditionalRequestConflict, update(names.UpdateObject{Key: key, Meta: &meta, IfContent: content + 1}))
+		l.expect(s3error.PreconditionFailed, update(names.UpdateObject{Key: key, Meta: &meta, IfContent: content, Condition: names.Condition{IfNoneMatch: "*"}}))
+		l.must(update(names.UpdateObject{Key: key, Meta: &meta, IfContent: content}))
+		got := l.object(key)
+		equal(t, []any{got.Meta, got.Modified, got.ETag, got.Parts[0].Content}, []any{meta, l.now, want.ETag, content})
+	}
+	l.expect(s3error.NoSuchKey, update(names.UpdateObject{Key: "missing", ACL: new(names.Private)}))
+	equal(t, l.garbage(), nil)
+}
+
+func TestAReaderKeepsItsBlobsUntilTheyAreCollected(t *testing.T) {
+	l := newLab(t)
+	content := l.content(1, 2)
+	l.must(l.put("k", content))
+	q := names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{l.object("k").Parts[0].Content}}}
+	l.must(l.put("k", l.content()))
+	equal(t, l.ask(q).Blobs, [][]names.Blob{content.Blobs})
+	l.must(collected(l.garbage()...))
+	_, err := names.Ask(l.table, q)
+	wantCode(t, err, s3error.InternalError)
+}

@@ -1,0 +1,235 @@
+package names
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+
+	"weedd/cluster/names/packed"
+	"weedd/volume"
+)
+
+// reader decodes rows. It keeps its first error, and finds no rows after it. Whoever makes a
+// reader checks err before trusting any result, so a failed read never counts as a missing row
+// (rule N6).
+type reader struct {
+	table Reader
+	err   error
+}
+
+func (r *reader) fail(err error) {
+	if r.err == nil && err != nil {
+		r.err = fmt.Errorf("read the rows of names: %w", err)
+	}
+}
+
+func (r *reader) damaged(key []byte, why any) {
+	r.fail(fmt.Errorf("%w: row %q: %v", volume.ErrCorrupt, key, why))
+}
+
+func (r *reader) value(key []byte) ([]byte, bool) {
+	if r.err != nil {
+		return nil, false
+	}
+	value, found, err := r.table.Get(key)
+	r.fail(err)
+	return value, found && err == nil
+}
+
+func (r *reader) has(key []byte) bool {
+	_, found := r.value(key)
+	return found
+}
+
+// cursor calls walk with a cursor over the rows from lower up to upper, unless there are none.
+func (r *reader) cursor(lower, upper []byte, walk func(Cursor)) {
+	if r.err != nil || bytes.Compare(lower, upper) >= 0 {
+		return
+	}
+	c, err := r.table.Scan(lower, upper)
+	if r.fail(err); err != nil {
+		return
+	}
+	defer func() { r.fail(c.Close()) }()
+	walk(c)
+}
+
+// valid reports whether the walk may go on with the row under c.
+func (r *reader) valid(c Cursor) bool {
+	if !validKeyLength(c.Key()) {
+		r.damaged(c.Key(), "its key has a wrong length")
+	}
+	return r.err == nil
+}
+
+// between yields the rows from lower up to upper. Their bytes hold until the next one.
+func (r *reader) between(lower, upper []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		r.cursor(lower, upper, func(c Cursor) {
+			for ok := c.Seek(lower); ok && r.valid(c) && yield(c.Key(), c.Value()); {
+				ok = c.Next()
+			}
+		})
+	}
+}
+
+// under yields the rows whose keys begin with prefix.
+func (r *reader) under(prefix ...byte) iter.Seq2[[]byte, []byte] {
+	return r.between(prefix, prefixEnd(prefix))
+}
+
+func decode[T any](r *reader, key, value []byte) (row T) {
+	if err := packed.Decode(value, &row); err != nil {
+		r.damaged(key, err)
+	}
+	return row
+}
+
+// decodeHead decodes the first of a row's two values, and returns the bytes of the second.
+func decodeHead[T any](r *reader, key, value []byte) (head T, tail []byte) {
+	tail, err := packed.DecodePrefix(value, &head)
+	if err != nil {
+		r.damaged(key, err)
+	}
+	return head, tail
+}
+
+func get[T any](r *reader, key []byte) (row T, found bool) {
+	value, found := r.value(key)
+	if !found {
+		return row, false
+	}
+	row = decode[T](r, key, value)
+	return row, r.err == nil
+}
+
+// need is get for a row that another row refers to.
+func need[T any](r *reader, key []byte) T {
+	row, found := get[T](r, key)
+	if !found {
+		r.damaged(key, "it is missing")
+	}
+	return row
+}
+
+func (r *reader) state() state {
+	s, found := get[state](r, stateKey())
+	if found && s.Format != format {
+		r.fail(fmt.Errorf("their format %d is unknown to this build of weedd; upgrade it", s.Format))
+	}
+	return s
+}
+
+// bucket is a bucket's row with its name.
+type bucket struct {
+	name string
+	bucketRow
+}
+
+func (r *reader) bucket(name string) (*bucket, bool) {
+	row, found := get[bucketRow](r, textKey(bucketTable, name))
+	return &bucket{name, row}, found
+}
+
+func (r *reader) settings(id BucketID) settingsRow {
+	row, _ := get[settingsRow](r, idKey(settingsTable, id))
+	return row
+}
+
+func (r *reader) keyByName(name string) (Key, bool) {
+	accessKey, found := get[string](r, textKey(keyNameTable, name))
+	if !found {
+		return Key{}, false
+	}
+	return need[Key](r, textKey(accessKeyTable, accessKey)), true
+}
+
+// object is both values of an object's row.
+type object struct {
+	objectHead
+	objectTail
+}
+
+// object returns nil if there is none.
+func (r *reader) object(bucket BucketID, key string) *object {
+	row := objectKey(bucket, key)
+	value, found := r.value(row)
+	if !found {
+		return nil
+	}
+	return r.decodeObject(row, value)
+}
+
+func (r *reader) decodeObject(key, value []byte) *object {
+	head, tail := decodeHead[objectHead](r, key, value)
+	return &object{head, decode[objectTail](r, key, tail)}
+}
+
+// wholeObject returns o with its metadata and its parts.
+func (r *reader) wholeObject(key string, o *object) *Object {
+	whole := o.listed(key)
+	whole.Meta = o.Meta
+	if o.Upload == 0 {
+		whole.Parts = []Part{{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified}}
+	} else {
+		whole.Parts = r.allParts(o.Upload, o.PartCount)
+	}
+	return &whole
+}
+
+// parts yields the parts of an upload whose numbers are above after.
+func (r *reader) parts(id uploadID, after int) iter.Seq[Part] {
+	return func(yield func(Part) bool) {
+		first := min(max(after, 0), MaxParts) + 1
+		for key, value := range r.between(partKey(id, first), prefixEnd(idKey(partTable, id))) {
+			if !yield(decode[Part](r, key, value)) {
+				return
+			}
+		}
+	}
+}
+
+// allParts returns the parts of an upload whose owner has counted them.
+func (r *reader) allParts(id uploadID, count int) []Part {
+	var parts []Part
+	for part := range r.parts(id, 0) {
+		parts = append(parts, part)
+	}
+	if len(parts) != count {
+		r.damaged(idKey(partTable, id), fmt.Sprintf("it begins %d parts instead of %d", len(parts), count))
+	}
+	return parts
+}
+
+func (r *reader) content(id ContentID) (contentOwner, []Blob, bool) {
+	key := idKey(contentTable, id)
+	value, found := r.value(key)
+	if !found {
+		return contentOwner{}, nil, false
+	}
+	owner, tail := decodeHead[contentOwner](r, key, value)
+	return owner, decode[[]Blob](r, key, tail), true
+}
+
+// blobs returns the blobs of a content that another row refers to.
+func (r *reader) blobs(id ContentID) []Blob {
+	_, blobs, found := r.content(id)
+	if !found {
+		r.damaged(idKey(contentTable, id), "it is missing")
+	}
+	return blobs
+}
+
+// isNamed reports whether a content still belongs to the object or upload that it was stored for.
+func (r *reader) isNamed(id ContentID, owner contentOwner) bool {
+	b, found := r.bucket(owner.Bucket)
+	if !found {
+		return false
+	}
+	o := r.object(b.ID, owner.Key)
+	if owner.Upload == 0 {
+		return o != nil && o.Content == id
+	}
+	part, _ := get[Part](r, partKey(owner.Upload, owner.Part))
+	return part.Content == id && (o != nil && o.Upload == owner.Upload || r.has(uploadKey(b.ID, owner.Key, owner.Upload)))
+}

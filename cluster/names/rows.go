@@ -1,0 +1,228 @@
+package names
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/volume"
+)
+
+// The tables. A row's key is the byte of its table, then the parts named here; numbers are big
+// endian. A value is in the encoding of package packed. This is a permanent format: a struct in
+// it may only grow at its end, and testdata/layout.txt holds them all.
+const (
+	stateTable     = 'S' // nothing: state
+	accessKeyTable = 'a' // access key: Key
+	bucketTable    = 'b' // name: bucketRow
+	contentTable   = 'c' // content id: contentOwner, then []Blob
+	blobTable      = 'f' // volume, file key: blobRow
+	garbageTable   = 'g' // time, content id or upload id: garbageRow
+	keyNameTable   = 'k' // name: the access key
+	objectTable    = 'o' // bucket id, object key: objectHead, then objectTail
+	partTable      = 'p' // upload id, number: Part
+	requestTable   = 'q' // Command.After, request id: Outcome
+	rightTable     = 'r' // name of a key, 0, name of a bucket: Right; owners have a row too
+	settingsTable  = 's' // bucket id: settingsRow
+	uploadTable    = 'u' // bucket id, escaped object key, 0, 0, upload id: uploadRow
+	corsTable      = 'x' // bucket id: []CORSRule
+)
+
+// state is the one row that describes the whole store. Each entry writes it.
+type state struct {
+	Format uint8
+	Store  string
+	Index  uint64
+	Now    time.Time
+	LastID uint64 // buckets, contents, uploads and the serials of keys all draw from it
+
+	Buckets, Keys int64
+	Usage         Usage
+	Garbage       garbageTotals
+	Requests      requestWindow
+	Holds         []hold
+
+	Floor, Spared volume.Key
+	Ceiling       volume.Key // the next floor
+	CeilingNoted  time.Time
+}
+
+// bucketRow is what each request needs of its bucket. Each write changes it, so it is small.
+type bucketRow struct {
+	ID      BucketID
+	Owner   string
+	Created time.Time
+	Region  string
+	ACL     ACL
+	Usage   Usage
+}
+
+type settingsRow struct {
+	Grants map[string]Right
+	Tags   []Pair
+}
+
+// objectHead is what a listing decodes of an object.
+type objectHead struct {
+	Size      int64
+	MD5       [16]byte // of the bytes, or of the parts' sums
+	Modified  time.Time
+	Owner     string
+	Checksum  Checksum
+	PartCount int
+	ETag      string // only if a restore has brought one that does not follow from MD5
+}
+
+// objectTail is the rest of an object's row. Exactly one of Content and Upload is set.
+type objectTail struct {
+	Meta    Meta
+	Content ContentID
+	Upload  uploadID
+}
+
+// uploadID owns rows of parts. They pass as a whole from the open upload to its object, and then
+// to the garbage. So deleting an object costs the same whatever its size.
+type uploadID uint64
+
+type uploadRow struct {
+	Started  time.Time
+	Owner    string
+	Meta     Meta
+	Checksum Checksum
+	Parts    int
+	Bytes    int64
+}
+
+// contentOwner says for whom a content was stored. It stays when the content becomes garbage.
+type contentOwner struct {
+	Bucket, Key string
+	Upload      uploadID
+	Part        int
+}
+
+type blobRow struct {
+	Content ContentID
+	Cookie  volume.Cookie
+	Size    int64
+}
+
+// garbageRow stands for one content, or for the parts of an upload.
+type garbageRow struct {
+	Parts int // that are left; 0 for one content
+}
+
+func (h objectHead) etag() string {
+	switch {
+	case h.ETag != "":
+		return h.ETag
+	case h.PartCount > 0:
+		return hex.EncodeToString(h.MD5[:]) + "-" + strconv.Itoa(h.PartCount)
+	}
+	return hex.EncodeToString(h.MD5[:])
+}
+
+// listed returns the object as listings show it.
+func (h objectHead) listed(key string) Object {
+	return Object{Key: key, Size: h.Size, ETag: h.etag(), Checksum: h.Checksum, Modified: h.Modified, Owner: h.Owner, PartCount: h.PartCount}
+}
+
+// String returns the text for clients. Texts sort as their ids do.
+func (id uploadID) String() string {
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, uint64(id)))
+}
+
+// parseUploadID returns 0, which no upload has, for a text that String cannot give.
+func parseUploadID(text string) uploadID {
+	id, err := strconv.ParseUint(text, 16, 64)
+	if err != nil || uploadID(id).String() != text {
+		return 0
+	}
+	return uploadID(id)
+}
+
+func textKey(table byte, text string) []byte {
+	return append(append(make([]byte, 0, 1+len(text)), table), text...)
+}
+
+func idKey[ID ~uint64](table byte, id ID) []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 32), table), uint64(id))
+}
+
+// lastID returns the id at the end of a row's key.
+func lastID(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
+
+func stateKey() []byte { return []byte{stateTable} }
+
+func rightKey(keyName, bucket string) []byte { return textKey(rightTable, keyName+"\x00"+bucket) }
+
+func objectKey(bucket BucketID, key string) []byte { return append(idKey(objectTable, bucket), key...) }
+
+// uploadPrefix begins the rows of all uploads whose keys begin with prefix. The escape lets a key
+// end in two zeros, and still sort before each longer key.
+func uploadPrefix(bucket BucketID, prefix string) []byte {
+	return append(idKey(uploadTable, bucket), strings.ReplaceAll(prefix, "\x00", "\x00\x01")...)
+}
+
+func uploadKey(bucket BucketID, key string, id uploadID) []byte {
+	return binary.BigEndian.AppendUint64(append(uploadPrefix(bucket, key), 0, 0), uint64(id))
+}
+
+// keyOfUpload returns the object key within the key of an upload's row.
+func keyOfUpload(row []byte) string {
+	return strings.ReplaceAll(string(row[9:len(row)-10]), "\x00\x01", "\x00")
+}
+
+func partKey(id uploadID, number int) []byte {
+	return binary.BigEndian.AppendUint16(idKey(partTable, id), uint16(number))
+}
+
+func blobKey(id volume.ID, key volume.Key) []byte {
+	row := binary.BigEndian.AppendUint32(append(make([]byte, 0, 13), blobTable), uint32(id))
+	return binary.BigEndian.AppendUint64(row, uint64(key))
+}
+
+// garbageKey flips the sign of the seconds, so that the zero time sorts first.
+func garbageKey(since time.Time, id uint64) []byte {
+	row := binary.BigEndian.AppendUint32(idKey(garbageTable, uint64(since.Unix())^1<<63), uint32(since.Nanosecond()))
+	return binary.BigEndian.AppendUint64(row, id)
+}
+
+func timeOfGarbage(row []byte) time.Time {
+	return time.Unix(int64(binary.BigEndian.Uint64(row[1:])^1<<63), int64(binary.BigEndian.Uint32(row[9:]))).UTC()
+}
+
+func requestKey(after uint64, id RequestID) []byte {
+	return append(idKey(requestTable, after), id[:]...)
+}
+
+// validKeyLength reports whether a row's key is long enough for the functions that parse it.
+func validKeyLength(key []byte) bool {
+	switch key[0] {
+	case contentTable, settingsTable, corsTable:
+		return len(key) == 9
+	case blobTable:
+		return len(key) == 13
+	case garbageTable:
+		return len(key) == 21
+	case objectTable:
+		return len(key) > 9
+	case uploadTable:
+		return len(key) > 19
+	}
+	return true
+}
+
+// prefixEnd returns the first key after all that begin with prefix. The byte of a table is below
+// 0xff, so there is one.
+func prefixEnd(prefix []byte) []byte {
+	n := len(prefix)
+	for prefix[n-1] == 0xff {
+		n--
+	}
+	return append(prefix[:n-1:n-1], prefix[n-1]+1)
+}
+
+// successor returns the first key after key.
+func successor(key []byte) []byte { return append(key[:len(key):len(key)], 0) }

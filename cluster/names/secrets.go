@@ -1,0 +1,36 @@
+package names
+
+import (
+	"fmt"
+	"log/slog"
+)
+
+// Format prints k without its secret, whatever the verb is.
+func (k Key) Format(f fmt.State, verb rune) {
+	type plain Key
+	if k.Secret != "" {
+		k.Secret = "(hidden)"
+	}
+	fmt.Fprintf(f, fmt.FormatString(f, verb), plain(k))
+}
+
+// A handler that logs JSON does not call Format. So each type that holds a key logs as text.
+func logText(v any) slog.Value { return slog.StringValue(fmt.Sprintf("%+v", v)) }
+
+// LogValue hides the secret.
+func (k Key) LogValue() slog.Value { return logText(k) }
+
+// LogValue hides the secret.
+func (c PutKey) LogValue() slog.Value { return logText(c) }
+
+// LogValue hides the secret.
+func (c Command) LogValue() slog.Value { return logText(c) }
+
+// LogValue hides the secrets.
+func (e Entry) LogValue() slog.Value { return logText(e) }
+
+// LogValue hides the secret.
+func (a Answer) LogValue() slog.Value { return logText(a) }
+
+// LogValue hides the secret.
+func (i Item) LogValue() slog.Value { return logText(i) }

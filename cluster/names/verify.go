@@ -1,0 +1,191 @@
+package names
+
+import (
+	"fmt"
+	"hash/maphash"
+
+	"weedd/volume"
+)
+
+// Verify reads all rows, and returns the first contradiction among them. Each blob must have one
+// content, each content one owner, and each counter must equal its rows. A contradiction matches
+// volume.ErrCorrupt. Verify needs no more memory for many rows than for few.
+func Verify(table Reader) error {
+	v := &verifier{reader: &reader{table: table}, seed: maphash.MakeSeed()}
+	v.stored = v.state()
+	v.keys()
+	v.buckets()
+	v.garbage()
+	v.tables()
+	return v.err
+}
+
+// verifier follows the references from keys, buckets and garbage. Then it compares the rows that
+// it has reached with the rows that there are.
+type verifier struct {
+	*reader
+	stored  state
+	seed    maphash.Seed
+	reached [256]rowSet // by table
+}
+
+// rowSet identifies a multiset of rows by the sum of their keys' hashes.
+type rowSet struct {
+	count int64
+	sum   uint64
+}
+
+func (v *verifier) add(set *rowSet, key []byte) {
+	set.count++
+	set.sum += maphash.Bytes(v.seed, key)
+}
+
+// reach notes a reference to a row, and returns its key.
+func (v *verifier) reach(key []byte) []byte {
+	v.add(&v.reached[key[0]], key)
+	return key
+}
+
+func (v *verifier) expect(ok bool, format string, args ...any) {
+	if !ok {
+		v.fail(fmt.Errorf("%w: %s", volume.ErrCorrupt, fmt.Sprintf(format, args...)))
+	}
+}
+
+func (v *verifier) expectIssued(id uint64) {
+	v.expect(id != 0 && id <= v.stored.LastID, "id %d has not been given out", id)
+}
+
+func (v *verifier) keys() {
+	for row, value := range v.under(keyNameTable) {
+		accessKey := decode[string](v.reader, v.reach(row), value)
+		key := need[Key](v.reader, v.reach(textKey(accessKeyTable, accessKey)))
+		v.expect(key.Name == string(row[1:]) && key.AccessKey == accessKey, "the rows of key %q disagree", row[1:])
+		v.expectIssued(key.Serial)
+	}
+	count := v.reached[keyNameTable].count
+	v.expect(count == v.stored.Keys, "there are %d keys, but the store counts %d", count, v.stored.Keys)
+}
+
+func (v *verifier) buckets() {
+	var total Usage
+	for row, value := range v.under(bucketTable) {
+		b := &bucket{string(row[1:]), decode[bucketRow](v.reader, v.reach(row), value)}
+		v.expectIssued(uint64(b.ID))
+		v.settingsOf(b)
+		usage := v.objects(b)
+		usage.add(v.uploads(b))
+		v.expect(usage == b.Usage, "bucket %q holds %+v, but counts %+v", b.name, usage, b.Usage)
+		total.add(usage)
+	}
+	count := v.reached[bucketTable].count
+	v.expect(count == v.stored.Buckets, "there are %d buckets, but the store counts %d", count, v.stored.Buckets)
+	v.expect(total == v.stored.Usage, "the buckets hold %+v, but the store counts %+v", total, v.stored.Usage)
+}
+
+func (v *verifier) settingsOf(b *bucket) {
+	if _, found := get[[]CORSRule](v.reader, idKey(corsTable, b.ID)); found {
+		v.reach(idKey(corsTable, b.ID))
+	}
+	settings, found := get[settingsRow](v.reader, idKey(settingsTable, b.ID))
+	if found {
+		v.reach(idKey(settingsTable, b.ID))
+	}
+	if b.Owner != "" {
+		v.right(b, b.Owner, Own)
+	}
+	for name, right := range settings.Grants {
+		v.right(b, name, right)
+	}
+}
+
+func (v *verifier) right(b *bucket, keyName string, want Right) {
+	right := need[Right](v.reader, v.reach(rightKey(keyName, b.name)))
+	v.expect(right == want && v.has(textKey(keyNameTable, keyName)), "the rows disagree on the right of key %q on bucket %q", keyName, b.name)
+}
+
+func (v *verifier) objects(b *bucket) (usage Usage) {
+	for row, value := range v.under(objectKey(b.ID, "")...) {
+		o := v.decodeObject(v.reach(row), value)
+		owner := contentOwner{Bucket: b.name, Key: string(row[9:]), Upload: o.Upload}
+		if o.Upload == 0 {
+			v.named(o.Content, owner, o.Size)
+		} else {
+			v.namedParts(owner, o.PartCount, o.Size)
+		}
+		usage.add(Usage{Objects: 1, Bytes: o.Size})
+	}
+	return usage
+}
+
+func (v *verifier) uploads(b *bucket) (usage Usage) {
+	for row, value := range v.under(uploadPrefix(b.ID, "")...) {
+		u := upload{v.reach(row), decode[uploadRow](v.reader, row, value)}
+		v.namedParts(contentOwner{Bucket: b.name, Key: keyOfUpload(row), Upload: u.id()}, u.Parts, u.Bytes)
+		usage.add(Usage{Uploads: 1, Bytes: u.Bytes})
+	}
+	return usage
+}
+
+func (v *verifier) namedParts(owner contentOwner, count int, size int64) {
+	v.expectIssued(uint64(owner.Upload))
+	for _, part := range v.allParts(owner.Upload, count) {
+		v.reach(partKey(owner.Upload, part.Number))
+		owner.Part = part.Number
+		v.named(part.Content, owner, part.Size)
+		size -= part.Size
+	}
+	v.expect(size == 0, "the parts of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
+}
+
+func (v *verifier) named(id ContentID, owner contentOwner, size int64) {
+	v.expect(ownerOf(v.reader, id) == owner, "content %d of %q in bucket %q was stored for another owner", id, owner.Key, owner.Bucket)
+	v.expect(v.contentSize(id) == size, "the blobs of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
+}
+
+// contentSize reaches a content and its blobs.
+func (v *verifier) contentSize(id ContentID) int64 {
+	v.expectIssued(uint64(id))
+	v.reach(idKey(contentTable, id))
+	blobs := v.blobs(id)
+	for _, b := range blobs {
+		row := need[blobRow](v.reader, v.reach(blobKey(b.ID.Volume, b.ID.Key)))
+		v.expect(row == blobRow{id, b.ID.Cookie, b.Size}, "blob %d of volume %d disagrees with content %d", b.ID.Key, b.ID.Volume, id)
+	}
+	return sizeOf(blobs)
+}
+
+func (v *verifier) garbage() {
+	for row, value := range v.under(garbageTable) {
+		if count := decode[garbageRow](v.reader, v.reach(row), value).Parts; count > 0 {
+			v.allParts(uploadID(lastID(row)), count)
+		}
+	}
+	var found garbageTotals
+	for ref := range garbageAfter(v.reader, GarbageRef{}) {
+		if ref.Upload != 0 {
+			v.reach(partKey(uploadID(ref.Upload), ref.Part))
+		}
+		v.expect(!v.isNamed(ref.Content, ownerOf(v.reader, ref.Content)), "content %d is garbage, but has a name", ref.Content)
+		found.add(ref.Since, 1, v.contentSize(ref.Content))
+	}
+	v.expect(found == v.stored.Garbage, "the garbage is %+v, but the store counts %+v", found, v.stored.Garbage)
+}
+
+// tables finds rows that nothing refers to, or that two rows refer to.
+func (v *verifier) tables() {
+	var present [256]rowSet
+	for row, value := range v.between([]byte{0}, []byte{0xff}) {
+		switch row[0] {
+		case stateTable:
+		case requestTable:
+			decode[Outcome](v.reader, row, value)
+			v.expect(string(row) >= string(v.stored.Requests.DeletedTo), "the outcome %q will never be deleted", row)
+		default:
+			v.add(&present[row[0]], row)
+		}
+	}
+	for table, rows := range present {
+		v.expect(rows == v.reached[table], "the %d rows of table %q do not match the %d references to them", rows.count, rune(table), v.reached[table].count)
+	}
+}
