@@ -1,0 +1,57 @@
+package s3request
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+)
+
+// CheckKey refuses a key that no object can have.
+func CheckKey(key string) error {
+	if len(key) > names.MaxKeyLength {
+		return s3error.New(s3error.KeyTooLongError, "The key has %d bytes; the limit is %d.", len(key), names.MaxKeyLength)
+	}
+	if !utf8.ValidString(key) {
+		return s3error.New(s3error.InvalidURI, "The key is not valid UTF-8.")
+	}
+	return nil
+}
+
+// knownHeaders are the x-amz-* headers that weedd obeys, or that ask for nothing in a bucket
+// without versions, locks and charges. The names lack their prefix.
+var knownHeaders = strings.Fields(`
+	algorithm credential date signature security-token user-agent api-version te
+	content-sha256 decoded-content-length trailer sdk-checksum-algorithm
+	checksum-algorithm checksum-type checksum-mode checksum-crc32 checksum-crc32c checksum-crc64nvme checksum-sha1 checksum-sha256
+	acl tagging storage-class mp-object-size expected-bucket-owner if-match-size if-match-last-modified-time
+	copy-source copy-source-range metadata-directive tagging-directive
+	copy-source-if-match copy-source-if-none-match copy-source-if-modified-since copy-source-if-unmodified-since
+	request-payer bypass-governance-retention mfa cf-id`)
+
+// harmlessValues are those with which a header of a missing feature asks for what weedd does anyway.
+var harmlessValues = map[string]string{"bucket-object-lock-enabled": "false", "object-ownership": "ObjectWriter", "object-lock-legal-hold": "OFF"}
+
+// CheckHeaders refuses each x-amz-* header of a write that weedd does not know, or such a field of
+// a form. It may ask for encryption, a lock or an append, so it must not be ignored.
+func CheckHeaders(h http.Header) error {
+	for _, canonical := range slices.Sorted(maps.Keys(h)) {
+		name, ok := strings.CutPrefix(strings.ToLower(canonical), "x-amz-")
+		if !ok || strings.HasPrefix(name, "meta-") || slices.Contains(knownHeaders, name) {
+			continue
+		}
+		if value := strings.Join(h[canonical], ""); value != "" && !strings.EqualFold(value, harmlessValues[name]) {
+			return UnsupportedHeader(canonical)
+		}
+	}
+	return nil
+}
+
+// UnsupportedHeader returns the error for a header that weedd would have to ignore.
+func UnsupportedHeader(name string) error {
+	return s3error.New(s3error.NotImplemented, "weedd does not support the header %.100s in this request.", name).With("Header", name)
+}
