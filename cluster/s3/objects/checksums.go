@@ -1,0 +1,104 @@
+package objects
+
+import (
+	"net/http"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3xml"
+)
+
+// defaultAlgorithm is for objects whose writer names none, as at Amazon. It costs a small fraction
+// of the MD5 that every object needs.
+const defaultAlgorithm = checksum.CRC64NVME
+
+const (
+	algorithmHeader    = "X-Amz-Checksum-Algorithm"
+	checksumTypeHeader = "X-Amz-Checksum-Type"
+	compositeType      = "COMPOSITE"
+	fullObjectType     = "FULL_OBJECT"
+)
+
+// parseAlgorithm reads the algorithm that the client asks weedd to compute; "" for none.
+func parseAlgorithm(header http.Header) (checksum.Algorithm, error) {
+	name := header.Get(algorithmHeader)
+	algorithm, ok := checksum.Parse(name)
+	if !ok && name != "" {
+		return "", s3error.New(s3error.InvalidRequest, "The checksum algorithm %.32q is not supported. Use one of %v.", name, checksum.Algorithms())
+	}
+	return algorithm, nil
+}
+
+// parseChecksumType returns compositeType, fullObjectType, or "" if the client names none.
+func parseChecksumType(header http.Header) (string, error) {
+	kind := strings.ToUpper(header.Get(checksumTypeHeader))
+	if kind != "" && kind != compositeType && kind != fullObjectType {
+		return "", s3error.New(s3error.InvalidRequest, "x-amz-checksum-type must be %s or %s.", compositeType, fullObjectType)
+	}
+	return kind, nil
+}
+
+// parseUploadChecksum reads which checksum a new multipart upload gets.
+func parseUploadChecksum(header http.Header) (names.Checksum, error) {
+	algorithm, err := parseAlgorithm(header)
+	if err != nil {
+		return names.Checksum{}, err
+	}
+	switch kind, err := parseChecksumType(header); {
+	case err != nil:
+		return names.Checksum{}, err
+	case kind != "" && algorithm == "":
+		return names.Checksum{}, s3error.New(s3error.InvalidRequest, "x-amz-checksum-type needs x-amz-checksum-algorithm.")
+	case kind == compositeType && !algorithm.CanCompose(), kind == fullObjectType && !algorithm.CanCombine():
+		return names.Checksum{}, s3error.New(s3error.InvalidRequest, "The checksum type %s cannot be used with %s.", kind, algorithm)
+	default:
+		return names.Checksum{Algorithm: string(algorithm), Composite: kind != fullObjectType && algorithm.CanCompose()}, nil
+	}
+}
+
+// checksumType returns "" if there is no checksum.
+func checksumType(c names.Checksum) string {
+	switch {
+	case c.Algorithm == "":
+		return ""
+	case c.Composite:
+		return compositeType
+	}
+	return fullObjectType
+}
+
+// formatChecksum returns the text of the checksum of an object of so many parts.
+func formatChecksum(c names.Checksum, parts int) string {
+	if !c.Composite {
+		parts = 0
+	}
+	return checksum.Format(c.Sum, parts)
+}
+
+// setChecksumHeader sets the header that carries c, if there is a sum.
+func setChecksumHeader(header http.Header, c names.Checksum, parts int) {
+	if len(c.Sum) > 0 {
+		header.Set(checksum.Algorithm(c.Algorithm).Header(), formatChecksum(c, parts))
+	}
+}
+
+func setChecksumType(header http.Header, c names.Checksum) {
+	if kind := checksumType(c); kind != "" {
+		header.Set(checksumTypeHeader, kind)
+	}
+}
+
+// addChecksum adds the element that carries c, if there is a sum.
+func addChecksum(d *s3xml.Document, c names.Checksum, parts int) *s3xml.Document {
+	if len(c.Sum) == 0 {
+		return d
+	}
+	return d.Text(checksum.Algorithm(c.Algorithm).Element(), formatChecksum(c, parts))
+}
+
+// addObjectChecksum adds the checksum of an object, with its type.
+func addObjectChecksum(d *s3xml.Document, object *names.Object) *s3xml.Document {
+	return addChecksum(d, object.Checksum, object.PartCount).Optional("ChecksumType", checksumType(object.Checksum))
+}

@@ -1,0 +1,147 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/xml"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+// maxCompletionSize has room for names.MaxParts with their checksums, and for indentation.
+const maxCompletionSize = 4 << 20
+
+// CompleteUpload answers CompleteMultipartUpload. No bytes move, so it needs no slowResponse.
+func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) error {
+	// It does not ask for the upload, which is gone if the client repeats its completion.
+	bucket, err := h.writableBucket(r)
+	if err != nil {
+		return err
+	}
+	document, err := r.Document(maxCompletionSize, signature.BodyOptions{IgnoreChecksum: true})
+	if err != nil {
+		return err
+	}
+	complete, err := parseCompletion(r.HTTP.Header, document)
+	if err != nil {
+		return err
+	}
+	complete.Upload = uploadOf(r)
+	result, err := h.do(r, bucket, names.Command{CompleteUpload: &complete})
+	if err != nil {
+		return err
+	}
+	d := s3xml.New("CompleteMultipartUploadResult").Text("Location", location(r.HTTP, r.HTTP.URL.Path))
+	d.Text("Bucket", r.Bucket).Text("Key", r.Key).ETag(result.Object.ETag)
+	return addObjectChecksum(d, result.Object).Send(w, http.StatusOK)
+}
+
+// location returns the URL of a path on the host that r has asked.
+func location(r *http.Request, path string) string {
+	u := url.URL{Scheme: "http", Host: r.Host, Path: path}
+	if r.TLS != nil {
+		u.Scheme = "https"
+	}
+	return u.String()
+}
+
+// parseCompletion returns the command without its upload.
+func parseCompletion(header http.Header, document []byte) (c names.CompleteUpload, err error) {
+	const size = "x-amz-mp-object-size"
+	if c.Parts, err = parseChosenParts(document); err != nil {
+		return c, err
+	}
+	if c.Checksum, err = parseExpectedChecksum(header, len(c.Parts)); err != nil {
+		return c, err
+	}
+	if c.Size, err = parseSize(size, header.Values(size)); err != nil {
+		return c, err
+	}
+	c.Condition, err = parseWriteCondition(header)
+	return c, err
+}
+
+// chosenPart is the element Part of a completion.
+type chosenPart struct {
+	PartNumber *int
+	ETag       string
+	Others     []struct {
+		XMLName xml.Name
+		Text    string `xml:",chardata"`
+	} `xml:",any"`
+}
+
+func parseChosenParts(document []byte) ([]names.ChosenPart, error) {
+	var completion struct {
+		XMLName xml.Name `xml:"CompleteMultipartUpload"`
+		Part    []chosenPart
+	}
+	if err := s3xml.Decode(document, &completion); err != nil {
+		return nil, err
+	}
+	if n := len(completion.Part); n < 1 || n > names.MaxParts {
+		return nil, s3error.New(s3error.MalformedXML, "A completion must list between 1 and %d parts, but lists %d.", names.MaxParts, n)
+	}
+	parts := make([]names.ChosenPart, len(completion.Part))
+	for i, element := range completion.Part {
+		var err error
+		if parts[i], err = element.parse(); err != nil {
+			return nil, err
+		}
+	}
+	return parts, nil
+}
+
+func (p chosenPart) parse() (names.ChosenPart, error) {
+	if p.PartNumber == nil || p.ETag == "" {
+		return names.ChosenPart{}, s3error.New(s3error.MalformedXML, "Each Part needs a PartNumber and an ETag.")
+	}
+	part := names.ChosenPart{Number: *p.PartNumber, ETag: unquote(p.ETag)}
+	if part.Number < 1 || part.Number > names.MaxParts || len(part.ETag) > maxETagLength {
+		return part, s3error.New(s3error.InvalidPart, "No upload has a part %d with the ETag %.40q.", part.Number, part.ETag)
+	}
+	for _, element := range p.Others {
+		name, isChecksum := strings.CutPrefix(element.XMLName.Local, "Checksum")
+		if !isChecksum || element.Text == "" {
+			continue
+		}
+		algorithm, _ := checksum.Parse(name)
+		sum, ok := algorithm.Decode(strings.TrimSpace(element.Text))
+		if !ok || part.Checksum.Algorithm != "" {
+			return part, s3error.New(s3error.InvalidPart, "Part %d may have one checksum, in base64, of one of %v.", part.Number, checksum.Algorithms())
+		}
+		part.Checksum = names.Checksum{Algorithm: string(algorithm), Sum: sum}
+	}
+	return part, nil
+}
+
+// parseExpectedChecksum reads the checksum that the client expects for an object of so many parts.
+func parseExpectedChecksum(header http.Header, parts int) (expected names.Checksum, err error) {
+	kind, err := parseChecksumType(header)
+	if err != nil {
+		return expected, err
+	}
+	for name, values := range header {
+		name, isChecksum := strings.CutPrefix(strings.ToLower(name), checksum.HeaderPrefix)
+		if !isChecksum || name == "type" || name == "algorithm" || name == "mode" {
+			continue
+		}
+		algorithm, known := checksum.Parse(name)
+		if !known || expected.Algorithm != "" {
+			return expected, s3error.New(s3error.InvalidRequest, "A completion may have one x-amz-checksum-* header, of one of %v.", checksum.Algorithms())
+		}
+		sum, count, ok := algorithm.DecodeComposite(strings.Join(values, ","))
+		if !ok || cmp.Or(count, parts) != parts {
+			return expected, s3error.New(s3error.BadDigest, "%s must be %d bytes in base64, which -%d may follow.", algorithm.Header(), algorithm.Size(), parts)
+		}
+		expected = names.Checksum{Algorithm: string(algorithm), Composite: count > 0 || kind == compositeType, Sum: sum}
+	}
+	return expected, nil
+}

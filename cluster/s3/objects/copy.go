@@ -1,0 +1,161 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/hex"
+	"net/http"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+)
+
+// selfCopyAttempts bounds how often a copy onto itself starts again because the object was replaced.
+const selfCopyAttempts = 3
+
+// Copy answers CopyObject.
+func (h *Handlers) Copy(w http.ResponseWriter, r *s3request.Request) error {
+	request, err := parseCopy(r)
+	if err != nil {
+		return err
+	}
+	bucket, err := h.writableBucket(r)
+	if err != nil {
+		return err
+	}
+	response := &slowResponse{w: w, r: r}
+	for attempt := 1; ; attempt++ {
+		object, err := h.copyObject(r, response, bucket, request)
+		if err == nil {
+			d := s3xml.New("CopyObjectResult").Time("LastModified", object.Modified).ETag(object.ETag)
+			return response.send(addObjectChecksum(d, object))
+		}
+		if !request.ontoItself || attempt == selfCopyAttempts || s3error.CodeOf(err) != s3error.ConditionalRequestConflict {
+			return response.fail(err)
+		}
+	}
+}
+
+// copyRequest is what a client asks of a copy.
+type copyRequest struct {
+	source                   copySource
+	put                      names.PutObject // with the metadata of the request
+	replaceMeta, replaceTags bool
+	algorithm                checksum.Algorithm // "" for that of the source
+	ontoItself               bool
+}
+
+func parseCopy(r *s3request.Request) (c copyRequest, err error) {
+	header := r.HTTP.Header
+	if err := refuseHeaders(header, sourceRangeHeader); err != nil {
+		return c, err
+	}
+	put, err := parsePut(r.Key, header)
+	if err != nil {
+		return c, err
+	}
+	var sourceErr, metaErr, tagsErr, algorithmErr error
+	c.put = *put
+	c.source, sourceErr = parseCopySource(header.Get(sourceHeader))
+	c.replaceMeta, metaErr = parseDirective(header, "x-amz-metadata-directive")
+	c.replaceTags, tagsErr = parseDirective(header, "x-amz-tagging-directive")
+	c.algorithm, algorithmErr = parseAlgorithm(header)
+	if err := cmp.Or(sourceErr, metaErr, tagsErr, algorithmErr); err != nil {
+		return c, err
+	}
+	c.ontoItself = c.source == copySource{r.Bucket, r.Key}
+	if c.ontoItself && !c.replaceMeta && c.algorithm == "" && header.Get(storageClassHeader) == "" {
+		return c, s3error.New(s3error.InvalidRequest, "A copy of an object onto itself must change something. Send x-amz-metadata-directive: REPLACE.")
+	}
+	return c, nil
+}
+
+func parseDirective(header http.Header, name string) (replace bool, err error) {
+	directive := header.Get(name)
+	if directive != "" && directive != "COPY" && directive != "REPLACE" {
+		return false, s3request.InvalidArgument(name, directive, "must be COPY or REPLACE")
+	}
+	return directive == "REPLACE", nil
+}
+
+// meta returns the metadata of the copy. An ACL is never copied.
+func (c copyRequest) meta(source names.Meta) names.Meta {
+	meta := c.put.Meta
+	if !c.replaceMeta {
+		meta.Headers, meta.User = source.Headers, source.User
+	}
+	if !c.replaceTags {
+		meta.Tags = source.Tags
+	}
+	return meta
+}
+
+// keepsBytes reports whether the copy changes only the row of its source.
+func (c copyRequest) keepsBytes(source *names.Object) bool {
+	return c.ontoItself && (c.algorithm == "" || string(c.algorithm) == source.Checksum.Algorithm && !source.Checksum.Composite)
+}
+
+func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, bucket names.BucketRef, c copyRequest) (*names.Object, error) {
+	source, err := h.askSource(r, c.source, names.NoRight)
+	if err == nil && !c.replaceTags && len(source.Object.Meta.Tags) > 0 { // an ACL gives no right to tags
+		source, err = h.askSource(r, c.source, names.Read)
+	}
+	if err != nil {
+		return nil, err
+	}
+	put := c.put
+	put.Meta = c.meta(source.Object.Meta)
+	if c.keepsBytes(source.Object) {
+		update := names.UpdateObject{Key: put.Key, Meta: &put.Meta, IfContent: source.Object.Parts[0].Content, Condition: put.Condition}
+		result, err := h.do(r, bucket, names.Command{UpdateObject: &update})
+		return result.Object, err
+	}
+	whole, err := parseSourceRange("", source.Object.Size)
+	if err != nil {
+		return nil, err
+	}
+	algorithm := cmp.Or(c.algorithm, checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm)
+	response.keepAlive(func() {
+		put.Content, err = h.storeCopy(r.Context(), blobs.Origin{Bucket: bucket.Name, Key: put.Key}, source, whole, algorithm)
+	})
+	if err != nil {
+		return nil, err
+	}
+	result, err := h.commit(r, bucket, put.Content, names.Command{PutObject: &put})
+	return result.Object, err
+}
+
+// CopyPart answers UploadPartCopy.
+func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
+	from, err := parseCopySource(r.Header(sourceHeader))
+	if err != nil {
+		return err
+	}
+	target, err := h.askPartTarget(r)
+	if err != nil {
+		return err
+	}
+	source, err := h.askSource(r, from, names.NoRight)
+	if err != nil {
+		return err
+	}
+	want, err := parseSourceRange(r.Header(sourceRangeHeader), source.Object.Size)
+	if err != nil {
+		return err
+	}
+	var content names.Content
+	response := &slowResponse{w: w, r: r}
+	response.keepAlive(func() { content, err = h.storeCopy(r.Context(), target.origin(), source, want, target.algorithm) })
+	if err == nil {
+		_, err = h.commit(r, target.bucket, content, target.command(content))
+	}
+	if err != nil {
+		return response.fail(err)
+	}
+	d := s3xml.New("CopyPartResult").Time("LastModified", time.Now()).ETag(hex.EncodeToString(content.MD5[:]))
+	return response.send(addChecksum(d, content.Checksum, 0))
+}

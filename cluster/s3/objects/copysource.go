@@ -1,0 +1,115 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/volume/web/byterange"
+)
+
+const (
+	sourceHeader      = "X-Amz-Copy-Source"
+	sourcePrefix      = sourceHeader + "-"
+	sourceRangeHeader = sourcePrefix + "Range"
+)
+
+// copySource names the object that is copied.
+type copySource struct{ bucket, key string }
+
+// parseCopySource reads [/]bucket/key[?versionId=null]. A plus is a space, as at Amazon.
+func parseCopySource(text string) (copySource, error) {
+	if strings.HasPrefix(text, "arn:") {
+		return copySource{}, s3error.New(s3error.NotImplemented, "weedd does not support access points. Name the source as bucket/key.")
+	}
+	encoded, version, _ := strings.Cut(text, "?versionId=")
+	path, err := url.QueryUnescape(encoded)
+	bucket, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	if err != nil || bucket == "" || key == "" {
+		return copySource{}, s3request.InvalidArgument("x-amz-copy-source", text, "must be bucket/key, encoded as in a URL")
+	}
+	return copySource{bucket, key}, cmp.Or(checkVersion(version), names.CheckKey(key))
+}
+
+// askSource returns the source of a copy if the caller has the right that needs asks for, and if
+// the conditions on the source hold.
+func (h *Handlers) askSource(r *s3request.Request, source copySource, needs names.Right) (names.Answer, error) {
+	answer, err := h.names.Ask(r.Context(), names.Query{
+		Caller: r.Caller, Bucket: names.BucketRef{Name: source.bucket},
+		GetObject: &names.GetObject{Key: source.key, Blobs: true, Needs: needs},
+	})
+	if err != nil {
+		return answer, err
+	}
+	unchanged, err := checkReadConditions(r.HTTP.Header, sourcePrefix, answer.Object)
+	switch {
+	case !unchanged:
+		return answer, err
+	case r.Header(sourcePrefix+ifNoneMatch) != "":
+		return answer, conditionFailed(sourcePrefix+ifNoneMatch, answer.Object)
+	}
+	return answer, conditionFailed(sourcePrefix+ifModifiedSince, answer.Object)
+}
+
+// parseSourceRange returns the bytes to copy of a source of this size. Unlike a Range, the header
+// must have both ends, and both inside the source. Without it the whole source is copied.
+func parseSourceRange(text string, size int64) (byterange.Range, error) {
+	want := byterange.Range{Length: size}
+	if text != "" {
+		ends, isBytes := strings.CutPrefix(text, "bytes=")
+		firstText, lastText, _ := strings.Cut(ends, "-")
+		first, firstErr := strconv.ParseUint(firstText, 10, 63)
+		last, lastErr := strconv.ParseUint(lastText, 10, 63)
+		if !isBytes || firstErr != nil || lastErr != nil || first > last {
+			return want, s3request.InvalidArgument("x-amz-copy-source-range", text, "must have the form bytes=first-last")
+		}
+		if int64(last) >= size {
+			return want, s3error.New(s3error.InvalidRange, "The range ends at byte %d, but the source has only %d bytes.", last, size)
+		}
+		want = byterange.Range{Start: int64(first), Length: int64(last-first) + 1}
+	}
+	if want.Length > names.MaxPutSize {
+		return want, s3error.New(s3error.InvalidRequest, "One request may copy at most %d bytes (5 GiB). Copy a larger object in parts.", names.MaxPutSize)
+	}
+	return want, nil
+}
+
+// storeCopy stores a range of the source as new blobs, since no two contents share one (rule N5).
+func (h *Handlers) storeCopy(ctx context.Context, origin blobs.Origin, source names.Answer, want byterange.Range, algorithm checksum.Algorithm) (names.Content, error) {
+	from, to := io.Pipe()
+	etagHash, checksumHash := md5.New(), algorithm.New()
+	sinks := []io.Writer{to, etagHash}
+	if checksumHash != nil {
+		sinks = append(sinks, checksumHash)
+	}
+	readCtx, stopReading := context.WithCancel(ctx)
+	var reading sync.WaitGroup
+	reading.Go(func() { to.CloseWithError(h.newReader(source).copyTo(readCtx, io.MultiWriter(sinks...), want)) })
+	stored, err := h.blobs.Write(ctx, origin, from, want.Length)
+	stopReading()
+	from.Close()
+	reading.Wait()
+	if err != nil {
+		return names.Content{}, err
+	}
+	content := names.Content{Blobs: stored, MD5: [16]byte(etagHash.Sum(nil))}
+	if checksumHash != nil {
+		content.Checksum = names.Checksum{Algorithm: string(algorithm), Sum: checksumHash.Sum(nil)}
+	}
+	if parts := source.Object.Parts; len(parts) == 1 && want.Length == parts[0].Size && content.MD5 != parts[0].MD5 {
+		h.blobs.Discard(stored)
+		return names.Content{}, fmt.Errorf("copy object %q: its bytes have the MD5 %x, but were stored with %x", source.Object.Key, content.MD5, parts[0].MD5)
+	}
+	return content, nil
+}

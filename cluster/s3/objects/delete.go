@@ -1,0 +1,180 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/xml"
+	"net/http"
+	"strings"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+// maxDeleteSize has room for names.MaxPage of the longest keys, with every byte escaped.
+const maxDeleteSize = 8 << 20
+
+// Delete answers DeleteObject.
+func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
+	condition, err := parseDeleteCondition(r.HTTP.Header)
+	if err != nil {
+		return err
+	}
+	result, err := h.do(r, r.BucketRef(), names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: r.Key, Condition: condition}}}})
+	if err != nil {
+		return err
+	}
+	if len(result.Refused) > 0 {
+		return refusalOf(result.Refused[0])
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func parseDeleteCondition(header http.Header) (c names.Condition, err error) {
+	const size, modified = "x-amz-if-match-size", "x-amz-if-match-last-modified-time"
+	if c, err = parseWriteCondition(header); err != nil {
+		return c, err
+	}
+	if c.Size, err = parseSize(size, header.Values(size)); err != nil {
+		return c, err
+	}
+	c.Modified, err = parseTime(modified, header.Values(modified))
+	return c, err
+}
+
+// parseTime reads a time as headers or documents have it. It returns nil if there are no values.
+func parseTime(name string, values []string) (*time.Time, error) {
+	if len(values) == 0 {
+		return nil, nil
+	}
+	text := strings.Join(values, ",")
+	t, err := http.ParseTime(text)
+	if err != nil {
+		t, err = time.Parse(time.RFC3339, text)
+	}
+	if err != nil {
+		return nil, s3request.InvalidArgument(name, text, "must be a time such as Mon, 02 Jan 2006 15:04:05 GMT")
+	}
+	return new(t.UTC().Truncate(time.Second)), nil
+}
+
+func refusalOf(refused names.RefusedKey) *s3error.Error {
+	return &s3error.Error{Code: s3error.Code(refused.Code), Message: refused.Message}
+}
+
+// DeleteMany answers DeleteObjects. All its deletions are one command.
+func (h *Handlers) DeleteMany(w http.ResponseWriter, r *s3request.Request) error {
+	if err := refuseConditions(r.HTTP.Header); err != nil {
+		return err
+	}
+	bucket, err := h.writableBucket(r)
+	if err != nil {
+		return err
+	}
+	document, err := r.Document(maxDeleteSize, signature.BodyOptions{})
+	if err != nil {
+		return err
+	}
+	list, err := parseDeleteList(document)
+	if err != nil {
+		return err
+	}
+	if deletions, entries := list.deletions(); len(deletions) > 0 {
+		result, err := h.do(r, bucket, names.Command{DeleteObjects: &names.DeleteObjects{Objects: deletions}})
+		if err != nil {
+			return err
+		}
+		for _, refused := range result.Refused {
+			entries[refused.Index].refusal = refusalOf(refused)
+		}
+	}
+	return list.result().Send(w, http.StatusOK)
+}
+
+// deleteList is the document Delete.
+type deleteList struct {
+	XMLName xml.Name `xml:"Delete"`
+	Quiet   bool
+	Entries []*deleteEntry `xml:"Object"`
+}
+
+// deleteEntry is one object to delete. Its conditions are lists, so that an empty or a repeated
+// one is noticed.
+type deleteEntry struct {
+	Key                          string
+	VersionID                    string `xml:"VersionId"`
+	ETag, Size, LastModifiedTime []string
+
+	refusal *s3error.Error // why it stays
+}
+
+func parseDeleteList(document []byte) (*deleteList, error) {
+	var list deleteList
+	if err := s3xml.Decode(document, &list); err != nil {
+		return nil, err
+	}
+	if n := len(list.Entries); n < 1 || n > names.MaxPage {
+		return nil, s3error.New(s3error.MalformedXML, "Delete must list between 1 and %d objects, but lists %d.", names.MaxPage, n)
+	}
+	for _, entry := range list.Entries {
+		if entry.Key == "" {
+			return nil, s3error.New(s3error.MalformedXML, "Each Object needs a Key.")
+		}
+	}
+	return &list, nil
+}
+
+// deletions returns what the names are asked to delete, with the entry of each. It gives the other
+// entries their refusal.
+func (l *deleteList) deletions() (deletions []names.Deletion, entries []*deleteEntry) {
+	for _, entry := range l.Entries {
+		condition, err := entry.condition()
+		if err != nil {
+			entry.refusal = &s3error.Error{Code: s3error.CodeOf(err), Message: err.Error()}
+			continue
+		}
+		deletions, entries = append(deletions, names.Deletion{Key: entry.Key, Condition: condition}), append(entries, entry)
+	}
+	return deletions, entries
+}
+
+// condition checks the entry, and returns its condition.
+func (e *deleteEntry) condition() (c names.Condition, err error) {
+	if err := cmp.Or(names.CheckKey(e.Key), checkVersion(e.VersionID)); err != nil {
+		return c, err
+	}
+	if c.IfMatch, err = parseOneETag("ETag", e.ETag); err != nil {
+		return c, err
+	}
+	if c.Size, err = parseSize("Size", e.Size); err != nil {
+		return c, err
+	}
+	c.Modified, err = parseTime("LastModifiedTime", e.LastModifiedTime)
+	return c, err
+}
+
+// checkVersion accepts the one version that an object has in a bucket without versioning.
+func checkVersion(id string) error {
+	if id != "" && id != "null" {
+		return s3error.New(s3error.NotImplemented, `weedd does not support versioning. The only version id is "null".`)
+	}
+	return nil
+}
+
+func (l *deleteList) result() *s3xml.Document {
+	d := s3xml.New("DeleteResult")
+	for _, entry := range l.Entries {
+		switch {
+		case entry.refusal != nil:
+			d.Open("Error").Text("Key", entry.Key).Optional("VersionId", entry.VersionID)
+			d.Text("Code", string(entry.refusal.Code)).Text("Message", entry.refusal.Message).Close()
+		case !l.Quiet:
+			d.Open("Deleted").Text("Key", entry.Key).Optional("VersionId", entry.VersionID).Close()
+		}
+	}
+	return d
+}

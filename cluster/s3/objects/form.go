@@ -1,0 +1,97 @@
+package objects
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/postform"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+)
+
+// PostForm answers PostObject, by which a browser uploads a file.
+func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
+	if err := refuseConditions(r.HTTP.Header); err != nil {
+		return err
+	}
+	form, err := postform.Read(r.HTTP, r.Bucket)
+	if err != nil {
+		return err
+	}
+	if err := r.Authenticate(form.Claim.AccessKey, form.Claim.Verify); err != nil {
+		return err
+	}
+	body, err := form.Open(time.Now())
+	if err != nil {
+		return err
+	}
+	put, err := parseFormPut(form.Fields)
+	if err != nil {
+		return err
+	}
+	bucket, err := h.writableBucket(r)
+	if err != nil {
+		return err
+	}
+	object, err := h.putBody(w, r, bucket, put, body)
+	if err != nil {
+		return err
+	}
+	return sendFormResult(w, r, form.Fields, object)
+}
+
+// parseFormPut is parsePut for the fields of a form, which name the ACL and the tags in their own way.
+func parseFormPut(fields http.Header) (*names.PutObject, error) {
+	key := fields.Get("Key")
+	if err := cmp.Or(names.CheckKey(key), s3request.CheckHeaders(fields)); err != nil {
+		return nil, err
+	}
+	header := fields.Clone()
+	header.Set("X-Amz-Acl", cmp.Or(fields.Get("Acl"), fields.Get("X-Amz-Acl")))
+	put, err := parsePut(key, header)
+	if err != nil || fields.Get("Tagging") == "" {
+		return put, err
+	}
+	if put.Meta.Tags, err = s3request.ParseTags([]byte(fields.Get("Tagging"))); err != nil {
+		return nil, err
+	}
+	return put, names.CheckTags(put.Meta.Tags, names.MaxObjectTags)
+}
+
+// sendFormResult answers as the form asks. S3 ignores a redirect or a status that it cannot use.
+func sendFormResult(w http.ResponseWriter, r *s3request.Request, fields http.Header, object *names.Object) error {
+	if target, ok := redirectURL(cmp.Or(fields.Get("success_action_redirect"), fields.Get("redirect")), r.Bucket, object); ok {
+		w.Header().Set("Location", target)
+		w.WriteHeader(http.StatusSeeOther)
+		return nil
+	}
+	address := location(r.HTTP, strings.TrimSuffix(r.HTTP.URL.Path, "/")+"/"+object.Key)
+	w.Header().Set("Location", address)
+	switch fields.Get("success_action_status") {
+	case "200":
+		w.WriteHeader(http.StatusOK)
+	case "201":
+		d := new(s3xml.Document).Open("PostResponse") // without a namespace, as at Amazon
+		return d.Text("Location", address).Text("Bucket", r.Bucket).Text("Key", object.Key).ETag(object.ETag).Send(w, http.StatusCreated)
+	default:
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return nil
+}
+
+// redirectURL adds the new object to the query of a web page's URL.
+func redirectURL(page, bucket string, object *names.Object) (string, bool) {
+	u, err := url.Parse(page)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return "", false
+	}
+	if u.RawQuery != "" {
+		u.RawQuery += "&"
+	}
+	u.RawQuery += "bucket=" + url.QueryEscape(bucket) + "&key=" + url.QueryEscape(object.Key) + "&etag=" + url.QueryEscape(quote(object.ETag))
+	return u.String(), true
+}

@@ -1,0 +1,191 @@
+package objects
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/signature"
+	"weedd/volume/web/byterange"
+)
+
+// Get answers GetObject and HeadObject.
+func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
+	get, err := parseGet(r)
+	if err != nil {
+		return err
+	}
+	head := r.HTTP.Method == http.MethodHead
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Blobs: !head}})
+	if err != nil {
+		return err
+	}
+	object := answer.Object
+	unchanged, err := checkReadConditions(r.HTTP.Header, "", object)
+	if err != nil {
+		return err
+	}
+	if unchanged {
+		get.sendNotModified(w, object)
+		return nil
+	}
+	selected, err := get.selectBytes(object)
+	if err != nil {
+		return err
+	}
+	get.setHeaders(w.Header(), object, selected)
+	if head || selected.Length == 0 {
+		w.WriteHeader(selected.status())
+		return nil
+	}
+	return h.newReader(answer).copyTo(r.Context(), &lateStatus{w: w, status: selected.status()}, selected.Range)
+}
+
+// getRequest is what a client asks of a read.
+type getRequest struct {
+	header     http.Header
+	signed     bool
+	partNumber int          // 0 for none
+	overrides  []names.Pair // of stored headers
+}
+
+func parseGet(r *s3request.Request) (get getRequest, err error) {
+	get = getRequest{header: r.HTTP.Header, signed: r.Caller != names.Caller{}}
+	if r.Query.Has(partNumberParameter) {
+		if get.partNumber, err = parsePartNumber(r); err != nil {
+			return get, err
+		}
+		if r.Header("Range") != "" {
+			return get, s3error.New(s3error.InvalidRequest, "A request may have a Range or a partNumber, but not both.")
+		}
+	}
+	if len(r.Query) > 0 {
+		get.overrides, err = parseOverrides(r, get.signed)
+	}
+	return get, err
+}
+
+// parseOverrides reads the parameters response-*. Without a signature anybody could make a link
+// that shows a public object as a page.
+func parseOverrides(r *s3request.Request, signed bool) (overrides []names.Pair, err error) {
+	for _, name := range storedHeaders {
+		parameter := "response-" + strings.ToLower(name)
+		switch value := r.Query.Get(parameter); {
+		case value == "":
+		case !signed:
+			return nil, s3error.New(s3error.InvalidRequest, "An anonymous request cannot have the parameter %s. Sign it.", parameter)
+		case !signature.ValidHeader(name, value):
+			return nil, s3request.InvalidArgument(parameter, value, "has a character that no header may have")
+		default:
+			overrides = append(overrides, names.Pair{Name: name, Value: value})
+		}
+	}
+	return overrides, nil
+}
+
+// selection is the bytes of an object that a response has.
+type selection struct {
+	byterange.Range
+	partial  bool
+	checksum names.Checksum // of exactly these bytes, if one is known
+}
+
+func (s selection) status() int {
+	if s.partial {
+		return http.StatusPartialContent
+	}
+	return http.StatusOK
+}
+
+func (g getRequest) selectBytes(object *names.Object) (selection, error) {
+	if g.partNumber != 0 {
+		return selectPart(object, g.partNumber)
+	}
+	whole := selection{Range: byterange.Range{Length: object.Size}, checksum: object.Checksum}
+	// Amazon ignores a header that it cannot read, and one with several ranges.
+	text := strings.Join(g.header["Range"], ",")
+	if strings.Contains(text, ",") || !validatorsOf(object).AllowsRange(g.header) {
+		return whole, nil
+	}
+	switch ranges, err := byterange.Parse(text, object.Size); {
+	case errors.Is(err, byterange.ErrUnsatisfiable):
+		return selection{}, s3error.New(s3error.InvalidRange, "The range has none of the object's %d bytes.", object.Size).
+			With("RangeRequested", text).With("ActualObjectSize", strconv.FormatInt(object.Size, 10))
+	case len(ranges) == 0:
+		return whole, nil
+	case ranges[0] == whole.Range:
+		whole.partial = true
+		return whole, nil
+	default:
+		return selection{Range: ranges[0], partial: true}, nil
+	}
+}
+
+// selectPart counts parts by their place, so that a client can fetch 1 to x-amz-mp-parts-count
+// even if the upload has skipped numbers.
+func selectPart(object *names.Object, number int) (selection, error) {
+	if number > len(object.Parts) {
+		return selection{}, s3error.New(s3error.InvalidPartNumber, "The object has no part %d. Its last part is %d.", number, len(object.Parts)).
+			With("PartNumberRequested", strconv.Itoa(number)).With("ActualPartCount", strconv.Itoa(len(object.Parts)))
+	}
+	part := object.Parts[number-1]
+	selected := selection{Range: byterange.Range{Length: part.Size}, partial: object.Size > 0, checksum: part.Checksum}
+	for _, earlier := range object.Parts[:number-1] {
+		selected.Start += earlier.Size
+	}
+	return selected, nil
+}
+
+func (g getRequest) setHeaders(header http.Header, object *names.Object, selected selection) {
+	g.setDescription(header, object)
+	header.Set("Accept-Ranges", "bytes")
+	header.Set("Content-Length", strconv.FormatInt(selected.Length, 10))
+	if selected.partial && selected.Length > 0 { // no range can name an empty last part
+		header.Set("Content-Range", selected.ContentRange(object.Size))
+	}
+	if g.partNumber != 0 && object.PartCount > 0 {
+		header.Set("X-Amz-Mp-Parts-Count", strconv.Itoa(object.PartCount))
+	}
+	if g.signed && len(object.Meta.Tags) > 0 {
+		header.Set("X-Amz-Tagging-Count", strconv.Itoa(len(object.Meta.Tags)))
+	}
+	if strings.EqualFold(g.header.Get("X-Amz-Checksum-Mode"), "ENABLED") && len(selected.checksum.Sum) > 0 {
+		setChecksumHeader(header, selected.checksum, object.PartCount)
+		setChecksumType(header, object.Checksum)
+	}
+}
+
+// setDescription sets the headers that are the same for every range.
+func (g getRequest) setDescription(header http.Header, object *names.Object) {
+	setETag(header, object.ETag)
+	header.Set("Last-Modified", httpTime(object.Modified))
+	setMetaHeaders(header, object.Meta)
+	for _, override := range g.overrides {
+		header.Set(override.Name, override.Value)
+	}
+}
+
+func (g getRequest) sendNotModified(w http.ResponseWriter, object *names.Object) {
+	g.setDescription(w.Header(), object)
+	w.Header().Del("Content-Type")
+	w.Header().Del("Content-Encoding")
+	w.WriteHeader(http.StatusNotModified)
+}
+
+// lateStatus sends the status with the first bytes, so that an earlier failure still gets its own.
+type lateStatus struct {
+	w      http.ResponseWriter
+	status int // 0 once it is sent
+}
+
+func (l *lateStatus) Write(p []byte) (int, error) {
+	if l.status != 0 {
+		l.w.WriteHeader(l.status)
+		l.status = 0
+	}
+	return l.w.Write(p)
+}

@@ -1,0 +1,108 @@
+package objects
+
+import (
+	"maps"
+	"mime"
+	"net/http"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+)
+
+const (
+	userPrefix         = "x-amz-meta-"
+	storageClassHeader = "X-Amz-Storage-Class"
+	standardClass      = "STANDARD"
+	defaultContentType = "binary/octet-stream"
+)
+
+// storedHeaders are the headers that an object keeps from its upload.
+var storedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires"}
+
+// parseMeta reads what the headers of an upload say about its object, and checks S3's limits.
+func parseMeta(header http.Header) (meta names.Meta, err error) {
+	if err := checkStorageClass(header.Get(storageClassHeader)); err != nil {
+		return meta, err
+	}
+	if meta.ACL, err = s3request.ParseCannedACL(header.Get("X-Amz-Acl")); err != nil {
+		return meta, err
+	}
+	if meta.Tags, err = s3request.ParseTagHeader(strings.Join(header.Values("X-Amz-Tagging"), "&")); err != nil {
+		return meta, err
+	}
+	meta.Headers, meta.User = parseStoredHeaders(header), parseUserMetadata(header)
+	return meta, names.CheckMeta(meta)
+}
+
+func checkStorageClass(class string) error {
+	switch class {
+	case "", standardClass:
+		return nil
+	case "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "GLACIER_IR", "DEEP_ARCHIVE", "OUTPOSTS", "SNOW", "EXPRESS_ONEZONE":
+		return s3error.New(s3error.NotImplemented, "weedd does not support the storage class %s. It has only %s.", class, standardClass)
+	}
+	return s3error.New(s3error.InvalidStorageClass, "%.40q is not a storage class. weedd has only %s.", class, standardClass)
+}
+
+func parseStoredHeaders(header http.Header) (stored []names.Pair) {
+	for _, name := range storedHeaders {
+		value := strings.Join(header[name], ",")
+		if name == "Content-Encoding" {
+			value = withoutChunking(value)
+		}
+		if value != "" {
+			stored = append(stored, names.Pair{Name: name, Value: asUTF8(value)})
+		}
+	}
+	return stored
+}
+
+// withoutChunking removes aws-chunked from a list of encodings. It describes only the upload.
+func withoutChunking(encodings string) string {
+	kept := slices.DeleteFunc(strings.Split(encodings, ","), func(encoding string) bool {
+		return strings.EqualFold(strings.TrimSpace(encoding), "aws-chunked")
+	})
+	return strings.TrimSpace(strings.Join(kept, ","))
+}
+
+func parseUserMetadata(header http.Header) (user []names.Pair) {
+	values := map[string][]string{}
+	for name, list := range header {
+		if len(name) >= len(userPrefix) && strings.EqualFold(name[:len(userPrefix)], userPrefix) {
+			values[strings.ToLower(name[len(userPrefix):])] = list
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		user = append(user, names.Pair{Name: name, Value: asUTF8(strings.Join(values[name], ","))})
+	}
+	return user
+}
+
+// asUTF8 reads a value that is not UTF-8 as Latin-1, which HTTP once prescribed.
+func asUTF8(value string) string {
+	if utf8.ValidString(value) {
+		return value
+	}
+	runes := make([]rune, len(value))
+	for i := range len(value) {
+		runes[i] = rune(value[i])
+	}
+	return string(runes)
+}
+
+// setMetaHeaders sets the headers that the writer of an object has given it. User metadata has its
+// names in lower case, because clients pass them on as they are. Values that are not ASCII are
+// encoded by RFC 2047, as at Amazon.
+func setMetaHeaders(header http.Header, meta names.Meta) {
+	header.Set("Content-Type", defaultContentType)
+	for _, stored := range meta.Headers {
+		header.Set(stored.Name, stored.Value)
+	}
+	for _, item := range meta.User {
+		header[userPrefix+item.Name] = []string{mime.BEncoding.Encode("UTF-8", item.Value)}
+	}
+}

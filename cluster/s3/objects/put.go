@@ -1,0 +1,116 @@
+package objects
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/signature"
+)
+
+// Put answers PutObject.
+func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
+	put, err := parsePut(r.Key, r.HTTP.Header)
+	if err != nil {
+		return err
+	}
+	bucket, err := h.writableBucket(r)
+	if err != nil {
+		return err
+	}
+	body, err := r.Body(signature.BodyOptions{})
+	if err != nil {
+		return err
+	}
+	if _, err := h.putBody(w, r, bucket, put, body); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// parsePut returns the command that the headers of a put or a copy ask for, without its content.
+func parsePut(key string, header http.Header) (put *names.PutObject, err error) {
+	if err := refuseHeaders(header, "X-Amz-Write-Offset-Bytes"); err != nil {
+		return nil, err
+	}
+	put = &names.PutObject{Key: key}
+	if put.Meta, err = parseMeta(header); err != nil {
+		return nil, err
+	}
+	put.Condition, err = parseWriteCondition(header)
+	return put, err
+}
+
+// putBody stores a body, gives it its name, and sets the headers that describe the new object.
+func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket names.BucketRef, put *names.PutObject, body *signature.Body) (object *names.Object, err error) {
+	if put.Content, err = h.storeBody(r.Context(), blobs.Origin{Bucket: bucket.Name, Key: put.Key}, body, defaultAlgorithm); err != nil {
+		return nil, err
+	}
+	result, err := h.commit(r, bucket, put.Content, names.Command{PutObject: put})
+	if err != nil {
+		return nil, err
+	}
+	setETag(w.Header(), result.Object.ETag)
+	setChecksumHeader(w.Header(), put.Content.Checksum, 0)
+	setChecksumType(w.Header(), put.Content.Checksum)
+	return result.Object, nil
+}
+
+// storeBody stores a body as blobs. The body fails at its end unless its digests are right, so a
+// content is both durable and checked (rule N1). fallback is the checksum to compute if the client
+// has named none.
+func (h *Handlers) storeBody(ctx context.Context, origin blobs.Origin, body *signature.Body, fallback checksum.Algorithm) (names.Content, error) {
+	if body.Size() > names.MaxPutSize {
+		return names.Content{}, errTooLarge()
+	}
+	var source io.Reader = &limitedBody{body: body, left: names.MaxPutSize}
+	named, _ := body.Checksum()
+	fallbackHash := fallback.New()
+	useFallback := named == "" && fallbackHash != nil
+	if useFallback {
+		source = io.TeeReader(source, fallbackHash)
+	}
+	stored, err := h.blobs.Write(ctx, origin, source, body.Size())
+	if err != nil {
+		return names.Content{}, err
+	}
+	algorithm, sum := body.Checksum()
+	if useFallback {
+		algorithm, sum = fallback, fallbackHash.Sum(nil)
+	}
+	return names.Content{Blobs: stored, MD5: [16]byte(body.MD5()), Checksum: names.Checksum{Algorithm: string(algorithm), Sum: sum}}, nil
+}
+
+// commit sends the command that brings a content. From then on the blobs belong to the names,
+// whatever the answer is: an attempt that seems to have failed may have named them (rule N4).
+func (h *Handlers) commit(r *s3request.Request, bucket names.BucketRef, content names.Content, c names.Command) (names.Result, error) {
+	if err := r.Context().Err(); err != nil {
+		h.blobs.Discard(content.Blobs)
+		return names.Result{}, err
+	}
+	return h.do(r, bucket, c)
+}
+
+// limitedBody ends a body that has not told its size when it passes S3's limit.
+type limitedBody struct {
+	body io.Reader
+	left int64
+}
+
+func (l *limitedBody) Read(p []byte) (int, error) {
+	n, err := l.body.Read(p)
+	if l.left -= int64(n); l.left < 0 {
+		return 0, errTooLarge()
+	}
+	return n, err
+}
+
+func errTooLarge() error {
+	return s3error.New(s3error.EntityTooLarge, "One request may bring at most %d bytes (5 GiB). Upload a larger object in parts.", names.MaxPutSize)
+}

@@ -1,0 +1,107 @@
+package objects
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/volume"
+	"weedd/volume/web/byterange"
+)
+
+// A reader asks for the blobs of so many parts at a time, or of fewer if they reach this size.
+// That is about 2,000 blobs at most, whatever the size of the object.
+const (
+	batchParts = 256
+	batchBytes = 8 << 30
+)
+
+// reader reads the bytes of one version of an object. It asks for blobs by their content, never by
+// the object's key, so an overwrite cannot make it mix versions.
+type reader struct {
+	names  names.Store
+	blobs  blobs.Store
+	object *names.Object
+	first  [][]names.Blob // of the first parts, which came with the object
+}
+
+// newReader returns the reader of the object in an answer to GetObject.
+func (h *Handlers) newReader(answer names.Answer) *reader {
+	return &reader{names: h.names, blobs: h.blobs, object: answer.Object, first: answer.Blobs}
+}
+
+// copyTo writes a range of the object to w.
+func (r *reader) copyTo(ctx context.Context, w io.Writer, want byterange.Range) error {
+	parts, index, offset := r.object.Parts, 0, want.Start
+	for index < len(parts) && offset >= parts[index].Size {
+		offset -= parts[index].Size
+		index++
+	}
+	for left := want.Length; left > 0; {
+		lists, err := r.blobsFrom(ctx, index, offset+left)
+		if err != nil {
+			return err
+		}
+		size, err := checkSizes(parts[index:], lists)
+		if err != nil {
+			return fmt.Errorf("read object %q: %w", r.object.Key, err)
+		}
+		length := min(left, size-offset)
+		if err := r.blobs.Read(ctx, w, slices.Concat(lists...), offset, length); err != nil {
+			return r.readError(err)
+		}
+		index, offset, left = index+len(lists), 0, left-length
+	}
+	return nil
+}
+
+// blobsFrom returns the blobs of some parts from index on. It asks for no part that begins after
+// the needed bytes.
+func (r *reader) blobsFrom(ctx context.Context, index int, needed int64) ([][]names.Blob, error) {
+	if index < len(r.first) {
+		return r.first[index:], nil
+	}
+	var contents []names.ContentID
+	var size int64
+	for _, part := range r.object.Parts[index:] {
+		contents = append(contents, part.Content)
+		if size += part.Size; size >= min(needed, batchBytes) || len(contents) == batchParts {
+			break
+		}
+	}
+	// The query names neither caller nor bucket: a download that was allowed to begin may finish.
+	answer, err := r.names.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: contents}})
+	return answer.Blobs, err
+}
+
+// checkSizes returns the size of the lists of blobs, which must equal that of the first parts.
+// Otherwise every later byte would be sent in the wrong place.
+func checkSizes(parts []names.Part, lists [][]names.Blob) (total int64, err error) {
+	if len(lists) == 0 || len(lists) > len(parts) {
+		return 0, fmt.Errorf("the names gave the blobs of %d parts where %d are left", len(lists), len(parts))
+	}
+	for i, list := range lists {
+		var size int64
+		for _, blob := range list {
+			size += blob.Size
+		}
+		if size != parts[i].Size {
+			return 0, fmt.Errorf("content %d has %d bytes, but its blobs have %d", parts[i].Content, parts[i].Size, size)
+		}
+		total += size
+	}
+	return total, nil
+}
+
+// readError drops the identity of an error that says "not found". The object exists, so a missing
+// blob is a fault of the server, and must be logged as one.
+func (r *reader) readError(err error) error {
+	if errors.Is(err, volume.ErrNotFound) || errors.Is(err, volume.ErrNoVolume) || errors.Is(err, volume.ErrCookie) {
+		return fmt.Errorf("a blob of object %q is missing: %v", r.object.Key, err)
+	}
+	return fmt.Errorf("read object %q: %w", r.object.Key, err)
+}

@@ -1,0 +1,73 @@
+package objects
+
+import (
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+)
+
+// keepAliveInterval is below the 5 s after which the most impatient clients give up.
+const keepAliveInterval = 4 * time.Second
+
+// slowResponse is a response whose document may take minutes. While long work runs, it sends the
+// status 200 and then spaces, as Amazon does. An error after that is the document of that 200.
+type slowResponse struct {
+	w     http.ResponseWriter
+	r     *s3request.Request
+	begun bool
+}
+
+// keepAlive runs work, which must not use the response.
+func (s *slowResponse) keepAlive(work func()) {
+	done := make(chan struct{})
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer close(done)
+	sending.Go(func() {
+		ticker := time.NewTicker(keepAliveInterval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-done:
+				return
+			case <-ticker.C:
+				s.sendSpace()
+			}
+		}
+	})
+	work()
+}
+
+// sendSpace ignores errors: if the client has gone, the context of the request ends the work.
+func (s *slowResponse) sendSpace() {
+	text := " "
+	if !s.begun {
+		s.begun, text = true, s3xml.Declaration
+		s.w.Header().Set("Content-Type", s3xml.ContentType)
+		s.w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold the spaces back
+		s.w.WriteHeader(http.StatusOK)
+	}
+	_, _ = io.WriteString(s.w, text)
+	_ = http.NewResponseController(s.w).Flush()
+}
+
+// send ends the response with a document.
+func (s *slowResponse) send(d *s3xml.Document) error {
+	if !s.begun {
+		return d.Send(s.w, http.StatusOK)
+	}
+	_, err := s.w.Write(d.Root())
+	return err
+}
+
+// fail ends the response with an error. It leaves that to the gateway while the status is open.
+func (s *slowResponse) fail(err error) error {
+	if !s.begun {
+		return err
+	}
+	return s.send(s.r.ErrorDocument(err))
+}

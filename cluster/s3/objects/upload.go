@@ -1,0 +1,101 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/hex"
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+func uploadOf(r *s3request.Request) names.UploadRef {
+	return names.UploadRef{Key: r.Key, ID: r.Query.Get("uploadId")}
+}
+
+// CreateUpload answers CreateMultipartUpload.
+func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) error {
+	meta, metaErr := parseMeta(r.HTTP.Header)
+	sum, checksumErr := parseUploadChecksum(r.HTTP.Header)
+	if err := cmp.Or(refuseConditions(r.HTTP.Header), metaErr, checksumErr); err != nil {
+		return err
+	}
+	result, err := h.do(r, r.BucketRef(), names.Command{CreateUpload: &names.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum}})
+	if err != nil {
+		return err
+	}
+	if sum.Algorithm != "" {
+		w.Header().Set(algorithmHeader, sum.Algorithm)
+		setChecksumType(w.Header(), sum)
+	}
+	return s3xml.New("InitiateMultipartUploadResult").Text("Bucket", r.Bucket).Text("Key", r.Key).Text("UploadId", result.UploadID).Send(w, http.StatusOK)
+}
+
+// PutPart answers UploadPart.
+func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
+	target, err := h.askPartTarget(r)
+	if err != nil {
+		return err
+	}
+	body, err := r.Body(signature.BodyOptions{Algorithm: target.algorithm})
+	if err != nil {
+		return err
+	}
+	content, err := h.storeBody(r.Context(), target.origin(), body, "")
+	if err != nil {
+		return err
+	}
+	if _, err := h.commit(r, target.bucket, content, target.command(content)); err != nil {
+		return err
+	}
+	setETag(w.Header(), hex.EncodeToString(content.MD5[:]))
+	setChecksumHeader(w.Header(), content.Checksum, 0)
+	w.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// partTarget is the place of a new part.
+type partTarget struct {
+	bucket    names.BucketRef
+	upload    names.UploadRef
+	number    int
+	algorithm checksum.Algorithm // of the upload; "" for none
+}
+
+// askPartTarget returns the place that r names, if its upload is open and the caller may write.
+func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
+	number, err := parsePartNumber(r)
+	if err := cmp.Or(err, refuseConditions(r.HTTP.Header)); err != nil {
+		return partTarget{}, err
+	}
+	upload := uploadOf(r)
+	answer, err := h.ask(r, names.Query{GetUpload: &upload})
+	if err != nil {
+		return partTarget{}, err
+	}
+	return partTarget{exactBucket(answer), upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
+}
+
+func (t partTarget) origin() blobs.Origin {
+	return blobs.Origin{Bucket: t.bucket.Name, Key: t.upload.Key, Upload: t.upload.ID, Part: t.number}
+}
+
+func (t partTarget) command(content names.Content) names.Command {
+	return names.Command{PutPart: &names.PutPart{Upload: t.upload, Number: t.number, Content: content}}
+}
+
+// AbortUpload answers AbortMultipartUpload.
+func (h *Handlers) AbortUpload(w http.ResponseWriter, r *s3request.Request) error {
+	if err := cmp.Or(refuseConditions(r.HTTP.Header), refuseHeaders(r.HTTP.Header, "X-Amz-If-Match-Initiated-Time")); err != nil {
+		return err
+	}
+	if _, err := h.do(r, r.BucketRef(), names.Command{AbortUpload: new(uploadOf(r))}); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
