@@ -21,6 +21,12 @@ type applied struct {
 	changed cluster.Signal
 }
 
+// advance notes that the Machine has a command. A DiskMachine may be ahead of the one that raft applies.
+func (a *applied) advance(index uint64) {
+	a.index.Store(max(a.index.Load(), index))
+	a.changed.Raise()
+}
+
 // countingFSM is an fsm that keeps applied up to date.
 type countingFSM struct {
 	fsm
@@ -32,8 +38,7 @@ func (c countingFSM) Apply(l *raft.Log) any {
 	began := time.Now()
 	result := c.fsm.Apply(l)
 	c.took.Observe(time.Since(began).Seconds())
-	c.applied.index.Store(l.Index)
-	c.applied.changed.Raise()
+	c.applied.advance(l.Index)
 	return result
 }
 
@@ -76,7 +81,11 @@ func (g *Group) LastLedAt() time.Time {
 // checkTruncation ends this member if the leader lacks commands that are applied here. Raft rules
 // that out, unless a member has gone back in time. The Machine would differ from all others.
 func (g *Group) checkTruncation(from uint64) {
-	if applied := g.Applied(); from <= applied {
+	switch applied := g.Applied(); {
+	case from > applied:
+	case g.disk != nil: // a restart would not forget them
+		g.disk.machine.Stop(damaged("the leader lacks the entries %d to %d, which this master has applied: a master was probably restored from a snapshot", from, applied))
+	default:
 		err := fmt.Errorf("the leader lacks the decisions %d to %d, which this master has applied: a master was probably restored from a snapshot; this one follows the leader once it is restarted", from, applied)
 		g.log.Error("decisions of the masters were lost", "err", err)
 		g.opt.OnStuck(err)

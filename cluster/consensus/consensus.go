@@ -3,6 +3,8 @@
 // ties the work of a leader to the context of its term, admits and removes members, and notices a
 // hung disk. A Genesis decides, once in the life of a cluster, who bootstraps it.
 //
+// A value that is too large for memory is a DiskMachine. Its snapshots are checkpoints on disk.
+//
 // The package does not know what the commands mean. Its callers provide the list of other nodes
 // and the connections to them.
 //
@@ -78,7 +80,12 @@ type Options struct {
 	// for a warning. May be nil.
 	Stopped func(raftID, addr string) bool
 	Machine Machine
-	Log     *slog.Logger
+	// OpenMachine opens a DiskMachine in a directory, which it creates if necessary. It is given in
+	// place of Machine. The Group closes the machine.
+	OpenMachine func(dir string) (DiskMachine, error)
+	// Name tells the metrics and log lines of a further group from those of the first, which has none.
+	Name string
+	Log  *slog.Logger
 	// OnStuck is called when this node leads and cannot commit, most likely because its disk
 	// hangs. The process should exit, since nothing else makes raft give up the leadership. It is
 	// also called if a leader undoes commands that are applied here: only a new process can forget
@@ -88,6 +95,8 @@ type Options struct {
 	// members: after an exit by OnStuck, somebody else should lead. It still votes, and can be
 	// handed the leadership.
 	NoElectionFor time.Duration
+	// QuietWhenIdle makes the watchdog write only while a proposal waits.
+	QuietWhenIdle bool
 
 	Heartbeat         time.Duration // a follower that hears nothing for this long, or up to twice as long, calls an election; 300 ms
 	Election          time.Duration // bounds one vote, likewise; 1 s
@@ -96,9 +105,10 @@ type Options struct {
 	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentCooldown; 1.5 s
 	SilentCooldown    time.Duration // 1 min
 	StuckAfter        time.Duration // 10 s
-	SnapshotEvery     time.Duration // how often to check whether a snapshot is due; 2 min
+	CommitEvery       time.Duration // how often an idle leader tells the others what is committed; 50 ms
+	SnapshotEvery     time.Duration // how often to check whether a snapshot is due; 2 min; a DiskMachine needs none
 	SnapshotThreshold uint64        // commands since the last one that make it due; 8192
-	TrailingLogs      uint64        // commands kept behind a snapshot, for members that were away for a short time; 8192
+	TrailingLogs      uint64        // commands kept behind a snapshot, for members that were away for a short time; 8192, with a DiskMachine 65536
 
 	// Stores replace the files in Dir, if given. Tests use disks that hang, and that lose unsynced
 	// writes in a crash.
@@ -126,9 +136,16 @@ func (o Options) withDefaults() Options {
 	set(&o.SilentAfter, 1500*time.Millisecond)
 	set(&o.SilentCooldown, time.Minute)
 	set(&o.StuckAfter, 10*time.Second)
+	set(&o.CommitEvery, 50*time.Millisecond)
 	set(&o.SnapshotEvery, 2*time.Minute)
 	if o.SnapshotThreshold == 0 {
 		o.SnapshotThreshold = 8192
+	}
+	if o.TrailingLogs == 0 && o.OpenMachine != nil {
+		o.TrailingLogs = 65536
+	}
+	if o.Name != "" {
+		o.Log = o.Log.With("group", o.Name)
 	}
 	if o.TrailingLogs == 0 {
 		o.TrailingLogs = 8192
@@ -162,6 +179,7 @@ type Group struct {
 	raftID   string // "" without a seat
 	hadState bool
 
+	disk       *diskState  // nil without a DiskMachine
 	dir        string      // the directory in use
 	damagedDir string      // the damaged directory next to it, "" for none
 	stateErr   error       // what is wrong with the directory that this member had before
@@ -193,7 +211,7 @@ type Group struct {
 // bootstrapped, or admitted by others.
 func Open(o Options) (_ *Group, err error) {
 	o = o.withDefaults()
-	g := &Group{opt: o, log: o.Log, dir: filepath.Clean(o.Dir), metrics: newMetrics(), started: make(chan struct{})}
+	g := &Group{opt: o, log: o.Log, dir: filepath.Clean(o.Dir), metrics: newMetrics(o.Name), started: make(chan struct{})}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.logs = &logSink{log: o.Log, stopped: o.Stopped}
 	var undo []func() error
@@ -233,6 +251,9 @@ func Open(o Options) (_ *Group, err error) {
 // directory next to it, until the other masters have admitted it. If the disk returns errors, this
 // node has neither a directory nor a seat.
 func (g *Group) openState(logger hclog.Logger) (_ *Stores, shut func() error, err error) {
+	if g.opt.OpenMachine != nil {
+		return g.openDiskState()
+	}
 	if err := promoteNewDir(g.dir); err != nil {
 		return nil, nil, fmt.Errorf("open raft directory: %w", err)
 	}
@@ -245,8 +266,7 @@ func (g *Group) openState(logger hclog.Logger) (_ *Stores, shut func() error, er
 	case errors.Is(err, errInUse):
 		return nil, nil, err
 	case isDamage(err):
-		g.stateErr = fmt.Errorf("its raft state is damaged (%w): it will rejoin the other masters as a new member once they have a leader; "+
-			"if they cannot elect one, see weedd recover", err)
+		g.stateErr = errWillRejoin(err)
 		g.damagedDir, g.dir = g.dir, g.dir+newSuffix
 		if err := checkState(g.dir); isDamage(err) {
 			if err := os.RemoveAll(g.dir); err != nil {
@@ -267,8 +287,25 @@ func (g *Group) openState(logger hclog.Logger) (_ *Stores, shut func() error, er
 	return openStores(g.dir, logger)
 }
 
+func errWillRejoin(damage error) error {
+	return fmt.Errorf("its raft state is damaged (%w): it will rejoin the other masters as a new member once they have a leader; "+
+		"if they cannot elect one, see weedd recover", damage)
+}
+
 // openStores opens the files in dir, and creates them if they are missing.
 func openStores(dir string, logger hclog.Logger) (_ *Stores, shut func() error, err error) {
+	stores, shut, err := openLog(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	if stores.Snapshots, err = raft.NewFileSnapshotStoreWithLogger(dir, 2, logger); err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("open snapshots in %s: %w", dir, err), shut())
+	}
+	return stores, shut, nil
+}
+
+// openLog is openStores without the snapshots.
+func openLog(dir string) (_ *Stores, shut func() error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, nil, fmt.Errorf("create raft directory: %w", err)
 	}
@@ -282,15 +319,11 @@ func openStores(dir string, logger hclog.Logger) (_ *Stores, shut func() error, 
 		}
 	}()
 	preallocate(filepath.Join(dir, "raft.db"))
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, logger)
-	if err != nil {
-		return nil, nil, fmt.Errorf("open snapshots in %s: %w", dir, err)
-	}
 	id, err := loadRaftID(dir, bolt)
 	if err != nil {
 		return nil, nil, err
 	}
-	return &Stores{RaftID: id, Logs: bolt, Stable: bolt, Snapshots: snaps}, bolt.Close, nil
+	return &Stores{RaftID: id, Logs: bolt, Stable: bolt}, bolt.Close, nil
 }
 
 // replaceDamaged sets the damaged directory aside. It is called once the other masters have a
@@ -329,7 +362,8 @@ func (g *Group) Dir() string {
 func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	g.stores = newGuardedStores(stores, g.logs, g.metrics.write)
 	g.stores.truncating = g.checkTruncation
-	logs, err := raft.NewLogCache(512, g.stores)
+	var logs raft.LogStore
+	logs, err := raft.NewLogCache(cachedEntries(g.opt), g.stores)
 	if err != nil {
 		return fmt.Errorf("open raft log: %w", err)
 	}
@@ -339,6 +373,7 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	conf.HeartbeatTimeout = g.opt.Heartbeat
 	conf.ElectionTimeout = g.opt.Election
 	conf.LeaderLeaseTimeout = g.opt.Lease
+	conf.CommitTimeout = g.opt.CommitEvery
 	conf.SnapshotInterval = g.opt.SnapshotEvery
 	conf.SnapshotThreshold = g.opt.SnapshotThreshold
 	conf.TrailingLogs = g.opt.TrailingLogs
@@ -346,8 +381,18 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	conf.NotifyCh = notify
 	conf.Logger = logger
 	conf.NoLegacyTelemetry = true
+	var kept *diskLog
+	if g.disk != nil {
+		if kept, err = g.useDiskMachine(conf, logs); err != nil {
+			return fmt.Errorf("open raft log: %w", err)
+		}
+		logs = kept
+	}
 	machine := countingFSM{fsm{g.opt.Machine, sync.OnceFunc(g.replaceDamaged)}, &g.applied, g.metrics.apply}
-	g.raft, err = raft.NewRaft(conf, machine, logs, g.stores, stores.Snapshots, g.transport)
+	err = catchExit(func() (err error) {
+		g.raft, err = raft.NewRaft(conf, machine, logs, g.stores, stores.Snapshots, g.transport)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("start raft in %s: %w", g.opt.Dir, err)
 	}
@@ -355,7 +400,18 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	g.wg.Go(func() { g.trackLeadership(notify) })
 	g.wg.Go(func() { g.lead(g.ctx, g.runWatchdog) })
 	g.wg.Go(g.adaptHeartbeatTimeout)
+	if kept != nil {
+		g.wg.Go(func() { g.saveCheckpoints(kept) })
+	}
 	return nil
+}
+
+// cachedEntries is how many of the newest entries stay in memory. Those of a DiskMachine may be large.
+func cachedEntries(o Options) int {
+	if o.OpenMachine != nil {
+		return 64
+	}
+	return 512
 }
 
 // openBolt opens a database, and gives up after a second if another process has it open.
@@ -435,6 +491,9 @@ func (g *Group) HasState() bool {
 func (g *Group) Bootstrap(members []Member) error {
 	if g.HasState() || g.raftID == "" {
 		return nil
+	}
+	if g.disk != nil && g.stateErr != nil {
+		return fmt.Errorf("bootstrap raft: %w", g.stateErr) // an empty value would replace the damaged one
 	}
 	var conf raft.Configuration
 	for _, m := range members {

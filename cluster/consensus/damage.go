@@ -25,12 +25,14 @@ type damagedError struct{ what string }
 
 func (e *damagedError) Error() string { return e.what }
 
+func (e *damagedError) Is(target error) bool { return target == ErrDamaged }
+
+// ErrDamaged is matched by the errors that say that data is lost.
+var ErrDamaged = errors.New("damaged")
+
 func damaged(format string, args ...any) error { return &damagedError{fmt.Sprintf(format, args...)} }
 
-func isDamage(err error) bool {
-	var bad *damagedError
-	return errors.As(err, &bad)
-}
+func isDamage(err error) bool { return errors.Is(err, ErrDamaged) }
 
 // errInUse means that the directory is locked; it may or may not be intact.
 var errInUse = errors.New("another process has it open")
@@ -65,13 +67,18 @@ func checkState(dir string) error {
 	if err != nil {
 		return err
 	}
+	return (&stateCheck{last: index}).readLog(dir)
+}
+
+// readLog checks the raft id and raft.db.
+func (m *stateCheck) readLog(dir string) error {
 	name, err := readRaftIDFile(dir)
 	if err != nil {
 		return err
 	}
 	file, err := openPages(dir)
 	switch {
-	case errors.Is(err, os.ErrNotExist) && name == "" && index == 0:
+	case errors.Is(err, os.ErrNotExist) && name == "" && m.last == 0:
 		return nil
 	case errors.Is(err, os.ErrNotExist):
 		return damaged("raft.db is missing or empty")
@@ -79,7 +86,6 @@ func checkState(dir string) error {
 		return err
 	}
 	defer file.Close()
-	m := stateCheck{last: index}
 	if err := errors.Join(file.read(m.visit), m.damage); err != nil {
 		return err
 	}
@@ -99,6 +105,7 @@ type stateCheck struct {
 	hasVoted bool // or seen a term
 	id       string
 	damage   error
+	each     func(*raft.Log) // is called with each entry; may be nil
 }
 
 func (m *stateCheck) empty() bool { return !m.entries && !m.hasVoted }
@@ -114,6 +121,9 @@ func (m *stateCheck) visit(bucket string, key, value []byte) error {
 			m.damage = damaged("raft.db: entry %x: %v", key, err)
 		case log.Index > m.last+1:
 			m.damage = damaged("raft.db: entries %d to %d are missing", m.last+1, log.Index-1)
+		}
+		if err == nil && m.each != nil {
+			m.each(&log)
 		}
 		// Entries that a snapshot covers may be missing: after a snapshot from the leader, raft
 		// continues behind it and keeps the entries that it had before.

@@ -9,10 +9,15 @@ type metrics struct {
 	elections            prometheus.Counter
 }
 
-func newMetrics() *metrics {
+// newMetrics returns the metrics of the group with that Options.Name.
+func newMetrics(group string) *metrics {
+	prefix := "weedd_raft_"
+	if group != "" {
+		prefix = "weedd_" + group + "_raft_"
+	}
 	seconds := func(name, help string) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "weedd_raft_" + name + "_seconds", Help: help,
+			Name: prefix + name + "_seconds", Help: help,
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2.5, 13), // 0.1 ms to 6 s
 		})
 	}
@@ -21,7 +26,7 @@ func newMetrics() *metrics {
 		apply:  seconds("apply", "Time to apply a decision on this master."),
 		write:  seconds("write", "Time to write decisions to this master's disk."),
 		elections: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "weedd_raft_leader_changes_total", Help: "Leader elections that this master has seen since it started, not counting the first.",
+			Name: prefix + "leader_changes_total", Help: "Leader elections that this master has seen since it started, not counting the first.",
 		}),
 	}
 }
