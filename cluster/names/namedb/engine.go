@@ -1,0 +1,197 @@
+package namedb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+
+	"weedd/cluster/names"
+	"weedd/volume"
+	"weedd/volume/iolock"
+)
+
+// engine is one opening of Pebble. It can be closed at any time, which Pebble itself cannot.
+type engine struct {
+	db         *pebble.DB
+	failure    *failure
+	tombstones *tombstones
+	closeOnce  func() error
+
+	ctx    context.Context // ends when the engine begins to close
+	cancel context.CancelFunc
+
+	using  iolock.RWMutex // read-locked during each call of Pebble
+	closed bool
+
+	mu      sync.Mutex
+	readers map[io.Closer]struct{} // Pebble's open snapshots and iterators
+}
+
+// errClosed is the error of readers that have outlived their engine.
+var errClosed = fmt.Errorf("%w: the names of this master were closed or replaced", volume.ErrUnavailable)
+
+// engineOptions returns Pebble's options. Memory is allocated as it is needed.
+func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
+	o := &pebble.Options{
+		FS: fs, Logger: engineLogger{log, fs.failure}, DisableWAL: true,
+		// Other members open these files, so the format changes only with a protocol version. It
+		// must have columnar blocks: the writer of the older ones shares channels between databases,
+		// which testing/synctest forbids.
+		FormatMajorVersion:          pebble.FormatTableFormatV6,
+		CacheSize:                   96 << 20, // includes the memtables
+		MemTableSize:                16 << 20,
+		MemTableStopWritesThreshold: 3,
+		L0StopWritesThreshold:       100,     // a stall would look like a disk that hangs
+		MaxManifestFileSize:         1 << 20, // each checkpoint copies it
+		MaxOpenFiles:                500,
+		EventListener: &pebble.EventListener{
+			BackgroundError: fs.failure.stop,
+			DataCorruption: func(info pebble.DataCorruptionInfo) {
+				fs.failure.stop(damagef("%s: %v", info.Path, info.Details))
+			},
+		},
+	}
+	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // for all levels; most lookups of a write find nothing
+	// This is the default scheduler without its ten wake-ups a second. They only matter if the
+	// number of concurrent compactions may change, and here it is one.
+	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	o.EnsureDefaults()
+	return o
+}
+
+func openEngine(fs *guardedFS, dir string, log *slog.Logger) (*engine, error) {
+	db, err := pebble.Open(dir, engineOptions(fs, log))
+	if err != nil {
+		return nil, damageError{err} // an error of the disk has stopped the DB before
+	}
+	e := &engine{db: db, failure: fs.failure, tombstones: newTombstones(), readers: map[io.Closer]struct{}{}}
+	e.ctx, e.cancel = context.WithCancel(fs.failure.ctx)
+	e.closeOnce = sync.OnceValue(e.shutDown)
+	go func() {
+		e.tombstones.run(e.ctx, e.compact)
+		_ = e.closeOnce() // after a failure Pebble would repeat its background work without a pause
+	}()
+	return e, nil
+}
+
+// close waits for the calls under way, and closes Pebble.
+func (e *engine) close() error { return e.closeOnce() }
+
+func (e *engine) shutDown() (err error) {
+	e.cancel()
+	e.using.Lock()
+	defer e.using.Unlock()
+	e.closed = true
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("close the names: panic: %v", v)
+		}
+	}()
+	for r := range e.readers {
+		_ = r.Close() // its user gets errClosed
+	}
+	return e.db.Close()
+}
+
+// use calls Pebble in f, unless the engine is closed. An error of f stops the DB.
+func (e *engine) use(f func() error) error {
+	e.using.RLock()
+	defer e.using.RUnlock()
+	if e.closed && !e.failure.stopped() {
+		return errClosed
+	}
+	return e.failure.run(f)
+}
+
+// track notes a reader that must be closed before Pebble is. The caller is within use.
+func (e *engine) track(r io.Closer) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.readers[r] = struct{}{}
+}
+
+// release closes a reader. The caller is within use.
+func (e *engine) release(r io.Closer) error {
+	e.mu.Lock()
+	delete(e.readers, r)
+	e.mu.Unlock()
+	return r.Close()
+}
+
+func (e *engine) snapshot() (s *Snapshot, err error) {
+	err = e.use(func() error {
+		rows := e.db.NewSnapshot()
+		e.track(rows)
+		s = &Snapshot{reader: reader{e, rows, e.use}}
+		return nil
+	})
+	return s, err
+}
+
+// write commits the changes of f, or none of them.
+func (e *engine) write(f func(names.Batch) error) error {
+	return e.use(func() error {
+		rows := e.db.NewIndexedBatch()
+		b := &batch{reader: reader{e, rows, e.failure.run}, changes: rows}
+		if err := errors.Join(f(b), b.err, e.failure.err()); err != nil {
+			return err // the batch is left to the garbage collector, since cursors may be open
+		}
+		if err := rows.Commit(pebble.NoSync); err != nil {
+			return err
+		}
+		return rows.Close()
+	})
+}
+
+// checkpoint makes dir a durable copy of the rows, with all batches written so far.
+func (e *engine) checkpoint(dir string) error {
+	return e.use(func() error {
+		flushed, err := e.db.AsyncFlush()
+		if err != nil {
+			return err
+		}
+		select {
+		case <-flushed:
+			return e.db.Checkpoint(dir)
+		case <-e.failure.ctx.Done():
+			return e.failure.err()
+		}
+	})
+}
+
+// compact rewrites the rows of a span, without those that are deleted.
+func (e *engine) compact(s span) {
+	_ = e.use(func() error {
+		if err := e.db.Compact(e.ctx, s.lower, s.upper, false); e.ctx.Err() == nil {
+			return err
+		}
+		return nil
+	})
+}
+
+// engineLogger is Pebble's log.
+type engineLogger struct {
+	log     *slog.Logger
+	failure *failure
+}
+
+func (l engineLogger) Infof(format string, args ...any) {
+	l.log.Debug("pebble: " + fmt.Sprintf(format, args...))
+}
+
+func (l engineLogger) Errorf(format string, args ...any) {
+	if !l.failure.stopped() {
+		l.log.Warn("pebble: " + fmt.Sprintf(format, args...))
+	}
+}
+
+// Fatalf stops the DB and returns. Nothing that Pebble does afterwards reaches the disk or a reader.
+func (l engineLogger) Fatalf(format string, args ...any) {
+	l.failure.stop(errors.New("pebble: " + fmt.Sprintf(format, args...)))
+}

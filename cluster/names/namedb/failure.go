@@ -1,0 +1,92 @@
+package namedb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"weedd/cluster/consensus"
+	"weedd/volume"
+)
+
+// failure is the first error of a DB. Only that error tells damage from a failing disk, since later
+// ones may be its consequences.
+type failure struct {
+	ctx    context.Context // its cause is the error
+	cancel context.CancelCauseFunc
+	once   sync.Once
+	disk   vfs.FS
+	note   string // the path of damageFile
+}
+
+func newFailure(disk vfs.FS, note string) *failure {
+	f := &failure{disk: disk, note: note}
+	f.ctx, f.cancel = context.WithCancelCause(context.Background())
+	return f
+}
+
+// damageError says which data is lost.
+type damageError struct{ error }
+
+func (e damageError) Unwrap() []error { return []error{e.error, consensus.ErrDamaged} }
+
+func damagef(format string, args ...any) error { return damageError{fmt.Errorf(format, args...)} }
+
+// stop records err, unless there was an error before. It notes damage on disk, because the next
+// start reads too little to find it.
+func (f *failure) stop(err error) {
+	f.once.Do(func() {
+		if pebble.IsCorruptionError(err) {
+			err = damageError{err}
+		}
+		f.cancel(err)
+		if _, missing := f.disk.Stat(f.note); missing != nil && errors.Is(err, consensus.ErrDamaged) {
+			f.writeNote(err.Error())
+		}
+	})
+}
+
+// writeNote ignores errors: without the note, the damage is found again.
+func (f *failure) writeNote(why string) {
+	if file, err := f.disk.Create(f.note, vfs.WriteCategoryUnspecified); err == nil {
+		_, _ = io.WriteString(file, why)
+		_, _ = file.Sync(), file.Close()
+	}
+}
+
+// wait returns when a stop that is under way has finished. Later ones do nothing.
+func (f *failure) wait() { f.once.Do(func() {}) }
+
+func (f *failure) stopped() bool { return f.ctx.Err() != nil }
+
+// err returns nil while the DB works. Otherwise its result matches volume.ErrUnavailable.
+func (f *failure) err() error {
+	if !f.stopped() {
+		return nil
+	}
+	return fmt.Errorf("%w: the names of this master have stopped: %w", volume.ErrUnavailable, context.Cause(f.ctx))
+}
+
+// run calls step unless the DB has stopped. An error or a panic of step stops it.
+func (f *failure) run(step func() error) (err error) {
+	if f.stopped() {
+		return f.err()
+	}
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("panic: %v", v)
+		}
+		if err != nil {
+			f.stop(err)
+		}
+		if f.stopped() {
+			err = f.err()
+		}
+	}()
+	return step()
+}

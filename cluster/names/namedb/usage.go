@@ -1,0 +1,51 @@
+package namedb
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// usage is the latest measurement of the disk.
+type usage struct {
+	latest    atomic.Pointer[measurement]
+	measuring atomic.Bool
+}
+
+type measurement struct {
+	at         time.Time
+	size       int64
+	nearlyFull bool
+}
+
+// Size returns the bytes that the rows take on disk. The log comes on top, and so do the files that
+// only the checkpoint still has.
+func (db *DB) Size() int64 { return db.measure().size }
+
+// NearlyFull reports whether the disk should take no more names. Enough is left then for the log,
+// and for the compactions that deleting needs.
+func (db *DB) NearlyFull() bool { return db.measure().nearlyFull }
+
+// measure asks the disk once a second at most. Other callers meanwhile get the earlier result.
+func (db *DB) measure() (m measurement) {
+	if latest := db.usage.latest.Load(); latest != nil {
+		m = *latest
+	}
+	if time.Since(m.at) < time.Second || !db.usage.measuring.CompareAndSwap(false, true) {
+		return m
+	}
+	defer db.usage.measuring.Store(false)
+	e := db.engine.Load()
+	_ = e.use(func() error { // a closed engine keeps its size
+		m.size = int64(e.db.Metrics().DiskSpaceUsage())
+		return nil
+	})
+	if disk, err := db.fs.GetDiskUsage(db.dir); err == nil {
+		m.nearlyFull = disk.AvailBytes < reserve(disk.TotalBytes, uint64(m.size))
+	}
+	m.at = time.Now()
+	db.usage.latest.Store(&m)
+	return m
+}
+
+// reserve returns how many bytes of a disk must stay free for rows of that size.
+func reserve(disk, size uint64) uint64 { return min(256<<20, disk/10) + min(size/4, 4<<30) }
