@@ -36,8 +36,11 @@ type Assignment struct {
 
 // Assign returns file ids in a volume that can be written now. If there is none, it requests one,
 // and waits up to Options.Hold. Errors are those of growth (volume.ErrUnsatisfiable, ErrNoSpace),
-// ErrBadRequest, ErrClosed and ErrUnavailable.
+// ErrBadRequest, ErrReserved, ErrClosed and ErrUnavailable.
 func (m *Master) Assign(ctx context.Context, req Request) (Assignment, error) {
+	if err := volume.CheckAccess(ctx, req.Spec.Collection); err != nil {
+		return Assignment{}, err
+	}
 	m.catchUp(ctx)
 	if a, ok := m.assignNow(req); ok { // the fast path needs no deadline, and so no timer
 		return a, nil
@@ -58,11 +61,19 @@ func (m *Master) assignNow(req Request) (Assignment, bool) {
 	if e == nil {
 		return Assignment{}, false
 	}
-	key, ok := m.keys.tryAllocate(max(req.Count, 1))
+	key, ok := m.keysFor(req).tryAllocate(max(req.Count, 1))
 	if !ok {
 		return Assignment{}, false
 	}
 	return c.assignment(e, key, req), true
+}
+
+// keysFor returns where the keys for a request come from.
+func (m *Master) keysFor(req Request) *keyAllocator {
+	if volume.IsReserved(req.Spec.Collection) {
+		return &m.blobKeys
+	}
+	return &m.keys
 }
 
 // withReplication returns req with the replication that applies to it.
@@ -94,7 +105,7 @@ func (m *Master) assign(ctx context.Context, req Request, tried map[volume.ID]bo
 	if err != nil {
 		return Assignment{}, err
 	}
-	key, err := m.keys.allocate(ctx, max(req.Count, 1))
+	key, err := m.keysFor(req).allocate(ctx, max(req.Count, 1))
 	if err != nil {
 		return Assignment{}, err
 	}

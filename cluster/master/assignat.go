@@ -11,6 +11,9 @@ import (
 // volume. It never waits for a place without a ready volume server, and otherwise only if wait
 // is set. In both cases the error is volume.ErrUnavailable.
 func (m *Master) AssignAt(ctx context.Context, req Request, wait bool) (Assignment, error) {
+	if err := volume.CheckAccess(ctx, req.Spec.Collection); err != nil {
+		return Assignment{}, err
+	}
 	m.catchUp(ctx)
 	if err := m.resolveNode(ctx, &req.Node); err != nil {
 		return Assignment{}, err

@@ -17,6 +17,9 @@ import (
 // Grow makes volumes and returns once they are open. It waits for as long as they are being made,
 // and up to Options.Hold for that to begin or continue.
 func (m *Master) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
+	if err := volume.CheckAccess(ctx, req.Spec.Collection); err != nil {
+		return nil, err
+	}
 	if req.Count > 0 && m.allMastersSupport(growTokenVersion) {
 		req.Token = rand.Uint64() | 1
 	}

@@ -16,15 +16,34 @@ type keyAllocator struct {
 	fetch func(ctx context.Context, count uint64) (catalog.Block, error)
 	start func(f func(ctx context.Context))
 	floor func() volume.Key // see catalog.KeyFloor
+	// maxAge is how long a block may be used; 0 is for ever. The next one is fetched after half of it.
+	maxAge time.Duration
 
 	mu        sync.Mutex
-	active    catalog.Block // in use
-	next      catalog.Block // in reserve; empty if From == To
+	active    block         // in use
+	next      block         // in reserve; empty if From == To
 	size      uint64        // of the next block to ask for
 	fetchedAt time.Time     // when the last block came
 	fetching  chan struct{} // closed when the fetch under way has ended; nil if none
 	err       error         // of the last fetch
 }
+
+// block is keys that the leader has granted.
+type block struct {
+	catalog.Block
+	askedAt time.Time
+}
+
+// isOlder reports whether b has keys, and is older than age by either clock: the monotonic one
+// stands still while the host is suspended.
+func (b block) isOlder(age time.Duration) bool {
+	now := time.Now()
+	return keysLeft(b.Block) > 0 && max(now.Sub(b.askedAt), now.Round(0).Sub(b.askedAt)) > age
+}
+
+// blobKeysLast is how long a block of keys is used for S3's blobs. The names refuse keys below their
+// floor, which follows the ceiling with a delay of many hours (rule N6).
+const blobKeysLast = time.Hour
 
 // A block lasts about half a minute at the current rate, so that ids can still be handed out while
 // there is no leader.
@@ -49,23 +68,39 @@ func (k *keyAllocator) tryAllocate(count uint64) (first volume.Key, ok bool) {
 // many. It starts to fetch the next block when the active one runs low.
 func (k *keyAllocator) allocateLocked(count uint64) (first volume.Key, ok bool) {
 	if floor := k.floor(); k.active.From < floor {
-		k.active = catalog.Block{}
+		k.active = block{}
 		if k.next.From < floor {
-			k.next = catalog.Block{}
+			k.next = block{}
 		}
 	}
-	if keysLeft(k.active) < count && keysLeft(k.next) >= count {
-		k.active, k.next = k.next, catalog.Block{} // the rest of the old block is never used
+	if k.maxAge > 0 {
+		k.dropOldLocked(count)
 	}
-	if keysLeft(k.active) < count {
+	if keysLeft(k.active.Block) < count && keysLeft(k.next.Block) >= count {
+		k.active, k.next = k.next, block{} // the rest of the old block is never used
+	}
+	if keysLeft(k.active.Block) < count {
 		return 0, false
 	}
 	first = k.active.From
 	k.active.From += volume.Key(count)
-	if keysLeft(k.next) == 0 && keysLeft(k.active) < k.size/2 {
+	if keysLeft(k.next.Block) == 0 && keysLeft(k.active.Block) < k.size/2 {
 		k.fetchLocked(count)
 	}
 	return first, true
+}
+
+// dropOldLocked drops the blocks that are too old, and has the next one fetched in time.
+func (k *keyAllocator) dropOldLocked(count uint64) {
+	if k.next.isOlder(k.maxAge) {
+		k.next = block{}
+	}
+	switch {
+	case k.active.isOlder(k.maxAge):
+		k.active = block{}
+	case k.active.isOlder(k.maxAge/2) && keysLeft(k.next.Block) == 0:
+		k.fetchLocked(count)
+	}
 }
 
 // allocate returns the first of count consecutive keys. It waits for a block as long as ctx allows.
@@ -109,6 +144,7 @@ func (k *keyAllocator) fetchLocked(count uint64) <-chan struct{} {
 	k.start(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 		defer cancel()
+		askedAt := time.Now()
 		b, err := k.fetch(ctx, want)
 		if err == nil && keysLeft(b) < count {
 			err = fmt.Errorf("%w: requested %d keys, got %d", volume.ErrBadRequest, want, keysLeft(b))
@@ -119,7 +155,7 @@ func (k *keyAllocator) fetchLocked(count uint64) <-chan struct{} {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if k.err = err; err == nil {
-			k.next, k.fetchedAt = b, time.Now()
+			k.next, k.fetchedAt = block{b, askedAt}, time.Now()
 		}
 		k.fetching = nil
 		close(done)

@@ -89,6 +89,7 @@ type Master struct {
 	hold      atomic.Int64 // Options.Hold, in ns; can change at any time
 	waiting   atomic.Int64 // see Waiting
 	keys      keyAllocator
+	blobKeys  keyAllocator // for reserved collections
 	freshness *freshness
 	foreign   foreignCache
 	choice    atomic.Pointer[choices] // the newest state of catalog and gossip
@@ -123,7 +124,9 @@ func New(opt Options) *Master {
 	m := &Master{opt: opt, freshness: newFreshness(), growing: map[growKey]*growRun{}, avoid: map[volume.NodeID]time.Time{}}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.SetHold(opt.Hold)
-	m.keys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: func() volume.Key { return m.choices().cat.KeyFloor() }}
+	floor := func() volume.Key { return m.choices().cat.KeyFloor() }
+	m.keys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor}
+	m.blobKeys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, maxAge: blobKeysLast}
 	if opt.Decisions != nil {
 		m.start(m.runSync)
 	}

@@ -20,6 +20,9 @@ import (
 // that makes progress has no time limit. Abandoned ids are deleted if anything may have been stored
 // under them. Submit sets the key and cookie of n.
 func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Assignment, volume.PutResult, error) {
+	if err := volume.CheckAccess(ctx, req.Spec.Collection); err != nil {
+		return Assignment{}, volume.PutResult{}, err
+	}
 	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	req.from = m.opt.Self
@@ -49,7 +52,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		if errors.Is(err, volume.ErrCookie) && skip < maxSkip {
 			// A client used this id without asking a master, and perhaps the following ones, too.
 			last, skip = err, 2*skip
-			_, _ = m.keys.allocate(ctx, skip) // if that fails, the next attempt says why there are no keys
+			_, _ = m.keysFor(req).allocate(ctx, skip) // if that fails, the next attempt says why there are no keys
 			continue
 		}
 		m.abandonUpload(a, err)
