@@ -21,9 +21,10 @@ type collectionLimiter struct {
 const newCollectionsDivisor = 10
 
 // admit refuses a new collection if there are too many (volume.ErrNoSpace), or too many new
-// ones (volume.ErrBusy). limit is the maximum number, 0 for none.
+// ones (volume.ErrBusy). limit is the maximum number, 0 for none. S3's collection is always
+// admitted, because no client can ask for it.
 func (n *collectionLimiter) admit(cat *catalog.Catalog, name string, limit int, now time.Time) error {
-	if name == "" || limit == 0 {
+	if name == "" || limit == 0 || volume.IsReserved(name) {
 		return nil
 	}
 	existing := map[string]struct{}{}

@@ -57,6 +57,9 @@ func (ls *Listings) Page(ctx context.Context, q Query) (bulk.Page, error) {
 	if err := q.Filter.Check(); err != nil {
 		return bulk.Page{}, err
 	}
+	if volume.IsReserved(q.Collection) {
+		return bulk.Page{}, fmt.Errorf("%w: %s holds the objects of S3; list them with a client of S3", volume.ErrBadRequest, q.Collection)
+	}
 	at, err := parseCursor(q.Cursor)
 	if err != nil {
 		return bulk.Page{}, err

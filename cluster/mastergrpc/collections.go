@@ -11,7 +11,8 @@ import (
 	"weedd/volume"
 )
 
-// CollectionList names the collections that have volumes of the kinds asked for.
+// CollectionList names the collections that have volumes of the kinds asked for, except
+// the reserved ones.
 func (s *Service) CollectionList(ctx context.Context, q *masterpb.CollectionListRequest) (*masterpb.CollectionListResponse, error) {
 	v, err := s.outline(ctx)
 	if err != nil {
@@ -19,6 +20,9 @@ func (s *Service) CollectionList(ctx context.Context, q *masterpb.CollectionList
 	}
 	names := map[string]bool{}
 	for _, vol := range v.All() {
+		if volume.IsReserved(vol.Entry.Spec.Collection) {
+			continue
+		}
 		if coded := vol.Coded(); coded && q.IncludeEcVolumes || !coded && q.IncludeNormalVolumes {
 			names[vol.Entry.Spec.Collection] = true
 		}

@@ -91,7 +91,7 @@ func (d disks) count(others disks) {
 
 // topology converts a view into SeaweedFS's form: data centers contain racks, racks contain nodes,
 // and each level has the counts of its disks. q selects which volumes are listed, but all are
-// counted.
+// counted. Reserved ones are never listed: volume.fsck would take their blobs for orphans (rule N7).
 func topology(v cluster.View, q *masterpb.VolumeListRequest) *masterpb.TopologyInfo {
 	top, on := &masterpb.TopologyInfo{Id: "topo"}, map[volume.NodeID]*node{}
 	for _, n := range v.Nodes {
@@ -102,7 +102,7 @@ func topology(v cluster.View, q *masterpb.VolumeListRequest) *masterpb.TopologyI
 	for _, vol := range v.All() {
 		spec := vol.Entry.Spec
 		named := (q.Collection == "" || q.Collection == spec.Collection) && (q.VolumeId == 0 || q.VolumeId == uint32(vol.Entry.Volume)) &&
-			(!q.DefaultCollectionOnly || spec.Collection == "")
+			(!q.DefaultCollectionOnly || spec.Collection == "") && !volume.IsReserved(spec.Collection)
 		for _, c := range vol.Copies {
 			if n := on[c.Node]; n != nil {
 				n.add(&vol.Entry, c.Report, named)

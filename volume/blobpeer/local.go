@@ -58,7 +58,7 @@ type File struct {
 func (f File) Lost() bool { return f.Size == needle.LostSize }
 
 // pageKeys is how many keys are examined for one page.
-const pageKeys = 1 << 14
+const pageKeys = 2048
 
 // Volumes is the volume role.
 type Volumes interface {

@@ -71,6 +71,8 @@ func deleteResult(text string, id volume.ID, d volume.Deleted, rule volume.Delet
 		r.Status, r.Error = http.StatusBadRequest, "File Random Cookie does not match."
 	case errors.Is(d.Err, volume.ErrManifest):
 		r.Status, r.Error = http.StatusNotAcceptable, "the file is kept in chunks; DELETE it over HTTP, which also deletes the chunks"
+	case errors.Is(d.Err, volume.ErrReserved):
+		r.Status, r.Error = http.StatusUnauthorized, d.Err.Error()
 	case errors.Is(d.Err, volume.ErrReadOnly):
 		r.Status, r.Error = http.StatusInternalServerError, fmt.Sprintf("volume %d is read only", id)
 	default:

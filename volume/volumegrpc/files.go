@@ -32,6 +32,34 @@ type Files interface {
 	RepairIfCorrupt(id volume.ID, err error)
 }
 
+// publicFiles is Files without the reserved volumes (rule N7).
+type publicFiles struct{ Files }
+
+// LocalVolume implements Files.
+func (f publicFiles) LocalVolume(ctx context.Context, id volume.ID) (store.Served, error) {
+	return refuseReserved(f.Files.LocalVolume(ctx, id))
+}
+
+// CaughtUpVolume implements Files.
+func (f publicFiles) CaughtUpVolume(ctx context.Context, id volume.ID) (store.Served, error) {
+	return refuseReserved(f.Files.CaughtUpVolume(ctx, id))
+}
+
+// Newest implements Files.
+func (f publicFiles) Newest(ctx context.Context, id volume.ID, key volume.Key) (*needle.Needle, store.Row, error) {
+	if _, err := f.LocalVolume(ctx, id); err != nil {
+		return nil, store.Row{}, err
+	}
+	return f.Files.Newest(ctx, id, key)
+}
+
+func refuseReserved(v store.Served, err error) (store.Served, error) {
+	if err == nil && volume.IsReserved(v.Spec().Collection) {
+		return nil, volume.ErrReserved
+	}
+	return v, err
+}
+
 // fileError converts err for clients of SeaweedFS. They expect Unknown from a server that
 // does not hold the volume, and Unavailable would end their other calls.
 func fileError(id volume.ID, err error) error {
@@ -45,6 +73,8 @@ func fileError(id volume.ID, err error) error {
 		return status.Errorf(codes.Unknown, "not found volume id %d", id)
 	case errors.Is(err, volume.ErrUnavailable), errors.Is(err, volume.ErrClosed), errors.Is(err, volume.ErrStale):
 		return status.Error(codes.FailedPrecondition, fmt.Sprintf("%v; try again", err))
+	case errors.Is(err, volume.ErrReserved):
+		return status.Error(codes.PermissionDenied, err.Error())
 	case errors.Is(err, volume.ErrBusy):
 		return status.Error(codes.ResourceExhausted, err.Error()+tryAgain)
 	case errors.Is(err, volume.ErrCorrupt):

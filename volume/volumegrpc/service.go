@@ -51,7 +51,10 @@ type Service struct {
 }
 
 // New makes a Service. It starts nothing.
-func New(o Options) *Service { return &Service{opts: o} }
+func New(o Options) *Service {
+	o.Files = publicFiles{o.Files}
+	return &Service{opts: o}
+}
 
 // Register adds s to a server.
 func (s *Service) Register(srv grpc.ServiceRegistrar) { volumepb.RegisterVolumeServerServer(srv, s) }

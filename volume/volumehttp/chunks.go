@@ -55,7 +55,7 @@ func newStoredFileRequest(ctx context.Context, method, host string, id volume.Fi
 }
 
 // deleteChunks deletes the chunks of a file. It skips those that do not exist, and those
-// whose id is invalid or has a wrong cookie.
+// whose id is invalid, has a wrong cookie or names a blob of S3.
 func (a *API) deleteChunks(ctx context.Context, m *chunked.Manifest, modified uint64) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelChunkDeletes)
@@ -66,7 +66,7 @@ func (a *API) deleteChunks(ctx context.Context, m *chunked.Manifest, modified ui
 		}
 		g.Go(func() error {
 			_, err := a.blobs.Delete(ctx, id, modified)
-			if err != nil && !volume.IsAny(err, volume.ErrNotFound, volume.ErrNoVolume, volume.ErrCookie) {
+			if err != nil && !volume.IsAny(err, volume.ErrNotFound, volume.ErrNoVolume, volume.ErrCookie, volume.ErrReserved) {
 				return &chunked.Error{FileID: chunk.FileID, Err: err}
 			}
 			return nil

@@ -54,7 +54,7 @@ func (s *chunkSource) Open(c chunked.Chunk, off, n int64) (chunked.Piece, error)
 			return p, nil
 		case try < openTries && volume.IsAny(err, volume.ErrStale, volume.ErrClosed): // it moved while it was measured
 			continue
-		case volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie, volume.ErrNoVolume, volume.ErrBadRequest):
+		case volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie, volume.ErrNoVolume, volume.ErrBadRequest, volume.ErrReserved):
 			err = errChunkMissing
 		}
 		return nil, err
@@ -161,7 +161,7 @@ func (s *chunkSource) checkResponse(c chunked.Chunk, resp *http.Response) error 
 			return fmt.Errorf("%w: another node did not report its length: %v", volume.ErrUnavailable, err)
 		}
 		return s.checkChunk(c, size, h.Get(headerFileStore) != "", h.Get("Etag"))
-	case status == http.StatusNotFound:
+	case status == http.StatusNotFound, status == http.StatusUnauthorized: // the latter for a blob of S3
 		return volume.ErrNotFound
 	}
 	return fmt.Errorf("%w: status %d", volume.ErrCorrupt, resp.StatusCode)
