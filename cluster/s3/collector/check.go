@@ -1,0 +1,245 @@
+package collector
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/volume"
+	"weedd/volume/blobpeer"
+)
+
+// Phase is a part of an operator's work. Each follows the one before.
+type Phase string
+
+// The phases.
+const (
+	// Sweeping is the operator's consent. It ends the sparing after a recovery (rule N10), and deletes the
+	// orphans however many they are.
+	Sweeping Phase = "sweep"
+	// CheckingNames looks for the blob of each row, and CheckingBlobs for the row of each blob. They change
+	// nothing, and read only the indexes of volumes; the scrub reads the bytes.
+	CheckingNames Phase = "names"
+	CheckingBlobs Phase = "blobs"
+)
+
+// Cursor says where work goes on. It begins with a Phase alone.
+type Cursor struct {
+	Phase  Phase      `json:"phase"`
+	Volume volume.ID  `json:"volume,omitempty"`
+	Key    volume.Key `json:"key,omitempty"`
+}
+
+// Step is what a few seconds of work have found.
+type Step struct {
+	Counts  Counts    `json:"counts"`
+	Missing []Missing `json:"missing,omitempty"`
+	Skipped []Skipped `json:"skipped,omitempty"`
+	Done    int       `json:"done"` // volumes that the phase has finished, of Volumes
+	Volumes int       `json:"volumes"`
+	Next    *Cursor   `json:"next,omitempty"` // nil at the end
+}
+
+// Counts sorts blobs by kind. Those that come or go meanwhile may be left out.
+type Counts struct {
+	Named   Amount `json:"named"`   // of objects and of open uploads, the missing ones included
+	Missing Amount `json:"missing"` // they have a name, but are not stored
+	Garbage Amount `json:"garbage"` // they have lost their name, and are deleted after s3.garbage_after
+	// The others have no row. Their bytes include what a record has besides its data.
+	Young   Amount `json:"young"`   // their uploads may still be under way
+	Spared  Amount `json:"spared"`  // they are kept after a recovery, until the operator agrees
+	Orphans Amount `json:"orphans"` // the sweep deletes them
+	Swept   Amount `json:"swept"`   // orphans that this work has deleted
+}
+
+// Plus returns the sum of two Counts.
+func (c Counts) Plus(d Counts) Counts {
+	return Counts{c.Named.plus(d.Named), c.Missing.plus(d.Missing), c.Garbage.plus(d.Garbage),
+		c.Young.plus(d.Young), c.Spared.plus(d.Spared), c.Orphans.plus(d.Orphans), c.Swept.plus(d.Swept)}
+}
+
+// Amount counts blobs.
+type Amount struct {
+	Blobs int64 `json:"blobs"`
+	Bytes int64 `json:"bytes"`
+}
+
+func (a Amount) plus(b Amount) Amount { return Amount{a.Blobs + b.Blobs, a.Bytes + b.Bytes} }
+
+func (a *Amount) add(bytes int64) { *a = a.plus(Amount{1, bytes}) }
+
+func (a *Amount) addFiles(files []blobpeer.File) {
+	for _, f := range files {
+		a.add(int64(f.Size))
+	}
+}
+
+// Missing is a blob of an object or an upload that is not stored.
+type Missing struct {
+	Bucket string `json:"bucket"`
+	Key    string `json:"key"`
+	Blob   string `json:"blob"`
+	Size   int64  `json:"size"`
+}
+
+// Skipped is a volume that a phase could not finish.
+type Skipped struct {
+	Volume volume.ID `json:"volume"`
+	Why    string    `json:"why"`
+}
+
+// stepTime is how long a step begins further pages.
+const stepTime = 2 * time.Second
+
+// Step does some of an operator's work, while names and volumes are in use. It keeps no state, so any
+// master can do the next step, or repeat this one.
+func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
+	ids, err := s.Volumes.List(ctx)
+	if err != nil {
+		return Step{}, fmt.Errorf("list the volumes: %w", err)
+	}
+	if from == (Cursor{Phase: Sweeping}) {
+		if err := s.do(ctx, names.Command{ResumeSweep: new(struct{})}); err != nil {
+			return Step{}, fmt.Errorf("record the consent: %w", err)
+		}
+	}
+	w := &walk{store: s, volumes: ids, step: Step{Volumes: len(ids), Next: &from}}
+	for phase, deadline := from.Phase, time.Now().Add(stepTime); ; {
+		if err := w.advance(ctx); err != nil {
+			return Step{}, err
+		}
+		next := w.step.Next
+		if next == nil || next.Phase != phase {
+			w.step.Done = len(ids)
+			return w.step, nil
+		}
+		if w.step.Done, _ = slices.BinarySearch(ids, next.Volume); len(w.step.Missing) >= names.MaxPage || time.Now().After(deadline) {
+			return w.step, nil
+		}
+	}
+}
+
+// walk is one step in progress. step.Next is where it is.
+type walk struct {
+	store   Store
+	volumes []volume.ID
+	step    Step
+}
+
+// advance does one page. It skips the rest of a volume that fails.
+func (w *walk) advance(ctx context.Context) (err error) {
+	at := *w.step.Next
+	var id volume.ID
+	switch at.Phase {
+	case Sweeping:
+		id, err = w.scanPage(ctx, at, &Cursor{Phase: CheckingNames}, w.sweep)
+	case CheckingNames:
+		id, err = w.checkNames(ctx, at)
+	case CheckingBlobs:
+		id, err = w.scanPage(ctx, at, nil, w.countUnnamed)
+	default:
+		return fmt.Errorf("%w: phase %.40q is none of sweep, names and blobs", volume.ErrBadRequest, at.Phase)
+	}
+	if err == nil || !isAboutVolume(ctx, err) {
+		return err
+	}
+	w.step.Skipped = append(w.step.Skipped, Skipped{id, err.Error()})
+	w.step.Next = &Cursor{Phase: at.Phase, Volume: id + 1}
+	return nil
+}
+
+// scanPage passes the next page of files to use. After the last volume it goes to the cursor after.
+func (w *walk) scanPage(ctx context.Context, at Cursor, after *Cursor, use func(context.Context, volume.ID, scannedPage) error) (volume.ID, error) {
+	i, same := slices.BinarySearch(w.volumes, at.Volume)
+	if i == len(w.volumes) {
+		w.step.Next = after
+		return 0, nil
+	}
+	if !same {
+		at.Volume, at.Key = w.volumes[i], 0
+	}
+	page, err := w.store.scan(ctx, at.Volume, at.Key)
+	if err != nil {
+		return at.Volume, err
+	}
+	if w.step.Next = (&Cursor{at.Phase, at.Volume, page.next}); page.next == 0 {
+		w.step.Next.Volume++
+	}
+	return at.Volume, use(ctx, at.Volume, page)
+}
+
+func (w *walk) sweep(ctx context.Context, id volume.ID, page scannedPage) error {
+	_, err := w.store.deleteOrphans(ctx, id, page.orphans)
+	if err == nil {
+		w.step.Counts.Swept.addFiles(page.orphans)
+	}
+	return err
+}
+
+func (w *walk) countUnnamed(_ context.Context, _ volume.ID, page scannedPage) error {
+	w.step.Counts.Young.addFiles(page.young)
+	w.step.Counts.Spared.addFiles(page.spared)
+	w.step.Counts.Orphans.addFiles(page.orphans)
+	return nil
+}
+
+// checkNames checks the next rows of one volume. Their blobs were acknowledged before they got a row, so a
+// later listing has them unless they were deleted.
+func (w *walk) checkNames(ctx context.Context, at Cursor) (volume.ID, error) {
+	after := volume.FileID{Volume: at.Volume, Key: at.Key}
+	rows, err := w.store.rowsAfter(ctx, after)
+	if err != nil || len(rows) == 0 {
+		w.step.Next = &Cursor{Phase: CheckingBlobs}
+		return 0, err
+	}
+	first := rows[0].Blob.ID
+	rows = slices.DeleteFunc(rows, func(r names.BlobRow) bool { return r.Blob.ID.Volume != first.Volume })
+	last := rows[len(rows)-1].Blob.ID
+	stored, err := w.store.storedBetween(ctx, first.Volume, first.Key, last.Key)
+	if err != nil && !errors.Is(err, volume.ErrNoVolume) {
+		return first.Volume, err
+	}
+	absent := map[volume.FileID]bool{}
+	for _, row := range rows {
+		if row.Bucket == "" {
+			w.step.Counts.Garbage.add(row.Blob.Size)
+			continue
+		}
+		w.step.Counts.Named.add(row.Blob.Size)
+		if f, ok := stored[row.Blob.ID.Key]; !ok || f.Lost() {
+			absent[row.Blob.ID] = true
+		}
+	}
+	w.step.Next = &Cursor{CheckingNames, last.Volume, last.Key}
+	return first.Volume, w.noteMissing(ctx, absent, after, last)
+}
+
+// noteMissing notes those absent blobs that still have a name. They had it all the time, because garbage
+// never gets one again (rule N5). Their rows follow after, up to last.
+func (w *walk) noteMissing(ctx context.Context, absent map[volume.FileID]bool, after, last volume.FileID) error {
+	for len(absent) > 0 && cmp.Or(cmp.Compare(after.Volume, last.Volume), cmp.Compare(after.Key, last.Key)) < 0 {
+		rows, err := w.store.rowsAfter(ctx, after)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		for _, row := range rows {
+			if after = row.Blob.ID; absent[after] && row.Bucket != "" {
+				w.step.Counts.Missing.add(row.Blob.Size)
+				w.step.Missing = append(w.step.Missing, Missing{Bucket: row.Bucket, Key: row.Key, Blob: after.String(), Size: row.Blob.Size})
+			}
+		}
+	}
+	return nil
+}
+
+func (s Store) rowsAfter(ctx context.Context, after volume.FileID) ([]names.BlobRow, error) {
+	a, err := s.ask(ctx, names.Query{BlobRows: &names.BlobRows{After: after, Limit: names.MaxPage}})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", errNames, err)
+	}
+	return a.BlobRows, nil
+}

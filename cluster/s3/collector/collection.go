@@ -1,0 +1,106 @@
+package collector
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+	"weedd/volume/blobpeer"
+	"weedd/volume/progress"
+)
+
+// Master is the master role of this node.
+type Master interface {
+	Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error)
+	Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, bool)
+	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
+	Outline(ctx context.Context) (cluster.View, error)
+}
+
+// Collection is the Volumes of a real cluster.
+type Collection struct {
+	Name       string
+	Master     Master
+	KeyCeiling func() volume.Key // of this master's catalog
+	Node       func(volume.NodeID) blobpeer.Node
+	// DeleteAt deletes files if the primary of their volume is on that node.
+	DeleteAt func(ctx context.Context, node volume.Node, d volume.Deletions) ([]volume.Deleted, error)
+}
+
+// callTimeout is how long a call to a volume server may make no progress. A volume needs less to replace
+// its primary.
+const callTimeout = 10 * time.Second
+
+// Ceiling implements Volumes.
+func (c Collection) Ceiling() volume.Key { return c.KeyCeiling() }
+
+// List implements Volumes. It leaves out foreign volumes, which cannot be changed until they are adopted.
+func (c Collection) List(ctx context.Context) (ids []volume.ID, err error) {
+	for q := (cluster.InventoryQuery{}); ; {
+		out, err := c.Master.Operate(ctx, cluster.Operation{Inventory: &q})
+		if err != nil {
+			return nil, err
+		}
+		if out.Inventory == nil {
+			return nil, fmt.Errorf("%w: the leading master lists no volumes; upgrade it", volume.ErrUnavailable)
+		}
+		for _, v := range out.Inventory.Volumes {
+			if q.After = v.Entry.Volume; v.Entry.Spec.Collection == c.Name && !v.Entry.Foreign() {
+				ids = append(ids, v.Entry.Volume)
+			}
+		}
+		if !out.Inventory.More {
+			return ids, nil
+		}
+	}
+}
+
+// Keys implements Volumes.
+func (c Collection) Keys(ctx context.Context, id volume.ID, from volume.Key) (page blobpeer.KeyPage, err error) {
+	holders, err := c.Master.Lookup(ctx, id, c.Name)
+	if err != nil {
+		return page, err
+	}
+	for _, n := range holders {
+		call, cancel := progress.Limit(ctx, callTimeout)
+		page, err = c.Node(n.ID).Keys(call, id, from)
+		if cancel(); err == nil {
+			return page, nil
+		}
+		err = errAt(n, err)
+	}
+	return page, err
+}
+
+// Delete implements Volumes. It touches no volume of another collection (rule N6).
+func (c Collection) Delete(ctx context.Context, d volume.Deletions) ([]volume.Deleted, error) {
+	if _, err := c.Master.Lookup(ctx, d.Volume, c.Name); err != nil {
+		return nil, err
+	}
+	entry, holders, _ := c.Master.Locate(ctx, d.Volume)
+	i := slices.IndexFunc(holders, func(n volume.Node) bool { return n.ID == entry.Primary })
+	if i < 0 {
+		return nil, fmt.Errorf("%w: it has no primary that is up", volume.ErrUnavailable)
+	}
+	ctx, cancel := progress.Limit(ctx, callTimeout)
+	defer cancel()
+	outcomes, err := c.DeleteAt(ctx, holders[i], d)
+	if err != nil {
+		return nil, errAt(holders[i], err)
+	}
+	return outcomes, nil
+}
+
+// errAt quotes the error of a node. That a node lacks a volume does not mean that it is gone.
+func errAt(n volume.Node, err error) error { return fmt.Errorf("%s: %v", n.URL, err) }
+
+// HasFullDisk implements Volumes.
+func (c Collection) HasFullDisk(ctx context.Context) bool {
+	view, _ := c.Master.Outline(ctx) // without a leader no disk is known to be full
+	return slices.ContainsFunc(view.Nodes, func(n cluster.ViewNode) bool {
+		return n.Alive && slices.ContainsFunc(n.Disks, func(d volume.DiskReport) bool { return d.Full })
+	})
+}

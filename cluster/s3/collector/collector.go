@@ -1,0 +1,135 @@
+// Package collector deletes the blobs that have no name.
+//
+// Garbage is content that has lost its name; its blobs are deleted when it is old enough, and then
+// its rows. Orphans are blobs that never got a row, because their gateway died. The sweep finds them
+// below the floor, a key under which the names accept no new blob (rule N6). Store.Step does an
+// operator's work: it compares names and blobs, or sweeps with the operator's consent.
+//
+// The leader of the names runs a Collector. Safety does not rest on that: garbage stays garbage and an
+// orphan stays one, so a master that only believes that it leads does no harm.
+package collector
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/volume"
+	"weedd/volume/blobpeer"
+)
+
+// Volumes is the reserved collection of one store. Its calls end in bounded time. Safe for concurrent
+// use.
+type Volumes interface {
+	// Ceiling returns a key above all that were given out some moments ago.
+	Ceiling() volume.Key
+	// List returns the volumes, by id, as the confirmed leader of the catalog knows them.
+	List(ctx context.Context) ([]volume.ID, error)
+	// Keys returns a page of the files of a volume, with everything that was acknowledged before the call.
+	// Its error, like that of Delete, is volume.ErrNoVolume only if the confirmed catalog has no such
+	// volume in this collection.
+	Keys(ctx context.Context, id volume.ID, from volume.Key) (blobpeer.KeyPage, error)
+	// Delete returns an outcome for each file.
+	Delete(ctx context.Context, d volume.Deletions) ([]volume.Deleted, error)
+	// HasFullDisk reports whether a disk of the cluster is full.
+	HasFullDisk(ctx context.Context) bool
+}
+
+// Store is the two halves of one store.
+type Store struct {
+	Names   names.Store
+	Volumes Volumes
+}
+
+func (s Store) ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	q.Caller.Admin = true
+	return s.Names.Ask(ctx, q)
+}
+
+func (s Store) do(ctx context.Context, c names.Command) error {
+	c.Caller.Admin = true
+	_, err := s.Names.Do(ctx, c)
+	return err
+}
+
+func (s Store) summary(ctx context.Context) (names.Summary, error) {
+	a, err := s.ask(ctx, names.Query{Summary: new(struct{})})
+	if err != nil {
+		return names.Summary{}, fmt.Errorf("read the names: %w", err)
+	}
+	return *a.Summary, nil
+}
+
+// Options configure a Collector.
+type Options struct {
+	GarbageAfter time.Duration    // s3.garbage_after
+	Now          func() time.Time // the masters' time; it only saves queries that would find nothing
+	Log          *slog.Logger
+}
+
+// Collector does the work of the names' leader on blobs. It outlives terms. Safe for concurrent use.
+type Collector struct {
+	opts    Options
+	metrics metrics
+	state   stateBox
+}
+
+// New returns a Collector. It starts nothing.
+func New(o Options) *Collector {
+	c := &Collector{opts: o}
+	c.metrics = newMetrics(c.State)
+	return c
+}
+
+// pollEvery is how often the names are asked whether there is work. That writes nothing.
+const pollEvery = time.Minute
+
+// Run works on a store until ctx ends. Calls must not overlap.
+func (c *Collector) Run(ctx context.Context, store Store) {
+	c.state.update(func(s *State) { *s = State{Running: true} })
+	defer c.state.update(func(s *State) { *s = State{} })
+	garbage := &garbageLoop{store: store, opts: c.opts, metrics: c.metrics, state: &c.state}
+	floor := &floorLoop{store: store}
+	sweep := &sweepLoop{store: store, opts: c.opts, metrics: c.metrics, state: &c.state}
+	var wg sync.WaitGroup
+	wg.Go(func() { c.repeat(ctx, "collect garbage", min(pollEvery, c.opts.GarbageAfter), garbage.step) })
+	wg.Go(func() { c.repeat(ctx, "raise the floor", pollEvery, floor.step) })
+	wg.Go(func() { c.repeat(ctx, "sweep", pollEvery, sweep.step) })
+	wg.Wait()
+}
+
+// repeat runs step after each pause. The errors of steps are those of the names or the catalog, which
+// report their own trouble.
+func (c *Collector) repeat(ctx context.Context, what string, pause time.Duration, step func(context.Context) error) {
+	timer := time.NewTimer(pause)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		}
+		if err := step(ctx); err != nil && ctx.Err() == nil {
+			c.opts.Log.Debug("cannot "+what+" now", "err", err)
+		}
+		timer.Reset(pause)
+	}
+}
+
+// backoff spaces the attempts at work that keeps failing. The zero value is due.
+type backoff struct {
+	pause time.Duration
+	until time.Time
+}
+
+const maxBackoff = time.Hour
+
+func (b *backoff) isDue() bool { return !time.Now().Before(b.until) }
+
+func (b *backoff) noteFailure() {
+	b.pause = min(max(2*b.pause, pollEvery), maxBackoff)
+	b.until = time.Now().Add(b.pause)
+}

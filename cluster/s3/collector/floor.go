@@ -1,0 +1,38 @@
+package collector
+
+import (
+	"context"
+	"time"
+
+	"weedd/cluster/names"
+)
+
+const (
+	// floorDelay is how long a noted ceiling waits before it becomes the floor. A blob is below the next
+	// ceiling that is noted, so it is below the floor after 2 × (floorDelay + noteEvery), 38 hours, at the
+	// latest. That leaves ten hours for the sweep. Its key is at most an hour old when it is stored, so
+	// one request may take 17 hours.
+	floorDelay = 18 * time.Hour
+	noteEvery  = time.Hour
+)
+
+// floorLoop has the floor follow the catalog's ceiling.
+type floorLoop struct {
+	store Store
+	next  time.Time
+}
+
+// step notes the ceiling once an hour, unless the floor has reached it.
+func (l *floorLoop) step(ctx context.Context) error {
+	if time.Now().Before(l.next) {
+		return nil
+	}
+	summary, err := l.store.summary(ctx)
+	if ceiling := l.store.Volumes.Ceiling(); err == nil && ceiling > summary.Floor {
+		err = l.store.do(ctx, names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: ceiling, MinAge: floorDelay}})
+	}
+	if err == nil {
+		l.next = time.Now().Add(noteEvery)
+	}
+	return err
+}

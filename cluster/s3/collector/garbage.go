@@ -1,0 +1,155 @@
+package collector
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster/names"
+	"weedd/volume"
+)
+
+const (
+	// urgentAge is how old garbage must be while a disk is full. Most downloads take less.
+	urgentAge       = 5 * time.Minute
+	parallelVolumes = 32
+	deletionBatch   = 4096
+)
+
+// garbageLoop deletes garbage, the oldest first.
+//
+// A content with a blob in a volume that fails keeps its row. The loop goes on behind it, and leaves
+// that volume alone until it starts over. So such a volume delays no other, and is not asked again for
+// every page.
+type garbageLoop struct {
+	store   Store
+	opts    Options
+	metrics metrics
+	state   *stateBox
+
+	failed  map[volume.ID]error // since the loop last started over
+	after   names.GarbageRef    // the last content that it has dealt with
+	restart backoff
+}
+
+// step deletes all garbage that is due.
+func (l *garbageLoop) step(ctx context.Context) error {
+	summary, err := l.store.summary(ctx)
+	if err != nil {
+		return err
+	}
+	startsOver := len(l.failed) == 0 || l.restart.isDue() || summary.Garbage == 0
+	if startsOver {
+		l.failed, l.after = map[volume.ID]error{}, names.GarbageRef{}
+	}
+	if age, due := l.minAge(ctx, summary); due {
+		err = l.collect(ctx, age)
+	}
+	if len(l.failed) == 0 {
+		l.restart = backoff{}
+	} else if startsOver {
+		l.restart.noteFailure()
+	}
+	if ctx.Err() == nil {
+		l.report()
+	}
+	return err
+}
+
+// minAge returns how old garbage must be, and whether there may be any that old.
+func (l *garbageLoop) minAge(ctx context.Context, s names.Summary) (age time.Duration, due bool) {
+	if s.Garbage == 0 {
+		return 0, false
+	}
+	oldest := max(l.opts.Now().Sub(s.OldestGarbage), s.Now.Sub(s.OldestGarbage))
+	if age = l.opts.GarbageAfter; age > urgentAge && oldest >= urgentAge && l.store.Volumes.HasFullDisk(ctx) {
+		age = urgentAge
+	}
+	return age, oldest >= age
+}
+
+func (l *garbageLoop) collect(ctx context.Context, age time.Duration) error {
+	for {
+		a, err := l.store.ask(ctx, names.Query{Garbage: &names.GarbagePage{MinAge: age, After: l.after, Limit: names.MaxPage}})
+		if err != nil || len(a.Garbage) == 0 {
+			return err
+		}
+		l.deleteBlobs(ctx, a.Garbage)
+		var done []names.GarbageRef
+		for _, g := range a.Garbage {
+			if !slices.ContainsFunc(g.Blobs, func(b names.Blob) bool { return l.failed[b.ID.Volume] != nil }) {
+				done = append(done, g.Ref)
+			}
+		}
+		if len(done) > 0 {
+			if err := l.store.do(ctx, names.Command{Collected: &names.Collected{Garbage: done}}); err != nil {
+				return fmt.Errorf("remove the rows of garbage: %w", err)
+			}
+		}
+		l.after = a.Garbage[len(a.Garbage)-1].Ref
+	}
+}
+
+// deleteBlobs deletes the blobs of a page, and notes the volumes that fail.
+func (l *garbageLoop) deleteBlobs(ctx context.Context, page []names.Garbage) {
+	files := map[volume.ID][]volume.Deletion{}
+	for _, g := range page {
+		for _, b := range g.Blobs {
+			if l.failed[b.ID.Volume] == nil {
+				files[b.ID.Volume] = append(files[b.ID.Volume], volume.Deletion{Key: b.ID.Key, Cookie: b.ID.Cookie})
+			}
+		}
+	}
+	var mu sync.Mutex
+	var g errgroup.Group
+	g.SetLimit(parallelVolumes)
+	for id, list := range files {
+		g.Go(func() error {
+			deleted, err := l.store.deleteFiles(ctx, id, list, volume.DeleteOwn)
+			l.metrics.garbage.Add(float64(deleted))
+			if err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				l.failed[id] = err
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // the errors are in l.failed
+}
+
+func (l *garbageLoop) report() {
+	var f Failures
+	for _, id := range slices.Sorted(maps.Keys(l.failed)) {
+		f.add(id, l.failed[id])
+	}
+	l.state.update(func(s *State) { s.Undeletable = f })
+}
+
+// deleteFiles deletes files of one volume, and returns how many were still there. Without an error none
+// of them is left: a volume that is gone has none, and a file with another cookie is not the one meant.
+func (s Store) deleteFiles(ctx context.Context, id volume.ID, files []volume.Deletion, rule volume.DeleteRule) (deleted int64, err error) {
+	for batch := range slices.Chunk(files, deletionBatch) {
+		outcomes, batchErr := s.Volumes.Delete(ctx, volume.Deletions{Volume: id, Files: batch, Rule: rule})
+		if errors.Is(batchErr, volume.ErrNoVolume) {
+			return deleted, nil
+		}
+		for _, o := range outcomes {
+			if o.Err == nil {
+				deleted++
+			} else if !volume.IsAny(o.Err, volume.ErrNotFound, volume.ErrCookie) {
+				err = o.Err
+			}
+		}
+		if batchErr != nil {
+			return deleted, batchErr
+		}
+	}
+	return deleted, err
+}

@@ -1,0 +1,153 @@
+package collector
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/blobpeer"
+)
+
+// A sweep deletes up to usualOrphans and one in orphanShare of all blobs without the operator's
+// consent, but never more than maxOrphans, because it has them in memory.
+const (
+	usualOrphans = 1000
+	orphanShare  = 100
+	maxOrphans   = 1 << 20
+)
+
+// bounds are the keys between which blobs without a row are orphans.
+type bounds struct{ spared, floor volume.Key }
+
+// sweepLoop sweeps once in each term, and whenever the bounds have changed. It counts the orphans of
+// all volumes before it deletes any (rule N6).
+type sweepLoop struct {
+	store   Store
+	opts    Options
+	metrics metrics
+	state   *stateBox
+
+	swept   bounds        // of the last sweep that has finished or stopped
+	witness volume.FileID // an orphan of the sweep that has stopped; zero for none
+	retry   backoff
+}
+
+// step sweeps if that is due.
+func (l *sweepLoop) step(ctx context.Context) error {
+	summary, err := l.store.summary(ctx)
+	if err != nil {
+		return err
+	}
+	l.state.update(func(s *State) { s.Spares = summary.Spared != 0 })
+	now := bounds{summary.Spared, summary.Floor}
+	if now.floor <= now.spared || !l.retry.isDue() || now == l.swept && !l.isWitnessGone(ctx) {
+		return nil
+	}
+	complete, err := l.sweep(ctx)
+	if !complete {
+		l.swept = bounds{}
+		l.retry.noteFailure()
+		return err
+	}
+	l.swept, l.retry = now, backoff{}
+	return nil
+}
+
+// isWitnessGone reports whether the operator has had the orphans deleted that have stopped the sweep.
+// That may have happened at any master.
+func (l *sweepLoop) isWitnessGone(ctx context.Context) bool {
+	if l.witness.Volume == 0 {
+		return false
+	}
+	stored, err := l.store.storedBetween(ctx, l.witness.Volume, l.witness.Key, l.witness.Key)
+	_, exists := stored[l.witness.Key]
+	return err == nil && !exists || errors.Is(err, volume.ErrNoVolume)
+}
+
+// sweep reports whether there is nothing more to do within the present bounds.
+func (l *sweepLoop) sweep(ctx context.Context) (complete bool, err error) {
+	c, err := l.count(ctx)
+	if err != nil {
+		return false, err
+	}
+	if c.count > min(usualOrphans+c.files/orphanShare, maxOrphans) {
+		l.stop(c)
+		return true, nil
+	}
+	var total int64
+	for _, id := range slices.Sorted(maps.Keys(c.orphans)) {
+		deleted, err := l.store.deleteOrphans(ctx, id, c.orphans[id])
+		if total += deleted; err != nil {
+			c.failures.add(id, err)
+		}
+	}
+	if l.metrics.orphans.Add(float64(total)); total > 0 {
+		l.opts.Log.Info("deleted blobs of S3 that never got a name", "blobs", total)
+	}
+	l.witness = volume.FileID{}
+	l.state.update(func(s *State) {
+		if s.Unswept, s.StoppedAt = c.failures, 0; c.failures.Volumes == 0 {
+			s.SweptAt = l.opts.Now()
+		}
+	})
+	return c.failures.Volumes == 0, nil
+}
+
+// stop leaves the orphans to the operator.
+func (l *sweepLoop) stop(c census) {
+	id := slices.Max(slices.Collect(maps.Keys(c.orphans))) // the operator's sweep comes to it last
+	l.witness = volume.FileID{Volume: id, Key: c.orphans[id][len(c.orphans[id])-1].Key}
+	l.state.update(func(s *State) { s.Unswept, s.StoppedAt = c.failures, c.count })
+	l.opts.Log.Warn("the sweep of S3 has stopped, because unusually many blobs have no name; see weedd s3 check", "orphans", c.count, "blobs", c.files)
+}
+
+// census is the orphans of all volumes.
+type census struct {
+	files    int64 // of all kinds
+	count    int64
+	orphans  map[volume.ID][]blobpeer.File
+	failures Failures
+}
+
+// count scans all volumes, unless it finds more than maxOrphans before.
+func (l *sweepLoop) count(ctx context.Context) (census, error) {
+	c := census{orphans: map[volume.ID][]blobpeer.File{}}
+	ids, err := l.store.Volumes.List(ctx)
+	if err != nil {
+		return c, err
+	}
+	for _, id := range ids {
+		if err := l.countIn(ctx, id, &c); err != nil && isAboutVolume(ctx, err) {
+			c.failures.add(id, err)
+		} else if err != nil {
+			return c, err
+		}
+	}
+	return c, nil
+}
+
+func (l *sweepLoop) countIn(ctx context.Context, id volume.ID, c *census) error {
+	for from := volume.Key(0); c.count <= maxOrphans; {
+		page, err := l.store.scan(ctx, id, from)
+		if err != nil {
+			return err
+		}
+		if c.files += int64(page.files); len(page.orphans) > 0 {
+			c.count, c.orphans[id] = c.count+int64(len(page.orphans)), append(c.orphans[id], page.orphans...)
+		}
+		if from = page.next; from == 0 {
+			break
+		}
+	}
+	return nil
+}
+
+func (s Store) deleteOrphans(ctx context.Context, id volume.ID, orphans []blobpeer.File) (deleted int64, err error) {
+	files := make([]volume.Deletion, len(orphans))
+	for i, f := range orphans {
+		files[i].Key = f.Key
+	}
+	return s.deleteFiles(ctx, id, files, volume.DeleteAny)
+}

@@ -1,0 +1,144 @@
+package s3cmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/s3/collector"
+	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/admin"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+)
+
+type checkOptions struct {
+	common
+	sweep bool
+}
+
+func newCheckCommand() *cobra.Command {
+	var o checkOptions
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Compare the names of objects with the stored blobs",
+		Long: `List the objects that lack a blob, and count the blobs that have no name. The cluster
+may be in use. The check reads indexes; the scrub of each volume server reads the bytes.
+
+The masters delete blobs that never got a name by themselves, within two days. They wait
+for --sweep after weedd recover, and if there are unusually many, because these may be
+objects whose names were lost. Run the check without --sweep first.
+
+Run this command on a master's host, or on a host listed in access.admin.
+
+Exit codes: 0 if every name has its blobs, 1 if one has not or a volume had to be skipped,
+2 if no master could answer or the command line is wrong.`,
+		Example: `  weedd s3 check
+  weedd s3 check --json
+  weedd s3 check --sweep`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&o.sweep, "sweep", false, "agree that blobs without a name are deleted for good, and delete them first")
+	return cmd
+}
+
+// checkResult is the output of check --json.
+type checkResult struct {
+	collector.Counts
+	MissingBlobs []collector.Missing `json:"missing_blobs"`
+	Skipped      []collector.Skipped `json:"skipped_volumes"`
+}
+
+func (o *checkOptions) run(cmd *cobra.Command) error {
+	result := checkResult{MissingBlobs: []collector.Missing{}, Skipped: []collector.Skipped{}}
+	if err := o.call(cmd, func(c *admin.Cluster) error { return o.walk(cmd, c, &result) }); err != nil {
+		return err
+	}
+	if err := o.print(cmd, result, result.text(o.sweep)); err != nil {
+		return err
+	}
+	switch missing := int(result.Missing.Blobs); {
+	case missing > 0:
+		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s %s missing; store those objects again, or restore them from a backup",
+			volume.Count(missing, "blob"), volume.Agree(missing, "is", "are")))
+	case len(result.Skipped) > 0:
+		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s had to be skipped; see weedd status", volume.Count(len(result.Skipped), "volume")))
+	}
+	return nil
+}
+
+var phaseTitles = map[collector.Phase]string{
+	collector.Sweeping: "sweeping", collector.CheckingNames: "checking names", collector.CheckingBlobs: "checking blobs",
+}
+
+// walk has the masters do step after step. Without --json it prints missing blobs as they are found.
+func (o *checkOptions) walk(cmd *cobra.Command, c *admin.Cluster, result *checkResult) error {
+	at := &collector.Cursor{Phase: collector.CheckingNames}
+	if o.sweep {
+		at.Phase = collector.Sweeping
+	}
+	progress := output.NewProgress(cmd.ErrOrStderr(), phaseTitles[at.Phase], -1, false)
+	defer progress.Done()
+	for at != nil {
+		var step collector.Step
+		if err := c.Post(cmd.Context(), s3admin.CheckPath, at, &step); err != nil {
+			return err
+		}
+		result.add(step)
+		if o.json {
+			result.MissingBlobs = append(result.MissingBlobs, step.Missing...)
+		} else if len(step.Missing) > 0 {
+			progress.WithoutBar(func() { fmt.Fprint(cmd.OutOrStdout(), missingLines(step.Missing)) })
+		}
+		progress.Describe(fmt.Sprintf("%s: %d of %s done; blobs with a name:", phaseTitles[at.Phase], step.Done, volume.Count(step.Volumes, "volume")))
+		progress.Add(step.Counts.Named.Blobs)
+		at = step.Next
+	}
+	return nil
+}
+
+func (r *checkResult) add(step collector.Step) {
+	r.Counts = r.Plus(step.Counts)
+	for _, s := range step.Skipped {
+		if !slices.ContainsFunc(r.Skipped, func(known collector.Skipped) bool { return known.Volume == s.Volume }) {
+			r.Skipped = append(r.Skipped, s)
+		}
+	}
+}
+
+func missingLines(missing []collector.Missing) string {
+	var b strings.Builder
+	for _, m := range missing {
+		fmt.Fprintf(&b, "missing: blob %s (%s) of %s\n", m.Blob, output.FormatBytes(m.Size), output.EscapeLine(m.Bucket+"/"+m.Key))
+	}
+	return b.String()
+}
+
+func (r checkResult) text(swept bool) string {
+	var b strings.Builder
+	for _, s := range r.Skipped {
+		fmt.Fprintf(&b, "skipped: volume %d: %s\n", s.Volume, output.EscapeLine(s.Why))
+	}
+	table := output.NewTable(&b)
+	row := func(kind string, a collector.Amount, meaning string) {
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", kind, a.Blobs, output.FormatBytes(a.Bytes), meaning)
+	}
+	fmt.Fprintln(table, "KIND\tBLOBS\tSIZE\tMEANING")
+	row("named", r.Named, "of objects and open uploads")
+	row("missing", r.Missing, "named, but not stored")
+	row("garbage", r.Garbage, "of replaced and deleted objects; deleted after s3.garbage_after")
+	row("young", r.Young, "without a name yet; orphans after two days at most")
+	row("orphans", r.Orphans, "without a name for good; the sweep deletes them")
+	if r.Spared.Blobs > 0 {
+		row("spared", r.Spared, "without a name since a recovery; kept until weedd s3 check --sweep")
+	}
+	if swept {
+		row("swept", r.Swept, "orphans that were deleted just now")
+	}
+	table.Flush()
+	return b.String()
+}
