@@ -18,8 +18,8 @@ import (
 const (
 	// hedgeAfter is how long a copy may take to begin its response before the next one is asked, too.
 	hedgeAfter = 250 * time.Millisecond
-	// roundTime is how long all copies are awaited before they are looked up again.
-	roundTime  = 3 * time.Second
+	// firstRound is how long a silent copy is awaited at first, if another may answer a second attempt.
+	firstRound = time.Second
 	retryPause = 50 * time.Millisecond
 )
 
@@ -72,9 +72,9 @@ func (c *countingWriter) Write(p []byte) (n int, err error) {
 // copyRange writes a part of a blob. It gives up when no byte has come for the time of hold.
 func (d *download) copyRange(ctx context.Context, part blobpeer.Range) error {
 	deadline := time.Now().Add(d.hold)
-	for patience := roundTime; ; patience *= 2 {
+	for round := firstRound; ; round = min(2*round, d.hold) {
 		before := d.out.written
-		final, err := d.copyOnce(ctx, part, min(patience, time.Until(deadline)))
+		final, err := d.copyOnce(ctx, &race{node: d.opts.Node, part: part, patience: time.Until(deadline), round: round, results: make(chan opened)})
 		n := d.out.written - before
 		if part.Offset, part.Length = part.Offset+n, part.Length-n; part.Length == 0 || d.out.err != nil {
 			return d.out.err
@@ -89,19 +89,17 @@ func (d *download) copyRange(ctx context.Context, part blobpeer.Range) error {
 		default:
 			sleep(ctx, retryPause)
 		}
-		patience = min(patience, d.hold)
 	}
 }
 
 // copyOnce writes as much of a range as the first copy that answers sends. final says that another
 // attempt would not help.
-func (d *download) copyOnce(ctx context.Context, part blobpeer.Range, patience time.Duration) (final bool, err error) {
-	holders, err := d.opts.Master.Lookup(ctx, part.Blob.Volume, "")
+func (d *download) copyOnce(ctx context.Context, r *race) (final bool, err error) {
+	holders, err := d.opts.Master.Lookup(ctx, r.part.Blob.Volume, "")
 	if err != nil {
 		return volume.IsAny(err, volume.ErrNoVolume, volume.ErrClosed), err
 	}
-	r := race{node: d.opts.Node, part: part, results: make(chan opened)}
-	winner, final, err := r.run(ctx, d.inOrder(holders), patience)
+	winner, final, err := r.run(ctx, d.inOrder(holders))
 	for _, id := range r.started {
 		if id == winner.node {
 			break
@@ -141,9 +139,11 @@ func (d *download) inOrder(holders []volume.Node) []volume.NodeID {
 
 // race opens a range at the first copy that answers.
 type race struct {
-	node    func(volume.NodeID) blobpeer.Node
-	part    blobpeer.Range
-	results chan opened
+	node     func(volume.NodeID) blobpeer.Node
+	part     blobpeer.Range
+	patience time.Duration // how long it waits while no copy makes progress
+	round    time.Duration // how long it waits once a copy has failed that may answer next time
+	results  chan opened
 
 	started []volume.NodeID
 	cancels []context.CancelFunc // of the started ones
@@ -162,15 +162,16 @@ func (o opened) close() {
 	o.cancel()
 }
 
-// run asks the holders in their order, the next one when one fails or is slow. It waits until none
-// has made progress for the time of patience. final says that all have refused for good.
-func (r *race) run(ctx context.Context, holders []volume.NodeID, patience time.Duration) (winner opened, final bool, err error) {
+// run asks the holders in their order, the next one when one fails or is slow. final says that all
+// have refused for good.
+func (r *race) run(ctx context.Context, holders []volume.NodeID) (winner opened, final bool, err error) {
 	defer func() { r.cancelLosers(winner.node) }()
-	waiting, stop := progress.Limit(ctx, patience)
+	waiting, stop := progress.Limit(ctx, r.patience)
 	defer stop()
 	ctx = progress.Notify(ctx, func(time.Time) { progress.Made(waiting) })
 	hedge := time.NewTicker(hedgeAfter)
 	defer hedge.Stop()
+	var roundEnds <-chan time.Time
 	final = true
 	for answered := 0; answered < len(holders); {
 		if len(r.started) < len(holders) {
@@ -178,6 +179,8 @@ func (r *race) run(ctx context.Context, holders []volume.NodeID, patience time.D
 		}
 		select {
 		case <-hedge.C:
+		case <-roundEnds:
+			return opened{}, false, err
 		case <-waiting.Done():
 			return opened{}, false, cmp.Or(err, context.Cause(waiting))
 		case o := <-r.results:
@@ -185,6 +188,9 @@ func (r *race) run(ctx context.Context, holders []volume.NodeID, patience time.D
 				return o, false, nil
 			}
 			err, final = fmt.Errorf("node %s: %w", o.node, o.err), final && isFinal(o.err)
+			if !final && roundEnds == nil {
+				roundEnds = time.After(r.round)
+			}
 		}
 	}
 	return opened{}, final, err
