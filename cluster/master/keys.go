@@ -16,6 +16,7 @@ type keyAllocator struct {
 	fetch func(ctx context.Context, count uint64) (catalog.Block, error)
 	start func(f func(ctx context.Context))
 	floor func() volume.Key // see catalog.KeyFloor
+	now   func() time.Time  // the masters' time
 	// maxAge is how long a block may be used; 0 is for ever. The next one is fetched after half of it.
 	maxAge time.Duration
 
@@ -31,14 +32,13 @@ type keyAllocator struct {
 // block is keys that the leader has granted.
 type block struct {
 	catalog.Block
-	askedAt time.Time
+	askedAt, askedAtMasters time.Time // by this host's monotonic clock, and by the masters' time
 }
 
-// isOlder reports whether b has keys, and is older than age by either clock: the monotonic one
-// stands still while the host is suspended.
-func (b block) isOlder(age time.Duration) bool {
-	now := time.Now()
-	return keysLeft(b.Block) > 0 && max(now.Sub(b.askedAt), now.Round(0).Sub(b.askedAt)) > age
+// isOlder reports whether b has keys, and is older than age by either clock. The floor follows the
+// masters' time, which may jump.
+func (k *keyAllocator) isOlder(b block, age time.Duration) bool {
+	return keysLeft(b.Block) > 0 && max(time.Since(b.askedAt), k.now().Round(0).Sub(b.askedAtMasters)) > age
 }
 
 // blobKeysLast is how long a block of keys is used for S3's blobs. The names refuse keys below their
@@ -92,13 +92,13 @@ func (k *keyAllocator) allocateLocked(count uint64) (first volume.Key, ok bool) 
 
 // dropOldLocked drops the blocks that are too old, and has the next one fetched in time.
 func (k *keyAllocator) dropOldLocked(count uint64) {
-	if k.next.isOlder(k.maxAge) {
+	if k.isOlder(k.next, k.maxAge) {
 		k.next = block{}
 	}
 	switch {
-	case k.active.isOlder(k.maxAge):
+	case k.isOlder(k.active, k.maxAge):
 		k.active = block{}
-	case k.active.isOlder(k.maxAge/2) && keysLeft(k.next.Block) == 0:
+	case k.isOlder(k.active, k.maxAge/2) && keysLeft(k.next.Block) == 0:
 		k.fetchLocked(count)
 	}
 }
@@ -144,7 +144,7 @@ func (k *keyAllocator) fetchLocked(count uint64) <-chan struct{} {
 	k.start(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 		defer cancel()
-		askedAt := time.Now()
+		askedAt, askedAtMasters := time.Now(), k.now()
 		b, err := k.fetch(ctx, want)
 		if err == nil && keysLeft(b) < count {
 			err = fmt.Errorf("%w: requested %d keys, got %d", volume.ErrBadRequest, want, keysLeft(b))
@@ -155,7 +155,7 @@ func (k *keyAllocator) fetchLocked(count uint64) <-chan struct{} {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if k.err = err; err == nil {
-			k.next, k.fetchedAt = block{b, askedAt}, time.Now()
+			k.next, k.fetchedAt = block{b, askedAt, askedAtMasters}, time.Now()
 		}
 		k.fetching = nil
 		close(done)

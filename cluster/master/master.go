@@ -81,6 +81,8 @@ type Options struct {
 	// Attempt is how long one write of Submit to a volume server may make no progress; 2.5 s by
 	// default, which is more than a volume needs to drop a dead copy.
 	Attempt time.Duration
+	// Now is the masters' time; time.Now by default.
+	Now func() time.Time
 }
 
 // Master assigns file ids and accepts uploads.
@@ -121,12 +123,15 @@ func New(opt Options) *Master {
 	if opt.Attempt == 0 {
 		opt.Attempt = 2500 * time.Millisecond
 	}
+	if opt.Now == nil {
+		opt.Now = time.Now
+	}
 	m := &Master{opt: opt, freshness: newFreshness(), growing: map[growKey]*growRun{}, avoid: map[volume.NodeID]time.Time{}}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.SetHold(opt.Hold)
 	floor := func() volume.Key { return m.choices().cat.KeyFloor() }
-	m.keys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor}
-	m.blobKeys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, maxAge: blobKeysLast}
+	m.keys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, now: opt.Now}
+	m.blobKeys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, now: opt.Now, maxAge: blobKeysLast}
 	if opt.Decisions != nil {
 		m.start(m.runSync)
 	}
