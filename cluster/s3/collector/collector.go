@@ -66,7 +66,7 @@ func (s Store) summary(ctx context.Context) (names.Summary, error) {
 // Options configure a Collector.
 type Options struct {
 	GarbageAfter time.Duration    // s3.garbage_after
-	Now          func() time.Time // the masters' time; it only saves queries that would find nothing
+	Now          func() time.Time // the masters' time; it only says when to ask, and the store's time decides
 	Log          *slog.Logger
 }
 
@@ -92,18 +92,19 @@ func (c *Collector) Run(ctx context.Context, store Store) {
 	c.state.update(func(s *State) { *s = State{Running: true} })
 	defer c.state.update(func(s *State) { *s = State{} })
 	garbage := &garbageLoop{store: store, opts: c.opts, metrics: c.metrics, state: &c.state}
-	floor := &floorLoop{store: store}
+	floor := &floorLoop{store: store, now: c.opts.Now}
 	sweep := &sweepLoop{store: store, opts: c.opts, metrics: c.metrics, state: &c.state}
 	var wg sync.WaitGroup
-	wg.Go(func() { c.repeat(ctx, "collect garbage", min(pollEvery, c.opts.GarbageAfter), garbage.step) })
-	wg.Go(func() { c.repeat(ctx, "raise the floor", pollEvery, floor.step) })
-	wg.Go(func() { c.repeat(ctx, "sweep", pollEvery, sweep.step) })
+	wg.Go(func() { c.repeat(ctx, "collect garbage", garbage.step) })
+	wg.Go(func() { c.repeat(ctx, "raise the floor", floor.step) })
+	wg.Go(func() { c.repeat(ctx, "sweep", sweep.step) })
 	wg.Wait()
 }
 
 // repeat runs step after each pause. The errors of steps are those of the names or the catalog, which
 // report their own trouble.
-func (c *Collector) repeat(ctx context.Context, what string, pause time.Duration, step func(context.Context) error) {
+func (c *Collector) repeat(ctx context.Context, what string, step func(context.Context) error) {
+	pause := min(pollEvery, c.opts.GarbageAfter)
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	for {

@@ -19,12 +19,14 @@ const (
 // floorLoop has the floor follow the catalog's ceiling.
 type floorLoop struct {
 	store Store
-	next  time.Time
+	now   func() time.Time
+	last  time.Time // of the last note
 }
 
 // step notes the ceiling once an hour, unless the floor has reached it.
 func (l *floorLoop) step(ctx context.Context) error {
-	if time.Now().Before(l.next) {
+	now := l.now()
+	if now.Sub(l.last).Abs() < noteEvery {
 		return nil
 	}
 	summary, err := l.store.summary(ctx)
@@ -32,7 +34,7 @@ func (l *floorLoop) step(ctx context.Context) error {
 		err = l.store.do(ctx, names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: ceiling, MinAge: floorDelay}})
 	}
 	if err == nil {
-		l.next = time.Now().Add(noteEvery)
+		l.last = now
 	}
 	return err
 }

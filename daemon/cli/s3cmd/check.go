@@ -77,11 +77,12 @@ var phaseTitles = map[collector.Phase]string{
 
 // walk has the masters do step after step. Without --json it prints missing blobs as they are found.
 func (o *checkOptions) walk(cmd *cobra.Command, c *admin.Cluster, result *checkResult) error {
-	at := &collector.Cursor{Phase: collector.CheckingNames}
-	if o.sweep {
-		at.Phase = collector.Sweeping
+	phases := []collector.Phase{collector.Sweeping, collector.CheckingNames, collector.CheckingBlobs}
+	if !o.sweep {
+		phases = phases[1:]
 	}
-	progress := output.NewProgress(cmd.ErrOrStderr(), phaseTitles[at.Phase], -1, false)
+	at, shown := &collector.Cursor{Phase: phases[0]}, 0
+	progress := output.NewProgress(cmd.ErrOrStderr(), phaseTitles[at.Phase], 100, false)
 	defer progress.Done()
 	for at != nil {
 		var step collector.Step
@@ -94,9 +95,10 @@ func (o *checkOptions) walk(cmd *cobra.Command, c *admin.Cluster, result *checkR
 		} else if len(step.Missing) > 0 {
 			progress.WithoutBar(func() { fmt.Fprint(cmd.OutOrStdout(), missingLines(step.Missing)) })
 		}
-		progress.Describe(fmt.Sprintf("%s: %d of %s done; blobs with a name:", phaseTitles[at.Phase], step.Done, volume.Count(step.Volumes, "volume")))
-		progress.Add(step.Counts.Named.Blobs)
-		at = step.Next
+		percent := (100*slices.Index(phases, at.Phase) + 100*step.Done/max(step.Volumes, 1)) / len(phases)
+		progress.Describe(phaseTitles[at.Phase])
+		progress.Add(int64(percent - shown))
+		at, shown = step.Next, percent
 	}
 	return nil
 }

@@ -1,0 +1,109 @@
+package collector_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/collector"
+	"weedd/volume"
+)
+
+func TestGarbageIsDeletedWhenItIsDue(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		defer l.start()()
+		old := l.put("a", l.store(1, 2, 1))
+		kept := l.put("a", l.store(2))
+		for range names.MaxPage + 10 {
+			old = append(old, l.discard(l.store(3))...)
+		}
+		l.pass(garbageAfter - time.Minute)
+		young := l.discard(l.store(1))
+		l.expectStored("before it is due", old, kept, young)
+		l.pass(2 * time.Minute)
+		l.expectStored("when it is due", kept, young)
+		if n := l.summary().Garbage; n != 1 || l.volumes.deletes[3] != 2 {
+			t.Errorf("%d contents are left, after %d calls", n, l.volumes.deletes[3])
+		}
+	})
+}
+
+func TestGarbageIsDeletedSoonerWhileADiskIsFull(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.volumes.full = true
+		defer l.start()()
+		blobs := l.discard(l.store(1))
+		l.pass(4 * time.Minute)
+		l.expectStored("downloads still get some minutes", blobs)
+		l.pass(2 * time.Minute)
+		l.expectStored("afterwards")
+	})
+}
+
+func TestAVolumeThatRefusesDelaysNoOther(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.volumes.fails[1] = volume.ErrReadOnly
+		defer l.start()()
+		var stuck []names.Blob
+		for range names.MaxPage + 1 {
+			stuck = append(stuck, l.discard(l.store(1, 2))[0])
+		}
+		l.pass(garbageAfter + 3*time.Hour)
+		l.discard(l.store(2))
+		l.pass(garbageAfter + time.Minute)
+		l.expectStored("while it refuses", stuck)
+		problems := l.collector.State().Problems()
+		if n := l.summary().Garbage; n != int64(len(stuck)) || l.volumes.deletes[1] > 20 || len(problems) != 1 || !strings.Contains(problems[0], "volume 1: volume is read-only") {
+			t.Errorf("%d contents are left, after %d attempts: %q", n, l.volumes.deletes[1], problems)
+		}
+		l.volumes.change(func() { clear(l.volumes.fails) })
+		l.pass(time.Hour + time.Minute)
+		l.expectStored("afterwards")
+		if n, problems := l.summary().Garbage, l.collector.State().Problems(); n != 0 || problems != nil {
+			t.Errorf("%d contents are left: %q", n, problems)
+		}
+	})
+}
+
+func TestGarbageThatIsGoneAlreadyLosesItsRows(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.discard(l.store(1, 2))
+		delete(l.volumes.files, 1)
+		clear(l.volumes.files[2]) // by a leader that then failed
+		l.run(garbageAfter + time.Minute)
+		if n := l.summary().Garbage; n != 0 {
+			t.Errorf("%d contents are left", n)
+		}
+	})
+}
+
+func TestAHoldKeepsLaterGarbageUntilItExpires(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		defer l.start()()
+		l.discard(l.store(1))
+		held := l.put("a", l.store(1))
+		l.pass(time.Second)
+		l.must(names.Command{Hold: &names.Hold{ID: "backup", For: 2 * day}})
+		l.remove("a")
+		l.pass(2*day - time.Minute)
+		l.expectStored("during the hold", held)
+		l.pass(2 * time.Minute)
+		l.expectStored("after the hold")
+	})
+}
+
+func TestAnIdleCollectorWritesNothing(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		stop := l.start()
+		l.put("a", l.store(1))
+		l.pass(day)
+		l.names.writes, l.volumes.listed = 0, func() { t.Error("it has swept again") }
+		if l.pass(2 * day); l.names.writes != 0 {
+			t.Errorf("it has written %d commands", l.names.writes)
+		}
+		if stop(); l.collector.State() != (collector.State{}) {
+			t.Errorf("after its term it reports %+v", l.collector.State())
+		}
+	})
+}
