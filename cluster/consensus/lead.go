@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,8 +20,9 @@ const queueTimeout = 5 * time.Second
 type term struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
-	newest  uint8    // the highest version proposed, applied or not
-	joining []Member // being admitted: they will get the whole log
+	newest  uint8        // the highest version proposed, applied or not
+	joining []Member     // being admitted: they will get the whole log
+	waiting atomic.Int32 // requests that raft has not finished
 }
 
 // trackLeadership keeps the current term and the known leader up to date by raft's events,
@@ -132,6 +134,10 @@ func await[F raft.Future](g *Group, ctx context.Context, start func() F) (future
 	done := make(chan answer, 1)
 	go func() {
 		defer g.pending.Done()
+		if t := g.currentTerm(); t != nil {
+			t.waiting.Add(1)
+			defer t.waiting.Add(-1)
+		}
 		f := start()
 		done <- answer{f, f.Error()}
 	}()
@@ -153,7 +159,10 @@ func (g *Group) runWatchdog(ctx context.Context) {
 	beat := time.NewTicker(g.opt.CheckEvery)
 	defer beat.Stop()
 	for {
-		err := g.commitNoop(ctx)
+		var err error
+		if !g.isIdle() {
+			err = g.commitNoop(ctx)
+		}
 		if ctx.Err() == nil && isStuck(err) && !g.followersCannotStore() {
 			g.reportStuck()
 			return
@@ -168,6 +177,13 @@ func (g *Group) runWatchdog(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// isIdle reports whether the watchdog may skip its command: nothing waits for a disk or for the
+// machine, so nobody would notice if they hung.
+func (g *Group) isIdle() bool {
+	t := g.currentTerm()
+	return g.opt.QuietWhenIdle && (t == nil || t.waiting.Load() == 0)
 }
 
 // commitNoop commits an empty command, and waits StuckAfter at most.
