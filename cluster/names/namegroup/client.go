@@ -1,0 +1,172 @@
+package namegroup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/names/namepeer"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+)
+
+// indexLifetime is how long an index from the leader serves as Command.After. Any committed index
+// is safe there (rule N3), but the store refuses one from before the results that it remembers.
+// Every response brings an index, so only a command after a silence needs a call of its own.
+const indexLifetime = 5 * time.Second
+
+// ClientOptions configure a Client. All are needed.
+type ClientOptions struct {
+	Self  cluster.NodeID
+	Peers *namepeer.Client
+	// Masters lists the masters. While this one cannot reach the leader, the others relay for it.
+	Masters func() []cluster.Node
+	Hold    func() time.Duration // how long a request may wait
+	Metrics *Metrics
+}
+
+// State is what a master knows about the store.
+type State struct {
+	Founding namepeer.Founding
+	Member   *Member // nil while this master runs none
+	NotOpen  error   // why nothing may be served yet; nil once the catalog says that Founding is open
+}
+
+// Client is the names.Store of a master, wherever the leader is. It outlives members, and works
+// without one. It is safe for concurrent use.
+type Client struct {
+	opt    ClientOptions
+	router *router
+
+	mu    sync.Mutex
+	known knownIndex
+}
+
+// knownIndex is the index in the last response.
+type knownIndex struct {
+	founding namepeer.Founding
+	index    uint64
+	asked    time.Time // when its request began
+}
+
+// NewClient makes a Client. Its requests wait until Use names an open store.
+func NewClient(o ClientOptions) *Client { return &Client{opt: o, router: newRouter(o)} }
+
+// Use replaces the state. Requests that wait go on with the new one.
+func (c *Client) Use(s State) { c.router.use(s) }
+
+// Service returns what this master answers to the others.
+func (c *Client) Service() namepeer.Service { return c.router }
+
+// Do implements names.Store.
+func (c *Client) Do(ctx context.Context, command names.Command) (_ names.Result, err error) {
+	defer c.measure("command", time.Now(), &err)
+	ctx, cancel := context.WithTimeout(ctx, c.opt.Hold())
+	defer cancel()
+	known, err := c.recentIndex(ctx)
+	if err != nil {
+		return names.Result{}, err
+	}
+	for {
+		stamp(&command, known.founding, known.index)
+		req := namepeer.Request{Founding: known.founding, Command: &command}
+		var resp namepeer.Response
+		if resp, known, err = c.send(ctx, &req); err != nil {
+			return names.Result{}, err
+		}
+		if !resp.Outcome.Unknown || req.Repeated {
+			return resp.Outcome.Result, resp.Outcome.Err()
+		}
+		// The index was too old after all. No other attempt has reached a log, so the command can
+		// begin again.
+	}
+}
+
+// stamp sets what all attempts of a command share.
+func stamp(c *names.Command, f namepeer.Founding, after uint64) {
+	rand.Read(c.Request[:])
+	c.Store, c.After = f.Store, after
+}
+
+// Ask implements names.Store.
+func (c *Client) Ask(ctx context.Context, q names.Query) (_ names.Answer, err error) {
+	defer c.measure("query", time.Now(), &err)
+	ctx, cancel := context.WithTimeout(ctx, c.opt.Hold())
+	defer cancel()
+	resp, _, err := c.send(ctx, &namepeer.Request{Query: &q})
+	if err != nil {
+		return names.Answer{}, err
+	}
+	return resp.Answer, resp.Outcome.Err()
+}
+
+// Snapshot returns this master's own rows, once they have all that was acknowledged before the
+// call. The caller closes it.
+func (c *Client) Snapshot(ctx context.Context) (Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.opt.Hold())
+	defer cancel()
+	_, known, err := c.send(ctx, &namepeer.Request{})
+	if err != nil {
+		return nil, err
+	}
+	m := c.router.current().Member
+	if m == nil || m.opt.Founding != known.founding {
+		return nil, fmt.Errorf("%w: this master has no copy of S3's names now; ask another master", volume.ErrUnavailable)
+	}
+	return m.snapshotAt(ctx, known.index)
+}
+
+// recentIndex returns an index that the leader has sent within indexLifetime.
+func (c *Client) recentIndex(ctx context.Context) (knownIndex, error) {
+	c.mu.Lock()
+	known := c.known
+	c.mu.Unlock()
+	if time.Since(known.asked) < indexLifetime && known.founding == c.router.current().Founding {
+		return known, nil
+	}
+	_, known, err := c.send(ctx, &namepeer.Request{})
+	return known, err
+}
+
+// send has the leader serve a request, and remembers the index in its response.
+func (c *Client) send(ctx context.Context, req *namepeer.Request) (namepeer.Response, knownIndex, error) {
+	asked := time.Now()
+	resp, err := c.router.deliver(ctx, req)
+	if err != nil {
+		return resp, knownIndex{}, err
+	}
+	known := knownIndex{req.Founding, resp.Index, asked}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !asked.Before(c.known.asked) {
+		c.known = known
+	}
+	return resp, known, nil
+}
+
+func (c *Client) measure(kind string, began time.Time, err *error) {
+	c.opt.Metrics.latency.WithLabelValues(kind).Observe(time.Since(began).Seconds())
+	c.opt.Metrics.requests.WithLabelValues(kind, resultOf(*err)).Inc()
+}
+
+// resultOf returns the label of a request that ended with err.
+func resultOf(err error) string {
+	switch code := s3error.CodeOf(err); {
+	case err == nil:
+		return "ok"
+	case code == s3error.SlowDown:
+		return "busy"
+	case code != "":
+		return "refused"
+	case errors.Is(err, volume.ErrNoSpace):
+		return "no_space"
+	case errors.Is(err, volume.ErrOutcomeUnknown):
+		return "unknown"
+	}
+	return "failed"
+}

@@ -1,0 +1,310 @@
+// Package namegroup runs the names on the masters' second raft group. A Member is one master's
+// seat. While it leads, it packs the waiting commands into entries, confirms reads, and sets the
+// store's time. A Client is the names.Store of a master: it finds the leader, and repeats a
+// request until that has responded.
+//
+// The package does not decide who is a member, nor when a store is open. Its caller does.
+//
+// Goroutines: a Member has one that follows the leader, and one that closes it after a failure. A
+// term adds its writers, and one that polls the hosts. A Client has none.
+package namegroup
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/clock"
+	"weedd/cluster/consensus"
+	"weedd/cluster/names"
+	"weedd/cluster/names/namedb"
+	"weedd/cluster/names/namepeer"
+	"weedd/volume"
+)
+
+// idleAppend is how often an idle leader tells the followers what is committed. Only local
+// snapshots wait for that.
+const idleAppend = 500 * time.Millisecond
+
+// Options configure a Member. All are needed.
+type Options struct {
+	Dir      string
+	Founding namepeer.Founding
+	// Raft says how members reach each other. Open sets Dir, Machine, ClusterID, OnStuck, Log and
+	// what keeps an idle group quiet.
+	Raft    consensus.Options
+	Peers   *namepeer.Client
+	Clock   *clock.Clock
+	Metrics *Metrics
+	Log     *slog.Logger
+}
+
+// Snapshot is one state of the rows.
+type Snapshot interface {
+	names.Reader
+	Close() error
+}
+
+// Member is this master's seat in the group of the names. It is safe for concurrent use.
+type Member struct {
+	opt    Options
+	db     *namedb.DB
+	group  *consensus.Group
+	leader atomic.Pointer[leader]
+
+	term        atomic.Pointer[term] // nil unless this member leads, and has passed its barrier
+	termChanged cluster.Signal
+
+	ctx     context.Context // ends with Close, or with a failure
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	close   func() error
+
+	failOnce sync.Once
+	failed   chan struct{}
+	err      error // set before failed is closed
+}
+
+// leader is who leads, as far as a member knows. It never changes.
+type leader struct {
+	ctx  context.Context // ends when the member knows better
+	peer namepeer.Peer   // zero for none
+	self bool
+	lost namepeer.Peer // the leader before
+}
+
+// noLeader is what a master without a member knows.
+var noLeader = leader{ctx: context.Background()}
+
+func (l *leader) isKnown() bool { return l.peer.Internal != "" }
+
+// Open starts the member whose state is in o.Dir. A member without state does nothing until it is
+// bootstrapped or admitted; see Group.
+func Open(o Options) (_ *Member, err error) {
+	m := &Member{opt: o, failed: make(chan struct{})}
+	m.leader.Store(&noLeader)
+	raft := o.Raft
+	raft.Dir, raft.Log, raft.OnStuck = o.Dir, o.Log, m.fail
+	raft.ClusterID = func() string { return fmt.Sprintf("%s-%d", o.Founding.Store, o.Founding.Number) }
+	raft.QuietWhenIdle, raft.CommitEvery = true, idleAppend
+	if m.db, m.group, err = namedb.Open(raft); err != nil {
+		return nil, err
+	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.close = sync.OnceValue(func() error {
+		m.cancel()
+		return m.group.Close()
+	})
+	m.running.Go(m.followLeader)
+	m.running.Go(func() { m.group.LeadConfirmed(m.ctx, m.runTerm) })
+	m.running.Go(m.closeAfterFailure)
+	return m, nil
+}
+
+// Group is for changes of membership, and for status. The Member closes it.
+func (m *Member) Group() *consensus.Group { return m.group }
+
+// DB is for status. Its rows may be out of date; see Client.Snapshot.
+func (m *Member) DB() *namedb.DB { return m.db }
+
+// Failed returns a channel that is closed when the member stops by itself, because its disk fails
+// or hangs, or because it cannot apply an entry. Nothing else stops with it (rule N11). The caller
+// closes it, and may open it again.
+func (m *Member) Failed() <-chan struct{} { return m.failed }
+
+// Err says why the member has failed. It is nil if it has not.
+func (m *Member) Err() error {
+	select {
+	case <-m.failed:
+		return m.err
+	default:
+		return nil
+	}
+}
+
+func (m *Member) fail(err error) {
+	m.failOnce.Do(func() {
+		m.err = err
+		close(m.failed)
+	})
+}
+
+func (m *Member) closeAfterFailure() {
+	select {
+	case <-m.db.Failed():
+		m.fail(m.db.Err())
+	case <-m.failed:
+	case <-m.ctx.Done():
+		return
+	}
+	_ = m.close() // Close returns its error
+}
+
+// HandOver lets another member lead, before a planned stop. Requests that arrive meanwhile wait
+// for that one. A member that does not lead, or that is the only voter, does nothing.
+func (m *Member) HandOver(ctx context.Context) error {
+	if len(m.voters()) < 2 {
+		return nil
+	}
+	return m.group.TransferLeadership(ctx)
+}
+
+// Close stops the member. Closing twice is fine.
+func (m *Member) Close() error {
+	err := m.close()
+	m.running.Wait()
+	return err
+}
+
+// followLeader keeps m.leader up to date, until the member stops.
+func (m *Member) followLeader() {
+	outdate := func() {}
+	defer func() {
+		m.leader.Store(&noLeader)
+		outdate()
+	}()
+	for first := true; ; first = false {
+		changed := m.group.LeaderChanged()
+		next, old := m.lookUpLeader(), m.leader.Load()
+		if first || next.peer != old.peer || next.self != old.self {
+			outdateOld := outdate
+			next.lost = old.peer
+			next.ctx, outdate = context.WithCancel(context.Background())
+			m.leader.Store(&next)
+			outdateOld()
+		}
+		select {
+		case <-changed:
+		case <-m.ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *Member) lookUpLeader() leader {
+	addr, id, ok := m.group.Leader()
+	if !ok {
+		return leader{}
+	}
+	return leader{peer: m.peerOf(id, addr), self: id == m.group.RaftID()}
+}
+
+func (m *Member) peerOf(raftID, addr string) namepeer.Peer {
+	p, raft := namepeer.Peer{Internal: addr}, &m.opt.Raft
+	if raft.NodeID != nil {
+		p.Node = raft.NodeID(raftID, addr)
+	}
+	if raft.Resolve != nil {
+		if now, ok := raft.Resolve(raftID); ok {
+			p.Internal = now
+		}
+	}
+	return p
+}
+
+func (m *Member) voters() (voters []voter) {
+	for _, s := range m.group.Members() {
+		switch peer := m.peerOf(s.RaftID, s.Addr); {
+		case !s.Voter:
+		case s.RaftID == m.group.RaftID():
+			voters = append(voters, voter{s.Addr, true, m.health})
+		default:
+			voters = append(voters, voter{s.Addr, false, func(ctx context.Context) (namepeer.Health, error) {
+				return m.opt.Peers.Health(ctx, peer, m.opt.Founding)
+			}})
+		}
+	}
+	return voters
+}
+
+func (m *Member) health(ctx context.Context) (namepeer.Health, error) {
+	return interruptible(ctx, func() (namepeer.Health, error) {
+		return namepeer.Health{Full: m.db.NearlyFull(), Clock: m.opt.Clock.Host().Round(0)}, nil
+	})
+}
+
+func (m *Member) runTerm(ctx context.Context, lead *consensus.Leadership) {
+	t := &term{ctx: ctx, founding: m.opt.Founding, lead: lead, log: m.group, db: m.db, clock: m.opt.Clock, metrics: m.opt.Metrics, hosts: newHosts(m.voters)}
+	m.setTerm(t)
+	defer m.setTerm(nil)
+	t.run()
+}
+
+func (m *Member) setTerm(t *term) {
+	m.term.Store(t)
+	m.termChanged.Raise()
+}
+
+// awaitTerm returns the term in which this member leads, or nil once ctx ends or the member stops.
+func (m *Member) awaitTerm(ctx context.Context) *term {
+	for ctx.Err() == nil {
+		changed := m.termChanged.Wait()
+		if t := m.term.Load(); t != nil && t.ctx.Err() == nil {
+			return t
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		case <-m.ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// Lead calls f in each term in which this member leads, as consensus.Group.Lead does. The store
+// that f gets makes one attempt, in that term only. It works before the store is open.
+func (m *Member) Lead(ctx context.Context, f func(context.Context, names.Store)) {
+	for t := m.awaitTerm(ctx); t != nil; t = m.awaitTerm(ctx) {
+		both, cancel := context.WithCancel(t.ctx)
+		stop := context.AfterFunc(ctx, cancel)
+		f(both, t)
+		<-both.Done()
+		stop()
+		cancel()
+	}
+}
+
+// serve serves a request as the leader. A member that was just elected passes its barrier first.
+func (m *Member) serve(ctx context.Context, req namepeer.Request) (namepeer.Response, error) {
+	t := m.awaitTerm(ctx)
+	if t == nil {
+		return namepeer.Response{}, errNotReady
+	}
+	return t.serve(ctx, req)
+}
+
+// snapshotAt returns a snapshot that includes the entry at index.
+func (m *Member) snapshotAt(ctx context.Context, index uint64) (Snapshot, error) {
+	for pause := minPause; m.db.Index() < index; pause = min(2*pause, maxPause) {
+		if !sleep(ctx, pause) || m.ctx.Err() != nil {
+			return nil, fmt.Errorf("%w: this master's copy of S3's names is behind: it has entry %d of %d; try again, or ask another master", volume.ErrUnavailable, m.db.Index(), index)
+		}
+	}
+	s, err := m.db.Snapshot()
+	if err != nil {
+		return nil, fmt.Errorf("%w: read S3's names: %w", volume.ErrUnavailable, err)
+	}
+	return s, nil
+}
+
+// interruptible returns what f returns, but waits only until ctx ends: a disk may hang.
+func interruptible[T any](ctx context.Context, f func() (T, error)) (result T, err error) {
+	var value T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		value, err = f()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+		return result, fmt.Errorf("%w: the leader's disk has not responded: %w", volume.ErrUnavailable, ctx.Err())
+	}
+}

@@ -1,0 +1,117 @@
+package namegroup
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/names/namepeer"
+	"weedd/volume"
+)
+
+// The limits of group commit. A command that is larger than an entry gets one to itself.
+const (
+	maxEntryBytes    = 256 << 10
+	maxEntryCommands = 1024
+	maxQueueBytes    = 16 << 20
+	maxQueueCommands = 8192
+)
+
+var errQueueFull = fmt.Errorf("%w: more changes of S3's names wait than the masters' disks can store in time", volume.ErrBusy)
+
+// proposal is a command that waits for its entry.
+type proposal struct {
+	ctx     context.Context // of its sender
+	command []byte
+	done    chan struct{} // closed once resp or err is set
+	resp    namepeer.Response
+	err     error
+}
+
+// newProposal encodes c. It refuses what a member could not decode, since that would stop them all
+// (rule N9).
+func newProposal(ctx context.Context, c names.Command) (*proposal, error) {
+	b, err := names.EncodeCommand(c)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := names.Decode[names.Command](b); err != nil {
+		return nil, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
+	}
+	return &proposal{ctx: ctx, command: b, done: make(chan struct{})}, nil
+}
+
+func (p *proposal) finish(resp namepeer.Response, err error) {
+	p.resp, p.err = resp, err
+	close(p.done)
+}
+
+// queue holds the commands that wait for an entry, in the order of their arrival.
+type queue struct {
+	added cluster.Signal
+
+	mu      sync.Mutex
+	waiting []*proposal
+	bytes   int
+	closed  bool
+}
+
+// add queues p. After an error, p is in no entry.
+func (q *queue) add(p *proposal) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch {
+	case q.closed:
+		return errNotLeader
+	case len(q.waiting) >= maxQueueCommands || q.bytes+len(p.command) > maxQueueBytes:
+		return errQueueFull
+	}
+	q.waiting, q.bytes = append(q.waiting, p), q.bytes+len(p.command)
+	q.added.Raise()
+	return nil
+}
+
+// next waits for commands, and returns as many as fit an entry. It returns none when ctx ends.
+func (q *queue) next(ctx context.Context) []*proposal {
+	for ctx.Err() == nil {
+		added := q.added.Wait()
+		if batch := q.removeBatch(); len(batch) > 0 {
+			return batch
+		}
+		select {
+		case <-added:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// removeBatch removes the commands for one entry. It drops those whose senders have given up.
+func (q *queue) removeBatch() (batch []*proposal) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for size := 0; len(q.waiting) > 0 && len(batch) < maxEntryCommands; {
+		p := q.waiting[0]
+		if len(batch) > 0 && size+len(p.command) > maxEntryBytes {
+			break
+		}
+		q.waiting[0] = nil
+		q.waiting, q.bytes = q.waiting[1:], q.bytes-len(p.command)
+		if p.ctx.Err() == nil {
+			batch, size = append(batch, p), size+len(p.command)
+		}
+	}
+	return batch
+}
+
+// close refuses the commands that wait, and all later ones.
+func (q *queue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, p := range q.waiting {
+		p.finish(namepeer.Response{}, errNotLeader)
+	}
+	q.waiting, q.bytes, q.closed = nil, 0, true
+}

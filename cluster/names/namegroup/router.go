@@ -1,0 +1,322 @@
+package namegroup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weedd/cluster/names/namepeer"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+	"weedd/volume/progress"
+)
+
+const (
+	// silenceLimit is how long a master may be silent before a request tries another way. Raft
+	// notices a lost leader sooner. Each silence doubles the limit for that master, so that a
+	// slow one can still respond.
+	silenceLimit = 2 * time.Second
+	// The pause between two attempts. A change of leader ends it.
+	minPause = 5 * time.Millisecond
+	maxPause = 200 * time.Millisecond
+)
+
+var (
+	// errNotLeader means that a request has reached no leader, and so no log.
+	errNotLeader     = volume.FromCode(volume.Code(volume.ErrNotLeader), "they have no leader; a majority of the masters must run and reach each other")
+	errNotReady      = volume.FromCode(volume.Code(volume.ErrNotLeader), "their new leader has not applied its log yet")
+	errLeaderChanged = fmt.Errorf("%w: their leader changed during the request", volume.ErrUnavailable)
+	errSilent        = errors.New("no response")
+)
+
+// router takes requests to the leader: those of this master, and those that others send to it.
+type router struct {
+	opt   ClientOptions
+	relay atomic.Pointer[namepeer.Peer] // the last master that has relayed a request
+
+	mu      sync.Mutex
+	state   routerState
+	outdate context.CancelFunc
+}
+
+// routerState is a State with a context that ends when it is replaced.
+type routerState struct {
+	State
+	ctx context.Context
+}
+
+func newRouter(o ClientOptions) *router {
+	r := &router{opt: o, outdate: func() {}}
+	r.use(State{NotOpen: errors.New("this master is starting")})
+	return r
+}
+
+func (r *router) use(s State) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if old := r.state; old.ctx != nil && s.NotOpen == nil && old.NotOpen == nil && s.Founding == old.Founding && s.Member == old.Member {
+		return // attempts under way go on
+	}
+	r.outdate()
+	r.state.State = s
+	r.state.ctx, r.outdate = context.WithCancel(context.Background())
+}
+
+func (r *router) current() routerState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state
+}
+
+// route is what this master knows about the way to the leader at one moment.
+type route struct {
+	routerState
+	leader *leader // never nil
+}
+
+func (r *router) route() route {
+	s := r.current()
+	if s.Member == nil || s.Member.opt.Founding != s.Founding {
+		return route{s, &noLeader}
+	}
+	return route{s, s.Member.leader.Load()}
+}
+
+// bind returns a context that also ends when the route is out of date.
+func (rt route) bind(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	stopState, stopLeader := context.AfterFunc(rt.ctx, cancel), context.AfterFunc(rt.leader.ctx, cancel)
+	return ctx, func() {
+		stopState()
+		stopLeader()
+		cancel()
+	}
+}
+
+func (rt route) isOutdated() bool { return rt.ctx.Err() != nil || rt.leader.ctx.Err() != nil }
+
+// Serve implements namepeer.Service.
+func (r *router) Serve(ctx context.Context, req namepeer.Request) (resp namepeer.Response, err error) {
+	rt := r.route()
+	if err := rt.check(req.Founding); err != nil {
+		return resp, err
+	}
+	ctx, cancel := rt.bind(ctx)
+	defer cancel()
+	switch {
+	case rt.leader.self:
+		resp, err = rt.Member.serve(ctx, req)
+	case req.Relay && rt.leader.isKnown():
+		req.Relay = false
+		resp, err = r.opt.Peers.Serve(ctx, rt.leader.peer, req)
+	default:
+		return resp, errNotLeader
+	}
+	if err != nil && !isUndelivered(err) && rt.isOutdated() {
+		err = errLeaderChanged
+	}
+	return resp, err
+}
+
+// Health implements namepeer.Service.
+func (r *router) Health(ctx context.Context, f namepeer.Founding) (namepeer.Health, error) {
+	m := r.current().Member
+	if m == nil || m.opt.Founding != f {
+		return namepeer.Health{}, fmt.Errorf("%w: this master is no member of %v", volume.ErrStale, f)
+	}
+	return m.health(ctx)
+}
+
+// check refuses a request unless its founding is the open one (rule N10).
+func (s State) check(f namepeer.Founding) error {
+	switch {
+	case s.NotOpen != nil:
+		return volume.FromCode(volume.Code(volume.ErrStale), s.NotOpen.Error())
+	case s.Founding != f:
+		return fmt.Errorf("%w: the request is for %v, but the master has %v", volume.ErrStale, f, s.Founding)
+	}
+	return nil
+}
+
+// deliver repeats a request until a leader has responded, or ctx ends. It sets the founding of a
+// query. A command keeps its own, because its index means nothing in another.
+func (r *router) deliver(ctx context.Context, req *namepeer.Request) (namepeer.Response, error) {
+	var tried attempts
+	for pause := minPause; ; pause = min(2*pause, maxPause) {
+		if ctx.Err() != nil {
+			return namepeer.Response{}, tried.failure(ctx, req)
+		}
+		rt := r.route()
+		if req.Command == nil {
+			req.Founding = rt.Founding
+		} else if rt.NotOpen == nil && rt.Founding != req.Founding {
+			tried.reason = errors.New("they were recovered during the request")
+			return namepeer.Response{}, tried.failure(ctx, req)
+		}
+		resp, err := r.attempt(ctx, rt, *req, &tried)
+		if err == nil {
+			return resp, nil
+		}
+		if final := finalError(err, req.Repeated); final != nil {
+			return resp, final
+		}
+		req.Repeated = req.Repeated || req.Command != nil && !isUndelivered(err)
+		r.opt.Metrics.retries.Inc()
+		waiting, cancel := rt.bind(ctx)
+		sleep(waiting, pause)
+		cancel()
+	}
+}
+
+// attempt sends a request once: in this process, to the leader, or through another master.
+func (r *router) attempt(parent context.Context, rt route, req namepeer.Request, tried *attempts) (resp namepeer.Response, err error) {
+	if err := rt.check(req.Founding); err != nil {
+		tried.reason = err
+		return resp, err
+	}
+	ctx, cancel := rt.bind(parent)
+	defer cancel()
+	if rt.leader.self {
+		resp, err = rt.Member.serve(ctx, req)
+		if err != nil && (ctx.Err() == nil || tried.reason == nil) {
+			tried.reason = err
+		}
+		return resp, err
+	}
+	if tried.leader != rt.leader {
+		tried.leader, tried.peers = rt.leader, nil // what failed under another leader says nothing now
+	}
+	to, ok := r.choosePeer(rt.leader, tried)
+	if !ok {
+		tried.reason = errNotLeader
+		return resp, errNotLeader
+	}
+	req.Relay = to != rt.leader.peer
+	limited, stop := progress.Limit(ctx, silenceLimit<<tried.peers[to].silences)
+	defer stop()
+	resp, err = r.opt.Peers.Serve(limited, to, req)
+	switch {
+	case err == nil && req.Relay:
+		r.relay.Store(&to)
+	case err == nil:
+	case ctx.Err() != nil && tried.reason != nil: // the attempt was cut short, and says nothing new
+	case limited.Err() != nil:
+		tried.note(to, errSilent)
+	default:
+		tried.note(to, err)
+	}
+	return resp, err
+}
+
+// choosePeer returns the master that has failed this request least often. Among equals the leader
+// comes first, then the last relay, and last the leader that raft has lost. Masters that gossip
+// shows as away are tried only if there is no other.
+func (r *router) choosePeer(l *leader, tried *attempts) (_ namepeer.Peer, ok bool) {
+	if l.isKnown() && tried.peers[l.peer].failures == 0 {
+		return l.peer, true
+	}
+	var first, alive, last, away []namepeer.Peer
+	if l.isKnown() {
+		first = append(first, l.peer)
+	}
+	relay := r.relay.Load()
+	for _, n := range r.opt.Masters() {
+		switch p := (namepeer.Peer{Internal: n.Internal, Node: n.ID}); {
+		case n.ID == r.opt.Self || n.Internal == "" || n.Internal == l.peer.Internal:
+		case !n.Alive:
+			away = append(away, p)
+		case p.Internal == l.lost.Internal:
+			last = append(last, p)
+		case relay != nil && p == *relay:
+			first = append(first, p)
+		default:
+			alive = append(alive, p)
+		}
+	}
+	peers := slices.Concat(first, alive, last)
+	if len(peers) == 0 {
+		peers = away
+	}
+	if len(peers) == 0 {
+		return namepeer.Peer{}, false
+	}
+	return slices.MinFunc(peers, func(a, b namepeer.Peer) int { return tried.peers[a].failures - tried.peers[b].failures }), true
+}
+
+// attempts is how one request has failed so far.
+type attempts struct {
+	leader *leader // as this master knew it during the failures in peers
+	peers  map[namepeer.Peer]peerFailures
+	reason error // for the operator
+}
+
+type peerFailures struct {
+	failures int // a silence counts as several, because it has cost more time
+	silences int
+}
+
+// silenceWeight is about how many quick failures take as long as one silence.
+const silenceWeight = int(silenceLimit / maxPause)
+
+// note records that a call to a master has failed.
+func (a *attempts) note(to namepeer.Peer, err error) {
+	if a.peers == nil {
+		a.peers = map[namepeer.Peer]peerFailures{}
+	}
+	f := a.peers[to]
+	if f.failures++; err == errSilent {
+		f.failures, f.silences = f.failures+silenceWeight, f.silences+1
+	}
+	a.peers[to] = f
+	switch {
+	case to == a.leader.peer:
+		a.reason = fmt.Errorf("their leader at %s: %w", to.Internal, err)
+	case errors.Is(err, volume.ErrNotLeader):
+		a.reason = errNotLeader
+	case a.leader.isKnown() || isUndelivered(err):
+		a.reason = fmt.Errorf("the master at %s: %w", to.Internal, err)
+	default:
+		a.reason = fmt.Errorf("%w (the master at %s: %w)", errNotLeader, to.Internal, err)
+	}
+}
+
+// failure returns the error of a request that is given up.
+func (a *attempts) failure(ctx context.Context, req *namepeer.Request) error {
+	reason := "the request has ended"
+	if a.reason != nil {
+		reason = strings.TrimPrefix(a.reason.Error(), volume.ErrUnavailable.Error()+": ")
+	}
+	err := fmt.Errorf("%w: S3's names cannot be reached: %s", volume.ErrUnavailable, reason)
+	if req.Repeated {
+		err = fmt.Errorf("%w: S3's names have not confirmed the change: %s", volume.ErrOutcomeUnknown, reason)
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		err = fmt.Errorf("%w: %w", err, ctx.Err())
+	}
+	return err
+}
+
+// isUndelivered reports whether an attempt that failed with err has certainly changed nothing.
+func isUndelivered(err error) bool {
+	return !errors.Is(err, volume.ErrOutcomeUnknown) &&
+		volume.IsAny(err, volume.ErrNotLeader, volume.ErrStale, volume.ErrBusy, volume.ErrNoSpace, volume.ErrBadRequest, volume.ErrTooLarge)
+}
+
+// finalError returns what the sender gets for err, or nil if another attempt follows. After an
+// attempt that may have taken effect, only the store's own outcome is final.
+func finalError(err error, repeated bool) error {
+	switch {
+	case repeated || !isUndelivered(err):
+		return nil
+	case errors.Is(err, volume.ErrBusy):
+		return s3error.New(s3error.SlowDown, "%v", err)
+	case volume.IsAny(err, volume.ErrNoSpace, volume.ErrBadRequest, volume.ErrTooLarge):
+		return err
+	}
+	return nil
+}
