@@ -1,0 +1,178 @@
+// Package buckets answers the operations of S3 on buckets.
+package buckets
+
+import (
+	"cmp"
+	"encoding/xml"
+	"net/http"
+	"regexp"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+// Handlers has an s3request.Handler for each operation. Safe for concurrent use.
+type Handlers struct {
+	names names.Store
+}
+
+// New returns the handlers of a store.
+func New(store names.Store) *Handlers { return &Handlers{store} }
+
+// get returns the bucket of r, if the caller has the right.
+func (h *Handlers) get(r *s3request.Request, right names.Right) (*names.Bucket, error) {
+	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: &right})
+	return answer.Bucket, err
+}
+
+// defaultRegion is that of a bucket whose creator has named none.
+const defaultRegion = "us-east-1"
+
+func regionOf(b *names.Bucket) string { return cmp.Or(b.Region, defaultRegion) }
+
+// Create is CreateBucket.
+func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
+	acl, err := s3request.ParseCannedACL(r.Header("X-Amz-Acl"))
+	if err != nil {
+		return err
+	}
+	region, err := readRegion(r)
+	if err != nil {
+		return err
+	}
+	create := names.CreateBucket{Region: region, ACL: acl}
+	_, err = h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), CreateBucket: &create})
+	if s3error.CodeOf(err) == s3error.BucketAlreadyOwnedByYou && region == "" {
+		err = h.createAgain(r, acl, err)
+	}
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Location", "/"+r.Bucket)
+	w.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// createAgain lets an owner create a bucket twice, as Amazon does in the default region. Amazon also
+// resets the ACL then. We keep the refusal in that case, since some clients create their bucket
+// before each upload.
+func (h *Handlers) createAgain(r *s3request.Request, acl names.ACL, refusal error) error {
+	b, err := h.get(r, names.Own)
+	if err != nil || b.Region != "" || b.ACL != acl {
+		return refusal
+	}
+	return nil
+}
+
+var validRegion = regexp.MustCompile(`^[A-Za-z0-9._-]{0,63}$`)
+
+// readRegion reads the body of CreateBucket. The default region is "".
+func readRegion(r *s3request.Request) (string, error) {
+	document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
+	if err != nil || len(document) == 0 {
+		return "", err
+	}
+	var c struct {
+		XMLName xml.Name   `xml:"CreateBucketConfiguration"`
+		Region  string     `xml:"LocationConstraint"`
+		Tags    []struct{} `xml:"Tags>Tag"`
+		Other   []xml.Name `xml:",any"`
+	}
+	switch err := s3xml.Decode(document, &c); {
+	case err != nil:
+		return "", err
+	case len(c.Tags) > 0:
+		return "", s3error.New(s3error.NotImplemented, "weedd does not support tags in CreateBucket. Set them with PutBucketTagging.")
+	case len(c.Other) > 0:
+		return "", s3error.New(s3error.NotImplemented, "weedd does not support %.40s in CreateBucketConfiguration.", c.Other[0].Local)
+	case !validRegion.MatchString(c.Region):
+		return "", s3error.New(s3error.InvalidLocationConstraint, "A region has at most 63 letters, digits, dots, hyphens and underscores.")
+	case c.Region == defaultRegion:
+		return "", nil
+	}
+	return c.Region, nil
+}
+
+// Head is HeadBucket.
+func (h *Handlers) Head(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, names.Read)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("X-Amz-Bucket-Region", regionOf(b))
+	w.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// Delete is DeleteBucket.
+func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
+	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), DeleteBucket: &struct{}{}}); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// GetLocation is GetBucketLocation.
+func (h *Handlers) GetLocation(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, names.Read)
+	if err != nil {
+		return err
+	}
+	return s3xml.New("LocationConstraint").Content(b.Region).Send(w, http.StatusOK)
+}
+
+// maxBuckets is the size of the largest page of buckets that a client may ask for.
+const maxBuckets = 10_000
+
+// List is ListBuckets. Without max-buckets it lists them all, since old clients know no pages.
+func (h *Handlers) List(w http.ResponseWriter, r *s3request.Request) error {
+	limit, err := r.Int("max-buckets", -1)
+	if err != nil || limit == 0 || limit > maxBuckets {
+		return s3request.InvalidArgument("max-buckets", r.Query.Get("max-buckets"), "must be an integer between 1 and 10000")
+	}
+	after, err := decodeToken(r)
+	if err != nil {
+		return err
+	}
+	buckets, more, err := h.listBuckets(r, after, limit)
+	if err != nil {
+		return err
+	}
+	d := s3xml.New("ListAllMyBucketsResult").Owner("Owner", r.CallerName).Open("Buckets")
+	for _, b := range buckets {
+		d.Open("Bucket").Text("Name", b.Name).Time("CreationDate", b.Created).Text("BucketRegion", regionOf(&b)).Close()
+	}
+	d.Close()
+	if more {
+		d.Text("ContinuationToken", encodeToken(buckets[len(buckets)-1].Name))
+	}
+	return d.Optional("Prefix", r.Query.Get("prefix")).Send(w, http.StatusOK)
+}
+
+// listBuckets returns up to limit of the buckets that r asks for; -1 is no limit.
+func (h *Handlers) listBuckets(r *s3request.Request, after string, limit int) (buckets []names.Bucket, more bool, err error) {
+	region := r.Query.Get("bucket-region")
+	for {
+		page := names.Page{Prefix: r.Query.Get("prefix"), After: after, Limit: names.MaxPage}
+		answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, ListBuckets: &page})
+		if err != nil {
+			return nil, false, err
+		}
+		for _, b := range answer.Buckets {
+			if after = b.Name; region != "" && region != regionOf(&b) {
+				continue
+			}
+			if len(buckets) == limit {
+				return buckets, true, nil
+			}
+			buckets = append(buckets, b)
+		}
+		if !answer.More || len(answer.Buckets) == 0 {
+			return buckets, false, nil
+		}
+	}
+}

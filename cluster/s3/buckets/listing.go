@@ -1,0 +1,166 @@
+package buckets
+
+import (
+	"cmp"
+	"encoding/base64"
+	"net/http"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+)
+
+// listing is one page of a bucket's objects, with what the client asked for.
+type listing struct {
+	names.Answer
+	page     names.Page
+	maxKeys  int // as asked for, which may be more than a page holds
+	encoding s3request.KeyEncoding
+}
+
+// listObjects returns the page that follows a key.
+func (h *Handlers) listObjects(r *s3request.Request, after string) (_ *listing, err error) {
+	l := &listing{}
+	if l.maxKeys, err = r.Int("max-keys", names.MaxPage); err != nil {
+		return nil, err
+	}
+	if l.encoding, err = r.KeyEncoding(); err != nil {
+		return nil, err
+	}
+	l.page = names.Page{Prefix: r.Query.Get("prefix"), Delimiter: r.Query.Get("delimiter"), After: after, Limit: min(max(l.maxKeys, 1), names.MaxPage)}
+	if l.Answer, err = h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), ListObjects: &l.page}); err != nil {
+		return nil, err
+	}
+	if l.maxKeys == 0 { // the query has only checked the right
+		l.Objects, l.Prefixes, l.More = nil, nil, false
+	}
+	return l, nil
+}
+
+// last returns the key or the prefix after which the next page begins.
+func (l *listing) last() (last string) {
+	if n := len(l.Objects); n > 0 {
+		last = l.Objects[n-1].Key
+	}
+	if n := len(l.Prefixes); n > 0 {
+		last = max(last, l.Prefixes[n-1])
+	}
+	return last
+}
+
+// begin returns a document with the elements that all listings have.
+func (l *listing) begin(root string) *s3xml.Document {
+	return s3xml.New(root).Text("Name", l.Bucket.Name).Text("Prefix", l.encoding.Encode(l.page.Prefix)).Int("MaxKeys", int64(l.maxKeys)).
+		Optional("Delimiter", l.encoding.Encode(l.page.Delimiter)).Optional("EncodingType", string(l.encoding)).Bool("IsTruncated", l.More)
+}
+
+// writeObject describes an object in the open element.
+func (l *listing) writeObject(d *s3xml.Document, o *names.Object, withOwner bool) {
+	d.Text("Key", l.encoding.Encode(o.Key)).Time("LastModified", o.Modified).ETag(o.ETag)
+	if o.Checksum.Algorithm != "" {
+		kind := "FULL_OBJECT"
+		if o.Checksum.Composite {
+			kind = "COMPOSITE"
+		}
+		d.Text("ChecksumAlgorithm", o.Checksum.Algorithm).Text("ChecksumType", kind)
+	}
+	d.Int("Size", o.Size)
+	if withOwner {
+		d.Owner("Owner", cmp.Or(o.Owner, l.Bucket.Owner))
+	}
+	d.Text("StorageClass", "STANDARD")
+}
+
+// sendContents ends a listing of version 1 or 2.
+func (l *listing) sendContents(w http.ResponseWriter, d *s3xml.Document, withOwner bool) error {
+	for i := range l.Objects {
+		l.writeObject(d.Open("Contents"), &l.Objects[i], withOwner)
+		d.Close()
+	}
+	l.encoding.WritePrefixes(d, l.Prefixes)
+	return d.Send(w, http.StatusOK)
+}
+
+// ListObjects is version 1 of the listing.
+func (h *Handlers) ListObjects(w http.ResponseWriter, r *s3request.Request) error {
+	l, err := h.listObjects(r, r.Query.Get("marker"))
+	if err != nil {
+		return err
+	}
+	d := l.begin("ListBucketResult").Text("Marker", l.encoding.Encode(l.page.After))
+	if l.More && l.page.Delimiter != "" { // without a delimiter, clients go on from the last key
+		d.Text("NextMarker", l.encoding.Encode(l.last()))
+	}
+	return l.sendContents(w, d, true)
+}
+
+// ListObjectsV2 is version 2 of the listing.
+func (h *Handlers) ListObjectsV2(w http.ResponseWriter, r *s3request.Request) error {
+	if version := r.Query.Get("list-type"); version != "2" {
+		return s3request.InvalidArgument("list-type", version, "must be 2")
+	}
+	after, err := decodeToken(r)
+	if err != nil {
+		return err
+	}
+	l, err := h.listObjects(r, cmp.Or(after, r.Query.Get("start-after")))
+	if err != nil {
+		return err
+	}
+	d := l.begin("ListBucketResult").Int("KeyCount", int64(len(l.Objects)+len(l.Prefixes))).Optional("StartAfter", l.encoding.Encode(r.Query.Get("start-after")))
+	if r.Query.Has(tokenParameter) {
+		d.Text("ContinuationToken", r.Query.Get(tokenParameter))
+	}
+	if l.More {
+		d.Text("NextContinuationToken", encodeToken(l.last()))
+	}
+	return l.sendContents(w, d, strings.EqualFold(r.Query.Get("fetch-owner"), "true"))
+}
+
+// ListVersions is ListObjectVersions. Each object has one version, whose id is "null".
+func (h *Handlers) ListVersions(w http.ResponseWriter, r *s3request.Request) error {
+	key, version := r.Query.Get("key-marker"), r.Query.Get("version-id-marker")
+	if version != "" && (key == "" || version != "null") {
+		return s3request.InvalidArgument("version-id-marker", version, "must be a version of the object key-marker")
+	}
+	l, err := h.listObjects(r, key)
+	if err != nil {
+		return err
+	}
+	d := l.begin("ListVersionsResult").Text("KeyMarker", l.encoding.Encode(key)).Text("VersionIdMarker", version)
+	if l.More {
+		d.Text("NextKeyMarker", l.encoding.Encode(l.last())).Text("NextVersionIdMarker", "null")
+	}
+	for i := range l.Objects {
+		l.writeObject(d.Open("Version"), &l.Objects[i], true)
+		d.Text("VersionId", "null").Bool("IsLatest", true).Close()
+	}
+	l.encoding.WritePrefixes(d, l.Prefixes)
+	return d.Send(w, http.StatusOK)
+}
+
+// A token is the last name of a page, so any gateway can go on from it. Its first character is the
+// version of its format.
+const (
+	tokenParameter = "continuation-token"
+	tokenVersion   = "1"
+)
+
+func encodeToken(last string) string {
+	return tokenVersion + base64.RawURLEncoding.EncodeToString([]byte(last))
+}
+
+// decodeToken returns the name in the token of r; "" if it has none.
+func decodeToken(r *s3request.Request) (string, error) {
+	token := r.Query.Get(tokenParameter)
+	if token == "" {
+		return "", nil
+	}
+	encoded, ok := strings.CutPrefix(token, tokenVersion)
+	last, err := base64.RawURLEncoding.DecodeString(encoded)
+	if !ok || err != nil || len(last) == 0 {
+		return "", s3request.InvalidArgument(tokenParameter, token, "must be the token of the page before")
+	}
+	return string(last), nil
+}

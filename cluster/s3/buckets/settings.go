@@ -1,0 +1,151 @@
+package buckets
+
+import (
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/cors"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+// update changes settings, and answers with status. read says which; it is called once the caller
+// is known to own the bucket.
+func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, status int, read func(*names.Bucket) (names.UpdateBucket, error)) error {
+	b, err := h.get(r, names.Own)
+	if err != nil {
+		return err
+	}
+	change, err := read(b)
+	if err != nil {
+		return err
+	}
+	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: names.BucketRef{Name: b.Name, ID: b.ID}, UpdateBucket: &change}); err != nil {
+		return err
+	}
+	w.WriteHeader(status)
+	return nil
+}
+
+// GetACL is GetBucketAcl. It leaves out the rights that an admin has given to other keys, since no
+// ACL can change those.
+func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, names.Own)
+	if err != nil {
+		return err
+	}
+	return s3request.ACLDocument(b.ACL, b.Owner).Send(w, http.StatusOK)
+}
+
+// PutACL is PutBucketAcl.
+func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
+	return h.update(w, r, http.StatusOK, func(b *names.Bucket) (names.UpdateBucket, error) {
+		acl, err := r.ReadACL(b.Owner)
+		return names.UpdateBucket{ACL: &acl}, err
+	})
+}
+
+// GetPolicyStatus is GetBucketPolicyStatus. Without policies, only the ACL makes a bucket public.
+func (h *Handlers) GetPolicyStatus(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, names.Own)
+	if err != nil {
+		return err
+	}
+	return s3xml.New("PolicyStatus").Bool("IsPublic", b.ACL != names.Private).Send(w, http.StatusOK)
+}
+
+// GetTags is GetBucketTagging.
+func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, names.Own)
+	if err != nil {
+		return err
+	}
+	if len(b.Tags) == 0 {
+		return s3error.New(s3error.NoSuchTagSet, "The bucket has no tags.")
+	}
+	return s3request.TagsDocument(b.Tags).Send(w, http.StatusOK)
+}
+
+// PutTags is PutBucketTagging.
+func (h *Handlers) PutTags(w http.ResponseWriter, r *s3request.Request) error {
+	return h.update(w, r, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+		tags, err := r.ReadTags()
+		return names.UpdateBucket{Tags: &tags}, err
+	})
+}
+
+// DeleteTags is DeleteBucketTagging.
+func (h *Handlers) DeleteTags(w http.ResponseWriter, r *s3request.Request) error {
+	return h.update(w, r, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+		return names.UpdateBucket{Tags: new([]names.Pair)}, nil
+	})
+}
+
+// GetCORS is GetBucketCors.
+func (h *Handlers) GetCORS(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, names.Own)
+	if err != nil {
+		return err
+	}
+	if len(b.CORS) == 0 {
+		return s3error.New(s3error.NoSuchCORSConfiguration, "The bucket has no CORS configuration.")
+	}
+	return cors.Document(b.CORS).Send(w, http.StatusOK)
+}
+
+// PutCORS is PutBucketCors.
+func (h *Handlers) PutCORS(w http.ResponseWriter, r *s3request.Request) error {
+	return h.update(w, r, http.StatusOK, func(*names.Bucket) (names.UpdateBucket, error) {
+		document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
+		if err != nil {
+			return names.UpdateBucket{}, err
+		}
+		rules, err := cors.Parse(document)
+		return names.UpdateBucket{CORS: &rules}, err
+	})
+}
+
+// DeleteCORS is DeleteBucketCors.
+func (h *Handlers) DeleteCORS(w http.ResponseWriter, r *s3request.Request) error {
+	return h.update(w, r, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+		return names.UpdateBucket{CORS: new([]names.CORSRule)}, nil
+	})
+}
+
+// The handlers below are for settings that weedd lacks. Clients ask for them, so they answer as
+// Amazon does for a bucket without them.
+
+// GetMissing answers that the bucket has no such setting.
+func (h *Handlers) GetMissing(code s3error.Code, setting string) s3request.Handler {
+	return func(_ http.ResponseWriter, r *s3request.Request) error {
+		if _, err := h.get(r, names.Read); err != nil {
+			return err
+		}
+		return s3error.New(code, "The bucket has no %s; weedd does not support that.", setting).With("BucketName", r.Bucket)
+	}
+}
+
+// GetDefault answers with a document that has only these elements.
+func (h *Handlers) GetDefault(root string, elements ...names.Pair) s3request.Handler {
+	return func(w http.ResponseWriter, r *s3request.Request) error {
+		if _, err := h.get(r, names.Read); err != nil {
+			return err
+		}
+		d := s3xml.New(root)
+		for _, e := range elements {
+			d.Text(e.Name, e.Value)
+		}
+		return d.Send(w, http.StatusOK)
+	}
+}
+
+// DeleteMissing deletes a setting that no bucket has.
+func (h *Handlers) DeleteMissing(w http.ResponseWriter, r *s3request.Request) error {
+	if _, err := h.get(r, names.Own); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

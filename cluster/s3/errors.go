@@ -1,0 +1,72 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"strings"
+
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+	"weedd/volume"
+	"weedd/volume/web/respond"
+)
+
+// translations give the errors of the cluster their codes. The first row that matches counts. A
+// missing blob or volume is in none: it must never look like a missing object.
+var translations = []struct {
+	errs    []error
+	code    s3error.Code
+	message string
+}{
+	{[]error{volume.ErrOutcomeUnknown}, s3error.InternalError, "The request may or may not have taken effect"},
+	{[]error{volume.ErrBusy}, s3error.SlowDown, "Please reduce your request rate"},
+	{[]error{volume.ErrNoSpace}, s3error.InsufficientStorage, "The cluster is full"},
+	{[]error{
+		volume.ErrUnavailable, volume.ErrNotLeader, volume.ErrNotPrimary, volume.ErrStale, volume.ErrClosed, volume.ErrReadOnly, volume.ErrUnsatisfiable,
+		context.DeadlineExceeded, context.Canceled,
+	}, s3error.ServiceUnavailable, "Please try again"},
+}
+
+// explain returns what the client is told of err. An error that it is not told is logged.
+func explain(log *slog.Logger, r *s3request.Request, err error) *s3error.Error {
+	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
+		return refusal
+	}
+	for _, t := range translations {
+		if volume.IsAny(err, t.errs...) {
+			return s3error.New(t.code, "%s: %v.", t.message, err)
+		}
+	}
+	if r.Context().Err() == nil {
+		log.Error("request failed", "method", r.HTTP.Method, "bucket", r.Bucket, "key", r.Key, "id", r.ID, "err", err)
+	}
+	return s3error.New(s3error.InternalError, "The request has failed. The log of this node has the cause, under the id of the request.")
+}
+
+// sendError answers a request with an error.
+func sendError(w http.ResponseWriter, r *s3request.Request, err error) {
+	refusal := r.Explain(err)
+	status := refusal.Code.Status()
+	if status >= http.StatusInternalServerError && errors.Is(r.Context().Err(), context.Canceled) {
+		status = respond.StatusClientGone
+	}
+	maps.DeleteFunc(w.Header(), func(name string, _ []string) bool { return !belongsToError(name, status) })
+	respond.RetryLater(w.Header(), status)
+	_ = s3xml.Error(refusal, r.HTTP.URL.EscapedPath(), r.ID).Send(w, status) // if that fails, nobody is left to tell
+}
+
+// belongsToError reports whether a header that was set before an error stays. The others describe a
+// response that is not sent.
+func belongsToError(name string, status int) bool {
+	switch name {
+	case respond.HeaderRequestID, "Connection", "Vary":
+		return true
+	case "Content-Range":
+		return status == http.StatusRequestedRangeNotSatisfiable
+	}
+	return strings.HasPrefix(name, "Access-Control-")
+}

@@ -1,0 +1,209 @@
+// Package s3 serves Amazon's S3 protocol. It finds out which operation a request means and who sends
+// it. Packages buckets and objects answer the operations.
+package s3
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/buckets"
+	"weedd/cluster/s3/objects"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/signature"
+	"weedd/volume/web/access"
+	"weedd/volume/web/middleware"
+	"weedd/volume/web/respond"
+	"weedd/volume/web/sandbox"
+	"weedd/volume/web/traffic"
+)
+
+// Options are what a Gateway is made of. It needs Names, Blobs and Log.
+type Options struct {
+	Names   names.Store
+	Blobs   blobs.Store
+	Domains []string     // a host BUCKET.DOMAIN names a bucket
+	Access  access.Rules // for its list Allow, and its clock
+	// AuthorityKey is the configuration key that makes clients need a certificate; "" if they need none.
+	AuthorityKey string
+	Stopping     <-chan struct{} // closed when the node begins to stop
+	History      *traffic.History
+	Log          *slog.Logger
+}
+
+// Gateway is the http.Handler of the S3 port. Safe for concurrent use.
+type Gateway struct {
+	opts    Options
+	names   *heldCalls
+	domains domains
+	router  *router
+	keys    *keyCache
+	frame   middleware.Frame
+	metrics *metrics
+}
+
+// New returns a gateway. It has no goroutines of its own.
+func New(o Options) *Gateway {
+	store := &heldCalls{store: o.Names}
+	return &Gateway{
+		opts:    o,
+		names:   store,
+		domains: newDomains(o.Domains),
+		router:  newRouter(operations(buckets.New(store), objects.New(store, o.Blobs))),
+		keys:    newKeyCache(store),
+		frame:   middleware.Frame{Log: o.Log, History: o.History, Metrics: traffic.NewMetrics("s3", traffic.Read, traffic.Write, traffic.Delete)},
+		metrics: newMetrics(),
+	}
+}
+
+// SetHeldRequests says how many requests may wait for the names; 0 is no limit.
+func (g *Gateway) SetHeldRequests(n int) { g.names.limit.Store(int64(n)) }
+
+// Waiting returns how many requests wait for the names.
+func (g *Gateway) Waiting() int64 { return g.names.waiting.Load() }
+
+// Collectors returns the gateway's metrics.
+func (g *Gateway) Collectors() []prometheus.Collector {
+	return append(g.frame.Metrics.Collectors(), g.metrics.requests, g.metrics.seconds)
+}
+
+// ServeHTTP implements http.Handler.
+func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
+	at := g.domains.address(hr.Host, hr.URL.Path)
+	if at.isHealth() {
+		g.frame.Uncounted(health{g.opts.Names, g.opts.Stopping}).ServeHTTP(rw, hr)
+		return
+	}
+	continueEmptyBody(rw, hr)
+	w := newResponse(rw)
+	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key}
+	r.Explain = func(err error) *s3error.Error { return explain(g.opts.Log, r, err) }
+	defer g.metrics.count(w, time.Now())
+	g.frame.Run(&w.Writer, hr, func() (err error) {
+		defer recoverAsError(&err)
+		r.ID = w.Header().Get(respond.HeaderRequestID)
+		return g.serve(w, r, at)
+	}, func(err error) { sendError(w, r, err) })
+}
+
+// continueEmptyBody sends "100 Continue" for an empty body, which net/http omits. Without it,
+// botocore misreads the next response on the connection.
+func continueEmptyBody(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength == 0 && r.ProtoMajor == 1 && r.ProtoMinor == 1 && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
+		w.WriteHeader(http.StatusContinue)
+	}
+}
+
+// recoverAsError turns a panic into an error, so that the client gets S3's answer to it.
+func recoverAsError(err *error) {
+	if v := recover(); v == http.ErrAbortHandler {
+		panic(v)
+	} else if v != nil {
+		*err = fmt.Errorf("panic: %v\n%s", v, debug.Stack())
+	}
+}
+
+// serve answers a request, or returns why not.
+func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
+	if err := g.admit(w, r.HTTP); err != nil {
+		return err
+	}
+	if r.HTTP.Method == http.MethodOptions {
+		w.operation = "OptionsObject"
+		return preflight(w, r, g.names)
+	}
+	if err := allowOrigin(w, r, g.names); err != nil {
+		return err
+	}
+	if err := g.parse(r, at); err != nil {
+		return err
+	}
+	op, err := g.router.find(r)
+	if err != nil {
+		return err
+	}
+	w.operation = op.name
+	if err := op.check(r); err != nil {
+		return err
+	}
+	w.Kind = op.kind
+	return g.runAsCaller(w, r, op.handle)
+}
+
+// admit refuses the requests that no key could make acceptable.
+func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) error {
+	switch {
+	case g.opts.Access.CheckAddress(r) != nil:
+		return s3error.New(s3error.AccessDenied, "This address is not in access.allow.")
+	case g.opts.AuthorityKey != "" && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0):
+		w.Header().Set("Connection", "close") // only a new handshake can bring a certificate
+		return s3error.New(s3error.AccessDenied, "This port needs a client certificate from the authority in %s.", g.opts.AuthorityKey)
+	case sandbox.WantsServiceWorker(r):
+		return s3error.New(s3error.AccessDenied, "An object cannot be a service worker, which could intercept requests for other objects.")
+	}
+	return g.names.admit()
+}
+
+// parse checks the address of r, and fills in its query and its claim.
+func (g *Gateway) parse(r *s3request.Request, at address) (err error) {
+	if err := at.check(); err != nil {
+		return err
+	}
+	if r.Query, err = url.ParseQuery(r.HTTP.URL.RawQuery); err != nil {
+		return s3error.New(s3error.InvalidURI, "The query cannot be parsed: %v.", err)
+	}
+	if r.Claim, err = signature.Parse(r.HTTP, at.hostBucket(), g.opts.Access.Now()); err != nil {
+		return err
+	}
+	r.HTTP = r.HTTP.WithContext(r.Context()) // a copy: the server's request must not change
+	r.HTTP.Header = r.Claim.Header
+	return nil
+}
+
+// runAsCaller checks the signature, and calls handle. If the leader says that the key has changed
+// since it was cached, that is done once more with the leader's secret.
+func (g *Gateway) runAsCaller(w *response, r *s3request.Request, handle s3request.Handler) error {
+	r.Authenticate = func(accessKey string, verify func(string) error) error { // a form cannot be read twice
+		return g.keys.authenticateAtLeader(r, accessKey, verify)
+	}
+	run := func(authenticate func(*s3request.Request, string, func(string) error) error) error {
+		if err := authenticate(r, r.Claim.AccessKey, r.Claim.Verify); err != nil {
+			return err
+		}
+		if err := checkExpectedOwner(r, g.names); err != nil {
+			return err
+		}
+		return handle(w, r)
+	}
+	err := run(g.keys.authenticate)
+	if s3error.CodeOf(err) != s3error.InvalidAccessKeyID || r.Caller.AccessKey == "" {
+		return err
+	}
+	g.keys.forget(r.Caller.AccessKey)
+	if r.Claim.AccessKey == "" || w.status != 0 || !r.Repeatable() {
+		return err
+	}
+	return run(g.keys.authenticateAtLeader)
+}
+
+// checkExpectedOwner refuses a request that expects another owner of its bucket.
+func checkExpectedOwner(r *s3request.Request, store names.Store) error {
+	expected := r.Header("X-Amz-Expected-Bucket-Owner")
+	if expected == "" || r.Bucket == "" {
+		return nil
+	}
+	answer, err := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: new(names.NoRight)})
+	if err == nil && answer.Bucket.Owner != expected {
+		return s3error.New(s3error.AccessDenied, "The bucket does not belong to the owner in x-amz-expected-bucket-owner.")
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+package s3
+
+import (
+	"sync"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3request"
+)
+
+// maxCachedKeys bounds the cache. Only keys that exist get into it.
+const maxCachedKeys = 4096
+
+// keyCache checks signatures against the secrets that it has fetched from the leader. A stale
+// secret gives no access: the leader checks the key's serial with each command and query.
+type keyCache struct {
+	names names.Store
+
+	mu   sync.RWMutex
+	keys map[string]*names.Key // by access key
+}
+
+func newKeyCache(store names.Store) *keyCache {
+	return &keyCache{names: store, keys: map[string]*names.Key{}}
+}
+
+// authenticate sets the caller of r if verify accepts the secret of accessKey; "" is anonymous. Only
+// the leader's secret can refuse a signature.
+func (c *keyCache) authenticate(r *s3request.Request, accessKey string, verify func(secret string) error) error {
+	c.mu.RLock()
+	key := c.keys[accessKey]
+	c.mu.RUnlock()
+	if key == nil || verify(key.Secret) != nil {
+		return c.authenticateAtLeader(r, accessKey, verify)
+	}
+	setCaller(r, key)
+	return nil
+}
+
+// authenticateAtLeader is authenticate with the leader's secret.
+func (c *keyCache) authenticateAtLeader(r *s3request.Request, accessKey string, verify func(secret string) error) error {
+	if accessKey == "" {
+		return nil
+	}
+	answer, err := c.names.Ask(r.Context(), names.Query{Secret: &accessKey})
+	if err != nil {
+		return err
+	}
+	c.remember(answer.Key)
+	if err := verify(answer.Key.Secret); err != nil {
+		return err
+	}
+	setCaller(r, answer.Key)
+	return nil
+}
+
+func setCaller(r *s3request.Request, key *names.Key) {
+	r.Caller, r.CallerName = names.Caller{AccessKey: key.AccessKey, Serial: key.Serial}, key.Name
+}
+
+func (c *keyCache) remember(key *names.Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.keys[key.AccessKey] == nil && len(c.keys) >= maxCachedKeys {
+		for evicted := range c.keys {
+			delete(c.keys, evicted)
+			break
+		}
+	}
+	c.keys[key.AccessKey] = key
+}
+
+func (c *keyCache) forget(accessKey string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.keys, accessKey)
+}

@@ -1,0 +1,138 @@
+package s3
+
+import (
+	"weedd/cluster/names"
+	"weedd/cluster/s3/buckets"
+	"weedd/cluster/s3/objects"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume/web/traffic"
+)
+
+// operations returns all operations of S3. It has those that weedd lacks too, so that none of them is
+// taken for another. daemon/docs/S3-OPERATIONS.md has the same rows.
+func operations(b *buckets.Handlers, o *objects.Handlers) []operation {
+	onWrite := []string{"If-Match", "If-None-Match"}
+	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
+	return []operation{
+		// Buckets.
+		{name: "ListBuckets", request: "GET /", handle: b.List},
+		{name: "CreateBucket", request: "PUT /bucket", handle: b.Create},
+		{name: "HeadBucket", request: "HEAD /bucket", handle: b.Head},
+		{name: "DeleteBucket", request: "DELETE /bucket", handle: b.Delete},
+		{name: "GetBucketLocation", request: "GET /bucket?location", handle: b.GetLocation},
+		{name: "ListObjects", request: "GET /bucket", handle: b.ListObjects},
+		{name: "ListObjectsV2", request: "GET /bucket?list-type", handle: b.ListObjectsV2},
+		{name: "ListObjectVersions", request: "GET /bucket?versions", handle: b.ListVersions},
+		{name: "GetBucketAcl", request: "GET /bucket?acl", handle: b.GetACL},
+		{name: "PutBucketAcl", request: "PUT /bucket?acl", handle: b.PutACL},
+		{name: "GetBucketPolicyStatus", request: "GET /bucket?policyStatus", handle: b.GetPolicyStatus},
+		{name: "GetBucketTagging", request: "GET /bucket?tagging", handle: b.GetTags},
+		{name: "PutBucketTagging", request: "PUT /bucket?tagging", handle: b.PutTags},
+		{name: "DeleteBucketTagging", request: "DELETE /bucket?tagging", handle: b.DeleteTags},
+		{name: "GetBucketCors", request: "GET /bucket?cors", handle: b.GetCORS},
+		{name: "PutBucketCors", request: "PUT /bucket?cors", handle: b.PutCORS},
+		{name: "DeleteBucketCors", request: "DELETE /bucket?cors", handle: b.DeleteCORS},
+
+		// Objects.
+		{name: "PutObject", request: "PUT /bucket/key", handle: o.Put, kind: traffic.Write, conditions: onWrite},
+		{name: "CopyObject", request: "PUT /bucket/key x-amz-copy-source", handle: o.Copy, kind: traffic.Write, conditions: onWrite},
+		{name: "PostObject", request: "POST /bucket", handle: o.PostForm, kind: traffic.Write},
+		{name: "GetObject", request: "GET /bucket/key", handle: o.Get, kind: traffic.Read},
+		{name: "HeadObject", request: "HEAD /bucket/key", handle: o.Get, kind: traffic.Read},
+		{name: "GetObjectAttributes", request: "GET /bucket/key?attributes", handle: o.GetAttributes},
+		{name: "DeleteObject", request: "DELETE /bucket/key", handle: o.Delete, kind: traffic.Delete, conditions: onDelete},
+		{name: "DeleteObjects", request: "POST /bucket?delete", handle: o.DeleteMany, kind: traffic.Delete},
+		{name: "GetObjectAcl", request: "GET /bucket/key?acl", handle: o.GetACL},
+		{name: "PutObjectAcl", request: "PUT /bucket/key?acl", handle: o.PutACL},
+		{name: "GetObjectTagging", request: "GET /bucket/key?tagging", handle: o.GetTags},
+		{name: "PutObjectTagging", request: "PUT /bucket/key?tagging", handle: o.PutTags},
+		{name: "DeleteObjectTagging", request: "DELETE /bucket/key?tagging", handle: o.DeleteTags},
+
+		// Multipart uploads.
+		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload},
+		{name: "UploadPart", request: "PUT /bucket/key?uploadId&partNumber", handle: o.PutPart, kind: traffic.Write},
+		{name: "UploadPartCopy", request: "PUT /bucket/key?uploadId&partNumber x-amz-copy-source", handle: o.CopyPart, kind: traffic.Write},
+		{name: "CompleteMultipartUpload", request: "POST /bucket/key?uploadId", handle: o.CompleteUpload, conditions: onWrite},
+		{name: "AbortMultipartUpload", request: "DELETE /bucket/key?uploadId", handle: o.AbortUpload},
+		{name: "ListParts", request: "GET /bucket/key?uploadId", handle: o.ListParts},
+		{name: "ListMultipartUploads", request: "GET /bucket?uploads", handle: o.ListUploads},
+
+		// Settings that no bucket has.
+		{name: "GetBucketVersioning", request: "GET /bucket?versioning", handle: b.GetDefault("VersioningConfiguration")},
+		{name: "GetBucketAccelerateConfiguration", request: "GET /bucket?accelerate", handle: b.GetDefault("AccelerateConfiguration")},
+		{name: "GetBucketLogging", request: "GET /bucket?logging", handle: b.GetDefault("BucketLoggingStatus")},
+		{name: "GetBucketNotificationConfiguration", request: "GET /bucket?notification", handle: b.GetDefault("NotificationConfiguration")},
+		{name: "GetBucketRequestPayment", request: "GET /bucket?requestPayment", handle: b.GetDefault("RequestPaymentConfiguration", names.Pair{Name: "Payer", Value: "BucketOwner"})},
+		{name: "GetBucketPolicy", request: "GET /bucket?policy", handle: b.GetMissing(s3error.NoSuchBucketPolicy, "policy")},
+		{name: "DeleteBucketPolicy", request: "DELETE /bucket?policy", handle: b.DeleteMissing},
+		{name: "GetBucketLifecycleConfiguration", request: "GET /bucket?lifecycle", handle: b.GetMissing(s3error.NoSuchLifecycleConfiguration, "lifecycle configuration")},
+		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: b.DeleteMissing},
+		{name: "GetBucketEncryption", request: "GET /bucket?encryption", handle: b.GetMissing(s3error.ServerSideEncryptionConfigurationNotFoundError, "encryption configuration")},
+		{name: "DeleteBucketEncryption", request: "DELETE /bucket?encryption", handle: b.DeleteMissing},
+		{name: "GetBucketReplication", request: "GET /bucket?replication", handle: b.GetMissing(s3error.ReplicationConfigurationNotFoundError, "replication configuration")},
+		{name: "DeleteBucketReplication", request: "DELETE /bucket?replication", handle: b.DeleteMissing},
+		{name: "GetBucketWebsite", request: "GET /bucket?website", handle: b.GetMissing(s3error.NoSuchWebsiteConfiguration, "website configuration")},
+		{name: "DeleteBucketWebsite", request: "DELETE /bucket?website", handle: b.DeleteMissing},
+		{name: "GetBucketOwnershipControls", request: "GET /bucket?ownershipControls", handle: b.GetMissing(s3error.OwnershipControlsNotFoundError, "ownership controls")},
+		{name: "DeleteBucketOwnershipControls", request: "DELETE /bucket?ownershipControls", handle: b.DeleteMissing},
+		{name: "GetPublicAccessBlock", request: "GET /bucket?publicAccessBlock", handle: b.GetMissing(s3error.NoSuchPublicAccessBlockConfiguration, "public access block")},
+		{name: "DeletePublicAccessBlock", request: "DELETE /bucket?publicAccessBlock", handle: b.DeleteMissing},
+		{name: "GetObjectLockConfiguration", request: "GET /bucket?object-lock", handle: b.GetMissing(s3error.ObjectLockConfigurationNotFoundError, "object lock configuration")},
+		{name: "GetObjectRetention", request: "GET /bucket/key?retention", handle: b.GetMissing(s3error.InvalidRequest, "object lock configuration")},
+		{name: "GetObjectLegalHold", request: "GET /bucket/key?legal-hold", handle: b.GetMissing(s3error.InvalidRequest, "object lock configuration")},
+
+		// Not supported.
+		{name: "PutBucketVersioning", request: "PUT /bucket?versioning"},
+		{name: "PutBucketAccelerateConfiguration", request: "PUT /bucket?accelerate"},
+		{name: "PutBucketLogging", request: "PUT /bucket?logging"},
+		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification"},
+		{name: "PutBucketRequestPayment", request: "PUT /bucket?requestPayment"},
+		{name: "PutBucketPolicy", request: "PUT /bucket?policy"},
+		{name: "PutBucketLifecycleConfiguration", request: "PUT /bucket?lifecycle"},
+		{name: "PutBucketEncryption", request: "PUT /bucket?encryption"},
+		{name: "PutBucketReplication", request: "PUT /bucket?replication"},
+		{name: "PutBucketWebsite", request: "PUT /bucket?website"},
+		{name: "PutBucketOwnershipControls", request: "PUT /bucket?ownershipControls"},
+		{name: "PutPublicAccessBlock", request: "PUT /bucket?publicAccessBlock"},
+		{name: "PutObjectLockConfiguration", request: "PUT /bucket?object-lock"},
+		{name: "PutObjectRetention", request: "PUT /bucket/key?retention"},
+		{name: "PutObjectLegalHold", request: "PUT /bucket/key?legal-hold"},
+		{name: "ListBucketAnalyticsConfigurations", request: "GET /bucket?analytics"},
+		{name: "GetBucketAnalyticsConfiguration", request: "GET /bucket?analytics&id"},
+		{name: "PutBucketAnalyticsConfiguration", request: "PUT /bucket?analytics&id"},
+		{name: "DeleteBucketAnalyticsConfiguration", request: "DELETE /bucket?analytics&id"},
+		{name: "ListBucketIntelligentTieringConfigurations", request: "GET /bucket?intelligent-tiering"},
+		{name: "GetBucketIntelligentTieringConfiguration", request: "GET /bucket?intelligent-tiering&id"},
+		{name: "PutBucketIntelligentTieringConfiguration", request: "PUT /bucket?intelligent-tiering&id"},
+		{name: "DeleteBucketIntelligentTieringConfiguration", request: "DELETE /bucket?intelligent-tiering&id"},
+		{name: "ListBucketInventoryConfigurations", request: "GET /bucket?inventory"},
+		{name: "GetBucketInventoryConfiguration", request: "GET /bucket?inventory&id"},
+		{name: "PutBucketInventoryConfiguration", request: "PUT /bucket?inventory&id"},
+		{name: "DeleteBucketInventoryConfiguration", request: "DELETE /bucket?inventory&id"},
+		{name: "ListBucketMetricsConfigurations", request: "GET /bucket?metrics"},
+		{name: "GetBucketMetricsConfiguration", request: "GET /bucket?metrics&id"},
+		{name: "PutBucketMetricsConfiguration", request: "PUT /bucket?metrics&id"},
+		{name: "DeleteBucketMetricsConfiguration", request: "DELETE /bucket?metrics&id"},
+		{name: "CreateBucketMetadataConfiguration", request: "POST /bucket?metadataConfiguration"},
+		{name: "GetBucketMetadataConfiguration", request: "GET /bucket?metadataConfiguration"},
+		{name: "DeleteBucketMetadataConfiguration", request: "DELETE /bucket?metadataConfiguration"},
+		{name: "CreateBucketMetadataTableConfiguration", request: "POST /bucket?metadataTable"},
+		{name: "GetBucketMetadataTableConfiguration", request: "GET /bucket?metadataTable"},
+		{name: "DeleteBucketMetadataTableConfiguration", request: "DELETE /bucket?metadataTable"},
+		{name: "UpdateBucketMetadataInventoryTableConfiguration", request: "PUT /bucket?metadataInventoryTable"},
+		{name: "UpdateBucketMetadataJournalTableConfiguration", request: "PUT /bucket?metadataJournalTable"},
+		{name: "GetBucketAbac", request: "GET /bucket?abac"},
+		{name: "PutBucketAbac", request: "PUT /bucket?abac"},
+		{name: "CreateSession", request: "GET /bucket?session"},
+		{name: "UpdateBucketMetadataAnnotationTableConfiguration", request: "PUT /bucket?metadataAnnotationTable"},
+		{name: "ListObjectAnnotations", request: "GET /bucket/key?annotation"},
+		{name: "GetObjectAnnotation", request: "GET /bucket/key?annotation&annotationName"},
+		{name: "PutObjectAnnotation", request: "PUT /bucket/key?annotation"},
+		{name: "DeleteObjectAnnotation", request: "DELETE /bucket/key?annotation"},
+		{name: "GetObjectTorrent", request: "GET /bucket/key?torrent"},
+		{name: "RenameObject", request: "PUT /bucket/key?renameObject"},
+		{name: "RestoreObject", request: "POST /bucket/key?restore"},
+		{name: "SelectObjectContent", request: "POST /bucket/key?select"},
+		{name: "UpdateObjectEncryption", request: "PUT /bucket/key?encryption"},
+	}
+}

@@ -1,0 +1,48 @@
+package s3
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+
+	"weedd/volume/web/middleware"
+	"weedd/volume/web/sandbox"
+)
+
+// response is the writer that handlers get. No response leaves it without the headers that keep a
+// page from acting for other buckets.
+type response struct {
+	middleware.Writer
+	operation string // for metrics
+	status    int    // 0 until the response has begun
+}
+
+func newResponse(w http.ResponseWriter) *response {
+	return &response{Writer: middleware.Writer{ResponseWriter: w}, operation: "none"}
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *response) WriteHeader(status int) {
+	if w.status != 0 {
+		return
+	}
+	w.status = status
+	contentType := strings.Join(w.Header()["Content-Type"], ",")
+	if status != http.StatusNotModified { // a cache would add its headers to the stored response
+		contentType = cmp.Or(contentType, "text/html") // the server would guess a type
+	}
+	sandbox.PutHeaders(w.Header(), contentType)
+	w.Writer.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *response) Write(b []byte) (int, error) {
+	w.WriteHeader(http.StatusOK)
+	return w.Writer.Write(b)
+}
+
+// FlushError is for http.ResponseController.
+func (w *response) FlushError() error {
+	w.WriteHeader(http.StatusOK)
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}

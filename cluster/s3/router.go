@@ -1,0 +1,170 @@
+package s3
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/volume/web/traffic"
+)
+
+// operation is one operation of S3.
+type operation struct {
+	name string
+	// request says what selects it, as in "PUT /bucket/key?uploadId&partNumber x-amz-copy-source".
+	// The first parameter is the subresource.
+	request    string
+	handle     s3request.Handler // nil if weedd lacks it
+	kind       traffic.Kind
+	conditions []string // the conditional headers that a write obeys
+}
+
+// The three things that a request can be about.
+const (
+	onService = "/"
+	onBucket  = "/bucket"
+	onObject  = "/bucket/key"
+)
+
+func targetOf(r *s3request.Request) string {
+	switch {
+	case r.Bucket == "":
+		return onService
+	case r.Key == "":
+		return onBucket
+	}
+	return onObject
+}
+
+// route is an operation with its request taken apart.
+type route struct {
+	operation
+	parameters []string // it needs all of them
+	header     string   // it needs this one; "" for none
+}
+
+// selector is what all routes have in common that a request is compared with.
+type selector struct{ method, target, subresource string }
+
+// router finds the operation of a request.
+type router struct {
+	routes       map[selector][]route // those that need most come first
+	subresources map[string]bool      // true for those of objects
+}
+
+func newRouter(table []operation) *router {
+	rt := &router{routes: map[selector][]route{}, subresources: map[string]bool{}}
+	for _, op := range table {
+		method, rest, _ := strings.Cut(op.request, " ")
+		url, header, _ := strings.Cut(rest, " ")
+		target, query, _ := strings.Cut(url, "?")
+		s, r := selector{method: method, target: target}, route{operation: op, header: http.CanonicalHeaderKey(header)}
+		if query != "" {
+			r.parameters = strings.Split(query, "&")
+			s.subresource = r.parameters[0]
+			rt.subresources[s.subresource] = rt.subresources[s.subresource] || target == onObject
+		}
+		rt.routes[s] = append(rt.routes[s], r)
+		slices.SortStableFunc(rt.routes[s], func(a, b route) int { return len(b.request) - len(a.request) })
+	}
+	return rt
+}
+
+// find returns the route of r.
+func (rt *router) find(r *s3request.Request) (*route, error) {
+	s := selector{method: r.HTTP.Method, target: targetOf(r)}
+	for _, name := range slices.Sorted(maps.Keys(r.Query)) {
+		if ofObjects, ok := rt.subresources[name]; !ok || s.target == onObject && !ofObjects {
+			continue
+		}
+		if s.subresource != "" {
+			return nil, s3error.New(s3error.InvalidArgument, "The parameters %s and %s select different operations.", s.subresource, name)
+		}
+		s.subresource = name
+	}
+	routes := rt.routes[s]
+	for i := range routes {
+		if routes[i].matches(r) {
+			return &routes[i], nil
+		}
+	}
+	if len(routes) > 0 {
+		return nil, s3error.New(s3error.InvalidArgument, "The request lacks a parameter of %s.", routes[len(routes)-1].request)
+	}
+	return nil, s3error.New(s3error.MethodNotAllowed, "S3 has no operation %.20s %s.", s.method, strings.TrimSuffix(s.target+"?"+s.subresource, "?"))
+}
+
+func (o *route) matches(r *s3request.Request) bool {
+	lacks := func(name string) bool { return !r.Query.Has(name) }
+	return !slices.ContainsFunc(o.parameters, lacks) && (o.header == "" || r.HTTP.Header[o.header] != nil)
+}
+
+// check refuses a request that asks for more than the operation's handler does.
+func (o *route) check(r *s3request.Request) error {
+	if o.handle == nil {
+		return s3error.New(s3error.NotImplemented, "weedd does not support %s.", o.name)
+	}
+	if ids := r.Query["versionId"]; len(ids) > 1 || len(ids) == 1 && ids[0] != "null" {
+		return s3error.New(s3error.NotImplemented, `weedd keeps no versions of objects, so the only version id is "null".`)
+	}
+	if r.HTTP.Method == http.MethodGet || r.HTTP.Method == http.MethodHead {
+		return o.checkRead(r)
+	}
+	return o.checkWrite(r)
+}
+
+// checkRead lets most unknown parameters pass, as Amazon does: links to objects often have some. On
+// a bucket, one without a value is a subresource that the table lacks.
+func (o *route) checkRead(r *s3request.Request) error {
+	for name := range r.HTTP.Header {
+		if strings.HasPrefix(name, "X-Amz-Server-Side-Encryption-Customer-") {
+			return s3request.UnsupportedHeader("X-Amz-Server-Side-Encryption-Customer-Key")
+		}
+	}
+	return o.checkParameters(r, func(name string) bool {
+		return r.Key != "" || r.Query.Get(name) != "" || slices.Contains(listParameters, name)
+	})
+}
+
+// listParameters are those that clients send without a value.
+var listParameters = strings.Fields(`prefix delimiter marker start-after continuation-token key-marker version-id-marker upload-id-marker
+	encoding-type fetch-owner max-keys max-uploads max-buckets bucket-region`)
+
+// conditionHeaders limit when a write happens, or where.
+var conditionHeaders = []string{
+	"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time", "Content-Range",
+}
+
+// checkWrite refuses whatever it does not know. Otherwise an operation that S3 gains later would
+// overwrite or delete an object.
+func (o *route) checkWrite(r *s3request.Request) error {
+	for _, name := range conditionHeaders {
+		if r.HTTP.Header[name] != nil && !slices.Contains(o.conditions, name) {
+			return s3request.UnsupportedHeader(name)
+		}
+	}
+	if err := s3request.CheckHeaders(r.HTTP.Header); err != nil {
+		return err
+	}
+	return o.checkParameters(r, func(name string) bool {
+		lower := strings.ToLower(name)
+		return name == "versionId" && r.Key != "" || strings.HasPrefix(lower, "x-amz-") || slices.Contains(signedParameters, lower)
+	})
+}
+
+// signedParameters are what SDKs add to the URL of any write, in lower case.
+var signedParameters = strings.Fields(`x-id awsaccesskeyid signature expires
+	content-type content-md5 content-disposition content-encoding content-language cache-control`)
+
+// checkParameters refuses the parameters that neither select the operation nor are allowed.
+func (o *route) checkParameters(r *s3request.Request, allowed func(name string) bool) error {
+	for _, name := range slices.Sorted(maps.Keys(r.Query)) {
+		if !slices.Contains(o.parameters, name) && !allowed(name) {
+			return s3error.New(s3error.NotImplemented, "weedd does not support the parameter %.100q in %s.", name, o.name)
+		}
+	}
+	return nil
+}
