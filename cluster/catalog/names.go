@@ -30,6 +30,12 @@ type Names struct {
 // IsOpen reports whether the store may be served and swept.
 func (n Names) IsOpen() bool { return n.Opened && n.Spare == 0 }
 
+// HasCollection reports whether a collection holds the blobs of the present store. Any other reserved
+// collection is left over from a store that was given up.
+func (n Names) HasCollection(name string) bool {
+	return n.Store != "" && name == volume.ReservedCollection(n.Store)
+}
+
 // Names returns what the catalog knows of the names of S3.
 func (c *Catalog) Names() Names { return c.names }
 

@@ -85,6 +85,9 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 			return Result{Err: err}
 		}
 		created = append(created, e)
+		if c.names.Opened && c.names.HasCollection(e.Spec.Collection) { // the names were recovered first
+			c.names.Spare = c.ceiling
+		}
 	}
 	c.volumes = slices.Concat(c.volumes, created)
 	slices.SortFunc(c.volumes, func(a, b *volume.Entry) int { return cmp.Compare(a.Volume, b.Volume) })

@@ -61,6 +61,9 @@ func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.I
 	}
 	defer func() { <-t.growLock }()
 	cat, _ := t.opt.Log.Catalog()
+	if cat.Names().HasCollection(name) {
+		return nil, fmt.Errorf("%w, %s; delete buckets instead", volume.ErrReserved, name)
+	}
 	for _, e := range cat.Volumes() {
 		if e.Spec.Collection == name {
 			ids = append(ids, e.Volume)
