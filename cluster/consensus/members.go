@@ -125,10 +125,9 @@ func (g *Group) Join(ctx context.Context, m Member) error {
 // Promote gives a member its vote if it gets the whole present log within maxLag, and reports
 // whether it did. A voter that is further behind would delay commits as soon as another one fails.
 func (g *Group) Promote(ctx context.Context, m Member, maxLag time.Duration) (bool, error) {
-	g.transport.progress.forget(m.RaftID) // what it acknowledged earlier does not show that it still runs
 	short, cancel := context.WithTimeout(ctx, maxLag)
 	defer cancel()
-	if g.awaitCaughtUp(short, m.RaftID, g.raft.LastIndex()) != nil {
+	if g.awaitCaughtUp(short, m.RaftID, g.raft.LastIndex()) != nil || time.Since(g.transport.progress.of(m.RaftID).contact) > maxLag {
 		return false, ctx.Err()
 	}
 	err := g.addVoter(ctx, m)
