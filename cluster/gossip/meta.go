@@ -187,8 +187,8 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	if len(r.b) > 0 { // else it comes from an older build, or there was no room
 		n.Denied = r.text()
 	}
-	if len(r.b) > 0 { // else it has no part in S3
-		n.S3HTTP, n.NamesID, n.Founding = fullAddr(r.text(), host), r.text(), r.number()
+	if s3, id, founding := r.text(), r.text(), r.number(); !r.bad { // else it has no part in S3
+		n.S3HTTP, n.NamesID, n.Founding = fullAddr(s3, host), id, founding
 	}
 	return n, started, nil
 }

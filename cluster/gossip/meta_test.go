@@ -1,0 +1,35 @@
+package gossip
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"weedd/cluster"
+)
+
+// However little room is left, a node's part in S3 is announced whole or refused. It only follows
+// what released builds read.
+func TestAPartInS3IsAnnouncedAtTheEnd(t *testing.T) {
+	t.Parallel()
+	fitted := 0
+	for rack := 380; rack < maxMeta; rack++ {
+		plain := cluster.Node{ID: "x", Gossip: "10.0.0.1:7946", Internal: "10.0.0.1:9332", Rack: strings.Repeat("r", rack), Stranger: "10.0.0.4", Denied: "10.0.0.5"}
+		want := plain
+		want.S3HTTP, want.NamesID, want.Founding = "10.0.0.1:9000", strings.Repeat("a", 24), 1001
+		b, err := encodeMeta(want, 1)
+		if err != nil {
+			continue
+		}
+		fitted++
+		got, _, err := decodeMeta("x", want.Gossip, append(b, "and more"...))
+		want.Stranger, want.Denied, plain.Stranger, plain.Denied = got.Stranger, got.Denied, got.Stranger, got.Denied // they give way
+		released, _ := encodeMeta(plain, 1)
+		if err != nil || got != want || len(b) > maxMeta || !bytes.HasPrefix(b, released) {
+			t.Fatalf("a rack of %d bytes: %d bytes, %+v, %v", rack, len(b), got, err)
+		}
+	}
+	if fitted == 0 || fitted == maxMeta-380 {
+		t.Errorf("%d sizes have fitted, so the limit was not met", fitted)
+	}
+}
