@@ -8,6 +8,7 @@ type NamesPhase string
 // The phases.
 const (
 	NamesOff        NamesPhase = "off"        // no master has the section [s3], and there is no store
+	NamesUnknown    NamesPhase = "unknown"    // this master has not heard from a leader of the masters since it started
 	NamesWaiting    NamesPhase = "waiting"    // something keeps the store from being founded
 	NamesFounding   NamesPhase = "founding"   // the founder admits the other masters
 	NamesRecovering NamesPhase = "recovering" // the store is about to open after weedd recover

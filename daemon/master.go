@@ -11,14 +11,17 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/masterpeer"
+	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/httpfront"
 	"weedd/daemon/masterrole"
+	"weedd/daemon/namesrole"
 	"weedd/volume"
 )
 
 // masterRole is the master role of one daemon, with its ports.
 type masterRole struct {
 	*masterrole.Role
+	names    *namesrole.Role
 	listener net.Listener
 	http     *httpfront.Server
 	grpc     *grpcPort // nil without the port
@@ -40,6 +43,7 @@ func (d *Daemon) openMaster() (err error) {
 	m.Role, err = masterrole.Open(masterrole.Options{
 		Config: d.cfg, Dir: d.dir, FS: d.opts.FS, Clock: d.clock, Mesh: d.mesh, Port: d.port, Dialer: d.dialer(), Log: d.log,
 		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
+		CheckRemoval: func(ctx context.Context, master string) error { return m.names.CheckRemoval(ctx, master) },
 	})
 	if err != nil {
 		return err
@@ -52,13 +56,14 @@ func (d *Daemon) openMaster() (err error) {
 // startMaster starts the role and registers its routes.
 func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m := d.master
+	d.startNames()
 	nodes := d.newBulkNodes()
 	d.closers.push(nodes.Close)
 	s := masterrole.Services{
 		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc,
 		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 		Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, Ping: d.nodes.Ping, DialFiles: d.dialHTTP,
-		Bulk: nodes.Node, Stopping: d.stopping,
+		Bulk: nodes.Node, S3: s3admin.Routes(m.names.Store()), Stopping: d.stopping,
 	}
 	if m.grpc != nil {
 		s.GRPC = m.grpc
@@ -77,6 +82,7 @@ func (m *masterRole) serve(ctx context.Context) error {
 		return errors.Join(m.http.Close(), m.grpc.close()) // after a planned stop nothing is left to abort
 	})
 	g.Go(func() error { return m.Run(ctx) })
+	m.names.Run(ctx)
 	return g.Wait()
 }
 

@@ -61,8 +61,17 @@ func (d *Daemon) isAlone() bool {
 // that sends a request at that very moment loses it.
 const leaveTime = 300 * time.Millisecond
 
-// handOver gives this node's volumes and its leadership to other nodes.
+// handOver gives this node's volumes and its leaderships to other nodes.
 func (d *Daemon) handOver(ctx context.Context) {
+	var names sync.WaitGroup // by itself, so that trouble there delays nothing else (rule N11)
+	defer names.Wait()
+	if d.master != nil {
+		names.Go(func() {
+			if err := d.master.names.HandOver(ctx); err != nil {
+				d.log.Warn("leadership of the names could not be handed over", "err", err)
+			}
+		})
+	}
 	if d.volume != nil {
 		if err := d.volume.server.HandOver(ctx); err != nil {
 			d.log.Warn("not all volumes could be handed over", "err", err)

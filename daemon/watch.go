@@ -116,6 +116,7 @@ func (d *Daemon) reload(load func() config.Config) {
 	d.certs.Check(time.Now())
 	if d.master != nil {
 		d.master.Reload(cfg)
+		d.master.names.Reload(cfg)
 	}
 	if d.volume != nil {
 		d.volume.setLimits(d, cfg)

@@ -14,11 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
+	"weedd/daemon"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/operator"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
 	"weedd/daemon/masterrole"
+	"weedd/daemon/namesrole"
 	"weedd/volume"
 )
 
@@ -26,6 +28,7 @@ func newRecoverCommand() *cobra.Command {
 	var path string
 	var without []string
 	var yes, asJSON bool
+	var o daemon.RecoverOptions
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover the cluster from one master after losing the majority",
@@ -51,15 +54,34 @@ You can run the command again to add another server.
   4. Start the other hosts, or new ones, as masters. They join automatically.
   5. Run "weedd status" to see what the volumes are still waiting for.
 
+With S3, the names (buckets, objects and access keys) are recovered too, from this master's
+copy. It may lack the newest changes: acknowledged objects can vanish, and deleted objects
+and revoked keys can return. No stored bytes are swept until you agree; "weedd s3 check"
+shows what differs.
+
+If the masters still have a leader but the names have none, add --names. It leaves the
+cluster's other state alone, and the other masters keep running: they join by themselves.
+
+A master without intact names is refused. If no master has them, add --empty-names. S3
+then begins again without buckets and keys, ready for "weedd restore". The volumes of the
+old objects stay untouched until you delete their collection.
+
 If no master has its data directory any more, the volumes' disks are enough. Start all
 hosts with their disks as they are, and run "weedd takeover" instead of this command.
 
-Exit codes: 0 on success, 1 on failure (nothing was changed), 2 if the command line or
+Exit codes: 0 on success, 1 on failure (the error says if anything was changed), 2 if the command line or
 the configuration is invalid, or --yes is missing.`,
 		Example: `  systemctl stop weedd && weedd recover --yes && systemctl start weedd
   weedd recover --yes --without 192.168.100.172:8080,192.168.100.2:8080
-  weedd recover --config /etc/weedd/weedd.toml --yes --json`,
+  weedd recover --config /etc/weedd/weedd.toml --yes --json
+  weedd recover --names --yes`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.NamesOnly && len(without) > 0 {
+				return command.WithExitCode(command.ExitUsage, errors.New("--without is about volumes, which --names leaves alone"))
+			}
+			if !yes && o.NamesOnly {
+				return command.WithExitCode(command.ExitUsage, errors.New("this discards the other masters' names of S3; add --yes if a majority has lost them (see weedd recover --help)"))
+			}
 			if !yes {
 				return command.WithExitCode(command.ExitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)"))
 			}
@@ -68,16 +90,15 @@ the configuration is invalid, or --yes is missing.`,
 			if err != nil {
 				return err
 			}
-			var nodes []volume.NodeID
 			seen := masterrole.SeenNodes(env.FS, cfg.Data)
 			for _, name := range without {
 				ids, err := lostNodes(cmd.Context(), name, seen)
 				if err != nil {
 					return command.WithExitCode(command.ExitUsage, fmt.Errorf("--without %s: %w", name, err))
 				}
-				nodes = append(nodes, ids...)
+				o.Without = append(o.Without, ids...)
 			}
-			done, err := masterrole.Recover(env.FS, cfg, nodes)
+			done, err := daemon.Recover(env.FS, cfg, o)
 			if err != nil {
 				return err
 			}
@@ -89,6 +110,8 @@ the configuration is invalid, or --yes is missing.`,
 	}
 	addConfigFlag(cmd, &path)
 	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses or node ids of volume servers that are permanently lost")
+	cmd.Flags().BoolVar(&o.NamesOnly, "names", false, "recover only the names of S3")
+	cmd.Flags().BoolVar(&o.EmptyNames, "empty-names", false, "begin with no buckets, objects and access keys, because no master has them")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
@@ -131,7 +154,34 @@ func lostNodes(ctx context.Context, name string, seen []cluster.Node) (ids []vol
 	return lostNodes(ctx, address, seen)
 }
 
-func printRecovered(out io.Writer, r masterrole.Recovered) error {
+func printRecovered(out io.Writer, r daemon.Recovered) error {
+	var b strings.Builder
+	if r.Recovered != nil {
+		b.WriteString(describeRecoveredCatalog(*r.Recovered))
+	}
+	if r.Names != nil {
+		b.WriteString(describeRecoveredNames(*r.Names))
+	}
+	b.WriteString("now start the daemon; weedd status shows the progress\n")
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func describeRecoveredNames(r namesrole.Recovered) string {
+	if !r.Emptied {
+		return fmt.Sprintf("the names of S3 (store %s) continue from this master's copy, which may lack the newest changes:\n"+
+			"  acknowledged objects can vanish, and deleted objects and revoked keys can return\n"+
+			"  no bytes stored until now are swept before you agree; see weedd s3 check --help\n", r.Store)
+	}
+	text := "S3 begins again without buckets, objects and access keys, unless another master still has them\n" +
+		"  the volumes of the old objects stay until you delete their collection\n"
+	for _, dir := range r.Aside {
+		text += "  set aside: " + dir + "\n"
+	}
+	return text
+}
+
+func describeRecoveredCatalog(r masterrole.Recovered) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "this is now the only master of cluster %s, which had %s:\n", r.Cluster, volume.Count(len(r.Was), "master"))
 	for _, m := range r.Was {
@@ -144,7 +194,5 @@ func printRecovered(out io.Writer, r masterrole.Recovered) error {
 		}
 		fmt.Fprintf(&b, " %s", n)
 	}
-	b.WriteString("\nnow start the daemon; weedd status shows the progress\n")
-	_, err := io.WriteString(out, b.String())
-	return err
+	return b.String() + "\n"
 }

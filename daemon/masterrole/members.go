@@ -133,6 +133,9 @@ func (m *Role) removeMaster(ctx context.Context, name string) error {
 		if v.Alive || mem.RaftID == m.group.RaftID() {
 			return fmt.Errorf("%w: master %s is running and would rejoin immediately: stop it first", volume.ErrBadRequest, name)
 		}
+		if err := m.opts.CheckRemoval(ctx, name); err != nil {
+			return err
+		}
 		ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 		defer cancel()
 		return m.group.Remove(ctx, mem.RaftID)

@@ -1,17 +1,17 @@
 package masterrole
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
 
-	"weedd/cluster"
+	"weedd/cluster/catalog"
 	"weedd/cluster/consensus"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/volume"
-	"weedd/volume/vfs"
 )
 
 // Recovered describes the result of Recover.
@@ -24,37 +24,35 @@ type Recovered struct {
 
 // Recover makes a stopped master the only master of its cluster (rule R3), for when a
 // majority is permanently lost. The nodes in without count as lost, too: volumes do not
-// wait for their copies.
-func Recover(fs vfs.FS, cfg config.Config, without []volume.NodeID) (Recovered, error) {
-	if !cfg.Has(cluster.RoleMaster) {
-		return Recovered{}, fmt.Errorf("this node is not configured as a master: run recover on the host of a surviving master")
-	}
-	dir, err := datadir.Open(fs, cfg.Data)
-	if err != nil {
-		return Recovered{}, err
-	}
-	defer dir.Close()
-	m := &recoveryMachine{without: without}
+// wait for their copies. If check refuses the catalog, nothing is changed. The caller holds the
+// lock of the data directory.
+func Recover(cfg config.Config, without []volume.NodeID, check func(*catalog.Catalog) error) (*Recovered, error) {
+	m := &recoveryMachine{without: without, check: check}
 	m.catalogMachine = newCatalogMachine(func(error) {}, nil)
 	were, err := consensus.Recover(filepath.Join(cfg.Data, datadir.RaftDir), cfg.InternalAddr(), m)
 	if err != nil {
-		return Recovered{}, err
+		return nil, cmp.Or(m.refusal, err)
 	}
 	cat, _ := m.Catalog()
-	return Recovered{Cluster: cat.ClusterID(), Was: were, Volumes: len(cat.Volumes()), Waived: cat.Waived()}, nil
+	return &Recovered{Cluster: cat.ClusterID(), Was: were, Volumes: len(cat.Volumes()), Waived: cat.Waived()}, nil
 }
 
 // recoveryMachine is a catalog whose snapshot becomes the recovered state.
 type recoveryMachine struct {
 	*catalogMachine
 	without []volume.NodeID
+	check   func(*catalog.Catalog) error
+	refusal error // of check
 }
 
 // Snapshot implements consensus.Machine.
 func (r *recoveryMachine) Snapshot() func(io.Writer) error {
 	now, _ := r.Catalog()
 	next, err := now.Recovered(r.without)
-	if err = errors.Join(err, r.stop(nil)); err != nil {
+	if err = errors.Join(err, r.stop(nil)); err == nil {
+		r.refusal = r.check(now)
+	}
+	if err = cmp.Or(err, r.refusal); err != nil {
 		return func(io.Writer) error { return fmt.Errorf("recover the catalog: %w", err) }
 	}
 	r.set(next)

@@ -5,6 +5,7 @@
 //	role.go          open, start, run, hand over
 //	catalog.go       the catalog as raft's state machine; recover.go rewrites it offline
 //	members.go       raft's members matched with gossip's nodes, and the calls to them
+//	seat.go          the catalog and its members, as the names of S3 need them
 //	service.go       the calls of other nodes to this master
 //	events.go        what goes into the event log
 //	rings.go         SeaweedFS's filers and their lock rings
@@ -44,6 +45,7 @@ import (
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
+	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
@@ -69,6 +71,8 @@ type Options struct {
 	Fail         func(error)           // stops the node
 	SetClusterID func(id string) error // records the node's cluster
 	LeaveCluster func() error          // forgets a cluster whose masters are lost
+	// CheckRemoval says why a master that is down must not be removed; nil if it may.
+	CheckRemoval func(ctx context.Context, master string) error
 }
 
 // Services are the parts of a node that are made after its master role was opened.
@@ -90,6 +94,7 @@ type Services struct {
 	Ping      func(ctx context.Context, kind, target string) (int64, error)
 	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
 	Bulk      func(cluster.NodeID) bulkhttp.Node
+	S3        []s3admin.Route
 	Stopping  <-chan struct{} // closed when a planned stop begins
 }
 
@@ -229,7 +234,7 @@ func (m *Role) Start(s Services) http.Handler {
 		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, WrongKeyHosts: m.mesh.WrongKeyHosts, Events: m.events.Events, Known: m.viewWithoutLeader, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
 		DefaultReplication: cfg.Master.DefaultReplication, GarbageThreshold: float64(cfg.Master.GarbageThreshold), VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		Access: s.Access, Origins: cfg.Access.Origins, TLS: cfg.TLS.Cert != "", NoFiles: !cfg.Master.Files,
-		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles, Bulk: s.Bulk, Stopping: s.Stopping,
+		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles, Bulk: s.Bulk, S3: s.S3, Stopping: s.Stopping,
 	})
 	masterpeer.Register(s.RPC, service{m.leader, m})
 	if s.GRPC != nil {

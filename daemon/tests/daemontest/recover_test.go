@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon"
 	"weedd/daemon/config"
-	"weedd/daemon/masterrole"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -40,7 +40,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 		}
 		c.AwaitWhole()
 		left, other, gone := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-		if _, err := masterrole.Recover(vfs.OS{}, left.Config, nil); err == nil || !strings.Contains(err.Error(), "in use by another weedd") {
+		if _, err := daemon.Recover(vfs.OS{}, left.Config, daemon.RecoverOptions{}); err == nil || !strings.Contains(err.Error(), "in use by another weedd") {
 			t.Errorf("recovered while it runs: %v", err)
 		}
 		forget := func(n *daemontest.Node) {
@@ -54,7 +54,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 			}
 			c.Expect(warnings.RaftStateLost...)
 			forget(other)
-			done, err := masterrole.Recover(vfs.OS{}, left.Config, without)
+			done, err := daemon.Recover(vfs.OS{}, left.Config, daemon.RecoverOptions{Without: without})
 			if err != nil || done.Volumes == 0 || done.Cluster == "" || len(done.Was) == 0 {
 				t.Fatalf("%+v, %v", done, err)
 			}
@@ -136,7 +136,7 @@ func TestTheOnlyMasterHasDamagedRaftFiles(t *testing.T) {
 			return err
 		})
 		n.Kill()
-		if done, err := masterrole.Recover(vfs.OS{}, n.Config, nil); err != nil || done.Volumes == 0 {
+		if done, err := daemon.Recover(vfs.OS{}, n.Config, daemon.RecoverOptions{}); err != nil || done.Volumes == 0 {
 			t.Fatalf("%+v, %v", done, err)
 		}
 		n.Start()

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon"
 	"weedd/daemon/cli"
 	"weedd/daemon/config"
-	"weedd/daemon/masterrole"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -560,7 +560,7 @@ func TestRecoverAndTakeoverAfterARestore(t *testing.T) {
 		d.Expect(warnings.StateLost...)
 
 		n.Kill()
-		if _, err := masterrole.Recover(vfs.OS{}, n.Config, nil); err != nil {
+		if _, err := daemon.Recover(vfs.OS{}, n.Config, daemon.RecoverOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		n.Start()

@@ -1,0 +1,50 @@
+package masterrole
+
+import (
+	"cmp"
+	"context"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+)
+
+// Seat is this master's place in the catalog's group, for the names of S3. They follow the
+// catalog's decisions and its members.
+type Seat struct{ m *Role }
+
+// SeatOf returns the seat of a role that has been started.
+func SeatOf(m *Role) Seat { return Seat{m} }
+
+// Catalog returns the newest catalog here, and a channel that is closed when there is a newer one.
+func (s Seat) Catalog() (*catalog.Catalog, <-chan struct{}) { return s.m.data.Catalog() }
+
+// CatchUp returns nil once this master knows what the leader has decided.
+func (s Seat) CatchUp(ctx context.Context) error {
+	_, err := decisions{s.m}.Learn(ctx)
+	return err
+}
+
+// Propose has a command applied. Only the leader can do it.
+func (s Seat) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+	return s.m.log.Propose(ctx, cmd)
+}
+
+// Leader returns the id and the internal address of the leader, if it was heard just now.
+func (s Seat) Leader() (cluster.Node, bool) {
+	hint := s.m.LeaderHint()
+	return cluster.Node{ID: hint.ID, Internal: hint.Internal}, decisions{s.m}.Leads() != ""
+}
+
+// Masters lists the members of the group, with all that is known of each. Each has at least its
+// two addresses, of which the public one may be the internal one again.
+func (s Seat) Masters() (masters []cluster.Node) {
+	for _, mem := range s.m.group.Members() {
+		n, ok := s.m.memberNode(mem.RaftID, mem.Addr)
+		if !ok {
+			n = s.m.seen.master(mem.RaftID)
+		}
+		n.Internal, n.MasterHTTP = cmp.Or(n.Internal, mem.Addr), cmp.Or(n.MasterHTTP, mem.Addr)
+		masters = append(masters, n)
+	}
+	return masters
+}

@@ -1,0 +1,24 @@
+package daemon
+
+import (
+	"weedd/daemon/masterrole"
+	"weedd/daemon/namesrole"
+)
+
+// startNames makes this master's part in the names of S3. Every master has one, with or without the
+// section [s3].
+func (d *Daemon) startNames() {
+	m := d.master
+	m.names = namesrole.New(namesrole.Options{
+		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
+		Port: d.port, Dialer: d.dialer(), Conns: conns{d.pool}, RPC: d.rpc, Clock: d.clock, Log: d.log,
+	})
+}
+
+// Names returns this master's part in the names of S3; nil without the master role.
+func (d *Daemon) Names() *namesrole.Role {
+	if d.master == nil {
+		return nil
+	}
+	return d.master.names
+}

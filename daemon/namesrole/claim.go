@@ -1,0 +1,149 @@
+package namesrole
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/volume"
+)
+
+// claimer has the catalog accept what weedd recover has left in the directory of the names. It runs
+// at the start, before any member is opened.
+type claimer struct {
+	self    cluster.NodeID
+	dirs    dirs
+	catalog Catalog
+	peers   *peers
+	log     *slog.Logger
+}
+
+// run returns when nothing is left to claim, or ctx ends.
+func (c claimer) run(ctx context.Context) {
+	for logged := false; ctx.Err() == nil; {
+		err := c.claimAll(ctx)
+		if err == nil {
+			return
+		}
+		if transient := errors.Is(err, volume.ErrNotLeader) || ctx.Err() != nil; !transient && !logged {
+			c.log.Warn("the recovery of the names of S3 could not be completed yet", "err", err)
+			logged = true
+		}
+		await(ctx, checkInterval, nil, nil)
+	}
+}
+
+func (c claimer) claimAll(ctx context.Context) error {
+	found, err := c.dirs.list()
+	if err != nil {
+		return nil // the runner meets the same error, and reports it
+	}
+	for _, d := range found {
+		switch {
+		case d.store == emptyStore:
+			err = c.abandonStore(ctx, d)
+		case d.suffix == recoveredSuffix:
+			err = c.claimRecovered(ctx, d)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// current returns what the leader has decided about the names.
+func (c claimer) current(ctx context.Context) (catalog.Names, error) {
+	err := c.catalog.CatchUp(ctx)
+	cat, _ := c.catalog.Catalog()
+	return cat.Names(), err
+}
+
+// claimRecovered makes a recovered directory the present founding. It sets the directory aside if the
+// names work without it, or if another master was recovered first: those names are newer.
+func (c claimer) claimRecovered(ctx context.Context, d dir) error {
+	have, err := c.current(ctx)
+	if err != nil {
+		return err
+	}
+	if have.Store != d.store || have.Founding != d.founding || have.Founder != c.self {
+		if why := c.whyNotRecover(ctx, have, d); why != "" {
+			c.log.Error("the recovered names of S3 are not used; this master joins the others instead", "reason", why)
+			_, err := c.dirs.setAside(d)
+			return err
+		}
+		if err := c.peers.change(ctx, catalog.NamesChange{Step: catalog.RecoverNames, Store: d.store, Founding: d.founding, Founder: c.self}); err != nil {
+			return err
+		}
+		if _, err := c.current(ctx); err != nil {
+			return err
+		}
+	}
+	c.log.Info("the names of S3 continue from this master's", "store", d.store, "founding", d.founding)
+	return c.dirs.rename(d, dir{store: d.store, founding: d.founding}.String())
+}
+
+func (c claimer) whyNotRecover(ctx context.Context, have catalog.Names, d dir) string {
+	switch {
+	case have.Opened && have.Store != d.store:
+		return "the cluster has another store, " + have.Store
+	case have.Founding >= d.founding:
+		return "the names were founded or recovered again meanwhile"
+	case !have.Opened:
+		return ""
+	}
+	if lead, ok := leaderOf(have, c.peers.reports(ctx, c.catalog.Masters(), 0)); ok {
+		return "the names have a leader, " + lead.node.MasterHTTP
+	}
+	return ""
+}
+
+// abandonStore gives up the store, unless a master still has its names. The request is removed
+// first: one that outlived its success would later give up the next store.
+func (c claimer) abandonStore(ctx context.Context, request dir) error {
+	have, err := c.current(ctx)
+	if err != nil {
+		return err
+	}
+	reports := c.othersReports(ctx, have)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err := c.dirs.remove(request); err != nil {
+		return err
+	}
+	if best := mostAdvanced(have, reports); best.answered && have.Opened {
+		c.log.Error("the names of S3 are not emptied, because a master has them; if they have no leader, run weedd recover --names there", "peer", best.node.MasterHTTP)
+		return nil
+	}
+	if have.Store == "" && strandedNames(have, reports) == "" {
+		return nil // there is nothing to give up
+	}
+	change := catalog.NamesChange{Step: catalog.AbandonNames, Store: have.Store, Founding: max(have.Founding+1, request.founding)}
+	if err := c.peers.change(ctx, change); err != nil {
+		c.log.Error("the names of S3 may not have been emptied; if weedd status still says that they are lost, run weedd recover again", "err", err)
+		return nil
+	}
+	c.log.Info("the names of S3 were given up; a new store will be founded", "store", have.Store)
+	_, err = c.current(ctx)
+	return err
+}
+
+// startPatience is how many times a master that is starting too is asked whether it has names.
+const startPatience = 10
+
+// othersReports asks the other masters, and gives those that are starting time to open their names.
+func (c claimer) othersReports(ctx context.Context, have catalog.Names) []report {
+	starting := func(r report) bool { return have.Opened && r.node.Alive && !r.runs(have) }
+	for asked := 1; ; asked++ {
+		others := slices.DeleteFunc(c.catalog.Masters(), func(n cluster.Node) bool { return n.ID == c.self })
+		reports := c.peers.reports(ctx, others, 0)
+		if asked == startPatience || ctx.Err() != nil || !slices.ContainsFunc(reports, starting) {
+			return reports
+		}
+		await(ctx, checkInterval, nil, nil)
+	}
+}

@@ -1,0 +1,105 @@
+package namesrole
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/names"
+)
+
+// term is one term of this master as the leader of the names. It keeps the members, opens the
+// store, and only then runs the leader's other work.
+type term struct {
+	founding uint64
+	store    names.Store // works before the store is open
+	roster   roster
+	catalog  Catalog
+	peers    *peers
+	work     func(ctx context.Context, store string) // may be nil
+	log      *slog.Logger
+
+	whole       atomic.Bool // every master votes
+	becameWhole cluster.Signal
+}
+
+// run returns when ctx ends.
+func (t *term) run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { t.keepMembers(ctx) })
+	for ctx.Err() == nil {
+		whole := t.becameWhole.Wait()
+		cat, changed := t.catalog.Catalog()
+		have := cat.Names()
+		switch {
+		case have.Founding != t.founding:
+			return
+		case have.IsOpen():
+			t.workWhileOpen(ctx, have)
+			continue
+		case have.Opened || t.whole.Load():
+			if err := t.open(ctx, have); err != nil {
+				t.log.Debug("the names could not be opened yet", "err", err)
+			}
+		}
+		await(ctx, checkInterval, changed, whole)
+	}
+}
+
+func (t *term) keepMembers(ctx context.Context) {
+	for ctx.Err() == nil {
+		_, moved := t.roster.gossip.Watch()
+		whole := t.roster.update(ctx)
+		if was := t.whole.Swap(whole); whole && !was {
+			t.becameWhole.Raise()
+		}
+		await(ctx, checkInterval, moved, nil)
+	}
+}
+
+// open has the catalog open the store, after one command. After a recovery that command records
+// which keys the sweep must spare (rule N10). Otherwise it does nothing but record the store's id,
+// so that an empty store differs from one that is lost.
+func (t *term) open(ctx context.Context, have catalog.Names) error {
+	admin := names.Caller{Admin: true}
+	first := names.Command{Caller: admin, Collected: new(names.Collected)}
+	if have.Spare != 0 {
+		first = names.Command{Caller: admin, Recovered: &names.Recovered{Ceiling: have.Spare}}
+	}
+	if _, err := t.store.Do(ctx, first); err != nil {
+		return fmt.Errorf("apply the first command: %w", err)
+	}
+	answer, err := t.store.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	if err != nil {
+		return fmt.Errorf("read the floor: %w", err)
+	}
+	change := catalog.NamesChange{Step: catalog.OpenNames, Store: have.Store, Founding: have.Founding, Spared: have.Spare, Floor: answer.Summary.Floor}
+	if err := t.peers.change(ctx, change); err != nil {
+		return err
+	}
+	t.log.Info("the names of S3 are open", "store", have.Store, "founding", have.Founding)
+	return nil
+}
+
+// workWhileOpen runs the leader's work until the catalog says something else of the names.
+func (t *term) workWhileOpen(ctx context.Context, have catalog.Names) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	if t.work != nil {
+		wg.Go(func() { t.work(ctx, have.Store) })
+	}
+	for ctx.Err() == nil {
+		cat, changed := t.catalog.Catalog()
+		if cat.Names() != have {
+			return
+		}
+		await(ctx, 0, changed, nil)
+	}
+}

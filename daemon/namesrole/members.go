@@ -1,0 +1,117 @@
+package namesrole
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/consensus"
+)
+
+// maxLag is how far a member may be behind when it gets its vote.
+const maxLag = time.Second
+
+// membershipTimeout bounds one change of the members.
+const membershipTimeout = 5 * time.Second
+
+// plan is what makes the members of the names equal to those of the catalog. Its parts are carried
+// out in this order.
+type plan struct {
+	remove  []consensus.Member // their master has left the catalog, or has lost its names
+	join    []consensus.Member // new ones, and those with a new address
+	promote []consensus.Member
+	whole   bool // nothing is left to do, and every master votes
+}
+
+// planMembers compares the members of a founding with the catalog's masters. nodes are all that
+// gossip shows.
+func planMembers(founding uint64, members []consensus.Member, masters, nodes []cluster.Node) (p plan) {
+	for _, m := range members {
+		// A master that runs is about to be in the catalog's group again, if it is not now.
+		runs := slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && namesID(n, founding) == m.RaftID })
+		if !runs && !slices.ContainsFunc(masters, func(n cluster.Node) bool { return isMember(n, founding, m) }) {
+			p.remove = append(p.remove, m)
+		}
+	}
+	p.whole = len(p.remove) == 0
+	for _, n := range masters {
+		want := consensus.Member{RaftID: namesID(n, founding), Addr: n.Internal}
+		i := slices.IndexFunc(members, func(m consensus.Member) bool { return isMember(n, founding, m) })
+		p.whole = p.whole && i >= 0 && members[i].Voter && members[i].Addr == want.Addr
+		switch {
+		case !n.Alive || want.RaftID == "":
+		case i < 0 || members[i].Addr != want.Addr:
+			p.join = append(p.join, want)
+		case !members[i].Voter:
+			p.promote = append(p.promote, want)
+		}
+	}
+	return p
+}
+
+// namesID returns the raft id that a node announces for a founding; "" for none.
+func namesID(n cluster.Node, founding uint64) string {
+	if n.Founding != founding {
+		return ""
+	}
+	return n.NamesID
+}
+
+// isMember reports whether n is the master of m. One that announces no raft id, because it is
+// starting or has long been away, is recognised by its address.
+func isMember(n cluster.Node, founding uint64, m consensus.Member) bool {
+	if id := namesID(n, founding); id != "" {
+		return id == m.RaftID
+	}
+	return n.Internal == m.Addr
+}
+
+// roster changes the members of the names while this master leads them.
+type roster struct {
+	founding uint64
+	group    *consensus.Group
+	catalog  Catalog
+	gossip   Gossip
+	log      *slog.Logger
+}
+
+// update takes the next steps towards the catalog's members. It reports whether they are reached.
+func (r roster) update(ctx context.Context) (whole bool) {
+	masters := r.catalog.Masters()
+	if _, led := r.catalog.Leader(); !led || len(masters) == 0 {
+		return false // the list of masters may be out of date
+	}
+	nodes, _ := r.gossip.Watch()
+	p := planMembers(r.founding, r.group.Members(), masters, nodes)
+	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
+	defer cancel()
+	for _, m := range p.remove {
+		if m.RaftID != r.group.RaftID() && !r.succeeded("a master has left the names", m, r.group.Remove(ctx, m.RaftID)) {
+			return false
+		}
+	}
+	for _, m := range p.join {
+		if r.succeeded("a master has joined the names, or has a new address", m, r.group.Join(ctx, m)) {
+			p.promote = append(p.promote, m)
+		}
+	}
+	for _, m := range p.promote {
+		if promoted, err := r.group.Promote(ctx, m, maxLag); promoted || err != nil {
+			r.succeeded("a master has its vote among the names", m, err)
+		}
+	}
+	return planMembers(r.founding, r.group.Members(), masters, nodes).whole
+}
+
+// succeeded logs the outcome of a change. One that failed is tried again soon, and the state of the
+// names shows a member that stays out.
+func (r roster) succeeded(what string, m consensus.Member, err error) bool {
+	if err != nil {
+		r.log.Debug("the members of the names could not be changed yet", "peer", m.Addr, "err", err)
+		return false
+	}
+	r.log.Info(what, "peer", m.Addr)
+	return true
+}

@@ -1,0 +1,45 @@
+package namesrole
+
+import (
+	"fmt"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/cluster/consensus"
+)
+
+func TestTheMembersOfTheNamesFollowThoseOfTheCatalog(t *testing.T) {
+	t.Parallel()
+	const founding = 5
+	up := func(id, addr string) cluster.Node {
+		return cluster.Node{Alive: true, Internal: addr, NamesID: id, Founding: founding}
+	}
+	self, other := consensus.Member{RaftID: "a", Addr: "A", Voter: true}, consensus.Member{RaftID: "b", Addr: "B", Voter: true}
+	learner := consensus.Member{RaftID: "b", Addr: "B"}
+	type members = []consensus.Member
+	type nodes = []cluster.Node
+	for name, tt := range map[string]struct {
+		members  members
+		masters  nodes
+		outsider nodes
+		want     string // remove, join, promote, whole
+	}{
+		"all vote":                          {members{other}, nodes{up("b", "B")}, nil, "[] [] [] true"},
+		"a new master joins":                {nil, nodes{up("b", "B")}, nil, "[] [{b B false}] [] false"},
+		"one that has joined is promoted":   {members{learner}, nodes{up("b", "B")}, nil, "[] [] [{b B false}] false"},
+		"one that is down is not promoted":  {members{learner}, nodes{{Internal: "B"}}, nil, "[] [] [] false"},
+		"one that gossip forgot stays":      {members{other}, nodes{{Internal: "B"}}, nil, "[] [] [] true"},
+		"one that is starting stays":        {members{other}, nodes{{Alive: true, Internal: "B"}}, nil, "[] [] [] true"},
+		"an id of another founding is none": {nil, nodes{{Alive: true, Internal: "B", NamesID: "b", Founding: 4}}, nil, "[] [] [] false"},
+		"a new id replaces the old one":     {members{other}, nodes{up("c", "B")}, nil, "[{b B true}] [{c B false}] [] false"},
+		"a new address is recorded":         {members{other}, nodes{up("b", "C")}, nil, "[] [{b C false}] [] false"},
+		"a removed master goes":             {members{other}, nil, nil, "[{b B true}] [] [] false"},
+		"one that lost its catalog stays":   {members{other}, nil, nodes{up("b", "B")}, "[] [] [] true"},
+	} {
+		masters := append(tt.masters, up("a", "A"))
+		p := planMembers(founding, append(tt.members, self), masters, append(tt.outsider, masters...))
+		if got := fmt.Sprint(p.remove, p.join, p.promote, p.whole); got != tt.want {
+			t.Errorf("%s: %s, want %s", name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package namesrole
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/masterpeer"
+	"weedd/volume/peercall"
+)
+
+// service is the name of the gRPC service by which the masters agree on the life of the names.
+const service = "weedd.NamesRole"
+
+const (
+	reportTimeout = 2 * time.Second // more than maxLag, for which a report may wait
+	changeTimeout = 5 * time.Second
+)
+
+// reportRequest asks a master for its report.
+type reportRequest struct {
+	// Await is a log index. The master first waits for it, at most for maxLag.
+	Await uint64 `json:"await,omitempty"`
+}
+
+// report is what a master says about its part in the names.
+type report struct {
+	HasDirs bool   `json:"has_dirs,omitempty"` // it runs no founding, but has directories of some
+	Error   string `json:"error,omitempty"`
+
+	// The rest is about its running member, if it has one.
+	Founding uint64  `json:"founding,omitempty"`
+	RaftID   string  `json:"raft_id,omitempty"`
+	Leads    bool    `json:"leads,omitempty"`
+	Follows  bool    `json:"follows,omitempty"` // it has heard the leader within maxLag, or leads
+	HasNames bool    `json:"has_names,omitempty"`
+	Voters   []voter `json:"voters,omitempty"` // as it knows them
+	Applied  uint64  `json:"applied,omitempty"`
+	Size     int64   `json:"size,omitempty"`
+
+	node     cluster.Node
+	answered bool
+}
+
+type voter struct {
+	RaftID string `json:"raft_id"`
+	Addr   string `json:"addr"`
+}
+
+// runs reports whether the master has a running member of the present founding.
+func (r report) runs(have catalog.Names) bool { return r.RaftID != "" && r.Founding == have.Founding }
+
+func (r report) leads(have catalog.Names) bool { return r.runs(have) && r.Leads }
+
+func (r report) hasNames(have catalog.Names) bool { return r.runs(have) && r.HasNames }
+
+// register offers the service.
+func register(to grpc.ServiceRegistrar, cat Catalog, own func(context.Context, reportRequest) report) {
+	to.RegisterService(&grpc.ServiceDesc{ServiceName: service, HandlerType: (*any)(nil), Methods: []grpc.MethodDesc{
+		peercall.Unary(service, "Report", func(_ struct{}, ctx context.Context, req *reportRequest) (*report, error) {
+			return new(own(ctx, *req)), nil
+		}),
+		peercall.Unary(service, "Change", func(_ struct{}, ctx context.Context, change *catalog.NamesChange) (*struct{}, error) {
+			res, err := cat.Propose(ctx, catalog.Command{Names: change})
+			if err != nil {
+				return nil, err
+			}
+			return new(struct{}), res.Err
+		}),
+	}}, struct{}{})
+}
+
+// peers calls the service of the masters. It calls this master like any other, so a disk that
+// hangs here costs only a timeout.
+type peers struct {
+	conns   masterpeer.Conns
+	catalog Catalog
+}
+
+// change has the catalog's leader apply a change.
+func (p *peers) change(ctx context.Context, change catalog.NamesChange) error {
+	lead, ok := p.catalog.Leader()
+	if !ok {
+		return &cluster.NotLeaderError{}
+	}
+	_, err := call[struct{}](ctx, p.conns, lead, "Change", &change, changeTimeout)
+	return err
+}
+
+// reports asks the masters that are alive, all at once. It returns one report for each master.
+func (p *peers) reports(ctx context.Context, masters []cluster.Node, await uint64) []report {
+	reports := make([]report, len(masters))
+	var calls sync.WaitGroup
+	for i, n := range masters {
+		if reports[i].node = n; !n.Alive {
+			continue
+		}
+		calls.Go(func() {
+			r, err := call[report](ctx, p.conns, n, "Report", &reportRequest{Await: await}, reportTimeout)
+			if err != nil {
+				reports[i].Error = "it does not answer: " + err.Error()
+				return
+			}
+			r.node, r.answered = n, true
+			reports[i] = *r
+		})
+	}
+	calls.Wait()
+	return reports
+}
+
+// leaderOf returns the report of the leader.
+func leaderOf(have catalog.Names, reports []report) (report, bool) {
+	i := slices.IndexFunc(reports, func(r report) bool { return r.leads(have) })
+	if i < 0 {
+		return report{}, false
+	}
+	return reports[i], true
+}
+
+func call[Resp, Req any](ctx context.Context, conns masterpeer.Conns, n cluster.Node, method string, req *Req, timeout time.Duration) (*Resp, error) {
+	conn, err := conns.Conn(n.Internal, n.ID, masterpeer.UseControl)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return peercall.Call[Resp](ctx, conn, service, method, req)
+}

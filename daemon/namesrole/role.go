@@ -1,0 +1,340 @@
+// Package namesrole runs a master's member of the names of S3, as the catalog says.
+//
+//	role.go      follow the catalog: which founding runs, and whether it is served
+//	founder.go   the catalog's leader founds the store
+//	runner.go    open the member of one founding, and reopen it after a failure
+//	lead.go      the leader of the names opens the store; members.go keeps its members
+//	store.go     the names for the gateway and for admins
+//	dirs.go      the directories, one for each founding
+//	recover.go   weedd recover; claim.go completes it at the next start
+//	peers.go     the calls between masters; state.go sums up their reports
+//
+// No error of the names leaves this package other than through Store, State and the log (rule N11).
+package namesrole
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/clock"
+	"weedd/cluster/consensus"
+	"weedd/cluster/masterpeer"
+	"weedd/cluster/names"
+	"weedd/cluster/names/namegroup"
+	"weedd/cluster/names/namepeer"
+	"weedd/daemon/config"
+	"weedd/daemon/internalnet"
+)
+
+// Catalog is the masters' first raft group, as seen from this master.
+type Catalog interface {
+	// Catalog returns the newest catalog here, and a channel that is closed when there is a newer one.
+	Catalog() (*catalog.Catalog, <-chan struct{})
+	// CatchUp returns nil once this master knows what the leader has decided.
+	CatchUp(ctx context.Context) error
+	// Propose has a command applied. Only the leader can do it.
+	Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error)
+	// Leader returns the id and the internal address of the leader, if it was heard just now.
+	Leader() (cluster.Node, bool)
+	// Masters lists the members. Each has at least Internal and MasterHTTP.
+	Masters() []cluster.Node
+}
+
+// Gossip is what the nodes announce.
+type Gossip interface {
+	Watch() (nodes []cluster.Node, changed <-chan struct{})
+	SetSelf(change func(*cluster.Node))
+}
+
+// Options are the parts of a node that the names need.
+type Options struct {
+	Config  config.Config
+	Self    cluster.NodeID
+	Catalog Catalog
+	Gossip  Gossip
+	Port    *internalnet.Port
+	Dialer  internalnet.Dialer
+	Conns   masterpeer.Conns
+	RPC     grpc.ServiceRegistrar
+	Clock   *clock.Clock
+	Log     *slog.Logger
+	// Lead is the work of the names' leader. It is called only while the store is open, and must
+	// return when ctx ends. May be nil.
+	Lead func(ctx context.Context, store string)
+}
+
+// checkInterval is how often a leader looks for changes that nothing signals.
+const checkInterval = time.Second
+
+// catchUpRetry is the pause between the attempts of a starting master to hear from the catalog's
+// leader.
+const catchUpRetry = 100 * time.Millisecond
+
+// Role is one master's part in the names. Safe for concurrent use.
+type Role struct {
+	opts    Options
+	dirs    dirs
+	peers   *peers
+	founder *founder
+	metrics *namegroup.Metrics
+	calls   *namepeer.Client
+	client  *namegroup.Client
+
+	hold     atomic.Int64           // limits.hold
+	caughtUp atomic.Bool            // the catalog here has been current since the start
+	runner   atomic.Pointer[runner] // nil while no founding runs here
+	changed  cluster.Signal         // the runner has opened or closed its member
+}
+
+// New registers the calls of other masters. It starts nothing, and touches no disk.
+func New(o Options) *Role {
+	r := &Role{opts: o, dirs: dirsOf(o.Config), peers: &peers{o.Conns, o.Catalog}, metrics: namegroup.NewMetrics(), calls: namepeer.NewClient(o.Conns)}
+	r.founder = &founder{self: o.Self, catalog: o.Catalog, gossip: o.Gossip, peers: r.peers, log: o.Log, patience: foundingPatience}
+	r.client = namegroup.NewClient(namegroup.ClientOptions{Self: o.Self, Peers: r.calls, Masters: o.Catalog.Masters, Metrics: r.metrics,
+		Hold: func() time.Duration { return time.Duration(r.hold.Load()) }})
+	r.Reload(o.Config)
+	if o.Config.HasS3() {
+		r.client.Use(namegroup.State{NotOpen: errStarting})
+	} else {
+		r.client.Use(namegroup.State{NotOpen: errNoSection})
+	}
+	namepeer.Register(o.RPC, r.client.Service())
+	register(o.RPC, o.Catalog, r.report)
+	return r
+}
+
+// Store returns the names, wherever their leader is. While they are not open, its errors say why.
+func (r *Role) Store() names.Store { return store{r.client, r.isOff} }
+
+// Snapshot returns this master's own rows, once they have all that was acknowledged before the
+// call. The caller closes it.
+func (r *Role) Snapshot(ctx context.Context) (namegroup.Snapshot, error) {
+	if r.isOff() {
+		return nil, errOff
+	}
+	return r.client.Snapshot(ctx)
+}
+
+// isOff reports whether there is no store, and no master that wants one.
+func (r *Role) isOff() bool {
+	if cat, _ := r.opts.Catalog.Catalog(); r.opts.Config.HasS3() || cat.Names().Store != "" {
+		return false
+	}
+	nodes, _ := r.opts.Gossip.Watch()
+	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && (n.S3HTTP != "" || n.NamesID != "") })
+}
+
+// Reload applies limits that can change live.
+func (r *Role) Reload(cfg config.Config) { r.hold.Store(int64(cfg.Limits.Hold)) }
+
+// StoreID returns the id of the store; "" until it has been opened.
+func (r *Role) StoreID() string {
+	if cat, _ := r.opts.Catalog.Catalog(); cat.Names().Opened {
+		return cat.Names().Store
+	}
+	return ""
+}
+
+// Collectors returns the metrics of the names.
+func (r *Role) Collectors() []prometheus.Collector { return r.metrics.Collectors() }
+
+// Run follows the catalog until ctx ends. It starts nothing while S3 is not in use.
+func (r *Role) Run(ctx context.Context) {
+	if !r.awaitUse(ctx) || !r.catchUp(ctx) {
+		return
+	}
+	claimer{self: r.opts.Self, dirs: r.dirs, catalog: r.opts.Catalog, peers: r.peers, log: r.opts.Log}.run(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if r.opts.Config.HasS3() {
+		wg.Go(func() { r.founder.run(ctx) })
+	}
+	r.follow(ctx)
+}
+
+// awaitUse waits until this master or its cluster uses S3.
+func (r *Role) awaitUse(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		cat, changed := r.opts.Catalog.Catalog()
+		if r.opts.Config.HasS3() || cat.Names().Founding != 0 {
+			return true
+		}
+		await(ctx, 0, changed, nil)
+	}
+	return false
+}
+
+// catchUp waits until the catalog here is current. Until then it may name a founding that a
+// recovery has replaced, whose members must not meet again.
+func (r *Role) catchUp(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		_, changed := r.opts.Catalog.Catalog()
+		if r.opts.Catalog.CatchUp(ctx) == nil {
+			r.caughtUp.Store(true)
+			return true
+		}
+		await(ctx, catchUpRetry, changed, nil)
+	}
+	return false
+}
+
+// follow runs the founding that the catalog names, and tells the client whether it is served.
+func (r *Role) follow(ctx context.Context) {
+	defer r.switchTo(ctx, namepeer.Founding{})
+	for ctx.Err() == nil {
+		member := r.changed.Wait()
+		cat, decided := r.opts.Catalog.Catalog()
+		nodes, moved := r.opts.Gossip.Watch()
+		have := cat.Names()
+		state := namegroup.State{Founding: namepeer.Founding{Store: have.Store, Number: have.Founding}, NotOpen: whyClosed(cat, r.opts.Catalog.Masters, nodes)}
+		if have.Store == "" || errors.Is(state.NotOpen, errOvertaken) {
+			state.Founding = namepeer.Founding{}
+		}
+		if run := r.runner.Load(); run != nil && run.founding == state.Founding {
+			state.Member = run.member.Load()
+		}
+		r.client.Use(state)
+		r.switchTo(ctx, state.Founding)
+		select {
+		case <-ctx.Done():
+		case <-member:
+		case <-decided:
+		case <-moved:
+		}
+	}
+}
+
+// Why the names are not served.
+var (
+	errNoSection = errors.New("S3 begins once all masters have the section [s3], and this one has none")
+	errStarting  = errors.New("this master has not heard from a leader of the masters since it started")
+	errFounding  = errors.New("the names of S3 are being founded; weedd status shows the progress")
+	errRecovered = errors.New("the names of S3 are being recovered; weedd status shows the progress")
+	errOvertaken = errors.New("another master has newer names of S3 than this one knows of; if weedd recover was run there, stop this master, " +
+		"and move the directory \"raft\" out of its data directory")
+)
+
+// whyClosed says why the names are not served; nil if they are.
+func whyClosed(cat *catalog.Catalog, masters func() []cluster.Node, nodes []cluster.Node) error {
+	have := cat.Names()
+	// Masters that return after a recovery can elect a leader of their old catalog.
+	if slices.ContainsFunc(nodes, func(n cluster.Node) bool {
+		return n.Alive && n.ClusterID == cat.ClusterID() && n.Founding > have.Founding && have.Opened
+	}) {
+		return errOvertaken
+	}
+	switch {
+	case have.IsOpen():
+		return nil
+	case have.Opened:
+		return errRecovered
+	}
+	if why := foundingWaitsFor(cat, masters(), nodes); why != "" {
+		return errors.New(why)
+	}
+	return errFounding
+}
+
+// switchTo ends the runner of any other founding, and starts that of f unless f is zero.
+func (r *Role) switchTo(ctx context.Context, f namepeer.Founding) {
+	last := r.runner.Load()
+	if last != nil && last.founding == f {
+		return
+	}
+	if last != nil {
+		last.stop()
+		r.runner.Store(nil)
+	}
+	if f == (namepeer.Founding{}) {
+		return
+	}
+	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, changed: &r.changed, log: r.opts.Log,
+		open: func() (*namegroup.Member, error) { return r.openMember(f) }, mayBootstrap: r.founder.mayBootstrap,
+		lead: func(ctx context.Context, m *namegroup.Member) { m.Lead(ctx, r.termOf(f, m)) }, addr: r.opts.Port.Addr().String()}
+	r.runner.Store(next)
+	next.start(ctx)
+}
+
+// openMember opens this master's member of a founding.
+func (r *Role) openMember(f namepeer.Founding) (*namegroup.Member, error) {
+	nodeOf := func(raftID, addr string) cluster.Node {
+		nodes, _ := r.opts.Gossip.Watch()
+		for _, n := range nodes {
+			if n.Roles&cluster.RoleMaster != 0 && isMember(n, f.Number, consensus.Member{RaftID: raftID, Addr: addr}) {
+				return n
+			}
+		}
+		return cluster.Node{}
+	}
+	return namegroup.Open(namegroup.Options{
+		Dir: r.dirs.memberDir(dirOf(f)), Founding: f, Peers: r.calls, Clock: r.opts.Clock, Metrics: r.metrics, Log: r.opts.Log,
+		Raft: consensus.Options{
+			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease,
+			Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+				return r.opts.Dialer.Dial(ctx, internalnet.ProtoNames, addr, "")
+			},
+			Resolve: func(raftID string) (string, bool) { n := nodeOf(raftID, ""); return n.Internal, n.Internal != "" },
+			NodeID:  func(raftID, addr string) cluster.NodeID { return nodeOf(raftID, addr).ID },
+			Version: func(raftID, addr string) uint8 { return max(nodeOf(raftID, addr).Version, catalog.NamesVersion) },
+			Stopped: func(raftID, addr string) bool { n := nodeOf(raftID, addr); return n.Stopping || n.Alive && !n.Ready },
+		},
+	})
+}
+
+// termOf returns the work of a member in each term in which it leads.
+func (r *Role) termOf(f namepeer.Founding, m *namegroup.Member) func(context.Context, names.Store) {
+	return func(ctx context.Context, store names.Store) {
+		t := &term{founding: f.Number, store: store, catalog: r.opts.Catalog, peers: r.peers, work: r.opts.Lead, log: r.opts.Log,
+			roster: roster{founding: f.Number, group: m.Group(), catalog: r.opts.Catalog, gossip: r.opts.Gossip, log: r.opts.Log}}
+		t.run(ctx)
+	}
+}
+
+// report answers another master.
+func (r *Role) report(ctx context.Context, req reportRequest) report {
+	if run := r.runner.Load(); run != nil {
+		return run.report(ctx, req.Await)
+	}
+	found, err := r.dirs.list()
+	if err != nil {
+		return report{Error: err.Error()}
+	}
+	return report{HasDirs: len(found) > 0}
+}
+
+// HandOver transfers the leadership of the names.
+func (r *Role) HandOver(ctx context.Context) error {
+	if run := r.runner.Load(); run != nil {
+		if m := run.member.Load(); m != nil {
+			return m.HandOver(ctx)
+		}
+	}
+	return nil
+}
+
+// await waits until one of the channels is closed, ctx ends, or limit is over. A limit of 0 is none.
+func await(ctx context.Context, limit time.Duration, a, b <-chan struct{}) {
+	var over <-chan time.Time
+	if limit > 0 {
+		timer := time.NewTimer(limit)
+		defer timer.Stop()
+		over = timer.C
+	}
+	select {
+	case <-ctx.Done():
+	case <-over:
+	case <-a:
+	case <-b:
+	}
+}

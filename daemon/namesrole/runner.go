@@ -1,0 +1,161 @@
+package namesrole
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/consensus"
+	"weedd/cluster/names/namegroup"
+	"weedd/cluster/names/namepeer"
+)
+
+// A member that has failed is reopened after a pause, which doubles from one limit to the other. A
+// member that has run for longer than the greater one starts from the lesser again.
+const (
+	minReopenPause = time.Second
+	maxReopenPause = time.Minute
+)
+
+// runner keeps this master's member of one founding open.
+type runner struct {
+	founding     namepeer.Founding
+	addr         string // internal
+	dirs         dirs
+	gossip       Gossip
+	catalog      Catalog
+	open         func() (*namegroup.Member, error)
+	lead         func(context.Context, *namegroup.Member)
+	mayBootstrap func(store string) bool
+	changed      *cluster.Signal // raised when member changes
+	log          *slog.Logger
+
+	member  atomic.Pointer[namegroup.Member] // nil while it is closed
+	failure atomic.Pointer[string]           // why it is closed
+	stop    func()                           // closes the member, and waits for that
+}
+
+func (r *runner) start(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	r.stop = func() { cancel(); wg.Wait() }
+	wg.Go(func() { r.run(ctx) })
+}
+
+func (r *runner) run(ctx context.Context) {
+	for pause := minReopenPause; ctx.Err() == nil; pause = min(2*pause, maxReopenPause) {
+		began := time.Now()
+		err := r.runMember(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if time.Since(began) > maxReopenPause {
+			pause = minReopenPause
+		}
+		if last := r.failure.Swap(new(err.Error())); last == nil || *last != err.Error() {
+			r.log.Error("this master's names of S3 have stopped, and will be reopened", "err", err, "in", pause)
+		}
+		await(ctx, pause, nil, nil)
+	}
+}
+
+// runMember opens the member, and closes it when it fails or ctx ends.
+func (r *runner) runMember(ctx context.Context) error {
+	if err := r.dirs.create(dirOf(r.founding)); err != nil {
+		return err
+	}
+	m, err := r.open()
+	if err != nil {
+		return err
+	}
+	defer r.close(m)
+	group := m.Group()
+	if r.mayBootstrap(r.founding.Store) {
+		if err := group.Bootstrap([]consensus.Member{{RaftID: group.RaftID(), Addr: r.addr, Voter: true}}); err != nil {
+			return err
+		}
+	}
+	r.gossip.SetSelf(func(n *cluster.Node) { n.NamesID, n.Founding = group.RaftID(), r.founding.Number })
+	r.failure.Store(nil)
+	r.member.Store(m)
+	r.changed.Raise()
+
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	wg.Go(func() { r.lead(ctx, m) })
+	wg.Go(func() { r.setOthersAside(ctx, group) })
+	await(ctx, 0, m.Failed(), nil)
+	return m.Err()
+}
+
+func (r *runner) close(m *namegroup.Member) {
+	r.member.Store(nil)
+	r.changed.Raise()
+	if err := m.Close(); err != nil {
+		r.log.Warn("this master's names of S3 were not closed in order", "err", err)
+	}
+}
+
+// setOthersAside sets the directories of other foundings aside, once this member votes in an open
+// store. Until then weedd recover may need them.
+func (r *runner) setOthersAside(ctx context.Context, group *consensus.Group) {
+	found, err := r.dirs.list()
+	others := slices.DeleteFunc(found, func(d dir) bool { return d == dirOf(r.founding) })
+	if err != nil || len(others) == 0 {
+		return
+	}
+	for !r.votesInOpenStore(group) {
+		if await(ctx, checkInterval, nil, nil); ctx.Err() != nil {
+			return
+		}
+	}
+	for _, d := range others {
+		switch aside, err := r.dirs.setAside(d); {
+		case err != nil:
+			r.log.Warn("names of S3 that are no longer in use could not be set aside", "err", err)
+		case d.founding > r.founding.Number && d.suffix == "":
+			r.log.Warn("names of S3 that the masters do not know were set aside; they may be newer than those in use", "aside", aside)
+		default:
+			r.log.Info("names of S3 that are no longer in use were set aside, and may be deleted", "aside", aside)
+		}
+	}
+}
+
+func (r *runner) votesInOpenStore(group *consensus.Group) bool {
+	cat, _ := r.catalog.Catalog()
+	return cat.Names().IsOpen() && slices.ContainsFunc(group.Members(), func(m consensus.Member) bool { return m.Voter && m.RaftID == group.RaftID() })
+}
+
+// report describes the member, after it has applied index, or maxLag is over.
+func (r *runner) report(ctx context.Context, index uint64) (rep report) {
+	m := r.member.Load()
+	if m == nil {
+		if why := r.failure.Load(); why != nil {
+			rep.Error = *why
+		}
+		return rep
+	}
+	group := m.Group()
+	if m.DB().Index() < index {
+		ctx, cancel := context.WithTimeout(ctx, maxLag)
+		defer cancel()
+		_ = group.AwaitApplied(ctx, index) // Applied tells
+	}
+	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
+		HasNames: m.DB().Index() > 0, Applied: m.DB().Index(), Size: m.DB().Size()}
+	if err := group.StateError(); err != nil {
+		rep.Error = err.Error()
+	}
+	for _, mem := range group.Members() {
+		if mem.Voter {
+			rep.Voters = append(rep.Voters, voter{mem.RaftID, mem.Addr})
+		}
+	}
+	return rep
+}

@@ -1,0 +1,113 @@
+package namesrole
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/volume"
+)
+
+// State asks the masters for their part in the names. It needs no leader of either group. It makes
+// no call while S3 is not in use, and takes some seconds if a master does not answer.
+func (r *Role) State(ctx context.Context) cluster.NamesState {
+	if r.isOff() {
+		return cluster.NamesState{Phase: cluster.NamesOff}
+	}
+	cat, _ := r.opts.Catalog.Catalog()
+	nodes, _ := r.opts.Gossip.Watch()
+	have, masters := cat.Names(), r.opts.Catalog.Masters()
+	reports := r.peers.reports(ctx, masters, 0)
+	lead, _ := leaderOf(have, reports)
+	if slices.ContainsFunc(reports, func(r report) bool { return r.runs(have) && r.Follows && r.Applied < lead.Applied }) {
+		reports = r.peers.reports(ctx, masters, lead.Applied) // under load, every follower is a little behind
+	}
+	s := describe(have, reports, lead.Applied)
+	if !have.Opened {
+		s.WaitsFor = cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedNames(have, reports), s.WaitsFor)
+	}
+	if s.Phase == cluster.NamesWaiting && !r.caughtUp.Load() {
+		s.Phase, s.WaitsFor = cluster.NamesUnknown, errStarting.Error()
+	}
+	return s
+}
+
+// describe sums up the reports. A member that has applied the index current counts as current.
+func describe(have catalog.Names, reports []report, current uint64) cluster.NamesState {
+	s := cluster.NamesState{Store: have.Store, Founding: have.Founding}
+	best := mostAdvanced(have, reports)
+	lead, led := leaderOf(have, reports)
+	voters := best.Voters
+	if led {
+		s.Leader, voters = lead.node.ID, lead.Voters
+	}
+	for _, r := range reports {
+		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error}
+		id := namesID(r.node, have.Founding)
+		if r.runs(have) {
+			id, m.HasNames, m.Applied, m.Size = r.RaftID, r.HasNames, r.Applied, r.Size
+			m.Lag, m.Current = max(best.Applied, r.Applied)-r.Applied, led && r.Follows && r.Applied >= current
+		}
+		m.Voter = slices.ContainsFunc(voters, func(v voter) bool { return v.RaftID == id || id == "" && v.Addr == r.node.Internal })
+		s.Members = append(s.Members, m)
+	}
+	slices.SortFunc(s.Members, func(a, b cluster.NamesMember) int { return cmp.Compare(a.Address, b.Address) })
+	s.Phase, s.WaitsFor = phaseOf(have, reports, led)
+	return s
+}
+
+// phaseOf returns the phase, and why the names are not served.
+func phaseOf(have catalog.Names, reports []report, led bool) (cluster.NamesPhase, string) {
+	mayHaveNames := func(r report) bool { return !r.runs(have) || r.HasNames }
+	switch {
+	case have.Store == "":
+		return cluster.NamesWaiting, "the leader of the masters is about to found the names"
+	case !have.Opened:
+		return cluster.NamesFounding, "the names open once all masters have joined them"
+	case len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveNames):
+		return cluster.NamesLost, "no master has the names any more; to begin with empty ones, stop one master, run weedd recover --names --empty-names --yes there, " +
+			"start it, and then restore a backup"
+	case !led:
+		return cluster.NamesOpen, "the names have no leader: a majority of their members must run; " + recoverAdvice(mostAdvanced(have, reports))
+	case !have.IsOpen():
+		return cluster.NamesRecovering, "the names open once they have recorded their recovery"
+	}
+	return cluster.NamesOpen, ""
+}
+
+func recoverAdvice(best report) string {
+	return "if a majority has lost its names for good, stop " + cmp.Or(best.node.MasterHTTP, "a master that has them") + ", and run weedd recover --names --yes there"
+}
+
+// mostAdvanced returns the report of the master with the newest names; the zero report if none has any.
+func mostAdvanced(have catalog.Names, reports []report) (best report) {
+	for _, r := range reports {
+		if r.hasNames(have) && (!best.answered || r.Applied > best.Applied) {
+			best = r
+		}
+	}
+	return best
+}
+
+// CheckRemoval returns an error unless the names can do without a master that is down. They can
+// while the others have a leader. Otherwise that master may be what gives them their majority
+// back, or the only one that has them.
+func (r *Role) CheckRemoval(ctx context.Context, master string) error {
+	cat, _ := r.opts.Catalog.Catalog()
+	have := cat.Names()
+	if !have.Opened {
+		return nil
+	}
+	reports := r.peers.reports(ctx, r.opts.Catalog.Masters(), 0)
+	if _, led := leaderOf(have, reports); led {
+		return nil
+	}
+	advice := recoverAdvice(mostAdvanced(have, reports))
+	if !slices.ContainsFunc(reports, func(r report) bool { return r.hasNames(have) }) {
+		advice = "if it is lost for good, see --empty-names in weedd recover --help"
+	}
+	return fmt.Errorf("%w: the names of S3 have no majority without master %s; start it; %s", volume.ErrBadRequest, master, advice)
+}

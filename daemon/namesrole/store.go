@@ -1,0 +1,35 @@
+package namesrole
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namegroup"
+	"weedd/volume"
+)
+
+var errOff = fmt.Errorf("%w: S3 is off; add the section [s3] to the configuration of every master", volume.ErrBadRequest)
+
+// store is the names as this master's gateway and its admins get them. Where S3 is off, it says so
+// at once instead of waiting for a store.
+type store struct {
+	client *namegroup.Client
+	isOff  func() bool
+}
+
+// Do implements names.Store.
+func (s store) Do(ctx context.Context, c names.Command) (names.Result, error) {
+	if s.isOff() {
+		return names.Result{}, errOff
+	}
+	return s.client.Do(ctx, c)
+}
+
+// Ask implements names.Store.
+func (s store) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	if s.isOff() {
+		return names.Answer{}, errOff
+	}
+	return s.client.Ask(ctx, q)
+}

@@ -1,0 +1,60 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/daemon/config"
+	"weedd/daemon/datadir"
+	"weedd/daemon/masterrole"
+	"weedd/daemon/namesrole"
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+// RecoverOptions say what Recover does.
+type RecoverOptions struct {
+	Without    []volume.NodeID // volume servers that are lost, too
+	NamesOnly  bool            // the catalog still has its majority
+	EmptyNames bool            // no master has the names of S3 any more
+}
+
+// Recovered describes the result of Recover. A group that was not recovered is nil.
+type Recovered struct {
+	*masterrole.Recovered
+	Names *namesrole.Recovered `json:"names,omitempty"`
+}
+
+// Recover makes a stopped master the only member of the catalog's group, and of that of the names.
+// If it refuses the names, it leaves the catalog as it is.
+func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, err error) {
+	if !cfg.Has(cluster.RoleMaster) {
+		return done, errors.New("this node is not configured as a master: run recover on the host of a surviving master")
+	}
+	dir, err := datadir.Open(fs, cfg.Data)
+	if err != nil {
+		return done, err
+	}
+	defer dir.Close()
+	var names *namesrole.Recovery
+	planNames := func(have *catalog.Names) (err error) {
+		names, err = namesrole.PlanRecovery(cfg, have, o.EmptyNames)
+		return err
+	}
+	if o.NamesOnly {
+		err = planNames(nil)
+	} else {
+		done.Recovered, err = masterrole.Recover(cfg, o.Without, func(cat *catalog.Catalog) error { return planNames(new(cat.Names())) })
+	}
+	if err != nil || names == nil {
+		return done, err
+	}
+	recovered, err := names.Run()
+	if err != nil && done.Recovered != nil {
+		err = fmt.Errorf("the catalog was recovered, but not the names: %w", err)
+	}
+	done.Names = &recovered
+	return done, err
+}

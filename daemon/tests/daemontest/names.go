@@ -1,0 +1,42 @@
+package daemontest
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/daemon/config"
+)
+
+// WithS3 gives a master the section [s3].
+func WithS3(_ int, cfg *config.Config) { cfg.S3.HTTP = config.Listen{Port: config.DefaultS3Port} }
+
+// Names returns the names of S3 as this master's gateway has them.
+func (n *Node) Names() names.Store { return n.process.daemon.Names().Store() }
+
+// NamesState returns the state of the names as this master finds it.
+func (n *Node) NamesState() cluster.NamesState {
+	return n.process.daemon.Names().State(context.Background())
+}
+
+// AwaitNames waits until the names are open at every running master, and have exactly those as
+// members that vote and are current.
+func (c *Cluster) AwaitNames() (s cluster.NamesState) {
+	c.T.Helper()
+	var masters []*Node
+	for _, n := range c.running() {
+		if n.Config.Has(cluster.RoleMaster) {
+			masters = append(masters, n)
+		}
+	}
+	for _, n := range masters {
+		c.Await("the names are whole", func() error {
+			if s = n.NamesState(); s.Phase != cluster.NamesOpen || !s.IsWhole() || len(s.Members) != len(masters) {
+				return fmt.Errorf("%+v", s)
+			}
+			return nil
+		})
+	}
+	return s
+}
