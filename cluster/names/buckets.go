@@ -110,8 +110,8 @@ func deleteBucket(w *writer, b *bucket) error {
 			discardUpload(w, b, &upload{bytes.Clone(key), decode[uploadRow](w.reader, key, value)})
 		}
 	}
-	for keyName := range w.settings(b.ID).Grants {
-		w.batch.Delete(rightKey(keyName, b.name))
+	for keyName := range w.grants(b.ID) {
+		setGrant(w, b, keyName, NoRight)
 	}
 	w.batch.Delete(rightKey(b.Owner, b.name))
 	w.batch.Delete(idKey(settingsTable, b.ID))
@@ -127,8 +127,7 @@ func (b *bucket) brief() *Bucket {
 }
 
 func addSettings(r *reader, b *Bucket) {
-	settings := r.settings(b.ID)
-	b.Grants, b.Tags = settings.Grants, settings.Tags
+	b.Grants, b.Tags = r.grants(b.ID), r.settings(b.ID).Tags
 }
 
 func addCORS(r *reader, b *Bucket) { b.CORS, _ = get[[]CORSRule](r, idKey(corsTable, b.ID)) }

@@ -63,7 +63,7 @@ func grant(w *writer, b *bucket, c *Grant) error {
 	if err := checkKeyExists(w.reader, c.Key); err != nil {
 		return err
 	}
-	grants := w.settings(b.ID).Grants
+	grants := w.grants(b.ID)
 	switch {
 	case c.Right > Own:
 		return s3error.New(s3error.InvalidArgument, "The right %d is unknown.", c.Right)
@@ -80,18 +80,13 @@ func grant(w *writer, b *bucket, c *Grant) error {
 
 // setGrant writes a right where the bucket finds it, and where the key does.
 func setGrant(w *writer, b *bucket, keyName string, right Right) {
-	settings := w.settings(b.ID)
-	if right == NoRight {
-		delete(settings.Grants, keyName)
-		w.batch.Delete(rightKey(keyName, b.name))
-	} else {
-		if settings.Grants == nil {
-			settings.Grants = map[string]Right{}
+	for _, key := range [][]byte{grantKey(b.ID, keyName), rightKey(keyName, b.name)} {
+		if right == NoRight {
+			w.batch.Delete(key)
+		} else {
+			put(w, key, right)
 		}
-		settings.Grants[keyName] = right
-		put(w, rightKey(keyName, b.name), right)
 	}
-	put(w, idKey(settingsTable, b.ID), settings)
 }
 
 // setOwner gives a bucket to a key, or to none. The former owner keeps no right.

@@ -136,6 +136,16 @@ func (r *reader) settings(id BucketID) settingsRow {
 	return row
 }
 
+func (r *reader) grants(id BucketID) (grants map[string]Right) {
+	for key, value := range r.under(grantKey(id, "")...) {
+		if grants == nil {
+			grants = map[string]Right{}
+		}
+		grants[string(key[9:])] = decode[Right](r, key, value)
+	}
+	return grants
+}
+
 func (r *reader) keyByName(name string) (Key, bool) {
 	accessKey, found := get[string](r, textKey(keyNameTable, name))
 	if !found {

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// RememberFor is how long, by the store's time, a command can be repeated after its Command.After
+// rememberFor is how long, by the store's time, a command can be repeated after its Command.After
 // was the newest index. Its outcome is forgotten within about twice that time.
-const RememberFor = 5 * time.Minute
+const rememberFor = 5 * time.Minute
 
 // requestWindow says which outcomes the store remembers. Their rows sort by Command.After, so new
 // ones are written near the end of their table, and old ones deleted from its start.
 type requestWindow struct {
 	Oldest    uint64 // the least Command.After that is answered
-	Next      uint64 // becomes Oldest when RememberFor has passed since NextSince
+	Next      uint64 // becomes Oldest when rememberFor has passed since NextSince
 	NextSince time.Time
 	// DeletedTo is the key below which all rows are gone. No scan crosses their tombstones.
 	DeletedTo []byte
@@ -27,7 +27,7 @@ func (q *requestWindow) advance(index uint64, now time.Time) {
 	switch {
 	case q.NextSince.IsZero():
 		q.Next, q.NextSince = index, now
-	case now.Sub(q.NextSince) >= RememberFor:
+	case now.Sub(q.NextSince) >= rememberFor:
 		q.Oldest, q.Next, q.NextSince = max(q.Oldest, q.Next), index, now
 	}
 }

@@ -20,6 +20,7 @@ const (
 	contentTable   = 'c' // content id: contentOwner, then []Blob
 	blobTable      = 'f' // volume, file key: blobRow
 	garbageTable   = 'g' // time, content id or upload id: garbageRow
+	grantTable     = 'h' // bucket id, name of a key: Right
 	keyNameTable   = 'k' // name: the access key
 	objectTable    = 'o' // bucket id, object key: objectHead, then objectTail
 	partTable      = 'p' // upload id, number: Part
@@ -60,8 +61,7 @@ type bucketRow struct {
 }
 
 type settingsRow struct {
-	Grants map[string]Right
-	Tags   []Pair
+	Tags []Pair
 }
 
 // objectHead is what a listing decodes of an object.
@@ -157,6 +157,10 @@ func stateKey() []byte { return []byte{stateTable} }
 
 func rightKey(keyName, bucket string) []byte { return textKey(rightTable, keyName+"\x00"+bucket) }
 
+func grantKey(bucket BucketID, keyName string) []byte {
+	return append(idKey(grantTable, bucket), keyName...)
+}
+
 func objectKey(bucket BucketID, key string) []byte { return append(idKey(objectTable, bucket), key...) }
 
 // uploadPrefix begins the rows of all uploads whose keys begin with prefix. The escape lets a key
@@ -206,7 +210,7 @@ func validKeyLength(key []byte) bool {
 		return len(key) == 13
 	case garbageTable:
 		return len(key) == 21
-	case objectTable:
+	case objectTable, grantTable:
 		return len(key) > 9
 	case uploadTable:
 		return len(key) > 19

@@ -14,6 +14,13 @@ func (k Key) Format(f fmt.State, verb rune) {
 	fmt.Fprintf(f, fmt.FormatString(f, verb), plain(k))
 }
 
+// Format prints c without its secret. Without it, fmt would skip Key.Format when it complains of
+// a verb that does not fit a pointer to c.
+func (c PutKey) Format(f fmt.State, verb rune) {
+	type plain PutKey
+	fmt.Fprintf(f, fmt.FormatString(f, verb), plain(c))
+}
+
 // A handler that logs JSON does not call Format. So each type that holds a key logs as text.
 func logText(v any) slog.Value { return slog.StringValue(fmt.Sprintf("%+v", v)) }
 

@@ -87,14 +87,14 @@ func (v *verifier) settingsOf(b *bucket) {
 	if _, found := get[[]CORSRule](v.reader, idKey(corsTable, b.ID)); found {
 		v.reach(idKey(corsTable, b.ID))
 	}
-	settings, found := get[settingsRow](v.reader, idKey(settingsTable, b.ID))
-	if found {
+	if _, found := get[settingsRow](v.reader, idKey(settingsTable, b.ID)); found {
 		v.reach(idKey(settingsTable, b.ID))
 	}
 	if b.Owner != "" {
 		v.right(b, b.Owner, Own)
 	}
-	for name, right := range settings.Grants {
+	for name, right := range v.grants(b.ID) {
+		v.reach(grantKey(b.ID, name))
 		v.right(b, name, right)
 	}
 }

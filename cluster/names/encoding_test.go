@@ -1,0 +1,270 @@
+package names_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namestest"
+	"weedd/cluster/s3/s3error"
+)
+
+// fill gives v a random value. It leaves half of all fields empty.
+func fill(random *rand.Rand, v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
+		v.SetUint(random.Uint64() >> random.IntN(64))
+	case reflect.Int, reflect.Int64:
+		v.SetInt(int64(random.Uint64()) >> random.IntN(64))
+	case reflect.String:
+		v.SetString("a\x00\xff<é"[:random.IntN(7)])
+	case reflect.Pointer:
+		if v.Set(reflect.New(v.Type().Elem())); random.IntN(3) > 0 {
+			fill(random, v.Elem())
+		}
+	case reflect.Map:
+		v.Set(reflect.ValueOf(map[string]names.Right{"a": names.Read, "": 0, "b": names.Own}))
+	case reflect.Slice, reflect.Array:
+		if n := 1 + random.IntN(2); v.Kind() == reflect.Slice {
+			v.Set(reflect.MakeSlice(v.Type(), n, n))
+		}
+		for i := range v.Len() {
+			fill(random, v.Index(i))
+		}
+	case reflect.Struct:
+		if t, ok := v.Addr().Interface().(*time.Time); ok {
+			*t = time.Unix(random.Int64N(1<<36)-1<<35, random.Int64N(1e9)).UTC()
+			return
+		}
+		for i := range v.NumField() {
+			if random.IntN(2) == 0 {
+				fill(random, v.Field(i))
+			}
+		}
+	}
+}
+
+func randomValue[T any](seed uint64) (v T) {
+	fill(rand.New(rand.NewPCG(seed, 0)), reflect.ValueOf(&v).Elem())
+	return v
+}
+
+func roundTrips[M names.Message](t *testing.T) {
+	for seed := range uint64(300) {
+		want := randomValue[M](seed)
+		if got, err := names.Decode[M](names.Encode(want)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("seed %d: got %#v, %v; want %#v", seed, got, err, want)
+		}
+	}
+}
+
+func TestEachMessageComesBackExactly(t *testing.T) {
+	roundTrips[names.Entry](t)
+	roundTrips[names.Command](t)
+	roundTrips[names.Outcome](t)
+	roundTrips[names.Result](t)
+	roundTrips[names.Query](t)
+	roundTrips[names.Answer](t)
+	roundTrips[names.Item](t)
+}
+
+func TestPackEntryGivesTheBytesOfEncode(t *testing.T) {
+	for seed := range uint64(100) {
+		e := randomValue[names.Entry](seed)
+		var commands [][]byte
+		for _, c := range e.Commands {
+			commands = append(commands, names.Encode(c))
+		}
+		equal(t, names.PackEntry(e.Store, e.Now, commands), names.Encode(e))
+	}
+	// PackEntry relies on this. A new field of Entry needs another way to pack.
+	entry := reflect.TypeFor[names.Entry]()
+	equal(t, entry.Field(entry.NumField()-1).Name, "Commands")
+}
+
+func TestANewerEntryAsksForAnUpgrade(t *testing.T) {
+	for _, b := range [][]byte{{2, 0}, {1, 0x40}, {1, 4, 1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1}} {
+		if _, err := names.Decode[names.Entry](b); err == nil || !strings.Contains(err.Error(), "upgrade") {
+			t.Errorf("%x: %v", b, err)
+		}
+	}
+}
+
+func TestTheLargestValidCommandsFitTheLog(t *testing.T) {
+	l := newLab(t)
+	deletion, completion := l.delete(), &names.CompleteUpload{}
+	for range names.MaxPage {
+		deletion.DeleteObjects.Objects = append(deletion.DeleteObjects.Objects, names.Deletion{
+			Key: strings.Repeat("k", names.MaxKeyLength), Condition: names.Condition{IfMatch: strings.Repeat("e", 64), Modified: &epoch}})
+	}
+	for i := range names.MaxParts {
+		completion.Parts = append(completion.Parts, names.ChosenPart{
+			Number: i, ETag: strings.Repeat("e", 32), Checksum: names.Checksum{Algorithm: "SHA256", Sum: make([]byte, 32)}})
+	}
+	for _, c := range []names.Command{deletion, l.complete(completion)} {
+		_, err := names.EncodeCommand(c)
+		wantCode(t, err, "")
+	}
+	_, err := names.EncodeCommand(l.delete(strings.Repeat("k", names.MaxCommandSize)))
+	wantCode(t, err, s3error.MaxMessageLengthExceeded)
+}
+
+func TestSecretsAreNotPrinted(t *testing.T) {
+	key := names.Key{Name: "app", Secret: "hush"}
+	command := names.Command{PutKey: &names.PutKey{Key: key}}
+	var out bytes.Buffer
+	for _, v := range []any{
+		key, &key, *command.PutKey, command.PutKey, command, &command,
+		names.Entry{Commands: []names.Command{command}}, names.Answer{Key: &key}, names.Item{Key: &key},
+	} {
+		fmt.Fprintf(&out, "%v %+v %#v %s %q\n", v, v, v, v, v)
+		slog.New(slog.NewTextHandler(&out, nil)).Info("", "v", v)
+		slog.New(slog.NewJSONHandler(&out, nil)).Info("", "v", v)
+	}
+	for line := range strings.Lines(out.String()) {
+		if strings.Contains(line, "hush") || !strings.Contains(line, "Name:app") {
+			t.Error(line)
+		}
+	}
+}
+
+// history runs each kind of command, and leaves a row in each table. It returns its entries.
+// Their bytes, and the rows, are in testdata/history.txt.
+func history(l *lab) (log []names.Entry) {
+	do := func(c names.Command) names.Result {
+		l.now = l.now.Add(time.Millisecond)
+		c = l.stamp(c)
+		log = append(log, l.entry(c))
+		return l.apply(c)[0].Result
+	}
+	asAdmin := func(c names.Command) {
+		c.Caller, c.Bucket = admin, photos
+		do(c)
+	}
+	upload := func(key string, parts int) *names.CompleteUpload {
+		create := &names.CreateUpload{Key: key, Meta: names.Meta{ACL: names.PublicRead}, Checksum: names.Checksum{Algorithm: "CRC32"}}
+		c := &names.CompleteUpload{Upload: names.UploadRef{Key: key, ID: do(l.inPhotos(names.Command{CreateUpload: create})).UploadID}}
+		for i := range parts {
+			content := l.content(names.MinPartSize)
+			content.Checksum = names.Checksum{Algorithm: "CRC32", Sum: []byte{1, 2, 3, byte(i)}}
+			do(l.putPart(c.Upload, i+1, content))
+			c.Parts = append(c.Parts, names.ChosenPart{Number: i + 1, ETag: etagOf(content)})
+		}
+		return c
+	}
+	tags := []names.Pair{{"t", "v"}}
+	for _, name := range []string{"reader", "gone"} {
+		asAdmin(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: name, AccessKey: "AK" + name, Secret: "s"}}})
+		asAdmin(names.Command{Grant: &names.Grant{Key: name, Right: names.Read}})
+	}
+	asAdmin(names.Command{DeleteKey: new("gone")})
+	asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Tags: &tags, CORS: &[]names.CORSRule{{Origins: []string{"*"}, MaxAgeSeconds: new(0)}}}})
+	do(names.Command{Caller: l.owner, Bucket: names.BucketRef{Name: "other"}, CreateBucket: &names.CreateBucket{Region: "eu"}})
+	do(names.Command{Caller: l.owner, Bucket: names.BucketRef{Name: "other"}, DeleteBucket: none})
+	do(l.put("deleted", l.content(1)))
+	do(l.delete("deleted"))
+	do(collected(l.garbage()...))
+	do(l.put("dir/small", l.content(1, 2)))
+	do(l.putIf("dir/small", l.content(3), names.Condition{IfNoneMatch: "*"}))
+	do(l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "dir/small", Tags: &tags}}))
+	do(l.complete(upload("large", 2)))
+	do(l.inPhotos(names.Command{AbortUpload: &upload("aborted", 2).Upload}))
+	upload("open\x00", 1)
+	asAdmin(names.Command{RestoreObject: &names.RestoreObject{Object: names.Object{Key: "restored", ETag: "e", Modified: epoch.AddDate(-1, 0, 0)}}})
+	asAdmin(names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: 2}})
+	asAdmin(names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: 9}})
+	asAdmin(names.Command{ResumeSweep: none})
+	asAdmin(names.Command{Recovered: &names.Recovered{Ceiling: 500}})
+	asAdmin(names.Command{Hold: &names.Hold{ID: "backup", For: time.Hour}})
+	return log
+}
+
+// questions has each kind of query about the rows of history.
+func questions(l *lab) []names.Query {
+	open := l.ask(names.Query{ListUploads: &names.ListUploads{Page: names.Page{Limit: 1}}}).Uploads[0]
+	ref := names.UploadRef{Key: open.Key, ID: open.ID}
+	queries := []names.Query{
+		{Secret: new("AKowner")}, {CORS: none}, {GetBucket: new(names.Own)}, {ListBuckets: &names.Page{}},
+		{GetObject: &names.GetObject{Key: "large", Blobs: true}},
+		{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{l.object("dir/small").Parts[0].Content}}},
+		{ListObjects: &names.Page{Delimiter: "/", Limit: 9}}, {GetUpload: &ref},
+		{ListUploads: &names.ListUploads{Page: names.Page{Limit: 9}}}, {ListParts: &names.ListParts{Upload: ref, Limit: 9}},
+		{ListKeys: none}, {Summary: none}, {Garbage: &names.GarbagePage{}}, {BlobRows: &names.BlobRows{}},
+		{Unnamed: &names.Unnamed{Volume: 7, Keys: keysUpTo(l.lastBlob)}},
+	}
+	for i := range queries {
+		queries[i].Bucket, queries[i].Caller = photos, l.owner
+		queries[i].Caller.Admin = true
+	}
+	return queries
+}
+
+// rows returns the keys and values of a table, in order.
+func rows(table *namestest.Table) (all [][2][]byte) {
+	c, _ := table.Scan(nil, []byte{0xff})
+	defer c.Close()
+	for ok := c.Seek(nil); ok; ok = c.Next() {
+		all = append(all, [2][]byte{bytes.Clone(c.Key()), bytes.Clone(c.Value())})
+	}
+	return all
+}
+
+func TestTheLogAndTheRowsKeepTheirBytes(t *testing.T) {
+	l := newLab(t)
+	var got strings.Builder
+	for _, e := range history(l) {
+		fmt.Fprintf(&got, "entry %x\n", names.Encode(e))
+	}
+	for _, row := range rows(l.table) {
+		if row[0][0] == 'q' { // an outcome has a message, whose words may change
+			row[1] = nil
+		}
+		fmt.Fprintf(&got, "row %c %x:%x\n", row[0][0], row[0][1:], row[1])
+	}
+	if want, err := os.ReadFile("testdata/history.txt"); err != nil || got.String() != string(want) {
+		t.Errorf("the format on disk has changed (%v); it now is:\n%s", err, &got)
+	}
+}
+
+// An error from Apply would stop every member, so no command that decodes may cause one.
+func FuzzCommand(f *testing.F) {
+	l := newLab(f)
+	for _, e := range history(l) {
+		f.Add(names.Encode(e.Commands[0]))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c, err := names.Decode[names.Command](b)
+		if err != nil {
+			return
+		}
+		equal(t, names.Encode(c), b)
+		trial := *l
+		trial.t, trial.table = t, l.table.Clone()
+		trial.apply(trial.stamp(c))
+		trial.verify()
+	})
+}
+
+func FuzzQuery(f *testing.F) {
+	l := newLab(f)
+	history(l)
+	for _, q := range questions(l) {
+		f.Add(names.Encode(q))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if q, err := names.Decode[names.Query](b); err == nil {
+			if _, err := names.Ask(l.table, q); err != nil && s3error.CodeOf(err) == "" {
+				t.Fatal(err)
+			}
+		}
+	})
+}

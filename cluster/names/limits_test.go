@@ -1,0 +1,195 @@
+package names_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+)
+
+func TestBucketNames(t *testing.T) {
+	for _, name := range []string{"abc", "a.b-c", "1.2.3", "1.2.3.4a", "a--b", strings.Repeat("a", 63)} {
+		wantCode(t, names.CheckBucketName(name), "")
+	}
+	for _, name := range []string{"", "ab", "Abc", "a_b", "a/b", "a\x00b", "-ab", "ab-", ".ab", "a..b", "a.-b", "a-.b", "10.0.0.1", "aéb", strings.Repeat("a", 64)} {
+		wantCode(t, names.CheckBucketName(name), s3error.InvalidBucketName)
+	}
+}
+
+func tags(count int) (list []names.Pair) {
+	for i := range count {
+		list = append(list, names.Pair{Name: fmt.Sprint(i)})
+	}
+	return list
+}
+
+func TestEachLimitIsReachedButNotPassed(t *testing.T) {
+	l := newLab(t)
+	text := func(n int) string { return strings.Repeat("x", n) }
+	withMeta := func(m names.Meta) names.Command {
+		return l.inPhotos(names.Command{PutObject: &names.PutObject{Key: "k", Meta: m}})
+	}
+	update := func(u names.UpdateBucket) names.Command { return l.inPhotos(names.Command{UpdateBucket: &u}) }
+	upload := l.largeUpload("k", 0).Upload
+	for _, c := range []struct {
+		limit   int
+		code    s3error.Code
+		command func(n int) names.Command
+	}{
+		{names.MaxKeyLength, s3error.KeyTooLongError, func(n int) names.Command { return l.put(text(n), l.content()) }},
+		{names.MaxBlobSize, s3error.InternalError, func(n int) names.Command { return l.put("k", l.content(int64(n))) }},
+		{names.MaxPutSize / names.MaxBlobSize, s3error.EntityTooLarge, func(n int) names.Command {
+			return l.put("k", l.content(slices.Repeat([]int64{names.MaxBlobSize}, n)...))
+		}},
+		{names.MaxMetadataSize, s3error.MetadataTooLarge, func(n int) names.Command { return withMeta(names.Meta{User: []names.Pair{{"a", text(n - 1)}}}) }},
+		{names.MaxHeadersSize, s3error.MetadataTooLarge, func(n int) names.Command { return withMeta(names.Meta{Headers: []names.Pair{{Name: text(n)}}}) }},
+		{names.MaxObjectTags, s3error.InvalidTag, func(n int) names.Command { return withMeta(names.Meta{Tags: tags(n)}) }},
+		{128, s3error.InvalidTag, func(n int) names.Command {
+			return withMeta(names.Meta{Tags: []names.Pair{{Name: strings.Repeat("é", n)}}})
+		}},
+		{256, s3error.InvalidTag, func(n int) names.Command { return withMeta(names.Meta{Tags: []names.Pair{{"a", text(n)}}}) }},
+		{1, s3error.InvalidTag, func(n int) names.Command { return withMeta(names.Meta{Tags: slices.Repeat(tags(1), n)}) }},
+		{names.MaxBucketTags, s3error.InvalidTag, func(n int) names.Command { return update(names.UpdateBucket{Tags: new(tags(n))}) }},
+		{names.MaxCORSRules, s3error.InvalidRequest, func(n int) names.Command { return update(names.UpdateBucket{CORS: new(make([]names.CORSRule, n))}) }},
+		{names.MaxCORSSize, s3error.InvalidRequest, func(n int) names.Command { return update(names.UpdateBucket{CORS: &[]names.CORSRule{{ID: text(n)}}}) }},
+		{names.MaxParts, s3error.InvalidArgument, func(n int) names.Command { return l.putPart(upload, n, l.content()) }},
+		{names.MaxPage, s3error.MalformedXML, func(n int) names.Command { return l.delete(slices.Repeat([]string{"k"}, n)...) }},
+		{64, s3error.InvalidArgument, func(n int) names.Command { return createBucket(admin, "new", names.CreateBucket{Region: text(n)}) }},
+		{64, s3error.InvalidArgument, func(n int) names.Command {
+			return names.Command{Caller: admin, PutKey: &names.PutKey{Key: names.Key{Name: text(n), AccessKey: "a", Secret: "s"}}}
+		}},
+	} {
+		l.expect(c.code, c.command(c.limit+1))
+		l.expect("", c.command(c.limit))
+	}
+}
+
+// withoutOutcomes drops the rows of outcomes, which would only slow a large test.
+type withoutOutcomes struct{ names.Batch }
+
+func (b withoutOutcomes) Set(key, value []byte) {
+	if key[0] != 'q' {
+		b.Batch.Set(key, value)
+	}
+}
+
+// fill applies n commands in one entry, and wants all to succeed.
+func (l *lab) fill(n int, command func(i int) names.Command) {
+	l.t.Helper()
+	commands := make([]names.Command, n)
+	for i := range commands {
+		commands[i] = l.stamp(command(i))
+	}
+	l.index++
+	outcomes, err := names.Apply(withoutOutcomes{l.table}, l.index, l.entry(commands...))
+	wantCode(l.t, err, "")
+	for _, outcome := range outcomes {
+		wantCode(l.t, outcome.Err(), "")
+	}
+}
+
+func TestTheNumbersOfThingsAreLimited(t *testing.T) {
+	l := newLab(t)
+	addHold := func(i int) names.Command { return hold(names.Hold{ID: fmt.Sprint(i), For: time.Hour}) }
+	l.fill(names.MaxHolds, addHold)
+	l.expect(s3error.SlowDown, addHold(-1))
+
+	addBucket := func(i int) names.Command { return createBucket(admin, fmt.Sprintf("z%05d", i), names.CreateBucket{}) }
+	l.fill(names.MaxBuckets-1, addBucket)
+	l.expect(s3error.TooManyBuckets, addBucket(names.MaxBuckets))
+
+	addUpload := func(int) names.Command { return l.inPhotos(names.Command{CreateUpload: &names.CreateUpload{Key: "k"}}) }
+	l.fill(names.MaxAbortedUploads+1, addUpload)
+	l.expect(s3error.BucketNotEmpty, l.inPhotos(names.Command{DeleteBucket: none}))
+}
+
+// stateOnly drops all rows but the state, with its counters.
+type stateOnly struct{ names.Batch }
+
+func (b stateOnly) Set(key, value []byte) {
+	if key[0] == 'S' {
+		b.Batch.Set(key, value)
+	}
+}
+
+func TestKeysAndGrantsAreLimited(t *testing.T) {
+	l := newLab(t)
+	addKey := func(i int) names.Command {
+		name := fmt.Sprintf("k%05d", i)
+		return names.Command{Caller: admin, PutKey: &names.PutKey{Key: names.Key{Name: name, AccessKey: name, Secret: "s"}}}
+	}
+	commands := make([]names.Command, names.MaxAccessKeys)
+	for i := range commands {
+		commands[i] = l.stamp(addKey(i))
+	}
+	outcomes, err := names.Apply(stateOnly{l.table.Clone()}, l.index+1, l.entry(commands...))
+	wantCode(t, err, "")
+	wantCode(t, outcomes[names.MaxAccessKeys-2].Err(), "")
+	wantCode(t, outcomes[names.MaxAccessKeys-1].Err(), s3error.InvalidRequest)
+
+	l.fill(names.MaxGrants+1, addKey)
+	l.fill(names.MaxGrants, func(i int) names.Command { return grant(fmt.Sprintf("k%05d", i), names.Read) })
+	l.expect(s3error.InvalidRequest, grant(fmt.Sprintf("k%05d", names.MaxGrants), names.Read))
+	l.must(grant("k00000", names.Write))
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	l := newLab(t)
+	l.must(l.put("k", l.content()))
+	l.expect(s3error.InvalidArgument, grant("owner", names.Own+1))
+	l.expect(s3error.InvalidArgument, l.put("", l.content()))
+	l.expect(s3error.InvalidArgument, l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "k", ACL: new(names.ACL("public"))}}))
+	l.expect(s3error.InvalidArgument, l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "k", Meta: &names.Meta{User: []names.Pair{{}}}}}))
+	l.expect(s3error.InvalidTag, l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "k", Tags: &[]names.Pair{{"a", "\xff"}}}}))
+	for _, key := range []names.Key{{Name: "a\x00", AccessKey: "a", Secret: "s"}, {Name: "a", AccessKey: "a/b", Secret: "s"}, {Name: "a", AccessKey: "a", Secret: "s\n"}, {Name: "a", AccessKey: "a"}} {
+		l.expect(s3error.InvalidArgument, names.Command{Caller: admin, PutKey: &names.PutKey{Key: key}})
+	}
+}
+
+func TestAPutCostsTheSameWhateverTheBucketsSettings(t *testing.T) {
+	l := newLab(t)
+	l.must(l.put("k", l.content(1)))
+	plain := l.metered(l.put("a", l.content(1)))
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Tags: new(tags(50)), CORS: &[]names.CORSRule{{ID: strings.Repeat("x", 9000)}}}}))
+	for i := range 20 {
+		l.addKey(fmt.Sprint(i))
+		l.must(grant(fmt.Sprint(i), names.Read))
+	}
+	rich := l.metered(l.put("b", l.content(1)))
+	equal(t, []int{rich.reads, rich.writes, rich.written}, []int{plain.reads, 6, plain.written})
+}
+
+// reads returns how many reads a query needs.
+func (l *lab) reads(q names.Query) int {
+	m := &meter{Batch: l.table}
+	q.Caller, q.Bucket = admin, photos
+	_, err := names.Ask(m, q)
+	wantCode(l.t, err, "")
+	return m.reads
+}
+
+func TestAnObjectsPartsCostNothingInListingsAndDeletions(t *testing.T) {
+	cost := func(parts int) []int {
+		l := newLab(t)
+		l.must(l.complete(l.largeUpload("k", parts)))
+		withBlobs := len(l.ask(names.Query{GetObject: &names.GetObject{Key: "k", Blobs: true}}).Blobs)
+		equal(t, withBlobs, min(parts, 256))
+		listing, deletion := l.reads(names.Query{ListObjects: &names.Page{Limit: 9}}), l.metered(l.delete("k"))
+		return []int{listing, deletion.reads, deletion.writes, l.reads(names.Query{Summary: none})}
+	}
+	equal(t, cost(300), cost(1))
+}
+
+func TestAPageReadsOneRowForEachKeyOrPrefix(t *testing.T) {
+	l := newLab(t)
+	l.fill(1200, func(i int) names.Command { return l.put(fmt.Sprintf("%d/%04d", i/200, i), names.Content{}) })
+	const fixed = 3 // the bucket, the cursor, and the row that tells whether there is more
+	equal(t, l.reads(names.Query{ListObjects: &names.Page{Delimiter: "/", Limit: 1000}}), 6+fixed)
+	equal(t, l.reads(names.Query{ListObjects: &names.Page{After: "3", Limit: 10}}), 10+fixed)
+	equal(t, l.reads(names.Query{ListObjects: &names.Page{Prefix: "4/", Limit: 1000}}), 200+fixed)
+	equal(t, l.reads(names.Query{ListObjects: &names.Page{Limit: 5000}}), names.MaxPage+fixed)
+}
