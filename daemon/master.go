@@ -22,6 +22,7 @@ import (
 type masterRole struct {
 	*masterrole.Role
 	names    *namesrole.Role
+	blobs    blobCollector
 	listener net.Listener
 	http     *httpfront.Server
 	grpc     *grpcPort // nil without the port
@@ -63,7 +64,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc,
 		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 		Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, Ping: d.nodes.Ping, DialFiles: d.dialHTTP,
-		Bulk: nodes.Node, S3: s3admin.Routes(m.names.Store()), Stopping: d.stopping,
+		Bulk: nodes.Node, S3: append(s3admin.Routes(m.names.Store()), s3admin.CheckRoute(m.names.Store(), d.reservedVolumes)), Stopping: d.stopping,
 	}
 	if m.grpc != nil {
 		s.GRPC = m.grpc

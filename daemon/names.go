@@ -9,9 +9,10 @@ import (
 // section [s3].
 func (d *Daemon) startNames() {
 	m := d.master
+	d.startCollector()
 	m.names = namesrole.New(namesrole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
-		Port: d.port, Dialer: d.dialer(), Conns: conns{d.pool}, RPC: d.rpc, Clock: d.clock, Log: d.log,
+		Port: d.port, Dialer: d.dialer(), Conns: conns{d.pool}, RPC: d.rpc, Clock: d.clock, Log: d.log, Lead: d.collectBlobs,
 	})
 }
 

@@ -1,17 +1,22 @@
 package daemon
 
 import (
+	"context"
+
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/collector"
 	"weedd/daemon/config"
+	"weedd/daemon/masterrole"
 	"weedd/volume"
 	"weedd/volume/blobpeer"
+	"weedd/volume/volumepeer"
 )
 
 // newBlobStore returns the bytes of S3's objects. The master role must have been started. storeID
 // returns "" while there is no store.
 func (d *Daemon) newBlobStore(storeID func() string) *blobs.Cluster {
 	return blobs.New(blobs.Options{
-		Master: d.master.Master(), Node: d.newBlobNodes(), Self: d.dir.Node(), Store: storeID,
+		Master: d.master.Master(), Node: d.master.blobs.node, Self: d.dir.Node(), Store: storeID,
 		Replication: d.cfg.Master.DefaultReplication, Uploads: d.uploads, Limits: blobLimits(d.cfg),
 	})
 }
@@ -30,4 +35,40 @@ func (d *Daemon) newBlobNodes() func(volume.NodeID) blobpeer.Node {
 
 func blobLimits(cfg config.Config) blobs.Limits {
 	return blobs.Limits{FileSize: int64(cfg.Limits.FileSize), Hold: cfg.Limits.Hold}
+}
+
+// blobCollector is a master's part in the garbage of S3. Every master has one, since any may lead the
+// names.
+type blobCollector struct {
+	*collector.Collector
+	node func(volume.NodeID) blobpeer.Node
+}
+
+func (d *Daemon) startCollector() {
+	c := collector.New(collector.Options{GarbageAfter: d.cfg.S3.GarbageAfter, Now: d.clock.Now, Log: d.log})
+	d.master.blobs = blobCollector{c, d.newBlobNodes()}
+	d.metrics.MustRegister(c.Collectors()...)
+}
+
+// collectBlobs is the work of one term as the leader of the names.
+func (d *Daemon) collectBlobs(ctx context.Context, storeID string) {
+	d.master.blobs.Run(ctx, collector.Store{Names: d.master.names.Store(), Volumes: d.reservedVolumes(storeID)})
+}
+
+// reservedVolumes returns the collection of a store.
+func (d *Daemon) reservedVolumes(storeID string) collector.Volumes {
+	seat, remote := masterrole.SeatOf(d.master.Role), volumepeer.NewClient(conns{d.pool}, 0)
+	return collector.Collection{
+		Name: volume.ReservedCollection(storeID), Master: d.master.Master(), Node: d.master.blobs.node,
+		KeyCeiling: func() volume.Key {
+			cat, _ := seat.Catalog()
+			return cat.Ceiling()
+		},
+		DeleteAt: func(ctx context.Context, node volume.Node, files volume.Deletions) ([]volume.Deleted, error) {
+			if node.ID == d.dir.Node() && d.volume != nil {
+				return d.volume.server.DeleteManyHere(ctx, files)
+			}
+			return remote.DeleteMany(ctx, node, files)
+		},
+	}
 }

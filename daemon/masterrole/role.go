@@ -227,7 +227,7 @@ func (m *Role) Start(s Services) http.Handler {
 	})
 	m.master = master.New(master.Options{
 		Log: m.data, Gossip: m.mesh, Leader: takeoverLeader{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
-		Decisions: decisions{m},
+		Decisions: decisions{m}, Now: m.clock.Now,
 	})
 	m.ring = m.newRing()
 	m.api = masterhttp.New(masterhttp.Options{
