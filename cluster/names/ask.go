@@ -120,7 +120,8 @@ func getObject(r *reader, a *access, q *GetObject) (Answer, error) {
 	if err := a.require(Read, o.Meta.ACL); err != nil {
 		return Answer{}, err
 	}
-	answer := Answer{Object: r.wholeObject(q.Key, o)}
+	var answer Answer
+	answer.Object, answer.Skipped = describeObject(r, q.Key, o, q.Only)
 	if !q.Blobs {
 		return answer, nil
 	}

@@ -34,7 +34,7 @@ func completeUpload(w *writer, b *bucket, c *CompleteUpload) (Result, error) {
 		w.batch.Delete(partKey(u.id(), part.Number))
 		w.discardContent(part.Content, part.Size)
 	}
-	closeUpload(w, b, u)
+	handOverParts(w, b, u, chosen)
 	return w.replaceObject(b, key, old, o), nil
 }
 

@@ -195,6 +195,7 @@ func questions(l *lab) []names.Query {
 	queries := []names.Query{
 		{Secret: new("AKowner")}, {CORS: none}, {GetBucket: new(names.Own)}, {ListBuckets: &names.Page{}},
 		{GetObject: &names.GetObject{Key: "large", Blobs: true}},
+		{GetObject: &names.GetObject{Key: "large", Only: &names.Span{Start: -1, Length: 1}}},
 		{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{l.object("dir/small").Parts[0].Content}}},
 		{ListObjects: &names.Page{Delimiter: "/", Limit: 9}}, {GetUpload: &ref},
 		{ListUploads: &names.ListUploads{Page: names.Page{Limit: 9}}}, {ListParts: &names.ListParts{Upload: ref, Limit: 9}},

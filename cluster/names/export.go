@@ -51,7 +51,8 @@ func items(r *reader) iter.Seq[Item] {
 }
 
 func objectItem(r *reader, key string, o *object) Item {
-	item := Item{Object: r.wholeObject(key, o)}
+	var item Item
+	item.Object, _ = describeObject(r, key, o, nil)
 	for _, part := range item.Object.Parts {
 		item.Blobs = append(item.Blobs, r.blobs(part.Content))
 	}

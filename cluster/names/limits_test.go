@@ -172,14 +172,15 @@ func (l *lab) reads(q names.Query) int {
 	return m.reads
 }
 
-func TestAnObjectsPartsCostNothingInListingsAndDeletions(t *testing.T) {
+func TestAnObjectsPartsCostNothingInRangesListingsAndDeletions(t *testing.T) {
 	cost := func(parts int) []int {
 		l := newLab(t)
 		l.must(l.complete(l.largeUpload("k", parts)))
 		withBlobs := len(l.ask(names.Query{GetObject: &names.GetObject{Key: "k", Blobs: true}}).Blobs)
 		equal(t, withBlobs, min(parts, 256))
+		ranged := l.reads(names.Query{GetObject: &names.GetObject{Key: "k", Blobs: true, Only: &names.Span{Start: -9, Length: 9}}})
 		listing, deletion := l.reads(names.Query{ListObjects: &names.Page{Limit: 9}}), l.metered(l.delete("k"))
-		return []int{listing, deletion.reads, deletion.writes, l.reads(names.Query{Summary: none})}
+		return []int{ranged, listing, deletion.reads, deletion.writes, l.reads(names.Query{Summary: none})}
 	}
 	equal(t, cost(300), cost(1))
 }

@@ -154,9 +154,9 @@ func restoredContents(w *writer, b *bucket, c *RestoreObject) (*object, error) {
 	if err := checkSize(&c.Object.Size, u.Bytes); err != nil {
 		return nil, err
 	}
-	o := objectOfParts(u, w.allParts(u.id(), u.Parts))
-	closeUpload(w, b, u)
-	return o, nil
+	parts := w.allParts(u.id(), u.Parts)
+	handOverParts(w, b, u, parts)
+	return objectOfParts(u, parts), nil
 }
 
 // checkSize refuses an object that is too large, or not as large as its writer expects.

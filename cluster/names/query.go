@@ -54,6 +54,8 @@ type Answer struct {
 	Garbage  []Garbage    // of Garbage
 	Unnamed  []volume.Key // of Unnamed
 	BlobRows []BlobRow    // of BlobRows
+
+	Skipped int64 // of GetObject with Only: the bytes in the parts before Object.Parts[0]
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.
@@ -69,6 +71,14 @@ type GetObject struct {
 	Key   string
 	Blobs bool  // also the blobs of its first parts, as many as fit a small answer
 	Needs Right // 0 to read it, which its ACL may allow; else the right that a grant must give
+	Only  *Span // the parts to return of an object that was uploaded in parts; nil for all
+}
+
+// Span selects the parts that hold some bytes of an object, or one part. The zero value selects
+// none. The cost of a query grows only with the parts that it selects.
+type Span struct {
+	Start, Length int64 // a negative Start counts from the end
+	Place         int   // of one part, from 1; if it is set, the bytes are ignored
 }
 
 // GetBlobs asks for the blobs of up to MaxPage contents that GetObject has named, even if they are

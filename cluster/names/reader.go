@@ -175,16 +175,20 @@ func (r *reader) decodeObject(key, value []byte) *object {
 	return &object{head, decode[objectTail](r, key, tail)}
 }
 
-// wholeObject returns o with its metadata and its parts.
-func (r *reader) wholeObject(key string, o *object) *Object {
-	whole := o.listed(key)
-	whole.Meta = o.Meta
-	if o.Upload == 0 {
-		whole.Parts = []Part{{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified}}
-	} else {
-		whole.Parts = r.allParts(o.Upload, o.PartCount)
+// describeObject returns o with its metadata and its parts, and the bytes in the parts before
+// those that only selects.
+func describeObject(r *reader, key string, o *object, only *Span) (_ *Object, skipped int64) {
+	described := o.listed(key)
+	described.Meta = o.Meta
+	switch {
+	case o.Upload == 0:
+		described.Parts = []Part{{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified}}
+	case only == nil:
+		described.Parts = r.allParts(o.Upload, o.PartCount)
+	default:
+		described.Parts, skipped = partsInSpan(r, o, *only)
 	}
-	return &whole
+	return &described, skipped
 }
 
 // parts yields the parts of an upload whose numbers are above after.

@@ -22,6 +22,7 @@ const (
 	garbageTable   = 'g' // time, content id or upload id: garbageRow
 	grantTable     = 'h' // bucket id, name of a key: Right
 	keyNameTable   = 'k' // name: the access key
+	runTable       = 'l' // upload id: []run; only while the parts are an object
 	objectTable    = 'o' // bucket id, object key: objectHead, then objectTail
 	partTable      = 'p' // upload id, number: Part
 	requestTable   = 'q' // Command.After, request id: Outcome
@@ -204,7 +205,7 @@ func requestKey(after uint64, id RequestID) []byte {
 // validKeyLength reports whether a row's key is long enough for the functions that parse it.
 func validKeyLength(key []byte) bool {
 	switch key[0] {
-	case contentTable, settingsTable, corsTable:
+	case contentTable, runTable, settingsTable, corsTable:
 		return len(key) == 9
 	case blobTable:
 		return len(key) == 13

@@ -77,6 +77,12 @@ func discardUpload(w *writer, b *bucket, u *upload) {
 	closeUpload(w, b, u)
 }
 
+// handOverParts closes an upload whose parts become an object.
+func handOverParts(w *writer, b *bucket, u *upload, parts []Part) {
+	put(w, idKey(runTable, u.id()), runsOf(parts))
+	closeUpload(w, b, u)
+}
+
 // closeUpload removes an upload whose parts have another owner now.
 func closeUpload(w *writer, b *bucket, u *upload) {
 	w.batch.Delete(u.row)

@@ -3,6 +3,7 @@ package names
 import (
 	"fmt"
 	"hash/maphash"
+	"slices"
 
 	"weedd/volume"
 )
@@ -111,7 +112,9 @@ func (v *verifier) objects(b *bucket) (usage Usage) {
 		if o.Upload == 0 {
 			v.named(o.Content, owner, o.Size)
 		} else {
-			v.namedParts(owner, o.PartCount, o.Size)
+			parts := v.namedParts(owner, o.PartCount, o.Size)
+			runs := need[[]run](v.reader, v.reach(idKey(runTable, o.Upload)))
+			v.expect(slices.Equal(runs, runsOf(parts)), "the runs of %q in bucket %q disagree with its parts", owner.Key, b.name)
 		}
 		usage.add(Usage{Objects: 1, Bytes: o.Size})
 	}
@@ -127,15 +130,17 @@ func (v *verifier) uploads(b *bucket) (usage Usage) {
 	return usage
 }
 
-func (v *verifier) namedParts(owner contentOwner, count int, size int64) {
+func (v *verifier) namedParts(owner contentOwner, count int, size int64) []Part {
 	v.expectIssued(uint64(owner.Upload))
-	for _, part := range v.allParts(owner.Upload, count) {
+	parts := v.allParts(owner.Upload, count)
+	for _, part := range parts {
 		v.reach(partKey(owner.Upload, part.Number))
 		owner.Part = part.Number
 		v.named(part.Content, owner, part.Size)
 		size -= part.Size
 	}
 	v.expect(size == 0, "the parts of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
+	return parts
 }
 
 func (v *verifier) named(id ContentID, owner contentOwner, size int64) {

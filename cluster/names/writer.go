@@ -67,6 +67,7 @@ func (w *writer) discardObject(o *object) Usage {
 		w.discardContent(o.Content, o.Size)
 	} else {
 		w.discardParts(o.Upload, o.PartCount, o.Size)
+		w.batch.Delete(idKey(runTable, o.Upload))
 	}
 	return Usage{Objects: -1, Bytes: -o.Size}
 }

@@ -1,0 +1,63 @@
+package names
+
+// run describes parts of an object that have one size and consecutive numbers. Most objects have
+// two runs. With them a ranged read finds its parts without reading the others.
+type run struct {
+	First, Count int // First is the number of a part
+	Size         int64
+}
+
+func runsOf(parts []Part) (runs []run) {
+	for _, part := range parts {
+		if i := len(runs) - 1; i >= 0 && runs[i].Size == part.Size && runs[i].First+runs[i].Count == part.Number {
+			runs[i].Count++
+		} else {
+			runs = append(runs, run{First: part.Number, Count: 1, Size: part.Size})
+		}
+	}
+	return runs
+}
+
+// partsInSpan returns the parts of o that s selects, and the size of the parts before them.
+func partsInSpan(r *reader, o *object, s Span) (parts []Part, skipped int64) {
+	start := s.Start
+	if start < 0 {
+		start = max(o.Size+start, 0)
+	}
+	length := min(s.Length, o.Size-start)
+	if s.Place <= 0 && length <= 0 {
+		return nil, 0
+	}
+	first, skipped := findPart(need[[]run](r, idKey(runTable, o.Upload)), s.Place, start)
+	if first == 0 {
+		return nil, 0
+	}
+	end := skipped
+	for part := range r.parts(o.Upload, first-1) {
+		parts, end = append(parts, part), end+part.Size
+		if s.Place > 0 || end >= start+length {
+			return parts, skipped
+		}
+	}
+	r.damaged(idKey(partTable, o.Upload), "some of its parts are missing")
+	return nil, 0
+}
+
+// findPart returns the number and the offset of the part at a place, or without a place, of the
+// part that holds the byte at an offset. The number is 0 if there is none.
+func findPart(runs []run, place int, offset int64) (number int, start int64) {
+	before := 0 // parts
+	for _, run := range runs {
+		i := int64(run.Count)
+		if place > 0 {
+			i = int64(place - 1 - before)
+		} else if run.Size > 0 {
+			i = (offset - start) / run.Size
+		}
+		if i < int64(run.Count) {
+			return run.First + int(i), start + i*run.Size
+		}
+		before, start = before+run.Count, start+int64(run.Count)*run.Size
+	}
+	return 0, 0
+}
