@@ -48,6 +48,11 @@ func (c *checkpoint) describe() consensus.Checkpoint {
 
 func (c *checkpoint) header() []byte {
 	text, _ := json.Marshal(c) // never fails for these types
+	return frame(text)
+}
+
+// frame puts text between its length and its checksum.
+func frame(text []byte) []byte {
 	b := append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(text, castagnoli))
 }

@@ -58,18 +58,17 @@ func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
 		},
 	}
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // for all levels; most lookups of a write find nothing
-	// This is the default scheduler without its ten wake-ups a second. They only matter if the
-	// number of concurrent compactions may change, and here it is one.
-	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
-	o.EnsureDefaults()
 	return o
 }
 
 func openEngine(fs *guardedFS, dir string, log *slog.Logger) (*engine, error) {
-	db, err := pebble.Open(dir, engineOptions(fs, log))
+	o, compactions := engineOptions(fs, log), newScheduler(fs.failure)
+	o.Experimental.CompactionScheduler = compactions
+	db, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, damageError{err} // an error of the disk has stopped the DB before
 	}
+	compactions.Done()
 	e := &engine{db: db, failure: fs.failure, tombstones: newTombstones(), readers: map[io.Closer]struct{}{}}
 	e.ctx, e.cancel = context.WithCancel(fs.failure.ctx)
 	e.closeOnce = sync.OnceValue(e.shutDown)

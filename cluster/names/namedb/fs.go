@@ -117,9 +117,14 @@ func (fs *guardedFS) Lock(name string) (io.Closer, error) {
 	return lock, fs.noteRead(err)
 }
 
+// List hides an error of the disk like that of a write. It is the last step of pebble.Open, which
+// would leave goroutines and files open.
 func (fs *guardedFS) List(dir string) ([]string, error) {
 	list, err := fs.FS.List(dir)
-	return list, fs.noteRead(err)
+	if fs.noteRead(err) != nil && !isMissing(err) {
+		return nil, nil
+	}
+	return list, err
 }
 
 func (fs *guardedFS) Stat(name string) (vfs.FileInfo, error) {

@@ -9,7 +9,6 @@ import (
 	"hash"
 	"hash/crc32"
 	"io"
-	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -125,7 +124,7 @@ func verifyTable(fs *guardedFS, path string) error {
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	table, err := sstable.NewReader(context.Background(), readable, engineOptions(fs, slog.New(slog.DiscardHandler)).MakeReaderOptions())
+	table, err := sstable.NewReader(context.Background(), readable, sstable.ReaderOptions{})
 	if err != nil {
 		return errors.Join(err, readable.Close())
 	}

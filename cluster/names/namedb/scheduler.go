@@ -1,0 +1,74 @@
+package namedb
+
+import (
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// scheduler lets Pebble run one compaction at a time, and none after a failure. Unlike Pebble's own
+// it has no ticker.
+type scheduler struct {
+	failure  *failure
+	db       pebble.DBForCompaction
+	granting sync.WaitGroup // calls of db
+
+	mu              sync.Mutex
+	running, closed bool
+	refused         bool // since the last call of Schedule began
+}
+
+// newScheduler returns a scheduler that grants nothing before the first call of Done. If pebble.Open
+// fails, it does not wait for a compaction that it has begun, and that compaction ends the process.
+func newScheduler(f *failure) *scheduler { return &scheduler{failure: f, running: true} }
+
+func (s *scheduler) Register(_ int, db pebble.DBForCompaction) { s.db = db }
+
+func (s *scheduler) Unregister() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	s.granting.Wait()
+}
+
+// TrySchedule grants a compaction if none is running. After a refusal Pebble waits for a call of
+// Schedule, and does not ask again.
+func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running || s.closed || s.failure.stopped() {
+		s.refused = true
+		return false, nil
+	}
+	s.running = true
+	return true, s
+}
+
+// Done passes the turn on to a compaction that waits. It asks again if one was refused meanwhile.
+func (s *scheduler) Done() {
+	for first := true; s.beginGrant(first); first = false {
+		accepted := s.db.Schedule(s)
+		s.granting.Done()
+		if accepted {
+			return
+		}
+	}
+}
+
+// beginGrant reports whether a compaction may be waiting. If not, it ends the turn.
+func (s *scheduler) beginGrant(first bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running = (first || s.refused) && !s.closed && !s.failure.stopped(); s.running {
+		s.granting.Add(1)
+	}
+	s.refused = false
+	return s.running
+}
+
+// The rest of Pebble's interfaces is for schedulers that measure resources.
+
+func (s *scheduler) UpdateGetAllowedWithoutPermission()                {}
+func (s *scheduler) Started()                                          {}
+func (s *scheduler) MeasureCPU(pebble.CompactionGoroutineKind)         {}
+func (s *scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
