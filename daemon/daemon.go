@@ -102,6 +102,7 @@ type Daemon struct {
 	certs   *certs.Set
 	master  *masterRole // nil without the role
 	volume  *volumeRole // nil without the role
+	s3      *s3Port     // nil without the section
 
 	stopLimit atomic.Int64       // Limits.Stop in effect, in nanoseconds
 	uploads   *membudget.Uploads // shared memory budget of all uploads
@@ -210,6 +211,11 @@ func (d *Daemon) openRoles() (err error) {
 			return err
 		}
 	}
+	if d.cfg.HasS3() {
+		if err := d.listenS3(); err != nil {
+			return err
+		}
+	}
 	if err := d.openGossip(); err != nil {
 		return err
 	}
@@ -231,6 +237,9 @@ func (d *Daemon) openRoles() (err error) {
 	if d.master != nil {
 		d.startMaster(d.client)
 	}
+	if d.s3 != nil {
+		d.startS3()
+	}
 	d.registerMetrics()
 	return nil
 }
@@ -247,6 +256,9 @@ func (d *Daemon) openGossip() error {
 	if d.master != nil {
 		self.MasterHTTP = d.cfg.Reach(d.cfg.Master.HTTP, portOf(d.master.listener))
 		self.Expect = d.cfg.Master.Expect
+	}
+	if d.s3 != nil {
+		self.S3HTTP = d.cfg.Reach(d.cfg.S3.HTTP, portOf(d.s3.listener))
 	}
 	if d.volume != nil {
 		self.VolumeHTTP = d.cfg.Reach(d.cfg.Volume.HTTP, portOf(d.volume.listener))
@@ -307,6 +319,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	if d.volume != nil {
 		g.Go(func() error { return d.volume.run(inner, d) })
+	}
+	if d.s3 != nil {
+		g.Go(func() error { return d.s3.serve(inner) })
 	}
 	g.Go(func() error { return d.watch(inner) })
 	g.Go(func() error { d.certs.Run(inner); return nil })

@@ -58,6 +58,9 @@ func (d *Daemon) httpServers() (s []*httpfront.Server) {
 	if d.volume != nil {
 		s = append(s, d.volume.http, d.volume.publicHTTP, d.volume.peerHTTP)
 	}
+	if d.s3 != nil {
+		s = append(s, d.s3.http)
+	}
 	return s
 }
 

@@ -121,6 +121,9 @@ func (d *Daemon) reload(load func() config.Config) {
 	if d.volume != nil {
 		d.volume.setLimits(d, cfg)
 	}
+	if d.s3 != nil {
+		d.s3.setLimits(cfg)
+	}
 	d.notify(sd.SdNotifyReady)
 }
 

@@ -40,8 +40,19 @@ func (g guide) page() string {
 	return g.url(at) + "/"
 }
 
+// addresses returns the attributes of the log's line "ready".
+func (g guide) addresses() []any {
+	if g.HasS3() {
+		return []any{"page", g.page(), "s3", g.url(g.S3.HTTP)}
+	}
+	return []any{"page", g.page()}
+}
+
 // status returns the command that shows the cluster, "" if no master is known.
-func (g guide) status() string {
+func (g guide) status() string { return g.command("status") }
+
+// command returns a command that asks the masters, "" if none is known.
+func (g guide) command(words string) string {
 	var masters []string
 	if g.Has(cluster.RoleMaster) {
 		masters = []string{g.url(g.Master.HTTP)}
@@ -56,9 +67,9 @@ func (g guide) status() string {
 	case "":
 		return ""
 	case fmt.Sprintf("localhost:%d", config.DefaultMasterPort): // the default of the tools
-		return volume.ShellQuote(g.program) + " status"
+		return volume.ShellQuote(g.program) + " " + words
 	default:
-		return volume.ShellQuote(g.program) + " status --master " + volume.ShellQuote(list)
+		return volume.ShellQuote(g.program) + " " + words + " --master " + volume.ShellQuote(list)
 	}
 }
 
@@ -96,6 +107,10 @@ func (g guide) text() string {
 			when = "store a file, once there is a volume server"
 		}
 		fmt.Fprintf(&b, "  # %s; read it back at the fileUrl in the response:\n  date | %s -F file=@- %s/submit\n\n", when, curl, g.url(g.Master.HTTP))
+	}
+	if g.HasS3() {
+		fmt.Fprintf(&b, "  # use S3: make a key, run the export lines that this prints, and create a bucket:\n  %s\n  aws --endpoint-url %s s3 mb s3://photos\n\n",
+			g.command("s3 key add app"), g.url(g.S3.HTTP))
 	}
 	if status := g.status(); status != "" {
 		fmt.Fprintf(&b, "  # show the nodes, the leader and any problems:\n  %s\n\n", status)

@@ -280,7 +280,7 @@ func (p *process) logConfigErrors(err error) {
 // address of the web page.
 func (p *process) announceReady(g guide) {
 	if p.hints == nil {
-		p.log.Info("ready", "page", g.page())
+		p.log.Info("ready", g.addresses()...)
 		return
 	}
 	fmt.Fprint(p.hints, g.text())

@@ -20,16 +20,32 @@ var tracedPaths = map[string]bool{
 // Traced records a span for each request that next answers, if tracing is on. Requests
 // passed on by other nodes only continue a trace and never start one.
 func Traced(tracer *trace.Tracer, next http.Handler, passedOn bool) http.Handler {
+	return traced(tracer, next, fileRoute, passedOn)
+}
+
+// TracedAs is Traced for an API with other paths. routeOf returns what a span shows instead of the
+// path, or "" for a request that starts no trace.
+func TracedAs(tracer *trace.Tracer, next http.Handler, routeOf func(*http.Request) string) http.Handler {
+	return traced(tracer, next, routeOf, false)
+}
+
+// fileRoute returns the route of a request to a master or a volume server.
+func fileRoute(r *http.Request) string {
+	switch {
+	case httpparam.IsFilePath(r.URL.Path):
+		return "/:fid" // the path may contain the file's name
+	case tracedPaths[r.URL.Path]:
+		return r.URL.Path
+	}
+	return ""
+}
+
+func traced(tracer *trace.Tracer, next http.Handler, routeOf func(*http.Request) string, passedOn bool) http.Handler {
 	if tracer == nil {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		route := ""
-		if httpparam.IsFilePath(r.URL.Path) {
-			route = "/:fid" // the path may contain the file's name
-		} else if tracedPaths[r.URL.Path] {
-			route = r.URL.Path
-		}
+		route := routeOf(r)
 		name := strings.TrimSpace(methodOf(r) + " " + route)
 		ctx, span := tracer.Serve(r.Context(), name, trace.Header(r.Header), route != "" && !passedOn)
 		if span == nil {
@@ -80,7 +96,9 @@ func (a *tracedResponse) Unwrap() http.ResponseWriter { return a.ResponseWriter 
 
 // WriteHeader implements http.ResponseWriter.
 func (a *tracedResponse) WriteHeader(status int) {
-	a.status = cmp.Or(a.status, status)
+	if status >= http.StatusOK { // "100 Continue" is not the answer
+		a.status = cmp.Or(a.status, status)
+	}
 	a.ResponseWriter.WriteHeader(status)
 }
 

@@ -1,0 +1,74 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster"
+	"weedd/cluster/s3"
+	"weedd/cluster/s3/blobs"
+	"weedd/daemon/config"
+	"weedd/daemon/httpfront"
+)
+
+// s3Port is the S3 gateway of a master, with its port.
+type s3Port struct {
+	listener net.Listener
+	http     *httpfront.Server
+	gateway  *s3.Gateway
+	blobs    *blobs.Cluster
+}
+
+// listenS3 opens the port.
+func (d *Daemon) listenS3() error {
+	l, err := d.listen(d.cfg.S3Addr(), "port of S3 (s3.http)")
+	if err != nil {
+		return err
+	}
+	d.s3 = &s3Port{listener: l}
+	return nil
+}
+
+// startS3 connects the gateway with the names and the volumes. The master role must have been started.
+func (d *Daemon) startS3() {
+	p, names := d.s3, d.master.names
+	tlsConfig, authorityKey := d.certs.HTTP(cluster.RoleMaster)
+	p.blobs = d.newBlobStore(names.StoreID)
+	p.gateway = s3.New(s3.Options{
+		Names: names.Store(), Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
+		Stopping: d.stopping, History: d.history, Log: d.log,
+	})
+	p.setLimits(d.cfg)
+	p.http = httpfront.New(httpfront.TracedAs(d.tracer, p.gateway, s3Route), d.log)
+	// The gateway asks for the client's certificate itself: the paths that httpfront exempts are
+	// buckets here.
+	p.http.UseTLS(tlsConfig, "")
+	d.metrics.MustRegister(p.gateway.Collectors()...)
+	d.registerWaiting("names", p.gateway.Waiting)
+}
+
+// s3Route is what a trace shows instead of a path.
+func s3Route(r *http.Request) string {
+	if r.URL.Path == s3.HealthPath {
+		return ""
+	}
+	return "/:bucket/:key"
+}
+
+// setLimits applies the limits that can change live.
+func (p *s3Port) setLimits(cfg config.Config) {
+	p.gateway.SetHeldRequests(cfg.Limits.HeldRequests)
+	p.blobs.SetLimits(blobLimits(cfg))
+}
+
+// serve serves the port until ctx ends.
+func (p *s3Port) serve(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return p.http.Serve(p.listener) })
+	<-ctx.Done()
+	return errors.Join(p.http.Close(), g.Wait()) // after a planned stop nothing is left to abort
+}
