@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
-	"weedd/cluster/s3/s3request"
 )
 
 // address is what a request is about.
@@ -74,6 +74,8 @@ func (a address) check() error {
 		return s3error.New(s3error.InvalidBucketName, "The path begins with two slashes, so it names no bucket.")
 	case len(a.bucket) > maxBucketLength:
 		return s3error.New(s3error.InvalidBucketName, "The name of a bucket has at most %d characters.", maxBucketLength)
+	case a.key != "":
+		return names.CheckKey(a.key)
 	}
-	return s3request.CheckKey(a.key)
+	return nil
 }

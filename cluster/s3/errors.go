@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/s3/s3xml"
 	"weedd/volume"
 	"weedd/volume/web/respond"
+	"weedd/volume/web/traffic"
 )
 
 // translations give the errors of the cluster their codes. The first row that matches counts. A
@@ -48,9 +49,12 @@ func explain(log *slog.Logger, r *s3request.Request, err error) *s3error.Error {
 }
 
 // sendError answers a request with an error.
-func sendError(w http.ResponseWriter, r *s3request.Request, err error) {
+func sendError(w *response, r *s3request.Request, err error) {
 	refusal := r.Explain(err)
 	status := refusal.Code.Status()
+	if status == http.StatusNotImplemented { // no fault of the cluster, so no alert may count it
+		w.Kind = traffic.Other
+	}
 	if status >= http.StatusInternalServerError && errors.Is(r.Context().Err(), context.Canceled) {
 		status = respond.StatusClientGone
 	}

@@ -3,6 +3,7 @@
 package s3
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -114,28 +115,23 @@ func recoverAsError(err *error) {
 
 // serve answers a request, or returns why not.
 func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
+	op, malformed := g.resolve(r, at)
+	if op != nil {
+		w.operation, w.Kind = op.name, op.kind
+	}
 	if err := g.admit(w, r.HTTP); err != nil {
 		return err
 	}
-	if r.HTTP.Method == http.MethodOptions {
+	if r.HTTP.Method == http.MethodOptions { // its URL is that of another request
 		w.operation = "OptionsObject"
 		return preflight(w, r, g.names)
 	}
-	if err := allowOrigin(w, r, g.names); err != nil {
+	if err := cmp.Or(allowOrigin(w, r, g.names), malformed); err != nil {
 		return err
 	}
-	if err := g.parse(r, at); err != nil {
-		return err
-	}
-	op, err := g.router.find(r)
-	if err != nil {
-		return err
-	}
-	w.operation = op.name
 	if err := op.check(r); err != nil {
 		return err
 	}
-	w.Kind = op.kind
 	return g.runAsCaller(w, r, op.handle)
 }
 
@@ -153,20 +149,20 @@ func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) error {
 	return g.names.admit()
 }
 
-// parse checks the address of r, and fills in its query and its claim.
-func (g *Gateway) parse(r *s3request.Request, at address) (err error) {
+// resolve fills in the query and the claim of r, and finds its operation. It asks nobody.
+func (g *Gateway) resolve(r *s3request.Request, at address) (_ *route, err error) {
 	if err := at.check(); err != nil {
-		return err
+		return nil, err
 	}
 	if r.Query, err = url.ParseQuery(r.HTTP.URL.RawQuery); err != nil {
-		return s3error.New(s3error.InvalidURI, "The query cannot be parsed: %v.", err)
+		return nil, s3error.New(s3error.InvalidURI, "The query cannot be parsed: %v.", err)
 	}
 	if r.Claim, err = signature.Parse(r.HTTP, at.hostBucket(), g.opts.Access.Now()); err != nil {
-		return err
+		return nil, err
 	}
 	r.HTTP = r.HTTP.WithContext(r.Context()) // a copy: the server's request must not change
 	r.HTTP.Header = r.Claim.Header
-	return nil
+	return g.router.find(r)
 }
 
 // runAsCaller checks the signature, and calls handle. If the leader says that the key has changed

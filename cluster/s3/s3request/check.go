@@ -5,22 +5,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
-	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
 )
-
-// CheckKey refuses a key that no object can have.
-func CheckKey(key string) error {
-	if len(key) > names.MaxKeyLength {
-		return s3error.New(s3error.KeyTooLongError, "The key has %d bytes; the limit is %d.", len(key), names.MaxKeyLength)
-	}
-	if !utf8.ValidString(key) {
-		return s3error.New(s3error.InvalidURI, "The key is not valid UTF-8.")
-	}
-	return nil
-}
 
 // knownHeaders are the x-amz-* headers that weedd obeys, or that ask for nothing in a bucket
 // without versions, locks and charges. The names lack their prefix.

@@ -1,0 +1,47 @@
+package s3request
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+)
+
+// Tags come out of a header as they went in, and so does a key out of a listing.
+func FuzzEscapedText(f *testing.F) {
+	f.Add("a b+c/%2F", "&=é\xff")
+	f.Fuzz(func(t *testing.T, name, value string) {
+		tags, err := ParseTagHeader("first&" + url.QueryEscape(name) + "=" + url.QueryEscape(value))
+		if err != nil || !slices.Equal(tags, []names.Pair{{Name: "first"}, {Name: name, Value: value}}) {
+			t.Fatalf("%q, %v", tags, err)
+		}
+		if _, err := ParseTagHeader(name); err != nil && s3error.CodeOf(err) != s3error.InvalidArgument {
+			t.Fatal(err)
+		}
+		encoded := KeyEncoding("url").Encode(name)
+		if key, err := url.PathUnescape(encoded); err != nil || key != name || strings.Contains(encoded, "+") {
+			t.Fatalf("%q is encoded as %q", name, encoded)
+		}
+	})
+}
+
+// Tags and ACLs that were accepted are the same after they have been written and read again.
+func FuzzDocuments(f *testing.F) {
+	f.Add(TagsDocument([]names.Pair{{Name: "a", Value: "<\r>"}}).Bytes())
+	f.Add(ACLDocument(names.PublicReadWrite, "ann").Bytes())
+	f.Fuzz(func(t *testing.T, document []byte) {
+		if tags, err := ParseTags(document); err == nil {
+			if again, err := ParseTags(TagsDocument(tags).Bytes()); err != nil || !slices.Equal(again, tags) {
+				t.Fatalf("%q has become %q, %v", tags, again, err)
+			}
+		}
+		if acl, err := parseACL(document, "ann"); err == nil {
+			if again, err := parseACL(ACLDocument(acl, "ann").Bytes(), "ann"); err != nil || again != acl {
+				t.Fatalf("%q has become %q, %v", acl, again, err)
+			}
+		}
+	})
+}
