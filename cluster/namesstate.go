@@ -8,7 +8,7 @@ type NamesPhase string
 // The phases.
 const (
 	NamesOff        NamesPhase = "off"        // no master has the section [s3], and there is no store
-	NamesUnknown    NamesPhase = "unknown"    // this master has not heard from a leader of the masters since it started
+	NamesUnknown    NamesPhase = "unknown"    // this master's catalog may be out of date
 	NamesWaiting    NamesPhase = "waiting"    // something keeps the store from being founded
 	NamesFounding   NamesPhase = "founding"   // the founder admits the other masters
 	NamesRecovering NamesPhase = "recovering" // the store is about to open after weedd recover
@@ -25,6 +25,8 @@ type NamesState struct {
 	WaitsFor string        `json:"waits_for,omitempty"`
 	Leader   NodeID        `json:"leader,omitempty"`
 	Members  []NamesMember `json:"members,omitempty"` // one for each master, by address
+	// Leftovers are the collections of earlier stores. Nothing sweeps them; an operator may delete them.
+	Leftovers []string `json:"leftovers,omitempty"`
 }
 
 // NamesMember is one master's part in the names.

@@ -228,13 +228,9 @@ var (
 // whyClosed says why the names are not served; nil if they are.
 func whyClosed(cat *catalog.Catalog, masters func() []cluster.Node, nodes []cluster.Node) error {
 	have := cat.Names()
-	// Masters that return after a recovery can elect a leader of their old catalog.
-	if slices.ContainsFunc(nodes, func(n cluster.Node) bool {
-		return n.Alive && n.ClusterID == cat.ClusterID() && n.Founding > have.Founding && have.Opened
-	}) {
-		return errOvertaken
-	}
 	switch {
+	case isOvertaken(cat, nodes):
+		return errOvertaken
 	case have.IsOpen():
 		return nil
 	case have.Opened:
@@ -244,6 +240,15 @@ func whyClosed(cat *catalog.Catalog, masters func() []cluster.Node, nodes []clus
 		return errors.New(why)
 	}
 	return errFounding
+}
+
+// isOvertaken reports whether a master runs a later founding than the catalog's. Masters that return
+// after a recovery can elect a leader of their old catalog, and then learn of it only from gossip.
+func isOvertaken(cat *catalog.Catalog, nodes []cluster.Node) bool {
+	have := cat.Names()
+	return have.Opened && slices.ContainsFunc(nodes, func(n cluster.Node) bool {
+		return n.Alive && n.ClusterID == cat.ClusterID() && n.Founding > have.Founding
+	})
 }
 
 // switchTo ends the runner of any other founding, and starts that of f unless f is zero.
@@ -287,7 +292,10 @@ func (r *Role) openMember(f namepeer.Founding) (*namegroup.Member, error) {
 			Resolve: func(raftID string) (string, bool) { n := nodeOf(raftID, ""); return n.Internal, n.Internal != "" },
 			NodeID:  func(raftID, addr string) cluster.NodeID { return nodeOf(raftID, addr).ID },
 			Version: func(raftID, addr string) uint8 { return max(nodeOf(raftID, addr).Version, catalog.NamesVersion) },
-			Stopped: func(raftID, addr string) bool { n := nodeOf(raftID, addr); return n.Stopping || n.Alive && !n.Ready },
+			Stopped: func(raftID, addr string) bool {
+				n := nodeOf(raftID, addr)
+				return n.Stopping || n.Alive && n.NamesID == ""
+			},
 		},
 	})
 }

@@ -26,11 +26,17 @@ func (r *Role) State(ctx context.Context) cluster.NamesState {
 		reports = r.peers.reports(ctx, masters, lead.Applied) // under load, every follower is a little behind
 	}
 	s := describe(have, reports, lead.Applied)
-	if !have.Opened {
-		s.WaitsFor = cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedNames(have, reports), s.WaitsFor)
-	}
-	if s.Phase == cluster.NamesWaiting && !r.caughtUp.Load() {
+	s.Leftovers = slices.DeleteFunc(cat.Collections(), func(name string) bool { return !volume.IsReserved(name) || have.HasCollection(name) })
+	_, mastersLed := r.opts.Catalog.Leader()
+	switch {
+	case !r.caughtUp.Load():
 		s.Phase, s.WaitsFor = cluster.NamesUnknown, errStarting.Error()
+	case isOvertaken(cat, nodes):
+		s.Phase, s.WaitsFor = cluster.NamesUnknown, errOvertaken.Error()
+	case !have.Opened:
+		s.WaitsFor = cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedNames(have, reports), s.WaitsFor)
+	case s.Leader == "" && !mastersLed: // recovering the names alone would not help
+		s.WaitsFor = "neither the masters nor the names have a leader: a majority of the masters must run"
 	}
 	return s
 }

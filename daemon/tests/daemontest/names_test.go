@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +32,30 @@ func createBucket(t *testing.T, n *daemontest.Node, name string) {
 	t.Helper()
 	if _, err := n.Names().Do(t.Context(), names.Command{Caller: namesAdmin, Bucket: names.BucketRef{Name: name}, CreateBucket: &names.CreateBucket{}}); err != nil {
 		t.Fatalf("create bucket %s: %v", name, err)
+	}
+}
+
+// putPublicObject creates a bucket that anybody may write to, and puts an object into it.
+func putPublicObject(t *testing.T, c *daemontest.Cluster, n *daemontest.Node, bucket string) {
+	t.Helper()
+	_, err := n.Names().Do(t.Context(), names.Command{Caller: namesAdmin, Bucket: names.BucketRef{Name: bucket}, CreateBucket: &names.CreateBucket{ACL: names.PublicReadWrite}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	requestObject(t, c, n, "PUT", bucket, "an object")
+}
+
+func requestObject(t *testing.T, c *daemontest.Cluster, n *daemontest.Node, method, bucket, body string) {
+	t.Helper()
+	req, _ := http.NewRequest(method, "http://"+n.Self.S3HTTP+"/"+bucket+"/object", strings.NewReader(body))
+	req.Header.Set("X-Amz-Acl", "public-read")
+	resp, err := c.HTTP.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if answer, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s %s, %v", method, resp.Status, answer, err)
 	}
 }
 
@@ -116,12 +142,12 @@ func removeMaster(c *daemontest.Cluster, n *daemontest.Node) error {
 	return err
 }
 
-// submitTo stores a file in a collection, and returns its key.
-func submitTo(c *daemontest.Cluster, n *daemontest.Node, query string) volume.Key {
+// submitFile stores a file, and returns its key.
+func submitFile(c *daemontest.Cluster, n *daemontest.Node) volume.Key {
 	c.T.Helper()
 	var id volume.FileID
 	c.Await("a file is stored", func() error {
-		fid, err := n.Submit(query, []byte("a file"))
+		fid, err := n.Submit("", []byte("a file"))
 		if err == nil {
 			id, err = volume.ParseFileID(fid)
 		}
@@ -253,7 +279,7 @@ func TestNamesThatCannotBeOpenedStopNothingElse(t *testing.T) {
 			}
 		})
 		n := c.Nodes[0]
-		submitTo(c, n, "")
+		submitFile(c, n)
 		c.Await("the founding has failed, and is repeated", func() error {
 			if s := n.NamesState(); s.Phase != cluster.NamesFounding || s.Founding < 2 || !strings.Contains(s.Members[0].Error, "not a directory") {
 				return fmt.Errorf("%+v", s)
@@ -341,7 +367,7 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 		startNodes(others...)
 		awaitNamesPhase(c, others[0], cluster.NamesOpen, "no leader", "stop "+left.Self.MasterHTTP, "weedd recover --names")
 		c.AwaitReady()
-		key := submitTo(c, left, "") // rule N11
+		key := submitFile(c, left) // rule N11
 
 		left.Kill()
 		c.Await("the only master with names is not removed", func() error {
@@ -406,7 +432,7 @@ func TestBothGroupsAreRecovered(t *testing.T) {
 		c.AwaitNames()
 		left, others := c.Nodes[0], c.Nodes[1:]
 		createBucket(t, left, "first")
-		key := submitTo(c, left, "")
+		key := submitFile(c, left)
 		c.AwaitNames()
 		killNodes(c.Nodes...)
 		if done := recoverNode(t, left, daemon.RecoverOptions{}); done.Recovered == nil || done.Names == nil {
@@ -435,7 +461,11 @@ func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
 		n := c.Nodes[0]
 		founded := c.AwaitNames()
-		createBucket(t, n, "first")
+		putPublicObject(t, c, n, "first")
+		collection := volume.ReservedCollection(founded.Store)
+		if status, answer, _ := n.Master("POST", "/col/delete?collection="+collection); status < 400 {
+			t.Errorf("the collection of the present store was deleted: %d %s", status, answer)
+		}
 		n.Stop()
 		loseDirs(t, n, "names")
 		n.Start()
@@ -449,8 +479,11 @@ func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 		}
 		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
 		n.Start()
-		if s := c.AwaitNames(); s.Store == founded.Store {
-			t.Errorf("the new store has the old id, and so would sweep the old blobs: %+v", s)
+		if s := c.AwaitNames(); s.Store == founded.Store || !slices.Equal(s.Leftovers, []string{collection}) {
+			t.Errorf("the old blobs must be left over, where the new store does not sweep: %+v", s)
+		}
+		if status, answer, err := n.Master("POST", "/col/delete?collection="+collection); err != nil || status >= 300 || len(n.NamesState().Leftovers) > 0 {
+			t.Errorf("delete the old collection: %d %s, %v", status, answer, err)
 		}
 		createBucket(t, n, "second")
 		n.Stop()
@@ -467,8 +500,8 @@ func TestNamesOutliveATakeover(t *testing.T) {
 		c.Expect(warnings.StateLost...)
 		n := c.Nodes[0]
 		founded := c.AwaitNames()
-		createBucket(t, n, "first")
-		key := submitTo(c, n, "")
+		putPublicObject(t, c, n, "first")
+		key := submitFile(c, n)
 		n.Stop()
 		loseDirs(t, n, "raft")
 		n.Start()
@@ -487,5 +520,6 @@ func TestNamesOutliveATakeover(t *testing.T) {
 		if s := namesSummary(t, n); s.Store != founded.Store || s.Spared <= key {
 			t.Errorf("%+v; key %d was given out", s, key)
 		}
+		requestObject(t, c, n, "GET", "first", "")
 	})
 }

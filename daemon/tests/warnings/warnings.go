@@ -18,7 +18,7 @@ var (
 	// CompactionInterrupted is for any stop, also a planned one.
 	CompactionInterrupted = []string{"compaction abandoned", "volume not compacted"}
 	// HandOverFailed is for a planned stop while the nodes that could take over are away.
-	HandOverFailed = []string{"not all volumes could be handed over", "leadership of the masters could not be handed over"}
+	HandOverFailed = []string{"not all volumes could be handed over", "leadership of the masters could not be handed over", "leadership of the names could not be handed over"}
 	// MajorityStopped is for planned stops that leave the masters without a majority.
 	MajorityStopped = with(HandOverFailed, noQuorum, cannotReconcile, cannotHandOver)
 	// AllStopped is for nodes that stop together. One may be gone before the others hear that it stops.
