@@ -24,7 +24,7 @@ type NamesState struct {
 	// WaitsFor says why the names are not served, and what helps; "" if they are.
 	WaitsFor string        `json:"waits_for,omitempty"`
 	Leader   NodeID        `json:"leader,omitempty"`
-	Members  []NamesMember `json:"members,omitempty"` // one for each master, by address
+	Members  []NamesMember `json:"members,omitempty"` // the masters, and voters that are none any more; by address
 	// Leftovers are the collections of earlier stores. Nothing sweeps them; an operator may delete them.
 	Leftovers []string `json:"leftovers,omitempty"`
 }

@@ -57,8 +57,13 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 			id, m.HasNames, m.Applied, m.Size = r.RaftID, r.HasNames, r.Applied, r.Size
 			m.Lag, m.Current = max(best.Applied, r.Applied)-r.Applied, led && r.Follows && r.Applied >= current
 		}
-		m.Voter = slices.ContainsFunc(voters, func(v voter) bool { return v.RaftID == id || id == "" && v.Addr == r.node.Internal })
+		if i := slices.IndexFunc(voters, func(v voter) bool { return v.RaftID == id || id == "" && v.Addr == r.node.Internal }); i >= 0 {
+			m.Voter, voters = true, slices.Concat(voters[:i], voters[i+1:])
+		}
 		s.Members = append(s.Members, m)
+	}
+	for _, v := range voters { // they count for the majority until the leader has removed them
+		s.Members = append(s.Members, cluster.NamesMember{Address: v.Addr, Voter: true, Error: "its master was removed, or has lost its names"})
 	}
 	slices.SortFunc(s.Members, func(a, b cluster.NamesMember) int { return cmp.Compare(a.Address, b.Address) })
 	s.Phase, s.WaitsFor = phaseOf(have, reports, led)

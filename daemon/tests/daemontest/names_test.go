@@ -233,7 +233,7 @@ func TestAMasterThatLostItsNamesComesBackByItself(t *testing.T) {
 		founded := c.AwaitNames()
 		createBucket(t, c.Nodes[0], "first-bucket")
 		c.Expect(warnings.RaftStateLost...)
-		c.Expect("no usable")
+		c.Expect("this master has no usable raft state", "this master has rejoined as a new member")
 		damage := func(n *daemontest.Node) {
 			db := namesFiles(n, "*/member/raft.db")[0]
 			b, err := os.ReadFile(db)
