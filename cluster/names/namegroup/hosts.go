@@ -46,10 +46,11 @@ type hosts struct {
 	mu      sync.Mutex
 	voters  []voter
 	reports map[string]report // by address
+	silent  map[string]bool   // by address: the last call has failed
 }
 
 func newHosts(list func() []voter) *hosts {
-	return &hosts{list: list, wanted: make(chan struct{}, 1), polled: make(chan struct{}), reports: map[string]report{}}
+	return &hosts{list: list, wanted: make(chan struct{}, 1), polled: make(chan struct{}), reports: map[string]report{}, silent: map[string]bool{}}
 }
 
 // run polls until ctx ends.
@@ -79,9 +80,10 @@ func (h *hosts) poll(ctx context.Context) {
 	var calls sync.WaitGroup
 	for _, v := range voters {
 		calls.Go(func() {
-			if health, err := v.health(ctx); err == nil {
-				h.mu.Lock()
-				defer h.mu.Unlock()
+			health, err := v.health(ctx)
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			if h.silent[v.addr] = err != nil; err == nil {
 				h.reports[v.addr] = report{health, time.Now()}
 				h.reported.Raise()
 			}
@@ -98,18 +100,21 @@ func (h *hosts) refresh() {
 	}
 }
 
-// spaceError matches volume.ErrNoSpace unless the leader and a majority have space.
+// spaceError matches volume.ErrNoSpace if the leader's disk is nearly full, or if no majority
+// forms without such a disk.
 func (h *hosts) spaceError() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var full []string
-	self := false
+	self, usable := false, 0
 	for _, v := range h.voters {
 		if h.reports[v.addr].Full {
 			full, self = append(full, v.addr), self || v.self
+		} else if !h.silent[v.addr] {
+			usable++
 		}
 	}
-	if len(full) == 0 || !self && len(h.voters)-len(full) > len(h.voters)/2 {
+	if len(full) == 0 || !self && usable > len(h.voters)/2 {
 		return nil
 	}
 	return fmt.Errorf("%w: the disk that holds S3's names is nearly full on the master at %s; free space there, or delete objects", volume.ErrNoSpace, strings.Join(full, " and at "))

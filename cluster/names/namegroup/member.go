@@ -5,7 +5,7 @@
 //
 // The package does not decide who is a member, nor when a store is open. Its caller does.
 //
-// Goroutines: a Member has one that follows the leader, and one that closes it after a failure. A
+// Goroutines: a Member has one that follows the leader, and one that closes its group. A
 // term adds its writers, and one that polls the hosts. A Client has none.
 package namegroup
 
@@ -59,10 +59,10 @@ type Member struct {
 	term        atomic.Pointer[term] // nil unless this member leads, and has passed its barrier
 	termChanged cluster.Signal
 
-	ctx     context.Context // ends with Close, or with a failure
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	close   func() error
+	ctx      context.Context // ends with Close, or with a failure
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	closeErr error // set before running is done
 
 	failOnce sync.Once
 	failed   chan struct{}
@@ -95,13 +95,9 @@ func Open(o Options) (_ *Member, err error) {
 		return nil, err
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.close = sync.OnceValue(func() error {
-		m.cancel()
-		return m.group.Close()
-	})
 	m.running.Go(m.followLeader)
 	m.running.Go(func() { m.group.LeadConfirmed(m.ctx, m.runTerm) })
-	m.running.Go(m.closeAfterFailure)
+	m.running.Go(m.closeGroup)
 	return m, nil
 }
 
@@ -133,15 +129,16 @@ func (m *Member) fail(err error) {
 	})
 }
 
-func (m *Member) closeAfterFailure() {
+// closeGroup waits for Close or for a failure, and then stops the member.
+func (m *Member) closeGroup() {
 	select {
 	case <-m.db.Failed():
 		m.fail(m.db.Err())
 	case <-m.failed:
 	case <-m.ctx.Done():
-		return
 	}
-	_ = m.close() // Close returns its error
+	m.cancel()
+	m.closeErr = m.group.Close()
 }
 
 // HandOver lets another member lead, before a planned stop. Requests that arrive meanwhile wait
@@ -155,9 +152,9 @@ func (m *Member) HandOver(ctx context.Context) error {
 
 // Close stops the member. Closing twice is fine.
 func (m *Member) Close() error {
-	err := m.close()
+	m.cancel()
 	m.running.Wait()
-	return err
+	return m.closeErr
 }
 
 // followLeader keeps m.leader up to date, until the member stops.
