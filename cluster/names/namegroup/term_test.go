@@ -1,0 +1,167 @@
+package namegroup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namepeer"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+)
+
+func (m *master) summary() *names.Summary {
+	m.t.Helper()
+	a, err := m.client().Ask(m.t.Context(), names.Query{Caller: admin, Summary: &struct{}{}})
+	must(m.t, err)
+	return a.Summary
+}
+
+func TestWaitingCommandsShareEntriesAndBadOnesSpoilNone(t *testing.T) {
+	withMasters(t, func(t *testing.T, leader, _, _ *master) {
+		bad := []names.Command{
+			{},
+			{Caller: admin, Bucket: bucket, DeleteBucket: &struct{}{}, PutObject: &names.PutObject{}},
+			put(strings.Repeat("k", names.MaxCommandSize), 1000, names.Condition{}),
+		}
+		before := leader.summary().Index
+		var all sync.WaitGroup
+		for i := range 200 {
+			all.Go(func() {
+				if err := leader.do(put(fmt.Sprint(i), i+1, names.Condition{})); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		for i, c := range bad {
+			all.Go(func() {
+				if err := leader.do(c); s3error.CodeOf(err) == "" {
+					t.Errorf("bad command %d: %v", i, err)
+				}
+			})
+		}
+		all.Wait()
+		if s := leader.summary(); s.Usage.Objects != 200 || s.Index-before > 10 {
+			t.Errorf("%d objects in %d entries", s.Usage.Objects, s.Index-before)
+		}
+	})
+}
+
+func TestTheQueueAndItsEntriesAreBounded(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ size, queued, inEntry int }{
+		{10, maxQueueCommands, maxEntryCommands},
+		{maxEntryBytes / 4, 4 * maxQueueBytes / maxEntryBytes, 4},
+		{2 * maxEntryBytes, maxQueueBytes / maxEntryBytes / 2, 1},
+	} {
+		var q queue
+		command := make([]byte, c.size)
+		add := func() error { return q.add(&proposal{ctx: t.Context(), command: command, done: make(chan struct{})}) }
+		for range c.queued {
+			must(t, add())
+		}
+		if err := finalError(add(), false); s3error.CodeOf(err) != s3error.SlowDown {
+			t.Errorf("past %d commands of %d bytes: %v", c.queued, c.size, err)
+		}
+		if got := len(q.next(t.Context())); got != c.inEntry {
+			t.Errorf("an entry has %d commands of %d bytes, want %d", got, c.size, c.inEntry)
+		}
+		must(t, add())
+		left := q.waiting[0]
+		q.close()
+		if <-left.done; !isUndelivered(left.err) || !isUndelivered(add()) {
+			t.Errorf("after the term: %v", left.err)
+		}
+	}
+}
+
+func TestACommandWhoseSenderHasGivenUpGetsNoEntry(t *testing.T) {
+	t.Parallel()
+	var q queue
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	wanted := &proposal{ctx: t.Context()}
+	must(t, errors.Join(q.add(&proposal{ctx: gone}), q.add(wanted)))
+	if batch := q.next(t.Context()); len(batch) != 1 || batch[0] != wanted {
+		t.Errorf("the entry has %v", batch)
+	}
+}
+
+func TestFullDisksRefuseNewDataButNoDeletion(t *testing.T) {
+	withMasters(t, func(t *testing.T, _, second, third *master) {
+		value := 0
+		tryPut := func() error {
+			must(t, third.do(remove("k"))) // makes the leader poll
+			time.Sleep(3 * pollInterval)
+			value++
+			return third.do(put("k", value, names.Condition{}))
+		}
+		second.full.Store(true)
+		must(t, tryPut())
+		third.full.Store(true)
+		wantError(t, tryPut(), volume.ErrNoSpace, second.addr(raftPort))
+		must(t, third.do(remove("k")))
+		time.Sleep(3 * pollInterval)
+		second.full.Store(false)
+		time.Sleep(3 * pollInterval)
+		third.mustPut("k", 100)
+		second.kill()
+		wantError(t, tryPut(), volume.ErrNoSpace, third.addr(raftPort))
+	})
+}
+
+func TestTheLeadersOwnFullDiskRefusesNewData(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		host := func(addr string, self bool) voter {
+			return voter{addr, self, func(context.Context) (namepeer.Health, error) { return namepeer.Health{Full: self}, nil }}
+		}
+		h := newHosts(func() []voter { return []voter{host("a:1", false), host("b:1", true), host("c:1", false)} })
+		h.poll(t.Context())
+		wantError(t, h.spaceError(), volume.ErrNoSpace, "master at b:1;")
+	})
+}
+
+func TestOneClockThatIsAheadDoesNotSetTheStoresTime(t *testing.T) {
+	withMasters(t, func(t *testing.T, leader, second, third *master) {
+		leader.skew.Store(int64(1000 * time.Hour))
+		for i := range 2 {
+			time.Sleep(5 * pollInterval)
+			second.mustPut("k", i+1)
+		}
+		if off := second.summary().Now.Sub(third.member().opt.Clock.Host()); off.Abs() > 2*time.Second {
+			t.Errorf("the store's time is off by %v", off)
+		}
+	})
+}
+
+func TestGarbageAgesWhileNothingIsWritten(t *testing.T) {
+	withMasters(t, func(t *testing.T, leader, second, _ *master) {
+		due := func() int {
+			a, err := second.client().Ask(t.Context(), names.Query{Caller: admin, Garbage: &names.GarbagePage{MinAge: 5 * time.Second, Limit: 10}})
+			must(t, err)
+			return len(a.Garbage)
+		}
+		second.mustPut("k", 1)
+		time.Sleep(time.Second)
+		written := leader.member().Group().Applied()
+		time.Sleep(5 * time.Second)
+		if due(); leader.member().Group().Applied() != written {
+			t.Error("an idle store without garbage has written to its log")
+		}
+		must(t, second.do(remove("k")))
+		if due() != 0 {
+			t.Error("new garbage is due")
+		}
+		time.Sleep(7 * time.Second)
+		if due() != 1 {
+			t.Error("old garbage is not due")
+		}
+	})
+}
