@@ -172,12 +172,14 @@ func TestOnlyVotersConfirmARead(t *testing.T) {
 			t.Errorf("with two of three: %v", err)
 		}
 		wiped := s.open(1)
-		if _, err := s.peers[0].changeMembership(t.Context(), addNonvoter(s.peers[0], s.open(3))); err != nil {
-			t.Fatal(err)
+		for i := 3; i < 5; i++ {
+			if _, err := s.peers[0].changeMembership(t.Context(), addNonvoter(s.peers[0], s.open(i))); err != nil {
+				t.Fatal(err)
+			}
 		}
 		s.peers[2].stop()
 		if err := s.confirm(5 * time.Second); !errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, volume.ErrNotLeader) {
-			t.Errorf("with a member without a vote, and the wiped member %s: %v", wiped.RaftID(), err)
+			t.Errorf("with two members without a vote, and the wiped member %s: %v", wiped.RaftID(), err)
 		}
 	})
 }
