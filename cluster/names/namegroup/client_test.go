@@ -260,7 +260,7 @@ func TestAnIndexThatTheStoreHasForgottenFailsOnlyARepeatedCommand(t *testing.T) 
 		forget := func(value int) {
 			for i := range 3 {
 				for _, m := range leader.all {
-					m.skew.Add(int64(2 * names.RememberFor))
+					m.skew.Add(int64(24 * time.Hour))
 				}
 				leader.mustPut("other", value+i)
 			}
