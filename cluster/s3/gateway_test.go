@@ -136,14 +136,14 @@ func TestErrorsOfTheClusterGetTheCodesOfS3(t *testing.T) {
 	} {
 		l := newLab(t)
 		l.ann.send("PUT /bucket/k", "bytes", "Cache-Control: max-age=1000", "Content-Encoding: gzip").is(200)
-		l.blobs.FailReads(0, fmt.Errorf("the cause: %w", c.err))
+		l.blobs.FailReads(0, fmt.Errorf("the fault: %w", c.err))
 		r := l.ann.send("GET /bucket/k", "").fails(c.code).has("Content-Type: application/xml", "Cache-Control: ", "Content-Encoding: ")
 		id := r.Header().Get("X-Amz-Request-Id")
 		r.fails(c.code, "<RequestId>"+id+"</RequestId>", "<Resource>/bucket/k</Resource>")
 		if retry := r.Header().Get("Retry-After") != ""; retry != (r.Code == 503) || id == "" {
 			t.Errorf("%v: %v", c.err, r.Header())
 		}
-		if strings.Contains(l.log.String(), "the cause") != c.logged || strings.Contains(r.Body.String(), "the cause") == c.logged {
+		if strings.Contains(l.log.String(), "the fault") != c.logged || strings.Contains(r.Body.String(), "the fault") == c.logged {
 			t.Errorf("%v: the client got %s, and the log %s", c.err, r.Body, &l.log)
 		}
 	}
