@@ -88,11 +88,9 @@ func (g *Group) currentTerm() *term {
 // when ctx ends or the Group closes, and f has returned.
 func (g *Group) Lead(ctx context.Context, f func(context.Context)) {
 	g.lead(ctx, func(ctx context.Context) {
-		// The barrier fails only when the term is over, or about to be.
-		if _, err := await(g, ctx, func() raft.Future { return g.raft.Barrier(0) }); err != nil {
-			return
+		if _, ok := g.passBarrier(ctx); ok {
+			f(ctx)
 		}
-		f(ctx)
 	})
 }
 
