@@ -18,26 +18,8 @@ const (
 	ifUnmodifiedSince = "If-Unmodified-Since"
 )
 
-// refuseHeaders refuses headers that an operation would otherwise ignore.
-func refuseHeaders(header http.Header, unsupported ...string) error {
-	for _, name := range unsupported {
-		if header[name] != nil {
-			return s3error.New(s3error.NotImplemented, "weedd does not support the header %s in this operation.", name).With("Header", name)
-		}
-	}
-	return nil
-}
-
-// refuseConditions is for the writes that cannot be conditional.
-func refuseConditions(header http.Header) error {
-	return refuseHeaders(header, ifMatch, ifNoneMatch, ifModifiedSince, ifUnmodifiedSince)
-}
-
 // parseWriteCondition reads the condition of a write. The names decide it (rule N2).
 func parseWriteCondition(header http.Header) (c names.Condition, err error) {
-	if err := refuseHeaders(header, ifModifiedSince, ifUnmodifiedSince); err != nil {
-		return c, err
-	}
 	if c.IfMatch, err = parseOneETag(ifMatch, header[ifMatch]); err != nil {
 		return c, err
 	}

@@ -42,29 +42,23 @@ func (h *Handlers) Copy(w http.ResponseWriter, r *s3request.Request) error {
 
 // copyRequest is what a client asks of a copy.
 type copyRequest struct {
+	putRequest
 	source                   copySource
-	put                      names.PutObject // with the metadata of the request
 	replaceMeta, replaceTags bool
-	algorithm                checksum.Algorithm // "" for that of the source
 	ontoItself               bool
 }
 
 func parseCopy(r *s3request.Request) (c copyRequest, err error) {
 	header := r.HTTP.Header
-	if err := refuseHeaders(header, sourceRangeHeader); err != nil {
-		return c, err
+	if header[sourceRangeHeader] != nil {
+		return c, s3request.UnsupportedHeader(sourceRangeHeader)
 	}
-	put, err := parsePut(r.Key, header)
-	if err != nil {
-		return c, err
-	}
-	var sourceErr, metaErr, tagsErr, algorithmErr error
-	c.put = *put
+	var putErr, sourceErr, metaErr, tagsErr error
+	c.putRequest, putErr = parsePut(r.Key, header)
 	c.source, sourceErr = parseCopySource(header.Get(sourceHeader))
 	c.replaceMeta, metaErr = parseDirective(header, "x-amz-metadata-directive")
 	c.replaceTags, tagsErr = parseDirective(header, "x-amz-tagging-directive")
-	c.algorithm, algorithmErr = parseAlgorithm(header)
-	if err := cmp.Or(sourceErr, metaErr, tagsErr, algorithmErr); err != nil {
+	if err := cmp.Or(putErr, sourceErr, metaErr, tagsErr); err != nil {
 		return c, err
 	}
 	c.ontoItself = c.source == copySource{r.Bucket, r.Key}
@@ -84,7 +78,7 @@ func parseDirective(header http.Header, name string) (replace bool, err error) {
 
 // meta returns the metadata of the copy. An ACL is never copied.
 func (c copyRequest) meta(source names.Meta) names.Meta {
-	meta := c.put.Meta
+	meta := c.Meta
 	if !c.replaceMeta {
 		meta.Headers, meta.User = source.Headers, source.User
 	}
@@ -107,7 +101,7 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, buck
 	if err != nil {
 		return nil, err
 	}
-	put := c.put
+	put := c.PutObject
 	put.Meta = c.meta(source.Object.Meta)
 	if c.keepsBytes(source.Object) {
 		update := names.UpdateObject{Key: put.Key, Meta: &put.Meta, IfContent: source.Object.Parts[0].Content, Condition: put.Condition}
@@ -149,7 +143,9 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 	}
 	var content names.Content
 	response := &slowResponse{w: w, r: r}
-	response.keepAlive(func() { content, err = h.storeCopy(r.Context(), target.origin(), source, want, target.algorithm) })
+	response.keepAlive(func() {
+		content, err = h.storeCopy(r.Context(), target.origin(), source, want, cmp.Or(target.algorithm, defaultAlgorithm))
+	})
 	if err == nil {
 		_, err = h.commit(r, target.bucket, content, target.command(content))
 	}

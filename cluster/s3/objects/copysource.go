@@ -89,13 +89,11 @@ func parseSourceRange(text string, size int64) (byterange.Range, error) {
 func (h *Handlers) storeCopy(ctx context.Context, origin blobs.Origin, source names.Answer, want byterange.Range, algorithm checksum.Algorithm) (names.Content, error) {
 	from, to := io.Pipe()
 	etagHash, checksumHash := md5.New(), algorithm.New()
-	sinks := []io.Writer{to, etagHash}
-	if checksumHash != nil {
-		sinks = append(sinks, checksumHash)
-	}
 	readCtx, stopReading := context.WithCancel(ctx)
 	var reading sync.WaitGroup
-	reading.Go(func() { to.CloseWithError(h.newReader(source).copyTo(readCtx, io.MultiWriter(sinks...), want)) })
+	reading.Go(func() {
+		to.CloseWithError(h.newReader(source).copyTo(readCtx, io.MultiWriter(to, etagHash, checksumHash), want))
+	})
 	stored, err := h.blobs.Write(ctx, origin, from, want.Length)
 	stopReading()
 	from.Close()
@@ -103,10 +101,8 @@ func (h *Handlers) storeCopy(ctx context.Context, origin blobs.Origin, source na
 	if err != nil {
 		return names.Content{}, err
 	}
-	content := names.Content{Blobs: stored, MD5: [16]byte(etagHash.Sum(nil))}
-	if checksumHash != nil {
-		content.Checksum = names.Checksum{Algorithm: string(algorithm), Sum: checksumHash.Sum(nil)}
-	}
+	sum := names.Checksum{Algorithm: string(algorithm), Sum: checksumHash.Sum(nil)}
+	content := names.Content{Blobs: stored, MD5: [16]byte(etagHash.Sum(nil)), Checksum: sum}
 	if parts := source.Object.Parts; len(parts) == 1 && want.Length == parts[0].Size && content.MD5 != parts[0].MD5 {
 		h.blobs.Discard(stored)
 		return names.Content{}, fmt.Errorf("copy object %q: its bytes have the MD5 %x, but were stored with %x", source.Object.Key, content.MD5, parts[0].MD5)

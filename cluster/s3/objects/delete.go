@@ -68,9 +68,6 @@ func refusalOf(refused names.RefusedKey) *s3error.Error {
 
 // DeleteMany answers DeleteObjects. All its deletions are one command.
 func (h *Handlers) DeleteMany(w http.ResponseWriter, r *s3request.Request) error {
-	if err := refuseConditions(r.HTTP.Header); err != nil {
-		return err
-	}
 	bucket, err := h.writableBucket(r)
 	if err != nil {
 		return err

@@ -15,9 +15,6 @@ import (
 
 // PostForm answers PostObject, by which a browser uploads a file.
 func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
-	if err := refuseConditions(r.HTTP.Header); err != nil {
-		return err
-	}
 	form, err := postform.Read(r.HTTP, r.Bucket)
 	if err != nil {
 		return err
@@ -45,10 +42,10 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 }
 
 // parseFormPut is parsePut for the fields of a form, which name the ACL and the tags in their own way.
-func parseFormPut(fields http.Header) (*names.PutObject, error) {
+func parseFormPut(fields http.Header) (putRequest, error) {
 	key := fields.Get("Key")
 	if err := cmp.Or(names.CheckKey(key), s3request.CheckHeaders(fields)); err != nil {
-		return nil, err
+		return putRequest{}, err
 	}
 	header := fields.Clone()
 	header.Set("X-Amz-Acl", cmp.Or(fields.Get("Acl"), fields.Get("X-Amz-Acl")))
@@ -57,7 +54,7 @@ func parseFormPut(fields http.Header) (*names.PutObject, error) {
 		return put, err
 	}
 	if put.Meta.Tags, err = s3request.ParseTags([]byte(fields.Get("Tagging"))); err != nil {
-		return nil, err
+		return putRequest{}, err
 	}
 	return put, names.CheckTags(put.Meta.Tags, names.MaxObjectTags)
 }

@@ -35,6 +35,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	}
 	selected, err := get.selectBytes(object)
 	if err != nil {
+		w.Header().Set("Content-Range", "bytes */"+strconv.FormatInt(object.Size, 10))
 		return err
 	}
 	get.setHeaders(w.Header(), object, selected)

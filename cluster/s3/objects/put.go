@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -34,25 +35,26 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 	return nil
 }
 
-// parsePut returns the command that the headers of a put or a copy ask for, without its content.
-func parsePut(key string, header http.Header) (put *names.PutObject, err error) {
-	if err := refuseHeaders(header, "X-Amz-Write-Offset-Bytes"); err != nil {
-		return nil, err
-	}
-	put = &names.PutObject{Key: key}
-	if put.Meta, err = parseMeta(header); err != nil {
-		return nil, err
-	}
-	put.Condition, err = parseWriteCondition(header)
-	return put, err
+// putRequest is what the headers of a put or a copy ask for.
+type putRequest struct {
+	names.PutObject                    // without its content
+	algorithm       checksum.Algorithm // to compute; "" if the client leaves that open
+}
+
+func parsePut(key string, header http.Header) (putRequest, error) {
+	meta, metaErr := parseMeta(header)
+	condition, conditionErr := parseWriteCondition(header)
+	algorithm, algorithmErr := parseAlgorithm(header)
+	return putRequest{names.PutObject{Key: key, Meta: meta, Condition: condition}, algorithm}, cmp.Or(metaErr, conditionErr, algorithmErr)
 }
 
 // putBody stores a body, gives it its name, and sets the headers that describe the new object.
-func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket names.BucketRef, put *names.PutObject, body *signature.Body) (object *names.Object, err error) {
-	if put.Content, err = h.storeBody(r.Context(), blobs.Origin{Bucket: bucket.Name, Key: put.Key}, body, defaultAlgorithm); err != nil {
+func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket names.BucketRef, put putRequest, body *signature.Body) (object *names.Object, err error) {
+	origin := blobs.Origin{Bucket: bucket.Name, Key: put.Key}
+	if put.Content, err = h.storeBody(r.Context(), origin, body, cmp.Or(put.algorithm, defaultAlgorithm)); err != nil {
 		return nil, err
 	}
-	result, err := h.commit(r, bucket, put.Content, names.Command{PutObject: put})
+	result, err := h.commit(r, bucket, put.Content, names.Command{PutObject: &put.PutObject})
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +74,7 @@ func (h *Handlers) storeBody(ctx context.Context, origin blobs.Origin, body *sig
 	var source io.Reader = &limitedBody{body: body, left: names.MaxPutSize}
 	named, _ := body.Checksum()
 	fallbackHash := fallback.New()
-	useFallback := named == "" && fallbackHash != nil
-	if useFallback {
+	if named == "" {
 		source = io.TeeReader(source, fallbackHash)
 	}
 	stored, err := h.blobs.Write(ctx, origin, source, body.Size())
@@ -81,7 +82,7 @@ func (h *Handlers) storeBody(ctx context.Context, origin blobs.Origin, body *sig
 		return names.Content{}, err
 	}
 	algorithm, sum := body.Checksum()
-	if useFallback {
+	if named == "" {
 		algorithm, sum = fallback, fallbackHash.Sum(nil)
 	}
 	return names.Content{Blobs: stored, MD5: [16]byte(body.MD5()), Checksum: names.Checksum{Algorithm: string(algorithm), Sum: sum}}, nil

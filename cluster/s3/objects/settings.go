@@ -3,6 +3,7 @@ package objects
 import (
 	"cmp"
 	"net/http"
+	"slices"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3request"
@@ -14,16 +15,14 @@ func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	return s3request.TagsDocument(answer.Object.Meta.Tags).Send(w, http.StatusOK)
+	byName := func(a, b names.Pair) int { return cmp.Compare(a.Name, b.Name) }
+	return s3request.TagsDocument(slices.SortedFunc(slices.Values(answer.Object.Meta.Tags), byName)).Send(w, http.StatusOK)
 }
 
 // PutTags answers PutObjectTagging.
 func (h *Handlers) PutTags(w http.ResponseWriter, r *s3request.Request) error {
 	tags, err := r.ReadTags()
 	if err != nil {
-		return err
-	}
-	if err := names.CheckTags(tags, names.MaxObjectTags); err != nil {
 		return err
 	}
 	return h.update(w, r, r.BucketRef(), names.UpdateObject{Tags: &tags}, http.StatusOK)
@@ -61,9 +60,6 @@ func ownerOf(answer names.Answer) string { return cmp.Or(answer.Object.Owner, an
 
 // update changes a setting of the object of r, and answers with status.
 func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, bucket names.BucketRef, update names.UpdateObject, status int) error {
-	if err := refuseConditions(r.HTTP.Header); err != nil {
-		return err
-	}
 	update.Key = r.Key
 	if _, err := h.do(r, bucket, names.Command{UpdateObject: &update}); err != nil {
 		return err

@@ -21,7 +21,7 @@ func uploadOf(r *s3request.Request) names.UploadRef {
 func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) error {
 	meta, metaErr := parseMeta(r.HTTP.Header)
 	sum, checksumErr := parseUploadChecksum(r.HTTP.Header)
-	if err := cmp.Or(refuseConditions(r.HTTP.Header), metaErr, checksumErr); err != nil {
+	if err := cmp.Or(metaErr, checksumErr); err != nil {
 		return err
 	}
 	result, err := h.do(r, r.BucketRef(), names.Command{CreateUpload: &names.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum}})
@@ -45,7 +45,7 @@ func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	content, err := h.storeBody(r.Context(), target.origin(), body, "")
+	content, err := h.storeBody(r.Context(), target.origin(), body, defaultAlgorithm)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ type partTarget struct {
 // askPartTarget returns the place that r names, if its upload is open and the caller may write.
 func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
 	number, err := parsePartNumber(r)
-	if err := cmp.Or(err, refuseConditions(r.HTTP.Header)); err != nil {
+	if err != nil {
 		return partTarget{}, err
 	}
 	upload := uploadOf(r)
@@ -90,9 +90,6 @@ func (t partTarget) command(content names.Content) names.Command {
 
 // AbortUpload answers AbortMultipartUpload.
 func (h *Handlers) AbortUpload(w http.ResponseWriter, r *s3request.Request) error {
-	if err := cmp.Or(refuseConditions(r.HTTP.Header), refuseHeaders(r.HTTP.Header, "X-Amz-If-Match-Initiated-Time")); err != nil {
-		return err
-	}
 	if _, err := h.do(r, r.BucketRef(), names.Command{AbortUpload: new(uploadOf(r))}); err != nil {
 		return err
 	}
