@@ -71,7 +71,8 @@ func (a attributesRequest) document(object *names.Object) *s3xml.Document {
 		d.Text("ETag", object.ETag) // without quotes, only here
 	}
 	if a.wanted["Checksum"] && len(object.Checksum.Sum) > 0 {
-		addObjectChecksum(d.Open("Checksum"), object).Close()
+		addChecksum(d.Open("Checksum"), object.Checksum, 0) // without its number of parts, only here
+		d.Text("ChecksumType", checksumType(object.Checksum)).Close()
 	}
 	if a.wanted["ObjectParts"] && object.PartCount > 0 {
 		a.addParts(d, object.Parts)
