@@ -16,7 +16,11 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 	if err != nil {
 		return err
 	}
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key}})
+	get := names.GetObject{Key: r.Key}
+	if !request.wanted["ObjectParts"] {
+		get.Only = noParts()
+	}
+	answer, err := h.ask(r, names.Query{GetObject: &get})
 	if err != nil {
 		return err
 	}

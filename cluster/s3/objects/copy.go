@@ -94,9 +94,9 @@ func (c copyRequest) keepsBytes(source *names.Object) bool {
 }
 
 func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, bucket names.BucketRef, c copyRequest) (*names.Object, error) {
-	source, err := h.askSource(r, c.source, names.NoRight)
+	source, err := h.askSource(r, c.source, nil, names.NoRight)
 	if err == nil && !c.replaceTags && len(source.Object.Meta.Tags) > 0 { // an ACL gives no right to tags
-		source, err = h.askSource(r, c.source, names.Read)
+		source, err = h.askSource(r, c.source, nil, names.Read)
 	}
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, buck
 		result, err := h.do(r, bucket, names.Command{UpdateObject: &update})
 		return result.Object, err
 	}
-	whole, err := parseSourceRange("", source.Object.Size)
+	whole, err := rangeToCopy(nil, source.Object.Size)
 	if err != nil {
 		return nil, err
 	}
@@ -125,19 +125,20 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, buck
 
 // CopyPart answers UploadPartCopy.
 func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
-	from, err := parseCopySource(r.Header(sourceHeader))
-	if err != nil {
+	from, sourceErr := parseCopySource(r.Header(sourceHeader))
+	span, rangeErr := parseSourceRange(r.Header(sourceRangeHeader))
+	if err := cmp.Or(sourceErr, rangeErr); err != nil {
 		return err
 	}
 	target, err := h.askPartTarget(r)
 	if err != nil {
 		return err
 	}
-	source, err := h.askSource(r, from, names.NoRight)
+	source, err := h.askSource(r, from, span, names.NoRight)
 	if err != nil {
 		return err
 	}
-	want, err := parseSourceRange(r.Header(sourceRangeHeader), source.Object.Size)
+	want, err := rangeToCopy(span, source.Object.Size)
 	if err != nil {
 		return err
 	}

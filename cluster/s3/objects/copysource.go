@@ -44,10 +44,10 @@ func parseCopySource(text string) (copySource, error) {
 
 // askSource returns the source of a copy if the caller has the right that needs asks for, and if
 // the conditions on the source hold.
-func (h *Handlers) askSource(r *s3request.Request, source copySource, needs names.Right) (names.Answer, error) {
+func (h *Handlers) askSource(r *s3request.Request, source copySource, only *names.Span, needs names.Right) (names.Answer, error) {
 	answer, err := h.names.Ask(r.Context(), names.Query{
 		Caller: r.Caller, Bucket: names.BucketRef{Name: source.bucket},
-		GetObject: &names.GetObject{Key: source.key, Blobs: true, Needs: needs},
+		GetObject: &names.GetObject{Key: source.key, Blobs: true, Needs: needs, Only: only},
 	})
 	if err != nil {
 		return answer, err
@@ -62,24 +62,32 @@ func (h *Handlers) askSource(r *s3request.Request, source copySource, needs name
 	return answer, conditionFailed(sourcePrefix+ifModifiedSince, answer.Object)
 }
 
-// parseSourceRange returns the bytes to copy of a source of this size. Unlike a Range, the header
-// must have both ends, and both inside the source. Without it the whole source is copied.
-func parseSourceRange(text string, size int64) (byterange.Range, error) {
-	want := byterange.Range{Length: size}
-	if text != "" {
-		ends, isBytes := strings.CutPrefix(text, "bytes=")
-		firstText, lastText, _ := strings.Cut(ends, "-")
-		first, firstErr := strconv.ParseUint(firstText, 10, 63)
-		last, lastErr := strconv.ParseUint(lastText, 10, 63)
-		if !isBytes || firstErr != nil || lastErr != nil || first > last {
-			return want, s3request.InvalidArgument("x-amz-copy-source-range", text, "must have the form bytes=first-last")
-		}
-		if int64(last) >= size {
-			return want, s3error.New(s3error.InvalidRange, "The range ends at byte %d, but the source has only %d bytes.", last, size)
-		}
-		want = byterange.Range{Start: int64(first), Length: int64(last-first) + 1}
+// parseSourceRange returns the bytes to copy, or nil for all. Unlike a Range, the header must have
+// both ends.
+func parseSourceRange(text string) (*names.Span, error) {
+	if text == "" {
+		return nil, nil
 	}
-	if want.Length > names.MaxPutSize {
+	ends, isBytes := strings.CutPrefix(text, "bytes=")
+	firstText, lastText, _ := strings.Cut(ends, "-")
+	first, firstErr := strconv.ParseUint(firstText, 10, 62)
+	last, lastErr := strconv.ParseUint(lastText, 10, 62)
+	if !isBytes || firstErr != nil || lastErr != nil || first > last {
+		return nil, s3request.InvalidArgument("x-amz-copy-source-range", text, "must have the form bytes=first-last")
+	}
+	return &names.Span{Start: int64(first), Length: int64(last-first) + 1}, nil
+}
+
+// rangeToCopy returns the bytes of span in a source of this size, if one request may copy them.
+func rangeToCopy(span *names.Span, size int64) (byterange.Range, error) {
+	want := byterange.Range{Length: size}
+	if span != nil {
+		want = byterange.Range{Start: span.Start, Length: span.Length}
+	}
+	switch end := want.Start + want.Length; {
+	case end > size:
+		return want, s3error.New(s3error.InvalidRange, "The range ends at byte %d, but the source has only %d bytes.", end-1, size)
+	case want.Length > names.MaxPutSize:
 		return want, s3error.New(s3error.InvalidRequest, "One request may copy at most %d bytes (5 GiB). Copy a larger object in parts.", names.MaxPutSize)
 	}
 	return want, nil

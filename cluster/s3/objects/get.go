@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
-	"weedd/volume/web/byterange"
 )
 
 // Get answers GetObject and HeadObject.
@@ -20,7 +18,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	head := r.HTTP.Method == http.MethodHead
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Blobs: !head}})
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Blobs: !head, Only: get.span(!head)}})
 	if err != nil {
 		return err
 	}
@@ -33,7 +31,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 		get.sendNotModified(w, object)
 		return nil
 	}
-	selected, err := get.selectBytes(object)
+	selected, err := get.selectFrom(answer)
 	if err != nil {
 		w.Header().Set("Content-Range", "bytes */"+strconv.FormatInt(object.Size, 10))
 		return err
@@ -48,14 +46,13 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 
 // getRequest is what a client asks of a read.
 type getRequest struct {
-	header     http.Header
-	signed     bool
-	partNumber int          // 0 for none
-	overrides  []names.Pair // of stored headers
+	selector
+	signed    bool
+	overrides []names.Pair // of stored headers
 }
 
 func parseGet(r *s3request.Request) (get getRequest, err error) {
-	get = getRequest{header: r.HTTP.Header, signed: r.Caller != names.Caller{}}
+	get = getRequest{selector: selector{header: r.HTTP.Header}, signed: r.Caller != names.Caller{}}
 	if r.Query.Has(partNumberParameter) {
 		if get.partNumber, err = parsePartNumber(r); err != nil {
 			return get, err
@@ -86,59 +83,6 @@ func parseOverrides(r *s3request.Request, signed bool) (overrides []names.Pair, 
 		}
 	}
 	return overrides, nil
-}
-
-// selection is the bytes of an object that a response has.
-type selection struct {
-	byterange.Range
-	partial  bool
-	checksum names.Checksum // of exactly these bytes, if one is known
-}
-
-func (s selection) status() int {
-	if s.partial {
-		return http.StatusPartialContent
-	}
-	return http.StatusOK
-}
-
-func (g getRequest) selectBytes(object *names.Object) (selection, error) {
-	if g.partNumber != 0 {
-		return selectPart(object, g.partNumber)
-	}
-	whole := selection{Range: byterange.Range{Length: object.Size}, checksum: object.Checksum}
-	// Amazon ignores a header that it cannot read, and one with several ranges.
-	text := strings.Join(g.header["Range"], ",")
-	if strings.Contains(text, ",") || !validatorsOf(object).AllowsRange(g.header) {
-		return whole, nil
-	}
-	switch ranges, err := byterange.Parse(text, object.Size); {
-	case errors.Is(err, byterange.ErrUnsatisfiable):
-		return selection{}, s3error.New(s3error.InvalidRange, "The range has none of the object's %d bytes.", object.Size).
-			With("RangeRequested", text).With("ActualObjectSize", strconv.FormatInt(object.Size, 10))
-	case len(ranges) == 0:
-		return whole, nil
-	case ranges[0] == whole.Range:
-		whole.partial = true
-		return whole, nil
-	default:
-		return selection{Range: ranges[0], partial: true}, nil
-	}
-}
-
-// selectPart counts parts by their place, so that a client can fetch 1 to x-amz-mp-parts-count
-// even if the upload has skipped numbers.
-func selectPart(object *names.Object, number int) (selection, error) {
-	if number > len(object.Parts) {
-		return selection{}, s3error.New(s3error.InvalidPartNumber, "The object has no part %d. Its last part is %d.", number, len(object.Parts)).
-			With("PartNumberRequested", strconv.Itoa(number)).With("ActualPartCount", strconv.Itoa(len(object.Parts)))
-	}
-	part := object.Parts[number-1]
-	selected := selection{Range: byterange.Range{Length: part.Size}, partial: object.Size > 0, checksum: part.Checksum}
-	for _, earlier := range object.Parts[:number-1] {
-		selected.Start += earlier.Size
-	}
-	return selected, nil
 }
 
 func (g getRequest) setHeaders(header http.Header, object *names.Object, selected selection) {

@@ -48,6 +48,9 @@ func exactBucket(answer names.Answer) names.BucketRef {
 	return names.BucketRef{Name: answer.Bucket.Name, ID: answer.Bucket.ID}
 }
 
+// noParts is for a query that needs none of the parts of an object.
+func noParts() *names.Span { return &names.Span{} }
+
 // setETag spells the header as Amazon does, since some clients find it in no other spelling.
 func setETag(header http.Header, etag string) { header["ETag"] = []string{quote(etag)} }
 

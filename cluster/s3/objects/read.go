@@ -26,17 +26,21 @@ type reader struct {
 	names  names.Store
 	blobs  blobs.Store
 	object *names.Object
-	first  [][]names.Blob // of the first parts, which came with the object
+	start  int64          // of the first of object.Parts, which may be only some of its parts
+	first  [][]names.Blob // of the first of these, which came with the object
 }
 
 // newReader returns the reader of the object in an answer to GetObject.
 func (h *Handlers) newReader(answer names.Answer) *reader {
-	return &reader{names: h.names, blobs: h.blobs, object: answer.Object, first: answer.Blobs}
+	return &reader{names: h.names, blobs: h.blobs, object: answer.Object, start: answer.Skipped, first: answer.Blobs}
 }
 
 // copyTo writes a range of the object to w.
 func (r *reader) copyTo(ctx context.Context, w io.Writer, want byterange.Range) error {
-	parts, index, offset := r.object.Parts, 0, want.Start
+	parts, index, offset := r.object.Parts, 0, want.Start-r.start
+	if offset < 0 {
+		return fmt.Errorf("read object %q: the names gave no part before byte %d", r.object.Key, r.start)
+	}
 	for index < len(parts) && offset >= parts[index].Size {
 		offset -= parts[index].Size
 		index++

@@ -11,7 +11,7 @@ import (
 
 // GetTags answers GetObjectTagging.
 func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Read}})
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Read, Only: noParts()}})
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (h *Handlers) DeleteTags(w http.ResponseWriter, r *s3request.Request) error
 
 // GetACL answers GetObjectAcl.
 func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Read}})
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Read, Only: noParts()}})
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutACL answers PutObjectAcl.
 func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Write}})
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Write, Only: noParts()}})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,95 @@
+package objects
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume/web/byterange"
+)
+
+// selector is the bytes that a read asks for: a part, a range, or all.
+type selector struct {
+	header     http.Header
+	partNumber int // 0 for none
+}
+
+// selection is the bytes of an object that a response has.
+type selection struct {
+	byterange.Range
+	partial  bool
+	checksum names.Checksum // of exactly these bytes, if one is known
+}
+
+func (s selection) status() int {
+	if s.partial {
+		return http.StatusPartialContent
+	}
+	return http.StatusOK
+}
+
+// parseRange returns the range in an object of this size, or none for all of it. Amazon ignores a
+// header that it cannot read, and one with several ranges.
+func (s selector) parseRange(size int64) (_ *byterange.Range, satisfiable bool) {
+	text := strings.Join(s.header["Range"], ",")
+	if strings.Contains(text, ",") {
+		return nil, true
+	}
+	ranges, err := byterange.Parse(text, size)
+	if len(ranges) == 0 {
+		return nil, !errors.Is(err, byterange.ErrUnsatisfiable)
+	}
+	return &ranges[0], true
+}
+
+// span says which parts the names must return, before the object is known; nil means all. Without
+// it, each range of a large download would move thousands of parts.
+func (s selector) span(withBytes bool) *names.Span {
+	if s.partNumber != 0 || !withBytes {
+		return &names.Span{Place: s.partNumber}
+	}
+	want, _ := s.parseRange(names.MaxObjectSize)
+	switch {
+	case want == nil || s.header["If-Range"] != nil:
+		return nil
+	case strings.HasPrefix(strings.TrimSpace(strings.TrimPrefix(s.header.Get("Range"), "bytes=")), "-"):
+		return &names.Span{Start: -want.Length, Length: want.Length}
+	}
+	return &names.Span{Start: want.Start, Length: want.Length}
+}
+
+// selectFrom returns the bytes of the object in an answer that has the parts of span.
+func (s selector) selectFrom(answer names.Answer) (selection, error) {
+	if s.partNumber != 0 {
+		return selectPart(answer, s.partNumber)
+	}
+	object := answer.Object
+	whole := selection{Range: byterange.Range{Length: object.Size}, checksum: object.Checksum}
+	switch want, satisfiable := s.parseRange(object.Size); {
+	case want == nil && satisfiable, !validatorsOf(object).AllowsRange(s.header):
+		return whole, nil
+	case !satisfiable:
+		return selection{}, s3error.New(s3error.InvalidRange, "The range has none of the object's %d bytes.", object.Size).
+			With("RangeRequested", s.header.Get("Range")).With("ActualObjectSize", strconv.FormatInt(object.Size, 10))
+	case *want == whole.Range:
+		whole.partial = true
+		return whole, nil
+	default:
+		return selection{Range: *want, partial: true}, nil
+	}
+}
+
+// selectPart counts parts by their place, so that a client can fetch 1 to x-amz-mp-parts-count
+// even if the upload has skipped numbers.
+func selectPart(answer names.Answer, number int) (selection, error) {
+	object := answer.Object
+	if count := max(object.PartCount, 1); number > count {
+		return selection{}, s3error.New(s3error.InvalidPartNumber, "The object has no part %d. Its last part is %d.", number, count).
+			With("PartNumberRequested", strconv.Itoa(number)).With("ActualPartCount", strconv.Itoa(count))
+	}
+	part := object.Parts[0]
+	return selection{Range: byterange.Range{Start: answer.Skipped, Length: part.Size}, partial: object.Size > 0, checksum: part.Checksum}, nil
+}
