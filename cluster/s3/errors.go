@@ -25,6 +25,7 @@ var translations = []struct {
 }{
 	{[]error{volume.ErrOutcomeUnknown}, s3error.InternalError, "The request may or may not have taken effect"},
 	{[]error{volume.ErrBusy}, s3error.SlowDown, "Please reduce your request rate"},
+	{[]error{volume.ErrTooLarge}, s3error.EntityTooLarge, "The upload exceeds a limit of this cluster"},
 	{[]error{volume.ErrNoSpace}, s3error.InsufficientStorage, "The cluster is full"},
 	{[]error{
 		volume.ErrUnavailable, volume.ErrNotLeader, volume.ErrNotPrimary, volume.ErrStale, volume.ErrClosed, volume.ErrReadOnly, volume.ErrUnsatisfiable,

@@ -86,7 +86,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 	}
 	continueEmptyBody(rw, hr)
 	w := newResponse(rw)
-	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key}
+	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key, Now: g.opts.Access.Now}
 	r.Explain = func(err error) *s3error.Error { return explain(g.opts.Log, r, err) }
 	defer g.metrics.count(w, time.Now())
 	g.frame.Run(&w.Writer, hr, func() (err error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/hex"
 	"net/http"
-	"time"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
@@ -153,6 +152,6 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return response.fail(err)
 	}
-	d := s3xml.New("CopyPartResult").Time("LastModified", time.Now()).ETag(hex.EncodeToString(content.MD5[:]))
+	d := s3xml.New("CopyPartResult").Time("LastModified", r.Now()).ETag(hex.EncodeToString(content.MD5[:]))
 	return response.send(addChecksum(d, content.Checksum, 0))
 }

@@ -58,6 +58,13 @@ func TestFailedBlobLeavesNeitherNameNorBlob(t *testing.T) {
 	}
 }
 
+func TestUploadOfTooManyBlobsIsTheClientsError(t *testing.T) {
+	inFixture(t, func(t *testing.T, f *fixture) {
+		f.blobs.FailWrites(0, volume.ErrTooLarge)
+		f.send("PUT /photos/a", "x").wantError(400, "EntityTooLarge")
+	})
+}
+
 func TestFailedQueryStoresNothing(t *testing.T) {
 	eachWrite(t, func(t *testing.T, f *fixture, write *http.Request, _ func() bool) {
 		f.names.beforeAsk.set(func(q names.Query) error {

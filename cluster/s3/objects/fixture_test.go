@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,7 @@ import (
 	"weedd/cluster/s3/signature"
 	"weedd/volume/testkit"
 	"weedd/volume/vnet/faultnet"
+	"weedd/volume/web/access"
 )
 
 // gatewayAddress is on a network in memory.
@@ -43,6 +45,7 @@ type fixture struct {
 	log       *testkit.Log
 	logText   *testkit.Source
 	transport *http.Transport
+	behind    atomic.Int64 // how far the gateway's clock is behind the masters'
 
 	client              // signs as the owner
 	stranger, anonymous client
@@ -61,7 +64,7 @@ func newFixture(t *testing.T) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gateway := s3.New(s3.Options{Names: f.names, Blobs: f.blobs, Log: slog.New(f.logText.Handler(slog.LevelInfo))})
+	gateway := s3.New(s3.Options{Names: f.names, Blobs: f.blobs, Access: access.Rules{Clock: f.mastersTime}, Log: slog.New(f.logText.Handler(slog.LevelInfo))})
 	// The gateway gets a copy, as in the daemon: the server finds "Expect" by its own request's body.
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { gateway.ServeHTTP(w, r.WithContext(r.Context())) })}
 	go server.Serve(listener)
@@ -75,6 +78,8 @@ func newFixture(t *testing.T) *fixture {
 	f.send("PUT /photos", "").want(200)
 	return f
 }
+
+func (f *fixture) mastersTime() time.Time { return time.Now().Add(time.Duration(f.behind.Load())) }
 
 func (f *fixture) addClient(name string) client {
 	key, _ := f.names.AddKey(name)

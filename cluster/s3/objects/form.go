@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/postform"
@@ -22,7 +21,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 	if err := r.Authenticate(form.Claim.AccessKey, form.Claim.Verify); err != nil {
 		return err
 	}
-	body, err := form.Open(time.Now())
+	body, err := form.Open(r.Now())
 	if err != nil {
 		return err
 	}

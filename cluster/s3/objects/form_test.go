@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/checksum"
@@ -66,6 +67,13 @@ func TestFormChoosesItsAnswer(t *testing.T) {
 		post("success_action_redirect", "https://app.example/done?a=1#top").want(303, "Location: https://app.example/done?a=1&"+query+"#top")
 		post("redirect", "http://app.example").want(303, "Location: http://app.example?"+query)
 		post("success_action_redirect", "javascript://app.example/%0aalert(1)").want(204)
+	})
+}
+
+func TestPolicyExpiresByTheMastersTime(t *testing.T) {
+	inFixture(t, func(t *testing.T, f *fixture) {
+		f.behind.Store(int64(400 * 24 * time.Hour))
+		f.postForm(f.signedFields("key", "a"), "x").wantError(403, "AccessDenied")
 	})
 }
 

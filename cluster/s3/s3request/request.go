@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
@@ -39,6 +40,8 @@ type Request struct {
 	// Explain returns what the client is told of an error, and logs what it is not told. It is
 	// for a handler that must send the error itself, inside a 200.
 	Explain func(error) *s3error.Error
+	// Now returns the masters' time, by which signatures expire.
+	Now func() time.Time
 
 	streamed bool
 	document []byte // nil until it is read
