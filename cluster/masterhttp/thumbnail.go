@@ -76,6 +76,8 @@ func (a *API) fetchThumbnail(ctx context.Context, n volume.Node, id volume.FileI
 	switch {
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusOK && resp.ContentLength > maxThumbnail:
 		return nil, errNoThumbnail
+	case resp.StatusCode == http.StatusUnauthorized: // a blob of S3
+		return nil, errNoThumbnail
 	case resp.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("%s answered %s", n.URL, resp.Status)
 	}
