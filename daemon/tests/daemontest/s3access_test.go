@@ -1,0 +1,38 @@
+//go:build !race
+
+package daemontest
+
+import (
+	"bytes"
+	"net/http"
+	"testing"
+
+	"weedd/cluster/names"
+	"weedd/daemon/config"
+)
+
+// Each blob has one copy, so two of the gateways read it from another node.
+func TestGatewaysNeedNoTokensForTheirBlobs(t *testing.T) {
+	t.Parallel()
+	Run(t, func(t *testing.T) {
+		c := closed(t, WithS3, func(_ int, cfg *config.Config) { cfg.Limits.FileSize = config.KiB })
+		open := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "open"}, CreateBucket: &names.CreateBucket{ACL: names.PublicReadWrite}}
+		c.AwaitNames()
+		if _, err := c.Nodes[0].Names().Do(t.Context(), open); err != nil {
+			t.Fatal(err)
+		}
+		data := bytes.Repeat([]byte("0123456789"), 1000)
+		if status, _, answer := c.ask(http.MethodPut, c.Nodes[0].Self.S3HTTP+"/open/a", "", data); status != http.StatusOK {
+			t.Fatalf("put: %d %s", status, answer)
+		}
+		public := names.PublicRead
+		if _, err := c.Nodes[0].Names().Do(t.Context(), names.Command{Caller: open.Caller, Bucket: open.Bucket, UpdateObject: &names.UpdateObject{Key: "a", ACL: &public}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.Nodes {
+			if status, _, answer := c.ask(http.MethodGet, n.Self.S3HTTP+"/open/a", "", nil); status != http.StatusOK || !bytes.Equal(answer, data) {
+				t.Errorf("get: %d %.200q", status, answer)
+			}
+		}
+	})
+}
