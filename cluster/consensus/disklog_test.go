@@ -2,6 +2,8 @@ package consensus
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -97,5 +99,29 @@ func TestUnreadableEntryStopsOnlyTheMachine(t *testing.T) {
 		if err == nil || returned || !errors.Is(machine.stopped, want) {
 			t.Errorf("GetLog has returned: %v; the machine was stopped by %v, want %v", returned, machine.stopped, want)
 		}
+	}
+}
+
+func TestShrunkLogKeepsItsState(t *testing.T) {
+	dir := t.TempDir()
+	stores, shut, err := openLog(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(stores.Logs.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("a")}), stores.Stable.SetUint64(termKey, 7), shut())
+	if err := errors.Join(err, shrinkLog(dir, preallocatedSize/2), checkState(dir)); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(filepath.Join(dir, "raft.db")); err != nil || info.Size() > preallocatedSize/2 {
+		t.Errorf("raft.db has not shrunk: %v", err)
+	}
+	after, shut, err := openLog(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer shut()
+	last, _ := after.Logs.LastIndex()
+	if term, _ := after.Stable.GetUint64(termKey); after.RaftID != stores.RaftID || last != 1 || term != 7 {
+		t.Errorf("raft id %s, last entry %d, term %d", after.RaftID, last, term)
 	}
 }

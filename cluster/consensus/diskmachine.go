@@ -73,6 +73,9 @@ func (g *Group) openDiskState() (_ *Stores, shut func() error, err error) {
 			return nil, nil, errors.Join(fmt.Errorf("open raft directory: %w", err), machine.Close())
 		}
 	}
+	if err := shrinkLog(g.dir, max(shrinkAbove, 4*g.disk.sizes.total)); err != nil {
+		return nil, nil, errors.Join(err, machine.Close())
+	}
 	stores, closeLog, err := openLog(g.dir)
 	if err != nil {
 		return nil, nil, errors.Join(err, machine.Close())
