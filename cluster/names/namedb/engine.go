@@ -19,15 +19,16 @@ import (
 // engine is one opening of Pebble. It can be closed at any time, which Pebble itself cannot.
 type engine struct {
 	db         *pebble.DB
+	fs         *guardedFS // its own, because of closing
 	failure    *failure
 	tombstones *tombstones
-	closeOnce  func() error
 
-	ctx    context.Context // ends when the engine begins to close
-	cancel context.CancelFunc
+	ctx      context.Context // ends when the engine begins to close
+	cancel   context.CancelFunc
+	closed   chan struct{}
+	closeErr error // set before closed is
 
-	using  iolock.RWMutex // read-locked during each call of Pebble
-	closed bool
+	using iolock.RWMutex // read-locked during each call of Pebble
 
 	mu      sync.Mutex
 	readers map[io.Closer]struct{} // Pebble's open snapshots and iterators
@@ -38,6 +39,11 @@ var errClosed = fmt.Errorf("%w: the names of this master were closed or replaced
 
 // engineOptions returns Pebble's options. Memory is allocated as it is needed.
 func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
+	stop := func(err error) {
+		if !fs.closing.Load() {
+			fs.failure.stop(err)
+		}
+	}
 	o := &pebble.Options{
 		FS: fs, Logger: engineLogger{log, fs.failure}, DisableWAL: true,
 		// Other members open these files, so the format changes only with a protocol version. It
@@ -51,9 +57,9 @@ func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
 		MaxManifestFileSize:         1 << 20, // each checkpoint copies it
 		MaxOpenFiles:                500,
 		EventListener: &pebble.EventListener{
-			BackgroundError: fs.failure.stop,
+			BackgroundError: stop,
 			DataCorruption: func(info pebble.DataCorruptionInfo) {
-				fs.failure.stop(damagef("%s: %v", info.Path, info.Details))
+				stop(damagef("%s: %v", info.Path, info.Details))
 			},
 		},
 	}
@@ -62,6 +68,7 @@ func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
 }
 
 func openEngine(fs *guardedFS, dir string, log *slog.Logger) (*engine, error) {
+	fs = &guardedFS{FS: fs.FS, failure: fs.failure}
 	o, compactions := engineOptions(fs, log), newScheduler(fs.failure)
 	o.Experimental.CompactionScheduler = compactions
 	db, err := pebble.Open(dir, o)
@@ -69,24 +76,28 @@ func openEngine(fs *guardedFS, dir string, log *slog.Logger) (*engine, error) {
 		return nil, damageError{err} // an error of the disk has stopped the DB before
 	}
 	compactions.Done()
-	e := &engine{db: db, failure: fs.failure, tombstones: newTombstones(), readers: map[io.Closer]struct{}{}}
+	e := &engine{db: db, fs: fs, failure: fs.failure, tombstones: newTombstones(), readers: map[io.Closer]struct{}{}}
 	e.ctx, e.cancel = context.WithCancel(fs.failure.ctx)
-	e.closeOnce = sync.OnceValue(e.shutDown)
+	e.closed = make(chan struct{})
 	go func() {
+		defer close(e.closed)
 		e.tombstones.run(e.ctx, e.compact)
-		_ = e.closeOnce() // after a failure Pebble would repeat its background work without a pause
+		e.closeErr = e.shutDown() // also after a failure: Pebble would repeat its background work without a pause
 	}()
 	return e, nil
 }
 
 // close waits for the calls under way, and closes Pebble.
-func (e *engine) close() error { return e.closeOnce() }
+func (e *engine) close() error {
+	e.cancel()
+	<-e.closed
+	return e.closeErr
+}
 
 func (e *engine) shutDown() (err error) {
-	e.cancel()
 	e.using.Lock()
 	defer e.using.Unlock()
-	e.closed = true
+	e.fs.closing.Store(true)
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("close the names: panic: %v", v)
@@ -102,7 +113,7 @@ func (e *engine) shutDown() (err error) {
 func (e *engine) use(f func() error) error {
 	e.using.RLock()
 	defer e.using.RUnlock()
-	if e.closed && !e.failure.stopped() {
+	if e.fs.closing.Load() && !e.failure.stopped() {
 		return errClosed
 	}
 	return e.failure.run(f)

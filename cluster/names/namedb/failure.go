@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"weedd/cluster/consensus"
 	"weedd/volume"
+	"weedd/volume/iolock"
 )
 
 // failure is the first error of a DB. Only that error tells damage from a failing disk, since later
@@ -19,9 +19,11 @@ import (
 type failure struct {
 	ctx    context.Context // its cause is the error
 	cancel context.CancelCauseFunc
-	once   sync.Once
 	disk   vfs.FS
 	note   string // the path of damageFile
+
+	mu    iolock.Mutex
+	ended bool // by stop or by wait
 }
 
 func newFailure(disk vfs.FS, note string) *failure {
@@ -40,19 +42,26 @@ func damagef(format string, args ...any) error { return damageError{fmt.Errorf(f
 // stop records err, unless there was an error before. It notes damage on disk, because the next
 // start reads too little to find it.
 func (f *failure) stop(err error) {
-	f.once.Do(func() {
-		if pebble.IsCorruptionError(err) {
-			err = damageError{err}
-		}
-		f.cancel(err)
-		if _, missing := f.disk.Stat(f.note); missing != nil && errors.Is(err, consensus.ErrDamaged) {
-			f.writeNote(err.Error())
-		}
-	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ended {
+		return
+	}
+	f.ended = true
+	if pebble.IsCorruptionError(err) {
+		err = damageError{err}
+	}
+	f.cancel(err)
+	if errors.Is(err, consensus.ErrDamaged) {
+		f.writeNote(err.Error())
+	}
 }
 
-// writeNote ignores errors: without the note, the damage is found again.
+// writeNote keeps an earlier note. It ignores errors: without the note, the damage is found again.
 func (f *failure) writeNote(why string) {
+	if _, err := f.disk.Stat(f.note); err == nil {
+		return
+	}
 	if file, err := f.disk.Create(f.note, vfs.WriteCategoryUnspecified); err == nil {
 		_, _ = io.WriteString(file, why)
 		_, _ = file.Sync(), file.Close()
@@ -60,7 +69,11 @@ func (f *failure) writeNote(why string) {
 }
 
 // wait returns when a stop that is under way has finished. Later ones do nothing.
-func (f *failure) wait() { f.once.Do(func() {}) }
+func (f *failure) wait() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ended = true
+}
 
 func (f *failure) stopped() bool { return f.ctx.Err() != nil }
 

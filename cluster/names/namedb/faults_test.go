@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -131,5 +132,31 @@ func TestErrorAtEveryStep(t *testing.T) {
 			}
 			expectUsable(t, disk, durable.Load(), failed)
 		}
+	})
+}
+
+func TestCloseDoesNotWaitForACompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const read = time.Second
+		var slow atomic.Bool
+		mem := vfs.NewMem()
+		db := openDB(t, errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if slow.Load() && op.Kind == errorfs.OpFileReadAt {
+				time.Sleep(read)
+			}
+			return nil
+		})), "/data/names")
+		for db.engine.Load().db.Metrics().Compact.NumInProgress == 0 {
+			slow.Store(false)
+			must(t, applyUpTo(db, db.Index()+30))
+			slow.Store(true)
+			must(t, save(db))
+			synctest.Wait()
+		}
+		began := time.Now()
+		if must(t, errors.Join(db.close(), db.Err())); time.Since(began) > read {
+			t.Errorf("closing took %v", time.Since(began))
+		}
+		expectUsable(t, mem, db.Index(), errorfs.Op{})
 	})
 }

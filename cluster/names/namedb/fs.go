@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
@@ -17,6 +18,7 @@ import (
 type guardedFS struct {
 	vfs.FS
 	failure *failure
+	closing atomic.Bool // reads of tables fail, which ends a long compaction
 }
 
 func isMissing(err error) bool { return errors.Is(err, os.ErrNotExist) }
@@ -171,8 +173,8 @@ func (f *guardedFile) Read(p []byte) (int, error) {
 }
 
 func (f *guardedFile) ReadAt(p []byte, off int64) (int, error) {
-	if f.fs.failure.stopped() { // ends a long compaction
-		return 0, f.fs.failure.err()
+	if f.fs.failure.stopped() || f.fs.closing.Load() {
+		return 0, errClosed
 	}
 	n, err := f.File.ReadAt(p, off)
 	return n, f.fs.noteRead(err)

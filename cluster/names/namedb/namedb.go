@@ -97,7 +97,7 @@ func open(disk vfs.FS, dir string, log *slog.Logger) (*DB, error) {
 // lockDir returns a DB that has read nothing yet.
 func lockDir(disk vfs.FS, dir string, log *slog.Logger) (*DB, error) {
 	failure := newFailure(disk, disk.PathJoin(dir, damageFile))
-	db := &DB{dir: dir, fs: &guardedFS{disk, failure}, log: log, failure: failure}
+	db := &DB{dir: dir, fs: &guardedFS{FS: disk, failure: failure}, log: log, failure: failure}
 	db.checkpoints = &checkpoints{fs: db.fs, dir: db.path(checkpointsDir)}
 	err := db.fs.makeDurableDir(dir)
 	if err == nil {

@@ -29,7 +29,7 @@ func Inspect(dir string) (State, error) {
 	}
 	s := State{RaftID: log.RaftID, LastIndex: log.LastIndex, HasRows: log.HasCommands}
 	dir = consensus.CurrentDir(dir)
-	fs := &guardedFS{vfs.Default, newFailure(vfs.Default, "")}
+	fs := &guardedFS{FS: vfs.Default, failure: newFailure(vfs.Default, "")}
 	if c, _, _ := (&checkpoints{fs: fs, dir: fs.PathJoin(dir, checkpointsDir)}).readNewest(); c != nil {
 		s.LastIndex, s.HasRows = max(s.LastIndex, c.Index), s.HasRows || c.Rows > 0
 	}
