@@ -56,8 +56,8 @@ You can run the command again to add another server.
 
 With S3, the names (buckets, objects and access keys) are recovered too, from this master's
 copy. It may lack the newest changes: acknowledged objects can vanish, and deleted objects
-and revoked keys can return. No stored bytes are swept until you agree; "weedd s3 check"
-shows what differs.
+and revoked keys can return. "weedd s3 check" shows what differs. Bytes that have lost their
+name are kept until you agree to delete them, with "weedd s3 check --sweep".
 
 If the masters still have a leader but the names have none, add --names. It leaves the
 cluster's other state alone, and the other masters keep running: they join by themselves.
@@ -171,7 +171,7 @@ func describeRecoveredNames(r namesrole.Recovered) string {
 	if !r.Emptied {
 		return fmt.Sprintf("the names of S3 (store %s) continue from this master's copy, which may lack the newest changes:\n"+
 			"  acknowledged objects can vanish, and deleted objects and revoked keys can return\n"+
-			"  no bytes stored until now are swept before you agree; see weedd s3 check --help\n", r.Store)
+			"  weedd s3 check shows what differs; bytes without a name are kept until you add --sweep\n", r.Store)
 	}
 	text := "S3 begins again without buckets, objects and access keys, unless another master still has them\n" +
 		"  the volumes of the old objects stay until you delete their collection\n"
