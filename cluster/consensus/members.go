@@ -41,6 +41,9 @@ func (g *Group) Members() []Member {
 	return members
 }
 
+// LastIndex is the index of the last entry that this member has, applied or not.
+func (g *Group) LastIndex() uint64 { return g.raft.LastIndex() }
+
 func (g *Group) member(raftID string) (Member, bool) {
 	members := g.Members()
 	i := slices.IndexFunc(members, func(m Member) bool { return m.RaftID == raftID })

@@ -95,10 +95,24 @@ func (c claimer) whyNotRecover(ctx context.Context, have catalog.Names, d dir) s
 	case !have.Opened:
 		return ""
 	}
-	if lead, ok := leaderOf(have, c.peers.reports(ctx, c.catalog.Masters(), 0)); ok {
-		return "the names have a leader, " + lead.node.MasterHTTP
+	if haveMajority(have, c.othersReports(ctx, have)) {
+		return "the other masters have a majority of the names"
 	}
 	return ""
+}
+
+// haveMajority reports whether the members that have answered have a leader, or can elect one.
+func haveMajority(have catalog.Names, reports []report) bool {
+	voters, running := mostAdvanced(have, reports).Voters, 0
+	for _, r := range reports {
+		if r.leads(have) {
+			return true
+		}
+		if r.runs(have) && slices.ContainsFunc(voters, func(v voter) bool { return v.RaftID == r.RaftID }) {
+			running++
+		}
+	}
+	return running > len(voters)/2
 }
 
 // abandonStore gives up the store, unless a master still has its names. The request is removed
@@ -132,16 +146,17 @@ func (c claimer) abandonStore(ctx context.Context, request dir) error {
 	return err
 }
 
-// startPatience is how many times a master that is starting too is asked whether it has names.
+// startPatience is how many times the other masters are asked for their names.
 const startPatience = 10
 
-// othersReports asks the other masters, and gives those that are starting time to open their names.
+// othersReports asks the other masters. It gives each time to open its names, because all may be
+// starting at once, and gossip may not show them yet.
 func (c claimer) othersReports(ctx context.Context, have catalog.Names) []report {
-	starting := func(r report) bool { return have.Opened && r.node.Alive && !r.runs(have) }
+	missing := func(r report) bool { return !r.answered || have.Opened && !r.runs(have) }
 	for asked := 1; ; asked++ {
 		others := slices.DeleteFunc(c.catalog.Masters(), func(n cluster.Node) bool { return n.ID == c.self })
 		reports := c.peers.reports(ctx, others, 0)
-		if asked == startPatience || ctx.Err() != nil || !slices.ContainsFunc(reports, starting) {
+		if asked == startPatience || ctx.Err() != nil || !slices.ContainsFunc(reports, missing) {
 			return reports
 		}
 		await(ctx, checkInterval, nil, nil)

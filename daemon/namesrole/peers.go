@@ -40,6 +40,7 @@ type report struct {
 	Follows  bool    `json:"follows,omitempty"` // it has heard the leader within maxLag, or leads
 	HasNames bool    `json:"has_names,omitempty"`
 	Voters   []voter `json:"voters,omitempty"` // as it knows them
+	Logged   uint64  `json:"logged,omitempty"` // the index of the last entry in its log
 	Applied  uint64  `json:"applied,omitempty"`
 	Size     int64   `json:"size,omitempty"`
 

@@ -129,7 +129,11 @@ func (r *runner) setOthersAside(ctx context.Context, group *consensus.Group) {
 
 func (r *runner) votesInOpenStore(group *consensus.Group) bool {
 	cat, _ := r.catalog.Catalog()
-	return cat.Names().IsOpen() && slices.ContainsFunc(group.Members(), func(m consensus.Member) bool { return m.Voter && m.RaftID == group.RaftID() })
+	return cat.Names().IsOpen() && isVoter(group)
+}
+
+func isVoter(group *consensus.Group) bool {
+	return slices.ContainsFunc(group.Members(), func(m consensus.Member) bool { return m.Voter && m.RaftID == group.RaftID() })
 }
 
 // report describes the member, after it has applied index, or maxLag is over.
@@ -148,7 +152,7 @@ func (r *runner) report(ctx context.Context, index uint64) (rep report) {
 		_ = group.AwaitApplied(ctx, index) // Applied tells
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
-		HasNames: m.DB().Index() > 0, Applied: m.DB().Index(), Size: m.DB().Size()}
+		Logged: group.LastIndex(), Applied: m.DB().Index(), Size: m.DB().Size()}
 	if err := group.StateError(); err != nil {
 		rep.Error = err.Error()
 	}
@@ -157,5 +161,7 @@ func (r *runner) report(ctx context.Context, index uint64) (rep report) {
 			rep.Voters = append(rep.Voters, voter{mem.RaftID, mem.Addr})
 		}
 	}
+	// After a start, a voter may have all its names in the log until a leader has them applied.
+	rep.HasNames = rep.Applied > 0 || isVoter(group)
 	return rep
 }

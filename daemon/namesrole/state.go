@@ -50,12 +50,18 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 	if led {
 		s.Leader, voters = lead.node.ID, lead.Voters
 	}
+	var applied uint64
+	for _, r := range reports {
+		if r.runs(have) {
+			applied = max(applied, r.Applied)
+		}
+	}
 	for _, r := range reports {
 		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error}
 		id := namesID(r.node, have.Founding)
 		if r.runs(have) {
 			id, m.HasNames, m.Applied, m.Size = r.RaftID, r.HasNames, r.Applied, r.Size
-			m.Lag, m.Current = max(best.Applied, r.Applied)-r.Applied, led && r.Follows && r.Applied >= current
+			m.Lag, m.Current = applied-r.Applied, led && r.Follows && r.Applied >= current
 		}
 		if i := slices.IndexFunc(voters, func(v voter) bool { return v.RaftID == id || id == "" && v.Addr == r.node.Internal }); i >= 0 {
 			m.Voter, voters = true, slices.Concat(voters[:i], voters[i+1:])
@@ -79,14 +85,22 @@ func phaseOf(have catalog.Names, reports []report, led bool) (cluster.NamesPhase
 	case !have.Opened:
 		return cluster.NamesFounding, "the names open once all masters have joined them"
 	case len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveNames):
-		return cluster.NamesLost, "no master has the names any more; to begin with empty ones, stop one master, run weedd recover --names --empty-names --yes there, " +
-			"start it, and then restore a backup"
+		return cluster.NamesLost, lostAdvice(reports)
 	case !led:
 		return cluster.NamesOpen, "the names have no leader: a majority of their members must run; " + recoverAdvice(mostAdvanced(have, reports))
 	case !have.IsOpen():
 		return cluster.NamesRecovering, "the names open once they have recorded their recovery"
 	}
 	return cluster.NamesOpen, ""
+}
+
+// lostAdvice says what to do when no master has intact names.
+func lostAdvice(reports []report) string {
+	if i := slices.IndexFunc(reports, func(r report) bool { return r.Error != "" }); i >= 0 {
+		return "no master has intact names; to continue with what can be read, stop " + reports[i].node.MasterHTTP + ", and run weedd recover --names --yes there"
+	}
+	return "no master has the names any more; to begin with empty ones, stop one master, run weedd recover --names --empty-names --yes there, " +
+		"start it, and then restore a backup"
 }
 
 func recoverAdvice(best report) string {
@@ -96,7 +110,7 @@ func recoverAdvice(best report) string {
 // mostAdvanced returns the report of the master with the newest names; the zero report if none has any.
 func mostAdvanced(have catalog.Names, reports []report) (best report) {
 	for _, r := range reports {
-		if r.hasNames(have) && (!best.answered || r.Applied > best.Applied) {
+		if r.hasNames(have) && (!best.answered || r.Logged > best.Logged) {
 			best = r
 		}
 	}
@@ -104,7 +118,7 @@ func mostAdvanced(have catalog.Names, reports []report) (best report) {
 }
 
 // CheckRemoval returns an error unless the names can do without a master that is down. They can
-// while the others have a leader. Otherwise that master may be what gives them their majority
+// while the others have a majority. Otherwise that master may be what gives them their majority
 // back, or the only one that has them.
 func (r *Role) CheckRemoval(ctx context.Context, master string) error {
 	cat, _ := r.opts.Catalog.Catalog()
@@ -113,7 +127,7 @@ func (r *Role) CheckRemoval(ctx context.Context, master string) error {
 		return nil
 	}
 	reports := r.peers.reports(ctx, r.opts.Catalog.Masters(), 0)
-	if _, led := leaderOf(have, reports); led {
+	if haveMajority(have, reports) {
 		return nil
 	}
 	advice := recoverAdvice(mostAdvanced(have, reports))

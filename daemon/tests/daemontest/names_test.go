@@ -116,6 +116,16 @@ func namesFiles(n *daemontest.Node, pattern string) []string {
 	return found
 }
 
+// damageNamesLog changes a text wherever the log of the names has it.
+func damageNamesLog(t *testing.T, n *daemontest.Node, text string) {
+	t.Helper()
+	db := namesFiles(n, "*/member/raft.db")[0]
+	b, err := os.ReadFile(db)
+	if err := errors.Join(err, os.WriteFile(db, bytes.ReplaceAll(b, []byte(text), []byte(strings.ToUpper(text))), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func killNodes(nodes ...*daemontest.Node) {
 	for _, n := range nodes {
 		n.Kill()
@@ -207,6 +217,7 @@ func TestTheNamesFollowTheMasters(t *testing.T) {
 		if s := other.NamesState(); s.Leader == "" || s.IsWhole() {
 			t.Errorf("right after the leader's planned stop: %+v", s)
 		}
+		c.Expect("a master does not answer")
 		lead.Config.Internal.Port += 100 // it returns at another address
 		lead.Start()
 		c.AwaitNames()
@@ -234,16 +245,9 @@ func TestAMasterThatLostItsNamesComesBackByItself(t *testing.T) {
 		createBucket(t, c.Nodes[0], "first-bucket")
 		c.Expect(warnings.RaftStateLost...)
 		c.Expect("this master has no usable raft state", "this master has rejoined as a new member")
-		damage := func(n *daemontest.Node) {
-			db := namesFiles(n, "*/member/raft.db")[0]
-			b, err := os.ReadFile(db)
-			if err := errors.Join(err, os.WriteFile(db, bytes.ReplaceAll(b, []byte("first-bucket"), []byte("worst-bucket")), 0o600)); err != nil {
-				t.Fatal(err)
-			}
-		}
 		for i, harm := range []func(*daemontest.Node){
 			func(n *daemontest.Node) { loseDirs(t, n, "names") },
-			damage,
+			func(n *daemontest.Node) { damageNamesLog(t, n, "first-bucket") },
 			func(n *daemontest.Node) {
 				loseDirs(t, n, ".", "../volumes")
 				n.Config.Gossip.Join = []string{c.Nodes[0].Self.Gossip}
@@ -365,7 +369,9 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 		}
 		swap()
 		startNodes(others...)
-		awaitNamesPhase(c, others[0], cluster.NamesOpen, "no leader", "stop "+left.Self.MasterHTTP, "weedd recover --names")
+		left.Kill()
+		left.Start() // its names are now only in its log
+		awaitNamesPhase(c, left, cluster.NamesOpen, "no leader", "stop "+left.Self.MasterHTTP, "weedd recover --names")
 		c.AwaitReady()
 		key := submitFile(c, left) // rule N11
 
@@ -382,7 +388,6 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 			t.Errorf("%+v", done)
 		}
 		left.Start()
-		awaitNamesPhase(c, left, cluster.NamesOpen)
 		recovered := c.AwaitNames()
 		if spared := namesSummary(t, left).Spared; spared <= key || recovered.Store != founded.Store || recovered.Founding <= founded.Founding {
 			t.Errorf("the sweep spares keys below %d, but %d was given out; %+v", spared, key, recovered)
@@ -414,7 +419,8 @@ func TestRecoveredNamesDoNotReplaceNamesThatWork(t *testing.T) {
 			createBucket(t, c.Nodes[2], buckets[i])
 			recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: i == 1})
 			c.Expect(says)
-			n.Start()
+			killNodes(c.Nodes...)
+			startNodes(c.Nodes...) // so the others have no leader yet
 			if s := c.AwaitNames(); s.Founding != founded.Founding || !strings.Contains(n.Log(), says) {
 				t.Fatalf("%+v; the log should say %q", s, says)
 			}
@@ -451,6 +457,28 @@ func TestBothGroupsAreRecovered(t *testing.T) {
 		c.AwaitNames()
 		left.Kill()
 		wantBuckets(t, c, "first", "second")
+	})
+}
+
+func TestTheOnlyMasterHasDamagedNames(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 1, daemontest.WithS3)
+		c.Expect("this master has no usable raft state")
+		n := c.Nodes[0]
+		createBucket(t, n, "first")
+		createBucket(t, n, "damaged-bucket")
+		n.Kill()
+		damageNamesLog(t, n, "damaged-bucket")
+		n.Start()
+		awaitNamesPhase(c, n, cluster.NamesLost, "stop "+n.Self.MasterHTTP, "weedd recover --names --yes")
+		c.AwaitReady() // rule N11
+		n.Stop()
+		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true})
+		n.Start()
+		if got, err := listBuckets(t, n); err != nil || !slices.Contains(got, "first") {
+			t.Errorf("%q, %v", got, err)
+		}
 	})
 }
 
@@ -492,7 +520,8 @@ func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 	})
 }
 
-// The catalog is lost, but the names are not. A new store would hide them.
+// The catalog is lost, but the names are not. A new store would hide them. They are recovered
+// before the new catalog knows of any key (rule N10).
 func TestNamesOutliveATakeover(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -505,18 +534,23 @@ func TestNamesOutliveATakeover(t *testing.T) {
 		n.Stop()
 		loseDirs(t, n, "raft")
 		n.Start()
-		c.Await("the volumes are taken over", func() error {
-			out, err := c.TryOperate(cluster.Operation{TakeOver: &cluster.TakeOver{}})
-			if err == nil && out.TakeOver.Founds {
-				err = errors.New("a cluster is founded first")
-			}
-			return err
-		})
+		takeOver := func(what string, reached func(cluster.TakenOver) bool) {
+			c.Await(what, func() error {
+				out, err := c.TryOperate(cluster.Operation{TakeOver: &cluster.TakeOver{}})
+				if err == nil && !reached(*out.TakeOver) {
+					err = fmt.Errorf("%+v", *out.TakeOver)
+				}
+				return err
+			})
+		}
+		takeOver("a cluster is founded", func(t cluster.TakenOver) bool { return t.Founds })
 		awaitNamesPhase(c, n, cluster.NamesWaiting, "names of a lost cluster", "weedd recover --names")
 		n.Stop()
 		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true})
 		n.Start()
 		wantBuckets(t, c, "first")
+		takeOver("the volumes are taken over", func(t cluster.TakenOver) bool { return t.Done })
+		c.AwaitNames()
 		if s := namesSummary(t, n); s.Store != founded.Store || s.Spared <= key {
 			t.Errorf("%+v; key %d was given out", s, key)
 		}
