@@ -21,7 +21,12 @@ type s3Port struct {
 	http     *httpfront.Server
 	gateway  *s3.Gateway
 	blobs    *blobs.Cluster
+
+	documents int64 // see s3.Limits
 }
+
+// documentShare is the part of the memory for S3's listings and documents: one in so many bytes.
+const documentShare = 20
 
 // listenS3 opens the port.
 func (d *Daemon) listenS3() error {
@@ -29,7 +34,7 @@ func (d *Daemon) listenS3() error {
 	if err != nil {
 		return err
 	}
-	d.s3 = &s3Port{listener: l}
+	d.s3 = &s3Port{listener: l, documents: d.opts.Memory / documentShare}
 	return nil
 }
 
@@ -61,7 +66,7 @@ func s3Route(r *http.Request) string {
 
 // setLimits applies the limits that can change live.
 func (p *s3Port) setLimits(cfg config.Config) {
-	p.gateway.SetHeldRequests(cfg.Limits.HeldRequests)
+	p.gateway.SetLimits(s3.Limits{HeldRequests: cfg.Limits.HeldRequests, Documents: p.documents, Hold: cfg.Limits.Hold})
 	p.blobs.SetLimits(blobLimits(cfg))
 }
 

@@ -21,6 +21,7 @@ import (
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
+	"weedd/volume/membudget"
 	"weedd/volume/web/access"
 	"weedd/volume/web/middleware"
 	"weedd/volume/web/respond"
@@ -48,6 +49,7 @@ type Gateway struct {
 	domains domains
 	router  *router
 	keys    *keyCache
+	memory  *membudget.Gate
 	frame   middleware.Frame
 	metrics *metrics
 }
@@ -61,13 +63,24 @@ func New(o Options) *Gateway {
 		domains: newDomains(o.Domains),
 		router:  newRouter(operations(buckets.New(store), objects.New(store, o.Blobs))),
 		keys:    newKeyCache(store),
+		memory:  membudget.NewGate(0, 0, nil),
 		frame:   middleware.Frame{Log: o.Log, History: o.History, Metrics: traffic.NewMetrics("s3", traffic.Read, traffic.Write, traffic.Delete)},
 		metrics: newMetrics(),
 	}
 }
 
-// SetHeldRequests says how many requests may wait for the names; 0 is no limit.
-func (g *Gateway) SetHeldRequests(n int) { g.names.limit.Store(int64(n)) }
+// Limits bound the load on a gateway. The zero value has none.
+type Limits struct {
+	HeldRequests int           // that wait for the names
+	Documents    int64         // bytes of memory for all listings and large documents of requests
+	Hold         time.Duration // how long a request waits for that memory
+}
+
+// SetLimits may be called at any time.
+func (g *Gateway) SetLimits(l Limits) {
+	g.names.limit.Store(int64(l.HeldRequests))
+	g.memory.Set(l.Documents, l.Hold)
+}
 
 // Waiting returns how many requests wait for the names.
 func (g *Gateway) Waiting() int64 { return g.names.waiting.Load() }
@@ -86,7 +99,8 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 	}
 	continueEmptyBody(rw, hr)
 	w := newResponse(rw)
-	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key, Now: g.opts.Access.Now}
+	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key, Now: g.opts.Access.Now, Memory: new(g.memory.NewCharge())}
+	defer r.Memory.End()
 	r.Explain = func(err error) *s3error.Error { return explain(g.opts.Log, r, err) }
 	defer g.metrics.count(w, time.Now())
 	g.frame.Run(&w.Writer, hr, func() (err error) {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -254,7 +255,7 @@ func TestOnlySoManyRequestsWaitForTheNames(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		l.gateway.SetHeldRequests(3)
+		l.gateway.SetLimits(Limits{HeldRequests: 3})
 		elected := make(chan struct{})
 		l.names.before = func(context.Context) error { <-elected; return nil }
 		var held sync.WaitGroup
@@ -265,6 +266,30 @@ func TestOnlySoManyRequestsWaitForTheNames(t *testing.T) {
 		l.ann.send("GET /bucket", "").fails(s3error.SlowDown).has("Retry-After: 1")
 		close(elected)
 		held.Wait()
+		l.ann.send("GET /bucket", "").is(200)
+	})
+}
+
+func TestLargeDocumentsShareALimitOfMemory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.gateway.SetLimits(Limits{Documents: 256 << 10, Hold: time.Second})
+		body, client := io.Pipe()
+		slow := l.ann.request("POST /bucket?delete", "")
+		slow.Body, slow.ContentLength = body, 1<<20
+		var running sync.WaitGroup
+		running.Go(func() { l.serve(slow).fails(s3error.IncompleteBody) })
+		synctest.Wait()
+		l.ann.send("GET /bucket", "").is(200) // what is only announced takes no memory
+
+		client.Write(make([]byte, 100<<10))
+		synctest.Wait()
+		l.ann.send("GET /bucket", "").fails(s3error.SlowDown)
+		l.ann.send("PUT /bucket/k", "bytes").is(200)
+		l.ann.send("PUT /bucket?tagging", "<Tagging><TagSet/></Tagging>").is(204)
+		client.Close()
+		running.Wait()
 		l.ann.send("GET /bucket", "").is(200)
 	})
 }

@@ -2,6 +2,7 @@
 package s3request
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3xml"
 	"weedd/cluster/s3/signature"
+	"weedd/volume/membudget"
 )
 
 // Handler answers one operation. The gateway answers for an error, and drops the headers that the
@@ -43,6 +45,9 @@ type Request struct {
 	// Now returns the masters' time, by which signatures expire.
 	Now func() time.Time
 
+	// Memory is charged for large documents until the request ends; nil is no limit.
+	Memory *membudget.GateCharge
+
 	streamed bool
 	document []byte // nil until it is read
 }
@@ -71,6 +76,14 @@ func (r *Request) Body(o signature.BodyOptions) (*signature.Body, error) {
 // Repeatable reports whether another call of the handler would find the whole body.
 func (r *Request) Repeatable() bool { return !r.streamed || r.document != nil }
 
+// Reserve waits until the request may use n more bytes for its documents.
+func (r *Request) Reserve(n int) error {
+	if r.Memory == nil {
+		return nil
+	}
+	return r.Memory.Add(r.Context(), int64(n))
+}
+
 // MaxSettingSize is the size of the largest ACL, set of tags or other setting, as XML.
 const MaxSettingSize = 64 << 10
 
@@ -88,7 +101,7 @@ func (r *Request) Document(limit int64, o signature.BodyOptions) ([]byte, error)
 	if body.Size() > limit {
 		return nil, tooLong
 	}
-	document, err := io.ReadAll(io.LimitReader(body, limit+1))
+	document, err := r.readAll(io.LimitReader(body, limit+1))
 	if err != nil {
 		return nil, err
 	}
@@ -99,13 +112,21 @@ func (r *Request) Document(limit int64, o signature.BodyOptions) ([]byte, error)
 	return document, nil
 }
 
-// ReadXML decodes the Document into v.
-func (r *Request) ReadXML(v any, limit int64, o signature.BodyOptions) error {
-	document, err := r.Document(limit, o)
-	if err != nil {
-		return err
+// readAll reads a document. What exceeds a setting is charged as it arrives, so a client that only
+// announces a large one holds no memory.
+func (r *Request) readAll(body io.Reader) ([]byte, error) {
+	const growth = 4 // the buffer may be twice its content, and the decoded values take as much again
+	document := bytes.NewBuffer([]byte{})
+	for {
+		if _, err := io.CopyN(document, body, MaxSettingSize+1); err == io.EOF {
+			return document.Bytes(), nil
+		} else if err != nil {
+			return nil, err
+		}
+		if err := r.Reserve(growth * MaxSettingSize); err != nil {
+			return nil, err
+		}
 	}
-	return s3xml.Decode(document, v)
 }
 
 // Int returns a parameter that is a number from 0 up, or absent if the query lacks it.
