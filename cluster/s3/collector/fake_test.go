@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -100,16 +101,14 @@ func (v *fakeVolumes) Delete(_ context.Context, d volume.Deletions) ([]volume.De
 // fakeNames adds faults and counts to the names.
 type fakeNames struct {
 	*namestest.Store
+	writes  atomic.Int64
 	mu      sync.Mutex
-	writes  int
 	refuses func(names.Query) bool
 	asked   func(names.Query) // is called after each answer
 }
 
 func (n *fakeNames) Do(ctx context.Context, c names.Command) (names.Result, error) {
-	n.mu.Lock()
-	n.writes++
-	n.mu.Unlock()
+	n.writes.Add(1)
 	return n.Store.Do(ctx, c)
 }
 

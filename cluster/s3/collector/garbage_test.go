@@ -98,9 +98,10 @@ func TestAnIdleCollectorWritesNothing(t *testing.T) {
 		stop := l.start()
 		l.put("a", l.store(1))
 		l.pass(day)
-		l.names.writes, l.volumes.listed = 0, func() { t.Error("it has swept again") }
-		if l.pass(2 * day); l.names.writes != 0 {
-			t.Errorf("it has written %d commands", l.names.writes)
+		before := l.names.writes.Load()
+		l.volumes.change(func() { l.volumes.listed = func() { t.Error("it has swept again") } })
+		if l.pass(2 * day); l.names.writes.Load() != before {
+			t.Errorf("it has written %d commands", l.names.writes.Load()-before)
 		}
 		if stop(); l.collector.State() != (collector.State{}) {
 			t.Errorf("after its term it reports %+v", l.collector.State())

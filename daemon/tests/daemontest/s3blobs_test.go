@@ -156,14 +156,15 @@ func (l *blobLab) awaitCounts(named, young int64) {
 }
 
 // raiseFloor lets two days pass by the masters' time.
-func (l *blobLab) raiseFloor(above volume.Key) {
+func (l *blobLab) raiseFloor() {
 	l.t.Helper()
+	ceiling := l.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory.Ceiling
 	for range 2 {
 		l.Skip(24 * time.Hour)
 		time.Sleep(3 * time.Second)
 	}
 	l.Await("the floor has risen", func() error {
-		if s := namesSummary(l.t, l.Nodes[0]); s.Floor <= above {
+		if s := namesSummary(l.t, l.Nodes[0]); s.Floor < ceiling {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
@@ -204,7 +205,7 @@ func TestEveryBlobWithoutANameIsGoneAfterTwoDays(t *testing.T) {
 
 		finish = l.beginPut(gateway, "/kept", l.bytes(5*labBlobSize))
 		l.awaitCounts(3, 4+2)
-		l.raiseFloor(l.blobsOf("kept")[0].ID.Key)
+		l.raiseFloor()
 		l.awaitCounts(3, 0)
 		if status := finish(); status < 400 {
 			t.Errorf("an upload whose first blobs were swept ended with %d", status)
