@@ -5,6 +5,7 @@ package daemontest_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -199,6 +200,14 @@ func TestEveryBlobWithoutANameIsGoneAfterTwoDays(t *testing.T) {
 		l.awaitCounts(3, 4)
 		dying.Kill()
 		finish()
+		// A killed daemon of a test still runs for a moment, and may append deletions to its own copies.
+		l.Await("other nodes lead its volumes", func() error {
+			v, err := l.View()
+			if slices.ContainsFunc(v.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Primary == dying.Self.ID }) {
+				return errors.New("it still is a primary")
+			}
+			return err
+		})
 		dying.Start()
 		l.AwaitNames()
 		l.AwaitInSync()
