@@ -1,4 +1,4 @@
-// Package names holds the buckets, objects and access keys of S3 as rows. It decides what a
+// Package names holds the names of S3 as rows: buckets, objects and access keys. It decides what a
 // command changes and what a query may see. It knows no HTTP, no raft and no clock, so the same
 // commands give the same rows on every master. The bytes of objects are blobs in ordinary
 // volumes.

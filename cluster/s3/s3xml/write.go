@@ -1,4 +1,4 @@
-// Package s3xml converts between S3's XML documents and values. Whatever users have written
+// Package s3xml handles the XML documents of S3. Whatever users have written
 // stays text in a document, and no document can cost much to read.
 package s3xml
 

@@ -28,7 +28,9 @@ var layers = []layer{
 	{name: "basics", packages: []string{
 		"volume/iolock", "volume/lazy", "volume/progress", "volume/vfs", "volume/vnet", "volume/trace",
 		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk", "volume/backup/retention",
+		"cluster/names/packed", "cluster/s3/checksum", "cluster/s3/s3error",
 	}},
+	{name: "the names of S3", packages: []string{"cluster/names"}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/datfile", "volume/store/reader", "volume/store/snapshot",
@@ -41,22 +43,29 @@ var layers = []layer{
 		"volume/web/httpdigest", "volume/web/httpparam", "volume/web/mediatype", "volume/web/middleware",
 		"volume/web/nodestatus", "volume/web/respond", "volume/web/traffic", "volume/web/upload",
 		"volume/chunked", "volume/picture", "volume/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp",
+		"volume/web/sandbox", "cluster/s3/s3xml", "cluster/s3/signature", "cluster/s3/postform", "cluster/s3/s3request", "cluster/s3/cors",
 	}},
-	{name: "listings", closed: true, skips: []string{"engine", "roles"}, packages: []string{"volume/lister", "cluster/listing"}},
+	{name: "listings", closed: true, skips: []string{"engine", "roles"}, packages: []string{"volume/lister", "cluster/listing", "volume/blobpeer"}},
+	{name: "the bytes of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector"}},
+	{name: "operations of S3", closed: true, skips: []string{"decisions", "parts of the engine", "engine", "roles"}, packages: []string{
+		"cluster/s3/buckets", "cluster/s3/objects", "cluster/s3/s3admin",
+	}},
 	{name: "edges", closed: true, packages: []string{
 		"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "volume/archive",
 		"cluster/masterhttp", "cluster/mastergrpc", "cluster/masterpeer", "cluster/events", "cluster/consensus", "cluster/gossip",
 		"daemon/config", "daemon/datadir", "daemon/admission", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe",
+		"cluster/s3", "cluster/names/namepeer",
 	}},
+	{name: "the group of the names", packages: []string{"cluster/names/namedb", "cluster/names/namegroup"}},
 	{name: "parts of a node", closed: true, skips: []string{"parts of the engine", "engine"}, packages: []string{
-		"daemon/certs", "daemon/httpfront", "daemon/grpcfront", "daemon/nodepeer", "daemon/masterrole",
+		"daemon/certs", "daemon/httpfront", "daemon/grpcfront", "daemon/nodepeer", "daemon/masterrole", "daemon/namesrole",
 	}},
 	{name: "checks of a host", packages: []string{"daemon/doctor"}},
 	{name: "the process", closed: true, packages: []string{"daemon", "daemon/weedflags"}},
 	{name: "the client of admins", skips: node, packages: []string{"daemon/admin"}},
 	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backuprun", "daemon/restore"}},
 	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/output", "daemon/cli/command", "daemon/cli/filelist"}},
-	{name: "groups of commands", closed: true, skips: node, packages: []string{"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd"}},
+	{name: "groups of commands", closed: true, skips: node, packages: []string{"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/cli/s3cmd"}},
 	{name: "the command line", packages: []string{"daemon/cli"}},
 	{name: "programs", closed: true, packages: []string{"daemon/weedd", "volume/volumepb/generate"}},
 	{name: "for tests", packages: []string{
@@ -65,6 +74,7 @@ var layers = []layer{
 		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest",
 		"daemon/tests/disasters", "daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi",
 		"daemon/tests/interop", "daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings",
+		"cluster/names/namestest", "cluster/s3/blobs/blobstest",
 	}},
 }
 
@@ -77,6 +87,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft":           {"cluster/consensus"},
 	"github.com/hashicorp/raft-boltdb/v2": {"cluster/consensus"},
 	"go.etcd.io/bbolt":                    {"cluster/consensus"},
+	"github.com/cockroachdb/pebble/v2":    {"cluster/names/namedb"},
 	"github.com/hashicorp/memberlist":     {"cluster/gossip"},
 	"github.com/klauspost/reedsolomon":    {"volume/erasure"},
 	"github.com/spf13/viper":              {"daemon/config"},
@@ -88,11 +99,12 @@ var owners = map[string][]string{
 	"go.opentelemetry.io/otel":            {"volume/trace"},
 	"github.com/spf13/cobra": {
 		"daemon/cli", "daemon/cli/command", "daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/cli/clitest",
+		"daemon/cli/s3cmd",
 	},
 	"google.golang.org/grpc": {
 		"volume/peercall", "volume/volumepeer", "cluster/masterpeer", "daemon/nodepeer", "daemon/internalnet",
 		"volume/volumepb", "volume/volumegrpc", "cluster/masterpb", "cluster/mastergrpc", "daemon/grpcfront",
-		"daemon/masterrole", "daemon/doctor", "daemon", "daemon/tests/daemontest",
+		"daemon/masterrole", "daemon/doctor", "daemon", "daemon/tests/daemontest", "cluster/names/namepeer", "daemon/namesrole",
 	},
 }
 
