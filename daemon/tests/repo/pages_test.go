@@ -67,7 +67,8 @@ func projectSource(t *testing.T) *source {
 }
 
 // keys are the configuration keys, and the commands of SeaweedFS's shell that look like one.
-var keys = append(config.Keys(), "volume.fsck", "volume.list", "volume.mark", "volume.vacuum")
+var keys = append(config.Keys(), "volume.fsck", "volume.list", "volume.mark", "volume.vacuum",
+	"s3.bucket.list", "s3.clean.uploads")
 
 // dataFiles are the files of a running node that look like a Go name.
 var dataFiles = []string{"events.old"}
@@ -87,11 +88,11 @@ var (
 	fileRE     = regexp.MustCompile(`^([\w/-]+\.(?:go|md|yml|proto))$`)
 	testRE     = regexp.MustCompile(`^((?:Test|Benchmark|Fuzz)[A-Z]\w*)$`)
 	goNameRE   = regexp.MustCompile(`^\*?([A-Za-z]\w*(?:\.[A-Za-z]\w*)+)(?:\(.*\))?$`)
-	keyRE      = regexp.MustCompile(`^((?:access|gossip|limits|log|master|pki|tls|volume)\.[a-z_]+)(?:$| = )`)
+	keyRE      = regexp.MustCompile(`^((?:access|gossip|limits|log|master|pki|s3|tls|volume)\.[a-z_]+)(?:$| = )`)
 	makeRE     = regexp.MustCompile(commandStart + `make ([a-z][\w-]*)`)
 	playbookRE = regexp.MustCompile(`ansible-playbook\b[^#;&|]*? ([\w/]+\.yml)`)
 	weeddRE    = regexp.MustCompile(commandStart + `(?:\./)?weedd ([^#;&|<>)]+)`)
-	wordRE     = regexp.MustCompile(`^[a-z]+$`)
+	wordRE     = regexp.MustCompile(`^[a-z][a-z0-9]*$`)
 )
 
 // commandStart matches what precedes the name of a program in a line for a shell.
@@ -260,7 +261,7 @@ func TestRulesThatAreCitedAreStated(t *testing.T) {
 	s := projectSource(t)
 	rules, stated := s.texts["daemon/docs/RULES.md"], map[string]bool{}
 	// A rule is one paragraph, or two with a list between them.
-	for _, m := range regexp.MustCompile(`(?ms)^\*\*(R\d+): .*?\n\n(?:\* .*?\n\n.*?\n\n)?`).FindAllStringSubmatch(rules, -1) {
+	for _, m := range regexp.MustCompile(`(?ms)^\*\*([RN]\d+): .*?\n\n(?:\* .*?\n\n.*?\n\n)?`).FindAllStringSubmatch(rules, -1) {
 		stated[m[1]] = true
 		if !strings.Contains(m[0], "*Without it*") || !strings.Contains(m[0], "*Where:*") {
 			t.Errorf("%s does not say what goes wrong without it, or where it is enforced", m[1])
@@ -272,10 +273,10 @@ func TestRulesThatAreCitedAreStated(t *testing.T) {
 	if len(stated) == 0 {
 		t.Fatal("found no rules")
 	}
-	citedRE := regexp.MustCompile(`\b(R[1-9]\d?)\b`)
+	citedRE := regexp.MustCompile(`\b([RN][1-9]\d?)\b`)
 	for name, text := range s.texts {
 		for line := range strings.Lines(text) {
-			if !strings.Contains(line, "R") {
+			if !strings.ContainsAny(line, "RN") {
 				continue // the regexp is slow under the race detector
 			}
 			for _, rule := range matches(citedRE, line) {
