@@ -27,6 +27,8 @@ type Inventory struct {
 	Replications []CollectionReplication `json:"replications,omitempty"` // only on the first page of all volumes
 	Masters      []string                `json:"masters"`                // host:port of their public HTTP ports
 	Names        Names                   `json:"names,omitempty"`
+	// Store is the id of S3's store; "" unless one has been opened.
+	Store string `json:"store,omitempty"`
 
 	Volumes []InventoryVolume `json:"volumes"`        // by id, foreign ones too
 	More    bool              `json:"more,omitempty"` // ask again with After

@@ -69,6 +69,9 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 	cat, _ := t.opt.Log.Catalog()
 	inv := &cluster.Inventory{Cluster: cat.ClusterID(), Ancestors: cat.Ancestors(), Ceiling: cat.Ceiling(), MaxVolume: cat.MaxVolume(),
 		Volumes: []cluster.InventoryVolume{}, Unheard: t.topo.Unreported(cat, now)} // before the reports are read
+	if names := cat.Names(); names.Opened {
+		inv.Store = names.Store
+	}
 	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
 	if len(ids) == 0 {
 		foreign, unknown := t.topo.Uncataloged(cat, q.After)

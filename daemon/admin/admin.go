@@ -201,18 +201,26 @@ func (c *Cluster) Logs(node cluster.NodeID) bulk.Logs {
 			err := bulkhttp.Endpoint{
 				HTTP: c.http, URL: master + "/cluster/nodes/" + url.PathEscape(string(node)) + "/volumes", Name: nameOf(master), Stall: streamStall,
 			}.Send(ctx, call)
-			failed, ok := err.(*bulkhttp.ServerError) // a wrapped one is the error of a stream
-			if !ok {
-				return err
+			if failure := failureOfServer(master, err); failure != nil {
+				return failure
 			}
-			if failed.Cause != nil {
-				if err := client.CheckTLS(master, failed.Cause.Error(), failed.Cause); err != nil {
-					return &masterFailure{err: err, lasting: true}
-				}
-			}
-			return &masterFailure{err: err, lasting: failed.Kind != volume.ErrUnavailable, begun: failed.Begun}
+			return err
 		})
 	})
+}
+
+// failureOfServer returns nil unless a bulk call has failed because of its master.
+func failureOfServer(master string, err error) *masterFailure {
+	failed, ok := err.(*bulkhttp.ServerError) // a wrapped one is the error of a stream
+	if !ok {
+		return nil
+	}
+	if failed.Cause != nil {
+		if err := client.CheckTLS(master, failed.Cause.Error(), failed.Cause); err != nil {
+			return &masterFailure{err: err, lasting: true}
+		}
+	}
+	return &masterFailure{err: err, lasting: failed.Kind != volume.ErrUnavailable, begun: failed.Begun}
 }
 
 func nameOf(master string) string { return "master " + master[strings.LastIndexByte(master, '/')+1:] }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 
 	"weedd/volume"
@@ -57,7 +58,7 @@ func (r *Report) add(d *Damage) {
 	}
 }
 
-// Check reads every run and every segment, each once. Damage is in the report, and no error. Files
+// Check reads every run, file of names and segment, each once. Damage is in the report, and no error. Files
 // that a run or a prune adds or removes meanwhile are left out. progress may be nil.
 func (d *Dir) Check(ctx context.Context, progress func(done, total int64)) (Report, error) {
 	refs, err := d.readReferences(ctx)
@@ -66,6 +67,9 @@ func (d *Dir) Check(ctx context.Context, progress func(done, total int64)) (Repo
 	}
 	c := &checker{dir: d, refs: refs, progress: progress}
 	if err := c.checkTextFiles(); err != nil {
+		return Report{}, err
+	}
+	if err := c.checkNames(ctx); err != nil {
 		return Report{}, err
 	}
 	for _, step := range []func(context.Context, volume.ID, *Segments) error{c.measure, c.checkVolume} {
@@ -105,6 +109,53 @@ func (c *checker) checkTextFiles() error {
 			damage.Runs = []uint64{u.Number}
 			c.report.add(damage)
 		}
+	}
+	return nil
+}
+
+// checkNames reads the files of names, and notes the runs that have no intact one.
+func (c *checker) checkNames(ctx context.Context) error {
+	files, err := c.dir.namesFiles()
+	if err != nil {
+		return err
+	}
+	users := map[string][]int32{}
+	for i, r := range c.refs.runs {
+		if r.Names != nil {
+			users[r.Names.Sum] = append(users[r.Names.Sum], int32(i))
+			files[r.Names.Sum] = files[r.Names.Sum] // it is checked also if it has no file
+		}
+	}
+	for _, sum := range slices.Sorted(maps.Keys(files)) {
+		if err := c.checkNamesTwins(ctx, sum, files[sum], users[sum]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNamesTwins checks the files with one sum. users are the indexes of the runs that need it.
+func (c *checker) checkNamesTwins(ctx context.Context, sum string, twins []namesFile, users []int32) error {
+	intact, bad, err := c.dir.verifyNames(ctx, twins)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(bad, func(_ namesFile, err error) bool { return isMissing(err) }) // a prune has removed it
+	var hurt []uint64
+	for i := 0; i < len(users) && intact == ""; i++ {
+		run, err := c.existingRuns(use{first: users[i], last: users[i]})
+		if err != nil {
+			return err
+		}
+		hurt = append(hurt, run...)
+	}
+	if len(bad) == 0 && len(hurt) > 0 {
+		bad[""] = missingNames(sum)
+	}
+	for _, f := range slices.Sorted(maps.Keys(bad)) {
+		damage := newDamage(0, bad[f])
+		damage.Twin, damage.Runs = intact != "", hurt
+		c.report.add(damage)
 	}
 	return nil
 }

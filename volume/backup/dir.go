@@ -1,7 +1,8 @@
 // Package backup keeps backups in a directory. It knows no network.
 //
 // A directory holds the logs of volumes, byte for byte, in segment files. A run file names one prefix
-// of a log for each volume. No file is ever changed. daemon/docs/BACKUP-FORMAT.md draws every byte.
+// of a log for each volume, and a file with the names of S3. No file is ever changed.
+// daemon/docs/BACKUP-FORMAT.md draws every byte.
 //
 // A Dir only reads, and needs neither a lock nor a disk that can be written. A Session holds the lock,
 // and adds or removes files.
@@ -23,8 +24,12 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Format is the version of the files that this build writes, and the highest that it reads.
-const Format = 1
+// The versions of the files that this build writes, and the highest that it reads.
+const (
+	Format = 1
+	// namesFormat is that of a run with names. A build that would restore it without them refuses it.
+	namesFormat = 2
+)
 
 // The names in a backup directory.
 const (
@@ -32,6 +37,7 @@ const (
 	lockFile      = "weedd-backup.lock"
 	runsFolder    = "runs"
 	volumesFolder = "volumes"
+	namesFolder   = "names"
 	tempFolder    = "tmp"
 )
 
@@ -80,7 +86,7 @@ func (d *Dir) checkMarker() error {
 		return readError(markerFile, err)
 	}
 	defer f.Close()
-	return checkFirstLine(f, markerFile, markerKind)
+	return checkFirstLine(f, markerFile, markerKind, Format)
 }
 
 // checkUnmarked returns nil if the directory is ours although its marker is missing or damaged.
@@ -164,12 +170,12 @@ func readError(file string, err error) error {
 	return err
 }
 
-func newerError(file string, format uint64) error {
-	return fmt.Errorf("%s was %w, in format %d; this one reads format %d, so upgrade it", file, ErrNewer, format, Format)
+func newerError(file string, format, highest uint64) error {
+	return fmt.Errorf("%s was %w, in format %d; this one reads format %d, so upgrade it", file, ErrNewer, format, highest)
 }
 
 // checkFirstLine checks the line that begins a text file: its kind, and the format.
-func checkFirstLine(f io.ReaderAt, file, kind string) error {
+func checkFirstLine(f io.ReaderAt, file, kind string, highest uint64) error {
 	var b [64]byte
 	n, err := f.ReadAt(b[:], 0)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -181,10 +187,12 @@ func checkFirstLine(f io.ReaderAt, file, kind string) error {
 	switch {
 	case !whole || !ok || got != kind || err != nil || format == 0:
 		return damaged(file, "has a bad first line")
-	case format > Format:
-		return newerError(file, format)
+	case format > highest:
+		return newerError(file, format, highest)
 	}
 	return nil
 }
 
-func firstLine(kind string) []byte { return appendLine(nil, kind, []byte(strconv.Itoa(Format))) }
+func firstLine(kind string, format int) []byte {
+	return appendLine(nil, kind, []byte(strconv.Itoa(format)))
+}

@@ -126,7 +126,7 @@ func TestLinesThatALaterBuildAddsAreSkipped(t *testing.T) {
 	fs, l := faultfs.New(1), newTestLog(7, 0)
 	r := mustBackUp(t, fs, 9, l)
 	rewrite(t, fs, dirPath+"/"+r.File(), func(b []byte) []byte {
-		return slices.Insert(b, len(firstLine(runFileKind)), appendLine(nil, "names", []byte(`{"id":"x"}`))...)
+		return slices.Insert(b, len(firstLine(runFileKind, Format)), appendLine(nil, "names", []byte(`{"id":"x"}`))...)
 	})
 	if got, err := volumesOf(open(t, fs), r); err != nil || !reflect.DeepEqual(got, []Volume{l.volume()}) {
 		t.Errorf("%v, %v", got, err)

@@ -108,7 +108,7 @@ func openIndex(r io.ReaderAt, s segment) (*index, error) {
 		return nil, damaged(x.file, "has a damaged index")
 	}
 	if v := be.Uint16(b[8:]); v > Format {
-		return nil, newerError(x.file, uint64(v))
+		return nil, newerError(x.file, uint64(v), Format)
 	}
 	x.header = header{
 		volume: s.volume, Span: s.Span, rows: int(be.Uint32(b[40:]) & (1<<31 - 1)),

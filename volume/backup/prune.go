@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 
@@ -15,7 +16,7 @@ import (
 // Plan is what a prune does.
 type Plan struct {
 	Runs     []Decision // oldest first
-	Segments int        // that no run needs afterwards, and damaged ones that have an intact twin
+	Segments int        // with files of names: those that no run needs afterwards, and damaged ones that have an intact twin
 	Bytes    int64      // of these
 	// Unreadable are the run files that cannot be read wholly. They stay, and so do all segments,
 	// because nobody knows which of them they need.
@@ -25,7 +26,7 @@ type Plan struct {
 // Decision says whether a run stays.
 type Decision struct {
 	Run     Run
-	Good    bool // it was complete, and no segment of it is missing or too short
+	Good    bool // it was complete, its names are there, and no segment of it is missing or too short
 	Keep    bool
 	Reasons []string // for Keep
 }
@@ -71,9 +72,10 @@ func (s *Session) Prune(ctx context.Context, policy retention.Policy) (*Plan, er
 }
 
 type pruner struct {
-	dir  *Dir
-	refs *references
-	plan *Plan
+	dir   *Dir
+	refs  *references
+	plan  *Plan
+	names map[string][]namesFile
 }
 
 // newPruner decides on the runs.
@@ -86,9 +88,12 @@ func (d *Dir) newPruner(ctx context.Context, policy retention.Policy) (*pruner, 
 		return nil, err
 	}
 	p := &pruner{dir: d, refs: refs, plan: &Plan{Unreadable: refs.unreadable}}
+	if p.names, err = d.namesFiles(); err != nil {
+		return nil, err
+	}
 	backups := make([]retention.Backup, len(refs.runs))
 	for i, r := range refs.runs {
-		backups[i] = retention.Backup{Time: r.Began, Good: r.Complete() && !p.isUnreadable(r)}
+		backups[i] = retention.Backup{Time: r.Began, Good: r.Complete() && !p.isUnreadable(r) && (r.Names == nil || len(p.names[r.Names.Sum]) > 0)}
 	}
 	for _, id := range refs.volumes {
 		if err := cmp.Or(ctx.Err(), p.markBroken(id, backups)); err != nil {
@@ -116,7 +121,7 @@ func (p *pruner) markBroken(id volume.ID, backups []retention.Backup) error {
 	}
 	whole := map[volume.LogPrefix]bool{{}: true}
 	for _, s := range g.all {
-		size, err := p.size(s)
+		size, err := p.size(s.file())
 		if err != nil {
 			return err
 		}
@@ -132,8 +137,8 @@ func (p *pruner) markBroken(id volume.ID, backups []retention.Backup) error {
 	return nil
 }
 
-func (p *pruner) size(s segment) (int64, error) {
-	info, err := p.dir.fs.Stat(p.dir.join(s.file()))
+func (p *pruner) size(file string) (int64, error) {
+	info, err := p.dir.fs.Stat(p.dir.join(file))
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
 	}
@@ -155,18 +160,54 @@ func (p *pruner) sweep(ctx context.Context, remove func(file string) error) erro
 			return err
 		}
 		for _, s := range garbage {
-			size, err := p.size(s)
-			if err == nil {
-				err = remove(s.file())
-			}
-			if err != nil {
+			if err := p.free(s.file(), remove); err != nil {
 				return err
 			}
-			p.plan.Segments++
-			p.plan.Bytes += size
 		}
 		if len(garbage) == len(g.all) {
 			_ = remove(volumeFolder(id)) // it stays if it holds other files
+		}
+	}
+	return p.sweepNames(ctx, remove)
+}
+
+// free counts a file that can go, and calls remove for it.
+func (p *pruner) free(file string, remove func(file string) error) error {
+	size, err := p.size(file)
+	if err == nil {
+		err = remove(file)
+	}
+	if err == nil {
+		p.plan.Segments++
+		p.plan.Bytes += size
+	}
+	return err
+}
+
+// sweepNames frees the files of names that no run needs, and damaged ones that have an intact twin.
+func (p *pruner) sweepNames(ctx context.Context, remove func(file string) error) error {
+	needed := map[string]bool{}
+	for _, d := range p.plan.Runs {
+		if d.Keep && d.Run.Names != nil {
+			needed[d.Run.Names.Sum] = true
+		}
+	}
+	for _, sum := range slices.Sorted(maps.Keys(p.names)) {
+		garbage := p.names[sum]
+		if needed[sum] {
+			if len(garbage) == 1 {
+				continue
+			}
+			intact, bad, err := p.dir.verifyNames(ctx, garbage)
+			if err != nil {
+				return err
+			}
+			garbage = slices.DeleteFunc(garbage, func(f namesFile) bool { return intact == "" || bad[f] == nil })
+		}
+		for _, f := range garbage {
+			if err := p.free(f.path(), remove); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -38,7 +38,8 @@ type Run struct {
 	// Number counts the runs of the directory from 1. It orders them, since clocks may go back.
 	Number uint64 `json:"number"`
 	Totals
-	Added int64 `json:"added"` // bytes of the segments that it wrote
+	Added int64  `json:"added"`        // bytes of the segments and the names that it wrote
+	Names *Names `json:"s3,omitempty"` // nil if the cluster had no S3, or its names could not be read
 }
 
 // Totals sums up the volumes of a run.
@@ -97,7 +98,9 @@ type Volume struct {
 func (v Volume) Complete() bool { return !v.Missing.Any() && v.CarriedFrom.IsZero() }
 
 // Complete reports whether the run had all files when it was written.
-func (r Run) Complete() bool { return len(r.Missing) == 0 && r.IncompleteVolumes == 0 }
+func (r Run) Complete() bool {
+	return len(r.Missing) == 0 && r.IncompleteVolumes == 0 && (r.Names == nil || !r.Names.Missing.Any())
+}
 
 // The kinds of lines in a run file.
 const (
@@ -174,7 +177,7 @@ func (d *Dir) openRun(file string) (f vfs.File, size int64, err error) {
 		return nil, 0, readError(file, err)
 	}
 	if size, err = f.Size(); err == nil {
-		err = checkFirstLine(f, file, runFileKind)
+		err = checkFirstLine(f, file, runFileKind, namesFormat)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -262,6 +265,7 @@ func (d *Dir) eachVolume(r Run, do func(Volume) bool) error {
 // RunWriter writes a run file, with constant memory. Safe for concurrent use.
 type RunWriter struct {
 	session *Session
+	names   *Names
 
 	mu     iolock.Mutex
 	file   *tempFile
@@ -270,12 +274,19 @@ type RunWriter struct {
 }
 
 // BeginRun starts a run file. The caller must call Commit or Abort.
-func (s *Session) BeginRun() (*RunWriter, error) {
+func (s *Session) BeginRun() (*RunWriter, error) { return s.BeginRunWith(nil) }
+
+// BeginRunWith is BeginRun for a run with names, whose Sum is from AddNames. They may be nil.
+func (s *Session) BeginRunWith(names *Names) (*RunWriter, error) {
 	t, err := s.newTemp()
 	if err != nil {
 		return nil, err
 	}
-	return &RunWriter{session: s, file: t, err: t.write(firstLine(runFileKind))}, nil
+	format := Format
+	if names != nil {
+		format = namesFormat
+	}
+	return &RunWriter{session: s, names: names, file: t, err: t.write(firstLine(runFileKind, format))}, nil
 }
 
 // Add adds a volume, which must be the only one with its id. Its Log must be zero, one of
@@ -314,7 +325,7 @@ func (w *RunWriter) Commit(r Run) (Run, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.session
-	r.Began, r.Ended, r.Totals = r.Began.UTC(), r.Ended.UTC(), w.totals
+	r.Began, r.Ended, r.Totals, r.Names = r.Began.UTC(), r.Ended.UTC(), w.totals, w.names
 	s.mu.Lock()
 	r.Number, r.Added = s.number, s.added
 	s.mu.Unlock()

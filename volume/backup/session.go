@@ -115,7 +115,7 @@ func (s *Session) resume() error {
 	for _, id := range ids {
 		s.unsynced[volumeFolder(id)] = true
 	}
-	s.unsynced[volumesFolder], s.unsynced[runsFolder] = true, true
+	s.unsynced[volumesFolder], s.unsynced[runsFolder], s.unsynced[namesFolder] = true, true, true
 	return err
 }
 
@@ -153,7 +153,7 @@ func (s *Session) writeMarker() error {
 		return err
 	}
 	defer t.discard()
-	if err := t.write(firstLine(markerKind)); err != nil {
+	if err := t.write(firstLine(markerKind, Format)); err != nil {
 		return err
 	}
 	return s.publish(t, markerFile)

@@ -32,7 +32,7 @@ func NewTransport(dial func(ctx context.Context, network, addr string) (net.Conn
 // Endpoint is a server that has a Handler.
 type Endpoint struct {
 	HTTP http.RoundTripper
-	URL  string // to which /ID/NAME is added
+	URL  string // to which /ID/NAME is added, or /NAME for a call without a volume
 	Name string // of the server, for errors: "master 10.0.0.1:9333"
 	// Stall is how long the server may give no sign of life. Time that a call spends in its own reader
 	// or writer does not count.
@@ -98,7 +98,11 @@ func (e Endpoint) newRequest(ctx context.Context, c Call) (*http.Request, error)
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("%s/%d/%s?args=%s", e.URL, c.Volume, c.Name, url.QueryEscape(string(args))), nil)
+	target := e.URL + "/" + c.Name
+	if c.Volume != 0 {
+		target = fmt.Sprintf("%s/%d/%s?args=%s", e.URL, c.Volume, c.Name, url.QueryEscape(string(args)))
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -53,6 +53,24 @@ var (
 
 // Serve answers one call. id and name are the last two parts of its path.
 func (h Handler) Serve(w http.ResponseWriter, r *http.Request, node Node, id, name string) {
+	h.ServeFunc(w, r, func(ctx context.Context, in io.Reader, out io.Writer) (any, error) {
+		volumeID, err := volume.ParseID(id)
+		if err != nil {
+			return nil, err
+		}
+		handle, ok := callHandlers[name]
+		if !ok {
+			return nil, fmt.Errorf("%.40q is unknown to a node that %w", name, ErrUpgrade)
+		}
+		return handle(ctx, received{node: node, volume: volumeID, args: r.URL.Query().Get("args"), in: in, out: out})
+	})
+}
+
+// Func makes a call with the streams of its request and its response, and returns its result.
+type Func func(ctx context.Context, in io.Reader, out io.Writer) (any, error)
+
+// ServeFunc answers a request with the call f.
+func (h Handler) ServeFunc(w http.ResponseWriter, r *http.Request, f Func) {
 	ctx, end := h.watch(w, r)
 	defer end()
 	in, out := &requestStream{ctx: ctx, body: r.Body}, &responseStream{ctx: ctx, w: w}
@@ -60,7 +78,7 @@ func (h Handler) Serve(w http.ResponseWriter, r *http.Request, node Node, id, na
 	buffered.Reset(dataWriter{out})
 	defer func() { buffered.Reset(nil); bufferPool.Put(buffered) }()
 
-	result, err := h.call(ctx, r, id, name, received{node: node, in: in, out: buffered})
+	result, err := h.call(r, func() (any, error) { return f(ctx, in, buffered) })
 	if flushErr := buffered.Flush(); err == nil {
 		err = flushErr
 	}
@@ -81,7 +99,7 @@ func (h Handler) Serve(w http.ResponseWriter, r *http.Request, node Node, id, na
 var bufferPool = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 64<<10) }}
 
 // call checks a request, and makes its call.
-func (h Handler) call(ctx context.Context, r *http.Request, id, name string, c received) (result any, err error) {
+func (h Handler) call(r *http.Request, run func() (any, error)) (result any, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			h.Log.Error("request panicked", "method", r.Method, "path", r.URL.Path, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
@@ -91,20 +109,12 @@ func (h Handler) call(ctx context.Context, r *http.Request, id, name string, c r
 	if r.Method != http.MethodPost || r.Header.Get("Content-Type") != contentType {
 		return nil, fmt.Errorf("%w: this route is for weedd's own commands, which send POST with Content-Type %s", volume.ErrBadRequest, contentType)
 	}
-	if c.volume, err = volume.ParseID(id); err != nil {
-		return nil, err
-	}
-	handle, ok := callHandlers[name]
-	if !ok {
-		return nil, fmt.Errorf("%.40q is unknown to a node that %w", name, ErrUpgrade)
-	}
 	select {
 	case <-h.Stopping:
 		return nil, errStopping
 	default:
 	}
-	c.args = r.URL.Query().Get("args")
-	return handle(ctx, c)
+	return run()
 }
 
 // watch returns the context of a call, which ends at a planned stop and after maxStandstill. Until

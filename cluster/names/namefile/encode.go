@@ -1,0 +1,86 @@
+// Package namefile is the format in which a backup holds the names of S3.
+//
+// Each line is a kind, a blank and a JSON object. daemon/docs/BACKUP-FORMAT.md lists the fields. The
+// same names always give the same lines.
+package namefile
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"io"
+
+	"weedd/cluster/names"
+)
+
+// Encoder writes items in the order of names.Export.
+type Encoder struct {
+	w      io.Writer
+	json   *json.Encoder
+	bucket string // of the objects that follow
+}
+
+// NewEncoder returns an Encoder. It makes small writes, so w should have a buffer.
+func NewEncoder(w io.Writer) *Encoder { return &Encoder{w: w, json: json.NewEncoder(w)} }
+
+// Encode writes the lines of one item.
+func (e *Encoder) Encode(item names.Item) error {
+	switch {
+	case item.Key != nil:
+		k := item.Key
+		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created})
+	case item.Bucket != nil:
+		e.bucket = item.Bucket.Name
+		return e.writeLine(bucketKind, encodeBucket(item.Bucket))
+	}
+	return e.writeObject(item.Object, item.Blobs)
+}
+
+func (e *Encoder) writeLine(kind string, value any) error {
+	if _, err := io.WriteString(e.w, kind+" "); err != nil {
+		return err
+	}
+	return e.json.Encode(value)
+}
+
+// writeObject gives each part a line of its own, so that the largest object makes no long line.
+func (e *Encoder) writeObject(o *names.Object, blobs [][]names.Blob) error {
+	line := objectLine{
+		Bucket: e.bucket, Key: o.Key, Size: o.Size, ETag: o.ETag, Checksum: checksum(o.Checksum), Modified: o.Modified, Owner: o.Owner,
+		Headers: encodePairs(o.Meta.Headers), User: encodePairs(o.Meta.User), Tags: encodePairs(o.Meta.Tags), ACL: o.Meta.ACL, Parts: o.PartCount,
+	}
+	if o.PartCount == 0 {
+		if sum := o.Parts[0].MD5; hex.EncodeToString(sum[:]) != o.ETag {
+			line.MD5 = new(digest(sum))
+		}
+		line.Blobs = encodeBlobs(blobs[0])
+	}
+	if err := e.writeLine(objectKind, line); err != nil {
+		return err
+	}
+	for i, p := range o.Parts[:o.PartCount] {
+		if err := e.writeLine(partKind, partLine{p.Number, p.Size, p.MD5, checksum(p.Checksum), encodeBlobs(blobs[i])}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func encodeBucket(b *names.Bucket) bucketLine {
+	return bucketLine{
+		Name: b.Name, ID: b.ID, Owner: b.Owner, Grants: convertGrants[right](b.Grants), Created: b.Created, Region: text(b.Region), ACL: b.ACL,
+		CORS: convert(b.CORS, encodeRule), Tags: encodePairs(b.Tags), Objects: b.Usage.Objects, Bytes: b.Usage.Bytes, Uploads: b.Usage.Uploads,
+	}
+}
+
+func encodeRule(r names.CORSRule) corsRule {
+	texts := convertTexts[text, string]
+	return corsRule{text(r.ID), texts(r.Origins), texts(r.Methods), texts(r.Headers), texts(r.ExposeHeaders), r.MaxAgeSeconds}
+}
+
+func encodePairs(pairs []names.Pair) []pair {
+	return convert(pairs, func(p names.Pair) pair { return pair{text(p.Name), text(p.Value)} })
+}
+
+func encodeBlobs(blobs []names.Blob) []blob {
+	return convert(blobs, func(b names.Blob) blob { return blob{fileID(b.ID), b.Size} })
+}

@@ -1,0 +1,174 @@
+package namefile
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"weedd/cluster/names"
+	"weedd/volume"
+)
+
+// The kinds of lines. Their JSON is a permanent format.
+const (
+	keyKind    = "key"
+	bucketKind = "bucket"
+	objectKind = "object"
+	partKind   = "part"
+)
+
+type keyLine struct {
+	Name      string    `json:"name"`
+	AccessKey string    `json:"access_key"`
+	Secret    string    `json:"secret"`
+	MayCreate bool      `json:"may_create,omitempty"`
+	Created   time.Time `json:"created"`
+}
+
+type bucketLine struct {
+	Name    string           `json:"name"`
+	ID      names.BucketID   `json:"id"`
+	Owner   string           `json:"owner,omitempty"`
+	Grants  map[string]right `json:"grants,omitempty"`
+	Created time.Time        `json:"created"`
+	Region  text             `json:"region,omitempty"`
+	ACL     names.ACL        `json:"acl,omitempty"`
+	CORS    []corsRule       `json:"cors,omitempty"`
+	Tags    []pair           `json:"tags,omitempty"`
+	Objects int64            `json:"objects"`
+	Bytes   int64            `json:"bytes"`
+	Uploads int64            `json:"uploads,omitempty"`
+}
+
+type corsRule struct {
+	ID            text   `json:"id,omitempty"`
+	Origins       []text `json:"origins,omitempty"`
+	Methods       []text `json:"methods,omitempty"`
+	Headers       []text `json:"headers,omitempty"`
+	ExposeHeaders []text `json:"expose_headers,omitempty"`
+	MaxAgeSeconds *int   `json:"max_age_seconds,omitempty"`
+}
+
+type objectLine struct {
+	Bucket   string    `json:"bucket"`
+	Key      string    `json:"key"`
+	Size     int64     `json:"size"`
+	ETag     string    `json:"etag"`
+	Checksum checksum  `json:"checksum,omitzero"`
+	Modified time.Time `json:"modified"`
+	Owner    string    `json:"owner,omitempty"`
+	Headers  []pair    `json:"headers,omitempty"`
+	User     []pair    `json:"metadata,omitempty"`
+	Tags     []pair    `json:"tags,omitempty"`
+	ACL      names.ACL `json:"acl,omitempty"`
+	Parts    int       `json:"parts,omitempty"` // lines that follow
+	MD5      *digest   `json:"md5,omitempty"`   // without parts, and only if it is not the ETag
+	Blobs    []blob    `json:"blobs,omitempty"`
+}
+
+type partLine struct {
+	Number   int      `json:"number"`
+	Size     int64    `json:"size"`
+	MD5      digest   `json:"md5"`
+	Checksum checksum `json:"checksum,omitzero"`
+	Blobs    []blob   `json:"blobs,omitempty"`
+}
+
+type checksum struct {
+	Algorithm string `json:"algorithm"`
+	Composite bool   `json:"composite,omitempty"`
+	Sum       []byte `json:"sum"`
+}
+
+type blob struct {
+	ID   fileID `json:"fid"`
+	Size int64  `json:"size"`
+}
+
+type fileID volume.FileID
+
+func (id fileID) MarshalText() ([]byte, error) { return []byte(volume.FileID(id).String()), nil }
+
+func (id *fileID) UnmarshalText(b []byte) error {
+	parsed, err := volume.ParseFileID(string(b))
+	*id = fileID(parsed)
+	return err
+}
+
+type digest [16]byte
+
+func (d digest) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, d[:]), nil }
+
+func (d *digest) UnmarshalText(b []byte) error {
+	if len(b) != hex.EncodedLen(len(d)) {
+		return fmt.Errorf("%.40q is no MD5", b)
+	}
+	_, err := hex.Decode(d[:], b)
+	return err
+}
+
+type right names.Right
+
+func (r right) MarshalText() ([]byte, error) { return []byte(names.Right(r).String()), nil }
+
+func (r *right) UnmarshalText(b []byte) error {
+	for known := names.NoRight; known <= names.Own; known++ {
+		if known.String() == string(b) {
+			*r = right(known)
+			return nil
+		}
+	}
+	return fmt.Errorf("%.40q is no right", b)
+}
+
+// pair is a name and a value.
+type pair [2]text
+
+// text is a string that may hold any bytes, as a header does. JSON would replace invalid UTF-8.
+type text string
+
+type rawText struct {
+	Base64 []byte `json:"base64"`
+}
+
+func (t text) MarshalJSON() ([]byte, error) {
+	if utf8.ValidString(string(t)) {
+		return json.Marshal(string(t))
+	}
+	return json.Marshal(rawText{[]byte(t)})
+}
+
+func (t *text) UnmarshalJSON(b []byte) error {
+	if b[0] != '{' {
+		return json.Unmarshal(b, (*string)(t))
+	}
+	var raw rawText
+	err := json.Unmarshal(b, &raw)
+	*t = text(raw.Base64)
+	return err
+}
+
+// convert applies f to a list. An empty one becomes nil.
+func convert[From, To any](list []From, f func(From) To) (converted []To) {
+	for _, item := range list {
+		converted = append(converted, f(item))
+	}
+	return converted
+}
+
+func convertTexts[To, From ~string](list []From) []To {
+	return convert(list, func(s From) To { return To(s) })
+}
+
+func convertGrants[To, From ~uint8](grants map[string]From) map[string]To {
+	if len(grants) == 0 {
+		return nil
+	}
+	converted := make(map[string]To, len(grants))
+	for key, r := range grants {
+		converted[key] = To(r)
+	}
+	return converted
+}

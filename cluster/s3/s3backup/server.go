@@ -1,0 +1,203 @@
+// Package s3backup carries the calls that backups and restores make to the S3 store.
+//
+// They are calls of package bulkhttp on the master's port, which checks who is an admin. A request's
+// body is the length of a message in 4 bytes, and that message in the encoding of package names. A
+// content follows it, after its length in 8 bytes.
+package s3backup
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namefile"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/s3admin"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
+)
+
+// Path begins the path of each call.
+const Path = "/cluster/s3/backup"
+
+// The calls.
+const (
+	exportCall  = "export"
+	queryCall   = "query"
+	commandCall = "command"
+	contentCall = "content"
+)
+
+// Snapshot is one state of the rows.
+type Snapshot interface {
+	names.Reader
+	Close() error
+}
+
+// Server is a master's side of the calls. All fields are needed.
+type Server struct {
+	Names names.Store
+	// Snapshot returns rows that have all that was acknowledged before the call.
+	Snapshot func(context.Context) (Snapshot, error)
+	Blobs    blobs.Store
+}
+
+// Routes returns the routes of the calls.
+func (s *Server) Routes(h bulkhttp.Handler) []s3admin.Route {
+	route := func(name string, call bulkhttp.Func) s3admin.Route {
+		return s3admin.Route{Method: http.MethodPost, Path: Path + "/" + name, Handle: func(w http.ResponseWriter, r *http.Request) error {
+			h.ServeFunc(w, r, call)
+			return nil
+		}}
+	}
+	return []s3admin.Route{route(exportCall, s.export), route(queryCall, s.query), route(commandCall, s.command), route(contentCall, s.content)}
+}
+
+// Exported counts what an export has.
+type Exported struct {
+	Store   string `json:"store"`
+	Keys    int    `json:"keys"`
+	Buckets int    `json:"buckets"`
+	Objects int64  `json:"objects"`
+	Bytes   int64  `json:"bytes"`
+	Uploads int64  `json:"uploads"` // that it leaves out
+}
+
+func (e *Exported) count(item names.Item) {
+	switch {
+	case item.Key != nil:
+		e.Keys++
+	case item.Bucket != nil:
+		e.Buckets++
+		e.Uploads += item.Bucket.Usage.Uploads
+	default:
+		e.Objects++
+		e.Bytes += item.Object.Size
+	}
+}
+
+var admin = names.Caller{Admin: true}
+
+// export writes all names from one snapshot.
+func (s *Server) export(ctx context.Context, _ io.Reader, out io.Writer) (any, error) {
+	rows, err := s.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var exported Exported
+	answer, err := names.Ask(rows, names.Query{Caller: admin, Summary: &struct{}{}})
+	if err == nil {
+		exported.Store = answer.Summary.Store
+		lines := namefile.NewEncoder(out)
+		err = names.Export(rows, func(item names.Item) error {
+			exported.count(item)
+			return lines.Encode(item)
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: export the names: %v", volume.ErrUnavailable, err) // another master may do better
+	}
+	return exported, nil
+}
+
+// reply is the result of all calls but export.
+type reply struct {
+	Message []byte         `json:"message,omitempty"`
+	Refusal *s3error.Error `json:"refusal,omitempty"`
+}
+
+func replyWith[M names.Message](m M, err error) (any, error) {
+	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
+		return reply{Refusal: refusal}, nil
+	}
+	return reply{Message: names.Encode(m)}, err
+}
+
+func readMessage[M names.Message](in io.Reader) (m M, err error) {
+	var length uint32
+	if err = binary.Read(in, binary.BigEndian, &length); err == nil && length > names.MaxCommandSize {
+		err = fmt.Errorf("it has %d bytes", length)
+	}
+	if err == nil {
+		b := make([]byte, length)
+		if _, err = io.ReadFull(in, b); err == nil {
+			m, err = names.Decode[M](b)
+		}
+	}
+	if err != nil && !errors.Is(err, volume.ErrUnavailable) {
+		err = fmt.Errorf("%w: this master cannot read the message; run the same build of weedd as it does: %v", volume.ErrBadRequest, err)
+	}
+	return m, err
+}
+
+var errNotForRestores = fmt.Errorf("%w: neither a backup nor a restore sends this message", volume.ErrBadRequest)
+
+func (s *Server) query(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
+	q, err := readMessage[names.Query](in)
+	if err != nil {
+		return nil, err
+	}
+	q.Caller = admin
+	return replyWith(s.Names.Ask(ctx, q))
+}
+
+// command passes on the commands that bring no blobs, and can make none lose its row.
+func (s *Server) command(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
+	c, err := readMessage[names.Command](in)
+	switch {
+	case err != nil:
+		return nil, err
+	case c.Hold != nil, c.PutKey != nil, c.CreateBucket != nil, c.UpdateBucket != nil, c.Grant != nil:
+	case c.UpdateObject != nil, c.CreateUpload != nil, c.AbortUpload != nil:
+	case c.RestoreObject == nil:
+		return nil, errNotForRestores
+	}
+	if content, _ := contentOf(&c); content != nil && len(content.Blobs) > 0 {
+		return nil, errNotForRestores
+	}
+	c.Caller = admin
+	return replyWith(s.Names.Do(ctx, c))
+}
+
+// content stores bytes as new blobs, and sends the command that names them, if they have its MD5
+// (rule N1).
+func (s *Server) content(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
+	c, err := readMessage[names.Command](in)
+	if err != nil {
+		return nil, err
+	}
+	content, origin := contentOf(&c)
+	var size int64
+	if content == nil || binary.Read(in, binary.BigEndian, &size) != nil || size < 0 || size > names.MaxPutSize {
+		return nil, errNotForRestores
+	}
+	sum := md5.New()
+	if content.Blobs, err = s.Blobs.Write(ctx, origin, io.TeeReader(in, sum), size); err != nil {
+		return nil, err
+	}
+	if [md5.Size]byte(sum.Sum(nil)) != content.MD5 {
+		s.Blobs.Discard(content.Blobs)
+		return reply{Refusal: s3error.New(s3error.BadDigest, "The bytes that have arrived do not have the MD5 of the object.")}, nil
+	}
+	c.Caller = admin
+	return replyWith(s.Names.Do(ctx, c))
+}
+
+// contentOf returns the content that a command of a restore brings, or nil.
+func contentOf(c *names.Command) (*names.Content, blobs.Origin) {
+	switch {
+	case c.RestoreObject != nil:
+		return &c.RestoreObject.Content, blobs.Origin{Bucket: c.Bucket.Name, Key: c.RestoreObject.Object.Key}
+	case c.PutPart != nil:
+		upload := c.PutPart.Upload
+		return &c.PutPart.Content, blobs.Origin{Bucket: c.Bucket.Name, Key: upload.Key, Upload: upload.ID, Part: c.PutPart.Number}
+	}
+	return nil, blobs.Origin{}
+}

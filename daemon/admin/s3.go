@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"io"
+
+	"weedd/cluster/s3/s3backup"
+	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
+)
+
+// S3 returns the store of S3, for backups and restores. A call goes on at another master as long as
+// its streams are unused. Otherwise the error is ErrNoMaster, and the next call tries others first.
+func (c *Cluster) S3() s3backup.Client {
+	return func(ctx context.Context, call s3backup.Call) error {
+		return c.masters.try(ctx, "", func(master string) error { return c.callS3At(ctx, master, call) })
+	}
+}
+
+func (c *Cluster) callS3At(ctx context.Context, master string, call s3backup.Call) error {
+	streams := &watchedStreams{in: call.In, out: call.Out}
+	sent := bulkhttp.Call{Name: call.Name, Out: streams, Result: call.Result}
+	if call.Head != nil {
+		sent.In = io.MultiReader(bytes.NewReader(call.Head), streams)
+	}
+	err := bulkhttp.Endpoint{HTTP: c.http, URL: master + s3backup.Path, Name: nameOf(master), Stall: streamStall}.Send(ctx, sent)
+	if failure := failureOfServer(master, err); failure != nil {
+		failure.begun = streams.used
+		return failure
+	}
+	if volume.IsAny(err, volume.ErrUnavailable, volume.ErrOutcomeUnknown, volume.ErrBusy) {
+		return &masterFailure{err: err, begun: streams.used}
+	}
+	return err
+}
+
+// watchedStreams notes whether the streams of a call have been used. A nil stream is empty.
+type watchedStreams struct {
+	in   io.Reader
+	out  io.Writer
+	used bool
+}
+
+func (s *watchedStreams) Read(p []byte) (int, error) {
+	if s.in == nil {
+		return 0, io.EOF
+	}
+	s.used = true
+	return s.in.Read(p)
+}
+
+func (s *watchedStreams) Write(p []byte) (int, error) {
+	if s.out == nil {
+		return 0, io.ErrShortWrite
+	}
+	s.used = true
+	return s.out.Write(p)
+}

@@ -1,0 +1,232 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+)
+
+// Names is what a run has of S3. Its JSON is part of the format.
+type Names struct {
+	Store   string `json:"store"` // its id
+	Sum     string `json:"sum"`   // the SHA-256 of the lines in the file of names
+	Keys    int    `json:"keys"`
+	Buckets int    `json:"buckets"`
+	Objects int64  `json:"objects"`
+	Bytes   int64  `json:"bytes"`             // of the objects
+	Uploads int64  `json:"uploads,omitempty"` // open multipart uploads, which the run leaves out
+	// Missing are the objects whose blobs the run lacks, as s3://BUCKET/KEY.
+	Missing bulk.Missing `json:"missing,omitzero"`
+}
+
+// namesFile is the name of a file of names. Files with the same sum are twins.
+type namesFile string
+
+var namesFilePattern = regexp.MustCompile(`^[0-9a-f]{64}-[0-9a-f]{8}\.gz$`)
+
+func (f namesFile) sum() string  { return string(f[:2*sha256.Size]) }
+func (f namesFile) path() string { return filepath.Join(namesFolder, string(f)) }
+
+// namesFiles returns the files of names, by their sums.
+func (d *Dir) namesFiles() (map[string][]namesFile, error) {
+	list, err := d.list(namesFolder)
+	files := map[string][]namesFile{}
+	for _, name := range slices.Sorted(slices.Values(list)) {
+		if f := namesFile(name); namesFilePattern.MatchString(name) {
+			files[f.sum()] = append(files[f.sum()], f)
+		}
+	}
+	return files, err
+}
+
+func missingNames(sum string) error { return damaged(namesFile(sum+"-*.gz").path(), whyMissing) }
+
+// ReadNames calls visit for each line of a run's names, in constant memory. The value holds until
+// visit returns. Each line has passed its checksum. ErrDamaged says that the rest is lost.
+func (d *Dir) ReadNames(ctx context.Context, n *Names, visit func(kind string, value []byte) error) error {
+	files, err := d.namesFiles()
+	if err != nil {
+		return err
+	}
+	twins := files[n.Sum]
+	if len(twins) == 0 {
+		return missingNames(n.Sum)
+	}
+	best := twins[0]
+	if len(twins) > 1 {
+		intact, _, err := d.verifyNames(ctx, twins)
+		if err != nil {
+			return err
+		}
+		best = cmp.Or(intact, best)
+	}
+	return d.readNamesFile(ctx, best, visit)
+}
+
+// verifyNames reads twins. It returns one that is intact, or "", and what is wrong with the others.
+func (d *Dir) verifyNames(ctx context.Context, twins []namesFile) (intact namesFile, bad map[namesFile]error, _ error) {
+	bad = map[namesFile]error{}
+	for _, f := range twins {
+		switch err := d.readNamesFile(ctx, f, func(string, []byte) error { return nil }); {
+		case err == nil:
+			intact = f
+		case errors.Is(err, ErrDamaged):
+			bad[f] = err
+		default:
+			return "", nil, err
+		}
+	}
+	return intact, bad, nil
+}
+
+func (d *Dir) readNamesFile(ctx context.Context, name namesFile, visit func(kind string, value []byte) error) error {
+	f, err := d.fs.OpenFile(d.join(name.path()), os.O_RDONLY)
+	if err != nil {
+		return readError(name.path(), err)
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return readError(name.path(), err)
+	}
+	raw, count := &failedReader{r: io.NewSectionReader(f, 0, size)}, 0
+	damage := func() error {
+		if raw.err != nil {
+			return readError(name.path(), raw.err)
+		}
+		return damaged(name.path(), "fails its checksum after %s", volume.Count(count, "line"))
+	}
+	plain, err := gzip.NewReader(bufio.NewReaderSize(raw, 64<<10))
+	if err != nil {
+		return damage()
+	}
+	sum := sha256.New()
+	lines := bufio.NewScanner(io.TeeReader(plain, sum))
+	lines.Buffer(make([]byte, 64<<10), maxLine)
+	for ; lines.Scan(); count++ {
+		kind, value, ok := parseLine(lines.Bytes())
+		if !ok {
+			return damage()
+		}
+		if err := cmp.Or(ctx.Err(), visit(kind, value)); err != nil {
+			return err
+		}
+	}
+	if lines.Err() != nil || hex.EncodeToString(sum.Sum(nil)) != name.sum() {
+		return damage()
+	}
+	return nil
+}
+
+// failedReader remembers the failure of a file, which gzip's own errors could be mistaken for.
+type failedReader struct {
+	r   io.Reader
+	err error
+}
+
+func (f *failedReader) Read(p []byte) (int, error) {
+	n, err := f.r.Read(p)
+	if err != io.EOF {
+		f.err = cmp.Or(f.err, err)
+	}
+	return n, err
+}
+
+// AddNames stores the lines that write writes as a file of names, and returns their sum. Each line
+// is a kind, a blank and a value. If the directory has them intact, it gets no new file. An error of
+// write is returned as it is.
+func (s *Session) AddNames(ctx context.Context, write func(io.Writer) error) (sum string, err error) {
+	t, err := s.newTemp()
+	if err != nil {
+		return "", err
+	}
+	defer t.discard()
+	w := newNamesWriter(t)
+	if err := write(w); err != nil {
+		return "", err
+	}
+	if sum, err = w.finish(); err != nil {
+		return "", err
+	}
+	if err := s.mkdir(namesFolder); err != nil {
+		return "", err
+	}
+	files, err := s.namesFiles()
+	if err != nil {
+		return "", err
+	}
+	if intact, _, err := s.verifyNames(ctx, files[sum]); err != nil || intact != "" {
+		s.noteUnsynced(namesFolder) // a killed run may have written it
+		return sum, err
+	}
+	if err := s.publish(t, namesFile(fmt.Sprintf("%s-%08x.gz", sum, uint32(random64()))).path()); err != nil {
+		return "", err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.added += t.written
+	return sum, nil
+}
+
+// namesWriter gives lines their checksums, and compresses them.
+type namesWriter struct {
+	zip     *gzip.Writer
+	sum     hash.Hash
+	partial []byte // the beginning of a line
+	line    []byte
+}
+
+func newNamesWriter(t *tempFile) *namesWriter {
+	zip, _ := gzip.NewWriterLevel(tempWriter{t}, gzip.BestSpeed) // the level is valid
+	return &namesWriter{zip: zip, sum: sha256.New()}
+}
+
+func (w *namesWriter) Write(p []byte) (int, error) {
+	for piece := range bytes.Lines(p) {
+		if w.partial = append(w.partial, piece...); len(w.partial)+lineSumSize >= maxLine {
+			return 0, fmt.Errorf("a line of the names is %w", volume.ErrTooLarge)
+		}
+		text, whole := bytes.CutSuffix(w.partial, []byte("\n"))
+		if !whole {
+			break
+		}
+		kind, value, _ := bytes.Cut(text, []byte(" "))
+		w.line, w.partial = appendLine(w.line[:0], string(kind), value), w.partial[:0]
+		w.sum.Write(w.line)
+		if _, err := w.zip.Write(w.line); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+func (w *namesWriter) finish() (sum string, err error) {
+	if len(w.partial) > 0 {
+		return "", errors.New("the last line of the names has no end")
+	}
+	return hex.EncodeToString(w.sum.Sum(nil)), w.zip.Close()
+}
+
+type tempWriter struct{ *tempFile }
+
+func (t tempWriter) Write(p []byte) (int, error) {
+	if err := t.write(p); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
