@@ -4,6 +4,9 @@
 // volume is described later, by a copy that has everything acknowledged until then. The run file comes
 // last. All volumes are described before any is copied, so that they are of nearly the same moment.
 //
+// With S3, a hold and then the names come before the inventory that lists the volumes. So every blob that
+// a name needs is in a listed volume, and stays there until the last pass has ended.
+//
 // A pass saves every volume once. Further passes save what has changed meanwhile, until one has the
 // chunks of all its manifests.
 //
@@ -22,6 +25,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/s3/s3backup"
 	"weedd/volume"
 	"weedd/volume/backup"
 	"weedd/volume/bulk"
@@ -33,6 +37,7 @@ type Cluster interface {
 	InventoryOf(ctx context.Context, ids ...volume.ID) (cluster.Inventory, error)
 	Logs(node cluster.NodeID) bulk.Logs
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
+	S3() s3backup.Client
 }
 
 // Progress is told how a run goes on, by several goroutines.
@@ -83,10 +88,10 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 		return Result{}, err
 	}
 	r := &run{
-		cluster: c, options: o, began: time.Now(), plan: newPlan(inventory), readers: newReaderChooser(),
+		cluster: c, options: o, began: time.Now(), readers: newReaderChooser(),
 		copier: &copier{cluster: c, dir: dir, history: past, verify: o.Verify, progress: o.Progress},
 	}
-	saved, err := r.savePasses(ctx)
+	saved, err := r.saveAll(ctx, inventory)
 	if err != nil {
 		return Result{}, err
 	}
@@ -97,6 +102,31 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 	return result, err
 }
 
+// saveAll saves the names, if the cluster has any, and then the volumes.
+func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved pass, err error) {
+	if r.plan = newPlan(inventory); inventory.Store == "" {
+		return r.savePasses(ctx)
+	}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	defer r.s3.release(ctx)
+	earlier, proven := r.copier.history.newest.Names, r.copier.history.volumes
+	if r.options.Verify {
+		earlier = nil
+	}
+	err = r.s3.save(ctx, r.cluster.S3(), r.copier.dir, r.options, abort)
+	if err == nil {
+		_, err = r.refresh(ctx, r.plan.reopen) // without a leader, the check finds the blobs of new volumes missing
+	}
+	if err == nil {
+		saved, err = r.savePasses(ctx)
+	}
+	if err == nil {
+		err = r.s3.check(ctx, r.copier.dir.Dir, saved, earlier, proven)
+	}
+	return saved, cmp.Or(context.Cause(ctx), err)
+}
+
 // run is the state of Run.
 type run struct {
 	cluster Cluster
@@ -104,6 +134,7 @@ type run struct {
 	began   time.Time // by this host's clock
 	plan    *plan
 	copier  *copier
+	s3      savedNames
 	readers *readerChooser // renewed after a round that has left volumes
 	started bool           // Progress has its estimate
 }
@@ -192,7 +223,7 @@ func (r *run) refresh(ctx context.Context, apply func(cluster.Inventory) error) 
 
 // commit writes the run file.
 func (r *run) commit(ctx context.Context, dir *backup.Session, saved pass) (result Result, err error) {
-	w, err := dir.BeginRun()
+	w, err := dir.BeginRunWith(r.s3.names)
 	if err != nil {
 		return result, err
 	}
@@ -255,6 +286,7 @@ func (r *run) summary(ctx context.Context) backup.Run {
 	if unheard := r.plan.unheard; len(unheard) > 0 {
 		summary.Missing = []string{"any volumes that the masters do not know: " + strings.Join(unheard, ", ")}
 	}
+	summary.Missing, summary.NamesUnread = append(summary.Missing, r.s3.missing...), len(r.s3.missing) > 0
 	return summary
 }
 

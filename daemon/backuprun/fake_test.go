@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/s3/s3backup"
 	"weedd/volume"
 	"weedd/volume/backup"
 	"weedd/volume/bulk"
@@ -176,6 +177,9 @@ func (c *fakeCluster) InventoryOf(ctx context.Context, _ ...volume.ID) (cluster.
 	c.inventory.Now = time.Now()
 	return c.inventory, err
 }
+
+// S3 is never called: the inventory names no store.
+func (c *fakeCluster) S3() s3backup.Client { return nil }
 
 func (c *fakeCluster) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	_, err := c.enter(ctx, call{method: "Operate"})

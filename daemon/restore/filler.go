@@ -103,7 +103,7 @@ type filler struct {
 // restore creates all entries before it sends a log. So a backup that is made meanwhile knows what
 // it lacks.
 func (f filler) restore(ctx context.Context, volumes []*filling) error {
-	if err := f.prepare(ctx); err != nil {
+	if err := prepare(ctx, f.cluster, f.selection.settings, f.opt.Replication); err != nil {
 		return err
 	}
 	if err := f.request(ctx, volumes, false); err != nil {
@@ -112,17 +112,17 @@ func (f filler) restore(ctx context.Context, volumes []*filling) error {
 	return f.fillAll(ctx, inState(volumes, VolumeRestored))
 }
 
-// prepare raises keys and volume ids, and restores the settings of collections.
-func (f filler) prepare(ctx context.Context) error {
-	settings := f.selection.settings
+// prepare raises keys and volume ids, and restores the settings of collections. replication, if
+// set, replaces theirs.
+func prepare(ctx context.Context, c Cluster, settings cluster.PrepareRestore, replication *volume.Placement) error {
 	rest := slices.Clone(settings.Replications)
 	for i := range rest {
-		rest[i].Placement = *cmp.Or(f.opt.Replication, &rest[i].Placement)
+		rest[i].Placement = *cmp.Or(replication, &rest[i].Placement)
 	}
 	for {
 		n := min(len(rest), settingsPage)
 		settings.Replications, rest = rest[:n], rest[n:]
-		if _, err := f.cluster.Operate(ctx, cluster.Operation{PrepareRestore: &settings}); err != nil || len(rest) == 0 {
+		if _, err := c.Operate(ctx, cluster.Operation{PrepareRestore: &settings}); err != nil || len(rest) == 0 {
 			return err
 		}
 	}

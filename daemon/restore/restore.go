@@ -1,7 +1,8 @@
 // Package restore puts what a backup has back into a running cluster.
 //
 // Volumes restores whole volumes, by rule R27. Files puts single files back into volumes that are in
-// use. Either may be interrupted at any moment, and repeated: all state is in the cluster.
+// use. Objects writes the objects of S3 as new blobs. Each may be interrupted at any moment, and
+// repeated: all state is in the cluster.
 package restore
 
 import (

@@ -97,12 +97,15 @@ type SelectedRun struct {
 }
 
 // Select returns each collection from the newest run that has it. Without collections, it returns
-// all of the newest run. The error is volume.ErrNotFound if no run has one of them.
+// all of the newest run. It leaves out the volumes that hold blobs of S3 (rule N7). The error is
+// volume.ErrNotFound if no run has one of the collections.
 func (s *Source) Select(collections []string) (*Selection, error) {
 	selection := &Selection{dir: s.dir}
 	wanted := slices.Compact(slices.Sorted(slices.Values(collections)))
 	for _, run := range s.runs {
-		volumes, damage := s.volumesOf(run, func(v backup.Volume) bool { return len(collections) == 0 || slices.Contains(wanted, v.Spec.Collection) })
+		volumes, damage := s.volumesOf(run, func(v backup.Volume) bool {
+			return !volume.IsReserved(v.Spec.Collection) && (len(collections) == 0 || slices.Contains(wanted, v.Spec.Collection))
+		})
 		if damage != nil && (!errors.Is(damage, backup.ErrDamaged) || len(volumes) == 0) {
 			return nil, damage
 		}
@@ -155,7 +158,7 @@ func (s *Selection) add(run backup.Run, names []string, volumes []backup.Volume,
 	to := &s.settings
 	to.Cluster, to.Ceiling, to.MaxVolume = cmp.Or(to.Cluster, run.Cluster), max(to.Ceiling, run.Ceiling), max(to.MaxVolume, run.MaxVolume)
 	for _, r := range run.Replications {
-		if len(names) == 0 || slices.Contains(names, r.Collection) {
+		if !volume.IsReserved(r.Collection) && (len(names) == 0 || slices.Contains(names, r.Collection)) {
 			to.Replications = append(to.Replications, cluster.CollectionReplication(r))
 		}
 	}
@@ -169,11 +172,18 @@ func (s *Selection) OpenLog(v backup.Volume) (*backup.Log, error) { return s.dir
 
 // checkNotPruned fails if one of the runs was removed since. Its missing segments are no damage then.
 func (s *Selection) checkNotPruned() error {
-	runs, _, err := s.dir.Runs()
 	for _, selected := range s.Runs {
-		if err == nil && !slices.ContainsFunc(runs, func(r backup.Run) bool { return r.Number == selected.Number }) {
-			err = fmt.Errorf("%s was pruned during the restore", selected.RunID)
+		if err := checkNotPruned(s.dir, selected.RunID); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func checkNotPruned(dir *backup.Dir, run RunID) error {
+	runs, _, err := dir.Runs()
+	if err == nil && !slices.ContainsFunc(runs, func(r backup.Run) bool { return r.Number == run.Number }) {
+		err = fmt.Errorf("%s was pruned during the restore", run)
 	}
 	return err
 }
@@ -192,7 +202,7 @@ func (s *Source) FindEarlier(selection *Selection, collections []string) *Earlie
 		gone := map[string]bool{}
 		for v, err := range s.dir.Volumes(run) {
 			_, selected := slices.BinarySearchFunc(selection.volumes, v.ID, func(v backup.Volume, id volume.ID) int { return cmp.Compare(v.ID, id) })
-			if err == nil && !selected && v.Files > 0 && v.Spec.TTL.IsZero() && (len(collections) == 0 || slices.Contains(collections, v.Spec.Collection)) {
+			if err == nil && !selected && !volume.IsReserved(v.Spec.Collection) && v.Files > 0 && v.Spec.TTL.IsZero() && (len(collections) == 0 || slices.Contains(collections, v.Spec.Collection)) {
 				gone[v.Spec.Collection] = true
 			}
 		}

@@ -32,6 +32,8 @@ type Run struct {
 	Replications []Replication `json:"replications,omitempty"`
 	// Missing says in sentences what the run lacks, apart from what its volumes say.
 	Missing []string `json:"missing,omitempty"`
+	// NamesUnread says that the cluster had S3, but that its names could not be read. Missing says why.
+	NamesUnread bool `json:"s3_unread,omitempty"`
 
 	// Commit sets the other fields.
 

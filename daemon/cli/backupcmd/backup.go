@@ -38,12 +38,15 @@ ended, and no file that was deleted before it began. It goes on when a host dies
 volume stays unreadable, the backup keeps what DIR has of it, and says what is missing.
 An interrupted backup spoils no earlier one, and the next continues where it stopped.
 
+With S3, a backup also has the buckets, objects and access keys of one moment. It leaves
+out multipart uploads that are still open.
+
 Segment files that are missing from DIR are copied again. With --verify the backup also
 reads all that it builds on, and copies damaged segments again.
 
 Run this command on a master's host, or on a host listed in access.admin. DIR holds
-all files with their ids, so keep it as secret as the cluster's disks. For a DIR named
-list, check or prune, write ./list.
+all files with their ids, and the secrets of S3's keys, so keep it as secret as the
+cluster's disks. For a DIR named list, check or prune, write ./list.
 
 Exit codes: 0 if the backup is complete, 3 if it was written but lacks files, 1 if none
 was written, 2 if the command line is wrong.`,
@@ -119,6 +122,12 @@ func describeResult(r backuprun.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "backup %d of %s: %s, %s, in %s; added %s in %v\n", r.Number, formatTime(r.Began), volume.Count(int(r.Files), "file"),
 		output.FormatBytes(r.Bytes), volume.Count(r.Volumes, "volume"), output.FormatBytes(r.Added), r.Ended.Sub(r.Began).Round(100*time.Millisecond))
+	if n := r.Names; n != nil {
+		fmt.Fprintf(&b, "of S3: %s, %s, in %s; %s\n", volume.Count(n.Objects, "object"), output.FormatBytes(n.Bytes), volume.Count(n.Buckets, "bucket"), volume.Count(n.Keys, "access key"))
+		if n.Uploads > 0 {
+			fmt.Fprintf(&b, "left out, as always: %s\n", volume.Count(n.Uploads, "open multipart upload"))
+		}
+	}
 	if r.Repaired > 0 {
 		fmt.Fprintf(&b, "repaired %s\n", volume.Count(r.Repaired, "missing or damaged segment"))
 	}
@@ -131,6 +140,9 @@ func describeMissing(run backup.Run, incomplete []backup.Volume) string {
 	var b strings.Builder
 	for _, what := range run.Missing {
 		fmt.Fprintf(&b, "missing: %s\n", output.EscapeLine(what))
+	}
+	if n := run.Names; n != nil && n.Missing.Any() {
+		fmt.Fprintf(&b, "missing from S3: the bytes of %s\n", output.EscapeLine(listObjects(n.Missing)))
 	}
 	for _, v := range incomplete[:min(len(incomplete), maxListed)] {
 		name := fmt.Sprint("volume ", v.ID)
@@ -182,6 +194,10 @@ func runState(r backup.Run) string {
 	switch {
 	case r.Complete():
 		return "complete"
+	case r.IncompleteVolumes == 0 && len(r.Missing) == 0:
+		return "incomplete: it lacks " + volume.Count(r.Names.Missing.Count, "object")
+	case r.IncompleteVolumes == 0 && r.NamesUnread:
+		return "incomplete: it lacks all of S3"
 	case r.IncompleteVolumes == 0:
 		return "incomplete: it may lack whole volumes"
 	}

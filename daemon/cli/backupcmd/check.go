@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/backupnames"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/volume"
@@ -21,6 +22,7 @@ func newCheckCommand() *cobra.Command {
 		Short: "Read every byte of the backups in a directory",
 		Long: `Read every file in DIR, and compare it with its checksums. The result names the damaged
 and missing parts, the backups that need them, and the files that are lost with them.
+It also looks up the blobs of S3's objects, in the newest backup and in damaged ones.
 
 No cluster is needed, and nothing is written. So it also checks a copy at another site,
 or on storage that cannot be changed. It may run beside a backup or a prune.
@@ -37,15 +39,15 @@ DIR cannot be read or has no backup, 2 if the command line is wrong.`,
 			if asJSON {
 				err = output.PrintJSON(cmd.OutOrStdout(), struct {
 					Intact bool `json:"intact"`
-					backup.Report
-				}{isIntact(report), report})
+					checkReport
+				}{report.isIntact(), report})
 			} else {
-				_, err = fmt.Fprint(cmd.OutOrStdout(), describeReport(report, args[0]))
+				_, err = fmt.Fprint(cmd.OutOrStdout(), report.text(args[0]))
 			}
 			switch {
 			case err != nil:
 				return err
-			case !isIntact(report):
+			case !report.isIntact():
 				return command.WithExitCode(exitIncomplete, fmt.Errorf("%s is damaged", args[0]))
 			case report.Runs == 0:
 				return fmt.Errorf("%s has no backup yet", args[0])
@@ -57,21 +59,40 @@ DIR cannot be read or has no backup, 2 if the command line is wrong.`,
 	return cmd
 }
 
-func checkDir(cmd *cobra.Command, path string) (backup.Report, error) {
+// checkReport is the result of backup check.
+type checkReport struct {
+	backup.Report
+	LostObjects []backupnames.LostObjects `json:"lost_objects,omitempty"`
+}
+
+func (r checkReport) isIntact() bool { return isIntact(r.Report) && len(r.LostObjects) == 0 }
+
+func (r checkReport) text(path string) string {
+	var b strings.Builder
+	for _, lost := range r.LostObjects {
+		fmt.Fprintf(&b, "backup %d has lost bytes of %s\n", lost.Run, output.EscapeLine(listObjects(lost.Objects)))
+	}
+	return b.String() + describeReport(r.Report, path)
+}
+
+func checkDir(cmd *cobra.Command, path string) (report checkReport, err error) {
 	dir, err := openDir(cmd, path)
 	if err != nil {
-		return backup.Report{}, err
+		return report, err
 	}
 	meter := newMeter(cmd.ErrOrStderr(), "checking")
 	defer meter.Done()
 	var shown int64
-	report, err := dir.Check(cmd.Context(), func(done, total int64) {
+	report.Report, err = dir.Check(cmd.Context(), func(done, total int64) {
 		if shown == 0 {
 			meter.Start(total)
 		}
 		meter.Add(done - shown)
 		shown = done
 	})
+	if err == nil {
+		report.LostObjects, err = backupnames.Check(cmd.Context(), dir, &report.Report)
+	}
 	if cmd.Context().Err() != nil {
 		return report, errors.New("interrupted")
 	}
@@ -106,7 +127,7 @@ func describeReport(r backup.Report, path string) string {
 	}
 	fmt.Fprintf(&b, "\nTo copy again what the cluster still has:\n  weedd backup %s --verify\n", volume.ShellQuote(path))
 	b.WriteString("For what is still damaged then, take the files from another copy of the directory, or\nprune the backups that need them.\n")
-	if slices.ContainsFunc(r.Damage, func(d backup.Damage) bool { return d.Volume == 0 && len(d.Runs) > 0 }) {
+	if slices.ContainsFunc(r.Damage, func(d backup.Damage) bool { return strings.HasSuffix(d.File, ".run") }) {
 		b.WriteString("A prune leaves a damaged file in runs/ alone: replace it, or delete it to give that backup up.\n")
 	}
 	return b.String()

@@ -2,6 +2,7 @@ package backupcmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ func newListCommand() *cobra.Command {
 		Short: "List the backups in a directory",
 		Long: `List the backups in DIR, oldest first. No cluster is needed. "weedd restore --at" takes
 a time from this list. ADDED is the space that a backup took when it was written.
+OBJECTS are those of S3; their blobs count among FILES.
 
 A backup is complete if it had all files then. If the newest is not, the list ends with
 what it lacks; --json says that of all. "weedd backup check" tells whether they are intact.
@@ -94,15 +96,26 @@ func readList(dir *backup.Dir, allDetails bool) (runList, error) {
 	return list, err
 }
 
+func objectsCell(r backup.Run) string {
+	if r.Names == nil {
+		return "-\t"
+	}
+	return fmt.Sprint(r.Names.Objects, "\t")
+}
+
 func (l runList) text() string {
 	var b strings.Builder
 	if len(l.Backups) == 0 {
 		b.WriteString("no backups\n")
 	} else {
 		table := output.NewTable(&b)
-		fmt.Fprintln(table, "BACKUP\tTIME\tVOLUMES\tFILES\tSIZE\tADDED\tSTATE")
+		heading, objects := "", func(backup.Run) string { return "" }
+		if slices.ContainsFunc(l.Backups, func(r listedRun) bool { return r.Names != nil }) {
+			heading, objects = "OBJECTS\t", objectsCell
+		}
+		fmt.Fprintf(table, "BACKUP\tTIME\tVOLUMES\tFILES\t%sSIZE\tADDED\tSTATE\n", heading)
 		for _, r := range l.Backups {
-			fmt.Fprintf(table, "%d\t%s\t%d\t%d\t%s\t%s\t%s\n", r.Number, formatTime(r.Began), r.Volumes, r.Files,
+			fmt.Fprintf(table, "%d\t%s\t%d\t%d\t%s%s\t%s\t%s\n", r.Number, formatTime(r.Began), r.Volumes, r.Files, objects(r.Run),
 				output.FormatBytes(r.Bytes), output.FormatBytes(r.Added), runState(r.Run))
 		}
 		table.Flush()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"weedd/daemon/backupnames"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/filelist"
 	"weedd/daemon/restore"
@@ -53,7 +54,7 @@ func (l listing) selectRun(collections ...string) (s *restore.Selection, problem
 }
 
 // Collections implements filelist.Source.
-func (l listing) Collections(context.Context) (all []filelist.Collection, problems []string, err error) {
+func (l listing) Collections(ctx context.Context) (all []filelist.Collection, problems []string, err error) {
 	s, problems, err := l.selectRun()
 	if err != nil {
 		return nil, nil, err
@@ -66,11 +67,15 @@ func (l listing) Collections(context.Context) (all []filelist.Collection, proble
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		all = append(all, byName[name])
 	}
-	return all, problems, nil
+	buckets, damage, err := l.buckets(ctx)
+	return append(all, buckets...), append(problems, damage...), err
 }
 
 // Files implements filelist.Source. It reads all manifests first, because a chunk may precede its own.
 func (l listing) Files(ctx context.Context, collection string, filter bulk.Filter, emit func(bulk.Page) error) error {
+	if backupnames.IsURL(collection) {
+		return l.objects(ctx, collection, filter, emit)
+	}
 	s, problems, err := l.selectRun(collection)
 	if err != nil {
 		return err

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/backupnames"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 	"weedd/daemon/restore"
@@ -25,30 +27,35 @@ type restoreOptions struct {
 	replication string
 	output      string
 
-	overwrite, force, unproven, dryRun, json bool
+	overwrite, keys, force, unproven, dryRun, json bool
 }
 
 func newRestoreCommand() *cobra.Command {
 	var opt restoreOptions
 	cmd := &cobra.Command{
-		Use:   "restore DIR [ID]...",
-		Short: "Restore volumes or single files from a backup",
+		Use:   "restore DIR [ID|URL]...",
+		Short: "Restore a cluster, files or objects from a backup",
 		Long: `Restore from the backup directory DIR into a running cluster: a new one of any size, or
 the one that was backed up. File ids stay the same. The command needs an admin's rights.
 It may be interrupted and repeated, and goes on where it was.
 
 Without ids, it restores the volumes that the cluster does not have, from the newest
 backup. A volume that is in use stays as it is. If the cluster has used the number of a
-volume for other files, nothing is restored.
+volume for other files, nothing is restored. Then it restores all of S3.
+
+s3://BUCKET restores a bucket with its settings, s3://BUCKET/PREFIX/ the objects whose
+keys begin so, s3://BUCKET/KEY one object, and s3:// all of S3. An object that has
+changed since the backup stays as it is, unless --overwrite is given. Access keys return
+only with all of S3, into a store that has none; or with --keys.
 
 With ids, it puts those files back into volumes that are in use, with their chunks. The
 id - reads a list from standard input: ids, the output of weedd ls, or a manifest. A
 file that has other content now stays as it is, unless --overwrite is given. With
---output, one file is written to a local file instead, and no cluster is needed.
+--output, one file or object is written to a local file instead, without a cluster.
 
-A file or a named collection comes from the newest backup that has it. --at chooses a
-backup by its number or time in weedd backup list, or the last one that began by a local
-time such as "2026-01-31 14:30", by the end of a date, or a duration such as 2d ago.
+Whatever is named comes from the newest backup that has it. --at chooses a backup by
+its number or time in weedd backup list, or the last one that began by a local time
+such as "2026-01-31 14:30", by the end of a date, or a duration such as 2d ago.
 
 The exit code is 0 if everything is in the cluster; 3 if some of it is missing or was
 left as it is against the backup; 1 if the restore has failed or was refused; and 2 for
@@ -63,7 +70,13 @@ a wrong command line.`,
   weedd restore /mnt/backup 3,01637037d6
   weedd ls photos --backup /mnt/backup --at 2d --name '*.jpg' | weedd restore /mnt/backup -
 
+  # a bucket, a prefix and an object of S3:
+  weedd restore /mnt/backup s3://photos
+  weedd restore /mnt/backup s3://photos/2026/ --at 2d
+  weedd restore /mnt/backup s3://photos/cat.jpg --overwrite
+
   # without a cluster:
+  weedd restore /mnt/backup s3://photos/cat.jpg -o cat.jpg
   weedd restore /mnt/backup 3,01637037d6 -o cat.jpg`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.dir = args[0]
@@ -76,6 +89,10 @@ a wrong command line.`,
 				return err
 			case len(args) == 1:
 				return restoreVolumes(cmd, source, opt)
+			case backupnames.IsURL(args[1]) && opt.output != "":
+				return extractObject(cmd, source, args[1], opt)
+			case backupnames.IsURL(args[1]):
+				return restoreObjects(cmd, source, args[1:], opt)
 			case opt.output != "":
 				return extractFile(cmd, source, args[1], opt)
 			}
@@ -87,12 +104,13 @@ a wrong command line.`,
 	f.StringVar(&opt.at, "at", "", "use the backup with this number, or the last by this time, date, or duration ago")
 	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "" is the unnamed one`)
 	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's)")
-	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files that have other content now")
-	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file here instead; - is standard output")
+	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files and objects that have changed, and the settings of named buckets")
+	f.BoolVar(&opt.keys, "keys", false, "also restore the access keys of S3 that the cluster lacks, even revoked ones")
+	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file or object here instead; - is standard output")
 	f.BoolVar(&opt.force, "force", false, "replace an existing output file")
 	f.BoolVar(&opt.unproven, "unproven", false, "from a damaged backup, also take files that its lost part may have deleted or replaced")
 	f.BoolVar(&opt.dryRun, "dry-run", false, "only show what would be restored")
-	f.BoolVar(&opt.json, "json", false, "print the result as JSON; with ids, a line for each file")
+	f.BoolVar(&opt.json, "json", false, "print the result as JSON; with ids or s3://, a line for each")
 	return cmd
 }
 
@@ -103,7 +121,11 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 	case len(ids) == 0 && o.overwrite:
 		return errors.New("--overwrite is for named files, because a volume in use is never replaced. " +
 			"To take a collection back in time, delete it first with weedd collection delete; " +
-			"to replace its files, pipe weedd ls COLLECTION --backup DIR into weedd restore DIR - --overwrite")
+			"to replace its files, pipe weedd ls COLLECTION --backup DIR into weedd restore DIR - --overwrite; for the objects of S3, name s3://")
+	case slices.ContainsFunc(o.collections, volume.IsReserved):
+		return errors.New("that collection holds the objects of S3, which are restored by their names; give s3:// instead of --collection")
+	case o.keys && (given("collection") || given("output") || len(ids) > 0 && !backupnames.IsURL(ids[0])):
+		return errors.New("--keys is for S3; example: weedd restore /mnt/backup s3:// --keys")
 	case len(ids) > 0 && (given("collection") || given("replication")):
 		return errors.New("--collection and --replication are for whole volumes; give either them or ids")
 	case given("output") && (len(ids) != 1 || ids[0] == "-" || o.output == ""):
@@ -115,9 +137,12 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 	case given("at") && o.at == "":
 		return errors.New("--at is empty")
 	}
+	if slices.ContainsFunc(ids, backupnames.IsURL) {
+		return checkURLs(ids, given("output"))
+	}
 	for _, id := range ids {
 		if _, err := volume.ParseFileID(id); err != nil && id != "-" {
-			return fmt.Errorf("%q is not a file id (such as 3,01637037d6); --collection names a collection", id)
+			return fmt.Errorf("%q is not a file id (such as 3,01637037d6); --collection names a collection, and s3://BUCKET a bucket", id)
 		}
 	}
 	_, err := volume.ParsePlacement(o.replication)

@@ -25,6 +25,8 @@ type volumesReport struct {
 	restore.VolumeReport
 	// Earlier is a backup with volumes that these lack.
 	Earlier *restore.EarlierRun `json:"earlier,omitempty"`
+	// S3 is nil unless the whole backup is restored, and has names.
+	S3 *restore.ObjectReport `json:"s3,omitempty"`
 }
 
 func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptions) error {
@@ -58,10 +60,18 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	if len(opt.collections) > 0 || len(report.inState(restore.VolumeInUse)) == len(report.Volumes) {
 		report.Earlier = source.FindEarlier(selection, opt.collections)
 	}
+	objects := objectsCommand{cmd, opt, c, progress}
+	if !opt.json {
+		report.print(linePrinter{cmd.OutOrStdout()}, opt.dir, objects.advise)
+	}
+	if len(opt.collections) == 0 && !report.isRefused() {
+		if report.S3, err = objects.restoreAll(source, choices.Replication); err != nil {
+			return err
+		}
+	}
 	if opt.json {
 		return cmp.Or(output.PrintJSON(cmd.OutOrStdout(), report), report.verdict())
 	}
-	report.print(linePrinter{cmd.OutOrStdout()}, opt.dir, func(words ...string) string { return commandLine(cmd, opt.AdminFlags, words...) })
 	return report.verdict()
 }
 
@@ -76,17 +86,24 @@ func (r volumesReport) inState(state restore.VolumeState) []restore.VolumeResult
 	return slices.DeleteFunc(slices.Clone(r.Volumes), func(v restore.VolumeResult) bool { return v.State != state })
 }
 
+// isRefused reports whether a refusal has kept the restore from changing anything.
+func (r volumesReport) isRefused() bool {
+	return len(r.inState(restore.VolumeRefused)) > 0 && len(r.inState(restore.VolumeRestored))+len(r.inState(restore.VolumeFailed)) == 0
+}
+
 // verdict returns the error that the command ends with.
 func (r volumesReport) verdict() error {
 	refused, failed := r.inState(restore.VolumeRefused), r.inState(restore.VolumeFailed)
 	switch {
-	case len(refused) > 0 && len(r.inState(restore.VolumeRestored))+len(failed) == 0:
+	case r.isRefused():
 		return fmt.Errorf("nothing was restored, because the cluster refuses %s", nameVolumes(refused))
 	case len(refused)+len(failed) > 0:
 		return fmt.Errorf("%s could not be restored; remove the cause, and repeat the command", nameVolumes(append(refused, failed...)))
 	case slices.ContainsFunc(r.Backups, func(b restore.SelectedRun) bool { return len(b.Missing) > 0 }),
 		slices.ContainsFunc(r.Volumes, func(v restore.VolumeResult) bool { return len(problemsOf(v)) > 0 }):
 		return command.WithExitCode(exitIncomplete, errors.New("the restore is incomplete: files are missing, or may be"))
+	case r.S3 != nil && !r.S3.IsComplete():
+		return errObjectsIncomplete
 	}
 	return nil
 }

@@ -45,6 +45,9 @@ The collection without a name is "` + volume.NoCollection + `". A file in chunks
 whole size. Chunks that belong to no file, also those of an upload that is still running,
 are listed as files. "weedd rm" and "weedd download" accept the output, as text or JSON.
 
+With --backup, the buckets of S3 are listed among the collections, and s3://BUCKET or
+s3://BUCKET/PREFIX lists objects.
+
 Whoever has an id can read the file, so only an admin may list files: run this on a
 master's host or on a host listed in access.admin, or use --token-file.
 
@@ -56,7 +59,8 @@ was listed; 2 if the command line is wrong or no master could be reached.`,
   weedd ls photos --name '*.tmp' | weedd rm -
   weedd ls photos --json | weedd download - copies/
   weedd ls "` + volume.NoCollection + `"
-  weedd ls photos --backup /mnt/backup`,
+  weedd ls photos --backup /mnt/backup
+  weedd ls s3://photos/2026/ --backup /mnt/backup`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			filter, err := opt.check(cmd, args)
 			if err != nil {

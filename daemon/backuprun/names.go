@@ -1,0 +1,120 @@
+package backuprun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"time"
+
+	"weedd/cluster/s3/s3backup"
+	"weedd/daemon/admin"
+	"weedd/daemon/backupnames"
+	"weedd/volume"
+	"weedd/volume/backup"
+)
+
+// exportAttempts is how often the names are asked for if masters fail in the middle.
+const exportAttempts = 5
+
+// savedNames is the part of a run that S3 adds. The zero value is that of a cluster without S3.
+type savedNames struct {
+	hold    *hold
+	names   *backup.Names // nil if they could not be read
+	missing []string      // says so then
+}
+
+// save commits the hold, and then stores the names. It returns only errors that end the run.
+func (s *savedNames) save(ctx context.Context, store s3backup.Client, dir *backup.Session, o Options, lapsed context.CancelCauseFunc) error {
+	s.hold = newHold(store)
+	patience := max(o.Patience, lateCallTimeout)
+	err := s.hold.begin(ctx, patience, lapsed)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("no master could reach their leader in %v", patience)
+	}
+	if err == nil {
+		s.names, err = exportNames(ctx, store, dir, o.Progress)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil && !endsRun(err):
+		s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because their names cannot be read: %v", err)}
+		return nil
+	}
+	return err
+}
+
+func exportNames(ctx context.Context, store s3backup.Client, dir *backup.Session, progress Progress) (*backup.Names, error) {
+	for attempt := 1; ; attempt++ {
+		var e s3backup.Exported
+		lines := &noticingWriter{progress: progress, noticed: time.Now()}
+		sum, err := dir.AddNames(ctx, func(w io.Writer) (err error) {
+			lines.w = w
+			e, err = store.Export(ctx, lines)
+			return err
+		})
+		if err == nil {
+			return &backup.Names{Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads}, nil
+		}
+		if !errors.Is(err, admin.ErrNoMaster) || lines.written == 0 || attempt == exportAttempts {
+			return nil, err
+		}
+		progress.Notice(fmt.Sprintf("reading the names of S3 again: %v", err))
+	}
+}
+
+// namesNoticeEvery is how often a long export says how far it has come.
+const namesNoticeEvery = 15 * time.Second
+
+// noticingWriter counts the names that arrive.
+type noticingWriter struct {
+	w        io.Writer
+	progress Progress
+	written  int64
+	noticed  time.Time
+}
+
+func (n *noticingWriter) Write(p []byte) (int, error) {
+	if n.written += int64(len(p)); time.Since(n.noticed) >= namesNoticeEvery {
+		n.noticed = time.Now()
+		n.progress.Notice(fmt.Sprintf("reading the names of S3: %d MiB so far", n.written>>20))
+	}
+	return n.w.Write(p)
+}
+
+// check makes sure that the hold has lasted, and notes the objects whose blobs saved lacks. A hold that
+// cannot be renewed just now is no error, since every blob is looked up. proven are the volumes of
+// a complete run that need not be looked into again.
+func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, earlier *backup.Names, proven pass) (err error) {
+	if s.names == nil {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, lateCallTimeout)
+	defer cancel()
+	if err := s.hold.renew(limited); err == ErrHoldLapsed {
+		return err
+	}
+	if earlier != nil && earlier.Sum == s.names.Sum && !earlier.Missing.Any() && saved.reserved().hasSameLogs(proven.reserved()) {
+		return nil
+	}
+	if s.names.Missing, err = backupnames.FindMissing(ctx, dir, s.names, saved, nil); err != nil {
+		return directoryError(err)
+	}
+	return nil
+}
+
+// release ends the hold, if there is one.
+func (s *savedNames) release(ctx context.Context) {
+	if s.hold != nil {
+		s.hold.release(ctx)
+	}
+}
+
+// reserved returns the volumes that hold blobs of S3.
+func (p pass) reserved() pass {
+	p = maps.Clone(p)
+	maps.DeleteFunc(p, func(_ volume.ID, v backup.Volume) bool { return !volume.IsReserved(v.Spec.Collection) })
+	return p
+}

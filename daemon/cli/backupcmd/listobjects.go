@@ -1,0 +1,68 @@
+package backupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"weedd/cluster/names"
+	"weedd/daemon/backupnames"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/filelist"
+	"weedd/volume/backup"
+	"weedd/volume/bulk"
+)
+
+// buckets returns the buckets of the newest run, as collections without volumes.
+func (l listing) buckets(ctx context.Context) (all []filelist.Collection, problems []string, _ error) {
+	s, err := l.source.AllObjects()
+	if s == nil || err != nil {
+		return nil, nil, err
+	}
+	defer s.Close()
+	err = s.Read(ctx, backupnames.Visitor{Bucket: func(b *names.Bucket) error {
+		all = append(all, filelist.Collection{Name: backupnames.URL(b.Name, ""), Files: uint64(b.Usage.Objects), Bytes: b.Usage.Bytes})
+		return nil
+	}})
+	if errors.Is(err, backup.ErrDamaged) {
+		return all, []string{err.Error()}, nil
+	}
+	return all, nil, err
+}
+
+// objects lists the objects whose URLs begin with url. An object has its URL in place of an id, and
+// the filter of names is for its key.
+func (l listing) objects(ctx context.Context, url string, filter bulk.Filter, emit func(bulk.Page) error) error {
+	scope, err := backupnames.ParseURL(url)
+	if err != nil {
+		return command.WithExitCode(command.ExitUsage, err)
+	}
+	scope.Exact = false
+	s, err := l.source.SelectObjects(ctx, scope)
+	if err != nil {
+		return fmt.Errorf("%s: %v", url, err) // not ErrNotFound, which is for collections
+	}
+	defer s.Close()
+	linePrinter{l.stderr}.linef("from %s", s.Backup)
+	var page bulk.Page
+	if missing := s.Names().Missing; missing.Any() {
+		page.Problems = []string{"that backup lacks the bytes of " + listObjects(missing)}
+	}
+	err = s.Read(ctx, backupnames.Visitor{Object: func(o *backupnames.Object) error {
+		if filter.Match(bulk.File{Name: o.Key, Size: o.Size, Time: o.Modified}) {
+			page.Files = append(page.Files, bulk.File{ID: o.URL(), Size: o.Size, Time: o.Modified})
+		}
+		if len(page.Files) < bulk.MaxListed {
+			return nil
+		}
+		full := page
+		page = bulk.Page{}
+		return emit(full)
+	}})
+	if errors.Is(err, backup.ErrDamaged) {
+		page.Problems = append(page.Problems, err.Error())
+	} else if err != nil {
+		return err
+	}
+	return emit(page)
+}

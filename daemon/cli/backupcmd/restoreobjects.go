@@ -1,0 +1,212 @@
+package backupcmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/admin"
+	"weedd/daemon/backupnames"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/daemon/restore"
+	"weedd/volume"
+	"weedd/volume/bulk"
+)
+
+var errObjectsIncomplete = command.WithExitCode(exitIncomplete, errors.New("the restore is incomplete: objects are missing, or differ from the backup"))
+
+// checkURLs refuses operands that are not all buckets, prefixes or objects.
+func checkURLs(urls []string, toFile bool) error {
+	for _, url := range urls {
+		if !backupnames.IsURL(url) {
+			return fmt.Errorf("%q does not begin with s3://; restore files and objects with separate commands", url)
+		}
+		scope, err := backupnames.ParseURL(url)
+		if err != nil {
+			return err
+		}
+		if toFile && !scope.Exact {
+			return errors.New("--output needs one object, not a bucket or a prefix; example: weedd restore /mnt/backup s3://photos/cat.jpg -o cat.jpg")
+		}
+	}
+	return nil
+}
+
+// selectObjects finds what a URL names. checkURLs has accepted it.
+func selectObjects(cmd *cobra.Command, source *restore.Source, url, dir string) (*restore.ObjectSelection, error) {
+	scope, _ := backupnames.ParseURL(url)
+	s, err := source.SelectObjects(cmd.Context(), scope)
+	switch {
+	case err == nil:
+		return s, nil
+	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoNames && scope.Prefix != "":
+		err = fmt.Errorf("%w; a prefix ends in a slash, and weedd ls %s --backup %s lists the objects", err, backupnames.URL(scope.Bucket, ""), volume.ShellQuote(dir))
+	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoNames:
+		err = fmt.Errorf("%w; weedd ls --backup %s lists the buckets", err, volume.ShellQuote(dir))
+	}
+	return nil, output.EscapeError(fmt.Errorf("%s: %w", url, err))
+}
+
+// extractObject writes the bytes of one object to opt.output.
+func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt restoreOptions) error {
+	s, err := selectObjects(cmd, source, url, opt.dir)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	var object *backupnames.Object
+	if err = s.Read(cmd.Context(), backupnames.Visitor{Object: func(o *backupnames.Object) error { object = o; return nil }}); object != nil {
+		err = writeOutput(opt.output, opt.force, cmd.OutOrStdout(), func(w io.Writer) error { return s.WriteObject(cmd.Context(), w, object) })
+	}
+	if err != nil {
+		return output.EscapeError(fmt.Errorf("%s: %w", url, err))
+	}
+	linePrinter{cmd.ErrOrStderr()}.linef("%s is from %s", url, s.Backup)
+	return nil
+}
+
+// restoreObjects restores what the URLs name. It changes nothing unless the backup has them all.
+func restoreObjects(cmd *cobra.Command, source *restore.Source, urls []string, opt restoreOptions) error {
+	var selections []*restore.ObjectSelection
+	for _, url := range urls {
+		s, err := selectObjects(cmd, source, url, opt.dir)
+		if err != nil {
+			return err
+		}
+		selections = append(selections, s)
+	}
+	progress := newMeter(cmd.ErrOrStderr(), "restoring")
+	c, err := connectAsAdmin(cmd.Context(), &opt.AdminFlags, progress)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var verdict error
+	for _, s := range selections {
+		if !opt.json {
+			linePrinter{cmd.OutOrStdout()}.linef("%s from %s", s.Scope, s.Backup)
+		}
+		report, err := objectsCommand{cmd, opt, c, progress}.restore(s, nil)
+		if err == nil && opt.json {
+			err = json.NewEncoder(cmd.OutOrStdout()).Encode(struct {
+				DryRun bool `json:"dry_run,omitempty"`
+				restore.ObjectReport
+			}{opt.dryRun, report})
+		}
+		if err != nil {
+			return err
+		}
+		if !report.IsComplete() {
+			verdict = errObjectsIncomplete
+		}
+	}
+	return verdict
+}
+
+// objectsCommand restores objects into a cluster, and prints the result unless it is to be JSON.
+type objectsCommand struct {
+	cmd      *cobra.Command
+	opt      restoreOptions
+	cluster  *admin.Cluster
+	progress *meter
+}
+
+func (c objectsCommand) advise(words ...string) string {
+	return commandLine(c.cmd, c.opt.AdminFlags, words...)
+}
+
+func (c objectsCommand) printer() linePrinter {
+	if c.opt.json {
+		return linePrinter{io.Discard}
+	}
+	return linePrinter{c.cmd.OutOrStdout()}
+}
+
+// restoreAll restores all of S3, after the volumes of the same run. It returns nil if that has no names.
+func (c objectsCommand) restoreAll(source *restore.Source, replication *volume.Placement) (*restore.ObjectReport, error) {
+	if earlier, ok := source.EarlierNames(); ok {
+		c.printer().linef("%s has S3; to restore it: %s", earlier, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(earlier.Number)))
+	}
+	s, err := source.AllObjects()
+	if s == nil || err != nil {
+		return nil, err
+	}
+	report, err := c.restore(s, replication)
+	if !errors.Is(err, restore.ErrNoS3) {
+		return &report, err
+	}
+	if keys := s.Names().Keys; s.Buckets+keys > 0 {
+		report.Problems = []string{fmt.Sprintf("not restored: %s in %s, and %s; %v. Then run: %s", volume.Count(s.Objects, "object"), volume.Count(s.Buckets, "bucket"),
+			volume.Count(keys, "access key"), err, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(s.Backup.Number)))}
+		c.printer().linef("%s", report.Problems[0])
+	}
+	return &report, nil
+}
+
+// restore restores a selection, and closes it.
+func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.Placement) (restore.ObjectReport, error) {
+	defer s.Close()
+	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
+		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, DryRun: c.opt.dryRun, Progress: c.progress,
+	})
+	c.progress.Done()
+	switch {
+	case err == nil:
+		c.print(report)
+	case !errors.Is(err, restore.ErrNoS3) && !c.opt.dryRun:
+		err = fmt.Errorf("the restore is not finished: %w; repeat the command to go on", output.EscapeError(err))
+	}
+	return report, err
+}
+
+func (c objectsCommand) print(r restore.ObjectReport) {
+	p, verb := c.printer(), "restored"
+	if c.opt.dryRun {
+		verb = "would restore"
+	}
+	again := func(flag string) string {
+		return c.advise("restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Backup.Number), flag)
+	}
+	p.linef("%s %s, %s; %s; %s", verb, volume.Count(r.Objects, "object"), output.FormatBytes(r.Bytes), volume.Count(r.Buckets, "bucket"), volume.Count(r.Keys, "access key"))
+	if r.Unchanged > 0 {
+		p.linef("in the cluster already: %s", volume.Count(r.Unchanged, "object"))
+	}
+	if r.Newer.Any() {
+		p.linef("changed since the backup, and left alone: %s", listObjects(r.Newer))
+	}
+	if len(r.OtherSettings) > 0 {
+		p.linef("buckets whose settings differ from the backup's, and stay: %s", nameSome(r.OtherSettings, len(r.OtherSettings)))
+	}
+	if r.Newer.Any() || len(r.OtherSettings) > 0 {
+		p.linef("  to replace them: %s", again("--overwrite"))
+	}
+	if len(r.KeysLeftOut) > 0 {
+		p.linef("access keys that were left out, with their rights: %s", nameSome(r.KeysLeftOut, len(r.KeysLeftOut)))
+		p.linef("  to restore all keys that the cluster lacks, even revoked ones: %s", again("--keys"))
+	}
+	if r.Uploads > 0 {
+		p.linef("not in the backup: %s; clients must begin again", volume.Count(r.Uploads, "open multipart upload"))
+	}
+	for _, failure := range r.Failed.Files[:min(len(r.Failed.Files), maxListed)] {
+		p.linef("not restored: %s", failure)
+	}
+	if more := r.Failed.Count - maxListed; more > 0 {
+		p.linef("and %s; --json names the first %d", volume.Count(more, "more object"), bulk.MaxMissing)
+	}
+	for _, problem := range r.Problems {
+		p.linef("%s", problem)
+	}
+}
+
+// listObjects counts objects, and names the first.
+func listObjects(m bulk.Missing) string {
+	quoted := make([]string, min(len(m.Files), maxListed))
+	for i := range quoted {
+		quoted[i] = volume.ShellQuote(m.Files[i])
+	}
+	return fmt.Sprintf("%s (%s)", volume.Count(m.Count, "object"), nameSome(quoted, m.Count))
+}

@@ -1,0 +1,199 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/daemon/admin"
+	"weedd/daemon/backupnames"
+	"weedd/volume"
+	"weedd/volume/backup"
+	"weedd/volume/bulk"
+)
+
+// ObjectOptions are the choices of a restore of objects.
+type ObjectOptions struct {
+	Replication *volume.Placement // of the store's collection, if the backup has a setting for it
+	// Overwrite replaces objects that are newer than the backup's, and the settings of whole buckets.
+	Overwrite bool
+	// Keys adds the keys that the store lacks, with their rights, also if it has others.
+	Keys     bool
+	DryRun   bool
+	Progress Progress
+}
+
+// ObjectReport is the result of a restore of objects. In a dry run it says what would happen.
+type ObjectReport struct {
+	URL    string `json:"url"`
+	Backup RunID  `json:"backup"`
+
+	Keys    int   `json:"keys"`    // that were added
+	Buckets int   `json:"buckets"` // that were created
+	Objects int64 `json:"objects"` // that were written
+	Bytes   int64 `json:"bytes"`   // of these
+	// Unchanged counts the objects that the store has already.
+	Unchanged int64 `json:"unchanged"`
+	// Newer are the objects that have changed since the backup, and stay as they are.
+	Newer bulk.Missing `json:"newer,omitzero"`
+	// Failed are the objects that the backup lacks bytes of, or that the store has refused. Each is its
+	// URL, a colon and the cause.
+	Failed bulk.Missing `json:"failed,omitzero"`
+	// Problems are sentences about anything else that is missing.
+	Problems []string `json:"problems,omitempty"`
+
+	// KeysLeftOut are the keys of the backup that the store lacks. So it lacks their rights, too.
+	KeysLeftOut []string `json:"keys_left_out,omitempty"`
+	// OtherSettings are the buckets whose settings differ from the backup's, and stay as they are.
+	OtherSettings []string `json:"other_settings,omitempty"`
+	// Uploads counts the multipart uploads that were open at the time of the backup. None is restored.
+	Uploads int64 `json:"uploads,omitempty"`
+}
+
+// IsComplete reports whether the store has all selected objects as the backup has them.
+func (r ObjectReport) IsComplete() bool {
+	return !r.Newer.Any() && !r.Failed.Any() && len(r.Problems) == 0
+}
+
+// ErrNoS3 says that a cluster cannot take objects.
+var ErrNoS3 = errors.New("the cluster does not serve S3")
+
+// parallelObjects are written at a time. Small ones wait for round trips, not for bytes.
+const parallelObjects = 32
+
+// Objects writes the selected objects into store as new blobs, after their keys and buckets. An error
+// has ended the restore as a whole.
+func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelection, opt ObjectOptions) (ObjectReport, error) {
+	r := &objectRestore{store: patientStore{store}, selection: s, opt: opt, report: ObjectReport{URL: s.Scope.String(), Backup: s.Backup}}
+	answer, err := store.Ask(ctx, names.Query{Summary: &struct{}{}})
+	if volume.IsAny(err, volume.ErrBadRequest, admin.ErrUpgrade) {
+		err = fmt.Errorf("%w: %v", ErrNoS3, err)
+	}
+	if err == nil && !opt.DryRun {
+		err = prepare(ctx, c, s.settingsFor(answer.Summary.Store), opt.Replication)
+	}
+	if err != nil {
+		return r.report, err
+	}
+	err = r.restoreAll(ctx, answer.Summary)
+	if errors.Is(err, backup.ErrDamaged) {
+		r.report.Problems, err = append(r.report.Problems, fmt.Sprintf("the rest of the names is lost: %v", err)), nil
+	}
+	if err == nil && !r.report.IsComplete() {
+		err = checkNotPruned(s.dir, s.Backup)
+	}
+	slices.Sort(r.report.Newer.Files)
+	slices.Sort(r.report.Failed.Files)
+	return r.report, err
+}
+
+// settingsFor returns the preparation of a restore into a store. It comes before the first blob, so that the
+// store's volumes get none of the backup's numbers (rule R27).
+func (s *ObjectSelection) settingsFor(store string) cluster.PrepareRestore {
+	settings := cluster.PrepareRestore{Cluster: s.run.Cluster, Ceiling: s.run.Ceiling, MaxVolume: s.run.MaxVolume}
+	for _, r := range s.run.Replications {
+		if r.Collection == volume.ReservedCollection(s.run.Names.Store) && s.Scope.Bucket == "" {
+			settings.Replications = append(settings.Replications, cluster.CollectionReplication{Collection: volume.ReservedCollection(store), Placement: r.Placement})
+		}
+	}
+	return settings
+}
+
+// objectRestore is the state of Objects.
+type objectRestore struct {
+	store     patientStore
+	selection *ObjectSelection
+	opt       ObjectOptions
+
+	mu     sync.Mutex // for the fields of report that count objects
+	report ObjectReport
+}
+
+func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary) error {
+	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Names.Store}
+	if err := settings.restoreKeys(ctx, summary); err != nil {
+		return err
+	}
+	r.opt.Progress.Start(r.selection.Bytes)
+	writer := newObjectWriter(r.store, r.selection, r.opt)
+	writes, ctx := errgroup.WithContext(ctx)
+	writes.SetLimit(parallelObjects)
+	var present *objectCursor
+	err := r.selection.Read(ctx, backupnames.Visitor{
+		Bucket: func(b *names.Bucket) error {
+			bucket, existed, err := settings.restoreBucket(ctx, b)
+			present = &objectCursor{store: r.store, bucket: bucket, prefix: r.selection.Scope.Prefix, more: existed}
+			return err
+		},
+		Object: func(o *backupnames.Object) error {
+			old, err := present.find(ctx, o.Key)
+			if bucket := present.bucket; err == nil {
+				writes.Go(func() error {
+					state, err := writer.restore(ctx, bucket, o, old)
+					return r.count(o, state, err)
+				})
+			}
+			return err
+		},
+	})
+	return cmp.Or(writes.Wait(), err)
+}
+
+// count notes the result for an object. It returns an error that ends the restore.
+func (r *objectRestore) count(o *backupnames.Object, state FileState, err error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case err != nil && !concernsOneObject(err):
+		return fmt.Errorf("%s: %w", o.URL(), err)
+	case err != nil:
+		r.report.Failed.Add(fmt.Sprintf("%s: %v", o.URL(), err))
+	case state == FileNewer:
+		r.report.Newer.Add(o.URL())
+	case state == FileUnchanged:
+		r.report.Unchanged++
+	default:
+		r.report.Objects++
+		r.report.Bytes += o.Size
+	}
+	return nil
+}
+
+// objectCursor finds the present objects of a bucket, a page at a time.
+type objectCursor struct {
+	store  names.Store
+	bucket names.BucketRef
+	prefix string
+
+	page  []names.Object
+	after string // no key up to this one is asked for again
+	more  bool
+}
+
+// find returns the object with a key, or nil. The keys of the calls must rise.
+func (c *objectCursor) find(ctx context.Context, key string) (*names.Object, error) {
+	for {
+		for len(c.page) > 0 && c.page[0].Key < key {
+			c.after, c.page = max(c.after, c.page[0].Key), c.page[1:]
+		}
+		switch {
+		case len(c.page) > 0 && c.page[0].Key == key:
+			return &c.page[0], nil
+		case len(c.page) > 0 || !c.more:
+			c.after = key
+			return nil, nil
+		}
+		answer, err := c.store.Ask(ctx, names.Query{Bucket: c.bucket, ListObjects: &names.Page{Prefix: c.prefix, After: c.after, Limit: names.MaxPage}})
+		if err != nil {
+			return nil, fmt.Errorf("list bucket %s: %w", c.bucket.Name, err)
+		}
+		c.page, c.more = answer.Objects, answer.More
+	}
+}

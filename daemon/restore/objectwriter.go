@@ -1,0 +1,159 @@
+package restore
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/daemon/backupnames"
+)
+
+const (
+	// parallelParts of one object are sent at a time.
+	parallelParts = 4
+	// maxDecisions is how often an object is tried that others change meanwhile.
+	maxDecisions = 3
+)
+
+// objectWriter writes single objects. Safe for concurrent use.
+type objectWriter struct {
+	store     patientStore
+	selection *ObjectSelection
+	opt       ObjectOptions
+	long      *semaphore.Weighted // for contents from longLog bytes on, which would make the backup's disk seek
+}
+
+func newObjectWriter(store patientStore, s *ObjectSelection, opt ObjectOptions) *objectWriter {
+	return &objectWriter{store: store, selection: s, opt: opt, long: semaphore.NewWeighted(parallelLongLogs)}
+}
+
+// restore writes o unless old, which may be nil, is the same or newer. The command's condition holds only
+// while old is there, so no write of a client is lost (rule N2).
+func (w *objectWriter) restore(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, old *names.Object) (state FileState, err error) {
+	progress := &countedProgress{Progress: w.opt.Progress}
+	defer func() { w.opt.Progress.Add(o.Size - progress.counted.Load()) }()
+	for attempt := 1; ; attempt++ {
+		var condition names.Condition
+		switch {
+		case old != nil && old.ETag == o.ETag && old.Size == o.Size && old.Modified.Equal(o.Modified):
+			if attempt > 1 { // the answer to its own command was lost
+				return FileRestored, nil
+			}
+			return w.restoreTagsAndACL(ctx, bucket, o)
+		case w.opt.Overwrite:
+		case old == nil:
+			condition.IfNoneMatch = "*"
+		case old.Modified.Before(o.Modified):
+			condition.IfMatch, condition.Modified = old.ETag, &old.Modified
+		default:
+			return FileNewer, nil
+		}
+		if w.opt.DryRun {
+			return FileRestored, nil
+		}
+		err = w.write(ctx, bucket, o, condition, progress)
+		overtaken := []s3error.Code{s3error.PreconditionFailed, s3error.NoSuchKey, s3error.NoSuchUpload}
+		if !slices.Contains(overtaken, s3error.CodeOf(err)) || attempt == maxDecisions {
+			return FileRestored, err
+		}
+		if old, err = w.present(ctx, bucket, o.Key); err != nil {
+			return "", err
+		}
+	}
+}
+
+// present returns the object with a key, or nil.
+func (w *objectWriter) present(ctx context.Context, bucket names.BucketRef, key string) (*names.Object, error) {
+	answer, err := w.store.Ask(ctx, names.Query{Bucket: bucket, GetObject: &names.GetObject{Key: key, Only: &names.Span{}}})
+	if s3error.CodeOf(err) == s3error.NoSuchKey {
+		return nil, nil
+	}
+	return answer.Object, err
+}
+
+// restoreTagsAndACL overwrites what can change without the time of an object, if that is asked for.
+func (w *objectWriter) restoreTagsAndACL(ctx context.Context, bucket names.BucketRef, o *backupnames.Object) (FileState, error) {
+	if !w.opt.Overwrite {
+		return FileUnchanged, nil
+	}
+	now, err := w.present(ctx, bucket, o.Key)
+	if err != nil || now == nil || now.Meta.ACL == o.Meta.ACL && slices.Equal(now.Meta.Tags, o.Meta.Tags) {
+		return FileUnchanged, err
+	}
+	if !w.opt.DryRun {
+		update := &names.UpdateObject{Key: o.Key, Tags: &o.Meta.Tags, ACL: &o.Meta.ACL, Condition: names.Condition{IfMatch: o.ETag}}
+		_, err = w.store.Do(ctx, names.Command{Bucket: bucket, UpdateObject: update})
+	}
+	return FileRestored, err
+}
+
+func (w *objectWriter) write(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, condition names.Condition, progress Progress) error {
+	restored := &names.RestoreObject{Object: o.Object, Condition: condition}
+	restored.Object.Parts = nil
+	command := names.Command{Bucket: bucket, RestoreObject: restored}
+	if o.PartCount == 0 {
+		restored.Content = contentOf(o.Parts[0])
+		return w.writeContent(ctx, command, o, 0, progress)
+	}
+	upload := restoreUpload{w.store, bucket, o}
+	id, stored, err := upload.open(ctx)
+	if err == nil {
+		err = w.writeParts(ctx, bucket, o, id, stored, progress)
+	}
+	if restored.Upload = id; err == nil {
+		_, err = w.store.Do(ctx, command)
+	}
+	if err != nil && !concernsOneObject(err) {
+		return err // the next restore goes on with the upload
+	}
+	if failed := upload.abortAll(ctx); failed != nil {
+		return failed
+	}
+	return err
+}
+
+func contentOf(p names.Part) names.Content { return names.Content{MD5: p.MD5, Checksum: p.Checksum} }
+
+// writeParts sends the parts that are not stored yet.
+func (w *objectWriter) writeParts(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, upload string, stored map[int]bool, progress Progress) error {
+	parts, ctx := errgroup.WithContext(ctx)
+	parts.SetLimit(parallelParts)
+	for i, p := range o.Parts {
+		if stored[p.Number] {
+			progress.Add(p.Size)
+			continue
+		}
+		put := &names.PutPart{Upload: names.UploadRef{Key: o.Key, ID: upload}, Number: p.Number, Content: contentOf(p)}
+		parts.Go(func() error { return w.writeContent(ctx, names.Command{Bucket: bucket, PutPart: put}, o, i, progress) })
+	}
+	return parts.Wait()
+}
+
+// writeContent sends a command with the bytes of o's i-th part.
+func (w *objectWriter) writeContent(ctx context.Context, c names.Command, o *backupnames.Object, i int, progress Progress) error {
+	if o.Parts[i].Size >= longLog {
+		if err := w.long.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer w.long.Release(1)
+	}
+	return w.store.write(ctx, c, o.Parts[i].Size, progress, func(to io.Writer) error { return w.selection.writePart(ctx, to, o, i) })
+}
+
+// countedProgress knows how much it has passed on.
+type countedProgress struct {
+	Progress
+	counted atomic.Int64
+}
+
+// Add implements Progress.
+func (p *countedProgress) Add(n int64) {
+	p.counted.Add(n)
+	p.Progress.Add(n)
+}
