@@ -11,6 +11,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/masterpeer"
+	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/httpfront"
 	"weedd/daemon/masterrole"
@@ -23,6 +24,7 @@ type masterRole struct {
 	*masterrole.Role
 	names    *namesrole.Role
 	blobs    blobCollector
+	restored *blobs.Cluster // takes the bytes of objects from backups, also without the section [s3]
 	listener net.Listener
 	http     *httpfront.Server
 	grpc     *grpcPort // nil without the port
@@ -69,7 +71,11 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	if m.grpc != nil {
 		s.GRPC = m.grpc
 	}
+	backups, routes := d.newBackupServer()
+	s.S3 = append(s.S3, routes...)
 	m.http = d.newHTTPServer(m.Start(s), false)
+	m.restored = d.newBlobStore(m.names.StoreID)
+	backups.Blobs = m.restored
 	d.closers.push(m.EndRequests)
 }
 

@@ -126,6 +126,13 @@ func (c objectsCommand) printer() linePrinter {
 	return linePrinter{c.cmd.OutOrStdout()}
 }
 
+// adviseS3Alone says how to get S3 although volumes are refused. Objects need no volume's number.
+func (c objectsCommand) adviseS3Alone(source *restore.Source) {
+	if s, err := source.AllObjects(); s != nil && err == nil {
+		c.printer().linef("to restore S3 alone: %s", c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(s.Backup.Number)))
+	}
+}
+
 // restoreAll restores all of S3, after the volumes of the same run. It returns nil if that has no names.
 func (c objectsCommand) restoreAll(source *restore.Source, replication *volume.Placement) (*restore.ObjectReport, error) {
 	if earlier, ok := source.EarlierNames(); ok {

@@ -64,7 +64,11 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	if !opt.json {
 		report.print(linePrinter{cmd.OutOrStdout()}, opt.dir, objects.advise)
 	}
-	if len(opt.collections) == 0 && !report.isRefused() {
+	switch {
+	case len(opt.collections) > 0:
+	case report.isRefused():
+		objects.adviseS3Alone(source)
+	default:
 		if report.S3, err = objects.restoreAll(source, choices.Replication); err != nil {
 			return err
 		}

@@ -1,0 +1,70 @@
+package s3backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/json"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namestest"
+	"weedd/cluster/s3/blobs/blobstest"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
+)
+
+// clientOf calls s without HTTP.
+func clientOf(s *Server) Client {
+	calls := map[string]bulkhttp.Func{queryCall: s.query, commandCall: s.command, contentCall: s.content}
+	return func(ctx context.Context, c Call) error {
+		in := io.Reader(bytes.NewReader(c.Head))
+		if c.In != nil {
+			in = io.MultiReader(in, c.In)
+		}
+		result, err := calls[c.Name](ctx, in, c.Out)
+		if err != nil {
+			return err
+		}
+		b, _ := json.Marshal(result)
+		return json.Unmarshal(b, c.Result)
+	}
+}
+
+func TestOnlyBytesWithTheirMD5GetAName(t *testing.T) {
+	stored, bucket := new(blobstest.Store), names.BucketRef{Name: "photos"}
+	client := clientOf(&Server{Names: namestest.New(), Blobs: stored})
+	if _, err := client.Do(t.Context(), names.Command{Bucket: bucket, CreateBucket: &names.CreateBucket{}}); err != nil {
+		t.Fatal(err)
+	}
+	restore := names.Command{Bucket: bucket, RestoreObject: &names.RestoreObject{Object: names.Object{Key: "a", Size: 3}, Content: names.Content{MD5: md5.Sum([]byte("cat"))}}}
+	for _, data := range []string{"dog", "ca", "cats", "cat"} {
+		err := client.Write(t.Context(), restore, strings.NewReader(data), 3)
+		_, missing := client.Ask(t.Context(), names.Query{Bucket: bucket, GetObject: &names.GetObject{Key: "a"}})
+		if good := data == "cat"; (err == nil) != good || (s3error.CodeOf(missing) != s3error.NoSuchKey) != good || (len(stored.List()) > 0) != good {
+			t.Errorf("%q: %v; the object: %v; blobs: %v", data, err, missing, stored.List())
+		}
+	}
+}
+
+func TestMessagesThatNoRestoreSendsAreRefused(t *testing.T) {
+	client := clientOf(&Server{Names: namestest.New(), Blobs: new(blobstest.Store)})
+	blobs := names.Content{Blobs: []names.Blob{{ID: volume.FileID{Volume: 1, Key: 1}, Size: 1}}}
+	for _, c := range []names.Command{
+		{}, {Collected: &names.Collected{}}, {NoteCeiling: &names.NoteCeiling{}}, {DeleteBucket: &struct{}{}},
+		{RestoreObject: &names.RestoreObject{Content: blobs}}, {PutPart: &names.PutPart{Content: blobs}},
+	} {
+		if _, err := client.Do(t.Context(), c); !errors.Is(err, volume.ErrBadRequest) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+	for _, head := range []string{"", "\xff\xff\xff\xff", "\x00\x00\x00\x02x", "\x00\x00\x00\x01\x09", string(withLength(names.Command{Hold: &names.Hold{}}))} {
+		if err := client(t.Context(), Call{Name: contentCall, Head: []byte(head)}); !errors.Is(err, volume.ErrBadRequest) {
+			t.Errorf("%q: %v", head, err)
+		}
+	}
+}

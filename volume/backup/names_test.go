@@ -1,0 +1,129 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/vfs"
+	"weedd/volume/vfs/faultfs"
+)
+
+const sampleNames = "key {\"name\":\"app\"}\nbucket {\"name\":\"photos\"}\n"
+
+// backUpNames writes a run that has only names.
+func backUpNames(t *testing.T, fs vfs.FS, lines string) Run {
+	t.Helper()
+	s := create(t, fs)
+	sum, err := s.AddNames(t.Context(), func(w io.Writer) error {
+		_, err := io.Copy(w, iotest.HalfReader(strings.NewReader(lines)))
+		return err
+	})
+	must(t, err)
+	w, err := s.BeginRunWith(&Names{Sum: sum})
+	must(t, err)
+	r, err := w.Commit(Run{Began: epoch})
+	must(t, errors.Join(err, s.Close()))
+	return r
+}
+
+func readNames(t *testing.T, d *Dir, r Run) (lines string, err error) {
+	err = d.ReadNames(t.Context(), r.Names, func(kind string, value []byte) error {
+		lines += fmt.Sprintf("%s %s\n", kind, value)
+		return nil
+	})
+	return lines, err
+}
+
+// The directory testdata/v2 is released data, and is never made anew.
+func TestARunWithNamesStaysReadable(t *testing.T) {
+	t.Parallel()
+	d, err := Open(vfs.OS{}, "testdata/v2")
+	must(t, err)
+	runs, _, err := d.Runs()
+	must(t, err)
+	fs := faultfs.New(1)
+	written := backUpNames(t, fs, sampleNames)
+	want := &Names{"0123456789abcdef", written.Names.Sum, 1, 2, 3, 4, 5, bulk.Missing{Count: 1, Files: []string{"s3://photos/a"}}}
+	if lines, err := readNames(t, d, runs[0]); err != nil || lines != sampleNames || !reflect.DeepEqual(runs[0].Names, want) || runs[0].Complete() {
+		t.Errorf("%+v has %q, %v", runs[0].Names, lines, err)
+	}
+	if file := string(fs.Files()[dirPath+"/"+written.File()]); !strings.HasPrefix(file[lineSumSize:], "weedd-run 2\n") {
+		t.Errorf("a build without names would accept %q", file)
+	}
+}
+
+func TestRunsShareNamesUntilAPrune(t *testing.T) {
+	t.Parallel()
+	fs := faultfs.New(1)
+	first, again, other := backUpNames(t, fs, sampleNames), backUpNames(t, fs, sampleNames), backUpNames(t, fs, "")
+	if first.Added == 0 || again.Added != 0 {
+		t.Errorf("the runs have added %d and %d bytes", first.Added, again.Added)
+	}
+	for _, keep := range []int{2, 1} {
+		_, err := prune(t, fs, keep)
+		if files := filesIn(fs, namesFolder); err != nil || len(files) != keep {
+			t.Errorf("%d runs have %v: %v", keep, files, err)
+		}
+	}
+	if lines, err := readNames(t, open(t, fs), other); lines != "" || err != nil {
+		t.Errorf("%q, %v", lines, err)
+	}
+	must(t, fs.Remove(filesIn(fs, namesFolder)[0]))
+	plan, err := prune(t, fs, 1)
+	if r := check(t, fs); err != nil || plan.Runs[0].Good || !slices.Equal(r.HurtRuns, []uint64{3}) {
+		t.Errorf("without its names: %+v, %+v, %v", plan, r, err)
+	}
+}
+
+func TestDamagedNamesGiveOnlyTrueLinesAndGetATwin(t *testing.T) {
+	t.Parallel()
+	fs := faultfs.New(1)
+	r := backUpNames(t, fs, sampleNames)
+	path := filesIn(fs, namesFolder)[0]
+	intact := slices.Clone(fs.Files()[path])
+	for i := range intact {
+		flipped := slices.Clone(intact)
+		flipped[i] ^= 1
+		for _, b := range [][]byte{flipped, intact[:i]} {
+			must(t, vfs.Write(fs, path, b))
+			lines, err := readNames(t, open(t, fs), r)
+			if !strings.HasPrefix(sampleNames, lines) || !errors.Is(err, ErrDamaged) && (err != nil || lines != sampleNames) {
+				t.Fatalf("with damage at byte %d: %q, %v", i, lines, err)
+			}
+		}
+	}
+	if report := check(t, fs); !slices.Equal(report.HurtRuns, []uint64{1}) {
+		t.Errorf("%+v", report)
+	}
+	backUpNames(t, fs, sampleNames)
+	if report := check(t, fs); len(report.HurtRuns) > 0 || !report.Damage[0].Twin {
+		t.Errorf("%+v", report)
+	}
+	if lines, err := readNames(t, open(t, fs), r); lines != sampleNames || err != nil {
+		t.Errorf("with a twin: %q, %v", lines, err)
+	}
+	_, err := prune(t, fs, 2)
+	if files := filesIn(fs, namesFolder); err != nil || len(files) != 1 || files[0] == path {
+		t.Errorf("the prune has left %v: %v", files, err)
+	}
+}
+
+func TestFindAbsentNamesWhatALogLacks(t *testing.T) {
+	t.Parallel()
+	fs, log := faultfs.New(1), newTestLog(1, 0).put(2, "a").put(4, "b").put(6, "c").put(8, "d").delete(4)
+	mustBackUp(t, fs, 2, log)
+	ids := []volume.FileID{log.fid(1), log.fid(2), log.fid(4), {Volume: 1, Key: 6, Cookie: 1}, log.fid(6), log.fid(8), log.fid(9)}
+	var absent []int
+	must(t, openLog(t, fs, log).FindAbsent(t.Context(), ids, func(i int) { absent = append(absent, i) }))
+	if !slices.Equal(absent, []int{0, 2, 3, 6}) {
+		t.Errorf("absent are %v", absent)
+	}
+}
