@@ -122,7 +122,7 @@ func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved p
 		saved, err = r.savePasses(ctx)
 	}
 	if err == nil {
-		err = r.s3.check(ctx, r.copier.dir.Dir, saved, earlier, proven)
+		err = r.s3.check(ctx, r.copier.dir.Dir, saved, earlier, proven, r.options.Progress)
 	}
 	return saved, cmp.Or(context.Cause(ctx), err)
 }

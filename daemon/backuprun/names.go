@@ -84,10 +84,13 @@ func (n *noticingWriter) Write(p []byte) (int, error) {
 	return n.w.Write(p)
 }
 
+// manyObjects take so long to look up that the operator is told.
+const manyObjects = 500_000
+
 // check makes sure that the hold has lasted, and notes the objects whose blobs saved lacks. A hold that
-// cannot be renewed just now is no error, since every blob is looked up. proven are the volumes of
-// a complete run that need not be looked into again.
-func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, earlier *backup.Names, proven pass) (err error) {
+// cannot be renewed just now is no error, since every blob is looked up. The lookup is skipped if it has
+// succeeded for the same names and logs: earlier and proven, which are of the run before.
+func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, earlier *backup.Names, proven pass, progress Progress) (err error) {
 	if s.names == nil {
 		return nil
 	}
@@ -98,6 +101,9 @@ func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, ear
 	}
 	if earlier != nil && earlier.Sum == s.names.Sum && !earlier.Missing.Any() && saved.reserved().hasSameLogs(proven.reserved()) {
 		return nil
+	}
+	if s.names.Objects >= manyObjects {
+		progress.Notice("looking up the blobs of " + volume.Count(s.names.Objects, "object"))
 	}
 	if s.names.Missing, err = backupnames.FindMissing(ctx, dir, s.names, saved, nil); err != nil {
 		return directoryError(err)

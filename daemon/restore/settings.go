@@ -22,7 +22,8 @@ type settingsRestore struct {
 	report    *ObjectReport
 	sameStore bool // as the one that was backed up
 
-	keys map[string]bool // the names of those that the store has
+	keys  map[string]bool // the names of those that the store has
+	added map[string]bool // by this restore
 }
 
 // do is the store's Do, except in a dry run.
@@ -44,7 +45,7 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summar
 	if err := r.selection.Read(ctx, backupnames.Visitor{Key: func(k *names.Key) error { saved = append(saved, *k); return nil }}); err != nil {
 		return err
 	}
-	r.keys = map[string]bool{}
+	r.keys, r.added = map[string]bool{}, map[string]bool{}
 	for _, k := range answer.Keys {
 		r.keys[k.Name] = true
 	}
@@ -82,7 +83,7 @@ func (r *settingsRestore) addKey(ctx context.Context, k names.Key) error {
 	}
 	switch {
 	case err == nil:
-		r.keys[k.Name] = true
+		r.keys[k.Name], r.added[k.Name] = true, true
 		r.report.Keys++
 	case !concernsOneObject(err):
 		return fmt.Errorf("key %s: %w", k.Name, err)
@@ -129,7 +130,8 @@ func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket)
 // chooseSettings returns the settings that a bucket shall have, and reports what then differs from the backup.
 //
 // An empty bucket that is not the one that was backed up gets the settings that it lacks. This restore
-// has made it, or one that was interrupted, or it was declared for a new cluster.
+// has made it, or one that was interrupted, or it was declared for a new cluster. Any bucket gets the
+// rights of the keys that have returned.
 func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Bucket {
 	backedUp, whole := r.withPresentKeys(saved), r.selection.Scope.Prefix == ""
 	if r.opt.Overwrite && whole {
@@ -143,13 +145,17 @@ func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Buc
 	if isNew && len(chosen.Tags) == 0 {
 		chosen.Tags = saved.Tags
 	}
-	if isNew || r.opt.Keys {
+	if isNew || r.added[backedUp.Owner] {
 		chosen.Owner = cmp.Or(chosen.Owner, backedUp.Owner)
-		chosen.Grants = map[string]names.Right{}
-		maps.Copy(chosen.Grants, backedUp.Grants)
-		maps.Copy(chosen.Grants, present.Grants)
-		delete(chosen.Grants, chosen.Owner)
 	}
+	chosen.Grants = map[string]names.Right{}
+	for key, right := range backedUp.Grants {
+		if isNew || r.added[key] {
+			chosen.Grants[key] = right
+		}
+	}
+	maps.Copy(chosen.Grants, present.Grants)
+	delete(chosen.Grants, chosen.Owner)
 	if whole && !hasSameSettings(&chosen, &backedUp) {
 		r.report.OtherSettings = append(r.report.OtherSettings, saved.Name)
 	}

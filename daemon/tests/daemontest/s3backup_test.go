@@ -310,6 +310,11 @@ func TestRestoreOfABucketAPrefixAndAnObject(t *testing.T) {
 		h.wantState(want)
 		h.restore(0, "s3://photos/2026x", "restored 1 object") // the backup's is the newer one now
 		h.wantObject("/photos/2026x", "newer")
+
+		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, Grant: &names.Grant{Key: "reader", Right: names.NoRight}})
+		changed = h.state()
+		h.restore(3, "s3://photos --at 2 --keys", "and stay: photos")
+		h.wantState(changed)
 	})
 }
 
