@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,8 +44,8 @@ func newDoctorCommand(here host, inspect dirInspector) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check this host for problems and suggest fixes",
 		Long: `Check this host as a node of the cluster: ports, firewalls in both directions, clocks,
-disks, limits, keys, releases and the service. The other nodes are queried too, and
-try to connect to this host's ports. For the cluster as a whole, use "weedd status".
+disks, limits, keys, releases, the service, and what S3 needs. The other nodes are queried
+too, and try to connect to this host's ports. For the whole cluster, use "weedd status".
 
 Doctor reads the configuration as "weedd run" does, and changes nothing. It works
 whether or not the daemon is running, even before its first start. Run it as root;
@@ -112,12 +113,13 @@ func printReport(out io.Writer, r doctor.Report, verbose bool) error {
 
 // dirFacts holds everything known about a directory.
 type dirFacts struct {
-	Dir  doctor.Dir
-	Home datadir.Summary
+	Dir   doctor.Dir
+	Home  datadir.Summary
+	Names doctor.Names
 }
 
 func inspectDir(path string) dirFacts {
-	return dirFacts{doctor.InspectDir(path, volumedir.MarkerName), datadir.Inspect(path)}
+	return dirFacts{doctor.InspectDir(path, volumedir.MarkerName), datadir.Inspect(path), doctor.InspectNames(filepath.Join(path, datadir.NamesDir))}
 }
 
 // inspectTimeout is the timeout for examining a directory.
@@ -151,8 +153,9 @@ func inspectDirInSubprocess(ctx context.Context, path string) (l dirFacts, err e
 	return l, context.DeadlineExceeded
 }
 
-// inspectDirs examines all directories of a node in parallel.
-func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) ([]doctor.Dir, datadir.Summary) {
+// inspectDirs examines all directories of a node in parallel. It also returns all facts about the data
+// directory.
+func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) ([]doctor.Dir, dirFacts) {
 	var dirs []doctor.Dir
 	if cfg.Has(cluster.RoleVolume) {
 		for _, d := range cfg.Volume.Disks {
@@ -160,7 +163,7 @@ func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) (
 		}
 	}
 	dirs = append(dirs, doctor.Dir{Path: cfg.Data, Key: "data", Home: true})
-	var home datadir.Summary
+	var home dirFacts
 	var all sync.WaitGroup
 	for i := range dirs {
 		all.Go(func() {
@@ -171,7 +174,7 @@ func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) (
 				l.Dir.Err = err.Error()
 			}
 			if *d = l.Dir; d.Home {
-				home = l.Home
+				home = l
 			}
 		})
 	}
@@ -189,7 +192,9 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 	seen := make(chan struct{}) // closed once home is known
 	all.Go(func() {
 		defer close(seen)
-		f.Dirs, home = inspectDirs(ctx, cfg, inspect)
+		var data dirFacts
+		f.Dirs, data = inspectDirs(ctx, cfg, inspect)
+		home, f.Names = data.Home, data.Names
 	})
 	all.Go(func() { f.Joins = doctor.InspectJoins(ctx, cfg) })
 	all.Go(func() { f.Unit = doctor.InspectUnit(ctx, absolute(path)) })

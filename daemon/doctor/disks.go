@@ -38,6 +38,7 @@ type Dir struct {
 	Syncs  []time.Duration `json:"syncs,omitempty"`  // durations of fsyncs, shortest first
 	Punch  string          `json:"punch,omitempty"`  // why holes cannot be punched to free space, "" if they can
 	Lock   string          `json:"lock,omitempty"`   // why files cannot be locked, "" if they can
+	Link   string          `json:"link,omitempty"`   // why files cannot have hard links, "" if they can
 }
 
 // fileSystem is the same for directories that share their free space.

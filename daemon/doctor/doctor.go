@@ -57,6 +57,7 @@ var checks = []check{
 	{"speed of disks", checkSyncSpeed, false},
 	{"places of directories", checkSharedDisks, false},
 	{"file systems", checkFileSystems, false},
+	{"S3", checkS3, false},
 	{"open files", checkOpenFiles, false},
 	{"memory", checkMemory, false},
 	{"service", checkService, false},

@@ -137,6 +137,11 @@ func TestFindings(t *testing.T) {
 		"errors counted":          {disk(func(d *Dir) { d.Errors = 3 }), fail, "counted 3 errors in the file system at /srv/1", "fsck"},
 		"no locks":                {disk(func(d *Dir) { d.Lock = "not supported" }), fail, "cannot be locked", "ext4"},
 		"no holes":                {disk(func(d *Dir) { d.Punch = "no holes" }), warn, "no holes", "code_after"},
+		"no hard links for S3":    {func(f *Facts) { f.S3, f.Dirs[2].Link = true, "not permitted" }, fail, "/var/lib/weedd cannot have hard links", "ext4"},
+		"names open to others":    {func(f *Facts) { f.Names = Names{Path: "/d/names", Mode: 0o755} }, warn, "mode 0755", "chmod 700 /d/names"},
+		"no room for more names":  {func(f *Facts) { f.Names = Names{"/d/names", 0o700, 30 * gib, 20 * gib} }, warn, "takes 30 GiB, and 20 GiB are free", "free some space"},
+		"domain not certified":    {func(f *Facts) { f.Uncertified = []string{"*.s3.example.org"} }, warn, "not valid for *.s3.example.org", "get a certificate"},
+		"few files for S3":        {func(f *Facts) { f.S3, f.Self.Limits.MaxFiles = true, 5000 }, warn, "may need 5186", "LimitNOFILE"},
 		"few files":               {func(f *Facts) { f.Self.Limits.MaxFiles = 1024 }, warn, "1024 files", "LimitNOFILE"},
 		"few files, by the unit":  {func(f *Facts) { f.Self, f.Runs, f.Unit.MaxFiles = nil, false, 1024; f.Unit.Active = "active" }, warn, "1024 files", "LimitNOFILE"},
 		"connections are refused": {func(f *Facts) { f.Self.Limits.Files = 7 << 17 }, fail, "917504 files", "LimitNOFILE"},
@@ -168,8 +173,8 @@ func TestWhatCouldNotBeAskedIsNotGood(t *testing.T) {
 	t.Parallel()
 	f := fit()
 	f.NotQueried, f.Self, f.Others = true, nil, nil
-	if r := Judge(f); len(r.Good) != 12 || r.Checks != 19 || len(r.Findings) > 0 {
-		t.Errorf("7 of 19 checks need what nodes say: %+v", r)
+	if r := Judge(f); len(r.Good) != 13 || r.Checks != 20 || len(r.Findings) > 0 {
+		t.Errorf("7 of 20 checks need what nodes say: %+v", r)
 	}
 }
 

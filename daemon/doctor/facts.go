@@ -16,11 +16,14 @@ type Facts struct {
 	Expect   int    // masters; 0 without that role
 	FileSize int64  // limits.file_size
 	Coding   bool   // volumes are erasure coded
+	S3       bool   // the node serves S3
 
 	Certificates []Certificate
 	PortsInUse   []Port // ports that this node needs but other programs use
 	Joins        []Join
 	Dirs         []Dir
+	Names        Names
+	Uncertified  []string // host names of s3.domains that the certificate lacks
 	Limits       Limits
 	NTP          NTP
 	Unit         Unit

@@ -39,6 +39,9 @@ func checkOpenFiles(f Facts, found *findings) {
 		volumes += d.Volumes
 	}
 	need := uint64(3*volumes + spareFiles) // three for each volume
+	if f.usesS3() {
+		need += namesFiles
+	}
 	limit, where := f.Limits.MaxFiles, "ulimit -Hn"
 	if f.Unit.Name != "" && !f.Runs {
 		limit, where = f.Unit.MaxFiles, "LimitNOFILE"

@@ -179,6 +179,11 @@ func (d *Dir) probeWrites(at string) {
 	if err := file.Punch(0, probeHole); err != nil {
 		d.Punch = fmt.Sprintf("the file system cannot punch holes in files, so shards would save no space: %v", err)
 	}
+	if err := os.Link(f.Name(), f.Name()+".link"); err == nil {
+		_ = os.Remove(f.Name() + ".link") // or the next probe does
+	} else if errors.Is(err, unix.EPERM) || errors.Is(err, errors.ErrUnsupported) {
+		d.Link = errors.Unwrap(err).Error()
+	}
 	if lock, err := (vfs.OS{}).Lock(f.Name()); err != nil {
 		d.Lock = err.Error()
 	} else {

@@ -1,0 +1,100 @@
+package doctor
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+// Names is the directory with the names of S3. The zero value means that there is none.
+type Names struct {
+	Path string      `json:"path,omitempty"`
+	Mode fs.FileMode `json:"mode,omitempty"`
+	Size uint64      `json:"size,omitempty"` // 0 if this user may not read it
+	Free uint64      `json:"free,omitempty"`
+}
+
+// usesS3 reports whether the node has names, or will. A master keeps them even without the section.
+func (f Facts) usesS3() bool { return f.S3 || f.Names.Path != "" }
+
+// namesFiles is how many files the names may keep open.
+const namesFiles = 1000
+
+func checkS3(f Facts, found *findings) {
+	for _, d := range f.Dirs {
+		if d.Home && d.Link != "" && f.usesS3() {
+			found.fail(fmt.Sprintf("files in %s cannot have hard links, which the names of S3 need: %s", d.Path, d.Link), "use another file system, such as ext4 or xfs")
+		}
+	}
+	n := f.Names
+	if n.Mode&0o077 != 0 {
+		found.warn(fmt.Sprintf("%s has the secrets of S3's keys, and is open to other users (mode %04o)", n.Path, n.Mode), "chmod 700 "+volume.ShellQuote(n.Path))
+	}
+	if n.Free < n.Size {
+		found.warn(fmt.Sprintf("%s takes %s, and %s are free: a master that is far behind needs room for a second copy of the names", n.Path, formatSize(int64(n.Size)), formatSize(int64(n.Free))),
+			"free some space, or enlarge that disk; directories there with .aside- or .damaged- in their names are no longer in use")
+	}
+	for _, host := range f.Uncertified {
+		found.warn(fmt.Sprintf("the certificate in [tls] is not valid for %s, which s3.domains asks for: clients that use that name refuse it", host), "get a certificate that also names "+host)
+	}
+}
+
+// InspectNames gathers the facts about the directory of the names. It hangs if the disk does.
+func InspectNames(path string) Names {
+	info, err := os.Stat(path)
+	if err != nil {
+		return Names{}
+	}
+	n := Names{Path: path, Mode: info.Mode().Perm()}
+	room, err := vfs.OS{}.Space(path)
+	if err != nil {
+		return n
+	}
+	n.Free = room.Free
+	counted := map[uint64]bool{} // a checkpoint shares its files with the rows
+	_ = filepath.WalkDir(path+"/", func(_ string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return nil // files come and go
+		}
+		if info, err := e.Info(); err == nil {
+			if st, ok := info.Sys().(*syscall.Stat_t); ok && !counted[st.Ino] {
+				counted[st.Ino], n.Size = true, n.Size+uint64(info.Size())
+			}
+		}
+		return nil
+	})
+	return n
+}
+
+// uncertifiedHosts returns the host names of the domains for which the first certificate in a file is
+// not valid. It returns none if the file cannot be read.
+func uncertifiedHosts(certFile string, domains []string) (hosts []string) {
+	text, _ := os.ReadFile(certFile)
+	block, rest := pem.Decode(text)
+	for block != nil && block.Type != "CERTIFICATE" {
+		block, rest = pem.Decode(rest)
+	}
+	if block == nil {
+		return nil
+	}
+	cert, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return nil
+	}
+	for _, domain := range domains {
+		if cert.VerifyHostname(domain) != nil {
+			hosts = append(hosts, domain)
+		}
+		if cert.VerifyHostname("any-bucket."+domain) != nil {
+			hosts = append(hosts, "*."+domain)
+		}
+	}
+	return hosts
+}
