@@ -27,6 +27,8 @@ type NamesState struct {
 	Members  []NamesMember `json:"members,omitempty"` // the masters, and voters that are none any more; by address
 	// Leftovers are the collections of earlier stores. Nothing sweeps them; an operator may delete them.
 	Leftovers []string `json:"leftovers,omitempty"`
+	// Contents is nil while the names have no leader.
+	Contents *S3Contents `json:"contents,omitempty"`
 }
 
 // NamesMember is one master's part in the names.
@@ -42,7 +44,8 @@ type NamesMember struct {
 	Lag      uint64 `json:"lag"`     // log entries that it is behind the most advanced member
 	// Current says that it follows the leader, and has nearly all of its entries.
 	Current bool   `json:"current"`
-	Size    int64  `json:"size"` // bytes on its disk
+	Size    int64  `json:"size"`           // bytes on its disk
+	Full    bool   `json:"full,omitempty"` // its disk is too full for more names
 	Error   string `json:"error,omitempty"`
 }
 

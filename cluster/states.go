@@ -222,6 +222,10 @@ func (v View) Health() string {
 		return number(SeverityError, "error")
 	case slices.ContainsFunc(v.Nodes, ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
+	case v.S3 != nil && !v.S3.IsServed():
+		return "S3 is not served, " + number(SeverityWarn, "warning")
+	case count[SeverityWarn] > 0 && v.S3 != nil && !v.S3.IsWhole():
+		return "degraded, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0 && slices.ContainsFunc(v.Volumes, func(vol ViewVolume) bool { return vol.Entry.State != volume.StateNew && vol.Degraded() }):
 		return "degraded, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0:

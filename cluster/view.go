@@ -29,6 +29,8 @@ type View struct {
 	Oldest Release `json:"oldest_release,omitzero"`
 	// Backup is nil if the leader is of a release that does not report it.
 	Backup *ViewBackup `json:"backup,omitempty"`
+	// S3 is nil while no master has the section [s3] and there is no store.
+	S3 *ViewS3 `json:"s3,omitempty"`
 }
 
 // ViewLeftOver is a copy in a data directory that no longer belongs to its volume. weedd

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"weedd/cluster"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/namesrole"
 )
@@ -13,6 +14,10 @@ func (d *Daemon) startNames() {
 	m.names = namesrole.New(namesrole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
 		Port: d.port, Dialer: d.dialer(), Conns: conns{d.pool}, RPC: d.rpc, Clock: d.clock, Log: d.log, Lead: d.collectBlobs,
+		Sweep: func() cluster.S3Sweep {
+			s := m.blobs.State()
+			return cluster.S3Sweep{Orphans: s.StoppedAt, Undeletable: s.Undeletable.First, Unswept: s.Unswept.First}
+		},
 	})
 }
 

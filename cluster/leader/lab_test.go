@@ -113,6 +113,7 @@ type lab struct {
 
 	masters       []cluster.ViewMaster
 	backup        cluster.ViewBackup
+	s3            *cluster.ViewS3
 	wrongKeyHosts []string      // that the leader hears itself
 	slow          time.Duration // by how much the leader's clock is behind the masters' time
 
@@ -168,6 +169,7 @@ func (l *lab) elect() {
 		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
 		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },
+		S3:            func() *cluster.ViewS3 { l.mu.Lock(); defer l.mu.Unlock(); return l.s3 },
 		Backup:        func() *cluster.ViewBackup { l.mu.Lock(); defer l.mu.Unlock(); return new(l.backup) },
 		Remove:        func(context.Context, string) error { return nil },
 		Coding:        func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },

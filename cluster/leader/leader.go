@@ -97,6 +97,8 @@ type Options struct {
 	Collections int
 	// Backup fills in that part of View; nil leaves it out.
 	Backup func() *cluster.ViewBackup
+	// S3 fills in that part of View, and must not wait; nil leaves it out.
+	S3 func() *cluster.ViewS3
 	// Warmup is how long after an election a volume server that gossip has not
 	// met has to appear before it can count as down; default 1.5 s.
 	Warmup time.Duration

@@ -41,7 +41,14 @@ func singleHostProblems(seen placement.View, v *cluster.View) []cluster.ViewProb
 	}
 	switch {
 	case single > 0:
-		p := warnProblem(singleCopies, "one host down would make files unreadable: %s with files %s replication 000, a single copy", volume.Count(single, "volume"), volume.Agree(single, "has", "have"))
+		lost := "files"
+		if v.S3 != nil && collections[volume.ReservedCollection(v.S3.Store)] {
+			lost = "objects of S3"
+			if len(collections) > 1 {
+				lost = "files and objects of S3"
+			}
+		}
+		p := warnProblem(singleCopies, "one host down would make %s unreadable: %s with files %s replication 000, a single copy", lost, volume.Count(single, "volume"), volume.Agree(single, "has", "have"))
 		return []cluster.ViewProblem{withReplicationCommands(p, seen, slices.Sorted(maps.Keys(collections)))}
 	case together > 0:
 		return []cluster.ViewProblem{withFirstStep(warnProblem(copiesTogether, "one host down would make files unreadable: %s %s on volume servers that share a host", volume.Count(together, "volume"), volume.Agree(together, "depends", "depend")),

@@ -30,6 +30,9 @@ func (t *term) view() cluster.View {
 	if t.opt.Masters != nil {
 		v.Masters, v.Term = t.opt.Masters()
 	}
+	if t.opt.S3 != nil {
+		v.S3 = t.opt.S3()
+	}
 	for _, m := range v.Masters {
 		if m.ID == t.opt.Self {
 			v.Leader.Address = m.Address
@@ -97,6 +100,7 @@ func (t *term) view() cluster.View {
 		v.Backup = t.opt.Backup()
 		v.Problems = append(v.Problems, backupProblems(*v.Backup)...)
 	}
+	v.Problems = append(v.Problems, s3Problems(&v)...)
 	if t.volatile.compactionOff() {
 		v.Problems = append(v.Problems, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}

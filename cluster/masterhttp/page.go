@@ -38,6 +38,7 @@ var (
 
 var pageTemplate = htmlpage.New(pageText, pageStyle, pageScript+pageListingScript, template.FuncMap{
 	"gather": cluster.GroupProblems, "size": formatSize, "available": formatAvailable, "percent": percent, "plural": plural, "number": formatNumber, "duration": formatDuration, "state": pageState,
+	"capitalize": capitalize,
 })
 
 // pageData is the data of the page.
@@ -95,6 +96,9 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	v, err := a.opts.Master.View(ctx)
 	if err != nil {
 		d.ViewErr = err.Error()
+		if a.opts.Known != nil {
+			v.S3 = a.opts.Known().S3 // the names may be served all the same
+		}
 	}
 	if a.opts.Events != nil {
 		for _, e := range slices.Backward(a.opts.Events(cluster.EventQuery{Limit: pageEvents})) {

@@ -115,6 +115,9 @@ func (d *pageData) health() pageHealth {
 	default:
 		h.Effect = "Every volume has all its copies."
 	}
+	if v.S3 != nil && !v.S3.IsServed() {
+		h.Effect = "Buckets and objects cannot be used. " + h.Effect
+	}
 	if names := d.stoppedNodes(); len(names) > 0 {
 		h.Effect = "Stopped as planned: " + strings.Join(names, ", ") + ". " + h.Effect
 	}

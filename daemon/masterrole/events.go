@@ -41,6 +41,7 @@ func (m *Role) watchServers(ctx context.Context) {
 		if nodes, err := m.leader.Nodes(); err == nil {
 			m.events.ObserveServers(nodes, masters)
 		}
+		m.events.ObserveS3(m.viewS3())
 	}
 }
 

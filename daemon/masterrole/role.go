@@ -95,7 +95,8 @@ type Services struct {
 	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
 	Bulk      func(cluster.NodeID) bulkhttp.Node
 	S3        []s3admin.Route
-	Stopping  <-chan struct{} // closed when a planned stop begins
+	ViewS3    func() *cluster.ViewS3 // never waits
+	Stopping  <-chan struct{}        // closed when a planned stop begins
 }
 
 // Role is the master role of one node. Call Open, Start, Run and Close, in this order.
@@ -116,6 +117,7 @@ type Role struct {
 
 	// These are set by Start.
 	client  *masterpeer.Client
+	viewS3  func() *cluster.ViewS3
 	leader  *leader.Leader
 	master  *master.Master
 	ring    *ring.Coordinator
@@ -213,7 +215,7 @@ func (m *Role) openGenesis() error {
 // HTTP API. Call EndRequests before Close.
 func (m *Role) Start(s Services) http.Handler {
 	cfg := m.opts.Config
-	m.client = s.Client
+	m.client, m.viewS3 = s.Client, s.ViewS3
 	m.coding.set(cfg.Master)
 	m.balance.Store(&cfg.Master.Balance)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
@@ -221,7 +223,7 @@ func (m *Role) Start(s Services) http.Handler {
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication,
-		WhyBalancePaused: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view,
+		WhyBalancePaused: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: writableTargets(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},
 	})

@@ -48,3 +48,6 @@ func (s Seat) Masters() (masters []cluster.Node) {
 	}
 	return masters
 }
+
+// NoteRequest adds to the events what the admin behind ctx has done.
+func (s Seat) NoteRequest(ctx context.Context, what string) { s.m.logRequest(ctx, what) }

@@ -43,6 +43,9 @@ type report struct {
 	Logged   uint64  `json:"logged,omitempty"` // the index of the last entry in its log
 	Applied  uint64  `json:"applied,omitempty"`
 	Size     int64   `json:"size,omitempty"`
+	Full     bool    `json:"full,omitempty"`
+
+	Contents *cluster.S3Contents `json:"contents,omitempty"` // if it leads
 
 	node     cluster.Node
 	answered bool

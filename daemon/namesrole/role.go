@@ -7,6 +7,7 @@
 //	store.go     the names for the gateway and for admins
 //	dirs.go      the directories, one for each founding
 //	recover.go   weedd recover; claim.go completes it at the next start
+//	monitor.go   a recent state for operators; metrics.go exports it
 //	peers.go     the calls between masters; state.go sums up their reports
 //
 // No error of the names leaves this package other than through Store, State and the log (rule N11).
@@ -22,7 +23,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
 	"weedd/cluster"
@@ -72,6 +72,8 @@ type Options struct {
 	// Lead is the work of the names' leader. It is called only while the store is open, and must
 	// return when ctx ends. May be nil.
 	Lead func(ctx context.Context, store string)
+	// Sweep says what holds that work up. May be nil.
+	Sweep func() cluster.S3Sweep
 }
 
 // checkInterval is how often a leader looks for changes that nothing signals.
@@ -87,6 +89,7 @@ type Role struct {
 	dirs    dirs
 	peers   *peers
 	founder *founder
+	monitor *monitor
 	metrics *namegroup.Metrics
 	calls   *namepeer.Client
 	client  *namegroup.Client
@@ -101,6 +104,7 @@ type Role struct {
 func New(o Options) *Role {
 	r := &Role{opts: o, dirs: dirsOf(o.Config), peers: &peers{o.Conns, o.Catalog}, metrics: namegroup.NewMetrics(), calls: namepeer.NewClient(o.Conns)}
 	r.founder = &founder{self: o.Self, catalog: o.Catalog, gossip: o.Gossip, peers: r.peers, log: o.Log, patience: foundingPatience}
+	r.monitor = &monitor{state: r.State, isOff: r.isOff, gossip: o.Gossip, catalog: o.Catalog}
 	r.client = namegroup.NewClient(namegroup.ClientOptions{Self: o.Self, Peers: r.calls, Masters: o.Catalog.Masters, Metrics: r.metrics,
 		Hold: func() time.Duration { return time.Duration(r.hold.Load()) }})
 	r.Reload(o.Config)
@@ -146,17 +150,15 @@ func (r *Role) StoreID() string {
 	return ""
 }
 
-// Collectors returns the metrics of the names.
-func (r *Role) Collectors() []prometheus.Collector { return r.metrics.Collectors() }
-
 // Run follows the catalog until ctx ends. It starts nothing while S3 is not in use.
 func (r *Role) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { r.monitor.run(ctx) })
 	if !r.awaitUse(ctx) || !r.catchUp(ctx) {
 		return
 	}
 	claimer{self: r.opts.Self, dirs: r.dirs, catalog: r.opts.Catalog, peers: r.peers, log: r.opts.Log}.run(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
 	if r.opts.Config.HasS3() {
 		wg.Go(func() { r.founder.run(ctx) })
 	}
@@ -265,7 +267,8 @@ func (r *Role) switchTo(ctx context.Context, f namepeer.Founding) {
 		return
 	}
 	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, changed: &r.changed, log: r.opts.Log,
-		open: func() (*namegroup.Member, error) { return r.openMember(f) }, mayBootstrap: r.founder.mayBootstrap,
+		contents: func(m *namegroup.Member) *cluster.S3Contents { return readContents(m.DB(), r.opts) },
+		open:     func() (*namegroup.Member, error) { return r.openMember(f) }, mayBootstrap: r.founder.mayBootstrap,
 		lead: func(ctx context.Context, m *namegroup.Member) { m.Lead(ctx, r.termOf(f, m)) }, addr: r.opts.Port.Addr().String()}
 	r.runner.Store(next)
 	next.start(ctx)

@@ -30,6 +30,7 @@ type runner struct {
 	catalog      Catalog
 	open         func() (*namegroup.Member, error)
 	lead         func(context.Context, *namegroup.Member)
+	contents     func(*namegroup.Member) *cluster.S3Contents
 	mayBootstrap func(store string) bool
 	changed      *cluster.Signal // raised when member changes
 	log          *slog.Logger
@@ -152,7 +153,10 @@ func (r *runner) report(ctx context.Context, index uint64) (rep report) {
 		_ = group.AwaitApplied(ctx, index) // Applied tells
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
-		Logged: group.LastIndex(), Applied: m.DB().Index(), Size: m.DB().Size()}
+		Logged: group.LastIndex(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.DB().NearlyFull()}
+	if rep.Leads {
+		rep.Contents = r.contents(m)
+	}
 	if err := group.StateError(); err != nil {
 		rep.Error = err.Error()
 	}

@@ -29,7 +29,7 @@ func (r *Role) State(ctx context.Context) cluster.NamesState {
 	s.Leftovers = slices.DeleteFunc(cat.Collections(), func(name string) bool { return !volume.IsReserved(name) || have.HasCollection(name) })
 	_, mastersLed := r.opts.Catalog.Leader()
 	switch {
-	case !r.caughtUp.Load():
+	case !r.caughtUp.Load() && (r.opts.Config.HasS3() || have.Founding != 0): // otherwise Run does not try yet
 		s.Phase, s.WaitsFor = cluster.NamesUnknown, errStarting.Error()
 	case isOvertaken(cat, nodes):
 		s.Phase, s.WaitsFor = cluster.NamesUnknown, errOvertaken.Error()
@@ -48,7 +48,7 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 	lead, led := leaderOf(have, reports)
 	voters := best.Voters
 	if led {
-		s.Leader, voters = lead.node.ID, lead.Voters
+		s.Leader, s.Contents, voters = lead.node.ID, lead.Contents, lead.Voters
 	}
 	var applied uint64
 	for _, r := range reports {
@@ -60,7 +60,7 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error}
 		id := namesID(r.node, have.Founding)
 		if r.runs(have) {
-			id, m.HasNames, m.Applied, m.Size = r.RaftID, r.HasNames, r.Applied, r.Size
+			id, m.HasNames, m.Applied, m.Size, m.Full = r.RaftID, r.HasNames, r.Applied, r.Size, r.Full
 			m.Lag, m.Current = applied-r.Applied, led && r.Follows && r.Applied >= current
 		}
 		if i := slices.IndexFunc(voters, func(v voter) bool { return v.RaftID == id || id == "" && v.Addr == r.node.Internal }); i >= 0 {
@@ -87,7 +87,7 @@ func phaseOf(have catalog.Names, reports []report, led bool) (cluster.NamesPhase
 	case len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveNames):
 		return cluster.NamesLost, lostAdvice(reports)
 	case !led:
-		return cluster.NamesOpen, "the names have no leader: a majority of their members must run; " + recoverAdvice(mostAdvanced(have, reports))
+		return cluster.NamesOpen, "the names have no leader; a majority of their members must run; " + recoverAdvice(mostAdvanced(have, reports))
 	case !have.IsOpen():
 		return cluster.NamesRecovering, "the names open once they have recorded their recovery"
 	}

@@ -53,15 +53,15 @@ func TestAVolumeThatRefusesDelaysNoOther(t *testing.T) {
 		l.discard(l.store(2))
 		l.pass(garbageAfter + time.Minute)
 		l.expectStored("while it refuses", stuck)
-		problems := l.collector.State().Problems()
-		if n := l.summary().Garbage; n != int64(len(stuck)) || l.volumes.deletes[1] > 20 || len(problems) != 1 || !strings.Contains(problems[0], "volume 1: volume is read-only") {
-			t.Errorf("%d contents are left, after %d attempts: %q", n, l.volumes.deletes[1], problems)
+		failed := l.collector.State().Undeletable
+		if n := l.summary().Garbage; n != int64(len(stuck)) || l.volumes.deletes[1] > 20 || failed.Volumes != 1 || !strings.Contains(failed.First, "volume 1: volume is read-only") {
+			t.Errorf("%d contents are left, after %d attempts: %+v", n, l.volumes.deletes[1], failed)
 		}
 		l.volumes.change(func() { clear(l.volumes.fails) })
 		l.pass(time.Hour + time.Minute)
 		l.expectStored("afterwards")
-		if n, problems := l.summary().Garbage, l.collector.State().Problems(); n != 0 || problems != nil {
-			t.Errorf("%d contents are left: %q", n, problems)
+		if n, failed := l.summary().Garbage, l.collector.State().Undeletable; n != 0 || failed.Volumes != 0 {
+			t.Errorf("%d contents are left: %+v", n, failed)
 		}
 	})
 }

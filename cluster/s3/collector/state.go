@@ -37,24 +37,6 @@ func (f *Failures) add(id volume.ID, err error) {
 	}
 }
 
-// Problems returns a sentence for each thing that an operator should know.
-func (s State) Problems() (problems []string) {
-	const advice = "; run weedd s3 check, and if their objects are not needed, weedd s3 check --sweep"
-	if f := s.Undeletable; f.Volumes > 0 {
-		problems = append(problems, fmt.Sprintf("deleted objects of S3 still take space in %s, which will be tried again; %s", volume.Count(f.Volumes, "volume"), f.First))
-	}
-	if f := s.Unswept; f.Volumes > 0 {
-		problems = append(problems, fmt.Sprintf("%s of S3 could not be swept, which will be tried again; %s", volume.Count(f.Volumes, "volume"), f.First))
-	}
-	if s.StoppedAt > 0 {
-		problems = append(problems, fmt.Sprintf("the sweep of S3 has stopped: at least %d blobs have no name, so names may have been lost%s", s.StoppedAt, advice))
-	}
-	if s.Spares {
-		problems = append(problems, "the names of S3 were recovered, so older blobs without a name are kept"+advice)
-	}
-	return problems
-}
-
 // State returns what c has to report.
 func (c *Collector) State() State {
 	c.state.mu.Lock()

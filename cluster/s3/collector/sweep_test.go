@@ -1,7 +1,6 @@
 package collector_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -73,7 +72,7 @@ func TestAVolumeThatFailsIsSweptLater(t *testing.T) {
 		l.volumes.change(func() { clear(l.volumes.fails) })
 		l.pass(time.Hour + time.Minute)
 		l.expectStored("afterwards")
-		if s := l.collector.State(); s.Problems() != nil || s.SweptAt.IsZero() {
+		if s := l.collector.State(); s.StoppedAt != 0 || s.Spares || s.Unswept.Volumes != 0 || s.SweptAt.IsZero() {
 			t.Errorf("the state is %+v", s)
 		}
 	})
@@ -85,16 +84,16 @@ func TestUnusuallyManyOrphansWaitForTheOperator(t *testing.T) {
 		defer l.start()()
 		l.pass(day)
 		l.expectStored("without consent", named, few, many)
-		if problems := l.collector.State().Problems(); len(problems) != 1 || !strings.Contains(problems[0], "1301 blobs") {
-			t.Errorf("the problems are %q", problems)
+		if s := l.collector.State(); s.StoppedAt != 1301 {
+			t.Errorf("the sweep has not stopped: %+v", s)
 		}
 		young := l.store(1)
 		if got := l.walk(collector.Sweeping).Counts; got.Swept.Blobs != 1301 || got.Orphans.Blobs != 0 {
 			t.Errorf("the sweep reports %+v", got)
 		}
 		l.expectStored("with consent", named, young)
-		if l.pass(time.Minute); l.collector.State().Problems() != nil {
-			t.Errorf("the problems are still %q", l.collector.State().Problems())
+		if l.pass(time.Minute); l.collector.State().StoppedAt != 0 {
+			t.Errorf("the sweep is still stopped: %+v", l.collector.State())
 		}
 	})
 }

@@ -39,6 +39,7 @@ func printKnown(out io.Writer, v cluster.View, master string) error {
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", output.OrDash(v.ClusterID), v.Health())
 	fmt.Fprintf(t, "leader\tnone; this is what master %s knows\n", master)
 	t.Flush()
+	printS3(&b, v)
 	printMasters(&b, v)
 	if len(v.Nodes) > 0 {
 		b.WriteString("\n")

@@ -24,6 +24,7 @@ func printView(out io.Writer, v cluster.View, more viewOptions) error {
 	output.EscapeLines(&v)
 	var b strings.Builder
 	printSummary(&b, v)
+	printS3(&b, v)
 	printMasters(&b, v)
 	printNodes(&b, v)
 	printDrains(&b, v)
@@ -112,6 +113,26 @@ func printSummary(b *strings.Builder, v cluster.View) {
 		fmt.Fprintf(t, "oldest release\t%s\n", v.Oldest)
 	}
 	t.Flush()
+}
+
+func printS3(b *strings.Builder, v cluster.View) {
+	if v.S3 == nil {
+		return
+	}
+	b.WriteString("\n")
+	t := output.NewTable(b)
+	for _, f := range v.S3.Facts() {
+		fmt.Fprintf(t, "%s\t%s\n", f.Label, f.Text)
+	}
+	t.Flush()
+}
+
+// collectionText names a collection, and says if it is S3's.
+func collectionText(v cluster.View, collection string) string {
+	if note := v.CollectionNote(collection); note != "" {
+		return collection + " (" + note + ")"
+	}
+	return cmp.Or(collection, "(default)")
 }
 
 func printMasters(b *strings.Builder, v cluster.View) {
@@ -306,7 +327,7 @@ func printGroups(b *strings.Builder, v cluster.View) {
 	t := output.NewTable(b)
 	fmt.Fprintln(t, "COLLECTION\tREPLICATION\tTTL\tDISK\tVOLUMES\tOPEN\tCOPIES AVAILABLE\tDEGRADED\tFILES\tSIZE")
 	for _, g := range sorted {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s\n", cmp.Or(g.spec.Collection, "(default)"), g.spec.Placement,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s\n", collectionText(v, g.spec.Collection), g.spec.Placement,
 			cmp.Or(g.spec.TTL.String(), "never"), cmp.Or(string(g.spec.Disk), "hdd"), g.volumes, g.open,
 			g.available(), g.degraded, g.content("\t"))
 	}
@@ -326,7 +347,7 @@ func printVolumes(b *strings.Builder, v cluster.View) {
 		if e.Foreign() {
 			state = "not adopted"
 		}
-		first := fmt.Sprintf("%d\t%s\t%s\t%s\t%d", e.Volume, cmp.Or(e.Spec.Collection, "(default)"), e.Spec.Placement, state, e.Epoch)
+		first := fmt.Sprintf("%d\t%s\t%s\t%s\t%d", e.Volume, collectionText(v, e.Spec.Collection), e.Spec.Placement, state, e.Epoch)
 		for _, c := range vol.Copies {
 			is := c.String()
 			if c.Node == e.Primary {

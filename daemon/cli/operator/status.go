@@ -44,6 +44,8 @@ without clients noticing, so check this before you stop a host and after it is b
 The exception is a volume with replication 000: its single copy is all that was asked
 for, so --whole succeeds, although its files cannot be read while its host is down. On a
 cluster of several hosts a warning says so.
+With S3, every master must also vote in its names and be up to date there. While S3 waits
+for the section [s3] on some masters, --whole succeeds, so that each can be restarted.
 --whole also fails if a directory has a leftover copy that is no longer part of its
 volume (left_overs in JSON), because SeaweedFS would serve that copy after a move back.
 
@@ -155,6 +157,11 @@ func missingForWhole(view cluster.View) (problems []cluster.ViewProblem) {
 		if !m.Voter {
 			lacks("master %s has no vote yet", output.OrDash(m.Address))
 		}
+	}
+	if s := view.S3; s != nil && !s.IsWhole() && !s.IsServed() {
+		lacks("S3 is not served")
+	} else if s != nil && !s.IsWhole() {
+		lacks("the names of S3 have %d of %s current", s.CountCurrent(), volume.Count(len(s.Members), "member"))
 	}
 	for _, n := range view.Nodes {
 		if n.Alive && !n.Ready {

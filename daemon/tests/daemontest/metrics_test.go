@@ -44,12 +44,13 @@ var notHere = []string{
 	"weedd_master_drain_bytes", "weedd_master_drain_copies", "weedd_master_drain_done", "weedd_volume_coding_total",
 }
 
-// daemon/docs/METRICS.md lists exactly the metrics of a node with both roles. Their names
+// daemon/docs/METRICS.md lists exactly the metrics of a node with both roles and S3. Their names
 // follow Prometheus's rules.
 func TestThePageOfMetricsIsRight(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c := daemontest.Start(t, 1)
+		c := daemontest.Start(t, 1, daemontest.WithS3)
+		putPublicObject(t, c, c.Nodes[0], "open")
 		fid, err := c.Nodes[0].Submit("", []byte("hello"))
 		if err != nil {
 			t.Fatal(err)

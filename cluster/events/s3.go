@@ -1,0 +1,54 @@
+package events
+
+import (
+	"fmt"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+)
+
+// describeNames describes a step in the life of S3's names.
+func (s *noteBuilder) describeNames(before, after catalog.Names) {
+	switch {
+	case before == after:
+	case after.Store == "":
+		s.addNote(cluster.EventS3, cluster.SeverityWarn, "The names of S3 were given up; a new store will be founded")
+	case after.IsOpen():
+		s.addNote(cluster.EventS3, cluster.SeverityInfo, "The names of S3 are open (store %s)", after.Store)
+	case after.Opened:
+		s.addNote(cluster.EventS3, cluster.SeverityWarn, "The names of S3 were recovered from node %s; the newest changes may be lost", after.Founder)
+	default:
+		s.addNote(cluster.EventS3, cluster.SeverityInfo, "The masters are founding the names of S3 (store %s)", after.Store)
+	}
+}
+
+// ObserveS3 notes which master leads the names, and which masters vote there. s may be nil.
+func (l *Log) ObserveS3(s *cluster.ViewS3) {
+	if s == nil || !s.IsServed() {
+		return
+	}
+	for _, m := range s.Members {
+		if m.ID == s.Leader {
+			l.Observe("names leader", m.Address, func(was string) cluster.Note {
+				what := m.Address + " now leads the names of S3"
+				if was != "" {
+					what += ", replacing " + was
+				}
+				return cluster.Note{Kind: cluster.EventS3, Severity: cluster.SeverityInfo, What: what}
+			})
+		}
+		if m.ID != "" && m.Alive {
+			l.observeVote(m)
+		}
+	}
+}
+
+func (l *Log) observeVote(m cluster.NamesMember) {
+	state, severity, format := "votes", cluster.SeverityInfo, "Master %s now votes in the names of S3"
+	if !m.Voter {
+		state, severity, format = "", cluster.SeverityWarn, "Master %s has lost its vote in the names of S3, and must catch up"
+	}
+	l.Observe("names member "+string(m.ID), state, func(string) cluster.Note {
+		return cluster.Note{Kind: cluster.EventS3, Severity: severity, What: fmt.Sprintf(format, m.Address)}
+	})
+}

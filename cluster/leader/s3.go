@@ -1,0 +1,177 @@
+package leader
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+)
+
+// Problems of S3.
+const (
+	s3Waiting       problemType = "s3-waiting"
+	s3Unserved      problemType = "s3-unserved"
+	namesLost       problemType = "names-lost"
+	namesStopped    problemType = "names-member-stopped"
+	namesBehind     problemType = "names-member-behind"
+	namesDiskFull   problemType = "names-disk-full"
+	namesOnOneHost  problemType = "names-on-one-host"
+	namesAhead      problemType = "names-time-ahead"
+	sweepStopped    problemType = "sweep-stopped"
+	sweepSpares     problemType = "sweep-spares"
+	sweepIncomplete problemType = "sweep-incomplete"
+	garbageOverdue  problemType = "garbage-overdue"
+	s3LeftOver      problemType = "s3-left-over"
+)
+
+const (
+	// electionPatience is how long the names may be unserved before that is an error. Requests wait
+	// meanwhile, and an election takes less.
+	electionPatience = 10 * time.Second
+	// garbagePatience is several times the longest pause between two attempts to delete garbage.
+	garbagePatience = 6 * time.Hour
+	// aheadPatience is more than clocks that are set differ.
+	aheadPatience = 10 * time.Minute
+)
+
+// s3Problems reports the problems of v.S3.
+func s3Problems(v *cluster.View) []cluster.ViewProblem {
+	s := v.S3
+	if s == nil {
+		return nil
+	}
+	problems := namesMemberProblems(v)
+	if !s.IsServed() {
+		return append(problems, unservedProblem(s))
+	}
+	problems = append(problems, namesHostProblems(v)...)
+	if s.Contents != nil {
+		problems = append(problems, s3ContentsProblems(s.Contents)...)
+	}
+	for _, collection := range s.Leftovers { // not earlier: weedd recover may yet make it the present one
+		p := infoProblem(s3LeftOver, "collection %s has the objects of an earlier store of S3, whose names are gone", collection)
+		problems = append(problems, withCommand(withFirstStep(p, "make sure that you need none of them"), "", "weedd collection delete", collection))
+	}
+	return problems
+}
+
+// unservedProblem says why the names are not served. Waiting for the first founding is no error, so
+// that the masters can get the section [s3] one after another.
+func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
+	why, advice, _ := strings.Cut(s.WaitsFor, "; ")
+	var p cluster.ViewProblem
+	switch {
+	case s.Phase == cluster.NamesLost:
+		p = errorProblem(namesLost, "S3 is not served: %s", why)
+	case s.Phase == cluster.NamesWaiting && len(s.Leftovers) == 0:
+		p = warnProblem(s3Waiting, "S3 is not served yet: %s", strings.Replace(why, "S3 begins", "it begins", 1))
+	case time.Duration(s.UnservedSeconds)*time.Second < electionPatience:
+		return withFirstStep(warnProblem(s3Unserved, "requests to S3 wait: %s", why), "wait a few seconds")
+	default:
+		p = errorProblem(s3Unserved, "S3 is not served: %s", why)
+	}
+	return withFirstStep(p, "%s", advice)
+}
+
+// namesMemberProblems reports the members whose masters are up. The others have a problem already.
+func namesMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
+	for _, m := range v.S3.Members {
+		if slices.ContainsFunc(v.Masters, func(o cluster.ViewMaster) bool { return o.ID == m.ID && m.ID != "" && !o.Alive }) {
+			continue
+		}
+		if p, ok := namesMemberProblem(v.S3, m); ok {
+			problems = append(problems, p)
+		}
+		if m.Full {
+			problems = append(problems, namesDiskProblem(v.S3, m))
+		}
+	}
+	return problems
+}
+
+func namesMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.ViewProblem, ok bool) {
+	switch {
+	case m.ID != "" && m.Error != "":
+		p = errorProblem(namesStopped, "master %s takes no part in the names of S3: %s", m.Address, m.Error)
+		return withFirstStep(p, "remove the cause that weedd doctor shows on its host; it returns by itself, and gets damaged names anew while the others have a leader"), true
+	case !s.IsServed() || m.Voter && m.Current:
+		return p, false
+	case m.ID == "":
+		p = warnProblem(namesBehind, "the names of S3 still count a vote of %s: %s", m.Address, cmp.Or(m.Error, "it has not been seen"))
+	case !m.Voter:
+		p = warnProblem(namesBehind, "master %s has no vote in the names of S3 until it has caught up with them", m.Address)
+	default:
+		p = warnProblem(namesBehind, "master %s is behind in the names of S3", m.Address)
+	}
+	return withFirstStep(p, "stop no other master until that is over; if it lasts, weedd doctor on its host checks the disk and the network"), true
+}
+
+// namesDiskProblem is an error if writes are refused: the leader's disk is nearly full, or no majority
+// forms without such a disk.
+func namesDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.ViewProblem {
+	voters, withSpace, refused := 0, 0, false
+	for _, m := range s.Members {
+		if refused = refused || m.Full && m.ID == s.Leader; !m.Voter {
+			continue
+		}
+		if voters++; m.Alive && !m.Full {
+			withSpace++
+		}
+	}
+	p := warnProblem(namesDiskFull, "master %s: the disk with the names of S3 is nearly full", full.Address)
+	if refused || withSpace <= voters/2 {
+		p = errorProblem(namesDiskFull, "%s, so new objects are refused", p.What)
+	}
+	return withFirstStep(p, "free space on the disk of its data directory, or enlarge that disk")
+}
+
+// namesHostProblems says that S3 depends on one host. A cluster on one host cannot do better.
+func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
+	hosts, masters := map[string]bool{}, map[string]int{}
+	for _, n := range v.Nodes {
+		if n.URL != "" {
+			hosts[hostOf(n.URL)] = true
+		}
+	}
+	for _, m := range v.Masters {
+		hosts[hostOf(m.Address)] = true
+		masters[hostOf(m.Address)]++
+	}
+	for _, m := range v.Masters {
+		if host := hostOf(m.Address); len(hosts) > 1 && len(v.Masters)-masters[host] <= len(v.Masters)/2 {
+			p := warnProblem(namesOnOneHost, "one host down would stop S3: its names have no majority without %s", host)
+			return []cluster.ViewProblem{withFirstStep(p, "run masters with the section [s3] on three hosts")}
+		}
+	}
+	return nil
+}
+
+func s3ContentsProblems(c *cluster.S3Contents) (problems []cluster.ViewProblem) {
+	needsConsent := func(p cluster.ViewProblem) {
+		p = withFirstStep(p, "run weedd s3 check, and make sure that you need none of the blobs without a name")
+		problems = append(problems, withCommand(p, "", "weedd s3 check --sweep"))
+	}
+	if c.Orphans > 0 {
+		needsConsent(warnProblem(sweepStopped, "the sweep of S3 has stopped: at least %d blobs have no name, so names may have been lost", c.Orphans))
+	}
+	if c.Recovered {
+		needsConsent(warnProblem(sweepSpares, "the names of S3 were recovered, so the sweep keeps older blobs that have no name"))
+	}
+	if c.Unswept != "" {
+		problems = append(problems, infoProblem(sweepIncomplete, "the sweep of S3 will be repeated, because it failed at %s", c.Unswept))
+	}
+	if overdue := time.Duration(c.GarbageOverdueSeconds) * time.Second; overdue > garbagePatience {
+		p := withFirstStep(warnProblem(garbageOverdue, "deleted objects of S3 still take space, %.0f h after they were due", overdue.Hours()), "wait: the leader of the names is deleting them")
+		if c.Undeletable != "" {
+			p = withFirstStep(p, "make its volumes writable; weedd tries again within an hour (%s)", c.Undeletable)
+		}
+		problems = append(problems, p)
+	}
+	if ahead := time.Duration(c.AheadSeconds) * time.Second; ahead > aheadPatience {
+		p := warnProblem(namesAhead, "the time of S3's store is %v ahead, because the masters' clocks once were: new objects get that time, and garbage stays", ahead.Round(time.Minute))
+		problems = append(problems, withFirstStep(p, "check the clocks with weedd doctor; if they are right, wait until they have reached that time, which never goes back"))
+	}
+	return problems
+}

@@ -1,0 +1,138 @@
+package leader_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+const s3Store = "0123456789abcdef"
+
+// The masters of these cases are made up. Package daemontest follows the advice on real ones.
+var s3Cases = []problemCase{
+	{is: "s3-waiting", says: "add it to the configuration of m2:9333", cause: withS3(func(s *cluster.ViewS3) {
+		s.Phase, s.Leader, s.WaitsFor = cluster.NamesWaiting, "", "S3 begins once all masters have the section [s3]; add it to the configuration of m2:9333"
+	})},
+	{is: "s3-unserved", when: "during an election", says: "wait a few seconds", cause: withS3(leaderless(9))},
+	{is: "s3-unserved", when: "for long", says: "weedd recover --names", cause: withS3(leaderless(10))},
+	{is: "names-lost", says: "--empty-names", cause: withS3(func(s *cluster.ViewS3) {
+		s.Phase, s.Leader, s.WaitsFor = cluster.NamesLost, "", "no master has the names any more; run weedd recover --names --empty-names"
+	})},
+	{is: "names-member-stopped", says: "input/output error; remove the cause", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Error = "input/output error" })},
+	{is: "names-member-behind", says: "m2:9333 is behind", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Current = false })},
+	{is: "names-member-behind", when: "without a vote", says: "m2:9333 has no vote", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Voter = false })},
+	{is: "names-member-behind", when: "and gone", says: "still count a vote of m4:9332", cause: withS3(func(s *cluster.ViewS3) {
+		s.Members = append(s.Members, cluster.NamesMember{Address: "m4:9332", Voter: true, Error: "its master was removed"})
+	})},
+	{is: "names-disk-full", says: "nearly full; free space", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Full = true })},
+	{is: "names-disk-full", when: "at the leader", says: "new objects are refused", cause: withS3(func(s *cluster.ViewS3) { s.Members[0].Full = true })},
+	{is: "names-disk-full", when: "at a majority", says: "new objects are refused", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Full, s.Members[2].Full = true, true })},
+	{is: "names-on-one-host", says: "three hosts", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.setS3(wholeS3())
+		all := l.view().Masters
+		l.setMasters(all[:2]...)
+		return l, func() { l.setMasters(all...) }
+	}},
+	{is: "names-time-ahead", says: "48h0m0s ahead", cause: withS3(func(s *cluster.ViewS3) { s.Contents.AheadSeconds = 48 * 3600 })},
+	{is: "sweep-stopped", says: "1301 blobs have no name", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Orphans = 1301 })},
+	{is: "sweep-spares", says: "run weedd s3 check", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Recovered = true })},
+	{is: "sweep-incomplete", says: "volume 7", cause: withS3(func(s *cluster.ViewS3) { s.Contents.Unswept = "volume 7: unavailable" })},
+	{is: "garbage-overdue", says: "7 h after they were due; make its volumes writable", cause: withS3(func(s *cluster.ViewS3) {
+		s.Contents.GarbageOverdueSeconds, s.Contents.Undeletable = 7*3600, "volume 7: volume is read-only"
+	})},
+	{is: "s3-left-over", command: "weedd collection delete weedd-s3-1111111111111111", cause: endedByCommand(func(s *cluster.ViewS3) {
+		s.Leftovers = []string{"weedd-s3-1111111111111111"}
+	})},
+}
+
+func wholeS3() *cluster.ViewS3 {
+	s := &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Store: s3Store, Leader: "m1", Contents: &cluster.S3Contents{}}}
+	for _, id := range []volume.NodeID{"m1", "m2", "m3"} {
+		s.Members = append(s.Members, cluster.NamesMember{ID: id, Address: string(id) + ":9333", Alive: true, Voter: true, Current: true})
+	}
+	return s
+}
+
+func leaderless(seconds int64) func(*cluster.ViewS3) {
+	return func(s *cluster.ViewS3) {
+		s.Leader, s.UnservedSeconds, s.WaitsFor = "", seconds, "the names have no leader; run weedd recover --names"
+	}
+}
+
+// withS3 is the cause of a problem that ends when the names are whole again.
+func withS3(harm func(*cluster.ViewS3)) func(*testing.T) (*lab, func()) {
+	return func(t *testing.T) (*lab, func()) {
+		l, s := newLab(t, "a"), wholeS3()
+		harm(s)
+		l.setS3(s)
+		return l, func() { l.setS3(wholeS3()) }
+	}
+}
+
+func endedByCommand(harm func(*cluster.ViewS3)) func(*testing.T) (*lab, func()) {
+	return func(t *testing.T) (*lab, func()) {
+		l, _ := withS3(harm)(t)
+		return l, nil
+	}
+}
+
+// setS3 also gives the lab three masters.
+func (l *lab) setS3(s *cluster.ViewS3) {
+	third := otherMaster
+	third.ID, third.Address = "m3", "m3:9333"
+	l.setMasters(thisMaster, otherMaster, third)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.s3 = s
+}
+
+func TestS3IsHealthyOnlyWhileItCanLoseAHost(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a")
+		waiting := func(s *cluster.ViewS3) { s.Phase, s.Leader = cluster.NamesWaiting, "" }
+		for i, c := range []struct {
+			harm func(*cluster.ViewS3)
+			want string
+		}{
+			{func(*cluster.ViewS3) {}, "healthy"},
+			{func(s *cluster.ViewS3) { s.Contents.GarbageOverdueSeconds, s.Contents.AheadSeconds = 3600, 60 }, "healthy"},
+			{func(s *cluster.ViewS3) { s.Contents.Recovered = true }, "healthy, 1 warning"},
+			{func(s *cluster.ViewS3) { s.Members[2].Current = false }, "degraded, 1 warning"},
+			{func(s *cluster.ViewS3) { s.Members[2].Error = "it hangs" }, "1 error"},
+			{waiting, "S3 is not served, 1 warning"},
+			{leaderless(0), "S3 is not served, 1 warning"},
+			{leaderless(10), "1 error"},
+			{func(s *cluster.ViewS3) { // after a takeover
+				waiting(s)
+				s.Leftovers, s.UnservedSeconds = []string{volume.ReservedCollection(s3Store)}, 10
+			}, "1 error"},
+		} {
+			s := wholeS3()
+			c.harm(s)
+			l.setS3(s)
+			v := l.view()
+			if text := fmt.Sprint(v.Problems); v.Health() != c.want || strings.Contains(text, "collection delete") {
+				t.Errorf("case %d: %q, want %q: %s", i, v.Health(), c.want, text)
+			}
+		}
+	})
+}
+
+func TestAMasterThatIsDownIsOneProblemWithS3(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, s := grown(t, 0, "a"), wholeS3()
+		s.Members[2].Alive, s.Members[2].Current = false, false
+		l.setS3(s)
+		masters := slices.Clone(l.view().Masters)
+		masters[2].Alive = false
+		l.setMasters(masters...)
+		if all := l.view().Problems; len(all) != 1 || all[0].Type != "master-down" {
+			t.Errorf("%+v", all)
+		}
+	})
+}

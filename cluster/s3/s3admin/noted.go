@@ -1,0 +1,77 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"weedd/cluster/names"
+)
+
+// Noted returns a store that calls note with a sentence for each change of a key, a bucket or the
+// sweep. No sentence has a secret or an access key.
+func Noted(store names.Store, note func(ctx context.Context, what string)) names.Store {
+	return notedStore{store, note}
+}
+
+type notedStore struct {
+	names.Store
+	note func(ctx context.Context, what string)
+}
+
+// Do implements names.Store.
+func (s notedStore) Do(ctx context.Context, c names.Command) (names.Result, error) {
+	result, err := s.Store.Do(ctx, c)
+	if what := describe(c); err == nil && what != "" {
+		s.note(ctx, what)
+	}
+	return result, err
+}
+
+func describe(c names.Command) string {
+	switch {
+	case c.PutKey != nil:
+		return describeKey(c.PutKey)
+	case c.DeleteKey != nil:
+		return fmt.Sprintf("S3 key %q was removed", *c.DeleteKey)
+	case c.Grant != nil:
+		return fmt.Sprintf("S3 key %q now has the right %s on bucket %q", c.Grant.Key, rights[c.Grant.Right], c.Bucket.Name)
+	case c.CreateBucket != nil:
+		return fmt.Sprintf("Bucket %q was created with %s", c.Bucket.Name, describeSettings(&c.CreateBucket.Owner, &c.CreateBucket.ACL))
+	case c.UpdateBucket != nil:
+		return fmt.Sprintf("Bucket %q now has %s", c.Bucket.Name, describeSettings(c.UpdateBucket.Owner, c.UpdateBucket.ACL))
+	case c.DeleteBucket != nil:
+		return fmt.Sprintf("Bucket %q was removed", c.Bucket.Name)
+	case c.ResumeSweep != nil:
+		return "The sweep of S3 may delete all blobs that have no name"
+	}
+	return ""
+}
+
+func describeKey(c *names.PutKey) string {
+	verb, may := "was added", "may not"
+	if c.Replace && c.Key.Secret != "" {
+		verb = "got a secret"
+	} else if c.Replace {
+		verb = "was changed"
+	}
+	if c.Key.MayCreate {
+		may = "may"
+	}
+	return fmt.Sprintf("S3 key %q %s, and %s create buckets", c.Key.Name, verb, may)
+}
+
+// describeSettings describes those that are not nil.
+func describeSettings(owner *string, acl *names.ACL) string {
+	var parts []string
+	if owner != nil && *owner == "" {
+		parts = append(parts, "no owner")
+	} else if owner != nil {
+		parts = append(parts, fmt.Sprintf("the owner %q", *owner))
+	}
+	if acl != nil {
+		parts = append(parts, "the ACL "+cmp.Or(string(*acl), private))
+	}
+	return strings.Join(parts, " and ")
+}

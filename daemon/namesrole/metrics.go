@@ -1,0 +1,71 @@
+package namesrole
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"weedd/cluster"
+)
+
+// exporter exports the metrics of the names, and none while S3 is not in use.
+type exporter struct {
+	self  cluster.NodeID
+	view  func() *cluster.ViewS3
+	parts func() []prometheus.Collector // they change when the member is reopened
+}
+
+// Describe implements prometheus.Collector. It describes nothing, because the metrics come and go.
+func (exporter) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (e exporter) Collect(out chan<- prometheus.Metric) {
+	v := e.view()
+	if v == nil {
+		return
+	}
+	for _, part := range e.parts() {
+		part.Collect(out)
+	}
+	gauge := func(name, help string, value int64) {
+		out <- prometheus.MustNewConstMetric(prometheus.NewDesc("weedd_"+name, help, nil, nil), prometheus.GaugeValue, float64(value))
+	}
+	gauge("names_served", "1 while this master finds that the names of S3 are open and have a leader.", oneIf(v.IsServed()))
+	gauge("names_waiting", "1 while S3 is wanted, and its first store has yet to be founded.", oneIf(v.Phase == cluster.NamesWaiting && len(v.Leftovers) == 0))
+	gauge("names_leading", "1 while this master leads the names.", oneIf(v.Leader == e.self))
+	gauge("names_members", "Members that the names should have.", int64(len(v.Members)))
+	gauge("names_members_current", "Members of the names that vote and are up to date.", int64(v.CountCurrent()))
+	for _, m := range v.Members {
+		if m.ID == e.self {
+			gauge("names_bytes", "Bytes that the rows of the names take on this master's disk.", m.Size)
+			gauge("names_disk_full", "1 while this master's disk is too full for more names.", oneIf(m.Full))
+			break
+		}
+	}
+	if c := v.Contents; c != nil && v.Leader == e.self {
+		gauge("names_time_ahead_seconds", "Seconds by which the store's time is ahead of the masters' time.", c.AheadSeconds)
+		gauge("s3_buckets", "Buckets.", c.Buckets)
+		gauge("s3_objects", "Objects in all buckets.", c.Objects)
+		gauge("s3_stored_bytes", "Bytes of all objects and open uploads.", c.Bytes)
+		gauge("s3_garbage_bytes", "Bytes of deleted and replaced objects whose blobs have yet to be deleted.", c.GarbageBytes)
+		gauge("s3_garbage_overdue_seconds", "Seconds for which the oldest garbage has been due.", c.GarbageOverdueSeconds)
+	}
+}
+
+func oneIf(is bool) int64 {
+	if is {
+		return 1
+	}
+	return 0
+}
+
+// Collectors returns the metrics of the names.
+func (r *Role) Collectors() []prometheus.Collector {
+	return []prometheus.Collector{exporter{self: r.opts.Self, view: r.View, parts: func() []prometheus.Collector {
+		parts := r.metrics.Collectors()
+		if run := r.runner.Load(); run != nil {
+			if m := run.member.Load(); m != nil {
+				parts = append(parts, m.Group().Collectors()...)
+			}
+		}
+		return parts
+	}}}
+}

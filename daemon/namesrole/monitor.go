@@ -1,0 +1,97 @@
+package namesrole
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/names/namedb"
+)
+
+// How long a monitor pauses while the names are whole, and while they are not. It also asks at once
+// when gossip changes.
+const (
+	wholeInterval    = 2 * time.Second
+	troubledInterval = 500 * time.Millisecond
+)
+
+// monitor keeps a recent state of the names, so that no view, page or scrape waits for a master.
+type monitor struct {
+	state   func(context.Context) cluster.NamesState
+	isOff   func() bool
+	gossip  Gossip
+	catalog Catalog
+
+	latest atomic.Pointer[cluster.ViewS3] // nil before the first state
+}
+
+// run asks the masters until ctx ends. It has no timer while S3 is not in use.
+func (m *monitor) run(ctx context.Context) {
+	for servedAt := time.Now(); ctx.Err() == nil; {
+		_, moved := m.gossip.Watch()
+		_, decided := m.catalog.Catalog()
+		if m.isOff() {
+			m.latest.Store(nil)
+			await(ctx, 0, moved, decided)
+			servedAt = time.Now()
+			continue
+		}
+		v := &cluster.ViewS3{NamesState: m.state(ctx)}
+		if last := m.latest.Load(); v.IsServed() || last != nil && last.Phase != v.Phase {
+			servedAt = time.Now() // each phase gets its own time
+		}
+		v.UnservedSeconds = int64(time.Since(servedAt) / time.Second)
+		m.latest.Store(v)
+		if v.IsWhole() {
+			await(ctx, wholeInterval, moved, nil)
+		} else {
+			await(ctx, troubledInterval, moved, nil)
+		}
+	}
+}
+
+// view returns nil while S3 is not in use. The caller must not change the result.
+func (m *monitor) view() *cluster.ViewS3 {
+	if m.isOff() {
+		return nil
+	}
+	if v := m.latest.Load(); v != nil && v.Phase != cluster.NamesOff {
+		return v
+	}
+	return &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesUnknown, WaitsFor: "the masters have not been asked yet"}}
+}
+
+// View returns the state of S3 as it was a few seconds ago at most; nil while S3 is not in use. It
+// never waits (rule N11). The caller must not change the result.
+func (r *Role) View() *cluster.ViewS3 { return r.monitor.view() }
+
+// readContents sums up the rows of the leader; nil if they cannot be read, which stops the member.
+func readContents(db *namedb.DB, o Options) *cluster.S3Contents {
+	rows, err := db.Snapshot()
+	if err != nil {
+		return nil
+	}
+	defer rows.Close()
+	answer, err := names.Ask(rows, names.Query{Caller: names.Caller{Admin: true}, Summary: new(struct{})})
+	if err != nil {
+		return nil
+	}
+	c := contentsOf(*answer.Summary, o.Clock.Now(), o.Config.S3.GarbageAfter)
+	if o.Sweep != nil {
+		c.S3Sweep = o.Sweep()
+	}
+	return &c
+}
+
+func contentsOf(s names.Summary, now time.Time, garbageAfter time.Duration) cluster.S3Contents {
+	c := cluster.S3Contents{
+		Buckets: s.Buckets, Keys: s.Keys, Objects: s.Usage.Objects, Uploads: s.Usage.Uploads, Bytes: s.Usage.Bytes, GarbageBytes: s.GarbageBytes,
+		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.Spared != 0,
+	}
+	if s.Garbage > 0 && s.Holds == 0 {
+		c.GarbageOverdueSeconds = int64(max(now.Sub(s.OldestGarbage.Add(garbageAfter)), 0) / time.Second)
+	}
+	return c
+}

@@ -1,0 +1,207 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon"
+	"weedd/daemon/cli"
+	"weedd/daemon/config"
+	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
+	"weedd/volume"
+)
+
+// s3Desk types commands as an operator does.
+type s3Desk struct{ *daemontest.Cluster }
+
+func (d s3Desk) try(line string) (exit int, out string) {
+	var text bytes.Buffer
+	n := d.Nodes[slices.IndexFunc(d.Nodes, (*daemontest.Node).Running)]
+	args := append(strings.Fields(strings.TrimPrefix(line, "weedd ")), "--master", n.Self.MasterHTTP)
+	exit = cli.Run(d.T.Context(), cli.Env{Stdin: strings.NewReader(""), Stdout: &text, Stderr: &text, Dial: d.Dial}, args)
+	return exit, text.String()
+}
+
+// await repeats a command until it has that exit code, and prints all the texts.
+func (d s3Desk) await(line string, wantExit int, texts ...string) (out string) {
+	d.T.Helper()
+	d.Await(fmt.Sprintf("%s exits with %d and prints %q", line, wantExit, texts), func() error {
+		var exit int
+		if exit, out = d.try(line); exit != wantExit || !hasAll(out, texts) {
+			return fmt.Errorf("exit code %d:\n%s", exit, out)
+		}
+		return nil
+	})
+	return out
+}
+
+func hasAll(text string, parts []string) bool {
+	return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
+}
+
+func (d s3Desk) awaitPage(n *daemontest.Node, path string, texts ...string) {
+	d.T.Helper()
+	d.Await(fmt.Sprintf("%s has %q", path, texts), func() error {
+		if _, body, err := n.Master(http.MethodGet, path); !hasAll(string(body), texts) {
+			return fmt.Errorf("it has not: %v", err)
+		}
+		return nil
+	})
+}
+
+func (d s3Desk) awaitProblem(is string) (p cluster.ViewProblem) {
+	d.T.Helper()
+	d.Await("a problem of the type "+is, func() error {
+		v, err := d.View()
+		i := slices.IndexFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Type == is })
+		if i < 0 {
+			return fmt.Errorf("%+v, %v", v.Problems, err)
+		}
+		p = v.Problems[i]
+		return nil
+	})
+	return p
+}
+
+const (
+	isHealthy = "  healthy\n"
+	wholeLine = "weedd status --whole"
+)
+
+// S3 is turned on by a rolling restart, used, and hurt by one disk. Then its names lose their majority.
+func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := s3Desk{daemontest.Start(t, 3, fewVolumes)}
+		left, others := d.Nodes[0], d.Nodes[1:]
+		if out := d.await(wholeLine, 0, isHealthy); strings.Contains(out, "S3") {
+			t.Errorf("without S3:\n%s", out)
+		}
+		for i, n := range d.Nodes {
+			n.Stop()
+			daemontest.WithS3(i, &n.Config)
+			n.Start()
+			if i < 2 {
+				d.await(wholeLine, 0, "S3 is not served, 1 warning", "→ add it to the configuration of "+d.Nodes[i+1].Self.MasterHTTP)
+			}
+		}
+		d.await(wholeLine, 0, isHealthy, "3 of 3 members current", left.Self.S3HTTP)
+
+		created := d.await("weedd s3 key add app", 0, "AWS_SECRET_ACCESS_KEY=")
+		d.await("weedd s3 bucket add photos --owner app", 0)
+		putPublicObject(t, d.Cluster, left, "open")
+		requestObject(t, d.Cluster, left, "PUT", "open", "replaced")
+		collection := volume.ReservedCollection(left.NamesState().Store)
+		d.await("weedd status", 0, "1 in 2 buckets, 8 B; 9 B of garbage", collection+" (S3)", "would make objects of S3 unreadable")
+		d.await(d.awaitProblem("single-copies").Command, 0)
+		d.awaitPage(left, "/", "<dt>Objects</dt><dd>1 in 2 buckets", collection+` <span class="soft">(S3)</span>`)
+		d.awaitPage(left, "/metrics", "weedd_names_served 1\n", "weedd_names_members_current 3\n")
+		awaitStory(d.Cluster, d.Nodes, "are founding the names of S3", "The names of S3 are open", "now leads the names of S3", left.Self.MasterHTTP+" now votes",
+			`S3 key "app" was added, and may create buckets by 1`, `Bucket "photos" was created with the owner "app" and the ACL private by 1`)
+		_, secret, _ := strings.Cut(created, "AWS_SECRET_ACCESS_KEY=")
+		if events := d.await("weedd events", 0, "was added"); strings.Contains(events, strings.Trim(strings.Fields(secret)[0], "'")) {
+			t.Errorf("the events have the secret:\n%s", events)
+		}
+
+		d.Expect("names of S3 have stopped")
+		d.Expect(warnings.RaftStateLost...)
+		breakNames := func(n *daemontest.Node) {
+			n.Kill()
+			loseDirs(t, n, "names")
+			if err := os.WriteFile(filepath.Join(n.Config.Data, "names"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			n.Start()
+		}
+		breakNames(others[0])
+		d.await("weedd status", 1, others[0].Self.MasterHTTP+" takes no part in the names of S3", "not a directory", "2 of 3 members current")
+		loseDirs(t, others[0], "names")
+		d.await(wholeLine, 0, isHealthy, "3 of 3 members current")
+
+		killNodes(others...)
+		d.await("weedd status --timeout 1s", 2, "no master leads", "not served: the names have no leader")
+		for _, n := range others {
+			loseDirs(t, n, "names")
+		}
+		startNodes(others...)
+		d.await("weedd status", 1, "S3 is not served: the names have no leader", "stop "+left.Self.MasterHTTP+", and run weedd recover --names")
+		others[1].Freeze()
+		began := time.Now()
+		for i := range 2 { // rule N11
+			if _, _, err := d.Nodes[i].Master(http.MethodGet, "/cluster/known"); err != nil || time.Since(began) > time.Second {
+				t.Errorf("the view waits for a frozen master: %v after %v", err, time.Since(began))
+			}
+		}
+		others[1].Thaw()
+		left.Stop()
+		recoverNode(t, left, daemon.RecoverOptions{NamesOnly: true})
+		left.Start()
+		d.await(d.awaitProblem("sweep-spares").Command, 0)
+		d.await(wholeLine, 0, isHealthy)
+		awaitStory(d.Cluster, d.Nodes, "The names of S3 were recovered from", "The sweep of S3 may delete")
+	})
+}
+
+func TestTheAdviceForLostNamesWorks(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := s3Desk{daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)}
+		n := d.Nodes[0]
+		putPublicObject(t, d.Cluster, n, "open")
+		n.Stop()
+		loseDirs(t, n, "names")
+		n.Start()
+		d.await("weedd status", 1, "not served: the names are lost", "weedd recover --names --empty-names")
+		d.awaitPage(n, "/", "Buckets and objects cannot be used.")
+		n.Stop()
+		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+		n.Start()
+		leftover := d.awaitProblem("s3-left-over")
+		d.await("weedd status", 0, "(earlier S3)")
+		d.await(leftover.Command+" --yes", 0)
+		d.Await("the problem ends", func() error {
+			if _, out := d.try("weedd status"); strings.Contains(out, "problems:") {
+				return errors.New(out)
+			}
+			return nil
+		})
+		awaitStory(d.Cluster, d.Nodes, "The names of S3 were given up")
+	})
+}
+
+func TestStatusShowsGarbageThatStaysAndATimeThatIsAhead(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := s3Desk{daemontest.Start(t, 1, daemontest.WithS3, fewVolumes, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter = 5 * time.Second })}
+		n := d.Nodes[0]
+		putPublicObject(t, d.Cluster, n, "open")
+		var ids []volume.ID
+		for _, v := range d.AwaitWhole().Volumes {
+			ids = append(ids, v.Entry.Volume)
+		}
+		d.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids}})
+		requestObject(t, d.Cluster, n, "PUT", "open", "replaced")
+		d.Skip(7 * time.Hour)
+		d.await("weedd status", 0, "still take space, 7 h after they were due", "make its volumes writable", "read-only")
+		d.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids, Undo: true}})
+		time.Sleep(time.Minute) // the first pause after a failure
+		d.await("weedd status", 0, isHealthy, "0 B of garbage")
+
+		d.Skip(-time.Hour)
+		d.awaitProblem("names-time-ahead")
+		d.Skip(time.Hour)
+		d.await("weedd status", 0, isHealthy)
+	})
+}
