@@ -167,8 +167,8 @@ groups:
 
       - alert: WeeddErrors
         expr: |
-          sum by (cluster) (rate(weedd_requests_total{kind!~"other|peer",code=~"5.."}[5m]))
-            / sum by (cluster) (rate(weedd_requests_total{kind!~"other|peer"}[5m])) > 0.02
+          sum by (cluster) (rate(weedd_requests_total{api!="s3",kind!~"other|peer",code=~"5.."}[5m]))
+            / sum by (cluster) (rate(weedd_requests_total{api!="s3",kind!~"other|peer"}[5m])) > 0.02
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -223,6 +223,83 @@ groups:
           description: >-
             That is three times as long as a day ago. Look for a slow disk, a busy host or a slow network.
           command: "weedd status; weedd bench"
+
+      # Without a leader of the masters, WeeddNoLeader says what to do.
+      - alert: WeeddS3Down
+        expr: |
+          max by (cluster) (weedd_names_served) == 0
+            and min by (cluster) (weedd_names_waiting) == 0
+            and max by (cluster) (weedd_raft_leader_known) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "S3 is not served"
+          description: >-
+            The names of S3 have no majority, or are lost. No bucket or object can be used; files with ids still can.
+          command: "weedd status"
+
+      - alert: WeeddS3Waits
+        expr: min by (cluster) (weedd_names_waiting) == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "S3 is configured, but has not begun"
+          description: >-
+            It begins once all masters run and have the section [s3], and all nodes are upgraded.
+          command: "weedd status"
+
+      # Clients probe for features, and get 501 for those that weedd lacks.
+      - alert: WeeddS3Errors
+        expr: |
+          sum by (cluster) (rate(weedd_s3_requests_total{code=~"5..",code!="501"}[5m]))
+            / sum by (cluster) (rate(weedd_s3_requests_total[5m])) > 0.02
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to S3 fail"
+          description: >-
+            The names or a copy cannot be reached, a limit is exceeded, or disks are full. The labels operation and
+            code of weedd_s3_requests_total say more.
+          command: "weedd status; journalctl -u weedd -p warning -n 50 # on the hosts of the masters"
+
+      # Masters that are down have their own alerts.
+      - alert: WeeddNamesDegraded
+        expr: |
+          max by (cluster) (weedd_names_members_current) < max by (cluster) (weedd_raft_voters_alive)
+            and max by (cluster) (weedd_names_served) == 1
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "A master is up, but does not keep the names of S3"
+          description: >-
+            Its disk fails, or it cannot catch up. Only {{ $value }} masters have the newest names, so S3 may not
+            survive the loss of another.
+          command: "weedd status; weedd doctor # on the host that the status names"
+
+      - alert: WeeddNamesDiskFull
+        expr: weedd_names_disk_full == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The data directory of {{ $labels.instance }} is too full for more names of S3"
+          description: >-
+            New objects are refused if that master leads the names, or no majority forms without it. Reads and
+            deletions continue. Free some space, or enlarge the disk.
+          command: "weedd doctor # on that host"
+
+      - alert: WeeddS3KeepsGarbage
+        expr: |
+          max by (cluster) (weedd_s3_sweep_waits) == 1
+            or max by (cluster) (weedd_s3_garbage_overdue_seconds) > 6 * 3600
+            or max by (cluster) (weedd_names_time_ahead_seconds) > 6 * 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "S3 does not delete the blobs that have no name"
+          description: >-
+            The sweep waits for your consent, a volume refuses deletions, or the store's time is ahead. If the sweep
+            has stopped without a recovery, names may have been lost.
+          command: "weedd status; weedd s3 check"
 
       - alert: WeeddCertificateEnds
         expr: weedd_certificates_end_seconds - time() < 7 * 86400

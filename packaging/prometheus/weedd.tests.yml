@@ -375,6 +375,81 @@ tests:
           - {labels: '{alertname="WeeddBackupOverdue",cluster="stopped"}', value: 1}
           - {labels: '{alertname="WeeddBackupOverdue",cluster="no-key"}', value: 1}
 
+  - name: S3 without a leader, during an election, and before its founding
+    interval: 1m
+    input_series:
+      - {series: 'weedd_names_served{cluster="down"}', values: "1x9 0x130"}
+      - {series: 'weedd_names_waiting{cluster="down"}', values: "0x140"}
+      - {series: 'weedd_raft_leader_known{cluster="down"}', values: "1x140"}
+      - {series: 'weedd_names_served{cluster="election"}', values: "1x9 0 1x130"}
+      - {series: 'weedd_names_waiting{cluster="election"}', values: "0x140"}
+      - {series: 'weedd_raft_leader_known{cluster="election"}', values: "1x140"}
+      - {series: 'weedd_names_served{cluster="new"}', values: "0x140"}
+      - {series: 'weedd_names_waiting{cluster="new"}', values: "1x140"}
+      - {series: 'weedd_raft_leader_known{cluster="new"}', values: "1x140"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 11m, exp_samples: []}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="WeeddS3Down",cluster="down"}', value: 1}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="WeeddS3Down",cluster="down"}', value: 1}
+          - {labels: '{alertname="WeeddS3Waits",cluster="new"}', value: 1}
+
+  - name: errors of S3
+    interval: 1m
+    input_series:
+      - {series: 'weedd_s3_requests_total{cluster="failing",code="200"}', values: "0+90x30"}
+      - {series: 'weedd_s3_requests_total{cluster="failing",code="503"}', values: "0+10x30"}
+      - {series: 'weedd_requests_total{cluster="failing",api="s3",kind="read",code="503"}', values: "0+10x30"}
+      - {series: 'weedd_s3_requests_total{cluster="probing",code="200"}', values: "0+50x30"}
+      - {series: 'weedd_s3_requests_total{cluster="probing",code="501"}', values: "0+50x30"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="WeeddS3Errors",cluster="failing"}', value: 1}
+
+  - name: members and disks of the names
+    interval: 1m
+    input_series:
+      - {series: 'weedd_names_served{cluster="behind"}', values: "1x40"}
+      - {series: 'weedd_names_members_current{cluster="behind"}', values: "2x40"}
+      - {series: 'weedd_raft_voters_alive{cluster="behind"}', values: "3x40"}
+      - {series: 'weedd_names_served{cluster="host-down"}', values: "1x40"}
+      - {series: 'weedd_names_members_current{cluster="host-down"}', values: "4x40"}
+      - {series: 'weedd_raft_voters_alive{cluster="host-down"}', values: "4x40"}
+      - {series: 'weedd_names_disk_full{cluster="full"}', values: "0x24 1x20"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 29m, exp_samples: []}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="WeeddNamesDegraded",cluster="behind"}', value: 1}
+          - {labels: '{alertname="WeeddNamesDiskFull",cluster="full"}', value: 1}
+
+  - name: garbage of S3
+    interval: 1m
+    input_series:
+      - {series: 'weedd_s3_sweep_waits{cluster="sweep"}', values: "1x70"}
+      - {series: 'weedd_s3_garbage_overdue_seconds{cluster="overdue"}', values: "22000x70"}
+      - {series: 'weedd_names_time_ahead_seconds{cluster="ahead"}', values: "86400x70"}
+      - {series: 'weedd_s3_sweep_waits{cluster="well"}', values: "0x70"}
+      - {series: 'weedd_s3_garbage_overdue_seconds{cluster="well"}', values: "3600x70"}
+      - {series: 'weedd_names_time_ahead_seconds{cluster="well"}', values: "1x70"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 59m, exp_samples: []}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="WeeddS3KeepsGarbage",cluster="sweep"}', value: 1}
+          - {labels: '{alertname="WeeddS3KeepsGarbage",cluster="overdue"}', value: 1}
+          - {labels: '{alertname="WeeddS3KeepsGarbage",cluster="ahead"}', value: 1}
+
   - name: clocks
     interval: 1m
     input_series:

@@ -48,9 +48,16 @@ func alerting(t *testing.T, binary string) {
 	}
 	nodes := threeHosts(t, binary)
 	for _, n := range nodes {
+		text, err := os.ReadFile(n.config)
+		if err := errors.Join(err, os.WriteFile(n.config, fmt.Appendf(text, "\n[s3]\nhttp = %q\n", n.addr+s3PortOfAlerting), 0o600)); err != nil {
+			t.Fatal(err)
+		}
 		n.start()
 	}
 	awaitReady(t, nodes[:]...)
+	if code, _, said := tool(t, binary, "s3", "bucket", "add", "open", "--acl", "public-read-write", "--master", nodes[0].master()); code != 0 {
+		t.Fatalf("s3 bucket add: exit code %d: %s", code, said)
+	}
 	p := startPrometheus(t, nodes[:])
 	work(t, nodes[0])
 	testkit.Await(t, "all nodes are scraped", func() error { return p.shows(`count(up == 1) == 3 and max(weedd_raft_leading) == 1`) })
@@ -67,7 +74,7 @@ func alerting(t *testing.T, binary string) {
 	}
 	stopped.start()
 	awaitReady(t, stopped)
-	testkit.Await(t, "it is back", func() error { return p.shows(`count(up == 1) == 3`) })
+	testkit.Await(t, "it is back", func() error { return p.shows(`count(up == 1) == 3 and min(weedd_names_members_current) == 3`) })
 
 	died := time.Now()
 	leader.kill()
@@ -88,9 +95,14 @@ func alerting(t *testing.T, binary string) {
 	}
 }
 
-// work stores a file, looks it up, reads it at every address and deletes it.
+const s3PortOfAlerting = ":9000"
+
+// work stores a file, looks it up, reads it at every address and deletes it. It also stores an object.
 func work(t *testing.T, n *node) {
 	t.Helper()
+	if status, answer, err := request(http.MethodPut, "http://"+n.addr+s3PortOfAlerting+"/open/empty"); status != http.StatusOK {
+		t.Fatalf("put an object: %d %s, %v", status, answer, err)
+	}
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, []byte("hello"), 0o600); err != nil {
 		t.Fatal(err)
