@@ -19,6 +19,8 @@ import (
 
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
+	"weedd/cluster/names/namestest"
+	"weedd/cluster/s3/s3admin"
 	"weedd/volume"
 	"weedd/volume/volumehttp"
 	"weedd/volume/web/access"
@@ -106,6 +108,7 @@ func newWalk(t *testing.T) *walk {
 		}
 		o := options(t, c, &group{c, "m1:9333", []string{"m1:9333"}})
 		o.Access, o.Origins, o.Metrics = a, origins, htmlpage.Favicon
+		o.S3 = s3Routes()
 		vol := volumehttp.New(volumehttp.Options{Blobs: blobs{c}, Log: slog.New(slog.DiscardHandler), Access: a, Origins: origins, Metrics: o.Metrics, Scrub: scrubber{}})
 		t.Cleanup(func() {
 			if err := vol.Close(); err != nil {
@@ -117,6 +120,12 @@ func newWalk(t *testing.T) *walk {
 		}
 	}
 	return w
+}
+
+// s3Routes returns the routes that the daemon adds for S3.
+func s3Routes() []s3admin.Route {
+	store := namestest.New()
+	return append(s3admin.Routes(store), s3admin.CheckRoute(store, nil))
 }
 
 type scrubber struct{}
@@ -276,6 +285,11 @@ func routesIn(t *testing.T, file string) (paths []string) {
 	if file != "api.go" {
 		apart := "/" + strings.Replace(fileInTable, ",", "/", 1)
 		paths = []string{"/" + fileInTable, apart, apart + "/a.jpg"}
+	} else {
+		for _, route := range s3Routes() {
+			paths = append(paths, route.Path)
+		}
+		paths = slices.Compact(paths)
 	}
 	for _, d := range f.Decls {
 		fn, ok := d.(*ast.FuncDecl)

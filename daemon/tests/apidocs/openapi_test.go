@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/s3/collector"
+	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/bulk"
 	"weedd/volume/chunked"
@@ -29,28 +31,34 @@ import (
 func TestOpenAPIDescribesTheResponses(t *testing.T) {
 	d := readDocument(t)
 	for name, goType := range map[string]reflect.Type{
-		"View":         reflect.TypeFor[cluster.View](),
-		"Operation":    reflect.TypeFor[cluster.Operation](),
-		"Outcome":      reflect.TypeFor[cluster.Outcome](),
-		"Event":        reflect.TypeFor[cluster.Event](),
-		"Traffic":      reflect.TypeFor[cluster.Traffic](),
-		"FilePage":     reflect.TypeFor[bulk.Page](),
-		"Manifest":     reflect.TypeFor[chunked.Manifest](),
-		"Scrub":        reflect.TypeFor[server.ScrubReport](),
-		"Ready":        reflect.TypeFor[nodestatus.ReadyResponse](),
-		"VolumeRecord": reflect.TypeFor[nodestatus.Volume](),
-		"DiskStatus":   reflect.TypeFor[nodestatus.Disk](),
+		"View":           reflect.TypeFor[cluster.View](),
+		"Operation":      reflect.TypeFor[cluster.Operation](),
+		"Outcome":        reflect.TypeFor[cluster.Outcome](),
+		"Event":          reflect.TypeFor[cluster.Event](),
+		"Traffic":        reflect.TypeFor[cluster.Traffic](),
+		"FilePage":       reflect.TypeFor[bulk.Page](),
+		"Manifest":       reflect.TypeFor[chunked.Manifest](),
+		"Scrub":          reflect.TypeFor[server.ScrubReport](),
+		"Ready":          reflect.TypeFor[nodestatus.ReadyResponse](),
+		"VolumeRecord":   reflect.TypeFor[nodestatus.Volume](),
+		"DiskStatus":     reflect.TypeFor[nodestatus.Disk](),
+		"S3Keys":         reflect.TypeFor[s3admin.KeyList](),
+		"S3KeyChange":    reflect.TypeFor[s3admin.KeyChange](),
+		"S3Buckets":      reflect.TypeFor[s3admin.BucketList](),
+		"S3BucketChange": reflect.TypeFor[s3admin.BucketChange](),
+		"S3Step":         reflect.TypeFor[collector.Step](),
 	} {
 		if err := d.validateType(t, d.Components.Schemas[name], goType); err != nil {
 			t.Errorf("the schema %s differs from %s: %v", name, goType, err)
 		}
 	}
 	daemontest.Run(t, func(t *testing.T) {
-		c := daemontest.Start(t, 1)
+		c := daemontest.Start(t, 1, daemontest.WithS3)
 		c.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		master := caller{t, d, c.HTTP, c.Nodes[0].Self.MasterHTTP}
 		volumeServer := caller{t, d, c.HTTP, c.Nodes[0].Self.VolumeHTTP}
 		callFileRoutes(master, volumeServer)
+		callS3Routes(master)
 		callOperatorRoutes(master, volumeServer)
 	})
 	for _, name := range unseenProperties("", d.Components.Schemas) {
@@ -89,6 +97,19 @@ func callFileRoutes(master, volumeServer caller) {
 	volumeServer.call(202, "DELETE /"+fid, "")
 	volumeServer.call(404, "DELETE /"+fid, "")
 	volumeServer.call(404, "GET /"+fid, "")
+}
+
+func callS3Routes(master caller) {
+	const key = `{"action":"add","name":"app","access_key":"APP","secret":"%s-long-enough"}`
+	master.call(200, "POST /cluster/s3/keys", fmt.Sprintf(key, "one"))
+	master.call(409, "POST /cluster/s3/keys", fmt.Sprintf(key, "another"))
+	master.call(404, "POST /cluster/s3/keys", `{"action":"remove","name":"nobody"}`)
+	master.call(200, "POST /cluster/s3/buckets", `{"action":"add","name":"photos","owner":"app"}`)
+	master.call(409, "POST /cluster/s3/buckets", `{"action":"add","name":"photos","acl":"public-read"}`)
+	master.call(400, "POST /cluster/s3/buckets", `{}`)
+	master.call(200, "GET /cluster/s3/keys", "")
+	master.call(200, "GET /cluster/s3/buckets", "")
+	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
 }
 
 func callOperatorRoutes(master, volumeServer caller) {

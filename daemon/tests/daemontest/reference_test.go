@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -26,7 +27,7 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := daemontest.NewOnLoopback(t)
-	self := c.Add(1).Self
+	self := c.Add(1, func(_ int, cfg *config.Config) { cfg.S3.HTTP = config.Listen{Host: cfg.Address} }).Self
 	c.AwaitReady()
 	c.AwaitReported()
 	page := strings.NewReplacer("localhost:9333", self.MasterHTTP, "localhost:8080", self.VolumeHTTP).Replace(string(b))
