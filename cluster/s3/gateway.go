@@ -146,7 +146,7 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	if err := op.check(r); err != nil {
 		return err
 	}
-	return g.runAsCaller(w, r, op.handle)
+	return g.runAsCaller(w, r, op)
 }
 
 // admit refuses the requests that no key could make acceptable.
@@ -179,9 +179,9 @@ func (g *Gateway) resolve(r *s3request.Request, at address) (_ *route, err error
 	return g.router.find(r)
 }
 
-// runAsCaller checks the signature, and calls handle. If the leader says that the key has changed
+// runAsCaller checks the signature, and calls the handler. If the leader says that the key has changed
 // since it was cached, that is done once more with the leader's secret.
-func (g *Gateway) runAsCaller(w *response, r *s3request.Request, handle s3request.Handler) error {
+func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route) error {
 	r.Authenticate = func(accessKey string, verify func(string) error) error { // a form cannot be read twice
 		return g.keys.authenticateAtLeader(r, accessKey, verify)
 	}
@@ -192,7 +192,10 @@ func (g *Gateway) runAsCaller(w *response, r *s3request.Request, handle s3reques
 		if err := checkExpectedOwner(r, g.names); err != nil {
 			return err
 		}
-		return handle(w, r)
+		if err := checkAnonymousWrite(r, op, g.names); err != nil {
+			return err
+		}
+		return op.handle(w, r)
 	}
 	err := run(g.keys.authenticate)
 	if s3error.CodeOf(err) != s3error.InvalidAccessKeyID || r.Caller.AccessKey == "" {
@@ -215,5 +218,18 @@ func checkExpectedOwner(r *s3request.Request, store names.Store) error {
 	if err == nil && answer.Bucket.Owner != expected {
 		return s3error.New(s3error.AccessDenied, "The bucket does not belong to the owner in x-amz-expected-bucket-owner.")
 	}
+	return err
+}
+
+// checkAnonymousWrite refuses a write without a signature, unless anybody may write to its bucket.
+// The names would refuse the command too, but only after every master has stored it.
+func checkAnonymousWrite(r *s3request.Request, op *route, store names.Store) error {
+	switch {
+	case r.Caller.AccessKey != "", isRead(r.HTTP), op.name == "PostObject": // a form has its signature in its body
+		return nil
+	case op.name == "CreateBucket":
+		return s3error.New(s3error.AccessDenied, "Access denied: a request to create a bucket must be signed.")
+	}
+	_, err := store.Ask(r.Context(), names.Query{Bucket: r.BucketRef(), GetBucket: new(names.Write)})
 	return err
 }

@@ -108,6 +108,55 @@ func TestABadSignatureIsNotAnonymous(t *testing.T) {
 	l.clientOf(names.Key{AccessKey: "nobody", Secret: "guess"}).send("GET /bucket", "").fails(s3error.InvalidAccessKeyID)
 }
 
+// Each command is stored by every master, even if it is refused.
+func TestAnonymousRequestsSendNoCommandsToAPrivateBucket(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.send("PUT /bucket/key", "secret").is(200)
+	for _, op := range allOperations() {
+		if op.handle == nil {
+			continue
+		}
+		r := l.anonymous.requestFor(op)
+		before := l.names.commands.Load()
+		if got := l.serve(r); got.Code != 403 || l.names.commands.Load() != before {
+			t.Errorf("%s: %d commands, and %d %s", op.name, l.names.commands.Load()-before, got.Code, got.Body)
+		}
+	}
+	l.anonymous.send("PUT /new", "").fails(s3error.AccessDenied)
+	l.ann.send("PUT /bucket?acl", "", "X-Amz-Acl: public-read-write").is(200)
+	l.anonymous.send("DELETE /bucket/key", "").is(204)
+}
+
+func TestAKeyWithoutRightsIsRefusedEverywhere(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.send("PUT /bucket/key", "secret").is(200)
+	for _, op := range allOperations() {
+		if op.handle != nil && op.name != "ListBuckets" && op.name != "CreateBucket" {
+			l.serve(l.bob.requestFor(op)).is(403)
+		}
+	}
+}
+
+// requestFor returns a request for op that lacks nothing but a right.
+func (c client) requestFor(op operation) *http.Request {
+	line, copies := strings.CutSuffix(op.request, " x-amz-copy-source")
+	line = strings.NewReplacer("partNumber", "partNumber=1", "list-type", "list-type=2").Replace(line)
+	switch {
+	case copies:
+		return c.request(line, "", "X-Amz-Copy-Source: bucket/other")
+	case op.name == "GetObjectAttributes":
+		return c.request(line, "", "X-Amz-Object-Attributes: ETag")
+	case op.name == "PutObjectTagging":
+		return c.request(line, "<Tagging><TagSet/></Tagging>")
+	case op.name == "PostObject":
+		const field = "--b\r\nContent-Disposition: form-data; name=%s\r\n\r\ntext\r\n"
+		return c.request(line, fmt.Sprintf(field+field+"--b--", "key", "file"), "Content-Type: multipart/form-data; boundary=b")
+	}
+	return c.request(line, "")
+}
+
 func TestTheCacheOfKeysIsBounded(t *testing.T) {
 	t.Parallel()
 	c := newKeyCache(nil)

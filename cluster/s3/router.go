@@ -110,11 +110,13 @@ func (o *route) check(r *s3request.Request) error {
 	if ids := r.Query["versionId"]; len(ids) > 1 || len(ids) == 1 && ids[0] != "null" {
 		return s3error.New(s3error.NotImplemented, `weedd keeps no versions of objects, so the only version id is "null".`)
 	}
-	if r.HTTP.Method == http.MethodGet || r.HTTP.Method == http.MethodHead {
+	if isRead(r.HTTP) {
 		return o.checkRead(r)
 	}
 	return o.checkWrite(r)
 }
+
+func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
 // checkRead lets most unknown parameters pass, as Amazon does: links to objects often have some. On
 // a bucket, one without a value is a subresource that the table lacks.
