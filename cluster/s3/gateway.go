@@ -100,10 +100,10 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 	continueEmptyBody(rw, hr)
 	w := newResponse(rw)
 	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key, Now: g.opts.Access.Now, Memory: new(g.memory.NewCharge())}
-	defer r.Memory.End()
 	r.Explain = func(err error) *s3error.Error { return explain(g.opts.Log, r, err) }
 	defer g.metrics.count(w, time.Now())
 	g.frame.Run(&w.Writer, hr, func() (err error) {
+		defer r.Memory.End() // before an error is sent, which a stranger may be slow to read
 		defer recoverAsError(&err)
 		r.ID = w.Header().Get(respond.HeaderRequestID)
 		return g.serve(w, r, at)

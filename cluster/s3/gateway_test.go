@@ -334,11 +334,37 @@ func TestLargeDocumentsShareALimitOfMemory(t *testing.T) {
 
 		client.Write(make([]byte, 100<<10))
 		synctest.Wait()
-		l.ann.send("GET /bucket", "").fails(s3error.SlowDown)
+		for _, listing := range []string{"/", "/bucket", "/bucket?versions", "/bucket?uploads", "/bucket/k?uploadId=1", "/bucket/k?attributes"} {
+			l.ann.send("GET "+listing, "", "X-Amz-Object-Attributes: ObjectParts").fails(s3error.SlowDown)
+		}
 		l.ann.send("PUT /bucket/k", "bytes").is(200)
 		l.ann.send("PUT /bucket?tagging", "<Tagging><TagSet/></Tagging>").is(204)
 		client.Close()
 		running.Wait()
+		l.ann.send("GET /bucket", "").is(200)
+	})
+}
+
+// unreadResponse is the response to a client that reads nothing until resume is closed.
+type unreadResponse struct {
+	http.ResponseWriter
+	resume chan struct{}
+}
+
+func (u unreadResponse) Write(b []byte) (int, error) {
+	<-u.resume
+	return u.ResponseWriter.Write(b)
+}
+
+func TestARefusedListingHoldsNoMemory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.gateway.SetLimits(Limits{Documents: 256 << 10, Hold: time.Second})
+		unread := unreadResponse{httptest.NewRecorder(), make(chan struct{})}
+		defer close(unread.resume)
+		go l.gateway.ServeHTTP(unread, l.anonymous.request("GET /bucket", ""))
+		synctest.Wait()
 		l.ann.send("GET /bucket", "").is(200)
 	})
 }

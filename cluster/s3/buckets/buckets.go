@@ -158,7 +158,7 @@ func (h *Handlers) listBuckets(r *s3request.Request, after string, limit int) (b
 	region := r.Query.Get("bucket-region")
 	for {
 		page := names.Page{Prefix: r.Query.Get("prefix"), After: after, Limit: names.MaxPage}
-		answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, ListBuckets: &page})
+		answer, err := r.List(h.names, names.Query{ListBuckets: &page}, page.Limit)
 		if err != nil {
 			return nil, false, err
 		}

@@ -29,32 +29,13 @@ func (h *Handlers) listObjects(r *s3request.Request, after string) (_ *listing, 
 		return nil, err
 	}
 	l.page = names.Page{Prefix: r.Query.Get("prefix"), Delimiter: r.Query.Get("delimiter"), After: after, Limit: min(max(l.maxKeys, 1), names.MaxPage)}
-	if err := r.Reserve(l.page.Limit * rowSize); err != nil {
-		return nil, err
-	}
-	if l.Answer, err = h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), ListObjects: &l.page}); err != nil {
+	if l.Answer, err = r.List(h.names, names.Query{ListObjects: &l.page}, l.page.Limit); err != nil {
 		return nil, err
 	}
 	if l.maxKeys == 0 { // the query has only checked the right
 		l.Objects, l.Prefixes, l.More = nil, nil, false
 	}
-	return l, r.Reserve(l.excess())
-}
-
-// rowSize is the memory of an ordinary row, in the answer and in the document together.
-const rowSize = 1 << 10
-
-// excess returns how much more memory than that the page takes, because its keys are long.
-func (l *listing) excess() int {
-	const growth = 7 // a key is there once as it is, and once escaped
-	n := 0
-	for i := range l.Objects {
-		n += growth * len(l.Objects[i].Key)
-	}
-	for _, p := range l.Prefixes {
-		n += growth * len(p)
-	}
-	return n - l.page.Limit*rowSize/2
+	return l, nil
 }
 
 // last returns the key or the prefix after which the next page begins.

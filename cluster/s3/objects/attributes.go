@@ -16,11 +16,11 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 	if err != nil {
 		return err
 	}
-	get := names.GetObject{Key: r.Key}
+	get, rows := names.GetObject{Key: r.Key}, names.MaxPage
 	if !request.wanted["ObjectParts"] {
-		get.Only = noParts()
+		get.Only, rows = noParts(), 0
 	}
-	answer, err := h.ask(r, names.Query{GetObject: &get})
+	answer, err := r.List(h.names, names.Query{GetObject: &get}, rows)
 	if err != nil {
 		return err
 	}

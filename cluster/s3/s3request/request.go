@@ -76,14 +76,6 @@ func (r *Request) Body(o signature.BodyOptions) (*signature.Body, error) {
 // Repeatable reports whether another call of the handler would find the whole body.
 func (r *Request) Repeatable() bool { return !r.streamed || r.document != nil }
 
-// Reserve waits until the request may use n more bytes for its documents.
-func (r *Request) Reserve(n int) error {
-	if r.Memory == nil {
-		return nil
-	}
-	return r.Memory.Add(r.Context(), int64(n))
-}
-
 // MaxSettingSize is the size of the largest ACL, set of tags or other setting, as XML.
 const MaxSettingSize = 64 << 10
 
@@ -123,7 +115,7 @@ func (r *Request) readAll(body io.Reader) ([]byte, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if err := r.Reserve(growth * MaxSettingSize); err != nil {
+		if err := r.reserve(growth * MaxSettingSize); err != nil {
 			return nil, err
 		}
 	}

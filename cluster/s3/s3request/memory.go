@@ -1,0 +1,44 @@
+package s3request
+
+import "weedd/cluster/names"
+
+// reserve waits until the request may use n more bytes for its documents.
+func (r *Request) reserve(n int) error {
+	if r.Memory == nil {
+		return nil
+	}
+	return r.Memory.Add(r.Context(), int64(n))
+}
+
+// rowSize is the memory of an ordinary row of a listing, in the answer and in the document together.
+const rowSize = 1 << 10
+
+// List asks for a page of a listing with at most so many rows. The request is charged for them
+// until it ends.
+func (r *Request) List(store names.Store, q names.Query, rows int) (names.Answer, error) {
+	if err := r.reserve(rows * rowSize); err != nil {
+		return names.Answer{}, err
+	}
+	q.Caller, q.Bucket = r.Caller, r.BucketRef()
+	answer, err := store.Ask(r.Context(), q)
+	if err != nil {
+		return answer, err
+	}
+	const growth = 7 // a key is there once as it is, and once escaped
+	const roomForKey = rowSize / 2
+	return answer, r.reserve(growth*keyBytes(answer) - rows*roomForKey)
+}
+
+// keyBytes returns the length of all keys and prefixes in a page.
+func keyBytes(page names.Answer) (n int) {
+	for i := range page.Objects {
+		n += len(page.Objects[i].Key)
+	}
+	for i := range page.Uploads {
+		n += len(page.Uploads[i].Key)
+	}
+	for _, prefix := range page.Prefixes {
+		n += len(prefix)
+	}
+	return n
+}
