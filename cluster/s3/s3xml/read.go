@@ -14,12 +14,13 @@ import (
 const (
 	maxDepth    = 8
 	maxElements = 100_000
+	maxTagSize  = 1 << 10 // the decoder needs many times the memory of a tag's attributes
 )
 
 // Decode reads a document into v, as xml.Unmarshal does. It refuses a document type, and with that
 // all entities but XML's own. The error is MalformedXML.
 func Decode(document []byte, v any) error {
-	tokens := &checkedTokens{from: xml.NewDecoder(bytes.NewReader(document))}
+	tokens := &checkedTokens{document: document, from: xml.NewDecoder(bytes.NewReader(document))}
 	err := xml.NewTokenDecoder(tokens).Decode(v)
 	if err == io.EOF {
 		err = errors.New("it has no element")
@@ -35,12 +36,16 @@ func Decode(document []byte, v any) error {
 
 // checkedTokens passes on the tokens of a document until one breaks a limit.
 type checkedTokens struct {
+	document        []byte
 	from            *xml.Decoder
 	depth, elements int
 }
 
 // Token implements xml.TokenReader.
 func (c *checkedTokens) Token() (xml.Token, error) {
+	if beginsLongTag(c.document[c.from.InputOffset():]) {
+		return nil, fmt.Errorf("it has a tag of more than %d bytes", maxTagSize)
+	}
 	token, err := c.from.RawToken()
 	if err == nil {
 		err = c.check(token)
@@ -49,6 +54,25 @@ func (c *checkedTokens) Token() (xml.Token, error) {
 		return nil, err
 	}
 	return token, nil
+}
+
+// beginsLongTag reports whether rest begins with a tag that does not end within maxTagSize.
+func beginsLongTag(rest []byte) bool {
+	if len(rest) <= maxTagSize || rest[0] != '<' || rest[1] == '!' { // comments and CDATA are text
+		return false
+	}
+	var quote byte // that has begun the present value
+	for _, c := range rest[:maxTagSize] {
+		switch {
+		case quote == 0 && c == '>':
+			return false
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case quote == c:
+			quote = 0
+		}
+	}
+	return true
 }
 
 func (c *checkedTokens) check(token xml.Token) error {

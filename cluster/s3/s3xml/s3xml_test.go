@@ -28,6 +28,10 @@ func TestOnlyPlainAndSmallDocumentsAreRead(t *testing.T) {
 		nested(maxDepth + 1): false,
 		"<Root>" + strings.Repeat("<a/>", maxElements) + "</Root>": false,
 
+		`<Root a="'>" b='"'><!--` + strings.Repeat(" ", maxTagSize) + "--><Key>k</Key></Root>": true,
+
+		"<Root" + strings.Repeat(` a=">"`, maxTagSize) + "><Key>k</Key></Root>": false,
+
 		`<!DOCTYPE Root [<!ENTITY e "k">]><Root><Key>k</Key></Root>`: false,
 		`<?xml version="1.0" encoding="ISO-8859-1"?><Root/>`:         false,
 
