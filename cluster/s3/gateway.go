@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -168,14 +167,11 @@ func (g *Gateway) resolve(r *s3request.Request, at address) (_ *route, err error
 	if err := at.check(); err != nil {
 		return nil, err
 	}
-	if r.Query, err = url.ParseQuery(r.HTTP.URL.RawQuery); err != nil {
-		return nil, s3error.New(s3error.InvalidURI, "The query cannot be parsed: %v.", err)
-	}
 	if r.Claim, err = signature.Parse(r.HTTP, at.hostBucket(), g.opts.Access.Now()); err != nil {
 		return nil, err
 	}
 	r.HTTP = r.HTTP.WithContext(r.Context()) // a copy: the server's request must not change
-	r.HTTP.Header = r.Claim.Header
+	r.HTTP.Header, r.Query = r.Claim.Header, r.Claim.Query
 	return g.router.find(r)
 }
 

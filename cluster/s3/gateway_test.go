@@ -66,6 +66,16 @@ func TestKeysAreNeverCleaned(t *testing.T) {
 	l.ann.send("GET /bucket/"+strings.Repeat("k", 1025), "").fails(s3error.KeyTooLongError)
 }
 
+func TestASemicolonInAQueryIsText(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.send("PUT /bucket/k", "bytes").is(200)
+	r := l.anonymous.request("GET /bucket/k?response-content-disposition=attachment%3Bfilename%3Da", "")
+	l.ann.signer.Presign(r, time.Now(), time.Hour)
+	r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, "%3B", ";")
+	l.serve(r).is(200, "bytes").has("Content-Disposition: attachment;filename=a")
+}
+
 func TestSecretsAreCachedAndRevokingIsImmediate(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

@@ -29,6 +29,8 @@ type Claim struct {
 	// Header has the request's headers, and the x-amz-* parameters of its query, which S3 treats
 	// as headers. A signature covers every x-amz-* in it but x-amz-content-sha256.
 	Header http.Header
+	// Query has the request's parameters; nil for a form.
+	Query url.Values
 
 	signature string
 	texts     []string // what the client may have signed; the first is by the specification
@@ -42,7 +44,8 @@ type Claim struct {
 // URL. hostBucket is the bucket that r's host names, or "" if the bucket is in the path.
 // The signature covers r.URL.Path as it is, so the caller must not clean it.
 func Parse(r *http.Request, hostBucket string, now time.Time) (*Claim, error) {
-	query, err := url.ParseQuery(r.URL.RawQuery)
+	// A semicolon is ordinary text, as in X-Amz-SignedHeaders. Not every client escapes it.
+	query, err := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B"))
 	if err != nil {
 		return nil, s3error.New(s3error.InvalidURI, "The query cannot be parsed: %v.", err)
 	}
@@ -53,7 +56,12 @@ func Parse(r *http.Request, hostBucket string, now time.Time) (*Claim, error) {
 	if err := refuseSessionToken(header); err != nil {
 		return nil, err
 	}
-	return request{r, query, header, hostBucket, now}.claim()
+	c, err := request{r, query, header, hostBucket, now}.claim()
+	if err != nil {
+		return nil, err
+	}
+	c.Query = query
+	return c, nil
 }
 
 // request is an HTTP request with what Parse knows about it.

@@ -51,7 +51,7 @@ func TestARefusalNamesItsCause(t *testing.T) {
 		{"version 2 URL", "?", "?x-amz-meta-color=blue&", 0, s3error.InvalidArgument, "two different"},
 		{"version 2 URL", "?", "?x-amz-meta-a=b%0Ac&", 0, s3error.InvalidArgument, "character"},
 		{"amazon header", "/bucket/k", "/bucket/./k", 0, s3error.SignatureDoesNotMatch, ""},
-		{"amazon header", "?", "?a;b&", 0, s3error.InvalidURI, "query"},
+		{"amazon header", "?", "?a%zz&", 0, s3error.InvalidURI, "query"},
 		{"amazon header", host, host + "X-Amz-Security-Token: t\r\n", 0, s3error.InvalidToken, "Session tokens"},
 		{"amazon URL", "?", "?X-Amz-Security-Token=t&", 0, s3error.InvalidToken, "Session tokens"},
 		{"amazon header", algorithm4, algorithm4A, 0, s3error.NotImplemented, "4A"},
