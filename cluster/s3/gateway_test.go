@@ -386,6 +386,14 @@ func TestTheExpectedOwnerIsChecked(t *testing.T) {
 	l.ann.send("GET /bucket/k", "", "X-Amz-Expected-Bucket-Owner: ann").fails(s3error.NoSuchKey)
 }
 
+func TestUnannouncedChunksAreNotStoredAsBytes(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	headers := []string{"Content-Encoding: aws-chunked", "X-Amz-Decoded-Content-Length: 5"}
+	l.ann.send("PUT /bucket/k", "5\r\nhello\r\n0\r\n\r\n", headers...).fails(s3error.InvalidRequest)
+	l.ann.send("PUT /bucket/k", "hello", headers...).is(200)
+}
+
 func TestDocumentsAreBoundedAndChecked(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

@@ -23,6 +23,9 @@ const (
 	unsignedChunksTrailer = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 )
 
+// decodedLengthHeader has the length of a body in chunks, without their headers.
+const decodedLengthHeader = "X-Amz-Decoded-Content-Length"
+
 // BodyOptions says which checksum applies to a body. By default it is the one that the client names.
 type BodyOptions struct {
 	// Algorithm is computed even if the client sends no sum. A sum of another algorithm is refused.
@@ -62,11 +65,13 @@ func (c *Claim) Body(r *http.Request, options BodyOptions) (*Body, error) {
 	if sums.inTrailer && payload != signedChunksTrailer && payload != unsignedChunksTrailer {
 		return nil, s3error.New(s3error.InvalidRequest, "x-amz-trailer announces a trailer, but x-amz-content-sha256 does not.")
 	}
-	switch payload {
-	case "", unsignedPayload:
-		return b, nil
-	case signedChunks, signedChunksTrailer, unsignedChunksTrailer:
+	switch decoded := c.Header.Get(decodedLengthHeader); {
+	case payload == signedChunks, payload == signedChunksTrailer, payload == unsignedChunksTrailer:
 		return c.decodeChunks(b, payload)
+	case decoded != "" && decoded != strconv.FormatInt(b.size, 10): // the chunks' headers would become part of the object
+		return nil, s3error.New(s3error.InvalidRequest, "x-amz-decoded-content-length says that the body is in chunks, but x-amz-content-sha256 does not.")
+	case payload == "", payload == unsignedPayload:
+		return b, nil
 	}
 	want, err := hex.DecodeString(payload)
 	if err != nil || len(want) != sha256.Size {
@@ -78,7 +83,7 @@ func (c *Claim) Body(r *http.Request, options BodyOptions) (*Body, error) {
 
 // decodeChunks makes b read its source as chunks.
 func (c *Claim) decodeChunks(b *Body, payload string) (*Body, error) {
-	size, err := strconv.ParseUint(c.Header.Get("X-Amz-Decoded-Content-Length"), 10, 63)
+	size, err := strconv.ParseUint(c.Header.Get(decodedLengthHeader), 10, 63)
 	if err != nil {
 		return nil, s3error.New(s3error.MissingContentLength, "A body in chunks needs its length in the header x-amz-decoded-content-length.")
 	}
