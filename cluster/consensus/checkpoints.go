@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"strconv"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -55,9 +54,7 @@ func (s checkpointStore) Create(_ raft.SnapshotVersion, index, term uint64, conf
 	for _, m := range conf.Servers {
 		meta.Members = append(meta.Members, Member{string(m.ID), string(m.Address), m.Suffrage == raft.Voter})
 	}
-	sink := &checkpointSink{checkpointStore: s, checkpoint: newCheckpoint(index, meta), err: errors.New("the checkpoint is empty")}
-	sink.stalled = time.AfterFunc(receiveTimeout, s.hangUp)
-	return sink, nil
+	return &checkpointSink{checkpointStore: s, checkpoint: newCheckpoint(index, meta), err: errors.New("the checkpoint is empty")}, nil
 }
 
 // List implements raft.SnapshotStore.
@@ -84,16 +81,10 @@ func (s checkpointStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error)
 	return meta, stream, nil
 }
 
-// receiveTimeout is how long a checkpoint that is arriving may make no progress. Raft waits for it
-// without a limit, and does not vote meanwhile. So a leader that dies while sending would block the
-// next election. (The sender's limit grows with the size, by rpcTimeout for each 256 KiB.)
-const receiveTimeout = 3 * rpcTimeout
-
 // checkpointSink makes one checkpoint: from the machine by save, or from the leader's stream by Write.
 type checkpointSink struct {
 	checkpointStore
 	checkpoint Checkpoint
-	stalled    *time.Timer
 
 	stream   *io.PipeWriter // nil before the first Write
 	received chan struct{}  // closed when Receive has returned
@@ -103,14 +94,11 @@ type checkpointSink struct {
 func (s *checkpointSink) ID() string { return strconv.FormatUint(s.checkpoint.Index, 10) }
 
 func (s *checkpointSink) save() error {
-	s.stalled.Stop()
 	s.err = s.machine.Save(s.checkpoint)
 	return s.err
 }
 
 func (s *checkpointSink) Write(b []byte) (int, error) {
-	s.stalled.Stop() // the time of this member's disk does not count
-	defer s.stalled.Reset(receiveTimeout)
 	if s.stream == nil {
 		r, w := io.Pipe()
 		s.stream, s.received = w, make(chan struct{})
@@ -125,7 +113,6 @@ func (s *checkpointSink) Write(b []byte) (int, error) {
 
 // Close returns nil if the checkpoint is durable. Raft may call it twice.
 func (s *checkpointSink) Close() error {
-	s.stalled.Stop()
 	if s.stream != nil {
 		s.stream.Close()
 		<-s.received
@@ -142,8 +129,6 @@ func (s *checkpointSink) Cancel() error {
 	if s.stream != nil {
 		s.stream.CloseWithError(io.ErrUnexpectedEOF)
 		<-s.received
-	}
-	if s.stalled.Stop() { // not after save
 		s.hangUp()
 	}
 	return nil

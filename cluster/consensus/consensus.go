@@ -387,6 +387,9 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 			return fmt.Errorf("open raft log: %w", err)
 		}
 		logs = kept
+	} else {
+		entries := snapshotLog{logs, stores.Snapshots}
+		logs, g.opt.Machine = entries, memoryAdapter{g.opt.Machine, entries, g.log}
 	}
 	machine := countingFSM{fsm{g.opt.Machine, sync.OnceFunc(g.replaceDamaged)}, &g.applied, g.metrics.apply}
 	err = catchExit(func() (err error) {

@@ -32,6 +32,7 @@ type diskLog struct {
 }
 
 func newDiskLog(logs raft.LogStore, machine DiskMachine, sizes logSizes, threshold, trailing uint64) *diskLog {
+	logs = snapshotLog{logs, checkpointStore{machine: machine}}
 	return &diskLog{LogStore: logs, machine: machine, sizes: sizes, threshold: threshold, trailing: trailing, grown: make(chan struct{}, 1)}
 }
 
@@ -61,7 +62,7 @@ func (l *diskLog) StoreLogs(logs []*raft.Log) error {
 func (l *diskLog) GetLog(index uint64, log *raft.Log) error {
 	err := l.LogStore.GetLog(index, log)
 	if errors.Is(err, raft.ErrLogNotFound) {
-		return l.checkpointEntry(index, log)
+		return err
 	}
 	if err == nil && log.Extensions != nil && !bytes.Equal(log.Extensions, checksum(log.Data)) {
 		err = damaged("its checksum is wrong")
@@ -70,22 +71,6 @@ func (l *diskLog) GetLog(index uint64, log *raft.Log) error {
 		l.machine.Stop(fmt.Errorf("read entry %d of the raft log: %w", index, err))
 		runtime.Goexit()
 	}
-	return nil
-}
-
-// checkpointEntry stands in for the deleted entry with which the newest checkpoint ends. A follower
-// with a longer, outdated log looks up its term, and would else ask for the checkpoint again and
-// again. A leader never sends it, because the entry before it is missing.
-func (l *diskLog) checkpointEntry(index uint64, log *raft.Log) error {
-	c := l.machine.Newest()
-	if first, err := l.FirstIndex(); c.Index != index || err != nil || first <= index {
-		return raft.ErrLogNotFound
-	}
-	meta, err := c.snapshotMeta()
-	if err != nil {
-		return raft.ErrLogNotFound
-	}
-	*log = raft.Log{Index: index, Term: meta.Term, Type: raft.LogNoop}
 	return nil
 }
 
@@ -121,25 +106,13 @@ func (l *diskLog) trim(slowest uint64) error {
 	return l.deleteBefore(keep)
 }
 
-// dropUnconnected deletes the entries up to the newest checkpoint, if that came from a leader and
-// does not continue them. Some of them may never have been committed.
+// dropUnconnected deletes the entries up to lastUnconnected; see snapshotLog.
 func (l *diskLog) dropUnconnected() error {
-	c := l.machine.Newest()
-	if c.Index == 0 {
-		return nil
-	}
-	meta, err := c.snapshotMeta()
+	last, err := lastUnconnected(l.LogStore, checkpointStore{machine: l.machine})
 	if err != nil {
 		return err
 	}
-	var log raft.Log
-	switch err := l.LogStore.GetLog(c.Index, &log); {
-	case err == nil && log.Term == meta.Term:
-		return nil
-	case err != nil && !errors.Is(err, raft.ErrLogNotFound):
-		return err
-	}
-	return l.deleteBefore(c.Index + 1)
+	return l.deleteBefore(last + 1)
 }
 
 func (l *diskLog) deleteBefore(keep uint64) error {

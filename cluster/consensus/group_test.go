@@ -33,12 +33,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type list struct {
 	mu   sync.Mutex
 	text []string
+	ever []string // also those before a snapshot was restored
 }
 
 func (l *list) Apply(_ uint64, _ time.Time, command []byte) any {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.text = append(l.text, string(command))
+	l.text, l.ever = append(l.text, string(command)), append(l.ever, string(command))
 	return len(l.text)
 }
 
@@ -73,6 +74,12 @@ func (l *list) all() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.text)
+}
+
+func (l *list) everApplied() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.ever)
 }
 
 // The members talk in memory, so that they all run within a synctest bubble. Then even a busy

@@ -373,9 +373,16 @@ func (c *outgoing) Close() error {
 	return c.Conn.Close()
 }
 
+// receiveTimeout is how long a call that is arriving may make no progress. Raft waits for the rest of a
+// snapshot without a limit, and does not vote meanwhile. So a leader that dies while sending would
+// block the next election. (The sender's limit grows with the size, by rpcTimeout for each 256 KiB.)
+const receiveTimeout = 3 * rpcTimeout
+
+// incoming is a connection that another member has opened. Raft reads it from one goroutine at a time.
 type incoming struct {
 	outgoing
-	begun bool // raft reads a connection from one goroutine
+	begun  bool
+	inCall atomic.Bool // a call has begun to arrive, and has no response yet
 }
 
 func (c *incoming) Close() error {
@@ -392,7 +399,18 @@ func (c *incoming) Read(b []byte) (int, error) {
 		c.SetReadDeadline(time.Time{})
 		c.begun = true
 	}
-	return c.Conn.Read(b)
+	if c.inCall.Load() {
+		stalled := time.AfterFunc(receiveTimeout, func() { c.Close() })
+		defer stalled.Stop()
+	}
+	n, err := c.Conn.Read(b)
+	c.inCall.Store(true)
+	return n, err
+}
+
+func (c *incoming) Write(b []byte) (int, error) {
+	c.inCall.Store(false)
+	return c.outgoing.Write(b)
 }
 
 // checkPreamble reads the preamble and refuses connections meant for another member.
