@@ -371,6 +371,19 @@ func TestABackupSaysWhatItLacksOfS3(t *testing.T) {
 	})
 }
 
+// skipStoreTime moves the clocks, and sends commands until the store's time has followed.
+func (h *s3BackupHost) skipStoreTime(d time.Duration) {
+	before := h.summary().Now
+	h.c.Skip(d)
+	h.c.Await("the store's time follows", func() error {
+		h.do(names.Command{Hold: &names.Hold{ID: "none"}})
+		if now := h.summary().Now; now.Sub(before) < d {
+			return fmt.Errorf("it is %v", now)
+		}
+		return nil
+	})
+}
+
 // A hold lasts for 30 minutes after its last renewal.
 func TestABackupKeepsItsHoldOrFails(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
@@ -381,13 +394,13 @@ func TestABackupKeepsItsHoldOrFails(t *testing.T) {
 			h.meanwhile(event)
 		}
 		during(func() {
-			h.c.Skip(20 * time.Minute)
+			h.skipStoreTime(20 * time.Minute)
 			time.Sleep(65 * time.Second)
-			h.c.Skip(20 * time.Minute)
+			h.skipStoreTime(20 * time.Minute)
 		})
 		h.backUp()
 
-		during(func() { h.c.Skip(31 * time.Minute); time.Sleep(5 * time.Second) })
+		during(func() { h.skipStoreTime(31 * time.Minute) })
 		h.run(1, h.backupLine(), "has lapsed")
 
 		ctx, interrupt := context.WithCancel(t.Context())
