@@ -30,7 +30,7 @@ var layers = []layer{
 		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk", "volume/backup/retention",
 		"cluster/names/packed", "cluster/s3/checksum", "cluster/s3/s3error",
 	}},
-	{name: "the names of S3", packages: []string{"cluster/names"}},
+	{name: "the names of S3", packages: []string{"cluster/names", "cluster/names/namefile"}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/datfile", "volume/store/reader", "volume/store/snapshot",
@@ -47,8 +47,8 @@ var layers = []layer{
 	}},
 	{name: "listings", closed: true, skips: []string{"engine", "roles"}, packages: []string{"volume/lister", "cluster/listing", "volume/blobpeer"}},
 	{name: "the bytes of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector"}},
-	{name: "operations of S3", closed: true, skips: []string{"decisions", "parts of the engine", "engine", "roles"}, packages: []string{
-		"cluster/s3/buckets", "cluster/s3/objects", "cluster/s3/s3admin",
+	{name: "operations of S3", skips: []string{"decisions", "parts of the engine", "engine", "roles"}, packages: []string{
+		"cluster/s3/buckets", "cluster/s3/objects", "cluster/s3/s3admin", "cluster/s3/s3backup",
 	}},
 	{name: "edges", closed: true, packages: []string{
 		"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "volume/archive",
@@ -62,7 +62,7 @@ var layers = []layer{
 	}},
 	{name: "checks of a host", packages: []string{"daemon/doctor"}},
 	{name: "the process", closed: true, packages: []string{"daemon", "daemon/weedflags"}},
-	{name: "the client of admins", skips: node, packages: []string{"daemon/admin"}},
+	{name: "the client of admins", skips: node, packages: []string{"daemon/admin", "daemon/backupnames"}},
 	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backuprun", "daemon/restore"}},
 	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/output", "daemon/cli/command", "daemon/cli/filelist"}},
 	{name: "groups of commands", closed: true, skips: node, packages: []string{"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/cli/s3cmd"}},
