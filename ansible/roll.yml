@@ -10,7 +10,7 @@
   roles:
     - role: weedd
 
-- name: Check the cluster, and update backups and Prometheus
+- name: Check the cluster, and update S3, backups and Prometheus
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
@@ -20,6 +20,12 @@
         name: weedd
         tasks_from: healthy
       when: not ansible_check_mode
+
+    - name: Update the keys and buckets of S3
+      ansible.builtin.include_role:
+        name: weedd
+        tasks_from: s3
+      when: weedd_s3 | default(false) | bool
 
     - name: Update the timer for backups
       ansible.builtin.include_role:

@@ -13,7 +13,7 @@ import tempfile
 
 ANSIBLE = pathlib.Path(__file__).resolve().parent.parent
 ADDRESSES = {"a": "10.0.0.3", "b": "10.0.0.1", "c": "10.0.0.4", "d": "10.0.0.2"}
-MODULES = r"(?:ansible\.builtin\.(?:apt|command|copy|file|find|shell|slurp|stat|systemd|tempfile|template|uri|wait_for)|seaweedfs)"
+MODULES = r"(?:ansible\.builtin\.(?:apt|command|copy|file|find|shell|slurp|stat|systemd|tempfile|template|uri|wait_for)|seaweedfs|weedd_s3)"
 ACTION = """
 import json
 from ansible.plugins.action import ActionBase
@@ -32,12 +32,12 @@ class ActionModule(ActionBase):
 """
 
 
-def status(**changes):
+def status(s3=None, **changes):
     """The result of weedd status --json for a healthy cluster, with changes to the nodes that are named."""
     nodes = [{"id": h, "url": a + ":8080", "alive": True, "ready": True, "disks": [], **changes.get(h, {})} for h, a in ADDRESSES.items()]
     return {"stdout": json.dumps({
         "nodes": nodes, "masters": [{"address": a + ":9333", "alive": True} for a in ADDRESSES.values()],
-        "coding": {"coded": {"volumes": 1, "bytes": 1000}},
+        "coding": {"coded": {"volumes": 1, "bytes": 1000}}, **({"s3": s3} if s3 else {}),
     })}
 
 
@@ -49,6 +49,7 @@ RESULTS = {
     "Run weedd config check": {"stdout": "3\n2"},
     "Look for the firewall unit": {"stat": {"exists": True}},
     "Look for a timer for backups that Ansible has set up": {"stat": {"exists": False}},
+    "Look for the names of S3": {"stat": {"exists": False}},
     "Find out which data directories exist": {"stat": {"exists": True}},
     "Read when weedd started and when its files changed": {"stdout": "ActiveState=active\nExecMainStartTimestamp=@20\nchanged=10"},
     "Find out whether weedd is running": {"stdout": "active"},

@@ -94,6 +94,12 @@ class NewDisk(Case):
         self.assertFalse(run.ok)
         self.assertEqual(run.tasks[-1]["name"], "Wait until the other nodes are ready", run.output)
 
+    def test_nor_while_the_names_of_s3_are_behind(self):
+        for current in True, False:
+            s3 = {"phase": "open", "members": [{"voter": True, "current": True}, {"voter": True, "current": current}]}
+            run = Run(parts=["others"], hosts="abc", variables={"weedd_wait": 0}, results=self.results(s3=s3))
+            self.assertEqual(run.ok, current, run.output)
+
     def test_an_added_disk_waits_until_nothing_is_missing(self):
         run = self.play(parts=["restart"], variables={"weedd_locked_out": True}, results=self.results())
         self.assertEqual([task["name"] for task in run.tasks[1:3]], ["Wait until nothing is missing", "Restart weedd"])

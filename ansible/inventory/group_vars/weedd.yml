@@ -10,6 +10,9 @@ weedd_roles:
 # The package to roll out; "make packages" builds it in dist/.
 weedd_package: "{{ query('fileglob', playbook_dir ~ '/../dist/weedd_*_amd64.deb') | sort | last | default('') }}"
 
+# Whether the masters serve S3. README.md shows how to declare its keys and buckets.
+weedd_s3: false
+
 # Every key of "weedd config default" can be set here, under its section.
 weedd_settings:
   master:

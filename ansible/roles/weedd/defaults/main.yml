@@ -6,6 +6,10 @@ weedd_data_center: ""
 weedd_rack: ""
 weedd_disks: []
 weedd_settings: {}
+weedd_s3: false
+weedd_s3_keys: []
+weedd_s3_buckets: []
+weedd_s3_abandon: false
 weedd_firewall: true
 weedd_clients: []
 weedd_tls_ca: ""

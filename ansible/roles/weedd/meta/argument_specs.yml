@@ -61,6 +61,66 @@ argument_specs:
           - Keys of "weedd config default", each under the name of its section.
           - Keys outside any section go at the top level.
         type: dict
+      weedd_s3:
+        description:
+          - Whether the masters serve S3, on port 9000. The section s3 of weedd_settings has further keys.
+          - It must be the same for all hosts. Once it was on, the cluster cannot go back to a release without S3.
+        type: bool
+      weedd_s3_keys:
+        description: Access keys of S3. Those that are not listed stay as they are.
+        type: list
+        elements: dict
+        options:
+          name:
+            description: The name of the key.
+            type: str
+            required: true
+          access_key:
+            description: What clients have as AWS_ACCESS_KEY_ID. The default is the name.
+            type: str
+          secret_file:
+            description:
+              - The file on the controller with AWS_SECRET_ACCESS_KEY. It may be encrypted with ansible-vault.
+              - A relative path begins in the directory of the cluster key. The default is s3-NAME.key.
+            type: str
+          create_buckets:
+            description: Whether the key may create buckets. By default it may not.
+            type: bool
+          read:
+            description: Buckets that the key may list and read.
+            type: list
+            elements: str
+          write:
+            description: Buckets in which it may also store and delete objects.
+            type: list
+            elements: str
+          own:
+            description: Buckets that it may also configure and delete.
+            type: list
+            elements: str
+          state:
+            description: With absent the key is removed.
+            type: str
+            choices: [present, absent]
+      weedd_s3_buckets:
+        description: Buckets of S3. Those that are not listed stay as they are.
+        type: list
+        elements: dict
+        options:
+          name:
+            description: The name of the bucket.
+            type: str
+            required: true
+          owner:
+            description: The name of the key that owns it. Without this the owner stays as it is.
+            type: str
+          acl:
+            description: Who else may use it. Without this a new bucket is private, and an old one stays as it is.
+            type: str
+            choices: [private, public-read, public-read-write, authenticated-read]
+      weedd_s3_abandon:
+        description: Whether migrate_back.yml goes on although the objects of S3 are then out of reach.
+        type: bool
       weedd_firewall:
         description:
           - Whether the internal ports are closed to all but the nodes, and the public ones to all but weedd_clients.

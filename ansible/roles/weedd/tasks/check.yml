@@ -18,7 +18,8 @@
     quiet: true
   vars:
     weedd_strings: "{{ dict(weedd_roles=weedd_roles, weedd_disks=weedd_disks, weedd_settings=weedd_settings,
-      weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels, weedd_backup_keep=weedd_backup_keep)
+      weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels, weedd_backup_keep=weedd_backup_keep,
+      weedd_s3_keys=weedd_s3_keys, weedd_s3_buckets=weedd_s3_buckets)
       | dict2items | selectattr('value', 'string') | selectattr('value') | map(attribute='key') }}"
 
 - name: Check that the address is IPv4, for the firewall
@@ -31,6 +32,10 @@
 - name: Check the settings for backups
   ansible.builtin.import_tasks: backup_check.yml
   when: weedd_backup_schedule is truthy
+
+- name: Check the settings for S3
+  ansible.builtin.import_tasks: s3_check.yml
+  when: weedd_s3 | bool or 's3' in weedd_settings or (weedd_s3_keys + weedd_s3_buckets) | length > 0
 
 - name: Inspect the host # noqa: command-instead-of-module
   ansible.builtin.shell:
@@ -47,6 +52,7 @@
       test -d /etc/weedd && echo used || echo blank
       echo "address $(sed -n 's/^address = "\(.*\)"$/\1/p' /etc/weedd/weedd.toml 2>/dev/null)"
       command -v nft && nft list table inet weedd >/dev/null 2>&1 && echo 'rules loaded'
+      grep -qsx '\[s3\]' /etc/weedd/weedd.toml && systemctl --quiet is-active weedd.service && echo 'serves s3'
       cd /etc/weedd 2>/dev/null && ls jwt-write.key jwt-read.key 2>/dev/null || true
   register: weedd_host
   changed_when: false

@@ -10,6 +10,19 @@
     fail_msg: There is no /etc/weedd/seaweedfs.json, so migrate.yml did not start weedd on this host.
     quiet: true
 
+- name: Look for the names of S3
+  ansible.builtin.stat:
+    path: /var/lib/weedd/names
+  register: weedd_names_dir
+
+- name: Check that no objects of S3 would be left behind
+  ansible.builtin.assert:
+    that: not weedd_names_dir.stat.exists or weedd_s3_abandon | bool
+    fail_msg: >-
+      The cluster has used S3, and SeaweedFS cannot read its buckets or keys. Copy the objects elsewhere with an S3
+      client, then run this again with -e weedd_s3_abandon=true. Nothing was changed.
+    quiet: true
+
 - name: Make sure that no volume is in shards
   ansible.builtin.include_tasks: copies.yml
   when: weedd_whole | bool

@@ -6,6 +6,8 @@ weedd_leavers: "{{ groups['weedd_leaving'] | default([]) | map('extract', hostva
 weedd_members: "{{ groups[weedd_group] | reject('in', groups['weedd_leaving'] | default([]))
   | map('extract', hostvars) }}"
 weedd_nodes: "{{ weedd_members | map(attribute='weedd_address') }}"
+weedd_master_hosts: "{{ weedd_members | selectattr('weedd_roles', 'contains', 'master')
+  | map(attribute='inventory_hostname') }}"
 weedd_masters: "{{ weedd_members | selectattr('weedd_roles', 'contains', 'master') | map(attribute='weedd_address')
   | product([':' ~ weedd_master_port]) | map('join') }}"
 # The value for --master. With TLS it has both schemes, because some hosts may not have switched yet.
@@ -39,6 +41,17 @@ weedd_grpc_volume: "{{ (weedd_settings.volume.grpc
   | default(weedd_volume_port | int + 10000) | string).split(':') | last }}"
 weedd_grpc_ports: "{{ {'master': weedd_grpc_master, 'volume': weedd_grpc_volume} | dict2items
   | selectattr('key', 'in', weedd_roles) | map(attribute='value') | reject('equalto', '0') | list }}"
+weedd_s3_port: "{{ (weedd_settings.s3.http | default(9000) | string).split(':') | last }}"
+# The ports that are open to weedd_clients alone.
+weedd_client_ports: "{{ weedd_public_ports + weedd_grpc_ports
+  + ([weedd_s3_port] if weedd_s3 | bool and 'master' in weedd_roles else []) }}"
+
+# The files on the controller with the secrets of weedd_s3_keys, in the same order.
+weedd_s3_secret_files: "{{ weedd_s3_keys | secret_files(weedd_key_file | dirname) }}"
+# Whether S3 must be served at the end of this run (after check.yml).
+weedd_s3_due: "{{ weedd_whole | bool and weedd_master_hosts | reject('in', ansible_play_hosts) | length == 0
+  and (not ansible_check_mode or weedd_master_hosts | map('extract', hostvars, 'weedd_host')
+  | map(attribute='stdout_lines') | reject('contains', 'serves s3') | length == 0) }}"
 
 weedd_mounts: "{{ weedd_disks | selectattr('mount', 'defined') | map(attribute='mount')
   | unique(case_sensitive=true) }}"
@@ -60,8 +73,7 @@ weedd_leaving_nodes: "{{ (weedd_view.stdout | from_json).nodes | selectattr('url
   | map(attribute='weedd_address') | product([':' ~ weedd_volume_port]) | map('join')) }}"
 
 # The host for backups. It is an admin at its own master, and at the others only if they list its address.
-weedd_backup_node: "{{ weedd_backup_host or weedd_members | selectattr('weedd_roles', 'contains', 'master')
-  | map(attribute='inventory_hostname') | first | default('') }}"
+weedd_backup_node: "{{ weedd_backup_host or weedd_master_hosts | first | default('') }}"
 weedd_backup_by_address: "{{ hostvars[weedd_backup_node].weedd_address in weedd_settings.access.admin | default([]) }}"
 weedd_backup_masters: "{{ [weedd_scheme ~ '://'] | product(weedd_masters) | map('join') | join(',')
   if weedd_backup_by_address | bool else weedd_here }}"

@@ -1,0 +1,135 @@
+#!/usr/bin/python
+"""Brings the declared access keys and buckets of S3 to their state, with the commands under "weedd s3"."""
+
+import json
+
+DOCUMENTATION = """
+module: weedd_s3
+short_description: Adds and changes access keys and buckets of S3
+description:
+  - Keys and buckets that are not named stay as they are. No bucket is ever removed.
+  - Secrets reach weedd on its standard input, and are masked in all output.
+options:
+  master:
+    description: The value for --master.
+    type: str
+    required: true
+  access_keys:
+    description: As weedd_s3_keys of the role.
+    type: list
+    elements: dict
+    required: true
+  secrets:
+    description: The secret of each key that is not absent, in the same order.
+    type: list
+    elements: str
+    required: true
+  buckets:
+    description: As weedd_s3_buckets of the role.
+    type: list
+    elements: dict
+    required: true
+author: weedd maintainers
+"""
+
+RIGHTS = ("read", "write", "own")  # each includes those before it
+REFUSED = 1  # weedd's exit code
+
+
+class Failure(Exception):
+    """A command of weedd has failed."""
+
+
+class Store:
+    """The keys and buckets of a cluster. run(argv, stdin) returns the exit code and both outputs of "weedd s3 argv"."""
+
+    def __init__(self, run, dry):
+        self.run, self.dry, self.changes = run, dry, []
+
+    def call(self, argv, secret=None):
+        code, out, err = self.run(argv, secret)
+        if code != 0:
+            raise Failure("weedd s3 %s: %s" % (" ".join(argv), err.strip()))
+        return json.loads(out)
+
+    def list(self, kind):
+        return {item["name"]: item for item in self.call([kind, "list"])[kind + "s"]}
+
+    def change(self, kind, action, name, flags=(), secret=None):
+        self.changes.append(" ".join([kind, action, name, *flags]))
+        if not self.dry:
+            self.call([kind, action, *flags, "--", name], secret)
+
+    def has_secret(self, name, credentials, secret):
+        """Adding a key that exists changes nothing, and is refused unless the secret is the same."""
+        return self.run(["key", "add", *credentials, "--", name], secret)[0] != REFUSED
+
+    def put_key(self, key, secret, old):
+        credentials = ["--access-key=" + (key.get("access_key") or key["name"]), "--secret-file=/dev/stdin"]
+        creates = bool(key.get("create_buckets"))
+        flags = credentials + ["--create-buckets=" + json.dumps(creates)]
+        if old is None:
+            self.change("key", "add", key["name"], flags, secret)
+        elif old["create_buckets"] != creates or not self.has_secret(key["name"], credentials, secret):
+            self.change("key", "set", key["name"], flags, secret)
+
+    def put_bucket(self, bucket, old):
+        flags = ["--%s=%s" % (what, bucket[what]) for what in ("owner", "acl") if bucket.get(what) not in (None, (old or {}).get(what))]
+        if old is None or flags:
+            self.change("bucket", "set" if old else "add", bucket["name"], flags)
+
+    def put_rights(self, key, buckets):
+        """The key loses the rights that are not declared, except as the owner of a bucket."""
+        name = key["name"]
+        has = {b["name"]: b["rights"][name] for b in buckets.values() if name in b.get("rights", {})}
+        wants = {**dict.fromkeys(has, "none"), **{bucket: right for right in RIGHTS for bucket in key.get(right) or []}}
+        flags = ["--%s=%s" % (right, bucket) for bucket, right in sorted(wants.items())
+                 if has.get(bucket) != right and buckets.get(bucket, {}).get("owner") != name]
+        if flags:
+            self.change("key", "set", name, flags)
+
+    def declare(self, keys, secrets, buckets):
+        """Buckets need their owners, and rights need their buckets. Absent keys go first, so that their access keys are free."""
+        old_keys, old_buckets = self.list("key"), self.list("bucket")
+        present = [key for key in keys if key.get("state") != "absent"]
+        for key in keys:
+            if key not in present and key["name"] in old_keys:
+                self.change("key", "remove", key["name"])
+        for key, secret in zip(present, secrets):
+            self.put_key(key, secret, old_keys.get(key["name"]))
+        for bucket in buckets:
+            self.put_bucket(bucket, old_buckets.get(bucket["name"]))
+        buckets = self.list("bucket") if self.changes else old_buckets
+        for key in present:
+            self.put_rights(key, buckets)
+
+
+def main():
+    from ansible.module_utils.basic import AnsibleModule  # here, because the tests have no Ansible to import
+
+    names = dict(type="list", elements="str")
+    module = AnsibleModule(supports_check_mode=True, argument_spec=dict(
+        master=dict(required=True),
+        access_keys=dict(type="list", elements="dict", required=True, no_log=False, options=dict(
+            name=dict(required=True), access_key=dict(no_log=False), secret_file=dict(no_log=False), create_buckets=dict(type="bool"),
+            read=names, write=names, own=names, state=dict(choices=["present", "absent"]))),
+        secrets=dict(names, required=True, no_log=True),
+        buckets=dict(type="list", elements="dict", required=True, options=dict(name=dict(required=True), owner={}, acl={})),
+    ))
+    params = module.params
+
+    def run(argv, secret):
+        command = ["weedd", "s3", *argv[:2], "--json", "--master", params["master"], *argv[2:]]
+        return module.run_command(command, data=secret, expand_user_and_vars=False)
+
+    store = Store(run, module.check_mode)
+    try:
+        store.declare(params["access_keys"], params["secrets"], params["buckets"])
+    except Failure as failure:
+        module.fail_json(msg=str(failure), changed=len(store.changes) > 1)
+    module.exit_json(changed=bool(store.changes), changes=store.changes,
+                     diff={"prepared": "".join("weedd s3 %s\n" % change for change in store.changes)} if store.changes else {})
+
+
+if __name__ == "__main__":
+    main()

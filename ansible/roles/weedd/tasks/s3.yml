@@ -1,0 +1,31 @@
+---
+# Runs after all hosts were updated: S3 begins when the last master has the section [s3].
+
+- name: Say why keys and buckets are left as they are
+  ansible.builtin.debug:
+    msg: >-
+      Keys and buckets are declared only in a run that includes all masters, and waits until nothing is missing.
+      A dry run also needs S3 to be on already.
+  when: not weedd_s3_due | bool
+  run_once: true
+
+- name: Wait until the master serves S3
+  ansible.builtin.uri:
+    url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ weedd_s3_port }}/_health"
+    ca_path: "{{ weedd_tls_ca or omit }}"
+  register: weedd_answer
+  until: weedd_answer is succeeded
+  retries: "{{ weedd_tries }}"
+  delay: 1
+  when: weedd_s3_due | bool and 'master' in weedd_roles and not ansible_check_mode
+
+- name: Declare the keys and buckets
+  weedd_s3:
+    master: "{{ weedd_here }}"
+    access_keys: "{{ weedd_s3_keys }}"
+    secrets: "{{ query('ansible.builtin.file', *weedd_s3_secret_files) }}"
+    buckets: "{{ weedd_s3_buckets }}"
+  environment: "{{ weedd_here_env }}"
+  when:
+    - weedd_s3_due | bool and (weedd_s3_keys + weedd_s3_buckets) | length > 0
+    - inventory_hostname == weedd_master_hosts | first

@@ -1,0 +1,96 @@
+"""Tests the playbooks' part in S3 without hosts. make check-ansible runs this."""
+
+import json
+import pathlib
+import sys
+import tempfile
+import unittest
+
+from pretend import ANSIBLE, Run
+
+sys.path.append(str(ANSIBLE / "roles/weedd/library"))
+
+import weedd_s3  # noqa: E402
+
+SECRET = "{{ 0123 }} $HOME"
+DECLARE = "Declare the keys and buckets"
+
+
+class Playbooks(unittest.TestCase):
+    def setUp(self):
+        tmp = tempfile.TemporaryDirectory()
+        self.addCleanup(tmp.cleanup)
+        pathlib.Path(tmp.name, "s3-app.key").write_text(SECRET + "\n")
+        self.on = {"weedd_s3": True, "weedd_key_file": tmp.name + "/cluster.key",
+                   "weedd_s3_keys": [{"name": "former", "state": "absent"}, {"name": "app"}]}
+
+    def test_site_turns_it_on(self):
+        run = Run("site.yml", "--diff", variables={**self.on, "weedd_clients": ["10.1.0.0/16"], "weedd_settings": {"s3": {"http": 9001}}})
+        self.assertTrue(run.ok, run.output)
+        self.assertIn("\n[s3]\nhttp = 9001\n", run.did("Write the configuration")[0]["content"])
+        self.assertEqual(run.did("Write the firewall rules")[0]["content"].count(", 9001 }"), 2)
+        self.assertEqual(run.did("Wait until the master serves S3")[0]["url"], "http://10.0.0.3:9001/_health")
+        self.assertEqual([task["name"] for task in run.tasks if SECRET in json.dumps(task)], [DECLARE])
+        self.assertEqual(run.did(DECLARE)[0]["secrets"], [SECRET])
+
+    def test_a_run_without_all_masters_does_not_wait_for_it(self):
+        run = Run(parts=["s3"], hosts="ab", variables=self.on)
+        self.assertTrue(run.ok and not run.tasks, run.output)
+
+    def test_mistakes_are_refused_before_any_host_is_touched(self):
+        for change, says in ({"weedd_s3": False}, "set weedd_s3 to true"), ({"weedd_s3_keys": [{"name": "other"}]}, "s3-other.key is missing"):
+            run = Run(parts=["check"], variables={**self.on, **change})
+            self.assertFalse(run.ok or run.tasks)
+            self.assertIn(says, run.output)
+
+    def test_going_back_to_seaweedfs_is_refused(self):
+        run = Run(parts=["migrate_back_check"], results={
+            "Read the record of SeaweedFS's processes": {"before": [{}]}, "Look for the names of S3": {"stat": {"exists": True}}})
+        self.assertFalse(run.ok)
+        self.assertIn("-e weedd_s3_abandon=true", run.output)
+
+
+class Module(unittest.TestCase):
+    """The cluster has the key app, which owns photos and may read logs."""
+
+    LISTS = {"key": {"keys": [{"name": "app", "create_buckets": False}]}, "bucket": {"buckets": [
+        {"name": "photos", "owner": "app", "acl": "private"}, {"name": "logs", "acl": "private", "rights": {"app": "read"}}]}}
+    APP = {"name": "app", "read": ["logs"]}
+    CREDENTIALS = "--access-key=app --secret-file=/dev/stdin"
+
+    def changes(self, keys, buckets=(), secret=SECRET, dry=False):
+        sent = []
+
+        def run(argv, stdin):
+            self.assertNotIn(secret, " ".join(argv))
+            if argv[1] == "list":
+                return 0, json.dumps(self.LISTS[argv[0]]), ""
+            if argv[:2] == ["key", "add"] and argv[-1] == "app":
+                return int(stdin != SECRET), "{}", ""
+            sent.append(" ".join(argv[:2] + argv[-1:] + argv[2:-2]))
+            return 0, "{}", ""
+
+        store = weedd_s3.Store(run, dry)
+        store.declare(keys, [secret] * len(keys), buckets)
+        self.assertEqual(sent, [] if dry else store.changes)
+        return store.changes
+
+    def test_only_what_differs_is_changed(self):
+        for want, *declared in [
+            ([], [self.APP, {"name": "gone", "state": "absent"}], [{"name": "photos", "owner": "app", "acl": None}]),
+            ([], [{**self.APP, "write": ["photos"]}]),
+            (["key remove app"], [{"name": "app", "state": "absent"}]),
+            (["key set app --none=logs"], [{"name": "app"}]),
+            (["key set app --write=logs"], [{**self.APP, "write": ["logs"]}]),
+            (["key set app %s --create-buckets=true" % self.CREDENTIALS], [{**self.APP, "create_buckets": True}]),
+            (["key set app %s --create-buckets=false" % self.CREDENTIALS], [self.APP], [], "another secret"),
+            (["bucket set logs --acl=public-read"], [], [{"name": "logs", "acl": "public-read"}]),
+            (["key add new --access-key=NEW --secret-file=/dev/stdin --create-buckets=false", "bucket add new --owner=app", "key set new --read=new"],
+             [{"name": "new", "access_key": "NEW", "read": ["new"]}], [{"name": "new", "owner": "app"}]),
+        ]:
+            for dry in False, True:
+                self.assertEqual(self.changes(*declared, dry=dry), want)
+
+
+if __name__ == "__main__":
+    unittest.main()
