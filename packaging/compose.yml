@@ -4,6 +4,7 @@
 #   (umask 077; head -c 32 /dev/urandom | base64 >cluster.key) && sudo chown 9333 cluster.key
 #   docker compose up --detach
 #   curl -F file=@some.jpg http://localhost:9333/submit
+#   docker compose exec weedd1 /weedd s3 key add app    # for S3 at http://localhost:9000
 #
 # The key must be readable by the user 9333 of the containers, and by nobody else. Nodes know
 # one another by name; -volume.publicUrl is where clients outside of the containers read files.
@@ -13,6 +14,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 60s
   secrets: [cluster.key]
+  environment: {WEEDD_S3_HTTP: "9000"}
 
 services:
   weedd1:
@@ -20,21 +22,21 @@ services:
     command: >-
       weed server -dir=/data -ip=weedd1 -master.peers=weedd1:9333,weedd2:9333,weedd3:9333
       -clusterKey=/run/secrets/cluster.key -master.defaultReplication=001 -volume.publicUrl=localhost:8080
-    ports: ["9333:9333", "8080:8080"]
+    ports: ["9333:9333", "8080:8080", "9000:9000"]
     volumes: ["data1:/data"]
   weedd2:
     <<: *node
     command: >-
       weed server -dir=/data -ip=weedd2 -master.peers=weedd1:9333,weedd2:9333,weedd3:9333
       -clusterKey=/run/secrets/cluster.key -master.defaultReplication=001 -volume.publicUrl=localhost:8081
-    ports: ["9334:9333", "8081:8080"]
+    ports: ["9334:9333", "8081:8080", "9001:9000"]
     volumes: ["data2:/data"]
   weedd3:
     <<: *node
     command: >-
       weed server -dir=/data -ip=weedd3 -master.peers=weedd1:9333,weedd2:9333,weedd3:9333
       -clusterKey=/run/secrets/cluster.key -master.defaultReplication=001 -volume.publicUrl=localhost:8082
-    ports: ["9335:9333", "8082:8080"]
+    ports: ["9335:9333", "8082:8080", "9002:9000"]
     volumes: ["data3:/data"]
 
 volumes:
