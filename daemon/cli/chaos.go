@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/s3/signature"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
@@ -26,6 +28,9 @@ type chaosOptions struct {
 	heal   string
 	name   string
 	asJSON bool
+
+	bucket   string
+	gateways []string
 }
 
 func newChaosCommand() *cobra.Command {
@@ -46,6 +51,13 @@ the latency, and how long the cluster took to restore all copies. Every response
 checked. WRONG counts what must never happen: a lost file, a deleted file that is back,
 wrong content, or an id assigned twice.
 
+With --s3 as many requests go to the S3 ports of the same nodes: puts, gets, listings,
+deletes, and conditional writes that race through different nodes. They get a row of
+their own, and afterwards every object is read at every master. The key is that of
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. The bucket is created if it does not exist,
+and the objects stay in it, with keys that begin with chaos-. They have the cluster's
+replication.
+
 Use it only on a cluster that you can afford to disturb. The files stay in the cluster,
 so put them in their own collection and delete it when you are done.
 
@@ -64,6 +76,11 @@ The exit code is 1 if a request failed or WRONG is not 0.`,
   weedd chaos --nodes 192.168.100.117:9333,192.168.100.172:9333 --for 1s \
     --fault "weedd drain --wait 192.168.100.2:8080" \
     --heal "weedd drain --undo 192.168.100.2:8080"
+
+  # measure S3, too:
+  eval "$(weedd s3 key add chaos)"
+  weedd chaos --nodes 127.0.0.1:9333,127.0.0.2:9333 --s3 chaos \
+    --fault "kill -STOP $PID" --heal "kill -CONT $PID"
 
   # load only, no fault, at the node of this host:
   weedd chaos --collection chaos`,
@@ -96,6 +113,8 @@ The exit code is 1 if a request failed or WRONG is not 0.`,
 	f.Var(&opt.size, "size", "size of each file")
 	f.StringVarP(&opt.Collection, "collection", "c", "", "collection to store the files in")
 	f.StringVarP(&opt.Replication, "replication", "r", "", "replication of the files, such as 001 (default: the cluster's)")
+	f.StringVar(&opt.bucket, "s3", "", "also send requests to S3, for this `bucket`")
+	f.StringSliceVar(&opt.gateways, "s3-endpoint", nil, "`URLs` for the requests to S3, such as that of a balancer (default: those of --nodes)")
 	f.Uint64Var(&opt.Seed, "seed", 1, "seed for the random choice of requests")
 	f.BoolVar(&opt.asJSON, "json", false, "print the result as JSON")
 	return cmd
@@ -115,6 +134,9 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 	for i, m := range opt.Masters {
 		opt.Masters[i] = security.Address(m)
 	}
+	if opt.S3, err = opt.s3Options(env.Getenv); err != nil {
+		return command.WithExitCode(command.ExitUsage, err)
+	}
 	r, err := probe.Run(ctx, opt.Options, fault)
 	if err != nil {
 		return err
@@ -128,6 +150,27 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 		err = errors.New("requests failed or results were wrong; see above")
 	}
 	return err
+}
+
+// s3Options returns nil without --s3.
+func (o chaosOptions) s3Options(getenv func(string) string) (*probe.S3Options, error) {
+	s3 := &probe.S3Options{Bucket: o.bucket, Key: signature.Signer{AccessKey: getenv("AWS_ACCESS_KEY_ID"), Secret: getenv("AWS_SECRET_ACCESS_KEY")}}
+	switch {
+	case o.bucket == "" && len(o.gateways) > 0:
+		return nil, errors.New("--s3-endpoint needs --s3 with the name of a bucket")
+	case o.bucket == "":
+		return nil, nil
+	case s3.Key.AccessKey == "" || s3.Key.Secret == "":
+		return nil, errors.New(`--s3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; to set them, run: eval "$(weedd s3 key add chaos)"`)
+	}
+	for _, gateway := range o.gateways {
+		u, err := url.Parse(gateway)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" {
+			return nil, fmt.Errorf("--s3-endpoint: %q is not a URL such as http://192.168.100.117:9000", gateway)
+		}
+		s3.Gateways = append(s3.Gateways, u.Scheme+"://"+u.Host)
+	}
+	return s3, nil
 }
 
 // shellStep turns a command line into a step of a fault.

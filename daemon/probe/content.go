@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"crypto/md5"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,23 +15,26 @@ var errWrong = errors.New("wrong bytes")
 const headSize = 8
 
 // content returns the bytes of a value. They differ for every value.
-func (p *prober) content(value uint64) []byte {
+func (o Options) content(value uint64) []byte {
 	var seed [32]byte
 	binary.BigEndian.PutUint64(seed[:], value)
-	binary.BigEndian.PutUint64(seed[8:], p.opt.Seed)
-	body := make([]byte, p.opt.Size)
+	binary.BigEndian.PutUint64(seed[8:], o.Seed)
+	body := make([]byte, o.Size)
 	copy(body, seed[:headSize])
 	_, _ = rand.NewChaCha8(seed).Read(body[headSize:]) // never fails
 	return body
 }
 
+// etag returns the ETag of an object with a value.
+func (o Options) etag(value uint64) string { return fmt.Sprintf(`"%x"`, md5.Sum(o.content(value))) }
+
 // value returns the value that the bytes belong to, after comparing all of them.
-func (p *prober) value(body []byte) (uint64, error) {
+func (o Options) value(body []byte) (uint64, error) {
 	if len(body) < headSize {
-		return 0, fmt.Errorf("%w: got %d, expected %d", errWrong, len(body), p.opt.Size)
+		return 0, fmt.Errorf("%w: got %d, expected %d", errWrong, len(body), o.Size)
 	}
 	value := binary.BigEndian.Uint64(body)
-	if want := p.content(value); string(want) != string(body) {
+	if want := o.content(value); string(want) != string(body) {
 		return 0, fmt.Errorf("%w: the %d bytes read do not match value %d", errWrong, len(body), value)
 	}
 	return value, nil

@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -14,18 +13,27 @@ import (
 
 // register models a file for porcupine. A write sets its value, a delete sets 0, and a
 // read returns it. A write with unknown outcome has no end time, so it may take effect at
-// any later time, or after all reads, which means never.
+// any later time, or after all reads, which means never. A conditional write is refused exactly if
+// it finds another value than the expected one.
 var register = porcupine.Model{
 	Init: func() any { return uint64(0) },
 	Step: func(state, in, out any) (bool, any) {
-		if o := in.(op); o.kind != get && o.kind != lastGet {
-			return true, o.value
+		switch o := in.(op); {
+		case o.kind.reads():
+			return state == out, state
+		case o.kind == putIf && state != o.expected:
+			return o.refused || o.err != nil, state
+		default:
+			return !o.refused, o.value
 		}
-		return state == out, state
 	},
 	DescribeOperation: func(in, out any) string {
 		o := in.(op)
-		return fmt.Sprintf("%s at %s: value %d, %s to %s, %v", o.kind, o.at, out, o.begin.Round(time.Millisecond), o.end.Round(time.Millisecond), o.err)
+		condition := ""
+		if o.kind == putIf {
+			condition = fmt.Sprintf(" in place of %d, refused: %v", o.expected, o.refused)
+		}
+		return fmt.Sprintf("%s at %s: value %d%s, %s to %s, %v", o.kind, o.at, out, condition, o.begin.Round(time.Millisecond), o.end.Round(time.Millisecond), o.err)
 	},
 }
 
@@ -34,11 +42,11 @@ const checkTimeout = 10 * time.Second
 
 // judge fills in the report from the requests.
 func (p *prober) judge(r *Report) {
-	r.summarize(p.ops)
+	r.summarize(p.ops, kinds)
 	files := map[volume.FileID][]op{}
 	for _, o := range p.ops {
 		switch {
-		case errors.Is(o.err, errWrong) || o.kind == lastGet && o.err != nil:
+		case o.isWrong():
 			r.addWrong("%s of %s at %s: %v", o.kind, o.id, o.at, o.err)
 		case o.id.Key != 0:
 			files[o.id] = append(files[o.id], o)
@@ -60,8 +68,7 @@ func (p *prober) judge(r *Report) {
 func isLinearizable(ops []op) bool {
 	var history []porcupine.Operation
 	for i, o := range ops {
-		reads := o.kind == get || o.kind == lastGet
-		if reads && o.err != nil {
+		if o.kind.reads() && o.err != nil {
 			continue // a failed read says nothing
 		}
 		end := int64(o.end)

@@ -24,7 +24,10 @@ import (
 )
 
 // node is a node that stays up during the fault.
-type node struct{ master, volume string } // host:port
+type node struct {
+	id             volume.NodeID
+	master, volume string // host:port
+}
 
 // prober is one run of a probe.
 type prober struct {
@@ -57,6 +60,14 @@ const (
 
 var kinds = []kind{submit, assign, overwrite, get, remove}
 
+// stores reports whether the requests carry a value.
+func (k kind) stores() bool {
+	return k == submit || k == assign || k == overwrite || k == put || k == putIf
+}
+
+// reads reports whether the requests change nothing.
+func (k kind) reads() bool { return !k.stores() && k != remove }
+
 // op is one request as the client saw it. Times count from the beginning of the run.
 // begin is when the request was due, so that delays in the probe itself count as well.
 type op struct {
@@ -66,6 +77,17 @@ type op struct {
 	value      uint64 // written or read; 0 means no such file
 	begin, end time.Duration
 	err        error // if set, a write may or may not have taken effect
+
+	// These are for S3.
+	key      string            // in place of id; a folder for a listing
+	expected uint64            // the value that putIf replaces
+	refused  bool              // putIf has found another one
+	listed   map[string]string // ETags by key
+}
+
+// isWrong reports whether the request's error is one that must never happen.
+func (o op) isWrong() bool {
+	return errors.Is(o.err, errWrong) || o.err != nil && (o.kind == lastGet || o.kind == lastList)
 }
 
 func (p *prober) now() time.Duration { return time.Since(p.began) }
@@ -89,12 +111,12 @@ func newProber(ctx context.Context, opt Options) (*prober, error) {
 		if rest, ok := strings.CutPrefix(m, "https://"); ok {
 			m, p.scheme = rest, "https"
 		}
-		volume, err := p.findVolumeServer(ctx, m)
+		n, err := p.findNode(ctx, m)
 		if err != nil {
 			p.http.CloseIdleConnections()
 			return nil, err
 		}
-		p.nodes = append(p.nodes, node{master: m, volume: volume})
+		p.nodes = append(p.nodes, n)
 	}
 	return p, nil
 }
@@ -103,26 +125,26 @@ func newProber(ctx context.Context, opt Options) (*prober, error) {
 // just started.
 const discoveryTimeout = 3 * time.Second
 
-// findVolumeServer returns the volume server of the node whose master is at an address.
-func (p *prober) findVolumeServer(ctx context.Context, address string) (volume string, err error) {
+// findNode returns the node whose master is at an address.
+func (p *prober) findNode(ctx context.Context, address string) (node, error) {
 	for began := time.Now(); ; {
 		v, err := p.view(ctx, address)
 		if err != nil {
-			return "", err
+			return node{}, err
 		}
 		own, _ := net.InterfaceAddrs() // without them, only the addresses that the cluster knows work
 		if id, ok := masterAt(ctx, address, v.Masters, own); ok {
 			for _, s := range v.Nodes {
 				if s.ID == id && s.URL != "" {
-					return s.URL, nil
+					return node{id: id, master: address, volume: s.URL}, nil
 				}
 			}
 		}
 		if time.Since(began) >= discoveryTimeout {
-			return "", fmt.Errorf("%s: no node of the cluster has both a master at this address and a volume server; use the addresses that `weedd status` shows", address)
+			return node{}, fmt.Errorf("%s: no node of the cluster has both a master at this address and a volume server; use the addresses that `weedd status` shows", address)
 		}
 		if err := wait(ctx, discoveryTimeout/30); err != nil {
-			return "", err
+			return node{}, err
 		}
 	}
 }
@@ -161,7 +183,15 @@ func masterAt(ctx context.Context, typed string, masters []cluster.ViewMaster, o
 // load sends requests at the configured rate until ctx ends. It returns when all are
 // answered.
 func (p *prober) load(ctx context.Context) {
-	tick := time.NewTicker(time.Duration(float64(time.Second) / p.opt.Rate))
+	atRate(ctx, p.opt.Rate, func(i int, running *sync.WaitGroup) {
+		n, o := p.nodes[i%len(p.nodes)], p.plan(p.now())
+		running.Go(func() { p.record(p.do(context.WithoutCancel(ctx), o, n)) })
+	})
+}
+
+// atRate calls start so many times a second until ctx ends. Then it waits for what they have started.
+func atRate(ctx context.Context, rate float64, start func(i int, running *sync.WaitGroup)) {
+	tick := time.NewTicker(time.Duration(float64(time.Second) / rate))
 	defer tick.Stop()
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -170,9 +200,7 @@ func (p *prober) load(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			n, due := p.nodes[i%len(p.nodes)], p.now()
-			o := p.plan(due)
-			running.Go(func() { p.record(p.do(context.WithoutCancel(ctx), o, n)) })
+			start(i, &running)
 		}
 	}
 }
@@ -210,7 +238,7 @@ func (p *prober) plan(due time.Duration) op {
 			p.writing[o.id]++
 		}
 	}
-	if o.kind == submit || o.kind == assign || o.kind == overwrite {
+	if o.kind.stores() {
 		p.next++
 		o.value = p.next
 	}
@@ -219,16 +247,22 @@ func (p *prober) plan(due time.Duration) op {
 
 // do sends the request and records its result.
 func (p *prober) do(ctx context.Context, o op, n node) op {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.opt.Timeout, fmt.Errorf("no response in %s", p.opt.Timeout))
+	o = sendOnce(ctx, p.opt, n, p.nodes, func(ctx context.Context, at node) op { return p.attempt(ctx, o, at) })
+	o.end = p.now()
+	return o
+}
+
+// sendOnce makes one attempt within the timeout. With Options.MoveOn, a refused connection is no attempt.
+func sendOnce[Target any](ctx context.Context, opt Options, first Target, all []Target, attempt func(context.Context, Target) op) op {
+	ctx, cancel := context.WithTimeoutCause(ctx, opt.Timeout, fmt.Errorf("no response in %s", opt.Timeout))
 	defer cancel()
-	o = p.attempt(ctx, o, n)
-	for i := 0; p.opt.MoveOn && i < len(p.nodes) && errors.Is(o.err, syscall.ECONNREFUSED); i++ {
-		o = p.attempt(ctx, o, p.nodes[i])
+	o := attempt(ctx, first)
+	for i := 0; opt.MoveOn && i < len(all) && errors.Is(o.err, syscall.ECONNREFUSED); i++ {
+		o = attempt(ctx, all[i])
 	}
 	if o.err != nil && ctx.Err() != nil {
 		o.err = context.Cause(ctx)
 	}
-	o.end = p.now()
 	return o
 }
 
@@ -242,7 +276,7 @@ func (p *prober) attempt(ctx context.Context, o op, n node) op {
 	case assign:
 		o.id, o.err = p.assign(ctx, n, o.value)
 	case overwrite:
-		_, o.err = p.requestFile(ctx, http.MethodPut, n, o.id, p.content(o.value))
+		_, o.err = p.requestFile(ctx, http.MethodPut, n, o.id, p.opt.content(o.value))
 	case remove:
 		_, o.err = p.requestFile(ctx, http.MethodDelete, n, o.id, nil)
 	case get, lastGet:
@@ -276,7 +310,7 @@ func (p *prober) query() string {
 }
 
 func (p *prober) submit(ctx context.Context, n node, value uint64) (volume.FileID, error) {
-	body, _, err := p.send(ctx, http.MethodPost, n.master, "submit?"+p.query(), "", p.content(value))
+	body, _, err := p.send(ctx, http.MethodPost, n.master, "submit?"+p.query(), "", p.opt.content(value))
 	if err != nil {
 		return volume.FileID{}, err
 	}
@@ -299,7 +333,7 @@ func (p *prober) assign(ctx context.Context, n node, value uint64) (volume.FileI
 	if !slices.ContainsFunc(p.nodes, func(n node) bool { return n.volume == at }) {
 		at = n.volume
 	}
-	_, _, err = p.send(ctx, http.MethodPut, at, id.String(), auth, p.content(value))
+	_, _, err = p.send(ctx, http.MethodPut, at, id.String(), auth, p.opt.content(value))
 	return id, err
 }
 
@@ -323,13 +357,14 @@ func (p *prober) get(ctx context.Context, n node, id volume.FileID) (uint64, err
 	if err != nil {
 		return 0, err
 	}
-	return p.value(body)
+	return p.opt.value(body)
 }
 
 // statusError is a response with an error status.
 type statusError struct {
-	code int
-	text string
+	code   int
+	s3Code string
+	text   string
 }
 
 func (e *statusError) Error() string { return fmt.Sprintf("%d %s", e.code, e.text) }
@@ -378,7 +413,7 @@ func (p *prober) send(ctx context.Context, method, at, path, auth string, body [
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode/100 != 2 {
-		err = &statusError{resp.StatusCode, string(bytes.TrimSpace(text[:min(len(text), 400)]))}
+		err = &statusError{code: resp.StatusCode, text: string(bytes.TrimSpace(text[:min(len(text), 400)]))}
 	}
 	return text, resp.Header.Get("Authorization"), err
 }

@@ -5,17 +5,21 @@
 // linearizable, that is, a single reliable disk could have produced it. The check uses
 // github.com/anishathalye/porcupine.
 //
+// With Options.S3 it does the same with objects, including listings and conditional writes.
+//
 // Each request is sent once. The cluster may retry internally, but any error response
 // counts as a failure.
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"weedd/volume"
@@ -34,6 +38,7 @@ type Options struct {
 	MoveOn      bool          // retry at the next node if a connection is refused, like a client that knows several nodes
 	Collection  string
 	Replication string
+	S3          *S3Options          // nil for no requests to S3
 	Seed        uint64              // for the random choice of requests
 	Progress    func(string)        // called with each step; may be nil
 	TLS         *tls.Config         // of the default client; may be nil
@@ -103,14 +108,21 @@ func Run(ctx context.Context, opt Options, fault Fault) (*Report, error) {
 		return nil, err
 	}
 	defer p.http.CloseIdleConnections()
+	objects, err := p.prepareS3(ctx)
+	if err != nil {
+		return nil, err
+	}
 	loadCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	ended := make(chan struct{})
-	go func() { defer close(ended); p.load(loadCtx) }()
+	var loads sync.WaitGroup
+	loads.Go(func() { p.load(loadCtx) })
+	if objects != nil {
+		loads.Go(func() { objects.load(loadCtx) })
+	}
 
 	r, err := p.runFault(ctx, fault)
 	stop()
-	<-ended // wait for requests in flight, each at most Timeout
+	loads.Wait() // for requests in flight, each at most Timeout
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +131,54 @@ func Run(ctx context.Context, opt Options, fault Fault) (*Report, error) {
 		return nil, err
 	}
 	p.judge(r)
+	if objects == nil {
+		return r, nil
+	}
+	opt.Progress("reading every object at every gateway")
+	gateways, err := p.gateways(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	if objects.readAll(ctx, gateways); ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	r.S3 = &Report{Fault: cmp.Or(r.Fault, "none") + " (S3)", Wrong: []string{}, injected: r.injected, healed: r.healed, whole: r.whole}
+	objects.judge(r.S3)
 	return r, nil
+}
+
+// prepareS3 returns nil if S3 is not probed.
+func (p *prober) prepareS3(ctx context.Context) (*objectProber, error) {
+	if p.opt.S3 == nil {
+		return nil, nil
+	}
+	gateways, err := p.gateways(ctx, p.nodes)
+	if err != nil {
+		return nil, err
+	}
+	objects, err := newObjectProber(ctx, p.opt, p.http, gateways, p.now)
+	p.began = time.Now()
+	return objects, err
+}
+
+// gateways returns those of the options, or else those of some nodes, or of all for nil.
+func (p *prober) gateways(ctx context.Context, nodes []node) ([]string, error) {
+	if len(p.opt.S3.Gateways) > 0 {
+		return p.opt.S3.Gateways, nil
+	}
+	for began := time.Now(); ; {
+		v, err := p.view(ctx, p.nodes[0].master)
+		if err != nil {
+			return nil, err
+		}
+		urls, err := findGateways(v, p.scheme, nodes)
+		if err == nil || time.Since(began) >= discoveryTimeout {
+			return urls, err
+		}
+		if err := wait(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // runFault injects and heals the fault under load.

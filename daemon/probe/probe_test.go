@@ -32,6 +32,7 @@ type fake struct {
 	faulty bool // the fault is injected
 	seen   int  // requests since the fault
 	enough chan struct{}
+	s3     *cluster.ViewS3
 
 	lose, revive, repeat, mangle, refuse, uneven bool
 }
@@ -101,6 +102,7 @@ func (f *fake) view() cluster.View {
 		size = 101
 	}
 	return cluster.View{
+		S3:      f.s3,
 		Leader:  cluster.ViewLeader{Address: f.addr()},
 		Masters: []cluster.ViewMaster{{ID: "a", Address: f.addr()}},
 		Nodes:   []cluster.ViewNode{{Node: node}},
@@ -232,6 +234,7 @@ func TestHistories(t *testing.T) {
 	at := func(k kind, value uint64, begin, end time.Duration, err error) op {
 		return op{kind: k, value: value, begin: begin, end: end, err: err}
 	}
+	refused := func(o op) op { o.refused = true; return o }
 	for _, c := range []struct {
 		name string
 		ops  []op
@@ -245,6 +248,11 @@ func TestHistories(t *testing.T) {
 		{"a delete without an answer may be done late", []op{at(submit, 1, 0, 1, nil), at(remove, 0, 2, 3, unknown), at(get, 1, 4, 5, nil), at(lastGet, 0, 6, 7, nil)}, true},
 		{"or never", []op{at(submit, 1, 0, 1, nil), at(remove, 0, 2, 3, unknown), at(lastGet, 1, 4, 5, nil)}, true},
 		{"but not be taken back", []op{at(submit, 1, 0, 1, nil), at(remove, 0, 2, 3, unknown), at(get, 0, 4, 5, nil), at(lastGet, 1, 6, 7, nil)}, false},
+		{"one of two racers wins", []op{at(putIf, 1, 0, 2, nil), refused(at(putIf, 2, 0, 2, nil)), at(get, 1, 3, 4, nil)}, true},
+		{"both win", []op{at(putIf, 1, 0, 2, nil), at(putIf, 2, 0, 2, nil)}, false},
+		{"none wins", []op{refused(at(putIf, 1, 0, 2, nil)), refused(at(putIf, 2, 0, 2, nil))}, false},
+		{"the one without an answer has won", []op{at(putIf, 1, 0, 2, unknown), refused(at(putIf, 2, 0, 2, nil))}, true},
+		{"or lost", []op{at(putIf, 1, 0, 2, unknown), at(putIf, 2, 0, 2, nil), at(get, 2, 3, 4, nil)}, true},
 		{"two copies that differ", []op{at(submit, 1, 0, 1, nil), at(overwrite, 2, 2, 3, unknown), at(lastGet, 2, 4, 5, nil), at(lastGet, 1, 6, 7, nil)}, false},
 	} {
 		if got := isLinearizable(c.ops); got != c.want {

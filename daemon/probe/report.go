@@ -19,6 +19,8 @@ type Report struct {
 	Steady  Phase    `json:"steady"`   // before the fault
 	During  Phase    `json:"during"`   // from the fault until all copies were complete
 	Wrong   []string `json:"wrong"`    // errors that must never happen: files lost, wrong or repeated; empty if all is well
+	// S3 is the same for objects; nil if S3 was not probed.
+	S3 *Report `json:"s3,omitempty"`
 
 	injected, healed, whole time.Duration // since the beginning of the run
 }
@@ -52,7 +54,9 @@ type Latency struct {
 }
 
 // Good reports whether no request failed and no data was wrong.
-func (r *Report) Good() bool { return r.Steady.Failed+r.During.Failed+len(r.Wrong) == 0 }
+func (r *Report) Good() bool {
+	return r.Steady.Failed+r.During.Failed+len(r.Wrong) == 0 && (r.S3 == nil || r.S3.Good())
+}
 
 const (
 	maxExamples = 5
@@ -65,14 +69,14 @@ func (r *Report) addWrong(format string, args ...any) {
 
 // summarize counts the requests of the run. A request in flight when the fault was injected
 // counts as during the fault.
-func (r *Report) summarize(ops []op) {
+func (r *Report) summarize(ops []op, kinds []kind) {
 	r.WholeMS = ms(r.whole - r.healed)
 	steady := func(o op) bool { return o.end <= r.injected }
-	r.Steady = phase(slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !steady(o) }), 0, r.injected)
-	r.During = phase(slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return steady(o) || o.begin >= r.whole }), r.injected, r.whole)
+	r.Steady = phase(slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !steady(o) }), kinds, 0, r.injected)
+	r.During = phase(slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return steady(o) || o.begin >= r.whole }), kinds, r.injected, r.whole)
 }
 
-func phase(ops []op, from, to time.Duration) Phase {
+func phase(ops []op, kinds []kind, from, to time.Duration) Phase {
 	p := Phase{Seconds: (to - from).Seconds()}
 	all := hdrhistogram.New(1, time.Hour.Microseconds(), 3)
 	for _, k := range kinds {
@@ -97,8 +101,8 @@ func phase(ops []op, from, to time.Duration) Phase {
 	}
 	p.Latency = latency(all)
 	p.Slowest = slowest(ops)
-	p.WriteGap = ms(gap(ops, from, to, func(k kind) bool { return k == submit || k == assign || k == overwrite }))
-	p.ReadGap = ms(gap(ops, from, to, func(k kind) bool { return k == get }))
+	p.WriteGap = ms(gap(ops, from, to, func(o op) bool { return o.kind.stores() && !o.refused }))
+	p.ReadGap = ms(gap(ops, from, to, func(o op) bool { return o.kind == get }))
 	return p
 }
 
@@ -117,7 +121,7 @@ func slowest(ops []op) (text []string) {
 }
 
 func (o op) String() string {
-	return fmt.Sprintf("%s of %s at %s, %s after the start, took %s", o.kind, o.id, o.at, o.begin.Round(time.Millisecond), (o.end - o.begin).Round(time.Millisecond))
+	return fmt.Sprintf("%s of %s at %s, %s after the start, took %s", o.kind, cmp.Or(o.key, o.id.String()), o.at, o.begin.Round(time.Millisecond), (o.end - o.begin).Round(time.Millisecond))
 }
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
@@ -127,12 +131,12 @@ func latency(h *hdrhistogram.Histogram) Latency {
 	return Latency{P50: at(50), P99: at(99), P999: at(99.9), Max: float64(h.Max()) / 1000}
 }
 
-// gap returns the longest time within a phase in which no request of these kinds
+// gap returns the longest time within a phase in which no request that counts
 // succeeded.
-func gap(ops []op, from, to time.Duration, count func(kind) bool) (longest time.Duration) {
+func gap(ops []op, from, to time.Duration, count func(op) bool) (longest time.Duration) {
 	ends := []time.Duration{from, to}
 	for _, o := range ops {
-		if count(o.kind) && o.err == nil && o.end > from && o.end < to {
+		if count(o) && o.err == nil && o.end > from && o.end < to {
 			ends = append(ends, o.end)
 		}
 	}
@@ -143,8 +147,14 @@ func gap(ops []op, from, to time.Duration, count func(kind) bool) (longest time.
 	return longest
 }
 
-// Print writes the reports as a readable table, followed by what went wrong.
-func Print(out io.Writer, reports ...*Report) error {
+// Print writes the reports as a readable table, followed by what went wrong. S3 has rows of its own.
+func Print(out io.Writer, runs ...*Report) error {
+	var reports []*Report
+	for _, r := range runs {
+		if reports = append(reports, r); r.S3 != nil {
+			reports = append(reports, r.S3)
+		}
+	}
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "FAULT\tREQUESTS\tFAILED\tWRITE GAP\tREAD GAP\tP50\tP99\tP99.9\tMAX MS\tSTEADY P99\tWHOLE AFTER\tWRONG\t")
 	for _, r := range reports {
