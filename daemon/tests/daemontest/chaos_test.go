@@ -2,11 +2,14 @@ package daemontest_test
 
 import (
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"strconv"
 	"testing"
 	"time"
 
+	"weedd/daemon/config"
+	"weedd/daemon/probe"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/testkit"
 )
@@ -21,7 +24,7 @@ import (
 // dead.
 const longest = 5 * time.Second
 
-// TestChaos makes one node after another fail while clients work at the others. The seed
+// TestChaos makes one node after another fail while clients of files and of S3 work at the others. The seed
 // determines the schedule, but not what the clients see. WEEDD_CHAOS_TIME sets for how much fake
 // time faults are injected, and draws a new seed. WEEDD_CHAOS_SEED repeats a schedule.
 func TestChaos(t *testing.T) {
@@ -42,10 +45,11 @@ func TestChaos(t *testing.T) {
 	t.Logf("seed %d", seed)
 	daemontest.Run(t, func(t *testing.T) {
 		const query = "replication=001"
-		c, rng := daemontest.Start(t, 3), rand.New(rand.NewPCG(seed, 0))
+		c, rng := daemontest.Start(t, 3, daemontest.WithS3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 1 }), rand.New(rand.NewPCG(seed, 0))
 		c.Expect("request failed") // a deletion whose primary fails has an unknown outcome
 		all := c.Endpoints(query)
 		load := testkit.StartLoad(t, testkit.LoadOptions{Endpoints: all, Client: c.HTTP, Pause: 50 * time.Millisecond, DeleteEvery: 4})
+		objects := startChaosObjects(t, c)
 		load.Await(10)
 		whole := true // otherwise the last fault still has effects, and a volume may lose both copies
 		for end := time.Now().Add(length); time.Now().Before(end) && !t.Failed(); {
@@ -56,24 +60,49 @@ func TestChaos(t *testing.T) {
 			lasts := time.Duration(rng.IntN(3)*rng.IntN(1500)) * time.Millisecond
 			t.Logf("%s: %s %s for %v", time.Now().Format("15:04:05.000"), fault.name, n.Config.Address, lasts)
 			load.Use(c.Endpoints(query, n)...)
+			objects.Use(chaosBucket(c, n)...)
 			fault.begin(n)
 			time.Sleep(lasts)
 			fault.end(n)
 			c.AwaitReady()
 			load.Use(all...)
-			if seen := load.Interval(); whole && (len(seen.Failures) > 0 || seen.Longest > longest) {
-				t.Errorf("one failure at a time: %v: %v", seen, seen.Failures)
+			objects.Use(chaosBucket(c, nil)...)
+			for _, seen := range []testkit.LoadStats{load.Interval(), objects.Interval()} {
+				if whole && (len(seen.Failures) > 0 || seen.Longest > longest) {
+					t.Errorf("one failure at a time: %v: %v", seen, seen.Failures)
+				}
 			}
 			if whole = rng.IntN(2) == 0; whole {
 				c.AwaitInSync()
+				c.AwaitNames()
 			}
 			load.Await(rng.IntN(10))
 		}
 		c.AwaitInSync()
 		load.Await(10)
 		load.Verify(all...)
+		objects.Verify(chaosBucket(c, nil)...)
 		sameFiles(t, c)
 	})
+}
+
+// startChaosObjects starts clients of S3 in a new bucket.
+func startChaosObjects(t *testing.T, c *daemontest.Cluster) *testkit.Load {
+	key := c.AddS3Key("chaos")
+	if status, answer, err := c.Nodes[0].S3(key, http.MethodPut, "/chaos", nil); status != http.StatusOK {
+		t.Fatalf("create a bucket: %d %s %v", status, answer, err)
+	}
+	return testkit.StartLoad(t, testkit.LoadOptions{Endpoints: chaosBucket(c, nil), Client: probe.Signing(c.HTTP, key), Pause: 200 * time.Millisecond, DeleteEvery: 4})
+}
+
+// chaosBucket returns that bucket at all nodes except one, which may be nil.
+func chaosBucket(c *daemontest.Cluster, except *daemontest.Node) (all []testkit.Endpoint) {
+	for _, n := range c.Nodes {
+		if n != except {
+			all = append(all, testkit.Endpoint{Files: "http://" + n.Self.S3HTTP + "/chaos/"})
+		}
+	}
+	return all
 }
 
 var chaosFaults = []struct {

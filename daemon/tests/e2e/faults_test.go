@@ -9,11 +9,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"weedd/cluster"
+	"weedd/cluster/s3/signature"
 	"weedd/daemon/probe"
 	"weedd/volume/testkit"
 )
@@ -36,7 +39,7 @@ func faultTime(t *testing.T) time.Duration {
 // processFault is a fault that happens to one of three nodes.
 type processFault struct {
 	name   string
-	leader bool // the leader is hit, otherwise a follower
+	leader bool // the leader is hit, otherwise a follower: the leader of the names, if that is one
 	inject func(ctx context.Context, victim *node) error
 	heal   func(ctx context.Context, victim *node) error
 }
@@ -64,19 +67,20 @@ var processFaults = []processFault{
 // nodes. It tolerates no failed request, no wrong answer, and no copy missing afterwards.
 func faults(t *testing.T, binary string) {
 	nodes := threeHosts(t, binary)
-	for _, n := range nodes {
-		n.start()
-	}
-	awaitReady(t, nodes[:]...)
+	key := startWithS3(t, nodes)
 	for _, n := range nodes {
 		serves(t, n, nodes)
 	}
 	opt := probe.Options{Replication: "001", For: faultTime(t), Steady: 2 * time.Second, Recover: wholeWithin, Progress: func(step string) { t.Log(step) }}
+	opt.S3 = &probe.S3Options{Key: key, Bucket: "chaos"}
 	var reports []*probe.Report
 	for i, f := range processFaults {
 		t.Run(f.name, func(t *testing.T) {
 			victim, others := leaderOf(t, nodes[0], nodes)
 			if !f.leader {
+				if leadsNames(t, others[1]) {
+					slices.Reverse(others)
+				}
 				victim, others = others[0], []*node{victim, others[1]}
 			}
 			opt.Masters, opt.Seed = []string{others[0].master(), others[1].master()}, uint64(i)
@@ -89,13 +93,36 @@ func faults(t *testing.T, binary string) {
 	}
 	t.Run("rolling restart", func(t *testing.T) {
 		opt.Masters, opt.MoveOn = []string{nodes[0].master(), nodes[1].master(), nodes[2].master()}, true
-		opt.For, opt.Client = time.Second, keptConnections(int32(len(nodes)))
+		opt.For, opt.Client = time.Second, keptConnections(2*int32(len(nodes))) // a stop closes the port of S3, too
 		reports = append(reports, probed(t, opt, probe.Fault{Name: "rolling restart", Inject: func(ctx context.Context) error { return rolling(ctx, nodes) }}))
 	})
 	show(t, reports)
 	v := awaitWhole(t, nodes[0])
 	stop(t, nodes[:]...)
 	compareCopies(t, v, nodes)
+}
+
+// startWithS3 starts the nodes with S3, waits until it is served, and adds a key.
+func startWithS3(t *testing.T, nodes [3]*node, env ...string) signature.Signer {
+	for _, n := range nodes {
+		n.env = slices.Concat(n.env, []string{"WEEDD_S3_HTTP=9000"}, env)
+		n.start()
+	}
+	awaitReady(t, nodes[:]...)
+	for _, n := range nodes {
+		testkit.Await(t, n.addr+" serves S3", func() error { return getOK("http://" + n.addr + ":9000/_health") })
+	}
+	var key signature.Signer
+	code, out, errOut := tool(t, nodes[0].binary, "s3", "key", "add", "test", "--master", nodes[0].master())
+	if _, err := fmt.Sscanf(out, "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", &key.AccessKey, &key.Secret); err != nil {
+		t.Fatalf("s3 key add: exit code %d, %v\n%s%s", code, err, out, errOut)
+	}
+	return key
+}
+
+func leadsNames(t *testing.T, n *node) bool {
+	v, err := view(t.Context(), n)
+	return err == nil && v.S3 != nil && slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool { return m.ID == v.S3.Leader && m.Address == n.master() })
 }
 
 // copying measures what clients notice while copies are made under load. A node with about
@@ -155,6 +182,9 @@ func probed(t *testing.T, opt probe.Options, f probe.Fault) *probe.Report {
 		t.Errorf("%s: clients noticed", f.Name)
 	}
 	t.Logf("the slowest: %s", strings.Join(r.During.Slowest, "\n  "))
+	if r.S3 != nil {
+		t.Logf("the slowest of S3: %s", strings.Join(r.S3.During.Slowest, "\n  "))
+	}
 	return r
 }
 
