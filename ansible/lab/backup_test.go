@@ -23,11 +23,14 @@ func (x *story) restore() {
 		x.t.Error("the status does not say that there is no backup")
 	}
 
+	checkKey := x.addUndeclaredKey()
 	l := x.startLoad(addresses)
+	stopObjects, verifyObjects := x.startObjectLoad(addresses)
 	l.Await(3 * roundsPerSecond)
 	first := x.runBackupService()
 	l.Await(2 * roundsPerSecond)
 	l.Stop()
+	stopObjects()
 	x.mustPlay("backup.yml")
 	if second, _ := x.lastBackup(); !second.After(first) {
 		x.t.Errorf("after backup.yml the last backup is that of %v", second)
@@ -40,6 +43,8 @@ func (x *story) restore() {
 	x.give(hosts[0], strings.NewReader(saved), "tar -x -C "+backupDir)
 	x.mustPlay("restore.yml")
 	l.Verify(endpoints(addresses)...)
+	verifyObjects()
+	checkKey()
 	x.copiesEqual()
 	x.uploadsEverywhere()
 

@@ -25,7 +25,8 @@ import (
 )
 
 // hostFault is one thing that happens to a host or between hosts. Its commands are
-// the lab's, with LEADER, FIRST and SECOND for the leader's host and the followers'.
+// the lab's, with LEADER, FIRST and SECOND for the leader's host and the followers'. If a follower
+// leads the names of S3, that is FIRST.
 type hostFault struct {
 	name         string
 	explains     []string      // warnings in the logs of the daemons
@@ -141,12 +142,20 @@ func (x *story) inTime(what string, took, limit time.Duration) {
 	}
 }
 
+// slowestObject is what a fault may add to a request to S3.
+const slowestObject = 5 * time.Second
+
 func milliseconds(n float64) time.Duration { return time.Duration(n * float64(time.Millisecond)) }
 
 func (x *story) fault(f hostFault, seed uint64) *probe.Report {
 	leader := x.leader()
 	who := map[string]int{"LEADER": leader, "FIRST": (leader + 1) % len(hosts), "SECOND": (leader + 2) % len(hosts)}
-	opt := probe.Options{Replication: "001", For: x.faultTime(), Steady: x.faultTime() / 4, Seed: seed,
+	names := x.namesLeader()
+	if names == who["SECOND"] {
+		who["FIRST"], who["SECOND"] = who["SECOND"], who["FIRST"]
+	}
+	x.t.Logf("%s: the leader also leads the names: %v", f.name, names == leader)
+	opt := probe.Options{Replication: "001", For: x.faultTime(), Steady: x.faultTime() / 4, Seed: seed, S3: &probe.S3Options{Key: appKey, Bucket: bucket},
 		Progress: func(step string) { x.t.Log(step) }}
 	if f.replication != "" {
 		opt.Replication = f.replication
@@ -173,6 +182,7 @@ func (x *story) fault(f hostFault, seed uint64) *probe.Report {
 		x.t.Errorf("%s: clients noticed", f.name)
 	}
 	x.inTime(f.name+": nothing was written, or read", milliseconds(max(r.During.WriteGap, r.During.ReadGap)), f.gap)
+	x.inTime(f.name+": the slowest request to S3", milliseconds(r.S3.During.Latency.Max), slowestObject)
 	if f.whole > 0 {
 		x.inTime(f.name+": until it was whole again", milliseconds(r.WholeMS), f.whole)
 	}

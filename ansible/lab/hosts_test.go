@@ -40,7 +40,7 @@ const wholeWithin = "2m"
 // TestOperators is what operators do to a cluster.
 func TestOperators(t *testing.T) {
 	tell(t, []part{
-		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRolloutWithS3, nil},
 		{"every host takes uploads at every address", (*story).uploadsEverywhere, nil},
 		{"a volume goes into shards", (*story).shards, nil},
 		{"a bad setting is refused before anything is changed", (*story).badSetting, nil},
@@ -54,7 +54,7 @@ func TestOperators(t *testing.T) {
 // TestFaults is what else happens to hosts. It ends with SeaweedFS on new ones.
 func TestFaults(t *testing.T) {
 	tell(t, []part{
-		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRolloutWithS3, nil},
 		{"faults of hosts and between them cost no request at the others", (*story).faults, nil},
 		{"one host of three serves what it has", (*story).twoDown, powerLost},
 		{"all hosts lose power, and nothing acknowledged is lost", (*story).allDown, powerLost},
@@ -79,6 +79,7 @@ func tell(t *testing.T, parts []part) {
 			x.explaining(part.name, part.explains, func() {
 				part.do(x)
 				x.checkCold()
+				x.checkObjects()
 			})
 		}) {
 			x.showLogs()
@@ -102,6 +103,8 @@ type story struct {
 	lost      string         // the host that is out of the cluster
 	kept      kept
 	cold      *coldVolume // nil for none
+	s3        string      // the file with the variables for S3; "" while it is off
+	objects   kept        // by name; nil until S3 is in use
 }
 
 func newStory(t *testing.T) *story {
@@ -163,6 +166,9 @@ func (x *story) play(playbook string, args ...string) (out string, err error) {
 	began := time.Now()
 	command := slices.Concat([]string{"-i", x.inventory, "-i", filepath.Join(os.Getenv("LAB_DIR"), "inventory.ini"),
 		"-e", "@" + filepath.Join(x.dir, "settings.json"), "-e", "weedd_package=" + packages[0]}, x.extra, args, []string{playbook})
+	if x.s3 != "" {
+		command = append(command, "-e", "@"+x.s3)
+	}
 	cmd := exec.CommandContext(ctx, "ansible-playbook", command...)
 	cmd.Dir = ".."
 	cmd.Env = append(os.Environ(), "ANSIBLE_NOCOLOR=1", "ANSIBLE_HOME="+filepath.Join(x.dir, "ansible"))
@@ -395,6 +401,7 @@ func (x *story) copiesEqual() {
 
 func (x *story) badProgram() {
 	load := x.startLoad(addresses)
+	_, verifyObjects := x.startObjectLoad(addresses)
 	good := x.version
 	x.version = "broken"
 	out, err := x.play("upgrade.yml")
@@ -423,6 +430,7 @@ func (x *story) badProgram() {
 	x.drift(fine)
 	x.whole(hosts[0])
 	load.Verify(endpoints(addresses)...)
+	verifyObjects()
 }
 
 // drift changes two hosts by hand. The third one does not run, and all three are repaired.

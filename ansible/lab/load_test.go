@@ -46,10 +46,12 @@ func endpoints(addresses []string) (all []testkit.Endpoint) {
 func (x *story) underLoad(at []string, do func(*testkit.Load)) {
 	x.t.Helper()
 	l := x.startLoad(at)
+	_, verifyObjects := x.startObjectLoad(at)
 	l.Await(roundsPerSecond)
 	do(l)
 	l.Await(roundsPerSecond)
 	l.Verify(endpoints(addresses)...)
+	verifyObjects()
 	x.copiesEqual()
 }
 

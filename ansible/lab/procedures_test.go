@@ -17,6 +17,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/tests/warnings"
+	"weedd/volume"
 	"weedd/volume/testkit"
 )
 
@@ -26,6 +27,7 @@ func TestProcedures(t *testing.T) {
 	tell(t, []part{
 		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
 		{"a volume goes into shards", (*story).shards, nil},
+		{"S3 is turned on, and costs no request", (*story).turnOnS3, restarted},
 		{"a package that is too old is refused before anything is changed", (*story).tooOld, nil},
 		{"all masters lose their state", (*story).lostState, slices.Concat(warnings.AllStopped, warnings.StateLost)},
 		{"a host comes back at its address with empty disks", (*story).wipedHost, hostLost},
@@ -40,7 +42,7 @@ func TestProcedures(t *testing.T) {
 // TestDecommission adds a host and removes another. "make host-procedures" runs it, too.
 func TestDecommission(t *testing.T) {
 	tell(t, []part{
-		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRolloutWithS3, nil},
 		{"a volume goes into shards", (*story).shards, nil},
 		{"a follower's host is lost, and replaced by one at another address", (*story).replace, powerLost},
 		{"a host joins, and another one leaves", (*story).decommission, warnings.Stopped},
@@ -218,12 +220,12 @@ func (x *story) wipedHost() {
 	x.onlyThese()
 }
 
-// tooOld tries to go back to the first release, which knows no shards.
+// tooOld tries to go back to the first release, which knows neither shards nor S3.
 func (x *story) tooOld() {
 	before, good := x.state(), x.version
 	x.version = "old"
 	out, err := x.play("upgrade.yml")
-	if x.version = good; err == nil || !strings.Contains(out, "speaks protocol 1, but the cluster has used protocol 2") {
+	if x.version = good; err == nil || !strings.Contains(out, "speaks protocol 1, but the cluster has used protocol 3") {
 		x.t.Errorf("the package was not refused as too old (%v):\n%s", err, out)
 	}
 	if after := x.state(); after != before {
@@ -242,6 +244,7 @@ func (x *story) lostState() {
 	x.typed(hosts[0], "weedd takeover --yes")
 	x.mustPlay("site.yml")
 	x.uploadsEverywhere()
+	x.keepObjects() // the old ones have lost their names
 }
 
 // lostQuorum loses the volume in shards, too: only two of its six shards are left. The lab
@@ -275,6 +278,9 @@ func (x *story) lostQuorum() {
 	}
 	for _, vol := range v.Volumes {
 		if n, _ := vol.Available(); n == 0 || vol.Entry.Coding != nil {
+			if volume.IsReserved(vol.Entry.Spec.Collection) {
+				clear(x.objects) // any of them may have been in it
+			}
 			x.typed(last, "weedd forget --yes %d", vol.Entry.Volume)
 			maps.DeleteFunc(x.kept, func(fid string, _ []byte) bool { return strings.HasPrefix(fid, vol.Entry.Volume.String()+",") })
 		}
@@ -286,6 +292,8 @@ func (x *story) lostQuorum() {
 	x.onlyThese()
 	x.servesKept(0)
 	x.uploadsEverywhere()
+	x.checkObjects()
+	x.keepObjects()
 }
 
 func (x *story) otherAddress() {

@@ -78,6 +78,7 @@ func (x *story) migrate() {
 	vectors := "../../volume/store/testdata/vectors/"
 	x.power("wipe", hosts)
 	x.power("start", hosts)
+	x.withoutS3()
 	for i, h := range hosts {
 		at := x.dirOf(h)
 		x.own[h] = map[string]any{"ansible_host": addressOf[h], "weedd_disks": []map[string]string{{"path": at + "/2", "index": at + "/idx"}}}
