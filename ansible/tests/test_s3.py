@@ -43,6 +43,12 @@ class Playbooks(unittest.TestCase):
             self.assertFalse(run.ok or run.tasks)
             self.assertIn(says, run.output)
 
+    def test_a_restore_brings_keys_back_only_into_an_empty_store(self):
+        for objects in 0, 1:
+            run = Run("restore.yml", variables={**self.on, "weedd_backup": "/b"},
+                      results={"Find out whether S3 has objects": {"stdout": json.dumps({"buckets": [{"objects": 0}, {"objects": objects}]})}})
+            self.assertEqual("--keys" in run.did("Run weedd restore")[0]["argv"], objects == 0, run.output)
+
     def test_going_back_to_seaweedfs_is_refused(self):
         run = Run(parts=["migrate_back_check"], results={
             "Read the record of SeaweedFS's processes": {"before": [{}]}, "Look for the names of S3": {"stat": {"exists": True}}})
