@@ -3,7 +3,6 @@ package s3
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"net/http"
 	"strings"
@@ -34,17 +33,21 @@ var translations = []struct {
 }
 
 // explain returns what the client is told of err. An error that it is not told is logged.
-func explain(log *slog.Logger, r *s3request.Request, err error) *s3error.Error {
+func (g *Gateway) explain(r *s3request.Request, err error) *s3error.Error {
 	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
 		return refusal
 	}
 	for _, t := range translations {
-		if volume.IsAny(err, t.errs...) {
-			return s3error.New(t.code, "%s: %v.", t.message, err)
+		if !volume.IsAny(err, t.errs...) {
+			continue
 		}
+		if r.Caller.AccessKey == "" && g.opts.Access.CheckMonitor(r.HTTP) != nil { // the cause may name nodes
+			return s3error.New(t.code, "%s.", t.message)
+		}
+		return s3error.New(t.code, "%s: %v.", t.message, err)
 	}
 	if r.Context().Err() == nil {
-		log.Error("request failed", "method", r.HTTP.Method, "bucket", r.Bucket, "key", r.Key, "id", r.ID, "err", err)
+		g.opts.Log.Error("request failed", "method", r.HTTP.Method, "bucket", r.Bucket, "key", r.Key, "id", r.ID, "err", err)
 	}
 	return s3error.New(s3error.InternalError, "The request has failed. The log of this node has the cause, under the id of the request.")
 }

@@ -33,7 +33,7 @@ type Options struct {
 	Names   names.Store
 	Blobs   blobs.Store
 	Domains []string     // a host BUCKET.DOMAIN names a bucket
-	Access  access.Rules // for its list Allow, and its clock
+	Access  access.Rules // for its lists of addresses, and its clock
 	// AuthorityKey is the configuration key that makes clients need a certificate; "" if they need none.
 	AuthorityKey string
 	Stopping     <-chan struct{} // closed when the node begins to stop
@@ -99,7 +99,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 	continueEmptyBody(rw, hr)
 	w := newResponse(rw)
 	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key, Now: g.opts.Access.Now, Memory: new(g.memory.NewCharge())}
-	r.Explain = func(err error) *s3error.Error { return explain(g.opts.Log, r, err) }
+	r.Explain = func(err error) *s3error.Error { return g.explain(r, err) }
 	defer g.metrics.count(w, time.Now())
 	g.frame.Run(&w.Writer, hr, func() (err error) {
 		defer r.Memory.End() // before an error is sent, which a stranger may be slow to read

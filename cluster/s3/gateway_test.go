@@ -209,6 +209,17 @@ func TestErrorsOfTheClusterGetTheCodesOfS3(t *testing.T) {
 	}
 }
 
+func TestOnlyKeysAndMonitorsAreToldTheStateOfTheCluster(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, func(o *Options) { o.Access.Monitor = []netip.Prefix{netip.MustParsePrefix("127.0.0.2/32")} })
+	l.names.before = func(context.Context) error { return fmt.Errorf("%w: node n1 is away", volume.ErrUnavailable) }
+	l.anonymous.send("GET /bucket/k", "").fails(s3error.ServiceUnavailable).lacks("n1")
+	l.ann.send("GET /bucket/k", "").fails(s3error.ServiceUnavailable, "n1")
+	monitor := l.anonymous.request("GET /bucket/k", "")
+	monitor.RemoteAddr = "127.0.0.2:1"
+	l.serve(monitor).fails(s3error.ServiceUnavailable, "n1")
+}
+
 func TestAPanicIsAnErrorOfS3(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
