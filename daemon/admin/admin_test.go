@@ -349,3 +349,16 @@ func TestOlderMastersAskForAnUpgrade(t *testing.T) {
 		}
 	})
 }
+
+func TestThePortOfS3IsNoOlderMaster(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		w.serve(1, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/xml")
+			w.WriteHeader(http.StatusNotFound)
+		}))
+		err := w.connect("", 1).Get(t.Context(), "/cluster/s3/keys", nil, new(any))
+		if err == nil || errors.Is(err, admin.ErrUpgrade) || !strings.Contains(err.Error(), "master.http") {
+			t.Errorf("got %v", err)
+		}
+	})
+}

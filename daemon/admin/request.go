@@ -78,6 +78,8 @@ func classify(master string, failed *client.RequestError, contentType string) er
 	// change. The first are a master's, the second those of a leader behind a newer master.
 	badRequest := failed.Status == http.StatusBadRequest
 	switch {
+	case failed.Status < http.StatusInternalServerError && contentType == "application/xml":
+		return &masterFailure{err: fmt.Errorf("%s responds like a port of S3; give the port of master.http, which is 9333 by default", master), lasting: true}
 	case failed.Status == http.StatusNotFound && contentType != "application/json",
 		badRequest && strings.Contains(failed.Text, "operation: json: unknown field"):
 		return &masterFailure{err: fmt.Errorf("%s %w", nameOf(master), ErrUpgrade), lasting: true}
