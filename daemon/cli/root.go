@@ -35,13 +35,7 @@ on volume files.`,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}
-	// for users of SeaweedFS, who type weedd volume -dir=./1
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if c.HasParent() && (c.Name() == "master" || c.Name() == "volume") {
-			return fmt.Errorf("%w; for SeaweedFS's command of this name, use `weedd weed %s`", err, c.Name())
-		}
-		return err
-	})
+	root.SetFlagErrorFunc(explainFlagError)
 	root.SetVersionTemplate("weedd {{.Version}}\n")
 	root.AddCommand(
 		newRunCommand(runDaemon, thisHost(env)), newWeedCommand(runDaemon),
@@ -59,4 +53,16 @@ on volume files.`,
 	checkOperands(root)
 	acceptDayUnits(root)
 	return root
+}
+
+// explainFlagError names the mistake behind a flag that c does not know.
+func explainFlagError(c *cobra.Command, err error) error {
+	switch before := c.Flags().Args(); {
+	case !c.HasParent():
+	case c.HasSubCommands() && len(before) > 0: // the flag belongs to a mistyped subcommand
+		return checkSubcommand(c, before)
+	case c.Name() == "master" || c.Name() == "volume": // users of SeaweedFS type weedd volume -dir=./1
+		return fmt.Errorf("%w; for SeaweedFS's command of this name, use `weedd weed %s`", err, c.Name())
+	}
+	return err
 }
