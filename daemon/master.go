@@ -72,7 +72,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	if m.grpc != nil {
 		s.GRPC = m.grpc
 	}
-	backups, routes := d.newBackupServer()
+	backups, routes := d.newBackupServer(store)
 	s.S3 = append(s.S3, routes...)
 	m.http = d.newHTTPServer(m.Start(s), false)
 	m.restored = d.newBlobStore(m.names.StoreID)

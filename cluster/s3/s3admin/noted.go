@@ -73,5 +73,5 @@ func describeSettings(owner *string, acl *names.ACL) string {
 	if acl != nil {
 		parts = append(parts, "the ACL "+cmp.Or(string(*acl), private))
 	}
-	return strings.Join(parts, " and ")
+	return cmp.Or(strings.Join(parts, " and "), "other settings")
 }
