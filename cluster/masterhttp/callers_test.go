@@ -21,7 +21,9 @@ import (
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/names/namestest"
 	"weedd/cluster/s3/s3admin"
+	"weedd/cluster/s3/s3backup"
 	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/volumehttp"
 	"weedd/volume/web/access"
 	"weedd/volume/web/htmlpage"
@@ -125,7 +127,8 @@ func newWalk(t *testing.T) *walk {
 // s3Routes returns the routes that the daemon adds for S3.
 func s3Routes() []s3admin.Route {
 	store := namestest.New()
-	return append(s3admin.Routes(store), s3admin.CheckRoute(store, nil))
+	backups := new(s3backup.Server).Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)})
+	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.CheckRoute(store, nil)}, backups)
 }
 
 type scrubber struct{}
