@@ -34,6 +34,17 @@ func TestCopyFollowsItsDirectives(t *testing.T) {
 	})
 }
 
+// The aws command sends EXCLUDE with every copy. No object has annotations, so both values are obeyed.
+func TestCopyMayNameADirectiveForAnnotations(t *testing.T) {
+	inFixture(t, func(t *testing.T, f *fixture) {
+		f.send("PUT /photos/a", "x").want(200)
+		for _, directive := range []string{"EXCLUDE", "COPY"} {
+			f.send("PUT /photos/"+directive, "", fromA, "x-amz-object-annotation-directive: "+directive).want(200)
+			f.send("GET /photos/"+directive, "").wantBody("x")
+		}
+	})
+}
+
 func TestCopyKeepsOrChangesTheChecksum(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		f.send("PUT /photos/a", "x", "x-amz-checksum-algorithm: SHA1").want(200)

@@ -10,13 +10,13 @@ import (
 )
 
 // knownHeaders are the x-amz-* headers that weedd obeys, or that ask for nothing in a bucket
-// without versions, locks and charges. The names lack their prefix.
+// without versions, locks, annotations and charges. The names lack their prefix.
 var knownHeaders = strings.Fields(`
 	algorithm credential date signature security-token user-agent api-version te
 	content-sha256 decoded-content-length trailer sdk-checksum-algorithm
 	checksum-algorithm checksum-type checksum-mode checksum-crc32 checksum-crc32c checksum-crc64nvme checksum-sha1 checksum-sha256
 	acl tagging storage-class mp-object-size expected-bucket-owner if-match-size if-match-last-modified-time
-	copy-source copy-source-range metadata-directive tagging-directive
+	copy-source copy-source-range metadata-directive tagging-directive object-annotation-directive
 	copy-source-if-match copy-source-if-none-match copy-source-if-modified-since copy-source-if-unmodified-since
 	request-payer bypass-governance-retention mfa cf-id`)
 
