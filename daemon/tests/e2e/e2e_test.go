@@ -114,6 +114,7 @@ func TestE2E(t *testing.T) {
 	run("copies that are made cost no request", copying)
 	run("a node that joins takes its share", sharing)
 	run("an upload outlives the leader", uploadOutlivesLeader)
+	run("clients of S3 are served", s3Clients)
 
 	// These call t.Parallel, and run last.
 	run("volumes go into shards, and outlive a host there", coding)

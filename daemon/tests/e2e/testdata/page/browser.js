@@ -26,6 +26,15 @@ const commands = {
     await page.evaluate(() => { window.sameSince = 'open'; });
   },
 
+  // visit shows a page that is not weedd's. The browser may complain about it.
+  async visit(url) {
+    await page?.close();
+    page = await browser.newPage();
+    await page.goto(url);
+  },
+
+  evaluate: expression => page.evaluate(expression),
+
   // look gives what the page shows, by its marks for that.
   look: () => page.evaluate(() => {
     const all = (selector, within = document) => [...within.querySelectorAll(selector)];

@@ -1,0 +1,103 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// s3Program is a client of S3 that may be installed. E2E_S3_CLIENTS names a directory that is
+// searched for it before PATH.
+//
+// Its script runs in bash, in an empty home directory, and exits with 0 only if everything worked.
+// ONE, TWO and SECURE are the URLs of the nodes, CERTIFICATE is the file that SECURE is trusted by,
+// and TREE is a directory to store.
+type s3Program struct {
+	name      string
+	needs     string // the program, in the words of "is not installed"
+	installed string // a command that succeeds if it is
+	script    func(*testing.T, *s3Cluster) string
+}
+
+var s3Programs = []s3Program{
+	{"README", "aws", "command -v aws", readmeScript},
+	{"aws", "aws", "command -v aws", scriptIn("aws.sh")},
+	{"boto3", "boto3 1.36 or newer", `python3 -c 'import botocore as b; assert [int(n) for n in b.__version__.split(".")] >= [1, 36]'`, scriptIn("boto3.sh")},
+	{"rclone", "rclone", "command -v rclone", scriptIn("rclone.sh")},
+	{"restic", "restic", "command -v restic", scriptIn("restic.sh")},
+	{"s3cmd", "s3cmd", "command -v s3cmd", scriptIn("s3cmd.sh")},
+	{"mc", "MinIO's mc", "mc --version | grep -i minio", scriptIn("mc.sh")}, // Midnight Commander has the same name
+	{"OpenTofu", "OpenTofu 1.10 or newer", `tofu version | grep -E '^OpenTofu v(1\.[1-9][0-9]|[2-9])'`, scriptIn("tofu.sh")},
+}
+
+func scriptIn(name string) func(*testing.T, *s3Cluster) string {
+	return func(t *testing.T, _ *s3Cluster) string {
+		return string(must(os.ReadFile(filepath.Join("testdata", "s3", name)))(t))
+	}
+}
+
+func (p s3Program) run(t *testing.T, c *s3Cluster, tree string) {
+	home := t.TempDir()
+	env := append(c.environment(t), "HOME="+home, "TMPDIR="+t.TempDir(), "TREE="+tree)
+	bash := func(script string) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, "bash", "-euxo", "pipefail", "-c", script)
+		cmd.Dir, cmd.Env, cmd.SysProcAttr = home, env, &syscall.SysProcAttr{Setpgid: true}
+		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+		return cmd.CombinedOutput()
+	}
+	if out, err := bash(p.installed); err != nil {
+		t.Logf("%v\n%s", err, out)
+		notChecked(t, fmt.Sprintf("S3 with %s: it is not installed; E2E_S3_CLIENTS may name its directory", p.needs))
+	}
+	if out, err := bash(p.script(t, c)); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// environment returns the variables of a program. It inherits none but PATH, so it finds no keys or
+// endpoints of the user. A request to any other host than the nodes goes to a proxy that fails the test.
+func (c *s3Cluster) environment(t *testing.T) []string {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		t.Errorf("the program wanted to reach %s", r.Host)
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	t.Cleanup(proxy.Close)
+	path := os.Getenv("PATH")
+	if dir := os.Getenv("E2E_S3_CLIENTS"); dir != "" {
+		path = dir + ":" + path
+	}
+	return []string{
+		"PATH=" + path, "LC_ALL=C.UTF-8", "ONE=" + c.url(0), "TWO=" + c.url(1), "SECURE=" + c.url(withTLS), "CERTIFICATE=" + c.certificate,
+		"AWS_ACCESS_KEY_ID=" + c.accessKey, "AWS_SECRET_ACCESS_KEY=" + c.secret, "AWS_EC2_METADATA_DISABLED=true",
+		"CHECKPOINT_DISABLE=1", "MC_UPDATE=off", "MINIO_UPDATE=off",
+		"http_proxy=" + proxy.URL, "https_proxy=" + proxy.URL, "no_proxy=" + strings.Join([]string{c.nodes[0].addr, c.nodes[1].addr, c.nodes[2].addr}, ","),
+	}
+}
+
+// readmeScript returns the README's example with aws, for the first node in place of localhost.
+func readmeScript(t *testing.T, c *s3Cluster) string {
+	before := fmt.Sprintf(`unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+cp -r "$TREE" Pictures
+echo 'exec %q "$@" --master %s' >weedd; chmod +x weedd
+`, c.nodes[0].binary, c.nodes[0].master())
+	const after = `aws --endpoint-url "$TWO" s3 sync s3://photos back; diff -r Pictures back`
+	for block := range strings.SplitSeq(string(must(os.ReadFile("../../../README.md"))(t)), "```") {
+		if strings.Contains(block, "\naws ") {
+			return before + strings.ReplaceAll(block, "localhost", c.nodes[0].addr) + after
+		}
+	}
+	t.Fatal("README.md has no example with aws")
+	return ""
+}
