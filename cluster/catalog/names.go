@@ -36,6 +36,12 @@ func (n Names) HasCollection(name string) bool {
 	return n.Store != "" && name == volume.ReservedCollection(n.Store)
 }
 
+// MayNeed reports whether a collection holds blobs that names may still need. A catalog that has never
+// had a store cannot tell: after a takeover, the names of the lost cluster may yet be recovered.
+func (n Names) MayNeed(collection string) bool {
+	return n.HasCollection(collection) || n.Founding == 0 && volume.IsReserved(collection)
+}
+
 // Names returns what the catalog knows of the names of S3.
 func (c *Catalog) Names() Names { return c.names }
 
@@ -101,7 +107,7 @@ func (c *Catalog) openNames(cmd NamesChange) Result {
 	if have.Store == "" || cmd.Store != have.Store || cmd.Founding != have.Founding || cmd.Spared != have.Spare {
 		return Result{Err: fmt.Errorf("%w: cannot open the names: founding %d of store %q has been overtaken", volume.ErrStale, cmd.Founding, cmd.Store)}
 	}
-	if cmd.Floor > c.ceiling && cmd.Floor < math.MaxUint64-keysAhead {
+	if cmd.Floor > c.ceiling && cmd.Floor < math.MaxUint64-4*keysAhead {
 		c.ceiling = cmd.Floor + keysAhead
 	}
 	c.names.Opened, c.names.Spare = true, 0

@@ -81,3 +81,14 @@ func TestRecoveredNamesStayClosedUntilTheySpareAllKeys(t *testing.T) {
 	c, _ = apply(t, c, takeOver(late))
 	wantClosedThenOpen(9000, 1<<50)
 }
+
+// Rule R26. The names are recovered first, and their floor raises the ceiling of the new cluster.
+func TestAClusterBeginsWithATakeoverAlsoAfterItsNamesWereRecovered(t *testing.T) {
+	t.Parallel()
+	open := catalog.NamesChange{Step: catalog.OpenNames, Store: storeA, Founding: 7, Spared: 1, Floor: 4000}
+	before := applyAll(t, namesStep(catalog.RecoverNames, storeA, 7), catalog.Command{Names: &open})
+	c, _ := apply(t, before, takeOver(taken(9, 1, 5000)))
+	if e, _ := c.Volume(9); !c.Inherited().BeganWithTakeover() || e.Adopted() || e.State != volume.StateOpen || c.KeyFloor() < before.Ceiling() {
+		t.Errorf("%+v; %+v; keys from %d on are given out", c.Inherited(), e, c.KeyFloor())
+	}
+}

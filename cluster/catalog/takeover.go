@@ -60,6 +60,9 @@ const (
 // far past those that the lost cluster may have given out.
 func (c *Catalog) takeOver(cmd TakeOver) Result {
 	unused, highest := c.ceiling == 1, cmd.Above
+	if !unused && c.Unused() && c.names.Founding != 0 { // only the floor of recovered names has raised the ceiling
+		unused, c.ceiling = true, c.ceiling+keysAhead
+	}
 	for _, v := range cmd.Volumes {
 		highest = max(highest, v.Entry.Volume)
 		if v.MaxKey <= LastRaisingKey {
