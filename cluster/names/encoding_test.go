@@ -180,10 +180,10 @@ func history(l *lab) (log []names.Entry) {
 	do(l.inPhotos(names.Command{AbortUpload: &upload("aborted", 2).Upload}))
 	upload("open\x00", 1)
 	asAdmin(names.Command{RestoreObject: &names.RestoreObject{Object: names.Object{Key: "restored", ETag: "e", Modified: epoch.AddDate(-1, 0, 0)}}})
-	asAdmin(names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: 2}})
-	asAdmin(names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: 9}})
 	asAdmin(names.Command{ResumeSweep: none})
 	asAdmin(names.Command{Recovered: &names.Recovered{Ceiling: 500}})
+	asAdmin(names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: 2}})
+	asAdmin(names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: 9}})
 	asAdmin(names.Command{Hold: &names.Hold{ID: "backup", For: time.Hour}})
 	return log
 }

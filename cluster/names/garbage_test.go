@@ -119,6 +119,18 @@ func TestARecoverySparesBlobsAndDistrustsWhatWasLost(t *testing.T) {
 	equal(t, l.summary().Spared, 0)
 }
 
+// After a takeover the catalog's ceiling follows the stored keys, and may be lower than it was.
+func TestTheCeilingOfALostCatalogNeverBecomesTheFloor(t *testing.T) {
+	l := newLab(t)
+	l.must(noteCeiling(1 << 50))
+	l.must(names.Command{Caller: admin, Recovered: &names.Recovered{Ceiling: 700}})
+	for range 2 {
+		l.pass(time.Hour)
+		l.must(noteCeiling(800))
+	}
+	equal(t, l.summary().Floor, 800)
+}
+
 func TestAHoldKeepsWhatHadANameWhenItBegan(t *testing.T) {
 	l := newLab(t)
 	older, held := l.content(1), l.content(2)

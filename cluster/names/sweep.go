@@ -2,6 +2,7 @@ package names
 
 import (
 	"encoding/binary"
+	"time"
 
 	"weedd/cluster/s3/s3error"
 	"weedd/volume"
@@ -23,12 +24,14 @@ const lostIDs = 1 << 40
 
 // recovered allows for the entries that are lost. Their blobs have no rows (rule N10). Gateways
 // may still hold their ids, and repeat their commands. Their holds are gone, and so is the
-// knowledge that a hold has lapsed.
+// knowledge that a hold has lapsed. The noted ceiling may be a lost catalog's, which the present one
+// never reaches; as the floor it would refuse all blobs.
 func (s *state) recovered(c *Recovered) {
 	s.Spared = max(s.Spared, c.Ceiling)
 	s.LastID += lostIDs
 	s.Requests.Oldest = s.Index
 	s.Holds = nil
+	s.Ceiling, s.CeilingNoted = 0, time.Time{}
 }
 
 func (s *state) summary() *Summary {
