@@ -380,7 +380,7 @@ func (b *balancer) mayHoldInstead(s *candidate, c *movableCopy) bool {
 			nodes = append(nodes, h.Node)
 		}
 	}
-	return !slices.Contains(nodes, s.ID) && !slices.Contains(s.Blocked, e.Volume) && !b.blockedByForeign(s.ID, e) &&
+	return s.mayHold(e.Spec) && !slices.Contains(nodes, s.ID) && !slices.Contains(s.Blocked, e.Volume) && !b.blockedByForeign(s.ID, e) &&
 		b.fitsPlacement(e.Spec.Placement, append(nodes, s.ID))
 }
 

@@ -40,6 +40,11 @@ func (s *candidate) hasFreeSlot(disk volume.DiskType) bool {
 // acceptsCopies reports whether the node accepts new copies at all.
 func (s *candidate) acceptsCopies() bool { return s.Ready && !s.Drain.Node }
 
+// mayHold reports whether the build of the node knows the collection of spec (rule N7).
+func (s *candidate) mayHold(spec volume.Spec) bool {
+	return !s.PredatesS3 || !volume.IsReserved(spec.Collection)
+}
+
 // isStaying reports whether the node belongs to the cluster's future, even if it is down now.
 func (s *candidate) isStaying() bool { return !s.Drain.Node && !s.Replaced }
 
@@ -134,7 +139,7 @@ func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.findFullLayout(req, func(s *candidate) bool { return s.hasSpareSpace(req.Spec.Disk) }); nodes != nil {
 		return nodes, nil
 	}
-	hasSlot := func(s *candidate) bool { return s.hasFreeSlot(req.Spec.Disk) }
+	hasSlot := func(s *candidate) bool { return s.hasFreeSlot(req.Spec.Disk) && s.mayHold(req.Spec) }
 	if nodes := c.findFullLayout(req, hasSlot); nodes != nil {
 		return nodes, nil
 	}
@@ -153,7 +158,7 @@ func (c *candidates) findFullLayout(req GrowRequest, usable func(*candidate) boo
 	x, y, z := req.Spec.Placement.Digits()
 	var usableNodes []*candidate
 	for _, s := range c.all {
-		if usable(s) {
+		if usable(s) && s.mayHold(req.Spec) {
 			usableNodes = append(usableNodes, s)
 		}
 	}
@@ -352,12 +357,14 @@ func (r GrowRequest) allowsPrimary(s *candidate) bool {
 // a node, and volume.ErrUnsatisfiable if even all nodes, alive and well, would not do.
 func (c *candidates) errNoLayout(req GrowRequest) error {
 	p := req.Spec.Placement
-	ready, away, allowed, drained := 0, 0, 0, 0
+	ready, away, allowed, drained, old := 0, 0, 0, 0, 0
 	zones := map[zone]int{}
 	for _, s := range c.all {
 		switch {
 		case s.Drain.Node:
 			drained++
+		case !s.mayHold(req.Spec):
+			old++
 		case s.Ready:
 			ready++
 			zones[s.zone()]++
@@ -371,6 +378,9 @@ func (c *candidates) errNoLayout(req GrowRequest) error {
 	others := fmt.Sprintf("%d %s down", away, volume.Agree(away, "is", "are"))
 	if drained > 0 {
 		others += fmt.Sprintf(", %d %s being drained", drained, volume.Agree(drained, "is", "are"))
+	}
+	if old > 0 {
+		others += fmt.Sprintf(", %d must be upgraded for S3", old)
 	}
 	state := fmt.Sprintf("%s %s ready in %s, %s", volume.Count(ready, "volume server"), volume.Agree(ready, "is", "are"), volume.Count(len(zones), "rack"), others)
 	kind := c.shortageKind(req)

@@ -451,7 +451,7 @@ func (p *planner) placeShards(l *shardLayout, e *volume.Entry, shardLength int64
 func (p *planner) mayHoldShards(s *candidate, e *volume.Entry) bool {
 	x, y, _ := e.Spec.Placement.Digits()
 	anchor := p.byID[e.Primary]
-	return s.SupportsShards && s.hasFreeSlot(p.diskTypeOf(s, e)) && !slices.Contains(s.Blocked, e.Volume) && !p.blockedByForeign(s.ID, e) &&
+	return s.SupportsShards && s.mayHold(e.Spec) && s.hasFreeSlot(p.diskTypeOf(s, e)) && !slices.Contains(s.Blocked, e.Volume) && !p.blockedByForeign(s.ID, e) &&
 		(x > 0 || anchor != nil && s.DataCenter == anchor.DataCenter && (y > 0 || s.Rack == anchor.Rack))
 }
 

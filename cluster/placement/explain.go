@@ -227,6 +227,8 @@ func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) 
 			reason = "is being drained"
 		case !s.Ready:
 			reason = "is not ready"
+		case !s.mayHold(d.next.Spec):
+			reason = "runs a version of weedd that does not know S3"
 		case !s.understands(&d.next):
 			reason = "runs a version of weedd that cannot restore volumes"
 		case slices.Contains(s.Blocked, d.next.Volume) || d.blockedByForeign(s.ID, &d.next):

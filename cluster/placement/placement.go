@@ -44,6 +44,7 @@ type Node struct {
 	Blocked         []volume.ID
 	Drain           volume.DrainOrder // what is being drained on it
 	SupportsShards  bool              // its build can keep shards
+	PredatesS3      bool              // it is ready, and its build neither guards nor serves a reserved collection
 	SupportsRestore bool              // its build can hold a volume that is being restored
 	Reported        bool              // all its copies are known: it has a heartbeat that began with a full report
 }

@@ -16,7 +16,9 @@ import (
 const restoreCreationFactor = 12
 
 // understands reports whether the build of the node can hold a copy of e.
-func (s *candidate) understands(e *volume.Entry) bool { return e.Restoring == nil || s.SupportsRestore }
+func (s *candidate) understands(e *volume.Entry) bool {
+	return (e.Restoring == nil || s.SupportsRestore) && s.mayHold(e.Spec)
+}
 
 // finalBytes is expectedBytes, including what a restore has yet to append.
 func (vol *Volume) finalBytes(h volume.Holder) int64 {

@@ -339,6 +339,7 @@ func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 	p.SupportsRestore = n.info.Version >= catalog.RestoreVersion
 	p.Reported = n.stream != 0 && n.fullOnStream
 	p.Ready = p.Alive && n.stream != 0 && n.fullOnStream && n.info.Ready
+	p.PredatesS3 = p.Ready && n.info.Version < catalog.NamesVersion
 	return p
 }
 
