@@ -130,6 +130,7 @@ func (h halting) CopyTo(w io.Writer, off, n int64) error {
 // lab is a gateway on node a, and the nodes b and c behind a network in memory.
 type lab struct {
 	*blobs.Cluster
+	store   atomic.Value // its id
 	t       *testing.T
 	master  *fakeMaster
 	nodes   map[volume.NodeID]*fakeNode
@@ -166,8 +167,9 @@ func newLab(t *testing.T, blobSize int64, holders ...volume.NodeID) *lab {
 		return l.nodes["a"].host.DialContext(ctx, "tcp", addrs[addr])
 	})
 	t.Cleanup(func() { _ = client.Close() })
+	l.store.Store(storeID)
 	l.Cluster = blobs.New(blobs.Options{
-		Master: l.master, Self: "a", Store: func() string { return storeID }, Replication: 1, Uploads: l.uploads,
+		Master: l.master, Self: "a", Store: func() string { return l.store.Load().(string) }, Replication: 1, Uploads: l.uploads,
 		Limits: blobs.Limits{FileSize: blobSize, Hold: 10 * time.Second},
 		Node: func(id volume.NodeID) blobpeer.Node {
 			if id == "a" {

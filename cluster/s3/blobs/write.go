@@ -37,6 +37,9 @@ func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size in
 		return nil, errTooManyBlobs(body.blobSize)
 	}
 	blobs, err := u.storeAll(volume.WithReservedAccess(ctx), body)
+	if now, _ := c.request(); err == nil && now.Spec != req.Spec { // the new store would name blobs outside its collection
+		err = fmt.Errorf("%w: the store of S3 was given up during the upload", volume.ErrUnavailable)
+	}
 	if err != nil {
 		c.Discard(blobs)
 		return nil, err

@@ -196,3 +196,18 @@ func TestOnlyNewUploadsAreRefusedForLackOfMemory(t *testing.T) {
 		second.Wait()
 	})
 }
+
+// An operator may delete the collection of a store that was given up. So the next store must name no
+// blob in it.
+func TestAWriteFailsIfItsStoreIsGivenUpMeanwhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1024)
+		l.master.storing = time.Second
+		time.AfterFunc(time.Millisecond, func() { l.store.Store("fedcba9876543210") })
+		list, err := l.Write(t.Context(), blobs.Origin{}, strings.NewReader("bytes"), 5)
+		if !errors.Is(err, volume.ErrUnavailable) || list != nil || len(l.master.files) != 0 {
+			t.Errorf("%v; %d blobs are left", err, len(l.master.files))
+		}
+	})
+}
