@@ -69,6 +69,13 @@ func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 	if err != nil {
 		return err
 	}
+	if have.Founding == 0 { // after a takeover, another master may have a directory with the number of d
+		renumbered := dir{d.store, foundingAfterLoss(d.founding), d.suffix}
+		if err := c.dirs.rename(d, renumbered.String()); err != nil {
+			return err
+		}
+		d = renumbered
+	}
 	if have.Store != d.store || have.Founding != d.founding || have.Founder != c.self {
 		if why := c.whyNotRecover(ctx, have, d); why != "" {
 			c.log.Error("the recovered names of S3 are not used; this master joins the others instead", "reason", why)

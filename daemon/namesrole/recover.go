@@ -3,15 +3,23 @@ package namesrole
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"weedd/cluster/catalog"
 	"weedd/cluster/names/namedb"
 	"weedd/daemon/config"
 )
 
-// foundingsAhead is how far the founding's number jumps when the catalog is recovered too, past
+// foundingsAhead is how far the founding's number jumps at least when the catalog was lost too, past
 // those that only the lost masters knew.
 const foundingsAhead = 1000
+
+// foundingAfterLoss returns the number of a founding that no surviving catalog can make unique. It is
+// the time in microseconds. Two masters that are each recovered would else get one number, and later
+// each take its own names for those of the cluster.
+func foundingAfterLoss(known uint64) uint64 {
+	return max(known+foundingsAhead, uint64(max(time.Now().UnixMicro(), 0)))
+}
 
 // Recovered describes what a Recovery has done.
 type Recovered struct {
@@ -48,7 +56,7 @@ func PlanRecovery(cfg config.Config, have *catalog.Names, empty bool) (*Recovery
 		}
 	}
 	if r.founding++; have != nil {
-		store, r.founding = have.Store, max(r.founding, have.Founding)+foundingsAhead
+		store, r.founding = have.Store, foundingAfterLoss(max(r.founding, have.Founding))
 	}
 	if empty {
 		return r, nil
