@@ -65,9 +65,9 @@ func sameFiles(t *testing.T, c *daemontest.Cluster) {
 				if n.Self.ID != h.Node {
 					continue
 				}
-				b, err := os.ReadFile(filepath.Join(n.Config.Volume.Disks[0].Path, fmt.Sprintf("%d.dat", vol.Entry.Volume)))
+				b, err := os.ReadFile(copyOf(n, vol.Entry.Volume))
 				if err != nil {
-					t.Error(err)
+					t.Errorf("volume %d at %s: %v", vol.Entry.Volume, n.Config.Address, err)
 				}
 				if i == 0 {
 					first = b
