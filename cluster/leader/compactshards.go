@@ -87,7 +87,7 @@ func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster
 	}
 	for _, vol := range view.Volumes {
 		if r := primaryReport(vol); r != nil && r.Lost > 0 {
-			out = append(out, lostFilesProblem(r))
+			out = append(out, lostFilesProblem(r, vol.Entry))
 		}
 	}
 	return out
@@ -138,14 +138,24 @@ func (a *adviser) adviseOnAwaited(p cluster.ViewProblem, at placement.Location) 
 
 const reuploadAdvice = "upload the files of which you have a backup again under their ids, and leave those out of the command"
 
+// adviseOnLostFiles says what to do about files of e of which no good bytes are left. Only S3 may
+// delete its blobs (rule N7).
+func adviseOnLostFiles(p cluster.ViewProblem, e *volume.Entry, ids []string) cluster.ViewProblem {
+	if volume.IsReserved(e.Spec.Collection) {
+		return withCommand(withFirstStep(p, "store the objects that the command lists again, or delete them; this ends when their old blobs "+
+			"are deleted, after s3.garbage_after, or within two days for a blob without an object"), "", "weedd s3 check")
+	}
+	return withCommand(withFirstStep(p, reuploadAdvice), "", "weedd rm", ids...)
+}
+
 // lostFilesProblem names the lost files in the report of a primary.
-func lostFilesProblem(r *volume.CopyReport) cluster.ViewProblem {
+func lostFilesProblem(r *volume.CopyReport, e *volume.Entry) cluster.ViewProblem {
 	ids := strings.Fields(r.LostFiles)
 	p := errorProblem(filesLost, "volume %d: damaged shards have cost %d of its files: %s", r.Volume, r.Lost, strings.Join(ids, " "))
-	p = withFirstStep(p, reuploadAdvice)
+	p = adviseOnLostFiles(p, e, ids)
 	if more := r.Lost - len(ids); more > 0 {
 		p.What += fmt.Sprintf(", and %d more that are named once these are deleted", more)
 		p.First += "; repeat both with the files that are named next"
 	}
-	return withCommand(p, "", "weedd rm", ids...)
+	return p
 }

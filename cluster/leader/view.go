@@ -221,7 +221,7 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 	}
 	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil {
 		p.What += "; no copy has good bytes of " + r.BadFiles
-		return []cluster.ViewProblem{withCommand(withFirstStep(p, reuploadAdvice), "", "weedd rm", ids...)}
+		return []cluster.ViewProblem{adviseOnLostFiles(p, e, ids)}
 	}
 	p.What += "; /admin/scrub on that node has the details"
 	p = withFirstStep(p, "delete the files that it names, or upload them again")

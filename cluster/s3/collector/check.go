@@ -47,7 +47,7 @@ type Step struct {
 // Counts sorts blobs by kind. Those that come or go meanwhile may be left out.
 type Counts struct {
 	Named   Amount `json:"named"`   // of objects and of open uploads, the missing ones included
-	Missing Amount `json:"missing"` // they have a name, but are not stored
+	Missing Amount `json:"missing"` // they have a name, but are not stored, or known to be damaged
 	Garbage Amount `json:"garbage"` // they have lost their name, and are deleted after s3.garbage_after
 	// The others have no row. Their bytes include what a record has besides its data.
 	Young   Amount `json:"young"`   // their uploads may still be under way
@@ -78,7 +78,7 @@ func (a *Amount) addFiles(files []blobpeer.File) {
 	}
 }
 
-// Missing is a blob of an object or an upload that is not stored.
+// Missing is a blob of an object or an upload that is not stored, or known to be damaged.
 type Missing struct {
 	Bucket string `json:"bucket"`
 	Key    string `json:"key"`
@@ -108,6 +108,11 @@ func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
 		}
 	}
 	w := &walk{store: s, volumes: ids, step: Step{Volumes: len(ids), Next: &from}}
+	if from.Phase == CheckingNames {
+		if w.damaged, err = s.Volumes.Damaged(ctx); err != nil {
+			return Step{}, fmt.Errorf("ask what the scrub has found: %w", err)
+		}
+	}
 	for phase, deadline := from.Phase, time.Now().Add(stepTime); ; {
 		if err := w.advance(ctx); err != nil {
 			return Step{}, err
@@ -127,6 +132,7 @@ func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
 type walk struct {
 	store   Store
 	volumes []volume.ID
+	damaged map[volume.FileID]bool
 	step    Step
 }
 
@@ -210,7 +216,7 @@ func (w *walk) checkNames(ctx context.Context, at Cursor) (volume.ID, error) {
 			continue
 		}
 		w.step.Counts.Named.add(row.Blob.Size)
-		if f, ok := stored[row.Blob.ID.Key]; !ok || f.Lost() {
+		if f, ok := stored[row.Blob.ID.Key]; !ok || f.Lost() || w.damaged[volume.FileID{Volume: first.Volume, Key: f.Key}] {
 			absent[row.Blob.ID] = true
 		}
 	}

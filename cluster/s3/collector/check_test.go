@@ -50,6 +50,17 @@ func TestCheckSortsAllBlobs(t *testing.T) {
 	})
 }
 
+func TestCheckNamesTheObjectOfADamagedBlob(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		blob := l.put("a", l.store(1, 1))[1].ID
+		l.volumes.damaged = map[volume.FileID]bool{{Volume: 1, Key: blob.Key}: true}
+		want := []collector.Missing{{Bucket: "photos", Key: "a", Blob: blob.String(), Size: blobSize}}
+		if got := l.walk(collector.CheckingNames); !slices.Equal(got.Missing, want) {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
 func TestCheckSkipsAVolumeThatFails(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.put("a", l.store(1, 2))

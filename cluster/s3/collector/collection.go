@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"weedd/cluster"
@@ -18,6 +19,7 @@ type Master interface {
 	Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, bool)
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
 	Outline(ctx context.Context) (cluster.View, error)
+	View(ctx context.Context) (cluster.View, error)
 }
 
 // Collection is the Volumes of a real cluster.
@@ -96,6 +98,25 @@ func (c Collection) Delete(ctx context.Context, d volume.Deletions) ([]volume.De
 
 // errAt quotes the error of a node. That a node lacks a volume does not mean that it is gone.
 func errAt(n volume.Node, err error) error { return fmt.Errorf("%s: %v", n.URL, err) }
+
+// Damaged implements Volumes.
+func (c Collection) Damaged(ctx context.Context) (map[volume.FileID]bool, error) {
+	view, err := c.Master.View(ctx)
+	damaged := map[volume.FileID]bool{}
+	for _, v := range view.Volumes {
+		for _, held := range v.Copies {
+			if held.Report == nil || v.Entry.Spec.Collection != c.Name {
+				continue
+			}
+			for text := range strings.FieldsSeq(held.Report.BadFiles) {
+				if id, err := volume.ParseFileID(text); err == nil {
+					damaged[volume.FileID{Volume: id.Volume, Key: id.Key}] = true
+				}
+			}
+		}
+	}
+	return damaged, err
+}
 
 // HasFullDisk implements Volumes.
 func (c Collection) HasFullDisk(ctx context.Context) bool {

@@ -34,6 +34,9 @@ type Volumes interface {
 	Keys(ctx context.Context, id volume.ID, from volume.Key) (blobpeer.KeyPage, error)
 	// Delete returns an outcome for each file.
 	Delete(ctx context.Context, d volume.Deletions) ([]volume.Deleted, error)
+	// Damaged returns the files, without their cookies, of which the scrub has found no good bytes. A copy
+	// names only its first few.
+	Damaged(ctx context.Context) (map[volume.FileID]bool, error)
 	// HasFullDisk reports whether a disk of the cluster is full.
 	HasFullDisk(ctx context.Context) bool
 }

@@ -27,6 +27,7 @@ type fakeVolumes struct {
 	fails   map[volume.ID]error
 	deletes map[volume.ID]int // calls
 	full    bool
+	damaged map[volume.FileID]bool
 	listed  func() // is called once, after the next Keys
 }
 
@@ -45,6 +46,8 @@ func (v *fakeVolumes) HasFullDisk(context.Context) (full bool) {
 	v.change(func() { full = v.full })
 	return full
 }
+
+func (v *fakeVolumes) Damaged(context.Context) (map[volume.FileID]bool, error) { return v.damaged, nil }
 
 func (v *fakeVolumes) List(context.Context) (ids []volume.ID, _ error) {
 	v.change(func() { ids = slices.Sorted(maps.Keys(v.files)) })

@@ -26,7 +26,7 @@ func newCheckCommand() *cobra.Command {
 		Use:   "check",
 		Short: "Compare the names of objects with the stored blobs",
 		Long: `List the objects that lack a blob, and count the blobs that have no name. The cluster
-may be in use. The check reads indexes; the scrub of each volume server reads the bytes.
+may be in use. The check reads indexes, and adds the damage that the scrub has found.
 
 The masters delete blobs that never got a name by themselves, within two days. They wait
 for --sweep after weedd recover, and if there are unusually many, because these may be
@@ -131,7 +131,7 @@ func (r checkResult) text(swept bool) string {
 	}
 	fmt.Fprintln(table, "KIND\tBLOBS\tSIZE\tMEANING")
 	row("named", r.Named, "of objects and open uploads")
-	row("missing", r.Missing, "named, but not stored")
+	row("missing", r.Missing, "named, but not stored, or damaged")
 	row("garbage", r.Garbage, "of replaced and deleted objects; deleted after s3.garbage_after")
 	row("young", r.Young, "without a name yet; orphans after two days at most")
 	row("orphans", r.Orphans, "without a name for good; the sweep deletes them")
