@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"os"
@@ -122,7 +123,7 @@ const marker = "/.weedd-disk"
 
 // accepted reports whether an operator would live with a problem.
 func (w *world) accepted(p cluster.ViewProblem) bool {
-	return p.Type == "single-copies" || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
+	return p.Type == "single-copies" || p.Type == "names-on-one-host" || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
 }
 
 // startForgotten starts the hosts that the status cannot know of, such as new ones, and reports
@@ -177,6 +178,8 @@ var (
 	diskPattern    = regexp.MustCompile(`/srv/disk\d`)
 	nodePattern    = regexp.MustCompile(`\b[0-9a-f]{16}\b`)
 	forgetPattern  = regexp.MustCompile(`weedd forget \d+`)
+
+	recoverNamesPattern = regexp.MustCompile(`weedd recover --names( --empty-names)?`)
 )
 
 // subject returns the first host and disk that the problem names; nil for none.
@@ -214,6 +217,8 @@ func (a advice) follow() bool {
 		return a.startHost()
 	case strings.HasPrefix(a.Command, "timedatectl"):
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
+	case recoverNamesPattern.MatchString(a.First):
+		return a.sure() && a.recoverNames()
 	case strings.HasPrefix(a.Command, "weedd recover"):
 		return a.sure() && a.recoverMaster()
 	case says("bring back the missing disks") && a.mountDisks():
@@ -246,6 +251,10 @@ func (a advice) follow() bool {
 		return a.sure() && named != nil && a.restartWith(h, func(h *host) {
 			a.exportAndRemove(h, func(on *disk, name string) bool { return on == d && baseOf(name) == named[1] })
 		})
+	case strings.HasPrefix(a.Command, "weedd collection delete"):
+		return a.sure() && a.typeIn(a.Command+" --yes")
+	case a.Command == "weedd s3 check":
+		return a.sure() && a.deleteDamagedObjects()
 	case says("repeat weedd restore") && a.backups.repeatRestore():
 		return true
 	case says("permanently lost, and add --yes"):
@@ -400,6 +409,22 @@ func (a advice) deleteDamaged() bool {
 	return a.typeIn("")
 }
 
+// deleteDamagedObjects deletes the objects that weedd s3 check lists. If there are none, the damaged blob
+// is garbage or an orphan, and the operator waits.
+func (a advice) deleteDamagedObjects() bool {
+	a.clients.pause()
+	report, passed := a.runS3Check()
+	switch {
+	case len(report.MissingBlobs) > 0:
+		a.files.assessTails()
+		a.deleteObjectsOf(report.MissingBlobs)
+	case passed && report.Garbage.Blobs == 0:
+		a.blame(wrongClock) // files expire
+		a.passTwoDays()
+	}
+	return true
+}
+
 // hasState reports whether a host has the raft state of a cluster.
 func (h *host) hasState() bool {
 	_, err := os.Stat(h.raftDir())
@@ -417,19 +442,51 @@ func (a advice) recoverMaster() bool {
 	for _, h := range a.present() {
 		if h != chosen && h.hasState() {
 			h.stop()
-			h.reap()
-			a.must(os.RemoveAll(h.raftDir()))
 			others = append(others, h)
 		}
 	}
-	a.restartWith(chosen, func(h *host) {
-		h.reap()
-		a.operator.runOn(h.fs(), append(strings.Fields(a.Command)[1:], "--yes", "--config", h.configFile())...)
-	})
-	for _, h := range others {
+	a.journal.note("stop %s to follow: %s", chosen, describe(a.ViewProblem))
+	chosen.stop()
+	all := append([]*host{chosen}, others...)
+	recovered := find(all, func(h *host) bool { return !strings.Contains(a.recoverOn(h), "--empty-names") })
+	if recovered == nil { // each has refused, for lack of names
+		recovered = chosen
+		a.recoverOn(chosen, "--empty-names")
+	}
+	for _, h := range all {
+		if h.reap(); h != recovered {
+			a.must(os.RemoveAll(h.raftDir()))
+		}
 		h.start()
 	}
 	return true
+}
+
+// recoverNames follows the advice to recover the names alone, on the master that it names.
+func (a advice) recoverNames() bool {
+	a.Command = recoverNamesPattern.FindString(a.First)
+	return a.restartWith(cmp.Or(a.hostAt(addressPattern.FindString(a.First+a.What)), a.masters()[0]), func(h *host) {
+		a.blame(namesLost)
+		if strings.Contains(a.recoverOn(h), "--empty-names") && len(a.masters()) == 1 {
+			a.recoverOn(h, "--empty-names")
+		}
+	})
+}
+
+// recoverOn types the command of the advice on a stopped master. It returns the error, if any.
+func (a advice) recoverOn(h *host, flags ...string) (stderr string) {
+	h.reap()
+	args := slices.Concat(strings.Fields(a.Command)[1:], flags, []string{"--yes", "--config", h.configFile()})
+	stdout, stderr, code := a.operator.exec(h.fs(), args...)
+	a.journal.note("$ weedd %s\n%s%sexit code %d", strings.Join(args, " "), stdout, stderr, code)
+	if code != 0 {
+		return stderr
+	}
+	if slices.Contains(args, "--empty-names") {
+		h.lacksNames = true
+	}
+	a.objects.allowForgetting(h.namesKeptUntil())
+	return ""
 }
 
 // takeOver runs weedd takeover, unless a master of the earlier cluster still has its state.

@@ -45,6 +45,8 @@ type savedRun struct {
 	ended time.Time // by the drill's clock
 	// promised has the states that a file may have in it. It lacks the files that came later.
 	promised map[*file][]content
+	s3       namesPromise
+	isFinal  bool // it was made after the last step
 }
 
 // statesOf returns the states that f may have in the run.
@@ -126,7 +128,7 @@ func (b *backups) execLocked(a attempt, args ...string) (stdout []byte, stderr s
 // saveLocked runs weedd backup. The run is nil if none was written.
 func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr string) {
 	w := b.w
-	span := w.files.beginSpan()
+	span, s3 := w.files.beginSpan(), w.beginNamesPromise()
 	_, stderr, code := b.execLocked(a, w.operator.withMasters(append([]string{"backup", backupDir, "--wait", "10s"}, flags...)...)...)
 	promised := span.end()
 	switch run = b.findNewRunLocked(); {
@@ -137,7 +139,7 @@ func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr 
 	if run == nil {
 		return nil, stderr
 	}
-	run.ended, run.promised = time.Now(), promised
+	run.ended, run.promised, run.s3 = time.Now(), promised, s3.end(w.objects)
 	w.files.excuse(promised, func(f *file) bool {
 		switch {
 		case w.chapter.has(restored), f.retired, f.ttl > 0 && w.chapter.has(wrongClock):

@@ -32,6 +32,7 @@ func (b *backups) check() {
 	if last == nil || !last.IsComplete {
 		w.fail(checkBackup, "the cluster is whole, and its backup is not:\n%s", stderr)
 	}
+	last.isFinal = true
 	b.checkAllLocked()
 }
 
@@ -67,6 +68,7 @@ func (w *world) foundAnother(name string, s shape) *world {
 }
 
 func (b *backups) checkRunLocked(run *savedRun, s shape) {
+	s.s3 = run.Names != nil
 	w, other := b.w, b.w.foundAnother("backup"+run.number(), s)
 	defer other.killAll()
 	stdout, stderr, code := other.operator.exec(b.disk, other.operator.withMasters("restore", backupDir, "--at", run.number())...)
@@ -89,6 +91,7 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 			w.fail(checkBackup, "%s was stored at %v to live for %v, and in backup %d it expires at %v", f.id, f.firstSent, f.ttl, run.Number, l.Expires)
 		}
 	}
+	w.checkRestoredS3(run, other)
 	for _, name := range collections {
 		if err := w.checkNewID(other, name, run); err != nil {
 			w.fail(checkBackup, "after the restore of backup %d: %v", run.Number, err)

@@ -22,6 +22,9 @@ const (
 	checkLog    = "log"    // no warning without a fault that explains it
 	checkBackup = "backup" // each backup keeps its promise
 	checkList   = "ls"     // the listing has exactly the files
+
+	checkObjects = "objects" // S3 is linearizable, and each name has its bytes
+	checkServed  = "served"  // S3 loses a host without failing a request
 )
 
 // noticeTime is how long the status may take to show a fault.
@@ -47,10 +50,12 @@ func (w *world) recoverAndCheck(pick int) {
 	w.journal.note("the cluster is healthy")
 	w.checkFiles()
 	w.checkRedundancy(view)
+	w.checkS3(view)
 	w.stopOneHost(view, pick/2)
 	clear(w.files.doubted)
 	clear(w.files.broken)
 	w.newChapter()
+	w.promiseService()
 	w.clients.start()
 }
 
@@ -161,6 +166,9 @@ func (w *world) stopOneHost(view cluster.View, pick int) {
 		if r := w.clients.read(choose(i, servers...), f); !r.answered() || !slices.Contains(f.valid(), r.content) {
 			w.fail(checkStatus, "the cluster was whole, and without %s the file %s is wrong: %s", h, f.id, r)
 		}
+	}
+	if !singles {
+		w.readObjectsWithout(h)
 	}
 	h.start()
 	w.followAdvice()

@@ -46,6 +46,9 @@ func newClients(w *world) *clients {
 func (c *clients) start() {
 	ctx, stop := context.WithCancel(context.Background())
 	c.stop = stop
+	if c.w.mayUseS3 {
+		c.w.s3.start(ctx, &c.running)
+	}
 	for range clientCount {
 		r := rand.New(rand.NewPCG(c.random.Uint64(), 0))
 		c.running.Go(func() {
@@ -63,7 +66,10 @@ func (c *clients) pause() {
 	c.running.Wait()
 }
 
-func (c *clients) close() { c.http.CloseIdleConnections() }
+func (c *clients) close() {
+	c.http.CloseIdleConnections()
+	c.w.s3.sender.http.CloseIdleConnections()
+}
 
 // act sends one request or two.
 func (c *clients) act(r *rand.Rand) {

@@ -64,6 +64,9 @@ func (h *host) configure() config.Config {
 		add("volume_size_limit = \"%dMiB\"\nwritable_volumes = %d\nrepair_after = %q", s.volumeMiB, s.writable, s.repairAfter)
 		add("code_after = %q\ncode_shards = %q\nbalance = %q", s.codeAfter, s.shards, []string{"on", "on", "off"}[h.reloads%3])
 	}
+	if h.master && w.hasS3 {
+		add("[s3]\ngarbage_after = %q", garbageAfter)
+	}
 	if h.server {
 		add("[volume]\nrepair_rate = %q", []string{"64MiB", "1MiB"}[h.reloads%2])
 		for _, d := range h.disks {

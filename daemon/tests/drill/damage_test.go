@@ -121,6 +121,7 @@ func flipByte(w *world, h *host, s step) {
 		id, _ := volumeOf(name)
 		d.broken[baseOf(name)] = true
 		w.files.breakCopy(id)
+		w.objects.breakCopy(id)
 	}
 	w.journal.note("flip byte %d of %s%s", at, d.path, name)
 	d.fs.Flip(name, at)
@@ -149,6 +150,7 @@ func loseHost(w *world, h *host, s step) {
 	w.startLater(s.lasts, w.newHost(roles, h.rack))
 	if h.master {
 		w.blame(stateLost)
+		h.noteNamesLost()
 	}
 	w.files.assess()
 }
@@ -157,6 +159,7 @@ func loseHost(w *world, h *host, s step) {
 func wipeHost(w *world, h *host, s step) {
 	h.powerOff()
 	h.install()
+	h.noteNamesLost()
 	w.startLater(s.lasts, h)
 	w.files.assess()
 }
@@ -165,6 +168,7 @@ func wipeHost(w *world, h *host, s step) {
 func loseDataDir(w *world, h *host, s step) {
 	h.powerOff()
 	h.emptyDataDir()
+	h.noteNamesLost()
 	w.startLater(s.lasts, h)
 	w.files.assess()
 }
@@ -196,7 +200,10 @@ func restoreHost(w *world, h *host, s step) {
 	h.reap()
 	w.catalogRestored = w.catalogRestored || h.master && !slices.ContainsFunc(w.present(), func(o *host) bool { return o.master && o != h })
 	h.root = h.snapshot.root.Snapshot(0)
-	w.must(copyDir(h.raftDir(), h.snapshot.raft))
+	w.must(errors.Join(copyDir(h.raftDir(), h.snapshot.raft), copyDir(h.namesDir(), h.snapshot.names)))
+	if h.master {
+		w.objects.allowForgetting(h.snapshot.namesKeptUntil)
+	}
 	for i := range h.disks {
 		h.restoreDisk(i)
 	}

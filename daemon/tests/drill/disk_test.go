@@ -68,18 +68,22 @@ func (m *medium) apply() {
 
 // A snapshot is all that a host stores, as a power cut would leave it.
 type snapshot struct {
-	root  *faultfs.FS
-	disks []*faultfs.FS
-	raft  string // a directory
+	root           *faultfs.FS
+	disks          []*faultfs.FS
+	raft, names    string // directories
+	namesKeptUntil time.Time
 }
 
 func takeSnapshot(w *world, h *host, _ step) {
+	if h.hasCrashImage {
+		h.reap()
+	}
 	synctest.Wait() // no daemon is in the middle of a write to raft's directory
-	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot"}
+	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot", names: h.dataDir() + ".names", namesKeptUntil: h.namesKeptUntil()}
 	for _, d := range h.disks {
 		s.disks = append(s.disks, d.fs.Snapshot(0))
 	}
-	w.must(copyDir(s.raft, h.raftDir()))
+	w.must(errors.Join(copyDir(s.raft, h.raftDir()), copyDir(s.names, h.namesDir())))
 	h.snapshot = s
 }
 

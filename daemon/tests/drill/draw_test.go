@@ -31,7 +31,7 @@ var themes = []theme{
 func draw(seed uint64) story {
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
-	return s
+	return addS3(seed, s)
 }
 
 // measuredSeeds are in the table of DRILL.md. They get no step that changes the cluster.
@@ -50,14 +50,41 @@ func addBackups(seed uint64, steps []step) []step {
 			[]string{"restore-collection", oneOf(r, "restore-files", "restore-collection", "abandon-restore")})...)
 	}
 	for _, verb := range added {
-		i, next := r.IntN(len(steps)+1), step{verb: verb, host: 1, pick: r.IntN(1000)}
-		if i < len(steps) {
-			lead := min(steps[i].after, time.Duration(r.IntN(oneOf(r, 20, 200, 1000, 10000)))*time.Millisecond)
-			next.after, steps[i].after = steps[i].after-lead, lead
-		}
-		steps = slices.Insert(steps, i, next)
+		steps = insertStep(r, steps, r.IntN(len(steps)+1), step{verb: verb, host: 1, pick: r.IntN(1000)})
 	}
 	return steps
+}
+
+// insertStep puts next into the pause before step i.
+func insertStep(r *rand.Rand, steps []step, i int, next step) []step {
+	if i < len(steps) {
+		lead := min(steps[i].after, time.Duration(r.IntN(oneOf(r, 20, 200, 1000, 10000)))*time.Millisecond)
+		next.after, steps[i].after = steps[i].after-lead, lead
+	}
+	return slices.Insert(steps, i, next)
+}
+
+// addS3 gives every fourth seed S3, with random numbers of its own. In a quarter of these it is switched on
+// among the faults. The others begin with the loss of one host, which no client may notice.
+func addS3(seed uint64, s story) story {
+	if seed%4 != 2 || slices.Contains(measuredSeeds, seed) {
+		return s
+	}
+	r, hosts := rand.New(rand.NewPCG(seed, 4)), strings.Count(s.shape.hosts, ",")+1
+	s.shape.slots = max(s.shape.slots, 5) // for one more collection
+	for range 1 + r.IntN(3) {
+		verb := oneOf(r, "revoke-key", "revoke-key", "restore-objects", "kill-upload", "kill-upload", "change-bucket", "change-bucket", "add-master", "lose-names", "damage-names")
+		next := step{verb: verb, host: r.IntN(hosts+2) - 1, pick: r.IntN(1000), lasts: oneOf(r, time.Second, 8*time.Second)}
+		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)+1), next)
+	}
+	if r.IntN(4) == 0 {
+		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)/2+1), step{verb: "enable-s3", pick: r.IntN(1000)})
+		return s
+	}
+	fault := step{verb: oneOf(r, singleFaults...), after: drawPause(r) / 4, host: oneOf(r, -1, -1, 0, 1+r.IntN(hosts)), lasts: oneOf(r, time.Second, 3*time.Second, time.Hour)}
+	s.shape.s3 = true
+	s.steps = append([]step{{verb: "fill-bucket", pick: r.IntN(1000)}, fault, {verb: "await-whole", after: faultDelay + time.Second}}, s.steps...)
+	return s
 }
 
 func drawFaults(seed uint64) story {

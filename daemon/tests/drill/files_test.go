@@ -217,6 +217,9 @@ func (m *files) assess() { m.assessSome(func(*file) bool { return true }) }
 func (m *files) assessSome(some func(*file) bool) {
 	disks := m.w.readDisks()
 	contents := disks.contents()
+	if some(&file{chunks: []content{}}) { // an object is like a file in chunks
+		m.w.objects.assess(disks)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.damages++
@@ -240,6 +243,7 @@ func (m *files) assessTails() {
 	}
 	tails := m.w.readTails(func(h *host) bool { return h.wasLeftBehind })
 	contents := tails.contents()
+	m.w.objects.assessTails(tails)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, f := range m.all {

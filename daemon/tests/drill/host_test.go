@@ -38,6 +38,8 @@ type host struct {
 	unpoweredSince time.Time // zero unless it has not started since a power cut
 	diskRestored   bool      // a disk went back in time without the ledger, which may have forgotten its copies
 	wasLeftBehind  bool      // it once had no power for so long that its volumes went on without it
+	lacksNames     bool      // in this chapter it has had no names of S3, or damaged ones
+	hasCrashImage  bool      // see freezeNames
 
 	process *process   // nil while weedd does not run
 	ended   []*process // whose goroutines may not have returned yet
@@ -51,6 +53,7 @@ const primaryWaits = 2 * time.Second
 // A process is one run of weedd.
 type process struct {
 	net    *faultnet.Host
+	daemon atomic.Pointer[daemon.Daemon] // nil until it is open
 	end    context.CancelCauseFunc
 	reload chan func() config.Config
 	dead   atomic.Bool // what it still logs never happened
@@ -68,6 +71,7 @@ func (w *world) newHost(roles string, rack int) *host {
 		}
 	}
 	h.install()
+	h.lacksNames = w.chapter.has(^cause(0)) // a founder misses nothing
 	w.hosts = append(w.hosts, h)
 	w.announce()
 	return h
@@ -140,13 +144,14 @@ func (h *host) start() {
 	p := &process{net: h.w.net.Host(h.ip), end: end, reload: make(chan func() config.Config, 1), done: make(chan struct{})}
 	o := daemon.Options{
 		Log: h.w.journal.logger(h.String(), &p.dead), Version: "drill", Memory: 1 << 30, Reload: p.reload,
-		Net: p.net, FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return time.Now().Add(ahead) },
+		Net: p.net, FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return h.w.now().Add(ahead) },
 	}
 	h.process, h.retry = p, time.Time{}
 	go func() {
 		defer close(p.done)
 		var d *daemon.Daemon
 		if d, p.err = daemon.Open(cfg, o); p.err == nil {
+			p.daemon.Store(d)
 			p.err = errors.Join(d.Run(ctx), d.Close())
 		}
 		if p.err != nil {
@@ -198,11 +203,13 @@ func (h *host) openFiles() int {
 
 // kill ends the process at once. What it has written stays, synced or not.
 func (h *host) kill() {
+	h.freezeNames()
 	h.halt((*faultnet.Host).Kill, (*faultfs.FS).Kill)
 }
 
 // powerOff silences the host at once. What was not synced may be lost.
 func (h *host) powerOff() {
+	h.freezeNames()
 	h.boots++
 	if h.unpoweredSince.IsZero() {
 		h.unpoweredSince = time.Now()
@@ -231,7 +238,7 @@ func (h *host) halt(disconnect func(*faultnet.Host), detach func(*faultfs.FS) *f
 	h.process, h.frozen, h.retry = nil, false, time.Time{}
 }
 
-// reap waits until the ended processes have let go of raft's directory.
+// reap waits until the ended processes have let go of the directories on the real file system.
 func (h *host) reap() {
 	for _, p := range h.ended {
 		select {
@@ -241,4 +248,5 @@ func (h *host) reap() {
 		}
 	}
 	h.ended = nil
+	h.thawNames()
 }

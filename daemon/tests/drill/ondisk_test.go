@@ -38,6 +38,11 @@ func volumeOf(name string) (volume.ID, bool) {
 	return volume.ID(id), err == nil
 }
 
+func collectionOf(name string) string {
+	name = path.Base(name)
+	return name[:max(strings.LastIndexByte(name, '_'), 0)]
+}
+
 func baseOf(name string) string     { return strings.TrimSuffix(name, path.Ext(name)) }
 func holdsRecords(name string) bool { return recordFile.MatchString(name) }
 
@@ -78,6 +83,7 @@ func parseLog(log []byte) (records []record) {
 // A storedCopy is one copy of a volume on a disk.
 type storedCopy struct {
 	host       *host
+	collection string
 	generation uint16                   // the compaction revision; 0 if its beginning is in shards
 	latest     []map[volume.Key]content // the last record of each key; several if shards can be read in several ways
 	log        []byte                   // nil unless its beginning is in shards
@@ -137,7 +143,7 @@ func (w *world) readTails(some func(*host) bool) stored {
 }
 
 func readCopy(files map[string][]byte, base string, sets map[string]*shardSet) *storedCopy {
-	c := &storedCopy{log: files[base+".wlog"]}
+	c := &storedCopy{collection: collectionOf(base), log: files[base+".wlog"]}
 	if dat := files[base+".dat"]; len(dat) >= 8 {
 		c.generation, c.latest = binary.BigEndian.Uint16(dat[4:]), append(c.latest, latestOf(parseLog(dat)))
 	}

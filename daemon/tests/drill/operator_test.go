@@ -143,11 +143,14 @@ func (o *operator) dial(ctx context.Context, network, addr string) (net.Conn, er
 // tappedConn prints the kind of each cluster.Operation that a command sends.
 type tappedConn struct{ net.Conn }
 
-var operationBody = regexp.MustCompile(`(?:^|\r\n\r\n)\{"(\w+)":`) // other bodies in JSON only add names that nothing asks for
+var operationBody = regexp.MustCompile(`^\{"(\w+)":`) // other bodies in JSON only add names that nothing asks for
 
 func (c tappedConn) Write(p []byte) (int, error) {
-	if m := operationBody.FindSubmatch(p); m != nil {
-		fmt.Printf("%s%s\n", operationMark, m[1])
+	_, afterHeader, _ := bytes.Cut(p, []byte("\r\n\r\n"))
+	for _, body := range [][]byte{p, afterHeader} {
+		if m := operationBody.FindSubmatch(body); m != nil {
+			fmt.Printf("%s%s\n", operationMark, m[1])
+		}
 	}
 	return c.Conn.Write(p)
 }
@@ -201,11 +204,15 @@ func code(w *world, _ *host, s step) {
 }
 
 func changeReplication(w *world, _ *host, s step) {
+	w.operator.background("replication", choose(s.pick, collections...), w.chooseReplication(s.pick/2))
+}
+
+func (w *world) chooseReplication(pick int) string {
 	values := []string{"001", "002", "001", "002", "000"}
 	if w.shape.racks > 1 {
 		values = []string{"010", "020", "011", "001", "000"}
 	}
-	w.operator.background("replication", choose(s.pick, collections...), choose(s.pick/2, values...))
+	return choose(pick, values...)
 }
 
 // ask types the commands that change nothing unless a disaster calls for them, or --yes is given.

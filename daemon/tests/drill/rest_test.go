@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"path"
 	"regexp"
 	"runtime"
 	"slices"
@@ -22,6 +23,7 @@ import (
 // usage is what the daemons hold.
 type usage struct {
 	hosts      int
+	copies     int            // of the volumes of S3, which cannot be deleted
 	openFiles  map[bool]int   // the most on one host, by whether it is a volume server
 	goroutines map[string]int // by the function that has started them
 }
@@ -40,7 +42,19 @@ func (w *world) measure() usage {
 	synctest.Wait()
 	u := usage{hosts: len(w.present()), openFiles: map[bool]int{}, goroutines: map[string]int{}}
 	for _, h := range w.present() {
-		u.openFiles[h.server] = max(u.openFiles[h.server], h.openFiles())
+		open := h.openFiles()
+		for _, d := range h.disks {
+			for name := range d.fs.Files() {
+				switch ext := path.Ext(name); {
+				case !volume.IsReserved(collectionOf(name)):
+				case ext == ".wckpt":
+					u.copies++
+				case ext == ".idx" || holdsRecords(name):
+					open--
+				}
+			}
+		}
+		u.openFiles[h.server] = max(u.openFiles[h.server], open)
 	}
 	for _, m := range creator.FindAllStringSubmatch(stacks(), -1) {
 		u.goroutines[m[1]]++
@@ -62,7 +76,7 @@ func (u usage) exceeds(empty usage) (err error) {
 		if perPeer.MatchString(name) {
 			most *= u.hosts
 		}
-		if n > most {
+		if n > most+u.copies {
 			err = errors.Join(err, fmt.Errorf("%s has %d goroutines, and had %d", name, n, was))
 		}
 	}
@@ -97,6 +111,7 @@ func (w *world) checkRest(empty usage) {
 		}
 		return nil
 	})
+	w.checkS3Rest()
 	for _, h := range w.present() {
 		if slices.ContainsFunc(h.disks, func(d *disk) bool { return d.littered }) {
 			w.blame(stopped)
@@ -194,12 +209,14 @@ func (w *world) setFreeSpace(free int64) {
 }
 
 // leftovers returns an error for each file of a volume on the disks. The tails in cut/ are
-// kept for a week on purpose.
+// kept for a week on purpose, and the collection of S3 cannot be deleted.
 func (w *world) leftovers() (err error) {
+	objects := volume.ReservedCollection(w.namesState().Store)
 	for _, h := range w.present() {
 		for _, d := range h.disks {
 			for _, name := range slices.Sorted(maps.Keys(d.fs.Files())) {
-				if !strings.HasPrefix(name, "/.weedd-") && !strings.HasPrefix(name, "/cut/") && name != "/vol_dir.uuid" {
+				if !strings.HasPrefix(name, "/.weedd-") && !strings.HasPrefix(name, "/cut/") && name != "/vol_dir.uuid" &&
+					(path.Dir(name) != "/" || collectionOf(name) != objects) {
 					err = errors.Join(err, fmt.Errorf("%s:%s%s", h, d.path, name))
 				}
 			}

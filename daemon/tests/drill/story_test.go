@@ -34,6 +34,7 @@ type shape struct {
 	repairAfter time.Duration
 	clients     string // what the clients do besides uploads and reads, as in "delete,ttl"
 	tight       bool   // all disks are nearly full when the files are deleted in the end
+	s3          bool   // the masters have the section from the start
 }
 
 func (s *shape) flags() *flag.FlagSet {
@@ -52,6 +53,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f.DurationVar(&s.repairAfter, "repair-after", 24*time.Hour, "")
 	f.StringVar(&s.clients, "clients", "", "")
 	f.BoolVar(&s.tight, "tight", false, "")
+	f.BoolVar(&s.s3, "s3", false, "")
 	return f
 }
 
@@ -60,7 +62,7 @@ func (s *shape) flags() *flag.FlagSet {
 type step struct {
 	verb  string
 	after time.Duration // the pause before it
-	host  int           // from 1; 0 is the leader of the masters
+	host  int           // from 1; 0 is the leader of the masters, and -1 that of the names
 	pick  int           // chooses among disks, volumes, files and variants
 	lasts time.Duration // until the fault ends, or its host starts again
 }

@@ -26,6 +26,7 @@ const (
 	restored                      // a disk went back in time
 	stateLost                     // a data directory was lost
 	wrongClock
+	namesLost // a master's names of S3 were lost or damaged
 )
 
 var verbs = []verb{
@@ -78,6 +79,17 @@ var verbs = []verb{
 	{"restore-collection", 0, operated, restoreCollection},
 	{"abandon-restore", 0, operated, abandonRestore},
 	{"restore-files", 0, operated, restoreFiles},
+
+	{"enable-s3", 0, stopped, enableS3},
+	{"fill-bucket", 0, 0, fillBucket},
+	{"change-bucket", 0, operated, changeBucket},
+	{"revoke-key", 0, 0, revokeKey},
+	{"restore-objects", 0, 0, restoreObjects},
+	{"kill-upload", 0, died, killUpload},
+	{"add-master", 0, operated | stopped, addMaster},
+	{"lose-names", 0, died | namesLost, loseNames},
+	{"damage-names", 0, died | namesLost, damageNames},
+	{"await-whole", 0, 0, awaitWhole},
 
 	{"snapshot", 0, 0, takeSnapshot},
 	{"inspect", 0, 0, inspect},

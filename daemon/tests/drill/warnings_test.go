@@ -21,5 +21,6 @@ var explainedBy = map[cause][]string{
 	damaged:     warnings.Damaged,
 	restored:    warnings.Restored,
 	stateLost:   warnings.StateLost,
+	namesLost:   warnings.NamesLost,
 	wrongClock:  warnings.WrongClock,
 }

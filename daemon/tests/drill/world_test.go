@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/volume/vnet/faultnet"
 )
 
@@ -26,6 +27,8 @@ type world struct {
 	journal  *journal
 	files    *files
 	clients  *clients
+	objects  *objects
+	s3       *s3Clients
 	operator *operator
 	backups  *backups
 	prefix   string // of the hosts' names, in a cluster that a backup is restored into
@@ -34,12 +37,16 @@ type world struct {
 	lastIP    byte
 	endings   []ending
 	chapter   chapter
+	skipped   atomic.Int64 // by how much all clocks are ahead of fake time
 
-	catalogRestored bool // the only master was restored, and started without weedd recover
+	catalogRestored    bool // the only master was restored, and started without weedd recover
+	hasS3              bool
+	mayUseS3           bool // from the start, or from a step on
+	replicationChanged bool // that of the objects
 }
 
 // addresses are the public ports that clients and the operator know.
-type addresses struct{ masters, servers []string }
+type addresses struct{ masters, servers, gateways []string }
 
 // A chapter is the time since the cluster was last found healthy.
 type chapter struct {
@@ -47,6 +54,19 @@ type chapter struct {
 	causes cause
 	ever   cause // also of earlier chapters
 	stops  int   // of hosts, planned or not
+
+	firstFault time.Time
+	service    service
+	earlier    []service
+}
+
+func (c *chapter) firstFaultOrNow() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.causes == 0 {
+		return time.Now()
+	}
+	return c.firstFault
 }
 
 // has reports whether the chapter has one of the causes.
@@ -80,11 +100,15 @@ var (
 )
 
 func newWorld(s shape, dir string, j *journal) *world {
-	w := &world{shape: s, dir: dir, net: faultnet.New(s.seed), journal: j}
+	w := &world{shape: s, dir: dir, net: faultnet.New(s.seed), journal: j, objects: newObjects(), hasS3: s.s3}
 	w.net.SetDefault(lan)
 	w.files, w.operator, w.clients, w.backups = newFiles(w), newOperator(w), newClients(w), &backups{w: w}
+	w.s3 = newS3Clients(w)
 	return w
 }
+
+// now is the time of a clock that is right.
+func (w *world) now() time.Time { return time.Now().Add(time.Duration(w.skipped.Load())) }
 
 // play runs a story in the present bubble. It ends the process if a check fails.
 func play(t *testing.T, s story, dir string) {
@@ -92,15 +116,20 @@ func play(t *testing.T, s story, dir string) {
 	if s.shape.slots < 30 { // the last slot may go to another copy after the leader has chosen it
 		w.journal.log.Expect("could not create a volume", "copy is missing on this node", "ignored an order to drop", "deleting volumes", failedCopy)
 	}
+	w.mayUseS3 = s.shape.s3 || slices.ContainsFunc(s.steps, func(s step) bool { return s.verb == "enable-s3" })
 	w.found()
 	empty := w.measure()
+	w.promiseService()
 	w.clients.start()
 	w.sleep(2 * time.Second)
 	for _, step := range s.steps {
 		w.sleep(step.after)
 		v, h := verbNamed(step.verb), w.host(step.host)
+		if v.cause&^operated != 0 {
+			w.s3.crowd()
+		}
 		w.journal.note("step: %s, on %s", step, h)
-		w.blame(v.cause)
+		w.blameStep(v, h)
 		v.do(w, h, step)
 	}
 	w.sleep(3 * time.Second)
@@ -127,7 +156,8 @@ func (w *world) found() {
 	for range 30 {
 		w.sleep(time.Second)
 		view, healthy := w.operator.status("--whole")
-		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 {
+		view.Problems = slices.DeleteFunc(view.Problems, func(p cluster.ViewProblem) bool { return p.Type == "names-on-one-host" })
+		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 && (!w.hasS3 || w.namesState().Phase == cluster.NamesOpen) {
 			return
 		}
 	}
@@ -163,6 +193,11 @@ func (w *world) host(number int) *host {
 	if number > 0 {
 		return hosts[(number-1)%len(hosts)]
 	}
+	if number < 0 {
+		if h := w.hostWithID(string(w.namesState().Leader)); h != nil {
+			return h
+		}
+	}
 	for _, h := range hosts {
 		if h.master && h.responsive() && w.clients.leads(h.masterAddr()) {
 			return h
@@ -190,6 +225,9 @@ func (w *world) announce() {
 		if h.master {
 			a.masters = append(a.masters, h.masterAddr())
 		}
+		if h.master && w.hasS3 {
+			a.gateways = append(a.gateways, h.gatewayAddr())
+		}
 		if h.server {
 			a.servers = append(a.servers, h.serverAddr())
 		}
@@ -205,6 +243,10 @@ func (w *world) blame(causes cause) {
 	if causes&(stopped|died) != 0 {
 		c.stops++
 	}
+	if c.causes == 0 {
+		c.firstFault = time.Now()
+	}
+	c.service.weaken(causes)
 	w.journal.explain(causes &^ c.causes)
 	c.causes, c.ever = c.causes|causes, c.ever|causes
 }

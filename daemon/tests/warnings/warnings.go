@@ -102,6 +102,8 @@ var (
 		"a master is not admitted", // it belongs to the cluster whose masters were lost
 		"this master has promised itself to node",
 	)
+	// NamesLost is for a master whose names of S3 were lost or damaged.
+	NamesLost = with(RaftStateLost, "this master has no usable raft state", "its damaged raft state was set aside")
 	// Restored is for a disk that went back in time.
 	Restored = with(StateLost, "decisions of the masters were lost",
 		noChecksum, // a restored log ends within the shards, of which too few may be up

@@ -1,0 +1,330 @@
+//go:build e2e
+
+package drill
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/names/namegroup"
+	"weedd/cluster/s3/collector"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+)
+
+// This file checks S3 on a whole cluster. No client runs.
+
+// checkS3 holds names and bytes against the model, and ends all doubts.
+func (w *world) checkS3(view cluster.View) {
+	if !w.hasS3 {
+		return
+	}
+	w.s3.sender.http.CloseIdleConnections()
+	if (w.objects.isForgetful() || !w.s3.ready.Load()) && !w.s3.prepare() {
+		w.fail(checkStatus, "the cluster is whole, and takes no key or no bucket")
+	}
+	w.checkMembers()
+	w.checkHistories()
+	for _, f := range w.objects.list() {
+		w.checkFolder(f)
+	}
+	w.deleteLostObjects()
+	w.readAllObjects(w.addresses.Load().gateways)
+	w.checkBlobRedundancy(view)
+	for _, key := range w.objects.revoked {
+		w.s3.checkRevoked(key)
+	}
+	w.checkHistories()
+	w.objects.newChapter()
+	for _, h := range w.hosts {
+		h.lacksNames = false
+	}
+}
+
+func (w *world) checkHistories() {
+	for _, f := range w.objects.list() {
+		if err := f.checkLinearizable(w.journal.began); err != nil {
+			w.fail(checkObjects, "%v", err)
+		}
+	}
+}
+
+// readRows calls f with the rows of a master, once they have all that was acknowledged.
+func (w *world) readRows(h *host, f func(namegroup.Snapshot) error) {
+	rows, err := h.process.daemon.Load().Names().Snapshot(context.Background())
+	if err != nil {
+		w.fail(checkStatus, "the cluster is whole, and %s has no names: %v", h, err)
+	}
+	if err := errors.Join(f(rows), rows.Close()); err != nil {
+		w.fail(checkObjects, "the names of %s are wrong: %v", h, err)
+	}
+}
+
+// checkMembers checks that each master has rows that fit together, and that all have the same.
+func (w *world) checkMembers() {
+	w.await("the masters never have the same entries of the names", func() error {
+		sums := map[uint64]string{}
+		for _, h := range w.masters() {
+			w.readRows(h, func(rows namegroup.Snapshot) error {
+				index, indexErr := names.Applied(rows)
+				sum, sumErr := sumOfRows(rows)
+				if other, ok := sums[index]; ok && other != sum {
+					return fmt.Errorf("after entry %d they differ from another master's", index)
+				}
+				sums[index] = sum
+				return errors.Join(indexErr, sumErr, names.Verify(rows))
+			})
+		}
+		if len(sums) > 1 {
+			return fmt.Errorf("%v", sums)
+		}
+		return nil
+	})
+}
+
+func sumOfRows(rows names.Reader) (string, error) {
+	cursor, err := rows.Scan([]byte{0}, []byte{0xff})
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.New()
+	for ok := cursor.Seek([]byte{0}); ok; ok = cursor.Next() {
+		fmt.Fprintf(sum, "%x=%x,", cursor.Key(), cursor.Value())
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil)), cursor.Close()
+}
+
+// export returns all keys, buckets and objects.
+func (w *world) export() (items []names.Item) {
+	w.readRows(w.masters()[0], func(rows namegroup.Snapshot) error {
+		return names.Export(rows, func(item names.Item) error { items = append(items, item); return nil })
+	})
+	return items
+}
+
+// checkFolder checks what the histories cannot: what the names must keep although they may forget.
+func (w *world) checkFolder(f *folder) {
+	began := time.Now()
+	seen, r := w.s3.list(w.addresses.Load().gateways[0], f, "")
+	if !r.ok() {
+		w.fail(checkStatus, "the cluster is whole, and %s cannot be listed: %s", f.prefix, r)
+	}
+	for key, etag := range seen {
+		if states := f.statesBetween(key, w.objects.sureBefore(began), began); !slices.Contains(states, etag) {
+			w.fail(checkObjects, "%s has the ETag %q, and must have one of %q", f.path(key), etag, states)
+		}
+		if w.objects.isForgetful() { // what is there now is owed from now on
+			f.end(f.begin(access{key: key, isWrite: true, isFound: true, etag: etag}), succeeded, etags{})
+		}
+	}
+}
+
+// findKey returns the folder of a path.
+func (m *objects) findKey(path string) (_ *folder, key int) {
+	f := find(m.list(), func(f *folder) bool { return strings.HasPrefix(path, f.prefix) })
+	if f != nil {
+		key, _ = strconv.Atoi(strings.TrimPrefix(path, f.prefix))
+	}
+	return f, key
+}
+
+// s3Report is the output of weedd s3 check.
+type s3Report struct {
+	collector.Counts
+	MissingBlobs []collector.Missing `json:"missing_blobs"`
+	Skipped      []collector.Skipped `json:"skipped_volumes"`
+}
+
+func (w *world) runS3Check(flags ...string) (report s3Report, passed bool) {
+	stdout, stderr, code := w.operator.exec(nil, w.operator.withMasters(append([]string{"s3", "check", "--json"}, flags...)...)...)
+	w.journal.note("$ weedd s3 check %s\n%s%sexit code %d", strings.Join(flags, " "), strings.Join(strings.Fields(string(stdout)), " "), stderr, code)
+	return report, json.Unmarshal(stdout, &report) == nil && code == 0
+}
+
+// deleteLostObjects deletes what weedd s3 check reports, after checking that a fault has destroyed it.
+func (w *world) deleteLostObjects() {
+	report, passed := w.runS3Check()
+	if !passed && (len(report.MissingBlobs) == 0 || len(report.Skipped) > 0) {
+		w.fail(checkStatus, "the cluster is whole, and weedd s3 check fails: %+v", report)
+	}
+	w.deleteObjectsOf(report.MissingBlobs)
+}
+
+func (w *world) deleteObjectsOf(missing []collector.Missing) {
+	owners := map[string]*names.Object{}
+	for _, item := range w.export() {
+		for _, blob := range slices.Concat(item.Blobs...) {
+			owners[blob.ID.String()] = item.Object
+		}
+	}
+	for _, m := range missing {
+		w.checkLoss(m, owners[m.Blob])
+	}
+	gateway := w.addresses.Load().gateways[0]
+	for _, m := range missing {
+		if f, key := w.objects.findKey(m.Key); owners[m.Blob] == nil {
+			w.abortUploads(m.Key)
+		} else if !w.s3.delete(gateway, f, access{key: key, ifMatch: owners[m.Blob].ETag}) {
+			w.fail(checkStatus, "the cluster is whole, and %s cannot be deleted", m.Key)
+		}
+	}
+}
+
+// checkLoss fails unless a fault explains a missing blob. The object is nil for a part of an upload.
+func (w *world) checkLoss(m collector.Missing, o *names.Object) {
+	blob, err := volume.ParseFileID(m.Blob)
+	w.must(err)
+	sent, mayBeCollected := time.Time{}, w.objects.isForgetful()
+	if f, key := w.objects.findKey(m.Key); o != nil {
+		// A name that returns may find its bytes collected, if another write had replaced it.
+		sent = f.firstSent(key, o.ETag)
+		mayBeCollected = mayBeCollected && f.wasContested(key, sent)
+	}
+	if !mayBeCollected && !w.objects.wasDestroyed(blob, sent) {
+		w.fail(checkObjects, "%s lacks the blob %s, though a disk had it after every fault", m.Key, m.Blob)
+	}
+}
+
+func (w *world) abortUploads(prefix string) {
+	gateway := w.addresses.Load().gateways[0]
+	var l listing
+	r := w.s3.send(gateway, s3Request{method: http.MethodGet, path: "?uploads&prefix=" + prefix})
+	err := xml.Unmarshal(r.body, &l)
+	for i := 0; i < len(l.Upload) && r.ok(); i++ {
+		r = w.s3.send(gateway, s3Request{method: http.MethodDelete, path: l.Upload[i].Key + "?uploadId=" + l.Upload[i].UploadId})
+	}
+	if err != nil || !r.ok() {
+		w.fail(checkStatus, "the cluster is whole, and the uploads of %q cannot be aborted: %s", prefix, r)
+	}
+}
+
+// readAllObjects reads each object at one of the gateways.
+func (w *world) readAllObjects(gateways []string) {
+	for i, f := range w.objects.list() {
+		for key := range folderKeys {
+			if f.guess(key) == "" {
+				continue
+			}
+			if _, r := w.s3.get(choose(i+key, gateways...), f, key, byteRange{}); !r.ok() && r.code() != s3error.NoSuchKey {
+				w.fail(checkObjects, "the cluster was whole, and %s cannot be read: %s", f.path(key), r)
+			}
+		}
+	}
+}
+
+// checkBlobRedundancy holds a status that passes --whole against the disks.
+func (w *world) checkBlobRedundancy(view cluster.View) {
+	items := w.export()
+	disks, entries := w.readDisks(), entries(view)
+	for _, item := range items {
+		var offset int64
+		for _, blob := range slices.Concat(item.Blobs...) {
+			want := contentOf(w.objects.body(item.Object.ETag)[offset:][:blob.Size])
+			if err := disks.redundancy(blob.ID, want, entries[blob.ID.Volume]); err != nil {
+				w.fail(checkStatus, "the cluster is whole, and the blob %s of %s is not safe: %v", blob.ID, item.Object.Key, err)
+			}
+			offset += blob.Size
+		}
+	}
+}
+
+// readObjectsWithout proves what --whole promises, while h is stopped.
+func (w *world) readObjectsWithout(h *host) {
+	if w.hasS3 {
+		w.readAllObjects(slices.DeleteFunc(slices.Clone(w.addresses.Load().gateways), func(g string) bool { return g == h.gatewayAddr() }))
+	}
+}
+
+// garbageAfter is s3.garbage_after. It is so short that garbage is collected among the faults.
+const garbageAfter = 10 * time.Second
+
+// checkS3Rest lets two days pass. Then the disks must have exactly the blobs that have a name, and
+// none once all objects are deleted.
+func (w *world) checkS3Rest() {
+	if !w.hasS3 {
+		return
+	}
+	state := w.namesState()
+	collection := volume.ReservedCollection(state.Store)
+	for _, name := range state.Leftovers {
+		w.operator.run("collection", "delete", "--yes", name)
+	}
+	w.abortUploads("")
+	if report, _ := w.runS3Check(); report.Spared.Blobs > 0 && w.objects.everForgot {
+		w.runS3Check("--sweep")
+	}
+	w.passTwoDays()
+	w.await("after two days, blobs have no name", func() error { return w.findUnnamedBlobs(collection) })
+	if report, passed := w.runS3Check(); !passed || report.Young.Blobs+report.Spared.Blobs+report.Orphans.Blobs > 0 {
+		w.fail(checkObjects, "each blob has a name, and weedd s3 check says: %+v", report)
+	}
+	w.readAllObjects(w.addresses.Load().gateways)
+	w.deleteObjects()
+	w.await("deleted objects keep their space", func() error {
+		w.operator.request(w.addresses.Load().masters[0], "/vol/vacuum?garbageThreshold=0.001")
+		return errors.Join(w.findUnnamedBlobs(collection), w.findLargeRecords(collection))
+	})
+	w.checkMembers()
+	w.checkHistories()
+}
+
+// passTwoDays moves all clocks. The collector gets one turn for each day.
+func (w *world) passTwoDays() {
+	for range 2 {
+		w.journal.note("a day passes")
+		w.skipped.Add(int64(24 * time.Hour))
+		w.sleep(garbageAfter + time.Second)
+	}
+}
+
+func (w *world) findUnnamedBlobs(collection string) (err error) {
+	items := w.export()
+	stored := w.readDisks().intactBlobs(func(c *storedCopy) bool { return c.collection == collection })
+	for _, item := range items {
+		for _, blob := range slices.Concat(item.Blobs...) {
+			delete(stored, blobID{blob.ID.Volume, blob.ID.Key})
+		}
+	}
+	for id, c := range stored {
+		err = errors.Join(err, fmt.Errorf("key %x of volume %d, with %s", uint64(id.key), id.volume, c))
+	}
+	return err
+}
+
+func (w *world) deleteObjects() {
+	for _, item := range w.export() {
+		if item.Object == nil {
+			continue
+		}
+		if f, key := w.objects.findKey(item.Object.Key); !w.s3.delete(w.addresses.Load().gateways[0], f, access{key: key}) {
+			w.fail(checkStatus, "the cluster is whole, and %s cannot be deleted", item.Object.Key)
+		}
+	}
+}
+
+// findLargeRecords returns an error if a file of a collection still has the bytes of a large blob.
+func (w *world) findLargeRecords(collection string) error {
+	for _, h := range w.present() {
+		for _, d := range h.disks {
+			files, all := volumeFiles(d)
+			for _, name := range all {
+				if collectionOf(name) == collection && holdsRecords(name) &&
+					slices.ContainsFunc(parseLog(files[name]), func(r record) bool { return r.content.size > chunkSize/8 }) {
+					return fmt.Errorf("%s:%s%s", h, d.path, name)
+				}
+			}
+		}
+	}
+	return nil
+}

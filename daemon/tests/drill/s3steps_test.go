@@ -1,0 +1,233 @@
+//go:build e2e
+
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+)
+
+// This file has the steps that concern only S3, and what the other faults do to the names.
+
+func (h *host) namesDir() string    { return filepath.Join(h.dataDir(), "names") }
+func (h *host) gatewayAddr() string { return h.ip.String() + ":9000" }
+
+func (w *world) masters() []*host {
+	return slices.DeleteFunc(w.present(), func(h *host) bool { return !h.master })
+}
+
+// namesState returns the state of the names as the first master that runs finds it.
+func (w *world) namesState() cluster.NamesState {
+	for _, h := range w.masters() {
+		if h.responsive() && h.process.daemon.Load() != nil {
+			return h.process.daemon.Load().Names().State(context.Background())
+		}
+	}
+	return cluster.NamesState{}
+}
+
+// freezeNames copies the files of the names at the moment of a crash. They are on the real file system,
+// where the dead daemon could still flush what it had in memory. thawNames undoes all that.
+func (h *host) freezeNames() {
+	if h.master && h.w.hasS3 && h.process != nil {
+		synctest.Wait()
+		h.w.must(copyDir(h.namesDir()+".crash", h.namesDir()))
+		h.hasCrashImage = true
+	}
+}
+
+func (h *host) thawNames() {
+	if h.hasCrashImage {
+		h.w.must(os.RemoveAll(h.namesDir()))
+		if err := os.Rename(h.namesDir()+".crash", h.namesDir()); !errors.Is(err, os.ErrNotExist) {
+			h.w.must(err)
+		}
+		h.hasCrashImage = false
+	}
+}
+
+// noteNamesLost records that a host has no names any more, or none yet. All is lost if no master has any.
+func (h *host) noteNamesLost() {
+	h.lacksNames = true
+	if h.master && h.w.hasS3 && !slices.ContainsFunc(h.w.masters(), func(o *host) bool { return !o.lacksNames }) {
+		h.w.objects.allowForgetting(time.Time{})
+	}
+}
+
+// replicationLag is how far a master of a whole cluster may be behind.
+const replicationLag = 2 * time.Second
+
+// namesKeptUntil returns a time before which this master has got every acknowledged change.
+func (h *host) namesKeptUntil() time.Time {
+	if h.lacksNames {
+		return time.Time{}
+	}
+	return h.w.chapter.firstFaultOrNow().Add(-replicationLag)
+}
+
+// enableS3 adds the section to all masters, and restarts one after the other.
+func enableS3(w *world, _ *host, s step) {
+	w.hasS3 = true
+	w.announce()
+	for _, h := range w.masters() {
+		if h.process != nil {
+			w.blame(map[bool]cause{true: stopped, false: died}[h.responsive()])
+			h.stop()
+			h.start()
+			w.sleep(choose(s.pick, 0, time.Second, 3*time.Second))
+		}
+	}
+}
+
+// loseNames removes the directory of the names from a master, from all but that one, or from all.
+func loseNames(w *world, h *host, s step) {
+	h = w.master(h)
+	for _, other := range w.masters() {
+		if choose(s.pick, other == h, other == h, other != h, true) {
+			other.kill()
+			other.reap()
+			w.must(os.RemoveAll(other.namesDir()))
+			other.noteNamesLost()
+			w.startLater(min(s.lasts, 3*time.Second), other)
+		}
+	}
+}
+
+// damageNames destroys a part of the files of a master's names.
+func damageNames(w *world, h *host, s step) {
+	h = w.master(h)
+	h.kill()
+	h.reap()
+	pattern := choose(s.pick, "raft.db", "rows/MANIFEST-*", "raft-id")
+	paths, err := filepath.Glob(filepath.Join(h.namesDir(), "*", "member", pattern))
+	w.must(err)
+	for _, path := range paths {
+		w.journal.note("destroy %s", path)
+		if info, err := os.Stat(path); err == nil && s.pick/3%2 == 0 {
+			w.must(os.WriteFile(path, randomData(w.s3.random, int(info.Size())), 0o600))
+		} else {
+			w.must(os.Remove(path))
+		}
+	}
+	h.noteNamesLost()
+	w.startLater(min(s.lasts, 3*time.Second), h)
+}
+
+// master returns h if it is a master, and otherwise one that is.
+func (w *world) master(h *host) *host {
+	if h.master {
+		return h
+	}
+	return choose(h.number, w.masters()...)
+}
+
+// addMaster adds a master to a cluster that has several.
+func addMaster(w *world, _ *host, _ step) {
+	if len(w.masters()) >= 3 && len(w.present()) < mostHosts {
+		w.newHost("m", 0).start()
+	}
+}
+
+// withS3 runs f beside the next steps, with a gateway and a new folder, unless S3 is not ready.
+func (w *world) withS3(pick int, f func(gateway string, in *folder)) {
+	if w.s3.ready.Load() {
+		gateway, in := choose(pick, w.addresses.Load().gateways...), w.objects.newFolder()
+		w.operator.running.Go(func() { f(gateway, in) })
+	}
+}
+
+const (
+	bucketTags = "<Tagging><TagSet><Tag><Key>story</Key><Value>drill</Value></Tag></TagSet></Tagging>"
+	bucketCORS = "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"
+)
+
+// fillBucket gives the bucket settings, and objects that stay. By the pick, one of them is large enough for shards
+// to save space, or has two parts.
+func fillBucket(w *world, _ *host, s step) {
+	r := w.s3.newRandom()
+	w.withS3(s.pick, func(gateway string, f *folder) {
+		w.s3.send(gateway, s3Request{method: http.MethodPut, path: "?tagging", body: []byte(bucketTags)})
+		w.s3.send(gateway, s3Request{method: http.MethodPut, path: "?cors", body: []byte(bucketCORS)})
+		w.s3.put(gateway, f, access{key: 0}, s3Request{body: drawBody(r), header: map[string]string{
+			"Content-Type": "text/plain", "x-amz-meta-story": "drill", "x-amz-tagging": "kind=kept", "x-amz-acl": "public-read",
+		}})
+		w.s3.put(gateway, f, access{key: 1}, s3Request{body: largeBody(r)})
+		switch s.pick % 4 {
+		case 1:
+			w.s3.put(gateway, f, access{key: 2}, s3Request{body: randomData(r, 14*chunkSize-100)})
+		case 2:
+			w.s3.uploadParts(gateway, f, access{key: 2}, completed, randomData(r, names.MinPartSize+16), drawBody(r))
+		}
+	})
+}
+
+// killUpload kills a gateway that has stored the first blob of an upload. That leaves an orphan.
+func killUpload(w *world, h *host, s step) {
+	h, body := w.master(h), largeBody(w.s3.random)
+	w.withS3(0, func(_ string, f *folder) {
+		w.s3.put(h.gatewayAddr(), f, access{}, s3Request{body: body, pause: time.Second})
+	})
+	w.sleep(500 * time.Millisecond)
+	kill(w, h, s)
+}
+
+// changeBucket gives the collection of the objects shards, or another replication.
+func changeBucket(w *world, _ *host, s step) {
+	store := w.namesState().Store
+	if store == "" {
+		return
+	}
+	name := volume.ReservedCollection(store)
+	if s.pick%2 == 1 {
+		w.operator.background("code", "--collection", name)
+		return
+	}
+	w.replicationChanged = true
+	w.operator.background("replication", name, w.chooseReplication(s.pick/2))
+}
+
+// revokeKey adds a key, uses it at all gateways, and removes it. Its next request must be refused at each.
+func revokeKey(w *world, _ *host, s step) {
+	c := w.s3
+	w.withS3(s.pick, func(_ string, f *folder) {
+		key := newCredentials("guest" + strings.Trim(f.prefix, "/"))
+		if !c.addKey(key, "--write", bucketName) {
+			return
+		}
+		var using sync.WaitGroup
+		for i, gateway := range w.addresses.Load().gateways {
+			using.Go(func() {
+				c.put(gateway, f, access{key: i % folderKeys}, s3Request{body: []byte(fmt.Sprint(key.name, " at ", gateway)), as: key})
+			})
+		}
+		using.Wait()
+		if w.operator.run("s3", "key", "remove", key.name) {
+			w.objects.noteRevoked(key)
+			c.checkRevoked(key)
+		}
+	})
+}
+
+func (c *s3Clients) checkRevoked(key credentials) {
+	for _, gateway := range c.w.addresses.Load().gateways {
+		for _, q := range []s3Request{{method: http.MethodGet, as: key}, {method: http.MethodDelete, path: "nothing", as: key}} {
+			if r := c.send(gateway, q, s3error.InvalidAccessKeyID); r.ok() && !c.model.isForgetful() {
+				c.w.fail(checkObjects, "the key %s was removed, and may still %s: %s", key.name, q.method, r)
+			}
+		}
+	}
+}
