@@ -76,7 +76,7 @@ func (x *story) turnOnS3() {
 // hidesSecrets searches the output of the last run, and the journal of the host that has declared the keys.
 func (x *story) hidesSecrets() {
 	told := x.told + x.lab("exec", hosts[0], "journalctl", "--no-pager", "--all")
-	if !strings.Contains(told, "weedd_s3 Invoked") {
+	if !strings.Contains(told, "ansible-weedd_s3[") {
 		x.t.Error("the journal does not show that the keys were declared")
 	}
 	for _, key := range []signature.Signer{appKey, viewerKey} {
