@@ -107,12 +107,15 @@ func TestARecoverySparesBlobsAndDistrustsWhatWasLost(t *testing.T) {
 	lost := *l
 	lost.table = l.table.Clone()
 	lostKey := lost.addKey("app")
+	newBucketID := func(l *lab) names.BucketID { return l.must(createBucket(admin, "new", names.CreateBucket{})).Bucket }
+	lostBucket := newBucketID(&lost)
 
 	l.must(names.Command{Caller: admin, Recovered: &names.Recovered{Ceiling: 700}})
 	l.must(names.Command{Caller: admin, Recovered: &names.Recovered{Ceiling: 600}})
 	equal(t, l.summary().Spared, 700)
 	equal(t, l.apply(inFlight)[0].Unknown, true)
-	equal(t, l.addKey("app").Serial > lostKey.Serial, true)
+	equal(t, newBucketID(l) > lostBucket, true)
+	equal(t, l.addKey("app").Serial != lostKey.Serial, true)
 	l.expect(s3error.PreconditionFailed, hold(names.Hold{ID: "backup", For: time.Hour, Renew: true}))
 
 	l.must(names.Command{Caller: admin, ResumeSweep: none})

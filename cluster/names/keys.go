@@ -2,11 +2,13 @@ package names
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 
 	"weedd/cluster/s3/s3error"
 )
 
-func putKey(w *writer, c *PutKey) error {
+func putKey(w *writer, c *PutKey, request RequestID) error {
 	old, exists := w.keyByName(c.Key.Name)
 	key := c.Key
 	key.AccessKey, key.Secret = cmp.Or(key.AccessKey, old.AccessKey), cmp.Or(key.Secret, old.Secret)
@@ -30,11 +32,18 @@ func putKey(w *writer, c *PutKey) error {
 	}
 	key.Serial = old.Serial
 	if key.AccessKey != old.AccessKey || key.Secret != old.Secret {
-		key.Serial = w.newID()
+		key.Serial = newSerial(request)
 	}
 	put(w, textKey(keyNameTable, key.Name), key.AccessKey)
 	put(w, textKey(accessKeyTable, key.AccessKey), key)
 	return nil
+}
+
+// newSerial derives a serial from the random id of its command. A counter would repeat itself in
+// another store, and a gateway's cached secret would then pass for the new one.
+func newSerial(request RequestID) uint64 {
+	sum := sha256.Sum256(request[:])
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // deleteKey also removes the key's rights, so that a later key of its name inherits none.

@@ -78,7 +78,7 @@ type Key struct {
 	Name      string // chosen by the operator; it is the owner's id in S3
 	AccessKey string
 	Secret    string // only in the answer to Query.Secret, and in a backup
-	Serial    uint64 // changes with the secret, and is never used again
+	Serial    uint64 // random; it changes with the secret, and no other store or recovery repeats it
 	MayCreate bool   // buckets
 	Created   time.Time
 }

@@ -38,7 +38,7 @@ type state struct {
 	Store  string
 	Index  uint64
 	Now    time.Time
-	LastID uint64 // buckets, contents, uploads and the serials of keys all draw from it
+	LastID uint64 // buckets, contents and uploads all draw from it
 
 	Buckets, Keys int64
 	Usage         Usage

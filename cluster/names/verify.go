@@ -62,7 +62,6 @@ func (v *verifier) keys() {
 		accessKey := decode[string](v.reader, v.reach(row), value)
 		key := need[Key](v.reader, v.reach(textKey(accessKeyTable, accessKey)))
 		v.expect(key.Name == string(row[1:]) && key.AccessKey == accessKey, "the rows of key %q disagree", row[1:])
-		v.expectIssued(key.Serial)
 	}
 	count := v.reached[keyNameTable].count
 	v.expect(count == v.stored.Keys, "there are %d keys, but the store counts %d", count, v.stored.Keys)

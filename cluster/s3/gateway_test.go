@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/namestest"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/volume"
@@ -447,4 +448,16 @@ func TestClientsCannotMakeUpLabels(t *testing.T) {
 			t.Errorf("%s: %s, want %s", name, counted[name], want)
 		}
 	}
+}
+
+// The store is given up while the gateway runs, and the same keys are declared in the same order.
+func TestACachedSecretOfAnEarlierStoreIsRefused(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.send("GET /", "").is(200)
+	l.names.Store = namestest.New()
+	key := names.Key{Name: "ann", AccessKey: l.ann.signer.AccessKey, Secret: "another"}
+	l.command(names.Command{PutKey: &names.PutKey{Key: key}})
+	l.ann.send("GET /", "").fails(s3error.SignatureDoesNotMatch)
+	l.clientOf(key).send("GET /", "").is(200)
 }
