@@ -105,6 +105,7 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 // saveAll saves the names, if the cluster has any, and then the volumes.
 func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved pass, err error) {
 	if r.plan = newPlan(inventory); inventory.Store == "" {
+		r.s3.noteVolumesWithoutStore(inventory)
 		return r.savePasses(ctx)
 	}
 	ctx, abort := context.WithCancelCause(ctx)

@@ -396,3 +396,14 @@ func TestADamagedRunFileDoesNotStopTheNextRun(t *testing.T) {
 		}
 	})
 }
+
+// After a takeover the volumes of S3 are back before its names.
+func TestARunWithVolumesOfS3ButNoStoreIsIncomplete(t *testing.T) {
+	withCluster(t, 2, func(t *testing.T, c *fakeCluster) {
+		collection := volume.ReservedCollection("0123456789abcdef")
+		c.volumes[2].Entry.Spec.Collection = collection
+		if r := c.backUpIncomplete(); !r.NamesUnread || len(r.Missing) != 1 || !strings.Contains(r.Missing[0], collection) || len(c.stored(r)[2]) == 0 {
+			t.Errorf("%+v", r)
+		}
+	})
+}

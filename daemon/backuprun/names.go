@@ -8,6 +8,7 @@ import (
 	"maps"
 	"time"
 
+	"weedd/cluster"
 	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/admin"
 	"weedd/daemon/backupnames"
@@ -44,6 +45,18 @@ func (s *savedNames) save(ctx context.Context, store s3backup.Client, dir *backu
 		return nil
 	}
 	return err
+}
+
+// noteVolumesWithoutStore notes that S3 is missing if a cluster without a store has volumes of one, as
+// between a takeover and the recovery of the names.
+func (s *savedNames) noteVolumesWithoutStore(inventory cluster.Inventory) {
+	for _, v := range inventory.Volumes {
+		if collection := v.Entry.Spec.Collection; volume.IsReserved(collection) {
+			s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because the cluster has their collection %s, but serves no names; "+
+				"once the masters have the section [s3], `weedd status` says what S3 waits for", collection)}
+			return
+		}
+	}
 }
 
 func exportNames(ctx context.Context, store s3backup.Client, dir *backup.Session, progress Progress) (*backup.Names, error) {

@@ -21,13 +21,20 @@ const sampleNames = "key {\"name\":\"app\"}\nbucket {\"name\":\"photos\"}\n"
 // backUpNames writes a run that has only names.
 func backUpNames(t *testing.T, fs vfs.FS, lines string) Run {
 	t.Helper()
+	return backUpStore(t, fs, Names{}, lines)
+}
+
+// backUpStore is backUpNames for a store with an id and counts.
+func backUpStore(t *testing.T, fs vfs.FS, names Names, lines string) Run {
+	t.Helper()
 	s := create(t, fs)
 	sum, err := s.AddNames(t.Context(), func(w io.Writer) error {
 		_, err := io.Copy(w, iotest.HalfReader(strings.NewReader(lines)))
 		return err
 	})
 	must(t, err)
-	w, err := s.BeginRunWith(&Names{Sum: sum})
+	names.Sum = sum
+	w, err := s.BeginRunWith(&names)
 	must(t, err)
 	r, err := w.Commit(Run{Began: epoch})
 	must(t, errors.Join(err, s.Close()))
@@ -125,5 +132,44 @@ func TestFindAbsentNamesWhatALogLacks(t *testing.T) {
 	must(t, openLog(t, fs, log).FindAbsent(t.Context(), ids, func(i int) { absent = append(absent, i) }))
 	if !slices.Equal(absent, []int{0, 2, 3, 6}) {
 		t.Errorf("absent are %v", absent)
+	}
+}
+
+func TestAPruneKeepsTheLastNamesOfAnEarlierStore(t *testing.T) {
+	t.Parallel()
+	store := func(id string, keys, buckets int, objects int64) Names {
+		return Names{Store: id, Keys: keys, Buckets: buckets, Objects: objects}
+	}
+	incomplete := func(n Names) Names { n.Missing.Count = 1; return n }
+	lost, empty, restored := store("lost", 2, 3, 100), store("new", 0, 0, 0), store("new", 2, 3, 100)
+	for name, tt := range map[string]struct {
+		runs []Names
+		want []uint64
+	}{
+		"the new store is empty":           {[]Names{lost, lost, empty, empty}, []uint64{2, 4}},
+		"clients have written a little":    {[]Names{lost, store("new", 2, 3, 5)}, []uint64{1, 2}},
+		"it lacks a key":                   {[]Names{lost, store("new", 1, 3, 100)}, []uint64{1, 2}},
+		"it lacks a bucket":                {[]Names{lost, store("new", 2, 2, 100)}, []uint64{1, 2}},
+		"it has been restored":             {[]Names{lost, empty, restored}, []uint64{3}},
+		"it was restored, and has shrunk":  {[]Names{lost, restored, empty}, []uint64{3}},
+		"no good run has what it restored": {[]Names{lost, empty, incomplete(restored)}, []uint64{1, 2, 3}},
+		"the last names are incomplete":    {[]Names{lost, lost, incomplete(lost), incomplete(lost), empty}, []uint64{2, 4, 5}},
+		"two stores were lost":             {[]Names{lost, store("second", 1, 1, 1), empty}, []uint64{1, 2, 3}},
+		"clients have emptied the store":   {[]Names{lost, store("lost", 0, 0, 0)}, []uint64{2}},
+	} {
+		fs := faultfs.New(1)
+		for i, names := range tt.runs {
+			backUpStore(t, fs, names, fmt.Sprintf("key %d\n", i))
+		}
+		_, err := prune(t, fs, 1)
+		must(t, err)
+		runs, _, err := open(t, fs).Runs()
+		var got []uint64
+		for _, r := range runs {
+			got = append(got, r.Number)
+		}
+		if err != nil || !slices.Equal(got, tt.want) || len(filesIn(fs, namesFolder)) != len(got) {
+			t.Errorf("%s: the runs %v stay, want %v; %v", name, got, tt.want, err)
+		}
 	}
 }

@@ -100,13 +100,39 @@ func (d *Dir) newPruner(ctx context.Context, policy retention.Policy) (*pruner, 
 			return nil, err
 		}
 	}
+	lastOfStore := p.lastRunsOfStores(backups)
 	for i, reasons := range policy.Apply(backups) {
+		if len(reasons) == 0 && lastOfStore[i] {
+			reasons = append(reasons, "last of S3's store "+refs.runs[i].Names.Store)
+		}
 		if p.isUnreadable(refs.runs[i]) {
 			reasons = append(reasons, "damaged")
 		}
 		p.plan.Runs = append(p.plan.Runs, Decision{Run: refs.runs[i], Good: backups[i].Good, Keep: len(reasons) > 0, Reasons: reasons})
 	}
 	return p, nil
+}
+
+// lastRunsOfStores marks the last run that has the names of each store, and the last good one. A store that
+// was lost or given up is followed by an empty one, whose runs are good and would push these out. So only a
+// later good run that has as much, as after a restore, replaces them.
+func (p *pruner) lastRunsOfStores(backups []retention.Backup) []bool {
+	last := make([]bool, len(backups))
+	seen, seenGood := map[string]bool{}, map[string]bool{}
+	var laterGood []*Names
+	for i, r := range slices.Backward(p.refs.runs) {
+		n, good := r.Names, backups[i].Good
+		if n == nil || len(p.names[n.Sum]) == 0 {
+			continue
+		}
+		if !seen[n.Store] || good && !seenGood[n.Store] {
+			last[i] = !slices.ContainsFunc(laterGood, func(l *Names) bool { return l.Keys >= n.Keys && l.Buckets >= n.Buckets && l.Objects >= n.Objects })
+		}
+		if seen[n.Store] = true; good {
+			seenGood[n.Store], laterGood = true, append(laterGood, n)
+		}
+	}
+	return last
 }
 
 func (p *pruner) isUnreadable(r Run) bool {

@@ -29,6 +29,9 @@ other rules work alike. Days begin in this host's time zone, and weeks on Monday
 newest backup and the last good one always stay. A backup is good if it was complete and
 none of its files is missing; a prune does not read them, as "weedd backup check" does.
 
+If S3 began again with empty names, the last backup of the old ones stays until a later
+good backup has as many keys, buckets and objects. To give it up, delete its file in runs/.
+
 Exit codes: 0 on success, 3 if no space was freed because the file of a backup is
 damaged, 1 if the prune failed, 2 if the command line is wrong.`,
 		Example: `  weedd backup prune /mnt/backup --keep-daily 7 --keep-weekly 4 --dry-run
