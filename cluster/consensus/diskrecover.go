@@ -82,6 +82,15 @@ func RecoverDisk(dir, addr string, open func(dir string) (DiskMachine, error)) (
 	return raftID, replaceLog(dir, raftID, term, log.damaged)
 }
 
+// RecoveredFrom returns where the log ended when RecoverDisk wrote c.
+func (c Checkpoint) RecoveredFrom() (Position, error) {
+	meta, err := c.snapshotMeta()
+	if err != nil {
+		return Position{}, err
+	}
+	return Position{meta.Term - 1, meta.Index - 1}, nil
+}
+
 // applyWholeLog applies the entries that continue the machine. It returns the term of the last.
 func applyWholeLog(dir string, machine DiskMachine) (_ LogState, term uint64, err error) {
 	c := machine.Newest()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,6 +44,28 @@ func (g *Group) Members() []Member {
 
 // LastIndex is the index of the last entry that this member has, applied or not.
 func (g *Group) LastIndex() uint64 { return g.raft.LastIndex() }
+
+// Position is the end of a member's log.
+type Position struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+}
+
+// After reports whether p is newer than q, as a voter compares them. A longer log of an earlier term is
+// older: its last entries were never committed.
+func (p Position) After(q Position) bool {
+	return p.Term > q.Term || p.Term == q.Term && p.Index > q.Index
+}
+
+// LastPosition returns the end of this member's log, or of its snapshot.
+func (g *Group) LastPosition() Position {
+	stats := g.raft.Stats() // raft publishes the terms nowhere else
+	number := func(key string) uint64 { n, _ := strconv.ParseUint(stats[key], 10, 64); return n }
+	if number("last_snapshot_index") > number("last_log_index") {
+		return Position{number("last_snapshot_term"), number("last_snapshot_index")}
+	}
+	return Position{number("last_log_term"), number("last_log_index")}
+}
 
 func (g *Group) member(raftID string) (Member, bool) {
 	members := g.Members()

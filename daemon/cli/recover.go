@@ -61,6 +61,8 @@ name are kept until you agree to delete them, with "weedd s3 check --sweep".
 
 If the masters still have a leader but the names have none, add --names. It leaves the
 cluster's other state alone, and the other masters keep running: they join by themselves.
+Run it on the master that "weedd status" names. If a running master has newer names, this one
+says so in its log when it starts, and sets its own aside.
 
 A master without intact names is refused. If no master has them, add --empty-names. S3
 then begins again without buckets and keys, ready for "weedd restore". The volumes of the

@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/names/namedb"
 	"weedd/volume"
 )
 
@@ -63,7 +64,7 @@ func (c claimer) current(ctx context.Context) (catalog.Names, error) {
 }
 
 // claimRecovered makes a recovered directory the present founding. It sets the directory aside if the
-// names work without it, or if another master was recovered first: those names are newer.
+// names work without it, if a running master has newer ones, or if another master was recovered first.
 func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 	have, err := c.current(ctx)
 	if err != nil {
@@ -102,8 +103,13 @@ func (c claimer) whyNotRecover(ctx context.Context, have catalog.Names, d dir) s
 	case !have.Opened:
 		return ""
 	}
-	if haveMajority(have, c.othersReports(ctx, have)) {
+	reports := c.othersReports(ctx, have)
+	if haveMajority(have, reports) {
 		return "the other masters have a majority of the names"
+	}
+	own, _ := namedb.RecoveredFrom(c.dirs.memberDir(d)) // names that cannot be read are older than any
+	if best := mostAdvanced(have, reports); best.Logged.After(own) {
+		return "master " + best.node.MasterHTTP + " has newer names; stop it, and run weedd recover --names --yes there"
 	}
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/consensus"
 	"weedd/cluster/masterpeer"
 	"weedd/volume/peercall"
 )
@@ -40,11 +41,11 @@ type report struct {
 	Follows  bool    `json:"follows,omitempty"` // it has heard the leader within maxLag, or leads
 	HasNames bool    `json:"has_names,omitempty"`
 	Voters   []voter `json:"voters,omitempty"` // as it knows them
-	Logged   uint64  `json:"logged,omitempty"` // the index of the last entry in its log
 	Applied  uint64  `json:"applied,omitempty"`
 	Size     int64   `json:"size,omitempty"`
 	Full     bool    `json:"full,omitempty"`
 
+	Logged   consensus.Position  `json:"log_end,omitzero"`
 	Contents *cluster.S3Contents `json:"contents,omitempty"` // if it leads
 
 	node     cluster.Node

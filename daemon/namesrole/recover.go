@@ -101,7 +101,7 @@ func (r *Recovery) Run() (Recovered, error) {
 	// The files leave their founding first: as a group of one they must never run under its number.
 	work := dir{r.source.store, r.founding, recoveringSuffix}
 	err := r.dirs.rename(*r.source, work.String())
-	if err == nil {
+	if err == nil && r.source.suffix != recoveredSuffix { // a second recovery would make them look newer than they are
 		_, err = namedb.Recover(r.dirs.memberDir(work), r.addr)
 	}
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/consensus"
 )
 
 const testStore = "0123456789abcdef"
@@ -60,5 +61,17 @@ func TestOnlyDirectoriesInUseAreRecognised(t *testing.T) {
 		if _, ok := parseDir(name); ok != want {
 			t.Errorf("%s: %v", name, ok)
 		}
+	}
+}
+
+// A leader that was cut off has a long log, whose end nobody has acknowledged.
+func TestTheNewestNamesAreThoseOfTheLatestTerm(t *testing.T) {
+	t.Parallel()
+	member := func(id string, term, index uint64) report {
+		return report{answered: true, Founding: 1, RaftID: id, HasNames: true, Logged: consensus.Position{Term: term, Index: index}}
+	}
+	reports := []report{member("cut off", 2, 90), member("behind", 3, 20), member("newest", 3, 21)}
+	if best := mostAdvanced(catalog.Names{Founding: 1}, reports); best.RaftID != "newest" {
+		t.Errorf("%+v", best)
 	}
 }

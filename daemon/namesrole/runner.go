@@ -153,7 +153,7 @@ func (r *runner) report(ctx context.Context, index uint64) (rep report) {
 		_ = group.AwaitApplied(ctx, index) // Applied tells
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
-		Logged: group.LastIndex(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.DB().NearlyFull()}
+		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.DB().NearlyFull()}
 	if rep.Leads {
 		rep.Contents = r.contents(m)
 	}

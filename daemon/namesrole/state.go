@@ -110,7 +110,7 @@ func recoverAdvice(best report) string {
 // mostAdvanced returns the report of the master with the newest names; the zero report if none has any.
 func mostAdvanced(have catalog.Names, reports []report) (best report) {
 	for _, r := range reports {
-		if r.hasNames(have) && (!best.answered || r.Logged > best.Logged) {
+		if r.hasNames(have) && (!best.answered || r.Logged.After(best.Logged)) {
 			best = r
 		}
 	}

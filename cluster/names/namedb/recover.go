@@ -62,6 +62,16 @@ func Recover(dir, addr string) (raftID string, err error) {
 	})
 }
 
+// RecoveredFrom returns where the log in dir ended before Recover. The member must not have run since.
+func RecoveredFrom(dir string) (consensus.Position, error) {
+	fs := &guardedFS{FS: vfs.Default, failure: newFailure(vfs.Default, "")}
+	c, _, err := (&checkpoints{fs: fs, dir: fs.PathJoin(dir, checkpointsDir)}).readNewest()
+	if c == nil {
+		return consensus.Position{}, fmt.Errorf("read the recovered names in %s: %w", dir, cmp.Or(err, fs.failure.err(), consensus.ErrDamaged))
+	}
+	return consensus.Checkpoint{Index: c.Index, Meta: c.Meta}.RecoveredFrom()
+}
+
 // salvage sets aside the rows or the checkpoints, if they are damaged. It reads all their files.
 func salvage(disk vfs.FS, dir string, log *slog.Logger) error {
 	rowsErr := withLockedDir(disk, dir, log, verifyRows)
