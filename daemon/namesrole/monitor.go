@@ -19,10 +19,11 @@ const (
 
 // monitor keeps a recent state of the names, so that no view, page or scrape waits for a master.
 type monitor struct {
-	state   func(context.Context) cluster.NamesState
-	isOff   func() bool
-	gossip  Gossip
-	catalog Catalog
+	state     func(context.Context) (_ cluster.NamesState, needsOperator bool)
+	isOff     func() bool
+	gossip    Gossip
+	catalog   Catalog
+	obstacles *obstacles
 
 	latest atomic.Pointer[cluster.ViewS3] // nil before the first state
 }
@@ -34,11 +35,14 @@ func (m *monitor) run(ctx context.Context) {
 		_, decided := m.catalog.Catalog()
 		if m.isOff() {
 			m.latest.Store(nil)
+			m.obstacles.note("", false)
 			await(ctx, 0, moved, decided)
 			servedAt = time.Now()
 			continue
 		}
-		v := &cluster.ViewS3{NamesState: m.state(ctx)}
+		state, needsOperator := m.state(ctx)
+		m.obstacles.note(state.WaitsFor, needsOperator)
+		v := &cluster.ViewS3{NamesState: state}
 		if last := m.latest.Load(); v.IsServed() || last != nil && last.Phase != v.Phase {
 			servedAt = time.Now() // each phase gets its own time
 		}

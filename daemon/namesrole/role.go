@@ -5,6 +5,7 @@
 //	runner.go    open the member of one founding, and reopen it after a failure
 //	lead.go      the leader of the names opens the store; members.go keeps its members
 //	store.go     the names for the gateway and for admins
+//	obstacle.go  refuse requests at once that only an operator can help
 //	dirs.go      the directories, one for each founding
 //	recover.go   weedd recover; claim.go completes it at the next start
 //	monitor.go   a recent state for operators; metrics.go exports it
@@ -94,17 +95,18 @@ type Role struct {
 	calls   *namepeer.Client
 	client  *namegroup.Client
 
-	hold     atomic.Int64           // limits.hold
-	caughtUp atomic.Bool            // the catalog here has been current since the start
-	runner   atomic.Pointer[runner] // nil while no founding runs here
-	changed  cluster.Signal         // the runner has opened or closed its member
+	hold      atomic.Int64           // limits.hold
+	caughtUp  atomic.Bool            // the catalog here has been current since the start
+	runner    atomic.Pointer[runner] // nil while no founding runs here
+	obstacles obstacles
+	changed   cluster.Signal // the runner has opened or closed its member
 }
 
 // New registers the calls of other masters. It starts nothing, and touches no disk.
 func New(o Options) *Role {
 	r := &Role{opts: o, dirs: dirsOf(o.Config), peers: &peers{o.Conns, o.Catalog}, metrics: namegroup.NewMetrics(), calls: namepeer.NewClient(o.Conns)}
 	r.founder = &founder{self: o.Self, catalog: o.Catalog, gossip: o.Gossip, peers: r.peers, log: o.Log, patience: foundingPatience}
-	r.monitor = &monitor{state: r.State, isOff: r.isOff, gossip: o.Gossip, catalog: o.Catalog}
+	r.monitor = &monitor{state: r.state, obstacles: &r.obstacles, isOff: r.isOff, gossip: o.Gossip, catalog: o.Catalog}
 	r.client = namegroup.NewClient(namegroup.ClientOptions{Self: o.Self, Peers: r.calls, Masters: o.Catalog.Masters, Metrics: r.metrics,
 		Hold: func() time.Duration { return time.Duration(r.hold.Load()) }})
 	r.Reload(o.Config)
@@ -119,15 +121,23 @@ func New(o Options) *Role {
 }
 
 // Store returns the names, wherever their leader is. While they are not open, its errors say why.
-func (r *Role) Store() names.Store { return store{r.client, r.isOff} }
+func (r *Role) Store() names.Store { return store{r.client, r.checkServed} }
 
 // Snapshot returns this master's own rows, once they have all that was acknowledged before the
 // call. The caller closes it.
 func (r *Role) Snapshot(ctx context.Context) (namegroup.Snapshot, error) {
-	if r.isOff() {
-		return nil, errOff
+	if err := r.checkServed(ctx); err != nil {
+		return nil, err
 	}
 	return r.client.Snapshot(ctx)
+}
+
+// checkServed returns an error if waiting for the names cannot help.
+func (r *Role) checkServed(ctx context.Context) error {
+	if r.isOff() {
+		return errOff
+	}
+	return r.obstacles.check(ctx)
 }
 
 // isOff reports whether there is no store, and no master that wants one.

@@ -14,8 +14,15 @@ import (
 // State asks the masters for their part in the names. It needs no leader of either group. It makes
 // no call while S3 is not in use, and takes some seconds if a master does not answer.
 func (r *Role) State(ctx context.Context) cluster.NamesState {
+	s, _ := r.state(ctx)
+	return s
+}
+
+// state also reports whether only an operator can end what the names wait for. A master that is away may be
+// restarting, so it is no such cause.
+func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator bool) {
 	if r.isOff() {
-		return cluster.NamesState{Phase: cluster.NamesOff}
+		return cluster.NamesState{Phase: cluster.NamesOff}, false
 	}
 	cat, _ := r.opts.Catalog.Catalog()
 	nodes, _ := r.opts.Gossip.Watch()
@@ -34,11 +41,16 @@ func (r *Role) State(ctx context.Context) cluster.NamesState {
 	case isOvertaken(cat, nodes):
 		s.Phase, s.WaitsFor = cluster.NamesUnknown, errOvertaken.Error()
 	case !have.Opened:
-		s.WaitsFor = cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedNames(have, reports), s.WaitsFor)
+		obstacle := cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedNames(have, reports))
+		s.WaitsFor, needsOperator = cmp.Or(obstacle, s.WaitsFor), obstacle != "" && allRun(masters)
 	case s.Leader == "" && !mastersLed: // recovering the names alone would not help
 		s.WaitsFor = "neither the masters nor the names have a leader: a majority of the masters must run"
 	}
-	return s
+	return s, needsOperator || s.Phase == cluster.NamesLost
+}
+
+func allRun(masters []cluster.Node) bool {
+	return len(masters) > 0 && !slices.ContainsFunc(masters, func(n cluster.Node) bool { return !n.Alive || n.Stopping })
 }
 
 // describe sums up the reports. A member that has applied the index current counts as current.

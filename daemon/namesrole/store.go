@@ -11,25 +11,25 @@ import (
 
 var errOff = fmt.Errorf("%w: S3 is off; add the section [s3] to the configuration of every master", volume.ErrBadRequest)
 
-// store is the names as this master's gateway and its admins get them. Where S3 is off, it says so
-// at once instead of waiting for a store.
+// store is the names as this master's gateway and its admins get them. Where waiting cannot help, it
+// says so at once.
 type store struct {
 	client *namegroup.Client
-	isOff  func() bool
+	check  func(context.Context) error
 }
 
 // Do implements names.Store.
 func (s store) Do(ctx context.Context, c names.Command) (names.Result, error) {
-	if s.isOff() {
-		return names.Result{}, errOff
+	if err := s.check(ctx); err != nil {
+		return names.Result{}, err
 	}
 	return s.client.Do(ctx, c)
 }
 
 // Ask implements names.Store.
 func (s store) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
-	if s.isOff() {
-		return names.Answer{}, errOff
+	if err := s.check(ctx); err != nil {
+		return names.Answer{}, err
 	}
 	return s.client.Ask(ctx, q)
 }

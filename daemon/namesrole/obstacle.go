@@ -1,0 +1,62 @@
+package namesrole
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+)
+
+// obstacleGrace is how long an obstacle must have lasted before requests are refused. Gossip may be that
+// far behind a master that has restarted.
+const obstacleGrace = 5 * time.Second
+
+// obstacle is a reason for which the names are not served, and which only an operator can remove.
+type obstacle struct {
+	why     string
+	since   time.Time
+	removed chan struct{}
+}
+
+func (o *obstacle) Error() string { return o.why }
+
+// Is makes admins' commands give up, while clients of S3 get a 503.
+func (o *obstacle) Is(target error) bool {
+	return target == volume.ErrBadRequest || target == volume.ErrUnavailable
+}
+
+// obstacles keeps the present obstacle. One goroutine notes them, and any may check.
+type obstacles struct {
+	present atomic.Pointer[obstacle] // nil for none
+}
+
+// note records what the names wait for now.
+func (s *obstacles) note(why string, needsOperator bool) {
+	last := s.present.Load()
+	if last != nil && needsOperator && last.why == why {
+		return
+	}
+	var next *obstacle
+	if needsOperator {
+		next = &obstacle{why, time.Now(), make(chan struct{})}
+	}
+	if s.present.Store(next); last != nil {
+		close(last.removed)
+	}
+}
+
+// check returns the present obstacle, if it outlasts its grace.
+func (s *obstacles) check(ctx context.Context) error {
+	o := s.present.Load()
+	if o == nil {
+		return nil
+	}
+	if rest := obstacleGrace - time.Since(o.since); rest > 0 {
+		await(ctx, rest, o.removed, nil)
+	}
+	if ctx.Err() != nil || s.present.Load() != o {
+		return nil
+	}
+	return o
+}
