@@ -1,0 +1,81 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/cluster/names"
+)
+
+// The aws command uploads like this.
+const (
+	partSize    = 8 * mib
+	partsAtOnce = 10
+)
+
+// BenchmarkLargeObject uploads an object of -gib GiB in parts, and reads it with one GET.
+func BenchmarkLargeObject(b *testing.B) {
+	n := newS3Node(b, scratchDir(b, cmp.Or(*sizeDir, b.TempDir())), "127.0.24.4", "")
+	n.createBucket()
+	parts, contents := *sizeGiB<<30/partSize, newPartContents()
+	n.uploadParts("/large", parts, contents)
+	uploading := n.cpu()
+	fmt.Printf("after the upload, %.1f s of processor time: %s\n", uploading.Seconds(), n.usage())
+	res, err := n.send(http.MethodGet, "/large", nil)
+	must(b, err)
+	defer res.Body.Close()
+	if res.ContentLength != int64(parts)*partSize {
+		b.Fatalf("the object has %d bytes", res.ContentLength)
+	}
+	got := make([]byte, 256<<10)
+	for i := range parts {
+		for want := range slices.Chunk(contents.part(i), len(got)) {
+			if _, err := io.ReadFull(res.Body, got); err != nil || !bytes.Equal(got, want) {
+				b.Fatalf("part %d differs: %v", i+1, err)
+			}
+		}
+	}
+	fmt.Printf("after the download, %.1f s of processor time: %s\n", (n.cpu() - uploading).Seconds(), n.usage())
+}
+
+// partContents is random bytes. Each part begins at another place in them.
+type partContents []byte
+
+func newPartContents() partContents {
+	c := make(partContents, partSize+names.MaxParts)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(c) // never fails
+	return c
+}
+
+func (c partContents) part(i int) []byte { return c[i:][:partSize] }
+
+func (n *s3Node) uploadParts(target string, parts int, contents partContents) {
+	var upload struct {
+		ID string `xml:"UploadId"`
+	}
+	body, err := n.call(http.MethodPost, target+"?uploads", nil)
+	must(n.b, err)
+	must(n.b, xml.Unmarshal(body, &upload))
+	target += "?uploadId=" + upload.ID
+	list := make([]string, parts)
+	must(n.b, inParallel(partsAtOnce, parts, func(i int) error {
+		res, err := n.send(http.MethodPut, fmt.Sprintf("%s&partNumber=%d", target, i+1), contents.part(i))
+		if err != nil {
+			return err
+		}
+		list[i] = fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, res.Header.Get("ETag"))
+		return res.Body.Close()
+	}))
+	_, err = n.call(http.MethodPost, target, []byte("<CompleteMultipartUpload>"+strings.Join(list, "")+"</CompleteMultipartUpload>"))
+	must(n.b, err)
+}
