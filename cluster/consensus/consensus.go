@@ -528,7 +528,8 @@ func (g *Group) Stats() map[string]string { return g.raft.Stats() }
 
 // Close stops the member. It does not hand over the leadership; see TransferLeadership. Proposals
 // under way get a moment to finish, then end with ErrOutcomeUnknown. If the disk hangs, Close
-// gives up after some seconds with an error, and leaves goroutines behind. Closing twice is fine.
+// gives up after some seconds with an error, and the files are closed once the disk responds.
+// Closing twice is fine.
 func (g *Group) Close() error {
 	g.mu.Lock()
 	again := g.closed
@@ -546,15 +547,22 @@ func (g *Group) Close() error {
 	g.transport.closeAll()
 	stopped := make(chan error, 1)
 	go func() { stopped <- g.raft.Shutdown().Error() }()
-	select {
-	case err := <-stopped:
+	closeFiles := func() error {
 		g.wg.Wait()
 		g.transport.leases.calls.Wait()
-		if err = errors.Join(err, g.closeStores()); err != nil {
+		return g.closeStores()
+	}
+	select {
+	case err := <-stopped:
+		if err = errors.Join(err, closeFiles()); err != nil {
 			return fmt.Errorf("close raft: %w", err)
 		}
 		return nil
 	case <-time.After(10 * time.Second):
+		go func() {
+			<-stopped
+			_ = closeFiles() // the caller has its error already
+		}()
 		return fmt.Errorf("close raft: shutdown timed out; the disk of %s hangs", g.opt.Dir)
 	}
 }

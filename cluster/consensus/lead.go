@@ -158,10 +158,11 @@ func (g *Group) runWatchdog(ctx context.Context) {
 	defer beat.Stop()
 	for {
 		var err error
+		applied := g.Applied()
 		if !g.isIdle() {
 			err = g.commitNoop(ctx)
 		}
-		if ctx.Err() == nil && isStuck(err) && !g.followersCannotStore() {
+		if ctx.Err() == nil && isStuck(err) && !g.followersCannotStore() && !g.isCatchingUp(applied) {
 			g.reportStuck()
 			return
 		}
@@ -221,6 +222,10 @@ func (g *Group) commit(ctx context.Context, entry raft.Log, queue time.Duration)
 func isStuck(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, raft.ErrEnqueueTimeout)
 }
+
+// isCatchingUp reports whether a DiskMachine has applied commands after an index. It may need long
+// for the log after a start, while its files are not cached. Another start would only repeat that.
+func (g *Group) isCatchingUp(after uint64) bool { return g.disk != nil && g.Applied() > after }
 
 // followersCannotStore reports whether this leader has written its whole log, but a majority of
 // the others does not store it, for example because their disks are full. No other leader would
