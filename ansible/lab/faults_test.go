@@ -157,6 +157,9 @@ func (x *story) fault(f hostFault, seed uint64) *probe.Report {
 	x.t.Logf("%s: the leader also leads the names: %v", f.name, names == leader)
 	opt := probe.Options{Replication: "001", For: x.faultTime(), Steady: x.faultTime() / 4, Seed: seed, S3: &probe.S3Options{Key: appKey, Bucket: bucket},
 		Progress: func(step string) { x.t.Log(step) }}
+	if os.Getenv("HOSTS_FAULT_TIME") == "" {
+		opt.S3.Rate = 10 // the other story needs the processors, too
+	}
 	if f.replication != "" {
 		opt.Replication = f.replication
 	}

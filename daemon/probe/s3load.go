@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"errors"
@@ -15,10 +16,11 @@ import (
 	"weedd/cluster/s3/signature"
 )
 
-// S3Options says how to probe S3. Options.Rate applies to it once more.
+// S3Options says how to probe S3.
 type S3Options struct {
 	Key    signature.Signer
-	Bucket string // it is created if it does not exist
+	Bucket string  // it is created if it does not exist
+	Rate   float64 // requests per second, besides those for files; Options.Rate
 	// Gateways are base URLs, such as that of a balancer. Without any, the requests go to the S3
 	// ports of Options.Masters, and those after the run to all masters.
 	Gateways []string
@@ -69,7 +71,7 @@ func findGateways(v cluster.View, scheme string, nodes []node) (urls []string, e
 // load sends requests until ctx ends, and returns when all are answered. The racers of a conditional
 // write go to different gateways.
 func (p *objectProber) load(ctx context.Context) {
-	atRate(ctx, p.opt.Rate, func(i int, running *sync.WaitGroup) {
+	atRate(ctx, cmp.Or(p.opt.S3.Rate, p.opt.Rate), func(i int, running *sync.WaitGroup) {
 		for racer, o := range p.plan.next(p.now(), max(len(p.gateways), 2)) {
 			running.Go(func() { p.do(context.WithoutCancel(ctx), o, p.gateways[(i+racer)%len(p.gateways)]) })
 		}

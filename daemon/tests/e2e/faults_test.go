@@ -73,6 +73,9 @@ func faults(t *testing.T, binary string) {
 	}
 	opt := probe.Options{Replication: "001", For: faultTime(t), Steady: 2 * time.Second, Recover: wholeWithin, Progress: func(step string) { t.Log(step) }}
 	opt.S3 = &probe.S3Options{Key: key, Bucket: "chaos"}
+	if os.Getenv("E2E_FAULT_TIME") == "" {
+		opt.S3.Rate = 10 // other tests need the processors, too
+	}
 	var reports []*probe.Report
 	for i, f := range processFaults {
 		t.Run(f.name, func(t *testing.T) {
