@@ -1,4 +1,4 @@
-// Package backupnames reads the buckets, objects and access keys that a backup has.
+// Package backupnames reads the names of S3 in a backup.
 package backupnames
 
 import (

@@ -1,4 +1,4 @@
-// Package s3backup carries the calls that backups and restores make to the S3 store.
+// Package s3backup carries the calls that save or restore the objects of S3.
 //
 // They are calls of package bulkhttp on the master's port, which checks who is an admin. A request's
 // body is the length of a message in 4 bytes, and that message in the encoding of package names. A
