@@ -21,7 +21,6 @@ import (
 
 // oneVolume is a collection whose only volume is 1. Its keys fit into one page.
 type oneVolume struct {
-	collector.Volumes
 	files []blobpeer.File
 	err   error
 }
@@ -31,6 +30,12 @@ func (v *oneVolume) List(context.Context) ([]volume.ID, error) { return []volume
 func (v *oneVolume) Keys(context.Context, volume.ID, volume.Key) (blobpeer.KeyPage, error) {
 	return blobpeer.KeyPage{Files: v.files}, v.err
 }
+
+func (v *oneVolume) Damaged(context.Context) (map[volume.FileID]bool, error) { return nil, nil }
+
+func (v *oneVolume) HasFullDisk(context.Context) bool { return false }
+
+func (v *oneVolume) Ceiling() volume.Key { return 10 }
 
 func (v *oneVolume) Delete(_ context.Context, d volume.Deletions) ([]volume.Deleted, error) {
 	v.files = v.files[:len(v.files)-len(d.Files)] // the last ones are the orphans

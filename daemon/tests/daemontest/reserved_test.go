@@ -35,7 +35,7 @@ func TestNoPublicWayLeadsToTheBlobsOfS3(t *testing.T) {
 		l.must(l.Nodes[0], http.MethodPut, "/private", data)
 		blob := l.blobsOf("private")[0].ID
 		l.AwaitWhole()
-		l.Expect("request failed") // the chunk of a manifest counts as missing
+		l.Expect("request failed")  // the chunk of a manifest counts as missing
 		for _, n := range l.Nodes { // the primary, a follower, and a node without a copy
 			refuseOverHTTP(t, n, blob, l.collection)
 			refuseAsChunk(t, n, blob, data)
