@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"weedd/cluster/master"
 	"weedd/cluster/names"
 	"weedd/volume"
@@ -43,13 +45,14 @@ type Limits struct {
 // Cluster is the Store in the volumes of a cluster. It starts nothing that outlives a call, except
 // the end of reads that it no longer needs. Safe for concurrent use.
 type Cluster struct {
-	opts   Options
-	limits atomic.Pointer[Limits]
+	opts       Options
+	limits     atomic.Pointer[Limits]
+	background *semaphore.Weighted // of backgroundBlobs
 }
 
 // New returns a Cluster.
 func New(o Options) *Cluster {
-	c := &Cluster{opts: o}
+	c := &Cluster{opts: o, background: semaphore.NewWeighted(backgroundBlobs)}
 	c.SetLimits(o.Limits)
 	return c
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"weedd/cluster/master"
 	"weedd/cluster/names"
@@ -18,8 +19,12 @@ import (
 	"weedd/volume/needle"
 )
 
-// parallelBlobs is how many blobs of one upload are being stored while the next one arrives.
-const parallelBlobs = 3
+// fullBlobSize is the size of the blobs of a long body. An upload holds one in memory while it arrives.
+const fullBlobSize = names.MaxBlobSize / 4
+
+// backgroundBlobs is how many blobs a node stores while their uploads read on. So one upload keeps the
+// disks busy, and many uploads, which do that anyway, hold about one blob each.
+const backgroundBlobs = 6
 
 // maxBlobs is the most blobs of one content; a command has room for that many. Only a small
 // limits.file_size reaches it.
@@ -31,8 +36,8 @@ func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size in
 	if err != nil {
 		return nil, err
 	}
-	u := upload{master: c.opts.Master, request: req, origin: origin, id: rand.Text()[:uploadIDLength]}
-	body := &splitter{r: r, left: size, blobSize: min(names.MaxBlobSize, c.limits.Load().FileSize), budget: c.opts.Uploads}
+	u := upload{master: c.opts.Master, request: req, origin: origin, id: rand.Text()[:uploadIDLength], background: c.background}
+	body := &splitter{r: r, left: size, blobSize: min(fullBlobSize, c.limits.Load().FileSize), budget: c.opts.Uploads}
 	if size > maxBlobs*body.blobSize {
 		return nil, errTooManyBlobs(body.blobSize)
 	}
@@ -57,6 +62,8 @@ type upload struct {
 	request master.Request
 	origin  Origin
 	id      string // tells its blobs from those of other writes of the same key
+
+	background *semaphore.Weighted // of backgroundBlobs; all uploads share it
 }
 
 const uploadIDLength = 8
@@ -66,7 +73,6 @@ func (u *upload) storeAll(ctx context.Context, body *splitter) ([]names.Blob, er
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelBlobs)
 	var slots []*names.Blob
 	var readErr error
 	for !body.ended {
@@ -84,7 +90,7 @@ func (u *upload) storeAll(ctx context.Context, body *splitter) ([]names.Blob, er
 		}
 		slot := new(names.Blob)
 		slots = append(slots, slot)
-		g.Go(func() (err error) {
+		u.start(g, p.last, func() (err error) {
 			defer p.release()
 			*slot, err = u.store(ctx, p)
 			return err
@@ -95,6 +101,23 @@ func (u *upload) storeAll(ctx context.Context, body *splitter) ([]names.Blob, er
 		err = ctx.Err()
 	}
 	return storedBlobs(slots), err
+}
+
+// start runs store in g. It waits for the end, unless more is to be read and the background has room.
+func (u *upload) start(g *errgroup.Group, last bool, store func() error) {
+	if !last && u.background.TryAcquire(1) {
+		g.Go(func() error {
+			defer u.background.Release(1)
+			return store()
+		})
+		return
+	}
+	stored := make(chan struct{})
+	g.Go(func() error {
+		defer close(stored)
+		return store()
+	})
+	<-stored
 }
 
 // storedBlobs returns the blobs in those slots that have one.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -143,7 +144,7 @@ func TestOnlyFastClientsGetLargeBuffers(t *testing.T) {
 	}{
 		{1 << 30, 100, 100, []int64{100}},
 		{100 << 10, 3 << 20, 1 << 20, []int64{1 << 20, 1 << 20, 1 << 20}},
-		{10 << 20, 9 << 20, 7 << 20, []int64{8 << 20, 1 << 20}},
+		{10 << 20, 5 << 20, 2 << 20, []int64{2 << 20, 2 << 20, 1 << 20}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l, largest := newLab(t, 1<<30), 0
@@ -154,6 +155,34 @@ func TestOnlyFastClientsGetLargeBuffers(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUploadsShareTheBlobsThatAreReadAhead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const blob, background = 1024, 6
+		l := newLab(t, blob)
+		l.master.storing = time.Second
+		for _, uploads := range []int64{1, 10, 1} { // the last shows that all room was given back
+			var read atomic.Int64
+			body := readerFunc(func(p []byte) (int, error) {
+				read.Add(int64(len(p)))
+				return len(p), nil
+			})
+			var all sync.WaitGroup
+			for range uploads {
+				all.Go(func() {
+					if list, err := l.Write(t.Context(), blobs.Origin{}, io.LimitReader(body, 20*blob), 20*blob); err != nil || len(list) != 20 {
+						t.Errorf("%d blobs, %v", len(list), err)
+					}
+				})
+			}
+			if synctest.Wait(); read.Load() != (uploads+background)*blob {
+				t.Errorf("%d uploads hold %d bytes", uploads, read.Load())
+			}
+			all.Wait()
+		}
+	})
 }
 
 func TestManyUploadsShareASmallBudget(t *testing.T) {
