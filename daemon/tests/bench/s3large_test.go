@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"weedd/cluster/names"
 )
@@ -26,11 +27,17 @@ const (
 // BenchmarkLargeObject uploads an object of -gib GiB in parts, and reads it with one GET.
 func BenchmarkLargeObject(b *testing.B) {
 	n := newS3Node(b, scratchDir(b, cmp.Or(*sizeDir, b.TempDir())), "127.0.24.4", "")
+	if *sizeTwice {
+		second := n.addVolumeServer(scratchDir(b, cmp.Or(*sizeDir, b.TempDir())), "127.0.24.5")
+		defer func() { fmt.Println("the second node:", second.usage()) }()
+	}
 	n.createBucket()
 	parts, contents := *sizeGiB<<30/partSize, newPartContents()
+	began := time.Now()
 	n.uploadParts("/large", parts, contents)
 	uploading := n.cpu()
-	fmt.Printf("after the upload, %.1f s of processor time: %s\n", uploading.Seconds(), n.usage())
+	fmt.Printf("after the upload, %.1f s, %.1f s of processor time: %s\n", time.Since(began).Seconds(), uploading.Seconds(), n.usage())
+	began = time.Now()
 	res, err := n.send(http.MethodGet, "/large", nil)
 	must(b, err)
 	defer res.Body.Close()
@@ -45,7 +52,7 @@ func BenchmarkLargeObject(b *testing.B) {
 			}
 		}
 	}
-	fmt.Printf("after the download, %.1f s of processor time: %s\n", (n.cpu() - uploading).Seconds(), n.usage())
+	fmt.Printf("after the download, %.1f s, %.1f s of processor time: %s\n", time.Since(began).Seconds(), (n.cpu() - uploading).Seconds(), n.usage())
 }
 
 // partContents is random bytes. Each part begins at another place in them.

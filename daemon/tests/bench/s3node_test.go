@@ -60,6 +60,19 @@ func newS3Node(b *testing.B, dir, host, join string) *s3Node {
 	if join != "" {
 		text = fmt.Sprintf(s3Config, host, `"master"`, `"`+join+`"`, "expect = 3") // so it founds no cluster
 	}
+	return configuredNode(b, dir, host, text)
+}
+
+// addVolumeServer starts a second node, on which n keeps second copies. n has not been started yet.
+func (n *s3Node) addVolumeServer(dir, host string) *s3Node {
+	const volumeRole = "[volume]\nhttp = \"%s:8080\""
+	configuredNode(n.b, n.Dir, n.host, fmt.Sprintf(s3Config, n.host, `"master", "volume"`, "", fmt.Sprintf("default_replication = \"001\"\n"+volumeRole, n.host)))
+	second := configuredNode(n.b, dir, host, fmt.Sprintf("data = \"data\"\naddress = %q\nroles = [\"volume\"]\n[gossip]\njoin = [%q]\n"+volumeRole, host, n.host, host))
+	second.Start(n.b)
+	return second
+}
+
+func configuredNode(b *testing.B, dir, host, text string) *s3Node {
 	must(b, os.MkdirAll(dir, 0o700))
 	must(b, os.WriteFile(filepath.Join(dir, "weedd.toml"), []byte(text), 0o600))
 	weedd := *sizeWeedd

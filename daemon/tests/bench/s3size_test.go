@@ -22,6 +22,7 @@ var (
 	sizeKeys   = flag.Int("keys", 100_000, "keys in the large bucket of BenchmarkManyKeys")
 	sizeWrites = flag.Int("writes", 20_000, "uploads to that bucket before the restarts")
 	sizeGiB    = flag.Int("gib", 1, "size of the object of BenchmarkLargeObject")
+	sizeTwice  = flag.Bool("two-copies", false, "store that object on two nodes")
 	sizeDir    = flag.String("dir", "", "absolute path for the data; filled buckets stay there for the next run (default: a temporary directory)")
 	sizeWeedd  = flag.String("weedd", "", "absolute path of the binary to measure (default: build it)")
 )
