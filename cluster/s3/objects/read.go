@@ -14,7 +14,7 @@ import (
 )
 
 // A reader asks for the blobs of so many parts at a time, or of fewer if they reach this size.
-// That is about 2,000 blobs at most, whatever the size of the object.
+// That is about 7,000 full blobs at most, whatever the size of the object.
 const (
 	batchParts = 256
 	batchBytes = 8 << 30
