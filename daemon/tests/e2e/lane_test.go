@@ -26,14 +26,16 @@ import (
 type kept struct {
 	net.Conn
 	answers *bufio.Reader
+	usedAt  time.Time // when it was opened, or its last request began
 }
 
 func keep(addr string) (*kept, error) {
+	began := time.Now()
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	return &kept{c, bufio.NewReader(c)}, c.SetDeadline(time.Now().Add(testkit.Timeout))
+	return &kept{c, bufio.NewReader(c), began}, c.SetDeadline(time.Now().Add(testkit.Timeout))
 }
 
 // answer reads one answer, and reports whether it is the last on the connection.
@@ -55,11 +57,27 @@ func (k *kept) ask(request, body string, want int) (string, bool, error) {
 	if body != "" {
 		fields = fmt.Sprintf("Content-Type: application/x-www-form-urlencoded\r\nContent-Length: %d\r\n", len(body))
 	}
-	if _, err := fmt.Fprintf(k, "%s HTTP/1.1\r\nHost: weedd\r\n%s\r\n%s", request, fields, body); err != nil {
+	before := k.usedAt
+	k.usedAt = time.Now()
+	_, err := fmt.Fprintf(k, "%s HTTP/1.1\r\nHost: weedd\r\n%s\r\n%s", request, fields, body)
+	unused := time.Since(before)
+	if err == nil {
+		_, err = k.answers.Peek(1)
+	}
+	switch {
+	case err != nil && unused > seldom:
+		return "", false, fmt.Errorf("%w after %v: %w", errSeldomUsed, unused, err)
+	case err != nil:
 		return "", false, err
 	}
 	return k.answer(want)
 }
+
+// A node that stops closes the connections that have had no request for 300 ms. On a slow disk
+// that happens to a client while it waits for an upload on its other connection.
+const seldom = 200 * time.Millisecond
+
+var errSeldomUsed = errors.New("the connection was closed")
 
 // ended waits until the server has closed the connection.
 func (k *kept) ended() error {
@@ -71,9 +89,10 @@ func (k *kept) ended() error {
 
 // keeper stores and reads files over persistent connections, until an answer closes them.
 type keeper struct {
-	n      *node
-	turn   atomic.Int64 // when it increases, connections are replaced
-	stored atomic.Int64
+	n        *node
+	turn     atomic.Int64 // when it increases, connections are replaced
+	stored   atomic.Int64
+	stopping atomic.Bool
 }
 
 func (k *keeper) work(name string) (err error) {
@@ -114,8 +133,11 @@ func (k *keeper) once(master, volume *kept, text string) (last bool, err error) 
 		return last, err
 	}
 	got, end, err := volume.ask("GET /"+said.FID, "", http.StatusOK)
-	if err != nil || got != text {
-		return last, fmt.Errorf("GET %s: %q in place of %q, %v", said.FID, got, text, err)
+	if err != nil {
+		return last, fmt.Errorf("GET %s: %w", said.FID, err)
+	}
+	if got != text {
+		return last, fmt.Errorf("GET %s: %q in place of %q", said.FID, got, text)
 	}
 	k.stored.Add(1)
 	return last || end, nil
@@ -145,7 +167,7 @@ func laneUnderLoad(t *testing.T, binary string) {
 	var workers sync.WaitGroup
 	for i := range 4 {
 		workers.Go(func() {
-			if err := k.work(fmt.Sprint("worker ", i)); err != nil {
+			if err := k.work(fmt.Sprint("worker ", i)); err != nil && !(k.stopping.Load() && errors.Is(err, errSeldomUsed)) {
 				t.Errorf("after %d files: %v", k.stored.Load(), err)
 			}
 		})
@@ -200,6 +222,7 @@ func laneUnderLoad(t *testing.T, binary string) {
 		t.Fatal(err)
 	}
 	began := time.Now()
+	k.stopping.Store(true)
 	if err := n.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
