@@ -247,7 +247,7 @@ func (a advice) follow() bool {
 			a.exportAndRemove(h, func(_ *disk, name string) bool { return strings.HasPrefix(name, "/aside/") })
 		})
 	case says("move the volume's files out of that directory") && d != nil:
-		named := regexp.MustCompile(d.path + `(/\w+)`).FindStringSubmatch(a.What)
+		named := regexp.MustCompile(d.path + `(/[\w-]+)`).FindStringSubmatch(a.What)
 		return a.sure() && named != nil && a.restartWith(h, func(h *host) {
 			a.exportAndRemove(h, func(on *disk, name string) bool { return on == d && baseOf(name) == named[1] })
 		})
