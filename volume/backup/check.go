@@ -123,7 +123,9 @@ func (c *checker) checkNames(ctx context.Context) error {
 	for i, r := range c.refs.runs {
 		if r.Names != nil {
 			users[r.Names.Sum] = append(users[r.Names.Sum], int32(i))
-			files[r.Names.Sum] = files[r.Names.Sum] // it is checked also if it has no file
+			if _, ok := files[r.Names.Sum]; !ok { // it is checked also if it has no file
+				files[r.Names.Sum] = nil
+			}
 		}
 	}
 	for _, sum := range slices.Sorted(maps.Keys(files)) {

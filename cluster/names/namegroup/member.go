@@ -168,11 +168,11 @@ func (m *Member) followLeader() {
 		changed := m.group.LeaderChanged()
 		next, old := m.lookUpLeader(), m.leader.Load()
 		if first || next.peer != old.peer || next.self != old.self {
-			outdateOld := outdate
-			next.lost = old.peer
-			next.ctx, outdate = context.WithCancel(context.Background())
+			ctx, cancel := context.WithCancel(context.Background())
+			next.ctx, next.lost = ctx, old.peer
 			m.leader.Store(&next)
-			outdateOld()
+			outdate()
+			outdate = cancel
 		}
 		select {
 		case <-changed:
