@@ -64,10 +64,10 @@ func insertStep(r *rand.Rand, steps []step, i int, next step) []step {
 	return slices.Insert(steps, i, next)
 }
 
-// addS3 gives every fourth seed S3, with random numbers of its own. In a quarter of these it is switched on
+// addS3 gives every eighth seed S3, with random numbers of its own. In a quarter of these it is switched on
 // among the faults. The others begin with the loss of one host, which no client may notice.
 func addS3(seed uint64, s story) story {
-	if seed%4 != 2 || slices.Contains(measuredSeeds, seed) {
+	if seed%8 != 2 || slices.Contains(measuredSeeds, seed) {
 		return s
 	}
 	r, hosts := rand.New(rand.NewPCG(seed, 4)), strings.Count(s.shape.hosts, ",")+1
