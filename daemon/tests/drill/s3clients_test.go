@@ -262,7 +262,7 @@ func (c *s3Clients) copy(gateway string, f *folder, from int, to access) {
 	var seen etags
 	seen[from] = source
 	switch result := resultOf(r); {
-	case result == keyMissing, result == condFailed && strings.Contains(r.refusal.Message, sourceCondition):
+	case result == keyMissing, result == condFailed && strings.Contains(strings.ToLower(r.refusal.Message), sourceCondition):
 		f.end(read, result, etags{})
 		f.end(write, hadNoEffect, etags{})
 	case result == succeeded, result == condFailed:
