@@ -39,6 +39,7 @@ type Command struct {
 	NoteCeiling   *NoteCeiling
 	Recovered     *Recovered
 	ResumeSweep   *struct{} // the operator's consent after Recovered
+	Expire        *Expire
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -50,6 +51,14 @@ type Result struct {
 	Object   *Object      // of PutObject, UpdateObject and CompleteUpload; as in listings
 	UploadID string       // of CreateUpload
 	Refused  []RefusedKey // of DeleteObjects
+	Deleted  []Deleted    // of DeleteObjects, if the bucket has or had versioning
+}
+
+// Deleted says what became of one key of a DeleteObjects.
+type Deleted struct {
+	Index        int       // in DeleteObjects.Objects
+	Version      VersionID // that was removed, or of the new delete marker
+	DeleteMarker bool      // that version is one
 }
 
 // RefusedKey says why one key of a DeleteObjects stays.
@@ -65,6 +74,7 @@ type CreateBucket struct {
 	ACL     ACL
 	Owner   string    // for admins: the name of a key
 	Created time.Time // for admins, who restore it; zero for now
+	Lock    bool      // with object lock, and so with versioning
 }
 
 // UpdateBucket replaces the settings that are not nil.
@@ -73,6 +83,18 @@ type UpdateBucket struct {
 	CORS  *[]CORSRule
 	Tags  *[]Pair
 	Owner *string // for admins
+
+	Versioning   *Versioning
+	Lock         *BucketLock
+	Quota        *Quota // for admins
+	PublicAccess *PublicAccessChange
+	Policy       *string // "" deletes it
+	Lifecycle    *[]LifecycleRule
+}
+
+// PublicAccessChange sets a bucket's public access block, or with nil deletes it.
+type PublicAccessChange struct {
+	Block *PublicAccessBlock
 }
 
 // Condition is what must hold for the present object. Apply decides it (rule N2).
@@ -102,17 +124,24 @@ type UpdateObject struct {
 	Meta      *Meta
 	IfContent ContentID
 	Condition Condition
+
+	Version          VersionID
+	Retention        *Retention
+	LegalHold        *bool
+	BypassGovernance bool
 }
 
 // DeleteObjects deletes up to MaxPage objects. A missing object is no error.
 type DeleteObjects struct {
-	Objects []Deletion
+	Objects          []Deletion
+	BypassGovernance bool
 }
 
 // Deletion is one object to delete.
 type Deletion struct {
 	Key       string
 	Condition Condition
+	Version   VersionID
 }
 
 // CreateUpload begins a multipart upload.

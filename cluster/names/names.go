@@ -81,6 +81,8 @@ type Key struct {
 	Serial    uint64 // random; it changes with the secret, and no other store or recovery repeats it
 	MayCreate bool   // buckets
 	Created   time.Time
+	// RequestLimit is how many requests the key may make in a second, at all gateways; 0 for any.
+	RequestLimit int
 }
 
 // Caller is who sends a command or a query. The zero value is anonymous. The leader refuses a
@@ -89,6 +91,8 @@ type Caller struct {
 	AccessKey string
 	Serial    uint64 // of the secret against which the gateway has checked the signature
 	Admin     bool   // an admin of the cluster, or weedd itself
+	Address   string // the client's IP address, for policies
+	TLS       bool   // whether the client uses TLS, for policies
 }
 
 // Pair is a header, a tag, or an item of user metadata.
@@ -115,11 +119,20 @@ type Bucket struct {
 	CORS    []CORSRule
 	Tags    []Pair
 	Usage   Usage
+
+	Versioning   Versioning
+	Lock         *BucketLock // nil without object lock
+	Quota        Quota
+	PublicAccess *PublicAccessBlock // nil if none was set
+	Policy       string             // the JSON that was put; "" for none
+	Lifecycle    []LifecycleRule
 }
 
-// Usage counts what is stored. Bytes include the parts of open uploads.
+// Usage counts what is stored. Objects are the current versions that are no delete markers. Bytes
+// include old versions, and the parts of open uploads.
 type Usage struct {
-	Objects, Uploads, Bytes int64
+	Objects, Uploads, Bytes    int64
+	OldVersions, DeleteMarkers int64
 }
 
 // BucketRef names the bucket of a command or a query. With an ID, another bucket of that name
@@ -142,6 +155,7 @@ type Meta struct {
 	User    []Pair // x-amz-meta-*, in lower case, without that prefix
 	Tags    []Pair
 	ACL     ACL
+	Lock    Lock
 }
 
 // Content is what one upload, or one part, brings.
@@ -172,6 +186,10 @@ type Object struct {
 	PartCount int    // 0 if it was not uploaded in parts
 	Meta      Meta
 	Parts     []Part // one, if it was not uploaded in parts
+
+	Version      VersionID // "" in a bucket that never had versioning
+	DeleteMarker bool      // it has only Key, Modified and Owner
+	Replaced     time.Time // when it stopped being the current version; zero while it is
 }
 
 // Upload is a multipart upload that is neither completed nor aborted.

@@ -79,12 +79,12 @@ func TestADeletionDecidesEachKeyByItself(t *testing.T) {
 	etag := l.must(l.put("a", l.content(5))).Object.ETag
 	l.must(l.put("b", l.content(5)))
 	result := l.must(l.inPhotos(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{
-		{"b", names.Condition{IfMatch: etag}},
-		{"b", names.Condition{Size: new(int64(0))}},
-		{"b", names.Condition{Modified: new(epoch.Add(time.Second))}},
+		{Key: "b", Condition: names.Condition{IfMatch: etag}},
+		{Key: "b", Condition: names.Condition{Size: new(int64(0))}},
+		{Key: "b", Condition: names.Condition{Modified: new(epoch.Add(time.Second))}},
 		{Key: strings.Repeat("k", names.MaxKeyLength+1)},
-		{"a", names.Condition{IfMatch: etag, Size: new(int64(5)), Modified: &epoch}},
-		{"a", names.Condition{IfMatch: "gone by now"}},
+		{Key: "a", Condition: names.Condition{IfMatch: etag, Size: new(int64(5)), Modified: &epoch}},
+		{Key: "a", Condition: names.Condition{IfMatch: "gone by now"}},
 	}}}))
 	var codes []string
 	for i, refused := range result.Refused {

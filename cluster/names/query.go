@@ -31,6 +31,8 @@ type Query struct {
 	Garbage  *GarbagePage
 	Unnamed  *Unnamed
 	BlobRows *BlobRows
+
+	ListVersions *ListVersions
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -43,7 +45,7 @@ type Answer struct {
 	Buckets  []Bucket // of ListBuckets
 	Object   *Object  // of GetObject
 	Blobs    [][]Blob // of GetBlobs, for each content; of GetObject, for the first parts
-	Objects  []Object // of ListObjects
+	Objects  []Object // of ListObjects and ListVersions
 	Prefixes []string // of ListObjects and ListUploads
 	Upload   *Upload  // of GetUpload and ListParts
 	Uploads  []Upload // of ListUploads, without Meta
@@ -72,6 +74,14 @@ type GetObject struct {
 	Blobs bool  // also the blobs of its first parts, as many as fit a small answer
 	Needs Right // 0 to read it, which its ACL may allow; else the right that a grant must give
 	Only  *Span // the parts to return of an object that was uploaded in parts; nil for all
+
+	Version VersionID
+}
+
+// ListVersions asks for a page of all versions and delete markers, by key, the newest first.
+type ListVersions struct {
+	Page         Page
+	AfterVersion VersionID // with Page.After: that key's older versions are listed too
 }
 
 // Span selects the parts that hold some bytes of an object, or one part. The zero value selects

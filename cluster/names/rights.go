@@ -97,3 +97,8 @@ func unknownAccessKey() error {
 func adminsOnly() error {
 	return s3error.New(s3error.AccessDenied, "Access denied: only an admin of the cluster may do this.")
 }
+
+// PublicAccessBlock keeps a bucket from being public.
+type PublicAccessBlock struct {
+	BlockPublicACLs, IgnorePublicACLs, BlockPublicPolicy, RestrictPublicBuckets bool
+}

@@ -23,6 +23,7 @@ const (
 	InvalidAccessKeyID                             Code = "InvalidAccessKeyId"
 	InvalidArgument                                Code = "InvalidArgument"
 	InvalidBucketName                              Code = "InvalidBucketName"
+	InvalidBucketState                             Code = "InvalidBucketState"
 	InvalidDigest                                  Code = "InvalidDigest"
 	InvalidLocationConstraint                      Code = "InvalidLocationConstraint"
 	InvalidPart                                    Code = "InvalidPart"
@@ -38,6 +39,7 @@ const (
 	KeyTooLongError                                Code = "KeyTooLongError"
 	MalformedACLError                              Code = "MalformedACLError"
 	MalformedPOSTRequest                           Code = "MalformedPOSTRequest"
+	MalformedPolicy                                Code = "MalformedPolicy"
 	MalformedTrailerError                          Code = "MalformedTrailerError"
 	MalformedXML                                   Code = "MalformedXML"
 	MaxMessageLengthExceeded                       Code = "MaxMessageLengthExceeded"
@@ -52,6 +54,7 @@ const (
 	NoSuchEntity                                   Code = "NoSuchEntity"
 	NoSuchKey                                      Code = "NoSuchKey"
 	NoSuchLifecycleConfiguration                   Code = "NoSuchLifecycleConfiguration"
+	NoSuchObjectLockConfiguration                  Code = "NoSuchObjectLockConfiguration"
 	NoSuchPublicAccessBlockConfiguration           Code = "NoSuchPublicAccessBlockConfiguration"
 	NoSuchTagSet                                   Code = "NoSuchTagSet"
 	NoSuchUpload                                   Code = "NoSuchUpload"
@@ -61,6 +64,7 @@ const (
 	ObjectLockConfigurationNotFoundError           Code = "ObjectLockConfigurationNotFoundError"
 	OwnershipControlsNotFoundError                 Code = "OwnershipControlsNotFoundError"
 	PreconditionFailed                             Code = "PreconditionFailed"
+	QuotaExceeded                                  Code = "QuotaExceeded"
 	ReplicationConfigurationNotFoundError          Code = "ReplicationConfigurationNotFoundError"
 	RequestTimeTooSkewed                           Code = "RequestTimeTooSkewed"
 	RequestTimeout                                 Code = "RequestTimeout"
@@ -76,14 +80,14 @@ const (
 // Status returns the HTTP status that goes with c.
 func (c Code) Status() int {
 	switch c {
-	case AccessDenied, AccessForbidden, InvalidAccessKeyID, RequestTimeTooSkewed, SignatureDoesNotMatch:
+	case AccessDenied, AccessForbidden, InvalidAccessKeyID, QuotaExceeded, RequestTimeTooSkewed, SignatureDoesNotMatch:
 		return 403
-	case NoSuchBucket, NoSuchBucketPolicy, NoSuchCORSConfiguration, NoSuchEntity, NoSuchKey, NoSuchLifecycleConfiguration, NoSuchTagSet, NoSuchUpload, NoSuchVersion, ObjectLockConfigurationNotFoundError,
+	case NoSuchBucket, NoSuchBucketPolicy, NoSuchCORSConfiguration, NoSuchEntity, NoSuchKey, NoSuchLifecycleConfiguration, NoSuchObjectLockConfiguration, NoSuchTagSet, NoSuchUpload, NoSuchVersion, ObjectLockConfigurationNotFoundError,
 		NoSuchPublicAccessBlockConfiguration, NoSuchWebsiteConfiguration, OwnershipControlsNotFoundError, ReplicationConfigurationNotFoundError, ServerSideEncryptionConfigurationNotFoundError:
 		return 404
 	case MethodNotAllowed:
 		return 405
-	case BucketAlreadyExists, BucketAlreadyOwnedByYou, BucketNotEmpty, ConditionalRequestConflict, EntityAlreadyExists:
+	case BucketAlreadyExists, BucketAlreadyOwnedByYou, BucketNotEmpty, ConditionalRequestConflict, EntityAlreadyExists, InvalidBucketState:
 		return 409
 	case MissingContentLength:
 		return 411
