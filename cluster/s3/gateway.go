@@ -15,8 +15,6 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
-	"weedd/cluster/s3/buckets"
-	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
@@ -60,7 +58,7 @@ func New(o Options) *Gateway {
 		opts:    o,
 		names:   store,
 		domains: newDomains(o.Domains),
-		router:  newRouter(operations(buckets.New(store), objects.New(store, o.Blobs))),
+		router:  newRouter(operations(store, o.Blobs)),
 		keys:    newKeyCache(store),
 		memory:  membudget.NewGate(0, 0, nil),
 		frame:   middleware.Frame{Log: o.Log, History: o.History, Metrics: traffic.NewMetrics("s3", traffic.Read, traffic.Write, traffic.Delete)},

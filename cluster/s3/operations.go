@@ -2,6 +2,7 @@ package s3
 
 import (
 	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/buckets"
 	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/s3error"
@@ -10,7 +11,8 @@ import (
 
 // operations returns all operations of S3. It has those that weedd lacks too, so that none of them is
 // taken for another. daemon/docs/S3-OPERATIONS.md has the same rows.
-func operations(b *buckets.Handlers, o *objects.Handlers) []operation {
+func operations(store names.Store, blobStore blobs.Store) []operation {
+	b, o := buckets.New(store), objects.New(store, blobStore)
 	onWrite := []string{"If-Match", "If-None-Match"}
 	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
 	return []operation{

@@ -8,13 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/s3/buckets"
-	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 )
 
-func allOperations() []operation { return operations(buckets.New(nil), objects.New(nil, nil)) }
+func allOperations() []operation { return operations(nil, nil) }
 
 // Each row of the page is a request that the router takes for that operation, and the page has all
 // operations.
