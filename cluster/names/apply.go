@@ -99,17 +99,20 @@ func execute(w *writer, c *Command) (Result, error) {
 	if c.CreateBucket != nil {
 		return createBucket(w, who, c.Bucket.Name, c.CreateBucket)
 	}
-	if c.forAdmins() && !who.admin {
-		return Result{}, adminsOnly()
-	}
-	if right := c.needs(); right != NoRight {
-		a, err := openBucket(w.reader, who, c.Bucket, right)
-		if err != nil {
-			return Result{}, err
+	if !c.inBucket() {
+		if !who.admin {
+			return Result{}, adminsOnly()
 		}
-		return executeInBucket(w, a, c)
+		return Result{}, executeInStore(w, c)
 	}
-	return Result{}, executeInStore(w, c)
+	a, err := openBucket(w.reader, who, c.Bucket)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := a.authorizeCommand(c); err != nil {
+		return Result{}, err
+	}
+	return executeInBucket(w, a, c)
 }
 
 func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
@@ -119,7 +122,7 @@ func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
 	case c.UpdateObject != nil:
 		return updateObject(w, a, c.UpdateObject)
 	case c.DeleteObjects != nil:
-		return deleteObjects(w, a.bucket, c.DeleteObjects.Objects)
+		return deleteObjects(w, a, c.DeleteObjects.Objects)
 	case c.RestoreObject != nil:
 		return restoreObject(w, a.bucket, c.RestoreObject)
 	case c.CreateUpload != nil:
@@ -158,20 +161,11 @@ func executeInStore(w *writer, c *Command) error {
 	return nil
 }
 
-// needs returns the right that c needs on its bucket, or NoRight if it is about no existing bucket.
-func (c *Command) needs() Right {
-	switch {
-	case c.UpdateBucket != nil, c.DeleteBucket != nil, c.Grant != nil, c.RestoreObject != nil:
-		return Own
-	case c.PutObject != nil, c.UpdateObject != nil, c.DeleteObjects != nil,
-		c.CreateUpload != nil, c.PutPart != nil, c.CompleteUpload != nil, c.AbortUpload != nil:
-		return Write
-	}
-	return NoRight
-}
-
-func (c *Command) forAdmins() bool {
-	return c.needs() == NoRight || c.Grant != nil || c.RestoreObject != nil
+// inBucket reports whether c is about a bucket that exists.
+func (c *Command) inBucket() bool {
+	return c.UpdateBucket != nil || c.DeleteBucket != nil || c.Grant != nil || c.RestoreObject != nil ||
+		c.PutObject != nil || c.UpdateObject != nil || c.DeleteObjects != nil ||
+		c.CreateUpload != nil || c.PutPart != nil || c.CompleteUpload != nil || c.AbortUpload != nil
 }
 
 // blobs returns the blobs that c brings.

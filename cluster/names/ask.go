@@ -27,9 +27,12 @@ func answer(r *reader, q *Query) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	if right, ok := q.needs(); ok {
-		a, err := openBucket(r, who, q.Bucket, right)
+	if q.inBucket() {
+		a, err := openBucket(r, who, q.Bucket)
 		if err != nil {
+			return Answer{}, err
+		}
+		if err := a.authorizeQuery(q); err != nil {
 			return Answer{}, err
 		}
 		answer, err := answerInBucket(r, a, q)
@@ -57,19 +60,10 @@ func answer(r *reader, q *Query) (Answer, error) {
 	return summarize(r), nil
 }
 
-// needs returns the right that q needs on its bucket, if it is about one.
-func (q *Query) needs() (Right, bool) {
-	switch {
-	case q.GetBucket != nil:
-		return *q.GetBucket, true
-	case q.CORS != nil, q.GetObject != nil: // the object's own list may allow reading it
-		return NoRight, true
-	case q.ListObjects != nil, q.ListUploads != nil:
-		return Read, true
-	case q.GetUpload != nil, q.ListParts != nil:
-		return Write, true
-	}
-	return NoRight, false
+// inBucket reports whether q is about a bucket.
+func (q *Query) inBucket() bool {
+	return q.GetBucket != nil || q.Precheck != nil || q.CORS != nil || q.GetObject != nil ||
+		q.ListObjects != nil || q.ListVersions != nil || q.ListUploads != nil || q.GetUpload != nil || q.ListParts != nil
 }
 
 func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
@@ -88,10 +82,10 @@ func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
 	return Answer{}, nil
 }
 
-// describeBucket reads no settings for GetBucket(Write), which comes before each upload.
+// describeBucket reads the settings only for a query that asks for them.
 func describeBucket(r *reader, b *bucket, q *Query) *Bucket {
 	described := b.brief()
-	settings := q.GetBucket != nil && *q.GetBucket != Write
+	settings := q.GetBucket != nil
 	if settings {
 		addSettings(r, described)
 	}
@@ -110,14 +104,11 @@ func getSecret(r *reader, accessKey string) (Answer, error) {
 }
 
 func getObject(r *reader, a *access, q *GetObject) (Answer, error) {
-	if err := a.require(q.Needs, Private); err != nil {
-		return Answer{}, err
-	}
 	o := r.object(a.bucket.ID, q.Key)
 	if o == nil {
 		return Answer{}, a.missingObject(q.Key)
 	}
-	if err := a.require(Read, o.Meta.ACL); err != nil {
+	if err := a.requireRead(q, &o.Meta); err != nil {
 		return Answer{}, err
 	}
 	var answer Answer

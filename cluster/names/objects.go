@@ -62,12 +62,7 @@ func updateObject(w *writer, a *access, c *UpdateObject) (Result, error) {
 	if o == nil {
 		return Result{}, a.missingObject(c.Key)
 	}
-	// A bucket that anybody may write must not let them publish its private objects.
-	permitted := a.require(Write, Private)
-	if c.Meta != nil && c.Tags == nil && c.ACL == nil {
-		permitted = a.require(Read, o.Meta.ACL)
-	}
-	if err := cmp.Or(permitted, c.Condition.check(c.Key, o)); err != nil {
+	if err := cmp.Or(a.requireUpdate(c, &o.Meta), c.Condition.check(c.Key, o)); err != nil {
 		return Result{}, err
 	}
 	if c.Meta != nil {
@@ -94,16 +89,17 @@ func firstContent(r *reader, o *object) ContentID {
 	return o.Content
 }
 
-func deleteObjects(w *writer, b *bucket, deletions []Deletion) (Result, error) {
+func deleteObjects(w *writer, a *access, deletions []Deletion) (Result, error) {
 	if len(deletions) > MaxPage {
 		return Result{}, s3error.New(s3error.MalformedXML, "The request deletes %d objects; the limit is %d.", len(deletions), MaxPage)
 	}
 	var result Result
 	var change Usage
+	b := a.bucket
 	for i, d := range deletions {
 		o := w.object(b.ID, d.Key)
-		err := CheckKey(d.Key)
-		if o != nil {
+		err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d))
+		if err == nil && o != nil {
 			err = d.Condition.check(d.Key, o)
 		}
 		if err != nil {

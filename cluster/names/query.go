@@ -3,6 +3,7 @@ package names
 import (
 	"time"
 
+	"weedd/cluster/names/action"
 	"weedd/volume"
 )
 
@@ -16,8 +17,8 @@ type Query struct {
 	Secret *string
 	CORS   *struct{}
 
-	GetBucket   *Right // the right that the caller must have, by grant or by ACL
-	ListBuckets *Page  // those on which the caller has a right, with grants and tags for admins
+	GetBucket   *action.Action // which the caller must be allowed
+	ListBuckets *Page          // those on which the caller has a right, with grants and tags for admins
 	GetObject   *GetObject
 	GetBlobs    *GetBlobs
 	ListObjects *Page
@@ -33,10 +34,11 @@ type Query struct {
 	BlobRows *BlobRows
 
 	ListVersions *ListVersions
+	Precheck     *Precheck
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
-// its grants, tags and CORS rules, unless it asks for Write. CORS adds only the rules.
+// its grants, tags and CORS rules. CORS adds only the rules.
 type Answer struct {
 	Bucket *Bucket
 
@@ -70,10 +72,10 @@ type Page struct {
 
 // GetObject asks for an object.
 type GetObject struct {
-	Key   string
-	Blobs bool  // also the blobs of its first parts, as many as fit a small answer
-	Needs Right // 0 to read it, which its ACL may allow; else the right that a grant must give
-	Only  *Span // the parts to return of an object that was uploaded in parts; nil for all
+	Key    string
+	Blobs  bool          // also the blobs of its first parts, as many as fit a small answer
+	Action action.Action // which the caller must be allowed; "" for GetObject. Version selects its variant.
+	Only   *Span         // the parts to return of an object that was uploaded in parts; nil for all
 
 	Version VersionID
 }

@@ -1,6 +1,9 @@
 package names
 
-import "weedd/cluster/s3/s3error"
+import (
+	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3error"
+)
 
 // principal is a caller whose key has been checked. The zero value is anonymous.
 type principal struct {
@@ -39,11 +42,39 @@ func accessTo(r *reader, who principal, b *bucket) *access {
 	return a
 }
 
-// allows decides every right. The list is the bucket's for listing and writing, the object's for
-// reading it, and Private for what no list can allow. Having written an object gives no right to
-// it, so a grant that is withdrawn is withdrawn in full.
-func (a *access) allows(need Right, list ACL) bool {
-	switch {
+// attempt is one action that a caller wants to do, with what its decision may depend on.
+type attempt struct {
+	action  action.Action
+	key     string    // of the object; "" for the bucket
+	version VersionID // that the request names
+	stored  *Meta     // of the object, if it exists and is read or changed
+	tags    []Pair    // that the request brings
+	page    *Page     // of a listing
+	creates bool      // the action is part of writing a new object
+	early   bool      // see Precheck
+}
+
+// needs returns the right that allows try, and the ACL that may allow it instead.
+func (a *access) needs(try attempt) (Right, ACL) {
+	switch class := try.action.Class(); {
+	case class == action.ReadsObject && try.stored != nil:
+		return Read, try.stored.ACL
+	case class == action.ListsBucket:
+		return Read, a.bucket.ACL
+	case class == action.ReadsObject, class == action.InspectsObject, class == action.InspectsBucket:
+		return Read, Private
+	case class == action.WritesObject, class == action.ChangesObject && try.creates:
+		return Write, a.bucket.ACL
+	case class == action.ChangesObject:
+		return Write, Private
+	}
+	return Own, Private
+}
+
+// decide decides every action (rule N14). Having written an object gives no right to it, so a grant
+// that is withdrawn is withdrawn in full.
+func (a *access) decide(try attempt) bool {
+	switch need, list := a.needs(try); {
 	case a.right >= need:
 		return true
 	case list == PublicReadWrite:
@@ -54,32 +85,28 @@ func (a *access) allows(need Right, list ACL) bool {
 	return false
 }
 
-func (a *access) require(need Right, list ACL) error {
-	switch {
-	case a.allows(need, list):
+// require returns the refusal of try, if it is not allowed.
+func (a *access) require(try attempt) error {
+	if try.version != "" {
+		try.action = try.action.OnVersion()
+	}
+	switch need, _ := a.needs(try); {
+	case a.decide(try):
 		return nil
 	case a.who.name == "":
 		return s3error.New(s3error.AccessDenied, "Access denied: this request to bucket %q must be signed.", a.bucket.name)
+	default:
+		return s3error.New(s3error.AccessDenied, "Access denied: key %q lacks the right %q on bucket %q.", a.who.name, need, a.bucket.name)
 	}
-	return s3error.New(s3error.AccessDenied, "Access denied: key %q lacks the right %q on bucket %q.", a.who.name, need, a.bucket.name)
 }
 
-// missingObject tells only those who may list the bucket that an object is missing.
-func (a *access) missingObject(key string) error {
-	if err := a.require(Read, a.bucket.ACL); err != nil {
-		return err
-	}
-	return noSuchKey(key)
-}
-
-// openBucket finds a bucket on which who has a right, by grant or by the bucket's list.
-func openBucket(r *reader, who principal, ref BucketRef, need Right) (*access, error) {
+// openBucket finds a bucket. It checks no right.
+func openBucket(r *reader, who principal, ref BucketRef) (*access, error) {
 	b, found := r.bucket(ref.Name)
 	if !found || ref.ID != 0 && ref.ID != b.ID {
 		return nil, s3error.New(s3error.NoSuchBucket, "Bucket %.64q does not exist.", ref.Name)
 	}
-	a := accessTo(r, who, b)
-	return a, a.require(need, b.ACL)
+	return accessTo(r, who, b), nil
 }
 
 // String returns the word that operators use for r.

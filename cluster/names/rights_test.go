@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
 )
 
@@ -24,19 +25,19 @@ func permitted(l *lab, who names.Caller) string {
 	var allowed []string
 	for _, g := range []group{
 		{"get", []any{names.Query{GetObject: &names.GetObject{Key: "k"}}}},
-		{"inspect", []any{names.Query{GetObject: &names.GetObject{Key: "k", Needs: names.Read}}}},
+		{"inspect", []any{names.Query{GetObject: &names.GetObject{Key: "k", Action: action.GetObjectACL}}}},
 		{"list", []any{
 			names.Query{ListObjects: &names.Page{}}, names.Query{ListUploads: &names.ListUploads{}},
-			names.Query{GetBucket: new(names.Read)}, names.Query{GetObject: &names.GetObject{Key: "missing"}}}},
+			names.Query{GetBucket: new(action.ListBucket)}, names.Query{GetObject: &names.GetObject{Key: "missing"}}}},
 		{"write", []any{
 			l.put("k", l.content(1)), l.delete("k"), l.putPart(upload.Upload, 1, l.content(1)), l.complete(upload),
 			names.Command{CreateUpload: &names.CreateUpload{Key: "k"}}, names.Command{AbortUpload: &upload.Upload},
-			names.Query{GetUpload: &upload.Upload}, names.Query{ListParts: &names.ListParts{Upload: upload.Upload}}, names.Query{GetBucket: new(names.Write)}}},
+			names.Query{GetUpload: &upload.Upload}, names.Query{ListParts: &names.ListParts{Upload: upload.Upload}}, names.Query{Precheck: &names.Precheck{Action: action.PutObject}}}},
 		{"copy", []any{names.Command{UpdateObject: &names.UpdateObject{Key: "k", Meta: &names.Meta{}, IfContent: content}}}},
 		{"publish", []any{
 			names.Command{UpdateObject: &names.UpdateObject{Key: "k", ACL: new(names.PublicRead)}},
 			names.Command{UpdateObject: &names.UpdateObject{Key: "k", Tags: new([]names.Pair)}}}},
-		{"own", []any{names.Command{UpdateBucket: &names.UpdateBucket{}}, names.Command{DeleteBucket: none}, names.Query{GetBucket: new(names.Own)}}},
+		{"own", []any{names.Command{UpdateBucket: &names.UpdateBucket{ACL: new(names.Private)}}, names.Command{DeleteBucket: none}, names.Query{GetBucket: new(action.GetBucketACL)}}},
 		{"admin", []any{
 			names.Command{UpdateBucket: &names.UpdateBucket{Owner: new("")}}, names.Command{CreateBucket: &names.CreateBucket{Owner: "owner"}},
 			names.Command{PutKey: &names.PutKey{}}, names.Command{DeleteKey: new("")}, grant("owner", names.Own),

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
@@ -208,7 +209,7 @@ func checkExpectedOwner(r *s3request.Request, store names.Store) error {
 	if expected == "" || r.Bucket == "" {
 		return nil
 	}
-	answer, err := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: new(names.NoRight)})
+	answer, err := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &names.Precheck{}})
 	if err == nil && answer.Bucket.Owner != expected {
 		return s3error.New(s3error.AccessDenied, "The bucket does not belong to the owner in x-amz-expected-bucket-owner.")
 	}
@@ -224,6 +225,6 @@ func checkAnonymousWrite(r *s3request.Request, op *route, store names.Store) err
 	case op.name == "CreateBucket":
 		return s3error.New(s3error.AccessDenied, "Access denied: a request to create a bucket must be signed.")
 	}
-	_, err := store.Ask(r.Context(), names.Query{Bucket: r.BucketRef(), GetBucket: new(names.Write)})
+	_, err := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &names.Precheck{Action: action.PutObject}})
 	return err
 }

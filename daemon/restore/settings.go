@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
 	"weedd/daemon/backupnames"
 )
@@ -110,7 +111,7 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *names.Bucket
 }
 
 func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket) (_ *names.Bucket, existed bool, _ error) {
-	get := names.Query{Bucket: names.BucketRef{Name: saved.Name}, GetBucket: new(names.Own)}
+	get := names.Query{Bucket: names.BucketRef{Name: saved.Name}, GetBucket: new(action.GetBucketACL)}
 	answer, err := r.store.Ask(ctx, get)
 	if s3error.CodeOf(err) != s3error.NoSuchBucket {
 		return answer.Bucket, true, err

@@ -21,6 +21,7 @@ import (
 
 	"weedd/cluster/consensus"
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/volume"
 )
 
@@ -100,7 +101,7 @@ func countObjects(t testing.TB, db *DB) int {
 	if db.Index() == 0 {
 		return 0
 	}
-	answer, err := ask(db, names.Query{GetBucket: new(names.Read)})
+	answer, err := ask(db, names.Query{GetBucket: new(action.ListBucket)})
 	must(t, err)
 	return int(answer.Bucket.Usage.Objects)
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
@@ -22,9 +23,9 @@ type Handlers struct {
 // New returns the handlers of a store.
 func New(store names.Store) *Handlers { return &Handlers{store} }
 
-// get returns the bucket of r, if the caller has the right.
-func (h *Handlers) get(r *s3request.Request, right names.Right) (*names.Bucket, error) {
-	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: &right})
+// get returns the bucket of r, if the caller may do act.
+func (h *Handlers) get(r *s3request.Request, act action.Action) (*names.Bucket, error) {
+	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: &act})
 	return answer.Bucket, err
 }
 
@@ -60,7 +61,7 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 // resets the ACL then. We keep the refusal in that case, since some clients create their bucket
 // before each upload.
 func (h *Handlers) createAgain(r *s3request.Request, acl names.ACL, refusal error) error {
-	b, err := h.get(r, names.Own)
+	b, err := h.get(r, action.PutBucketACL)
 	if err != nil || b.Region != "" || b.ACL != acl {
 		return refusal
 	}
@@ -98,7 +99,7 @@ func readRegion(r *s3request.Request) (string, error) {
 
 // Head is HeadBucket.
 func (h *Handlers) Head(w http.ResponseWriter, r *s3request.Request) error {
-	b, err := h.get(r, names.Read)
+	b, err := h.get(r, action.ListBucket)
 	if err != nil {
 		return err
 	}
@@ -118,7 +119,7 @@ func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
 
 // GetLocation is GetBucketLocation.
 func (h *Handlers) GetLocation(w http.ResponseWriter, r *s3request.Request) error {
-	b, err := h.get(r, names.Read)
+	b, err := h.get(r, action.GetBucketLocation)
 	if err != nil {
 		return err
 	}

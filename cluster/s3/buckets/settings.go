@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/cors"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
@@ -12,9 +13,9 @@ import (
 )
 
 // update changes settings, and answers with status. read says which; it is called once the caller
-// is known to own the bucket.
-func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, status int, read func(*names.Bucket) (names.UpdateBucket, error)) error {
-	b, err := h.get(r, names.Own)
+// is known to be allowed act.
+func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, act action.Action, status int, read func(*names.Bucket) (names.UpdateBucket, error)) error {
+	b, err := h.get(r, act)
 	if err != nil {
 		return err
 	}
@@ -32,7 +33,7 @@ func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, status in
 // GetACL is GetBucketAcl. It leaves out the rights that an admin has given to other keys, since no
 // ACL can change those.
 func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
-	b, err := h.get(r, names.Own)
+	b, err := h.get(r, action.GetBucketACL)
 	if err != nil {
 		return err
 	}
@@ -41,7 +42,7 @@ func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutACL is PutBucketAcl.
 func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, http.StatusOK, func(b *names.Bucket) (names.UpdateBucket, error) {
+	return h.update(w, r, action.PutBucketACL, http.StatusOK, func(b *names.Bucket) (names.UpdateBucket, error) {
 		acl, err := r.ReadACL(b.Owner)
 		return names.UpdateBucket{ACL: &acl}, err
 	})
@@ -49,7 +50,7 @@ func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
 
 // GetPolicyStatus is GetBucketPolicyStatus. Without policies, only the ACL makes a bucket public.
 func (h *Handlers) GetPolicyStatus(w http.ResponseWriter, r *s3request.Request) error {
-	b, err := h.get(r, names.Own)
+	b, err := h.get(r, action.GetBucketPolicyStatus)
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func (h *Handlers) GetPolicyStatus(w http.ResponseWriter, r *s3request.Request) 
 
 // GetTags is GetBucketTagging.
 func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
-	b, err := h.get(r, names.Own)
+	b, err := h.get(r, action.GetBucketTagging)
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutTags is PutBucketTagging.
 func (h *Handlers) PutTags(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+	return h.update(w, r, action.PutBucketTagging, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
 		tags, err := r.ReadTags()
 		return names.UpdateBucket{Tags: &tags}, err
 	})
@@ -78,14 +79,14 @@ func (h *Handlers) PutTags(w http.ResponseWriter, r *s3request.Request) error {
 
 // DeleteTags is DeleteBucketTagging.
 func (h *Handlers) DeleteTags(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+	return h.update(w, r, action.PutBucketTagging, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
 		return names.UpdateBucket{Tags: new([]names.Pair)}, nil
 	})
 }
 
 // GetCORS is GetBucketCors.
 func (h *Handlers) GetCORS(w http.ResponseWriter, r *s3request.Request) error {
-	b, err := h.get(r, names.Own)
+	b, err := h.get(r, action.GetBucketCORS)
 	if err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func (h *Handlers) GetCORS(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutCORS is PutBucketCors.
 func (h *Handlers) PutCORS(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, http.StatusOK, func(*names.Bucket) (names.UpdateBucket, error) {
+	return h.update(w, r, action.PutBucketCORS, http.StatusOK, func(*names.Bucket) (names.UpdateBucket, error) {
 		document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
 		if err != nil {
 			return names.UpdateBucket{}, err
@@ -109,7 +110,7 @@ func (h *Handlers) PutCORS(w http.ResponseWriter, r *s3request.Request) error {
 
 // DeleteCORS is DeleteBucketCors.
 func (h *Handlers) DeleteCORS(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+	return h.update(w, r, action.PutBucketCORS, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
 		return names.UpdateBucket{CORS: new([]names.CORSRule)}, nil
 	})
 }
@@ -120,7 +121,7 @@ func (h *Handlers) DeleteCORS(w http.ResponseWriter, r *s3request.Request) error
 // GetMissing answers that the bucket has no such setting.
 func (h *Handlers) GetMissing(code s3error.Code, setting string) s3request.Handler {
 	return func(_ http.ResponseWriter, r *s3request.Request) error {
-		if _, err := h.get(r, names.Read); err != nil {
+		if _, err := h.get(r, action.ListBucket); err != nil {
 			return err
 		}
 		return s3error.New(code, "The bucket has no %s; weedd does not support that.", setting).With("BucketName", r.Bucket)
@@ -130,7 +131,7 @@ func (h *Handlers) GetMissing(code s3error.Code, setting string) s3request.Handl
 // GetDefault answers with a document that has only these elements.
 func (h *Handlers) GetDefault(root string, elements ...names.Pair) s3request.Handler {
 	return func(w http.ResponseWriter, r *s3request.Request) error {
-		if _, err := h.get(r, names.Read); err != nil {
+		if _, err := h.get(r, action.ListBucket); err != nil {
 			return err
 		}
 		d := s3xml.New(root)
@@ -143,7 +144,7 @@ func (h *Handlers) GetDefault(root string, elements ...names.Pair) s3request.Han
 
 // DeleteMissing deletes a setting that no bucket has.
 func (h *Handlers) DeleteMissing(w http.ResponseWriter, r *s3request.Request) error {
-	if _, err := h.get(r, names.Own); err != nil {
+	if _, err := h.get(r, action.PutBucketACL); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/checksum"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
@@ -21,7 +22,7 @@ const maxCompletionSize = 4 << 20
 // CompleteUpload answers CompleteMultipartUpload. No bytes move, so it needs no slowResponse.
 func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) error {
 	// It does not ask for the upload, which is gone if the client repeats its completion.
-	bucket, err := h.writableBucket(r)
+	bucket, err := h.writableBucket(r, action.PutObject, r.Key)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/checksum"
 	"weedd/cluster/s3/s3error"
@@ -22,7 +23,7 @@ func (h *Handlers) Copy(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	bucket, err := h.writableBucket(r)
+	bucket, err := h.writableBucket(r, action.PutObject, r.Key)
 	if err != nil {
 		return err
 	}
@@ -93,9 +94,9 @@ func (c copyRequest) keepsBytes(source *names.Object) bool {
 }
 
 func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, bucket names.BucketRef, c copyRequest) (*names.Object, error) {
-	source, err := h.askSource(r, c.source, nil, names.NoRight)
+	source, err := h.askSource(r, c.source, nil, action.GetObject)
 	if err == nil && !c.replaceTags && len(source.Object.Meta.Tags) > 0 { // an ACL gives no right to tags
-		source, err = h.askSource(r, c.source, nil, names.Read)
+		source, err = h.askSource(r, c.source, nil, action.GetObjectTagging)
 	}
 	if err != nil {
 		return nil, err
@@ -133,7 +134,7 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	source, err := h.askSource(r, from, span, names.NoRight)
+	source, err := h.askSource(r, from, span, action.GetObject)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/checksum"
 	"weedd/cluster/s3/s3error"
@@ -42,12 +43,12 @@ func parseCopySource(text string) (copySource, error) {
 	return copySource{bucket, key}, cmp.Or(checkVersion(version), names.CheckKey(key))
 }
 
-// askSource returns the source of a copy if the caller has the right that needs asks for, and if
+// askSource returns the source of a copy if the caller may do act to it, and if
 // the conditions on the source hold.
-func (h *Handlers) askSource(r *s3request.Request, source copySource, only *names.Span, needs names.Right) (names.Answer, error) {
+func (h *Handlers) askSource(r *s3request.Request, source copySource, only *names.Span, act action.Action) (names.Answer, error) {
 	answer, err := h.names.Ask(r.Context(), names.Query{
 		Caller: r.Caller, Bucket: names.BucketRef{Name: source.bucket},
-		GetObject: &names.GetObject{Key: source.key, Blobs: true, Needs: needs, Only: only},
+		GetObject: &names.GetObject{Key: source.key, Blobs: true, Action: act, Only: only},
 	})
 	if err != nil {
 		return answer, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
@@ -68,7 +69,7 @@ func refusalOf(refused names.RefusedKey) *s3error.Error {
 
 // DeleteMany answers DeleteObjects. All its deletions are one command.
 func (h *Handlers) DeleteMany(w http.ResponseWriter, r *s3request.Request) error {
-	bucket, err := h.writableBucket(r)
+	bucket, err := h.writableBucket(r, action.DeleteObject, "")
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/postform"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
@@ -29,7 +30,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	bucket, err := h.writableBucket(r)
+	bucket, err := h.writableBucket(r, action.PutObject, put.Key)
 	if err != nil {
 		return err
 	}

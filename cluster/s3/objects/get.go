@@ -52,7 +52,7 @@ type getRequest struct {
 }
 
 func parseGet(r *s3request.Request) (get getRequest, err error) {
-	get = getRequest{selector: selector{header: r.HTTP.Header}, signed: r.Caller != names.Caller{}}
+	get = getRequest{selector: selector{header: r.HTTP.Header}, signed: r.Caller.AccessKey != "" || r.Caller.Admin}
 	if r.Query.Has(partNumberParameter) {
 		if get.partNumber, err = parsePartNumber(r); err != nil {
 			return get, err

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/s3request"
 )
@@ -33,10 +34,10 @@ func (h *Handlers) do(r *s3request.Request, bucket names.BucketRef, c names.Comm
 	return h.names.Do(r.Context(), c)
 }
 
-// writableBucket returns the bucket of r if its caller may write there. A handler calls it before
-// it reads a large body, and so before the client is told to continue.
-func (h *Handlers) writableBucket(r *s3request.Request) (names.BucketRef, error) {
-	answer, err := h.ask(r, names.Query{GetBucket: new(names.Write)})
+// writableBucket returns the bucket of r if its caller may do act there; the key is "" if it is not
+// known yet. A handler calls it before it reads a large body, and so before the client is told to continue.
+func (h *Handlers) writableBucket(r *s3request.Request, act action.Action, key string) (names.BucketRef, error) {
+	answer, err := h.ask(r, names.Query{Precheck: &names.Precheck{Action: act, Key: key}})
 	if err != nil {
 		return names.BucketRef{}, err
 	}

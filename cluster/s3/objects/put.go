@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/checksum"
 	"weedd/cluster/s3/s3error"
@@ -20,7 +21,7 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	bucket, err := h.writableBucket(r)
+	bucket, err := h.writableBucket(r, action.PutObject, r.Key)
 	if err != nil {
 		return err
 	}

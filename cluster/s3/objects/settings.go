@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3request"
 )
 
 // GetTags answers GetObjectTagging.
 func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Read, Only: noParts()}})
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Action: action.GetObjectTagging, Only: noParts()}})
 	if err != nil {
 		return err
 	}
@@ -35,7 +36,7 @@ func (h *Handlers) DeleteTags(w http.ResponseWriter, r *s3request.Request) error
 
 // GetACL answers GetObjectAcl.
 func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Read, Only: noParts()}})
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Action: action.GetObjectACL, Only: noParts()}})
 	if err != nil {
 		return err
 	}
@@ -44,7 +45,7 @@ func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutACL answers PutObjectAcl.
 func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Needs: names.Write, Only: noParts()}})
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Action: action.PutObjectACL, Only: noParts()}})
 	if err != nil {
 		return err
 	}

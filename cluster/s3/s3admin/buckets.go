@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
 )
 
@@ -69,7 +70,7 @@ func (s admin) listBuckets(ctx context.Context) (BucketList, error) {
 }
 
 func (s admin) bucket(ctx context.Context, name string) (names.Bucket, error) {
-	a, err := s.ask(ctx, names.Query{Bucket: names.BucketRef{Name: name}, GetBucket: new(names.Own)})
+	a, err := s.ask(ctx, names.Query{Bucket: names.BucketRef{Name: name}, GetBucket: new(action.GetBucketACL)})
 	if err != nil {
 		return names.Bucket{}, err
 	}

@@ -1,0 +1,160 @@
+package names
+
+import (
+	"cmp"
+
+	"weedd/cluster/names/action"
+)
+
+// This file says which actions each command and each query needs. access.decide decides them.
+
+// authorizeCommand checks a command in a bucket, as far as no stored object matters. A command that
+// is not named here is for admins.
+func (a *access) authorizeCommand(c *Command) error {
+	switch {
+	case c.PutObject != nil:
+		return a.requireWrite(c.PutObject.Key, &c.PutObject.Meta)
+	case c.CreateUpload != nil:
+		return a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta)
+	case c.PutPart != nil:
+		return a.require(attempt{action: action.PutObject, key: c.PutPart.Upload.Key})
+	case c.CompleteUpload != nil:
+		return a.require(attempt{action: action.PutObject, key: c.CompleteUpload.Upload.Key})
+	case c.AbortUpload != nil:
+		return a.require(attempt{action: action.AbortMultipartUpload, key: c.AbortUpload.Key})
+	case c.DeleteObjects != nil: // requireDeletion decides each key
+		return a.precheck(Precheck{Action: action.DeleteObject})
+	case c.UpdateObject != nil: // requireUpdate decides it
+		return nil
+	case c.UpdateBucket != nil:
+		return a.requireSettings(c.UpdateBucket)
+	case c.DeleteBucket != nil:
+		return a.require(attempt{action: action.DeleteBucket})
+	case !a.who.admin:
+		return adminsOnly()
+	}
+	return nil
+}
+
+// requireWrite checks the write of a new object. As at Amazon, each setting that it brings needs
+// the action that would set it later.
+func (a *access) requireWrite(key string, meta *Meta) error {
+	try := attempt{key: key, tags: meta.Tags, creates: true}
+	return cmp.Or(
+		a.requireIf(true, action.PutObject, try),
+		a.requireIf(meta.ACL != Private, action.PutObjectACL, try),
+		a.requireIf(len(meta.Tags) > 0, action.PutObjectTagging, try),
+		a.requireIf(meta.Lock.Retention.Mode != "", action.PutObjectRetention, attempt{key: key}),
+		a.requireIf(orZero(meta.Lock.LegalHold), action.PutObjectLegalHold, attempt{key: key}),
+	)
+}
+
+func (a *access) requireIf(needed bool, act action.Action, try attempt) error {
+	if !needed {
+		return nil
+	}
+	try.action = act
+	return a.require(try)
+}
+
+// requireUpdate checks the change of a stored object that has this metadata.
+func (a *access) requireUpdate(c *UpdateObject, stored *Meta) error {
+	try := attempt{key: c.Key, version: c.Version, stored: stored, tags: orZero(c.Tags)}
+	if c.Meta != nil {
+		// A bucket that anybody may write must not let them publish its private objects.
+		if err := cmp.Or(a.requireIf(true, action.GetObject, try), a.requireWrite(c.Key, c.Meta)); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(
+		a.requireIf(c.Meta == nil && c.Tags == nil && c.ACL == nil && c.Retention == nil && c.LegalHold == nil, action.PutObject, try),
+		a.requireIf(len(try.tags) > 0, action.PutObjectTagging, try),
+		a.requireIf(c.Tags != nil && len(try.tags) == 0, action.DeleteObjectTagging, try),
+		a.requireIf(c.ACL != nil, action.PutObjectACL, try),
+		a.requireIf(c.Retention != nil, action.PutObjectRetention, try),
+		a.requireIf(c.LegalHold != nil, action.PutObjectLegalHold, try),
+	)
+}
+
+// requireDeletion checks one key of a DeleteObjects.
+func (a *access) requireDeletion(d Deletion) error {
+	return a.require(attempt{action: action.DeleteObject, key: d.Key, version: d.Version})
+}
+
+// mayBypassGovernance reports whether the caller may end a retention in governance mode.
+func (a *access) mayBypassGovernance(key string) bool {
+	return a.require(attempt{action: action.BypassGovernanceRetention, key: key}) == nil
+}
+
+func (a *access) requireSettings(c *UpdateBucket) error {
+	if !a.who.admin && (c.Owner != nil || c.Quota != nil || *c == UpdateBucket{}) {
+		return adminsOnly()
+	}
+	return cmp.Or(
+		a.requireIf(c.ACL != nil, action.PutBucketACL, attempt{}),
+		a.requireIf(c.CORS != nil, action.PutBucketCORS, attempt{}),
+		a.requireIf(c.Tags != nil, action.PutBucketTagging, attempt{}),
+		a.requireIf(c.Versioning != nil, action.PutBucketVersioning, attempt{}),
+		a.requireIf(c.Lock != nil, action.PutBucketObjectLockConfiguration, attempt{}),
+		a.requireIf(c.Lifecycle != nil, action.PutLifecycleConfiguration, attempt{}),
+		a.requireIf(c.PublicAccess != nil, action.PutBucketPublicAccessBlock, attempt{}),
+		a.requireIf(orZero(c.Policy) != "", action.PutBucketPolicy, attempt{}),
+		a.requireIf(c.Policy != nil && *c.Policy == "", action.DeleteBucketPolicy, attempt{}),
+	)
+}
+
+// authorizeQuery checks a query about a bucket, as far as no stored object matters. A query that is
+// not named here is for admins.
+func (a *access) authorizeQuery(q *Query) error {
+	switch {
+	case q.CORS != nil, q.GetObject != nil: // requireRead decides the latter
+		return nil
+	case q.Precheck != nil:
+		return a.precheck(*q.Precheck)
+	case q.GetBucket != nil:
+		return a.require(attempt{action: *q.GetBucket})
+	case q.ListObjects != nil:
+		return a.require(attempt{action: action.ListBucket, page: q.ListObjects})
+	case q.ListVersions != nil:
+		return a.require(attempt{action: action.ListBucketVersions, page: &q.ListVersions.Page})
+	case q.ListUploads != nil:
+		return a.require(attempt{action: action.ListBucketMultipartUploads, page: &q.ListUploads.Page})
+	case q.GetUpload != nil:
+		return a.require(attempt{action: action.PutObject, key: q.GetUpload.Key})
+	case q.ListParts != nil:
+		return a.require(attempt{action: action.ListMultipartUploadParts, key: q.ListParts.Upload.Key})
+	case !a.who.admin:
+		return adminsOnly()
+	}
+	return nil
+}
+
+// requireRead checks a query for a stored object that has this metadata.
+func (a *access) requireRead(q *GetObject, stored *Meta) error {
+	return a.require(attempt{action: cmp.Or(q.Action, action.GetObject), key: q.Key, version: q.Version, stored: stored})
+}
+
+// requireListed checks that the caller may learn whether a key exists, as a listing would tell.
+func (a *access) requireListed(key string) error {
+	return a.require(attempt{action: action.ListBucket, page: &Page{Prefix: key}})
+}
+
+// missingObject tells only those who may list an object that it is missing.
+func (a *access) missingObject(key string) error {
+	return cmp.Or(a.requireListed(key), noSuchKey(key))
+}
+
+// Precheck asks whether a write can be allowed, before its body is read. It passes whatever Apply
+// might allow, and only Apply decides.
+type Precheck struct {
+	Action action.Action // "" asks only for the bucket. DeleteObject includes the deletion of versions.
+	Key    string        // "" if it is not known yet
+}
+
+func (a *access) precheck(p Precheck) error {
+	err := a.requireIf(p.Action != "", p.Action, attempt{key: p.Key, early: true})
+	if err != nil && p.Action.OnVersion() != p.Action && a.require(attempt{action: p.Action.OnVersion(), key: p.Key, early: true}) == nil {
+		return nil
+	}
+	return err
+}
