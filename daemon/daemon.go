@@ -42,6 +42,7 @@ import (
 	"weedd/daemon/nodepeer"
 	"weedd/volume"
 	"weedd/volume/membudget"
+	"weedd/volume/picture"
 	"weedd/volume/trace"
 	"weedd/volume/vfs"
 	"weedd/volume/vnet"
@@ -106,6 +107,7 @@ type Daemon struct {
 
 	stopLimit atomic.Int64       // Limits.Stop in effect, in nanoseconds
 	uploads   *membudget.Uploads // shared memory budget of all uploads
+	images    *picture.Editor    // for files and objects; nil if volume.images is 0
 
 	fatal    chan error // errors that the process cannot survive
 	stopping chan struct{}
@@ -153,6 +155,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	if d.opts.Memory == 0 {
 		d.opts.Memory = Memory()
 	}
+	d.images = picture.NewEditor(cfg.Volume.Images.Of(d.opts.Memory))
 	d.uploads = membudget.NewUploads(d.uploadMemory(cfg), cfg.Limits.Hold)
 	d.uploads.Collect = func() {
 		runtime.GC() // pooled buffers are freed by the second GC

@@ -112,7 +112,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 		Access: d.access, TLS: d.cfg.TLS.Cert != "", WrongKeyHosts: d.hostsWithOtherKey, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
-		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
+		Images: d.images, ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
 	})
 	d.closers.push(v.api.Close)
 	v.bulk = localBulk{Logs: v.server.Logs(), Lists: lister.New(v.server, d.clock.Now)}

@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
+	"weedd/volume/picture"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
 	"weedd/volume/volumetest/replay"
@@ -25,7 +26,7 @@ func (oneStore) Status() volumehttp.Status { return volumehttp.Status{} }
 func (oneStore) Ready() []string           { return nil }
 
 func volumeAPI(t *testing.T) http.Handler {
-	api := volumehttp.New(volumehttp.Options{Blobs: oneStore{volumetest.NewBlobs(1, 2, 3)}, Log: slog.New(slog.DiscardHandler), Images: 8 << 20,
+	api := volumehttp.New(volumehttp.Options{Blobs: oneStore{volumetest.NewBlobs(1, 2, 3)}, Log: slog.New(slog.DiscardHandler), Images: picture.NewEditor(8 << 20),
 		Limits: volumehttp.Limits{File: 1 << 20}})
 	t.Cleanup(func() {
 		if err := api.Close(); err != nil {

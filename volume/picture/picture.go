@@ -65,6 +65,9 @@ func (e Edit) String() string {
 	return fmt.Sprintf("%dx%d%s-%d-%d-%d-%d", e.Width, e.Height, e.Mode, e.X1, e.Y1, e.X2, e.Y2)
 }
 
+// MagicLength is how many bytes FormatOf needs.
+const MagicLength = 16
+
 // Format is the file format in which an image is written.
 type Format string
 

@@ -19,6 +19,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/membudget"
 	"weedd/volume/needle"
+	"weedd/volume/picture"
 	"weedd/volume/web/access"
 	"weedd/volume/web/middleware"
 	"weedd/volume/web/traffic"
@@ -93,7 +94,7 @@ type Options struct {
 	WrongKeyHosts func() []string // hosts with another cluster key, for the notes of /readyz; nil for none
 	Place         func() Place    // for the page; nil if it is not known
 	Website       bool            // files may run scripts as pages of this server, and be service workers
-	Images        int64           // bytes of memory for images being edited, and three eighths more for files and results; 0 serves all as they are
+	Images        *picture.Editor // nil serves all images as they are
 }
 
 func (o *Options) wrongKeyHosts() []string {
@@ -117,7 +118,6 @@ type API struct {
 	opts         Options
 	serverHeader []string // value of the Server header
 	frame        middleware.Frame
-	images       *imageEditor
 	limits       atomic.Pointer[Limits]
 	readMemory   *membudget.Gate
 	deleteMemory *membudget.Gate // for what writes and deletes read; slow downloads must not hold them up
@@ -137,7 +137,6 @@ func New(o Options) *API {
 		serverHeader: []string{"weedd/" + o.Version},
 		frame:        middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("volume", traffic.Read, traffic.Write, traffic.Delete, traffic.Peer), History: o.History},
 		peers:        newPeerClient(o.DialPeer),
-		images:       newImageEditor(o.Images),
 	}
 	a.readMemory, a.deleteMemory = membudget.NewGate(0, 0, &a.frame.Metrics.DownloadBytes), membudget.NewGate(0, 0, nil)
 	a.SetLimits(o.Limits)

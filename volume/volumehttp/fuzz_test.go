@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/volume/picture"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
 	"weedd/volume/web/httpparam"
@@ -64,7 +65,7 @@ func FuzzRead(f *testing.F) {
 		r := volumetest.Request(request)
 		f.Add(r.URL.RawQuery, r.Header.Get("Range"), r.Header.Get("Accept-Encoding"))
 	}
-	api := volumehttp.New(volumehttp.Options{Blobs: &node{Blobs: volumetest.NewBlobs(1)}, Log: discard(), Images: 8 << 20})
+	api := volumehttp.New(volumehttp.Options{Blobs: &node{Blobs: volumetest.NewBlobs(1)}, Log: discard(), Images: picture.NewEditor(8 << 20)})
 	send := func(method, path, query, body, ranges, coding string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest("GET", "/", strings.NewReader(body))
 		r.Method, r.URL = method, &url.URL{Path: path, RawQuery: query}

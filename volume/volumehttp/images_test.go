@@ -13,6 +13,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/picture"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
 )
@@ -36,7 +37,7 @@ func widthOf(body string) int {
 
 func TestImagesAreMadeSmallerWhateverTheyAreKeptIn(t *testing.T) {
 	t.Parallel()
-	one, two := pairOf(t, volumehttp.Options{Images: 1 << 20})
+	one, two := pairOf(t, volumehttp.Options{Images: picture.NewEditor(1 << 20)})
 	picture := pngOf(t, 40, 20)
 	one.must(201, "PUT", "/1/01deadbeef/a.png", picture)
 	one.must(201, "PUT", "/1/02deadbeef/a.png", volumetest.Gzipped(picture), "Content-Encoding", "gzip")
@@ -86,7 +87,7 @@ func (c counting) Get(ctx context.Context, id volume.FileID, readDeleted bool) (
 func TestResultsAreKept(t *testing.T) {
 	t.Parallel()
 	n := counting{&node{Blobs: volumetest.NewBlobs(1), held: 1}, map[volume.Key]int{}}
-	api := volumehttp.New(volumehttp.Options{Blobs: n, Images: 4096 * 20, Log: discard()})
+	api := volumehttp.New(volumehttp.Options{Blobs: n, Images: picture.NewEditor(4096 * 20), Log: discard()})
 	picture := pngOf(t, 16, 8)
 	get := func(method, path, body string) int {
 		t.Helper()

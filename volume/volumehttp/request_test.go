@@ -20,6 +20,7 @@ import (
 	"weedd/volume/chunked"
 	"weedd/volume/membudget"
 	"weedd/volume/needle"
+	"weedd/volume/picture"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
 )
@@ -717,7 +718,7 @@ func TestMetrics(t *testing.T) {
 // HEAD has the status and all headers of GET, and no body, whatever is asked for.
 func TestHeadIsGetWithoutTheBody(t *testing.T) {
 	t.Parallel()
-	api := volumehttp.New(volumehttp.Options{Blobs: &node{Blobs: volumetest.NewBlobs(1)}, Log: discard(), Images: 64 << 20})
+	api := volumehttp.New(volumehttp.Options{Blobs: &node{Blobs: volumetest.NewBlobs(1)}, Log: discard(), Images: picture.NewEditor(64 << 20)})
 	do := func(method, target, body string, headers ...string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(method, target, strings.NewReader(body))
 		for i := 0; i < len(headers); i += 2 {

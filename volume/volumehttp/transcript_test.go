@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/picture"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
 	"weedd/volume/volumetest/replay"
@@ -31,8 +32,8 @@ func newCluster(t *testing.T, _ string) *replay.Player {
 	one.others = map[volume.ID]*node{2: two}
 	two.others = map[volume.ID]*node{1: one}
 	p := replay.NewPlayer(t, map[string]string{
-		"volume1": serve(t, one, volumehttp.Options{Images: 64 << 20}),
-		"volume2": serve(t, two, volumehttp.Options{Images: 64 << 20}),
+		"volume1": serve(t, one, volumehttp.Options{Images: picture.NewEditor(64 << 20)}),
+		"volume2": serve(t, two, volumehttp.Options{Images: picture.NewEditor(64 << 20)}),
 		"volume3": serve(t, three, volumehttp.Options{}),
 	})
 	public := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: three, Log: discard()}).PublicHandler())
