@@ -11,8 +11,10 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/s3"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/pictures"
 	"weedd/daemon/config"
 	"weedd/daemon/httpfront"
+	"weedd/volume/membudget"
 )
 
 // s3Port is the S3 gateway of a master, with its port.
@@ -22,7 +24,8 @@ type s3Port struct {
 	gateway  *s3.Gateway
 	blobs    *blobs.Cluster
 
-	documents int64 // see s3.Limits
+	memory    int64           // of the process
+	downloads *membudget.Gate // that of the volume server, if the node is one
 }
 
 // documentShare is the part of the memory for S3's listings and documents: one in so many bytes.
@@ -34,7 +37,7 @@ func (d *Daemon) listenS3() error {
 	if err != nil {
 		return err
 	}
-	d.s3 = &s3Port{listener: l, documents: d.opts.Memory / documentShare}
+	d.s3 = &s3Port{listener: l, memory: d.opts.Memory}
 	return nil
 }
 
@@ -43,9 +46,14 @@ func (d *Daemon) startS3() {
 	p, names := d.s3, d.master.names
 	tlsConfig, authorityKey := d.certs.HTTP(cluster.RoleMaster)
 	p.blobs = d.newBlobStore(names.StoreID)
+	p.downloads = membudget.NewGate(0, 0, nil)
+	if d.volume != nil {
+		p.downloads = d.volume.api.ReadMemory()
+	}
 	p.gateway = s3.New(s3.Options{
 		Names: names.Store(), Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
 		Stopping: d.stopping, History: d.history, Log: d.log,
+		Pictures: pictures.Resizer{Editor: d.images, Downloads: p.downloads},
 	})
 	p.setLimits(d.cfg)
 	p.http = httpfront.New(httpfront.TracedAs(d.tracer, p.gateway, s3Route), d.log)
@@ -66,7 +74,8 @@ func s3Route(r *http.Request) string {
 
 // setLimits applies the limits that can change live.
 func (p *s3Port) setLimits(cfg config.Config) {
-	p.gateway.SetLimits(s3.Limits{HeldRequests: cfg.Limits.HeldRequests, Documents: p.documents, Hold: cfg.Limits.Hold})
+	p.gateway.SetLimits(s3.Limits{HeldRequests: cfg.Limits.HeldRequests, Documents: p.memory / documentShare, Hold: cfg.Limits.Hold})
+	p.downloads.Set(cfg.Limits.Downloads.Of(p.memory), cfg.Limits.Hold)
 	p.blobs.SetLimits(blobLimits(cfg))
 }
 

@@ -16,6 +16,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
@@ -29,10 +30,11 @@ import (
 
 // Options are what a Gateway is made of. It needs Names, Blobs and Log.
 type Options struct {
-	Names   names.Store
-	Blobs   blobs.Store
-	Domains []string     // a host BUCKET.DOMAIN names a bucket
-	Access  access.Rules // for its lists of addresses, and its clock
+	Names    names.Store
+	Blobs    blobs.Store
+	Pictures pictures.Resizer
+	Domains  []string     // a host BUCKET.DOMAIN names a bucket
+	Access   access.Rules // for its lists of addresses, and its clock
 	// AuthorityKey is the configuration key that makes clients need a certificate; "" if they need none.
 	AuthorityKey string
 	Stopping     <-chan struct{} // closed when the node begins to stop
@@ -59,7 +61,7 @@ func New(o Options) *Gateway {
 		opts:    o,
 		names:   store,
 		domains: newDomains(o.Domains),
-		router:  newRouter(operations(store, o.Blobs)),
+		router:  newRouter(operations(store, o.Blobs, o.Pictures)),
 		keys:    newKeyCache(store),
 		memory:  membudget.NewGate(0, 0, nil),
 		frame:   middleware.Frame{Log: o.Log, History: o.History, Metrics: traffic.NewMetrics("s3", traffic.Read, traffic.Write, traffic.Delete)},

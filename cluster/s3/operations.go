@@ -5,14 +5,15 @@ import (
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/buckets"
 	"weedd/cluster/s3/objects"
+	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3error"
 	"weedd/volume/web/traffic"
 )
 
 // operations returns all operations of S3. It has those that weedd lacks too, so that none of them is
 // taken for another. daemon/docs/S3-OPERATIONS.md has the same rows.
-func operations(store names.Store, blobStore blobs.Store) []operation {
-	b, o := buckets.New(store), objects.New(store, blobStore)
+func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resizer) []operation {
+	b, o := buckets.New(store), objects.New(store, blobStore, resizer)
 	onWrite := []string{"If-Match", "If-None-Match"}
 	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
 	return []operation{

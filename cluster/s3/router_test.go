@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 )
 
-func allOperations() []operation { return operations(nil, nil) }
+func allOperations() []operation { return operations(nil, nil, pictures.Resizer{}) }
 
 // Each row of the page is a request that the router takes for that operation, and the page has all
 // operations.

@@ -25,7 +25,10 @@ import (
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/blobs/blobstest"
 	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/signature"
+	"weedd/volume/membudget"
+	"weedd/volume/picture"
 	"weedd/volume/testkit"
 	"weedd/volume/vnet/faultnet"
 	"weedd/volume/web/access"
@@ -46,6 +49,7 @@ type fixture struct {
 	logText   *testkit.Source
 	transport *http.Transport
 	behind    atomic.Int64 // how far the gateway's clock is behind the masters'
+	downloads atomic.Int64 // bytes of resized pictures that are being sent
 
 	client              // signs as the owner
 	stranger, anonymous client
@@ -64,7 +68,8 @@ func newFixture(t *testing.T) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gateway := s3.New(s3.Options{Names: f.names, Blobs: f.blobs, Access: access.Rules{Clock: f.mastersTime}, Log: slog.New(f.logText.Handler(slog.LevelInfo))})
+	resizer := pictures.Resizer{Editor: picture.NewEditor(pictureMemory), Downloads: membudget.NewGate(0, 0, &f.downloads)}
+	gateway := s3.New(s3.Options{Names: f.names, Blobs: f.blobs, Pictures: resizer, Access: access.Rules{Clock: f.mastersTime}, Log: slog.New(f.logText.Handler(slog.LevelInfo))})
 	// The gateway gets a copy, as in the daemon: the server finds "Expect" by its own request's body.
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { gateway.ServeHTTP(w, r.WithContext(r.Context())) })}
 	go server.Serve(listener)

@@ -18,11 +18,24 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	head := r.HTTP.Method == http.MethodHead
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Blobs: !head, Only: get.span(!head)}})
+	query := &names.GetObject{Key: r.Key, Blobs: !head, Only: get.span(!head)}
+	resized := get.partNumber == 0 && h.pictures.IsWanted(r.Query)
+	if resized {
+		query.Blobs, query.Only = true, nil
+	}
+	answer, err := h.ask(r, names.Query{GetObject: query})
 	if err != nil {
 		return err
 	}
-	object := answer.Object
+	object, copyTo := answer.Object, h.newReader(answer).copyTo
+	if resized {
+		small, err := h.pictures.Resize(r.Context(), r.Query, object, copyTo)
+		if err != nil {
+			return err
+		}
+		defer small.Close()
+		object, answer.Object, copyTo = small.Object, small.Object, small.CopyTo
+	}
 	unchanged, err := checkReadConditions(r.HTTP.Header, "", object)
 	if err != nil {
 		return err
@@ -41,7 +54,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 		w.WriteHeader(selected.status())
 		return nil
 	}
-	return h.newReader(answer).copyTo(r.Context(), &lateStatus{w: w, status: selected.status()}, selected.Range)
+	return copyTo(r.Context(), &lateStatus{w: w, status: selected.status()}, selected.Range)
 }
 
 // getRequest is what a client asks of a read.

@@ -8,18 +8,20 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3request"
 )
 
 // Handlers has one s3request.Handler for each operation. It is safe for concurrent use.
 type Handlers struct {
-	names names.Store
-	blobs blobs.Store
+	names    names.Store
+	blobs    blobs.Store
+	pictures pictures.Resizer
 }
 
 // New returns the handlers for these stores.
-func New(nameStore names.Store, blobStore blobs.Store) *Handlers {
-	return &Handlers{names: nameStore, blobs: blobStore}
+func New(nameStore names.Store, blobStore blobs.Store, resizer pictures.Resizer) *Handlers {
+	return &Handlers{names: nameStore, blobs: blobStore, pictures: resizer}
 }
 
 // ask sends a query about the bucket of r, for its caller.
