@@ -12,7 +12,7 @@ func putKey(w *writer, c *PutKey, request RequestID) error {
 	old, exists := w.keyByName(c.Key.Name)
 	key := c.Key
 	key.AccessKey, key.Secret = cmp.Or(key.AccessKey, old.AccessKey), cmp.Or(key.Secret, old.Secret)
-	if err := CheckAccessKey(key); err != nil {
+	if err := cmp.Or(CheckAccessKey(key), checkRequestLimit(key.RequestLimit)); err != nil {
 		return err
 	}
 	switch {
@@ -36,6 +36,16 @@ func putKey(w *writer, c *PutKey, request RequestID) error {
 	}
 	put(w, textKey(keyNameTable, key.Name), key.AccessKey)
 	put(w, textKey(accessKeyTable, key.AccessKey), key)
+	return nil
+}
+
+// MaxRequestLimit is the highest Key.RequestLimit. No cluster serves more.
+const MaxRequestLimit = 1_000_000
+
+func checkRequestLimit(limit int) error {
+	if limit < 0 || limit > MaxRequestLimit {
+		return s3error.New(s3error.InvalidArgument, "A request limit must be between 1 and %d a second, or 0 for none.", MaxRequestLimit)
+	}
 	return nil
 }
 

@@ -110,7 +110,7 @@ func (k key) read(s string) (any, error) {
 	case *time.Duration:
 		return ParseDuration(s)
 	case *Size:
-		return parseSize(s)
+		return ParseSize(s)
 	case *Memory:
 		return parseMemory(s)
 	case *volume.Placement:

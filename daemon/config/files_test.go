@@ -231,18 +231,18 @@ func TestAddressesToBindAndToReach(t *testing.T) {
 func TestSizesAreWrittenAsTheyAreRead(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]Size{"0B": 0, "17B": 17, "30GB": 30e9, "512MiB": 512 << 20, "1TiB": 1 << 40, "1025KiB": 1025 << 10, "2TB": 2e12} {
-		got, err := parseSize(text)
+		got, err := ParseSize(text)
 		if err != nil || got != want || got.String() != text {
 			t.Errorf("%s is %d, and that is %s; %v", text, got, got, err)
 		}
 	}
 	for _, text := range []string{"1.5 gib", " 1536MiB "} {
-		if got, err := parseSize(text); err != nil || got != GiB+GiB/2 {
+		if got, err := ParseSize(text); err != nil || got != GiB+GiB/2 {
 			t.Errorf("%s is %d, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{"", "5", "MiB", "1e3MB", "1.2.3GB", "5 gigs", "99999999TiB", "-5MB"} {
-		if got, err := parseSize(text); err == nil {
+		if got, err := ParseSize(text); err == nil {
 			t.Errorf("%q was taken as %d", text, got)
 		}
 	}

@@ -148,7 +148,7 @@ func parseShare(s string) (Share, error) {
 func parseMemory(s string) (Memory, error) {
 	number, ok := strings.CutSuffix(strings.TrimSpace(s), "%")
 	if !ok {
-		n, err := parseSize(s)
+		n, err := ParseSize(s)
 		return Memory{Bytes: n}, err
 	}
 	n, err := parseInt(number)
@@ -161,8 +161,8 @@ func parseMemory(s string) (Memory, error) {
 // quantity matches a number and its unit, with surrounding spaces.
 var quantity = regexp.MustCompile(`^\s*([-+]?[0-9.,_]+)\s*([^\s\d.,+_-]*)\s*`)
 
-// parseSize reads a number with a unit, such as "1.5GiB".
-func parseSize(s string) (Size, error) {
+// ParseSize reads a number with a unit, such as "1.5GiB".
+func ParseSize(s string) (Size, error) {
 	m := quantity.FindStringSubmatch(s)
 	if m == nil || len(m[0]) != len(s) {
 		return 0, errors.New(`is not a size; write a number and a unit, as in "512MiB"`)

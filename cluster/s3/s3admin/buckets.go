@@ -3,6 +3,7 @@ package s3admin
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"weedd/cluster/names"
@@ -20,6 +21,13 @@ type Bucket struct {
 	Objects int64            `json:"objects"`
 	Uploads int64            `json:"uploads"`
 	Bytes   int64            `json:"bytes"`
+
+	OldVersions   int64  `json:"old_versions"`
+	DeleteMarkers int64  `json:"delete_markers"`
+	QuotaBytes    int64  `json:"quota_bytes"`   // 0 for none
+	QuotaObjects  int64  `json:"quota_objects"` // likewise
+	Versioning    string `json:"versioning"`    // off, enabled or suspended
+	ObjectLock    bool   `json:"object_lock"`
 }
 
 // BucketList is the response to a GET of BucketsPath.
@@ -28,12 +36,25 @@ type BucketList struct {
 }
 
 // BucketChange is the body of a POST to BucketsPath. What is nil stays as it is. Adding a bucket
-// that exists is refused unless it is as asked for.
+// that exists is refused unless it is as asked for, or lacks only its quota.
 type BucketChange struct {
 	Action Action  `json:"action"`
 	Name   string  `json:"name"`
 	Owner  *string `json:"owner,omitempty"`
 	ACL    *string `json:"acl,omitempty"`
+
+	QuotaBytes   *int64 `json:"quota_bytes,omitempty"` // 0 for none
+	QuotaObjects *int64 `json:"quota_objects,omitempty"`
+}
+
+// apply returns b as c asks for it.
+func (c BucketChange) apply(b names.Bucket) (_ names.Bucket, err error) {
+	b.Owner = *cmp.Or(c.Owner, &b.Owner)
+	b.Quota = names.Quota{Bytes: *cmp.Or(c.QuotaBytes, &b.Quota.Bytes), Objects: *cmp.Or(c.QuotaObjects, &b.Quota.Objects)}
+	if c.ACL != nil {
+		b.ACL, err = parseACL(*c.ACL)
+	}
+	return b, cmp.Or(err, names.CheckQuota(b.Quota))
 }
 
 // ChangedBucket is the response to a BucketChange.
@@ -45,7 +66,8 @@ type ChangedBucket struct {
 func bucketOf(b names.Bucket) Bucket {
 	out := Bucket{
 		Name: b.Name, Owner: b.Owner, Rights: map[string]Right{}, ACL: cmp.Or(string(b.ACL), private), Created: b.Created.UTC(),
-		Objects: b.Usage.Objects, Uploads: b.Usage.Uploads, Bytes: b.Usage.Bytes,
+		Objects: b.Usage.Objects, Uploads: b.Usage.Uploads, Bytes: b.Usage.Bytes, OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers,
+		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Versioning: cmp.Or(strings.ToLower(string(b.Versioning)), "off"), ObjectLock: b.Lock != nil,
 	}
 	for key, right := range b.Grants {
 		out.Rights[key] = rights[right]
@@ -86,35 +108,49 @@ func (s admin) changeBucket(ctx context.Context, c BucketChange) (out ChangedBuc
 	if err != nil && !isNew {
 		return out, err
 	}
-	next := old
-	if c.Owner != nil {
-		next.Owner = *c.Owner
+	if c.Action == Remove {
+		return ChangedBucket{bucketOf(old), true}, s.do(ctx, names.Command{Bucket: names.BucketRef{Name: c.Name, ID: old.ID}, DeleteBucket: &struct{}{}})
 	}
-	if c.ACL != nil {
-		if next.ACL, err = parseACL(*c.ACL); err != nil {
+	commands, err := planBucket(c, old, isNew)
+	if err != nil {
+		return out, err
+	}
+	for _, command := range commands {
+		command.Bucket = names.BucketRef{Name: c.Name, ID: old.ID}
+		if err := s.do(ctx, command); err != nil {
 			return out, err
 		}
 	}
-	command := names.Command{Bucket: names.BucketRef{Name: c.Name, ID: old.ID}}
-	switch {
-	case isNew:
-		command.CreateBucket = &names.CreateBucket{Owner: next.Owner, ACL: next.ACL}
-	case c.Action == Remove:
-		command.DeleteBucket = &struct{}{}
-		return ChangedBucket{bucketOf(old), true}, s.do(ctx, command)
-	case next.Owner == old.Owner && next.ACL == old.ACL:
-		return ChangedBucket{Bucket: bucketOf(old)}, nil
-	case c.Action == Add:
-		return out, s3error.New(s3error.BucketAlreadyExists, "bucket %s exists, with another owner or ACL; weedd s3 bucket set changes it", c.Name)
-	default:
-		command.UpdateBucket = &names.UpdateBucket{Owner: c.Owner}
-		if c.ACL != nil {
-			command.UpdateBucket.ACL = &next.ACL
-		}
+	next, err := s.bucket(ctx, c.Name)
+	return ChangedBucket{bucketOf(next), len(commands) > 0}, err
+}
+
+// planBucket returns the commands that make the bucket as c asks for, or none if it is so already.
+func planBucket(c BucketChange, old names.Bucket, isNew bool) (commands []names.Command, err error) {
+	next, err := c.apply(old)
+	if err != nil {
+		return nil, err
 	}
-	if err := s.do(ctx, command); err != nil {
-		return out, err
+	update := names.UpdateBucket{Quota: changed(old.Quota, next.Quota)}
+	if isNew {
+		commands = append(commands, names.Command{CreateBucket: &names.CreateBucket{Owner: next.Owner, ACL: next.ACL}})
+	} else {
+		update.Owner, update.ACL = changed(old.Owner, next.Owner), changed(old.ACL, next.ACL)
 	}
-	next, err = s.bucket(ctx, c.Name)
-	return ChangedBucket{bucketOf(next), true}, err
+	// An earlier attempt may have ended between the two commands, so adding may give a bucket its first quota.
+	if c.Action == Add && (update.Owner != nil || update.ACL != nil || update.Quota != nil && old.Quota != names.Quota{}) {
+		return nil, s3error.New(s3error.BucketAlreadyExists, "bucket %s exists, with another owner, ACL or quota; weedd s3 bucket set changes it", c.Name)
+	}
+	if update != (names.UpdateBucket{}) {
+		commands = append(commands, names.Command{UpdateBucket: &update})
+	}
+	return commands, nil
+}
+
+// changed returns next, or nil if it equals old.
+func changed[T comparable](old, next T) *T {
+	if old == next {
+		return nil
+	}
+	return &next
 }

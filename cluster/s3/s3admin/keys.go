@@ -20,6 +20,7 @@ type Key struct {
 	CreateBuckets bool             `json:"create_buckets"`
 	Rights        map[string]Right `json:"rights,omitempty"` // by bucket
 	Created       time.Time        `json:"created"`
+	RequestLimit  int              `json:"request_limit"` // in a second; 0 for none
 }
 
 // KeyList is the response to a GET of KeysPath.
@@ -36,6 +37,7 @@ type KeyChange struct {
 	Secret        string           `json:"secret,omitempty"`
 	CreateBuckets *bool            `json:"create_buckets,omitempty"` // a new key may, unless this says no
 	Rights        map[string]Right `json:"rights,omitempty"`         // by bucket
+	RequestLimit  *int             `json:"request_limit,omitempty"`  // in a second; 0 for none
 }
 
 // ChangedKey is the response to a KeyChange.
@@ -52,7 +54,7 @@ func (s admin) listKeys(ctx context.Context) (KeyList, error) {
 	list, byName := KeyList{Keys: []Key{}}, map[string]map[string]Right{}
 	for _, k := range a.Keys {
 		byName[k.Name] = map[string]Right{}
-		list.Keys = append(list.Keys, Key{Name: k.Name, AccessKey: k.AccessKey, CreateBuckets: k.MayCreate, Rights: byName[k.Name], Created: k.Created.UTC()})
+		list.Keys = append(list.Keys, Key{Name: k.Name, AccessKey: k.AccessKey, CreateBuckets: k.MayCreate, Rights: byName[k.Name], Created: k.Created.UTC(), RequestLimit: k.RequestLimit})
 	}
 	buckets, err := s.listBuckets(ctx)
 	for _, b := range buckets.Buckets {
@@ -114,6 +116,7 @@ func (s admin) changeKey(ctx context.Context, c KeyChange) (out ChangedKey, err 
 // planKey returns the command that makes the key as c asks for, or none if it is so already.
 func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([]names.Command, error) {
 	next := names.Key{Name: c.Name, AccessKey: c.AccessKey, Secret: c.Secret, MayCreate: *cmp.Or(c.CreateBuckets, &old.CreateBuckets)}
+	next.RequestLimit = *cmp.Or(c.RequestLimit, &old.RequestLimit)
 	if (c.AccessKey == "") != (c.Secret == "") || c.Action == Add && c.Secret == "" {
 		return nil, fmt.Errorf("%w: give both access_key and secret", volume.ErrBadRequest)
 	}
@@ -126,7 +129,7 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 		if !same && c.Action == Add {
 			return nil, s3error.New(s3error.EntityAlreadyExists, "key %s exists; weedd s3 key set changes it, or gives it a new secret", c.Name)
 		}
-		if same && next.MayCreate == old.CreateBuckets {
+		if same && next.MayCreate == old.CreateBuckets && next.RequestLimit == old.RequestLimit {
 			return nil, nil
 		}
 	}

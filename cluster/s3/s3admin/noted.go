@@ -38,9 +38,9 @@ func describe(c names.Command) string {
 	case c.Grant != nil:
 		return fmt.Sprintf("S3 key %q now has the right %s on bucket %q", c.Grant.Key, rights[c.Grant.Right], c.Bucket.Name)
 	case c.CreateBucket != nil:
-		return fmt.Sprintf("Bucket %q was created with %s", c.Bucket.Name, describeSettings(&c.CreateBucket.Owner, &c.CreateBucket.ACL))
+		return fmt.Sprintf("Bucket %q was created with %s", c.Bucket.Name, describeSettings(&names.UpdateBucket{Owner: &c.CreateBucket.Owner, ACL: &c.CreateBucket.ACL}))
 	case c.UpdateBucket != nil:
-		return fmt.Sprintf("Bucket %q now has %s", c.Bucket.Name, describeSettings(c.UpdateBucket.Owner, c.UpdateBucket.ACL))
+		return fmt.Sprintf("Bucket %q now has %s", c.Bucket.Name, describeSettings(c.UpdateBucket))
 	case c.DeleteBucket != nil:
 		return fmt.Sprintf("Bucket %q was removed", c.Bucket.Name)
 	case c.ResumeSweep != nil:
@@ -59,11 +59,16 @@ func describeKey(c *names.PutKey) string {
 	if c.Key.MayCreate {
 		may = "may"
 	}
-	return fmt.Sprintf("S3 key %q %s, and %s create buckets", c.Key.Name, verb, may)
+	what := fmt.Sprintf("S3 key %q %s, and %s create buckets", c.Key.Name, verb, may)
+	if c.Key.RequestLimit > 0 {
+		what += fmt.Sprintf("; its limit is %d requests a second", c.Key.RequestLimit)
+	}
+	return what
 }
 
 // describeSettings describes those that are not nil.
-func describeSettings(owner *string, acl *names.ACL) string {
+func describeSettings(c *names.UpdateBucket) string {
+	owner, acl := c.Owner, c.ACL
 	var parts []string
 	if owner != nil && *owner == "" {
 		parts = append(parts, "no owner")
@@ -72,6 +77,11 @@ func describeSettings(owner *string, acl *names.ACL) string {
 	}
 	if acl != nil {
 		parts = append(parts, "the ACL "+cmp.Or(string(*acl), private))
+	}
+	if c.Quota != nil && *c.Quota == (names.Quota{}) {
+		parts = append(parts, "no quota")
+	} else if c.Quota != nil {
+		parts = append(parts, "a quota of "+c.Quota.String())
 	}
 	return cmp.Or(strings.Join(parts, " and "), "other settings")
 }

@@ -2,13 +2,21 @@ package s3cmd
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/names"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/cli/output"
+	"weedd/daemon/config"
 )
+
+const quotaHelp = `
+
+A quota bounds a bucket's bytes and objects, old versions included. An upload that would
+exceed it is refused. A quota below the present usage deletes nothing.`
 
 func newBucketCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -22,18 +30,21 @@ func newBucketCommand() *cobra.Command {
 	cmd.AddCommand(
 		newBucketListCommand(),
 		changingBucket(s3admin.Add, &cobra.Command{
-			Use:     "add BUCKET",
-			Short:   "Add a bucket",
-			Long:    `Add a bucket. It is no error if the bucket exists with that owner and ACL.` + adminHelp,
-			Example: `  weedd s3 bucket add photos --owner app`,
+			Use:   "add BUCKET",
+			Short: "Add a bucket",
+			Long:  `Add a bucket. It is no error if the bucket exists with those settings.` + quotaHelp + adminHelp,
+			Example: `  weedd s3 bucket add photos --owner app
+  weedd s3 bucket add logs --owner app --quota-bytes 50GiB`,
 		}),
 		changingBucket(s3admin.Set, &cobra.Command{
 			Use:   "set BUCKET",
-			Short: "Change the owner or the ACL of a bucket",
-			Long: `Change the owner or the ACL of a bucket. As at Amazon, public-read on a bucket lets
-anybody list it. To read an object without a key, the object needs public-read.` + adminHelp,
+			Short: "Change the owner, the ACL or the quota of a bucket",
+			Long: `Change a bucket. As at Amazon, public-read on a bucket lets anybody list it. To read an
+object without a key, the object needs public-read.` + quotaHelp + adminHelp,
 			Example: `  weedd s3 bucket set photos --owner backup
-  weedd s3 bucket set photos --acl private`,
+  weedd s3 bucket set photos --acl private
+  weedd s3 bucket set photos --quota-bytes 2TiB --quota-objects 1000000
+  weedd s3 bucket set photos --quota-bytes 0`,
 		}),
 		changingBucket(s3admin.Remove, &cobra.Command{
 			Use:     "remove BUCKET",
@@ -50,7 +61,8 @@ func newBucketListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the buckets",
-		Long:  `List all buckets, with their sizes and the keys that have a right on them.` + adminHelp,
+		Long: `List all buckets, with their usage, their quotas and the keys that have a right on them.
+SIZE includes old versions, and the parts of open uploads.` + adminHelp,
 		Example: `  weedd s3 bucket list
   weedd s3 bucket list --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -71,39 +83,65 @@ func bucketTable(buckets []s3admin.Bucket) string {
 	}
 	var b strings.Builder
 	table := output.NewTable(&b)
-	fmt.Fprintln(table, "BUCKET\tOBJECTS\tSIZE\tOPEN UPLOADS\tACL\tOWNER\tOTHER KEYS")
+	fmt.Fprintln(table, "BUCKET\tOBJECTS\tOLD VERSIONS\tMARKERS\tSIZE\tQUOTA\tVERSIONING\tOPEN UPLOADS\tACL\tOWNER\tOTHER KEYS")
 	for _, k := range buckets {
-		fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\t%s\t%s\n", k.Name, k.Objects, output.FormatBytes(k.Bytes), k.Uploads, k.ACL, output.OrDash(k.Owner), describeRights(k.Rights))
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n", k.Name, k.Objects, k.OldVersions, k.DeleteMarkers, output.FormatBytes(k.Bytes),
+			describeQuota(k), describeVersioning(k), k.Uploads, k.ACL, output.OrDash(k.Owner), describeRights(k.Rights))
 	}
 	table.Flush()
 	return b.String()
+}
+
+// describeQuota gives a quota with the share that is used, as in "1.0 GiB (42%)".
+func describeQuota(b s3admin.Bucket) string {
+	quota := names.Quota{Bytes: b.QuotaBytes, Objects: b.QuotaObjects}
+	if quota == (names.Quota{}) {
+		return "none"
+	}
+	used := quota.Share(names.Usage{Objects: b.Objects, Uploads: b.Uploads, Bytes: b.Bytes, OldVersions: b.OldVersions})
+	return fmt.Sprintf("%v (%.0f%%)", quota, math.Floor(100*used))
+}
+
+func describeVersioning(b s3admin.Bucket) string {
+	if b.ObjectLock {
+		return b.Versioning + ", object lock"
+	}
+	return b.Versioning
 }
 
 // changingBucket gives cmd the flags and the work of an action.
 func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	var o common
 	var owner, acl string
+	quotaBytes := "0"
+	var quotaObjects int64
 	o.addFlags(cmd)
 	if action != s3admin.Remove {
 		cmd.Flags().StringVar(&owner, "owner", "", "name of the key that owns the bucket")
 		cmd.Flags().StringVar(&acl, "acl", "", "private, public-read, public-read-write or authenticated-read")
+		cmd.Flags().StringVar(&quotaBytes, "quota-bytes", quotaBytes, "`size` that the bucket may have, as in 500GiB; 0 for no limit")
+		cmd.Flags().Int64Var(&quotaObjects, "quota-objects", 0, "`number` of objects that the bucket may have; 0 for no limit")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		change := s3admin.BucketChange{Action: action, Name: args[0]}
-		if cmd.Flags().Changed("owner") {
-			change.Owner = &owner
+		size, err := config.ParseSize(quotaBytes)
+		if err != nil {
+			return usageError("--quota-bytes: %q %w", quotaBytes, err)
 		}
-		if cmd.Flags().Changed("acl") {
-			change.ACL = &acl
+		change := s3admin.BucketChange{
+			Action: action, Name: args[0], Owner: ifGiven(cmd, "owner", owner), ACL: ifGiven(cmd, "acl", acl),
+			QuotaBytes: ifGiven(cmd, "quota-bytes", int64(size)), QuotaObjects: ifGiven(cmd, "quota-objects", quotaObjects),
 		}
-		if action == s3admin.Set && change.Owner == nil && change.ACL == nil {
-			return usageError("nothing to change; give --owner or --acl")
+		if change == (s3admin.BucketChange{Action: s3admin.Set, Name: args[0]}) {
+			return usageError("nothing to change; give --owner, --acl, --quota-bytes or --quota-objects")
 		}
 		var done s3admin.ChangedBucket
 		if err := o.post(cmd, s3admin.BucketsPath, change, &done); err != nil {
 			return err
 		}
 		text := outcome("bucket", done.Bucket.Name, action, done.Changed)
+		if change.QuotaBytes != nil || change.QuotaObjects != nil {
+			text += fmt.Sprintf("quota: %s\n", describeQuota(done.Bucket))
+		}
 		if action != s3admin.Remove && done.Bucket.Owner == "" && len(done.Bucket.Rights) == 0 {
 			text += fmt.Sprintf("no key may use it yet; to change that: weedd s3 bucket set %s --owner KEY\n", done.Bucket.Name)
 		}

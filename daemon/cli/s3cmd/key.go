@@ -42,10 +42,14 @@ printed. Adding it again with the same ones is no error.` + rightsHelp + adminHe
 		}),
 		changingKey(s3admin.Set, &cobra.Command{
 			Use:   "set NAME",
-			Short: "Change the rights or the secret of an access key",
+			Short: "Change the rights, the request limit or the secret of an access key",
 			Long: `Change an access key. What you do not name stays as it is. The change holds for the
-next request at every master, also for URLs that were signed before.` + rightsHelp + adminHelp,
+next request at every master, also for URLs that were signed before.
+
+--request-limit bounds the key's requests in a second, at all masters together. A request
+over the limit gets SlowDown, and clients repeat it after a pause.` + rightsHelp + adminHelp,
 			Example: `  weedd s3 key set viewer --write photos --none invoices
+  weedd s3 key set crawler --request-limit 200
   weedd s3 key set app --rotate`,
 		}),
 		changingKey(s3admin.Remove, &cobra.Command{
@@ -85,13 +89,13 @@ func keyTable(keys []s3admin.Key) string {
 	}
 	var b strings.Builder
 	table := output.NewTable(&b)
-	fmt.Fprintln(table, "KEY\tACCESS KEY\tCREATES BUCKETS\tBUCKETS")
+	fmt.Fprintln(table, "KEY\tACCESS KEY\tREQUESTS/S\tCREATES BUCKETS\tBUCKETS")
 	for _, k := range keys {
 		creates := "no"
 		if k.CreateBuckets {
 			creates = "yes"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", k.Name, k.AccessKey, creates, describeRights(k.Rights))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", k.Name, k.AccessKey, countOrDash(int64(k.RequestLimit)), creates, describeRights(k.Rights))
 	}
 	table.Flush()
 	return b.String()
@@ -102,6 +106,7 @@ type keyOptions struct {
 	action                s3admin.Action
 	accessKey, secretFile string
 	rotate, createBuckets bool
+	requestLimit          int
 	buckets               map[s3admin.Right]*[]string
 }
 
@@ -117,6 +122,7 @@ func changingKey(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	f.StringVar(&o.accessKey, "access-key", "", "use this access key instead of a random one")
 	f.StringVar(&o.secretFile, "secret-file", "", "file with the secret for --access-key")
 	f.BoolVar(&o.createBuckets, "create-buckets", action == s3admin.Add, "whether the key may create buckets")
+	f.IntVar(&o.requestLimit, "request-limit", 0, "`requests` that the key may make in a second; 0 for no limit")
 	for _, right := range []s3admin.Right{s3admin.Read, s3admin.Write, s3admin.Own} {
 		o.buckets[right] = f.StringSlice(string(right), nil, fmt.Sprintf("`buckets` on which the key gets the right %s", right))
 	}
@@ -170,9 +176,7 @@ func (o *keyOptions) change(cmd *cobra.Command, name string) (c s3admin.KeyChang
 	case o.rotate || o.action == s3admin.Add:
 		c.AccessKey, c.Secret = newCredentials()
 	}
-	if cmd.Flags().Changed("create-buckets") {
-		c.CreateBuckets = &o.createBuckets
-	}
+	c.CreateBuckets, c.RequestLimit = ifGiven(cmd, "create-buckets", o.createBuckets), ifGiven(cmd, "request-limit", o.requestLimit)
 	for right, buckets := range o.buckets {
 		for _, b := range *buckets {
 			if other, ok := c.Rights[b]; ok && other != right {
@@ -181,7 +185,7 @@ func (o *keyOptions) change(cmd *cobra.Command, name string) (c s3admin.KeyChang
 			c.Rights[b] = right
 		}
 	}
-	if o.action == s3admin.Set && c.Secret == "" && c.CreateBuckets == nil && len(c.Rights) == 0 {
+	if o.action == s3admin.Set && c.Secret == "" && c.CreateBuckets == nil && c.RequestLimit == nil && len(c.Rights) == 0 {
 		return c, usageError("nothing to change; see weedd s3 key set --help")
 	}
 	return c, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -100,4 +101,19 @@ func describeRights(rights map[string]s3admin.Right) string {
 
 func usageError(format string, args ...any) error {
 	return command.WithExitCode(command.ExitUsage, fmt.Errorf(format, args...))
+}
+
+// ifGiven returns the value of a flag, or nil if the command line lacks the flag.
+func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
+	if !cmd.Flags().Changed(flag) {
+		return nil
+	}
+	return &value
+}
+
+func countOrDash(n int64) string {
+	if n == 0 {
+		return "-"
+	}
+	return strconv.FormatInt(n, 10)
 }
