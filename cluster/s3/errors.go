@@ -10,6 +10,7 @@ import (
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/versioning"
 	"weedd/volume"
 	"weedd/volume/web/respond"
 	"weedd/volume/web/traffic"
@@ -63,6 +64,7 @@ func sendError(w *response, r *s3request.Request, err error) {
 		status = respond.StatusClientGone
 	}
 	maps.DeleteFunc(w.Header(), func(name string, _ []string) bool { return !belongsToError(name, status) })
+	versioning.DescribeRefusal(w.Header(), refusal)
 	respond.RetryLater(w.Header(), status)
 	_ = s3xml.Error(refusal, r.HTTP.URL.EscapedPath(), r.ID).Send(w, status) // if that fails, nobody is left to tell
 }

@@ -1,12 +1,15 @@
 package s3
 
 import (
+	"slices"
+
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/buckets"
 	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/versioning"
 	"weedd/volume/web/traffic"
 )
 
@@ -14,12 +17,14 @@ import (
 // taken for another. daemon/docs/S3-OPERATIONS.md has the same rows.
 func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resizer) []operation {
 	b, o := buckets.New(store), objects.New(store, blobStore, resizer)
+	v := versioning.New(store)
 	onWrite := []string{"If-Match", "If-None-Match"}
+	onPut := slices.Concat(onWrite, versioning.LockHeaders())
 	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
 	return []operation{
 		// Buckets.
 		{name: "ListBuckets", request: "GET /", handle: b.List},
-		{name: "CreateBucket", request: "PUT /bucket", handle: b.Create},
+		{name: "CreateBucket", request: "PUT /bucket", handle: b.Create, obeys: []string{versioning.BucketLockHeader}},
 		{name: "HeadBucket", request: "HEAD /bucket", handle: b.Head},
 		{name: "DeleteBucket", request: "DELETE /bucket", handle: b.Delete},
 		{name: "GetBucketLocation", request: "GET /bucket?location", handle: b.GetLocation},
@@ -37,31 +42,40 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "DeleteBucketCors", request: "DELETE /bucket?cors", handle: b.DeleteCORS},
 
 		// Objects.
-		{name: "PutObject", request: "PUT /bucket/key", handle: o.Put, kind: traffic.Write, conditions: onWrite},
-		{name: "CopyObject", request: "PUT /bucket/key x-amz-copy-source", handle: o.Copy, kind: traffic.Write, conditions: onWrite},
+		{name: "PutObject", request: "PUT /bucket/key", handle: o.Put, kind: traffic.Write, obeys: onPut},
+		{name: "CopyObject", request: "PUT /bucket/key x-amz-copy-source", handle: o.Copy, kind: traffic.Write, obeys: onPut},
 		{name: "PostObject", request: "POST /bucket", handle: o.PostForm, kind: traffic.Write},
-		{name: "GetObject", request: "GET /bucket/key", handle: o.Get, kind: traffic.Read},
-		{name: "HeadObject", request: "HEAD /bucket/key", handle: o.Get, kind: traffic.Read},
-		{name: "GetObjectAttributes", request: "GET /bucket/key?attributes", handle: o.GetAttributes},
-		{name: "DeleteObject", request: "DELETE /bucket/key", handle: o.Delete, kind: traffic.Delete, conditions: onDelete},
+		{name: "GetObject", request: "GET /bucket/key", handle: o.Get, kind: traffic.Read, versions: true},
+		{name: "HeadObject", request: "HEAD /bucket/key", handle: o.Get, kind: traffic.Read, versions: true},
+		{name: "GetObjectAttributes", request: "GET /bucket/key?attributes", handle: o.GetAttributes, versions: true},
+		{name: "DeleteObject", request: "DELETE /bucket/key", handle: o.Delete, kind: traffic.Delete, obeys: onDelete, versions: true},
 		{name: "DeleteObjects", request: "POST /bucket?delete", handle: o.DeleteMany, kind: traffic.Delete},
-		{name: "GetObjectAcl", request: "GET /bucket/key?acl", handle: o.GetACL},
-		{name: "PutObjectAcl", request: "PUT /bucket/key?acl", handle: o.PutACL},
-		{name: "GetObjectTagging", request: "GET /bucket/key?tagging", handle: o.GetTags},
-		{name: "PutObjectTagging", request: "PUT /bucket/key?tagging", handle: o.PutTags},
-		{name: "DeleteObjectTagging", request: "DELETE /bucket/key?tagging", handle: o.DeleteTags},
+		{name: "GetObjectAcl", request: "GET /bucket/key?acl", handle: o.GetACL, versions: true},
+		{name: "PutObjectAcl", request: "PUT /bucket/key?acl", handle: o.PutACL, versions: true},
+		{name: "GetObjectTagging", request: "GET /bucket/key?tagging", handle: o.GetTags, versions: true},
+		{name: "PutObjectTagging", request: "PUT /bucket/key?tagging", handle: o.PutTags, versions: true},
+		{name: "DeleteObjectTagging", request: "DELETE /bucket/key?tagging", handle: o.DeleteTags, versions: true},
+
+		// Versioning and object lock.
+		{name: "GetBucketVersioning", request: "GET /bucket?versioning", handle: v.Get},
+		{name: "PutBucketVersioning", request: "PUT /bucket?versioning", handle: v.Put},
+		{name: "GetObjectLockConfiguration", request: "GET /bucket?object-lock", handle: v.GetLock},
+		{name: "PutObjectLockConfiguration", request: "PUT /bucket?object-lock", handle: v.PutLock},
+		{name: "GetObjectRetention", request: "GET /bucket/key?retention", handle: v.GetRetention, versions: true},
+		{name: "PutObjectRetention", request: "PUT /bucket/key?retention", handle: v.PutRetention, versions: true},
+		{name: "GetObjectLegalHold", request: "GET /bucket/key?legal-hold", handle: v.GetLegalHold, versions: true},
+		{name: "PutObjectLegalHold", request: "PUT /bucket/key?legal-hold", handle: v.PutLegalHold, versions: true},
 
 		// Multipart uploads.
-		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload},
+		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload, obeys: versioning.LockHeaders()},
 		{name: "UploadPart", request: "PUT /bucket/key?uploadId&partNumber", handle: o.PutPart, kind: traffic.Write},
 		{name: "UploadPartCopy", request: "PUT /bucket/key?uploadId&partNumber x-amz-copy-source", handle: o.CopyPart, kind: traffic.Write},
-		{name: "CompleteMultipartUpload", request: "POST /bucket/key?uploadId", handle: o.CompleteUpload, kind: traffic.Write, conditions: onWrite},
+		{name: "CompleteMultipartUpload", request: "POST /bucket/key?uploadId", handle: o.CompleteUpload, kind: traffic.Write, obeys: onWrite},
 		{name: "AbortMultipartUpload", request: "DELETE /bucket/key?uploadId", handle: o.AbortUpload},
 		{name: "ListParts", request: "GET /bucket/key?uploadId", handle: o.ListParts},
 		{name: "ListMultipartUploads", request: "GET /bucket?uploads", handle: o.ListUploads},
 
 		// Settings that no bucket has.
-		{name: "GetBucketVersioning", request: "GET /bucket?versioning", handle: b.GetDefault("VersioningConfiguration")},
 		{name: "GetBucketAccelerateConfiguration", request: "GET /bucket?accelerate", handle: b.GetDefault("AccelerateConfiguration")},
 		{name: "GetBucketLogging", request: "GET /bucket?logging", handle: b.GetDefault("BucketLoggingStatus")},
 		{name: "GetBucketNotificationConfiguration", request: "GET /bucket?notification", handle: b.GetDefault("NotificationConfiguration")},
@@ -80,12 +94,8 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "DeleteBucketOwnershipControls", request: "DELETE /bucket?ownershipControls", handle: b.DeleteMissing},
 		{name: "GetPublicAccessBlock", request: "GET /bucket?publicAccessBlock", handle: b.GetMissing(s3error.NoSuchPublicAccessBlockConfiguration, "public access block")},
 		{name: "DeletePublicAccessBlock", request: "DELETE /bucket?publicAccessBlock", handle: b.DeleteMissing},
-		{name: "GetObjectLockConfiguration", request: "GET /bucket?object-lock", handle: b.GetMissing(s3error.ObjectLockConfigurationNotFoundError, "object lock configuration")},
-		{name: "GetObjectRetention", request: "GET /bucket/key?retention", handle: b.GetMissing(s3error.InvalidRequest, "object lock configuration")},
-		{name: "GetObjectLegalHold", request: "GET /bucket/key?legal-hold", handle: b.GetMissing(s3error.InvalidRequest, "object lock configuration")},
 
 		// Not supported.
-		{name: "PutBucketVersioning", request: "PUT /bucket?versioning"},
 		{name: "PutBucketAccelerateConfiguration", request: "PUT /bucket?accelerate"},
 		{name: "PutBucketLogging", request: "PUT /bucket?logging"},
 		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification"},
@@ -97,9 +107,6 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "PutBucketWebsite", request: "PUT /bucket?website"},
 		{name: "PutBucketOwnershipControls", request: "PUT /bucket?ownershipControls"},
 		{name: "PutPublicAccessBlock", request: "PUT /bucket?publicAccessBlock"},
-		{name: "PutObjectLockConfiguration", request: "PUT /bucket?object-lock"},
-		{name: "PutObjectRetention", request: "PUT /bucket/key?retention"},
-		{name: "PutObjectLegalHold", request: "PUT /bucket/key?legal-hold"},
 		{name: "ListBucketAnalyticsConfigurations", request: "GET /bucket?analytics"},
 		{name: "GetBucketAnalyticsConfiguration", request: "GET /bucket?analytics&id"},
 		{name: "PutBucketAnalyticsConfiguration", request: "PUT /bucket?analytics&id"},

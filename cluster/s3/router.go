@@ -16,10 +16,11 @@ type operation struct {
 	name string
 	// request says what selects it, as in "PUT /bucket/key?uploadId&partNumber x-amz-copy-source".
 	// The first parameter is the subresource.
-	request    string
-	handle     s3request.Handler // nil if weedd lacks it
-	kind       traffic.Kind
-	conditions []string // the conditional headers that a write obeys
+	request  string
+	handle   s3request.Handler // nil if weedd lacks it
+	kind     traffic.Kind
+	obeys    []string // the conditions and the headers of object lock that a write obeys
+	versions bool     // it obeys the parameter versionId
 }
 
 // The three things that a request can be about.
@@ -107,13 +108,22 @@ func (o *route) check(r *s3request.Request) error {
 	if o.handle == nil {
 		return s3error.New(s3error.NotImplemented, "weedd does not support %s.", o.name)
 	}
-	if ids := r.Query["versionId"]; len(ids) > 1 || len(ids) == 1 && ids[0] != "null" {
-		return s3error.New(s3error.NotImplemented, `weedd keeps no versions of objects, so the only version id is "null".`)
+	if err := o.checkVersion(r); err != nil {
+		return err
 	}
 	if isRead(r.HTTP) {
 		return o.checkRead(r)
 	}
 	return o.checkWrite(r)
+}
+
+// checkVersion refuses a version id that the operation would ignore, or that is malformed.
+func (o *route) checkVersion(r *s3request.Request) error {
+	version, err := s3request.ParseVersion("versionId", r.Query["versionId"])
+	if version != "" && !o.versions {
+		return s3request.InvalidArgument("versionId", string(version), "has no meaning in "+o.name)
+	}
+	return err
 }
 
 func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
@@ -144,16 +154,16 @@ var conditionHeaders = []string{
 // overwrite or delete an object.
 func (o *route) checkWrite(r *s3request.Request) error {
 	for _, name := range conditionHeaders {
-		if r.HTTP.Header[name] != nil && !slices.Contains(o.conditions, name) {
+		if r.HTTP.Header[name] != nil && !slices.Contains(o.obeys, name) {
 			return s3request.UnsupportedHeader(name)
 		}
 	}
-	if err := s3request.CheckHeaders(r.HTTP.Header); err != nil {
+	if err := s3request.CheckHeaders(r.HTTP.Header, o.obeys); err != nil {
 		return err
 	}
 	return o.checkParameters(r, func(name string) bool {
 		lower := strings.ToLower(name)
-		return name == "versionId" && r.Key != "" || strings.HasPrefix(lower, "x-amz-") || slices.Contains(signedParameters, lower)
+		return name == "versionId" || strings.HasPrefix(lower, "x-amz-") || slices.Contains(signedParameters, lower)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
 	"weedd/cluster/s3/signature"
+	"weedd/cluster/s3/versioning"
 )
 
 // Handlers has an s3request.Handler for each operation. Safe for concurrent use.
@@ -40,14 +41,18 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	lock, err := versioning.ParseBucketLock(r.HTTP.Header)
+	if err != nil {
+		return err
+	}
 	region, err := readRegion(r)
 	if err != nil {
 		return err
 	}
-	create := names.CreateBucket{Region: region, ACL: acl}
+	create := names.CreateBucket{Region: region, ACL: acl, Lock: lock}
 	_, err = h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), CreateBucket: &create})
 	if s3error.CodeOf(err) == s3error.BucketAlreadyOwnedByYou && region == "" {
-		err = h.createAgain(r, acl, err)
+		err = h.createAgain(r, create, err)
 	}
 	if err != nil {
 		return err
@@ -59,10 +64,10 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 
 // createAgain lets an owner create a bucket twice, as Amazon does in the default region. Amazon also
 // resets the ACL then. We keep the refusal in that case, since some clients create their bucket
-// before each upload.
-func (h *Handlers) createAgain(r *s3request.Request, acl names.ACL, refusal error) error {
+// before each upload. We also keep it if the bucket lacks the object lock that the client asks for.
+func (h *Handlers) createAgain(r *s3request.Request, create names.CreateBucket, refusal error) error {
 	b, err := h.get(r, action.PutBucketACL)
-	if err != nil || b.Region != "" || b.ACL != acl {
+	if err != nil || b.Region != "" || b.ACL != create.ACL || create.Lock && b.Lock == nil {
 		return refusal
 	}
 	return nil

@@ -19,8 +19,13 @@ type listing struct {
 	encoding s3request.KeyEncoding
 }
 
-// listObjects returns the page that follows a key.
-func (h *Handlers) listObjects(r *s3request.Request, after string) (_ *listing, err error) {
+// listObjects returns the page of objects that follows a key.
+func (h *Handlers) listObjects(r *s3request.Request, after string) (*listing, error) {
+	return h.listPage(r, after, func(page names.Page) names.Query { return names.Query{ListObjects: &page} })
+}
+
+// listPage returns the page that follows a key. query says of what.
+func (h *Handlers) listPage(r *s3request.Request, after string, query func(names.Page) names.Query) (_ *listing, err error) {
 	l := &listing{}
 	if l.maxKeys, err = r.Int("max-keys", names.MaxPage); err != nil {
 		return nil, err
@@ -29,7 +34,7 @@ func (h *Handlers) listObjects(r *s3request.Request, after string) (_ *listing, 
 		return nil, err
 	}
 	l.page = names.Page{Prefix: r.Query.Get("prefix"), Delimiter: r.Query.Get("delimiter"), After: after, Limit: min(max(l.maxKeys, 1), names.MaxPage)}
-	if l.Answer, err = r.List(h.names, names.Query{ListObjects: &l.page}, l.page.Limit); err != nil {
+	if l.Answer, err = r.List(h.names, query(l.page), l.page.Limit); err != nil {
 		return nil, err
 	}
 	if l.maxKeys == 0 { // the query has only checked the right
@@ -116,28 +121,6 @@ func (h *Handlers) ListObjectsV2(w http.ResponseWriter, r *s3request.Request) er
 		d.Text("NextContinuationToken", encodeToken(l.last()))
 	}
 	return l.sendContents(w, d, strings.EqualFold(r.Query.Get("fetch-owner"), "true"))
-}
-
-// ListVersions is ListObjectVersions. Each object has one version, whose id is "null".
-func (h *Handlers) ListVersions(w http.ResponseWriter, r *s3request.Request) error {
-	key, version := r.Query.Get("key-marker"), r.Query.Get("version-id-marker")
-	if version != "" && (key == "" || version != "null") {
-		return s3request.InvalidArgument("version-id-marker", version, "must be a version of the object key-marker")
-	}
-	l, err := h.listObjects(r, key)
-	if err != nil {
-		return err
-	}
-	d := l.begin("ListVersionsResult").Text("KeyMarker", l.encoding.Encode(key)).Text("VersionIdMarker", version)
-	if l.More {
-		d.Text("NextKeyMarker", l.encoding.Encode(l.last())).Text("NextVersionIdMarker", "null")
-	}
-	for i := range l.Objects {
-		l.writeObject(d.Open("Version"), &l.Objects[i], true)
-		d.Text("VersionId", "null").Bool("IsLatest", true).Close()
-	}
-	l.encoding.WritePrefixes(d, l.Prefixes)
-	return d.Send(w, http.StatusOK)
 }
 
 // A token is the last name of a page, so any gateway can go on from it. Its first character is the

@@ -8,6 +8,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/versioning"
 )
 
 // GetAttributes answers GetObjectAttributes.
@@ -16,7 +17,7 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 	if err != nil {
 		return err
 	}
-	get, rows := names.GetObject{Key: r.Key}, names.MaxPage
+	get, rows := names.GetObject{Key: r.Key, Version: r.Version()}, names.MaxPage
 	if !request.wanted["ObjectParts"] {
 		get.Only, rows = noParts(), 0
 	}
@@ -29,6 +30,7 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 		return err
 	}
 	w.Header().Set("Last-Modified", httpTime(answer.Object.Modified))
+	versioning.SetVersion(w.Header(), answer.Object.Version)
 	if unchanged {
 		w.WriteHeader(http.StatusNotModified)
 		return nil

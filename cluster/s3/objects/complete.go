@@ -35,10 +35,11 @@ func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) e
 		return err
 	}
 	complete.Upload = uploadOf(r)
-	result, err := h.do(r, bucket, names.Command{CompleteUpload: &complete})
+	result, err := h.do(r, exactBucket(bucket), names.Command{CompleteUpload: &complete})
 	if err != nil {
 		return err
 	}
+	setNewVersion(w.Header(), result.Object)
 	d := s3xml.New("CompleteMultipartUploadResult").Text("Location", location(r.HTTP, r.HTTP.URL.Path))
 	d.Text("Bucket", r.Bucket).Text("Key", r.Key).ETag(result.Object.ETag)
 	return addObjectChecksum(d, result.Object).Send(w, http.StatusOK)

@@ -12,6 +12,7 @@ import (
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/versioning"
 )
 
 // selfCopyAttempts bounds how often a copy onto itself starts again because the object was replaced.
@@ -23,16 +24,11 @@ func (h *Handlers) Copy(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	bucket, err := h.writableBucket(r, action.PutObject, r.Key)
-	if err != nil {
-		return err
-	}
 	response := &slowResponse{w: w, r: r}
 	for attempt := 1; ; attempt++ {
-		object, err := h.copyObject(r, response, bucket, request)
+		object, err := h.copyObject(r, response, request)
 		if err == nil {
-			d := s3xml.New("CopyObjectResult").Time("LastModified", object.Modified).ETag(object.ETag)
-			return response.send(addObjectChecksum(d, object))
+			return sendCopyResult(response, object)
 		}
 		if !request.ontoItself || attempt == selfCopyAttempts || s3error.CodeOf(err) != s3error.ConditionalRequestConflict {
 			return response.fail(err)
@@ -40,12 +36,23 @@ func (h *Handlers) Copy(w http.ResponseWriter, r *s3request.Request) error {
 	}
 }
 
+// sendCopyResult names the new version in a trailer and in the document if the headers have left.
+func sendCopyResult(response *slowResponse, object *names.Object) error {
+	d := s3xml.New("CopyObjectResult").Time("LastModified", object.Modified).ETag(object.ETag)
+	header := response.w.Header()
+	if setNewVersion(header, object); response.begun {
+		d.Optional("VersionId", header.Get(versioning.VersionHeader))
+	}
+	return response.send(addObjectChecksum(d, object))
+}
+
 // copyRequest is what a client asks of a copy.
 type copyRequest struct {
 	putRequest
 	source                   copySource
 	replaceMeta, replaceTags bool
-	ontoItself               bool
+	ontoItself               bool // the source is a version of the target
+	changes                  bool // more than tags, ACL and lock
 }
 
 func parseCopy(r *s3request.Request) (c copyRequest, err error) {
@@ -61,11 +68,18 @@ func parseCopy(r *s3request.Request) (c copyRequest, err error) {
 	if err := cmp.Or(putErr, sourceErr, metaErr, tagsErr); err != nil {
 		return c, err
 	}
-	c.ontoItself = c.source == copySource{r.Bucket, r.Key}
-	if c.ontoItself && !c.replaceMeta && c.algorithm == "" && header.Get(storageClassHeader) == "" {
-		return c, s3error.New(s3error.InvalidRequest, "A copy of an object onto itself must change something. Send x-amz-metadata-directive: REPLACE.")
-	}
+	c.ontoItself = c.source.bucket == r.Bucket && c.source.key == r.Key
+	c.changes = c.replaceMeta || c.algorithm != "" || header.Get(storageClassHeader) != ""
 	return c, nil
+}
+
+// checkEffect refuses a copy onto itself that neither changes the object nor brings a version back.
+func (c copyRequest) checkEffect(target *names.Bucket) error {
+	bringsBack := c.source.version != "" && target.Versioning != names.Unversioned
+	if c.ontoItself && !c.changes && !bringsBack {
+		return s3error.New(s3error.InvalidRequest, "A copy of an object onto itself must change something. Send x-amz-metadata-directive: REPLACE.")
+	}
+	return nil
 }
 
 func parseDirective(header http.Header, name string) (replace bool, err error) {
@@ -76,7 +90,7 @@ func parseDirective(header http.Header, name string) (replace bool, err error) {
 	return directive == "REPLACE", nil
 }
 
-// meta returns the metadata of the copy. An ACL is never copied.
+// meta returns the metadata of the copy. An ACL or a lock is never copied.
 func (c copyRequest) meta(source names.Meta) names.Meta {
 	meta := c.Meta
 	if !c.replaceMeta {
@@ -88,12 +102,21 @@ func (c copyRequest) meta(source names.Meta) names.Meta {
 	return meta
 }
 
-// keepsBytes reports whether the copy changes only the row of its source.
-func (c copyRequest) keepsBytes(source *names.Object) bool {
-	return c.ontoItself && (c.algorithm == "" || string(c.algorithm) == source.Checksum.Algorithm && !source.Checksum.Composite)
+// keepsBytes reports whether the copy changes only the row of its source. With versioning it makes
+// a new version, which needs blobs of its own (rule N5).
+func (c copyRequest) keepsBytes(source names.Answer) bool {
+	sum := source.Object.Checksum
+	return c.ontoItself && source.Bucket.Versioning == names.Unversioned && (c.algorithm == "" || string(c.algorithm) == sum.Algorithm && !sum.Composite)
 }
 
-func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, bucket names.BucketRef, c copyRequest) (*names.Object, error) {
+func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c copyRequest) (*names.Object, error) {
+	target, err := h.bucketFor(r, c.putRequest)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkEffect(target); err != nil {
+		return nil, err
+	}
 	source, err := h.askSource(r, c.source, nil, action.GetObject)
 	if err == nil && !c.replaceTags && len(source.Object.Meta.Tags) > 0 { // an ACL gives no right to tags
 		source, err = h.askSource(r, c.source, nil, action.GetObjectTagging)
@@ -101,9 +124,10 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, buck
 	if err != nil {
 		return nil, err
 	}
-	put := c.PutObject
+	setSourceVersion(response.w.Header(), source.Object)
+	bucket, put := exactBucket(target), c.PutObject
 	put.Meta = c.meta(source.Object.Meta)
-	if c.keepsBytes(source.Object) {
+	if c.keepsBytes(source) {
 		update := names.UpdateObject{Key: put.Key, Meta: &put.Meta, IfContent: source.Object.Parts[0].Content, Condition: put.Condition}
 		result, err := h.do(r, bucket, names.Command{UpdateObject: &update})
 		return result.Object, err
@@ -113,6 +137,9 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, buck
 		return nil, err
 	}
 	algorithm := cmp.Or(c.algorithm, checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm)
+	if target.Versioning == names.VersioningEnabled {
+		response.lateHeader = versioning.VersionHeader
+	}
 	response.keepAlive(func() {
 		put.Content, err = h.storeCopy(r.Context(), blobs.Origin{Bucket: bucket.Name, Key: put.Key}, source, whole, algorithm)
 	})
@@ -142,6 +169,7 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	setSourceVersion(w.Header(), source.Object)
 	var content names.Content
 	response := &slowResponse{w: w, r: r}
 	response.keepAlive(func() {

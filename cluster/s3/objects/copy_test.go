@@ -60,7 +60,7 @@ func TestSourcesOfCopies(t *testing.T) {
 		f.send("PUT /photos/a%20b%2B/%3FversionId", "").want(200)
 		for source, status := range map[string]int{
 			"photos/a%20b%2B/%3FversionId": 200, "%2Fphotos%2Fa+b%2B%2F%3FversionId?versionId=null": 200,
-			"photos/a%20b%2B/%3FversionId?versionId=7": 501, "arn:aws:s3:::x/object/a": 501,
+			"photos/a%20b%2B/%3FversionId?versionId=7": 400, "arn:aws:s3:::x/object/a": 501,
 			"photos/missing": 404, "nothing/a": 404, "photos": 400, "photos/": 400, "photos/%zz": 400, "photos/%ff": 400, "": 400,
 		} {
 			f.send("PUT /photos/b", "", "x-amz-copy-source: "+source).want(status)

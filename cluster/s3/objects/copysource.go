@@ -6,6 +6,7 @@ import (
 	"crypto/md5"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -26,21 +27,28 @@ const (
 	sourceRangeHeader = sourcePrefix + "Range"
 )
 
-// copySource names the object that is copied.
-type copySource struct{ bucket, key string }
+// copySource names the version that is copied.
+type copySource struct {
+	bucket, key string
+	version     names.VersionID // "" for the current one
+}
 
-// parseCopySource reads [/]bucket/key[?versionId=null]. A plus is a space, as at Amazon.
+// parseCopySource reads [/]bucket/key[?versionId=ID]. A plus is a space, as at Amazon.
 func parseCopySource(text string) (copySource, error) {
 	if strings.HasPrefix(text, "arn:") {
 		return copySource{}, s3error.New(s3error.NotImplemented, "weedd does not support access points. Name the source as bucket/key.")
 	}
-	encoded, version, _ := strings.Cut(text, "?versionId=")
+	encoded, id, hasVersion := strings.Cut(text, "?versionId=")
 	path, err := url.QueryUnescape(encoded)
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	if err != nil || bucket == "" || key == "" {
 		return copySource{}, s3request.InvalidArgument("x-amz-copy-source", text, "must be bucket/key, encoded as in a URL")
 	}
-	return copySource{bucket, key}, cmp.Or(checkVersion(version), names.CheckKey(key))
+	source := copySource{bucket: bucket, key: key}
+	if hasVersion {
+		source.version, err = s3request.ParseVersion("x-amz-copy-source", []string{id})
+	}
+	return source, cmp.Or(err, names.CheckKey(key))
 }
 
 // askSource returns the source of a copy if the caller may do act to it, and if
@@ -48,10 +56,10 @@ func parseCopySource(text string) (copySource, error) {
 func (h *Handlers) askSource(r *s3request.Request, source copySource, only *names.Span, act action.Action) (names.Answer, error) {
 	answer, err := h.names.Ask(r.Context(), names.Query{
 		Caller: r.Caller, Bucket: names.BucketRef{Name: source.bucket},
-		GetObject: &names.GetObject{Key: source.key, Blobs: true, Action: act, Only: only},
+		GetObject: &names.GetObject{Key: source.key, Version: source.version, Blobs: true, Action: act, Only: only},
 	})
 	if err != nil {
-		return answer, err
+		return answer, sourceError(err)
 	}
 	unchanged, err := checkReadConditions(r.HTTP.Header, sourcePrefix, answer.Object)
 	switch {
@@ -61,6 +69,24 @@ func (h *Handlers) askSource(r *s3request.Request, source copySource, only *name
 		return answer, conditionFailed(sourcePrefix+ifNoneMatch, answer.Object)
 	}
 	return answer, conditionFailed(sourcePrefix+ifModifiedSince, answer.Object)
+}
+
+// sourceError says nothing of a delete marker in the headers, where it would describe the target.
+func sourceError(err error) error {
+	switch code := s3error.CodeOf(err); code {
+	case s3error.MethodNotAllowed:
+		return s3error.New(s3error.InvalidRequest, "The source of a copy must not be a delete marker.")
+	case s3error.NoSuchKey:
+		return s3error.New(code, "%v", err)
+	}
+	return err
+}
+
+// setSourceVersion names the version that a copy reads.
+func setSourceVersion(header http.Header, source *names.Object) {
+	if source.Version != "" {
+		header.Set(sourcePrefix+"Version-Id", string(source.Version))
+	}
 }
 
 // parseSourceRange returns the bytes to copy, or nil for all. Unlike a Range, the header must have

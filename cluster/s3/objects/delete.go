@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"cmp"
 	"encoding/xml"
 	"net/http"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
 	"weedd/cluster/s3/signature"
+	"weedd/cluster/s3/versioning"
 )
 
 // maxDeleteSize has room for names.MaxPage of the longest keys, with every byte escaped.
@@ -24,15 +24,26 @@ func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	result, err := h.do(r, r.BucketRef(), names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: r.Key, Condition: condition}}}})
+	result, err := h.deleteObjects(r, r.BucketRef(), names.Deletion{Key: r.Key, Version: r.Version(), Condition: condition})
 	if err != nil {
 		return err
 	}
 	if len(result.Refused) > 0 {
 		return refusalOf(result.Refused[0])
 	}
+	for _, deleted := range result.Deleted {
+		versioning.SetVersion(w.Header(), deleted.Version)
+		if deleted.DeleteMarker {
+			versioning.SetDeleteMarker(w.Header())
+		}
+	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
+}
+
+func (h *Handlers) deleteObjects(r *s3request.Request, bucket names.BucketRef, deletions ...names.Deletion) (names.Result, error) {
+	c := names.DeleteObjects{Objects: deletions, BypassGovernance: versioning.BypassesGovernance(r.HTTP.Header)}
+	return h.do(r, bucket, names.Command{DeleteObjects: &c})
 }
 
 func parseDeleteCondition(header http.Header) (c names.Condition, err error) {
@@ -82,12 +93,15 @@ func (h *Handlers) DeleteMany(w http.ResponseWriter, r *s3request.Request) error
 		return err
 	}
 	if deletions, entries := list.deletions(); len(deletions) > 0 {
-		result, err := h.do(r, bucket, names.Command{DeleteObjects: &names.DeleteObjects{Objects: deletions}})
+		result, err := h.deleteObjects(r, exactBucket(bucket), deletions...)
 		if err != nil {
 			return err
 		}
 		for _, refused := range result.Refused {
 			entries[refused.Index].refusal = refusalOf(refused)
+		}
+		for _, deleted := range result.Deleted {
+			entries[deleted.Index].deleted = deleted
 		}
 	}
 	return list.result().Send(w, http.StatusOK)
@@ -108,6 +122,7 @@ type deleteEntry struct {
 	ETag, Size, LastModifiedTime []string
 
 	refusal *s3error.Error // why it stays
+	deleted names.Deleted  // zero without versioning
 }
 
 func parseDeleteList(document []byte) (*deleteList, error) {
@@ -130,21 +145,32 @@ func parseDeleteList(document []byte) (*deleteList, error) {
 // entries their refusal.
 func (l *deleteList) deletions() (deletions []names.Deletion, entries []*deleteEntry) {
 	for _, entry := range l.Entries {
-		condition, err := entry.condition()
+		deletion, err := entry.deletion()
 		if err != nil {
 			entry.refusal = &s3error.Error{Code: s3error.CodeOf(err), Message: err.Error()}
 			continue
 		}
-		deletions, entries = append(deletions, names.Deletion{Key: entry.Key, Condition: condition}), append(entries, entry)
+		deletions, entries = append(deletions, deletion), append(entries, entry)
 	}
 	return deletions, entries
 }
 
-// condition checks the entry, and returns its condition.
-func (e *deleteEntry) condition() (c names.Condition, err error) {
-	if err := cmp.Or(names.CheckKey(e.Key), checkVersion(e.VersionID)); err != nil {
-		return c, err
+// deletion checks the entry. An empty VersionId means none, since some clients always send the element.
+func (e *deleteEntry) deletion() (d names.Deletion, err error) {
+	d.Key = e.Key
+	if err := names.CheckKey(e.Key); err != nil {
+		return d, err
 	}
+	if e.VersionID != "" {
+		if d.Version, err = s3request.ParseVersion("VersionId", []string{e.VersionID}); err != nil {
+			return d, err
+		}
+	}
+	d.Condition, err = e.condition()
+	return d, err
+}
+
+func (e *deleteEntry) condition() (c names.Condition, err error) {
 	if c.IfMatch, err = parseOneETag("ETag", e.ETag); err != nil {
 		return c, err
 	}
@@ -155,14 +181,6 @@ func (e *deleteEntry) condition() (c names.Condition, err error) {
 	return c, err
 }
 
-// checkVersion accepts the one version that an object has in a bucket without versioning.
-func checkVersion(id string) error {
-	if id != "" && id != "null" {
-		return s3error.New(s3error.NotImplemented, `weedd does not support versioning. The only version id is "null".`)
-	}
-	return nil
-}
-
 func (l *deleteList) result() *s3xml.Document {
 	d := s3xml.New("DeleteResult")
 	for _, entry := range l.Entries {
@@ -171,7 +189,11 @@ func (l *deleteList) result() *s3xml.Document {
 			d.Open("Error").Text("Key", entry.Key).Optional("VersionId", entry.VersionID)
 			d.Text("Code", string(entry.refusal.Code)).Text("Message", entry.refusal.Message).Close()
 		case !l.Quiet:
-			d.Open("Deleted").Text("Key", entry.Key).Optional("VersionId", entry.VersionID).Close()
+			d.Open("Deleted").Text("Key", entry.Key).Optional("VersionId", entry.VersionID)
+			if entry.deleted.DeleteMarker {
+				d.Bool("DeleteMarker", true).Text("DeleteMarkerVersionId", string(entry.deleted.Version))
+			}
+			d.Close()
 		}
 	}
 	return d

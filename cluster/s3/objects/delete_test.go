@@ -21,7 +21,7 @@ func TestDelete(t *testing.T) {
 			}
 		}
 		f.send("PUT /photos/a", "x").want(200)
-		f.send("DELETE /photos/a?versionId=7", "").wantError(501, "NotImplemented")
+		f.send("DELETE /photos/a?versionId=7", "").wantError(400, "InvalidArgument")
 		f.send("DELETE /photos/a?versionId=null", "").want(204)
 		f.send("GET /photos/a", "").wantError(404, "NoSuchKey")
 		f.send("DELETE /photos/a", "").want(204)
@@ -43,7 +43,7 @@ func TestDeleteManyAnswersForEachKey(t *testing.T) {
 				f.send("PUT /photos/"+key, "x").want(200)
 			}
 			f.send("POST /photos?delete", "<Delete><Quiet>"+quiet+"</Quiet>"+list+"</Delete>").want(200).
-				wantElements("Key", keys).wantElements("Code", "NotImplemented PreconditionFailed InvalidArgument PreconditionFailed")
+				wantElements("Key", keys).wantElements("Code", "InvalidArgument PreconditionFailed InvalidArgument PreconditionFailed")
 			f.send("GET /photos", "").wantElements("Key", "a c d f")
 		}
 	})

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"weedd/cluster/names"
-	"weedd/cluster/names/action"
 	"weedd/cluster/s3/postform"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/versioning"
 )
 
 // PostForm answers PostObject, by which a browser uploads a file.
@@ -30,11 +30,11 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	bucket, err := h.writableBucket(r, action.PutObject, put.Key)
+	bucket, err := h.bucketFor(r, put)
 	if err != nil {
 		return err
 	}
-	object, err := h.putBody(w, r, bucket, put, body)
+	object, err := h.putBody(w, r, exactBucket(bucket), put, body)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 // parseFormPut is parsePut for the fields of a form, which name the ACL and the tags in their own way.
 func parseFormPut(fields http.Header) (putRequest, error) {
 	key := fields.Get("Key")
-	if err := cmp.Or(names.CheckKey(key), s3request.CheckHeaders(fields)); err != nil {
+	if err := cmp.Or(names.CheckKey(key), s3request.CheckHeaders(fields, versioning.LockHeaders())); err != nil {
 		return putRequest{}, err
 	}
 	header := fields.Clone()

@@ -9,6 +9,7 @@ import (
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
+	"weedd/cluster/s3/versioning"
 )
 
 // Get answers GetObject and HeadObject.
@@ -18,7 +19,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	head := r.HTTP.Method == http.MethodHead
-	query := &names.GetObject{Key: r.Key, Blobs: !head, Only: get.span(!head)}
+	query := &names.GetObject{Key: r.Key, Version: r.Version(), Blobs: !head, Only: get.span(!head)}
 	resized := get.partNumber == 0 && h.pictures.IsWanted(r.Query)
 	if resized {
 		query.Blobs, query.Only = true, nil
@@ -111,6 +112,7 @@ func (g getRequest) setHeaders(header http.Header, object *names.Object, selecte
 	if g.signed && len(object.Meta.Tags) > 0 {
 		header.Set("X-Amz-Tagging-Count", strconv.Itoa(len(object.Meta.Tags)))
 	}
+	versioning.SetLock(header, object.Meta.Lock) // the names leave out what the caller may not see
 	if strings.EqualFold(g.header.Get("X-Amz-Checksum-Mode"), "ENABLED") && len(selected.checksum.Sum) > 0 {
 		setChecksumHeader(header, selected.checksum, object.PartCount)
 		setChecksumType(header, object.Checksum)
@@ -122,6 +124,7 @@ func (g getRequest) setDescription(header http.Header, object *names.Object) {
 	setETag(header, object.ETag)
 	header.Set("Last-Modified", httpTime(object.Modified))
 	setMetaHeaders(header, object.Meta)
+	versioning.SetVersion(header, object.Version)
 	for _, override := range g.overrides {
 		header.Set(override.Name, override.Value)
 	}

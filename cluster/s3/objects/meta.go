@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/versioning"
 )
 
 const (
@@ -32,6 +33,9 @@ func parseMeta(header http.Header) (meta names.Meta, err error) {
 		return meta, err
 	}
 	if meta.Tags, err = s3request.ParseTagHeader(strings.Join(header.Values("X-Amz-Tagging"), "&")); err != nil {
+		return meta, err
+	}
+	if meta.Lock, err = versioning.ParseLock(header); err != nil {
 		return meta, err
 	}
 	meta.Headers, meta.User = parseStoredHeaders(header), parseUserMetadata(header)

@@ -10,6 +10,7 @@ import (
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/versioning"
 )
 
 // Handlers has one s3request.Handler for each operation. It is safe for concurrent use.
@@ -38,17 +39,28 @@ func (h *Handlers) do(r *s3request.Request, bucket names.BucketRef, c names.Comm
 
 // writableBucket returns the bucket of r if its caller may do act there; the key is "" if it is not
 // known yet. A handler calls it before it reads a large body, and so before the client is told to continue.
-func (h *Handlers) writableBucket(r *s3request.Request, act action.Action, key string) (names.BucketRef, error) {
+func (h *Handlers) writableBucket(r *s3request.Request, act action.Action, key string) (*names.Bucket, error) {
 	answer, err := h.ask(r, names.Query{Precheck: &names.Precheck{Action: act, Key: key}})
-	if err != nil {
-		return names.BucketRef{}, err
-	}
-	return exactBucket(answer), nil
+	return answer.Bucket, err
 }
 
-// exactBucket names the bucket that has answered, and no later one of the same name.
-func exactBucket(answer names.Answer) names.BucketRef {
-	return names.BucketRef{Name: answer.Bucket.Name, ID: answer.Bucket.ID}
+// bucketFor is writableBucket for a new object, whose lock the bucket must be able to keep.
+func (h *Handlers) bucketFor(r *s3request.Request, put putRequest) (*names.Bucket, error) {
+	b, err := h.writableBucket(r, action.PutObject, put.Key)
+	if err != nil {
+		return nil, err
+	}
+	return b, versioning.CheckLock(b, put.Meta.Lock)
+}
+
+// exactBucket names b, and no later bucket of the same name.
+func exactBucket(b *names.Bucket) names.BucketRef { return names.BucketRef{Name: b.Name, ID: b.ID} }
+
+// setNewVersion names the version that a write has made. Amazon names no null version there.
+func setNewVersion(header http.Header, object *names.Object) {
+	if object.Version != names.NullVersion {
+		versioning.SetVersion(header, object.Version)
+	}
 }
 
 // noParts is for a query that needs none of the parts of an object.

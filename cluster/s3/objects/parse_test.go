@@ -53,7 +53,7 @@ func FuzzHeaders(f *testing.F) {
 		_, err := parseCopySource(text)
 		wantRefusal(t, err)
 		if names.CheckKey(text) == nil {
-			if got, err := parseCopySource("photos/" + url.QueryEscape(text)); err != nil || got != (copySource{"photos", text}) {
+			if got, err := parseCopySource("photos/" + url.QueryEscape(text)); err != nil || got != (copySource{bucket: "photos", key: text}) {
 				t.Errorf("the key %q reads as %q (%v)", text, got, err)
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"net/http"
 
 	"weedd/cluster/names"
-	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/checksum"
 	"weedd/cluster/s3/s3error"
@@ -21,7 +20,7 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	bucket, err := h.writableBucket(r, action.PutObject, r.Key)
+	bucket, err := h.bucketFor(r, put)
 	if err != nil {
 		return err
 	}
@@ -29,7 +28,7 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := h.putBody(w, r, bucket, put, body); err != nil {
+	if _, err := h.putBody(w, r, exactBucket(bucket), put, body); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusOK)
@@ -60,6 +59,7 @@ func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket n
 		return nil, err
 	}
 	setETag(w.Header(), result.Object.ETag)
+	setNewVersion(w.Header(), result.Object)
 	setChecksumHeader(w.Header(), put.Content.Checksum, 0)
 	setChecksumType(w.Header(), put.Content.Checksum)
 	return result.Object, nil

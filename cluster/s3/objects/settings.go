@@ -8,11 +8,12 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/versioning"
 )
 
 // GetTags answers GetObjectTagging.
 func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Action: action.GetObjectTagging, Only: noParts()}})
+	answer, err := h.askSettings(w, r, action.GetObjectTagging)
 	if err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func (h *Handlers) DeleteTags(w http.ResponseWriter, r *s3request.Request) error
 
 // GetACL answers GetObjectAcl.
 func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Action: action.GetObjectACL, Only: noParts()}})
+	answer, err := h.askSettings(w, r, action.GetObjectACL)
 	if err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutACL answers PutObjectAcl.
 func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
-	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Action: action.PutObjectACL, Only: noParts()}})
+	answer, err := h.askSettings(w, r, action.PutObjectACL)
 	if err != nil {
 		return err
 	}
@@ -53,18 +54,29 @@ func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.update(w, r, exactBucket(answer), names.UpdateObject{ACL: &acl}, http.StatusOK)
+	return h.update(w, r, exactBucket(answer.Bucket), names.UpdateObject{ACL: &acl}, http.StatusOK)
+}
+
+// askSettings returns the version that r names, without its parts, and names it in the response.
+func (h *Handlers) askSettings(w http.ResponseWriter, r *s3request.Request, act action.Action) (names.Answer, error) {
+	answer, err := h.ask(r, names.Query{GetObject: &names.GetObject{Key: r.Key, Version: r.Version(), Action: act, Only: noParts()}})
+	if err == nil {
+		versioning.SetVersion(w.Header(), answer.Object.Version)
+	}
+	return answer, err
 }
 
 // ownerOf returns the owner of an object. What an anonymous client has written is the bucket's.
 func ownerOf(answer names.Answer) string { return cmp.Or(answer.Object.Owner, answer.Bucket.Owner) }
 
-// update changes a setting of the object of r, and answers with status.
+// update changes a setting of the version that r names, and answers with status.
 func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, bucket names.BucketRef, update names.UpdateObject, status int) error {
-	update.Key = r.Key
-	if _, err := h.do(r, bucket, names.Command{UpdateObject: &update}); err != nil {
+	update.Key, update.Version = r.Key, r.Version()
+	result, err := h.do(r, bucket, names.Command{UpdateObject: &update})
+	if err != nil {
 		return err
 	}
+	versioning.SetVersion(w.Header(), result.Object.Version)
 	w.WriteHeader(status)
 	return nil
 }

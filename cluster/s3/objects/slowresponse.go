@@ -13,12 +13,18 @@ import (
 // keepAliveInterval is below the 5 s after which the most impatient clients give up.
 const keepAliveInterval = 4 * time.Second
 
+// lateHeaderWait is how long a response waits to begin if one of its headers depends on the work.
+// Most SDKs wait 30 s or more for a first byte, and they read no trailers.
+const lateHeaderWait = 20 * time.Second
+
 // slowResponse is a response whose document may take minutes. While long work runs, it sends the
 // status 200 and then spaces, as Amazon does. An error after that is the document of that 200.
 type slowResponse struct {
 	w     http.ResponseWriter
 	r     *s3request.Request
 	begun bool
+	// lateHeader is known only after the work; "" for none. It is a trailer once the response has begun.
+	lateHeader string
 }
 
 // keepAlive runs work, which must not use the response.
@@ -28,14 +34,18 @@ func (s *slowResponse) keepAlive(work func()) {
 	defer sending.Wait()
 	defer close(done)
 	sending.Go(func() {
-		ticker := time.NewTicker(keepAliveInterval)
-		defer ticker.Stop()
+		timer := time.NewTimer(keepAliveInterval)
+		defer timer.Stop()
+		if s.lateHeader != "" && !s.begun {
+			timer.Reset(lateHeaderWait)
+		}
 		for {
 			select {
 			case <-done:
 				return
-			case <-ticker.C:
+			case <-timer.C:
 				s.sendSpace()
+				timer.Reset(keepAliveInterval)
 			}
 		}
 	})
@@ -49,6 +59,9 @@ func (s *slowResponse) sendSpace() {
 		s.begun, text = true, s3xml.Declaration
 		s.w.Header().Set("Content-Type", s3xml.ContentType)
 		s.w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold the spaces back
+		if s.lateHeader != "" {
+			s.w.Header().Set("Trailer", s.lateHeader)
+		}
 		s.w.WriteHeader(http.StatusOK)
 	}
 	_, _ = io.WriteString(s.w, text)

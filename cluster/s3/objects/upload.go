@@ -77,7 +77,7 @@ func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
 	if err != nil {
 		return partTarget{}, err
 	}
-	return partTarget{exactBucket(answer), upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
+	return partTarget{exactBucket(answer.Bucket), upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
 }
 
 func (t partTarget) origin() blobs.Origin {

@@ -10,7 +10,7 @@ import (
 )
 
 // knownHeaders are the x-amz-* headers that weedd obeys, or that ask for nothing in a bucket
-// without versions, locks, annotations and charges. The names lack their prefix.
+// without MFA delete, annotations and charges. The names lack their prefix.
 var knownHeaders = strings.Fields(`
 	algorithm credential date signature security-token user-agent api-version te
 	content-sha256 decoded-content-length trailer sdk-checksum-algorithm
@@ -21,14 +21,15 @@ var knownHeaders = strings.Fields(`
 	request-payer bypass-governance-retention mfa cf-id`)
 
 // harmlessValues are those with which a header of a missing feature asks for what weedd does anyway.
-var harmlessValues = map[string]string{"bucket-object-lock-enabled": "false", "object-ownership": "ObjectWriter", "object-lock-legal-hold": "OFF"}
+var harmlessValues = map[string]string{"object-ownership": "ObjectWriter"}
 
 // CheckHeaders refuses each x-amz-* header of a write that weedd does not know, or such a field of
-// a form. It may ask for encryption, a lock or an append, so it must not be ignored.
-func CheckHeaders(h http.Header) error {
+// a form. It may ask for encryption, a lock or an append, so it must not be ignored. obeyed
+// lists the further headers that the operation knows.
+func CheckHeaders(h http.Header, obeyed []string) error {
 	for _, canonical := range slices.Sorted(maps.Keys(h)) {
 		name, ok := strings.CutPrefix(strings.ToLower(canonical), "x-amz-")
-		if !ok || strings.HasPrefix(name, "meta-") || slices.Contains(knownHeaders, name) {
+		if !ok || strings.HasPrefix(name, "meta-") || slices.Contains(knownHeaders, name) || slices.Contains(obeyed, canonical) {
 			continue
 		}
 		if value := strings.Join(h[canonical], ""); value != "" && !strings.EqualFold(value, harmlessValues[name]) {

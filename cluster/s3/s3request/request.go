@@ -61,6 +61,9 @@ func (r *Request) Header(name string) string { return r.HTTP.Header.Get(name) }
 // BucketRef names the bucket of the request.
 func (r *Request) BucketRef() names.BucketRef { return names.BucketRef{Name: r.Bucket} }
 
+// Version returns the version that the request names; "" for the current one.
+func (r *Request) Version() names.VersionID { return names.VersionID(r.Query.Get("versionId")) }
+
 // ErrorDocument returns the document that tells the client of err.
 func (r *Request) ErrorDocument(err error) *s3xml.Document {
 	return s3xml.Error(r.Explain(err), r.HTTP.URL.EscapedPath(), r.ID)

@@ -1,0 +1,103 @@
+package versioning
+
+import (
+	"encoding/xml"
+	"net/http"
+	"slices"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+)
+
+// A default retention lasts at most 100 years, as at Amazon.
+const (
+	maxYears = 100
+	maxDays  = maxYears * 365
+)
+
+// GetLock is GetObjectLockConfiguration.
+func (h *Handlers) GetLock(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.bucket(r, action.GetBucketObjectLockConfiguration)
+	if err != nil {
+		return err
+	}
+	if b.Lock == nil {
+		return s3error.New(s3error.ObjectLockConfigurationNotFoundError, "The bucket has no object lock.").With("BucketName", r.Bucket)
+	}
+	return bucketLockDocument(*b.Lock).Send(w, http.StatusOK)
+}
+
+// PutLock is PutObjectLockConfiguration.
+func (h *Handlers) PutLock(w http.ResponseWriter, r *s3request.Request) error {
+	lock, err := readBody(r, parseBucketLock)
+	if err != nil {
+		return err
+	}
+	return h.updateBucket(w, r, names.UpdateBucket{Lock: &lock})
+}
+
+func bucketLockDocument(lock names.BucketLock) *s3xml.Document {
+	d := s3xml.New("ObjectLockConfiguration").Text("ObjectLockEnabled", "Enabled")
+	if lock.Mode == "" {
+		return d
+	}
+	d.Open("Rule").Open("DefaultRetention").Text("Mode", string(lock.Mode))
+	if lock.Years > 0 {
+		return d.Int("Years", int64(lock.Years))
+	}
+	return d.Int("Days", int64(lock.Days))
+}
+
+func parseBucketLock(document []byte) (lock names.BucketLock, err error) {
+	var c struct {
+		XMLName           xml.Name `xml:"ObjectLockConfiguration"`
+		ObjectLockEnabled string
+		Rule              []struct{ DefaultRetention []defaultRetention }
+		Other             []xml.Name `xml:",any"`
+	}
+	switch err := s3xml.Decode(document, &c); {
+	case err != nil:
+		return lock, err
+	case len(c.Other) > 0:
+		return lock, unsupportedElement(c.Other[0])
+	case c.ObjectLockEnabled != "Enabled":
+		return lock, malformed("ObjectLockEnabled must be Enabled. A bucket's object lock cannot be switched off.")
+	case len(c.Rule) == 0:
+		return lock, nil
+	case len(c.Rule) > 1 || len(c.Rule[0].DefaultRetention) != 1:
+		return lock, malformed("ObjectLockConfiguration may have one Rule, which needs one DefaultRetention.")
+	}
+	return c.Rule[0].DefaultRetention[0].parse()
+}
+
+// defaultRetention is the element DefaultRetention.
+type defaultRetention struct {
+	Mode        names.LockMode
+	Days, Years []int
+	Other       []xml.Name `xml:",any"`
+}
+
+func (d defaultRetention) parse() (lock names.BucketLock, err error) {
+	periods := slices.Concat(d.Days, d.Years)
+	switch {
+	case len(d.Other) > 0:
+		return lock, unsupportedElement(d.Other[0])
+	case !isMode(d.Mode):
+		return lock, malformed("Mode " + mustBeMode + ".")
+	case len(periods) != 1:
+		return lock, malformed("DefaultRetention needs either Days or Years.")
+	}
+	lock.Mode = d.Mode
+	if len(d.Days) > 0 {
+		lock.Days = periods[0]
+	} else {
+		lock.Years = periods[0]
+	}
+	if periods[0] < 1 || lock.Days > maxDays || lock.Years > maxYears {
+		return lock, s3error.New(s3error.InvalidRetentionPeriod, "A default retention lasts from 1 to %d days, or from 1 to %d years.", maxDays, maxYears)
+	}
+	return lock, nil
+}

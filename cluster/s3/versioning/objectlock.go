@@ -1,0 +1,126 @@
+package versioning
+
+import (
+	"encoding/xml"
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+)
+
+// GetRetention is GetObjectRetention.
+func (h *Handlers) GetRetention(w http.ResponseWriter, r *s3request.Request) error {
+	lock, err := h.objectLock(r, action.GetObjectRetention)
+	if err != nil {
+		return err
+	}
+	if lock.Retention.Mode == "" {
+		return s3error.New(s3error.NoSuchObjectLockConfiguration, "This version has no retention.")
+	}
+	return retentionDocument(lock.Retention).Send(w, http.StatusOK)
+}
+
+// PutRetention is PutObjectRetention.
+func (h *Handlers) PutRetention(w http.ResponseWriter, r *s3request.Request) error {
+	retention, err := readBody(r, parseRetention)
+	if err != nil {
+		return err
+	}
+	return h.updateObject(w, r, names.UpdateObject{Retention: &retention, BypassGovernance: BypassesGovernance(r.HTTP.Header)})
+}
+
+func retentionDocument(r names.Retention) *s3xml.Document {
+	return s3xml.New("Retention").Text("Mode", string(r.Mode)).Text("RetainUntilDate", formatDate(r.Until))
+}
+
+// parseRetention returns the zero value for an empty document, which asks to end a retention.
+func parseRetention(document []byte) (r names.Retention, err error) {
+	var c struct {
+		XMLName         xml.Name `xml:"Retention"`
+		Mode            names.LockMode
+		RetainUntilDate string
+		Other           []xml.Name `xml:",any"`
+	}
+	switch err := s3xml.Decode(document, &c); {
+	case err != nil:
+		return r, err
+	case len(c.Other) > 0:
+		return r, unsupportedElement(c.Other[0])
+	case c.Mode == "" && c.RetainUntilDate == "":
+		return r, nil
+	case !isMode(c.Mode):
+		return r, malformed("Mode " + mustBeMode + ".")
+	}
+	until, ok := parseDate(c.RetainUntilDate)
+	if !ok {
+		return r, malformed("RetainUntilDate " + mustBeDate + ".")
+	}
+	return names.Retention{Mode: c.Mode, Until: until}, nil
+}
+
+// GetLegalHold is GetObjectLegalHold.
+func (h *Handlers) GetLegalHold(w http.ResponseWriter, r *s3request.Request) error {
+	lock, err := h.objectLock(r, action.GetObjectLegalHold)
+	if err != nil {
+		return err
+	}
+	if lock.LegalHold == nil {
+		return s3error.New(s3error.NoSuchObjectLockConfiguration, "This version has never had a legal hold.")
+	}
+	return s3xml.New("LegalHold").Text("Status", formatHold(*lock.LegalHold)).Send(w, http.StatusOK)
+}
+
+// PutLegalHold is PutObjectLegalHold.
+func (h *Handlers) PutLegalHold(w http.ResponseWriter, r *s3request.Request) error {
+	on, err := readBody(r, parseLegalHold)
+	if err != nil {
+		return err
+	}
+	return h.updateObject(w, r, names.UpdateObject{LegalHold: &on})
+}
+
+func parseLegalHold(document []byte) (bool, error) {
+	var c struct {
+		XMLName xml.Name `xml:"LegalHold"`
+		Status  string
+		Other   []xml.Name `xml:",any"`
+	}
+	if err := s3xml.Decode(document, &c); err != nil {
+		return false, err
+	}
+	if len(c.Other) > 0 {
+		return false, unsupportedElement(c.Other[0])
+	}
+	on, ok := parseHold(c.Status)
+	if !ok {
+		return false, malformed("Status " + mustBeHold + ".")
+	}
+	return on, nil
+}
+
+// objectLock returns the lock of the version that r names, if the caller may do act.
+func (h *Handlers) objectLock(r *s3request.Request, act action.Action) (names.Lock, error) {
+	get := names.GetObject{Key: r.Key, Version: r.Version(), Action: act, Only: &names.Span{}}
+	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetObject: &get})
+	if err != nil {
+		return names.Lock{}, err
+	}
+	if answer.Bucket.Lock == nil {
+		return names.Lock{}, errNoBucketLock()
+	}
+	return answer.Object.Meta.Lock, nil
+}
+
+func (h *Handlers) updateObject(w http.ResponseWriter, r *s3request.Request, update names.UpdateObject) error {
+	update.Key, update.Version = r.Key, r.Version()
+	result, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), UpdateObject: &update})
+	if err != nil {
+		return err
+	}
+	SetVersion(w.Header(), result.Object.Version)
+	w.WriteHeader(http.StatusOK)
+	return nil
+}

@@ -1,0 +1,97 @@
+// Package versioning answers the operations of S3 that decide which versions are kept: those of a
+// bucket's versioning, and those of object lock. It only reads and writes their documents and
+// headers. The names decide what may change, by the store's time (rule N12).
+package versioning
+
+import (
+	"encoding/xml"
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
+)
+
+// Handlers has an s3request.Handler for each operation. Safe for concurrent use.
+type Handlers struct {
+	names names.Store
+}
+
+// New returns the handlers of a store.
+func New(store names.Store) *Handlers { return &Handlers{store} }
+
+// Get is GetBucketVersioning.
+func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.bucket(r, action.GetBucketVersioning)
+	if err != nil {
+		return err
+	}
+	return s3xml.New("VersioningConfiguration").Optional("Status", string(b.Versioning)).Send(w, http.StatusOK)
+}
+
+// Put is PutBucketVersioning.
+func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
+	state, err := readBody(r, parseVersioning)
+	if err != nil {
+		return err
+	}
+	return h.updateBucket(w, r, names.UpdateBucket{Versioning: &state})
+}
+
+func parseVersioning(document []byte) (names.Versioning, error) {
+	var c struct {
+		XMLName   xml.Name `xml:"VersioningConfiguration"`
+		Status    names.Versioning
+		MFADelete string     `xml:"MfaDelete"`
+		Other     []xml.Name `xml:",any"`
+	}
+	switch err := s3xml.Decode(document, &c); {
+	case err != nil:
+		return "", err
+	case len(c.Other) > 0:
+		return "", unsupportedElement(c.Other[0])
+	case c.MFADelete == "Enabled":
+		return "", s3error.New(s3error.NotImplemented, "weedd does not support MFA delete. Object lock keeps versions from being deleted.")
+	case c.MFADelete != "" && c.MFADelete != "Disabled":
+		return "", malformed("MfaDelete must be Enabled or Disabled.")
+	case c.Status == names.Unversioned:
+		return "", s3error.New(s3error.IllegalVersioningConfigurationException, "VersioningConfiguration needs a Status.")
+	case c.Status != names.VersioningEnabled && c.Status != names.VersioningSuspended:
+		return "", malformed("Status must be Enabled or Suspended.")
+	}
+	return c.Status, nil
+}
+
+// bucket returns the bucket of r, if the caller may do act.
+func (h *Handlers) bucket(r *s3request.Request, act action.Action) (*names.Bucket, error) {
+	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: &act})
+	return answer.Bucket, err
+}
+
+func (h *Handlers) updateBucket(w http.ResponseWriter, r *s3request.Request, update names.UpdateBucket) error {
+	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), UpdateBucket: &update}); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// readBody returns the setting in the body of r.
+func readBody[T any](r *s3request.Request, parse func([]byte) (T, error)) (setting T, err error) {
+	document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
+	if err != nil {
+		return setting, err
+	}
+	return parse(document)
+}
+
+func malformed(message string) error { return s3error.New(s3error.MalformedXML, "%s", message) }
+
+// unsupportedElement refuses what a document asks for beyond our fields, since a misspelt or a new
+// element must not leave versions with less protection than the client expects.
+func unsupportedElement(name xml.Name) error {
+	return s3error.New(s3error.NotImplemented, "weedd does not support the element %.40s in this request.", name.Local)
+}
