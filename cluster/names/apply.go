@@ -122,15 +122,15 @@ func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
 	case c.UpdateObject != nil:
 		return updateObject(w, a, c.UpdateObject)
 	case c.DeleteObjects != nil:
-		return deleteObjects(w, a, c.DeleteObjects.Objects)
+		return deleteObjects(w, a, c.DeleteObjects)
 	case c.RestoreObject != nil:
 		return restoreObject(w, a.bucket, c.RestoreObject)
 	case c.CreateUpload != nil:
 		return createUpload(w, a, c.CreateUpload)
 	case c.PutPart != nil:
-		return Result{}, putPart(w, a.bucket, c.PutPart)
+		return Result{}, putPart(w, a, c.PutPart)
 	case c.CompleteUpload != nil:
-		return completeUpload(w, a.bucket, c.CompleteUpload)
+		return completeUpload(w, a, c.CompleteUpload)
 	case c.AbortUpload != nil:
 		return Result{}, abortUpload(w, a.bucket, *c.AbortUpload)
 	case c.UpdateBucket != nil:

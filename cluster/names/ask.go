@@ -1,6 +1,10 @@
 package names
 
-import "weedd/cluster/s3/s3error"
+import (
+	"cmp"
+
+	"weedd/cluster/s3/s3error"
+)
 
 // firstBlobs bounds the blobs in the answer to GetObject. Those of the first part always fit.
 const firstBlobs = 256
@@ -71,7 +75,9 @@ func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
 	case q.GetObject != nil:
 		return getObject(r, a, q.GetObject)
 	case q.ListObjects != nil:
-		return listObjects(r, a.bucket.ID, *q.ListObjects), nil
+		return listObjects(r, a.bucket, *q.ListObjects), nil
+	case q.ListVersions != nil:
+		return listVersions(r, a.bucket, q.ListVersions)
 	case q.ListUploads != nil:
 		return listUploads(r, a.bucket.ID, q.ListUploads), nil
 	case q.GetUpload != nil:
@@ -104,15 +110,15 @@ func getSecret(r *reader, accessKey string) (Answer, error) {
 }
 
 func getObject(r *reader, a *access, q *GetObject) (Answer, error) {
-	o := r.object(a.bucket.ID, q.Key)
-	if o == nil {
-		return Answer{}, a.missingObject(q.Key)
+	o, err := r.version(a.bucket, q.Key, q.Version)
+	if o.present() == nil {
+		return Answer{}, cmp.Or(err, missingVersion(a, q.Key, q.Version, o))
 	}
 	if err := a.requireRead(q, &o.Meta); err != nil {
 		return Answer{}, err
 	}
 	var answer Answer
-	answer.Object, answer.Skipped = describeObject(r, q.Key, o, q.Only)
+	answer.Object, answer.Skipped = describeObject(r, a.bucket, q.Key, o, q.Only)
 	if !q.Blobs {
 		return answer, nil
 	}

@@ -28,6 +28,9 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 		return Result{}, s3error.New(s3error.TooManyBuckets, "There are %d buckets already, which is the limit.", MaxBuckets)
 	}
 	b := &bucket{name, bucketRow{ID: BucketID(w.newID()), Created: w.state.timeOr(c.Created), Region: c.Region, ACL: c.ACL}}
+	if c.Lock {
+		b.Versioning, b.Lock = VersioningEnabled, &BucketLock{}
+	}
 	setOwner(w, b, cmp.Or(c.Owner, who.name))
 	w.state.Buckets++
 	return Result{Bucket: b.ID}, nil
@@ -35,14 +38,14 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 
 // recreateBucket answers the creation of a bucket that exists. In us-east-1 alone, Amazon lets
 // the owner succeed, and resets the ACL. Clients create a bucket just in case, so a request that
-// would change the ACL gets the answer of the other regions.
+// would change the ACL, or add a lock, gets the answer of the other regions.
 func recreateBucket(a *access, c *CreateBucket) (Result, error) {
 	const legacy = "us-east-1"
 	b := a.bucket
 	switch {
 	case a.who.admin || a.right != Own:
 		return Result{}, s3error.New(s3error.BucketAlreadyExists, "Bucket %q exists already.", b.name)
-	case cmp.Or(c.Region, legacy) == legacy && cmp.Or(b.Region, legacy) == legacy && c.ACL == b.ACL:
+	case cmp.Or(c.Region, legacy) == legacy && cmp.Or(b.Region, legacy) == legacy && c.ACL == b.ACL && (!c.Lock || b.Lock != nil):
 		return Result{Bucket: b.ID}, nil
 	}
 	return Result{}, s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already, and you own it.", b.name)
@@ -76,10 +79,19 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 		return adminsOnly()
 	}
 	err := cmp.Or(checkACL(orZero(c.ACL)), CheckCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)))
-	if err != nil {
+	b := a.bucket
+	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
+	if err := cmp.Or(err, checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota))); err != nil {
 		return err
 	}
-	b := a.bucket
+	if c.Versioning != nil || c.Lock != nil {
+		b.Versioning, b.Lock = versioning, cmp.Or(c.Lock, b.Lock)
+		w.putBucket(b)
+	}
+	if c.Quota != nil {
+		b.Quota = *c.Quota
+		w.putBucket(b)
+	}
 	if c.ACL != nil {
 		b.ACL = *c.ACL
 		w.putBucket(b)
@@ -101,6 +113,8 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 // deleteBucket aborts the open uploads, since at Amazon they do not keep a bucket alive.
 func deleteBucket(w *writer, b *bucket) error {
 	switch {
+	case b.Versioning != Unversioned && b.Usage.Objects+b.Usage.OldVersions+b.Usage.DeleteMarkers > 0:
+		return s3error.New(s3error.BucketNotEmpty, "Bucket %q is not empty. Delete all its versions and delete markers first.", b.name)
 	case b.Usage.Objects > 0:
 		return s3error.New(s3error.BucketNotEmpty, "Bucket %q is not empty. Delete its objects first.", b.name)
 	case b.Usage.Uploads > MaxAbortedUploads:
@@ -123,7 +137,8 @@ func deleteBucket(w *writer, b *bucket) error {
 
 // brief returns the bucket without its grants, tags and CORS rules.
 func (b *bucket) brief() *Bucket {
-	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage}
+	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage,
+		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota}
 }
 
 func addSettings(r *reader, b *Bucket) {

@@ -120,7 +120,8 @@ type UpdateObject struct {
 	Tags *[]Pair
 	ACL  *ACL
 	// Meta is for a copy of an object onto itself, which also sets its time. The copy is refused
-	// with ConditionalRequestConflict unless the object's first part still is IfContent.
+	// with ConditionalRequestConflict unless the object's first part still is IfContent, and its
+	// bucket has never had versioning.
 	Meta      *Meta
 	IfContent ContentID
 	Condition Condition
@@ -196,7 +197,11 @@ type Grant struct {
 
 // RestoreObject is PutObject for an object from a backup: it keeps the time, the owner, the ETag
 // and the checksum. An object in parts is restored as an upload: CreateUpload, PutPart, and then
-// this with Upload instead of Content.
+// this with Upload instead of Content. No quota and no default retention apply.
+//
+// Without Object.Version it writes a new version, as PutObject does. With one, it puts that version
+// or delete marker at its place among the key's others. The condition then is about the version of
+// that id, which is replaced unless it is locked. Object.Replaced is kept if a newer version is there.
 type RestoreObject struct {
 	Object    Object // without Parts
 	Content   Content

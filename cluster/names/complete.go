@@ -10,13 +10,12 @@ import (
 	"weedd/cluster/s3/s3error"
 )
 
-func completeUpload(w *writer, b *bucket, c *CompleteUpload) (Result, error) {
-	key := c.Upload.Key
-	old := w.object(b.ID, key)
+func completeUpload(w *writer, a *access, c *CompleteUpload) (Result, error) {
+	b, key := a.bucket, c.Upload.Key
 	u, err := findUpload(w.reader, b, c.Upload)
 	if err != nil {
-		if repeatsCompletion(w.reader, c, old) {
-			return Result{Object: new(old.listed(key))}, nil
+		if o := w.versionOfUpload(b, key, parseUploadID(c.Upload.ID)); o != nil && repeatsCompletion(w.reader, c, o) {
+			return Result{Object: new(o.listed(b, key))}, nil
 		}
 		return Result{}, err
 	}
@@ -24,10 +23,14 @@ func completeUpload(w *writer, b *bucket, c *CompleteUpload) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	o := objectOfParts(u, chosen)
-	o.Modified = w.state.Now
+	o := objectOfParts(objectHead{Modified: w.state.Now, Owner: u.Owner}, u, chosen)
+	o.Meta.Lock = b.Lock.withDefault(o.Meta.Lock, w.state.Now)
 	o.Checksum, err = checksumOfParts(u.Checksum, c, chosen)
-	if err := cmp.Or(checkPartSizes(chosen), checkSize(c.Size, o.Size), err, c.Condition.check(key, old)); err != nil {
+	s := w.stack(b, key)
+	if err := cmp.Or(checkPartSizes(chosen), checkSize(c.Size, o.Size), err, c.Condition.check(key, s.latest)); err != nil {
+		return Result{}, err
+	}
+	if err := s.makeRoom(a, Usage{Objects: 1, Uploads: -1, Bytes: o.Size - u.Bytes}); err != nil {
 		return Result{}, err
 	}
 	for _, part := range omitted {
@@ -35,14 +38,12 @@ func completeUpload(w *writer, b *bucket, c *CompleteUpload) (Result, error) {
 		w.discardContent(part.Content, part.Size)
 	}
 	handOverParts(w, b, u, chosen)
-	return w.replaceObject(b, key, old, o), nil
+	o.objectHead = s.newVersion(o.objectHead)
+	return s.add(o), nil
 }
 
 // repeatsCompletion reports whether c has made the object o. Its condition held then.
 func repeatsCompletion(r *reader, c *CompleteUpload, o *object) bool {
-	if o == nil || o.Upload == 0 || o.Upload != parseUploadID(c.Upload.ID) {
-		return false
-	}
 	_, omitted, err := chooseParts(r.allParts(o.Upload, o.PartCount), c.Parts)
 	return err == nil && len(omitted) == 0 && checkSize(c.Size, o.Size) == nil &&
 		(len(c.Checksum.Sum) == 0 || c.Checksum.sameSum(o.Checksum))
@@ -83,9 +84,10 @@ func checkPartSizes(parts []Part) error {
 	return nil
 }
 
-// objectOfParts returns an object without its time and its checksum.
-func objectOfParts(u *upload, parts []Part) *object {
-	o := &object{objectHead{Owner: u.Owner, PartCount: len(parts)}, objectTail{Meta: u.Meta, Upload: u.id()}}
+// objectOfParts returns a version without its checksum.
+func objectOfParts(head objectHead, u *upload, parts []Part) *object {
+	head.PartCount = len(parts)
+	o := &object{head, objectTail{Meta: u.Meta, Upload: u.id()}}
 	sums := make([]byte, 0, md5.Size*len(parts))
 	for _, part := range parts {
 		o.Size += part.Size

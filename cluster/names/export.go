@@ -34,7 +34,8 @@ func items(r *reader) iter.Seq[Item] {
 			}
 		}
 		for row, value := range r.under(bucketTable) {
-			b := (&bucket{string(row[1:]), decode[bucketRow](r, row, value)}).brief()
+			stored := &bucket{string(row[1:]), decode[bucketRow](r, row, value)}
+			b := stored.brief()
 			addSettings(r, b)
 			addCORS(r, b)
 			objects := objectKey(b.ID, "")
@@ -42,7 +43,7 @@ func items(r *reader) iter.Seq[Item] {
 				return
 			}
 			for row, value := range r.under(objects...) {
-				if !yield(objectItem(r, string(row[len(objects):]), r.decodeObject(row, value))) {
+				if !yield(objectItem(r, stored, string(row[len(objects):]), r.decodeObject(row, value))) {
 					return
 				}
 			}
@@ -50,9 +51,9 @@ func items(r *reader) iter.Seq[Item] {
 	}
 }
 
-func objectItem(r *reader, key string, o *object) Item {
+func objectItem(r *reader, b *bucket, key string, o *object) Item {
 	var item Item
-	item.Object, _ = describeObject(r, key, o, nil)
+	item.Object, _ = describeObject(r, b, key, o, nil)
 	for _, part := range item.Object.Parts {
 		item.Blobs = append(item.Blobs, r.blobs(part.Content))
 	}

@@ -58,14 +58,14 @@ func (p Page) commonPrefix(key string) (string, bool) {
 	return key[:len(key)-len(rest)+i+len(p.Delimiter)], true
 }
 
-func listObjects(r *reader, bucket BucketID, p Page) (a Answer) {
+func listObjects(r *reader, b *bucket, p Page) (a Answer) {
 	order := keyOrder{
-		rowPrefix: func(prefix string) []byte { return objectKey(bucket, prefix) },
+		rowPrefix: func(prefix string) []byte { return objectKey(b.ID, prefix) },
 		keyOf:     func(row []byte) string { return string(row[9:]) },
 	}
-	a.Prefixes, a.More = order.list(r, p, successor(objectKey(bucket, p.After)), func(key string, row, value []byte) {
+	a.Prefixes, a.More = order.list(r, p, successor(objectKey(b.ID, p.After)), func(key string, row, value []byte) {
 		head, _ := decodeHead[objectHead](r, row, value)
-		a.Objects = append(a.Objects, head.listed(key))
+		a.Objects = append(a.Objects, head.listed(b, key))
 	})
 	return a
 }

@@ -1,6 +1,11 @@
 package names
 
-import "time"
+import (
+	"cmp"
+	"time"
+
+	"weedd/cluster/s3/s3error"
+)
 
 // LockMode says who may end a retention early.
 type LockMode string
@@ -28,4 +33,106 @@ type Retention struct {
 type Lock struct {
 	Retention Retention
 	LegalHold *bool // nil if it was never set
+}
+
+// The longest default retention.
+const (
+	maxLockYears = 100
+	maxLockDays  = 365 * maxLockYears
+)
+
+func (m LockMode) check() error {
+	if m != Governance && m != Compliance {
+		return s3error.New(s3error.MalformedXML, "The mode of a retention must be GOVERNANCE or COMPLIANCE, not %.32q.", m)
+	}
+	return nil
+}
+
+// check refuses an object lock for a bucket that will have a state of versioning.
+func (l *BucketLock) check(versioning Versioning) error {
+	switch {
+	case l == nil:
+		return nil
+	case versioning != VersioningEnabled:
+		return s3error.New(s3error.InvalidBucketState, "Object lock needs a bucket whose versioning is enabled.")
+	case *l == BucketLock{}:
+		return nil
+	case (l.Days == 0) == (l.Years == 0) || l.Days < 0 || l.Days > maxLockDays || l.Years < 0 || l.Years > maxLockYears:
+		return s3error.New(s3error.InvalidArgument, "A default retention must have either 1 to %d days, or 1 to %d years.", maxLockDays, maxLockYears)
+	}
+	return l.Mode.check()
+}
+
+// withDefault returns the lock of a version that is written now.
+func (l *BucketLock) withDefault(own Lock, now time.Time) Lock {
+	if l != nil && l.Mode != "" && own.Retention.Mode == "" {
+		own.Retention = Retention{Mode: l.Mode, Until: now.AddDate(l.Years, 0, l.Days)}
+	}
+	return own
+}
+
+func (r Retention) isSet() bool { return r.Mode != "" || !r.Until.IsZero() }
+
+func (r Retention) lasts(now time.Time) bool { return now.Before(r.Until) }
+
+func (b *bucket) requireLock() error {
+	if b.Lock == nil {
+		return s3error.New(s3error.InvalidRequest, "Bucket %q has no object lock configuration.", b.name)
+	}
+	return nil
+}
+
+// checkIn refuses a lock that a bucket cannot keep.
+func (l Lock) checkIn(b *bucket) error {
+	switch {
+	case l.Retention.isSet() && l.Retention.Until.IsZero():
+		return s3error.New(s3error.InvalidArgument, "A retention needs both a mode and a date.")
+	case l.Retention.isSet():
+		return cmp.Or(b.requireLock(), l.Retention.Mode.check())
+	case l.LegalHold != nil:
+		return b.requireLock()
+	}
+	return nil
+}
+
+// checkNew is checkIn for a lock that a client asks for now.
+func (l Lock) checkNew(b *bucket, now time.Time) error {
+	if err := l.checkIn(b); err != nil {
+		return err
+	}
+	if l.Retention.isSet() && !l.Retention.lasts(now) {
+		return s3error.New(s3error.InvalidArgument, "The retain until date must be in the future; the store's time is %s.", now.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// keeps reports whether a version with this lock stays at a time of the store, unless bypassed.
+func (l Lock) keeps(now time.Time) bool { return orZero(l.LegalHold) || l.Retention.lasts(now) }
+
+func (l Lock) checkRemoval(now time.Time, bypassGovernance bool) error {
+	if orZero(l.LegalHold) {
+		return s3error.New(s3error.AccessDenied, "Access denied because the version is protected by object lock: it has a legal hold.")
+	}
+	return l.Retention.checkChange(Retention{}, now, bypassGovernance)
+}
+
+// checkChange lets a retention that still lasts only grow, in the same mode (rule N12).
+func (r Retention) checkChange(to Retention, now time.Time, bypassGovernance bool) error {
+	if !r.lasts(now) || r.Mode == Governance && bypassGovernance || to.Mode == r.Mode && !to.Until.Before(r.Until) {
+		return nil
+	}
+	return s3error.New(s3error.AccessDenied, "Access denied because the version is protected by object lock: it is retained in %s mode until %s.", r.Mode, r.Until.Format(time.RFC3339))
+}
+
+// updatedLock returns a version's lock after a command.
+func updatedLock(l Lock, b *bucket, c *UpdateObject, now time.Time, bypassGovernance bool) (Lock, error) {
+	if c.LegalHold != nil {
+		l.LegalHold = c.LegalHold
+	}
+	if c.Retention == nil {
+		return l, l.checkIn(b)
+	}
+	err := cmp.Or(b.requireLock(), Lock{Retention: *c.Retention}.checkNew(b, now), l.Retention.checkChange(*c.Retention, now, bypassGovernance))
+	l.Retention = *c.Retention
+	return l, err
 }

@@ -190,6 +190,7 @@ type Object struct {
 	Version      VersionID // "" in a bucket that never had versioning
 	DeleteMarker bool      // it has only Key, Modified and Owner
 	Replaced     time.Time // when it stopped being the current version; zero while it is
+	Place        VersionID // of a null version: where it is among its key's versions, for a restore
 }
 
 // Upload is a multipart upload that is neither completed nor aborted.

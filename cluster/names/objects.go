@@ -7,27 +7,36 @@ import (
 )
 
 func putObject(w *writer, a *access, c *PutObject) (Result, error) {
-	if err := cmp.Or(CheckKey(c.Key), CheckMeta(c.Meta), checkContent(w, c.Content)); err != nil {
+	b, now := a.bucket, w.state.Now
+	if err := cmp.Or(CheckKey(c.Key), CheckMeta(c.Meta), c.Meta.Lock.checkNew(b, now), checkContent(w, c.Content)); err != nil {
 		return Result{}, err
 	}
-	old := w.object(a.bucket.ID, c.Key)
-	if err := c.Condition.check(c.Key, old); err != nil {
+	s := w.stack(b, c.Key)
+	if err := c.Condition.check(c.Key, s.latest); err != nil {
 		return Result{}, err
 	}
-	o := objectOf(w, a.bucket, c.Key, c.Content)
-	o.Modified, o.Owner, o.Meta = w.state.Now, a.who.name, c.Meta
-	return w.replaceObject(a.bucket, c.Key, old, o), nil
+	if err := s.makeRoom(a, Usage{Objects: 1, Bytes: sizeOf(c.Content.Blobs)}); err != nil {
+		return Result{}, err
+	}
+	o := objectOf(w, b, c.Key, s.newVersion(objectHead{Modified: now, Owner: a.who.name, Checksum: c.Content.Checksum}), c.Content)
+	o.Meta = c.Meta
+	o.Meta.Lock = b.Lock.withDefault(c.Meta.Lock, now)
+	return s.add(o), nil
 }
 
-// objectOf stores a content, and returns an object that consists of it.
-func objectOf(w *writer, b *bucket, key string, c Content) *object {
-	id := w.addContent(contentOwner{Bucket: b.name, Key: key}, c.Blobs)
-	return &object{objectHead{Size: sizeOf(c.Blobs), MD5: c.MD5, Checksum: c.Checksum}, objectTail{Content: id}}
+// objectOf stores a content, and returns a version that consists of it.
+func objectOf(w *writer, b *bucket, key string, head objectHead, c Content) *object {
+	owner := contentOwner{Bucket: b.name, Key: key}
+	if head.HasID {
+		owner.Version = head.Rank
+	}
+	head.Size, head.MD5 = sizeOf(c.Blobs), c.MD5
+	return &object{head, objectTail{Content: w.addContent(owner, c.Blobs)}}
 }
 
-// check decides a condition for the present object, which is nil if there is none (rule N2).
+// check decides a condition for a version, which is nil if there is none (rule N2).
 func (c Condition) check(key string, o *object) error {
-	if o == nil {
+	if o.present() == nil {
 		if c.IfMatch != "" {
 			return noSuchKey(key)
 		}
@@ -58,14 +67,22 @@ func updateObject(w *writer, a *access, c *UpdateObject) (Result, error) {
 	if err := cmp.Or(CheckMeta(orZero(c.Meta)), CheckTags(orZero(c.Tags), MaxObjectTags), checkACL(orZero(c.ACL))); err != nil {
 		return Result{}, err
 	}
-	o := w.object(a.bucket.ID, c.Key)
-	if o == nil {
-		return Result{}, a.missingObject(c.Key)
+	s := w.stack(a.bucket, c.Key)
+	o, err := s.version(c.Version)
+	switch {
+	case o == nil:
+		return Result{}, cmp.Or(err, missingVersion(a, c.Key, c.Version, nil))
+	case o.Marker:
+		return Result{}, missingVersion(a, c.Key, o.versionID(), o)
 	}
-	if err := cmp.Or(a.requireUpdate(c, &o.Meta), c.Condition.check(c.Key, o)); err != nil {
+	lock, err := updatedLock(o.Meta.Lock, a.bucket, c, w.state.Now, c.BypassGovernance && a.mayBypassGovernance(c.Key))
+	if err := cmp.Or(a.requireUpdate(c, &o.Meta), c.Condition.check(c.Key, o), err, orZero(c.Meta).Lock.checkIn(a.bucket)); err != nil {
 		return Result{}, err
 	}
 	if c.Meta != nil {
+		if a.bucket.Versioning != Unversioned {
+			return Result{}, s3error.New(s3error.ConditionalRequestConflict, "The bucket got versioning during the copy. Try again.")
+		}
 		if firstContent(w.reader, o) != c.IfContent {
 			return Result{}, s3error.New(s3error.ConditionalRequestConflict, "The object was replaced during the copy. Try again.")
 		}
@@ -77,7 +94,8 @@ func updateObject(w *writer, a *access, c *UpdateObject) (Result, error) {
 	if c.ACL != nil {
 		o.Meta.ACL = *c.ACL
 	}
-	return w.putObject(a.bucket, c.Key, o), nil
+	o.Meta.Lock = lock
+	return s.rewrite(o), nil
 }
 
 func firstContent(r *reader, o *object) ContentID {
@@ -89,70 +107,52 @@ func firstContent(r *reader, o *object) ContentID {
 	return o.Content
 }
 
-func deleteObjects(w *writer, a *access, deletions []Deletion) (Result, error) {
-	if len(deletions) > MaxPage {
-		return Result{}, s3error.New(s3error.MalformedXML, "The request deletes %d objects; the limit is %d.", len(deletions), MaxPage)
+func deleteObjects(w *writer, a *access, c *DeleteObjects) (Result, error) {
+	if len(c.Objects) > MaxPage {
+		return Result{}, s3error.New(s3error.MalformedXML, "The request deletes %d objects; the limit is %d.", len(c.Objects), MaxPage)
 	}
 	var result Result
 	var change Usage
-	b := a.bucket
-	for i, d := range deletions {
-		o := w.object(b.ID, d.Key)
-		err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d))
-		if err == nil && o != nil {
-			err = d.Condition.check(d.Key, o)
-		}
+	for i, d := range c.Objects {
+		s := w.stack(a.bucket, d.Key)
+		deleted, err := deleteObject(s, a, d, c.BypassGovernance && a.mayBypassGovernance(d.Key))
+		change.add(s.save())
 		if err != nil {
 			result.Refused = append(result.Refused, RefusedKey{Index: i, Code: string(s3error.CodeOf(err)), Message: err.Error()})
-		} else if o != nil {
-			change.add(w.discardObject(o))
-			w.batch.Delete(objectKey(b.ID, d.Key))
+		} else if deleted.Index = i; a.bucket.Versioning != Unversioned {
+			result.Deleted = append(result.Deleted, deleted)
 		}
 	}
-	w.addUsage(b, change)
+	w.addUsage(a.bucket, change)
 	return result, nil
 }
 
-func restoreObject(w *writer, b *bucket, c *RestoreObject) (Result, error) {
-	want := c.Object
-	old := w.object(b.ID, want.Key)
-	err := cmp.Or(CheckKey(want.Key), CheckMeta(want.Meta), want.Checksum.checkSum(), checkName("ETag", want.ETag),
-		checkName("owner", want.Owner), checkContent(w, c.Content), c.Condition.check(want.Key, old))
-	if err != nil {
-		return Result{}, err
+func deleteObject(s *stack, a *access, d Deletion, bypassGovernance bool) (Deleted, error) {
+	o, err := s.version(d.Version)
+	if err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d), err, d.Condition.checkDeletion(d.Key, o)); err != nil {
+		return Deleted{}, err
 	}
-	o, err := restoredContents(w, b, c)
-	if err != nil {
-		return Result{}, err
+	switch {
+	case d.Version != "":
+		return Deleted{Version: d.Version, DeleteMarker: o != nil && o.Marker}, s.remove(o, bypassGovernance)
+	case o == nil && d.Condition.needsObject():
+		return Deleted{}, nil
 	}
-	o.Modified, o.Owner, o.Checksum, o.Meta = w.state.timeOr(want.Modified), want.Owner, want.Checksum, want.Meta
-	if want.ETag != o.etag() {
-		o.ETag = want.ETag
-	}
-	return w.replaceObject(b, want.Key, old, o), nil
+	marker, err := s.deleteCurrent(a.who.name)
+	return Deleted{Version: orZero(marker).Version, DeleteMarker: marker != nil}, err
 }
 
-// restoredContents returns an object of the command's content, or of all parts of its upload.
-func restoredContents(w *writer, b *bucket, c *RestoreObject) (*object, error) {
-	if c.Upload == "" {
-		if err := checkSize(&c.Object.Size, sizeOf(c.Content.Blobs)); err != nil {
-			return nil, err
-		}
-		return objectOf(w, b, c.Object.Key, c.Content), nil
+func (c Condition) needsObject() bool { return c.IfMatch != "" || c.Size != nil || c.Modified != nil }
+
+// checkDeletion lets the deletion of nothing succeed. A delete marker matches no condition.
+func (c Condition) checkDeletion(key string, o *object) error {
+	switch {
+	case o == nil:
+		return nil
+	case o.Marker && c.needsObject():
+		return s3error.New(s3error.PreconditionFailed, "The condition does not hold for a delete marker.")
 	}
-	u, err := findUpload(w.reader, b, UploadRef{Key: c.Object.Key, ID: c.Upload})
-	if err != nil {
-		return nil, err
-	}
-	if u.Parts == 0 || len(c.Content.Blobs) > 0 {
-		return nil, s3error.New(s3error.InvalidRequest, "An object that is restored from an upload needs parts, and no content of its own.")
-	}
-	if err := checkSize(&c.Object.Size, u.Bytes); err != nil {
-		return nil, err
-	}
-	parts := w.allParts(u.id(), u.Parts)
-	handOverParts(w, b, u, parts)
-	return objectOfParts(u, parts), nil
+	return c.check(key, o)
 }
 
 // checkSize refuses an object that is too large, or not as large as its writer expects.

@@ -160,9 +160,8 @@ type object struct {
 	objectTail
 }
 
-// object returns nil if there is none.
-func (r *reader) object(bucket BucketID, key string) *object {
-	row := objectKey(bucket, key)
+// objectAt returns nil if there is no such row.
+func (r *reader) objectAt(row []byte) *object {
 	value, found := r.value(row)
 	if !found {
 		return nil
@@ -177,10 +176,11 @@ func (r *reader) decodeObject(key, value []byte) *object {
 
 // describeObject returns o with its metadata and its parts, and the bytes in the parts before
 // those that only selects.
-func describeObject(r *reader, key string, o *object, only *Span) (_ *Object, skipped int64) {
-	described := o.listed(key)
+func describeObject(r *reader, b *bucket, key string, o *object, only *Span) (_ *Object, skipped int64) {
+	described := o.listed(b, key)
 	described.Meta = o.Meta
 	switch {
+	case o.Marker:
 	case o.Upload == 0:
 		described.Parts = []Part{{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified}}
 	case only == nil:
@@ -234,16 +234,35 @@ func (r *reader) blobs(id ContentID) []Blob {
 	return blobs
 }
 
-// isNamed reports whether a content still belongs to the object or upload that it was stored for.
+// isNamed reports whether a content still belongs to the version or upload that it was stored for.
 func (r *reader) isNamed(id ContentID, owner contentOwner) bool {
 	b, found := r.bucket(owner.Bucket)
 	if !found {
 		return false
 	}
-	o := r.object(b.ID, owner.Key)
 	if owner.Upload == 0 {
+		o := r.versionOfRank(b, owner.Key, owner.Version)
 		return o != nil && o.Content == id
 	}
 	part, _ := get[Part](r, partKey(owner.Upload, owner.Part))
-	return part.Content == id && (o != nil && o.Upload == owner.Upload || r.has(uploadKey(b.ID, owner.Key, owner.Upload)))
+	return part.Content == id && (r.has(uploadKey(b.ID, owner.Key, owner.Upload)) || r.versionOfUpload(b, owner.Key, owner.Upload) != nil)
+}
+
+// versionOfRank follows a reference from another row, in which zero stands for the null version.
+func (r *reader) versionOfRank(b *bucket, key string, k rank) *object {
+	id := NullVersion
+	if k != (rank{}) {
+		id = k.id()
+	}
+	o, _ := r.version(b, key, id)
+	return o
+}
+
+// versionOfUpload returns the version that an upload has become, or nil.
+func (r *reader) versionOfUpload(b *bucket, key string, id uploadID) *object {
+	k, _ := get[rank](r, idKey(completedTable, id))
+	if o := r.versionOfRank(b, key, k); o != nil && id != 0 && o.Upload == id {
+		return o
+	}
+	return nil
 }

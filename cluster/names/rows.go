@@ -18,17 +18,20 @@ const (
 	accessKeyTable = 'a' // access key: Key
 	bucketTable    = 'b' // name: bucketRow
 	contentTable   = 'c' // content id: contentOwner, then []Blob
+	completedTable = 'd' // upload id: rank; only while the parts are a version that has an id
 	blobTable      = 'f' // volume, file key: blobRow
 	garbageTable   = 'g' // time, content id or upload id: garbageRow
 	grantTable     = 'h' // bucket id, name of a key: Right
 	keyNameTable   = 'k' // name: the access key
 	runTable       = 'l' // upload id: []run; only while the parts are an object
-	objectTable    = 'o' // bucket id, object key: objectHead, then objectTail
+	nullTable      = 'n' // bucket id, object key: the rank that its null version has or had as an old one
+	objectTable    = 'o' // bucket id, object key: objectHead, then objectTail; no delete markers
 	partTable      = 'p' // upload id, number: Part
 	requestTable   = 'q' // Command.After, request id: Outcome
 	rightTable     = 'r' // name of a key, 0, name of a bucket: Right; owners have a row too
 	settingsTable  = 's' // bucket id: settingsRow
 	uploadTable    = 'u' // bucket id, escaped object key, 0, 0, upload id: uploadRow
+	versionTable   = 'v' // bucket id, escaped object key, 0, 0, inverted rank: as objectTable; see versionKey
 	corsTable      = 'x' // bucket id: []CORSRule
 )
 
@@ -59,6 +62,10 @@ type bucketRow struct {
 	Region  string
 	ACL     ACL
 	Usage   Usage
+
+	Versioning Versioning
+	Lock       *BucketLock
+	Quota      Quota
 }
 
 type settingsRow struct {
@@ -74,9 +81,15 @@ type objectHead struct {
 	Checksum  Checksum
 	PartCount int
 	ETag      string // only if a restore has brought one that does not follow from MD5
+
+	Rank     rank      // zero if it was written without versioning
+	HasID    bool      // it is not the null version
+	Marker   bool      // it is a delete marker
+	Replaced time.Time // zero in the latest version
 }
 
-// objectTail is the rest of an object's row. Exactly one of Content and Upload is set.
+// objectTail is the rest of an object's row. Exactly one of Content and Upload is set, except
+// in a delete marker.
 type objectTail struct {
 	Meta    Meta
 	Content ContentID
@@ -101,6 +114,7 @@ type contentOwner struct {
 	Bucket, Key string
 	Upload      uploadID
 	Part        int
+	Version     rank // zero for a part, and for a null version
 }
 
 type blobRow struct {
@@ -114,7 +128,7 @@ type garbageRow struct {
 	Parts int // that are left; 0 for one content
 }
 
-func (h objectHead) etag() string {
+func (h *objectHead) etag() string {
 	switch {
 	case h.ETag != "":
 		return h.ETag
@@ -124,9 +138,18 @@ func (h objectHead) etag() string {
 	return hex.EncodeToString(h.MD5[:])
 }
 
-// listed returns the object as listings show it.
-func (h objectHead) listed(key string) Object {
-	return Object{Key: key, Size: h.Size, ETag: h.etag(), Checksum: h.Checksum, Modified: h.Modified, Owner: h.Owner, PartCount: h.PartCount}
+// listed returns the version as listings show it.
+func (h *objectHead) listed(b *bucket, key string) Object {
+	o := Object{Key: key, Size: h.Size, Checksum: h.Checksum, Modified: h.Modified, Owner: h.Owner, PartCount: h.PartCount, DeleteMarker: h.Marker, Replaced: h.Replaced}
+	if !h.Marker {
+		o.ETag = h.etag()
+	}
+	if b.Versioning != Unversioned {
+		if o.Version = h.versionID(); !h.HasID {
+			o.Place = h.rank().id()
+		}
+	}
+	return o
 }
 
 // String returns the text for clients. Texts sort as their ids do.
@@ -164,10 +187,38 @@ func grantKey(bucket BucketID, keyName string) []byte {
 
 func objectKey(bucket BucketID, key string) []byte { return append(idKey(objectTable, bucket), key...) }
 
-// uploadPrefix begins the rows of all uploads whose keys begin with prefix. The escape lets a key
-// end in two zeros, and still sort before each longer key.
+func nullKey(bucket BucketID, key string) []byte { return append(idKey(nullTable, bucket), key...) }
+
+// escapedKey begins the rows of all object keys that begin with prefix, in a table that has
+// several rows for a key. The escape lets a key end in two zeros, and still sort before each
+// longer key.
+func escapedKey(table byte, bucket BucketID, prefix string) []byte {
+	return append(idKey(table, bucket), strings.ReplaceAll(prefix, "\x00", "\x00\x01")...)
+}
+
+func unescapeKey(escaped []byte) string {
+	return strings.ReplaceAll(string(escaped), "\x00\x01", "\x00")
+}
+
+// versionKey sorts the newest version first. A delete marker that is its key's latest version has
+// the row of topRank, where it is found without a scan.
+func versionKey(bucket BucketID, key string, k rank) []byte {
+	row := append(escapedKey(versionTable, bucket, key), 0, 0)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(row, ^k.Time), ^k.Serial)
+}
+
+// latestKey keeps a delete marker out of the table that a plain listing reads.
+func latestKey(bucket BucketID, key string, o *object) []byte {
+	if o.Marker {
+		return versionKey(bucket, key, topRank)
+	}
+	return objectKey(bucket, key)
+}
+
+func keyOfVersion(row []byte) string { return unescapeKey(row[9 : len(row)-18]) }
+
 func uploadPrefix(bucket BucketID, prefix string) []byte {
-	return append(idKey(uploadTable, bucket), strings.ReplaceAll(prefix, "\x00", "\x00\x01")...)
+	return escapedKey(uploadTable, bucket, prefix)
 }
 
 func uploadKey(bucket BucketID, key string, id uploadID) []byte {
@@ -175,9 +226,7 @@ func uploadKey(bucket BucketID, key string, id uploadID) []byte {
 }
 
 // keyOfUpload returns the object key within the key of an upload's row.
-func keyOfUpload(row []byte) string {
-	return strings.ReplaceAll(string(row[9:len(row)-10]), "\x00\x01", "\x00")
-}
+func keyOfUpload(row []byte) string { return unescapeKey(row[9 : len(row)-10]) }
 
 func partKey(id uploadID, number int) []byte {
 	return binary.BigEndian.AppendUint16(idKey(partTable, id), uint16(number))
@@ -215,6 +264,8 @@ func validKeyLength(key []byte) bool {
 		return len(key) > 9
 	case uploadTable:
 		return len(key) > 19
+	case versionTable:
+		return len(key) > 27
 	}
 	return true
 }

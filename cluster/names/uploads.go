@@ -28,7 +28,7 @@ func findUpload(r *reader, b *bucket, ref UploadRef) (*upload, error) {
 }
 
 func createUpload(w *writer, a *access, c *CreateUpload) (Result, error) {
-	if err := cmp.Or(CheckKey(c.Key), CheckMeta(c.Meta), c.Checksum.checkKind()); err != nil {
+	if err := cmp.Or(CheckKey(c.Key), CheckMeta(c.Meta), c.Meta.Lock.checkNew(a.bucket, w.state.Now), c.Checksum.checkKind(), checkGrowth(a, Usage{Uploads: 1})); err != nil {
 		return Result{}, err
 	}
 	id := uploadID(w.newID())
@@ -38,7 +38,8 @@ func createUpload(w *writer, a *access, c *CreateUpload) (Result, error) {
 	return Result{UploadID: id.String()}, nil
 }
 
-func putPart(w *writer, b *bucket, c *PutPart) error {
+func putPart(w *writer, a *access, c *PutPart) error {
+	b := a.bucket
 	if c.Number < 1 || c.Number > MaxParts {
 		return s3error.New(s3error.InvalidArgument, "The part number %d is not between 1 and %d.", c.Number, MaxParts)
 	}
@@ -51,6 +52,9 @@ func putPart(w *writer, b *bucket, c *PutPart) error {
 	}
 	key, size := partKey(u.id(), c.Number), sizeOf(c.Content.Blobs)
 	old, replaces := get[Part](w.reader, key)
+	if err := checkGrowth(a, Usage{Bytes: size - old.Size}); err != nil {
+		return err
+	}
 	if replaces {
 		w.discardContent(old.Content, old.Size)
 	} else {

@@ -105,19 +105,52 @@ func (v *verifier) right(b *bucket, keyName string, want Right) {
 }
 
 func (v *verifier) objects(b *bucket) (usage Usage) {
-	for row, value := range v.under(objectKey(b.ID, "")...) {
-		o := v.decodeObject(v.reach(row), value)
-		owner := contentOwner{Bucket: b.name, Key: string(row[9:]), Upload: o.Upload}
-		if o.Upload == 0 {
-			v.named(o.Content, owner, o.Size)
-		} else {
-			parts := v.namedParts(owner, o.PartCount, o.Size)
-			runs := need[[]run](v.reader, v.reach(idKey(runTable, o.Upload)))
-			v.expect(slices.Equal(runs, runsOf(parts)), "the runs of %q in bucket %q disagree with its parts", owner.Key, b.name)
+	var key string
+	var newer *object // of the same key
+	for k, o := range allVersions(v.reader, b.ID) {
+		if k != key {
+			key, newer = k, nil
 		}
-		usage.add(Usage{Objects: 1, Bytes: o.Size})
+		v.place(b, key, o, newer)
+		v.version(b, key, o)
+		usage.add(o.usage(newer == nil))
+		newer = o
 	}
 	return usage
+}
+
+// place reaches the row that a version must have below a newer one, or as the latest.
+func (v *verifier) place(b *bucket, key string, o, newer *object) {
+	v.expect(b.Versioning != Unversioned || newer == nil && !o.Marker && o.Rank == rank{}, "bucket %q has no versioning, but versions of %q", b.name, key)
+	v.expect(o.Meta.Lock.checkIn(b) == nil, "bucket %q cannot keep the lock of %q", b.name, key)
+	if newer == nil {
+		v.reach(latestKey(b.ID, key, o))
+		v.expect(o.Replaced.IsZero(), "the latest version of %q in bucket %q counts as replaced", key, b.name)
+		if o.HasID && v.has(nullKey(b.ID, key)) {
+			v.reach(nullKey(b.ID, key))
+		}
+		return
+	}
+	v.reach(versionKey(b.ID, key, o.rank()))
+	v.expect(o.rank().below(newer.rank()), "the versions of %q in bucket %q are out of order", key, b.name)
+	v.expect(o.HasID || need[rank](v.reader, nullKey(b.ID, key)) == o.rank(), "the null version of %q in bucket %q cannot be found", key, b.name)
+}
+
+func (v *verifier) version(b *bucket, key string, o *object) {
+	owner := contentOwner{Bucket: b.name, Key: key, Upload: o.Upload}
+	switch {
+	case o.Marker:
+	case o.Upload == 0:
+		if o.HasID {
+			owner.Version = o.Rank
+		}
+		v.named(o.Content, owner, o.Size)
+	default:
+		parts := v.namedParts(owner, o.PartCount, o.Size)
+		runs := need[[]run](v.reader, v.reach(idKey(runTable, o.Upload)))
+		v.expect(slices.Equal(runs, runsOf(parts)), "the runs of %q in bucket %q disagree with its parts", key, b.name)
+		v.expect(!o.HasID || need[rank](v.reader, v.reach(idKey(completedTable, o.Upload))) == o.Rank, "an upload of %q in bucket %q names another version", key, b.name)
+	}
 }
 
 func (v *verifier) uploads(b *bucket) (usage Usage) {

@@ -28,6 +28,21 @@ func (u *Usage) add(d Usage) {
 	u.Objects += d.Objects
 	u.Uploads += d.Uploads
 	u.Bytes += d.Bytes
+	u.OldVersions += d.OldVersions
+	u.DeleteMarkers += d.DeleteMarkers
+}
+
+func (u *Usage) subtract(d Usage) {
+	u.add(Usage{-d.Objects, -d.Uploads, -d.Bytes, -d.OldVersions, -d.DeleteMarkers})
+}
+
+// checkGrowth may refuse a write before any row has changed. Growth is its whole change of usage.
+// An admin is exempt, so that no quota stops a restore.
+func checkGrowth(a *access, growth Usage) error {
+	if a.who.admin {
+		return nil
+	}
+	return a.bucket.Quota.check(a.bucket.name, a.bucket.Usage, growth)
 }
 
 // addUsage changes the counters of a bucket and of the store.
@@ -61,31 +76,7 @@ func (w *writer) discardParts(id uploadID, count int, size int64) {
 	}
 }
 
-// discardObject makes garbage of an object's contents. It returns the change of usage.
-func (w *writer) discardObject(o *object) Usage {
-	if o.Upload == 0 {
-		w.discardContent(o.Content, o.Size)
-	} else {
-		w.discardParts(o.Upload, o.PartCount, o.Size)
-		w.batch.Delete(idKey(runTable, o.Upload))
-	}
-	return Usage{Objects: -1, Bytes: -o.Size}
-}
-
-// replaceObject writes o in the place of old, which may be nil.
-func (w *writer) replaceObject(b *bucket, key string, old, o *object) Result {
-	change := Usage{Objects: 1, Bytes: o.Size}
-	if old != nil {
-		change.add(w.discardObject(old))
-	}
-	w.addUsage(b, change)
-	return w.putObject(b, key, o)
-}
-
-func (w *writer) putObject(b *bucket, key string, o *object) Result {
-	putBoth(w, objectKey(b.ID, key), o.objectHead, o.objectTail)
-	return Result{Object: new(o.listed(key))}
-}
+func (w *writer) putVersion(row []byte, o *object) { putBoth(w, row, o.objectHead, o.objectTail) }
 
 func sizeOf(blobs []Blob) (size int64) {
 	for _, b := range blobs {

@@ -1,0 +1,91 @@
+package names
+
+import (
+	"cmp"
+
+	"weedd/cluster/s3/s3error"
+)
+
+func restoreObject(w *writer, b *bucket, c *RestoreObject) (Result, error) {
+	want := &c.Object
+	err := cmp.Or(CheckKey(want.Key), CheckMeta(want.Meta), want.Meta.Lock.checkIn(b), want.Checksum.checkSum(),
+		checkName("ETag", want.ETag), checkName("owner", want.Owner), checkContent(w, c.Content))
+	u, contentsErr := restoredUpload(w.reader, b, c)
+	s := w.stack(b, want.Key)
+	head, replaced, placeErr := restoredPlace(s, c)
+	if err := cmp.Or(err, placeErr, contentsErr); err != nil {
+		return Result{}, err
+	}
+	if err := s.remove(replaced, false); err != nil {
+		return Result{}, err
+	}
+	if want.Version == "" {
+		head = s.newVersion(head)
+	}
+	if want.DeleteMarker {
+		return s.add(&object{objectHead: head}), nil
+	}
+	var o *object
+	if u == nil {
+		o = objectOf(w, b, want.Key, head, c.Content)
+	} else {
+		parts := w.allParts(u.id(), u.Parts)
+		handOverParts(w, b, u, parts)
+		o = objectOfParts(head, u, parts)
+	}
+	if o.Checksum, o.Meta = want.Checksum, want.Meta; want.ETag != o.etag() {
+		o.ETag = want.ETag
+	}
+	return s.add(o), nil
+}
+
+// restoredPlace returns the head of a restored version, and the version that must go for it. The
+// head has no rank yet if the command names no version.
+func restoredPlace(s *stack, c *RestoreObject) (head objectHead, replaced *object, err error) {
+	want := &c.Object
+	head = objectHead{Modified: s.w.state.timeOr(want.Modified), Owner: want.Owner, Marker: want.DeleteMarker}
+	switch {
+	case want.Version == "" && !want.DeleteMarker:
+		return head, s.overwritten(), c.Condition.check(want.Key, s.latest)
+	case s.bucket.Versioning == Unversioned:
+		return head, nil, s3error.New(s3error.InvalidBucketState, "Bucket %q has no versioning, so it cannot keep versions.", s.bucket.name)
+	case want.Version != NullVersion:
+		head.HasID = true
+		head.Rank, err = parseRank(want.Version)
+	case want.Place != "":
+		head.Rank, err = parseRank(want.Place)
+	default:
+		head.Rank = rankAt(head.Modified)
+	}
+	if err != nil {
+		return head, nil, err
+	}
+	head.Replaced = want.Replaced.UTC()
+	replaced, _ = s.version(want.Version)
+	occupant := s.latest
+	if occupant == nil || occupant.rank() != head.Rank {
+		occupant = s.w.objectAt(versionKey(s.bucket.ID, s.key, head.Rank))
+	}
+	if head.Rank.Time > lastRankTime || occupant != nil && occupant.versionID() != want.Version {
+		return head, nil, s3error.New(s3error.InvalidArgument, "Version %q of %.1024q has no free place.", want.Version, want.Key)
+	}
+	return head, replaced, c.Condition.check(want.Key, replaced)
+}
+
+// restoredUpload checks the bytes of a restored version. It returns their upload, if they are parts.
+func restoredUpload(r *reader, b *bucket, c *RestoreObject) (*upload, error) {
+	if c.Object.DeleteMarker && (c.Upload != "" || len(c.Content.Blobs) > 0) {
+		return nil, s3error.New(s3error.InvalidRequest, "A delete marker has no bytes.")
+	}
+	if c.Upload == "" {
+		return nil, checkSize(&c.Object.Size, sizeOf(c.Content.Blobs))
+	}
+	u, err := findUpload(r, b, UploadRef{Key: c.Object.Key, ID: c.Upload})
+	if err != nil {
+		return nil, err
+	}
+	if u.Parts == 0 || len(c.Content.Blobs) > 0 {
+		return nil, s3error.New(s3error.InvalidRequest, "An object that is restored from an upload needs parts, and no content of its own.")
+	}
+	return u, checkSize(&c.Object.Size, u.Bytes)
+}

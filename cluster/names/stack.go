@@ -1,0 +1,216 @@
+package names
+
+import "time"
+
+// stack changes the versions of one key. It keeps the latest in memory until save, so that a
+// replacement writes its row once.
+type stack struct {
+	w      *writer
+	bucket *bucket
+	key    string
+
+	stored *object // the latest version as the rows have it, or nil
+	latest *object // nil if there is none, or if it was removed and no other has moved up yet
+	change Usage   // counts each version as an old one, until save
+}
+
+func (w *writer) stack(b *bucket, key string) *stack {
+	latest := w.latest(b, key)
+	return &stack{w: w, bucket: b, key: key, stored: latest, latest: latest}
+}
+
+// version returns the version of an id, or for "" the latest. It returns nil if there is none.
+func (s *stack) version(id VersionID) (*object, error) {
+	return s.w.versionBeside(s.bucket, s.key, s.latest, id)
+}
+
+// overwritten returns the version that a new one would remove: the null version, unless
+// versioning is enabled.
+func (s *stack) overwritten() *object {
+	if s.bucket.Versioning == VersioningEnabled {
+		return nil
+	}
+	o, _ := s.version(NullVersion)
+	return o
+}
+
+// makeRoom is the last check of a client's write, and its first change. Growth counts the new
+// version as a current one.
+func (s *stack) makeRoom(a *access, growth Usage) error {
+	old := s.overwritten()
+	if old != nil {
+		growth.subtract(old.usage(old == s.latest))
+	}
+	if s.latest != nil && s.latest != old {
+		growth.subtract(s.latest.usage(true))
+		growth.add(s.latest.usage(false))
+	}
+	if err := checkGrowth(a, growth); err != nil {
+		return err
+	}
+	return s.remove(old, false)
+}
+
+// remove takes a version away for good; nil stands for none. Nothing else does that, and it
+// refuses a locked version whoever asks (rule N12). A refusal changes nothing.
+func (s *stack) remove(o *object, bypassGovernance bool) error {
+	if o == nil {
+		return nil
+	}
+	if err := o.Meta.Lock.checkRemoval(s.w.state.Now, bypassGovernance); err != nil {
+		return err
+	}
+	switch {
+	case o.Marker:
+	case o.Upload == 0:
+		s.w.discardContent(o.Content, o.Size)
+	default:
+		s.w.discardParts(o.Upload, o.PartCount, o.Size)
+		s.w.batch.Delete(idKey(runTable, o.Upload))
+		if o.HasID {
+			s.w.batch.Delete(idKey(completedTable, o.Upload))
+		}
+	}
+	s.change.subtract(o.usage(false))
+	if o == s.latest {
+		s.latest = nil
+	} else {
+		s.w.batch.Delete(versionKey(s.bucket.ID, s.key, o.rank()))
+	}
+	return nil
+}
+
+// newVersion returns the head of a version above all others, as the bucket's versioning has it.
+func (s *stack) newVersion(head objectHead) objectHead {
+	if s.bucket.Versioning != Unversioned {
+		var above rank
+		if s.stored != nil {
+			above = s.stored.rank()
+		}
+		head.Rank, head.HasID = s.w.newRank(above), s.bucket.Versioning == VersioningEnabled
+	}
+	return head
+}
+
+// insert adds a version at its rank, which must be free. It returns the version as listings show it.
+func (s *stack) insert(o *object) *Object {
+	if o.HasID && o.Upload != 0 {
+		put(s.w, idKey(completedTable, o.Upload), o.Rank)
+	}
+	s.change.add(o.usage(false))
+	if s.stored != nil && o.rank().below(s.stored.rank()) {
+		s.moveUp()
+	}
+	if s.latest != nil && o.rank().below(s.latest.rank()) {
+		s.putOld(o)
+		return new(o.listed(s.bucket, s.key))
+	}
+	if s.latest != nil {
+		s.putOld(s.latest)
+	}
+	s.latest, o.Replaced = o, time.Time{}
+	return new(o.listed(s.bucket, s.key))
+}
+
+func (s *stack) putOld(o *object) {
+	if o.Replaced.IsZero() {
+		o.Replaced = s.w.state.Now
+	}
+	s.w.putVersion(versionKey(s.bucket.ID, s.key, o.rank()), o)
+	if !o.HasID {
+		put(s.w, nullKey(s.bucket.ID, s.key), o.rank())
+	}
+}
+
+// moveUp makes the newest old version the latest, if the latest was removed. It seeks from the
+// removed rank, and so passes no tombstones of newer versions.
+func (s *stack) moveUp() {
+	if s.latest != nil || s.stored == nil || s.bucket.Versioning == Unversioned {
+		return
+	}
+	for o := range s.w.olderVersions(s.bucket.ID, s.key, s.stored.rank()) {
+		s.w.batch.Delete(versionKey(s.bucket.ID, s.key, o.rank()))
+		s.latest = o
+		return
+	}
+}
+
+// deleteCurrent carries out a deletion without a version id. It returns the new delete marker, or
+// nil in a bucket without versioning.
+func (s *stack) deleteCurrent(owner string) (*Object, error) {
+	if err := s.remove(s.overwritten(), false); err != nil || s.bucket.Versioning == Unversioned {
+		return nil, err
+	}
+	return s.insert(&object{objectHead: s.newVersion(objectHead{Marker: true, Modified: s.w.state.Now, Owner: owner})}), nil
+}
+
+// save writes the latest version, and ends the use of s. It returns the change of usage.
+func (s *stack) save() Usage {
+	if s.moveUp(); s.latest == s.stored {
+		return s.change
+	}
+	if s.stored != nil {
+		s.change.subtract(s.stored.usage(true))
+		s.change.add(s.stored.usage(false))
+		if s.latest == nil || s.latest.Marker != s.stored.Marker {
+			s.w.batch.Delete(latestKey(s.bucket.ID, s.key, s.stored))
+		}
+	}
+	if s.latest != nil {
+		s.change.subtract(s.latest.usage(false))
+		s.change.add(s.latest.usage(true))
+		s.latest.Replaced = time.Time{}
+		s.w.putVersion(latestKey(s.bucket.ID, s.key, s.latest), s.latest)
+	}
+	if s.bucket.Versioning != Unversioned && (s.latest == nil || !s.latest.HasID) {
+		s.w.batch.Delete(nullKey(s.bucket.ID, s.key))
+	}
+	return s.change
+}
+
+// add inserts a version and saves.
+func (s *stack) add(o *object) Result {
+	result := Result{Object: s.insert(o)}
+	s.w.addUsage(s.bucket, s.save())
+	return result
+}
+
+// rewrite stores a version whose metadata has changed.
+func (s *stack) rewrite(o *object) Result {
+	row := versionKey(s.bucket.ID, s.key, o.rank())
+	if o == s.latest {
+		row = latestKey(s.bucket.ID, s.key, o)
+	}
+	s.w.putVersion(row, o)
+	return Result{Object: new(o.listed(s.bucket, s.key))}
+}
+
+// usage returns what a version counts, as the latest or as an old one.
+func (h *objectHead) usage(latest bool) Usage {
+	switch {
+	case h.Marker:
+		return Usage{DeleteMarkers: 1}
+	case latest:
+		return Usage{Objects: 1, Bytes: h.Size}
+	}
+	return Usage{OldVersions: 1, Bytes: h.Size}
+}
+
+// expireCurrent deletes a key as a request without a version id does.
+func (w *writer) expireCurrent(b *bucket, key string) error {
+	s := w.stack(b, key)
+	_, err := s.deleteCurrent(b.Owner)
+	w.addUsage(b, s.save())
+	return err
+}
+
+// expireVersion removes a version, unless it is locked. A missing one is no error.
+func (w *writer) expireVersion(b *bucket, key string, id VersionID) error {
+	s := w.stack(b, key)
+	o, err := s.version(id)
+	if err == nil {
+		err = s.remove(o, false)
+	}
+	w.addUsage(b, s.save())
+	return err
+}
