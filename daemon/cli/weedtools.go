@@ -11,12 +11,14 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/cli/transfer"
 	"weedd/daemon/client"
+	"weedd/daemon/weedflags"
 	"weedd/volume"
 	"weedd/volume/store/offline"
 )
@@ -26,7 +28,13 @@ import (
 func weedTool(ctx context.Context, name string, args []string) (code int, known bool) {
 	env := command.EnvOf(ctx)
 	stdout, stderr := output.Escaping(env.Stdout), output.Escaping(env.Stderr)
+	if name == "s3" && len(args) > 0 && !strings.HasPrefix(args[0], "-") { // weedd's own: SeaweedFS's has only flags
+		return 0, false
+	}
 	if instead := weedInstead[name]; instead != "" {
+		if name == "filer" && slices.ContainsFunc(args, turnsOnS3) {
+			instead = weedflags.S3Advice
+		}
 		fmt.Fprintf(stderr, "weed %s: %s\n", name, instead)
 		return command.ExitUsage, true
 	}
@@ -63,6 +71,10 @@ func weedTool(ctx context.Context, name string, args []string) (code int, known 
 	}
 	fmt.Fprintf(stderr, "weed %s: %v\n", name, err)
 	return command.ExitCode(err), true
+}
+
+func turnsOnS3(arg string) bool {
+	return strings.TrimSuffix(strings.TrimLeft(arg, "-"), "=true") == "s3"
 }
 
 // toolFlags are the flags of one command. Like SeaweedFS, package flag accepts one dash
@@ -148,7 +160,7 @@ var weedInstead = map[string]string{
 	"mq.agent":               noQueue,
 	"mq.broker":              noQueue,
 	"mq.kafka.gateway":       noQueue,
-	"s3":                     useSeaweedFS,
+	"s3":                     weedflags.S3Advice,
 	"scaffold":               "`weedd config default` prints weedd's only configuration file, with every key explained",
 	"sftp":                   useSeaweedFS,
 	"shell":                  useSeaweedFS,

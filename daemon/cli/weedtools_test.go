@@ -53,6 +53,19 @@ func TestEveryCommandOfSeaweedFSIsDoneOrSaysWhatIsInstead(t *testing.T) {
 	}
 }
 
+func TestWhoAsksWeedForS3LearnsHowToGetIt(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"s3", "s3 -filer=localhost:8888", "filer -s3", "filer -port=1 --s3=true"} {
+		args := strings.Fields(line)
+		if _, _, _, said := runWeed(args[0], args[1:]...); !strings.Contains(said, "WEEDD_S3_HTTP=8333") {
+			t.Errorf("weed %s says: %s", line, said)
+		}
+	}
+	if _, known, _, said := runWeed("s3", "key", "add", "app"); known {
+		t.Errorf("the advised command is refused: %s", said)
+	}
+}
+
 func TestWeedUploadAndDownloadAreThoseOfScripts(t *testing.T) {
 	t.Parallel()
 	fake := clienttest.Start(t, 1, 1, nil)

@@ -229,6 +229,8 @@ func (t *translation) translatePlainFlags() {
 			if err := f.set(&t.cfg, g.value); err != nil {
 				t.faults.add(g.name, "%v", err)
 			}
+		case f.names.server == "s3" && g.value == "true":
+			t.faults.add(g.name, "%s", f.instead)
 		case f.instead != "" && g.value == "true":
 			t.faults.add(g.name, "weedd has no such service: %s", f.instead)
 		case f.why != "" && g.value != f.neutral:

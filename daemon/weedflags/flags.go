@@ -160,7 +160,7 @@ var flags = slices.Concat([]flag{
 	service("filer", "leave -filer out, and run SeaweedFS's own program alongside weedd: weed filer -master=HOST:9333",
 		"filerGroup collection port port.grpc port.public allowedOrigins defaultReplicaPlacement maxMB dirListLimit saveToFilerLimit concurrentUploadLimitMB concurrentFileUploadLimit localSocket downloadMaxMBps disk tusBasePath tusMaxSizeMB tusSessionExpiry",
 		"disableDirListing encryptVolumeData ui.deleteDir exposeDirectoryData"),
-	service("s3", "leave -s3 out, and run SeaweedFS's own program alongside weedd: weed s3 -filer=HOST:8888",
+	service("s3", "leave -s3 out. "+S3Advice,
 		"port port.https port.grpc port.iceberg port.lance iceberg.credentialRole iceberg.credentialDurationSeconds domainName allowedOrigins key.file cert.file cacert.file config iam.config auditLogConfig localSocket ip.bind idleTimeout concurrentUploadLimitMB concurrentFileUploadLimit externalUrl defaultFileMode cacheCapacityMB",
 		"tlsVerifyClientCert allowEmptyFolder allowDeleteBucketNotEmpty autoCreateBucket iam iam.readOnly encryptVolumeData"),
 	service("sftp", "leave -sftp out, and run SeaweedFS's own program alongside weedd: weed sftp -filer=HOST:8888",
@@ -171,6 +171,12 @@ var flags = slices.Concat([]flag{
 	service("mq.broker", "leave -mq.broker out, and use a separate message queue", "port logFlushInterval", ""),
 	service("mq.agent", "leave -mq.agent out, and use a separate message queue", "brokers port", ""),
 )
+
+// S3Advice says how to get S3 with SeaweedFS's command lines. -s3 does not turn it on, since the
+// buckets of a filer would seem lost, and a cluster cannot turn it off again.
+const S3Advice = "weedd serves S3 itself, without a filer: start every master with WEEDD_S3_HTTP=8333 in its environment, and run `weed s3 key add app`. " +
+	"That S3 begins empty; S3-MOVING.md shows how to copy a filer's buckets. To keep them in the filer, run SeaweedFS's own program " +
+	"by its full path, as in `/opt/seaweedfs/weed filer -s3 -master=HOST:9333`"
 
 // service returns the flags of a service that weedd does not have: the one that starts
 // it, and its options, which have no effect on their own.

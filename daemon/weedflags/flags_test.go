@@ -160,7 +160,11 @@ func TestEachFlagHasItsEffect(t *testing.T) {
 			}
 			s, err := h.parse(command, []string{"-" + u.flag})
 			if u.want == "no" {
-				if err == nil || !strings.HasPrefix(err.Error(), "-"+name+": weedd has no such service: ") {
+				refusal := "weedd has no such service: "
+				if name == "s3" {
+					refusal = "leave -s3 out. weedd serves S3 itself"
+				}
+				if err == nil || !strings.HasPrefix(err.Error(), "-"+name+": "+refusal) {
 					t.Errorf("%s -%s: %v", command, u.flag, err)
 				}
 				if _, err := h.parse(command, []string{"-" + name + "=false"}); err != nil {
