@@ -122,6 +122,10 @@ func getObject(r *reader, a *access, q *GetObject) (Answer, error) {
 	if !q.Blobs {
 		return answer, nil
 	}
+	if o.Upload == 0 && (o.Size == 0 || o.Blobs != nil) {
+		answer.Blobs = [][]Blob{o.Blobs}
+		return answer, nil
+	}
 	count := 0
 	for i, part := range answer.Object.Parts {
 		blobs := r.blobs(part.Content)

@@ -132,7 +132,7 @@ type UpdateObject struct {
 	BypassGovernance bool
 }
 
-// DeleteObjects deletes up to MaxPage objects. A missing object is no error.
+// DeleteObjects deletes up to MaxPage objects or versions. A missing one is no error.
 type DeleteObjects struct {
 	Objects          []Deletion
 	BypassGovernance bool

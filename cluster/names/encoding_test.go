@@ -105,7 +105,8 @@ func TestTheLargestValidCommandsFitTheLog(t *testing.T) {
 	deletion, completion := l.delete(), &names.CompleteUpload{}
 	for range names.MaxPage {
 		deletion.DeleteObjects.Objects = append(deletion.DeleteObjects.Objects, names.Deletion{
-			Key: strings.Repeat("k", names.MaxKeyLength), Condition: names.Condition{IfMatch: strings.Repeat("e", 64), Modified: &epoch}})
+			Key: strings.Repeat("k", names.MaxKeyLength), Condition: names.Condition{IfMatch: strings.Repeat("e", 64), Modified: &epoch},
+			Version: absentVersion})
 	}
 	for i := range names.MaxParts {
 		completion.Parts = append(completion.Parts, names.ChosenPart{
@@ -138,8 +139,7 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 	}
 }
 
-// history runs each kind of command, and leaves a row in each table. It returns its entries.
-// Their bytes, and the rows, are in testdata/history.txt.
+// history runs each kind of command that needs no versioning. It returns its entries.
 func history(l *lab) (log []names.Entry) {
 	do := func(c names.Command) names.Result {
 		l.now = l.now.Add(time.Millisecond)
@@ -223,7 +223,7 @@ func rows(table *namestest.Table) (all [][2][]byte) {
 func TestTheLogAndTheRowsKeepTheirBytes(t *testing.T) {
 	l := newLab(t)
 	var got strings.Builder
-	for _, e := range history(l) {
+	for _, e := range wholeHistory(l) {
 		fmt.Fprintf(&got, "entry %x\n", names.Encode(e))
 	}
 	for _, row := range rows(l.table) {
@@ -240,7 +240,7 @@ func TestTheLogAndTheRowsKeepTheirBytes(t *testing.T) {
 // An error from Apply would stop every member, so no command that decodes may cause one.
 func FuzzCommand(f *testing.F) {
 	l := newLab(f)
-	for _, e := range history(l) {
+	for _, e := range wholeHistory(l) {
 		f.Add(names.Encode(e.Commands[0]))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -258,8 +258,8 @@ func FuzzCommand(f *testing.F) {
 
 func FuzzQuery(f *testing.F) {
 	l := newLab(f)
-	history(l)
-	for _, q := range questions(l) {
+	wholeHistory(l)
+	for _, q := range append(questions(l), versionQuestions(l)...) {
 		f.Add(names.Encode(q))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

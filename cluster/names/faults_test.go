@@ -103,7 +103,7 @@ func failEachRead(l *lab, what string, f func(names.Batch) error) {
 
 func TestAFailedReadStopsApply(t *testing.T) {
 	replay := newLab(t)
-	for i, e := range history(newLab(t)) {
+	for i, e := range wholeHistory(newLab(t)) {
 		failEachRead(replay, fmt.Sprint("entry ", i), func(b names.Batch) error {
 			_, err := names.Apply(b, replay.index+1, e)
 			return err
@@ -115,8 +115,8 @@ func TestAFailedReadStopsApply(t *testing.T) {
 
 func TestAFailedReadIsNeverAMissingRow(t *testing.T) {
 	l := newLab(t)
-	history(l)
-	for i, q := range questions(l) {
+	wholeHistory(l)
+	for i, q := range append(questions(l), versionQuestions(l)...) {
 		failEachRead(l, fmt.Sprint("query ", i), func(b names.Batch) error {
 			answer, err := names.Ask(b, q)
 			if err != nil {
@@ -143,7 +143,7 @@ func TestAFailedReadIsNeverAMissingRow(t *testing.T) {
 
 func TestVerifyFindsEachDamagedLostOrStrayRow(t *testing.T) {
 	l := newLab(t)
-	history(l)
+	wholeHistory(l)
 	for _, row := range rows(l.table) {
 		key, value := row[0], row[1]
 		damages := map[string]func(names.Batch){

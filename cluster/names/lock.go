@@ -63,10 +63,11 @@ func (l *BucketLock) check(versioning Versioning) error {
 	return l.Mode.check()
 }
 
-// withDefault returns the lock of a version that is written now.
+// withDefault returns the lock of a version that is written now. Its date is as exact as clients
+// see it, so that putting it back shortens nothing.
 func (l *BucketLock) withDefault(own Lock, now time.Time) Lock {
 	if l != nil && l.Mode != "" && own.Retention.Mode == "" {
-		own.Retention = Retention{Mode: l.Mode, Until: now.AddDate(l.Years, 0, l.Days)}
+		own.Retention = Retention{Mode: l.Mode, Until: now.AddDate(l.Years, 0, l.Days).Truncate(time.Millisecond)}
 	}
 	return own
 }

@@ -31,7 +31,11 @@ func objectOf(w *writer, b *bucket, key string, head objectHead, c Content) *obj
 		owner.Version = head.Rank
 	}
 	head.Size, head.MD5 = sizeOf(c.Blobs), c.MD5
-	return &object{head, objectTail{Content: w.addContent(owner, c.Blobs)}}
+	o := &object{head, objectTail{Content: w.addContent(owner, c.Blobs)}}
+	if len(c.Blobs) <= maxInlineBlobs {
+		o.Blobs = c.Blobs
+	}
+	return o
 }
 
 // check decides a condition for a version, which is nil if there is none (rule N2).

@@ -48,7 +48,7 @@ type Answer struct {
 	Object   *Object  // of GetObject
 	Blobs    [][]Blob // of GetBlobs, for each content; of GetObject, for the first parts
 	Objects  []Object // of ListObjects and ListVersions
-	Prefixes []string // of ListObjects and ListUploads
+	Prefixes []string // of ListObjects, ListVersions and ListUploads
 	Upload   *Upload  // of GetUpload and ListParts
 	Uploads  []Upload // of ListUploads, without Meta
 	Parts    []Part   // of ListParts
@@ -156,5 +156,6 @@ type BlobRows struct {
 type BlobRow struct {
 	Blob        Blob
 	Content     ContentID
-	Bucket, Key string // of the object or the upload; "" for garbage
+	Bucket, Key string    // of the object or the upload; "" for garbage
+	Version     VersionID // of the object, if its bucket has or had versioning
 }

@@ -234,18 +234,25 @@ func (r *reader) blobs(id ContentID) []Blob {
 	return blobs
 }
 
-// isNamed reports whether a content still belongs to the version or upload that it was stored for.
-func (r *reader) isNamed(id ContentID, owner contentOwner) bool {
+// nameOf reports whether a content still belongs to the version or upload that it was stored for.
+// The id is "" for an upload, and in a bucket without versioning.
+func (r *reader) nameOf(id ContentID, owner contentOwner) (_ VersionID, named bool) {
 	b, found := r.bucket(owner.Bucket)
 	if !found {
-		return false
+		return "", false
 	}
+	var o *object
 	if owner.Upload == 0 {
-		o := r.versionOfRank(b, owner.Key, owner.Version)
-		return o != nil && o.Content == id
+		o = r.versionOfRank(b, owner.Key, owner.Version)
+		named = o != nil && o.Content == id
+	} else if part, _ := get[Part](r, partKey(owner.Upload, owner.Part)); part.Content == id {
+		o = r.versionOfUpload(b, owner.Key, owner.Upload)
+		named = o != nil || r.has(uploadKey(b.ID, owner.Key, owner.Upload))
 	}
-	part, _ := get[Part](r, partKey(owner.Upload, owner.Part))
-	return part.Content == id && (r.has(uploadKey(b.ID, owner.Key, owner.Upload)) || r.versionOfUpload(b, owner.Key, owner.Upload) != nil)
+	if !named || o == nil || b.Versioning == Unversioned {
+		return "", named
+	}
+	return o.versionID(), true
 }
 
 // versionOfRank follows a reference from another row, in which zero stands for the null version.

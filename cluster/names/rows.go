@@ -94,7 +94,11 @@ type objectTail struct {
 	Meta    Meta
 	Content ContentID
 	Upload  uploadID
+	Blobs   []Blob // a copy of the content's, if it has at most maxInlineBlobs; older rows lack it
 }
+
+// maxInlineBlobs is how many blobs an object's row repeats, so that a small GET reads no second row.
+const maxInlineBlobs = 2
 
 // uploadID owns rows of parts. They pass as a whole from the open upload to its object, and then
 // to the garbage. So deleting an object costs the same whatever its size.

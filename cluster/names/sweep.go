@@ -69,8 +69,9 @@ func listBlobRows(r *reader, q *BlobRows) Answer {
 		row := decode[blobRow](r, key, value)
 		id := volume.FileID{Volume: volume.ID(binary.BigEndian.Uint32(key[1:])), Key: volume.Key(lastID(key)), Cookie: row.Cookie}
 		listed := BlobRow{Blob: Blob{ID: id, Size: row.Size}, Content: row.Content}
-		if owner := ownerOf(r, row.Content); r.isNamed(row.Content, owner) {
-			listed.Bucket, listed.Key = owner.Bucket, owner.Key
+		owner := ownerOf(r, row.Content)
+		if version, named := r.nameOf(row.Content, owner); named {
+			listed.Bucket, listed.Key, listed.Version = owner.Bucket, owner.Key, version
 		}
 		a.BlobRows = append(a.BlobRows, listed)
 	}

@@ -145,6 +145,7 @@ func (v *verifier) version(b *bucket, key string, o *object) {
 			owner.Version = o.Rank
 		}
 		v.named(o.Content, owner, o.Size)
+		v.expect(o.Blobs == nil || slices.Equal(o.Blobs, v.blobs(o.Content)), "the row of %q in bucket %q has other blobs than its content", key, b.name)
 	default:
 		parts := v.namedParts(owner, o.PartCount, o.Size)
 		runs := need[[]run](v.reader, v.reach(idKey(runTable, o.Upload)))
@@ -203,7 +204,8 @@ func (v *verifier) garbage() {
 		if ref.Upload != 0 {
 			v.reach(partKey(uploadID(ref.Upload), ref.Part))
 		}
-		v.expect(!v.isNamed(ref.Content, ownerOf(v.reader, ref.Content)), "content %d is garbage, but has a name", ref.Content)
+		_, named := v.nameOf(ref.Content, ownerOf(v.reader, ref.Content))
+		v.expect(!named, "content %d is garbage, but has a name", ref.Content)
 		found.add(ref.Since, 1, v.contentSize(ref.Content))
 	}
 	v.expect(found == v.stored.Garbage, "the garbage is %+v, but the store counts %+v", found, v.stored.Garbage)

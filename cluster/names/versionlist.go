@@ -32,6 +32,17 @@ func (c *versionCursor) seek(key string) {
 	c.readVersionKey(c.versions.Seek(escapedKey(versionTable, c.bucket, key)))
 }
 
+// skip moves past the keys that begin with prefix, as the one under c does. A cursor that is past
+// them already stays, so it passes no tombstones twice.
+func (c *versionCursor) skip(prefix string) {
+	if strings.HasPrefix(c.objectKey, prefix) {
+		c.readObjectKey(c.objects.Seek(prefixEnd(objectKey(c.bucket, prefix))))
+	}
+	if strings.HasPrefix(c.versionKey, prefix) {
+		c.readVersionKey(c.versions.Seek(prefixEnd(escapedKey(versionTable, c.bucket, prefix))))
+	}
+}
+
 func (c *versionCursor) readObjectKey(found bool) {
 	if c.objectKey = ""; found && c.r.valid(c.objects) {
 		c.objectKey = string(c.objects.Key()[9:])
@@ -116,7 +127,7 @@ func listVersions(r *reader, b *bucket, q *ListVersions) (a Answer, err error) {
 			if prefix > p.After {
 				a.Prefixes = append(a.Prefixes, prefix)
 			}
-			c.seek(string(prefixEnd([]byte(prefix)))) // a key is UTF-8, so it has no byte 0xff
+			c.skip(prefix)
 		}
 	})
 	return a, nil

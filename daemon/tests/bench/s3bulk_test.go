@@ -24,7 +24,7 @@ import (
 )
 
 // bulkLoad adds the objects with numbers from first up to end to the rows in dir. names.Apply makes
-// their rows, and Pebble ingests them as one level. That needs 400 bytes of memory for each object,
+// their rows, and Pebble ingests them as one level. That needs 420 bytes of memory for each object,
 // and a fraction of the time that the log would take.
 func bulkLoad(b *testing.B, dir, store string, first, end int) {
 	defer debug.SetGCPercent(debug.SetGCPercent(25))

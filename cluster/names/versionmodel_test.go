@@ -1,0 +1,236 @@
+package names_test
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+)
+
+// modelVersion is a version that the model has seen.
+type modelVersion struct {
+	names.Object     // as its command has returned it
+	age          int // the number of versions that came before it
+	blobs        []names.Blob
+	held         bool
+	completion   *names.CompleteUpload
+}
+
+// versionModel is the bucket "photos" with versioning, as one sorted list.
+type versionModel struct {
+	*model
+	state        names.Versioning
+	locked       bool
+	all, removed []*modelVersion
+	written      int
+}
+
+func (m *versionModel) find(key string, id names.VersionID) *modelVersion {
+	for _, v := range m.all {
+		if v.Key == key && (id == "" || cmp.Or(v.Version, names.NullVersion) == id) {
+			return v
+		}
+	}
+	return nil
+}
+
+func (m *versionModel) remove(v *modelVersion) {
+	if i := slices.Index(m.all, v); i >= 0 {
+		m.all, m.removed = slices.Delete(m.all, i, i+1), append(m.removed, v)
+	}
+}
+
+func compareVersions(a, b *modelVersion) int {
+	return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(b.age, a.age))
+}
+
+// insert replaces the version of the same id.
+func (m *versionModel) insert(v *modelVersion) {
+	m.remove(m.find(v.Key, cmp.Or(v.Version, names.NullVersion)))
+	m.all = append(m.all, v)
+	slices.SortFunc(m.all, compareVersions)
+}
+
+func (m *versionModel) wrote(v modelVersion) {
+	equal(m.t, []bool{v.Version == "", v.Version == names.NullVersion}, []bool{m.state == names.Unversioned, m.state == names.VersioningSuspended})
+	m.written++
+	v.age = m.written
+	m.insert(&v)
+}
+
+func (m *versionModel) write(key string) {
+	content := m.newContent()
+	condition, refusal := names.Condition{}, s3error.Code("")
+	if latest := m.find(key, ""); m.random.IntN(5) == 0 {
+		if condition.IfNoneMatch = "*"; latest != nil && !latest.DeleteMarker {
+			refusal = s3error.PreconditionFailed
+		}
+	}
+	c := m.putIf(key, content, condition)
+	if refusal == "" && m.random.IntN(3) == 0 {
+		c = m.complete(m.upload(key, names.Checksum{}, content))
+	}
+	if result := m.send(c, refusal); refusal == "" {
+		m.wrote(modelVersion{Object: *result.Object, blobs: content.Blobs, completion: c.CompleteUpload})
+	}
+}
+
+func (m *versionModel) deleteByID(v *modelVersion) {
+	c := m.deleteVersion(v.Key, cmp.Or(v.Version, names.NullVersion))
+	if v.held {
+		m.expectDeletion(s3error.AccessDenied, c)
+		return
+	}
+	if result := m.send(c, ""); m.state != names.Unversioned {
+		equal(m.t, result.Deleted, []names.Deleted{{Version: c.DeleteObjects.Objects[0].Version, DeleteMarker: v.DeleteMarker}})
+	}
+	m.remove(v)
+}
+
+// bringBack restores a removed version with new blobs.
+func (m *versionModel) bringBack(v modelVersion) {
+	var content names.Content
+	if !v.DeleteMarker {
+		content = m.newContent()
+	}
+	v.Version, v.Size, v.blobs, v.completion = cmp.Or(v.Version, names.NullVersion), int64(len(content.Blobs))*names.MinPartSize, content.Blobs, nil
+	if present := m.find(v.Key, v.Version); present != nil && present.held {
+		m.send(restore(v.Object, content, ""), s3error.AccessDenied)
+		return
+	}
+	m.send(restore(v.Object, content, ""), "")
+	m.insert(&v)
+}
+
+func (m *versionModel) step(number int) {
+	m.now = m.now.Add(time.Millisecond)
+	key := m.text(1, 1+m.random.IntN(2))
+	var some *modelVersion
+	if len(m.all) > 0 {
+		if some = m.all[m.random.IntN(len(m.all))]; m.random.IntN(4) > 0 {
+			key = some.Key
+		}
+	}
+	switch n := m.random.IntN(20); {
+	case n < 6 || some == nil:
+		m.write(key)
+	case n < 9 && m.state == names.Unversioned:
+		m.send(m.delete(key), "")
+		m.remove(m.find(key, ""))
+	case n < 9:
+		deleted, versions := m.send(m.delete(key), "").Deleted, m.versions()
+		marker := versions[slices.IndexFunc(versions, func(o names.Object) bool { return o.Key == key })]
+		equal(m.t, deleted, []names.Deleted{{Version: marker.Version, DeleteMarker: true}})
+		m.wrote(modelVersion{Object: marker})
+	case n < 14:
+		m.deleteByID(some)
+	case n < 16 && len(m.removed) > 0 && m.state != names.Unversioned:
+		m.bringBack(*m.removed[m.random.IntN(len(m.removed))])
+	case n == 16 && some.completion != nil:
+		equal(m.t, m.send(m.complete(some.completion), "").Object.ETag, some.ETag)
+	case m.locked && !some.DeleteMarker:
+		some.held = !some.held
+		m.send(m.update(names.UpdateObject{Key: some.Key, Version: cmp.Or(some.Version, names.NullVersion), LegalHold: &some.held}), "")
+	case number > 90 && m.state == names.VersioningEnabled:
+		m.send(m.setLock(names.BucketLock{}), "")
+		m.locked = true
+	case number > 10:
+		m.state = []names.Versioning{names.VersioningEnabled, names.VersioningSuspended}[m.random.IntN(2)]
+		m.send(m.setVersioning(m.state), "")
+	}
+}
+
+// shownID returns the id that answers have for v.
+func (m *versionModel) shownID(v *modelVersion) names.VersionID {
+	if m.state == names.Unversioned {
+		return ""
+	}
+	return cmp.Or(v.Version, names.NullVersion)
+}
+
+// checkRows wants each version to have its blobs, and each other blob to be garbage.
+func (m *versionModel) checkRows() {
+	var current []names.UploadRef
+	var usage names.Usage
+	owners := map[names.Blob]string{}
+	for b := range m.stored {
+		owners[b] = ""
+	}
+	for _, v := range m.all {
+		switch {
+		case v.DeleteMarker:
+			usage.DeleteMarkers++
+			continue
+		case v == m.find(v.Key, ""):
+			current = append(current, names.UploadRef{Key: v.Key})
+			usage.Objects++
+		default:
+			usage.OldVersions++
+		}
+		usage.Bytes += v.Size
+		equal(m.t, m.ask(names.Query{GetObject: &names.GetObject{Key: v.Key, Version: cmp.Or(v.Version, names.NullVersion), Blobs: true}}).Blobs, [][]names.Blob{v.blobs})
+		for _, b := range v.blobs {
+			owners[b] = v.Key + string(m.shownID(v))
+		}
+	}
+	got := map[names.Blob]string{}
+	for _, row := range m.ask(names.Query{BlobRows: &names.BlobRows{}}).BlobRows {
+		got[row.Blob] = row.Key + string(row.Version)
+	}
+	equal(m.t, got, owners)
+	equal(m.t, m.summary().Usage, usage)
+	m.checkListing(current, func(q names.ListUploads) names.Query { return names.Query{ListObjects: &q.Page} })
+}
+
+// checkVersionListing pages through a random listing. It sometimes deletes the version at which a page has ended.
+func (m *versionModel) checkVersionListing() {
+	q := names.ListVersions{Page: names.Page{Prefix: m.text(0, m.random.IntN(2)), Delimiter: m.text(0, 1), After: m.text(0, 1), Limit: 1 + m.random.IntN(5)}}
+	var all []names.UploadRef
+	for _, v := range m.all {
+		all = append(all, names.UploadRef{Key: v.Key, ID: string(m.shownID(v))})
+	}
+	for want := listed(all, q.Page); ; {
+		answer := m.ask(names.Query{ListVersions: &q})
+		var got []names.UploadRef
+		for _, o := range answer.Objects {
+			got = append(got, names.UploadRef{Key: o.Key, ID: string(o.Version)})
+			v := m.find(o.Key, o.Version)
+			equal(m.t, []bool{o.DeleteMarker, o.Replaced.IsZero(), o.Modified.Equal(v.Modified)}, []bool{v.DeleteMarker, v == m.find(o.Key, ""), true})
+		}
+		for _, prefix := range answer.Prefixes {
+			got = append(got, names.UploadRef{Key: prefix, ID: "prefix"})
+		}
+		slices.SortStableFunc(got, func(a, b names.UploadRef) int { return strings.Compare(a.Key, b.Key) })
+		n := min(len(want), q.Page.Limit)
+		if !slices.Equal(got, want[:n]) || answer.More != (n < len(want)) {
+			m.t.Fatalf("%#v: got %q, more %t; want the start of %q", q, got, answer.More, want)
+		}
+		if !answer.More {
+			return
+		}
+		q.Page.After, q.AfterVersion, want = got[n-1].Key, names.VersionID(strings.TrimPrefix(got[n-1].ID, "prefix")), want[n:]
+		if q.AfterVersion == names.NullVersion && m.random.IntN(3) == 0 || q.AfterVersion != "" && m.random.IntN(10) == 0 {
+			m.deleteByID(m.find(q.Page.After, q.AfterVersion))
+		}
+	}
+}
+
+func TestRandomVersionsAgreeWithAModel(t *testing.T) {
+	for seed := range uint64(5) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			m := &versionModel{model: &model{lab: newLab(t), random: rand.New(rand.NewPCG(seed, 1)), stored: map[names.Blob]bool{}}}
+			for i := range 130 {
+				m.step(i)
+				m.checkVersionListing()
+				m.verify()
+				m.checkRows()
+			}
+		})
+	}
+}

@@ -1,0 +1,262 @@
+package names_test
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namestest"
+	"weedd/cluster/s3/s3error"
+)
+
+// absentVersion is well formed, and older than all that a lab gives out.
+const absentVersion names.VersionID = "00000000000000090000000000000009"
+
+func newVersionedLab(t testing.TB) *lab {
+	l := newLab(t)
+	l.must(l.setVersioning(names.VersioningEnabled))
+	return l
+}
+
+func (l *lab) setVersioning(v names.Versioning) names.Command {
+	return l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Versioning: &v}})
+}
+
+func (l *lab) update(c names.UpdateObject) names.Command {
+	return l.inPhotos(names.Command{UpdateObject: &c})
+}
+
+func (l *lab) deleteVersion(key string, id names.VersionID) names.Command {
+	return l.inPhotos(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: key, Version: id}}}})
+}
+
+// expectDeletion carries out the deletion of one key, and wants the code of its refusal, or "".
+func (l *lab) expectDeletion(code s3error.Code, c names.Command) {
+	l.t.Helper()
+	var got string
+	if refused := l.must(c).Refused; len(refused) > 0 {
+		got = refused[0].Code
+	}
+	equal(l.t, got, string(code))
+}
+
+func (l *lab) putVersion(key string) names.VersionID {
+	l.t.Helper()
+	return l.must(l.put(key, l.content(1))).Object.Version
+}
+
+func (l *lab) version(key string, id names.VersionID) *names.Object {
+	l.t.Helper()
+	return l.ask(names.Query{GetObject: &names.GetObject{Key: key, Version: id}}).Object
+}
+
+func (l *lab) versions() []names.Object {
+	return l.ask(names.Query{ListVersions: &names.ListVersions{Page: names.Page{Limit: names.MaxPage}}}).Objects
+}
+
+func (l *lab) versionIDs() (ids []names.VersionID) {
+	for _, o := range l.versions() {
+		ids = append(ids, o.Version)
+	}
+	return ids
+}
+
+func TestARefusalNamesTheDeleteMarker(t *testing.T) {
+	l := newVersionedLab(t)
+	id := l.putVersion("k")
+	marker := l.must(l.delete("k")).Deleted[0].Version
+	for _, c := range []struct {
+		who         names.Caller
+		id, marker  names.VersionID
+		get, update s3error.Code
+	}{
+		{l.owner, "", marker, s3error.NoSuchKey, s3error.MethodNotAllowed},
+		{l.owner, marker, marker, s3error.MethodNotAllowed, s3error.MethodNotAllowed},
+		{l.owner, id, "", "", ""},
+		{l.owner, absentVersion, "", s3error.NoSuchVersion, s3error.NoSuchVersion},
+		{l.owner, names.NullVersion, "", s3error.NoSuchVersion, s3error.NoSuchVersion},
+		{l.owner, "x", "", s3error.InvalidArgument, s3error.InvalidArgument},
+		{l.owner, names.VersionID(strings.Repeat("f", 32)), "", s3error.InvalidArgument, s3error.InvalidArgument},
+		{names.Caller{}, "", "", s3error.AccessDenied, s3error.AccessDenied},
+		{names.Caller{}, marker, "", s3error.AccessDenied, s3error.AccessDenied},
+		{names.Caller{}, absentVersion, "", s3error.AccessDenied, s3error.AccessDenied},
+	} {
+		_, err := names.Ask(l.table, names.Query{Caller: c.who, Bucket: photos, GetObject: &names.GetObject{Key: "k", Version: c.id}})
+		wantCode(t, err, c.get)
+		equal(t, names.MarkerOf(err), c.marker)
+		_, err = l.do(names.Command{Caller: c.who, Bucket: photos, UpdateObject: &names.UpdateObject{Key: "k", Version: c.id, Tags: &[]names.Pair{}}})
+		wantCode(t, err, c.update)
+		equal(t, names.MarkerOf(err), c.marker)
+	}
+}
+
+func TestADeleteMarkerMatchesNoCondition(t *testing.T) {
+	l := newVersionedLab(t)
+	deleteIf := func(id names.VersionID, etag string) names.Command {
+		c := l.deleteVersion("k", id)
+		c.DeleteObjects.Objects[0].Condition.IfMatch = etag
+		return c
+	}
+	l.expectDeletion("", deleteIf("", "*"))
+	equal(t, l.versions(), nil)
+	old, latest := l.version("k", l.putVersion("k")), l.version("k", l.putVersion("k"))
+	l.expectDeletion(s3error.PreconditionFailed, deleteIf("", old.ETag))
+	l.expectDeletion(s3error.PreconditionFailed, deleteIf(old.Version, latest.ETag))
+	l.expectDeletion("", deleteIf(old.Version, old.ETag))
+	l.expectDeletion("", deleteIf("", latest.ETag))
+	l.expectDeletion(s3error.PreconditionFailed, deleteIf("", "*"))
+	l.expect(s3error.NoSuchKey, l.putIf("k", l.content(1), names.Condition{IfMatch: "*"}))
+	l.must(l.putIf("k", l.content(1), names.Condition{IfNoneMatch: "*"}))
+	equal(t, l.summary().Usage, names.Usage{Objects: 1, OldVersions: 1, DeleteMarkers: 1, Bytes: 2})
+}
+
+func TestABucketStaysWhileItHasAVersionOrAMarker(t *testing.T) {
+	l := newVersionedLab(t)
+	l.expect(s3error.MalformedXML, l.setVersioning(names.Unversioned))
+	l.putVersion("k")
+	l.must(l.delete("k"))
+	for _, id := range slices.Backward(l.versionIDs()) {
+		l.expect(s3error.BucketNotEmpty, l.inPhotos(names.Command{DeleteBucket: none}))
+		l.must(l.deleteVersion("k", id))
+	}
+	l.must(l.inPhotos(names.Command{DeleteBucket: none}))
+}
+
+func TestACopyOntoItselfChangesNoVersion(t *testing.T) {
+	l := newVersionedLab(t)
+	content := l.version("k", l.putVersion("k")).Parts[0].Content
+	l.expect(s3error.ConditionalRequestConflict, l.update(names.UpdateObject{Key: "k", Meta: &names.Meta{}, IfContent: content}))
+}
+
+// The store's time stands still here, so it tells no ids apart.
+func TestAVersionIDIsNeverUsedAgain(t *testing.T) {
+	l := newVersionedLab(t)
+	survivor := *l
+	survivor.table = l.table.Clone()
+	ids := []names.VersionID{l.putVersion("k")}
+	l.must(l.deleteVersion("k", ids[0]))
+	survivor.must(names.Command{Caller: admin, Recovered: &names.Recovered{}})
+	ids = append(ids, l.putVersion("k"), l.putVersion("other"), survivor.putVersion("k"))
+
+	commands := []names.Command{{CreateBucket: &names.CreateBucket{Lock: true}}, {PutObject: &names.PutObject{Key: "k"}}}
+	for i := range commands {
+		commands[i].Request[0], commands[i].Store, commands[i].Caller, commands[i].Bucket = byte(1+i), "another store", admin, photos
+	}
+	outcomes, err := names.Apply(&namestest.Table{}, 1, names.Entry{Store: "another store", Now: epoch, Commands: commands})
+	wantCode(t, err, "")
+	ids = append(ids, outcomes[1].Result.Object.Version)
+	for i, id := range ids {
+		if slices.Contains(ids[:i], id) || url.QueryEscape(string(id)) != string(id) {
+			t.Errorf("id %d of %q", i, ids)
+		}
+	}
+}
+
+// costsBeside returns the rows that operations read and write in a bucket whose key "many" has
+// that many versions and delete markers above its null version.
+func costsBeside(t *testing.T, count int) map[string]int {
+	l := newLab(t)
+	l.putVersion("many")
+	l.must(l.setVersioning(names.VersioningEnabled))
+	middle := l.putVersion("many")
+	l.fill(count, func(i int) names.Command {
+		if i%2 == 0 {
+			return l.delete("many", fmt.Sprint("marked", i))
+		}
+		return l.put("many", l.content(1))
+	})
+	latest := l.putVersion("many")
+	l.putVersion("other")
+	costs := map[string]int{}
+	for what, q := range map[string]names.Query{
+		"get":           {GetObject: &names.GetObject{Key: "many", Blobs: true}},
+		"get old":       {GetObject: &names.GetObject{Key: "many", Version: middle}},
+		"get null":      {GetObject: &names.GetObject{Key: "many", Version: names.NullVersion}},
+		"get other":     {GetObject: &names.GetObject{Key: "other"}},
+		"list":          {ListObjects: &names.Page{Limit: 9}},
+		"list other":    {ListVersions: &names.ListVersions{Page: names.Page{Prefix: "o", Limit: 9}}},
+		"list prefixes": {ListVersions: &names.ListVersions{Page: names.Page{Delimiter: "a", Limit: 9}}},
+		"list the rest": {ListVersions: &names.ListVersions{Page: names.Page{After: "many", Limit: 1}, AfterVersion: middle}},
+	} {
+		m := &meter{Batch: l.table}
+		q.Caller, q.Bucket = l.owner, photos
+		_, err := names.Ask(m, q)
+		wantCode(t, err, "")
+		costs[what] = m.reads
+	}
+	for i, c := range []names.Command{
+		l.deleteVersion("many", latest), l.put("many", l.content(1)), l.delete("many"), l.deleteVersion("many", middle),
+		l.setVersioning(names.VersioningSuspended), l.put("many", l.content(1)), l.delete("many"), l.deleteVersion("many", names.NullVersion),
+	} {
+		m := l.metered(c)
+		costs[fmt.Sprint("command ", i)] = m.reads + m.writes
+	}
+	return costs
+}
+
+func TestManyVersionsSlowNothing(t *testing.T) { equal(t, costsBeside(t, 1000), costsBeside(t, 4)) }
+
+func TestASmallObjectIsReadFromOneRow(t *testing.T) {
+	l := newLab(t)
+	for blobs, want := range []int{1, 1, 1, 2} {
+		content := l.content(slices.Repeat([]int64{1}, blobs)...)
+		l.must(l.put("k", content))
+		m := &meter{Batch: l.table}
+		answer, err := names.Ask(m, names.Query{Caller: admin, Bucket: photos, GetObject: &names.GetObject{Key: "k", Blobs: true}})
+		wantCode(t, err, "")
+		equal(t, answer.Blobs, [][]names.Blob{content.Blobs})
+		equal(t, m.reads-1, want) // one is the bucket's
+	}
+}
+
+func TestARestoreKeepsVersionsInAnyOrder(t *testing.T) {
+	source := newLockedLab(t)
+	source.now = source.now.AddDate(1, 0, 0) // the target's clock is behind
+	source.putVersion("k")
+	source.must(source.putLocked("k", names.Lock{Retention: source.retention(names.Compliance, 1), LegalHold: new(true)}))
+	source.must(source.delete("k"))
+	source.putVersion("k")
+	saved := source.versions()
+	for _, order := range [][]int{{0, 1, 2, 3}, {3, 2, 1, 0}, {2, 0, 3, 1}} {
+		target := newLockedLab(t)
+		target.must(target.setLock(names.BucketLock{Mode: names.Governance, Days: 1}))
+		for _, i := range order {
+			o, content := saved[i], names.Content{}
+			if !o.DeleteMarker {
+				o, content = *source.version("k", o.Version), target.content(1)
+			}
+			target.must(restore(o, content, ""))
+			if !o.DeleteMarker {
+				equal(t, target.version("k", o.Version).Meta, o.Meta)
+			}
+		}
+		if order[0] == 0 {
+			equal(t, target.versions(), saved)
+		}
+		equal(t, append([]names.VersionID{target.putVersion("k")}, source.versionIDs()...), target.versionIDs())
+	}
+}
+
+func TestARestoreRefusesVersionsThatTheBucketCannotKeep(t *testing.T) {
+	l := newLab(t)
+	expect := func(code s3error.Code, o names.Object) {
+		t.Helper()
+		o.Key = "k"
+		l.expect(code, restore(o, names.Content{}, ""))
+	}
+	expect(s3error.InvalidBucketState, names.Object{Version: absentVersion})
+	l.must(l.setVersioning(names.VersioningSuspended))
+	expect(s3error.InvalidRequest, names.Object{Version: absentVersion, Meta: names.Meta{Lock: names.Lock{LegalHold: new(true)}}})
+	expect(s3error.InvalidArgument, names.Object{Version: "x"})
+	expect(s3error.InvalidArgument, names.Object{Version: "f" + absentVersion[1:]})
+	expect(s3error.InvalidArgument, names.Object{DeleteMarker: true})
+	expect("", names.Object{Version: absentVersion})
+	expect(s3error.InvalidArgument, names.Object{Version: names.NullVersion, Place: absentVersion})
+	expect("", names.Object{Version: names.NullVersion, Modified: time.Unix(0, 0)})
+	equal(t, l.versionIDs(), []names.VersionID{absentVersion, names.NullVersion})
+	l.expect(s3error.InvalidRequest, restore(names.Object{Key: "k", Size: 1, Version: absentVersion, DeleteMarker: true}, l.content(1), ""))
+}
