@@ -84,6 +84,8 @@ type Missing struct {
 	Key    string `json:"key"`
 	Blob   string `json:"blob"`
 	Size   int64  `json:"size"`
+
+	Version names.VersionID `json:"version,omitempty"` // if the bucket has or had versioning
 }
 
 // Skipped is a volume that a phase could not finish.
@@ -235,7 +237,7 @@ func (w *walk) noteMissing(ctx context.Context, absent map[volume.FileID]bool, a
 		for _, row := range rows {
 			if after = row.Blob.ID; absent[after] && row.Bucket != "" {
 				w.step.Counts.Missing.add(row.Blob.Size)
-				w.step.Missing = append(w.step.Missing, Missing{Bucket: row.Bucket, Key: row.Key, Blob: after.String(), Size: row.Blob.Size})
+				w.step.Missing = append(w.step.Missing, Missing{Bucket: row.Bucket, Key: row.Key, Blob: after.String(), Size: row.Blob.Size, Version: row.Version})
 			}
 		}
 	}

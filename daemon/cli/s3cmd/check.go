@@ -115,7 +115,11 @@ func (r *checkResult) add(step collector.Step) {
 func missingLines(missing []collector.Missing) string {
 	var b strings.Builder
 	for _, m := range missing {
-		fmt.Fprintf(&b, "missing: blob %s (%s) of %s\n", m.Blob, output.FormatBytes(m.Size), output.EscapeLine(m.Bucket+"/"+m.Key))
+		name := m.Bucket + "/" + m.Key
+		if m.Version != "" {
+			name = fmt.Sprintf("version %s of %s", m.Version, name)
+		}
+		fmt.Fprintf(&b, "missing: blob %s (%s) of %s\n", m.Blob, output.FormatBytes(m.Size), output.EscapeLine(name))
 	}
 	return b.String()
 }
