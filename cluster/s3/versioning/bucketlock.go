@@ -32,11 +32,10 @@ func (h *Handlers) GetLock(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutLock is PutObjectLockConfiguration.
 func (h *Handlers) PutLock(w http.ResponseWriter, r *s3request.Request) error {
-	lock, err := readBody(r, parseBucketLock)
-	if err != nil {
-		return err
-	}
-	return h.updateBucket(w, r, names.UpdateBucket{Lock: &lock})
+	return h.updateBucket(w, r, action.PutBucketObjectLockConfiguration, func(document []byte) (names.UpdateBucket, error) {
+		lock, err := parseBucketLock(document)
+		return names.UpdateBucket{Lock: &lock}, err
+	})
 }
 
 func bucketLockDocument(lock names.BucketLock) *s3xml.Document {

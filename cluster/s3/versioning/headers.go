@@ -37,23 +37,15 @@ func SetDeleteMarker(header http.Header) { header.Set("X-Amz-Delete-Marker", "tr
 // DescribeRefusal sets the headers of an error whose cause is a delete marker. The answer to a HEAD
 // has nothing else to say so.
 func DescribeRefusal(header http.Header, refusal *s3error.Error) {
-	if detail(refusal, "DeleteMarker") == "" {
+	marker := names.MarkerOf(refusal)
+	if marker == "" {
 		return
 	}
 	SetDeleteMarker(header)
-	SetVersion(header, names.VersionID(detail(refusal, "VersionId")))
+	SetVersion(header, marker)
 	if refusal.Code == s3error.MethodNotAllowed {
 		header.Set("Allow", http.MethodDelete)
 	}
-}
-
-func detail(refusal *s3error.Error, name string) string {
-	for _, d := range refusal.Details {
-		if d.Name == name {
-			return d.Value
-		}
-	}
-	return ""
 }
 
 // ParseBucketLock reports whether CreateBucket asks for object lock.

@@ -25,11 +25,10 @@ func (h *Handlers) GetRetention(w http.ResponseWriter, r *s3request.Request) err
 
 // PutRetention is PutObjectRetention.
 func (h *Handlers) PutRetention(w http.ResponseWriter, r *s3request.Request) error {
-	retention, err := readBody(r, parseRetention)
-	if err != nil {
-		return err
-	}
-	return h.updateObject(w, r, names.UpdateObject{Retention: &retention, BypassGovernance: BypassesGovernance(r.HTTP.Header)})
+	return h.updateObject(w, r, action.PutObjectRetention, func(document []byte) (names.UpdateObject, error) {
+		retention, err := parseRetention(document)
+		return names.UpdateObject{Retention: &retention, BypassGovernance: BypassesGovernance(r.HTTP.Header)}, err
+	})
 }
 
 func retentionDocument(r names.Retention) *s3xml.Document {
@@ -75,11 +74,10 @@ func (h *Handlers) GetLegalHold(w http.ResponseWriter, r *s3request.Request) err
 
 // PutLegalHold is PutObjectLegalHold.
 func (h *Handlers) PutLegalHold(w http.ResponseWriter, r *s3request.Request) error {
-	on, err := readBody(r, parseLegalHold)
-	if err != nil {
-		return err
-	}
-	return h.updateObject(w, r, names.UpdateObject{LegalHold: &on})
+	return h.updateObject(w, r, action.PutObjectLegalHold, func(document []byte) (names.UpdateObject, error) {
+		on, err := parseLegalHold(document)
+		return names.UpdateObject{LegalHold: &on}, err
+	})
 }
 
 func parseLegalHold(document []byte) (bool, error) {
@@ -114,9 +112,18 @@ func (h *Handlers) objectLock(r *s3request.Request, act action.Action) (names.Lo
 	return answer.Object.Meta.Lock, nil
 }
 
-func (h *Handlers) updateObject(w http.ResponseWriter, r *s3request.Request, update names.UpdateObject) error {
+// updateObject changes the setting that parse finds in the body, of the version that r names.
+func (h *Handlers) updateObject(w http.ResponseWriter, r *s3request.Request, act action.Action, parse func([]byte) (names.UpdateObject, error)) error {
+	bucket, document, err := h.readBody(r, act)
+	if err != nil {
+		return err
+	}
+	update, err := parse(document)
+	if err != nil {
+		return err
+	}
 	update.Key, update.Version = r.Key, r.Version()
-	result, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), UpdateObject: &update})
+	result, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: bucket, UpdateObject: &update})
 	if err != nil {
 		return err
 	}

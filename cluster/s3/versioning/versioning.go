@@ -34,11 +34,10 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 
 // Put is PutBucketVersioning.
 func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
-	state, err := readBody(r, parseVersioning)
-	if err != nil {
-		return err
-	}
-	return h.updateBucket(w, r, names.UpdateBucket{Versioning: &state})
+	return h.updateBucket(w, r, action.PutBucketVersioning, func(document []byte) (names.UpdateBucket, error) {
+		state, err := parseVersioning(document)
+		return names.UpdateBucket{Versioning: &state}, err
+	})
 }
 
 func parseVersioning(document []byte) (names.Versioning, error) {
@@ -71,21 +70,31 @@ func (h *Handlers) bucket(r *s3request.Request, act action.Action) (*names.Bucke
 	return answer.Bucket, err
 }
 
-func (h *Handlers) updateBucket(w http.ResponseWriter, r *s3request.Request, update names.UpdateBucket) error {
-	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), UpdateBucket: &update}); err != nil {
+// updateBucket changes the setting that parse finds in the body.
+func (h *Handlers) updateBucket(w http.ResponseWriter, r *s3request.Request, act action.Action, parse func([]byte) (names.UpdateBucket, error)) error {
+	bucket, document, err := h.readBody(r, act)
+	if err != nil {
+		return err
+	}
+	update, err := parse(document)
+	if err != nil {
+		return err
+	}
+	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: bucket, UpdateBucket: &update}); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusOK)
 	return nil
 }
 
-// readBody returns the setting in the body of r.
-func readBody[T any](r *s3request.Request, parse func([]byte) (T, error)) (setting T, err error) {
-	document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
+// readBody returns the bucket of r and its document, once it is known that the caller may do act.
+func (h *Handlers) readBody(r *s3request.Request, act action.Action) (names.BucketRef, []byte, error) {
+	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &names.Precheck{Action: act, Key: r.Key}})
 	if err != nil {
-		return setting, err
+		return names.BucketRef{}, nil, err
 	}
-	return parse(document)
+	document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
+	return names.BucketRef{Name: answer.Bucket.Name, ID: answer.Bucket.ID}, document, err
 }
 
 func malformed(message string) error { return s3error.New(s3error.MalformedXML, "%s", message) }
