@@ -112,6 +112,7 @@ func (c *s3Cluster) amazonsSDK(t *testing.T) {
 	if want := []string{awkwardKey, "large", "lock"}; !slices.Equal(listed, want) {
 		t.Errorf("listed %q, want %q", listed, want)
 	}
+	amazonsVersions(t, clients)
 }
 
 // race lets two writers at each node create the object "lock" with their number, and returns that of the winner.
@@ -166,4 +167,5 @@ func (c *s3Cluster) miniosSDK(t *testing.T) {
 	if err := clients[withTLS].RemoveBucket(ctx, bucket); err != nil {
 		t.Error(err)
 	}
+	miniosVersions(t, clients)
 }

@@ -9,3 +9,10 @@ diff -r "$TREE" back/moved
 test ! -e back/tree
 curl -fsS "$(aws --endpoint-url "$TWO" s3 presign s3://aws/moved/small)" | cmp - "$TREE/small"
 aws --endpoint-url "$SECURE" s3 rb --force s3://aws
+
+export AWS_ENDPOINT_URL=$ONE
+aws s3api create-bucket --bucket aws-vault --object-lock-enabled-for-bucket
+object=(--bucket aws-vault --key small)
+version=$(aws s3api put-object "${object[@]}" --body "$TREE/small" --object-lock-mode GOVERNANCE --object-lock-retain-until-date 2999-01-01 --query VersionId --output text)
+(aws s3api delete-object "${object[@]}" --version-id "$version" 2>&1 || true) | grep 'AccessDenied.*object lock'
+aws s3api delete-object "${object[@]}" --version-id "$version" --bypass-governance-retention | grep "$version"

@@ -1,0 +1,94 @@
+package daemontest_test
+
+import (
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/s3/signature"
+	"weedd/daemon/config"
+	"weedd/daemon/tests/daemontest"
+)
+
+// rotatingClient sends each request to the next of its nodes.
+type rotatingClient struct {
+	c     *daemontest.Cluster
+	key   signature.Signer
+	nodes []*daemontest.Node
+	sent  int
+}
+
+// expect returns the version that the answer names, and its body. Each header has the form "Name: value".
+func (r *rotatingClient) expect(want int, request, body string, headers ...string) (version, answer string) {
+	r.c.T.Helper()
+	method, target, _ := strings.Cut(request, " ")
+	r.sent++
+	req := r.nodes[r.sent%len(r.nodes)].S3Request(signature.Signer{}, method, target, strings.NewReader(body))
+	for _, header := range headers {
+		name, value, _ := strings.Cut(header, ": ")
+		req.Header.Set(name, value)
+	}
+	r.key.Sign(req, time.Now())
+	resp, err := r.c.HTTP.Do(req)
+	if err != nil {
+		r.c.T.Fatalf("%s: %v", request, err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != want {
+		r.c.T.Fatalf("%s: %d %.500s %v, want %d", request, resp.StatusCode, text, err, want)
+	}
+	return resp.Header.Get("X-Amz-Version-Id"), string(text)
+}
+
+func (r *rotatingClient) wantVersion(target, version, content string) {
+	r.c.T.Helper()
+	if gotVersion, got := r.expect(http.StatusOK, "GET "+target, ""); gotVersion != version || got != content {
+		r.c.T.Errorf("%s is version %s with %q, want %s with %q", target, gotVersion, got, version, content)
+	}
+}
+
+func TestVersionsAndLocksOutliveTheLeaderOfTheNames(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		const bypass = "X-Amz-Bypass-Governance-Retention: true"
+		c := daemontest.Start(t, 3, daemontest.WithS3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 1 })
+		r := &rotatingClient{c: c, key: c.AddS3Key("app"), nodes: c.Nodes}
+		r.expect(200, "PUT /vault", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+		until := time.Now().Add(time.Minute)
+		retained, _ := r.expect(200, "PUT /vault/a", "retained", "X-Amz-Object-Lock-Mode: COMPLIANCE", "X-Amz-Object-Lock-Retain-Until-Date: "+until.Format(time.RFC3339))
+		held, _ := r.expect(200, "PUT /vault/a", "held")
+		r.expect(200, "PUT /vault/a?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
+		marker, _ := r.expect(204, "DELETE /vault/a", "")
+
+		id := c.AwaitNames().Leader
+		isLeader := func(n *daemontest.Node) bool { return n.Self.ID == id }
+		leader := c.Nodes[slices.IndexFunc(c.Nodes, isLeader)]
+		leader.Kill()
+		r.nodes = slices.DeleteFunc(slices.Clone(c.Nodes), isLeader)
+		r.expect(404, "GET /vault/a", "")
+		r.expect(403, "DELETE /vault/a?versionId="+retained, "", bypass)
+		r.expect(403, "DELETE /vault/a?versionId="+held, "", bypass)
+		r.expect(204, "DELETE /vault/a?versionId="+marker, "")
+		r.wantVersion("/vault/a", held, "held")
+		back, _ := r.expect(200, "PUT /vault/a", "", "X-Amz-Copy-Source: vault/a?versionId="+retained)
+
+		leader.Start()
+		c.AwaitNames()
+		r.nodes = c.Nodes
+		for range c.Nodes {
+			r.wantVersion("/vault/a", back, "retained")
+		}
+		r.wantVersion("/vault/a?versionId="+retained, retained, "retained")
+		r.expect(204, "DELETE /vault/a?versionId="+back, "")
+		r.expect(409, "DELETE /vault", "")
+		r.expect(200, "PUT /vault/a?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
+		r.expect(204, "DELETE /vault/a?versionId="+held, "")
+		time.Sleep(time.Until(until) + 30*time.Second)
+		r.expect(204, "DELETE /vault/a?versionId="+retained, "")
+		r.expect(204, "DELETE /vault", "")
+	})
+}
