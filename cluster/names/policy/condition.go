@@ -1,0 +1,178 @@
+package policy
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"weedd/cluster/names/action"
+)
+
+// Condition compares one fact of a request with some values. One of them must match.
+type Condition struct {
+	Fact     fact
+	Tag      string // the name of the tag, for the facts that are one
+	Test     test
+	Not      bool // none of the values may match
+	IfExists bool // it also holds for a request without the fact
+	Values   []string
+}
+
+// fact is a condition key.
+type fact uint8
+
+const (
+	sourceIP fact = iota + 1
+	secureTransport
+	prefix
+	delimiter
+	maxKeys
+	cannedACL
+	existingTag
+	requestTag
+)
+
+// factNames has the condition keys. The name of a tag follows its key after a slash.
+var factNames = []string{
+	sourceIP: "aws:SourceIp", secureTransport: "aws:SecureTransport",
+	prefix: "s3:prefix", delimiter: "s3:delimiter", maxKeys: "s3:max-keys",
+	cannedACL: "s3:x-amz-acl", existingTag: "s3:ExistingObjectTag", requestTag: "s3:RequestObjectTag",
+}
+
+// appliesTo reports whether a request for an action can have the fact.
+func (f fact) appliesTo(a action.Action) bool {
+	switch f {
+	case prefix, delimiter, maxKeys:
+		return a.Class() == action.ListsBucket && a != action.GetBucketLocation
+	case cannedACL:
+		return a == action.PutObject || a == action.PutObjectACL || a == action.PutObjectVersionACL || a == action.PutBucketACL
+	case existingTag:
+		return a.OnObject() && a.Class() != action.WritesObject && a != action.DeleteObjectVersion && a != action.BypassGovernanceRetention
+	case requestTag:
+		return a == action.PutObject || a == action.PutObjectTagging || a == action.PutObjectVersionTagging
+	}
+	return true
+}
+
+// test is an operator without its Not and its IfExists.
+type test uint8
+
+const (
+	equals test = iota + 1
+	equalsFold
+	like
+	numberEquals
+	numberLess
+	numberAtMost
+	numberGreater
+	numberAtLeast
+	boolean
+	inNetwork
+	isNull
+)
+
+var operators = map[string]Condition{
+	"StringEquals": {Test: equals}, "StringNotEquals": {Test: equals, Not: true},
+	"StringEqualsIgnoreCase": {Test: equalsFold}, "StringNotEqualsIgnoreCase": {Test: equalsFold, Not: true},
+	"StringLike": {Test: like}, "StringNotLike": {Test: like, Not: true},
+	"NumericEquals": {Test: numberEquals}, "NumericNotEquals": {Test: numberEquals, Not: true},
+	"NumericLessThan": {Test: numberLess}, "NumericLessThanEquals": {Test: numberAtMost},
+	"NumericGreaterThan": {Test: numberGreater}, "NumericGreaterThanEquals": {Test: numberAtLeast},
+	"IpAddress": {Test: inNetwork}, "NotIpAddress": {Test: inNetwork, Not: true},
+	"Bool": {Test: boolean}, "Null": {Test: isNull},
+}
+
+func (t test) isNumeric() bool { return numberEquals <= t && t <= numberAtLeast }
+
+// suits reports whether t can compare a fact.
+func (t test) suits(f fact) bool {
+	switch {
+	case t == isNull:
+		return true
+	case t.isNumeric():
+		return f == maxKeys
+	case t == boolean:
+		return f == secureTransport
+	}
+	return (t == inNetwork) == (f == sourceIP)
+}
+
+// value returns the fact of r that c is about.
+func (c Condition) value(r *Request) (value string, found bool) {
+	switch {
+	case !c.Fact.appliesTo(r.Action):
+	case c.Fact == sourceIP:
+		return r.Address, r.Address != ""
+	case c.Fact == secureTransport:
+		return strconv.FormatBool(r.TLS), true
+	case c.Fact == cannedACL:
+		return r.ACL, r.ACL != ""
+	case c.Fact == existingTag && r.StoredTag != nil:
+		return r.StoredTag(c.Tag)
+	case c.Fact == requestTag && r.NewTag != nil:
+		return r.NewTag(c.Tag)
+	case r.Listing == nil:
+	case c.Fact == prefix:
+		return r.Listing.Prefix, r.Listing.Prefix != ""
+	case c.Fact == delimiter:
+		return r.Listing.Delimiter, r.Listing.Delimiter != ""
+	case c.Fact == maxKeys:
+		return strconv.Itoa(r.Listing.MaxKeys), true
+	}
+	return "", false
+}
+
+// holds reports whether r meets c. It returns ifUnknown for a fact that an incomplete request lacks.
+func (c Condition) holds(r *Request, ifUnknown bool) bool {
+	value, found := c.value(r)
+	// A listing without a prefix is one with an empty prefix: the client may choose either form.
+	empty := (c.Fact == prefix || c.Fact == delimiter) && r.Listing != nil
+	switch {
+	case !found && r.Incomplete && c.Fact >= cannedACL && c.Fact.appliesTo(r.Action):
+		return ifUnknown
+	case c.Test == isNull:
+		return slices.Contains(c.Values, strconv.FormatBool(!found))
+	case !found && (c.IfExists || !empty):
+		return c.IfExists || c.Not
+	}
+	return c.Not != slices.ContainsFunc(c.Values, func(want string) bool { return c.Test.passes(value, want) })
+}
+
+// passes compares a fact with a value that Parse has checked.
+func (t test) passes(value, want string) bool {
+	switch {
+	case t == equalsFold:
+		return strings.EqualFold(value, want)
+	case t == like:
+		return matches(want, value)
+	case t == inNetwork:
+		network, _ := netip.ParsePrefix(want)
+		address, _ := netip.ParseAddr(value)
+		return network.Contains(address.Unmap().WithZone(""))
+	case t.isNumeric():
+		a, _ := strconv.ParseInt(value, 10, 64)
+		b, _ := strconv.ParseInt(want, 10, 64)
+		return t.accepts(cmp.Compare(a, b))
+	}
+	return value == want
+}
+
+func (t test) accepts(order int) bool {
+	switch {
+	case order < 0:
+		return t == numberLess || t == numberAtMost
+	case order > 0:
+		return t == numberGreater || t == numberAtLeast
+	}
+	return t == numberEquals || t == numberAtMost || t == numberAtLeast
+}
+
+// narrowsAddresses reports whether c admits no network larger than /8, or /32 for IPv6.
+func (c Condition) narrowsAddresses() bool {
+	return c.Test == inNetwork && !c.Not && !c.IfExists && !slices.ContainsFunc(c.Values, func(text string) bool {
+		network, _ := netip.ParsePrefix(text)
+		return network.Bits() < network.Addr().BitLen()/4
+	})
+}

@@ -1,0 +1,99 @@
+package policy
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"weedd/cluster/s3/s3error"
+)
+
+// maxDepth is more than any policy needs.
+const maxDepth = 8
+
+// node is a JSON value. Unlike a map, it keeps the order of an object's members, so the first fault
+// of a policy is the same on every master.
+type node struct {
+	name       string // within its object
+	kind       kind
+	text       string // of a string, a number or a boolean
+	children   []node
+	start, end int // of a string in the document, with its quotes
+}
+
+type kind uint8
+
+const (
+	nullKind kind = iota
+	stringKind
+	literalKind // a number or a boolean
+	listKind
+	objectKind
+)
+
+func malformed(format string, args ...any) error {
+	return s3error.New(s3error.MalformedPolicy, format, args...)
+}
+
+// readJSON quotes no error of package json: a refusal is stored, and must not depend on the build.
+func readJSON(document string) (node, error) {
+	if !utf8.ValidString(document) || !json.Valid([]byte(document)) {
+		return node{}, malformed("The policy is not valid JSON.")
+	}
+	d := json.NewDecoder(strings.NewReader(document))
+	d.UseNumber()
+	return readNode(d, document, 0)
+}
+
+func readNode(d *json.Decoder, document string, depth int) (node, error) {
+	before := int(d.InputOffset())
+	token, err := d.Token()
+	if err != nil || depth > maxDepth {
+		return node{}, malformed("The policy is nested too deeply.")
+	}
+	switch token := token.(type) {
+	case nil:
+		return node{}, nil
+	case string:
+		return node{kind: stringKind, text: token, start: before + strings.IndexByte(document[before:], '"'), end: int(d.InputOffset())}, nil
+	case json.Delim:
+		return readChildren(d, document, depth+1, token == '{')
+	}
+	return node{kind: literalKind, text: fmt.Sprint(token)}, nil
+}
+
+func readChildren(d *json.Decoder, document string, depth int, named bool) (n node, err error) {
+	if n.kind = listKind; named {
+		n.kind = objectKind
+	}
+	seen := map[string]bool{}
+	for d.More() {
+		var name node
+		if named {
+			if name, err = readNode(d, document, depth); err != nil {
+				return n, err
+			}
+			if seen[name.text] {
+				return n, malformed("The policy has %.100q twice in one object.", name.text)
+			}
+			seen[name.text] = true
+		}
+		child, err := readNode(d, document, depth)
+		if err != nil {
+			return n, err
+		}
+		child.name = name.text
+		n.children = append(n.children, child)
+	}
+	_, err = d.Token()
+	return n, err
+}
+
+// items returns the elements of a list. A single value stands for a list of one.
+func (n node) items() []node {
+	if n.kind == listKind {
+		return n.children
+	}
+	return []node{n}
+}

@@ -1,0 +1,297 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"weedd/cluster/names/action"
+)
+
+// maxSearches bounds the patterns that read a whole key. One command may evaluate a policy for a
+// thousand keys, while all other writes wait.
+const maxSearches = 100
+
+// Parse reads the policy of a bucket. It refuses whatever Evaluate would have to ignore, with the
+// code MalformedPolicy. The caller bounds the size.
+func Parse(bucket, document string) (*Policy, error) {
+	return (&parser{bucket: bucket}).policy(document)
+}
+
+type parser struct {
+	bucket   string
+	searches int
+	keys     []node // the principals that name a key, with that name as their text, in the document's order
+}
+
+func (p *parser) policy(document string) (*Policy, error) {
+	root, err := readJSON(document)
+	if err != nil {
+		return nil, err
+	}
+	if root.kind != objectKind {
+		return nil, malformed("A policy must be a JSON object.")
+	}
+	var policy Policy
+	for _, n := range root.children {
+		switch n.name {
+		case "Version":
+			if n.text != "2012-10-17" && n.text != "2008-10-17" {
+				err = malformed(`The Version of a policy must be "2012-10-17".`)
+			}
+		case "Id", "ID": // MinIO writes the latter
+			if n.kind != stringKind {
+				err = malformed("The Id of a policy must be a string.")
+			}
+		case "Statement":
+			policy.Statements, err = p.statements(n)
+		default:
+			err = malformed("weedd does not evaluate the element %.100q of a policy.", n.name)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if len(policy.Statements) == 0 {
+		return nil, malformed("A policy needs a Statement.")
+	}
+	return &policy, nil
+}
+
+func (p *parser) statements(list node) (statements []Statement, _ error) {
+	sids := map[string]bool{}
+	for i, n := range list.items() {
+		s, err := p.statement(n)
+		if err == nil && s.Sid != "" && sids[s.Sid] {
+			err = fmt.Errorf("another statement has the Sid %.100q", s.Sid)
+		}
+		if err != nil {
+			return nil, malformed("Statement %d: %v.", i+1, err)
+		}
+		sids[s.Sid], statements = true, append(statements, s)
+	}
+	return statements, nil
+}
+
+func (p *parser) statement(object node) (s Statement, err error) {
+	if object.kind != objectKind {
+		return s, errors.New("it must be a JSON object")
+	}
+	seen := map[string]bool{}
+	for _, n := range object.children {
+		element := strings.TrimPrefix(n.name, "Not")
+		if err := p.element(&s, n); err != nil {
+			return s, err
+		}
+		if seen[element] {
+			return s, fmt.Errorf("it has both %s and Not%[1]s", element)
+		}
+		seen[element] = true
+	}
+	for _, element := range []string{"Effect", "Principal", "Action", "Resource"} {
+		if !seen[element] {
+			return s, fmt.Errorf("it lacks the element %s", element)
+		}
+	}
+	if s.Principals.Not && !s.Deny {
+		return s, errors.New("NotPrincipal needs the Effect Deny")
+	}
+	return s, p.checkApplies(&s)
+}
+
+func (p *parser) element(s *Statement, n node) (err error) {
+	not := strings.HasPrefix(n.name, "Not")
+	switch n.name {
+	case "Sid":
+		if s.Sid = n.text; n.kind != stringKind {
+			err = errors.New("its Sid must be a string")
+		}
+	case "Effect":
+		if s.Deny = n.text == "Deny"; !s.Deny && n.text != "Allow" {
+			err = errors.New("its Effect must be Allow or Deny")
+		}
+	case "Principal", "NotPrincipal":
+		s.Principals.Not = not
+		s.Principals.Members, err = p.principals(n)
+	case "Action", "NotAction":
+		s.Actions.Not = not
+		s.Actions.Members, err = values(n, p.action)
+	case "Resource", "NotResource":
+		s.Resources.Not = not
+		s.Resources.Members, err = values(n, p.resource)
+	case "Condition":
+		s.Conditions, err = p.conditions(n)
+	default:
+		err = fmt.Errorf("weedd does not evaluate the element %.100q", n.name)
+	}
+	return err
+}
+
+// values converts one value, or each of a list.
+func values(n node, convert func(node) (string, error)) (converted []string, _ error) {
+	for _, item := range n.items() {
+		if item.kind != stringKind && item.kind != literalKind {
+			return nil, fmt.Errorf("%.100q must be a string or a list of strings", n.name)
+		}
+		if _, variable, found := strings.Cut(item.text, "${"); found {
+			name, _, _ := strings.Cut(variable, "}")
+			return nil, fmt.Errorf("weedd does not evaluate variables such as %.100q", "${"+name+"}")
+		}
+		value, err := convert(item)
+		if err != nil {
+			return nil, err
+		}
+		converted = append(converted, value)
+	}
+	if len(converted) == 0 {
+		return nil, fmt.Errorf("%.100q is an empty list", n.name)
+	}
+	return converted, nil
+}
+
+func (p *parser) checkPattern(pattern string) error {
+	if strings.Contains(searches(pattern), "?") {
+		return fmt.Errorf("weedd does not evaluate a ? between two *, as in %.100q", pattern)
+	}
+	if strings.Count(pattern, "*") > 1 {
+		p.searches++
+	}
+	if p.searches > maxSearches {
+		return fmt.Errorf("a policy may have at most %d patterns with more than one *", maxSearches)
+	}
+	return nil
+}
+
+// lowerActions has the name of each action in lower case.
+var lowerActions = func() map[action.Action]string {
+	lower := map[action.Action]string{}
+	for _, a := range action.All() {
+		lower[a] = strings.ToLower(string(a))
+	}
+	return lower
+}()
+
+// anyAction reports whether an action in a set passes a test.
+func anyAction(set Set, passes func(action.Action) bool) bool {
+	for a, name := range lowerActions {
+		if passes(a) && set.has(name) {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *parser) action(n node) (string, error) {
+	pattern := strings.ToLower(n.text)
+	if err := p.checkPattern(pattern); err != nil {
+		return "", err
+	}
+	if !anyAction(Set{Members: []string{pattern}}, func(action.Action) bool { return true }) {
+		return "", fmt.Errorf("weedd does not evaluate the action %.100q", n.text)
+	}
+	return pattern, nil
+}
+
+func (p *parser) resource(n node) (string, error) {
+	const arn = "arn:aws:s3:::"
+	pattern, isARN := strings.CutPrefix(n.text, arn)
+	if err := p.checkPattern(pattern); err != nil {
+		return "", err
+	}
+	if bucket, _, _ := strings.Cut(pattern, "/"); !isARN && pattern != "*" || !matches(bucket, p.bucket) {
+		return "", fmt.Errorf("the resource %.100q is neither %s%s nor within it", n.text, arn, p.bucket)
+	}
+	return pattern, nil
+}
+
+// checkApplies refuses a statement or a condition that no request can meet, as Amazon does. Its
+// author would rely on it.
+func (p *parser) checkApplies(s *Statement) error {
+	onBucket, onObjects := s.Resources.has(p.bucket), s.mayCoverObjects()
+	covered := func(a action.Action) bool { return a.OnObject() && onObjects || !a.OnObject() && onBucket }
+	if !anyAction(s.Actions, covered) {
+		return fmt.Errorf("none of its actions applies to its resources; the bucket is arn:aws:s3:::%s, and its objects are arn:aws:s3:::%[1]s/*", p.bucket)
+	}
+	checked := map[fact]bool{}
+	for _, c := range s.Conditions {
+		if !checked[c.Fact] && !anyAction(s.Actions, func(a action.Action) bool { return covered(a) && c.Fact.appliesTo(a) }) {
+			return fmt.Errorf("none of its actions has the condition key %s", factNames[c.Fact])
+		}
+		checked[c.Fact] = true
+	}
+	return nil
+}
+
+func (p *parser) conditions(block node) (conditions []Condition, _ error) {
+	if block.kind != objectKind {
+		return nil, errors.New("its Condition must be a JSON object")
+	}
+	for _, operator := range block.children {
+		name, ifExists := strings.CutSuffix(operator.name, "IfExists")
+		c, known := operators[name]
+		if c.IfExists = ifExists; !known || ifExists && c.Test == isNull {
+			return nil, fmt.Errorf("weedd does not evaluate the operator %.100q", operator.name)
+		}
+		if operator.kind != objectKind || len(operator.children) == 0 {
+			return nil, fmt.Errorf("the operator %s needs a JSON object with condition keys", operator.name)
+		}
+		first := len(conditions)
+		for _, key := range operator.children {
+			c, err := p.condition(c, operator.name, key)
+			if err != nil {
+				return nil, err
+			}
+			if slices.ContainsFunc(conditions[first:], func(other Condition) bool { return other.Fact == c.Fact && other.Tag == c.Tag }) {
+				return nil, fmt.Errorf("the operator %s has the condition key %.100q twice", operator.name, key.name)
+			}
+			conditions = append(conditions, c)
+		}
+	}
+	return conditions, nil
+}
+
+// condition adds a key and its values to an operator.
+func (p *parser) condition(c Condition, operator string, key node) (_ Condition, err error) {
+	name, tag, hasTag := strings.Cut(key.name, "/")
+	c.Fact, c.Tag = fact(max(slices.IndexFunc(factNames, func(known string) bool { return strings.EqualFold(known, name) }), 0)), tag
+	switch needsTag := c.Fact == existingTag || c.Fact == requestTag; {
+	case c.Fact == 0, needsTag != hasTag, needsTag && tag == "":
+		return c, fmt.Errorf("weedd does not evaluate the condition key %.100q", key.name)
+	case !c.Test.suits(c.Fact):
+		return c, fmt.Errorf("the operator %s cannot compare %s", operator, factNames[c.Fact])
+	}
+	c.Values, err = values(key, func(n node) (string, error) { return p.conditionValue(c.Test, n.text) })
+	return c, err
+}
+
+func (p *parser) conditionValue(t test, text string) (string, error) {
+	switch {
+	case t == like:
+		return text, p.checkPattern(text)
+	case t == inNetwork:
+		return parseNetwork(text)
+	case t == boolean, t == isNull:
+		if text = strings.ToLower(text); text != "true" && text != "false" {
+			return "", fmt.Errorf("%.100q is neither true nor false", text)
+		}
+	case t.isNumeric():
+		if _, err := strconv.ParseInt(text, 10, 64); err != nil {
+			return "", fmt.Errorf("%.100q is not an integer", text)
+		}
+	}
+	return text, nil
+}
+
+func parseNetwork(text string) (string, error) {
+	network, _ := netip.ParsePrefix(text)
+	if address, err := netip.ParseAddr(text); err == nil && address.Zone() == "" {
+		network = netip.PrefixFrom(address, address.BitLen())
+	}
+	if !network.IsValid() || network.Addr().Is4In6() {
+		return "", fmt.Errorf("%.100q is neither an IP address nor a network such as 192.0.2.0/24", text)
+	}
+	return network.String(), nil
+}

@@ -1,0 +1,57 @@
+package policy
+
+import (
+	"strings"
+	"unicode/utf8"
+)
+
+// matches reports whether text matches a pattern, in which * is any text and ? one character. It
+// never goes back in the text. That needs a pattern without ? between two *; see searches.
+func matches(pattern, text string) bool {
+	head, rest, starred := strings.Cut(pattern, "*")
+	text, ok := cutHead(text, head)
+	if !ok || !starred {
+		return ok && text == ""
+	}
+	last := strings.LastIndexByte(rest, '*')
+	if text, ok = cutTail(text, rest[last+1:]); !ok {
+		return false
+	}
+	for literal := range strings.SplitSeq(rest[:max(last, 0)], "*") {
+		if _, text, ok = strings.Cut(text, literal); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+func cutHead(text, pattern string) (string, bool) {
+	for {
+		literal, rest, wild := strings.Cut(pattern, "?")
+		after, ok := strings.CutPrefix(text, literal)
+		if !ok || !wild || after == "" {
+			return after, ok && !wild
+		}
+		_, size := utf8.DecodeRuneInString(after)
+		text, pattern = after[size:], rest
+	}
+}
+
+func cutTail(text, pattern string) (string, bool) {
+	for {
+		wild := strings.LastIndexByte(pattern, '?')
+		before, ok := strings.CutSuffix(text, pattern[wild+1:])
+		if !ok || wild < 0 || before == "" {
+			return before, ok && wild < 0
+		}
+		_, size := utf8.DecodeLastRuneInString(before)
+		text, pattern = before[:len(before)-size], pattern[:wild]
+	}
+}
+
+// searches returns the part of a pattern between its first and its last *. Only that part makes
+// matches read the whole text.
+func searches(pattern string) string {
+	_, rest, _ := strings.Cut(pattern, "*")
+	return rest[:max(strings.LastIndexByte(rest, '*'), 0)]
+}

@@ -1,0 +1,116 @@
+// Package policy evaluates the policy of a bucket. It is pure: the same text and the same request
+// always give the same answer, so the names may use it in Apply.
+//
+// A Policy is stored in the encoding of package packed. So its structs may only grow at their ends,
+// and its constants keep their values.
+package policy
+
+import (
+	"slices"
+	"strings"
+
+	"weedd/cluster/names/action"
+)
+
+// MaxSize is the length of the longest policy that a client may put, as at Amazon.
+const MaxSize = 20 << 10
+
+// Policy is a parsed policy.
+type Policy struct {
+	Statements []Statement
+}
+
+// Statement allows or denies some actions.
+type Statement struct {
+	Sid        string
+	Deny       bool
+	Principals Set // the names of keys, or "*" for every caller
+	Actions    Set // patterns, in lower case
+	Resources  Set // patterns of "bucket" and "bucket/key"
+	Conditions []Condition
+}
+
+// Set is what matches one of its members, or with Not what matches none.
+type Set struct {
+	Members []string
+	Not     bool
+}
+
+func (s Set) has(value string) bool {
+	return s.Not != slices.ContainsFunc(s.Members, func(pattern string) bool { return matches(pattern, value) })
+}
+
+// Request is one action that a caller wants to do.
+type Request struct {
+	Principal   string // the name of a key; "" is anonymous
+	Action      action.Action
+	Bucket, Key string
+
+	Address string // of the client; "" if it is not known
+	TLS     bool
+	Listing *Listing // nil unless the action lists
+	ACL     string   // the canned ACL that the request brings
+
+	// These return a tag of the stored object, and one that the request brings.
+	StoredTag, NewTag func(name string) (value string, found bool)
+
+	// Incomplete says that an empty key, an empty ACL and missing tags are merely not known. The
+	// request then gets the best answer that any values could give.
+	Incomplete bool
+}
+
+// Listing has the parameters of a listing.
+type Listing struct {
+	Prefix, Delimiter string
+	MaxKeys           int
+}
+
+// Evaluate returns the index of the statement that decides r: the first that denies it, or else the
+// first that allows it. It returns -1 if none applies.
+func (p *Policy) Evaluate(r *Request) int {
+	name, resource := strings.ToLower(string(r.Action)), r.Bucket
+	if r.Action.OnObject() {
+		resource += "/" + r.Key
+	}
+	allowing := -1
+	for i := range p.Statements {
+		s := &p.Statements[i]
+		switch {
+		case !s.Deny && allowing >= 0, !s.Principals.has(r.Principal), !s.Actions.has(name), !s.covers(r, resource):
+		case slices.ContainsFunc(s.Conditions, func(c Condition) bool { return !c.holds(r, !s.Deny) }):
+		case s.Deny:
+			return i
+		default:
+			allowing = i
+		}
+	}
+	return allowing
+}
+
+func (s *Statement) covers(r *Request, resource string) bool {
+	if r.Incomplete && r.Key == "" && r.Action.OnObject() {
+		return !s.Deny && s.mayCoverObjects()
+	}
+	return s.Resources.has(resource)
+}
+
+func (s *Statement) mayCoverObjects() bool {
+	return s.Resources.Not || slices.ContainsFunc(s.Resources.Members, func(pattern string) bool { return strings.ContainsAny(pattern, "/*") })
+}
+
+// IsPublic reports whether p allows something to everybody. As at Amazon, only a condition on a
+// narrow range of addresses makes such a statement private.
+func (p *Policy) IsPublic() bool {
+	return slices.ContainsFunc(p.Statements, func(s Statement) bool {
+		return !s.Deny && slices.Contains(s.Principals.Members, everybody) && !slices.ContainsFunc(s.Conditions, Condition.narrowsAddresses)
+	})
+}
+
+// Keys returns the names of the keys that p names, sorted.
+func (p *Policy) Keys() (keys []string) {
+	for _, s := range p.Statements {
+		keys = append(keys, s.Principals.Members...)
+	}
+	slices.Sort(keys)
+	return slices.DeleteFunc(slices.Compact(keys), func(name string) bool { return name == everybody })
+}
