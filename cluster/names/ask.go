@@ -40,6 +40,7 @@ func answer(r *reader, q *Query) (Answer, error) {
 			return Answer{}, err
 		}
 		answer, err := answerInBucket(r, a, q)
+		a.redact(&answer)
 		answer.Bucket = describeBucket(r, a.bucket, q)
 		return answer, err
 	}
@@ -66,7 +67,7 @@ func answer(r *reader, q *Query) (Answer, error) {
 
 // inBucket reports whether q is about a bucket.
 func (q *Query) inBucket() bool {
-	return q.GetBucket != nil || q.Precheck != nil || q.CORS != nil || q.GetObject != nil ||
+	return q.GetBucket != nil || q.Precheck != nil || q.Explain != nil || q.CORS != nil || q.GetObject != nil ||
 		q.ListObjects != nil || q.ListVersions != nil || q.ListUploads != nil || q.GetUpload != nil || q.ListParts != nil
 }
 
@@ -80,6 +81,8 @@ func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
 		return listVersions(r, a.bucket, q.ListVersions)
 	case q.ListUploads != nil:
 		return listUploads(r, a.bucket.ID, q.ListUploads), nil
+	case q.Explain != nil:
+		return explain(r, a.bucket, q.Explain)
 	case q.GetUpload != nil:
 		return listParts(r, a.bucket, &ListParts{Upload: *q.GetUpload})
 	case q.ListParts != nil:

@@ -15,7 +15,7 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 	case !who.admin && (c.Owner != "" || !c.Created.IsZero()):
 		return Result{}, adminsOnly()
 	}
-	if err := cmp.Or(CheckBucketName(name), checkACL(c.ACL), checkName("region", c.Region), checkOwner(w.reader, c.Owner)); err != nil {
+	if err := cmp.Or(CheckBucketName(name), checkACL(c.ACL), checkName("region", c.Region), checkOwner(w.reader, c.Owner), c.Ownership.check(c.ACL)); err != nil {
 		return Result{}, err
 	}
 	if b, exists := w.bucket(name); exists {
@@ -28,6 +28,7 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 		return Result{}, s3error.New(s3error.TooManyBuckets, "There are %d buckets already, which is the limit.", MaxBuckets)
 	}
 	b := &bucket{name, bucketRow{ID: BucketID(w.newID()), Created: w.state.timeOr(c.Created), Region: c.Region, ACL: c.ACL}}
+	b.Access.Ownership = c.Ownership
 	if c.Lock {
 		b.Versioning, b.Lock = VersioningEnabled, &BucketLock{}
 	}
@@ -45,7 +46,8 @@ func recreateBucket(a *access, c *CreateBucket) (Result, error) {
 	switch {
 	case a.who.admin || a.right != Own:
 		return Result{}, s3error.New(s3error.BucketAlreadyExists, "Bucket %q exists already.", b.name)
-	case cmp.Or(c.Region, legacy) == legacy && cmp.Or(b.Region, legacy) == legacy && c.ACL == b.ACL && (!c.Lock || b.Lock != nil):
+	case cmp.Or(c.Region, legacy) == legacy && cmp.Or(b.Region, legacy) == legacy && c.ACL == b.ACL && (!c.Lock || b.Lock != nil) &&
+		(c.Ownership == "" || c.Ownership == b.Access.Ownership):
 		return Result{Bucket: b.ID}, nil
 	}
 	return Result{}, s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already, and you own it.", b.name)
@@ -75,15 +77,17 @@ func orZero[T any](p *T) (v T) {
 }
 
 func updateBucket(w *writer, a *access, c *UpdateBucket) error {
-	if c.Owner != nil && !a.who.admin {
-		return adminsOnly()
-	}
 	err := cmp.Or(checkACL(orZero(c.ACL)), CheckCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)))
 	b := a.bucket
 	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
 	if err := cmp.Or(err, checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota))); err != nil {
 		return err
 	}
+	accessChange, err := checkAccessChange(w.reader, a, c)
+	if err != nil {
+		return err
+	}
+	accessChange.store(w, b)
 	if c.Versioning != nil || c.Lock != nil {
 		b.Versioning, b.Lock = versioning, cmp.Or(c.Lock, b.Lock)
 		w.putBucket(b)
@@ -127,6 +131,7 @@ func deleteBucket(w *writer, b *bucket) error {
 	for keyName := range w.grants(b.ID) {
 		setGrant(w, b, keyName, NoRight)
 	}
+	deletePolicy(w, b)
 	w.batch.Delete(rightKey(b.Owner, b.name))
 	w.batch.Delete(idKey(settingsTable, b.ID))
 	w.batch.Delete(idKey(corsTable, b.ID))
@@ -138,11 +143,13 @@ func deleteBucket(w *writer, b *bucket) error {
 // brief returns the bucket without its grants, tags and CORS rules.
 func (b *bucket) brief() *Bucket {
 	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage,
-		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota}
+		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota,
+		PublicAccess: b.Access.Block, PublicPolicy: b.Access.PublicPolicy, Ownership: b.Access.Ownership}
 }
 
 func addSettings(r *reader, b *Bucket) {
 	b.Grants, b.Tags = r.grants(b.ID), r.settings(b.ID).Tags
+	b.Policy = r.policyText(b.ID)
 }
 
 func addCORS(r *reader, b *Bucket) { b.CORS, _ = get[[]CORSRule](r, idKey(corsTable, b.ID)) }

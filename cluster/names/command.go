@@ -70,11 +70,12 @@ type RefusedKey struct {
 
 // CreateBucket makes Command.Bucket. The caller owns it.
 type CreateBucket struct {
-	Region  string
-	ACL     ACL
-	Owner   string    // for admins: the name of a key
-	Created time.Time // for admins, who restore it; zero for now
-	Lock    bool      // with object lock, and so with versioning
+	Region    string
+	ACL       ACL
+	Owner     string    // for admins: the name of a key
+	Created   time.Time // for admins, who restore it; zero for now
+	Lock      bool      // with object lock, and so with versioning
+	Ownership Ownership
 }
 
 // UpdateBucket replaces the settings that are not nil.
@@ -90,6 +91,7 @@ type UpdateBucket struct {
 	PublicAccess *PublicAccessChange
 	Policy       *string // "" deletes it
 	Lifecycle    *[]LifecycleRule
+	Ownership    *Ownership // "" deletes it
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.

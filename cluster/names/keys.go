@@ -72,6 +72,7 @@ func deleteKey(w *writer, name string) error {
 			setGrant(w, b, name, NoRight)
 		}
 	}
+	deletePrincipal(w, name)
 	w.batch.Delete(textKey(keyNameTable, name))
 	w.batch.Delete(textKey(accessKeyTable, key.AccessKey))
 	w.state.Keys--

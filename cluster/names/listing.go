@@ -127,7 +127,7 @@ func listBuckets(r *reader, who principal, p Page) (a Answer, err error) {
 	_, a.More = order.list(r, p, successor(order.rowPrefix(p.After)), func(name string, _, _ []byte) {
 		b := (&bucket{name, need[bucketRow](r, textKey(bucketTable, name))}).brief()
 		if who.admin {
-			addSettings(r, b)
+			b.Grants, b.Tags = r.grants(b.ID), r.settings(b.ID).Tags // the other settings would make a page too large
 		}
 		a.Buckets = append(a.Buckets, *b)
 	})

@@ -93,6 +93,8 @@ type Caller struct {
 	Admin     bool   // an admin of the cluster, or weedd itself
 	Address   string // the client's IP address, for policies
 	TLS       bool   // whether the client uses TLS, for policies
+	// CannedACL is the request's x-amz-acl. Policies and ownership tell the private ones apart.
+	CannedACL string
 }
 
 // Pair is a header, a tag, or an item of user metadata.
@@ -126,6 +128,8 @@ type Bucket struct {
 	PublicAccess *PublicAccessBlock // nil if none was set
 	Policy       string             // the JSON that was put; "" for none
 	Lifecycle    []LifecycleRule
+	PublicPolicy bool // whether Policy allows something to everybody
+	Ownership    Ownership
 }
 
 // Usage counts what is stored. Objects are the current versions that are no delete markers. Bytes

@@ -18,7 +18,7 @@ func putObject(w *writer, a *access, c *PutObject) (Result, error) {
 	if err := s.makeRoom(a, Usage{Objects: 1, Bytes: sizeOf(c.Content.Blobs)}); err != nil {
 		return Result{}, err
 	}
-	o := objectOf(w, b, c.Key, s.newVersion(objectHead{Modified: now, Owner: a.who.name, Checksum: c.Content.Checksum}), c.Content)
+	o := objectOf(w, b, c.Key, s.newVersion(objectHead{Modified: now, Owner: a.ownerOfNew(), Checksum: c.Content.Checksum}), c.Content)
 	o.Meta = c.Meta
 	o.Meta.Lock = b.Lock.withDefault(c.Meta.Lock, now)
 	return s.add(o), nil
@@ -90,7 +90,7 @@ func updateObject(w *writer, a *access, c *UpdateObject) (Result, error) {
 		if firstContent(w.reader, o) != c.IfContent {
 			return Result{}, s3error.New(s3error.ConditionalRequestConflict, "The object was replaced during the copy. Try again.")
 		}
-		o.Meta, o.Modified, o.Owner = *c.Meta, w.state.Now, a.who.name
+		o.Meta, o.Modified, o.Owner = *c.Meta, w.state.Now, a.ownerOfNew()
 	}
 	if c.Tags != nil {
 		o.Meta.Tags = *c.Tags

@@ -35,6 +35,7 @@ type Query struct {
 
 	ListVersions *ListVersions
 	Precheck     *Precheck
+	Explain      *Explain // for admins
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -60,6 +61,8 @@ type Answer struct {
 	BlobRows []BlobRow    // of BlobRows
 
 	Skipped int64 // of GetObject with Only: the bytes in the parts before Object.Parts[0]
+
+	Explanation *Explanation // of Explain
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.

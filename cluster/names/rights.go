@@ -1,7 +1,10 @@
 package names
 
 import (
+	"cmp"
+
 	"weedd/cluster/names/action"
+	"weedd/cluster/names/policy"
 	"weedd/cluster/s3/s3error"
 )
 
@@ -10,25 +13,31 @@ type principal struct {
 	name      string // of the key
 	admin     bool
 	mayCreate bool
+
+	address, cannedACL string // see Caller
+	tls                bool
 }
 
 // identify refuses a caller whose key is gone, or has another secret by now.
 func identify(r *reader, c Caller) (principal, error) {
+	who := principal{admin: c.Admin, mayCreate: c.Admin, address: c.Address, cannedACL: c.CannedACL, tls: c.TLS}
 	if c.AccessKey == "" {
-		return principal{admin: c.Admin, mayCreate: c.Admin}, nil
+		return who, nil
 	}
 	key, found := get[Key](r, textKey(accessKeyTable, c.AccessKey))
 	if !found || key.Serial != c.Serial {
 		return principal{}, unknownAccessKey()
 	}
-	return principal{name: key.Name, admin: c.Admin, mayCreate: c.Admin || key.MayCreate}, nil
+	who.name, who.mayCreate = key.Name, c.Admin || key.MayCreate
+	return who, nil
 }
 
 // access is what a principal may do in one bucket.
 type access struct {
 	who    principal
 	bucket *bucket
-	right  Right // as an admin, as its owner, or by a grant
+	right  Right          // as an admin, as its owner, or by a grant
+	policy *policy.Policy // nil if the bucket has none, and for an admin
 }
 
 func accessTo(r *reader, who principal, b *bucket) *access {
@@ -39,19 +48,23 @@ func accessTo(r *reader, who principal, b *bucket) *access {
 	case who.name != "":
 		a.right, _ = get[Right](r, rightKey(who.name, b.name))
 	}
+	if b.Access.HasPolicy && !who.admin {
+		a.policy = r.policy(b)
+	}
 	return a
 }
 
 // attempt is one action that a caller wants to do, with what its decision may depend on.
 type attempt struct {
-	action  action.Action
-	key     string    // of the object; "" for the bucket
-	version VersionID // that the request names
-	stored  *Meta     // of the object, if it exists and is read or changed
-	tags    []Pair    // that the request brings
-	page    *Page     // of a listing
-	creates bool      // the action is part of writing a new object
-	early   bool      // see Precheck
+	action     action.Action
+	key        string    // of the object; "" for the bucket
+	version    VersionID // that the request names
+	stored     *Meta     // of the object, if it exists and is read or changed
+	tags       []Pair    // that the request brings
+	acl        ACL       // that the request sets
+	page       *Page     // of a listing
+	creates    bool      // the action is part of writing a new object
+	incomplete bool      // what is empty here is not known; see policy.Request
 }
 
 // needs returns the right that allows try, and the ACL that may allow it instead.
@@ -71,32 +84,139 @@ func (a *access) needs(try attempt) (Right, ACL) {
 	return Own, Private
 }
 
-// decide decides every action (rule N14). Having written an object gives no right to it, so a grant
-// that is withdrawn is withdrawn in full.
-func (a *access) decide(try attempt) bool {
-	switch need, list := a.needs(try); {
-	case a.right >= need:
-		return true
-	case list == PublicReadWrite:
-		return need <= Write
-	case list == PublicRead, list == AuthenticatedRead && a.who.name != "":
-		return need <= Read
-	}
-	return false
+// reason is why an attempt is allowed or not.
+type reason uint8
+
+const (
+	nothingAllows reason = iota
+	deniedByPolicy
+	blockedACL
+	restrictedPolicy
+	unsignedPolicy
+	ignoredACL
+
+	// These allow.
+	byAdmin
+	ownsPolicy
+	byRight
+	byPolicy
+	byACL
+)
+
+// verdict is the decision of an attempt.
+type verdict struct {
+	reason    reason
+	action    action.Action // that was decided
+	need      Right
+	list      ACL // that might allow it
+	statement int // the index of the policy's statement that applies, or -1
 }
 
-// require returns the refusal of try, if it is not allowed.
-func (a *access) require(try attempt) error {
-	if try.version != "" {
+func (v verdict) allowed() bool { return v.reason >= byAdmin }
+
+// decide decides every action (rule N14). Having written an object gives no right to it, so a grant
+// that is withdrawn is withdrawn in full.
+func (a *access) decide(try attempt) (v verdict) {
+	// Without versioning, the id "null" must be no way round a policy that names the plain action.
+	if try.version != "" && a.bucket.Versioning != Unversioned {
 		try.action = try.action.OnVersion()
 	}
-	switch need, _ := a.needs(try); {
-	case a.decide(try):
+	v.action, v.statement = try.action, a.statementFor(try)
+	v.need, v.list = a.needs(try)
+	settings, block := a.bucket.Access, orZero(a.bucket.Access.Block)
+	onPolicy := try.action == action.GetBucketPolicy || try.action == action.PutBucketPolicy || try.action == action.DeleteBucketPolicy
+	policyAllows, listAllows := v.statement >= 0, v.list.gives(a.who) >= v.need
+	restricted := settings.PublicPolicy && block.RestrictPublicBuckets
+	unsigned := onPolicy && a.who.name == ""
+	switch {
+	case a.who.admin:
+		v.reason = byAdmin
+	case onPolicy && a.right == Own:
+		v.reason = ownsPolicy
+	case v.statement >= 0 && a.policy.Statements[v.statement].Deny:
+		v.reason = deniedByPolicy
+	case block.BlockPublicACLs && try.action.SetsACL() && ACL(a.cannedACL(try)).isPublic():
+		v.reason = blockedACL
+	case a.right >= v.need:
+		v.reason = byRight
+	case policyAllows && !restricted && !unsigned:
+		v.reason = byPolicy
+	case listAllows && !block.IgnorePublicACLs && settings.Ownership != BucketOwnerEnforced:
+		v.reason = byACL
+	case policyAllows && restricted:
+		v.reason = restrictedPolicy
+	case policyAllows:
+		v.reason = unsignedPolicy
+	case listAllows:
+		v.reason = ignoredACL
+	}
+	return v
+}
+
+// gives returns the right that an ACL gives to who.
+func (list ACL) gives(who principal) Right {
+	switch {
+	case list == PublicReadWrite:
+		return Write
+	case list == PublicRead, list == AuthenticatedRead && who.name != "":
+		return Read
+	}
+	return NoRight
+}
+
+func (list ACL) isPublic() bool {
+	return list == PublicRead || list == PublicReadWrite || list == AuthenticatedRead
+}
+
+// cannedACL returns the x-amz-acl of an attempt. A document that equals a public one counts as that.
+func (a *access) cannedACL(try attempt) string { return cmp.Or(string(try.acl), a.who.cannedACL) }
+
+// statementFor returns the index of the policy's statement that applies to try, or -1.
+func (a *access) statementFor(try attempt) int {
+	if a.policy == nil {
+		return -1
+	}
+	r := policy.Request{
+		Principal: a.who.name, Action: try.action, Bucket: a.bucket.name, Key: try.key,
+		Address: a.who.address, TLS: a.who.tls, ACL: a.cannedACL(try), Incomplete: try.incomplete,
+		StoredTags: tagMap(orZero(try.stored).Tags), NewTags: tagMap(try.tags),
+	}
+	if p := try.page; p != nil {
+		r.Listing = &policy.Listing{Prefix: p.Prefix, Delimiter: p.Delimiter, MaxKeys: p.Limit}
+	}
+	return a.policy.Evaluate(&r)
+}
+
+func tagMap(tags []Pair) map[string]string {
+	if len(tags) == 0 {
 		return nil
+	}
+	values := make(map[string]string, len(tags))
+	for _, tag := range tags {
+		values[tag.Name] = tag.Value
+	}
+	return values
+}
+
+func (a *access) allows(act action.Action, try attempt) bool {
+	try.action = act
+	return a.decide(try).allowed()
+}
+
+// require returns the refusal of try, if it is not allowed. It tells a stranger nothing of the policy's
+// content; Explain does that for admins.
+func (a *access) require(try attempt) error {
+	switch v := a.decide(try); {
+	case v.allowed():
+		return nil
+	case v.reason == deniedByPolicy:
+		return s3error.New(s3error.AccessDenied, "Access denied: the policy of bucket %q denies %s to this request.", a.bucket.name, v.action)
+	case v.reason == blockedACL:
+		return s3error.New(s3error.AccessDenied, "Access denied: the ACL is public, and bucket %q has BlockPublicAcls.", a.bucket.name)
 	case a.who.name == "":
 		return s3error.New(s3error.AccessDenied, "Access denied: this request to bucket %q must be signed.", a.bucket.name)
 	default:
-		return s3error.New(s3error.AccessDenied, "Access denied: key %q lacks the right %q on bucket %q.", a.who.name, need, a.bucket.name)
+		return s3error.New(s3error.AccessDenied, "Access denied: key %q lacks the right %q on bucket %q, which %s needs.", a.who.name, v.need, a.bucket.name, v.action)
 	}
 }
 
@@ -123,9 +243,4 @@ func unknownAccessKey() error {
 
 func adminsOnly() error {
 	return s3error.New(s3error.AccessDenied, "Access denied: only an admin of the cluster may do this.")
-}
-
-// PublicAccessBlock keeps a bucket from being public.
-type PublicAccessBlock struct {
-	BlockPublicACLs, IgnorePublicACLs, BlockPublicPolicy, RestrictPublicBuckets bool
 }

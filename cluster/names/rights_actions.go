@@ -16,10 +16,10 @@ func (a *access) authorizeCommand(c *Command) error {
 		return a.requireWrite(c.PutObject.Key, &c.PutObject.Meta)
 	case c.CreateUpload != nil:
 		return a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta)
-	case c.PutPart != nil:
-		return a.require(attempt{action: action.PutObject, key: c.PutPart.Upload.Key})
+	case c.PutPart != nil: // its ACL and its tags were checked when the upload began
+		return a.require(attempt{action: action.PutObject, key: c.PutPart.Upload.Key, incomplete: true})
 	case c.CompleteUpload != nil:
-		return a.require(attempt{action: action.PutObject, key: c.CompleteUpload.Upload.Key})
+		return a.require(attempt{action: action.PutObject, key: c.CompleteUpload.Upload.Key, incomplete: true})
 	case c.AbortUpload != nil:
 		return a.require(attempt{action: action.AbortMultipartUpload, key: c.AbortUpload.Key})
 	case c.DeleteObjects != nil: // requireDeletion decides each key
@@ -39,13 +39,14 @@ func (a *access) authorizeCommand(c *Command) error {
 // requireWrite checks the write of a new object. As at Amazon, each setting that it brings needs
 // the action that would set it later.
 func (a *access) requireWrite(key string, meta *Meta) error {
-	try := attempt{key: key, tags: meta.Tags, creates: true}
+	try := attempt{key: key, tags: meta.Tags, acl: meta.ACL, creates: true}
 	return cmp.Or(
 		a.requireIf(true, action.PutObject, try),
 		a.requireIf(meta.ACL != Private, action.PutObjectACL, try),
 		a.requireIf(len(meta.Tags) > 0, action.PutObjectTagging, try),
 		a.requireIf(meta.Lock.Retention.Mode != "", action.PutObjectRetention, attempt{key: key}),
 		a.requireIf(orZero(meta.Lock.LegalHold), action.PutObjectLegalHold, attempt{key: key}),
+		a.checkACLsOn(meta.ACL != Private),
 	)
 }
 
@@ -59,7 +60,7 @@ func (a *access) requireIf(needed bool, act action.Action, try attempt) error {
 
 // requireUpdate checks the change of a stored object that has this metadata.
 func (a *access) requireUpdate(c *UpdateObject, stored *Meta) error {
-	try := attempt{key: c.Key, version: c.Version, stored: stored, tags: orZero(c.Tags)}
+	try := attempt{key: c.Key, version: c.Version, stored: stored, tags: orZero(c.Tags), acl: orZero(c.ACL)}
 	if c.Meta != nil {
 		// A bucket that anybody may write must not let them publish its private objects.
 		if err := cmp.Or(a.requireIf(true, action.GetObject, try), a.requireWrite(c.Key, c.Meta)); err != nil {
@@ -73,6 +74,7 @@ func (a *access) requireUpdate(c *UpdateObject, stored *Meta) error {
 		a.requireIf(c.ACL != nil, action.PutObjectACL, try),
 		a.requireIf(c.Retention != nil, action.PutObjectRetention, try),
 		a.requireIf(c.LegalHold != nil, action.PutObjectLegalHold, try),
+		a.checkACLsOn(c.ACL != nil),
 	)
 }
 
@@ -83,7 +85,7 @@ func (a *access) requireDeletion(d Deletion) error {
 
 // mayBypassGovernance reports whether the caller may end a retention in governance mode.
 func (a *access) mayBypassGovernance(key string) bool {
-	return a.require(attempt{action: action.BypassGovernanceRetention, key: key}) == nil
+	return a.allows(action.BypassGovernanceRetention, attempt{key: key})
 }
 
 func (a *access) requireSettings(c *UpdateBucket) error {
@@ -91,7 +93,7 @@ func (a *access) requireSettings(c *UpdateBucket) error {
 		return adminsOnly()
 	}
 	return cmp.Or(
-		a.requireIf(c.ACL != nil, action.PutBucketACL, attempt{}),
+		a.requireIf(c.ACL != nil, action.PutBucketACL, attempt{acl: orZero(c.ACL)}),
 		a.requireIf(c.CORS != nil, action.PutBucketCORS, attempt{}),
 		a.requireIf(c.Tags != nil, action.PutBucketTagging, attempt{}),
 		a.requireIf(c.Versioning != nil, action.PutBucketVersioning, attempt{}),
@@ -100,6 +102,8 @@ func (a *access) requireSettings(c *UpdateBucket) error {
 		a.requireIf(c.PublicAccess != nil, action.PutBucketPublicAccessBlock, attempt{}),
 		a.requireIf(orZero(c.Policy) != "", action.PutBucketPolicy, attempt{}),
 		a.requireIf(c.Policy != nil && *c.Policy == "", action.DeleteBucketPolicy, attempt{}),
+		a.requireIf(c.Ownership != nil, action.PutBucketOwnershipControls, attempt{}),
+		a.checkACLsOn(c.ACL != nil),
 	)
 }
 
@@ -112,7 +116,7 @@ func (a *access) authorizeQuery(q *Query) error {
 	case q.Precheck != nil:
 		return a.precheck(*q.Precheck)
 	case q.GetBucket != nil:
-		return a.require(attempt{action: *q.GetBucket})
+		return a.require(attempt{action: *q.GetBucket, incomplete: true})
 	case q.ListObjects != nil:
 		return a.require(attempt{action: action.ListBucket, page: q.ListObjects})
 	case q.ListVersions != nil:
@@ -120,7 +124,7 @@ func (a *access) authorizeQuery(q *Query) error {
 	case q.ListUploads != nil:
 		return a.require(attempt{action: action.ListBucketMultipartUploads, page: &q.ListUploads.Page})
 	case q.GetUpload != nil:
-		return a.require(attempt{action: action.PutObject, key: q.GetUpload.Key})
+		return a.require(attempt{action: action.PutObject, key: q.GetUpload.Key, incomplete: true})
 	case q.ListParts != nil:
 		return a.require(attempt{action: action.ListMultipartUploadParts, key: q.ListParts.Upload.Key})
 	case !a.who.admin:
@@ -131,7 +135,8 @@ func (a *access) authorizeQuery(q *Query) error {
 
 // requireRead checks a query for a stored object that has this metadata.
 func (a *access) requireRead(q *GetObject, stored *Meta) error {
-	return a.require(attempt{action: cmp.Or(q.Action, action.GetObject), key: q.Key, version: q.Version, stored: stored})
+	try := attempt{action: cmp.Or(q.Action, action.GetObject), key: q.Key, version: q.Version, stored: stored}
+	return cmp.Or(a.require(try), a.requireIf(q.Action == action.GetObjectAttributes, action.GetObject, try))
 }
 
 // requireListed checks that the caller may learn whether a key exists, as a listing would tell.
@@ -147,14 +152,14 @@ func (a *access) missingObject(key string) error {
 // Precheck asks whether a write can be allowed, before its body is read. It passes whatever Apply
 // might allow, and only Apply decides.
 type Precheck struct {
-	Action action.Action // "" asks only for the bucket. DeleteObject includes the deletion of versions.
+	Action action.Action // "" asks only for the bucket. It includes its variant for versions.
 	Key    string        // "" if it is not known yet
 }
 
 func (a *access) precheck(p Precheck) error {
-	err := a.requireIf(p.Action != "", p.Action, attempt{key: p.Key, early: true})
-	if err != nil && p.Action.OnVersion() != p.Action && a.require(attempt{action: p.Action.OnVersion(), key: p.Key, early: true}) == nil {
+	try := attempt{action: p.Action, key: p.Key, incomplete: true}
+	if p.Action == "" || a.allows(p.Action, try) || a.bucket.Versioning != Unversioned && a.allows(p.Action.OnVersion(), try) {
 		return nil
 	}
-	return err
+	return a.require(try)
 }

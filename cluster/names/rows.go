@@ -33,6 +33,10 @@ const (
 	uploadTable    = 'u' // bucket id, escaped object key, 0, 0, upload id: uploadRow
 	versionTable   = 'v' // bucket id, escaped object key, 0, 0, inverted rank: as objectTable; see versionKey
 	corsTable      = 'x' // bucket id: []CORSRule
+
+	policyTable     = 'y' // bucket id: policy.Policy
+	policyTextTable = 'Y' // bucket id: the policy's JSON
+	principalTable  = 'z' // name of a key, 0, name of a bucket whose policy names it: true
 )
 
 // state is the one row that describes the whole store. Each entry writes it.
@@ -66,6 +70,7 @@ type bucketRow struct {
 	Versioning Versioning
 	Lock       *BucketLock
 	Quota      Quota
+	Access     accessRow
 }
 
 type settingsRow struct {
@@ -258,7 +263,7 @@ func requestKey(after uint64, id RequestID) []byte {
 // validKeyLength reports whether a row's key is long enough for the functions that parse it.
 func validKeyLength(key []byte) bool {
 	switch key[0] {
-	case contentTable, runTable, settingsTable, corsTable:
+	case contentTable, runTable, settingsTable, corsTable, policyTable, policyTextTable:
 		return len(key) == 9
 	case blobTable:
 		return len(key) == 13

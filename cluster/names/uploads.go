@@ -33,7 +33,7 @@ func createUpload(w *writer, a *access, c *CreateUpload) (Result, error) {
 	}
 	id := uploadID(w.newID())
 	kind := Checksum{Algorithm: c.Checksum.Algorithm, Composite: c.Checksum.Composite && c.Checksum.Algorithm != ""}
-	put(w, uploadKey(a.bucket.ID, c.Key, id), uploadRow{Started: w.state.Now, Owner: a.who.name, Meta: c.Meta, Checksum: kind})
+	put(w, uploadKey(a.bucket.ID, c.Key, id), uploadRow{Started: w.state.Now, Owner: a.ownerOfNew(), Meta: c.Meta, Checksum: kind})
 	w.addUsage(a.bucket, Usage{Uploads: 1})
 	return Result{UploadID: id.String()}, nil
 }

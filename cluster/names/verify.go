@@ -73,6 +73,7 @@ func (v *verifier) buckets() {
 		b := &bucket{string(row[1:]), decode[bucketRow](v.reader, v.reach(row), value)}
 		v.expectIssued(uint64(b.ID))
 		v.settingsOf(b)
+		v.policyOf(b)
 		usage := v.objects(b)
 		usage.add(v.uploads(b))
 		v.expect(usage == b.Usage, "bucket %q holds %+v, but counts %+v", b.name, usage, b.Usage)

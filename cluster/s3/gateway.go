@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster/names"
-	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3error"
@@ -173,6 +172,7 @@ func (g *Gateway) resolve(r *s3request.Request, at address) (_ *route, err error
 	}
 	r.HTTP = r.HTTP.WithContext(r.Context()) // a copy: the server's request must not change
 	r.HTTP.Header, r.Query = r.Claim.Header, r.Claim.Query
+	r.Caller = anonymousCaller(r.HTTP)
 	return g.router.find(r)
 }
 
@@ -215,18 +215,5 @@ func checkExpectedOwner(r *s3request.Request, store names.Store) error {
 	if err == nil && answer.Bucket.Owner != expected {
 		return s3error.New(s3error.AccessDenied, "The bucket does not belong to the owner in x-amz-expected-bucket-owner.")
 	}
-	return err
-}
-
-// checkAnonymousWrite refuses a write without a signature, unless anybody may write to its bucket.
-// The names would refuse the command too, but only after every master has stored it.
-func checkAnonymousWrite(r *s3request.Request, op *route, store names.Store) error {
-	switch {
-	case r.Caller.AccessKey != "", isRead(r.HTTP), op.name == "PostObject": // a form has its signature in its body
-		return nil
-	case op.name == "CreateBucket":
-		return s3error.New(s3error.AccessDenied, "Access denied: a request to create a bucket must be signed.")
-	}
-	_, err := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &names.Precheck{Action: action.PutObject}})
 	return err
 }

@@ -54,7 +54,7 @@ func (c *keyCache) authenticateAtLeader(r *s3request.Request, accessKey string, 
 }
 
 func setCaller(r *s3request.Request, key *names.Key) {
-	r.Caller, r.CallerName = names.Caller{AccessKey: key.AccessKey, Serial: key.Serial}, key.Name
+	r.Caller.AccessKey, r.Caller.Serial, r.CallerName = key.AccessKey, key.Serial, key.Name
 }
 
 func (c *keyCache) remember(key *names.Key) {

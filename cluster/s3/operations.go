@@ -5,6 +5,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/bucketaccess"
 	"weedd/cluster/s3/buckets"
 	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/pictures"
@@ -21,10 +22,11 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 	onWrite := []string{"If-Match", "If-None-Match"}
 	onPut := slices.Concat(onWrite, versioning.LockHeaders())
 	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
+	a := bucketaccess.New(store)
 	return []operation{
 		// Buckets.
 		{name: "ListBuckets", request: "GET /", handle: b.List},
-		{name: "CreateBucket", request: "PUT /bucket", handle: b.Create, obeys: []string{versioning.BucketLockHeader}},
+		{name: "CreateBucket", request: "PUT /bucket", handle: b.Create, obeys: []string{versioning.BucketLockHeader, "X-Amz-Object-Ownership"}},
 		{name: "HeadBucket", request: "HEAD /bucket", handle: b.Head},
 		{name: "DeleteBucket", request: "DELETE /bucket", handle: b.Delete},
 		{name: "GetBucketLocation", request: "GET /bucket?location", handle: b.GetLocation},
@@ -33,7 +35,7 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "ListObjectVersions", request: "GET /bucket?versions", handle: b.ListVersions, kind: traffic.Read},
 		{name: "GetBucketAcl", request: "GET /bucket?acl", handle: b.GetACL},
 		{name: "PutBucketAcl", request: "PUT /bucket?acl", handle: b.PutACL},
-		{name: "GetBucketPolicyStatus", request: "GET /bucket?policyStatus", handle: b.GetPolicyStatus},
+		{name: "GetBucketPolicyStatus", request: "GET /bucket?policyStatus", handle: a.GetPolicyStatus},
 		{name: "GetBucketTagging", request: "GET /bucket?tagging", handle: b.GetTags},
 		{name: "PutBucketTagging", request: "PUT /bucket?tagging", handle: b.PutTags},
 		{name: "DeleteBucketTagging", request: "DELETE /bucket?tagging", handle: b.DeleteTags},
@@ -80,8 +82,8 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "GetBucketLogging", request: "GET /bucket?logging", handle: b.GetDefault("BucketLoggingStatus")},
 		{name: "GetBucketNotificationConfiguration", request: "GET /bucket?notification", handle: b.GetDefault("NotificationConfiguration")},
 		{name: "GetBucketRequestPayment", request: "GET /bucket?requestPayment", handle: b.GetDefault("RequestPaymentConfiguration", names.Pair{Name: "Payer", Value: "BucketOwner"})},
-		{name: "GetBucketPolicy", request: "GET /bucket?policy", handle: b.GetMissing(s3error.NoSuchBucketPolicy, "policy")},
-		{name: "DeleteBucketPolicy", request: "DELETE /bucket?policy", handle: b.DeleteMissing},
+		{name: "GetBucketPolicy", request: "GET /bucket?policy", handle: a.GetPolicy},
+		{name: "DeleteBucketPolicy", request: "DELETE /bucket?policy", handle: a.DeletePolicy},
 		{name: "GetBucketLifecycleConfiguration", request: "GET /bucket?lifecycle", handle: b.GetMissing(s3error.NoSuchLifecycleConfiguration, "lifecycle configuration")},
 		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: b.DeleteMissing},
 		{name: "GetBucketEncryption", request: "GET /bucket?encryption", handle: b.GetMissing(s3error.ServerSideEncryptionConfigurationNotFoundError, "encryption configuration")},
@@ -90,23 +92,23 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "DeleteBucketReplication", request: "DELETE /bucket?replication", handle: b.DeleteMissing},
 		{name: "GetBucketWebsite", request: "GET /bucket?website", handle: b.GetMissing(s3error.NoSuchWebsiteConfiguration, "website configuration")},
 		{name: "DeleteBucketWebsite", request: "DELETE /bucket?website", handle: b.DeleteMissing},
-		{name: "GetBucketOwnershipControls", request: "GET /bucket?ownershipControls", handle: b.GetMissing(s3error.OwnershipControlsNotFoundError, "ownership controls")},
-		{name: "DeleteBucketOwnershipControls", request: "DELETE /bucket?ownershipControls", handle: b.DeleteMissing},
-		{name: "GetPublicAccessBlock", request: "GET /bucket?publicAccessBlock", handle: b.GetMissing(s3error.NoSuchPublicAccessBlockConfiguration, "public access block")},
-		{name: "DeletePublicAccessBlock", request: "DELETE /bucket?publicAccessBlock", handle: b.DeleteMissing},
+		{name: "GetBucketOwnershipControls", request: "GET /bucket?ownershipControls", handle: a.GetOwnership},
+		{name: "DeleteBucketOwnershipControls", request: "DELETE /bucket?ownershipControls", handle: a.DeleteOwnership},
+		{name: "GetPublicAccessBlock", request: "GET /bucket?publicAccessBlock", handle: a.GetBlock},
+		{name: "DeletePublicAccessBlock", request: "DELETE /bucket?publicAccessBlock", handle: a.DeleteBlock},
 
 		// Not supported.
 		{name: "PutBucketAccelerateConfiguration", request: "PUT /bucket?accelerate"},
 		{name: "PutBucketLogging", request: "PUT /bucket?logging"},
 		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification"},
 		{name: "PutBucketRequestPayment", request: "PUT /bucket?requestPayment"},
-		{name: "PutBucketPolicy", request: "PUT /bucket?policy"},
+		{name: "PutBucketPolicy", request: "PUT /bucket?policy", handle: a.PutPolicy},
 		{name: "PutBucketLifecycleConfiguration", request: "PUT /bucket?lifecycle"},
 		{name: "PutBucketEncryption", request: "PUT /bucket?encryption"},
 		{name: "PutBucketReplication", request: "PUT /bucket?replication"},
 		{name: "PutBucketWebsite", request: "PUT /bucket?website"},
-		{name: "PutBucketOwnershipControls", request: "PUT /bucket?ownershipControls"},
-		{name: "PutPublicAccessBlock", request: "PUT /bucket?publicAccessBlock"},
+		{name: "PutBucketOwnershipControls", request: "PUT /bucket?ownershipControls", handle: a.PutOwnership},
+		{name: "PutPublicAccessBlock", request: "PUT /bucket?publicAccessBlock", handle: a.PutBlock},
 		{name: "ListBucketAnalyticsConfigurations", request: "GET /bucket?analytics"},
 		{name: "GetBucketAnalyticsConfiguration", request: "GET /bucket?analytics&id"},
 		{name: "PutBucketAnalyticsConfiguration", request: "PUT /bucket?analytics&id"},

@@ -139,3 +139,8 @@ func (a Action) OnVersion() Action {
 	}
 	return a
 }
+
+// SetsACL reports whether a request for a may bring an ACL.
+func (a Action) SetsACL() bool {
+	return a == PutObject || a == PutObjectACL || a == PutObjectVersionACL || a == PutBucketACL
+}

@@ -47,7 +47,7 @@ func (f fact) appliesTo(a action.Action) bool {
 	case prefix, delimiter, maxKeys:
 		return a.Class() == action.ListsBucket && a != action.GetBucketLocation
 	case cannedACL:
-		return a == action.PutObject || a == action.PutObjectACL || a == action.PutObjectVersionACL || a == action.PutBucketACL
+		return a.SetsACL()
 	case existingTag:
 		return a.OnObject() && a.Class() != action.WritesObject && a != action.DeleteObjectVersion && a != action.BypassGovernanceRetention
 	case requestTag:
@@ -109,10 +109,10 @@ func (c Condition) value(r *Request) (value string, found bool) {
 		return strconv.FormatBool(r.TLS), true
 	case c.Fact == cannedACL:
 		return r.ACL, r.ACL != ""
-	case c.Fact == existingTag && r.StoredTag != nil:
-		return r.StoredTag(c.Tag)
-	case c.Fact == requestTag && r.NewTag != nil:
-		return r.NewTag(c.Tag)
+	case c.Fact == existingTag:
+		value, found = r.StoredTags[c.Tag]
+	case c.Fact == requestTag:
+		value, found = r.NewTags[c.Tag]
 	case r.Listing == nil:
 	case c.Fact == prefix:
 		return r.Listing.Prefix, r.Listing.Prefix != ""
@@ -121,7 +121,7 @@ func (c Condition) value(r *Request) (value string, found bool) {
 	case c.Fact == maxKeys:
 		return strconv.Itoa(r.Listing.MaxKeys), true
 	}
-	return "", false
+	return value, found
 }
 
 // holds reports whether r meets c. It returns ifUnknown for a fact that an incomplete request lacks.

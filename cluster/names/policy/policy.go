@@ -51,8 +51,7 @@ type Request struct {
 	Listing *Listing // nil unless the action lists
 	ACL     string   // the canned ACL that the request brings
 
-	// These return a tag of the stored object, and one that the request brings.
-	StoredTag, NewTag func(name string) (value string, found bool)
+	StoredTags, NewTags map[string]string // of the object, and those that the request brings
 
 	// Incomplete says that an empty key, an empty ACL and missing tags are merely not known. The
 	// request then gets the best answer that any values could give.

@@ -49,7 +49,7 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	create := names.CreateBucket{Region: region, ACL: acl, Lock: lock}
+	create := names.CreateBucket{Region: region, ACL: acl, Lock: lock, Ownership: names.Ownership(r.Header("X-Amz-Object-Ownership"))}
 	_, err = h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), CreateBucket: &create})
 	if s3error.CodeOf(err) == s3error.BucketAlreadyOwnedByYou && region == "" {
 		err = h.createAgain(r, create, err)
@@ -67,7 +67,7 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 // before each upload. We also keep it if the bucket lacks the object lock that the client asks for.
 func (h *Handlers) createAgain(r *s3request.Request, create names.CreateBucket, refusal error) error {
 	b, err := h.get(r, action.PutBucketACL)
-	if err != nil || b.Region != "" || b.ACL != create.ACL || create.Lock && b.Lock == nil {
+	if err != nil || b.Region != "" || b.ACL != create.ACL || create.Lock && b.Lock == nil || create.Ownership != "" && create.Ownership != b.Ownership {
 		return refusal
 	}
 	return nil

@@ -48,15 +48,6 @@ func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
 	})
 }
 
-// GetPolicyStatus is GetBucketPolicyStatus. Without policies, only the ACL makes a bucket public.
-func (h *Handlers) GetPolicyStatus(w http.ResponseWriter, r *s3request.Request) error {
-	b, err := h.get(r, action.GetBucketPolicyStatus)
-	if err != nil {
-		return err
-	}
-	return s3xml.New("PolicyStatus").Bool("IsPublic", b.ACL != names.Private).Send(w, http.StatusOK)
-}
-
 // GetTags is GetBucketTagging.
 func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
 	b, err := h.get(r, action.GetBucketTagging)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
 	"weedd/cluster/s3/versioning"
@@ -17,7 +18,7 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 	if err != nil {
 		return err
 	}
-	get, rows := names.GetObject{Key: r.Key, Version: r.Version()}, names.MaxPage
+	get, rows := names.GetObject{Key: r.Key, Version: r.Version(), Action: action.GetObjectAttributes}, names.MaxPage
 	if !request.wanted["ObjectParts"] {
 		get.Only, rows = noParts(), 0
 	}

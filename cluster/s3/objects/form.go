@@ -30,6 +30,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	r.Caller.CannedACL = formACL(form.Fields)
 	bucket, err := h.bucketFor(r, put)
 	if err != nil {
 		return err
@@ -48,7 +49,7 @@ func parseFormPut(fields http.Header) (putRequest, error) {
 		return putRequest{}, err
 	}
 	header := fields.Clone()
-	header.Set("X-Amz-Acl", cmp.Or(fields.Get("Acl"), fields.Get("X-Amz-Acl")))
+	header.Set("X-Amz-Acl", formACL(fields))
 	put, err := parsePut(key, header)
 	if err != nil || fields.Get("Tagging") == "" {
 		return put, err
@@ -58,6 +59,8 @@ func parseFormPut(fields http.Header) (putRequest, error) {
 	}
 	return put, names.CheckTags(put.Meta.Tags, names.MaxObjectTags)
 }
+
+func formACL(fields http.Header) string { return cmp.Or(fields.Get("Acl"), fields.Get("X-Amz-Acl")) }
 
 // sendFormResult answers as the form asks. S3 ignores a redirect or a status that it cannot use.
 func sendFormResult(w http.ResponseWriter, r *s3request.Request, fields http.Header, object *names.Object) error {

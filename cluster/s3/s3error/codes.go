@@ -23,6 +23,7 @@ const (
 	InternalError                                  Code = "InternalError"
 	InvalidAccessKeyID                             Code = "InvalidAccessKeyId"
 	InvalidArgument                                Code = "InvalidArgument"
+	InvalidBucketACLWithObjectOwnership            Code = "InvalidBucketAclWithObjectOwnership"
 	InvalidBucketName                              Code = "InvalidBucketName"
 	InvalidBucketState                             Code = "InvalidBucketState"
 	InvalidDigest                                  Code = "InvalidDigest"

@@ -20,9 +20,6 @@ var knownHeaders = strings.Fields(`
 	copy-source-if-match copy-source-if-none-match copy-source-if-modified-since copy-source-if-unmodified-since
 	request-payer bypass-governance-retention mfa cf-id`)
 
-// harmlessValues are those with which a header of a missing feature asks for what weedd does anyway.
-var harmlessValues = map[string]string{"object-ownership": "ObjectWriter"}
-
 // CheckHeaders refuses each x-amz-* header of a write that weedd does not know, or such a field of
 // a form. It may ask for encryption, a lock or an append, so it must not be ignored. obeyed
 // lists the further headers that the operation knows.
@@ -32,7 +29,7 @@ func CheckHeaders(h http.Header, obeyed []string) error {
 		if !ok || strings.HasPrefix(name, "meta-") || slices.Contains(knownHeaders, name) || slices.Contains(obeyed, canonical) {
 			continue
 		}
-		if value := strings.Join(h[canonical], ""); value != "" && !strings.EqualFold(value, harmlessValues[name]) {
+		if strings.Join(h[canonical], "") != "" {
 			return UnsupportedHeader(canonical)
 		}
 	}

@@ -1,0 +1,228 @@
+package names
+
+import (
+	"bytes"
+	"cmp"
+
+	"weedd/cluster/names/action"
+	"weedd/cluster/names/packed"
+	"weedd/cluster/names/policy"
+	"weedd/cluster/s3/s3error"
+)
+
+// PublicAccessBlock keeps a bucket from being public.
+type PublicAccessBlock struct {
+	BlockPublicACLs, IgnorePublicACLs, BlockPublicPolicy, RestrictPublicBuckets bool
+}
+
+// Ownership says who is shown as the owner of an object. The zero value acts like ObjectWriter.
+type Ownership string
+
+// The kinds of ownership.
+const (
+	ObjectWriter         Ownership = "ObjectWriter"
+	BucketOwnerPreferred Ownership = "BucketOwnerPreferred" // if the writer sends bucket-owner-full-control
+	BucketOwnerEnforced  Ownership = "BucketOwnerEnforced"  // always, and ACLs are off
+)
+
+// accessRow is the part of a bucket's row that decides requests. The policy has rows of its own,
+// which a bucket without one never reads.
+type accessRow struct {
+	HasPolicy, PublicPolicy bool
+	Block                   *PublicAccessBlock
+	Ownership               Ownership
+}
+
+// maxRestoredPolicy leaves room for the marks of deleted keys in a policy of the greatest size.
+const maxRestoredPolicy = 4 * policy.MaxSize
+
+// accessChange is the checked part of an UpdateBucket that changes who may use the bucket.
+type accessChange struct {
+	row      accessRow
+	document *string // nil if the policy stays
+	parsed   *policy.Policy
+}
+
+func checkAccessChange(r *reader, a *access, c *UpdateBucket) (change accessChange, err error) {
+	row, list := a.bucket.Access, a.bucket.ACL
+	if c.PublicAccess != nil {
+		row.Block = c.PublicAccess.Block
+	}
+	if c.Ownership != nil {
+		row.Ownership = *c.Ownership
+	}
+	if c.ACL != nil {
+		list = *c.ACL
+	}
+	if change.document = c.Policy; orZero(c.Policy) != "" {
+		if change.document, change.parsed, err = checkPolicy(r, a, *c.Policy); err != nil {
+			return change, err
+		}
+	}
+	if c.Policy != nil {
+		row.HasPolicy, row.PublicPolicy = change.parsed != nil, change.parsed != nil && change.parsed.IsPublic()
+		if row.PublicPolicy && orZero(row.Block).BlockPublicPolicy && !a.who.admin {
+			return change, s3error.New(s3error.AccessDenied, "Access denied: the policy is public, and bucket %q has BlockPublicPolicy.", a.bucket.name)
+		}
+	}
+	change.row = row
+	return change, row.Ownership.check(list)
+}
+
+// checkPolicy parses a policy. Each key that it names must exist, so that a wrong name is noticed. An
+// admin restores policies, perhaps without their keys; those count as deleted.
+func checkPolicy(r *reader, a *access, document string) (*string, *policy.Policy, error) {
+	if len(document) > policy.MaxSize && !a.who.admin || len(document) > maxRestoredPolicy {
+		return nil, nil, s3error.New(s3error.MalformedPolicy, "The policy has %d bytes; the limit is %d.", len(document), policy.MaxSize)
+	}
+	parsed, err := policy.Parse(a.bucket.name, document)
+	if err != nil {
+		return nil, nil, err
+	}
+	gone := func(name string) bool { return !r.has(textKey(keyNameTable, name)) }
+	for _, name := range parsed.Keys() {
+		if gone(name) && a.who.admin {
+			return withoutKeys(a.bucket.name, document, gone)
+		} else if gone(name) {
+			return nil, nil, s3error.New(s3error.MalformedPolicy, "Invalid principal in policy: there is no key named %.64q.", name)
+		}
+	}
+	return &document, parsed, nil
+}
+
+func withoutKeys(bucket, document string, gone func(name string) bool) (*string, *policy.Policy, error) {
+	document, err := policy.WithoutKeys(bucket, document, gone)
+	if err != nil {
+		return nil, nil, err
+	}
+	parsed, err := policy.Parse(bucket, document)
+	return &document, parsed, err
+}
+
+// check refuses an unknown ownership, and one that would hide the ACL of its bucket.
+func (o Ownership) check(list ACL) error {
+	switch {
+	case o != "" && o != ObjectWriter && o != BucketOwnerPreferred && o != BucketOwnerEnforced:
+		return s3error.New(s3error.InvalidArgument, "The ownership must be ObjectWriter, BucketOwnerPreferred or BucketOwnerEnforced, not %.32q.", o)
+	case o == BucketOwnerEnforced && list != Private:
+		return s3error.New(s3error.InvalidBucketACLWithObjectOwnership, "BucketOwnerEnforced turns ACLs off, so the bucket's ACL must be private.")
+	}
+	return nil
+}
+
+func (c accessChange) store(w *writer, b *bucket) {
+	if c.document != nil {
+		deletePolicy(w, b)
+	}
+	if c.parsed != nil {
+		put(w, idKey(policyTable, b.ID), *c.parsed)
+		put(w, idKey(policyTextTable, b.ID), *c.document)
+		for _, name := range c.parsed.Keys() {
+			put(w, principalKey(name, b.name), true)
+		}
+	}
+	if c.row != b.Access {
+		b.Access = c.row
+		w.putBucket(b)
+	}
+}
+
+// deletePolicy deletes the rows of a policy. The caller changes the bucket's row.
+func deletePolicy(w *writer, b *bucket) {
+	if !b.Access.HasPolicy {
+		return
+	}
+	for _, name := range w.policy(b).Keys() {
+		w.batch.Delete(principalKey(name, b.name))
+	}
+	w.batch.Delete(idKey(policyTable, b.ID))
+	w.batch.Delete(idKey(policyTextTable, b.ID))
+}
+
+// deletePrincipal takes a deleted key out of all policies, so that a later key of its name inherits
+// nothing.
+func deletePrincipal(w *writer, keyName string) {
+	var buckets []string
+	prefix := principalKey(keyName, "")
+	for row := range w.under(prefix...) {
+		buckets = append(buckets, string(row[len(prefix):]))
+	}
+	for _, name := range buckets {
+		b := &bucket{name, need[bucketRow](w.reader, textKey(bucketTable, name))}
+		row := idKey(policyTextTable, b.ID)
+		document, parsed, err := withoutKeys(name, need[string](w.reader, row), func(other string) bool { return other == keyName })
+		if err != nil {
+			w.damaged(row, err)
+			return
+		}
+		accessChange{b.Access, document, parsed}.store(w, b)
+	}
+}
+
+func principalKey(keyName, bucket string) []byte {
+	return textKey(principalTable, keyName+"\x00"+bucket)
+}
+
+// policy returns the parsed policy of a bucket that has one.
+func (r *reader) policy(b *bucket) *policy.Policy {
+	return new(need[policy.Policy](r, idKey(policyTable, b.ID)))
+}
+
+func (r *reader) policyText(id BucketID) string {
+	document, _ := get[string](r, idKey(policyTextTable, id))
+	return document
+}
+
+func (v *verifier) policyOf(b *bucket) {
+	if !b.Access.HasPolicy {
+		return
+	}
+	stored := need[policy.Policy](v.reader, v.reach(idKey(policyTable, b.ID)))
+	parsed, err := policy.Parse(b.name, need[string](v.reader, v.reach(idKey(policyTextTable, b.ID))))
+	agree := err == nil && bytes.Equal(packed.Append(nil, parsed), packed.Append(nil, &stored)) && parsed.IsPublic() == b.Access.PublicPolicy
+	v.expect(agree, "the rows of the policy of bucket %q disagree", b.name)
+	for _, name := range stored.Keys() {
+		v.reach(principalKey(name, b.name))
+		v.expect(v.has(textKey(keyNameTable, name)), "the policy of bucket %q names the missing key %q", b.name, name)
+	}
+}
+
+// ownerOfNew returns the owner of an object that the caller writes.
+func (a *access) ownerOfNew() string {
+	o := a.bucket.Access.Ownership
+	if o == BucketOwnerEnforced || o == BucketOwnerPreferred && a.who.cannedACL == "bucket-owner-full-control" {
+		return cmp.Or(a.bucket.Owner, a.who.name)
+	}
+	return a.who.name
+}
+
+// checkACLsOn refuses a request that sets an ACL in a bucket whose ACLs are off. An admin restores
+// the ACLs that objects had before.
+func (a *access) checkACLsOn(setsACL bool) error {
+	if setsACL && a.bucket.Access.Ownership == BucketOwnerEnforced && !a.who.admin {
+		return s3error.New(s3error.AccessControlListNotSupported, "Bucket %q does not allow ACLs, because it has BucketOwnerEnforced.", a.bucket.name)
+	}
+	return nil
+}
+
+// redact removes from an answer what the caller may not see, and the ACLs and owners that are off.
+func (a *access) redact(answer *Answer) {
+	if o := answer.Object; o != nil && o.Meta.Lock != (Lock{}) {
+		try := attempt{key: o.Key, stored: &o.Meta}
+		if !a.allows(action.GetObjectRetention, try) {
+			o.Meta.Lock.Retention = Retention{}
+		}
+		if !a.allows(action.GetObjectLegalHold, try) {
+			o.Meta.Lock.LegalHold = nil
+		}
+	}
+	if a.bucket.Access.Ownership != BucketOwnerEnforced || a.who.admin {
+		return
+	}
+	if o := answer.Object; o != nil {
+		o.Owner, o.Meta.ACL = a.bucket.Owner, Private
+	}
+	for i := range answer.Objects {
+		answer.Objects[i].Owner = a.bucket.Owner
+	}
+}
