@@ -57,5 +57,10 @@
         name: weedd
         tasks_from: remove
 
+    - name: Delete the secrets of S3 on the leaving hosts
+      ansible.builtin.import_role:
+        name: weedd
+        tasks_from: s3_erase
+
 - name: Update the remaining hosts
   ansible.builtin.import_playbook: site.yml

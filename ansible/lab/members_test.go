@@ -128,7 +128,7 @@ func (x *story) decommission() {
 		x.mustPlay("decommission.yml")
 	})
 	x.onlyThese()
-	if out := x.lab("exec", "weedd4", "bash", "-c", "systemctl is-active weedd; systemctl is-enabled weedd; ls /etc/weedd; find /srv/data/weedd -name '*.dat'"); out != "inactive\ndisabled\nweedd.toml\n" {
+	if out := x.lab("exec", "weedd4", "bash", "-c", "systemctl is-active weedd; systemctl is-enabled weedd; ls /etc/weedd; find /srv/data/weedd -name '*.dat'; find /var/lib/weedd -name names"); out != "inactive\ndisabled\nweedd.toml\n" {
 		x.t.Errorf("the host that left: %s", out)
 	}
 	x.lab("wipe", "weedd4")

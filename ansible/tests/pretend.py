@@ -24,7 +24,8 @@ class ActionModule(ActionBase):
         env = {}
         self._compute_environment_string(env)
         with open("tasks.json", "a") as f:
-            f.write(json.dumps({**self._task.args, "host": host, "name": name, "retries": self._task.retries, "env": env}) + "\\n")
+            f.write(json.dumps({**self._task.args, "host": host, "on": self._task.delegate_to or host, "name": name,
+                                "retries": self._task.retries, "env": env}) + "\\n")
         with open("results.json") as f:
             results = json.load(f)
         result = {"changed": False, "rc": 0, "stdout": "", **results.get(name, {})}
@@ -90,5 +91,5 @@ class Run:
             self.tasks = [json.loads(line) for line in (tmp / "tasks.json").read_text().splitlines()]
 
     def did(self, name):
-        """Each time that the task of this name ran: its arguments, with host, retries and env."""
+        """Each time that the task of this name ran: its arguments, with host, on (where it acts), retries and env."""
         return [task for task in self.tasks if task["name"] == name]

@@ -59,8 +59,9 @@ class Playbooks(unittest.TestCase):
 class Module(unittest.TestCase):
     """The cluster has the key app, which owns photos and may read logs."""
 
-    LISTS = {"key": {"keys": [{"name": "app", "create_buckets": False}]}, "bucket": {"buckets": [
-        {"name": "photos", "owner": "app", "acl": "private"}, {"name": "logs", "acl": "private", "rights": {"app": "read"}}]}}
+    LISTS = {"key": {"keys": [{"name": "app", "create_buckets": False, "request_limit": 10}]}, "bucket": {"buckets": [
+        {"name": "photos", "owner": "app", "acl": "private", "quota_bytes": 1536, "quota_objects": 0},
+        {"name": "logs", "acl": "private", "rights": {"app": "read"}}]}}
     APP = {"name": "app", "read": ["logs"]}
     CREDENTIALS = "--access-key=app --secret-file=/dev/stdin"
 
@@ -90,12 +91,20 @@ class Module(unittest.TestCase):
             (["key set app --write=logs"], [{**self.APP, "write": ["logs"]}]),
             (["key set app %s --create-buckets=true" % self.CREDENTIALS], [{**self.APP, "create_buckets": True}]),
             (["key set app %s --create-buckets=false" % self.CREDENTIALS], [self.APP], [], "another secret"),
+            ([], [{**self.APP, "request_limit": 10}], [{"name": "photos", "quota_bytes": "1.5KiB", "quota_objects": 0}]),
+            (["key set app --request-limit=0"], [{**self.APP, "request_limit": 0}]),
+            (["bucket set photos --quota-bytes=0B --quota-objects=7"], [], [{"name": "photos", "quota_bytes": 0, "quota_objects": 7}]),
+            (["bucket add new --quota-bytes=2000000000B"], [], [{"name": "new", "quota_bytes": "2 GB"}]),
             (["bucket set logs --acl=public-read"], [], [{"name": "logs", "acl": "public-read"}]),
             (["key add new --access-key=NEW --secret-file=/dev/stdin --create-buckets=false", "bucket add new --owner=app", "key set new --read=new"],
              [{"name": "new", "access_key": "NEW", "read": ["new"]}], [{"name": "new", "owner": "app"}]),
         ]:
             for dry in False, True:
                 self.assertEqual(self.changes(*declared, dry=dry), want)
+
+    def test_a_size_without_a_unit_is_refused_before_any_change(self):
+        with self.assertRaisesRegex(weedd_s3.Failure, "write a number and a unit"):
+            weedd_s3.Store(None, False).declare([], [], [{"name": "photos", "quota_bytes": 500}])
 
 
 if __name__ == "__main__":

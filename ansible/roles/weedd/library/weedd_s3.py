@@ -2,6 +2,7 @@
 """Brings the declared access keys and buckets of S3 to their state, with the commands under "weedd s3"."""
 
 import json
+import re
 
 DOCUMENTATION = """
 module: weedd_s3
@@ -40,6 +41,26 @@ class Failure(Exception):
     """A command of weedd has failed."""
 
 
+def parse_size(text):
+    """Returns the bytes of a size, as weedd reads it."""
+    match = re.fullmatch(r"0|(\d+(?:\.\d+)?) ?(?:([KMGT])(i?))?B", str(text))
+    if not match:
+        raise Failure('quota_bytes: "%s" is not a size; write a number and a unit, as in 500GiB, or 0 for no limit' % text)
+    number, prefix, binary = match.groups()
+    return int(float(number or 0) * (1024 if binary else 1000) ** " KMGT".index(prefix or " "))
+
+
+def with_bytes(bucket):
+    size = bucket.get("quota_bytes")
+    return bucket if size is None else {**bucket, "quota_bytes": parse_size(size)}
+
+
+def changed_flags(declared, old, settings):
+    """Returns the flags for the settings that are declared, and differ from the old ones."""
+    return ["--%s=%s%s" % (what.replace("_", "-"), declared[what], "B" if what == "quota_bytes" else "")
+            for what in settings if declared.get(what) not in (None, (old or {}).get(what))]
+
+
 class Store:
     """The keys and buckets of a cluster. run(argv, stdin) returns the exit code and both outputs of "weedd s3 argv"."""
 
@@ -67,14 +88,17 @@ class Store:
     def put_key(self, key, secret, old):
         credentials = ["--access-key=" + (key.get("access_key") or key["name"]), "--secret-file=/dev/stdin"]
         creates = bool(key.get("create_buckets"))
-        flags = credentials + ["--create-buckets=" + json.dumps(creates)]
+        limit = changed_flags(key, old, ["request_limit"])
+        flags = credentials + ["--create-buckets=" + json.dumps(creates)] + limit
         if old is None:
             self.change("key", "add", key["name"], flags, secret)
         elif old["create_buckets"] != creates or not self.has_secret(key["name"], credentials, secret):
             self.change("key", "set", key["name"], flags, secret)
+        elif limit:
+            self.change("key", "set", key["name"], limit)
 
     def put_bucket(self, bucket, old):
-        flags = ["--%s=%s" % (what, bucket[what]) for what in ("owner", "acl") if bucket.get(what) not in (None, (old or {}).get(what))]
+        flags = changed_flags(bucket, old, ["owner", "acl", "quota_bytes", "quota_objects"])
         if old is None or flags:
             self.change("bucket", "set" if old else "add", bucket["name"], flags)
 
@@ -90,6 +114,7 @@ class Store:
 
     def declare(self, keys, secrets, buckets):
         """Buckets need their owners, and rights need their buckets. Absent keys go first, so that their access keys are free."""
+        buckets = [with_bytes(bucket) for bucket in buckets]
         old_keys, old_buckets = self.list("key"), self.list("bucket")
         present = [key for key in keys if key.get("state") != "absent"]
         for key in keys:
@@ -112,9 +137,10 @@ def main():
         master=dict(required=True),
         access_keys=dict(type="list", elements="dict", required=True, no_log=False, options=dict(
             name=dict(required=True), access_key=dict(no_log=False), secret_file=dict(no_log=False), create_buckets=dict(type="bool"),
-            read=names, write=names, own=names, state=dict(choices=["present", "absent"]))),
+            read=names, write=names, own=names, request_limit=dict(type="int"), state=dict(choices=["present", "absent"]))),
         secrets=dict(names, required=True, no_log=True),
-        buckets=dict(type="list", elements="dict", required=True, options=dict(name=dict(required=True), owner={}, acl={})),
+        buckets=dict(type="list", elements="dict", required=True, options=dict(
+            name=dict(required=True), owner={}, acl={}, quota_bytes={}, quota_objects=dict(type="int"))),
     ))
     params = module.params
 

@@ -63,7 +63,8 @@ argument_specs:
         type: dict
       weedd_s3:
         description:
-          - Whether the masters serve S3, on port 9000. The section s3 of weedd_settings has further keys.
+          - Whether the masters serve S3, on port 9000.
+          - The section s3 of weedd_settings has further keys, such as audit_log.
           - It must be the same for all hosts. Once it was on, the cluster cannot go back to a release without S3.
         type: bool
       weedd_s3_keys:
@@ -98,6 +99,9 @@ argument_specs:
             description: Buckets that it may also configure and delete.
             type: list
             elements: str
+          request_limit:
+            description: Its requests in a second, at most. 0 is no limit. Without this the limit stays as it is.
+            type: int
           state:
             description: With absent the key is removed.
             type: str
@@ -118,6 +122,12 @@ argument_specs:
             description: Who else may use it. Without this a new bucket is private, and an old one stays as it is.
             type: str
             choices: [private, public-read, public-read-write, authenticated-read]
+          quota_bytes:
+            description: The size that it may have, as in 500GiB. 0 is no limit. Without this the limit stays as it is.
+            type: raw
+          quota_objects:
+            description: How many objects it may have. 0 is no limit. Without this the limit stays as it is.
+            type: int
       weedd_s3_abandon:
         description: Whether migrate_back.yml goes on although the objects of S3 are then out of reach.
         type: bool

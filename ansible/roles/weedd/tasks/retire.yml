@@ -1,6 +1,7 @@
 ---
 # Runs after the drain. The keys are removed because they give access to the cluster, and so that
-# nobody starts the node by mistake. The package, configuration and data directories stay.
+# nobody starts the node by mistake. The package, configuration and data directories stay;
+# s3_erase.yml deletes the names of S3 later.
 
 - name: Remove the timer for backups
   ansible.builtin.include_tasks: backup_timer_off.yml
