@@ -43,6 +43,14 @@ type Reading struct {
 type Clock struct {
 	host func() time.Time // nil: time.Now
 	set  atomic.Pointer[setting]
+
+	confirmed atomic.Pointer[confirmation] // nil until two hosts have agreed
+}
+
+// confirmation is a time that the clocks of two hosts have shown.
+type confirmation struct {
+	time time.Time
+	at   time.Time // only its monotonic reading counts
 }
 
 // setting is the outcome of Set. It is never changed.
@@ -83,6 +91,17 @@ func (s *setting) timeAt(host time.Time) time.Time { return s.time.Add(host.Sub(
 
 // Agreed reports whether at least two clocks have confirmed the time since the start.
 func (c *Clock) Agreed() bool { return c.set.Load().agreed }
+
+// Confirmed returns the masters' time as the clocks of two different hosts last showed it, plus the
+// time that has passed since. No single host can have set it, however many nodes it runs. The result
+// is false if no two hosts have agreed since the start.
+func (c *Clock) Confirmed() (time.Time, bool) {
+	last := c.confirmed.Load()
+	if last == nil {
+		return time.Time{}, false
+	}
+	return last.time.Add(time.Since(last.at)), true
+}
 
 // Offset returns by how much the clock of a master was ahead at the last Set; 0 if that is not
 // known.
@@ -129,7 +148,21 @@ func (c *Clock) Set(ctx context.Context, self cluster.NodeID, members []cluster.
 	if len(readings) < minClocks || slices.ContainsFunc(asked, func(n cluster.Node) bool { return n.ID == self }) {
 		readings[self] = timedReading{Reading{Now: now.UnixNano()}, now}
 	}
-	c.set.Store(c.set.Load().next(now, readings))
+	next := c.set.Load().next(now, readings)
+	c.set.Store(next)
+	if next.isShownByTwoHosts(members) {
+		c.confirmed.Store(&confirmation{next.time, time.Now()})
+	}
+}
+
+func (s *setting) isShownByTwoHosts(members []cluster.Node) bool {
+	hosts := map[string]bool{}
+	for _, n := range members {
+		if offset, read := s.offsets[n.ID]; read && offset.Abs() <= maxDisagreement {
+			hosts[hostOf(n)] = true
+		}
+	}
+	return len(hosts) > 1 && s.time.After(earliestValid)
 }
 
 // timedReading is a Reading, and when it was taken by this host's clock.
