@@ -16,7 +16,7 @@ import (
 // Members of different builds apply the same log. So whatever changes a decision here, even a
 // limit, needs a new field in Entry or Command, which the leader sets once all members know it.
 func Apply(b Batch, index uint64, e Entry) ([]Outcome, error) {
-	w := &writer{reader: &reader{table: b}, batch: b}
+	w := &writer{reader: &reader{table: b}, batch: b, entryTime: e.Now}
 	w.state = w.reader.state()
 	if w.err != nil || index <= w.state.Index {
 		return nil, w.err
@@ -112,7 +112,14 @@ func execute(w *writer, c *Command) (Result, error) {
 	if err := a.authorizeCommand(c); err != nil {
 		return Result{}, err
 	}
-	return executeInBucket(w, a, c)
+	if err := checkTime(a.bucket, c); err != nil {
+		return Result{}, err
+	}
+	result, err := executeInBucket(w, a, c)
+	if err == nil {
+		announceExpiry(w, a.bucket, c, &result)
+	}
+	return result, err
 }
 
 func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
@@ -135,6 +142,8 @@ func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
 		return Result{}, abortUpload(w, a.bucket, *c.AbortUpload)
 	case c.UpdateBucket != nil:
 		return Result{}, updateBucket(w, a, c.UpdateBucket)
+	case c.Expire != nil:
+		return expire(w, a.bucket, c.Expire)
 	case c.Grant != nil:
 		return Result{}, grant(w, a.bucket, c.Grant)
 	}
@@ -151,6 +160,8 @@ func executeInStore(w *writer, c *Command) error {
 		return w.state.hold(c.Hold)
 	case c.Collected != nil:
 		return removeCollected(w, c.Collected.Garbage)
+	case c.ResetTime != nil:
+		return resetTime(w, c)
 	case c.NoteCeiling != nil:
 		w.state.noteCeiling(c.NoteCeiling)
 	case c.Recovered != nil:
@@ -163,7 +174,7 @@ func executeInStore(w *writer, c *Command) error {
 
 // inBucket reports whether c is about a bucket that exists.
 func (c *Command) inBucket() bool {
-	return c.UpdateBucket != nil || c.DeleteBucket != nil || c.Grant != nil || c.RestoreObject != nil ||
+	return c.UpdateBucket != nil || c.DeleteBucket != nil || c.Grant != nil || c.RestoreObject != nil || c.Expire != nil ||
 		c.PutObject != nil || c.UpdateObject != nil || c.DeleteObjects != nil ||
 		c.CreateUpload != nil || c.PutPart != nil || c.CompleteUpload != nil || c.AbortUpload != nil
 }

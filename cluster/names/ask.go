@@ -3,6 +3,7 @@ package names
 import (
 	"cmp"
 
+	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
 )
 
@@ -55,6 +56,8 @@ func answer(r *reader, q *Query) (Answer, error) {
 		return Answer{}, adminsOnly()
 	case q.ListKeys != nil:
 		return listKeys(r), nil
+	case q.Lifecycles != nil:
+		return listLifecycles(r, *q.Lifecycles), nil
 	case q.Garbage != nil:
 		return listGarbage(r, q.Garbage), nil
 	case q.Unnamed != nil:
@@ -67,7 +70,7 @@ func answer(r *reader, q *Query) (Answer, error) {
 
 // inBucket reports whether q is about a bucket.
 func (q *Query) inBucket() bool {
-	return q.GetBucket != nil || q.Precheck != nil || q.Explain != nil || q.CORS != nil || q.GetObject != nil ||
+	return q.GetBucket != nil || q.Precheck != nil || q.Explain != nil || q.Scan != nil || q.CORS != nil || q.GetObject != nil ||
 		q.ListObjects != nil || q.ListVersions != nil || q.ListUploads != nil || q.GetUpload != nil || q.ListParts != nil
 }
 
@@ -79,6 +82,8 @@ func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
 		return listObjects(r, a.bucket, *q.ListObjects), nil
 	case q.ListVersions != nil:
 		return listVersions(r, a.bucket, q.ListVersions)
+	case q.Scan != nil:
+		return scan(r, a.bucket, q.Scan)
 	case q.ListUploads != nil:
 		return listUploads(r, a.bucket.ID, q.ListUploads), nil
 	case q.Explain != nil:
@@ -97,6 +102,9 @@ func describeBucket(r *reader, b *bucket, q *Query) *Bucket {
 	settings := q.GetBucket != nil
 	if settings {
 		addSettings(r, described)
+	}
+	if settings && (q.Caller.Admin || *q.GetBucket == action.GetLifecycleConfiguration) { // they may be large
+		described.Lifecycle = lifecycleRules(r, b)
 	}
 	if settings || q.CORS != nil {
 		addCORS(r, described)
@@ -122,6 +130,7 @@ func getObject(r *reader, a *access, q *GetObject) (Answer, error) {
 	}
 	var answer Answer
 	answer.Object, answer.Skipped = describeObject(r, a.bucket, q.Key, o, q.Only)
+	answer.Object.Expires = expiryOf(r, a.bucket, q.Key, o)
 	if !q.Blobs {
 		return answer, nil
 	}

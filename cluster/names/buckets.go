@@ -80,7 +80,7 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	err := cmp.Or(checkACL(orZero(c.ACL)), CheckCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)))
 	b := a.bucket
 	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
-	if err := cmp.Or(err, checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota))); err != nil {
+	if err := cmp.Or(err, checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle))); err != nil {
 		return err
 	}
 	accessChange, err := checkAccessChange(w.reader, a, c)
@@ -99,6 +99,9 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	if c.ACL != nil {
 		b.ACL = *c.ACL
 		w.putBucket(b)
+	}
+	if c.Lifecycle != nil {
+		setLifecycle(w, b, *c.Lifecycle)
 	}
 	if c.CORS != nil {
 		put(w, idKey(corsTable, b.ID), *c.CORS)
@@ -132,6 +135,7 @@ func deleteBucket(w *writer, b *bucket) error {
 		setGrant(w, b, keyName, NoRight)
 	}
 	deletePolicy(w, b)
+	setLifecycle(w, b, nil)
 	w.batch.Delete(rightKey(b.Owner, b.name))
 	w.batch.Delete(idKey(settingsTable, b.ID))
 	w.batch.Delete(idKey(corsTable, b.ID))

@@ -40,6 +40,10 @@ type Command struct {
 	Recovered     *Recovered
 	ResumeSweep   *struct{} // the operator's consent after Recovered
 	Expire        *Expire
+	ResetTime     *struct{} // takes the store's time back to the masters' time
+
+	// TimeInDoubt is set by the leader, if no majority of clocks agrees on the time.
+	TimeInDoubt bool
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -52,6 +56,8 @@ type Result struct {
 	UploadID string       // of CreateUpload
 	Refused  []RefusedKey // of DeleteObjects
 	Deleted  []Deleted    // of DeleteObjects, if the bucket has or had versioning
+	Expired  []Expired    // of Expire
+	Aborts   *Due         // of CreateUpload, if a lifecycle rule will abort it
 }
 
 // Deleted says what became of one key of a DeleteObjects.

@@ -38,6 +38,7 @@ func items(r *reader) iter.Seq[Item] {
 			b := stored.brief()
 			addSettings(r, b)
 			addCORS(r, b)
+			b.Lifecycle = lifecycleRules(r, stored)
 			objects := objectKey(b.ID, "")
 			if !yield(Item{Bucket: b}) {
 				return

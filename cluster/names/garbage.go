@@ -19,7 +19,7 @@ type garbageTotals struct {
 }
 
 func (g *garbageTotals) add(now time.Time, contents int, size int64) {
-	if g.Contents == 0 {
+	if g.Contents == 0 || now.Before(g.Oldest) { // the latter after ResetTime
 		g.Oldest = now
 	}
 	g.Contents += int64(contents)

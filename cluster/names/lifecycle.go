@@ -1,6 +1,21 @@
 package names
 
-import "time"
+import (
+	"cmp"
+	"time"
+	"unicode/utf8"
+
+	"weedd/cluster/s3/s3error"
+)
+
+// The limits of a bucket's lifecycle rules.
+const (
+	MaxLifecycleRules  = 1000
+	MaxLifecycleSize   = 256 << 10 // bytes of their ids, prefixes and tags
+	maxRuleIDLength    = 255       // characters
+	maxKeptOldVersions = 100
+	maxRuleDays        = 1<<31 - 1
+)
 
 // LifecycleRule says when the leader deletes some of a bucket's versions and uploads. A zero
 // number of days, or a zero date, means never.
@@ -22,16 +37,62 @@ type LifecycleRule struct {
 	AbortUploadsAfter int  // days since they began
 }
 
-// Expire deletes what lifecycle rules have made due. Apply checks each item against the bucket's
-// present rules and the store's time, and skips it unless it still is due.
-type Expire struct {
-	Items []Expiry
+// CheckLifecycle refuses rules that S3 does not allow.
+func CheckLifecycle(rules []LifecycleRule) error {
+	if len(rules) > MaxLifecycleRules {
+		return s3error.New(s3error.InvalidRequest, "There are %d lifecycle rules; the limit is %d.", len(rules), MaxLifecycleRules)
+	}
+	size, ids := 0, map[string]bool{}
+	for _, r := range rules {
+		if r.ID == "" || utf8.RuneCountInString(r.ID) > maxRuleIDLength {
+			return s3error.New(s3error.InvalidArgument, "The ID of a rule must have 1 to %d characters.", maxRuleIDLength)
+		}
+		if ids[r.ID] {
+			return s3error.New(s3error.InvalidArgument, "Two rules have the ID %q.", r.ID)
+		}
+		if err := cmp.Or(r.checkFilter(), r.checkActions()); err != nil {
+			return err
+		}
+		ids[r.ID], size = true, size+len(r.ID)+len(r.Prefix)
+		for _, tag := range r.Tags {
+			size += len(tag.Name) + len(tag.Value)
+		}
+	}
+	if size > MaxLifecycleSize {
+		return s3error.New(s3error.InvalidRequest, "The IDs, prefixes and tags of the rules have %d bytes; the limit is %d.", size, MaxLifecycleSize)
+	}
+	return nil
 }
 
-// Expiry is one version or upload that a rule has made due.
-type Expiry struct {
-	Key      string
-	Version  VersionID
-	Modified time.Time // of that version, since a null version can be replaced
-	Upload   string    // instead of a version
+func (r *LifecycleRule) checkFilter() error {
+	switch {
+	case len(r.Prefix) > MaxKeyLength:
+		return r.refusal(s3error.InvalidRequest, "its prefix is longer than any key")
+	case orZero(r.LargerThan) < 0 || r.SmallerThan != nil && *r.SmallerThan <= 0:
+		return r.refusal(s3error.InvalidArgument, "ObjectSizeGreaterThan must not be negative, and ObjectSizeLessThan must be positive")
+	case r.LargerThan != nil && r.SmallerThan != nil && *r.LargerThan >= *r.SmallerThan:
+		return r.refusal(s3error.InvalidRequest, "ObjectSizeLessThan must be greater than ObjectSizeGreaterThan")
+	}
+	return CheckTags(r.Tags, MaxObjectTags)
+}
+
+func (r *LifecycleRule) checkActions() error {
+	onlyByPrefix := len(r.Tags) == 0 && r.LargerThan == nil && r.SmallerThan == nil
+	switch {
+	case min(r.ExpireDays, r.OldVersionDays, r.AbortUploadsAfter) < 0 || max(r.ExpireDays, r.OldVersionDays, r.AbortUploadsAfter) > maxRuleDays:
+		return r.refusal(s3error.InvalidArgument, "a number of days must be a positive integer of 32 bits")
+	case r.KeptOldVersions < 0 || r.KeptOldVersions > maxKeptOldVersions:
+		return r.refusal(s3error.InvalidArgument, "NewerNoncurrentVersions must be between 1 and 100")
+	case r.KeptOldVersions > 0 && r.WithoutFilter:
+		return r.refusal(s3error.InvalidRequest, "NewerNoncurrentVersions needs a Filter")
+	case r.AbortUploadsAfter > 0 && !onlyByPrefix:
+		return r.refusal(s3error.InvalidRequest, "AbortIncompleteMultipartUpload cannot be specified with tags or sizes")
+	case r.ExpireMarkers && !onlyByPrefix:
+		return r.refusal(s3error.InvalidRequest, "ExpiredObjectDeleteMarker cannot be specified with tags or sizes")
+	}
+	return nil
+}
+
+func (r *LifecycleRule) refusal(code s3error.Code, why string) error {
+	return s3error.New(code, "Rule %q is not valid: %s.", r.ID, why)
 }

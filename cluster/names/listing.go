@@ -93,6 +93,7 @@ func listParts(r *reader, b *bucket, q *ListParts) (Answer, error) {
 	if q.Limit <= 0 {
 		return a, nil
 	}
+	a.Upload.Aborts = storedDue(r, b, uploadCandidate(q.Upload.Key, u.uploadRow))
 	for part := range r.parts(u.id(), q.After) {
 		if a.More = len(a.Parts) == min(q.Limit, MaxPage); a.More {
 			break

@@ -195,6 +195,8 @@ type Object struct {
 	DeleteMarker bool      // it has only Key, Modified and Owner
 	Replaced     time.Time // when it stopped being the current version; zero while it is
 	Place        VersionID // of a null version: where it is among its key's versions, for a restore
+
+	Expires *Due // of a current version that a lifecycle rule will expire; not in listings
 }
 
 // Upload is a multipart upload that is neither completed nor aborted.
@@ -205,4 +207,5 @@ type Upload struct {
 	Owner    string
 	Meta     Meta
 	Checksum Checksum // without Sum
+	Aborts   *Due     // if a lifecycle rule will abort it; only of ListParts
 }

@@ -36,6 +36,10 @@ type Query struct {
 	ListVersions *ListVersions
 	Precheck     *Precheck
 	Explain      *Explain // for admins
+
+	// Only admins ask these too.
+	Lifecycles *Page // the buckets that have lifecycle rules
+	Scan       *Scan
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -63,6 +67,8 @@ type Answer struct {
 	Skipped int64 // of GetObject with Only: the bytes in the parts before Object.Parts[0]
 
 	Explanation *Explanation // of Explain
+	Lifecycles  []Lifecycle  // of Lifecycles
+	Scanned     *Scanned     // of Scan
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.
@@ -127,6 +133,9 @@ type Summary struct {
 	Floor         volume.Key
 	Spared        volume.Key // see Recovered; 0 for none
 	Holds         int
+
+	Lifecycles       int64  // buckets that have lifecycle rules
+	LifecycleChanged uint64 // the log index at which any of those last changed
 }
 
 // GarbagePage asks for garbage that no hold keeps, the oldest first.

@@ -15,10 +15,12 @@ import (
 // it may only grow at its end, and testdata/layout.txt holds them all.
 const (
 	stateTable     = 'S' // nothing: state
+	lifecycleTable = 'E' // name of a bucket that has lifecycle rules: Lifecycle
 	accessKeyTable = 'a' // access key: Key
 	bucketTable    = 'b' // name: bucketRow
 	contentTable   = 'c' // content id: contentOwner, then []Blob
 	completedTable = 'd' // upload id: rank; only while the parts are a version that has an id
+	ruleTable      = 'e' // bucket id, prefix: ruleGroup
 	blobTable      = 'f' // volume, file key: blobRow
 	garbageTable   = 'g' // time, content id or upload id: garbageRow
 	grantTable     = 'h' // bucket id, name of a key: Right
@@ -56,6 +58,8 @@ type state struct {
 	Floor, Spared volume.Key
 	Ceiling       volume.Key // the next floor
 	CeilingNoted  time.Time
+
+	Lifecycle lifecycleTotals
 }
 
 // bucketRow is what each request needs of its bucket. Each write changes it, so it is small.
@@ -71,6 +75,8 @@ type bucketRow struct {
 	Lock       *BucketLock
 	Quota      Quota
 	Access     accessRow
+
+	HasLifecycle bool
 }
 
 type settingsRow struct {

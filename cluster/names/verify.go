@@ -74,6 +74,7 @@ func (v *verifier) buckets() {
 		v.expectIssued(uint64(b.ID))
 		v.settingsOf(b)
 		v.policyOf(b)
+		verifyLifecycle(v, b)
 		usage := v.objects(b)
 		usage.add(v.uploads(b))
 		v.expect(usage == b.Usage, "bucket %q holds %+v, but counts %+v", b.name, usage, b.Usage)
@@ -81,6 +82,7 @@ func (v *verifier) buckets() {
 	}
 	count := v.reached[bucketTable].count
 	v.expect(count == v.stored.Buckets, "there are %d buckets, but the store counts %d", count, v.stored.Buckets)
+	v.expect(v.reached[lifecycleTable].count == v.stored.Lifecycle.Buckets, "the store miscounts the buckets that have lifecycle rules")
 	v.expect(total == v.stored.Usage, "the buckets hold %+v, but the store counts %+v", total, v.stored.Usage)
 }
 

@@ -1,12 +1,18 @@
 package names
 
-import "weedd/cluster/names/packed"
+import (
+	"time"
+
+	"weedd/cluster/names/packed"
+)
 
 // writer changes rows together with the counters that describe them.
 type writer struct {
 	*reader
 	batch Batch
 	state state
+
+	entryTime time.Time // it is before state.Now if the masters' clocks once were ahead
 }
 
 func put[T any](w *writer, key []byte, row T) {

@@ -14,8 +14,14 @@ import (
 	"weedd/volume"
 )
 
-// pollInterval is the pause between two polls of the hosts, and the time that each may take.
-const pollInterval = time.Second
+const (
+	// pollInterval is the pause between two polls of the hosts, and the time that each may take.
+	pollInterval = time.Second
+	// maxReadingAge is for how long the reading of a clock counts. The clock may have been set since.
+	maxReadingAge = 5 * pollInterval
+	// maxClockSpread is by how much the clocks of a majority may differ and still tell the time.
+	maxClockSpread = time.Minute
+)
 
 // addsData reports whether c must wait for space.
 func addsData(c *names.Command) bool {
@@ -40,23 +46,22 @@ type report struct {
 type hosts struct {
 	list     func() []voter
 	wanted   chan struct{} // filled if the reports were used since the last poll
-	polled   chan struct{} // closed after the first poll
 	reported cluster.Signal
 
 	mu      sync.Mutex
 	voters  []voter
 	reports map[string]report // by address
 	silent  map[string]bool   // by address: the last call has failed
+	called  map[string]time.Time // by address: when the last call ended
 }
 
 func newHosts(list func() []voter) *hosts {
-	return &hosts{list: list, wanted: make(chan struct{}, 1), polled: make(chan struct{}), reports: map[string]report{}, silent: map[string]bool{}}
+	return &hosts{list: list, wanted: make(chan struct{}, 1), reports: map[string]report{}, silent: map[string]bool{}, called: map[string]time.Time{}}
 }
 
 // run polls until ctx ends.
 func (h *hosts) run(ctx context.Context) {
 	h.poll(ctx)
-	close(h.polled)
 	for sleep(ctx, pollInterval) {
 		if h.spaceError() == nil {
 			select {
@@ -85,8 +90,9 @@ func (h *hosts) poll(ctx context.Context) {
 			defer h.mu.Unlock()
 			if h.silent[v.addr] = err != nil; err == nil {
 				h.reports[v.addr] = report{health, time.Now()}
-				h.reported.Raise()
 			}
+			h.called[v.addr] = time.Now()
+			h.reported.Raise()
 		})
 	}
 	calls.Wait()
@@ -120,19 +126,52 @@ func (h *hosts) spaceError() error {
 	return fmt.Errorf("%w: the disk that holds S3's names is nearly full on the master at %s; free space there, or delete objects", volume.ErrNoSpace, strings.Join(full, " and at "))
 }
 
-// reached returns a time that the clocks of a majority have reached, or the zero time if too few
-// have responded.
-func (h *hosts) reached() time.Time {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	clocks := make([]time.Time, max(len(h.voters), 1))
-	for i, v := range h.voters {
-		if r, ok := h.reports[v.addr]; ok {
-			clocks[i] = r.Clock.Add(time.Since(r.at))
+// now returns a time that the clocks of a majority have reached, or the zero time if too few
+// respond. It is certain if a majority shows it. now waits for a poll if the last one is too old.
+func (h *hosts) now(ctx context.Context) (_ time.Time, certain bool) {
+	for {
+		reported := h.reported.Wait()
+		clocks, complete := h.readings()
+		reached, certain := majorityTime(clocks)
+		if certain || complete {
+			return reached, certain
+		}
+		h.refresh()
+		select {
+		case <-reported:
+		case <-ctx.Done():
+			return time.Time{}, false
 		}
 	}
+}
+
+// readings returns the clock of each present voter, or the zero time for it. They are complete if each
+// voter was called lately.
+func (h *hosts) readings() (clocks []time.Time, complete bool) {
+	voters := h.list()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	clocks, complete = make([]time.Time, max(len(voters), 1)), true
+	for i, v := range voters {
+		if r := h.reports[v.addr]; time.Since(r.at) <= maxReadingAge {
+			clocks[i] = r.Clock.Add(time.Since(r.at))
+		}
+		complete = complete && time.Since(h.called[v.addr]) <= maxReadingAge
+	}
+	return clocks, complete
+}
+
+// majorityTime returns the latest time that a majority of the clocks has reached, and whether a
+// majority shows about that time.
+func majorityTime(clocks []time.Time) (reached time.Time, certain bool) {
 	slices.SortFunc(clocks, time.Time.Compare)
-	return clocks[(len(clocks)-1)/2]
+	reached, near := clocks[(len(clocks)-1)/2], 0
+	for _, c := range clocks {
+		if !c.IsZero() && c.Sub(reached).Abs() <= maxClockSpread {
+			near++
+		}
+	}
+	return reached, near > len(clocks)/2
 }
 
 // sleep reports whether d has passed before ctx has ended.

@@ -104,7 +104,10 @@ func (t *term) write(ctx context.Context, c *names.Command, repeated bool) (name
 			return namepeer.Response{}, err
 		}
 	}
-	p, err := newProposal(ctx, *c)
+	proposed := *c
+	_, certain := t.now(ctx)
+	proposed.TimeInDoubt = !certain
+	p, err := newProposal(ctx, proposed)
 	if err == nil {
 		err = t.queue.add(p)
 	}
@@ -140,7 +143,8 @@ func (t *term) writeEntries() {
 
 // commit returns the outcomes of one entry.
 func (t *term) commit(ctx context.Context, commands [][]byte) ([]names.Outcome, error) {
-	entry := names.PackEntry(t.founding.Store, t.now(ctx), commands)
+	now, _ := t.now(ctx)
+	entry := names.PackEntry(t.founding.Store, now, commands)
 	began := time.Now()
 	result, err := t.log.Propose(ctx, entryVersion, entry)
 	if err != nil {
@@ -155,26 +159,14 @@ func (t *term) commit(ctx context.Context, commands [][]byte) ([]names.Outcome, 
 	return outcomes, nil
 }
 
-// now returns a time that the clocks of a majority of masters have reached. The store's time never
-// goes back, so one clock that is ahead must not set it. The masters' time is such a time once
-// they agree on it. Until then it is only this host's.
-func (t *term) now(ctx context.Context) time.Time {
-	if t.clock.Agreed() {
-		return t.clock.Now()
+// now returns the time for an entry. The store's time does not go back, so no single host may set
+// it (rule N12). A time that is not certain may be too early, but not too late. The zero time leaves
+// the store's as it is.
+func (t *term) now(ctx context.Context) (_ time.Time, certain bool) {
+	if now, ok := t.clock.Confirmed(); ok {
+		return now, true
 	}
-	for {
-		reported := t.hosts.reported.Wait()
-		if now := t.hosts.reached(); !now.IsZero() {
-			return now
-		}
-		select {
-		case <-reported:
-		case <-t.hosts.polled:
-			return t.hosts.reached() // the zero time leaves the store's as it is
-		case <-ctx.Done():
-			return time.Time{}
-		}
-	}
+	return t.hosts.now(ctx)
 }
 
 // read answers a query, which may be nil, with all that was acknowledged before the call (rule N8).
@@ -225,7 +217,7 @@ func (t *term) advanceTime(ctx context.Context) error {
 		return err
 	}
 	t.hosts.refresh()
-	if t.now(ctx).Sub(a.Summary.Now) < maxTimeLag {
+	if now, _ := t.now(ctx); now.Sub(a.Summary.Now) < maxTimeLag {
 		return nil
 	}
 	if _, err := t.commit(ctx, nil); err != nil {

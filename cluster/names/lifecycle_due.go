@@ -1,0 +1,154 @@
+package names
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// ExpiryKind says what a lifecycle rule deletes.
+type ExpiryKind string
+
+// The kinds.
+const (
+	CurrentExpiry ExpiryKind = "current" // a current version; with versioning it becomes an old one
+	OldExpiry     ExpiryKind = "old"     // an old version, which may be a delete marker
+	MarkerExpiry  ExpiryKind = "marker"  // a delete marker that is its key's only version
+	UploadExpiry  ExpiryKind = "upload"  // an open multipart upload
+)
+
+// Due says from when a rule deletes something.
+type Due struct {
+	At   time.Time
+	Rule string // its id
+}
+
+// candidate is what rules may ask about a version or an upload.
+type candidate struct {
+	kind  ExpiryKind
+	key   string
+	size  int64
+	tags  []Pair
+	since time.Time // when it was written or begun; for an old version, when it was replaced
+	newer int       // of an old version: its key's newer old versions
+}
+
+// due returns the earliest time at which a rule deletes c, or nil. It alone decides that, for the
+// scan, the dry run, the headers and Apply (rule N13).
+func due(rules ruleIndex, c candidate) (first *Due) {
+	for rule := range rules.matching(c.key) {
+		if rule.Disabled || !rule.selects(c) {
+			continue
+		}
+		if at, ok := rule.dueAt(c); ok && (first == nil || at.Before(first.At)) {
+			first = &Due{At: at, Rule: rule.ID}
+		}
+	}
+	return first
+}
+
+func (d *Due) isReached(now time.Time) bool { return d != nil && !now.Before(d.At) }
+
+func (r *LifecycleRule) selects(c candidate) bool {
+	if r.LargerThan != nil && c.size <= *r.LargerThan || r.SmallerThan != nil && c.size >= *r.SmallerThan {
+		return false
+	}
+	return !slices.ContainsFunc(r.Tags, func(tag Pair) bool { return !slices.Contains(c.tags, tag) })
+}
+
+func (r *LifecycleRule) dueAt(c candidate) (time.Time, bool) {
+	switch {
+	case c.kind == UploadExpiry:
+		return midnightAfter(c.since, r.AbortUploadsAfter)
+	case c.kind == OldExpiry:
+		at, ok := midnightAfter(c.since, r.OldVersionDays)
+		return at, ok && c.newer >= r.KeptOldVersions
+	case c.kind == MarkerExpiry && r.ExpireMarkers:
+		return c.since, true
+	case c.kind == CurrentExpiry && !r.ExpireDate.IsZero():
+		return r.ExpireDate, true
+	}
+	return midnightAfter(c.since, r.ExpireDays) // as at Amazon, for a lone marker too
+}
+
+// midnightAfter returns the first midnight in UTC after some days have passed. No days mean never.
+func midnightAfter(since time.Time, days int) (time.Time, bool) {
+	year, month, day := since.UTC().Date()
+	return time.Date(year, month, day+days+1, 0, 0, 0, 0, time.UTC), days > 0
+}
+
+// ruleGroup is the rules that have one prefix.
+type ruleGroup struct {
+	Rules  []LifecycleRule
+	Places []int // of each in the bucket's list
+}
+
+// ruleIndex returns the least prefix of a rule that is not below from, and a function that gives
+// its rules. It reports whether there is one.
+type ruleIndex func(from string) (prefix string, rules func() []LifecycleRule, found bool)
+
+// matching yields the rules whose prefix begins key. It seeks once for each place at which the
+// prefixes branch along the key, so other rules cost nothing.
+func (seek ruleIndex) matching(key string) func(yield func(*LifecycleRule) bool) {
+	return func(yield func(*LifecycleRule) bool) {
+		for length := 0; length <= len(key); length++ {
+			prefix, group, found := seek(key[:length])
+			if !found || prefix > key {
+				return
+			}
+			for length < len(prefix) && prefix[length] == key[length] {
+				length++
+			}
+			if length < len(prefix) {
+				continue
+			}
+			rules := group()
+			for i := range rules {
+				if !yield(&rules[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// groupRules returns the groups of rules by prefix, in the order of the prefixes.
+func groupRules(rules []LifecycleRule) (groups []ruleGroup) {
+	places := make([]int, len(rules))
+	for i := range places {
+		places[i] = i
+	}
+	slices.SortStableFunc(places, func(a, b int) int { return strings.Compare(rules[a].Prefix, rules[b].Prefix) })
+	for _, place := range places {
+		if len(groups) == 0 || groups[len(groups)-1].prefix() != rules[place].Prefix {
+			groups = append(groups, ruleGroup{})
+		}
+		g := &groups[len(groups)-1]
+		g.Rules, g.Places = append(g.Rules, rules[place]), append(g.Places, place)
+	}
+	return groups
+}
+
+func (g ruleGroup) prefix() string { return g.Rules[0].Prefix }
+
+func indexOf(groups []ruleGroup) ruleIndex {
+	return func(from string) (string, func() []LifecycleRule, bool) {
+		i, _ := slices.BinarySearchFunc(groups, from, func(g ruleGroup, from string) int { return strings.Compare(g.prefix(), from) })
+		if i == len(groups) {
+			return "", nil, false
+		}
+		return groups[i].prefix(), func() []LifecycleRule { return groups[i].Rules }, true
+	}
+}
+
+// coveringPrefixes returns the fewest prefixes, in order, that hold all keys of the enabled rules
+// for which wanted is true.
+func coveringPrefixes(groups []ruleGroup, wanted func(*LifecycleRule) bool) (prefixes []string) {
+	for _, g := range groups {
+		covered := len(prefixes) > 0 && strings.HasPrefix(g.prefix(), prefixes[len(prefixes)-1])
+		if !covered && slices.ContainsFunc(g.Rules, func(r LifecycleRule) bool { return !r.Disabled && wanted(&r) }) {
+			prefixes = append(prefixes, g.prefix())
+		}
+	}
+	return prefixes
+}

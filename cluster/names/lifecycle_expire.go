@@ -1,0 +1,162 @@
+package names
+
+import (
+	"time"
+
+	"weedd/cluster/s3/s3error"
+)
+
+// MaxExpiries is the most items of one Expire. It bounds the time for which that delays other writes.
+const MaxExpiries = 200
+
+// Expire deletes what lifecycle rules have made due. Apply checks each item against the bucket's
+// present rules and the store's time, and skips it unless it still is due.
+type Expire struct {
+	Items []Expiry
+
+	Progress *ScanProgress // to note, if the bucket still has Rules
+	Rules    uint64        // a Lifecycle.Changed
+}
+
+// Expiry is one version or upload that a rule has made due.
+type Expiry struct {
+	Key      string
+	Version  VersionID
+	Modified time.Time // of that version, since a null version can be replaced
+	Upload   string    // instead of a version
+}
+
+// Expired is an item of an Expire that was carried out.
+type Expired struct {
+	Index int // in Expire.Items
+	Rule  string
+	Kind  ExpiryKind
+	Size  int64
+}
+
+func expire(w *writer, b *bucket, c *Expire) (result Result, err error) {
+	switch {
+	case len(c.Items) > MaxExpiries:
+		return result, s3error.New(s3error.InvalidArgument, "The command expires %d items; the limit is %d.", len(c.Items), MaxExpiries)
+	case w.state.Spared != 0: // the recovery may have brought back rules, and lost locks and tags
+		return result, s3error.New(s3error.InvalidBucketState, "Lifecycle rules pause after a recovery, until weedd s3 check --sweep.")
+	case !b.HasLifecycle:
+		return result, nil
+	}
+	for i, item := range c.Items {
+		if expired, ok := expireIfDue(w, b, item); ok {
+			expired.Index = i
+			result.Expired = append(result.Expired, expired)
+		}
+	}
+	key := textKey(lifecycleTable, b.name)
+	if state := need[Lifecycle](w.reader, key); c.Progress != nil && state.Changed == c.Rules {
+		state.Progress = *c.Progress
+		put(w, key, state)
+	}
+	return result, nil
+}
+
+// expireIfDue trusts nothing that the scan has found (rule N13).
+func expireIfDue(w *writer, b *bucket, item Expiry) (Expired, bool) {
+	c, remove := findExpiry(w, b, item)
+	if remove == nil {
+		return Expired{}, false
+	}
+	due := storedDue(w.reader, b, c)
+	if !due.isReached(w.state.Now) || remove() != nil {
+		return Expired{}, false
+	}
+	return Expired{Rule: due.Rule, Kind: c.kind, Size: c.size}, true
+}
+
+// findExpiry returns an item as it is now, and the function that deletes it. That is nil if no rule
+// can apply, and fails for a locked version.
+func findExpiry(w *writer, b *bucket, item Expiry) (_ candidate, remove func() error) {
+	if item.Upload != "" {
+		ref := UploadRef{Key: item.Key, ID: item.Upload}
+		u, err := findUpload(w.reader, b, ref)
+		if err != nil {
+			return candidate{}, nil
+		}
+		return uploadCandidate(item.Key, u.uploadRow), func() error { return abortUpload(w, b, ref) }
+	}
+	latest := w.latest(b, item.Key)
+	o, _ := w.versionBeside(b, item.Key, latest, item.Version)
+	if o == nil || !o.Modified.Equal(item.Modified) {
+		return candidate{}, nil
+	}
+	remove = func() error { return w.expireVersion(b, item.Key, o.versionID()) }
+	switch {
+	case o != latest:
+		return oldCandidate(item.Key, o, countNewer(w.reader, b, item.Key, o.rank(), keptVersions(w.reader, b, item.Key))), remove
+	case !o.Marker:
+		remove = func() error { return w.expireCurrent(b, item.Key) }
+	case countNewer(w.reader, b, item.Key, rank{}, 1) > 0: // its removal would bring back an object
+		remove = nil
+	}
+	return latestCandidate(item.Key, o), remove
+}
+
+// keptVersions returns the most old versions of a key that a rule keeps.
+func keptVersions(r *reader, b *bucket, key string) (kept int) {
+	withStoredRules(r, b, func(rules ruleIndex) {
+		for rule := range rules.matching(key) {
+			kept = max(kept, rule.KeptOldVersions)
+		}
+	})
+	return kept
+}
+
+// countNewer counts a key's old versions above a rank, up to a limit. It stops there, so it does not
+// cross the tombstones of the versions that have just expired.
+func countNewer(r *reader, b *bucket, key string, than rank, limit int) (count int) {
+	if limit == 0 {
+		return 0
+	}
+	for o := range r.olderVersions(b.ID, key, topRank) {
+		if !than.below(o.rank()) {
+			break
+		}
+		if count++; count == limit {
+			break
+		}
+	}
+	return count
+}
+
+func uploadCandidate(key string, u uploadRow) candidate {
+	return candidate{kind: UploadExpiry, key: key, size: u.Bytes, since: u.Started}
+}
+
+// latestCandidate is for a current version, or for a delete marker that has no older version.
+func latestCandidate(key string, o *object) candidate {
+	if o.Marker {
+		return candidate{kind: MarkerExpiry, key: key, since: o.Modified}
+	}
+	return candidate{kind: CurrentExpiry, key: key, size: o.Size, tags: o.Meta.Tags, since: o.Modified}
+}
+
+func oldCandidate(key string, o *object, newer int) candidate {
+	return candidate{kind: OldExpiry, key: key, size: o.Size, tags: o.Meta.Tags, since: o.Replaced, newer: newer}
+}
+
+// expiryOf returns when a version expires, if it is the current one.
+func expiryOf(r *reader, b *bucket, key string, o *object) *Due {
+	if o.present() == nil || !o.Replaced.IsZero() {
+		return nil
+	}
+	return storedDue(r, b, latestCandidate(key, o))
+}
+
+// announceExpiry adds to the result of a write when its object expires, or its upload is aborted.
+func announceExpiry(w *writer, b *bucket, c *Command, result *Result) {
+	switch {
+	case !b.HasLifecycle:
+	case c.CreateUpload != nil:
+		result.Aborts = storedDue(w.reader, b, uploadCandidate(c.CreateUpload.Key, uploadRow{Started: w.state.Now}))
+	case result.Object != nil:
+		o, _ := w.version(b, result.Object.Key, result.Object.Version)
+		result.Object.Expires = expiryOf(w.reader, b, result.Object.Key, o)
+	}
+}

@@ -1,0 +1,128 @@
+package names
+
+import (
+	"bytes"
+	"time"
+)
+
+// Lifecycle is the state of a bucket that has lifecycle rules.
+type Lifecycle struct {
+	Bucket   BucketRef
+	Changed  uint64 // the log index at which it got its rules
+	Progress ScanProgress
+}
+
+// ScanProgress says how far a long pass over a bucket has come, so that the next leader continues
+// it.
+type ScanProgress struct {
+	Day  time.Time   // on which the pass began; zero if none was noted
+	Next *ScanCursor // nil if the pass is complete
+}
+
+// lifecycleTotals lets the scan learn from one row whether there are rules, and whether they changed.
+type lifecycleTotals struct {
+	Buckets int64
+	Changed uint64 // the log index of the last change
+}
+
+func ruleKey(bucket BucketID, prefix string) []byte {
+	return append(idKey(ruleTable, bucket), prefix...)
+}
+
+// setLifecycle replaces the rules of a bucket, which have passed CheckLifecycle.
+func setLifecycle(w *writer, b *bucket, rules []LifecycleRule) {
+	totals := &w.state.Lifecycle
+	if b.HasLifecycle {
+		for key := range w.under(ruleKey(b.ID, "")...) {
+			w.batch.Delete(bytes.Clone(key))
+		}
+		w.batch.Delete(textKey(lifecycleTable, b.name))
+		totals.Buckets, totals.Changed = totals.Buckets-1, w.state.Index
+	}
+	if b.HasLifecycle = len(rules) > 0; b.HasLifecycle {
+		for _, g := range groupRules(rules) {
+			put(w, ruleKey(b.ID, g.prefix()), g)
+		}
+		put(w, textKey(lifecycleTable, b.name), Lifecycle{Bucket: BucketRef{b.name, b.ID}, Changed: w.state.Index})
+		totals.Buckets, totals.Changed = totals.Buckets+1, w.state.Index
+	}
+	w.putBucket(b)
+}
+
+// ruleGroups returns all rules of a bucket, by prefix.
+func ruleGroups(r *reader, bucket BucketID) (groups []ruleGroup) {
+	for key, value := range r.under(ruleKey(bucket, "")...) {
+		g := decode[ruleGroup](r, key, value)
+		if len(g.Rules) == 0 || len(g.Rules) != len(g.Places) || g.prefix() != string(key[9:]) {
+			r.damaged(key, "it has no rules of this prefix")
+			return nil
+		}
+		groups = append(groups, g)
+	}
+	return groups
+}
+
+// lifecycleRules returns the rules of a bucket in the order in which they were put.
+func lifecycleRules(r *reader, b *bucket) (rules []LifecycleRule) {
+	if !b.HasLifecycle {
+		return nil
+	}
+	byPlace := map[int]LifecycleRule{}
+	for _, g := range ruleGroups(r, b.ID) {
+		for i, place := range g.Places {
+			byPlace[place] = g.Rules[i]
+		}
+	}
+	for place := range len(byPlace) {
+		rules = append(rules, byPlace[place])
+	}
+	return rules
+}
+
+// withStoredRules calls use with the rules of a bucket, unless it has none. It decodes only those that
+// use asks for.
+func withStoredRules(r *reader, b *bucket, use func(ruleIndex)) {
+	if !b.HasLifecycle {
+		return
+	}
+	lower := ruleKey(b.ID, "")
+	r.cursor(lower, prefixEnd(lower), func(c Cursor) {
+		rules := func() []LifecycleRule { return decode[ruleGroup](r, c.Key(), c.Value()).Rules }
+		use(func(from string) (string, func() []LifecycleRule, bool) {
+			if !c.Seek(ruleKey(b.ID, from)) {
+				return "", nil, false
+			}
+			return string(c.Key()[len(lower):]), rules, true
+		})
+	})
+}
+
+// storedDue is due by the rules of a bucket.
+func storedDue(r *reader, b *bucket, c candidate) (first *Due) {
+	withStoredRules(r, b, func(rules ruleIndex) { first = due(rules, c) })
+	return first
+}
+
+// listLifecycles returns a page of the buckets that have rules, by name.
+func listLifecycles(r *reader, p Page) (a Answer) {
+	for key, value := range r.between(successor(textKey(lifecycleTable, p.After)), []byte{lifecycleTable + 1}) {
+		if a.More = len(a.Lifecycles) == limitOrMax(p.Limit); a.More {
+			break
+		}
+		a.Lifecycles = append(a.Lifecycles, decode[Lifecycle](r, key, value))
+	}
+	return a
+}
+
+// verifyLifecycle reaches the rows of a bucket's rules.
+func verifyLifecycle(v *verifier, b *bucket) {
+	if !b.HasLifecycle {
+		return
+	}
+	state := need[Lifecycle](v.reader, v.reach(textKey(lifecycleTable, b.name)))
+	for _, g := range ruleGroups(v.reader, b.ID) {
+		v.reach(ruleKey(b.ID, g.prefix()))
+	}
+	rules := lifecycleRules(v.reader, b)
+	v.expect(state.Bucket == BucketRef{b.name, b.ID} && len(rules) > 0 && CheckLifecycle(rules) == nil, "the rows disagree on the lifecycle rules of bucket %q", b.name)
+}

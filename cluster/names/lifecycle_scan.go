@@ -1,0 +1,163 @@
+package names
+
+import (
+	"strings"
+	"time"
+)
+
+// Scan asks what lifecycle rules make due in one page of a bucket. It reads only under their prefixes.
+type Scan struct {
+	At    time.Time
+	Rules []LifecycleRule // for a dry run; none for the bucket's own
+	From  ScanCursor
+}
+
+// ScanCursor is the last version or upload that a scan has examined. The zero value is the start.
+type ScanCursor struct {
+	Key    string
+	Upload uploadID // 0 for a version; all uploads follow the versions
+	Rank   rank     // of an old version; topRank for the latest
+	Newer  int      // old versions of the key, up to this one
+}
+
+// Scanned is a page of a scan. It examines at most MaxPage versions and uploads, and ends when
+// MaxExpiries are due.
+type Scanned struct {
+	Rules    int
+	Examined int
+	Due      []DueItem
+	Next     *ScanCursor // nil after the last page
+}
+
+// DueItem is a version or an upload that is due.
+type DueItem struct {
+	Expiry Expiry
+	Rule   string
+	Kind   ExpiryKind
+	Size   int64
+	Locked bool // so it stays
+}
+
+// scanner fills one page.
+type scanner struct {
+	r      *reader
+	bucket *bucket
+	groups []ruleGroup
+	at     time.Time
+	last   ScanCursor
+	page   Scanned
+}
+
+func scan(r *reader, b *bucket, q *Scan) (Answer, error) {
+	if err := CheckLifecycle(q.Rules); err != nil {
+		return Answer{}, err
+	}
+	s := &scanner{r: r, bucket: b, groups: groupRules(q.Rules), at: q.At, last: q.From}
+	if len(q.Rules) == 0 {
+		s.groups = ruleGroups(r, b.ID)
+	}
+	for _, g := range s.groups {
+		s.page.Rules += len(g.Rules)
+	}
+	if s.last.Upload == 0 {
+		s.versions()
+	}
+	if s.uploads(); s.isFull() {
+		s.page.Next = &s.last
+	}
+	return Answer{Scanned: &s.page}, nil
+}
+
+func (s *scanner) isFull() bool { return s.page.Examined == MaxPage || len(s.page.Due) == MaxExpiries }
+
+func (s *scanner) examine(c candidate, item Expiry, locked bool) {
+	if due := due(indexOf(s.groups), c); due.isReached(s.at) {
+		s.page.Due = append(s.page.Due, DueItem{Expiry: item, Rule: due.Rule, Kind: c.kind, Size: c.size, Locked: locked})
+	}
+}
+
+// isPast reports whether key comes after all keys that begin with prefix.
+func isPast(key, prefix string) bool { return key > prefix && !strings.HasPrefix(key, prefix) }
+
+func (s *scanner) versions() {
+	if key := s.last.Key; key != "" && s.expiresOld(key) {
+		for o := range s.r.olderVersions(s.bucket.ID, key, s.last.Rank) {
+			if s.oldVersion(key, o); s.isFull() {
+				return
+			}
+		}
+	}
+	ofVersions := func(r *LifecycleRule) bool {
+		return r.ExpireDays > 0 || !r.ExpireDate.IsZero() || r.ExpireMarkers || r.OldVersionDays > 0
+	}
+	for _, prefix := range coveringPrefixes(s.groups, ofVersions) {
+		if s.isFull() || isPast(s.last.Key, prefix) {
+			continue
+		}
+		walkVersions(s.r, s.bucket.ID, prefix, func(c *versionCursor) {
+			for c.seek(max(prefix, s.last.Key+"\x00")); c.key() != "" && !s.isFull(); {
+				s.key(c)
+			}
+		})
+	}
+}
+
+// key examines the versions of the key under c.
+func (s *scanner) key(c *versionCursor) {
+	key := c.key()
+	latest := c.next()
+	s.last = ScanCursor{Key: key, Rank: topRank}
+	s.page.Examined++
+	if !latest.Marker || c.key() != key {
+		s.examine(latestCandidate(key, latest), s.expiry(key, latest), false)
+	}
+	if c.key() == key && !s.expiresOld(key) {
+		c.seek(key + "\x00")
+	}
+	for c.key() == key && !s.isFull() {
+		s.oldVersion(key, c.next())
+	}
+}
+
+func (s *scanner) expiresOld(key string) bool {
+	for rule := range indexOf(s.groups).matching(key) {
+		if !rule.Disabled && rule.OldVersionDays > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *scanner) oldVersion(key string, o *object) {
+	s.examine(oldCandidate(key, o, s.last.Newer), s.expiry(key, o), o.Meta.Lock.keeps(s.at))
+	s.last = ScanCursor{Key: key, Rank: o.rank(), Newer: s.last.Newer + 1}
+	s.page.Examined++
+}
+
+func (s *scanner) expiry(key string, o *object) Expiry {
+	item := Expiry{Key: key, Modified: o.Modified}
+	if s.bucket.Versioning != Unversioned {
+		item.Version = o.versionID()
+	}
+	return item
+}
+
+func (s *scanner) uploads() {
+	if s.isFull() || s.bucket.Usage.Uploads == 0 {
+		return
+	}
+	var after []byte
+	if s.last.Upload != 0 {
+		after = successor(uploadKey(s.bucket.ID, s.last.Key, s.last.Upload))
+	}
+	for _, prefix := range coveringPrefixes(s.groups, func(r *LifecycleRule) bool { return r.AbortUploadsAfter > 0 }) {
+		lower := uploadPrefix(s.bucket.ID, prefix)
+		for row, value := range s.r.between([]byte(max(string(lower), string(after))), prefixEnd(lower)) {
+			s.last = ScanCursor{Key: keyOfUpload(row), Upload: uploadID(lastID(row))}
+			s.examine(uploadCandidate(s.last.Key, decode[uploadRow](s.r, row, value)), Expiry{Key: s.last.Key, Upload: s.last.Upload.String()}, false)
+			if s.page.Examined++; s.isFull() {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package names
+
+import (
+	"time"
+
+	"weedd/cluster/s3/s3error"
+)
+
+// checkTime refuses a command that begins a retention or a lifecycle rule's count of days, if the
+// store's time may be behind. They would end early once the time is known again.
+func checkTime(b *bucket, c *Command) error {
+	writes := c.PutObject != nil || c.CompleteUpload != nil || c.CreateUpload != nil || c.UpdateObject != nil && c.UpdateObject.Meta != nil
+	replaces := c.DeleteObjects != nil && b.Versioning != Unversioned || c.Expire != nil
+	if c.TimeInDoubt && (writes && b.Lock != nil && b.Lock.Mode != "" || (writes || replaces) && b.HasLifecycle) {
+		return s3error.New(s3error.ServiceUnavailable,
+			"The masters' clocks disagree, and bucket %q counts days for its retention or lifecycle rules. An admin must set the clock that weedd doctor shows to be wrong.", b.name)
+	}
+	return nil
+}
+
+// resetTime takes the store's time back to that of the entry. The dates that are stored stay, so each
+// retention and each count of days only ends later.
+func resetTime(w *writer, c *Command) error {
+	s := &w.state
+	switch {
+	case c.TimeInDoubt || w.entryTime.IsZero():
+		return s3error.New(s3error.InvalidBucketState, "The masters' clocks disagree. Set them first; weedd doctor shows which is wrong.")
+	case !w.entryTime.Before(s.Now):
+		return nil
+	}
+	// A hold must keep the garbage that arises from now on, and still lapse in its time.
+	back := func(t time.Time) time.Time { return w.entryTime.Add(t.Sub(s.Now)).UTC() }
+	for i, h := range s.Holds {
+		s.Holds[i].Expires = back(h.Expires)
+		if h.Began.After(w.entryTime) {
+			s.Holds[i].Began = w.entryTime.UTC()
+		}
+	}
+	s.Now = w.entryTime.UTC()
+	s.Requests.NextSince = s.Now
+	if !s.CeilingNoted.IsZero() {
+		s.CeilingNoted = s.Now
+	}
+	return nil
+}
