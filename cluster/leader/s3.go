@@ -149,15 +149,15 @@ func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
 }
 
 func s3ContentsProblems(c *cluster.S3Contents) (problems []cluster.ViewProblem) {
-	needsConsent := func(p cluster.ViewProblem) {
+	if c.Orphans > 0 {
+		p := warnProblem(sweepStopped, "the sweep of S3 has stopped: at least %d blobs have no name, so names may have been lost", c.Orphans)
 		p = withFirstStep(p, "run weedd s3 check, and make sure that you need none of the blobs without a name")
 		problems = append(problems, withCommand(p, "", "weedd s3 check --sweep"))
 	}
-	if c.Orphans > 0 {
-		needsConsent(warnProblem(sweepStopped, "the sweep of S3 has stopped: at least %d blobs have no name, so names may have been lost", c.Orphans))
-	}
 	if c.Recovered {
-		needsConsent(warnProblem(sweepSpares, "the names of S3 were recovered, so the sweep keeps older blobs that have no name"))
+		p := warnProblem(sweepSpares, "the names of S3 were recovered, so lifecycle rules pause, and the sweep keeps older blobs that have no name")
+		p = withFirstStep(p, "run weedd s3 check, and make sure that you need none of the blobs without a name, nor what weedd s3 lifecycle shows as due")
+		problems = append(problems, withCommand(p, "", "weedd s3 check --sweep"))
 	}
 	if c.Unswept != "" {
 		problems = append(problems, infoProblem(sweepIncomplete, "the sweep of S3 will be repeated, because it failed at %s", c.Unswept))
@@ -170,8 +170,8 @@ func s3ContentsProblems(c *cluster.S3Contents) (problems []cluster.ViewProblem) 
 		problems = append(problems, p)
 	}
 	if ahead := time.Duration(c.AheadSeconds) * time.Second; ahead > aheadPatience {
-		p := warnProblem(namesAhead, "the time of S3's store is %v ahead, because the masters' clocks once were: new objects get that time, and garbage stays", ahead.Round(time.Minute))
-		problems = append(problems, withFirstStep(p, "check the clocks with weedd doctor; if they are right, wait until they have reached that time, which never goes back"))
+		p := warnProblem(namesAhead, "the time of S3's store is %v ahead, because the masters' clocks once were: new objects get that time, their retentions last longer, and garbage stays", ahead.Round(time.Minute))
+		problems = append(problems, withCommand(withFirstStep(p, "make sure with weedd doctor that the masters' clocks are right now"), "", "weedd s3 reset-time"))
 	}
 	return problems
 }

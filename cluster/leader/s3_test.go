@@ -38,7 +38,7 @@ var s3Cases = []problemCase{
 		l.setMasters(all[:2]...)
 		return l, func() { l.setMasters(all...) }
 	}},
-	{is: "names-time-ahead", says: "48h0m0s ahead", cause: withS3(func(s *cluster.ViewS3) { s.Contents.AheadSeconds = 48 * 3600 })},
+	{is: "names-time-ahead", says: "48h0m0s ahead", command: "weedd s3 reset-time", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.AheadSeconds = 48 * 3600 })},
 	{is: "sweep-stopped", says: "1301 blobs have no name", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Orphans = 1301 })},
 	{is: "sweep-spares", says: "run weedd s3 check", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Recovered = true })},
 	{is: "sweep-incomplete", says: "volume 7", cause: withS3(func(s *cluster.ViewS3) { s.Contents.Unswept = "volume 7: unavailable" })},

@@ -128,7 +128,7 @@ func newWalk(t *testing.T) *walk {
 func s3Routes() []s3admin.Route {
 	store := namestest.New()
 	backups := new(s3backup.Server).Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)})
-	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.CheckRoute(store, nil)}, backups)
+	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.CheckRoute(store, nil), s3admin.LifecycleRoute(store, time.Now), s3admin.ResetTimeRoute(store)}, backups)
 }
 
 type scrubber struct{}

@@ -7,6 +7,7 @@ import (
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/bucketaccess"
 	"weedd/cluster/s3/buckets"
+	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3error"
@@ -84,8 +85,8 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "GetBucketRequestPayment", request: "GET /bucket?requestPayment", handle: b.GetDefault("RequestPaymentConfiguration", names.Pair{Name: "Payer", Value: "BucketOwner"})},
 		{name: "GetBucketPolicy", request: "GET /bucket?policy", handle: a.GetPolicy},
 		{name: "DeleteBucketPolicy", request: "DELETE /bucket?policy", handle: a.DeletePolicy},
-		{name: "GetBucketLifecycleConfiguration", request: "GET /bucket?lifecycle", handle: b.GetMissing(s3error.NoSuchLifecycleConfiguration, "lifecycle configuration")},
-		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: b.DeleteMissing},
+		{name: "GetBucketLifecycleConfiguration", request: "GET /bucket?lifecycle", handle: lifecycle.New(store).Get},
+		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: lifecycle.New(store).Delete},
 		{name: "GetBucketEncryption", request: "GET /bucket?encryption", handle: b.GetMissing(s3error.ServerSideEncryptionConfigurationNotFoundError, "encryption configuration")},
 		{name: "DeleteBucketEncryption", request: "DELETE /bucket?encryption", handle: b.DeleteMissing},
 		{name: "GetBucketReplication", request: "GET /bucket?replication", handle: b.GetMissing(s3error.ReplicationConfigurationNotFoundError, "replication configuration")},
@@ -103,7 +104,7 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification"},
 		{name: "PutBucketRequestPayment", request: "PUT /bucket?requestPayment"},
 		{name: "PutBucketPolicy", request: "PUT /bucket?policy", handle: a.PutPolicy},
-		{name: "PutBucketLifecycleConfiguration", request: "PUT /bucket?lifecycle"},
+		{name: "PutBucketLifecycleConfiguration", request: "PUT /bucket?lifecycle", handle: lifecycle.New(store).Put, obeys: []string{lifecycle.TransitionDefaultHeader}},
 		{name: "PutBucketEncryption", request: "PUT /bucket?encryption"},
 		{name: "PutBucketReplication", request: "PUT /bucket?replication"},
 		{name: "PutBucketWebsite", request: "PUT /bucket?website"},

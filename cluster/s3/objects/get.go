@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
@@ -28,6 +29,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	lifecycle.SetExpiration(w.Header(), answer.Object.Expires)
 	object, copyTo := answer.Object, h.newReader(answer).copyTo
 	if resized {
 		small, err := h.pictures.Resize(r.Context(), r.Query, object, copyTo)

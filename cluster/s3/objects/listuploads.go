@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
 )
@@ -71,6 +72,7 @@ func (h *Handlers) ListParts(w http.ResponseWriter, r *s3request.Request) error 
 	if err != nil {
 		return err
 	}
+	lifecycle.SetAbortDate(w.Header(), answer.Upload.Aborts)
 	next := after
 	if n := len(answer.Parts); n > 0 {
 		next = answer.Parts[n-1].Number

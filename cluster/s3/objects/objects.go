@@ -8,6 +8,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/action"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/versioning"
@@ -56,8 +57,9 @@ func (h *Handlers) bucketFor(r *s3request.Request, put putRequest) (*names.Bucke
 // exactBucket names b, and no later bucket of the same name.
 func exactBucket(b *names.Bucket) names.BucketRef { return names.BucketRef{Name: b.Name, ID: b.ID} }
 
-// setNewVersion names the version that a write has made. Amazon names no null version there.
+// setNewVersion names the version that a write has made, and its expiry. Amazon names no null version there.
 func setNewVersion(header http.Header, object *names.Object) {
+	lifecycle.SetExpiration(header, object.Expires)
 	if object.Version != names.NullVersion {
 		versioning.SetVersion(header, object.Version)
 	}

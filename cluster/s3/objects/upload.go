@@ -8,6 +8,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
 	"weedd/cluster/s3/signature"
@@ -28,6 +29,7 @@ func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) err
 	if err != nil {
 		return err
 	}
+	lifecycle.SetAbortDate(w.Header(), result.Aborts)
 	if sum.Algorithm != "" {
 		w.Header().Set(algorithmHeader, sum.Algorithm)
 		setChecksumType(w.Header(), sum)

@@ -45,6 +45,8 @@ func describe(c names.Command) string {
 		return fmt.Sprintf("Bucket %q was removed", c.Bucket.Name)
 	case c.ResumeSweep != nil:
 		return "The sweep of S3 may delete all blobs that have no name"
+	case c.ResetTime != nil:
+		return "The time of S3's store was reset to the masters' time"
 	}
 	return ""
 }

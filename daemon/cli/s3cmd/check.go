@@ -30,7 +30,8 @@ may be in use. The check reads indexes, and adds the damage that the scrub has f
 
 The masters delete blobs that never got a name by themselves, within two days. They wait
 for --sweep after weedd recover, and if there are unusually many, because these may be
-objects whose names were lost. Run the check without --sweep first.
+objects whose names were lost. Run the check without --sweep first. After weedd recover,
+lifecycle rules wait for --sweep too.
 
 Run this command on a master's host, or on a host listed in access.admin.
 

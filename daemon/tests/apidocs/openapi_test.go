@@ -110,6 +110,8 @@ func callS3Routes(master caller) {
 	master.call(200, "GET /cluster/s3/keys", "")
 	master.call(200, "GET /cluster/s3/buckets", "")
 	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
+	master.call(200, "POST /cluster/s3/lifecycle", `{"bucket":"photos"}`)
+	master.call(200, "POST /cluster/s3/reset-time", `{}`)
 }
 
 func callOperatorRoutes(master, volumeServer caller) {

@@ -203,5 +203,8 @@ func TestStatusShowsGarbageThatStaysAndATimeThatIsAhead(t *testing.T) {
 		d.awaitProblem("names-time-ahead")
 		d.Skip(time.Hour)
 		d.await("weedd status", 0, isHealthy)
+		d.Skip(-time.Hour)
+		d.await(d.awaitProblem("names-time-ahead").Command, 0, "the store's time went back by")
+		d.await("weedd status", 0, isHealthy)
 	})
 }

@@ -1,0 +1,169 @@
+package lifecycle
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3xml"
+)
+
+const root = "LifecycleConfiguration"
+
+// MaxDocumentSize is the size of the largest document of rules.
+const MaxDocumentSize = 768 << 10
+
+// Parse reads a document LifecycleConfiguration. It gives an id to each rule that has none.
+func Parse(document []byte) ([]names.LifecycleRule, error) {
+	var top element
+	if err := s3xml.Decode(document, &top); err != nil {
+		return nil, err
+	}
+	return readRules(&top)
+}
+
+// ParseFile is Parse, but also reads the JSON of the aws command and of mc.
+func ParseFile(document []byte) ([]names.LifecycleRule, error) {
+	document = bytes.TrimLeft(document, " \t\r\n\ufeff")
+	if bytes.HasPrefix(document, []byte("<")) {
+		return Parse(document)
+	}
+	top, err := decodeJSON(document)
+	if err != nil {
+		return nil, err
+	}
+	return readRules(top)
+}
+
+func readRules(top *element) (rules []names.LifecycleRule, err error) {
+	if top.name() != root || len(top.Children) == 0 {
+		return nil, malformed("The document must be a %s with at least one Rule.", root)
+	}
+	if err := top.checkGrammar(); err != nil {
+		return nil, err
+	}
+	for _, e := range top.all("Rule") {
+		rule, err := readRule(e)
+		if err != nil {
+			return nil, err
+		}
+		if len(rules) > 0 && rule.WithoutFilter != rules[0].WithoutFilter {
+			return nil, s3error.New(s3error.InvalidRequest, "Some rules have a Filter, and some a Prefix outside one. Give each rule a Filter.")
+		}
+		rules = append(rules, rule)
+	}
+	addIDs(rules)
+	return rules, names.CheckLifecycle(rules)
+}
+
+// addIDs numbers the rules that have no id. So a dry run names them as the bucket will.
+func addIDs(rules []names.LifecycleRule) {
+	used := map[string]bool{"": true}
+	for _, r := range rules {
+		used[r.ID] = true
+	}
+	for i, n := 0, 0; i < len(rules); i++ {
+		if rules[i].ID != "" {
+			continue
+		}
+		for used[rules[i].ID] {
+			n++
+			rules[i].ID = fmt.Sprint("rule-", n)
+		}
+	}
+}
+
+func readRule(e *element) (r names.LifecycleRule, err error) {
+	status := e.child("Status").text()
+	if status != "Enabled" && status != "Disabled" {
+		return r, malformed("The Status of a rule must be Enabled or Disabled, but is %.40q.", status)
+	}
+	r.ID, r.Disabled = e.child("ID").text(), status == "Disabled"
+	expiration, old, abort := e.child("Expiration"), e.child("NoncurrentVersionExpiration"), e.child("AbortIncompleteMultipartUpload")
+	err = cmp.Or(readFilter(e, &r), readExpiration(expiration, &r), readOldVersions(old, &r), readAbort(abort, &r), refuseTransitions(e))
+	if err == nil && expiration == nil && old == nil && abort == nil {
+		err = s3error.New(s3error.InvalidRequest, "At least one action needs to be specified in a rule.")
+	}
+	return r, err
+}
+
+func readFilter(rule *element, r *names.LifecycleRule) error {
+	filter, prefix := rule.child("Filter"), rule.child("Prefix")
+	switch {
+	case (filter == nil) == (prefix == nil):
+		return malformed("A rule needs either a Filter or a Prefix. An empty Filter selects all objects.")
+	case filter == nil:
+		r.Prefix, r.WithoutFilter = prefix.Text, true
+		return nil
+	case len(filter.Children) > 1:
+		return malformed("A Filter has one element. Put several into And.")
+	}
+	filter = cmp.Or(filter.child("And"), filter)
+	r.Prefix = filter.child("Prefix").text()
+	for _, tag := range filter.all("Tag") {
+		r.Tags = append(r.Tags, names.Pair{Name: tag.child("Key").text(), Value: tag.child("Value").text()})
+	}
+	var errLarger, errSmaller error
+	r.LargerThan, errLarger = filter.child("ObjectSizeGreaterThan").size()
+	r.SmallerThan, errSmaller = filter.child("ObjectSizeLessThan").size()
+	return cmp.Or(errLarger, errSmaller)
+}
+
+func readExpiration(e *element, r *names.LifecycleRule) error {
+	if e == nil {
+		return nil
+	}
+	var errDays, errDate error
+	r.ExpireDays, errDays = e.child("Days").count()
+	r.ExpireDate, errDate = e.child("Date").date()
+	actions := len(e.Children)
+	if markers := e.child("ExpiredObjectDeleteMarker"); markers != nil {
+		text := strings.TrimSpace(markers.Text)
+		if text != "true" && text != "false" {
+			return malformed("ExpiredObjectDeleteMarker must be true or false.")
+		}
+		if r.ExpireMarkers = text == "true"; !r.ExpireMarkers && actions > 1 {
+			actions--
+		}
+	}
+	if actions != 1 {
+		return malformed("An Expiration needs exactly one of Days, Date and ExpiredObjectDeleteMarker.")
+	}
+	return cmp.Or(errDays, errDate)
+}
+
+func readOldVersions(e *element, r *names.LifecycleRule) error {
+	if e != nil && e.child("NoncurrentDays") == nil {
+		return malformed("A NoncurrentVersionExpiration needs NoncurrentDays.")
+	}
+	var errDays, errKept error
+	r.OldVersionDays, errDays = e.child("NoncurrentDays").count()
+	r.KeptOldVersions, errKept = e.child("NewerNoncurrentVersions").count()
+	return cmp.Or(errDays, errKept)
+}
+
+func readAbort(e *element, r *names.LifecycleRule) (err error) {
+	if e != nil && len(e.Children) == 0 {
+		return malformed("An AbortIncompleteMultipartUpload needs DaysAfterInitiation.")
+	}
+	r.AbortUploadsAfter, err = e.child("DaysAfterInitiation").count()
+	return err
+}
+
+// refuseTransitions gives Amazon's error for a wrong date, and ours for any other transition.
+func refuseTransitions(rule *element) error {
+	transitions := slices.Concat(rule.all("Transition"), rule.all("NoncurrentVersionTransition"))
+	for _, t := range transitions {
+		if _, err := t.child("Date").date(); err != nil {
+			return err
+		}
+	}
+	if len(transitions) > 0 {
+		return s3error.New(s3error.NotImplemented, "weedd does not support %s in a lifecycle rule, since it has one storage class.", transitions[0].name())
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/packed"
+	"weedd/cluster/s3/expirer"
+	"weedd/cluster/s3/lifecycle"
+	"weedd/volume"
+)
+
+// LifecyclePath is the path of LifecycleRoute.
+const LifecyclePath = "/cluster/s3/lifecycle"
+
+// DryRun asks for one step of a dry run of lifecycle rules.
+type DryRun struct {
+	Bucket string    `json:"bucket"`
+	Rules  string    `json:"rules,omitempty"` // XML or JSON, instead of the bucket's rules
+	At     time.Time `json:"at,omitzero"`     // zero for now
+	From   []byte    `json:"from,omitempty"`  // the Next of the step before
+}
+
+// DryRunStep is the answer to a DryRun.
+type DryRunStep struct {
+	expirer.Preview
+	Next []byte `json:"next,omitempty"` // empty after the last step
+}
+
+// LifecycleRoute returns the route that says what lifecycle rules would delete. now is the masters' time.
+func LifecycleRoute(store names.Store, now func() time.Time) Route {
+	return Route{http.MethodPost, LifecyclePath, withBody(func(ctx context.Context, run DryRun) (step DryRunStep, err error) {
+		scan := names.Scan{At: cmp.Or(run.At, now()).UTC()}
+		if len(run.From) > 0 && packed.Decode(run.From, &scan.From) != nil {
+			return step, fmt.Errorf("%w: from is not the next of an earlier step", volume.ErrBadRequest)
+		}
+		if run.Rules != "" {
+			if scan.Rules, err = lifecycle.ParseFile([]byte(run.Rules)); err != nil {
+				return step, err
+			}
+		}
+		var next *names.ScanCursor
+		if step.Preview, next, err = expirer.PreviewStep(ctx, store, run.Bucket, scan); next != nil {
+			step.Next = packed.Append(nil, next)
+		}
+		return step, err
+	})}
+}

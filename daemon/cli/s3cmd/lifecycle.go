@@ -1,0 +1,156 @@
+package s3cmd
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/expirer"
+	"weedd/cluster/s3/lifecycle"
+	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/admin"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+)
+
+type lifecycleOptions struct {
+	common
+	rules, at string
+	list      bool
+}
+
+func newLifecycleCommand() *cobra.Command {
+	var o lifecycleOptions
+	cmd := &cobra.Command{
+		Use:   "lifecycle BUCKET",
+		Short: "Say what lifecycle rules would delete, without deleting it",
+		Long: `Count what the lifecycle rules of a bucket would delete. This is a dry run: it changes
+nothing. Rules are put with any S3 client, and the masters apply them by themselves.
+
+--rules tries rules before they are put. The file has the JSON of
+"aws s3api put-bucket-lifecycle-configuration" or "mc ilm rule import", or S3's XML.
+
+--at judges the bucket as it is now. It leaves out what would follow: a current version
+that expires becomes an old one, which a rule may delete later.` + adminHelp,
+		Example: `  weedd s3 lifecycle logs
+  weedd s3 lifecycle logs --at 2030-01-01
+  weedd s3 lifecycle logs --rules rules.json --list`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
+	}
+	o.addFlags(cmd)
+	cmd.Flags().StringVar(&o.rules, "rules", "", "try the rules in this `file` instead of the bucket's")
+	cmd.Flags().StringVar(&o.at, "at", "", "a `date` in UTC or a time of RFC 3339, instead of now")
+	cmd.Flags().BoolVar(&o.list, "list", false, "also print each version and upload that is due")
+	return cmd
+}
+
+// dryRunResult is the output of lifecycle --json.
+type dryRunResult struct {
+	Bucket   string         `json:"bucket"`
+	At       time.Time      `json:"at"`
+	Rules    int            `json:"rules"`
+	Examined int64          `json:"examined"`
+	Totals   expirer.Totals `json:"totals"`
+	Due      []expirer.Item `json:"due,omitempty"` // with --list
+}
+
+func (o *lifecycleOptions) run(cmd *cobra.Command, bucket string) error {
+	run, err := o.request(cmd, bucket)
+	if err != nil {
+		return err
+	}
+	result := dryRunResult{Bucket: bucket, Totals: expirer.Totals{}}
+	if err := o.call(cmd, func(c *admin.Cluster) error { return o.walk(cmd, c, run, &result) }); err != nil {
+		return err
+	}
+	return o.print(cmd, result, result.text())
+}
+
+func (o *lifecycleOptions) request(cmd *cobra.Command, bucket string) (run s3admin.DryRun, err error) {
+	run.Bucket = bucket
+	if o.at != "" {
+		if run.At, err = lifecycle.ParseTime(o.at); err != nil {
+			return run, usageError("--at %q is neither a date such as 2030-01-01 nor a time such as 2030-01-01T12:00:00Z", o.at)
+		}
+	}
+	if !cmd.Flags().Changed("rules") {
+		return run, nil
+	}
+	document, err := os.ReadFile(o.rules)
+	if err != nil {
+		return run, usageError("--rules: %w", err)
+	}
+	rules, err := lifecycle.ParseFile(document)
+	if err != nil {
+		return run, usageError("%s: %w", o.rules, err)
+	}
+	run.Rules = string(lifecycle.Document(rules).Bytes())
+	return run, nil
+}
+
+// walk has the masters do step after step. Without --json it prints the list as it is found.
+func (o *lifecycleOptions) walk(cmd *cobra.Command, c *admin.Cluster, run s3admin.DryRun, result *dryRunResult) error {
+	progress, shown := output.NewProgress(cmd.ErrOrStderr(), "examining", 100, false), int64(0)
+	defer progress.Done()
+	for more := true; more; {
+		var step s3admin.DryRunStep
+		if err := c.Post(cmd.Context(), s3admin.LifecyclePath, run, &step); err != nil {
+			return err
+		}
+		result.At, result.Rules, result.Examined = step.At, step.Rules, result.Examined+step.Examined
+		for _, item := range step.Due {
+			result.Totals.Add(item)
+		}
+		if o.list && o.json {
+			result.Due = append(result.Due, step.Due...)
+		} else if o.list && len(step.Due) > 0 {
+			progress.WithoutBar(func() { fmt.Fprint(cmd.OutOrStdout(), dueLines(step.Due)) })
+		}
+		percent := min(100*result.Examined/max(step.Stored, 1), 100)
+		progress.Add(percent - shown)
+		run.At, run.From, shown, more = step.At, step.Next, percent, len(step.Next) > 0
+	}
+	return nil
+}
+
+var expiryNouns = map[names.ExpiryKind]string{
+	names.CurrentExpiry: "current version", names.OldExpiry: "old version", names.MarkerExpiry: "delete marker", names.UploadExpiry: "upload",
+}
+
+func dueLines(due []expirer.Item) string {
+	var b strings.Builder
+	for _, item := range due {
+		what := strings.TrimSpace(expiryNouns[item.Kind] + " " + cmp.Or(item.Upload, item.Version))
+		if item.Locked {
+			what += ", which is locked"
+		}
+		fmt.Fprintln(&b, output.EscapeLine(fmt.Sprintf("%s: %s (%s), by rule %s", item.Key, what, output.FormatBytes(item.Bytes), item.Rule)))
+	}
+	return b.String()
+}
+
+func (r dryRunResult) text() string {
+	if r.Rules == 0 {
+		return fmt.Sprintf("bucket %s has no lifecycle rules; --rules tries some from a file\n", r.Bucket)
+	}
+	var b strings.Builder
+	var count, bytes int64
+	table := output.NewTable(&b)
+	if len(r.Totals) > 0 {
+		fmt.Fprintln(table, "RULE\tDELETES\tCOUNT\tSIZE\tLOCKED")
+	}
+	for _, t := range r.Totals {
+		fmt.Fprintf(table, "%s\t%ss\t%d\t%s\t%d\n", output.EscapeLine(t.Rule), expiryNouns[t.Kind], t.Count, output.FormatBytes(t.Bytes), t.Locked)
+		count, bytes = count+t.Count, bytes+t.Bytes
+	}
+	table.Flush()
+	fmt.Fprintf(&b, "at %s, %s would delete %d of %d examined (%s); this dry run has changed nothing\n",
+		r.At.Format(time.RFC3339), volume.Count(r.Rules, "rule"), count, r.Examined, output.FormatBytes(bytes))
+	return b.String()
+}
