@@ -109,6 +109,9 @@ func (h *Handlers) Head(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	w.Header().Set("X-Amz-Bucket-Region", regionOf(b))
+	if r.Caller.AccessKey != "" {
+		setUsageHeaders(w.Header(), b)
+	}
 	w.WriteHeader(http.StatusOK)
 	return nil
 }

@@ -1,0 +1,19 @@
+package buckets
+
+import (
+	"net/http"
+	"strconv"
+
+	"weedd/cluster/names"
+)
+
+// setUsageHeaders tells what a bucket stores, and its quota. Amazon has no such headers. The file
+// browser reads them.
+func setUsageHeaders(h http.Header, b *names.Bucket) {
+	for name, n := range map[string]int64{
+		"Objects": b.Usage.Objects, "Old-Versions": b.Usage.OldVersions, "Uploads": b.Usage.Uploads, "Bytes": b.Usage.Bytes,
+		"Quota-Bytes": b.Quota.Bytes, "Quota-Objects": b.Quota.Objects,
+	} {
+		h.Set("X-Weedd-"+name, strconv.FormatInt(n, 10))
+	}
+}
