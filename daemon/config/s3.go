@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net/netip"
+	"net/url"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ const s3Section = "s3"
 type S3 struct {
 	HTTP         Listen        `mapstructure:"http"`          // the zero value is no gateway; Load sets it if the section is given
 	Domains      []string      `mapstructure:"domains"`       // a host BUCKET.DOMAIN names a bucket
+	PublicURL    string        `mapstructure:"public_url"`    // where the links of the file browser lead; "" for the page's host
 	GarbageAfter time.Duration `mapstructure:"garbage_after"` // how long the bytes of replaced and deleted objects stay
 }
 
@@ -44,7 +46,16 @@ func (in *input) completeS3(cfg *Config) {
 	}
 }
 
+// isOrigin reports whether text is a scheme of the web with a host, and nothing else.
+func isOrigin(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
+}
+
 func (c *check) s3() {
+	if text := c.S3.PublicURL; text != "" && !isOrigin(text) {
+		c.complain("s3.public_url", "%q is not an address of S3; write it with a scheme and without a path, as in https://s3.example.org", shorten(text))
+	}
 	for _, name := range c.S3.Domains {
 		_, err := netip.ParseAddr(name)
 		if err == nil || !isHostName(name) || strings.Trim(name, ".") != name {

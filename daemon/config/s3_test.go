@@ -21,6 +21,8 @@ func TestS3IsOnWhereItsSectionIs(t *testing.T) {
 		"a wildcard":              {file: master + "[s3]\ndomains = [\"*.example.org\"]\n", complaint: `"*.example.org" is not a domain`},
 		"a leading dot":           {file: master + "[s3]\ndomains = [\".example.org\"]\n", complaint: "is not a domain"},
 		"an address":              {file: master + "[s3]\ndomains = [\"10.0.0.1\"]\n", complaint: "is not a domain"},
+		"links without a scheme":  {file: master + "[s3]\npublic_url = \"s3.example.org:80\"\n", complaint: "is not an address of S3"},
+		"links with a path":       {file: master + "[s3]\npublic_url = \"https://example.org/s3\"\n", complaint: "is not an address of S3"},
 	} {
 		l := onHost("127.0.0.1")
 		l.Env = []string{"WEEDD_ADDRESS=127.0.0.1", c.env}
