@@ -28,6 +28,7 @@ import (
 	"weedd/cluster/listing"
 	"weedd/cluster/master"
 	"weedd/cluster/placement"
+	"weedd/cluster/s3/filebrowser"
 	"weedd/cluster/s3/s3admin"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
@@ -95,6 +96,7 @@ type Options struct {
 	Bulk     func(cluster.NodeID) bulkhttp.Node
 	Stopping <-chan struct{} // closed when a planned stop begins; may be nil
 	S3       []s3admin.Route // for admins
+	Browser  filebrowser.Browser
 
 	DefaultReplication volume.Placement
 	GarbageThreshold   float64            // default for /vol/vacuum; 0 is 0.3
@@ -192,6 +194,10 @@ func (a *API) route() {
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
 	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)
+	a.handle("/ui/files", a.opts.Browser.ServePage, read)
+	a.handle("/ui/files/", a.opts.Browser.ServePage, read)
+	a.handle("/ui/files/:asset", a.opts.Browser.ServeAsset, read)
+	a.fixed.POST("/ui/files/s3", a.handleRelay)
 	a.handle("/healthz", a.handleHealthz, read)
 	a.handle("/readyz", a.handleReadyz, read)
 	for _, method := range read {

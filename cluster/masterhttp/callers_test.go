@@ -128,7 +128,7 @@ func newWalk(t *testing.T) *walk {
 func s3Routes() []s3admin.Route {
 	store := namestest.New()
 	backups := new(s3backup.Server).Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)})
-	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.CheckRoute(store, nil), s3admin.LifecycleRoute(store, time.Now), s3admin.ResetTimeRoute(store)}, backups)
+	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.ListRoute(store), s3admin.CheckRoute(store, nil), s3admin.LifecycleRoute(store, time.Now), s3admin.ResetTimeRoute(store)}, backups)
 }
 
 type scrubber struct{}
@@ -275,7 +275,7 @@ func (w *walk) tokens(role, from, page, method, path, body string) string {
 	return strings.Join(good, ", ")
 }
 
-var parameters = strings.NewReplacer(":fid", fileInTable, ":node", "NODE", ":volume", "3", ":call", "CALL")
+var parameters = strings.NewReplacer(":fid", fileInTable, ":node", "NODE", ":volume", "3", ":call", "CALL", ":asset", "main.js")
 
 // routesIn lists the paths in the functions route and routeFiles of a source file, with the
 // table's examples in place of parameters. Volume servers have no fixed paths for files,

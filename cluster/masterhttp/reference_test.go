@@ -58,7 +58,7 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 	}
 	roles := map[string]string{"{master}": "master", "{volumeServer}": "volume"}
 	id, key, _ := strings.Cut(fileInTable, ",")
-	example := strings.NewReplacer("{fid}", fileInTable, "{volume}", id, "{key}", key, "{name}", "a.jpg", "{node}", "NODE", "{call}", "CALL")
+	example := strings.NewReplacer("{fid}", fileInTable, "{volume}", id, "{key}", key, "{name}", "a.jpg", "{node}", "NODE", "{call}", "CALL", "{asset}", "main.js")
 	entries := map[string]bool{}
 	for path, item := range document.Paths {
 		for method, operation := range map[string]*served{"GET": item.Get, "HEAD": item.Head, "POST": item.Post, "PUT": item.Put, "DELETE": item.Delete} {

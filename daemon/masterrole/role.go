@@ -45,6 +45,7 @@ import (
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
+	"weedd/cluster/s3/filebrowser"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
@@ -95,6 +96,7 @@ type Services struct {
 	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
 	Bulk      func(cluster.NodeID) bulkhttp.Node
 	S3        []s3admin.Route
+	Browser   filebrowser.Browser
 	ViewS3    func() *cluster.ViewS3 // never waits
 	Stopping  <-chan struct{}        // closed when a planned stop begins
 }
@@ -236,7 +238,7 @@ func (m *Role) Start(s Services) http.Handler {
 		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, WrongKeyHosts: m.mesh.WrongKeyHosts, Events: m.events.Events, Known: m.viewWithoutLeader, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
 		DefaultReplication: cfg.Master.DefaultReplication, GarbageThreshold: float64(cfg.Master.GarbageThreshold), VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		Access: s.Access, Origins: cfg.Access.Origins, TLS: cfg.TLS.Cert != "", NoFiles: !cfg.Master.Files,
-		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles, Bulk: s.Bulk, S3: s.S3, Stopping: s.Stopping,
+		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles, Bulk: s.Bulk, S3: s.S3, Browser: s.Browser, Stopping: s.Stopping,
 	})
 	masterpeer.Register(s.RPC, service{m.leader, m})
 	if s.GRPC != nil {

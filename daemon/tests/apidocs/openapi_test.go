@@ -108,6 +108,7 @@ func callS3Routes(master caller) {
 	master.call(409, "POST /cluster/s3/buckets", `{"action":"add","name":"photos","acl":"public-read"}`)
 	master.call(400, "POST /cluster/s3/buckets", `{}`)
 	master.call(200, "GET /cluster/s3/keys", "")
+	master.call(200, "POST /cluster/s3/list", "")
 	master.call(200, "GET /cluster/s3/buckets", "")
 	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
 	master.call(200, "POST /cluster/s3/lifecycle", `{"bucket":"photos"}`)

@@ -18,6 +18,9 @@ import (
 //go:embed page.css
 var style string
 
+// Style returns the style of all pages, for one that is no Template.
+func Style() template.CSS { return template.CSS(style) }
+
 // Template is an HTML page. Its Content-Security-Policy names its style and its script by their
 // checksums, and browsers accept no others.
 type Template struct {

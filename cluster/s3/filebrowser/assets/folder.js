@@ -1,0 +1,133 @@
+// The view of a folder: its path, its tools, its listing, and the object that is open.
+import { editBucket } from './bucketsettings.js';
+import { deleteEntries } from './delete.js';
+import { ask } from './dialog.js';
+import { button, checkbox, el, errorBox, field, fill, heading, icon, iconButton, option, textInput } from './dom.js';
+import { acceptDrops, chooseFiles } from './files.js';
+import { count, number, visible } from './format.js';
+import { Listing } from './listing.js';
+import { objectPanel } from './object.js';
+import { go, href } from './route.js';
+import { usageText } from './usage.js';
+
+export function folderView(client, uploads, place, signal) {
+  const { bucket, prefix } = place;
+  const versioning = () => client.versioning(bucket).catch(() => undefined); // not every key may ask
+  const facts = el('p', { class: 'facts small soft' }), problem = el('div', {}), panel = el('div', { id: 'panel' });
+  const deleteSelected = button('', async () => {
+    await deleteEntries(client, bucket, listing.selected, await versioning());
+    card.querySelector('h1').focus({ preventScroll: true }); // this button may go
+    refreshAll();
+  }, { class: 'error', hidden: true });
+  const listing = new Listing(client, selected => fill(Object.assign(deleteSelected, { hidden: !selected }), icon('trash'), `Delete ${number(selected)} selected`));
+  const filter = textInput({ type: 'search', value: place.filter, placeholder: 'Filter by prefix', 'aria-label': 'Filter by prefix', oninput: throttle(filterChanged, 200, signal) });
+  const showDeleted = checkbox({ checked: place.deleted, onchange: filterChanged });
+  const upload = files => uploads.add(bucket, prefix, files);
+  let closingPanel;
+
+  function filterChanged() {
+    place = { ...place, filter: filter.value, deleted: showDeleted.checked };
+    history.replaceState(null, '', href(place));
+    listing.show(place);
+  }
+
+  function refreshListing() {
+    listing.refresh();
+    bucketFacts(client, bucket).then(content => fill(facts, content));
+  }
+
+  function refreshAll() {
+    refreshListing();
+    showPanel();
+  }
+
+  function showPanel() {
+    closingPanel?.abort();
+    closingPanel = new AbortController();
+    const open = change => go({ ...place, ...change });
+    const hadFocus = panel.contains(document.activeElement);
+    fill(panel, place.key !== undefined && objectPanel(client.until(closingPanel.signal), place, { open, versioning, onChange: refreshAll, signal: closingPanel.signal }));
+    node.classList.toggle('split', place.key !== undefined);
+    if (hadFocus) panel.querySelector('h2')?.focus({ preventScroll: true });
+  }
+
+  function move(next) {
+    if (next.bucket !== bucket || next.prefix !== prefix) return false;
+    if (next.filter !== place.filter || next.deleted !== place.deleted) listing.show(next);
+    [place, filter.value, showDeleted.checked] = [next, next.filter, next.deleted];
+    showPanel();
+    if (place.key === undefined) listing.focusOpen();
+    else panel.querySelector('h2').focus();
+    listing.markOpen(place.key);
+    return true;
+  }
+
+  const card = el('section', { id: 'folder' },
+    el('header', {}, breadcrumbs(place), el('div', { class: 'actions' },
+      button('Settings', async () => editBucket(client, bucket, await versioning()).then(refreshListing)),
+      button('New folder', () => createFolder(client, place)),
+      button('Upload folder', () => chooseFiles(true, upload), { class: 'rest' }),
+      button([icon('upload'), 'Upload'], () => chooseFiles(false, upload), { class: 'primary' })), facts),
+    el('div', { class: 'tools' }, filter, option('Show deleted', showDeleted), el('div', { class: 'actions' }, deleteSelected, iconButton('refresh', 'Refresh', refreshAll))),
+    problem, listing.node);
+  const node = el('div', { id: 'browser' }, card, panel);
+
+  const refreshSoon = throttle(refreshListing, 1000, signal);
+  uploads.addEventListener('stored', ({ detail: stored }) => {
+    if (stored.bucket === bucket && stored.key.startsWith(prefix)) refreshSoon();
+    if (stored.bucket === bucket && stored.key === place.key) showPanel();
+  }, { signal });
+  acceptDrops(card, signal, upload, error => fill(problem, errorBox(error)));
+  signal.addEventListener('abort', () => {
+    listing.stop();
+    closingPanel.abort();
+  });
+  listing.markOpen(place.key);
+  listing.show(place);
+  bucketFacts(client, bucket).then(content => fill(facts, content));
+  showPanel();
+  return { node, move, title: visible(`${bucket}/${prefix}`) };
+}
+
+// throttle returns a function that calls f after a delay, once for all calls meanwhile.
+function throttle(f, millis, signal) {
+  let timer;
+  return () => {
+    timer ??= setTimeout(() => {
+      timer = null;
+      if (!signal.aborted) f();
+    }, millis);
+  };
+}
+
+function breadcrumbs({ bucket, prefix, deleted }) {
+  const folders = prefix.split('/').slice(0, -1), names = [bucket, ...folders].map(visible);
+  const link = (name, depth) => el('a', { class: 'name', href: href({ bucket, deleted, prefix: folders.slice(0, depth).map(folder => folder + '/').join('') }) }, name);
+  const parents = [el('a', { href: href({}) }, 'Buckets'), ...names.slice(0, -1).map(link)];
+  return el('nav', { class: 'path', 'aria-label': 'Path' }, parents.map(parent => [parent, el('span', { 'aria-hidden': 'true' }, '/')]), heading(el('span', { class: 'name' }, names.at(-1))));
+}
+
+// bucketFacts leaves out what the key may not know.
+async function bucketFacts(client, bucket) {
+  const results = await Promise.allSettled([client.usage(bucket), client.versioning(bucket), client.defaultLock(bucket)]);
+  const [usage, versioning, lock] = results.map(result => result.value), badge = (...content) => el('span', { class: 'badge' }, content);
+  const period = lock?.years ? count(Number(lock.years), 'year') : count(Number(lock?.days), 'day');
+  return [
+    usage && el('span', {}, `In the bucket: ${usageText(usage)}`), versioning && badge(versioning === 'Enabled' ? 'keeps versions' : 'versions suspended'),
+    lock && badge(icon('lock'), lock.mode ? `${lock.mode.toLowerCase()}, ${period}` : 'object lock'),
+  ];
+}
+
+function createFolder(client, { bucket, prefix }) {
+  const name = textInput({ required: true });
+  return ask({
+    title: 'New folder', action: 'Create', body: field('Name', name),
+    async run() {
+      const key = `${prefix}${name.value.replace(/\/$/, '')}/`;
+      await client.send('PUT', { bucket, key }, { headers: { 'if-none-match': '*' } }).catch(error => {
+        if (error.code !== 'PreconditionFailed') throw error;
+      });
+      go({ bucket, prefix: key });
+    },
+  });
+}

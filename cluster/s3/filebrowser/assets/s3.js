@@ -1,0 +1,120 @@
+// The operations of S3 that the page uses. An object is named by {bucket, key, version}.
+import { now, Refusal, send } from './relay.js';
+import { escape, escapePath } from './signer.js';
+import { fitsXML, tag } from './xml.js';
+
+const { port, publicUrl } = document.body.dataset;
+const endpoint = new URL(publicUrl || `${location.protocol}//${location.hostname}:${port}`);
+
+// address is where browsers and other clients reach S3.
+export const address = endpoint.origin;
+
+const pathOf = ({ bucket = '', key }) => key === undefined ? `/${bucket}` : `/${bucket}/${key}`;
+const decodeKey = text => text && decodeURIComponent(text);
+const foldersOf = xml => xml.all('CommonPrefixes').map(e => ({ key: decodeKey(e.text('Prefix')), isFolder: true }));
+
+const entryOf = e => ({
+  key: decodeKey(e.text('Key')), size: Number(e.text('Size') ?? 0), modified: new Date(e.text('LastModified')),
+  version: e.text('VersionId'), isLatest: e.text('IsLatest') === 'true', isDeleted: e.name === 'DeleteMarker',
+});
+
+export class Client {
+  #signer;
+  #signal;
+
+  constructor(signer, signal) {
+    this.#signer = signer;
+    this.#signal = signal;
+  }
+
+  // until returns a client whose requests end with a signal; without one, they never do.
+  until(signal) { return new Client(this.#signer, signal); }
+
+  send(method, target, { query, ...rest } = {}) {
+    return send(this.#signer, { method, path: pathOf(target), query: { versionId: target.version, ...query }, signal: this.#signal, ...rest });
+  }
+
+  async #get(target, query) { return (await this.send('GET', target, { query })).xml; }
+
+  async listBuckets() {
+    const xml = await this.#get({});
+    const buckets = xml.all('Buckets').flatMap(e => e.all('Bucket')).map(e => ({ name: e.text('Name'), created: new Date(e.text('CreationDate')) }));
+    return { keyName: xml.text('Owner', 'DisplayName'), buckets };
+  }
+
+  async usage(bucket) {
+    const { headers } = await this.send('HEAD', { bucket });
+    const number = name => Number(headers.get('x-weedd-' + name) ?? 0);
+    return {
+      objects: number('objects'), oldVersions: number('old-versions'), uploads: number('uploads'), bytes: number('bytes'),
+      quotaBytes: number('quota-bytes'), quotaObjects: number('quota-objects'),
+    };
+  }
+
+  createBucket(bucket, withLock) {
+    return this.send('PUT', { bucket }, { headers: { 'x-amz-bucket-object-lock-enabled': withLock ? 'true' : null } });
+  }
+
+  // versioning returns "Enabled", "Suspended" or "".
+  async versioning(bucket) { return (await this.#get({ bucket }, { versioning: '' })).text('Status') ?? ''; }
+
+  setVersioning(bucket, status) {
+    return this.send('PUT', { bucket }, { query: { versioning: '' }, body: tag('VersioningConfiguration', [tag('Status', status)]) });
+  }
+
+  // defaultLock fails for a bucket without object lock.
+  async defaultLock(bucket) {
+    const xml = await this.#get({ bucket }, { 'object-lock': '' });
+    const field = name => xml.text('Rule', 'DefaultRetention', name);
+    return { mode: field('Mode'), days: field('Days'), years: field('Years') };
+  }
+
+  // listObjects returns a page of entries. If there are more, next has the parameters that ask for them.
+  async listObjects(bucket, query) {
+    const xml = await this.#get({ bucket }, { 'list-type': 2, 'encoding-type': 'url', ...query });
+    const token = xml.text('NextContinuationToken');
+    return { entries: [...foldersOf(xml), ...xml.all('Contents').map(entryOf)], next: token && { 'continuation-token': token } };
+  }
+
+  // listVersions is listObjects with all versions and delete markers.
+  async listVersions(bucket, query) {
+    const xml = await this.#get({ bucket }, { versions: '', 'encoding-type': 'url', ...query });
+    const next = xml.text('IsTruncated') === 'true' && { 'key-marker': decodeKey(xml.text('NextKeyMarker')), 'version-id-marker': xml.text('NextVersionIdMarker') };
+    return { entries: [...foldersOf(xml), ...xml.all('Version', 'DeleteMarker').map(entryOf)], next };
+  }
+
+  async head(object) { return (await this.send('HEAD', object)).headers; }
+
+  async read(object, options) { return (await this.send('GET', object, { ...options, raw: true })).bytes; }
+
+  async tags(object) {
+    return (await this.#get(object, { tagging: '' })).all('TagSet').flatMap(e => e.all('Tag')).map(e => [e.text('Key'), e.text('Value')]);
+  }
+
+  // restore makes a copy of a version the current one.
+  restore({ bucket, key, version }) {
+    return this.send('PUT', { bucket, key }, { headers: { 'x-amz-copy-source': `${escapePath(`${bucket}/${key}`)}?versionId=${escape(version)}` } });
+  }
+
+  // delete deletes a bucket, an object or a version.
+  delete(target) { return this.send('DELETE', target); }
+
+  // deleteMany deletes up to 1,000 objects, and returns {key, error} for each that stays.
+  async deleteMany(bucket, keys) {
+    const refused = [], objects = keys.filter(fitsXML).map(key => tag('Object', [tag('Key', key)]));
+    if (objects.length) {
+      const { xml } = await this.send('POST', { bucket }, { query: { delete: '' }, body: tag('Delete', [tag('Quiet', true), ...objects]) });
+      refused.push(...xml.all('Error').map(e => ({ key: e.text('Key'), error: new Refusal(e.text('Message'), 200, e.text('Code')) })));
+    }
+    for (const key of keys.filter(key => !fitsXML(key))) {
+      await this.delete({ bucket, key }).catch(error => refused.push({ key, error }));
+    }
+    return refused;
+  }
+
+  // link returns an address at the port of S3 that is valid for some seconds.
+  link(object, seconds, query) {
+    const request = { method: 'GET', host: endpoint.host, path: pathOf(object), query: { versionId: object.version, ...query } };
+    return address + this.#signer.presign(request, seconds, now());
+  }
+}

@@ -1,0 +1,19 @@
+// Slots limits how many tasks run at once. They start in the order of their arrival.
+export class Slots {
+  #free;
+  #waiting = [];
+
+  constructor(count) { this.#free = count; }
+
+  async run(task) {
+    if (this.#free > 0) this.#free--;
+    else await new Promise(resolve => this.#waiting.push(resolve));
+    try {
+      return await task();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next) next();
+      else this.#free++;
+    }
+  }
+}

@@ -1,0 +1,97 @@
+// Package filebrowser is the file browser on a master's port.
+//
+// The browser is an ordinary client of S3 that runs in a page, and signs its requests there. This
+// package serves that page, and relays its requests to the gateway. It decides no rights.
+// daemon/docs/S3-BROWSER.md has the reasons, and assets/main.js a map of the scripts.
+package filebrowser
+
+import (
+	"bytes"
+	"crypto/rand"
+	"embed"
+	"html/template"
+	"net/http"
+	"path"
+	"strconv"
+	"time"
+
+	"weedd/volume/web/htmlpage"
+)
+
+// Options configure a Browser.
+type Options struct {
+	Gateway   http.Handler     // nil without the section [s3]
+	Port      int              // of S3, for links
+	PublicURL string           // replaces the page's host and Port in links; may be ""
+	Now       func() time.Time // the gateway's clock
+}
+
+// Browser has the handlers of the file browser's routes. The zero value is that of a master without
+// S3. Safe for concurrent use.
+type Browser struct{ opts Options }
+
+// New returns a Browser.
+func New(o Options) Browser { return Browser{o} }
+
+//go:embed assets/*.js assets/*.css
+var assets embed.FS
+
+//go:embed assets/page.html
+var pageText string
+
+var pageTemplate = template.Must(template.New("page").Parse(pageText))
+
+// contentPolicy lets only the scripts with the nonce run, and those that they import. 'self' would
+// allow every response of the port. Trusted types make the browser refuse markup in strings.
+func contentPolicy(nonce string) string {
+	return "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
+		"script-src 'nonce-" + nonce + "'; style-src 'nonce-" + nonce + "'; connect-src 'self'; img-src 'self' blob:; media-src blob:; " +
+		"require-trusted-types-for 'script'; trusted-types 'none'"
+}
+
+// ServePage sends the page. It has nothing about the cluster but the address of S3.
+func (b Browser) ServePage(w http.ResponseWriter, r *http.Request) error {
+	data := struct {
+		Options
+		Nonce  string
+		Style  template.CSS
+		Millis int64
+	}{Options: b.opts, Nonce: rand.Text(), Style: htmlpage.Style()}
+	if b.opts.Gateway != nil {
+		data.Millis = b.opts.Now().UnixMilli()
+	}
+	var page bytes.Buffer
+	if err := pageTemplate.Execute(&page, data); err != nil {
+		return err
+	}
+	w.Header().Set("Content-Security-Policy", contentPolicy(data.Nonce))
+	w.Header().Set("Referrer-Policy", "same-origin")
+	send(w, r, "text/html", page.Bytes())
+	return nil
+}
+
+// ServeAsset sends the script or the style sheet that the path ends with.
+func (Browser) ServeAsset(w http.ResponseWriter, r *http.Request) error {
+	name := path.Base(r.URL.Path)
+	text, err := assets.ReadFile("assets/" + name)
+	switch {
+	case err != nil:
+		http.NotFound(w, r)
+	case path.Ext(name) == ".css":
+		send(w, r, "text/css", text)
+	default:
+		send(w, r, "text/javascript", text)
+	}
+	return nil
+}
+
+func send(w http.ResponseWriter, r *http.Request, mediaType string, text []byte) {
+	h := w.Header()
+	h.Set("Content-Type", mediaType+"; charset=utf-8")
+	h.Set("Content-Length", strconv.Itoa(len(text)))
+	h.Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(http.StatusOK)
+	if r.Method != http.MethodHead {
+		_, _ = w.Write(text) // fails only if the client is gone
+	}
+}
