@@ -52,7 +52,7 @@ func startHAProxy(t *testing.T, nodes [3]*node) string {
 		t.Fatal(err)
 	}
 	address, dir := nodes[0].addr+"0:9080", t.TempDir()
-	replace := []string{"bind :80\n", "bind " + address + "\n"}
+	replace := []string{"bind :80\n", "bind " + address + "\n", "bind :9001\n", "bind " + nodes[0].addr + "0:9001\n"}
 	for i, host := range hosts {
 		replace = append(replace, host+":", nodes[i].addr+":")
 	}
