@@ -106,6 +106,7 @@ func TestE2E(t *testing.T) {
 	waiting.Go(func() { run("no fault of one process costs a request", faults) })
 	waiting.Go(func() { run("an upgrade costs no request, nor going back", upgrading) })
 	run("mistakes are refused at start", mistakes)
+	run("a page signs as the commands do", pageSigner)
 	run("systemd is told what it waits for", systemd)
 	waiting.Wait()
 
@@ -125,6 +126,7 @@ func TestE2E(t *testing.T) {
 	run("the lane is switched, and left, without a lost request", laneUnderLoad)
 	run("commands of SeaweedFS work as typed", typing)
 	run("the page, in a browser", pages)
+	run("the file browser", fileBrowser)
 }
 
 // threeHosts prepares three nodes from configs/, but does not start them.

@@ -183,9 +183,8 @@ type browser struct {
 	answers *bufio.Reader
 }
 
-// openBrowser starts a browser. By the end of the test, it must have seen no error in any
-// page, and sent requests only to hosts of the cluster.
-func openBrowser(t *testing.T) *browser {
+// requireChromium returns the browser's program, or skips the test.
+func requireChromium(t *testing.T) string {
 	t.Helper()
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
@@ -194,7 +193,14 @@ func openBrowser(t *testing.T) *browser {
 	if exec.Command("node", "-e", "require('playwright-core'); require('axe-core')").Run() != nil {
 		notChecked(t, "the page in a browser: node finds no playwright-core and axe-core; NODE_PATH may name where they are")
 	}
-	cmd := exec.Command("node", "testdata/page/browser.js", chromium)
+	return chromium
+}
+
+// openBrowser starts a browser. By the end of the test, it must have seen no error in any
+// page, and sent requests only to hosts of the cluster.
+func openBrowser(t *testing.T) *browser {
+	t.Helper()
+	cmd := exec.Command("node", "testdata/page/browser.js", requireChromium(t))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var log bytes.Buffer
 	cmd.Stderr = &log

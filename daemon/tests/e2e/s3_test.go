@@ -62,6 +62,11 @@ func s3Clients(t *testing.T, binary string) {
 
 func startS3(t *testing.T, binary string) *s3Cluster {
 	c := &s3Cluster{nodes: threeHosts(t, binary)}
+	c.start(t)
+	return c
+}
+
+func (c *s3Cluster) start(t *testing.T) {
 	key := c.certify(t)
 	for i, n := range c.nodes {
 		sections := fmt.Sprintf("\n[s3]\ndomains = [%q]\n", s3Domain)
@@ -91,11 +96,10 @@ func startS3(t *testing.T, binary string) *s3Cluster {
 			return nil
 		})
 	}
-	code, out, errOut := tool(t, binary, "s3", "key", "add", "clients", "--master", c.nodes[0].master())
+	code, out, errOut := tool(t, c.nodes[0].binary, "s3", "key", "add", "clients", "--master", c.nodes[0].master())
 	if _, err := fmt.Sscanf(out, "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", &c.accessKey, &c.secret); err != nil || code != 0 {
 		t.Fatalf("s3 key add: exit code %d, %v\n%s%s", code, err, out, errOut)
 	}
-	return c
 }
 
 // withTLS is the index of the node that has TLS.

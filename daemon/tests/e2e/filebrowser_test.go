@@ -1,0 +1,77 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"weedd/cluster/s3/signature"
+	"weedd/volume/testkit"
+)
+
+// fileBrowser runs testdata/files/scenario.js against one cluster. The first node has plain HTTP, the
+// second is behind HAProxy, and the last has TLS. E2E_SCREENSHOTS may name a directory for pictures of the views.
+func fileBrowser(t *testing.T, binary string) {
+	chromium := requireChromium(t)
+	t.Parallel()
+	c := &s3Cluster{nodes: threeHosts(t, binary)}
+	behind := c.nodes[1]
+	behind.env = []string{"WEEDD_S3_PUBLIC_URL=http://" + behind.addr + "0:9080"}
+	c.start(t)
+	setup := map[string]string{"chromium": chromium, "directory": t.TempDir(), "plain": c.nodes[0].addr, "secure": c.nodes[withTLS].addr, "accessKey": c.accessKey, "secret": c.secret}
+	if _, err := exec.LookPath("haproxy"); err == nil { // balancer tells if it is missing
+		startHAProxy(t, [3]*node{behind, behind, behind})
+		setup["balancer"] = behind.addr + "0"
+		testkit.Await(t, "HAProxy serves the page", func() error { return getOK("http://" + setup["balancer"] + ":9001/ui/files") })
+	}
+	runScript(t, "testdata/files/scenario.js", setup)
+	stop(t, c.nodes[:]...)
+}
+
+// runScript gives node a script, and an input in JSON.
+func runScript(t *testing.T, script string, input any) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "node", script)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stdin = bytes.NewReader(must(json.Marshal(input))(t))
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Errorf("%s: %v", script, err)
+	}
+}
+
+// pageSigner compares the file browser's signatures with those of package signature.
+func pageSigner(t *testing.T, _ string) {
+	if _, err := exec.LookPath("node"); err != nil {
+		notChecked(t, "the signer of the file browser: node is not installed")
+	}
+	var cases []map[string]any
+	texts := []string{"a", awkwardKey, "../a//./b", "!*'()#?;:@ ", "日本語/🌱", "two  spaces\t\x01", strings.Repeat("long/", 200)}
+	for i := range 140 { // secrets and bodies of all lengths around a block of SHA-256
+		text, body := texts[i%len(texts)], randomBytes(i)
+		signer := signature.Signer{AccessKey: "KEY", Secret: "+/ä" + strings.Repeat("s", i)}
+		now := time.Date(2026, 12, 31, 23, 59, i, 0, time.UTC)
+		u := url.URL{Scheme: "http", Host: "[::1]:9000", Path: "/photos/" + text, RawQuery: url.Values{"prefix": {text}, "a-b": {"1"}, "a": {""}}.Encode()}
+		signed, link := must(http.NewRequest(http.MethodPut, u.String(), nil))(t), must(http.NewRequest(http.MethodGet, u.String(), nil))(t)
+		signed.Header.Set("X-Amz-Content-Sha256", fmt.Sprintf("%x", sha256.Sum256(body)))
+		signed.Header.Set("Content-Type", "text/plain;  charset=utf-8")
+		signer.Sign(signed, now)
+		signer.Presign(link, now, time.Hour)
+		cases = append(cases, map[string]any{
+			"secret": signer.Secret, "millis": now.UnixMilli(), "host": u.Host, "path": u.Path, "query": map[string]string{"prefix": text, "a-b": "1", "a": ""},
+			"type": signed.Header.Get("Content-Type"), "body": body, "authorization": signed.Header.Get("Authorization"), "linkQuery": link.URL.RawQuery,
+		})
+	}
+	runScript(t, "testdata/files/signer.mjs", cases)
+}
