@@ -54,6 +54,8 @@ func answer(r *reader, q *Query) (Answer, error) {
 		return listBuckets(r, who, *q.ListBuckets)
 	case !who.admin:
 		return Answer{}, adminsOnly()
+	case q.Room != nil:
+		return Answer{}, checkRoom(r, q.Bucket.Name, q.Room)
 	case q.ListKeys != nil:
 		return listKeys(r), nil
 	case q.Lifecycles != nil:

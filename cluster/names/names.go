@@ -95,6 +95,7 @@ type Caller struct {
 	TLS       bool   // whether the client uses TLS, for policies
 	// CannedACL is the request's x-amz-acl. Policies and ownership tell the private ones apart.
 	CannedACL string
+	Counted   bool // the first call of a client's request, which counts for Key.RequestLimit
 }
 
 // Pair is a header, a tag, or an item of user metadata.

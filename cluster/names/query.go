@@ -40,6 +40,7 @@ type Query struct {
 	// Only admins ask these too.
 	Lifecycles *Page // the buckets that have lifecycle rules
 	Scan       *Scan
+	Room       *Room // the gateway asks it as an admin
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds

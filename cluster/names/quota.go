@@ -61,3 +61,42 @@ func (q Quota) check(bucket string, used, change Usage) error {
 	}
 	return nil
 }
+
+// Room asks whether the quota of Query.Bucket would now admit an object, or a part of an upload.
+// The answer is empty, or the refusal that the command would get.
+type Room struct {
+	Key    string
+	Size   int64
+	Upload string // with Part; "" for an object
+	Part   int
+}
+
+// FitsInto reports whether the quota of b has room even if nothing is replaced. Otherwise only
+// the query can tell.
+func (q Room) FitsInto(b *Bucket) bool { return b.Quota.check(b.Name, b.Usage, q.growth()) == nil }
+
+// growth returns the change of usage if nothing is replaced.
+func (q Room) growth() Usage {
+	if q.Upload != "" {
+		return Usage{Bytes: q.Size}
+	}
+	return Usage{Objects: 1, Bytes: q.Size}
+}
+
+// checkRoom leaves a missing bucket or upload to the command.
+func checkRoom(r *reader, bucket string, q *Room) error {
+	b, found := r.bucket(bucket)
+	if !found {
+		return nil
+	}
+	growth := q.growth()
+	if q.Upload != "" {
+		old, _ := get[Part](r, partKey(parseUploadID(q.Upload), q.Part))
+		growth.Bytes -= old.Size
+	} else if b.Versioning != VersioningEnabled {
+		if old, _ := r.version(b, q.Key, NullVersion); old != nil {
+			growth.subtract(old.usage(true))
+		}
+	}
+	return b.Quota.check(b.name, b.Usage, growth)
+}

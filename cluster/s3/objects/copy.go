@@ -136,6 +136,9 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 	if err != nil {
 		return nil, err
 	}
+	if err := h.checkRoom(r, target, names.Room{Key: put.Key, Size: source.Object.Size}); err != nil {
+		return nil, err
+	}
 	algorithm := cmp.Or(c.algorithm, checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm)
 	if target.Versioning == names.VersioningEnabled {
 		response.lateHeader = versioning.VersionHeader
@@ -169,6 +172,9 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := h.checkRoom(r, target.bucket, target.room(want.Length)); err != nil {
+		return err
+	}
 	setSourceVersion(w.Header(), source.Object)
 	var content names.Content
 	response := &slowResponse{w: w, r: r}
@@ -176,7 +182,7 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 		content, err = h.storeCopy(r.Context(), target.origin(), source, want, cmp.Or(target.algorithm, defaultAlgorithm))
 	})
 	if err == nil {
-		_, err = h.commit(r, target.bucket, content, target.command(content))
+		_, err = h.commit(r, exactBucket(target.bucket), content, target.command(content))
 	}
 	if err != nil {
 		return response.fail(err)

@@ -35,7 +35,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	object, err := h.putBody(w, r, exactBucket(bucket), put, body)
+	object, err := h.putBody(w, r, bucket, put, body)
 	if err != nil {
 		return err
 	}

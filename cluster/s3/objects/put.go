@@ -28,7 +28,7 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := h.putBody(w, r, exactBucket(bucket), put, body); err != nil {
+	if _, err := h.putBody(w, r, bucket, put, body); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusOK)
@@ -49,12 +49,15 @@ func parsePut(key string, header http.Header) (putRequest, error) {
 }
 
 // putBody stores a body, gives it its name, and sets the headers that describe the new object.
-func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket names.BucketRef, put putRequest, body *signature.Body) (object *names.Object, err error) {
+func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket *names.Bucket, put putRequest, body *signature.Body) (object *names.Object, err error) {
+	if err := h.checkRoom(r, bucket, names.Room{Key: put.Key, Size: body.Size()}); err != nil {
+		return nil, err
+	}
 	origin := blobs.Origin{Bucket: bucket.Name, Key: put.Key}
 	if put.Content, err = h.storeBody(r.Context(), origin, body, cmp.Or(put.algorithm, defaultAlgorithm)); err != nil {
 		return nil, err
 	}
-	result, err := h.commit(r, bucket, put.Content, names.Command{PutObject: &put.PutObject})
+	result, err := h.commit(r, exactBucket(bucket), put.Content, names.Command{PutObject: &put.PutObject})
 	if err != nil {
 		return nil, err
 	}

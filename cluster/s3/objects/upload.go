@@ -47,11 +47,14 @@ func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := h.checkRoom(r, target.bucket, target.room(body.Size())); err != nil {
+		return err
+	}
 	content, err := h.storeBody(r.Context(), target.origin(), body, defaultAlgorithm)
 	if err != nil {
 		return err
 	}
-	if _, err := h.commit(r, target.bucket, content, target.command(content)); err != nil {
+	if _, err := h.commit(r, exactBucket(target.bucket), content, target.command(content)); err != nil {
 		return err
 	}
 	setETag(w.Header(), hex.EncodeToString(content.MD5[:]))
@@ -62,7 +65,7 @@ func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
 
 // partTarget is the place of a new part.
 type partTarget struct {
-	bucket    names.BucketRef
+	bucket    *names.Bucket
 	upload    names.UploadRef
 	number    int
 	algorithm checksum.Algorithm // of the upload; "" for none
@@ -79,7 +82,7 @@ func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
 	if err != nil {
 		return partTarget{}, err
 	}
-	return partTarget{exactBucket(answer.Bucket), upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
+	return partTarget{answer.Bucket, upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
 }
 
 func (t partTarget) origin() blobs.Origin {
