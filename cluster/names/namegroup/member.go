@@ -23,6 +23,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/namedb"
 	"weedd/cluster/names/namepeer"
+	"weedd/cluster/names/requestlimit"
 	"weedd/volume"
 )
 
@@ -226,6 +227,7 @@ func (m *Member) health(ctx context.Context) (namepeer.Health, error) {
 
 func (m *Member) runTerm(ctx context.Context, lead *consensus.Leadership) {
 	t := &term{ctx: ctx, founding: m.opt.Founding, lead: lead, log: m.group, db: m.db, clock: m.opt.Clock, metrics: m.opt.Metrics, hosts: newHosts(m.voters)}
+	t.limiter = requestlimit.New(t.ask)
 	m.setTerm(t)
 	defer m.setTerm(nil)
 	t.run()

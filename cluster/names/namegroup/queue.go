@@ -23,11 +23,12 @@ var errQueueFull = fmt.Errorf("%w: more changes of S3's names wait than the mast
 
 // proposal is a command that waits for its entry.
 type proposal struct {
-	ctx     context.Context // of its sender
-	command []byte
-	done    chan struct{} // closed once resp or err is set
-	resp    namepeer.Response
-	err     error
+	ctx        context.Context // of its sender
+	command    []byte
+	changedKey string        // the name of the access key that the command is about, if any
+	done       chan struct{} // closed once resp or err is set
+	resp       namepeer.Response
+	err        error
 }
 
 // newProposal encodes c. It refuses what a member could not decode, since that would stop them all
@@ -40,7 +41,17 @@ func newProposal(ctx context.Context, c names.Command) (*proposal, error) {
 	if _, err := names.Decode[names.Command](b); err != nil {
 		return nil, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
 	}
-	return &proposal{ctx: ctx, command: b, done: make(chan struct{})}, nil
+	return &proposal{ctx: ctx, command: b, changedKey: changedKey(c), done: make(chan struct{})}, nil
+}
+
+func changedKey(c names.Command) string {
+	switch {
+	case c.PutKey != nil:
+		return c.PutKey.Key.Name
+	case c.DeleteKey != nil:
+		return *c.DeleteKey
+	}
+	return ""
 }
 
 func (p *proposal) finish(resp namepeer.Response, err error) {

@@ -12,6 +12,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/namedb"
 	"weedd/cluster/names/namepeer"
+	"weedd/cluster/names/requestlimit"
 	"weedd/cluster/s3/s3error"
 	"weedd/volume"
 )
@@ -37,6 +38,7 @@ type term struct {
 	metrics  *Metrics
 	hosts    *hosts
 	queue    queue
+	limiter  *requestlimit.Limiter
 }
 
 // run commits commands until the term ends.
@@ -81,9 +83,12 @@ func storeError(err error) error {
 }
 
 func (t *term) serve(ctx context.Context, req namepeer.Request) (resp namepeer.Response, err error) {
-	if req.Command != nil {
+	switch err = t.admit(ctx, req); {
+	case err != nil:
+		resp.Index = t.db.Index()
+	case req.Command != nil:
 		resp, err = t.write(ctx, req.Command, req.Repeated)
-	} else {
+	default:
 		resp, err = t.read(ctx, req.Query)
 	}
 	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
@@ -93,6 +98,18 @@ func (t *term) serve(ctx context.Context, req namepeer.Request) (resp namepeer.R
 		err = errNotLeader
 	}
 	return resp, err
+}
+
+// admit refuses a request whose key is over its limit, before it costs a log entry or a confirmation.
+// A repeated command passes, since it may have taken effect.
+func (t *term) admit(ctx context.Context, req namepeer.Request) error {
+	switch {
+	case req.Query != nil:
+		return t.limiter.Admit(ctx, req.Query.Caller)
+	case req.Command != nil && !req.Repeated:
+		return t.limiter.Admit(ctx, req.Command.Caller)
+	}
+	return nil
 }
 
 // write has a command committed and applied. A repeated one passes even without space, since only
@@ -132,6 +149,9 @@ func (t *term) writeEntries() {
 		outcomes, err := t.commit(t.ctx, commands)
 		index := t.db.Index()
 		for i, p := range batch {
+			if p.changedKey != "" {
+				t.limiter.Forget(p.changedKey)
+			}
 			if err != nil {
 				p.finish(namepeer.Response{}, err)
 			} else {
