@@ -1,0 +1,63 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/audit"
+	"weedd/cluster/s3/s3error"
+)
+
+// Audited returns a store that writes the changes of admins to the audit log, also those that the
+// names refuse.
+func Audited(store names.Store, log *audit.Log) names.Store { return auditedStore{store, log} }
+
+type auditedStore struct {
+	names.Store
+	log *audit.Log
+}
+
+// Do implements names.Store.
+func (s auditedStore) Do(ctx context.Context, c names.Command) (names.Result, error) {
+	result, err := s.Store.Do(ctx, c)
+	if operation := operationOf(c); operation != "" && s.log.IsOn() {
+		line := audit.Line{
+			Actor: audit.Admin, Address: cluster.CausesFrom(ctx)[0].By, Operation: operation, Bucket: c.Bucket.Name, Change: describe(c), Status: http.StatusOK,
+		}
+		if c.RestoreObject != nil {
+			line.Object, line.Version = c.RestoreObject.Object.Key, string(c.RestoreObject.Object.Version)
+		}
+		if err != nil {
+			code := cmp.Or(s3error.CodeOf(err), s3error.InternalError)
+			line.Status, line.Error = code.Status(), string(code)
+		}
+		s.log.Add(line)
+	}
+	return result, err
+}
+
+// operationOf returns "" for the steps of a backup or a restore that change nothing for clients.
+func operationOf(c names.Command) string {
+	switch {
+	case c.PutKey != nil:
+		return "PutKey"
+	case c.DeleteKey != nil:
+		return "DeleteKey"
+	case c.Grant != nil:
+		return "Grant"
+	case c.CreateBucket != nil:
+		return "CreateBucket"
+	case c.UpdateBucket != nil:
+		return "UpdateBucket"
+	case c.DeleteBucket != nil:
+		return "DeleteBucket"
+	case c.RestoreObject != nil:
+		return "RestoreBackup"
+	case c.ResumeSweep != nil:
+		return "ResumeSweep"
+	}
+	return ""
+}
