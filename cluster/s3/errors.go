@@ -57,7 +57,7 @@ func (g *Gateway) explain(r *s3request.Request, err error) *s3error.Error {
 func sendError(w *response, r *s3request.Request, err error) {
 	refusal := r.Explain(err)
 	status := refusal.Code.Status()
-	if status == http.StatusNotImplemented { // no fault of the cluster, so no alert may count it
+	if status == http.StatusNotImplemented || w.limited { // no fault of the cluster, so no alert may count it
 		w.Kind = traffic.Other
 	}
 	if status >= http.StatusInternalServerError && errors.Is(r.Context().Err(), context.Canceled) {

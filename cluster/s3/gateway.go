@@ -4,6 +4,7 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/requestlimit"
+	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/pictures"
 	"weedd/cluster/s3/s3error"
@@ -38,6 +41,7 @@ type Options struct {
 	AuthorityKey string
 	Stopping     <-chan struct{} // closed when the node begins to stop
 	History      *traffic.History
+	Audit        *audit.Log // may be nil
 	Log          *slog.Logger
 }
 
@@ -48,6 +52,7 @@ type Gateway struct {
 	domains domains
 	router  *router
 	keys    *keyCache
+	pauses  pauses
 	memory  *membudget.Gate
 	frame   middleware.Frame
 	metrics *metrics
@@ -55,7 +60,7 @@ type Gateway struct {
 
 // New returns a gateway. It has no goroutines of its own.
 func New(o Options) *Gateway {
-	store := &heldCalls{store: o.Names}
+	store := &heldCalls{store: recordedCalls{o.Names}}
 	return &Gateway{
 		opts:    o,
 		names:   store,
@@ -86,7 +91,7 @@ func (g *Gateway) Waiting() int64 { return g.names.waiting.Load() }
 
 // Collectors returns the gateway's metrics.
 func (g *Gateway) Collectors() []prometheus.Collector {
-	return append(g.frame.Metrics.Collectors(), g.metrics.requests, g.metrics.seconds)
+	return append(g.frame.Metrics.Collectors(), g.metrics.requests, g.metrics.seconds, g.metrics.limited)
 }
 
 // ServeHTTP implements http.Handler.
@@ -97,16 +102,47 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 		return
 	}
 	continueEmptyBody(rw, hr)
-	w := newResponse(rw)
+	w := newResponse(hr.Context(), rw)
 	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key, Now: g.opts.Access.Now, Memory: new(g.memory.NewCharge())}
-	r.Explain = func(err error) *s3error.Error { return g.explain(r, err) }
-	defer g.metrics.count(w, time.Now())
+	r.Explain = func(err error) *s3error.Error {
+		refusal := g.explain(r, err)
+		w.failure = string(refusal.Code)
+		return refusal
+	}
+	began := time.Now()
+	defer g.metrics.count(w, r, began)
+	defer g.audit(w, r, began)
 	g.frame.Run(&w.Writer, hr, func() (err error) {
 		defer r.Memory.End() // before an error is sent, which a stranger may be slow to read
+		defer func() { g.noteError(w, r, err) }()
 		defer recoverAsError(&err)
 		r.ID = w.Header().Get(respond.HeaderRequestID)
 		return g.serve(w, r, at)
 	}, func(err error) { sendError(w, r, err) })
+}
+
+// noteError acts on the error of a request before it is sent.
+func (g *Gateway) noteError(w *response, r *s3request.Request, err error) {
+	if err != nil && w.status != 0 {
+		w.failure = interrupted
+	}
+	if !requestlimit.IsRefusal(err) {
+		return
+	}
+	w.limited = true
+	if w.calls.counted.Load() { // the refusal is the leader's
+		g.pauses.begin(r.Caller.AccessKey, err)
+	}
+	delayRefusal(r.Context())
+}
+
+// checkPause refuses a request that a paused key has signed. It asks nobody.
+func (g *Gateway) checkPause(w *response, r *s3request.Request, accessKey string, verify func(string) error) error {
+	w.claimedKey = accessKey
+	if refusal := g.pauses.refusal(accessKey); refusal != nil && g.keys.authenticateHere(r, accessKey, verify) {
+		return refusal
+	}
+	return nil
 }
 
 // continueEmptyBody sends "100 Continue" for an empty body, which net/http omits. Without it,
@@ -128,7 +164,7 @@ func recoverAsError(err *error) {
 
 // serve answers a request, or returns why not.
 func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
-	op, malformed := g.resolve(r, at)
+	op, malformed := g.resolve(&w.calls, r, at)
 	if op != nil {
 		w.operation, w.Kind = op.name, op.kind
 	}
@@ -138,6 +174,11 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	if r.HTTP.Method == http.MethodOptions { // its URL is that of another request
 		w.operation = "OptionsObject"
 		return preflight(w, r, g.names)
+	}
+	if malformed == nil { // before the rules of CORS, which only the leader has
+		if err := g.checkPause(w, r, r.Claim.AccessKey, r.Claim.Verify); err != nil {
+			return err
+		}
 	}
 	if err := cmp.Or(allowOrigin(w, r, g.names), malformed); err != nil {
 		return err
@@ -163,14 +204,14 @@ func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) error {
 }
 
 // resolve fills in the query and the claim of r, and finds its operation. It asks nobody.
-func (g *Gateway) resolve(r *s3request.Request, at address) (_ *route, err error) {
+func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address) (_ *route, err error) {
 	if err := at.check(); err != nil {
 		return nil, err
 	}
 	if r.Claim, err = signature.Parse(r.HTTP, at.hostBucket(), g.opts.Access.Now()); err != nil {
 		return nil, err
 	}
-	r.HTTP = r.HTTP.WithContext(r.Context()) // a copy: the server's request must not change
+	r.HTTP = r.HTTP.WithContext(ctx) // a copy: the server's request must not change
 	r.HTTP.Header, r.Query = r.Claim.Header, r.Claim.Query
 	r.Caller = anonymousCaller(r.HTTP)
 	return g.router.find(r)
@@ -180,6 +221,9 @@ func (g *Gateway) resolve(r *s3request.Request, at address) (_ *route, err error
 // since it was cached, that is done once more with the leader's secret.
 func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route) error {
 	r.Authenticate = func(accessKey string, verify func(string) error) error { // a form cannot be read twice
+		if err := g.checkPause(w, r, accessKey, verify); err != nil {
+			return err
+		}
 		return g.keys.authenticateAtLeader(r, accessKey, verify)
 	}
 	run := func(authenticate func(*s3request.Request, string, func(string) error) error) error {

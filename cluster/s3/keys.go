@@ -26,14 +26,26 @@ func newKeyCache(store names.Store) *keyCache {
 // authenticate sets the caller of r if verify accepts the secret of accessKey; "" is anonymous. Only
 // the leader's secret can refuse a signature.
 func (c *keyCache) authenticate(r *s3request.Request, accessKey string, verify func(secret string) error) error {
-	c.mu.RLock()
-	key := c.keys[accessKey]
-	c.mu.RUnlock()
+	if c.authenticateHere(r, accessKey, verify) {
+		return nil
+	}
+	return c.authenticateAtLeader(r, accessKey, verify)
+}
+
+// authenticateHere sets the caller of r if verify accepts the cached secret, and reports whether it has.
+func (c *keyCache) authenticateHere(r *s3request.Request, accessKey string, verify func(secret string) error) bool {
+	key := c.cached(accessKey)
 	if key == nil || verify(key.Secret) != nil {
-		return c.authenticateAtLeader(r, accessKey, verify)
+		return false
 	}
 	setCaller(r, key)
-	return nil
+	return true
+}
+
+func (c *keyCache) cached(accessKey string) *names.Key {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.keys[accessKey]
 }
 
 // authenticateAtLeader is authenticate with the leader's secret.
@@ -73,4 +85,12 @@ func (c *keyCache) forget(accessKey string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.keys, accessKey)
+}
+
+// nameOf returns the name of a key that is in the cache, or "".
+func (c *keyCache) nameOf(accessKey string) string {
+	if key := c.cached(accessKey); key != nil {
+		return key.Name
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"strings"
 
@@ -15,10 +16,16 @@ type response struct {
 	middleware.Writer
 	operation string // for metrics
 	status    int    // 0 until the response has begun
+	limited   bool   // the request's key is over its limit
+	calls     callRecord
+
+	// For the audit log.
+	claimedKey string // an access key, whatever the signature is worth
+	failure    string // the code of the error that the client was told
 }
 
-func newResponse(w http.ResponseWriter) *response {
-	return &response{Writer: middleware.Writer{ResponseWriter: w}, operation: "none"}
+func newResponse(ctx context.Context, w http.ResponseWriter) *response {
+	return &response{Writer: middleware.Writer{ResponseWriter: w}, operation: "none", calls: callRecord{Context: ctx}}
 }
 
 // WriteHeader implements http.ResponseWriter.

@@ -33,7 +33,7 @@ func TestThePageOfOperationsMatchesTheRouter(t *testing.T) {
 		}
 		hr := l.ann.request(line, "", headers...)
 		at := domains{}.address(hr.Host, hr.URL.Path)
-		op, err := l.gateway.resolve(&s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key}, at)
+		op, err := l.gateway.resolve(t.Context(), &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key}, at)
 		if err != nil || op.name != name {
 			t.Errorf("%s is not taken for %s: %+v, %v", line, name, op, err)
 			continue

@@ -80,6 +80,9 @@ func (w *Writer) Write(b []byte) (int, error) {
 // BytesSent returns how much of the body has been written.
 func (w *Writer) BytesSent() int64 { return w.sent }
 
+// BytesReceived returns how much of the request's body has been read.
+func (w *Writer) BytesReceived() int64 { return w.body.read }
+
 // ClientGone reports whether the last write failed.
 func (w *Writer) ClientGone() bool { return w.clientGone }
 

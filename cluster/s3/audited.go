@@ -1,0 +1,77 @@
+package s3
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/audit"
+	"weedd/cluster/s3/s3error"
+	"weedd/cluster/s3/s3request"
+)
+
+// interrupted stands in the audit log for the error that has broken off a response.
+const interrupted = "Interrupted"
+
+// audit writes the lines of a request that has ended.
+func (g *Gateway) audit(w *response, r *s3request.Request, began time.Time) {
+	if !g.opts.Audit.IsOn() {
+		return
+	}
+	line := describeRequest(w, r)
+	if line.KeyName == "" { // not the access key itself, which may be a secret in the wrong place
+		line.ClaimedName = g.keys.nameOf(w.claimedKey)
+	}
+	deletions := describeDeletions(line, w.calls.deletions, w.calls.result)
+	if r.Key != "" && len(deletions) == 1 {
+		line, deletions = deletions[0], nil
+	}
+	line.BytesIn, line.BytesOut, line.Seconds = w.BytesReceived(), w.BytesSent(), float64(time.Since(began).Microseconds())/1e6
+	g.opts.Audit.Add(line)
+	for _, deletion := range deletions {
+		g.opts.Audit.Add(deletion)
+	}
+}
+
+func describeRequest(w *response, r *s3request.Request) audit.Line {
+	address, _, _ := net.SplitHostPort(r.HTTP.RemoteAddr)
+	line := audit.Line{
+		RequestID: r.ID, Actor: audit.Client, KeyName: r.CallerName, Address: address, Operation: w.operation,
+		Bucket: r.Bucket, Object: cmp.Or(r.Key, w.calls.object), Upload: cmp.Or(w.calls.result.UploadID, r.Query.Get("uploadId")),
+		Version: cmp.Or(w.Header().Get("X-Amz-Version-Id"), r.Query.Get("versionId")), CopySource: copySource(r),
+		Status: cmp.Or(w.status, http.StatusOK), Error: w.failure,
+	}
+	if written := w.calls.result.Object; written != nil {
+		line.Version = string(written.Version)
+	}
+	return line
+}
+
+// copySource returns the source of a copy with no parameter but its version, since a client may
+// have put a signed URL there.
+func copySource(r *s3request.Request) string {
+	source, query, _ := strings.Cut(r.Header("X-Amz-Copy-Source"), "?")
+	if version, _, _ := strings.Cut(query, "&"); strings.HasPrefix(version, "versionId=") {
+		return source + "?" + version
+	}
+	return source
+}
+
+// describeDeletions returns a copy of a request's line for each key that it was to delete.
+func describeDeletions(request audit.Line, deletions []names.Deletion, result names.Result) []audit.Line {
+	lines := make([]audit.Line, len(deletions))
+	for i, d := range deletions {
+		lines[i] = request
+		lines[i].Object, lines[i].Version = d.Key, string(d.Version)
+	}
+	for _, d := range result.Deleted {
+		lines[d.Index].Version, lines[d.Index].Marker = string(d.Version), d.DeleteMarker
+	}
+	for _, refused := range result.Refused {
+		lines[refused.Index].Status, lines[refused.Index].Error = s3error.Code(refused.Code).Status(), refused.Code
+	}
+	return lines
+}

@@ -1,0 +1,64 @@
+package s3
+
+import (
+	"context"
+	"sync/atomic"
+
+	"weedd/cluster/names"
+)
+
+// callRecord is what one request has asked of the names. It is also that request's context, so the
+// calls of every handler find it.
+type callRecord struct {
+	context.Context
+	counted atomic.Bool
+
+	// For the audit log. Only the goroutine of the handler sends prechecks and commands.
+	object    string // which a form names in its body
+	deletions []names.Deletion
+	result    names.Result // of the last command
+}
+
+type callRecordKey struct{}
+
+// Value implements context.Context.
+func (c *callRecord) Value(key any) any {
+	if key == (callRecordKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// count reports whether a call counts for the request limit of its key. Only the first one does, which
+// comes before any blob is stored or sent.
+func (c *callRecord) count(caller names.Caller) bool {
+	return caller.AccessKey != "" && !c.counted.Swap(true)
+}
+
+// recordedCalls notes each call in the callRecord of its request.
+type recordedCalls struct{ store names.Store }
+
+// Do implements names.Store.
+func (s recordedCalls) Do(ctx context.Context, c names.Command) (_ names.Result, err error) {
+	record, ok := ctx.Value(callRecordKey{}).(*callRecord)
+	if !ok {
+		return s.store.Do(ctx, c)
+	}
+	c.Caller.Counted = record.count(c.Caller)
+	if c.DeleteObjects != nil {
+		record.deletions = c.DeleteObjects.Objects
+	}
+	record.result, err = s.store.Do(ctx, c)
+	return record.result, err
+}
+
+// Ask implements names.Store.
+func (s recordedCalls) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	if record, ok := ctx.Value(callRecordKey{}).(*callRecord); ok {
+		q.Caller.Counted = record.count(q.Caller)
+		if q.Precheck != nil {
+			record.object = q.Precheck.Key
+		}
+	}
+	return s.store.Ask(ctx, q)
+}
