@@ -47,6 +47,8 @@ type NamesMember struct {
 	Size    int64  `json:"size"`           // bytes on its disk
 	Full    bool   `json:"full,omitempty"` // its disk is too full for more names
 	Error   string `json:"error,omitempty"`
+	// AuditTrouble says why its master's audit log drops lines, or has lately.
+	AuditTrouble string `json:"audit_trouble,omitempty"`
 }
 
 // IsWhole reports whether the names are as safe as they can be, so that a master may be stopped:

@@ -29,6 +29,8 @@ type S3Contents struct {
 	AheadSeconds int64 `json:"ahead_seconds,omitempty"`
 	// Recovered says that the sweep spares what was stored before weedd recover.
 	Recovered bool `json:"recovered,omitempty"`
+	// Usage may be 20 s older than the rest.
+	Usage S3Usage `json:"usage,omitzero"`
 	S3Sweep
 }
 

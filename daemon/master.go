@@ -11,6 +11,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/masterpeer"
+	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/httpfront"
@@ -24,6 +25,7 @@ type masterRole struct {
 	*masterrole.Role
 	names    *namesrole.Role
 	blobs    blobCollector
+	audit    *audit.Log
 	restored *blobs.Cluster // takes the bytes of objects from backups, also without the section [s3]
 	listener net.Listener
 	http     *httpfront.Server
@@ -59,10 +61,11 @@ func (d *Daemon) openMaster() (err error) {
 // startMaster starts the role and registers its routes.
 func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m := d.master
+	d.startAudit()
 	d.startNames()
 	nodes := d.newBulkNodes()
 	d.closers.push(nodes.Close)
-	store := s3admin.Noted(m.names.Store(), masterrole.SeatOf(m.Role).NoteRequest)
+	store := s3admin.Noted(s3admin.Audited(m.names.Store(), m.audit), masterrole.SeatOf(m.Role).NoteRequest)
 	s := masterrole.Services{
 		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc,
 		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),

@@ -14,6 +14,7 @@ func (d *Daemon) startNames() {
 	m.names = namesrole.New(namesrole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
 		Port: d.port, Dialer: d.dialer(), Conns: conns{d.pool}, RPC: d.rpc, Clock: d.clock, Log: d.log, Lead: d.newNamesLeader(),
+		AuditTrouble: m.audit.Trouble,
 		Sweep: func() cluster.S3Sweep {
 			s := m.blobs.State()
 			return cluster.S3Sweep{Orphans: s.StoppedAt, Undeletable: s.Undeletable.First, Unswept: s.Unswept.First}

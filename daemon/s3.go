@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/s3"
+	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/pictures"
 	"weedd/daemon/config"
@@ -52,7 +53,7 @@ func (d *Daemon) startS3() {
 	}
 	p.gateway = s3.New(s3.Options{
 		Names: names.Store(), Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
-		Stopping: d.stopping, History: d.history, Log: d.log,
+		Stopping: d.stopping, History: d.history, Audit: d.master.audit, Log: d.log,
 		Pictures: pictures.Resizer{Editor: d.images, Downloads: p.downloads},
 	})
 	p.setLimits(d.cfg)
@@ -62,6 +63,17 @@ func (d *Daemon) startS3() {
 	p.http.UseTLS(tlsConfig, "")
 	d.metrics.MustRegister(p.gateway.Collectors()...)
 	d.registerWaiting("names", p.gateway.Waiting)
+}
+
+// startAudit makes the audit log. Every master has one, so that a reload can turn it on.
+func (d *Daemon) startAudit() {
+	log := audit.Open(audit.Options{FS: d.opts.FS, Now: d.clock.Now, Log: d.log})
+	d.closers.push(log.Close)
+	log.SetPath(d.cfg.S3.AuditLog)
+	d.master.audit = log
+	if d.cfg.HasS3() {
+		d.metrics.MustRegister(log.Collectors()...)
+	}
 }
 
 // s3Route is what a trace shows instead of a path.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/expirer"
 )
 
@@ -13,7 +14,7 @@ func (d *Daemon) newNamesLeader() func(ctx context.Context, storeID string) {
 	d.metrics.MustRegister(rules.Collectors()...)
 	return func(ctx context.Context, storeID string) {
 		var wg sync.WaitGroup
-		wg.Go(func() { rules.Run(ctx, d.master.names.Store()) })
+		wg.Go(func() { rules.Run(ctx, audit.Expiries(d.master.names.Store(), d.master.audit)) })
 		d.collectBlobs(ctx, storeID)
 		wg.Wait()
 	}

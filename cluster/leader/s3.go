@@ -2,6 +2,7 @@ package leader
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ const (
 	sweepIncomplete problemType = "sweep-incomplete"
 	garbageOverdue  problemType = "garbage-overdue"
 	s3LeftOver      problemType = "s3-left-over"
+	nearQuota       problemType = "bucket-near-quota"
+	auditDrops      problemType = "audit-log-drops"
 )
 
 const (
@@ -49,6 +52,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	problems = append(problems, namesHostProblems(v)...)
 	if s.Contents != nil {
 		problems = append(problems, s3ContentsProblems(s.Contents)...)
+		problems = append(problems, quotaProblems(s.Contents.Usage)...)
 	}
 	for _, collection := range s.Leftovers { // not earlier: weedd recover may yet make it the present one
 		p := infoProblem(s3LeftOver, "collection %s has the objects of an earlier store of S3, whose names are gone", collection)
@@ -86,6 +90,10 @@ func namesMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 		}
 		if m.Full {
 			problems = append(problems, namesDiskProblem(v.S3, m))
+		}
+		if m.AuditTrouble != "" {
+			p := warnProblem(auditDrops, "master %s: the audit log of S3 is incomplete: %s", m.Address, m.AuditTrouble)
+			problems = append(problems, withFirstStep(p, "make sure that weedd can write the file in s3.audit_log, and that its disk has space"))
 		}
 	}
 	return problems
@@ -174,4 +182,17 @@ func s3ContentsProblems(c *cluster.S3Contents) (problems []cluster.ViewProblem) 
 		problems = append(problems, withCommand(withFirstStep(p, "make sure with weedd doctor that the masters' clocks are right now"), "", "weedd s3 reset-time"))
 	}
 	return problems
+}
+
+// quotaProblems names the fullest bucket. A quota that is reached works as it should, so it is no warning.
+func quotaProblems(u cluster.S3Usage) []cluster.ViewProblem {
+	if u.NearQuota == 0 || len(u.Listed) == 0 {
+		return nil
+	}
+	fullest := slices.MaxFunc(u.Listed, func(a, b cluster.S3BucketUsage) int { return cmp.Compare(a.QuotaUsed, b.QuotaUsed) })
+	what := fmt.Sprintf("bucket %s uses %d%% of its quota", fullest.Name, fullest.QuotaPercent())
+	if u.NearQuota > 1 {
+		what = fmt.Sprintf("%d buckets are near their quota or at it; %s", u.NearQuota, what)
+	}
+	return []cluster.ViewProblem{withFirstStep(infoProblem(nearQuota, "%s", what), "delete objects or old versions, or raise the quota with weedd s3 bucket set; weedd s3 bucket list shows the usage")}
 }

@@ -45,9 +45,15 @@ var s3Cases = []problemCase{
 	{is: "garbage-overdue", says: "7 h after they were due; make its volumes writable", cause: withS3(func(s *cluster.ViewS3) {
 		s.Contents.GarbageOverdueSeconds, s.Contents.Undeletable = 7*3600, "volume 7: volume is read-only"
 	})},
+	{is: "bucket-near-quota", says: "2 buckets are near their quota or at it; bucket logs uses 99% of its quota", cause: withS3(nearTheirQuota)},
+	{is: "audit-log-drops", says: "m2:9333: the audit log of S3 is incomplete: no space", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].AuditTrouble = "no space" })},
 	{is: "s3-left-over", command: "weedd collection delete weedd-s3-1111111111111111", cause: endedByCommand(func(s *cluster.ViewS3) {
 		s.Leftovers = []string{"weedd-s3-1111111111111111"}
 	})},
+}
+
+func nearTheirQuota(s *cluster.ViewS3) {
+	s.Contents.Usage = cluster.S3Usage{NearQuota: 2, Listed: []cluster.S3BucketUsage{{Name: "photos", QuotaUsed: 0.9}, {Name: "logs", QuotaUsed: 0.999}}}
 }
 
 func wholeS3() *cluster.ViewS3 {
@@ -100,6 +106,7 @@ func TestS3IsHealthyOnlyWhileItCanLoseAHost(t *testing.T) {
 			want string
 		}{
 			{func(*cluster.ViewS3) {}, "healthy"},
+			{nearTheirQuota, "healthy"},
 			{func(s *cluster.ViewS3) { s.Contents.GarbageOverdueSeconds, s.Contents.AheadSeconds = 3600, 60 }, "healthy"},
 			{func(s *cluster.ViewS3) { s.Contents.Recovered = true }, "healthy, 1 warning"},
 			{func(s *cluster.ViewS3) { s.Members[2].Current = false }, "degraded, 1 warning"},

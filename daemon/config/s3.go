@@ -21,6 +21,7 @@ type S3 struct {
 	Domains      []string      `mapstructure:"domains"`       // a host BUCKET.DOMAIN names a bucket
 	PublicURL    string        `mapstructure:"public_url"`    // where the links of the file browser lead; "" for the page's host
 	GarbageAfter time.Duration `mapstructure:"garbage_after"` // how long the bytes of replaced and deleted objects stay
+	AuditLog     string        `mapstructure:"audit_log"`     // a file; "" for no log
 }
 
 // HasS3 reports whether the daemon serves S3.

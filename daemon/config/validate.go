@@ -177,7 +177,7 @@ type file struct{ key, path string }
 
 // files returns all paths in the configuration.
 func (c Config) files() []file {
-	files := append([]file{{"data", c.Data}}, c.credentials()...)
+	files := append([]file{{"data", c.Data}, {"s3.audit_log", c.S3.AuditLog}}, c.credentials()...)
 	if c.Has(cluster.RoleVolume) && !slices.Equal(c.Volume.Disks, []Disk{c.DefaultDisk()}) {
 		for i, d := range c.Volume.Disks {
 			files = append(files, file{diskName(i), d.Path}, file{diskName(i), d.Index})

@@ -47,6 +47,8 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 		gauge("s3_stored_bytes", "Bytes of all objects and open uploads.", c.Bytes)
 		gauge("s3_garbage_bytes", "Bytes of deleted and replaced objects whose blobs have yet to be deleted.", c.GarbageBytes)
 		gauge("s3_garbage_overdue_seconds", "Seconds for which the oldest garbage has been due.", c.GarbageOverdueSeconds)
+		gauge("s3_buckets_near_quota", "Buckets that use 90% of their quota or more.", c.Usage.NearQuota)
+		collectUsage(out, c.Usage)
 	}
 }
 

@@ -72,7 +72,7 @@ func (m *monitor) view() *cluster.ViewS3 {
 func (r *Role) View() *cluster.ViewS3 { return r.monitor.view() }
 
 // readContents sums up the rows of the leader; nil if they cannot be read, which stops the member.
-func readContents(db *namedb.DB, o Options) *cluster.S3Contents {
+func readContents(db *namedb.DB, buckets *surveyor, o Options) *cluster.S3Contents {
 	rows, err := db.Snapshot()
 	if err != nil {
 		return nil
@@ -83,6 +83,7 @@ func readContents(db *namedb.DB, o Options) *cluster.S3Contents {
 		return nil
 	}
 	c := contentsOf(*answer.Summary, o.Clock.Now(), o.Config.S3.GarbageAfter)
+	c.Usage = buckets.usage(rows, answer.Summary.Index)
 	if o.Sweep != nil {
 		c.S3Sweep = o.Sweep()
 	}

@@ -31,8 +31,9 @@ type reportRequest struct {
 
 // report is what a master says about its part in the names.
 type report struct {
-	HasDirs bool   `json:"has_dirs,omitempty"` // it runs no founding, but has directories of some
-	Error   string `json:"error,omitempty"`
+	HasDirs      bool   `json:"has_dirs,omitempty"` // it runs no founding, but has directories of some
+	Error        string `json:"error,omitempty"`
+	AuditTrouble string `json:"audit_trouble,omitempty"`
 
 	// The rest is about its running member, if it has one.
 	Founding uint64  `json:"founding,omitempty"`

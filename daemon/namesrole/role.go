@@ -70,6 +70,8 @@ type Options struct {
 	RPC     grpc.ServiceRegistrar
 	Clock   *clock.Clock
 	Log     *slog.Logger
+	// AuditTrouble says why this master's audit log drops lines. May be nil.
+	AuditTrouble func() string
 	// Lead is the work of the names' leader. It is called only while the store is open, and must
 	// return when ctx ends. May be nil.
 	Lead func(ctx context.Context, store string)
@@ -276,8 +278,9 @@ func (r *Role) switchTo(ctx context.Context, f namepeer.Founding) {
 	if f == (namepeer.Founding{}) {
 		return
 	}
+	buckets := new(surveyor)
 	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, changed: &r.changed, log: r.opts.Log,
-		contents: func(m *namegroup.Member) *cluster.S3Contents { return readContents(m.DB(), r.opts) },
+		contents: func(m *namegroup.Member) *cluster.S3Contents { return readContents(m.DB(), buckets, r.opts) },
 		open:     func() (*namegroup.Member, error) { return r.openMember(f) }, mayBootstrap: r.founder.mayBootstrap,
 		lead: func(ctx context.Context, m *namegroup.Member) { m.Lead(ctx, r.termOf(f, m)) }, addr: r.opts.Port.Addr().String()}
 	r.runner.Store(next)
@@ -323,7 +326,10 @@ func (r *Role) termOf(f namepeer.Founding, m *namegroup.Member) func(context.Con
 }
 
 // report answers another master.
-func (r *Role) report(ctx context.Context, req reportRequest) report {
+func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
+	if trouble := r.opts.AuditTrouble; trouble != nil {
+		defer func() { rep.AuditTrouble = trouble() }()
+	}
 	if run := r.runner.Load(); run != nil {
 		return run.report(ctx, req.Await)
 	}

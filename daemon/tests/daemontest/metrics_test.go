@@ -37,11 +37,12 @@ func metricsOfPage(t *testing.T) map[string]string {
 	return page
 }
 
-// notHere lists metrics that a node shows only with certificates, drains, shards, or gRPC
-// clients.
+// notHere lists metrics that a node shows only with certificates, drains, shards, quotas, request
+// limits, or gRPC clients.
 var notHere = []string{
 	"weedd_certificates_end_seconds", "weedd_grpc_call_seconds", "weedd_grpc_calls_total",
 	"weedd_master_drain_bytes", "weedd_master_drain_copies", "weedd_master_drain_done", "weedd_volume_coding_total",
+	"weedd_s3_limited_requests_total", "weedd_s3_bucket_quota_bytes", "weedd_s3_bucket_quota_objects", "weedd_s3_bucket_quota_used_ratio",
 }
 
 // daemon/docs/METRICS.md lists exactly the metrics of a node with both roles and S3. Their names
