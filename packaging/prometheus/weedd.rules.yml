@@ -301,6 +301,26 @@ groups:
             has stopped without a recovery, names may have been lost.
           command: "weedd status; weedd s3 check"
 
+      - alert: WeeddBucketNearQuota
+        expr: max by (cluster, bucket) (weedd_s3_bucket_quota_used_ratio) >= 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Bucket {{ $labels.bucket }} uses {{ $value | humanizePercentage }} of its quota"
+          description: >-
+            Uploads that do not fit are refused; reads and deletions continue. Delete objects, old versions or open
+            uploads, or raise the quota.
+          command: "weedd s3 bucket list"
+
+      - alert: WeeddAuditLogDrops
+        expr: increase(weedd_s3_audit_lines_total{result="dropped"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The audit log of S3 on {{ $labels.instance }} drops lines"
+          description: >-
+            Its file cannot be written, or its disk is full or hangs. Requests are served, but leave no record.
+          command: "weedd status"
+
       - alert: WeeddCertificateEnds
         expr: weedd_certificates_end_seconds - time() < 7 * 86400
         for: 1h
