@@ -1,0 +1,76 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3request"
+	"weedd/volume"
+)
+
+// ExplainPath is the path of the route that says how a request would be decided.
+const ExplainPath = "/cluster/s3/explain"
+
+// Question is the body of a POST to ExplainPath. It describes a request of S3.
+type Question struct {
+	Key     string `json:"key,omitempty"` // its name; "" is anonymous
+	Action  string `json:"action"`
+	Bucket  string `json:"bucket"`
+	Object  string `json:"object,omitempty"`
+	Version string `json:"version_id,omitempty"`
+
+	SourceIP  string            `json:"source_ip,omitempty"`
+	TLS       bool              `json:"tls,omitempty"`
+	Prefix    string            `json:"prefix,omitempty"`
+	Delimiter string            `json:"delimiter,omitempty"`
+	MaxKeys   int               `json:"max_keys,omitempty"`
+	ACL       string            `json:"acl,omitempty"`
+	Tags      map[string]string `json:"tags,omitempty"`
+}
+
+// Explanation is the response to a Question.
+type Explanation struct {
+	Action        string `json:"action"`
+	Allowed       bool   `json:"allowed"`
+	Reason        string `json:"reason"`
+	Statement     int    `json:"statement,omitempty"` // of the policy, from 1
+	ObjectMissing bool   `json:"object_missing,omitempty"`
+}
+
+func (s admin) explain(ctx context.Context, q Question) (Explanation, error) {
+	explain, err := q.parse()
+	if err != nil {
+		return Explanation{}, err
+	}
+	a, err := s.ask(ctx, names.Query{Bucket: names.BucketRef{Name: q.Bucket}, Explain: &explain})
+	if err != nil {
+		return Explanation{}, err
+	}
+	e := a.Explanation
+	return Explanation{string(e.Action), e.Allowed, e.Reason, e.Statement, e.Missing}, nil
+}
+
+func (q Question) parse() (e names.Explain, err error) {
+	act, known := action.Parse(q.Action)
+	if !known {
+		return e, fmt.Errorf("%w: the action %.64q is unknown; S3-ACCESS.md lists the actions, such as GetObject, PutObject and ListBucket", volume.ErrBadRequest, q.Action)
+	}
+	if _, err := netip.ParseAddr(q.SourceIP); err != nil && q.SourceIP != "" {
+		return e, fmt.Errorf("%w: %.64q is not an IP address", volume.ErrBadRequest, q.SourceIP)
+	}
+	e = names.Explain{
+		KeyName: q.Key, Action: act, Key: q.Object, Version: names.VersionID(q.Version), Address: q.SourceIP, TLS: q.TLS, CannedACL: q.ACL,
+		Page: names.Page{Prefix: q.Prefix, Delimiter: q.Delimiter, Limit: min(max(cmp.Or(q.MaxKeys, names.MaxPage), 1), names.MaxPage)},
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Tags)) {
+		e.Tags = append(e.Tags, names.Pair{Name: name, Value: q.Tags[name]})
+	}
+	_, err = s3request.ParseCannedACL(q.ACL)
+	return e, err
+}

@@ -1,0 +1,81 @@
+package s3cmd
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/cli/command"
+)
+
+func newExplainCommand() *cobra.Command {
+	var o common
+	var q s3admin.Question
+	var anonymous bool
+	cmd := &cobra.Command{
+		Use:   "explain ACTION BUCKET[/OBJECT]",
+		Short: "Say why a key may or may not do something",
+		Long: `Say whether a key may do an action, and which right, ACL or statement of the bucket's
+policy decides that. The answer comes from the function that decides real requests.
+Nothing is changed.
+
+ACTION is one of a policy, such as GetObject, PutObject, DeleteObject or ListBucket.
+Some requests need several: an upload with tags also needs PutObjectTagging.
+The request has no address and no TLS, unless --source-ip and --tls say so.
+
+Run this command on a master's host, or on a host listed in access.admin.
+
+Exit codes: 0 if the action is allowed, 1 if it is denied or the question was refused,
+2 if no master could answer or the command line is wrong.`,
+		Example: `  weedd s3 explain GetObject photos/2026/cat.jpg --key app
+  weedd s3 explain ListBucket photos --anonymous --prefix public/
+  weedd s3 explain PutObject photos/new.jpg --key app --source-ip 192.0.2.7 --tls --json`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if anonymous == (q.Key != "") {
+				return usageError("say who asks: give either --key NAME or --anonymous")
+			}
+			q.Action = args[0]
+			q.Bucket, q.Object, _ = strings.Cut(strings.TrimPrefix(args[1], "s3://"), "/")
+			var e s3admin.Explanation
+			if err := o.post(cmd, s3admin.ExplainPath, q, &e); err != nil {
+				return err
+			}
+			if err := o.print(cmd, e, explanationText(e)); err != nil || e.Allowed {
+				return err
+			}
+			return command.WithExitCode(command.ExitProblems, errors.New("the request would get AccessDenied"))
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&anonymous, "anonymous", false, "the request has no signature")
+	addQuestionFlags(cmd, &q)
+	return cmd
+}
+
+func addQuestionFlags(cmd *cobra.Command, q *s3admin.Question) {
+	f := cmd.Flags()
+	f.StringVar(&q.Key, "key", "", "name of the key that signs the request")
+	f.StringVar(&q.Version, "version-id", "", "version of the object that the request names")
+	f.StringVar(&q.SourceIP, "source-ip", "", "IP address from which the request comes")
+	f.BoolVar(&q.TLS, "tls", false, "the request comes over TLS")
+	f.StringVar(&q.Prefix, "prefix", "", "prefix of a listing")
+	f.StringVar(&q.Delimiter, "delimiter", "", "delimiter of a listing")
+	f.IntVar(&q.MaxKeys, "max-keys", 1000, "size of a listing's page")
+	f.StringVar(&q.ACL, "acl", "", "canned ACL that the request sets")
+	f.StringToStringVar(&q.Tags, "tag", nil, "tag that the request sets, as NAME=VALUE; may be repeated")
+}
+
+func explanationText(e s3admin.Explanation) string {
+	verdict := "denied"
+	if e.Allowed {
+		verdict = "allowed"
+	}
+	text := fmt.Sprintf("%s is %s: %s\n", e.Action, verdict, e.Reason)
+	if e.ObjectMissing {
+		text += "the object does not exist, so this is the answer for one without an ACL and tags\n"
+	}
+	return text
+}

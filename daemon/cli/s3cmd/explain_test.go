@@ -1,0 +1,49 @@
+package s3cmd_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"weedd/cluster/names"
+	"weedd/daemon/cli/command"
+)
+
+func TestExplainSaysWhatDecides(t *testing.T) {
+	m := startMaster(t)
+	m.must("key add app")
+	m.must("bucket add photos --owner app")
+	policy := `{"Statement": [
+		{"Sid": "Office", "Effect": "Allow", "Principal": "*", "Action": "s3:ListBucket", "Resource": "*", "Condition": {
+			"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}, "Bool": {"aws:SecureTransport": true},
+			"StringEquals": {"s3:prefix": "a/", "s3:delimiter": "/"}, "NumericLessThan": {"s3:max-keys": 10}}},
+		{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::photos/a/*", "Condition": {
+			"StringEquals": {"s3:x-amz-acl": "public-read", "s3:RequestObjectTag/kind": "secret"}}}]}`
+	put := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "photos"}, UpdateBucket: &names.UpdateBucket{Policy: &policy}}
+	if _, err := m.store.Do(t.Context(), put); err != nil {
+		t.Fatal(err)
+	}
+	const list = "ListBucket photos --anonymous --source-ip 192.0.2.7 --tls --prefix a/ --delimiter /"
+	for _, c := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{list + " --max-keys 9", 0, `s3:ListBucket is allowed: statement 1 ("Office") of the bucket's policy allows it`},
+		{list, 1, "s3:ListBucket is denied: the action needs a key with the right read"},
+		{"s3:getobject s3://photos/a/b --key app", 0, "the object does not exist"},
+		{"PutObject photos/a/b --key app --acl public-read --tag kind=secret --json", 1, `"statement": 2`},
+		{"PutObject photos/a/b --key app --acl public-read", 0, "key app has the right own, and the action needs write"},
+		{"GetObject photos/a", 2, "--anonymous"},
+		{"GetObject photos --key app", 1, "photos/NAME"},
+		{"ListBucket photos/a --key app", 1, "Name no object"},
+		{"Fly photos --key app", 1, `"Fly"`},
+		{"ListBucket photos --key nobody", 1, `no key named "nobody"`},
+		{"ListBucket photos --key app --source-ip here", 1, "not an IP address"},
+	} {
+		out, err := m.run("explain " + c.line)
+		if command.ExitCode(err) != c.code || !strings.Contains(fmt.Sprint(out, err), c.want) {
+			t.Errorf("%s: exit code %d (%v), want %d and %q in\n%s", c.line, command.ExitCode(err), err, c.code, c.want, out)
+		}
+	}
+}
