@@ -39,6 +39,7 @@ func Routes(store names.Store) []Route {
 		{http.MethodPost, KeysPath, withBody(s.changeKey)},
 		{http.MethodGet, BucketsPath, withoutBody(s.listBuckets)},
 		{http.MethodPost, BucketsPath, withBody(s.changeBucket)},
+		{http.MethodPost, ExplainPath, withBody(s.explain)},
 	}
 }
 

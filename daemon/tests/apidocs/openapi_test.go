@@ -110,6 +110,8 @@ func callS3Routes(master caller) {
 	master.call(200, "GET /cluster/s3/keys", "")
 	master.call(200, "POST /cluster/s3/list", "")
 	master.call(200, "GET /cluster/s3/buckets", "")
+	master.call(200, "POST /cluster/s3/explain", `{"action":"GetObject","bucket":"photos","object":"a","key":"app"}`)
+	master.call(404, "POST /cluster/s3/explain", `{"action":"ListBucket","bucket":"missing"}`)
 	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
 	master.call(200, "POST /cluster/s3/lifecycle", `{"bucket":"photos"}`)
 	master.call(200, "POST /cluster/s3/reset-time", `{}`)

@@ -35,3 +35,26 @@ mc legalhold info two/mc-vault/a | grep ON
 mc rb --force one/mc-vault && exit 1
 mc legalhold clear two/mc-vault/a
 mc rb --force one/mc-vault
+
+export MC_HOST_anonymous=$TWO
+mc mb one/mc-open
+mc cp "$TREE/small" one/mc-open/pub/a
+mc anonymous set download one/mc-open
+mc anonymous get two/mc-open | grep download
+mc cat anonymous/mc-open/pub/a | cmp - "$TREE/small"
+mc cp "$TREE/small" anonymous/mc-open/b && exit 1
+mc anonymous set upload one/mc-open
+mc anonymous get two/mc-open | grep upload
+mc pipe --part-size 5MiB anonymous/mc-open/b <"$TREE/large"
+mc cat anonymous/mc-open/b && exit 1
+mc anonymous set public one/mc-open
+mc anonymous get two/mc-open | grep public
+mc cat anonymous/mc-open/b | cmp - "$TREE/large"
+mc anonymous set none one/mc-open
+mc anonymous get two/mc-open | grep private
+mc cat anonymous/mc-open/pub/a && exit 1
+mc anonymous set download one/mc-open/pub
+mc ls anonymous/mc-open/pub | grep pub
+mc cat anonymous/mc-open/pub/a | cmp - "$TREE/small"
+mc cat anonymous/mc-open/b && exit 1
+mc rb --force one/mc-open

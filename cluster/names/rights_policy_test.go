@@ -1,0 +1,201 @@
+package names_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3error"
+)
+
+// statement allows or denies a principal an action on a resource, which follows the bucket's name.
+func statement(effect, principal, act, resource string, condition ...string) string {
+	return fmt.Sprintf(`{"Effect": %q, "Principal": {"AWS": %q}, "Action": "s3:%s", "Resource": "arn:aws:s3:::photos%s", "Condition": {%s}}`,
+		effect, principal, act, resource, strings.Join(condition, ","))
+}
+
+func policyOf(statements ...string) *string {
+	if len(statements) == 0 {
+		return nil
+	}
+	return new(`{"Statement": [` + strings.Join(statements, ",") + `]}`)
+}
+
+func (l *lab) putPolicy(statements ...string) names.Command {
+	return l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Policy: policyOf(statements...)}})
+}
+
+func (l *lab) policyText() string {
+	return l.ask(names.Query{GetBucket: new(action.GetBucketPolicy)}).Bucket.Policy
+}
+
+// operationFor returns a real command or query that needs an action, on the object "k".
+func operationFor(act action.Action, cannedACL string) any {
+	switch act {
+	case action.GetObject, action.GetObjectTagging:
+		return names.Query{GetObject: &names.GetObject{Key: "k", Action: act}}
+	case action.ListBucket:
+		return names.Query{ListObjects: &names.Page{Prefix: "k"}}
+	case action.PutObject:
+		return names.Command{PutObject: &names.PutObject{Key: "k", Meta: names.Meta{ACL: names.ACL(cannedACL)}}}
+	case action.PutBucketPolicy:
+		return names.Command{UpdateBucket: &names.UpdateBucket{Policy: policyOf(statement("Deny", "*", "*", "*"))}}
+	case action.DeleteBucketPolicy:
+		return names.Command{UpdateBucket: &names.UpdateBucket{Policy: new("")}}
+	case action.DeleteBucket:
+		return names.Command{DeleteBucket: none}
+	}
+	return names.Query{GetBucket: &act}
+}
+
+// Rule N14. Each row is checked twice: by the real operation, and by its explanation.
+func TestOneFunctionDecidesWhoMayDoWhat(t *testing.T) {
+	type block = names.PublicAccessBlock
+	allowAll, denyAll := statement("Allow", "*", "*", "*"), statement("Deny", "*", "*", "*")
+	allowStranger := statement("Allow", "stranger", "GetObject", "/k")
+	for _, c := range []struct {
+		who       string // "" is anonymous
+		action    action.Action
+		cannedACL string
+		policy    []string
+		acl       names.ACL // of the bucket and the object
+		block     block
+		ownership names.Ownership
+		allowed   bool
+		reason    string
+	}{
+		{who: "reader", action: action.GetObject, allowed: true, reason: "has the right read"},
+		{who: "reader", action: action.PutObject, reason: "the action needs write; no ACL allows it, and the bucket has no policy"},
+		{who: "reader", action: action.PutObject, policy: []string{statement("Allow", "reader", "PutObject", "/*")}, allowed: true, reason: "statement 1 of"},
+		{who: "stranger", action: action.GetObject, policy: []string{allowStranger}, allowed: true, reason: "statement 1 of"},
+		{who: "stranger", action: action.GetObjectTagging, policy: []string{allowStranger}, reason: "neither an ACL nor a statement"},
+		{action: action.GetObject, policy: []string{allowStranger}, reason: "needs a key with the right read"},
+		{action: action.GetObject, acl: names.PublicRead, allowed: true, reason: "the object's ACL public-read allows"},
+
+		// A denial beats an allowance, an ACL, a right and ownership.
+		{who: "stranger", action: action.GetObject, policy: []string{allowAll, denyAll, allowStranger}, reason: "statement 2 of the bucket's policy denies"},
+		{action: action.ListBucket, policy: []string{denyAll}, acl: names.PublicRead, reason: "denies"},
+		{who: "reader", action: action.GetObject, policy: []string{denyAll}, reason: "denies"},
+		{who: "owner", action: action.DeleteBucket, policy: []string{denyAll}, reason: "denies"},
+		{who: "owner", action: action.GetObject, policy: []string{statement("Deny", "*", "*", "/other")}, allowed: true, reason: "has the right own"},
+
+		// The policy itself.
+		{who: "owner", action: action.GetBucketPolicy, policy: []string{denyAll}, allowed: true, reason: "owns the bucket"},
+		{who: "owner", action: action.PutBucketPolicy, policy: []string{denyAll}, allowed: true, reason: "owns the bucket"},
+		{who: "owner", action: action.DeleteBucketPolicy, policy: []string{denyAll}, allowed: true, reason: "owns the bucket"},
+		{who: "stranger", action: action.PutBucketPolicy, policy: []string{allowAll}, allowed: true, reason: "allows"},
+		{action: action.PutBucketPolicy, policy: []string{allowAll}, reason: "must be signed"},
+
+		// Conditions see the request and the object.
+		{action: action.GetObject, policy: []string{statement("Allow", "*", "*", "*", `"IpAddress": {"aws:SourceIp": "192.0.2.7"}`, `"Bool": {"aws:SecureTransport": true}`)}, allowed: true},
+		{action: action.GetObject, policy: []string{statement("Allow", "*", "*", "*", `"NotIpAddress": {"aws:SourceIp": "192.0.2.7"}`)}},
+		{action: action.GetObject, policy: []string{statement("Allow", "*", "*", "*", `"StringEquals": {"s3:ExistingObjectTag/kind": "cat"}`)}, allowed: true},
+		{action: action.ListBucket, policy: []string{statement("Allow", "*", "*", "", `"StringEquals": {"s3:prefix": "k"}`)}, allowed: true},
+		{who: "owner", action: action.PutObject, cannedACL: "public-read", policy: []string{statement("Deny", "*", "*", "*", `"StringLike": {"s3:x-amz-acl": "public*"}`)}},
+
+		// Blocks.
+		{who: "owner", action: action.PutObject, cannedACL: "public-read", block: block{BlockPublicACLs: true}, reason: "BlockPublicAcls"},
+		{action: action.GetObject, acl: names.PublicRead, block: block{BlockPublicACLs: true, RestrictPublicBuckets: true}, allowed: true},
+		{action: action.GetObject, acl: names.PublicRead, block: block{IgnorePublicACLs: true}, reason: "IgnorePublicAcls"},
+		{action: action.PutObject, acl: names.PublicReadWrite, block: block{IgnorePublicACLs: true}, reason: "the bucket's ACL public-read-write would"},
+		{action: action.GetObject, acl: names.PublicRead, ownership: names.BucketOwnerEnforced, reason: "BucketOwnerEnforced"},
+		{action: action.GetObject, policy: []string{allowAll}, block: block{IgnorePublicACLs: true, BlockPublicPolicy: true}, allowed: true},
+		{who: "stranger", action: action.GetObject, policy: []string{allowStranger, allowAll}, block: block{RestrictPublicBuckets: true}, reason: "RestrictPublicBuckets"},
+		{who: "stranger", action: action.GetObject, policy: []string{allowStranger}, block: block{RestrictPublicBuckets: true}, allowed: true},
+		{who: "reader", action: action.GetObject, policy: []string{allowAll}, block: block{RestrictPublicBuckets: true}, allowed: true, reason: "has the right read"},
+	} {
+		l := newLab(t)
+		callers := map[string]names.Caller{"owner": l.owner, "reader": l.addKey("reader"), "stranger": l.addKey("stranger")}
+		l.must(grant("reader", names.Read))
+		l.must(l.inPhotos(names.Command{PutObject: &names.PutObject{Key: "k", Meta: names.Meta{ACL: c.acl, Tags: []names.Pair{{Name: "kind", Value: "cat"}}}}}))
+		update := names.UpdateBucket{Policy: policyOf(c.policy...), PublicAccess: &names.PublicAccessChange{Block: &c.block}, Ownership: &c.ownership}
+		if c.ownership == "" {
+			update.ACL = &c.acl
+		}
+		l.must(names.Command{Caller: admin, Bucket: photos, UpdateBucket: &update})
+
+		who, operation := callers[c.who], operationFor(c.action, c.cannedACL)
+		who.Address, who.TLS = "192.0.2.7", true
+		question := names.Explain{KeyName: c.who, Action: c.action, Address: who.Address, TLS: true, CannedACL: c.cannedACL, Page: names.Page{Prefix: "k"}}
+		if c.action.OnObject() {
+			question.Key = "k"
+		}
+		err, e := attempt(*l, who, operation), l.ask(names.Query{Explain: &question}).Explanation
+		if c.allowed && err != nil || !c.allowed && s3error.CodeOf(err) != s3error.AccessDenied || e.Allowed != c.allowed || !strings.Contains(e.Reason, c.reason) {
+			t.Errorf("%+v\ngot %v, explained as %+v", c, err, e)
+		}
+		if err := attempt(*l, admin, operation); s3error.CodeOf(err) == s3error.AccessDenied {
+			t.Errorf("%+v\nbinds an admin: %v", c, err)
+		}
+		wantCode(t, attempt(*l, l.owner, names.Query{Explain: &question}), s3error.AccessDenied)
+	}
+}
+
+func TestAPolicyDecidesEachKeyOfADeletion(t *testing.T) {
+	l := newLab(t)
+	for _, key := range []string{"kept/a", "b"} {
+		l.must(l.put(key, l.content(1)))
+	}
+	l.must(l.putPolicy(statement("Deny", "*", "DeleteObject", "/kept/*")))
+	c := l.delete("kept/a", "b", "kept/missing")
+	c.DeleteObjects.Objects = append(c.DeleteObjects.Objects, names.Deletion{Key: "kept/a", Version: names.NullVersion})
+	var refused []string
+	for _, key := range l.must(c).Refused {
+		refused = append(refused, fmt.Sprint(key.Index, key.Code))
+	}
+	equal(t, refused, []string{"0AccessDenied", "2AccessDenied", "3AccessDenied"})
+	equal(t, l.summary().Usage.Objects, 1)
+}
+
+func TestVersionsAndLocksHaveActionsOfTheirOwn(t *testing.T) {
+	l := newLab(t)
+	app := l.addKey("app")
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{Mode: names.Governance, Days: 1}}}))
+	version := l.must(l.put("k", l.content(1))).Object.Version
+	l.must(l.putPolicy(statement("Allow", "app", "GetObject", "/*"), statement("Allow", "app", "DeleteObjectVersion", "/*")))
+
+	wantCode(t, attempt(*l, app, names.Query{GetObject: &names.GetObject{Key: "k", Version: version}}), s3error.AccessDenied)
+	answer, err := names.Ask(l.table, names.Query{Caller: app, Bucket: photos, GetObject: &names.GetObject{Key: "k"}})
+	wantCode(t, err, "")
+	equal(t, answer.Object.Meta.Lock, names.Lock{})
+
+	remove := names.Command{Caller: app, Bucket: photos, DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: "k", Version: version}}, BypassGovernance: true}}
+	equal(t, len(l.must(remove).Refused), 1)
+	l.must(l.putPolicy(statement("Allow", "app", "Bypass*", "/k"), statement("Allow", "app", "DeleteObjectVersion", "/*")))
+	equal(t, len(l.must(remove).Refused), 0)
+}
+
+func TestALaterKeyOfTheSameNameInheritsNothingFromAPolicy(t *testing.T) {
+	l := newLab(t)
+	list := names.Query{ListObjects: &names.Page{}}
+	app, other := l.addKey("app"), l.addKey("other")
+	named := []string{statement("Allow", "arn:aws:iam:::user/app", "*", ""), statement("Allow", "other", "*", "")}
+	deleted := *policyOf(statement("Allow", "deleted:app", "*", ""), named[1])
+	l.must(l.putPolicy(named...))
+	wantCode(t, attempt(*l, app, list), "")
+
+	l.must(names.Command{Caller: admin, DeleteKey: new("app")})
+	equal(t, l.policyText(), deleted)
+	l.verify()
+	l.expect(s3error.MalformedPolicy, l.putPolicy(named...))
+	l.must(names.Command{Caller: admin, Bucket: photos, UpdateBucket: &names.UpdateBucket{Policy: policyOf(named...)}}) // as a restore does
+	equal(t, l.policyText(), deleted)
+
+	wantCode(t, attempt(*l, l.addKey("app"), list), s3error.AccessDenied)
+	wantCode(t, attempt(*l, other, list), "")
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Policy: &deleted}}))
+	l.must(l.inPhotos(names.Command{DeleteBucket: none})) // Verify would find rows that stay
+}
+
+func TestARefusedPolicyChangesNothing(t *testing.T) {
+	l := newLab(t)
+	private := statement("Allow", "owner", "*", "")
+	l.must(l.putPolicy(private))
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{PublicAccess: &names.PublicAccessChange{Block: &names.PublicAccessBlock{BlockPublicPolicy: true}}}}))
+	l.expect(s3error.AccessDenied, l.putPolicy(statement("Allow", "*", "GetObject", "/*")))
+	l.expect(s3error.MalformedPolicy, l.putPolicy(private+strings.Repeat(" ", 20<<10)))
+	l.expect(s3error.MalformedPolicy, l.putPolicy("{}"))
+	equal(t, l.policyText(), *policyOf(private))
+}
