@@ -6,13 +6,13 @@ import "iter"
 type Item struct {
 	Key    *Key     // with its secret
 	Bucket *Bucket  // with all its settings
-	Object *Object  // of the latest Bucket, with its metadata and its parts
+	Object *Object  // a version or a delete marker of the latest Bucket, with its metadata and its parts
 	Blobs  [][]Blob // for each part of Object
 }
 
 // Export passes all keys to visit, and then each bucket followed by its objects, all in the order
-// of their names. It leaves out open uploads, and holds one item at a time. It ends at the first
-// error, and passes no item that a failed read has touched.
+// of their names. The versions of a key come newest first. It leaves out open uploads, and holds
+// one item at a time. It ends at the first error, and passes no item that a failed read has touched.
 func Export(table Reader, visit func(Item) error) error {
 	r := &reader{table: table}
 	for item := range items(r) {
@@ -39,12 +39,11 @@ func items(r *reader) iter.Seq[Item] {
 			addSettings(r, b)
 			addCORS(r, b)
 			b.Lifecycle = lifecycleRules(r, stored)
-			objects := objectKey(b.ID, "")
 			if !yield(Item{Bucket: b}) {
 				return
 			}
-			for row, value := range r.under(objects...) {
-				if !yield(objectItem(r, stored, string(row[len(objects):]), r.decodeObject(row, value))) {
+			for key, o := range allVersions(r, b.ID) {
+				if !yield(objectItem(r, stored, key, o)) {
 					return
 				}
 			}

@@ -54,21 +54,29 @@ type Visitor struct {
 	Object func(*Object) error
 }
 
-// Object is an object in a backup.
+// Object is a version or a delete marker in a backup.
 type Object struct {
 	names.Object
 	Bucket string
 	Blobs  [][]names.Blob // for each part
 }
 
-// URL returns the name of the object.
-func (o *Object) URL() string { return URL(o.Bucket, o.Key) }
+// IsCurrent reports whether a read without a version id got o.
+func (o *Object) IsCurrent() bool { return !o.DeleteMarker && o.Replaced.IsZero() }
+
+// URL returns the name of the object, with its version unless it is current.
+func (o *Object) URL() string {
+	if o.IsCurrent() {
+		return URL(o.Bucket, o.Key)
+	}
+	return URL(o.Bucket, o.Key) + "?versionId=" + string(o.Version)
+}
 
 var errPastScope = errors.New("the rest is outside the scope")
 
 // Read visits all keys, and then each bucket in the scope followed by its objects in the scope, in
-// the order of their names. It holds one of them at a time. backup.ErrDamaged says that the rest is
-// lost.
+// the order of their names. The versions of a key come newest first. It holds one of them at a time.
+// backup.ErrDamaged says that the rest is lost.
 func Read(ctx context.Context, dir *backup.Dir, n *backup.Names, scope Scope, visit Visitor) error {
 	r := &reader{scope: scope, visit: visit}
 	if err := dir.ReadNames(ctx, n, r.readLine); err != errPastScope {

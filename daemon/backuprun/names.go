@@ -69,7 +69,7 @@ func exportNames(ctx context.Context, store s3backup.Client, dir *backup.Session
 			return err
 		})
 		if err == nil {
-			return &backup.Names{Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads}, nil
+			return &backup.Names{Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads, Versions: e.Versions}, nil
 		}
 		if !errors.Is(err, admin.ErrNoMaster) || lines.written == 0 || attempt == exportAttempts {
 			return nil, err
@@ -115,8 +115,8 @@ func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, ear
 	if earlier != nil && earlier.Sum == s.names.Sum && !earlier.Missing.Any() && saved.reserved().hasSameLogs(proven.reserved()) {
 		return nil
 	}
-	if s.names.Objects >= manyObjects {
-		progress.Notice("looking up the blobs of " + volume.Count(s.names.Objects, "object"))
+	if all := s.names.Objects + s.names.Versions; all >= manyObjects {
+		progress.Notice("looking up the blobs of " + volume.Count(all, "object"))
 	}
 	if s.names.Missing, err = backupnames.FindMissing(ctx, dir, s.names, saved, nil); err != nil {
 		return directoryError(err)

@@ -25,9 +25,11 @@ type ObjectOptions struct {
 	// Overwrite replaces objects that are newer than the backup's, and the settings of whole buckets.
 	Overwrite bool
 	// Keys adds the keys that the store lacks, with their rights, also if it has others.
-	Keys     bool
-	DryRun   bool
-	Progress Progress
+	Keys bool
+	// NoLifecycle restores buckets as if the backup had no lifecycle rules.
+	NoLifecycle bool
+	DryRun      bool
+	Progress    Progress
 }
 
 // ObjectReport is the result of a restore of objects. In a dry run it says what would happen.
@@ -38,9 +40,12 @@ type ObjectReport struct {
 	Keys    int   `json:"keys"`    // that were added
 	Buckets int   `json:"buckets"` // that were created
 	Objects int64 `json:"objects"` // that were written
-	Bytes   int64 `json:"bytes"`   // of these
-	// Unchanged counts the objects that the store has already.
-	Unchanged int64 `json:"unchanged"`
+	// Versions counts the old versions and the delete markers that were written.
+	Versions int64 `json:"versions,omitempty"`
+	Bytes    int64 `json:"bytes"` // of both
+	// Unchanged and UnchangedVersions count what the store has already.
+	Unchanged         int64 `json:"unchanged"`
+	UnchangedVersions int64 `json:"unchanged_versions,omitempty"`
 	// Newer are the objects that have changed since the backup, and stay as they are.
 	Newer bulk.Missing `json:"newer,omitzero"`
 	// Failed are the objects that the backup lacks bytes of, or that the store has refused. Each is its
@@ -53,6 +58,8 @@ type ObjectReport struct {
 	KeysLeftOut []string `json:"keys_left_out,omitempty"`
 	// OtherSettings are the buckets whose settings differ from the backup's, and stay as they are.
 	OtherSettings []string `json:"other_settings,omitempty"`
+	// Expiring are the buckets whose lifecycle rules may delete what was restored.
+	Expiring []string `json:"expiring,omitempty"`
 	// Uploads counts the multipart uploads that were open at the time of the backup. None is restored.
 	Uploads int64 `json:"uploads,omitempty"`
 }
@@ -122,26 +129,25 @@ func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary) 
 		return err
 	}
 	r.opt.Progress.Start(r.selection.Bytes)
-	writer := newObjectWriter(r.store, r.selection, r.opt)
+	err := r.restoreBuckets(ctx, settings, newObjectWriter(r.store, r.selection, r.opt, summary.Now))
+	if err == nil || errors.Is(err, backup.ErrDamaged) {
+		err = cmp.Or(settings.finishLifecycles(ctx), err)
+	}
+	return err
+}
+
+// restoreBuckets restores the buckets with their objects, all but their lifecycle rules.
+func (r *objectRestore) restoreBuckets(ctx context.Context, settings *settingsRestore, writer *objectWriter) error {
 	writes, ctx := errgroup.WithContext(ctx)
 	writes.SetLimit(parallelObjects)
-	var present *objectCursor
+	queue := &objectQueue{writes: writes, writer: writer, count: r.count}
 	err := r.selection.Read(ctx, backupnames.Visitor{
 		Bucket: func(b *names.Bucket) error {
-			bucket, existed, err := settings.restoreBucket(ctx, b)
-			present = &objectCursor{store: r.store, bucket: bucket, prefix: r.selection.Scope.Prefix, more: existed}
+			target, err := settings.restoreBucket(ctx, b)
+			queue.beginBucket(target)
 			return err
 		},
-		Object: func(o *backupnames.Object) error {
-			old, err := present.find(ctx, o.Key)
-			if bucket := present.bucket; err == nil {
-				writes.Go(func() error {
-					state, err := writer.restore(ctx, bucket, o, old)
-					return r.count(o, state, err)
-				})
-			}
-			return err
-		},
+		Object: func(o *backupnames.Object) error { return queue.add(ctx, o) },
 	})
 	return cmp.Or(writes.Wait(), err)
 }
@@ -157,43 +163,16 @@ func (r *objectRestore) count(o *backupnames.Object, state FileState, err error)
 		r.report.Failed.Add(fmt.Sprintf("%s: %v", o.URL(), err))
 	case state == FileNewer:
 		r.report.Newer.Add(o.URL())
-	case state == FileUnchanged:
+	case state == FileUnchanged && o.IsCurrent():
 		r.report.Unchanged++
-	default:
+	case state == FileUnchanged:
+		r.report.UnchangedVersions++
+	case o.IsCurrent():
 		r.report.Objects++
+		r.report.Bytes += o.Size
+	default:
+		r.report.Versions++
 		r.report.Bytes += o.Size
 	}
 	return nil
-}
-
-// objectCursor finds the present objects of a bucket, a page at a time.
-type objectCursor struct {
-	store  names.Store
-	bucket names.BucketRef
-	prefix string
-
-	page  []names.Object
-	after string // no key up to this one is asked for again
-	more  bool
-}
-
-// find returns the object with a key, or nil. The keys of the calls must rise.
-func (c *objectCursor) find(ctx context.Context, key string) (*names.Object, error) {
-	for {
-		for len(c.page) > 0 && c.page[0].Key < key {
-			c.after, c.page = max(c.after, c.page[0].Key), c.page[1:]
-		}
-		switch {
-		case len(c.page) > 0 && c.page[0].Key == key:
-			return &c.page[0], nil
-		case len(c.page) > 0 || !c.more:
-			c.after = key
-			return nil, nil
-		}
-		answer, err := c.store.Ask(ctx, names.Query{Bucket: c.bucket, ListObjects: &names.Page{Prefix: c.prefix, After: c.after, Limit: names.MaxPage}})
-		if err != nil {
-			return nil, fmt.Errorf("list bucket %s: %w", c.bucket.Name, err)
-		}
-		c.page, c.more = answer.Objects, answer.More
-	}
 }

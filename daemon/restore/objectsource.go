@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"errors"
@@ -19,6 +20,7 @@ type ObjectSelection struct {
 	Scope          backupnames.Scope
 	Buckets        int
 	Objects, Bytes int64
+	Versions       int64 // old ones and delete markers; Bytes includes theirs
 
 	dir     *backup.Dir
 	run     backup.Run
@@ -30,9 +32,9 @@ type ObjectSelection struct {
 var ErrNoNames = notFoundError("the backup has nothing of S3")
 
 // SelectObjects returns the scope from the newest run that has an object in it, or else from the newest
-// that has its bucket. The error is volume.ErrNotFound if there is none.
+// that has an old version in it, or else its bucket. The error is volume.ErrNotFound if there is none.
 func (s *Source) SelectObjects(ctx context.Context, scope backupnames.Scope) (*ObjectSelection, error) {
-	var empty *ObjectSelection
+	var deleted, empty *ObjectSelection
 	searched := map[string]bool{}
 	for _, run := range s.runs {
 		if run.Names == nil || searched[run.Names.Sum] {
@@ -45,13 +47,15 @@ func (s *Source) SelectObjects(ctx context.Context, scope backupnames.Scope) (*O
 			return nil, fmt.Errorf("%s: %w", idOf(run), err)
 		case selection.Objects > 0:
 			return selection, s.findVolumes(selection)
+		case deleted == nil && selection.Versions > 0:
+			deleted = selection
 		case empty == nil && scope.Prefix == "" && (selection.Buckets > 0 || scope.Bucket == ""):
 			empty = selection
 		}
 	}
-	switch {
-	case empty != nil:
-		return empty, s.findVolumes(empty)
+	switch chosen := cmp.Or(deleted, empty); {
+	case chosen != nil:
+		return chosen, s.findVolumes(chosen)
 	case len(searched) == 0:
 		return nil, ErrNoNames
 	}
@@ -67,19 +71,27 @@ func (s *Source) AllObjects() (*ObjectSelection, error) {
 	return selection, s.findVolumes(selection)
 }
 
-// EarlierNames returns the newest run with names, if the newest of all could not read them.
+// EarlierNames returns the newest run with S3, if the newest of all could not read the names, or has an
+// empty store that has replaced that run's.
 func (s *Source) EarlierNames() (RunID, bool) {
-	for _, run := range s.runs {
-		if run.Names != nil {
-			return idOf(run), s.runs[0].NamesUnread
+	newest := s.runs[0]
+	for _, run := range s.runs[1:] {
+		switch {
+		case run.Names == nil:
+		case newest.Names == nil:
+			return idOf(run), newest.NamesUnread
+		case run.Names.Store != newest.Names.Store && hasObjects(run.Names):
+			return idOf(run), !hasObjects(newest.Names)
 		}
 	}
 	return RunID{}, false
 }
 
+func hasObjects(n *backup.Names) bool { return n.Objects+n.Versions > 0 }
+
 func (s *Source) allOf(run backup.Run) *ObjectSelection {
 	n := run.Names
-	return &ObjectSelection{Backup: idOf(run), Buckets: n.Buckets, Objects: n.Objects, Bytes: n.Bytes, dir: s.dir, run: run, logs: &logPool{dir: s.dir, unproven: true}}
+	return &ObjectSelection{Backup: idOf(run), Buckets: n.Buckets, Objects: n.Objects, Versions: n.Versions, Bytes: n.Bytes, dir: s.dir, run: run, logs: &logPool{dir: s.dir, unproven: true}}
 }
 
 // countObjects counts as far as the names are intact. Damage before the first object is an error.
@@ -88,16 +100,20 @@ func (s *Source) countObjects(ctx context.Context, run backup.Run, scope backupn
 	if scope.Bucket == "" {
 		return selection, nil
 	}
-	selection.Scope, selection.Buckets, selection.Objects, selection.Bytes = scope, 0, 0, 0
+	selection.Scope, selection.Buckets, selection.Objects, selection.Versions, selection.Bytes = scope, 0, 0, 0, 0
 	err := selection.Read(ctx, backupnames.Visitor{
 		Bucket: func(*names.Bucket) error { selection.Buckets++; return nil },
 		Object: func(o *backupnames.Object) error {
-			selection.Objects++
+			if o.IsCurrent() {
+				selection.Objects++
+			} else {
+				selection.Versions++
+			}
 			selection.Bytes += o.Size
 			return nil
 		},
 	})
-	if errors.Is(err, backup.ErrDamaged) && selection.Objects > 0 {
+	if errors.Is(err, backup.ErrDamaged) && selection.Objects+selection.Versions > 0 {
 		err = nil
 	}
 	return selection, err

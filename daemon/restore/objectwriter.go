@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
@@ -26,30 +27,33 @@ type objectWriter struct {
 	store     patientStore
 	selection *ObjectSelection
 	opt       ObjectOptions
+	began     time.Time           // by the store's time
 	long      *semaphore.Weighted // for contents from longLog bytes on, which would make the backup's disk seek
 }
 
-func newObjectWriter(store patientStore, s *ObjectSelection, opt ObjectOptions) *objectWriter {
-	return &objectWriter{store: store, selection: s, opt: opt, long: semaphore.NewWeighted(parallelLongLogs)}
+func newObjectWriter(store patientStore, s *ObjectSelection, opt ObjectOptions, began time.Time) *objectWriter {
+	return &objectWriter{store: store, selection: s, opt: opt, began: began, long: semaphore.NewWeighted(parallelLongLogs)}
 }
 
 // restore writes o unless old, which may be nil, is the same or newer. The command's condition holds only
-// while old is there, so no write of a client is lost (rule N2).
-func (w *objectWriter) restore(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, old *names.Object) (state FileState, err error) {
+// while old is there, so no write of a client is lost (rule N2). If o has a version, old is that version.
+func (w *objectWriter) restore(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, old *names.Object, mayReplace bool) (state FileState, err error) {
 	progress := &countedProgress{Progress: w.opt.Progress}
 	defer func() { w.opt.Progress.Add(o.Size - progress.counted.Load()) }()
 	for attempt := 1; ; attempt++ {
 		var condition names.Condition
 		switch {
-		case old != nil && old.ETag == o.ETag && old.Size == o.Size && old.Modified.Equal(o.Modified):
+		case isSameObject(old, &o.Object):
 			if attempt > 1 { // the answer to its own command was lost
 				return FileRestored, nil
 			}
-			return w.restoreTagsAndACL(ctx, bucket, o)
-		case w.opt.Overwrite:
+			return w.restoreMutable(ctx, bucket, o)
+		case w.opt.Overwrite && o.Version == "":
 		case old == nil:
 			condition.IfNoneMatch = "*"
-		case old.Modified.Before(o.Modified):
+		case !mayReplace:
+			return FileNewer, nil
+		case w.opt.Overwrite, old.Modified.Before(o.Modified):
 			condition.IfMatch, condition.Modified = old.ETag, &old.Modified
 		default:
 			return FileNewer, nil
@@ -58,39 +62,66 @@ func (w *objectWriter) restore(ctx context.Context, bucket names.BucketRef, o *b
 			return FileRestored, nil
 		}
 		err = w.write(ctx, bucket, o, condition, progress)
-		overtaken := []s3error.Code{s3error.PreconditionFailed, s3error.NoSuchKey, s3error.NoSuchUpload}
-		if !slices.Contains(overtaken, s3error.CodeOf(err)) || attempt == maxDecisions {
+		if !isOvertaken(err) || attempt == maxDecisions {
 			return FileRestored, err
 		}
-		if old, err = w.present(ctx, bucket, o.Key); err != nil {
+		if old, err = w.present(ctx, bucket, o.Key, o.Version); err != nil {
 			return "", err
 		}
 	}
 }
 
-// present returns the object with a key, or nil.
-func (w *objectWriter) present(ctx context.Context, bucket names.BucketRef, key string) (*names.Object, error) {
-	answer, err := w.store.Ask(ctx, names.Query{Bucket: bucket, GetObject: &names.GetObject{Key: key, Only: &names.Span{}}})
-	if s3error.CodeOf(err) == s3error.NoSuchKey {
+// isOvertaken reports whether a write has failed because its key has changed meanwhile.
+func isOvertaken(err error) bool {
+	return slices.Contains([]s3error.Code{s3error.PreconditionFailed, s3error.NoSuchKey, s3error.NoSuchUpload}, s3error.CodeOf(err))
+}
+
+// isSameObject reports whether present, which may be nil, is the saved one.
+func isSameObject(present, saved *names.Object) bool {
+	return present != nil && present.ETag == saved.ETag && present.Size == saved.Size && present.Modified.Equal(saved.Modified)
+}
+
+// present returns a version of a key, or for "" the current one. It returns nil if there is none, or
+// a delete marker.
+func (w *objectWriter) present(ctx context.Context, bucket names.BucketRef, key string, version names.VersionID) (*names.Object, error) {
+	answer, err := w.store.Ask(ctx, names.Query{Bucket: bucket, GetObject: &names.GetObject{Key: key, Version: version, Only: &names.Span{}}})
+	if code := s3error.CodeOf(err); code == s3error.NoSuchKey || code == s3error.NoSuchVersion || names.MarkerOf(err) != "" {
 		return nil, nil
 	}
 	return answer.Object, err
 }
 
-// restoreTagsAndACL overwrites what can change without the time of an object, if that is asked for.
-func (w *objectWriter) restoreTagsAndACL(ctx context.Context, bucket names.BucketRef, o *backupnames.Object) (FileState, error) {
+// restoreMutable overwrites what can change without the time of an object, if that is asked for.
+func (w *objectWriter) restoreMutable(ctx context.Context, bucket names.BucketRef, o *backupnames.Object) (FileState, error) {
 	if !w.opt.Overwrite {
 		return FileUnchanged, nil
 	}
-	now, err := w.present(ctx, bucket, o.Key)
-	if err != nil || now == nil || now.Meta.ACL == o.Meta.ACL && slices.Equal(now.Meta.Tags, o.Meta.Tags) {
+	present, err := w.present(ctx, bucket, o.Key, o.Version)
+	if err != nil || present == nil {
 		return FileUnchanged, err
 	}
+	update := &names.UpdateObject{Key: o.Key, Version: o.Version, Tags: &o.Meta.Tags, ACL: &o.Meta.ACL, Condition: names.Condition{IfMatch: o.ETag}}
+	update.Retention, update.LegalHold = strongerLock(present.Meta.Lock, o.Meta.Lock, w.began)
+	if update.Retention == nil && update.LegalHold == nil && present.Meta.ACL == o.Meta.ACL && slices.Equal(present.Meta.Tags, o.Meta.Tags) {
+		return FileUnchanged, nil
+	}
 	if !w.opt.DryRun {
-		update := &names.UpdateObject{Key: o.Key, Tags: &o.Meta.Tags, ACL: &o.Meta.ACL, Condition: names.Condition{IfMatch: o.ETag}}
 		_, err = w.store.Do(ctx, names.Command{Bucket: bucket, UpdateObject: update})
 	}
 	return FileRestored, err
+}
+
+// strongerLock returns the parts of a saved lock that keep a version longer than its present one does.
+// The names would refuse a weaker retention, but not the end of a legal hold (rule N12).
+func strongerLock(present, saved names.Lock, now time.Time) (retention *names.Retention, legalHold *bool) {
+	had, has := saved.Retention, present.Retention
+	if had.Until.After(now) && had.Until.After(has.Until) && (had.Mode == has.Mode || !has.Until.After(now)) {
+		retention = &had
+	}
+	if saved.LegalHold != nil && *saved.LegalHold && (present.LegalHold == nil || !*present.LegalHold) {
+		legalHold = saved.LegalHold
+	}
+	return retention, legalHold
 }
 
 func (w *objectWriter) write(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, condition names.Condition, progress Progress) error {

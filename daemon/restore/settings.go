@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/action"
+	"weedd/cluster/names/policy"
 	"weedd/cluster/s3/s3error"
 	"weedd/daemon/backupnames"
 )
@@ -23,8 +24,9 @@ type settingsRestore struct {
 	report    *ObjectReport
 	sameStore bool // as the one that was backed up
 
-	keys  map[string]bool // the names of those that the store has
-	added map[string]bool // by this restore
+	keys       map[string]bool // the names of those that the store has
+	added      map[string]bool // by this restore
+	unfinished []pendingRules
 }
 
 // do is the store's Do, except in a dry run.
@@ -94,38 +96,72 @@ func (r *settingsRestore) addKey(ctx context.Context, k names.Key) error {
 	return nil
 }
 
-// restoreBucket creates a bucket that the store lacks, and gives it its settings.
-func (r *settingsRestore) restoreBucket(ctx context.Context, saved *names.Bucket) (ref names.BucketRef, existed bool, err error) {
+// targetBucket is a bucket that objects are restored into.
+type targetBucket struct {
+	ref        names.BucketRef
+	versioning names.Versioning
+	hadObjects bool
+	isSkipped  bool // it cannot keep the backup's versions or locks
+}
+
+// restoreBucket creates a bucket that the store lacks, and gives it its settings. Its lifecycle rules
+// wait for finishLifecycles.
+func (r *settingsRestore) restoreBucket(ctx context.Context, saved *names.Bucket) (targetBucket, error) {
 	if r.selection.Scope.Prefix == "" {
 		r.report.Uploads += saved.Usage.Uploads
 	}
-	present, existed, err := r.ensureBucket(ctx, saved)
-	if err == nil {
-		ref = names.BucketRef{Name: present.Name, ID: present.ID}
-		err = r.changeSettings(ctx, ref, present, r.chooseSettings(present, saved))
+	if r.opt.NoLifecycle {
+		saved.Lifecycle = nil
 	}
+	present, err := r.ensureBucket(ctx, saved)
 	if err != nil {
-		return ref, existed, fmt.Errorf("bucket %s: %w", saved.Name, err)
+		return targetBucket{}, fmt.Errorf("bucket %s: %w", saved.Name, err)
 	}
-	return ref, existed, nil
+	chosen := r.chooseSettings(present, saved)
+	target := targetBucket{ref: names.BucketRef{Name: present.Name, ID: present.ID}, versioning: chosen.Versioning, hadObjects: !isEmpty(present)}
+	chosen.Lifecycle = r.postponeLifecycle(target.ref, present.Lifecycle, chosen.Lifecycle)
+	if err := r.changeSettings(ctx, target.ref, present, chosen); err != nil {
+		return target, fmt.Errorf("bucket %s: %w", saved.Name, err)
+	}
+	if lacking := lacksToKeep(&chosen, saved); lacking != "" {
+		target.isSkipped = true
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it lacks the backup's %s; "+
+			"turn that on, or restore the whole bucket with --overwrite", saved.Name, lacking))
+	}
+	return target, nil
 }
 
-func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket) (_ *names.Bucket, existed bool, _ error) {
+func isEmpty(b *names.Bucket) bool {
+	return b.Usage.Objects+b.Usage.OldVersions+b.Usage.DeleteMarkers == 0
+}
+
+// lacksToKeep names the setting without which b cannot keep the versions of saved, or returns "".
+func lacksToKeep(b, saved *names.Bucket) string {
+	switch {
+	case saved.Lock != nil && b.Lock == nil:
+		return "object lock"
+	case saved.Versioning != names.Unversioned && b.Versioning == names.Unversioned:
+		return "versioning"
+	}
+	return ""
+}
+
+func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket) (*names.Bucket, error) {
 	get := names.Query{Bucket: names.BucketRef{Name: saved.Name}, GetBucket: new(action.GetBucketACL)}
 	answer, err := r.store.Ask(ctx, get)
 	if s3error.CodeOf(err) != s3error.NoSuchBucket {
-		return answer.Bucket, true, err
+		return answer.Bucket, err
 	}
 	r.report.Buckets++
 	if r.opt.DryRun {
-		return &names.Bucket{Name: saved.Name, Created: saved.Created, ACL: saved.ACL}, false, nil
+		return &names.Bucket{Name: saved.Name, Created: saved.Created, ACL: saved.ACL}, nil
 	}
 	err = r.do(ctx, names.Command{Bucket: get.Bucket, CreateBucket: &names.CreateBucket{Region: saved.Region, ACL: saved.ACL, Created: saved.Created}})
 	if err != nil && s3error.CodeOf(err) != s3error.BucketAlreadyExists {
-		return nil, false, err
+		return nil, err
 	}
 	answer, err = r.store.Ask(ctx, get)
-	return answer.Bucket, false, err
+	return answer.Bucket, err
 }
 
 // chooseSettings returns the settings that a bucket shall have, and reports what then differs from the backup.
@@ -135,16 +171,20 @@ func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket)
 // rights of the keys that have returned.
 func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Bucket {
 	backedUp, whole := r.withPresentKeys(saved), r.selection.Scope.Prefix == ""
+	keepIrreversible(&backedUp, present)
 	if r.opt.Overwrite && whole {
 		return backedUp
 	}
 	chosen := *present
-	isNew := present.Usage.Objects == 0 && (!r.sameStore || present.ID != saved.ID)
-	if isNew && len(chosen.CORS) == 0 {
-		chosen.CORS = saved.CORS
+	isNew := isEmpty(present) && (!r.sameStore || present.ID != saved.ID)
+	if isNew {
+		addLackingSettings(&chosen, &backedUp)
 	}
-	if isNew && len(chosen.Tags) == 0 {
-		chosen.Tags = saved.Tags
+	if before, _ := policyWithout(saved, func(key string) bool { return !r.keys[key] || r.added[key] }); chosen.Policy == before {
+		chosen.Policy = backedUp.Policy
+	}
+	if isPlaceholder(chosen.Lifecycle) {
+		chosen.Lifecycle = saved.Lifecycle
 	}
 	if isNew || r.added[backedUp.Owner] {
 		chosen.Owner = cmp.Or(chosen.Owner, backedUp.Owner)
@@ -163,11 +203,42 @@ func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Buc
 	return chosen
 }
 
+// keepIrreversible gives b what the present bucket can never lose: versioning and object lock.
+func keepIrreversible(b, present *names.Bucket) {
+	b.Versioning, b.Lock = cmp.Or(b.Versioning, present.Versioning), cmp.Or(b.Lock, present.Lock)
+	if b.Lock != nil {
+		b.Versioning = names.VersioningEnabled
+	}
+}
+
+// addLackingSettings gives b each setting of saved that it has none of, apart from rights and the ACL.
+func addLackingSettings(b, saved *names.Bucket) {
+	b.CORS, b.Tags, b.Lifecycle = orList(b.CORS, saved.CORS), orList(b.Tags, saved.Tags), orList(b.Lifecycle, saved.Lifecycle)
+	b.Quota, b.Policy, b.PublicAccess = cmp.Or(b.Quota, saved.Quota), cmp.Or(b.Policy, saved.Policy), cmp.Or(b.PublicAccess, saved.PublicAccess)
+	if b.ACL == names.Private || saved.Ownership != names.BucketOwnerEnforced { // which allows no other ACL
+		b.Ownership = cmp.Or(b.Ownership, saved.Ownership)
+	}
+	if b.Lock == nil || b.Lock.Mode == "" {
+		b.Lock = saved.Lock
+	}
+	keepIrreversible(b, saved)
+}
+
+// orList returns the first list that is not empty.
+func orList[T any](first, second []T) []T {
+	if len(first) > 0 {
+		return first
+	}
+	return second
+}
+
 // withPresentKeys returns a bucket without the rights of keys that the store lacks, and reports these.
 func (r *settingsRestore) withPresentKeys(saved *names.Bucket) names.Bucket {
 	b := *saved
 	b.Grants = maps.Clone(b.Grants)
-	for _, key := range append(slices.Sorted(maps.Keys(b.Grants)), b.Owner) {
+	var principals []string
+	b.Policy, principals = policyWithout(saved, func(key string) bool { return !r.keys[key] })
+	for _, key := range slices.Concat(slices.Sorted(maps.Keys(b.Grants)), principals, []string{b.Owner}) {
 		if key == "" || r.keys[key] {
 			continue
 		}
@@ -181,8 +252,25 @@ func (r *settingsRestore) withPresentKeys(saved *names.Bucket) names.Bucket {
 	return b
 }
 
+// policyWithout returns a bucket's policy as it is once some keys are gone, and all keys that it has named.
+// A policy that this build cannot read stays as it is, for the masters to judge.
+func policyWithout(b *names.Bucket, gone func(key string) bool) (document string, keys []string) {
+	parsed, err := policy.Parse(b.Name, b.Policy)
+	if err != nil {
+		return b.Policy, nil
+	}
+	if keys = parsed.Keys(); slices.ContainsFunc(keys, gone) {
+		if document, err = policy.WithoutKeys(b.Name, b.Policy, gone); err == nil {
+			return document, keys
+		}
+	}
+	return b.Policy, keys
+}
+
 func hasSameSettings(a, b *names.Bucket) bool {
-	return a.Owner == b.Owner && a.ACL == b.ACL && maps.Equal(a.Grants, b.Grants) && slices.Equal(a.Tags, b.Tags) && reflect.DeepEqual(a.CORS, b.CORS)
+	return a.Owner == b.Owner && a.ACL == b.ACL && maps.Equal(a.Grants, b.Grants) && slices.Equal(a.Tags, b.Tags) && reflect.DeepEqual(a.CORS, b.CORS) &&
+		a.Versioning == b.Versioning && reflect.DeepEqual(a.Lock, b.Lock) && a.Quota == b.Quota && a.Policy == b.Policy && a.Ownership == b.Ownership &&
+		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle)
 }
 
 // changeSettings sends what differs between the present settings and the chosen ones.
@@ -190,7 +278,13 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 	if hasSameSettings(present, &chosen) {
 		return nil
 	}
-	update := &names.UpdateBucket{ACL: &chosen.ACL, CORS: &chosen.CORS, Tags: &chosen.Tags, Owner: &chosen.Owner}
+	update := &names.UpdateBucket{
+		ACL: &chosen.ACL, CORS: &chosen.CORS, Tags: &chosen.Tags, Owner: &chosen.Owner, Lock: chosen.Lock, Quota: &chosen.Quota,
+		PublicAccess: &names.PublicAccessChange{Block: chosen.PublicAccess}, Ownership: &chosen.Ownership, Policy: &chosen.Policy, Lifecycle: &chosen.Lifecycle,
+	}
+	if chosen.Versioning != names.Unversioned {
+		update.Versioning = &chosen.Versioning
+	}
 	if err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: update}); err != nil {
 		return err
 	}

@@ -27,8 +27,9 @@ import (
 // The versions of the files that this build writes, and the highest that it reads.
 const (
 	Format = 1
-	// namesFormat is that of a run with names. A build that would restore it without them refuses it.
-	namesFormat = 2
+	// namesFormat is that of a run with names. A build that would restore it without them, or without
+	// their versions, locks and policies, refuses it. Format 2 had names without those.
+	namesFormat = 3
 )
 
 // The names in a backup directory.

@@ -30,6 +30,8 @@ type Names struct {
 	Objects int64  `json:"objects"`
 	Bytes   int64  `json:"bytes"`             // of the objects
 	Uploads int64  `json:"uploads,omitempty"` // open multipart uploads, which the run leaves out
+	// Versions are the old versions and the delete markers. Objects lacks them, and Bytes has theirs.
+	Versions int64 `json:"versions,omitempty"`
 	// Missing are the objects whose blobs the run lacks, as s3://BUCKET/KEY.
 	Missing bulk.Missing `json:"missing,omitzero"`
 }

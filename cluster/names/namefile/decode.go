@@ -9,8 +9,8 @@ import (
 	"weedd/volume"
 )
 
-// Decoder turns lines into items again. Those lack the serials of keys, and the contents and times
-// of parts. The zero value is ready.
+// Decoder turns lines into items again. Those lack the serials of keys, whether a policy is public, and
+// the contents and times of parts. The zero value is ready.
 type Decoder struct {
 	bucket   string
 	skipping bool
@@ -51,14 +51,17 @@ func decodeLine[Line any](value []byte, use func(*Line) (*names.Item, error)) (*
 }
 
 func decodeKey(k *keyLine) (*names.Item, error) {
-	return &names.Item{Key: &names.Key{Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created}}, nil
+	return &names.Item{Key: &names.Key{Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created, RequestLimit: k.RequestLimit}}, nil
 }
 
 func (d *Decoder) beginBucket(b *bucketLine) (*names.Item, error) {
 	d.bucket, d.skipping = b.Name, false
 	return &names.Item{Bucket: &names.Bucket{
 		Name: b.Name, ID: b.ID, Owner: b.Owner, Grants: convertGrants[names.Right](b.Grants), Created: b.Created, Region: string(b.Region), ACL: b.ACL,
-		CORS: convert(b.CORS, decodeRule), Tags: decodePairs(b.Tags), Usage: names.Usage{Objects: b.Objects, Bytes: b.Bytes, Uploads: b.Uploads},
+		CORS: convert(b.CORS, decodeRule), Tags: decodePairs(b.Tags),
+		Usage:      names.Usage{Objects: b.Objects, Bytes: b.Bytes, Uploads: b.Uploads, OldVersions: b.OldVersions, DeleteMarkers: b.DeleteMarkers},
+		Versioning: b.Versioning, Lock: (*names.BucketLock)(b.Lock), Quota: names.Quota(b.Quota),
+		PublicAccess: (*names.PublicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: string(b.Policy), Lifecycle: convert(b.Lifecycle, decodeLifecycleRule),
 	}}, nil
 }
 
@@ -68,9 +71,16 @@ func (d *Decoder) beginObject(line *objectLine) (*names.Item, error) {
 	}
 	item := &names.Item{Object: &names.Object{
 		Key: line.Key, Size: line.Size, ETag: line.ETag, Checksum: names.Checksum(line.Checksum), Modified: line.Modified, Owner: line.Owner, PartCount: line.Parts,
-		Meta: names.Meta{Headers: decodePairs(line.Headers), User: decodePairs(line.User), Tags: decodePairs(line.Tags), ACL: line.ACL},
+		Meta:    names.Meta{Headers: decodePairs(line.Headers), User: decodePairs(line.User), Tags: decodePairs(line.Tags), ACL: line.ACL},
+		Version: line.Version, Place: line.Place, DeleteMarker: line.DeleteMarker, Replaced: line.Replaced,
 	}}
-	if line.Parts > 0 {
+	item.Object.Meta.Lock = names.Lock{Retention: names.Retention(line.Retention), LegalHold: line.LegalHold}
+	switch {
+	case line.DeleteMarker && (line.Parts > 0 || line.Size != 0 || line.Version == ""):
+		return nil, errors.New("it is a delete marker with bytes, or without a version")
+	case line.DeleteMarker:
+		return item, nil
+	case line.Parts > 0:
 		d.pending = item
 		return nil, nil
 	}
@@ -106,6 +116,14 @@ func decodeRule(r corsRule) names.CORSRule {
 	return names.CORSRule{
 		ID: string(r.ID), Origins: strings(r.Origins), Methods: strings(r.Methods), Headers: strings(r.Headers),
 		ExposeHeaders: strings(r.ExposeHeaders), MaxAgeSeconds: r.MaxAgeSeconds,
+	}
+}
+
+func decodeLifecycleRule(r lifecycleRule) names.LifecycleRule {
+	return names.LifecycleRule{
+		ID: string(r.ID), Disabled: r.Disabled, Prefix: string(r.Prefix), Tags: decodePairs(r.Tags), LargerThan: r.LargerThan, SmallerThan: r.SmallerThan,
+		WithoutFilter: r.WithoutFilter, ExpireDays: r.ExpireDays, ExpireDate: r.ExpireDate, ExpireMarkers: r.ExpireMarkers,
+		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter,
 	}
 }
 

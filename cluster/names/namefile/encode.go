@@ -27,7 +27,7 @@ func (e *Encoder) Encode(item names.Item) error {
 	switch {
 	case item.Key != nil:
 		k := item.Key
-		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created})
+		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit})
 	case item.Bucket != nil:
 		e.bucket = item.Bucket.Name
 		return e.writeLine(bucketKind, encodeBucket(item.Bucket))
@@ -47,8 +47,9 @@ func (e *Encoder) writeObject(o *names.Object, blobs [][]names.Blob) error {
 	line := objectLine{
 		Bucket: e.bucket, Key: o.Key, Size: o.Size, ETag: o.ETag, Checksum: checksum(o.Checksum), Modified: o.Modified, Owner: o.Owner,
 		Headers: encodePairs(o.Meta.Headers), User: encodePairs(o.Meta.User), Tags: encodePairs(o.Meta.Tags), ACL: o.Meta.ACL, Parts: o.PartCount,
+		Version: o.Version, Place: o.Place, DeleteMarker: o.DeleteMarker, Replaced: o.Replaced, Retention: retention(o.Meta.Lock.Retention), LegalHold: o.Meta.Lock.LegalHold,
 	}
-	if o.PartCount == 0 {
+	if o.PartCount == 0 && !o.DeleteMarker {
 		if sum := o.Parts[0].MD5; hex.EncodeToString(sum[:]) != o.ETag {
 			line.MD5 = new(digest(sum))
 		}
@@ -69,6 +70,16 @@ func encodeBucket(b *names.Bucket) bucketLine {
 	return bucketLine{
 		Name: b.Name, ID: b.ID, Owner: b.Owner, Grants: convertGrants[right](b.Grants), Created: b.Created, Region: text(b.Region), ACL: b.ACL,
 		CORS: convert(b.CORS, encodeRule), Tags: encodePairs(b.Tags), Objects: b.Usage.Objects, Bytes: b.Usage.Bytes, Uploads: b.Usage.Uploads,
+		OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers, Versioning: b.Versioning, Lock: (*bucketLock)(b.Lock), Quota: quota(b.Quota),
+		PublicAccess: (*publicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: text(b.Policy), Lifecycle: convert(b.Lifecycle, encodeLifecycleRule),
+	}
+}
+
+func encodeLifecycleRule(r names.LifecycleRule) lifecycleRule {
+	return lifecycleRule{
+		ID: text(r.ID), Disabled: r.Disabled, Prefix: text(r.Prefix), Tags: encodePairs(r.Tags), LargerThan: r.LargerThan, SmallerThan: r.SmallerThan,
+		WithoutFilter: r.WithoutFilter, ExpireDays: r.ExpireDays, ExpireDate: r.ExpireDate, ExpireMarkers: r.ExpireMarkers,
+		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter,
 	}
 }
 

@@ -20,11 +20,12 @@ const (
 )
 
 type keyLine struct {
-	Name      string    `json:"name"`
-	AccessKey string    `json:"access_key"`
-	Secret    string    `json:"secret"`
-	MayCreate bool      `json:"may_create,omitempty"`
-	Created   time.Time `json:"created"`
+	Name         string    `json:"name"`
+	AccessKey    string    `json:"access_key"`
+	Secret       string    `json:"secret"`
+	MayCreate    bool      `json:"may_create,omitempty"`
+	Created      time.Time `json:"created"`
+	RequestLimit int       `json:"request_limit,omitempty"`
 }
 
 type bucketLine struct {
@@ -40,6 +41,50 @@ type bucketLine struct {
 	Objects int64            `json:"objects"`
 	Bytes   int64            `json:"bytes"`
 	Uploads int64            `json:"uploads,omitempty"`
+
+	OldVersions   int64              `json:"old_versions,omitempty"`
+	DeleteMarkers int64              `json:"delete_markers,omitempty"`
+	Versioning    names.Versioning   `json:"versioning,omitempty"`
+	Lock          *bucketLock        `json:"object_lock,omitempty"`
+	Quota         quota              `json:"quota,omitzero"`
+	PublicAccess  *publicAccessBlock `json:"public_access_block,omitempty"`
+	Ownership     names.Ownership    `json:"ownership,omitempty"`
+	Policy        text               `json:"policy,omitempty"`
+	Lifecycle     []lifecycleRule    `json:"lifecycle,omitempty"`
+}
+
+type bucketLock struct {
+	Mode  names.LockMode `json:"mode,omitempty"`
+	Days  int            `json:"days,omitempty"`
+	Years int            `json:"years,omitempty"`
+}
+
+type quota struct {
+	Bytes   int64 `json:"bytes,omitempty"`
+	Objects int64 `json:"objects,omitempty"`
+}
+
+type publicAccessBlock struct {
+	BlockPublicACLs       bool `json:"block_public_acls,omitempty"`
+	IgnorePublicACLs      bool `json:"ignore_public_acls,omitempty"`
+	BlockPublicPolicy     bool `json:"block_public_policy,omitempty"`
+	RestrictPublicBuckets bool `json:"restrict_public_buckets,omitempty"`
+}
+
+type lifecycleRule struct {
+	ID                text      `json:"id"`
+	Disabled          bool      `json:"disabled,omitempty"`
+	Prefix            text      `json:"prefix,omitempty"`
+	Tags              []pair    `json:"tags,omitempty"`
+	LargerThan        *int64    `json:"larger_than,omitempty"`
+	SmallerThan       *int64    `json:"smaller_than,omitempty"`
+	WithoutFilter     bool      `json:"without_filter,omitempty"`
+	ExpireDays        int       `json:"expire_days,omitempty"`
+	ExpireDate        time.Time `json:"expire_date,omitzero"`
+	ExpireMarkers     bool      `json:"expire_markers,omitempty"`
+	OldVersionDays    int       `json:"old_version_days,omitempty"`
+	KeptOldVersions   int       `json:"kept_old_versions,omitempty"`
+	AbortUploadsAfter int       `json:"abort_uploads_days,omitempty"`
 }
 
 type corsRule struct {
@@ -66,6 +111,18 @@ type objectLine struct {
 	Parts    int       `json:"parts,omitempty"` // lines that follow
 	MD5      *digest   `json:"md5,omitempty"`   // without parts, and only if it is not the ETag
 	Blobs    []blob    `json:"blobs,omitempty"`
+
+	Version      names.VersionID `json:"version,omitempty"`
+	Place        names.VersionID `json:"place,omitempty"`
+	DeleteMarker bool            `json:"delete_marker,omitempty"`
+	Replaced     time.Time       `json:"replaced,omitzero"`
+	Retention    retention       `json:"retention,omitzero"`
+	LegalHold    *bool           `json:"legal_hold,omitempty"`
+}
+
+type retention struct {
+	Mode  names.LockMode `json:"mode"`
+	Until time.Time      `json:"until"`
 }
 
 type partLine struct {

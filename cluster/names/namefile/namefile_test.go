@@ -34,6 +34,23 @@ func golden() []names.Item {
 			Key: "large", Size: 9, ETag: "02000000000000000000000000000000-2", Checksum: names.Checksum{Algorithm: "CRC32", Composite: true, Sum: crc.Sum}, Modified: at,
 			PartCount: 2, Parts: []names.Part{{Number: 2, Size: 6, MD5: sum, Checksum: crc}, {Number: 7, Size: 3, MD5: sum}},
 		}},
+		// Format 3 has added the fields below.
+		{Key: &names.Key{Name: "limited", Created: at, RequestLimit: 5}},
+		{Bucket: &names.Bucket{
+			Name: "vault", ID: 4, Created: at, Usage: names.Usage{Bytes: 3, OldVersions: 1, DeleteMarkers: 2}, Versioning: names.VersioningEnabled,
+			Lock: &names.BucketLock{Mode: names.Governance, Days: 1, Years: 2}, Quota: names.Quota{Bytes: 3, Objects: 4}, Policy: "{ }", Ownership: names.BucketOwnerEnforced,
+			PublicAccess: &names.PublicAccessBlock{BlockPublicACLs: true, IgnorePublicACLs: true, BlockPublicPolicy: true, RestrictPublicBuckets: true},
+			Lifecycle: []names.LifecycleRule{{
+				ID: "all", Disabled: true, Prefix: "a", Tags: pairs("a", "b"), LargerThan: new(int64(0)), SmallerThan: new(int64(9)), WithoutFilter: true,
+				ExpireDays: 1, ExpireDate: at, ExpireMarkers: true, OldVersionDays: 2, KeptOldVersions: 3, AbortUploadsAfter: 4,
+			}},
+		}},
+		{Object: &names.Object{Key: "a", Modified: at, Version: "02", DeleteMarker: true}},
+		{Blobs: [][]names.Blob{{b}}, Object: &names.Object{
+			Key: "a", Size: 3, ETag: "01000000000000000000000000000000", Modified: at, Parts: []names.Part{{Size: 3, MD5: sum}}, Version: names.NullVersion, Place: "01", Replaced: at.Add(1),
+			Meta: names.Meta{Lock: names.Lock{Retention: names.Retention{Mode: names.Compliance, Until: at.Add(2)}, LegalHold: new(false)}},
+		}},
+		{Bucket: &names.Bucket{Name: "without-defaults", Created: at, Lock: &names.BucketLock{}, PublicAccess: &names.PublicAccessBlock{}}},
 	}
 }
 
@@ -82,8 +99,8 @@ func TestTheLinesStayAsTheyAre(t *testing.T) {
 // A field that the names get must reach the backup, or be listed as one that a restore makes anew.
 func TestTheFormatKnowsEveryFieldOfTheNames(t *testing.T) {
 	for value, want := range map[any]int{
-		(*names.Item)(nil): 4, (*names.Key)(nil): 6, (*names.Bucket)(nil): 10, (*names.CORSRule)(nil): 6,
-		(*names.Object)(nil): 9, (*names.Meta)(nil): 4, (*names.Part)(nil): 6,
+		(*names.Item)(nil): 4, (*names.Key)(nil): 7, (*names.Bucket)(nil): 18, (*names.CORSRule)(nil): 6,
+		(*names.Object)(nil): 14, (*names.Meta)(nil): 5, (*names.Part)(nil): 6, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 13,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {
 			t.Errorf("%v has %d fields, and the format knows %d; add the new ones to it, and to the restore", kind, kind.NumField(), want)
@@ -100,6 +117,7 @@ func TestLinesOutOfPlaceAreRefused(t *testing.T) {
 		bucket + `object {"bucket":"b","etag":"no md5"}`,
 		bucket + `object {"bucket":"b","parts":1}` + "\n" + bucket,
 		bucket + `part {"number":1}`,
+		bucket + `object {"bucket":"b","version":"null","delete_marker":true,"parts":1}`,
 		`bucket {"name":"b","grants":{"a":"all"}}`,
 	} {
 		if _, err := decodeAll(text); err == nil {
@@ -114,7 +132,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		items, _ := decodeAll(text)
 		for _, item := range items {
-			if o := item.Object; o != nil && (len(o.Parts) != max(o.PartCount, 1) || len(item.Blobs) != len(o.Parts)) {
+			if o := item.Object; o != nil && (len(o.Parts) != max(o.PartCount, 1) && !o.DeleteMarker || len(item.Blobs) != len(o.Parts)) {
 				t.Errorf("%d parts and %d lists of blobs for a count of %d", len(o.Parts), len(item.Blobs), o.PartCount)
 			}
 		}

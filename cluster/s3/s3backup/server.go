@@ -67,6 +67,8 @@ type Exported struct {
 	Objects int64  `json:"objects"`
 	Bytes   int64  `json:"bytes"`
 	Uploads int64  `json:"uploads"` // that it leaves out
+	// Versions are the old versions and the delete markers. Objects lacks them, and Bytes has theirs.
+	Versions int64 `json:"versions,omitempty"`
 }
 
 func (e *Exported) count(item names.Item) {
@@ -76,6 +78,9 @@ func (e *Exported) count(item names.Item) {
 	case item.Bucket != nil:
 		e.Buckets++
 		e.Uploads += item.Bucket.Usage.Uploads
+	case item.Object.DeleteMarker || !item.Object.Replaced.IsZero():
+		e.Versions++
+		e.Bytes += item.Object.Size
 	default:
 		e.Objects++
 		e.Bytes += item.Object.Size

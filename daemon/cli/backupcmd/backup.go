@@ -123,7 +123,7 @@ func describeResult(r backuprun.Result) string {
 	fmt.Fprintf(&b, "backup %d of %s: %s, %s, in %s; added %s in %v\n", r.Number, formatTime(r.Began), volume.Count(int(r.Files), "file"),
 		output.FormatBytes(r.Bytes), volume.Count(r.Volumes, "volume"), output.FormatBytes(r.Added), r.Ended.Sub(r.Began).Round(100*time.Millisecond))
 	if n := r.Names; n != nil {
-		fmt.Fprintf(&b, "of S3: %s, %s, in %s; %s\n", volume.Count(n.Objects, "object"), output.FormatBytes(n.Bytes), volume.Count(n.Buckets, "bucket"), volume.Count(n.Keys, "access key"))
+		fmt.Fprintf(&b, "of S3: %s, %s, in %s; %s\n", countObjects(n.Objects, n.Versions), output.FormatBytes(n.Bytes), volume.Count(n.Buckets, "bucket"), volume.Count(n.Keys, "access key"))
 		if n.Uploads > 0 {
 			fmt.Fprintf(&b, "left out, as always: %s\n", volume.Count(n.Uploads, "open multipart upload"))
 		}

@@ -30,7 +30,7 @@ func (l listing) buckets(ctx context.Context) (all []filelist.Collection, proble
 	return all, nil, err
 }
 
-// objects lists the objects whose URLs begin with url. An object has its URL in place of an id, and
+// objects lists the current objects whose URLs begin with url. An object has its URL in place of an id, and
 // the filter of names is for its key.
 func (l listing) objects(ctx context.Context, url string, filter bulk.Filter, emit func(bulk.Page) error) error {
 	scope, err := backupnames.ParseURL(url)
@@ -49,7 +49,7 @@ func (l listing) objects(ctx context.Context, url string, filter bulk.Filter, em
 		page.Problems = []string{"that backup lacks the bytes of " + listObjects(missing)}
 	}
 	err = s.Read(ctx, backupnames.Visitor{Object: func(o *backupnames.Object) error {
-		if filter.Match(bulk.File{Name: o.Key, Size: o.Size, Time: o.Modified}) {
+		if o.IsCurrent() && filter.Match(bulk.File{Name: o.Key, Size: o.Size, Time: o.Modified}) {
 			page.Files = append(page.Files, bulk.File{ID: o.URL(), Size: o.Size, Time: o.Modified})
 		}
 		if len(page.Files) < bulk.MaxListed {

@@ -27,7 +27,7 @@ type restoreOptions struct {
 	replication string
 	output      string
 
-	overwrite, keys, force, unproven, dryRun, json bool
+	overwrite, keys, noLifecycle, force, unproven, dryRun, json bool
 }
 
 func newRestoreCommand() *cobra.Command {
@@ -46,7 +46,9 @@ volume for other files, nothing is restored. Then it restores all of S3.
 s3://BUCKET restores a bucket with its settings, s3://BUCKET/PREFIX/ the objects whose
 keys begin so, s3://BUCKET/KEY one object, and s3:// all of S3. An object that has
 changed since the backup stays as it is, unless --overwrite is given. Access keys return
-only with all of S3, into a store that has none; or with --keys.
+only with all of S3, into a store that has none; or with --keys. Versions keep their ids
+and their locks. In a bucket with versioning, --overwrite adds a new current version.
+Lifecycle rules return last, and then delete what is due, unless --no-lifecycle is given.
 
 With ids, it puts those files back into volumes that are in use, with their chunks. The
 id - reads a list from standard input: ids, the output of weedd ls, or a manifest. A
@@ -106,6 +108,7 @@ a wrong command line.`,
 	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's)")
 	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files and objects that have changed, and the settings of named buckets")
 	f.BoolVar(&opt.keys, "keys", false, "also restore the access keys of S3 that the cluster lacks, even revoked ones")
+	f.BoolVar(&opt.noLifecycle, "no-lifecycle", false, "restore buckets without their lifecycle rules, which may delete old objects at once")
 	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file or object here instead; - is standard output")
 	f.BoolVar(&opt.force, "force", false, "replace an existing output file")
 	f.BoolVar(&opt.unproven, "unproven", false, "from a damaged backup, also take files that its lost part may have deleted or replaced")
@@ -126,6 +129,8 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 		return errors.New("that collection holds the objects of S3, which are restored by their names; give s3:// instead of --collection")
 	case o.keys && (given("collection") || given("output") || len(ids) > 0 && !backupnames.IsURL(ids[0])):
 		return errors.New("--keys is for S3; example: weedd restore /mnt/backup s3:// --keys")
+	case o.noLifecycle && (given("collection") || given("output") || len(ids) > 0 && !backupnames.IsURL(ids[0])):
+		return errors.New("--no-lifecycle is for S3; example: weedd restore /mnt/backup s3://photos --no-lifecycle")
 	case len(ids) > 0 && (given("collection") || given("replication")):
 		return errors.New("--collection and --replication are for whole volumes; give either them or ids")
 	case given("output") && (len(ids) != 1 || ids[0] == "-" || o.output == ""):

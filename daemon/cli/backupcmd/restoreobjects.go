@@ -1,6 +1,7 @@
 package backupcmd
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -51,7 +52,7 @@ func selectObjects(cmd *cobra.Command, source *restore.Source, url, dir string) 
 	return nil, output.EscapeError(fmt.Errorf("%s: %w", url, err))
 }
 
-// extractObject writes the bytes of one object to opt.output.
+// extractObject writes the bytes of the newest version of one object to opt.output.
 func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt restoreOptions) error {
 	s, err := selectObjects(cmd, source, url, opt.dir)
 	if err != nil {
@@ -59,13 +60,21 @@ func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt r
 	}
 	defer s.Close()
 	var object *backupnames.Object
-	if err = s.Read(cmd.Context(), backupnames.Visitor{Object: func(o *backupnames.Object) error { object = o; return nil }}); object != nil {
+	err = s.Read(cmd.Context(), backupnames.Visitor{Object: func(o *backupnames.Object) error {
+		if object == nil && !o.DeleteMarker {
+			object = o
+		}
+		return nil
+	}})
+	if object == nil {
+		err = cmp.Or(err, errors.New("the backup has only delete markers of it"))
+	} else {
 		err = writeOutput(opt.output, opt.force, cmd.OutOrStdout(), func(w io.Writer) error { return s.WriteObject(cmd.Context(), w, object) })
 	}
 	if err != nil {
 		return output.EscapeError(fmt.Errorf("%s: %w", url, err))
 	}
-	linePrinter{cmd.ErrOrStderr()}.linef("%s is from %s", url, s.Backup)
+	linePrinter{cmd.ErrOrStderr()}.linef("%s is from %s", object.URL(), s.Backup)
 	return nil
 }
 
@@ -158,7 +167,7 @@ func (c objectsCommand) restoreAll(source *restore.Source, replication *volume.P
 func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.Placement) (restore.ObjectReport, error) {
 	defer s.Close()
 	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
-		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, DryRun: c.opt.dryRun, Progress: c.progress,
+		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, NoLifecycle: c.opt.noLifecycle, DryRun: c.opt.dryRun, Progress: c.progress,
 	})
 	c.progress.Done()
 	switch {
@@ -178,9 +187,9 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	again := func(flag string) string {
 		return c.advise("restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Backup.Number), flag)
 	}
-	p.linef("%s %s, %s; %s; %s", verb, volume.Count(r.Objects, "object"), output.FormatBytes(r.Bytes), volume.Count(r.Buckets, "bucket"), volume.Count(r.Keys, "access key"))
-	if r.Unchanged > 0 {
-		p.linef("in the cluster already: %s", volume.Count(r.Unchanged, "object"))
+	p.linef("%s %s, %s; %s; %s", verb, countObjects(r.Objects, r.Versions), output.FormatBytes(r.Bytes), volume.Count(r.Buckets, "bucket"), volume.Count(r.Keys, "access key"))
+	if r.Unchanged+r.UnchangedVersions > 0 {
+		p.linef("in the cluster already: %s", countObjects(r.Unchanged, r.UnchangedVersions))
 	}
 	if r.Newer.Any() {
 		p.linef("changed since the backup, and left alone: %s", listObjects(r.Newer))
@@ -195,6 +204,10 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 		p.linef("access keys that were left out, with their rights: %s", nameSome(r.KeysLeftOut, len(r.KeysLeftOut)))
 		p.linef("  to restore all keys that the cluster lacks, even revoked ones: %s", again("--keys"))
 	}
+	if len(r.Expiring) > 0 {
+		p.linef("warning: lifecycle rules delete restored objects that are old enough, within minutes, in: %s", nameSome(r.Expiring, len(r.Expiring)))
+		p.linef("  to keep them, delete the bucket's rules if it has them, and run: %s", again("--no-lifecycle"))
+	}
 	if r.Uploads > 0 {
 		p.linef("not in the backup: %s; clients must begin again", volume.Count(r.Uploads, "open multipart upload"))
 	}
@@ -207,6 +220,17 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	for _, problem := range r.Problems {
 		p.linef("%s", problem)
 	}
+}
+
+// countObjects counts current objects, and the other versions if there are any.
+func countObjects(objects, versions int64) string {
+	switch versions {
+	case 0:
+		return volume.Count(objects, "object")
+	case 1:
+		return volume.Count(objects, "object") + " and 1 old version or delete marker"
+	}
+	return volume.Count(objects, "object") + " and " + volume.Count(versions, "old version") + " or delete markers"
 }
 
 // listObjects counts objects, and names the first.

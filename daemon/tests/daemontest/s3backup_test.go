@@ -4,6 +4,7 @@ package daemontest_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/json"
@@ -132,16 +133,29 @@ func (h *s3BackupHost) state() string {
 		bucket := h.ask(names.Query{Bucket: ref, GetBucket: new(action.GetBucketACL)}).Bucket
 		bucket.ID = 0
 		lines.Encode(bucket)
-		for _, listed := range h.ask(names.Query{Bucket: ref, ListObjects: &names.Page{Limit: names.MaxPage}}).Objects {
-			o := h.ask(names.Query{Bucket: ref, GetObject: &names.GetObject{Key: listed.Key}}).Object
+		for _, o := range h.versions(ref.Name, "") {
+			var data string
+			if !o.DeleteMarker {
+				o = *h.ask(names.Query{Bucket: ref, GetObject: &names.GetObject{Key: o.Key, Version: o.Version}}).Object
+				_, data = h.s3("GET", versionPath(ref.Name, o), "")
+			}
 			for i := range o.Parts {
 				o.Parts[i].Content, o.Parts[i].Modified = 0, time.Time{}
 			}
-			_, data := h.s3("GET", "/"+ref.Name+"/"+o.Key, "")
-			fmt.Fprintf(&b, "%x %#v\n", md5.Sum([]byte(data)), *o)
+			fmt.Fprintf(&b, "%x ", md5.Sum([]byte(data)))
+			lines.Encode(o)
 		}
 	}
 	return b.String()
+}
+
+// versions returns the versions and delete markers of the keys with a prefix, the newest first.
+func (h *s3BackupHost) versions(bucket, prefix string) []names.Object {
+	return h.ask(names.Query{Bucket: names.BucketRef{Name: bucket}, ListVersions: &names.ListVersions{Page: names.Page{Prefix: prefix, Limit: names.MaxPage}}}).Objects
+}
+
+func versionPath(bucket string, o names.Object) string {
+	return "/" + bucket + "/" + o.Key + "?versionId=" + string(cmp.Or(o.Version, names.NullVersion))
 }
 
 func (h *s3BackupHost) wantState(want string) {

@@ -1,0 +1,209 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+)
+
+func (h *s3BackupHost) update(bucket string, c names.UpdateBucket) {
+	h.t.Helper()
+	h.do(names.Command{Bucket: names.BucketRef{Name: bucket}, UpdateBucket: &c})
+}
+
+func (h *s3BackupHost) bucket(name string) *names.Bucket {
+	return h.ask(names.Query{Bucket: names.BucketRef{Name: name}, GetBucket: new(action.GetBucketACL)}).Bucket
+}
+
+// putVersions writes a key several times, a second apart. "" deletes it.
+func (h *s3BackupHost) putVersions(target string, bodies ...string) {
+	for _, body := range bodies {
+		if time.Sleep(time.Second); body == "" {
+			h.s3("DELETE", target, "")
+		} else {
+			h.s3("PUT", target, body)
+		}
+	}
+}
+
+func (h *s3BackupHost) wantVersions(bucket, prefix string, want int) {
+	h.t.Helper()
+	if got := h.versions(bucket, prefix); len(got) != want {
+		h.t.Errorf("%s/%s has %d versions, want %d: %+v", bucket, prefix, len(got), want, got)
+	}
+}
+
+// fillVersions stores versions of every kind, and then settings that would refuse or change them.
+func (h *s3BackupHost) fillVersions() {
+	h.putVersions("/photos/a", "before versioning")
+	h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+	h.putVersions("/photos/a", "one", "", "two")
+	h.putVersions("/photos/deleted", "gone", "")
+	h.putVersions("/photos/null", "below")
+	for _, part := range []string{"first", "second", strings.Repeat("x", 2<<20)} {
+		h.putInParts("/photos/parts", part)
+	}
+	h.putVersions("/photos/parts", "on top")
+	h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningSuspended)})
+	h.putVersions("/photos/null", "above")
+	h.putVersions("/photos/null-marker", "replaced", "")
+
+	h.s3("PUT", "/vault", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	h.putVersions("/vault/a", "free")
+	for _, mode := range []string{"COMPLIANCE", "GOVERNANCE"} {
+		h.s3("PUT", "/vault/a", mode, "X-Amz-Object-Lock-Mode", mode, "X-Amz-Object-Lock-Retain-Until-Date", time.Now().AddDate(1, 0, 0).UTC().Format(time.RFC3339))
+	}
+	h.s3("PUT", "/vault/held", "held", "X-Amz-Object-Lock-Legal-Hold", "ON")
+	h.s3("PUT", "/vault/public", "public", "X-Amz-Acl", "public-read")
+	h.c.AddS3Key("auditor")
+	h.update("vault", names.UpdateBucket{
+		Lock: &names.BucketLock{Mode: names.Compliance, Days: 7}, Quota: &names.Quota{Bytes: 1, Objects: 1},
+		Policy: new(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::vault/*"},` +
+			`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam:::user/auditor"},"Action":"s3:ListBucket","Resource":"arn:aws:s3:::vault"},` +
+			`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::vault/public"}]}`),
+	})
+	h.update("vault", names.UpdateBucket{Ownership: new(names.BucketOwnerPreferred), PublicAccess: &names.PublicAccessChange{Block: &names.PublicAccessBlock{BlockPublicACLs: true, BlockPublicPolicy: true}}})
+	h.update("photos", names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "markers", ExpireMarkers: true, Prefix: "deleted"}, {ID: "old", OldVersionDays: 30}}})
+	h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "app", MayCreate: true, RequestLimit: 10_000}, Replace: true}})
+}
+
+func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.fillVersions()
+		want := h.state()
+		h.run(0, h.backupLine(), "of S3: 6 objects and 12 old versions or delete markers")
+		if out := h.run(0, "ls s3://photos --backup /b"); strings.Count(out, "\n") != 3 {
+			t.Errorf("ls has printed %q", out)
+		}
+		for key, want := range map[string]string{"a": "two", "deleted": "gone"} {
+			if got := h.run(0, "restore /b s3://photos/"+key+" -o -"); got != want {
+				t.Errorf("-o has written %q, want %q", got, want)
+			}
+		}
+		h.run(1, "restore /b s3://photos/null-marker -o -", "only delete markers")
+
+		h.rebuild(s3BackupSettings)
+		h.c.AwaitNames()
+		h.restore(0, "--dry-run", "would restore 6 objects and 12 old versions", "lifecycle rules delete restored objects", "--no-lifecycle")
+		h.wantState("")
+		if exit, said := h.runUntil("restore /b --master "+h.masters(), 1<<20, func(interrupt func()) { interrupt() }); exit == 0 {
+			t.Fatalf("the restore was not interrupted: %s", said)
+		}
+		if rules := h.bucket("photos").Lifecycle; len(rules) != 1 || !rules[0].Disabled {
+			t.Errorf("during the restore the bucket has the rules %+v", rules)
+		}
+		h.restore(0, "")
+		h.wantState(want)
+		h.restore(0, "s3:// --overwrite", "restored 0 objects,", "already: 6 objects and 12 old versions")
+		h.wantState(want)
+
+		// A key that is left out is missing from the policy, until it returns.
+		h.do(names.Command{DeleteKey: new("auditor")})
+		if out := h.restore(0, "s3://vault", "with their rights: auditor"); strings.Contains(out, "and stay") {
+			t.Errorf("the settings differ: %s", out)
+		}
+		h.restore(0, "s3://vault --keys")
+		h.wantState(want)
+
+		// Rules that were deleted on purpose stay deleted.
+		h.update("photos", names.UpdateBucket{Lifecycle: new([]names.LifecycleRule)})
+		h.restore(0, "s3://photos", "and stay: photos")
+		h.restore(0, "s3://photos --overwrite --no-lifecycle")
+		if rules := h.bucket("photos").Lifecycle; rules != nil {
+			t.Errorf("the bucket has the rules %+v", rules)
+		}
+
+		// The names are given up, and a backup of the empty store is made.
+		n := h.node()
+		n.Stop()
+		typeRecover(t, n, "--names --empty-names --yes", 0)
+		n.Start()
+		h.c.AwaitNames()
+		h.backUp()
+		h.restore(0, "", "restored 0 objects", "weedd restore /b s3:// --at 1")
+
+		// The bytes of old versions are checked too.
+		h.damage("/b/volumes/", func(b []byte) {
+			if i := strings.Index(string(b), "before versioning"); i >= 0 {
+				b[i] ^= 1
+			}
+		})
+		h.run(3, "backup check /b", "s3://photos/a?versionId=null")
+	})
+}
+
+func TestARestoreIntoALiveBucketOnlyAddsVersions(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.putVersions("/photos/a", "before versioning")
+		h.backUp()
+		h.putVersions("/photos/a", "null")
+		h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{}})
+		h.putVersions("/photos/a", "one", "", "two")
+		h.putVersions("/photos/b", "b")
+		setLock := func(o names.Object, hold bool, days int) {
+			until := names.Retention{Mode: names.Governance, Until: o.Modified.AddDate(0, 0, days)}
+			h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, UpdateObject: &names.UpdateObject{Key: o.Key, Version: o.Version, LegalHold: &hold, Retention: &until, BypassGovernance: true}})
+		}
+		a, b := h.versions("photos", "a"), h.versions("photos", "b")[0]
+		setLock(a[3], false, 1)
+		setLock(b, true, 2)
+		want := h.state()
+		h.backUp()
+
+		for _, o := range a[1:3] {
+			h.s3("DELETE", versionPath("photos", o), "")
+		}
+		h.restore(0, "s3://photos/a", "restored 0 objects and 2 old versions")
+		h.wantState(want)
+
+		// A lock that was lifted returns, and one that has grown stays.
+		setLock(b, false, 1)
+		h.restore(0, "s3://photos/b --overwrite", "restored 1 object")
+		h.wantState(want)
+		setLock(a[3], true, 3)
+		locked := h.state()
+		h.restore(0, "s3://photos --overwrite", "restored 0 objects")
+		h.wantState(locked)
+
+		h.s3("DELETE", versionPath("photos", a[0]), "")
+		h.restore(0, "s3://photos/a", "restored 1 object,")
+		h.wantObject("/photos/a", "two")
+
+		// Newer versions and markers stay, also below the copies that --overwrite adds.
+		h.putVersions("/photos/a", "three")
+		h.putVersions("/photos/b", "")
+		h.backUp()
+		h.restore(3, "s3://photos/b", "from backup 2", "left alone: 1 object (s3://photos/b)")
+		h.restore(3, "s3://photos --at 2", "left alone: 2 objects")
+		h.restore(0, "s3://photos --at 2 --overwrite --dry-run", "would restore 2 objects")
+		h.restore(0, "s3://photos --at 2 --overwrite", "restored 2 objects")
+		h.restore(0, "s3://photos --at 2 --overwrite", "restored 0 objects")
+		h.wantObject("/photos/a", "two")
+		h.wantObject("/photos/b", "b")
+		h.wantVersions("photos", "", 9)
+
+		// The object from before versioning does not replace the null version.
+		h.restore(3, "s3://photos --at 1", "left alone: 1 object")
+		h.restore(0, "s3://photos --at 1 --overwrite", "restored 1 object")
+		h.restore(0, "s3://photos --at 1 --overwrite", "restored 0 objects")
+		h.wantObject("/photos/a", "before versioning")
+		h.wantObject("/photos/a?versionId=null", "null")
+		h.wantVersions("photos", "a", 7)
+
+		// A bucket in use gets no object lock unless that is asked for.
+		h.rebuild(s3BackupSettings)
+		h.key = h.c.AddS3Key("app")
+		h.s3("PUT", "/photos", "")
+		h.restore(0, "s3://photos --at 1")
+		h.restore(3, "s3://photos --at 2", "lacks the backup's object lock")
+		h.wantVersions("photos", "", 1)
+		h.restore(3, "s3://photos --at 2 --overwrite", "restored 2 objects and 2 old versions", "a?versionId=null: the bucket has another null version")
+	})
+}
