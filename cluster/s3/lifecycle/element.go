@@ -69,6 +69,9 @@ func (e *element) checkGrammar() error {
 	if allowed != nil && strings.TrimSpace(e.Text) != "" {
 		return malformed("%s must hold elements, but has text.", e.name())
 	}
+	if strings.ContainsFunc(e.Text, isNotXML) { // only JSON can bring one, and no client could put it
+		return malformed("%s has a character that XML does not allow.", e.name())
+	}
 	for i := range e.Children {
 		name := e.Children[i].name()
 		switch repeats := slices.Contains(allowed, name+"+"); {
@@ -83,6 +86,10 @@ func (e *element) checkGrammar() error {
 		}
 	}
 	return nil
+}
+
+func isNotXML(r rune) bool {
+	return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xfffe || r == 0xffff
 }
 
 func malformed(format string, args ...any) error {
@@ -152,7 +159,13 @@ func decodeJSON(document []byte) (*element, error) {
 		return nil, malformed("Something follows the JSON object of the rules.")
 	}
 	delete(top, "TransitionDefaultMinimumObjectSize") // a header, which the aws command prints with the rules
-	return &elementsOf(root, top)[0], nil
+	configuration := &elementsOf(root, top)[0]
+	for _, rule := range configuration.all("Rule") {
+		if rule.child("Filter") == nil && rule.child("Prefix") == nil { // mc leaves out an empty filter
+			rule.Children = append(rule.Children, element{XMLName: xml.Name{Local: "Filter"}})
+		}
+	}
+	return configuration, nil
 }
 
 // elementsOf returns one element for a value of JSON, or one for each item of a list. The name of a
