@@ -261,6 +261,7 @@ func TestAnIndexThatTheStoreHasForgottenFailsOnlyARepeatedCommand(t *testing.T) 
 			for i := range 3 {
 				for _, m := range leader.all {
 					m.skew.Add(int64(24 * time.Hour))
+					m.setClock()
 				}
 				leader.mustPut("other", value+i)
 			}
@@ -279,7 +280,7 @@ func TestAnIndexThatTheStoreHasForgottenFailsOnlyARepeatedCommand(t *testing.T) 
 			return namepeer.Response{}, volume.ErrUnavailable
 		})))
 		wantError(t, second.do(put("k", 3, names.Condition{})), volume.ErrOutcomeUnknown, "no longer remember")
-	}, func(_ int, m *master) { m.agreed = true })
+	})
 }
 
 func TestASnapshotAtAFollowerHasAllThatWasAcknowledged(t *testing.T) {

@@ -52,7 +52,7 @@ type master struct {
 	dir       string
 	heartbeat time.Duration // 0 for the default
 	skew      atomic.Int64  // of its clock
-	agreed    bool          // its clock counts as the masters' time
+	setClock  func()        // has all hosts confirm its clock
 	full      atomic.Bool   // what it tells the leader of its disk
 	intercept atomic.Pointer[interceptor]
 
@@ -158,7 +158,7 @@ func (m *master) start() {
 
 func (m *master) newClock(nodes []cluster.Node) *clock.Clock {
 	c := clock.New(func() time.Time { return time.Now().AddDate(30, 0, 0).Add(time.Duration(m.skew.Load())) })
-	if m.agreed {
+	m.setClock = func() {
 		c.Set(m.t.Context(), m.id(), nodes, func(context.Context, cluster.Node) (clock.Reading, error) { return c.Read(), nil })
 	}
 	return c

@@ -3,7 +3,6 @@
 package daemontest_test
 
 import (
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,13 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 )
 
-func TestLifecycleRulesGoByTheMastersTimeAndADryRunDeletesNothing(t *testing.T) {
+func TestLifecycleRulesDeleteWhatADryRunHasShown(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		l := startBlobLab(t, threeFullNodes)
+		l := startBlobLab(t, threeFullNodes[:1], func(cfg *config.Config) { cfg.Master.DefaultReplication, cfg.S3.GarbageAfter = 0, time.Hour })
 		d, n := s3Desk{l.Cluster}, l.Nodes[0]
 		expectHeader := func(method, path, name, want string) {
 			t.Helper()
@@ -50,20 +52,32 @@ func TestLifecycleRulesGoByTheMastersTimeAndADryRunDeletesNothing(t *testing.T) 
 		expectHeader(http.MethodPost, "/logs/upload?uploads", "X-Amz-Abort-Date", "00:00:00 GMT")
 		d.await("weedd s3 lifecycle photos --json", 0, `"examined": 3`, `"totals": []`)
 
-		l.Expect("this host's clock is wrong")
-		wrong := l.Nodes[2]
-		wrong.Stop()
-		wrong.Ahead = 1000 * 24 * time.Hour
-		wrong.Start()
-		time.Sleep(70 * time.Second)
 		d.await("weedd s3 lifecycle photos --at 2999-01-01", 0, "would delete 3 of 3")
 
 		l.Skip(48 * time.Hour)
-		time.Sleep(70 * time.Second)
+		time.Sleep(time.Minute)
 		d.await("weedd s3 lifecycle photos", 0, "would delete 0 of 0")
 		l.expect(n, "/kept", nil)
-		if log := fmt.Sprint(l.Nodes[0].Log(), l.Nodes[1].Log(), wrong.Log()); !strings.Contains(log, "current_versions=2 old_versions=0 delete_markers=0 uploads=1 bytes=100") {
-			t.Error("no leader has logged its pass")
+		if !strings.Contains(n.Log(), "current_versions=2 old_versions=0 delete_markers=0 uploads=1 bytes=100") {
+			t.Error("the leader has not logged its pass")
+		}
+	})
+}
+
+func TestTwoOtherHostsOutvoteTheClockOfASoleMaster(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startBlobLab(t, []cluster.Role{cluster.RoleMaster, cluster.RoleVolume, cluster.RoleVolume})
+		l.Expect("this host's clock is wrong")
+		master := l.Nodes[0]
+		master.Stop()
+		master.Ahead = 1000 * 24 * time.Hour
+		master.Start()
+		l.AwaitNames()
+		l.must(master, http.MethodPut, "/empty", nil)
+		a, err := master.Names().Ask(t.Context(), names.Query{Caller: namesAdmin, Summary: new(struct{})})
+		if err != nil || time.Since(a.Summary.Now).Abs() > time.Minute {
+			t.Errorf("the store is %+v, %v", a.Summary, err)
 		}
 	})
 }
