@@ -67,13 +67,14 @@ func TestLifecycleRulesDeleteWhatADryRunHasShown(t *testing.T) {
 func TestTwoOtherHostsOutvoteTheClockOfASoleMaster(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		l := startBlobLab(t, []cluster.Role{cluster.RoleMaster, cluster.RoleVolume, cluster.RoleVolume})
+		l := startBlobLab(t, []cluster.Role{cluster.RoleMaster, cluster.RoleVolume, cluster.RoleVolume}, func(cfg *config.Config) { cfg.S3.GarbageAfter = time.Hour })
 		l.Expect("this host's clock is wrong")
 		master := l.Nodes[0]
 		master.Stop()
 		master.Ahead = 1000 * 24 * time.Hour
 		master.Start()
 		l.AwaitNames()
+		time.Sleep(10 * time.Second) // it reads the clocks of both
 		l.must(master, http.MethodPut, "/empty", nil)
 		a, err := master.Names().Ask(t.Context(), names.Query{Caller: namesAdmin, Summary: new(struct{})})
 		if err != nil || time.Since(a.Summary.Now).Abs() > time.Minute {
