@@ -16,3 +16,9 @@ object=(--bucket aws-vault --key small)
 version=$(aws s3api put-object "${object[@]}" --body "$TREE/small" --object-lock-mode GOVERNANCE --object-lock-retain-until-date 2999-01-01 --query VersionId --output text)
 (aws s3api delete-object "${object[@]}" --version-id "$version" 2>&1 || true) | grep 'AccessDenied.*object lock'
 aws s3api delete-object "${object[@]}" --version-id "$version" --bypass-governance-retention | grep "$version"
+
+aws --endpoint-url "$ONE" s3 mb s3://aws-rules
+aws --endpoint-url "$ONE" s3api put-bucket-lifecycle-configuration --bucket aws-rules --lifecycle-configuration \
+	'{"Rules": [{"ID": "logs", "Status": "Enabled", "Filter": {"Prefix": "logs/"}, "Expiration": {"Days": 30}}]}'
+aws --endpoint-url "$ONE" s3api put-object --bucket aws-rules --key logs/a | grep expiry-date
+aws --endpoint-url "$ONE" s3 rb --force s3://aws-rules

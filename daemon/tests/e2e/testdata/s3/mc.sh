@@ -58,3 +58,13 @@ mc ls anonymous/mc-open/pub | grep pub
 mc cat anonymous/mc-open/pub/a | cmp - "$TREE/small"
 mc cat anonymous/mc-open/b && exit 1
 mc rb --force one/mc-open
+
+mc mb one/mc-rules
+mc ilm rule add --prefix tmp/ --expire-days 1 one/mc-rules
+mc ilm rule add --tags 'a=b&c=d' --size-gt 1KiB --noncurrent-expire-days 2 --noncurrent-expire-newer 3 two/mc-rules
+mc ilm rule add --expire-delete-marker one/mc-rules
+mc ilm rule ls two/mc-rules | grep tmp/
+mc cp "$TREE/small" one/mc-rules/tmp/a
+mc stat two/mc-rules/tmp/a | grep Expiration
+mc ilm rule rm --all --force one/mc-rules
+mc rb --force one/mc-rules
