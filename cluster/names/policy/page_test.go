@@ -1,0 +1,46 @@
+package policy
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"weedd/cluster/names/action"
+)
+
+func TestThePageHasAValidExampleAndAllActionsAndKeys(t *testing.T) {
+	content, err := os.ReadFile("../../../daemon/docs/S3-ACCESS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := string(content)
+	_, example, _ := strings.Cut(page, "```json")
+	example, _, _ = strings.Cut(example, "```")
+	if _, err := Parse("photos", example); err != nil {
+		t.Error(err)
+	}
+	listed := map[action.Action]bool{}
+	for _, cell := range regexp.MustCompile(`(?m)^\| (?:read|write|own) \| .* \| (.*) \|$`).FindAllStringSubmatch(page, -1) {
+		for name := range strings.SplitSeq(cell[1], ", ") {
+			name, versioned := strings.CutSuffix(name, `\*`)
+			a := action.Action("s3:" + name)
+			if listed[a] = true; versioned {
+				listed[a.OnVersion()] = true
+			}
+			if a.Class() == action.Unknown {
+				t.Errorf("the page has the unknown action %s", a)
+			}
+		}
+	}
+	for _, a := range action.All() {
+		if !listed[a] {
+			t.Errorf("the page lacks %s", a)
+		}
+	}
+	for _, key := range factNames {
+		if !strings.Contains(page, key) {
+			t.Errorf("the page lacks %s", key)
+		}
+	}
+}
