@@ -46,6 +46,8 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3KeyChange":    reflect.TypeFor[s3admin.KeyChange](),
 		"S3Buckets":      reflect.TypeFor[s3admin.BucketList](),
 		"S3BucketChange": reflect.TypeFor[s3admin.BucketChange](),
+		"S3Question":     reflect.TypeFor[s3admin.Question](),
+		"S3Explanation":  reflect.TypeFor[s3admin.Explanation](),
 		"S3Step":         reflect.TypeFor[collector.Step](),
 	} {
 		if err := d.validateType(t, d.Components.Schemas[name], goType); err != nil {
