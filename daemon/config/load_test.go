@@ -434,7 +434,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"volume.disks":     {"/a,/b:ssd,/c:hdd:7,/d::0:/dir", []Disk{{Path: "/a"}, {Path: "/b", Type: "ssd"}, {Path: "/c", Max: 7}, {Path: "/d", Index: "/dir"}}},
 		"limits.file_size": {"1MiB", MiB}, "limits.in_flight": {"0B", Memory{}}, "limits.held_bytes": {"35%", Memory{Percent: 35}}, "limits.held_requests": {"7", 7},
 		"limits.hold": {"3s", 3 * time.Second}, "limits.stop": {"4s", 4 * time.Second}, "limits.lane": {"false", false},
-		"s3.public_url": {"https://s3.example", "https://s3.example"},
+		"s3.public_url": {"https://s3.example", "https://s3.example"}, "s3.audit_log": {"/var/log/audit.jsonl", "/var/log/audit.jsonl"},
 
 		"s3.http": {"9100", Listen{"", 9100}}, "s3.domains": {"a.example,b", []string{"a.example", "b"}}, "s3.garbage_after": {"1h", time.Hour},
 	}
