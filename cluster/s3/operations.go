@@ -19,11 +19,10 @@ import (
 // taken for another. daemon/docs/S3-OPERATIONS.md has the same rows.
 func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resizer) []operation {
 	b, o := buckets.New(store), objects.New(store, blobStore, resizer)
-	v := versioning.New(store)
 	onWrite := []string{"If-Match", "If-None-Match"}
 	onPut := slices.Concat(onWrite, versioning.LockHeaders())
 	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
-	a := bucketaccess.New(store)
+	v, a, l := versioning.New(store), bucketaccess.New(store), lifecycle.New(store)
 	return []operation{
 		// Buckets.
 		{name: "ListBuckets", request: "GET /", handle: b.List},
@@ -36,7 +35,6 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "ListObjectVersions", request: "GET /bucket?versions", handle: b.ListVersions, kind: traffic.Read},
 		{name: "GetBucketAcl", request: "GET /bucket?acl", handle: b.GetACL},
 		{name: "PutBucketAcl", request: "PUT /bucket?acl", handle: b.PutACL},
-		{name: "GetBucketPolicyStatus", request: "GET /bucket?policyStatus", handle: a.GetPolicyStatus},
 		{name: "GetBucketTagging", request: "GET /bucket?tagging", handle: b.GetTags},
 		{name: "PutBucketTagging", request: "PUT /bucket?tagging", handle: b.PutTags},
 		{name: "DeleteBucketTagging", request: "DELETE /bucket?tagging", handle: b.DeleteTags},
@@ -69,6 +67,21 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "GetObjectLegalHold", request: "GET /bucket/key?legal-hold", handle: v.GetLegalHold, versions: true},
 		{name: "PutObjectLegalHold", request: "PUT /bucket/key?legal-hold", handle: v.PutLegalHold, versions: true},
 
+		// Access and lifecycle.
+		{name: "GetBucketPolicy", request: "GET /bucket?policy", handle: a.GetPolicy},
+		{name: "PutBucketPolicy", request: "PUT /bucket?policy", handle: a.PutPolicy},
+		{name: "DeleteBucketPolicy", request: "DELETE /bucket?policy", handle: a.DeletePolicy},
+		{name: "GetBucketPolicyStatus", request: "GET /bucket?policyStatus", handle: a.GetPolicyStatus},
+		{name: "GetPublicAccessBlock", request: "GET /bucket?publicAccessBlock", handle: a.GetBlock},
+		{name: "PutPublicAccessBlock", request: "PUT /bucket?publicAccessBlock", handle: a.PutBlock},
+		{name: "DeletePublicAccessBlock", request: "DELETE /bucket?publicAccessBlock", handle: a.DeleteBlock},
+		{name: "GetBucketOwnershipControls", request: "GET /bucket?ownershipControls", handle: a.GetOwnership},
+		{name: "PutBucketOwnershipControls", request: "PUT /bucket?ownershipControls", handle: a.PutOwnership},
+		{name: "DeleteBucketOwnershipControls", request: "DELETE /bucket?ownershipControls", handle: a.DeleteOwnership},
+		{name: "GetBucketLifecycleConfiguration", request: "GET /bucket?lifecycle", handle: l.Get},
+		{name: "PutBucketLifecycleConfiguration", request: "PUT /bucket?lifecycle", handle: l.Put, obeys: []string{lifecycle.TransitionDefaultHeader}},
+		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: l.Delete},
+
 		// Multipart uploads.
 		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload, obeys: versioning.LockHeaders()},
 		{name: "UploadPart", request: "PUT /bucket/key?uploadId&partNumber", handle: o.PutPart, kind: traffic.Write},
@@ -83,33 +96,21 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 		{name: "GetBucketLogging", request: "GET /bucket?logging", handle: b.GetDefault("BucketLoggingStatus")},
 		{name: "GetBucketNotificationConfiguration", request: "GET /bucket?notification", handle: b.GetDefault("NotificationConfiguration")},
 		{name: "GetBucketRequestPayment", request: "GET /bucket?requestPayment", handle: b.GetDefault("RequestPaymentConfiguration", names.Pair{Name: "Payer", Value: "BucketOwner"})},
-		{name: "GetBucketPolicy", request: "GET /bucket?policy", handle: a.GetPolicy},
-		{name: "DeleteBucketPolicy", request: "DELETE /bucket?policy", handle: a.DeletePolicy},
-		{name: "GetBucketLifecycleConfiguration", request: "GET /bucket?lifecycle", handle: lifecycle.New(store).Get},
-		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: lifecycle.New(store).Delete},
 		{name: "GetBucketEncryption", request: "GET /bucket?encryption", handle: b.GetMissing(s3error.ServerSideEncryptionConfigurationNotFoundError, "encryption configuration")},
 		{name: "DeleteBucketEncryption", request: "DELETE /bucket?encryption", handle: b.DeleteMissing},
 		{name: "GetBucketReplication", request: "GET /bucket?replication", handle: b.GetMissing(s3error.ReplicationConfigurationNotFoundError, "replication configuration")},
 		{name: "DeleteBucketReplication", request: "DELETE /bucket?replication", handle: b.DeleteMissing},
 		{name: "GetBucketWebsite", request: "GET /bucket?website", handle: b.GetMissing(s3error.NoSuchWebsiteConfiguration, "website configuration")},
 		{name: "DeleteBucketWebsite", request: "DELETE /bucket?website", handle: b.DeleteMissing},
-		{name: "GetBucketOwnershipControls", request: "GET /bucket?ownershipControls", handle: a.GetOwnership},
-		{name: "DeleteBucketOwnershipControls", request: "DELETE /bucket?ownershipControls", handle: a.DeleteOwnership},
-		{name: "GetPublicAccessBlock", request: "GET /bucket?publicAccessBlock", handle: a.GetBlock},
-		{name: "DeletePublicAccessBlock", request: "DELETE /bucket?publicAccessBlock", handle: a.DeleteBlock},
 
 		// Not supported.
 		{name: "PutBucketAccelerateConfiguration", request: "PUT /bucket?accelerate"},
 		{name: "PutBucketLogging", request: "PUT /bucket?logging"},
 		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification"},
 		{name: "PutBucketRequestPayment", request: "PUT /bucket?requestPayment"},
-		{name: "PutBucketPolicy", request: "PUT /bucket?policy", handle: a.PutPolicy},
-		{name: "PutBucketLifecycleConfiguration", request: "PUT /bucket?lifecycle", handle: lifecycle.New(store).Put, obeys: []string{lifecycle.TransitionDefaultHeader}},
 		{name: "PutBucketEncryption", request: "PUT /bucket?encryption"},
 		{name: "PutBucketReplication", request: "PUT /bucket?replication"},
 		{name: "PutBucketWebsite", request: "PUT /bucket?website"},
-		{name: "PutBucketOwnershipControls", request: "PUT /bucket?ownershipControls", handle: a.PutOwnership},
-		{name: "PutPublicAccessBlock", request: "PUT /bucket?publicAccessBlock", handle: a.PutBlock},
 		{name: "ListBucketAnalyticsConfigurations", request: "GET /bucket?analytics"},
 		{name: "GetBucketAnalyticsConfiguration", request: "GET /bucket?analytics&id"},
 		{name: "PutBucketAnalyticsConfiguration", request: "PUT /bucket?analytics&id"},
