@@ -16,6 +16,17 @@ export function fill(node, ...children) {
   return node;
 }
 
+// arrange is fill for lists that change. A child that stays is not touched, so it keeps the focus and a click.
+export function arrange(node, children) {
+  const wanted = new Set(children);
+  for (const child of [...node.children]) if (!wanted.has(child)) child.remove();
+  let next = node.firstChild;
+  for (const child of children) {
+    if (child === next) next = next.nextSibling;
+    else node.insertBefore(child, next);
+  }
+}
+
 const outlines = {
   bucket: 'M4 7c0-4 16-4 16 0s-16 4-16 0l2 12c1 2.6 11 2.6 12 0l2-12',
   folder: 'M3 5h6l2 3h10v11H3Z',

@@ -23,7 +23,7 @@ export function folderView(client, uploads, place, signal) {
   const filter = textInput({ type: 'search', value: place.filter, placeholder: 'Filter by prefix', 'aria-label': 'Filter by prefix', oninput: throttle(filterChanged, 200, signal) });
   const showDeleted = checkbox({ checked: place.deleted, onchange: filterChanged });
   const upload = files => uploads.add(bucket, prefix, files);
-  let closingPanel;
+  let closingPanel, newestFacts;
 
   function filterChanged() {
     place = { ...place, filter: filter.value, deleted: showDeleted.checked };
@@ -31,9 +31,14 @@ export function folderView(client, uploads, place, signal) {
     listing.show(place);
   }
 
+  function showFacts() {
+    const asked = newestFacts = bucketFacts(client, bucket);
+    asked.then(content => asked === newestFacts && fill(facts, content));
+  }
+
   function refreshListing() {
     listing.refresh();
-    bucketFacts(client, bucket).then(content => fill(facts, content));
+    showFacts();
   }
 
   function refreshAll() {
@@ -84,7 +89,7 @@ export function folderView(client, uploads, place, signal) {
   });
   listing.markOpen(place.key);
   listing.show(place);
-  bucketFacts(client, bucket).then(content => fill(facts, content));
+  showFacts();
   showPanel();
   return { node, move, title: visible(`${bucket}/${prefix}`) };
 }

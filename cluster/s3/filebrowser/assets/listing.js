@@ -1,18 +1,18 @@
 // The table of a folder's entries, with the user's selection.
-import { button, checkbox, el, empty, errorBox, fill, icon, iconButton, table, unseen } from './dom.js';
+import { arrange, button, checkbox, el, empty, errorBox, fill, icon, iconButton, table, unseen } from './dom.js';
 import { bytes, time, visible } from './format.js';
 import { mediaType } from './mediatype.js';
 import { href } from './route.js';
 import { download } from './share.js';
 
-const pageSize = 200;
+const pageSize = 100;
 
 export class Listing {
   #client;
   #onSelect;
   #place;
   #loading;
-  #rows = []; // {entry, node, link, box}
+  #rows = []; // {entry, id, node, link, box}
   #next;
   #openKey;
   #body = el('tbody', {});
@@ -79,10 +79,14 @@ export class Listing {
     const { prefix, filter } = this.#place, selected = new Set(this.selected.map(entry => entry.key));
     const focused = this.#rows.find(row => row.node.contains(document.activeElement))?.entry.key;
     const isOwnMarker = entry => entry.key === prefix && !entry.size; // it only makes the folder exist
-    this.#rows = [...kept, ...entries.filter(entry => !isOwnMarker(entry)).map(entry => this.#row(entry, selected.has(entry.key)))];
+    const unchanged = new Map(this.#rows.map(row => [row.id, row]));
+    this.#rows = [...kept, ...entries.filter(entry => !isOwnMarker(entry)).map(entry => {
+      const id = JSON.stringify([entry, this.#place]);
+      return unchanged.get(id) ?? { id, ...this.#row(entry, selected.has(entry.key)) };
+    })];
     this.#next = next;
-    fill(this.#body, this.#rows.map(row => row.node));
-    this.#rows.find(row => row.entry.key === focused)?.link.focus({ preventScroll: true });
+    arrange(this.#body, this.#rows.map(row => row.node));
+    if (!this.#body.contains(document.activeElement)) this.#rows.find(row => row.entry.key === focused)?.link.focus({ preventScroll: true });
     this.#table.hidden = !this.#rows.length;
     this.#more.hidden = !next;
     fill(this.#note, !this.#rows.length && !next && (filter

@@ -1,5 +1,5 @@
 // The queue of uploads, in a tray that stays while the user moves between folders.
-import { button, el, errorText, iconButton } from './dom.js';
+import { arrange, button, el, errorText, iconButton } from './dom.js';
 import { bytes, count, visible } from './format.js';
 import { Slots } from './slots.js';
 import { parallelUploads, upload } from './upload.js';
@@ -86,9 +86,7 @@ export class Uploads extends EventTarget {
     this.#close.textContent = isBusy ? 'Cancel all' : 'Close';
 
     const shown = [...this.#inState('running'), ...items.filter(needsChoice), ...this.#inState('waiting'), ...done].slice(0, maxRows);
-    const rows = shown.map(item => item.row ??= this.#row(item));
-    for (const row of [...this.#rows.children]) if (!rows.includes(row)) row.remove();
-    rows.forEach((row, i) => this.#rows.children[i] === row || this.#rows.insertBefore(row, this.#rows.children[i] ?? null)); // a row that stays keeps the focus
+    arrange(this.#rows, shown.map(item => item.row ??= this.#row(item)));
     for (const item of shown) item.row.querySelector('progress')?.setAttribute('value', item.sent);
   }
 
