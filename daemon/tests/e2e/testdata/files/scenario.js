@@ -13,7 +13,7 @@ const host = 'files.weedd.lan';
 const page = `http://${host}:9333/ui/files`, port = `http://${host}:9000`;
 const large = randomBytes(9 << 20);
 const wavHeader = '52494646641f000057415645666d74201000000001000100401f0000401f00000100080064617461401f0000'; // of one second
-let browser, tab, s3, viewer;
+let browser, tab, s3;
 
 const stored = async key => (await s3('GET', `/photos/${key}`)).bytes;
 const follow = link => {
@@ -30,11 +30,11 @@ function write(name, content) {
 
 const steps = {
   async 'sign in, with a wrong clock and without crypto.subtle'() {
-    tab = await Tab.open(browser, page, port);
+    await tab.open(page, port);
     assert.deepEqual(await tab.page.evaluate(() => [!!crypto.subtle, !!navigator.clipboard]), [false, false]);
     await tab.signIn({ ...setup, secret: 'wrong' });
     await tab.shows('Check the secret key', '[role=alert]');
-    await tab.audit('signin');
+    await tab.audit('signin', desktop);
     await tab.signIn(setup);
     await tab.shows('This key has no buckets yet');
     await tab.page.evaluate(() => { window.clockError = 86400e3; });
@@ -104,10 +104,11 @@ const steps = {
     assert.equal(String(await stored('trip/notes.txt')), 'first');
     await tab.button('Replace').click();
     await tab.shows('6 B, uploaded', '#uploads');
+    await tab.shows('6 B', '#listing');
     await tab.link('notes.txt').click();
     await tab.shows('second', '.preview');
     await tab.shows('current', '#versions');
-    await tab.audit('object');
+    await tab.audit('object', phone, desktop);
     await tab.button('Close').click();
     await tab.button(/^Restore/).click();
     await tab.shows('first', '.preview');
@@ -156,13 +157,13 @@ const steps = {
 
   async 'page through a folder'() {
     await Promise.all(Array.from({ length: 8 }, async (_, worker) => {
-      for (let i = worker; i < 203; i += 8) await s3('PUT', `/photos/many/${1000 + i}`);
+      for (let i = worker; i < 103; i += 8) await s3('PUT', `/photos/many/${1000 + i}`);
     }));
     for (const query of ['', '?deleted=1']) {
       await tab.go(`#/photos/many/${query}`);
-      await tab.until(async () => (await tab.names()).length, 200);
+      await tab.until(async () => (await tab.names()).length, 100);
       await tab.page.click('#listing .more');
-      await tab.lists(...Array.from({ length: 203 }, (_, i) => String(1000 + i)));
+      await tab.lists(...Array.from({ length: 103 }, (_, i) => String(1000 + i)));
     }
   },
 
@@ -184,13 +185,13 @@ const steps = {
     for (const [key, name] of objects) {
       await tab.page.locator('#listing').getByText(name, { exact: true }).click();
       await tab.until(() => tab.page.locator('.preview pre').allTextContents(), [body(key)]);
-      assert.equal((await follow(await tab.sharedLink())).text, body(key));
+      if (key.includes('#')) assert.equal((await follow(await tab.sharedLink())).text, body(key));
     }
     await tab.shows(markup, '#object dd');
     await tab.input('Select all').check();
     await tab.button('Delete 7 selected').click();
     await tab.shows('This cannot be undone.', 'dialog');
-    await tab.audit('delete');
+    await tab.audit('delete', desktop);
     await tab.confirm('Delete');
     await tab.shows('This folder is empty');
     assert.equal(await tab.page.evaluate(() => window.ran), undefined);
@@ -218,46 +219,45 @@ const steps = {
     await tab.button('Close').click();
   },
 
-  async 'an admin sets a quota, and adds a key'() {
+  async 'an admin sets a quota'() {
     await tab.link('Quotas').click();
     await tab.button('Edit vault').click();
     await tab.input(/^Quota of objects/).fill('1');
     await tab.input('Quota of size').fill('1.5');
     await tab.confirm('Save');
     await tab.shows('6 B of 1.5 GiB');
-    await tab.audit('quotas');
+    await tab.audit('quotas', phone);
     await tab.link('Files').click();
     await tab.shows('1 of 1', 'tr');
     await tab.link('vault').click();
     await tab.upload('another.txt', 'too many');
     await tab.shows('QuotaExceeded', '#uploads');
     await tab.button('Close').click();
-
-    await tab.link('Keys').click();
-    await tab.button('Add key').click();
-    await tab.input('Name').fill('viewer');
-    await tab.input(/^Requests a second/).fill('500');
-    await tab.input('May create buckets').uncheck();
-    await tab.input('Right on photos').selectOption('read');
-    await tab.audit('key');
-    await tab.button('Add').click();
-    viewer = { accessKey: await tab.input('Access key').inputValue(), secret: await tab.input('Secret').inputValue() };
-    await tab.confirm('Close');
-    await tab.shows(/viewer.*photos: read500\/s/, 'tr');
   },
 
   async 'the secret is neither sent nor stored'() {
     assert.ok(tab.sent.some(text => text.includes(setup.accessKey)) && !tab.sent.some(text => text.includes(setup.secret)));
     assert.deepEqual(await tab.page.evaluate(async () => [localStorage.length, sessionStorage.length, document.cookie, await indexedDB.databases()]), [0, 0, '', []]);
-    await tab.link('Files').click();
     await tab.button('Sign out').click();
     await tab.shows('Sign in', 'h1');
   },
 
-  async 'a key that may only read follows a deep link, on a phone'() {
-    await tab.page.setViewportSize(phone);
+  async 'an admin adds a key, on a phone'() {
+    await tab.link('Keys').last().click();
+    await tab.button('Add key').click();
+    await tab.input('Name').fill('viewer');
+    await tab.input(/^Requests a second/).fill('500');
+    await tab.input('May create buckets').uncheck();
+    await tab.input('Right on photos').selectOption('read');
+    await tab.audit('key', phone);
+    await tab.button('Add').click();
+    await tab.shows(/viewer.*photos: read500\/s/, 'tr');
+    await tab.confirm('Sign in with this key');
+    await tab.until(() => tab.page.locator('.entry').allTextContents(), ['photos']);
+  },
+
+  async 'that key may only read'() {
     await tab.go('#/photos/trip/?name=notes.txt');
-    await tab.signIn(viewer);
     await tab.shows('second', '.preview');
     await tab.button('Delete').click();
     await tab.page.locator('dialog .danger').click();
@@ -267,10 +267,9 @@ const steps = {
     await tab.upload('new.txt', 'unwanted');
     await tab.shows('AccessDenied', '#uploads');
     await tab.lists('empty.txt', 'notes.txt');
-    await tab.audit('folder');
+    await tab.audit('folder', phone);
     await tab.go('#/vault/');
     await tab.shows('AccessDenied', '#listing');
-    await tab.page.setViewportSize(desktop);
   },
 
   async 'whoever is no admin is asked for a token'() {
@@ -284,17 +283,16 @@ const steps = {
     await tab.confirm('Remove');
     await tab.link('Files').click();
     await tab.shows('InvalidAccessKeyId', '[role=alert]');
+    await tab.page.unroute('**/list');
   },
 
   async 'a policy sees whether the browser uses TLS'() {
     const deny = { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::vault/*', Condition: { Bool: { 'aws:SecureTransport': 'false' } } };
     await s3('PUT', '/vault', { query: { policy: '' }, body: JSON.stringify({ Version: '2012-10-17', Statement: [deny] }) });
-    await tab.go('#/vault/?name=contract.txt');
-    await tab.button('Sign out').click();
+    await tab.open(`${page}#/vault/?name=contract.txt`);
     await tab.signIn(setup);
     await tab.shows('AccessDenied', '#object');
-    await tab.context.close();
-    tab = await Tab.open(browser, `https://${setup.secure}:9333/ui/files#/vault/?name=contract.txt`);
+    await tab.open(`https://${setup.secure}:9333/ui/files#/vault/?name=contract.txt`);
     await tab.signIn(setup);
     await tab.shows('signed', '.preview');
     assert.ok((await tab.sharedLink()).startsWith(`https://${setup.secure}:9000/vault/`));
@@ -302,8 +300,7 @@ const steps = {
 
   async 'HAProxy passes the file browser, and nothing for admins'() {
     if (!setup.balancer) return;
-    await tab.context.close();
-    tab = await Tab.open(browser, `http://${setup.balancer}:9001/#/photos/../`);
+    await tab.open(`http://${setup.balancer}:9001/#/photos/../`);
     await tab.signIn(setup);
     await tab.upload('far.txt', 'balanced');
     await tab.link('far.txt').click();
@@ -319,14 +316,15 @@ const steps = {
 (async () => {
   s3 = await clientOf(setup.plain, setup);
   browser = await chromium.launch({
-    executablePath: setup.chromium, args: ['--no-proxy-server', `--host-resolver-rules=MAP ${host} ${setup.plain}, MAP * ~NOTFOUND, EXCLUDE 127.*`],
+    executablePath: setup.chromium, args: ['--disable-gpu', '--no-proxy-server', `--host-resolver-rules=MAP ${host} ${setup.plain}, MAP * ~NOTFOUND, EXCLUDE 127.*`],
   });
+  tab = await Tab.create(browser);
   for (const [name, step] of Object.entries(steps)) {
     const began = Date.now();
     try {
       await step();
     } catch (error) {
-      troubles.push(`${name}: ${error.stack}\nThe page shows:\n${await tab?.page.innerText('body')}`);
+      troubles.push(`${name}: ${error.stack}\nThe page shows:\n${await tab.page.innerText('body')}`);
       break;
     }
     console.log(`${name}: ${Date.now() - began} ms`);

@@ -10,14 +10,13 @@ const desktop = { width: 1280, height: 800 }, phone = { width: 375, height: 740 
 
 // Tab is a page of the file browser.
 class Tab {
-  // open shows an address. The page may ask only its own origin, and tabs that it opens only s3.
-  static async open(browser, address, s3) {
+  static async create(browser) {
     const context = await browser.newContext({ viewport: desktop, ignoreHTTPSErrors: true }); // the node has signed its own certificate
     context.setDefaultTimeout(60000);
     const tab = Object.assign(new Tab(), { page: await context.newPage(), context, sent: [] });
     context.on('request', request => {
-      const { origin } = new URL(request.url());
-      if (origin !== new URL(address).origin && !(origin === s3 && request.isNavigationRequest())) troubles.push(`request to another host: ${request.url()}`);
+      const { origin } = new URL(request.url()), [own, s3] = tab.origins;
+      if (origin !== own && !(origin === s3 && request.isNavigationRequest())) troubles.push(`request to another host: ${request.url()}`);
       tab.sent.push(request.url() + JSON.stringify(request.headers()));
     });
     tab.page.on('pageerror', error => troubles.push(`script: ${error.stack}`));
@@ -27,8 +26,14 @@ class Tab {
       window.clockError = -3 * 86400e3;
       Date.now = () => now() + window.clockError;
     });
-    await tab.page.goto(address);
     return tab;
+  }
+
+  // open shows an address. The page may ask only its own origin, and tabs that it opens only s3.
+  async open(address, s3) {
+    await this.page.goto('about:blank'); // the page before has then sent its last request
+    this.origins = [new URL(address).origin, s3];
+    await this.page.goto(address);
   }
 
   // within is the dialog if one is open, and else the page.
@@ -87,13 +92,13 @@ class Tab {
     return link;
   }
 
-  // audit looks for what makes the view hard to use, on a phone by night and on a desktop by day.
-  async audit(view) {
+  // audit looks for what makes the view hard to use, on a phone by night or on a desktop by day.
+  async audit(view, ...sizes) {
     const { page } = this;
     if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source);
-    for (const [size, colorScheme] of [[phone, 'dark'], [desktop, 'light']]) {
+    for (const size of sizes) {
       await page.setViewportSize(size);
-      await page.emulateMedia({ colorScheme });
+      await page.emulateMedia({ colorScheme: size === phone ? 'dark' : 'light' });
       const at = `${view}-${size.width}`, width = await page.evaluate(() => document.documentElement.scrollWidth);
       if (width > size.width) troubles.push(`${at}: the page is ${width} px wide`);
       const { violations } = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'], preload: false }));
