@@ -17,6 +17,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/s3/collector"
+	"weedd/cluster/s3/expirer"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/bulk"
@@ -47,6 +48,9 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3Buckets":      reflect.TypeFor[s3admin.BucketList](),
 		"S3BucketChange": reflect.TypeFor[s3admin.BucketChange](),
 		"S3Question":     reflect.TypeFor[s3admin.Question](),
+		"S3DryRun":       reflect.TypeFor[s3admin.DryRun](),
+		"S3DryRunStep":   reflect.TypeFor[s3admin.DryRunStep](),
+		"S3DueItem":      reflect.TypeFor[expirer.Item](),
 		"S3Explanation":  reflect.TypeFor[s3admin.Explanation](),
 		"S3Step":         reflect.TypeFor[collector.Step](),
 	} {
