@@ -130,7 +130,7 @@ func (l limitsLab) countEachRequestOnce() {
 
 // flood has 30 connections repeat the requests of one key at once, while another key works.
 func (l limitsLab) flood() {
-	const limit, seconds, connections = 20, 2, 30
+	const limit, seconds, connections = 20, 1, 30
 	timed := func() time.Duration {
 		began := time.Now()
 		for _, n := range l.Nodes {
@@ -165,8 +165,8 @@ func (l limitsLab) flood() {
 	flood.Wait()
 	byLeader := l.sum(atLeader) - before
 	l.t.Logf("%d served, %d refused, %d of them by the leader", served.Load(), refused.Load(), byLeader)
-	if n := served.Load(); n < limit*seconds || n > limit*(seconds+1)+2 || int64(byLeader) > refused.Load()/3 {
-		l.t.Errorf("want %d to %d served, and few refused by the leader", limit*seconds, limit*(seconds+1))
+	if n := served.Load(); n < limit*seconds+limit/2 || n > limit*(seconds+1)+2 || int64(byLeader) > refused.Load()/3 {
+		l.t.Errorf("want %d to %d served, and few refused by the leader", limit*seconds+limit/2, limit*(seconds+1))
 	}
 	if failures, limited := l.sum(`weedd_s3_requests_total{code="503"`), l.sum(`weedd_s3_limited_requests_total{key="noisy"}`); failures > 0 || limited < connections {
 		l.t.Errorf("%d requests count as failures, and %d as limited", failures, limited)
