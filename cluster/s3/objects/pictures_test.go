@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"weedd/cluster/names"
 )
 
 // pictureMemory lets the fixture edit files of up to 8 KiB.
@@ -68,6 +70,16 @@ func TestACachedPictureNeedsTheRightToReadItsObject(t *testing.T) {
 
 		f.send("DELETE /photos/a", "").want(204)
 		f.send("GET /photos/a?width=10", "").wantError(404, "NoSuchKey")
+	})
+}
+
+func TestEachVersionOfAPictureIsResized(t *testing.T) {
+	inFixture(t, func(t *testing.T, f *fixture) {
+		f.do(names.Command{UpdateBucket: &names.UpdateBucket{Versioning: new(names.VersioningEnabled)}})
+		old := f.send("PUT /photos/a", grayPNG(40, 20)).want(200).header.Get("X-Amz-Version-Id")
+		f.send("PUT /photos/a", grayPNG(20, 40)).want(200)
+		f.send("GET /photos/a?width=10", "").wantPicture(10, 20)
+		f.send("GET /photos/a?width=10&versionId="+old, "").wantPicture(10, 5).want(200, "X-Amz-Version-Id: "+old)
 	})
 }
 
