@@ -34,6 +34,7 @@ var s3Programs = []s3Program{
 	{"aws", "aws", "command -v aws", scriptIn("aws.sh")},
 	{"boto3", "boto3 1.36 or newer", `python3 -c 'import botocore as b; assert [int(n) for n in b.__version__.split(".")] >= [1, 36]'`, scriptIn("boto3.sh")},
 	{"rclone", "rclone", "command -v rclone", scriptIn("rclone.sh")},
+	{"moving in", "rclone, aws and boto3", `command -v rclone && command -v aws && python3 -c "import boto3"`, movingScript},
 	{"restic", "restic", "command -v restic", scriptIn("restic.sh")},
 	{"s3cmd", "s3cmd", "command -v s3cmd", scriptIn("s3cmd.sh")},
 	{"mc", "MinIO's mc", "mc --version | grep -i minio", scriptIn("mc.sh")}, // Midnight Commander has the same name
