@@ -18,7 +18,7 @@ type Preview struct {
 	Rules    int       `json:"rules"`    // that were tried
 	Examined int64     `json:"examined"` // versions and uploads
 	Stored   int64     `json:"stored"`   // versions and uploads in the whole bucket
-	Due      []Item    `json:"due"`
+	Due      []Item    `json:"due,omitempty"`
 }
 
 // Item is one version or upload that is due.
@@ -35,7 +35,7 @@ type Item struct {
 // PreviewStep does one step of a dry run, and returns where the next one begins; nil after the last.
 // It changes nothing.
 func PreviewStep(ctx context.Context, store names.Store, bucket string, scan names.Scan) (Preview, *names.ScanCursor, error) {
-	p, next := Preview{At: scan.At, Due: []Item{}}, &scan.From
+	p, next := Preview{At: scan.At}, &scan.From
 	for i := 0; i < previewPages && next != nil; i++ {
 		scan.From = *next
 		a, err := store.Ask(ctx, names.Query{Caller: admin, Bucket: names.BucketRef{Name: bucket}, Scan: &scan})

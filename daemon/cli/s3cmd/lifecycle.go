@@ -40,7 +40,6 @@ that expires becomes an old one, which a rule may delete later.` + adminHelp,
 		Example: `  weedd s3 lifecycle logs
   weedd s3 lifecycle logs --at 2030-01-01
   weedd s3 lifecycle logs --rules rules.json --list`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
 	}
 	o.addFlags(cmd)
