@@ -28,9 +28,9 @@ var layers = []layer{
 	{name: "basics", packages: []string{
 		"volume/iolock", "volume/lazy", "volume/progress", "volume/vfs", "volume/vnet", "volume/trace",
 		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk", "volume/backup/retention",
-		"cluster/names/packed", "cluster/s3/checksum", "cluster/s3/s3error",
+		"cluster/names/packed", "cluster/s3/checksum", "cluster/s3/s3error", "cluster/names/action", "cluster/names/policy",
 	}},
-	{name: "the names of S3", packages: []string{"cluster/names", "cluster/names/namefile"}},
+	{name: "the names of S3", packages: []string{"cluster/names", "cluster/names/namefile", "cluster/names/requestlimit"}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/datfile", "volume/store/reader", "volume/store/snapshot",
@@ -44,11 +44,13 @@ var layers = []layer{
 		"volume/web/nodestatus", "volume/web/respond", "volume/web/traffic", "volume/web/upload",
 		"volume/chunked", "volume/picture", "volume/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp",
 		"volume/web/sandbox", "cluster/s3/s3xml", "cluster/s3/signature", "cluster/s3/postform", "cluster/s3/s3request", "cluster/s3/cors",
+		"cluster/s3/filebrowser",
 	}},
 	{name: "listings", closed: true, skips: []string{"engine", "roles"}, packages: []string{"volume/lister", "cluster/listing", "volume/blobpeer"}},
-	{name: "the bytes of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector"}},
+	{name: "parts of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector", "cluster/s3/expirer", "cluster/s3/pictures", "cluster/s3/audit"}},
 	{name: "operations of S3", skips: []string{"decisions", "parts of the engine", "engine", "roles"}, packages: []string{
 		"cluster/s3/buckets", "cluster/s3/objects", "cluster/s3/s3admin", "cluster/s3/s3backup",
+		"cluster/s3/versioning", "cluster/s3/lifecycle", "cluster/s3/bucketaccess",
 	}},
 	{name: "edges", closed: true, packages: []string{
 		"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "volume/archive",
