@@ -30,7 +30,7 @@ type s3Program struct {
 }
 
 var s3Programs = []s3Program{
-	{"README", "aws", "command -v aws", readmeScript},
+	{"README", "aws", "command -v aws && command -v curl", readmeScript},
 	{"aws", "aws", "command -v aws", scriptIn("aws.sh")},
 	{"boto3", "boto3 1.36 or newer", `python3 -c 'import botocore as b; assert [int(n) for n in b.__version__.split(".")] >= [1, 36]'`, scriptIn("boto3.sh")},
 	{"rclone", "rclone", "command -v rclone", scriptIn("rclone.sh")},
@@ -90,7 +90,7 @@ func (c *s3Cluster) environment(t *testing.T) []string {
 // readmeScript returns the README's example with aws, for the first node in place of localhost.
 func readmeScript(t *testing.T, c *s3Cluster) string {
 	before := fmt.Sprintf(`unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
-cp -r "$TREE" Pictures
+cp -r "$TREE" Pictures; echo text >README.md
 echo 'exec %q "$@" --master %s' >weedd; chmod +x weedd
 `, c.nodes[0].binary, c.nodes[0].master())
 	const after = `aws --endpoint-url "$TWO" s3 sync s3://photos back; diff -r Pictures back`
