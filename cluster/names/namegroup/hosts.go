@@ -50,8 +50,8 @@ type hosts struct {
 
 	mu      sync.Mutex
 	voters  []voter
-	reports map[string]report // by address
-	silent  map[string]bool   // by address: the last call has failed
+	reports map[string]report    // by address
+	silent  map[string]bool      // by address: the last call has failed
 	called  map[string]time.Time // by address: when the last call ended
 }
 

@@ -66,7 +66,9 @@ func TestWrongRulesAreRefusedWithTheirCause(t *testing.T) {
 		}
 		return rules
 	}
-	old := func(inner string) string { return "<NoncurrentVersionExpiration>" + inner + "</NoncurrentVersionExpiration>" }
+	old := func(inner string) string {
+		return "<NoncurrentVersionExpiration>" + inner + "</NoncurrentVersionExpiration>"
+	}
 	const abort = "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
 	for code, cases := range map[s3error.Code][]struct{ says, text string }{
 		s3error.MalformedXML: {
