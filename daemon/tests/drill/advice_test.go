@@ -123,7 +123,7 @@ const marker = "/.weedd-disk"
 
 // accepted reports whether an operator would live with a problem.
 func (w *world) accepted(p cluster.ViewProblem) bool {
-	return p.Type == "single-copies" || p.Type == "names-on-one-host" || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
+	return slices.Contains([]string{"single-copies", "names-on-one-host", "bucket-near-quota"}, p.Type) || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
 }
 
 // startForgotten starts the hosts that the status cannot know of, such as new ones, and reports
@@ -485,7 +485,7 @@ func (a advice) recoverOn(h *host, flags ...string) (stderr string) {
 	if slices.Contains(args, "--empty-names") {
 		h.lacksNames = true
 	}
-	a.objects.allowForgetting(h.namesKeptUntil())
+	a.allowForgetting(h.namesKeptUntil())
 	return ""
 }
 

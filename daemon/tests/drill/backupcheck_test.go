@@ -63,6 +63,7 @@ func (w *world) foundAnother(name string, s shape) *world {
 	w.must(err)
 	other := newWorld(s, dir, w.journal)
 	other.prefix = name + "-"
+	other.skipped.Store(w.skipped.Load())
 	other.found()
 	return other
 }

@@ -25,6 +25,12 @@ const (
 
 	checkObjects = "objects" // S3 is linearizable, and each name has its bytes
 	checkServed  = "served"  // S3 loses a host without failing a request
+
+	checkVersions  = "versions"  // versions and delete markers are linearizable
+	checkLocks     = "locks"     // a locked version stays until its lock ends
+	checkLifecycle = "lifecycle" // rules delete what is due, and nothing else
+	checkQuota     = "quota"     // quotas and usage are exact
+	checkPolicy    = "policy"    // a policy holds from the next request on
 )
 
 // noticeTime is how long the status may take to show a fault.

@@ -48,6 +48,7 @@ func (c *clients) start() {
 	c.stop = stop
 	if c.w.mayUseS3 {
 		c.w.s3.start(ctx, &c.running)
+		c.w.team.start(ctx, &c.running)
 	}
 	for range clientCount {
 		r := rand.New(rand.NewPCG(c.random.Uint64(), 0))

@@ -31,7 +31,7 @@ var themes = []theme{
 func draw(seed uint64) story {
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
-	return addS3(seed, s)
+	return addTeamSteps(seed, addS3(seed, s))
 }
 
 // measuredSeeds are in the table of DRILL.md. They get no step that changes the cluster.
@@ -77,6 +77,7 @@ func addS3(seed uint64, s story) story {
 		next := step{verb: verb, host: r.IntN(hosts+2) - 1, pick: r.IntN(1000), lasts: oneOf(r, time.Second, 8*time.Second)}
 		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)+1), next)
 	}
+	s.shape.team = true
 	if r.IntN(4) == 0 {
 		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)/2+1), step{verb: "enable-s3", pick: r.IntN(1000)})
 		return s
@@ -84,6 +85,16 @@ func addS3(seed uint64, s story) story {
 	fault := step{verb: oneOf(r, singleFaults...), after: drawPause(r) / 4, host: oneOf(r, -1, -1, 0, 1+r.IntN(hosts)), lasts: oneOf(r, time.Second, 3*time.Second, time.Hour)}
 	s.shape.s3 = true
 	s.steps = append([]step{{verb: "fill-bucket", pick: r.IntN(1000)}, fault, {verb: "await-whole", after: faultDelay + time.Second}}, s.steps...)
+	return s
+}
+
+// addTeamSteps lets the operator get at locked versions in some stories.
+func addTeamSteps(seed uint64, s story) story {
+	r := rand.New(rand.NewPCG(seed, 7))
+	if verb := oneOf(r, "", "delete-locked", "restore-locked"); s.shape.team && s.shape.s3 && verb != "" {
+		const firstChapter = 3 // of addS3
+		s.steps = insertStep(r, s.steps, firstChapter+r.IntN(len(s.steps)-firstChapter+1), step{verb: verb, pick: r.IntN(1000)})
+	}
 	return s
 }
 

@@ -93,6 +93,9 @@ func setWrongClock(w *world, h *host, s step) {
 		return
 	}
 	h.kill()
+	if h.master {
+		w.team.hadWrongClock.Store(true)
+	}
 	h.clockAhead = choose(s.pick, 2*time.Hour, -2*time.Hour, time.Until(time.Unix(0, 0)), 400*24*time.Hour)
 	w.startLater(time.Second, h)
 }

@@ -78,6 +78,8 @@ func (a *access) mayHaveWritten() bool {
 	return a.isWrite && (a.result == succeeded || a.result == inDoubt)
 }
 
+func (a *access) span() (began, ended time.Time) { return a.began, a.ended }
+
 func (a *access) String() string {
 	what := fmt.Sprintf("read %d: %.8q", a.key, a.etag)
 	switch {
@@ -237,22 +239,31 @@ func (f *folder) operations() (all []porcupine.Operation) {
 
 // checkLinearizable returns an error unless the history is that of one copy of the folder.
 func (f *folder) checkLinearizable(since time.Time) error {
-	operations, steps := f.operations(), 0
-	model := porcupine.Model{
+	err := checkOrder(porcupine.Model{
 		Init: func() any { return etags{} },
-		Step: func(state, input, _ any) (bool, any) {
-			right, next := input.(*access).apply(state.(etags))
-			steps++
-			return right && steps < mostSteps, next
-		},
+		Step: func(state, input, _ any) (bool, any) { return input.(*access).apply(state.(etags)) },
+	}, f.operations(), since)
+	if err != nil {
+		return fmt.Errorf("the history of %s: %w", f.prefix, err)
+	}
+	return nil
+}
+
+// checkOrder returns an error unless the operations are linearizable.
+func checkOrder(model porcupine.Model, operations []porcupine.Operation, since time.Time) error {
+	step, steps := model.Step, 0
+	model.Step = func(state, input, output any) (bool, any) {
+		right, next := step(state, input, output)
+		steps++
+		return right && steps < mostSteps, next
 	}
 	if porcupine.CheckOperations(model, operations) {
 		return nil
 	}
 	if steps >= mostSteps {
-		return fmt.Errorf("no order of the %d requests in %s was found in %d steps", len(operations), f.prefix, steps)
+		return fmt.Errorf("no order of its %d requests was found in %d steps", len(operations), steps)
 	}
-	return fmt.Errorf("the history of %s is not linearizable; it fails near the end of this:\n%s", f.prefix, describeFailure(model, operations, since))
+	return fmt.Errorf("it is not linearizable, and fails near the end of this:\n%s", describeFailure(model, operations, since))
 }
 
 // describeFailure prints the requests around the end of the longest order that is right.
@@ -264,8 +275,8 @@ func describeFailure(model porcupine.Model, operations []porcupine.Operation, si
 	}
 	var text strings.Builder
 	for _, op := range operations[max(longest-20, 0):min(longest+4, len(operations))] {
-		a := op.Input.(*access)
-		fmt.Fprintf(&text, "%.3f to %.3f: %s\n", a.began.Sub(since).Seconds(), a.ended.Sub(since).Seconds(), a)
+		began, ended := op.Input.(interface{ span() (_, _ time.Time) }).span()
+		fmt.Fprintf(&text, "%.3f to %.3f: %s\n", began.Sub(since).Seconds(), ended.Sub(since).Seconds(), op.Input)
 	}
 	return text.String()
 }

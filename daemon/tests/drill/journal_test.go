@@ -32,6 +32,7 @@ type journal struct {
 	lines     atomic.Int64 // of the daemons
 	second    atomic.Int64 // of the last line
 	burst     atomic.Int64 // lines in that second
+	installed atomic.Int64 // checkpoints of the names
 }
 
 // mostLines is how many lines all daemons together may log in one second.
@@ -84,6 +85,9 @@ func (l processLog) Write(line []byte) (int, error) {
 	} else if l.burst.Add(1) > mostLines {
 		fmt.Printf("%s%s: a loop does not pause, and logs %s", verdictMark, checkRest, line)
 		os.Exit(1)
+	}
+	if bytes.Contains(line, []byte("the names were replaced by a checkpoint")) {
+		l.installed.Add(1)
 	}
 	if bytes.Contains(line, []byte(" is failed")) { // the leader logs its reasons as information
 		fmt.Fprintf(l.source, "level=WARN msg=%q: %s %s %s", failedCopy, l.now(), l.name, line)

@@ -113,7 +113,6 @@ func (m *objects) list() []*folder {
 	return slices.Clone(m.folders)
 }
 
-// allowForgetting lets the names lose what was acknowledged since a time, until the cluster is whole.
 func (m *objects) allowForgetting(since time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,6 +129,12 @@ func (m *objects) isForgetful() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.forgetful
+}
+
+func (m *objects) hasEverForgotten() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.everForgot
 }
 
 // sureBefore returns a time before which every acknowledged change still counts.

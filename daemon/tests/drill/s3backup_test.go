@@ -17,22 +17,22 @@ import (
 
 // namesPromise is what a run must have of S3, as far as that was known when it began.
 type namesPromise struct {
-	began, sureBefore time.Time
-	hasBucket         bool
-	revoked           []credentials
+	began, sureBefore  time.Time
+	hasBucket, hasTeam bool
+	revoked            []credentials
 }
 
 func (w *world) beginNamesPromise() namesPromise {
 	m := w.objects
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return namesPromise{began: time.Now(), hasBucket: w.s3.ready.Load(), revoked: slices.Clone(m.revoked)}
+	return namesPromise{began: time.Now(), hasBucket: w.s3.ready.Load(), hasTeam: w.team.isActive.Load(), revoked: slices.Clone(m.revoked)}
 }
 
 // end takes back what the names may have forgotten.
 func (p namesPromise) end(m *objects) namesPromise {
 	if p.sureBefore = m.sureBefore(p.began); m.isForgetful() {
-		p.hasBucket, p.revoked = false, nil
+		p.hasBucket, p.hasTeam, p.revoked = false, false, nil
 	}
 	return p
 }
@@ -51,6 +51,7 @@ func (w *world) checkRestoredS3(run *savedRun, other *world) {
 		}
 		return
 	}
+	w.team.checkRestored(run, other)
 	restored := other.export()
 	for _, item := range restored {
 		if item.Key != nil && slices.ContainsFunc(run.s3.revoked, func(c credentials) bool { return c.name == item.Key.Name }) {
@@ -84,6 +85,7 @@ func (w *world) keptItems(items []names.Item, since time.Time) (kept []names.Ite
 			item.Key.Serial = 0
 		case item.Bucket != nil:
 			item.Bucket.ID, item.Bucket.Usage = 0, names.Usage{}
+			clearChangingSettings(item.Bucket)
 		case w.objects.wasWrittenSince(item.Object.Key, since):
 			continue
 		default:

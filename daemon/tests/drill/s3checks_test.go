@@ -39,6 +39,7 @@ func (w *world) checkS3(view cluster.View) {
 	for _, f := range w.objects.list() {
 		w.checkFolder(f)
 	}
+	w.team.checkNames()
 	w.deleteLostObjects()
 	w.readAllObjects(w.addresses.Load().gateways)
 	w.checkBlobRedundancy(view)
@@ -47,6 +48,8 @@ func (w *world) checkS3(view cluster.View) {
 	}
 	w.checkHistories()
 	w.objects.newChapter()
+	w.team.prepare()
+	w.team.readAll()
 	for _, h := range w.hosts {
 		h.lacksNames = false
 	}
@@ -105,8 +108,21 @@ func sumOfRows(rows names.Reader) (string, error) {
 	return fmt.Sprintf("%x", sum.Sum(nil)), cursor.Close()
 }
 
-// export returns all keys, buckets and objects.
+// export returns all keys and buckets, and the objects of bucketName.
 func (w *world) export() (items []names.Item) {
+	bucket := ""
+	for _, item := range w.exportAll() {
+		if item.Bucket != nil {
+			bucket = item.Bucket.Name
+		}
+		if item.Object == nil || bucket == bucketName {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+func (w *world) exportAll() (items []names.Item) {
 	w.readRows(w.masters()[0], func(rows namegroup.Snapshot) error {
 		return names.Export(rows, func(item names.Item) error { items = append(items, item); return nil })
 	})
@@ -163,7 +179,7 @@ func (w *world) deleteLostObjects() {
 
 func (w *world) deleteObjectsOf(missing []collector.Missing) {
 	owners := map[string]*names.Object{}
-	for _, item := range w.export() {
+	for _, item := range w.exportAll() {
 		for _, blob := range slices.Concat(item.Blobs...) {
 			owners[blob.ID.String()] = item.Object
 		}
@@ -173,7 +189,9 @@ func (w *world) deleteObjectsOf(missing []collector.Missing) {
 	}
 	gateway := w.addresses.Load().gateways[0]
 	for _, m := range missing {
-		if f, key := w.objects.findKey(m.Key); owners[m.Blob] == nil {
+		if f, key := w.objects.findKey(m.Key); m.Bucket != bucketName {
+			w.team.deleteLost(m.Bucket, owners[m.Blob])
+		} else if owners[m.Blob] == nil {
 			w.abortUploads(m.Key)
 		} else if !w.s3.delete(gateway, f, access{key: key, ifMatch: owners[m.Blob].ETag}) {
 			w.fail(checkStatus, "the cluster is whole, and %s cannot be deleted", m.Key)
@@ -186,7 +204,9 @@ func (w *world) checkLoss(m collector.Missing, o *names.Object) {
 	blob, err := volume.ParseFileID(m.Blob)
 	w.must(err)
 	sent, mayBeCollected := time.Time{}, w.objects.isForgetful()
-	if f, key := w.objects.findKey(m.Key); o != nil {
+	if f, key := w.objects.findKey(m.Key); o != nil && m.Bucket != bucketName {
+		sent = w.team.firstSent(o.ETag)
+	} else if o != nil {
 		// A name that returns may find its bytes collected, if another write had replaced it.
 		sent = f.firstSent(key, o.ETag)
 		mayBeCollected = mayBeCollected && f.wasContested(key, sent)
@@ -225,7 +245,7 @@ func (w *world) readAllObjects(gateways []string) {
 
 // checkBlobRedundancy holds a status that passes --whole against the disks.
 func (w *world) checkBlobRedundancy(view cluster.View) {
-	items := w.export()
+	items := w.exportAll()
 	disks, entries := w.readDisks(), entries(view)
 	for _, item := range items {
 		var offset int64
@@ -261,16 +281,19 @@ func (w *world) checkS3Rest() {
 		w.operator.run("collection", "delete", "--yes", name)
 	}
 	w.abortUploads("")
-	if report, _ := w.runS3Check(); report.Spared.Blobs > 0 && w.objects.everForgot {
+	if report, _ := w.runS3Check(); w.objects.everForgot && (report.Spared.Blobs > 0 || w.shape.team) { // lifecycle waits for it too
 		w.runS3Check("--sweep")
 	}
+	w.team.checkNames()
 	w.passTwoDays()
 	w.await("after two days, blobs have no name", func() error { return w.findUnnamedBlobs(collection) })
 	if report, passed := w.runS3Check(); !passed || report.Young.Blobs+report.Spared.Blobs+report.Orphans.Blobs > 0 {
 		w.fail(checkObjects, "each blob has a name, and weedd s3 check says: %+v", report)
 	}
 	w.readAllObjects(w.addresses.Load().gateways)
+	w.team.checkLater()
 	w.deleteObjects()
+	w.team.deleteAll()
 	w.await("deleted objects keep their space", func() error {
 		w.operator.request(w.addresses.Load().masters[0], "/vol/vacuum?garbageThreshold=0.001")
 		return errors.Join(w.findUnnamedBlobs(collection), w.findLargeRecords(collection))
@@ -282,14 +305,20 @@ func (w *world) checkS3Rest() {
 // passTwoDays moves all clocks. The collector gets one turn for each day.
 func (w *world) passTwoDays() {
 	for range 2 {
-		w.journal.note("a day passes")
-		w.skipped.Add(int64(24 * time.Hour))
+		w.skipDay()
 		w.sleep(garbageAfter + time.Second)
 	}
 }
 
+const day = 24 * time.Hour
+
+func (w *world) skipDay() {
+	w.journal.note("a day passes")
+	w.skipped.Add(int64(day))
+}
+
 func (w *world) findUnnamedBlobs(collection string) (err error) {
-	items := w.export()
+	items := w.exportAll()
 	stored := w.readDisks().intactBlobs(func(c *storedCopy) bool { return c.collection == collection })
 	for _, item := range items {
 		for _, blob := range slices.Concat(item.Blobs...) {

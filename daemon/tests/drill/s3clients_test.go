@@ -130,7 +130,7 @@ func drawRange(r *rand.Rand) byteRange {
 func (c *s3Clients) send(gateway string, q s3Request, expected ...s3error.Code) s3Response {
 	began := time.Now()
 	r := c.sender.send(gateway, q)
-	c.w.journal.detail("%s %s %v: %s", q.method, q.path, q.header, r)
+	c.w.journal.detail("%s %s/%s %v: %s", q.method, q.bucket, q.path, q.header, r)
 	promised := c.w.chapter.promiseSince(began, gateway)
 	switch code := r.code(); {
 	case r.ok() || slices.Contains(expected, code) || q.breaksOff && errors.Is(r.err, errBrokenOff):
@@ -150,6 +150,8 @@ func (c *s3Clients) explainsRefusal(code s3error.Code) bool {
 	switch code {
 	case s3error.InvalidAccessKeyID, s3error.NoSuchBucket, s3error.AccessDenied, s3error.NoSuchUpload, s3error.InvalidPart:
 		return c.model.isForgetful()
+	case s3error.InvalidArgument: // a retention that is over by the store's time
+		return c.w.team.doubtsTime()
 	case s3error.RequestTimeTooSkewed:
 		return c.w.chapter.has(wrongClock)
 	case s3error.RequestTimeout, s3error.IncompleteBody:
@@ -238,6 +240,7 @@ func (c *s3Clients) crowd() {
 			c.list(gateway, f, "")
 		})
 	}
+	c.w.team.crowd(writeTime)
 	time.Sleep(writeTime)
 }
 

@@ -4,6 +4,7 @@ package drill
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -28,10 +29,14 @@ func newCredentials(name string) credentials {
 	return credentials{name, "DRILL" + strings.ToUpper(name), "the-secret-of-the-key-" + name}
 }
 
-var appKey = newCredentials("app")
+var (
+	appKey = newCredentials("app")
+	noKey  = credentials{name: "anonymous"}
+)
 
-// An s3Request is a request within the bucket.
+// An s3Request is a request within a bucket.
 type s3Request struct {
+	bucket       string // "" for bucketName
 	method, path string // path has the key and the query
 	header       map[string]string
 	body         []byte
@@ -102,7 +107,7 @@ func newS3Sender(w *world) s3Sender {
 func (s s3Sender) send(gateway string, q s3Request) (r s3Response) {
 	began := time.Now()
 	defer func() { r.gateway, r.took = gateway, time.Since(began)-q.pause }()
-	request, err := http.NewRequest(q.method, "http://"+gateway+"/"+bucketName+"/"+q.path, q.bodyReader())
+	request, err := http.NewRequest(q.method, "http://"+gateway+"/"+cmp.Or(q.bucket, bucketName)+"/"+q.path, q.bodyReader())
 	if err != nil {
 		return s3Response{err: err}
 	}
@@ -110,10 +115,9 @@ func (s s3Sender) send(gateway string, q s3Request) (r s3Response) {
 	for name, value := range q.header {
 		request.Header.Set(name, value)
 	}
-	if q.as == (credentials{}) {
-		q.as = appKey
+	if as := cmp.Or(q.as, appKey); as != noKey {
+		signature.Signer{AccessKey: as.accessKey, Secret: as.secret}.Sign(request, s.now())
 	}
-	signature.Signer{AccessKey: q.as.accessKey, Secret: q.as.secret}.Sign(request, s.now())
 	response, err := s.http.Do(request)
 	if err != nil {
 		return s3Response{err: err}
@@ -124,6 +128,13 @@ func (s s3Sender) send(gateway string, q s3Request) (r s3Response) {
 	r.status, r.header, r.body = response.StatusCode, response.Header, buffer.Bytes()
 	if r.status/100 != 2 || q.method != http.MethodGet { // a long copy fails within a 200
 		_ = xml.Unmarshal(r.body, &r.refusal) // any other document leaves it empty
+	}
+	if q.path == "?delete" && r.ok() { // the drill names one key
+		var deleted struct {
+			Error struct{ Code, Message string }
+		}
+		r.err = xml.Unmarshal(r.body, &deleted)
+		r.refusal.Code, r.refusal.Message = deleted.Error.Code, deleted.Error.Message
 	}
 	return r
 }

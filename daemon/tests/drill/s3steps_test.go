@@ -64,8 +64,14 @@ func (h *host) thawNames() {
 func (h *host) noteNamesLost() {
 	h.lacksNames = true
 	if h.master && h.w.hasS3 && !slices.ContainsFunc(h.w.masters(), func(o *host) bool { return !o.lacksNames }) {
-		h.w.objects.allowForgetting(time.Time{})
+		h.w.allowForgetting(time.Time{})
 	}
+}
+
+// allowForgetting lets the names lose what was acknowledged since a time, until the cluster is whole.
+func (w *world) allowForgetting(since time.Time) {
+	w.objects.allowForgetting(since)
+	w.team.endHistories()
 }
 
 // replicationLag is how far a master of a whole cluster may be behind.
@@ -125,6 +131,44 @@ func damageNames(w *world, h *host, s step) {
 	}
 	h.noteNamesLost()
 	w.startLater(min(s.lasts, 3*time.Second), h)
+}
+
+// outrunMaster kills a master, and lets the log of the names grow until that needs a checkpoint. The
+// entries delete long keys that do not exist. They bypass the gateway, whose XML would cost most of the time.
+func outrunMaster(w *world, h *host, _ step) {
+	const entries = 72 // of 1 MB; the log keeps 64 MiB
+	h = w.master(h)
+	h.kill()
+	w.sleep(11 * time.Second) // the log keeps more for a member that has answered lately
+	other := find(w.masters(), (*host).responsive)
+	deletions := slices.Repeat([]names.Deletion{{Key: strings.Repeat("x", 1024)}}, names.MaxPage)
+	for range entries {
+		_, err := other.process.daemon.Load().Names().Store().Do(context.Background(), names.Command{
+			Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: bucketName}, DeleteObjects: &names.DeleteObjects{Objects: deletions},
+		})
+		w.must(err)
+	}
+	w.sleep(2 * time.Second)
+	installed := w.journal.installed.Load()
+	h.start()
+	w.await("a master that is far behind gets no checkpoint", func() error {
+		if w.journal.installed.Load() == installed {
+			return errors.New(h.String())
+		}
+		return nil
+	})
+}
+
+// leadNames lets the leaders of the names hand over until a master leads, if that is possible.
+func leadNames(w *world, h *host, _ step) {
+	for range 20 {
+		leader := w.host(-1)
+		if leader == w.master(h) || !leader.responsive() || leader.process.daemon.Load() == nil {
+			return
+		}
+		w.journal.note("%s hands the names over: %v", leader, leader.process.daemon.Load().Names().HandOver(context.Background()))
+		w.sleep(300 * time.Millisecond)
+	}
 }
 
 // master returns h if it is a master, and otherwise one that is.

@@ -89,6 +89,11 @@ var verbs = []verb{
 	{"add-master", 0, operated | stopped, addMaster},
 	{"lose-names", 0, died | namesLost, loseNames},
 	{"damage-names", 0, died | namesLost, damageNames},
+	{"outrun-master", 0, died, outrunMaster},
+	{"lead-names", 0, stopped, leadNames},
+	{"delete-locked", 0, 0, deleteLocked},
+	{"restore-locked", 0, 0, restoreLocked},
+	{"pass-day", 0, 0, passDay},
 	{"await-whole", 0, 0, awaitWhole},
 
 	{"snapshot", 0, 0, takeSnapshot},

@@ -29,6 +29,7 @@ type world struct {
 	clients  *clients
 	objects  *objects
 	s3       *s3Clients
+	team     *team
 	operator *operator
 	backups  *backups
 	prefix   string // of the hosts' names, in a cluster that a backup is restored into
@@ -103,7 +104,7 @@ func newWorld(s shape, dir string, j *journal) *world {
 	w := &world{shape: s, dir: dir, net: faultnet.New(s.seed), journal: j, objects: newObjects(), hasS3: s.s3}
 	w.net.SetDefault(lan)
 	w.files, w.operator, w.clients, w.backups = newFiles(w), newOperator(w), newClients(w), &backups{w: w}
-	w.s3 = newS3Clients(w)
+	w.s3, w.team = newS3Clients(w), newTeam(w)
 	return w
 }
 
@@ -120,6 +121,7 @@ func play(t *testing.T, s story, dir string) {
 	w.found()
 	empty := w.measure()
 	w.promiseService()
+	w.team.prepare()
 	w.clients.start()
 	w.sleep(2 * time.Second)
 	for _, step := range s.steps {

@@ -1,5 +1,5 @@
 # One master loses its names, then a majority, then all. The first costs nothing, and the second only the last seconds.
-cluster -seed=102 -s3
+cluster -seed=102 -s3 -team
 fill-bucket
 damage-names -after=1s -host=-1 -for=1s
 recover-by-advice -after=2s

@@ -1,0 +1,87 @@
+//go:build e2e
+
+package drill
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3admin"
+)
+
+// quotaFeature keeps a bucket at its quota with racing writers. In half of the stories it has versions.
+type quotaFeature struct {
+	modelBucket
+	hasVersions bool
+}
+
+func newQuotaFeature(w *world) *quotaFeature {
+	quota := names.Quota{Bytes: 1000, Objects: 4}
+	return &quotaFeature{modelBucket{w: w, name: "quota", check: checkQuota, quota: quota}, w.shape.seed/8%2 == 1}
+}
+
+// exceeds reports whether a state has more than a quota allows.
+func (s bucketState) exceeds(quota names.Quota) bool {
+	u := usageOf(s.versions)
+	return quota.Bytes > 0 && u.Bytes > quota.Bytes || quota.Objects > 0 && u.Objects+u.OldVersions > quota.Objects
+}
+
+func usageOf(versions []version) (u names.Usage) {
+	for i, v := range versions {
+		switch u.Bytes += int64(v.size); {
+		case v.etag == "":
+			u.DeleteMarkers++
+		case i > 0 && versions[i-1].key == v.key:
+			u.OldVersions++
+		default:
+			u.Objects++
+		}
+	}
+	return u
+}
+
+func (f *quotaFeature) prepare(gateway string) {
+	if f.at(gateway).create(false); f.hasVersions {
+		f.at(gateway).mustSend(versioningRequest(names.VersioningEnabled))
+	}
+	if !f.w.operator.run("s3", "bucket", "set", f.name, "--quota-bytes", fmt.Sprint(f.quota.Bytes, "B"), "--quota-objects", fmt.Sprint(f.quota.Objects)) {
+		f.w.fail(checkStatus, "the cluster is whole, and takes no quota")
+	}
+	f.beginHistory(gateway)
+}
+
+func (f *quotaFeature) act(r *rand.Rand, gateway string) {
+	switch n := r.IntN(100); {
+	case n < 30:
+		gateways, first := f.w.addresses.Load().gateways, r.IntN(100)
+		for i := range 3 {
+			key, body := fmt.Sprint(modelPrefix, r.IntN(6)), randomData(r, oneOf(r, 100, 200, 300, 500)+r.IntN(4)/3) // sums often meet the limit, or miss it by one
+			f.w.clients.running.Go(func() { f.put(choose(first+i, gateways...), key, body, versionLock{}) })
+		}
+	case n < 85:
+		f.remove(r, gateway, f.someVersion(r), false)
+	default:
+		f.list(gateway)
+	}
+}
+
+// checkUsage compares what the command shows with the listings. Lifecycle rules may be at work in their bucket.
+func checkUsage(t *team) {
+	stdout, stderr, _ := t.w.operator.exec(nil, t.w.operator.withMasters("s3", "bucket", "list", "--json")...)
+	var list s3admin.BucketList
+	if err := json.Unmarshal(stdout, &list); err != nil {
+		t.w.fail(checkStatus, "the cluster is whole, and weedd s3 bucket list fails: %s", stderr)
+	}
+	for _, b := range list.Buckets {
+		if b.Name == lifecycleBucket || !slices.ContainsFunc(t.features, func(f feature) bool { return f.bucket() == b.Name }) {
+			continue
+		}
+		shown := names.Usage{Objects: b.Objects, Bytes: b.Bytes, OldVersions: b.OldVersions, DeleteMarkers: b.DeleteMarkers}
+		if listed := usageOf(t.at(b.Name).versions("")); shown != listed {
+			t.w.fail(checkQuota, "%s has the usage %+v, and its listing has %+v", b.Name, shown, listed)
+		}
+	}
+}
