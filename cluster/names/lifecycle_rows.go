@@ -31,6 +31,7 @@ func ruleKey(bucket BucketID, prefix string) []byte {
 
 // setLifecycle replaces the rules of a bucket, which have passed CheckLifecycle.
 func setLifecycle(w *writer, b *bucket, rules []LifecycleRule) {
+	w.rules = ruleCache{}
 	totals := &w.state.Lifecycle
 	if b.HasLifecycle {
 		for key := range w.under(ruleKey(b.ID, "")...) {
@@ -87,7 +88,7 @@ func withStoredRules(r *reader, b *bucket, use func(ruleIndex)) {
 	}
 	lower := ruleKey(b.ID, "")
 	r.cursor(lower, prefixEnd(lower), func(c Cursor) {
-		rules := func() []LifecycleRule { return decode[ruleGroup](r, c.Key(), c.Value()).Rules }
+		rules := func() []LifecycleRule { return r.rules.rulesOf(r, c.Key(), c.Value()) }
 		use(func(from string) (string, func() []LifecycleRule, bool) {
 			if !c.Seek(ruleKey(b.ID, from)) {
 				return "", nil, false

@@ -15,6 +15,7 @@ import (
 type reader struct {
 	table Reader
 	err   error
+	rules ruleCache
 }
 
 func (r *reader) fail(err error) {

@@ -1,0 +1,25 @@
+package names
+
+// maxCachedRules bounds a ruleCache, in bytes of its rows.
+const maxCachedRules = 16 * MaxLifecycleSize
+
+// ruleCache keeps the lifecycle rules that one entry has decoded. A large row takes milliseconds, and
+// each write and each expiry of the entry may need it. The zero value is empty.
+type ruleCache struct {
+	byRow map[string][]LifecycleRule
+	size  int
+}
+
+// rulesOf returns the rules of a row of ruleTable.
+func (c *ruleCache) rulesOf(r *reader, key, value []byte) []LifecycleRule {
+	rules, found := c.byRow[string(key)]
+	if found {
+		return rules
+	}
+	if c.byRow == nil || c.size > maxCachedRules {
+		*c = ruleCache{byRow: map[string][]LifecycleRule{}}
+	}
+	rules = decode[ruleGroup](r, key, value).Rules
+	c.byRow[string(key)], c.size = rules, c.size+len(value)
+	return rules
+}
