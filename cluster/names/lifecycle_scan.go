@@ -112,7 +112,7 @@ func (s *scanner) key(c *versionCursor) {
 		s.examine(latestCandidate(key, latest), s.expiry(key, latest), false)
 	}
 	if c.key() == key && !s.expiresOld(key) {
-		c.seek(key + "\x00")
+		c.skipOld(key)
 	}
 	for c.key() == key && !s.isFull() {
 		s.oldVersion(key, c.next())

@@ -43,6 +43,12 @@ func (c *versionCursor) skip(prefix string) {
 	}
 }
 
+// skipOld moves past the old versions of a key, once c has passed its latest. The cursor of the
+// objects stays, so it passes no tombstones twice.
+func (c *versionCursor) skipOld(key string) {
+	c.readVersionKey(c.versions.Seek(escapedKey(versionTable, c.bucket, key+"\x00")))
+}
+
 func (c *versionCursor) readObjectKey(found bool) {
 	if c.objectKey = ""; found && c.r.valid(c.objects) {
 		c.objectKey = string(c.objects.Key()[9:])

@@ -260,3 +260,23 @@ func TestARestoreRefusesVersionsThatTheBucketCannotKeep(t *testing.T) {
 	equal(t, l.versionIDs(), []names.VersionID{absentVersion, names.NullVersion})
 	l.expect(s3error.InvalidRequest, restore(names.Object{Key: "k", Size: 1, Version: absentVersion, DeleteMarker: true}, l.content(1), ""))
 }
+
+// A seek among the current objects would pass the tombstones of all later keys, once for each key.
+func TestAScanOfDeletedKeysSeeksAmongTheObjectsOnce(t *testing.T) {
+	const keys = 50
+	l := ruleLab{newLab(t)}
+	l.keepVersions()
+	for i := range keys {
+		key := "k" + strings.Repeat("\x00", i)
+		l.write(key, 1, names.Meta{})
+		l.must(l.delete(key))
+	}
+	l.setRules(names.LifecycleRule{ExpireDays: 1})
+	moves := 0
+	answer, err := names.Ask(seekCounter{l.table, &moves}, names.Query{Caller: admin, Bucket: photos, Scan: &names.Scan{At: l.now}})
+	wantCode(t, err, "")
+	equal(t, answer.Scanned.Examined, keys)
+	if moves > 2*keys+10 {
+		t.Errorf("the cursors have moved %d times for %d keys", moves, keys)
+	}
+}
