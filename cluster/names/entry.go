@@ -11,8 +11,8 @@ import (
 // Entry is one entry of the log: all commands that waited when the leader made it.
 type Entry struct {
 	Store string // the id of the store; the first entry records it
-	// Now is a time that the clocks of a majority of masters have reached. The store's time is
-	// the greatest of these.
+	// Now is a time that no single host has set, or zero. The store's time is the greatest of these,
+	// until Command.ResetTime.
 	Now      time.Time
 	Commands []Command
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"weedd/cluster"
 	"weedd/cluster/names"
@@ -26,6 +27,7 @@ type proposal struct {
 	ctx        context.Context // of its sender
 	command    []byte
 	changedKey string        // the name of the access key that the command is about, if any
+	time       time.Time     // at which it arrived, as term.now tells it
 	done       chan struct{} // closed once resp or err is set
 	resp       namepeer.Response
 	err        error

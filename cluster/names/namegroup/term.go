@@ -122,10 +122,11 @@ func (t *term) write(ctx context.Context, c *names.Command, repeated bool) (name
 		}
 	}
 	proposed := *c
-	_, certain := t.now(ctx)
+	now, certain := t.now(ctx)
 	proposed.TimeInDoubt = !certain
 	p, err := newProposal(ctx, proposed)
 	if err == nil {
+		p.time = now
 		err = t.queue.add(p)
 	}
 	if err != nil {
@@ -139,14 +140,18 @@ func (t *term) write(ctx context.Context, c *names.Command, repeated bool) (name
 	}
 }
 
-// writeEntries packs the waiting commands into one entry after another, until the term ends.
+// writeEntries packs the waiting commands into one entry after another, until the term ends. An entry
+// has the latest time of its commands. A new reading could be in doubt, although theirs were not.
 func (t *term) writeEntries() {
 	for batch := t.queue.next(t.ctx); batch != nil; batch = t.queue.next(t.ctx) {
 		commands := make([][]byte, len(batch))
+		var now time.Time
 		for i, p := range batch {
-			commands[i] = p.command
+			if commands[i] = p.command; p.time.After(now) {
+				now = p.time
+			}
 		}
-		outcomes, err := t.commit(t.ctx, commands)
+		outcomes, err := t.commit(t.ctx, now, commands)
 		index := t.db.Index()
 		for i, p := range batch {
 			if p.changedKey != "" {
@@ -162,8 +167,7 @@ func (t *term) writeEntries() {
 }
 
 // commit returns the outcomes of one entry.
-func (t *term) commit(ctx context.Context, commands [][]byte) ([]names.Outcome, error) {
-	now, _ := t.now(ctx)
+func (t *term) commit(ctx context.Context, now time.Time, commands [][]byte) ([]names.Outcome, error) {
 	entry := names.PackEntry(t.founding.Store, now, commands)
 	began := time.Now()
 	result, err := t.log.Propose(ctx, entryVersion, entry)
@@ -237,10 +241,11 @@ func (t *term) advanceTime(ctx context.Context) error {
 		return err
 	}
 	t.hosts.refresh()
-	if now, _ := t.now(ctx); now.Sub(a.Summary.Now) < maxTimeLag {
+	now, _ := t.now(ctx)
+	if now.Sub(a.Summary.Now) < maxTimeLag {
 		return nil
 	}
-	if _, err := t.commit(ctx, nil); err != nil {
+	if _, err := t.commit(ctx, now, nil); err != nil {
 		return fmt.Errorf("%w: advance the store's time: %v", volume.ErrUnavailable, err)
 	}
 	return nil

@@ -161,3 +161,23 @@ func TestARetentionOutlastsOneWrongClockWithAMasterAway(t *testing.T) {
 		leader.mustPut("new", 9)
 	})
 }
+
+// Rule N12: the clocks may fall into doubt while a command waits for its entry.
+func TestAnEntryHasTheTimeThatWasCertainWhenItsCommandArrived(t *testing.T) {
+	withMasters(t, func(t *testing.T, leader, second, third *master) {
+		time.Sleep(time.Minute)
+		term := leader.member().awaitTerm(t.Context())
+		arrived, certain := term.now(t.Context())
+		p, err := newProposal(t.Context(), put("k", 1, names.Condition{}))
+		must(t, err)
+		p.time = arrived
+		third.kill()
+		second.skew.Store(-int64(farOff))
+		time.Sleep(2 * maxReadingAge)
+		must(t, term.queue.add(p))
+		<-p.done
+		if now := leader.summary().Now; !certain || p.err != nil || now.Before(arrived) {
+			t.Errorf("the store's time is %v after a command of %v (certain: %v, error: %v)", now, arrived, certain, p.err)
+		}
+	})
+}
