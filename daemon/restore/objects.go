@@ -162,7 +162,7 @@ func (r *objectRestore) count(o *backupnames.Object, state FileState, err error)
 	case err != nil:
 		r.report.Failed.Add(fmt.Sprintf("%s: %v", o.URL(), err))
 	case state == FileNewer:
-		r.report.Newer.Add(o.URL())
+		r.report.Newer.Add(backupnames.URL(o.Bucket, o.Key))
 	case state == FileUnchanged && o.IsCurrent():
 		r.report.Unchanged++
 	case state == FileUnchanged:

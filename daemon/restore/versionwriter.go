@@ -20,7 +20,8 @@ type versionWriter struct {
 
 var errOtherNullVersion = s3error.New(s3error.PreconditionFailed, "the bucket has another null version of this key")
 
-// restore writes o unless the bucket has it. FileNewer says that o was current, and now is not.
+// restore writes o unless the bucket has it. FileNewer says that o was its key's latest version, and
+// now is not.
 func (w versionWriter) restore(ctx context.Context, saved *backupnames.Object) (FileState, error) {
 	o := *saved
 	o.Version = cmp.Or(o.Version, names.NullVersion) // it was saved before the bucket got versioning
@@ -57,6 +58,9 @@ func (w versionWriter) restoreMarker(ctx context.Context, o *backupnames.Object)
 		} else if s3error.CodeOf(err) != s3error.NoSuchVersion {
 			return "", err
 		}
+		if hides, err := w.wouldHide(ctx, o); hides || err != nil {
+			return FileNewer, err
+		}
 	}
 	if w.objects.opt.DryRun {
 		return FileRestored, nil
@@ -67,6 +71,16 @@ func (w versionWriter) restoreMarker(ctx context.Context, o *backupnames.Object)
 		return FileUnchanged, nil
 	}
 	return FileRestored, err
+}
+
+// wouldHide reports whether a marker would hide an object that a client has brought back, without the
+// consent of Overwrite. A lifecycle rule could then delete that object for good.
+func (w versionWriter) wouldHide(ctx context.Context, marker *backupnames.Object) (bool, error) {
+	if w.objects.opt.Overwrite || !marker.Replaced.IsZero() {
+		return false, nil
+	}
+	current, err := w.objects.present(ctx, w.bucket.ref, marker.Key, "")
+	return current != nil && !isAbove(current, &marker.Object), err
 }
 
 // makeCurrent deals with the versions above o, which was current; state is what has become of o itself.

@@ -138,6 +138,25 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 	})
 }
 
+func TestARestoredMarkerHidesNoObjectUnlessThatIsAskedFor(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+		h.putVersions("/photos/a", "brought back", "")
+		h.putVersions("/photos/b", "old", "")
+		h.backUp()
+		for _, key := range []string{"a", "b"} {
+			h.s3("DELETE", versionPath("photos", h.versions("photos", key)[0]), "")
+		}
+		h.putVersions("/photos/b", "new")
+		h.restore(3, "s3://photos", "left alone: 1 object (s3://photos/a)")
+		h.wantObject("/photos/a", "brought back")
+		h.wantVersions("photos", "b", 3)
+		h.restore(0, "s3://photos --overwrite")
+		h.wantVersions("photos", "a", 2)
+	})
+}
+
 func TestARestoreIntoALiveBucketOnlyAddsVersions(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
