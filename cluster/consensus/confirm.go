@@ -134,13 +134,10 @@ func (l *Leadership) isConfirmed(ticket uint64) bool {
 // delays no other.
 func (l *Leadership) callMember(s raft.Server) {
 	g := l.group
-	addr := []byte(g.opt.Advertise)
+	header := g.rpcHeader()
 	for l.needsCall(string(s.ID)) {
 		var resp raft.AppendEntriesResponse
-		err := g.transport.appendEntries(s.ID, s.Address, &raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.raftID), Addr: addr},
-			Term:      l.term, Leader: addr,
-		}, &resp)
+		err := g.transport.appendEntries(s.ID, s.Address, &raft.AppendEntriesRequest{RPCHeader: header, Term: l.term, Leader: header.Addr}, &resp)
 		if err != nil || resp.Term != l.term {
 			select { // raft's own heartbeats go on meanwhile
 			case <-time.After(g.opt.Heartbeat):

@@ -9,8 +9,9 @@
 // and the connections to them.
 //
 // Goroutines: raft has its own. In addition, a Group has one that takes leadership changes from
-// raft, so that raft never waits for anybody, one for the watchdog, and one that adapts the
-// heartbeat timeout. One goroutine of raft calls Machine.Apply and Machine.Restore.
+// raft, so that raft never waits for anybody, one for the watchdog, one that adapts the
+// heartbeat timeout, and one that replaces a late leader. One goroutine of raft calls Machine.Apply
+// and Machine.Restore.
 package consensus
 
 import (
@@ -403,6 +404,7 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	g.wg.Go(func() { g.trackLeadership(notify) })
 	g.wg.Go(func() { g.lead(g.ctx, g.runWatchdog) })
 	g.wg.Go(g.adaptHeartbeatTimeout)
+	g.wg.Go(g.transport.replacement.run)
 	if kept != nil {
 		g.wg.Go(func() { g.saveCheckpoints(kept) })
 	}

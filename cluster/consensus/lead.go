@@ -88,7 +88,7 @@ func (g *Group) currentTerm() *term {
 // when ctx ends or the Group closes, and f has returned.
 func (g *Group) Lead(ctx context.Context, f func(context.Context)) {
 	g.lead(ctx, func(ctx context.Context) {
-		if _, ok := g.passBarrier(ctx); ok {
+		if term, ok := g.passBarrier(ctx); ok && g.transport.replacement.outlastLease(ctx, term) {
 			f(ctx)
 		}
 	})

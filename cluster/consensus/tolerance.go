@@ -55,7 +55,13 @@ func (p *adaptiveTimeout) timeout() time.Duration {
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if beat, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-			t.tolerance.noteHeartbeat(beat.Term, time.Now())
+			if beat.Term == probeTerm {
+				t.replacement.respond(rpc)
+				return
+			}
+			now := time.Now()
+			t.tolerance.noteHeartbeat(beat.Term, now)
+			t.replacement.noteHeartbeat(beat.Term, string(beat.ID), now)
 		}
 		handle(rpc)
 	})

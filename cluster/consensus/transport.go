@@ -19,7 +19,7 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's network transport, with eight additions:
+// transport is raft's network transport, with nine additions:
 //
 //   - The target's raft id is passed with its address to the stream layer, which has
 //     the other side check it (see stream).
@@ -30,16 +30,18 @@ import (
 //   - A leader waits longer for a member that has been late before (see leases).
 //   - After an outage a candidate yields to a member with a newer log (see preVotes).
 //   - It counts the responses that confirm reads (see Leadership).
+//   - Followers replace a leader whose network is poor (see replacement).
 type transport struct {
 	*raft.NetworkTransport
-	group      *Group
-	stream     *stream
-	progress   progress
-	tolerance  adaptiveTimeout
-	leases     leases
-	preVotes   preVotes
-	quietUntil time.Time
-	silent     atomic.Bool // send neither heartbeats nor entries
+	group       *Group
+	stream      *stream
+	progress    progress
+	tolerance   adaptiveTimeout
+	leases      leases
+	preVotes    preVotes
+	replacement replacement
+	quietUntil  time.Time
+	silent      atomic.Bool // send neither heartbeats nor entries
 
 	leadership atomic.Pointer[Leadership] // nil unless LeadConfirmed runs a term
 	confirming tasks                      // its calls
@@ -56,6 +58,7 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 	}
 	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.NoElectionFor), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
 	t.progress.members = make(map[string]memberProgress)
+	t.replacement.group = g
 	t.preVotes.members = make(map[string]preVote)
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Logger: logger, Stream: s, MaxPool: 3, Timeout: rpcTimeout,
@@ -78,6 +81,11 @@ func (t *transport) closeAll() error {
 func (t *transport) noteCall(id raft.ServerID, addr raft.ServerAddress, err error) error {
 	t.stream.logs.noteCall(string(id), string(addr), err)
 	return err
+}
+
+// rpcHeader is for the calls that this package makes besides raft.
+func (g *Group) rpcHeader() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.raftID), Addr: []byte(g.opt.Advertise)}
 }
 
 func target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
