@@ -190,6 +190,9 @@ func (r *router) attempt(parent context.Context, rt route, req namepeer.Request,
 	}
 	if tried.leader != rt.leader {
 		tried.leader, tried.peers = rt.leader, nil // what failed under another leader says nothing now
+		if rt.leader.isKnown() {
+			tried.reason = nil
+		}
 	}
 	to, ok := r.choosePeer(rt.leader, tried)
 	if !ok {
