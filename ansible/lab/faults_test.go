@@ -65,7 +65,7 @@ var hostFaults = []hostFault{
 	{name: "30 % of packets lost, follower", explains: warnings.Partitioned, inject: words("loss FIRST 30"), heal: words("heal"), at: others, gap: 3 * time.Second},
 	{name: "200 ms late, leader", explains: warnings.Partitioned, inject: words("delay LEADER 200"), heal: words("heal"), at: both, gap: 3 * time.Second},
 	{name: "200 ms late, follower", explains: warnings.Partitioned, inject: words("delay FIRST 200"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "raft's disk hangs, leader", explains: diskLost, inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherLeads, kernel: true},
+	{name: "raft's disk hangs, leader", explains: slices.Concat(diskLost, warnings.RaftDiskHangs), inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherLeads, kernel: true},
 	{name: "volume disk hangs", explains: diskLost, inject: words("slow FIRST 300 data"), heal: words("slow FIRST 0 data"), at: all, gap: 5 * time.Second, during: (*story).fenced, kernel: true},
 	{name: "volume disk full", explains: warnings.DiskTrouble, inject: words("full FIRST data"), heal: words("free FIRST data"), at: all, gap: time.Second, during: (*story).fenced, kernel: true},
 	{name: "volume disk fails", explains: diskLost, inject: words("eio FIRST data"), heal: words("stop FIRST ; repair FIRST ; start FIRST"), at: others, gap: 3 * time.Second, during: (*story).fenced, kernel: true},

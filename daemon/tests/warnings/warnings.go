@@ -31,6 +31,8 @@ var (
 
 	// RaftStateLost is for a master that returns without its raft state.
 	RaftStateLost = []string{"a raft connection meant for another member was refused"}
+	// RaftDiskHangs is for a leader whose raft disk hangs for 10 s. Its process then exits.
+	RaftDiskHangs = []string{"raft is stuck", "stopping: this node cannot continue"}
 	// CopyDiffers is for a copy with data that the other copies lack.
 	CopyDiffers = []string{"a copy differs and will be rebuilt", "copies differ from the primary's and will be rebuilt", cannotDrop, copySetAside}
 	// ForeignCopiesDiffer is for adopting a volume whose copies SeaweedFS has left unequal.
