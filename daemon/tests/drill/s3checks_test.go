@@ -302,19 +302,22 @@ func (w *world) checkS3Rest() {
 	w.checkHistories()
 }
 
-// passTwoDays moves all clocks. The collector gets one turn for each day.
+// passTwoDays moves all clocks. The collector gets a turn for each day. It notes the ceiling once an hour,
+// and the store's time follows a jump only after some seconds. So the last hour of each day passes by itself.
 func (w *world) passTwoDays() {
 	for range 2 {
-		w.skipDay()
+		w.skip(day - time.Hour)
+		w.sleep(storeTimeLag)
+		w.skip(time.Hour)
 		w.sleep(garbageAfter + time.Second)
 	}
 }
 
 const day = 24 * time.Hour
 
-func (w *world) skipDay() {
-	w.journal.note("a day passes")
-	w.skipped.Add(int64(day))
+func (w *world) skip(d time.Duration) {
+	w.journal.note("%v pass", d)
+	w.skipped.Add(int64(d))
 }
 
 func (w *world) findUnnamedBlobs(collection string) (err error) {

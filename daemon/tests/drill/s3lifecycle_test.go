@@ -233,7 +233,7 @@ func passDay(w *world, _ *host, s step) {
 	w.clients.pause()
 	w.operator.running.Wait()
 	w.backups.running.Wait()
-	if w.skipDay(); s.pick%2 == 1 && w.team.isActive.Load() {
+	if w.skip(day); s.pick%2 == 1 && w.team.isActive.Load() {
 		w.team.lifecycle.awaitExpiry(w.team.gateway())
 	}
 	w.clients.start()
