@@ -137,8 +137,6 @@ func damageNames(w *world, h *host, s step) {
 // entries delete long keys that do not exist. They bypass the gateway, whose XML would cost most of the time.
 func outrunMaster(w *world, h *host, _ step) {
 	const entries = 72 // of 1 MB; the log keeps 64 MiB
-	// A member that has stored that much before it applies any tries a checkpoint in vain.
-	w.journal.log.Expect("raft: failed to take snapshot")
 	h = w.master(h)
 	h.kill()
 	w.sleep(11 * time.Second) // the log keeps more for a member that has answered lately
