@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3error"
 )
 
 // This file says which actions each command and each query needs. access.decide decides them.
@@ -63,19 +64,19 @@ func (a *access) requireUpdate(c *UpdateObject, stored *Meta) error {
 	try := attempt{key: c.Key, version: c.Version, stored: stored, tags: orZero(c.Tags), acl: orZero(c.ACL)}
 	if c.Meta != nil {
 		// A bucket that anybody may write must not let them publish its private objects.
-		if err := cmp.Or(a.requireIf(true, action.GetObject, try), a.requireWrite(c.Key, c.Meta)); err != nil {
+		if err := cmp.Or(a.conceal(c.Key, a.requireIf(true, action.GetObject, try)), a.requireWrite(c.Key, c.Meta)); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(
+	refusal := cmp.Or(
 		a.requireIf(c.Meta == nil && c.Tags == nil && c.ACL == nil && c.Retention == nil && c.LegalHold == nil, action.PutObject, try),
 		a.requireIf(len(try.tags) > 0, action.PutObjectTagging, try),
 		a.requireIf(c.Tags != nil && len(try.tags) == 0, action.DeleteObjectTagging, try),
 		a.requireIf(c.ACL != nil, action.PutObjectACL, try),
 		a.requireIf(c.Retention != nil, action.PutObjectRetention, try),
 		a.requireIf(c.LegalHold != nil, action.PutObjectLegalHold, try),
-		a.checkACLsOn(c.ACL != nil),
 	)
+	return cmp.Or(a.conceal(c.Key, refusal), a.checkACLsOn(c.ACL != nil))
 }
 
 // requireDeletion checks one key of a DeleteObjects.
@@ -136,17 +137,27 @@ func (a *access) authorizeQuery(q *Query) error {
 // requireRead checks a query for a stored object that has this metadata.
 func (a *access) requireRead(q *GetObject, stored *Meta) error {
 	try := attempt{action: cmp.Or(q.Action, action.GetObject), key: q.Key, version: q.Version, stored: stored}
-	return cmp.Or(a.require(try), a.requireIf(q.Action == action.GetObjectAttributes, action.GetObject, try))
+	return a.conceal(q.Key, cmp.Or(a.require(try), a.requireIf(q.Action == action.GetObjectAttributes, action.GetObject, try)))
 }
 
-// requireListed checks that the caller may learn whether a key exists, as a listing would tell.
+// requireListed checks that the caller may learn whether a key exists, as a listing would tell. Its
+// refusal fits an object that is missing, and one that is forbidden.
 func (a *access) requireListed(key string) error {
-	return a.require(attempt{action: action.ListBucket, page: &Page{Prefix: key}})
+	switch {
+	case a.allows(action.ListBucket, attempt{page: &Page{Prefix: key}}):
+		return nil
+	case a.who.name == "":
+		return s3error.New(s3error.AccessDenied, "Access denied: bucket %q has no such object, or does not allow this without a signature.", a.bucket.name)
+	}
+	return s3error.New(s3error.AccessDenied, "Access denied: bucket %q has no such object, or does not allow this to key %q. An admin can ask weedd s3 explain.", a.bucket.name, a.who.name)
 }
 
-// missingObject tells only those who may list an object that it is missing.
-func (a *access) missingObject(key string) error {
-	return cmp.Or(a.requireListed(key), noSuchKey(key))
+// conceal replaces the refusal for a stored object, if its words would show that the object exists.
+func (a *access) conceal(key string, refusal error) error {
+	if refusal == nil {
+		return nil
+	}
+	return cmp.Or(a.requireListed(key), refusal)
 }
 
 // Precheck asks whether a write can be allowed, before its body is read. It passes whatever Apply

@@ -199,3 +199,27 @@ func TestARefusedPolicyChangesNothing(t *testing.T) {
 	l.expect(s3error.MalformedPolicy, l.putPolicy("{}"))
 	equal(t, l.policyText(), *policyOf(private))
 }
+
+func TestARefusalTellsAStrangerNothingOfAnObject(t *testing.T) {
+	l := newLab(t)
+	stranger := l.addKey("stranger")
+	l.must(l.put("stored", l.content(1)))
+	for _, policy := range []*string{new(""), policyOf(statement("Deny", "*", "*", "/*"))} {
+		l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Policy: policy}}))
+		for _, operation := range []func(key string) any{
+			func(key string) any { return names.Query{GetObject: &names.GetObject{Key: key}} },
+			func(key string) any {
+				return names.Command{UpdateObject: &names.UpdateObject{Key: key, ACL: new(names.PublicRead)}}
+			},
+			func(key string) any {
+				return names.Command{UpdateObject: &names.UpdateObject{Key: key, Meta: &names.Meta{}}}
+			},
+		} {
+			for _, who := range []names.Caller{stranger, {}} {
+				stored, missing := attempt(*l, who, operation("stored")), attempt(*l, who, operation("missing"))
+				wantCode(t, stored, s3error.AccessDenied)
+				equal(t, stored, missing)
+			}
+		}
+	}
+}
