@@ -41,7 +41,7 @@ func answer(r *reader, q *Query) (Answer, error) {
 			return Answer{}, err
 		}
 		answer, err := answerInBucket(r, a, q)
-		a.redact(&answer)
+		a.redact(q, &answer)
 		answer.Bucket = describeBucket(r, a.bucket, q)
 		return answer, err
 	}

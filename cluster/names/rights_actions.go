@@ -134,10 +134,14 @@ func (a *access) authorizeQuery(q *Query) error {
 	return nil
 }
 
-// requireRead checks a query for a stored object that has this metadata.
+// requireRead checks a query for a stored object that has this metadata. Its blobs always need GetObject.
 func (a *access) requireRead(q *GetObject, stored *Meta) error {
 	try := attempt{action: cmp.Or(q.Action, action.GetObject), key: q.Key, version: q.Version, stored: stored}
-	return a.conceal(q.Key, cmp.Or(a.require(try), a.requireIf(q.Action == action.GetObjectAttributes, action.GetObject, try)))
+	if q.Action == action.GetObjectTagging && q.Blobs && len(stored.Tags) == 0 { // a copy that finds no tags
+		try.action = action.GetObject
+	}
+	alsoReads := q.Action == action.GetObjectAttributes || q.Blobs && try.action != action.GetObject
+	return a.conceal(q.Key, cmp.Or(a.require(try), a.requireIf(alsoReads, action.GetObject, try)))
 }
 
 // requireListed checks that the caller may learn whether a key exists, as a listing would tell. Its

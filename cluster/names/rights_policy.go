@@ -206,14 +206,17 @@ func (a *access) checkACLsOn(setsACL bool) error {
 }
 
 // redact removes from an answer what the caller may not see, and the ACLs and owners that are off.
-func (a *access) redact(answer *Answer) {
-	if o := answer.Object; o != nil && o.Meta.Lock != (Lock{}) {
-		try := attempt{key: o.Key, stored: &o.Meta}
-		if !a.allows(action.GetObjectRetention, try) {
+func (a *access) redact(q *Query, answer *Answer) {
+	if o := answer.Object; o != nil && q.GetObject != nil {
+		try := attempt{key: o.Key, version: q.GetObject.Version, stored: &o.Meta}
+		if o.Meta.Lock.Retention.isSet() && !a.allows(action.GetObjectRetention, try) {
 			o.Meta.Lock.Retention = Retention{}
 		}
-		if !a.allows(action.GetObjectLegalHold, try) {
+		if o.Meta.Lock.LegalHold != nil && !a.allows(action.GetObjectLegalHold, try) {
 			o.Meta.Lock.LegalHold = nil
+		}
+		if len(o.Meta.Tags) > 0 && !a.allows(action.GetObjectTagging, try) { // last, since conditions read them
+			o.Meta.Tags = nil
 		}
 	}
 	if a.bucket.Access.Ownership != BucketOwnerEnforced || a.who.admin {

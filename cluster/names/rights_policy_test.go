@@ -223,3 +223,30 @@ func TestARefusalTellsAStrangerNothingOfAnObject(t *testing.T) {
 		}
 	}
 }
+
+func TestTheBytesAndTheTagsOfAnObjectNeedAnActionEach(t *testing.T) {
+	l := newLab(t)
+	tags := []names.Pair{{Name: "kind", Value: "cat"}}
+	l.must(l.put("plain", l.content(1)))
+	l.must(l.inPhotos(names.Command{PutObject: &names.PutObject{Key: "tagged", Meta: names.Meta{Tags: tags}}}))
+	copyOf := func(key string) error {
+		return attempt(*l, names.Caller{}, names.Query{GetObject: &names.GetObject{Key: key, Blobs: true, Action: action.GetObjectTagging}})
+	}
+	shownTags := func() []names.Pair {
+		answer, err := names.Ask(l.table, names.Query{Bucket: photos, GetObject: &names.GetObject{Key: "tagged"}})
+		wantCode(t, err, "")
+		return answer.Object.Meta.Tags
+	}
+	l.must(l.putPolicy(statement("Allow", "*", "GetObjectTagging", "/*")))
+	wantCode(t, copyOf("plain"), s3error.AccessDenied)
+	wantCode(t, copyOf("tagged"), s3error.AccessDenied)
+
+	l.must(l.putPolicy(statement("Allow", "*", "GetObject", "/*")))
+	wantCode(t, copyOf("plain"), "")
+	wantCode(t, copyOf("tagged"), s3error.AccessDenied)
+	equal(t, shownTags(), nil)
+
+	l.must(l.putPolicy(statement("Allow", "*", "GetObject*", "/*")))
+	wantCode(t, copyOf("tagged"), "")
+	equal(t, shownTags(), tags)
+}

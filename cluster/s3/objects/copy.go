@@ -117,10 +117,11 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 	if err := c.checkEffect(target); err != nil {
 		return nil, err
 	}
-	source, err := h.askSource(r, c.source, nil, action.GetObject)
-	if err == nil && !c.replaceTags && len(source.Object.Meta.Tags) > 0 { // an ACL gives no right to tags
-		source, err = h.askSource(r, c.source, nil, action.GetObjectTagging)
+	act := action.GetObjectTagging // with the blobs, the names also check GetObject
+	if c.replaceTags {
+		act = action.GetObject
 	}
+	source, err := h.askSource(r, c.source, nil, act)
 	if err != nil {
 		return nil, err
 	}
