@@ -14,13 +14,14 @@ import (
 func (a *access) authorizeCommand(c *Command) error {
 	switch {
 	case c.PutObject != nil:
-		return a.requireWrite(c.PutObject.Key, &c.PutObject.Meta)
+		return cmp.Or(a.requireWrite(c.PutObject.Key, &c.PutObject.Meta), a.requireCondition(c.PutObject.Key, c.PutObject.Condition))
 	case c.CreateUpload != nil:
 		return a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta)
 	case c.PutPart != nil: // its ACL and its tags were checked when the upload began
 		return a.require(attempt{action: action.PutObject, key: c.PutPart.Upload.Key, incomplete: true})
-	case c.CompleteUpload != nil:
-		return a.require(attempt{action: action.PutObject, key: c.CompleteUpload.Upload.Key, incomplete: true})
+	case c.CompleteUpload != nil: // requireCompletion decides again, with the upload
+		key := c.CompleteUpload.Upload.Key
+		return cmp.Or(a.requireCompletion(key, &Meta{}), a.requireCondition(key, c.CompleteUpload.Condition))
 	case c.AbortUpload != nil:
 		return a.require(attempt{action: action.AbortMultipartUpload, key: c.AbortUpload.Key})
 	case c.DeleteObjects != nil: // requireDeletion decides each key
@@ -49,6 +50,19 @@ func (a *access) requireWrite(key string, meta *Meta) error {
 		a.requireIf(orZero(meta.Lock.LegalHold), action.PutObjectLegalHold, attempt{key: key}),
 		a.checkACLsOn(meta.ACL != Private),
 	)
+}
+
+// requireCompletion checks the completion of an upload that began with this metadata. A block or a
+// denial that has come since then holds. The upload does not remember which private ACL it named.
+func (a *access) requireCompletion(key string, meta *Meta) error {
+	return a.require(attempt{action: action.PutObject, key: key, tags: meta.Tags, acl: meta.ACL, incomplete: true})
+}
+
+// requireCondition checks a condition on an ETag, which tests a guess at the content. As at Amazon, it
+// needs GetObject. Without a policy, whoever may write may also list the ETags.
+func (a *access) requireCondition(key string, c Condition) error {
+	namesETag := func(etag string) bool { return etag != "" && etag != "*" }
+	return a.requireIf(a.policy != nil && (namesETag(c.IfMatch) || namesETag(c.IfNoneMatch)), action.GetObject, attempt{key: key, incomplete: true})
 }
 
 func (a *access) requireIf(needed bool, act action.Action, try attempt) error {
@@ -81,7 +95,7 @@ func (a *access) requireUpdate(c *UpdateObject, stored *Meta) error {
 
 // requireDeletion checks one key of a DeleteObjects.
 func (a *access) requireDeletion(d Deletion) error {
-	return a.require(attempt{action: action.DeleteObject, key: d.Key, version: d.Version})
+	return cmp.Or(a.require(attempt{action: action.DeleteObject, key: d.Key, version: d.Version}), a.requireCondition(d.Key, d.Condition))
 }
 
 // mayBypassGovernance reports whether the caller may end a retention in governance mode.

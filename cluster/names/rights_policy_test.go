@@ -250,3 +250,37 @@ func TestTheBytesAndTheTagsOfAnObjectNeedAnActionEach(t *testing.T) {
 	wantCode(t, copyOf("tagged"), "")
 	equal(t, shownTags(), tags)
 }
+
+func TestABlockOrADenialStopsAnUploadThatHasBegun(t *testing.T) {
+	for _, change := range []names.UpdateBucket{
+		{PublicAccess: &names.PublicAccessChange{Block: &names.PublicAccessBlock{BlockPublicACLs: true}}},
+		{Policy: policyOf(statement("Deny", "*", "PutObject", "/*", `"StringEquals": {"s3:RequestObjectTag/kind": "cat"}`))},
+	} {
+		l := newLab(t)
+		meta := names.Meta{ACL: names.PublicRead, Tags: []names.Pair{{Name: "kind", Value: "cat"}}}
+		upload := names.UploadRef{Key: "k", ID: l.must(l.inPhotos(names.Command{CreateUpload: &names.CreateUpload{Key: "k", Meta: meta}})).UploadID}
+		part := l.content(1)
+		l.must(l.putPart(upload, 1, part))
+		complete := names.Command{CompleteUpload: &names.CompleteUpload{Upload: upload, Parts: []names.ChosenPart{{Number: 1, ETag: fmt.Sprintf("%x", part.MD5)}}}}
+		wantCode(t, attempt(*l, l.owner, complete), "")
+		l.must(l.inPhotos(names.Command{UpdateBucket: &change}))
+		wantCode(t, attempt(*l, l.owner, complete), s3error.AccessDenied)
+	}
+}
+
+func TestOnlyAReaderMayGuessAnETag(t *testing.T) {
+	l := newLab(t)
+	l.must(l.put("k", l.content(1)))
+	guess := names.Condition{IfMatch: "guess"}
+	for reads, want := range map[string]s3error.Code{"/other": s3error.AccessDenied, "/k": s3error.PreconditionFailed} {
+		l.must(l.putPolicy(statement("Allow", "*", "PutObject", "/*"), statement("Allow", "*", "DeleteObject", "/*"), statement("Allow", "*", "GetObject", reads)))
+		wantCode(t, attempt(*l, names.Caller{}, l.putIf("k", names.Content{}, guess)), want)
+		wantCode(t, attempt(*l, names.Caller{}, l.putIf("new", names.Content{}, names.Condition{IfNoneMatch: "*"})), "")
+		result := l.must(names.Command{Bucket: photos, DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: "k", Condition: guess}}}})
+		equal(t, result.Refused[0].Code, string(want))
+
+		complete := l.upload("k", names.Checksum{}, l.content(1))
+		complete.Condition = guess
+		wantCode(t, attempt(*l, names.Caller{}, names.Command{CompleteUpload: complete}), want)
+	}
+}
