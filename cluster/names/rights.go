@@ -38,6 +38,7 @@ type access struct {
 	bucket *bucket
 	right  Right          // as an admin, as its owner, or by a grant
 	policy *policy.Policy // nil if the bucket has none, and for an admin
+	memo   policy.Memo    // for the keys of a DeleteObjects; otherwise nil
 }
 
 func accessTo(r *reader, who principal, b *bucket) *access {
@@ -179,7 +180,7 @@ func (a *access) statementFor(try attempt) int {
 	r := policy.Request{
 		Principal: a.who.name, Action: try.action, Bucket: a.bucket.name, Key: try.key,
 		Address: a.who.address, TLS: a.who.tls, ACL: a.cannedACL(try), Incomplete: try.incomplete,
-		StoredTags: tagMap(orZero(try.stored).Tags), NewTags: tagMap(try.tags),
+		StoredTags: tagMap(orZero(try.stored).Tags), NewTags: tagMap(try.tags), Memo: a.memo,
 	}
 	if p := try.page; p != nil {
 		r.Listing = &policy.Listing{Prefix: p.Prefix, Delimiter: p.Delimiter, MaxKeys: p.Limit}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"weedd/cluster/names/action"
+	"weedd/cluster/names/policy"
 	"weedd/cluster/s3/s3error"
 )
 
@@ -25,7 +26,11 @@ func (a *access) authorizeCommand(c *Command) error {
 	case c.AbortUpload != nil:
 		return a.require(attempt{action: action.AbortMultipartUpload, key: c.AbortUpload.Key})
 	case c.DeleteObjects != nil: // requireDeletion decides each key
-		return a.precheck(Precheck{Action: action.DeleteObject})
+		err := a.precheck(Precheck{Action: action.DeleteObject})
+		if a.policy != nil {
+			a.memo = policy.Memo{}
+		}
+		return err
 	case c.UpdateObject != nil: // requireUpdate decides it
 		return nil
 	case c.UpdateBucket != nil:

@@ -11,9 +11,13 @@ import (
 	"weedd/cluster/names/action"
 )
 
-// maxSearches bounds the patterns that read a whole key. One command may evaluate a policy for a
-// thousand keys, while all other writes wait.
-const maxSearches = 100
+// These limits bound the time of an evaluation, during which all other writes wait.
+const (
+	maxSearches = 100 // patterns that read a whole text
+	// maxExtraWildcards bounds those after the first of each resource. One command may compare the
+	// resources with a thousand keys.
+	maxExtraWildcards = 20
+)
 
 // Parse reads the policy of a bucket. It refuses whatever Evaluate would have to ignore, with the
 // code MalformedPolicy. The caller bounds the size.
@@ -22,9 +26,9 @@ func Parse(bucket, document string) (*Policy, error) {
 }
 
 type parser struct {
-	bucket   string
-	searches int
-	keys     []node // the principals that name a key, with that name as their text, in the document's order
+	bucket                   string
+	searches, extraWildcards int
+	keys                     []node // the principals that name a key, with that name as their text, in the document's order
 }
 
 func (p *parser) policy(document string) (*Policy, error) {
@@ -200,6 +204,10 @@ func (p *parser) resource(n node) (string, error) {
 	pattern, isARN := strings.CutPrefix(n.text, arn)
 	if err := p.checkPattern(pattern); err != nil {
 		return "", err
+	}
+	p.extraWildcards += max(strings.Count(pattern, "*")+strings.Count(pattern, "?")-1, 0)
+	if p.extraWildcards > maxExtraWildcards {
+		return "", fmt.Errorf("beyond one wildcard in each resource, a policy may have at most %d", maxExtraWildcards)
 	}
 	if bucket, _, _ := strings.Cut(pattern, "/"); !isARN && pattern != "*" || !matches(bucket, p.bucket) {
 		return "", fmt.Errorf("the resource %.100q is neither %s%s nor within it", n.text, arn, p.bucket)

@@ -56,7 +56,13 @@ type Request struct {
 	// Incomplete says that an empty key, an empty ACL and missing tags are merely not known. The
 	// request then gets the best answer that any values could give.
 	Incomplete bool
+
+	Memo Memo // may be nil
 }
+
+// Memo has what Evaluate has found out about each action, apart from the key. Requests may share one
+// if those for the same action differ only in their key. Then each further key costs only the resources.
+type Memo map[action.Action][]int
 
 // Listing has the parameters of a listing.
 type Listing struct {
@@ -67,16 +73,14 @@ type Listing struct {
 // Evaluate returns the index of the statement that decides r: the first that denies it, or else the
 // first that allows it. It returns -1 if none applies.
 func (p *Policy) Evaluate(r *Request) int {
-	name, resource := strings.ToLower(string(r.Action)), r.Bucket
+	resource := r.Bucket
 	if r.Action.OnObject() {
 		resource += "/" + r.Key
 	}
 	allowing := -1
-	for i := range p.Statements {
-		s := &p.Statements[i]
-		switch {
-		case !s.Deny && allowing >= 0, !s.Principals.has(r.Principal), !s.Actions.has(name), !s.covers(r, resource):
-		case slices.ContainsFunc(s.Conditions, func(c Condition) bool { return !c.holds(r, !s.Deny) }):
+	for _, i := range p.candidates(r) {
+		switch s := &p.Statements[i]; {
+		case !s.Deny && allowing >= 0, !s.covers(r, resource):
 		case s.Deny:
 			return i
 		default:
@@ -84,6 +88,26 @@ func (p *Policy) Evaluate(r *Request) int {
 		}
 	}
 	return allowing
+}
+
+// candidates returns the indexes of the statements that apply to r if they cover its resource.
+func (p *Policy) candidates(r *Request) []int {
+	found, known := r.Memo[r.Action]
+	if known {
+		return found
+	}
+	name := strings.ToLower(string(r.Action))
+	for i := range p.Statements {
+		s := &p.Statements[i]
+		fails := func(c Condition) bool { return !c.holds(r, !s.Deny) }
+		if s.Principals.has(r.Principal) && s.Actions.has(name) && !slices.ContainsFunc(s.Conditions, fails) {
+			found = append(found, i)
+		}
+	}
+	if r.Memo != nil {
+		r.Memo[r.Action] = found
+	}
+	return found
 }
 
 func (s *Statement) covers(r *Request, resource string) bool {

@@ -71,7 +71,8 @@ var refused = []struct{ text, names string }{
 	{document(`"Resource": "arn:aws:s3:::other/*"`), "other/*"},
 	{document(`"Resource": "arn:aws:s3:::b/${aws:username}/*"`), "${aws:username}"},
 	{document(`"Resource": "arn:aws:s3:::b/*a?b*"`), "? between two *"},
-	{document(`"Resource": [` + strings.Repeat(`"arn:aws:s3:::b/*a*",`, maxSearches+1) + `"*"]`), "at most 100"},
+	{document(`"Action": [` + strings.Repeat(`"s3:*Object*",`, maxSearches+1) + `"*"]`), "at most 100"},
+	{document(`"Resource": [` + strings.Repeat(`"arn:aws:s3:::b/*a*",`, maxExtraWildcards) + `"arn:aws:s3:::b/??"]`), "at most 20"},
 	{document(`"Action": "s3:GetObject"`, `"Resource": "arn:aws:s3:::b"`), "none of its actions applies"},
 	{document(`"Action": "s3:ListBucket"`, `"Resource": "arn:aws:s3:::b/*"`), "none of its actions applies"},
 	{document(`"Action": "s3:DeleteObject"`, `"Condition": {"StringEquals": {"s3:ExistingObjectTag/a": "b"}}`), "s3:ExistingObjectTag"},
@@ -260,4 +261,17 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("without its keys it is %s (%v)", without, err)
 		}
 	})
+}
+
+func TestAMemoLeavesOnlyTheResourcesToEachKey(t *testing.T) {
+	p := mustParse(t, document(`"Action": "s3:GetObject"`, `"Resource": "arn:aws:s3:::b/a"`))
+	memo := Memo{}
+	evaluate := func(act action.Action, key string) int {
+		return p.Evaluate(&Request{Action: act, Bucket: "b", Key: key, Memo: memo})
+	}
+	got := []int{evaluate(action.GetObject, "other"), evaluate(action.PutObject, "a")}
+	p.Statements[0].Actions = Set{} // it must not be read again
+	if got = append(got, evaluate(action.GetObject, "a")); !slices.Equal(got, []int{-1, -1, 0}) {
+		t.Errorf("got %v", got)
+	}
 }
