@@ -29,6 +29,7 @@ type S3BucketUsage struct {
 	QuotaUsed    float64 `json:"quota_used,omitempty"` // 1 if the nearer of the two is reached
 	Versioning   string  `json:"versioning,omitempty"` // enabled or suspended
 	ObjectLock   bool    `json:"object_lock,omitempty"`
+	PublicBy     string  `json:"public_by,omitempty"` // policy or acl
 }
 
 // QuotaPercent returns QuotaUsed rounded down, so that 100 means full.

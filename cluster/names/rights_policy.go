@@ -25,6 +25,18 @@ const (
 	BucketOwnerEnforced  Ownership = "BucketOwnerEnforced"  // always, and ACLs are off
 )
 
+// PublicBy returns "policy" or "acl" if that opens b to everybody, or else "". It heeds the public
+// access block. It knows nothing of the ACLs of objects.
+func (b *Bucket) PublicBy() string {
+	switch block := orZero(b.PublicAccess); {
+	case b.PublicPolicy && !block.RestrictPublicBuckets:
+		return "policy"
+	case b.ACL.isPublic() && !block.IgnorePublicACLs:
+		return "acl"
+	}
+	return ""
+}
+
 // accessRow is the part of a bucket's row that decides requests. The policy has rows of its own,
 // which a bucket without one never reads.
 type accessRow struct {

@@ -284,3 +284,21 @@ func TestOnlyAReaderMayGuessAnETag(t *testing.T) {
 		wantCode(t, attempt(*l, names.Caller{}, names.Command{CompleteUpload: complete}), want)
 	}
 }
+
+func TestABucketSaysWhatMakesItPublic(t *testing.T) {
+	l := newLab(t)
+	block := func(b names.PublicAccessBlock) *names.PublicAccessChange { return &names.PublicAccessChange{Block: &b} }
+	for _, step := range []struct {
+		change names.UpdateBucket
+		want   string
+	}{
+		{names.UpdateBucket{Policy: policyOf(statement("Allow", "owner", "GetObject", "/*"))}, ""},
+		{names.UpdateBucket{ACL: new(names.PublicRead)}, "acl"},
+		{names.UpdateBucket{Policy: policyOf(statement("Allow", "*", "GetObject", "/*"))}, "policy"},
+		{names.UpdateBucket{PublicAccess: block(names.PublicAccessBlock{RestrictPublicBuckets: true})}, "acl"},
+		{names.UpdateBucket{PublicAccess: block(names.PublicAccessBlock{RestrictPublicBuckets: true, IgnorePublicACLs: true})}, ""},
+	} {
+		l.must(l.inPhotos(names.Command{UpdateBucket: &step.change}))
+		equal(t, l.ask(names.Query{ListBuckets: &names.Page{Limit: 1}}).Buckets[0].PublicBy(), step.want)
+	}
+}

@@ -55,7 +55,7 @@ func usageOf(b *names.Bucket) cluster.S3BucketUsage {
 	return cluster.S3BucketUsage{
 		Name: b.Name, S3Counts: cluster.S3Counts{Objects: u.Objects, OldVersions: u.OldVersions, DeleteMarkers: u.DeleteMarkers, Uploads: u.Uploads, Bytes: u.Bytes},
 		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, QuotaUsed: b.Quota.Share(u),
-		Versioning: strings.ToLower(string(b.Versioning)), ObjectLock: b.Lock != nil,
+		Versioning: strings.ToLower(string(b.Versioning)), ObjectLock: b.Lock != nil, PublicBy: b.PublicBy(),
 	}
 }
 

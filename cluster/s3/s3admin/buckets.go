@@ -28,6 +28,7 @@ type Bucket struct {
 	QuotaObjects  int64  `json:"quota_objects"` // likewise
 	Versioning    string `json:"versioning"`    // off, enabled or suspended
 	ObjectLock    bool   `json:"object_lock"`
+	PublicBy      string `json:"public_by,omitempty"` // policy or acl
 }
 
 // BucketList is the response to a GET of BucketsPath.
@@ -68,6 +69,7 @@ func bucketOf(b names.Bucket) Bucket {
 		Name: b.Name, Owner: b.Owner, Rights: map[string]Right{}, ACL: cmp.Or(string(b.ACL), private), Created: b.Created.UTC(),
 		Objects: b.Usage.Objects, Uploads: b.Usage.Uploads, Bytes: b.Usage.Bytes, OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers,
 		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Versioning: cmp.Or(strings.ToLower(string(b.Versioning)), "off"), ObjectLock: b.Lock != nil,
+		PublicBy: b.PublicBy(),
 	}
 	for key, right := range b.Grants {
 		out.Rights[key] = rights[right]

@@ -62,7 +62,9 @@ func newBucketListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the buckets",
 		Long: `List all buckets, with their usage, their quotas and the keys that have a right on them.
-SIZE includes old versions, and the parts of open uploads.` + adminHelp,
+SIZE includes old versions, and the parts of open uploads. PUBLIC says whether the
+bucket's policy or its ACL allows something to everybody. An object may also be public by
+its own ACL.` + adminHelp,
 		Example: `  weedd s3 bucket list
   weedd s3 bucket list --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -83,10 +85,10 @@ func bucketTable(buckets []s3admin.Bucket) string {
 	}
 	var b strings.Builder
 	table := output.NewTable(&b)
-	fmt.Fprintln(table, "BUCKET\tOBJECTS\tOLD VERSIONS\tMARKERS\tSIZE\tQUOTA\tVERSIONING\tOPEN UPLOADS\tACL\tOWNER\tOTHER KEYS")
+	fmt.Fprintln(table, "BUCKET\tOBJECTS\tOLD VERSIONS\tMARKERS\tSIZE\tQUOTA\tVERSIONING\tOPEN UPLOADS\tPUBLIC\tACL\tOWNER\tOTHER KEYS")
 	for _, k := range buckets {
-		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n", k.Name, k.Objects, k.OldVersions, k.DeleteMarkers, output.FormatBytes(k.Bytes),
-			describeQuota(k), describeVersioning(k), k.Uploads, k.ACL, output.OrDash(k.Owner), describeRights(k.Rights))
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", k.Name, k.Objects, k.OldVersions, k.DeleteMarkers, output.FormatBytes(k.Bytes),
+			describeQuota(k), describeVersioning(k), k.Uploads, describePublic(k), k.ACL, output.OrDash(k.Owner), describeRights(k.Rights))
 	}
 	table.Flush()
 	return b.String()
@@ -107,6 +109,13 @@ func describeVersioning(b s3admin.Bucket) string {
 		return b.Versioning + ", object lock"
 	}
 	return b.Versioning
+}
+
+func describePublic(b s3admin.Bucket) string {
+	if b.PublicBy == "" {
+		return "no"
+	}
+	return "by " + b.PublicBy
 }
 
 // changingBucket gives cmd the flags and the work of an action.

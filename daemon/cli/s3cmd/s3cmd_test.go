@@ -146,7 +146,7 @@ func TestKeysAndBucketsAreManaged(t *testing.T) {
 		{line: "key set other --rotate", err: `no key "other"`},
 		{line: "key add other --access-key OTHERKEY", err: "give both"},
 		{line: "bucket set photos --acl public-read", out: "was changed"},
-		{line: "bucket list", out: "photos 0 0 0 0 B none off 0 public-read app viewer (write)"},
+		{line: "bucket list", out: "photos 0 0 0 0 B none off 0 by acl public-read app viewer (write)"},
 		{line: "key remove app", out: "key app was removed"},
 		{line: "bucket list", out: "public-read - viewer (write)"},
 		{line: "bucket remove logs", out: "bucket logs was removed"},

@@ -1,6 +1,8 @@
 package daemontest_test
 
 import (
+	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -8,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
@@ -51,7 +54,28 @@ func (r *rotatingClient) wantVersion(target, version, content string) {
 	}
 }
 
-func TestVersionsAndLocksOutliveTheLeaderOfTheNames(t *testing.T) {
+// wantPublic reads a target at each node without a signature, and then lists the buckets as an admin.
+func (r *rotatingClient) wantPublic(target string, public bool) {
+	r.c.T.Helper()
+	want := map[bool]int{true: 200, false: 403}[public]
+	for _, n := range r.nodes {
+		req := n.S3Request(signature.Signer{}, "GET", target, nil)
+		req.Header.Del("Authorization")
+		if resp, err := r.c.HTTP.Do(req); err != nil || resp.Body.Close() != nil || resp.StatusCode != want {
+			r.c.T.Fatalf("an anonymous GET of %s at %s: %v, %v, want %d", target, n.Self.ID, resp, err, want)
+		}
+	}
+	status, list, err := r.nodes[0].Master("GET", s3admin.BucketsPath)
+	if status != 200 || bytes.Contains(list, []byte(`"public_by":"policy"`)) != public {
+		r.c.T.Errorf("the buckets are %d %s %v; want public: %v", status, list, err, public)
+	}
+}
+
+func readPolicy(effect string) string {
+	return `{"Statement": {"Effect": "` + effect + `", "Principal": "*", "Action": "s3:GetObjectVersion", "Resource": "arn:aws:s3:::vault/*"}}`
+}
+
+func TestVersionsLocksAndPoliciesOutliveTheLeaderOfTheNames(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		const bypass = "X-Amz-Bypass-Governance-Retention: true"
@@ -63,6 +87,16 @@ func TestVersionsAndLocksOutliveTheLeaderOfTheNames(t *testing.T) {
 		held, _ := r.expect(200, "PUT /vault/a", "held")
 		r.expect(200, "PUT /vault/a?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
 		marker, _ := r.expect(204, "DELETE /vault/a", "")
+		link := "/vault/a?versionId=" + retained
+		r.wantPublic(link, false)
+		r.expect(204, "PUT /vault?policy", readPolicy("Allow"))
+		r.wantPublic(link, true)
+		c.Await("the page shows a public bucket", func() error {
+			if _, page, err := c.Leader().Master("GET", "/"); !bytes.Contains(page, []byte("by its policy")) {
+				return fmt.Errorf("%v: %d bytes", err, len(page))
+			}
+			return nil
+		})
 
 		id := c.AwaitNames().Leader
 		isLeader := func(n *daemontest.Node) bool { return n.Self.ID == id }
@@ -75,10 +109,16 @@ func TestVersionsAndLocksOutliveTheLeaderOfTheNames(t *testing.T) {
 		r.expect(204, "DELETE /vault/a?versionId="+marker, "")
 		r.wantVersion("/vault/a", held, "held")
 		back, _ := r.expect(200, "PUT /vault/a", "", "X-Amz-Copy-Source: vault/a?versionId="+retained)
+		r.wantPublic(link, true)
+		r.expect(204, "PUT /vault?policy", readPolicy("Deny"))
+		r.wantPublic(link, false)
+		r.expect(403, "GET "+link, "")
 
 		leader.Start()
 		c.AwaitNames()
 		r.nodes = c.Nodes
+		r.wantPublic(link, false) // also at the node that has missed the change
+		r.expect(204, "DELETE /vault?policy", "")
 		for range c.Nodes {
 			r.wantVersion("/vault/a", back, "retained")
 		}
