@@ -58,6 +58,8 @@ func operationOf(c names.Command) string {
 		return "RestoreBackup"
 	case c.ResumeSweep != nil:
 		return "ResumeSweep"
+	case c.ResetTime != nil:
+		return "ResetTime"
 	}
 	return ""
 }

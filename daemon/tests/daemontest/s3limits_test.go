@@ -183,11 +183,12 @@ func (l limitsLab) audit() {
 	time.Sleep(time.Second)
 	l.change(s3admin.BucketsPath, `{"action":"set","name":"app","quota_bytes":0}`)
 	l.change(s3admin.KeysPath, `{"action":"add","name":"new","access_key":"AKNEW","secret":"hush-hush"}`)
+	l.change(s3admin.ResetTimePath, "{}")
 	l.app.expect(200, n, "PUT", "/app/more", make([]byte, 100))
 	time.Sleep(time.Second)
 	text, err := os.ReadFile(path)
 	lines := regexp.MustCompile(`^.*"actor":"admin","address":"[\d.]+","operation":"UpdateBucket","bucket":"app","change":".*no quota".*\n` +
-		`.*"operation":"PutKey","change":"S3 key \\"new\\" was added.*\n.*"key_name":"app",.*"object":"more","status":200,"bytes_in":100,.*\n$`)
+		`.*"operation":"PutKey","change":"S3 key \\"new\\" was added.*\n.*"operation":"ResetTime".*\n.*"key_name":"app",.*"object":"more","status":200,"bytes_in":100,.*\n$`)
 	if err != nil || !lines.Match(text) || regexp.MustCompile("hush|AKNEW").Match(text) {
 		l.t.Errorf("%v; the audit log has\n%s", err, text)
 	}
