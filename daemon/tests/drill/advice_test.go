@@ -259,6 +259,8 @@ func (a advice) follow() bool {
 		return true
 	case says("permanently lost, and add --yes"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
+	case says("stop weedd on the nodes that have a copy"):
+		return a.sure() && a.forgetOutdated(h)
 	case forgetPattern.MatchString(a.First):
 		return a.sure() && a.typeIn(forgetPattern.FindString(a.First)+" --yes")
 	case a.Command == "":
@@ -324,6 +326,15 @@ func (a advice) restartWith(h *host, change func(*host)) bool {
 	change(h)
 	h.start()
 	return true
+}
+
+// forgetOutdated gives up a volume whose last copy, on h, is older than its entry.
+func (a advice) forgetOutdated(h *host) bool {
+	const noticed = 15 * time.Second // by then the leader counts a stopped node as down
+	return a.restartWith(h, func(*host) {
+		a.sleep(noticed)
+		a.typeIn(forgetPattern.FindString(a.First) + " --yes")
+	})
 }
 
 // mountDisks mounts the disks that no daemon misses, because its data directory is new. It reports
