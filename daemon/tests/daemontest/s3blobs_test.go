@@ -160,8 +160,11 @@ func (l *blobLab) awaitCounts(named, young int64) {
 func (l *blobLab) raiseFloor() {
 	l.t.Helper()
 	ceiling := l.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory.Ceiling
+	// The store's time follows a jump within seconds. The ceiling is noted again an hour later.
 	for range 2 {
-		l.Skip(24 * time.Hour)
+		l.Skip(23 * time.Hour)
+		time.Sleep(6 * time.Second)
+		l.Skip(time.Hour)
 		time.Sleep(3 * time.Second)
 	}
 	l.Await("the floor has risen", func() error {
