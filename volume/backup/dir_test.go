@@ -95,17 +95,17 @@ func TestANewerFormatIsRefusedByName(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	r := mustBackUp(t, fs, 9)
-	must(t, vfs.Write(fs, dirPath+"/"+r.File(), appendLine(nil, runFileKind, []byte("3"))))
+	must(t, vfs.Write(fs, dirPath+"/"+r.File(), appendLine(nil, runFileKind, []byte("99"))))
 	d := open(t, fs)
 	_, unreadable, err := d.Runs()
 	must(t, err)
 	_, checked := d.Check(t.Context(), nil)
 	_, pruned := prune(t, fs, 1)
-	must(t, vfs.Write(fs, dirPath+"/"+markerFile, appendLine(nil, markerKind, []byte("3"))))
+	must(t, vfs.Write(fs, dirPath+"/"+markerFile, appendLine(nil, markerKind, []byte("99"))))
 	_, opened := Open(fs, dirPath)
 	_, created := Create(fs, dirPath)
 	for _, err := range []error{unreadable[0].Err, checked, pruned, opened, created} {
-		if !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), "in format 3") {
+		if !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), "in format 99") {
 			t.Errorf("the error is %v", err)
 		}
 	}
