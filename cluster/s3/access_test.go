@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"crypto/md5"
 	"fmt"
 	"net/http"
 	"strings"
@@ -97,7 +98,8 @@ func TestAConditionOnTheACLLetsAnUploadGoOn(t *testing.T) {
 	l.ann.send("POST /bucket/k?uploads", "").fails(s3error.AccessDenied)
 	var upload struct{ UploadId string }
 	l.ann.send("POST /bucket/k?uploads", "", acl).decode(&upload)
-	etag := l.ann.send("PUT /bucket/k?partNumber=1&uploadId="+upload.UploadId, "bytes").is(200).Header()["ETag"][0]
+	l.ann.send("PUT /bucket/k?partNumber=1&uploadId="+upload.UploadId, "bytes").is(200)
+	etag := fmt.Sprintf("%x", md5.Sum([]byte("bytes")))
 	l.ann.send("POST /bucket/k?uploadId="+upload.UploadId, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></CompleteMultipartUpload>").is(200)
 }
 
