@@ -19,7 +19,7 @@ export function currentPlace() {
   const query = new URLSearchParams(search), prefix = decode(path && !path.endsWith('/') ? path + '/' : path);
   return {
     bucket: decode(bucket).split('/')[0], prefix, filter: query.get('filter') ?? '', deleted: query.has('deleted'),
-    key: query.has('name') ? prefix + query.get('name') : undefined, version: query.get('version') ?? undefined,
+    key: query.has('name') && prefix + query.get('name') || undefined, version: query.get('version') ?? undefined,
   };
 }
 
