@@ -24,23 +24,9 @@ func (h *Handlers) get(r *s3request.Request, act action.Action) (*names.Bucket, 
 	return answer.Bucket, err
 }
 
-// update makes the change that read returns, and answers with status. It checks act first, so that a
-// stranger's document neither is parsed nor reaches the log.
+// update makes the change that read returns, and answers with status.
 func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, act action.Action, status int, read func(*s3request.Request) (names.UpdateBucket, error)) error {
-	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &names.Precheck{Action: act}})
-	if err != nil {
-		return err
-	}
-	change, err := read(r)
-	if err != nil {
-		return err
-	}
-	bucket := names.BucketRef{Name: answer.Bucket.Name, ID: answer.Bucket.ID}
-	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: bucket, UpdateBucket: &change}); err != nil {
-		return err
-	}
-	w.WriteHeader(status)
-	return nil
+	return s3request.UpdateBucket(w, r, h.names, act, status, func(*names.Bucket) (names.UpdateBucket, error) { return read(r) })
 }
 
 // remove makes a change that deletes a setting.

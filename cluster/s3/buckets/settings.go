@@ -12,24 +12,6 @@ import (
 	"weedd/cluster/s3/signature"
 )
 
-// update changes settings, and answers with status. read says which; it is called once the caller
-// is known to be allowed act.
-func (h *Handlers) update(w http.ResponseWriter, r *s3request.Request, act action.Action, status int, read func(*names.Bucket) (names.UpdateBucket, error)) error {
-	b, err := h.get(r, act)
-	if err != nil {
-		return err
-	}
-	change, err := read(b)
-	if err != nil {
-		return err
-	}
-	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: names.BucketRef{Name: b.Name, ID: b.ID}, UpdateBucket: &change}); err != nil {
-		return err
-	}
-	w.WriteHeader(status)
-	return nil
-}
-
 // GetACL is GetBucketAcl. It leaves out the rights that an admin has given to other keys, since no
 // ACL can change those.
 func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
@@ -42,7 +24,7 @@ func (h *Handlers) GetACL(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutACL is PutBucketAcl.
 func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, action.PutBucketACL, http.StatusOK, func(b *names.Bucket) (names.UpdateBucket, error) {
+	return s3request.UpdateBucket(w, r, h.names, action.PutBucketACL, http.StatusOK, func(b *names.Bucket) (names.UpdateBucket, error) {
 		acl, err := r.ReadACL(b.Owner)
 		return names.UpdateBucket{ACL: &acl}, err
 	})
@@ -62,7 +44,7 @@ func (h *Handlers) GetTags(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutTags is PutBucketTagging.
 func (h *Handlers) PutTags(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, action.PutBucketTagging, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+	return s3request.UpdateBucket(w, r, h.names, action.PutBucketTagging, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
 		tags, err := r.ReadTags()
 		return names.UpdateBucket{Tags: &tags}, err
 	})
@@ -70,7 +52,7 @@ func (h *Handlers) PutTags(w http.ResponseWriter, r *s3request.Request) error {
 
 // DeleteTags is DeleteBucketTagging.
 func (h *Handlers) DeleteTags(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, action.PutBucketTagging, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+	return s3request.UpdateBucket(w, r, h.names, action.PutBucketTagging, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
 		return names.UpdateBucket{Tags: new([]names.Pair)}, nil
 	})
 }
@@ -89,7 +71,7 @@ func (h *Handlers) GetCORS(w http.ResponseWriter, r *s3request.Request) error {
 
 // PutCORS is PutBucketCors.
 func (h *Handlers) PutCORS(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, action.PutBucketCORS, http.StatusOK, func(*names.Bucket) (names.UpdateBucket, error) {
+	return s3request.UpdateBucket(w, r, h.names, action.PutBucketCORS, http.StatusOK, func(*names.Bucket) (names.UpdateBucket, error) {
 		document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
 		if err != nil {
 			return names.UpdateBucket{}, err
@@ -101,7 +83,7 @@ func (h *Handlers) PutCORS(w http.ResponseWriter, r *s3request.Request) error {
 
 // DeleteCORS is DeleteBucketCors.
 func (h *Handlers) DeleteCORS(w http.ResponseWriter, r *s3request.Request) error {
-	return h.update(w, r, action.PutBucketCORS, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
+	return s3request.UpdateBucket(w, r, h.names, action.PutBucketCORS, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) {
 		return names.UpdateBucket{CORS: new([]names.CORSRule)}, nil
 	})
 }

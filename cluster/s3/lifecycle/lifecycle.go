@@ -53,20 +53,10 @@ func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
 // replace sets the rules, and answers with status. read is called once the caller is known to be
 // allowed that.
 func (h *Handlers) replace(w http.ResponseWriter, r *s3request.Request, status int, read func() ([]names.LifecycleRule, error)) error {
-	a, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &names.Precheck{Action: action.PutLifecycleConfiguration}})
-	if err != nil {
-		return err
-	}
-	rules, err := read()
-	if err != nil {
-		return err
-	}
-	bucket := names.BucketRef{Name: a.Bucket.Name, ID: a.Bucket.ID}
-	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: bucket, UpdateBucket: &names.UpdateBucket{Lifecycle: &rules}}); err != nil {
-		return err
-	}
-	w.WriteHeader(status)
-	return nil
+	return s3request.UpdateBucket(w, r, h.names, action.PutLifecycleConfiguration, status, func(*names.Bucket) (names.UpdateBucket, error) {
+		rules, err := read()
+		return names.UpdateBucket{Lifecycle: &rules}, err
+	})
 }
 
 // TransitionDefaultHeader has a setting that means nothing without transitions. OpenTofu sends it, and

@@ -72,19 +72,13 @@ func (h *Handlers) bucket(r *s3request.Request, act action.Action) (*names.Bucke
 
 // updateBucket changes the setting that parse finds in the body.
 func (h *Handlers) updateBucket(w http.ResponseWriter, r *s3request.Request, act action.Action, parse func([]byte) (names.UpdateBucket, error)) error {
-	bucket, document, err := h.readBody(r, act)
-	if err != nil {
-		return err
-	}
-	update, err := parse(document)
-	if err != nil {
-		return err
-	}
-	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: bucket, UpdateBucket: &update}); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusOK)
-	return nil
+	return s3request.UpdateBucket(w, r, h.names, act, http.StatusOK, func(*names.Bucket) (names.UpdateBucket, error) {
+		document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
+		if err != nil {
+			return names.UpdateBucket{}, err
+		}
+		return parse(document)
+	})
 }
 
 // readBody returns the bucket of r and its document, once it is known that the caller may do act.

@@ -1,0 +1,28 @@
+package s3request
+
+import (
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+)
+
+// UpdateBucket makes the change that read returns, and answers with status. It checks act first, so
+// that a stranger's document neither is parsed nor reaches the log. read gets the bucket without its
+// large settings.
+func UpdateBucket(w http.ResponseWriter, r *Request, store names.Store, act action.Action, status int, read func(*names.Bucket) (names.UpdateBucket, error)) error {
+	answer, err := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &names.Precheck{Action: act}})
+	if err != nil {
+		return err
+	}
+	change, err := read(answer.Bucket)
+	if err != nil {
+		return err
+	}
+	bucket := names.BucketRef{Name: answer.Bucket.Name, ID: answer.Bucket.ID}
+	if _, err := store.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: bucket, UpdateBucket: &change}); err != nil {
+		return err
+	}
+	w.WriteHeader(status)
+	return nil
+}
