@@ -185,7 +185,11 @@ func (x *story) fault(f hostFault, seed uint64) *probe.Report {
 		x.t.Errorf("%s: clients noticed", f.name)
 	}
 	x.inTime(f.name+": nothing was written, or read", milliseconds(max(r.During.WriteGap, r.During.ReadGap)), f.gap)
-	x.inTime(f.name+": the slowest request to S3", milliseconds(r.S3.During.Latency.Max), slowestObject)
+	slowest := slowestObject
+	if f.inject[0] == "loss" { // no time is promised: TCP doubles its wait after each loss of a packet
+		slowest *= 2
+	}
+	x.inTime(f.name+": the slowest request to S3", milliseconds(r.S3.During.Latency.Max), slowest)
 	if f.whole > 0 {
 		x.inTime(f.name+": until it was whole again", milliseconds(r.WholeMS), f.whole)
 	}
