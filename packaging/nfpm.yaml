@@ -60,6 +60,7 @@ contents:
   - {src: README.md, dst: /usr/share/doc/weedd/README.md, file_info: {mode: 0644}}
   - {src: "ansible/*.md", dst: /usr/share/doc/weedd/ansible/, file_info: {mode: 0644}}
   - {src: "cluster/masterhttp/testdata/page.png", dst: /usr/share/doc/weedd/cluster/masterhttp/testdata/, file_info: {mode: 0644}}
+  - {src: "cluster/s3/filebrowser/testdata/browser.png", dst: /usr/share/doc/weedd/cluster/s3/filebrowser/testdata/, file_info: {mode: 0644}}
   - {src: "configs/*.md", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
   - {src: "configs/*.toml", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
   - {src: "daemon/docs/*", dst: /usr/share/doc/weedd/daemon/docs/, file_info: {mode: 0644}}
