@@ -226,10 +226,18 @@ func (v View) Health() string {
 		return "S3 is not served, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0 && v.S3 != nil && !v.S3.IsWhole():
 		return "degraded, " + number(SeverityWarn, "warning")
-	case count[SeverityWarn] > 0 && slices.ContainsFunc(v.Volumes, func(vol ViewVolume) bool { return vol.Entry.State != volume.StateNew && vol.Degraded() }):
+	case count[SeverityWarn] > 0 && v.hasDegraded():
 		return "degraded, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0:
 		return "healthy, " + number(SeverityWarn, "warning")
 	}
 	return "healthy"
+}
+
+// hasDegraded reports whether any volume is degraded, listed or not. New volumes do not count.
+func (v View) hasDegraded() bool {
+	if v.Summary != nil {
+		return v.Summary.Degraded.Volumes > 0
+	}
+	return slices.ContainsFunc(v.Volumes, func(vol ViewVolume) bool { return vol.Entry.State != volume.StateNew && vol.Degraded() })
 }

@@ -31,6 +31,9 @@ type View struct {
 	Backup *ViewBackup `json:"backup,omitempty"`
 	// S3 is nil while no master has the section [s3] and there is no store.
 	S3 *ViewS3 `json:"s3,omitempty"`
+	// Summary is nil if Volumes and Foreign are complete. Otherwise they have what a ViewQuery
+	// has selected.
+	Summary *ViewSummary `json:"summary,omitempty"`
 }
 
 // ViewLeftOver is a copy in a data directory that no longer belongs to its volume. weedd
