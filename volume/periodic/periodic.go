@@ -1,0 +1,107 @@
+// Package periodic keeps recurring work cheap. Loops that wait with Next wake together. A Set
+// limits their work to what has changed, and a Sweep finds the rest at a fixed cost.
+package periodic
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Next returns a channel that receives at the next multiple of period on the clock. So all loops
+// of a process whose periods divide one another share one wakeup.
+func Next(period time.Duration) <-chan time.Time { return time.After(Until(period)) }
+
+// Until returns how long Next would wait. It skips a multiple that is less than a hundredth of the
+// period away, because a timer fires early by a clock that is being slowed.
+func Until(period time.Duration) time.Duration {
+	now := time.Now()
+	return now.Add(period / 100).Truncate(period).Add(period).Sub(now)
+}
+
+// Set holds the items that a loop has to examine. Safe for concurrent use. It calls nothing, so it
+// may be used with any lock held.
+type Set[T comparable] struct {
+	added chan struct{}
+	round atomic.Uint64 // counts the calls of Pop, from 1
+
+	mu    sync.Mutex
+	has   map[T]bool
+	items []T
+}
+
+// NewSet returns an empty set.
+func NewSet[T comparable]() *Set[T] {
+	s := &Set[T]{added: make(chan struct{}, 1), has: map[T]bool{}}
+	s.round.Store(1)
+	return s
+}
+
+// Add adds items, and wakes the loop if there are any.
+func (s *Set[T]) Add(items ...T) {
+	if len(items) == 0 {
+		return
+	}
+	s.mu.Lock()
+	for _, item := range items {
+		if !s.has[item] {
+			s.has[item], s.items = true, append(s.items, item)
+		}
+	}
+	s.mu.Unlock()
+	select {
+	case s.added <- struct{}{}:
+	default:
+	}
+}
+
+// Marker returns a function that adds item. It is for hot paths: only its first call after a Pop
+// takes a lock.
+func (s *Set[T]) Marker(item T) func() {
+	var marked atomic.Uint64 // the round
+	return func() {
+		if round := s.round.Load(); marked.Load() != round {
+			marked.Store(round)
+			s.Add(item)
+		}
+	}
+}
+
+// Added returns a channel that receives after items were added.
+func (s *Set[T]) Added() <-chan struct{} { return s.added }
+
+// Pop empties the set. It returns the items in the order of their arrival, and then those of more
+// that were not among them.
+func (s *Set[T]) Pop(more ...T) []T {
+	s.mu.Lock()
+	s.round.Add(1)
+	items, has := s.items, s.has
+	s.items, s.has = nil, map[T]bool{}
+	s.mu.Unlock()
+	for _, item := range more {
+		if !has[item] {
+			has[item], items = true, append(items, item)
+		}
+	}
+	return items
+}
+
+// Sweep goes round a list, a few items at a time. It is not safe for concurrent use.
+type Sweep[T any] struct {
+	List func() []T // is called at the start of each round
+	rest []T
+}
+
+// Next returns up to n further items of the round. They may have left the list since it began.
+func (s *Sweep[T]) Next(n int) []T {
+	if len(s.rest) == 0 {
+		s.rest = s.List()
+	}
+	n = min(n, len(s.rest))
+	next := s.rest[:n:n]
+	s.rest = s.rest[n:]
+	return next
+}
+
+// Left returns how many items the round still has.
+func (s *Sweep[T]) Left() int { return len(s.rest) }
