@@ -26,7 +26,7 @@ type layer struct {
 var layers = []layer{
 	{name: "words", packages: []string{"volume", "cluster"}},
 	{name: "basics", packages: []string{
-		"volume/iolock", "volume/lazy", "volume/progress", "volume/vfs", "volume/vnet", "volume/trace",
+		"volume/iolock", "volume/lazy", "volume/progress", "volume/tick", "volume/vfs", "volume/vnet", "volume/trace",
 		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk", "volume/backup/retention",
 		"cluster/names/packed", "cluster/s3/checksum", "cluster/s3/s3error", "cluster/names/action", "cluster/names/policy",
 	}},

@@ -1,0 +1,23 @@
+// Package tick makes the periodic work of a process fall on the same instants. To wake an idle
+// process costs far more than most checks do, so checks that are due together cost as much as one.
+//
+// The ticks of a period are its multiples on the wall clock. So periods should divide a second, or
+// be whole seconds. A step of the clock changes one pause, which is never longer than the period.
+package tick
+
+import "time"
+
+// Next returns the first tick of a period after t. It has t's monotonic reading, so a step of the
+// clock does not move it.
+func Next(t time.Time, period time.Duration) time.Time {
+	return t.Add(period - t.Sub(t.Truncate(period)))
+}
+
+// Until returns the time until the next tick of a period: more than 0, and at most the period.
+func Until(period time.Duration) time.Duration {
+	now := time.Now()
+	return Next(now, period).Sub(now)
+}
+
+// After returns a channel that delivers the next tick of a period.
+func After(period time.Duration) <-chan time.Time { return time.After(Until(period)) }
