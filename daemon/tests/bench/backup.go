@@ -41,11 +41,7 @@ func chooseCopies(o options) (chosen []copyTurns) {
 }
 
 // measure fills a node, and does the rounds.
-func (c copyTurns) measure(ctx context.Context, o options) (err error) {
-	if o.dir, err = os.MkdirTemp(o.dir, "copy-"); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+func (c copyTurns) measure(ctx context.Context, o options) error {
 	return withNode(ctx, o, "source", "os", func(source *process) error {
 		files := max(o.copyMiB*mib/c.cp.size, 1)
 		if _, err := storeFiles(ctx, source, content(c.cp.size), files, ""); err != nil {
@@ -63,7 +59,7 @@ func (c copyTurns) measure(ctx context.Context, o options) (err error) {
 // withNode calls use with a new node that has no rate limit, and removes the node afterwards.
 func withNode(ctx context.Context, o options, name, sync string, use func(*process) error) error {
 	dir := filepath.Join(o.dir, name)
-	p, err := startNode(ctx, o.weedd, dir, node{master: true, sync: sync, unthrottled: true})
+	p, err := startNode(ctx, o.weedd, dir, node{masters: 1, sync: sync, unthrottled: true})
 	if err == nil {
 		err = use(p)
 	}
@@ -146,7 +142,7 @@ func (t *turn) timeCommand(ctx context.Context, o options, bytes int64, servers 
 
 // dropCache takes all files in a directory out of the page cache, so that each command reads from the disk.
 func dropCache(dir string) error {
-	if err := settle(dir); err != nil {
+	if err := syncDisk(dir); err != nil {
 		return err
 	}
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

@@ -14,12 +14,15 @@ import (
 	"time"
 )
 
-// lane is a stream of requests to one address.
+// lane is a stream of requests to one server.
 type lane struct {
-	addr  string
-	count atomic.Int64 // requests made so far
-	limit int64        // how many there are; 0 for no end
-	body  []byte       // of each
+	addrs    []string     // of the server's nodes; the connections are spread over them
+	count    atomic.Int64 // requests made so far
+	limit    int64        // how many there are; 0 for no end
+	finite   bool         // reaching the limit is no error
+	body     []byte       // of each
+	length   int          // that each response must announce; 0 for any
+	bodiless bool         // the responses are to HEAD
 	// head appends the head of request i to a buffer. Workers call it concurrently, with
 	// different numbers.
 	head func(buf []byte, i int64) []byte
@@ -29,6 +32,7 @@ type lane struct {
 // server ends that, as nginx does after a thousand requests.
 type client struct {
 	lane     *lane
+	addr     string
 	deadline time.Time
 	conn     net.Conn // nil: dial
 	r        *bufio.Reader
@@ -36,7 +40,7 @@ type client struct {
 }
 
 func (c *client) dial() (err error) {
-	if c.conn, err = net.Dial("tcp", c.lane.addr); err != nil {
+	if c.conn, err = net.Dial("tcp", c.addr); err != nil {
 		return err
 	}
 	if c.r == nil {
@@ -65,14 +69,17 @@ func (c *client) do(i int64, want int) error {
 	if err := c.send(i); err != nil {
 		return err
 	}
-	status, last, err := readAnswer(c.r)
+	a, err := readAnswer(c.r, c.lane.bodiless)
 	if err != nil {
-		return fmt.Errorf("%s: %w", c.lane.addr, err)
+		return fmt.Errorf("%s: %w", c.addr, err)
 	}
-	if status != want {
-		return fmt.Errorf("%s: status %d, want %d, for %.100q", c.lane.addr, status, want, c.buf)
+	if a.status != want {
+		return fmt.Errorf("%s: status %d, want %d, for %.60q", c.addr, a.status, want, c.buf)
 	}
-	if last {
+	if c.lane.length != 0 && a.length != c.lane.length {
+		return fmt.Errorf("%s: %d bytes, want %d, for %.60q", c.addr, a.length, c.lane.length, c.buf)
+	}
+	if a.last {
 		return c.close()
 	}
 	return nil
@@ -92,7 +99,7 @@ func (c *client) send(i int64) (err error) {
 
 // sendAll makes the first n requests of a lane, one after the other.
 func sendAll(l *lane, n int) (err error) {
-	c := &client{lane: l, deadline: time.Now().Add(time.Minute)}
+	c := &client{lane: l, addr: l.addrs[0], deadline: time.Now().Add(time.Minute)}
 	defer func() { err = errors.Join(err, c.close()) }()
 	for i := range n {
 		if err := c.do(int64(i), http.StatusCreated); err != nil {
@@ -102,35 +109,51 @@ func sendAll(l *lane, n int) (err error) {
 	return nil
 }
 
-// readAnswer reads one response and drops its body; last says that the server ends the
-// connection. It only knows as much HTTP as the measured servers use: every response with a
-// body has a length.
-func readAnswer(r *bufio.Reader) (status int, last bool, err error) {
+// answer is what the head of a response says.
+type answer struct {
+	status int
+	length int
+	last   bool // the server ends the connection
+}
+
+// readAnswer reads one response and drops its body. It only knows as much HTTP as the
+// measured servers use: every successful response with a body has a length.
+func readAnswer(r *bufio.Reader, bodiless bool) (a answer, err error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
-		return 0, false, err
+		return a, err
 	}
 	if len(line) < 12 || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
-		return 0, false, fmt.Errorf("response begins with %q", line)
+		return a, fmt.Errorf("response begins with %q", line)
 	}
-	if status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return 0, false, fmt.Errorf("response begins with %q", line)
+	if a.status, err = strconv.Atoi(string(line[9:12])); err != nil {
+		return a, fmt.Errorf("response begins with %q", line)
 	}
-	length := 0
 	for {
 		if line, err = r.ReadSlice('\n'); err != nil {
-			return 0, false, err
+			return a, err
 		}
 		if len(line) <= 2 {
 			break
 		}
-		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
-			if length, err = strconv.Atoi(string(bytes.TrimSpace(value))); err != nil {
-				return 0, false, fmt.Errorf("response has %q", line)
+		if value, ok := headerValue(line, "Content-Length:"); ok {
+			if a.length, err = strconv.Atoi(string(value)); err != nil {
+				return a, fmt.Errorf("response has %q", line)
 			}
+		} else if value, ok := headerValue(line, "Connection:"); ok {
+			a.last = string(value) == "close"
 		}
-		last = last || bytes.HasPrefix(line, []byte("Connection: close"))
 	}
-	_, err = r.Discard(length)
-	return status, last, err
+	if !bodiless {
+		_, err = r.Discard(a.length)
+	}
+	return a, err
+}
+
+// headerValue returns the value in a line, if the line begins with name in any case.
+func headerValue(line []byte, name string) ([]byte, bool) {
+	if len(line) < len(name) || line[len(name)-1] != ':' || !bytes.EqualFold(line[:len(name)], []byte(name)) {
+		return nil, false
+	}
+	return bytes.TrimSpace(line[len(name):]), true
 }

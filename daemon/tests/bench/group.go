@@ -42,8 +42,8 @@ func (p *process) cpu() (sum time.Duration, err error) {
 	}
 	for _, pid := range pids {
 		var t unix.Timespec
-		clock := int32(^pid)<<3 | 2 // as clock_getcpuclockid has it
-		if err := unix.ClockGettime(clock, &t); err != nil {
+		clock := int32(^pid)<<3 | 2                                            // as clock_getcpuclockid has it
+		if err := unix.ClockGettime(clock, &t); err != nil && pid == p.Pid() { // others may have ended
 			return 0, fmt.Errorf("processor time of process %d: %w", pid, err)
 		}
 		sum += time.Duration(t.Nano())

@@ -53,7 +53,9 @@ func readLanes(ctx context.Context, s *series, body []byte, o options) ([]*lane,
 	if err == nil && !bytes.Equal(got, body) {
 		err = fmt.Errorf("%s: the bytes read differ from those stored", paths[len(paths)/2])
 	}
-	return []*lane{getLane(p.volume, paths)}, err
+	l := getLane(p.volume, paths)
+	l.length = len(body)
+	return []*lane{l}, err
 }
 
 // writeLanes takes ids and writes a file to each.
@@ -147,7 +149,7 @@ func head(method, path, addr, headers string, n int) string {
 }
 
 func constantLane(addr, head string, body []byte) *lane {
-	return &lane{addr: addr, body: body, head: func(buf []byte, _ int64) []byte { return append(buf, head...) }}
+	return &lane{addrs: []string{addr}, body: body, head: func(buf []byte, _ int64) []byte { return append(buf, head...) }}
 }
 
 func getLane(addr string, paths []string) *lane {
@@ -155,7 +157,7 @@ func getLane(addr string, paths []string) *lane {
 	for i, p := range paths {
 		requests[i] = head(http.MethodGet, p, addr, "", 0)
 	}
-	return &lane{addr: addr, head: func(buf []byte, _ int64) []byte {
+	return &lane{addrs: []string{addr}, head: func(buf []byte, _ int64) []byte {
 		return append(buf, requests[rand.IntN(len(requests))]...)
 	}}
 }
@@ -163,7 +165,7 @@ func getLane(addr string, paths []string) *lane {
 // writeLane writes body to fid, fid_1, fid_2 and so on.
 func writeLane(method, addr, fid string, body []byte) *lane {
 	before, after, _ := strings.Cut(head(method, "/"+fid+"_#", addr, raw, len(body)), "#")
-	return &lane{addr: addr, limit: perLane, body: body, head: func(buf []byte, i int64) []byte {
+	return &lane{addrs: []string{addr}, limit: perLane, body: body, head: func(buf []byte, i int64) []byte {
 		buf = strconv.AppendInt(append(buf, before...), i, 10)
 		return append(buf, after...)
 	}}

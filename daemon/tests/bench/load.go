@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+// answerLimit is how long a response may take. Servers that do not sync can stall for seconds.
+const answerLimit = 30 * time.Second
+
 // result is the outcome of one call of drive or timeCommand.
 type result struct {
 	rate    float64       // answers a second
@@ -26,7 +29,8 @@ type result struct {
 //
 // With a rate, that many requests are due each second, evenly spaced. Latency counts from
 // when a request was due, so that a slow response also counts for the requests that wait
-// behind it. With rate 0, each request is due when the response before it has arrived.
+// behind it. With rate 0, each request is due when the response before it has arrived, and
+// each connection sends at least one.
 func drive(ctx context.Context, lanes []*lane, conc int, want int, d time.Duration, rate float64) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
@@ -34,7 +38,8 @@ func drive(ctx context.Context, lanes []*lane, conc int, want int, d time.Durati
 	g, gctx := errgroup.WithContext(ctx)
 	began := time.Now()
 	for i := range workers {
-		w := &worker{lane: lanes[i%len(lanes)], want: want, latency: hdr.New(1, 60_000_000, 3)}
+		l := lanes[i%len(lanes)]
+		w := &worker{lane: l, addr: l.addrs[i/len(lanes)%len(l.addrs)], want: want, latency: newLatency()}
 		if rate > 0 {
 			w.every = time.Duration(float64(conc) / rate * float64(time.Second))
 			w.first = w.every * time.Duration(i) / time.Duration(conc)
@@ -44,7 +49,7 @@ func drive(ctx context.Context, lanes []*lane, conc int, want int, d time.Durati
 	}
 	err := g.Wait()
 	took := time.Since(began)
-	res := result{latency: hdr.New(1, 60_000_000, 3)}
+	res := result{latency: newLatency()}
 	for _, w := range workers {
 		res.latency.Merge(w.latency)
 	}
@@ -54,6 +59,7 @@ func drive(ctx context.Context, lanes []*lane, conc int, want int, d time.Durati
 
 type worker struct {
 	lane    *lane
+	addr    string
 	want    int
 	first   time.Duration  // until its first request is due
 	every   time.Duration  // between two that are due; 0: each is due when the one before is answered
@@ -61,28 +67,30 @@ type worker struct {
 }
 
 func (w *worker) run(ctx context.Context, d time.Duration) (err error) {
-	c := &client{lane: w.lane, deadline: time.Now().Add(d + 10*time.Second)}
+	c := &client{lane: w.lane, addr: w.addr, deadline: time.Now().Add(d + answerLimit)}
 	defer func() { err = errors.Join(err, c.close()) }()
 	if err := c.dial(); err != nil {
 		return err
 	}
-	for due := time.Now().Add(w.first); ; {
-		if !wait(ctx, due) {
-			return nil
-		}
+	due := time.Now().Add(w.first)
+	for more := w.every == 0 || wait(ctx, due); more; more = wait(ctx, due) {
 		i := w.lane.count.Add(1) - 1
 		if w.lane.limit > 0 && i >= w.lane.limit {
-			return fmt.Errorf("%s: all %d ids are used up", w.lane.addr, w.lane.limit)
+			if w.lane.finite {
+				return nil
+			}
+			return fmt.Errorf("%s: all %d ids are used up", w.addr, w.lane.limit)
 		}
 		if err := c.do(i, w.want); err != nil {
 			return err
 		}
 		now := time.Now()
-		_ = w.latency.RecordValue(min(max(now.Sub(due).Microseconds(), 1), 60_000_000)) // within its bounds
+		recordLatency(w.latency, now.Sub(due))
 		if due = due.Add(w.every); w.every == 0 {
 			due = now
 		}
 	}
+	return nil
 }
 
 // wait waits until a request is due, and reports false when ctx ends before.
@@ -99,4 +107,11 @@ func wait(ctx context.Context, due time.Time) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// newLatency returns a histogram of microseconds.
+func newLatency() *hdr.Histogram { return hdr.New(1, 60_000_000, 3) }
+
+func recordLatency(latency *hdr.Histogram, d time.Duration) {
+	_ = latency.RecordValue(min(max(d.Microseconds(), 1), 60_000_000)) // within its bounds
 }

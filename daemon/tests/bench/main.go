@@ -2,13 +2,16 @@
 
 // Command bench compares the speed of weedd with that of other servers: a bare HTTP server that
 // does the same work without any guarantees, the least that weedd's guarantees cost, and any
-// that -peer names.
+// that -peer and -s3-peer name.
 //
-// All servers are separate processes on loopback that run during the whole measurement.
-// They are driven in turns: each round drives every server once, and the report has the
+// All servers are separate processes on loopback. Those of files run side by side, and
+// are driven in turns: each round drives every server once, and the report has the
 // median of the rounds' ratios. So noise of the machine affects all alike. The load
 // generator writes HTTP itself, over keep-alive connections, so that it is not what is
 // measured. Backups and restores are compared with cp in the same way.
+//
+// Servers of S3 run one after another, since most of them go on working in the background
+// after they have answered. Idle nodes are watched last, when nothing else runs.
 //
 //	go build -o weedd ./daemon/weedd
 //	go run -tags e2e ./daemon/tests/bench -weedd ./weedd -only 'GET 4M|submit'
@@ -17,6 +20,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -42,6 +46,12 @@ type options struct {
 	connections int
 	copyMiB     int
 	peers       peers
+	s3Peers     s3Peers
+	oldHasS3    bool
+	keys        int
+	fill        time.Duration
+	idle        time.Duration
+	progress    func(format string, args ...any)
 	only        *regexp.Regexp
 	json        bool
 	dir         string
@@ -59,9 +69,13 @@ func main() {
 	flag.IntVar(&o.files, "files", 2000, "number of files to read from")
 	flag.IntVar(&o.connections, "connections", 0, "use only this number of connections, e.g. for profiling (default 16, then 64; fewer for large files)")
 	flag.IntVar(&o.copyMiB, "copy-mib", 512, "MiB of files to back up and restore; the disk needs three times as much")
-	only := flag.String("only", "", "measure only the series whose names match this regular expression, e.g. for profiling")
+	only := flag.String("only", "", "measure only the series whose names match this regular expression,\nsuch as '^GET 4M', 'S3/1 PUT 4K', 'S3/3 (list|delete)' or idle")
 	flag.BoolVar(&o.json, "json", false, "print JSON instead of a table")
 	flag.Var(&o.peers, "peer", peerUsage)
+	flag.Var(&o.s3Peers, "s3-peer", s3PeerUsage)
+	flag.IntVar(&o.keys, "keys", 1_000_000, "number of S3 keys to list and delete")
+	flag.DurationVar(&o.fill, "fill", 0, "store these keys for at most this long; a slow server then has fewer, as its rows say (default: no limit)")
+	flag.DurationVar(&o.idle, "idle", time.Minute, "how long to watch idle nodes, after a third as long for them to come to rest")
 	flag.StringVar(&o.dir, "dir", "", "where to put data, on the disk to be measured (default: a temporary directory)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -70,6 +84,14 @@ func main() {
 	if o.only, err = regexp.Compile(*only); err != nil {
 		fmt.Fprintln(os.Stderr, "bench: -only:", err)
 		os.Exit(2)
+	}
+	if o.rounds < 1 || o.keys < 1 || o.idle <= 0 || o.duration <= 0 {
+		fmt.Fprintln(os.Stderr, "bench: -rounds, -duration, -keys and -idle must be above 0")
+		os.Exit(2)
+	}
+	began := time.Now()
+	o.progress = func(format string, args ...any) {
+		fmt.Fprintf(os.Stderr, "%4.0f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}
 	if *bare != "" {
 		err = serveBare(ctx, *bare, o)
@@ -82,7 +104,68 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, o options, out io.Writer) (err error) {
+// run prints what it has measured, even if a part fails or ctx ends.
+func run(ctx context.Context, o options, out io.Writer) error {
+	o.oldHasS3 = o.old != "" && hasS3(ctx, o.old)
+	var m measured
+	parts := m.parts(o)
+	if len(parts) == 0 {
+		return errors.New("-only matches no series; series have names such as \"GET weedd\"")
+	}
+	var err error
+	for _, p := range parts {
+		if ctx.Err() == nil {
+			err = errors.Join(err, p.run(ctx, o))
+		}
+	}
+	err = cmp.Or(ctx.Err(), errors.Join(err, m.failure()))
+	rep := newReport(o, &m)
+	if o.json {
+		enc := json.NewEncoder(out)
+		enc.SetIndent("", "  ")
+		return errors.Join(err, enc.Encode(rep))
+	}
+	return errors.Join(err, rep.print(out))
+}
+
+// part is a measurement that starts and ends its own servers.
+type part func(context.Context, options) error
+
+// parts returns those that the options ask for.
+func (m *measured) parts(o options) (parts []part) {
+	// The copies come first, while this process is small: Linux counts its peak memory as that of a child.
+	for _, c := range chooseCopies(o) {
+		parts = append(parts, func(ctx context.Context, o options) error {
+			o.progress("%s", c.cp.work.name)
+			m.copied = append(m.copied, c.all()...)
+			return c.measure(ctx, o)
+		})
+	}
+	if all := choose(o); len(all) > 0 {
+		parts = append(parts, func(ctx context.Context, o options) error {
+			o.progress("starting the servers of files")
+			s := newServers(o)
+			m.measureFiles(ctx, o, all, s)
+			return s.stop()
+		})
+	}
+	for _, s := range chooseS3(o) {
+		parts = append(parts, func(ctx context.Context, o options) error {
+			m.measureS3(ctx, o, s)
+			return nil
+		})
+	}
+	if all := chooseIdle(o); len(all) > 0 {
+		parts = append(parts, func(ctx context.Context, o options) (err error) {
+			m.idle, err = measureIdle(ctx, o, all)
+			return err
+		})
+	}
+	return parts
+}
+
+// run gives the part a directory, and removes it afterwards.
+func (p part) run(ctx context.Context, o options) (err error) {
 	dir, err := os.MkdirTemp(o.dir, "weedd-bench-")
 	if err != nil {
 		return err
@@ -91,20 +174,5 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if o.dir, err = filepath.Abs(dir); err != nil { // servers run in directories of their own
 		return err
 	}
-	all, copies := choose(o), chooseCopies(o)
-	if len(all)+len(copies) == 0 {
-		return errors.New("-only matches no series; series have names such as \"GET weedd\"")
-	}
-	s := &servers{o: o, started: map[string]cluster{}}
-	defer func() { err = errors.Join(err, s.stop()) }()
-	rep, err := measure(ctx, o, all, copies, s)
-	if err != nil {
-		return err
-	}
-	if o.json {
-		enc := json.NewEncoder(out)
-		enc.SetIndent("", "  ")
-		return enc.Encode(rep)
-	}
-	return rep.print(out)
+	return p(ctx, o)
 }

@@ -3,10 +3,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,104 +20,119 @@ type turn struct {
 	connections int
 	rate        float64 // requests a second; 0: as many as there can be
 	runs        []result
+	keys        int   // that were listed or deleted
+	err         error // that ended its rounds
 }
 
-// measure drives all series as hard as it can, those with small files first. It then
+// measured is all that a run has measured so far.
+type measured struct {
+	small, half, large []*turn
+	copied             []*turn
+	keys               []*turn
+	idle               []idleRow
+}
+
+func (m *measured) turns() []*turn { return slices.Concat(m.small, m.large, m.copied, m.keys) }
+
+// failure returns the errors of all turns but those of peers.
+func (m *measured) failure() (err error) {
+	for _, t := range slices.Concat(m.turns(), m.half) {
+		if t.err != nil && !t.peer {
+			err = errors.Join(err, fmt.Errorf("%s: %w", t, t.err))
+		}
+	}
+	return err
+}
+
+// add returns the turns of a series, which it keeps for the report.
+func (m *measured) add(o options, s *series) (turns []*turn) {
+	connections := s.connections
+	if o.connections > 0 {
+		connections = []int{o.connections}
+	}
+	for _, n := range connections {
+		turns = append(turns, &turn{series: s, connections: n})
+	}
+	if s.size == 0 {
+		m.small = append(m.small, turns...)
+	} else {
+		m.large = append(m.large, turns...)
+	}
+	return turns
+}
+
+// measureFiles drives all series as hard as it can, those with small files first. It then
 // drives these once more at half of the rates that they reached, over the largest number
 // of connections that each has.
-func measure(ctx context.Context, o options, all []*series, copies []copyTurns, s *servers) (*report, error) {
-	// The copies come first, while this process is small: Linux counts its peak memory as that of a child.
-	var copied []*turn
-	for _, c := range copies {
-		if err := c.measure(ctx, o); err != nil {
-			return nil, err
-		}
-		copied = append(copied, c.all()...)
-	}
-	if err := prepare(ctx, o, all, s); err != nil {
-		return nil, err
-	}
-	var small, half, large []*turn
-	for _, one := range all {
-		connections := one.connections
-		if o.connections > 0 {
-			connections = []int{o.connections}
-		}
-		for _, n := range connections {
-			if t := (&turn{series: one, connections: n}); one.size == 0 {
-				small = append(small, t)
-			} else {
-				large = append(large, t)
-			}
-		}
-	}
-	if err := drives(ctx, o, small); err != nil {
-		return nil, err
-	}
-	for i, t := range small {
-		if i+1 == len(small) || small[i+1].series != t.series { // its most connections
-			half = append(half, &turn{series: t.series, connections: t.connections, rate: t.perSecond() / 2})
-		}
-	}
-	if err := drives(ctx, o, half); err != nil {
-		return nil, err
-	}
-	if err := drives(ctx, o, large); err != nil {
-		return nil, err
-	}
-	return newReport(o, small, half, large, copied), nil
-}
-
-// prepare starts the servers, stores what is read and takes ids for what is written.
-func prepare(ctx context.Context, o options, all []*series, s *servers) (err error) {
+func (m *measured) measureFiles(ctx context.Context, o options, all []*series, s *servers) {
 	bodies := map[int][]byte{}
 	for _, one := range all {
-		if one.at, err = s.get(ctx, one.server); err != nil {
-			return err
-		}
-		size := one.size
-		if size == 0 {
-			size = o.size
-		}
+		size := cmp.Or(one.size, o.size)
 		if bodies[size] == nil {
 			bodies[size] = content(size)
 		}
-		if one.lanes, err = one.work.lanes(ctx, one, bodies[size], o); err != nil {
-			return fmt.Errorf("%s: %w", one, err)
+		err := one.prepare(ctx, o, s, bodies[size])
+		for _, t := range m.add(o, one) {
+			t.fail(o, err)
 		}
 	}
-	return nil
+	runRounds(ctx, o, "small files", m.small)
+	for i, t := range m.small {
+		if t.measured() && (i+1 == len(m.small) || m.small[i+1].series != t.series) { // its most connections
+			m.half = append(m.half, &turn{series: t.series, connections: t.connections, rate: t.perSecond() / 2})
+		}
+	}
+	runRounds(ctx, o, "small files at half the rate", m.half)
+	runRounds(ctx, o, "large files", m.large)
 }
 
-// drives does one warm-up and the rounds of all turns.
-func drives(ctx context.Context, o options, turns []*turn) error {
-	for round := range o.rounds + 1 {
+// prepare starts the server, stores what is read and takes ids for what is written.
+func (s *series) prepare(ctx context.Context, o options, all *servers, body []byte) (err error) {
+	if s.at, err = all.get(ctx, s.server); err != nil || s.server == "disk" {
+		return err
+	}
+	s.lanes, err = s.work.lanes(ctx, s, body, o)
+	return err
+}
+
+// fail ends the rounds of a turn, unless err is nil.
+func (t *turn) fail(o options, err error) {
+	if t.err = err; err != nil && !errors.Is(err, context.Canceled) {
+		o.progress("%s failed: %v", t, err)
+	}
+}
+
+// measured reports whether the turn has figures.
+func (t *turn) measured() bool { return t.err == nil && len(t.runs) > 0 }
+
+// runRounds does one warm-up and the rounds of all turns.
+func runRounds(ctx context.Context, o options, title string, turns []*turn) {
+	for round := 0; round <= o.rounds && len(turns) > 0 && ctx.Err() == nil; round++ {
 		d := o.duration
 		if round == 0 {
+			o.progress("%s", title)
 			d = min(d, 300*time.Millisecond) // to warm up; not counted
+		} else if len(turns) > 2 {
+			o.progress("%s: round %d of %d", title, round, o.rounds)
 		}
 		for _, t := range turns {
-			if err := settle(o.dir); err != nil {
-				return err
+			if t.err != nil {
+				continue
 			}
-			res, err := t.drive(ctx, d)
-			if err != nil {
-				return fmt.Errorf("%s at %d: %w", t, t.connections, err)
-			}
+			res, err := t.drive(ctx, o, d)
 			if ctx.Err() != nil {
-				return ctx.Err()
+				return
 			}
-			if round > 0 {
+			if t.fail(o, err); round > 0 && err == nil {
 				t.runs = append(t.runs, res)
 			}
 		}
 	}
-	return nil
 }
 
-// settle waits until everything is on disk that a server left in the page cache, so that
+// syncDisk waits until everything is on disk that a server left in the page cache, so that
 // the next server does not pay for it.
-func settle(dir string) error {
+func syncDisk(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -124,7 +141,13 @@ func settle(dir string) error {
 }
 
 // drive is drive for a turn, and measures the processor time of its servers.
-func (t *turn) drive(ctx context.Context, d time.Duration) (result, error) {
+func (t *turn) drive(ctx context.Context, o options, d time.Duration) (result, error) {
+	if err := syncDisk(o.dir); err != nil {
+		return result{}, err
+	}
+	if t.server == "disk" {
+		return driveDisk(ctx, o.dir, t.size, t.connections, d)
+	}
 	before, err := t.at.cpu()
 	if err != nil {
 		return result{}, err

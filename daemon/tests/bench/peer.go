@@ -11,8 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"weedd/volume/testkit"
 )
 
 const peerUsage = `measure another server in the same rounds as weedd: NAME=COMMAND; may be given
@@ -51,7 +49,7 @@ func (ps *peers) Set(text string) error {
 		return errors.New("the command lacks {http}, the port on which it must serve files")
 	}
 	taken := slices.ContainsFunc(*ps, func(p peer) bool { return p.name == name })
-	if taken || slices.Contains([]string{"weedd", "old", "bare", "floor", "os", "group", "pair"}, name) {
+	if taken || slices.Contains([]string{"weedd", "old", "bare", "floor", "os", "group", "pair", "trio", "disk", "no-lane"}, name) {
 		return fmt.Errorf("another server is already called %s", name)
 	}
 	*ps = append(*ps, peer{name, command})
@@ -64,7 +62,7 @@ func (p peer) start(ctx context.Context, dir string) (*process, error) {
 	if err := os.MkdirAll(files, 0o755); err != nil { // a server may read as another user
 		return nil, err
 	}
-	ports, err := testkit.FreePorts(2 + strings.Count(p.command, "{port}"))
+	ports, err := freePorts(2 + strings.Count(p.command, "{port}"))
 	if err != nil {
 		return nil, err
 	}

@@ -26,15 +26,13 @@ func TestMain(m *testing.M) {
 func TestPeerIsDriven(t *testing.T) {
 	t.Parallel()
 	o := options{dir: t.TempDir(), rounds: 1, duration: 20 * time.Millisecond, size: 100, files: 3, connections: 2,
-		only: regexp.MustCompile("^(GET|POST) mine$")}
+		only: regexp.MustCompile("^(GET|POST) mine$"), progress: t.Logf}
 	if err := o.peers.Set(fmt.Sprintf("mine=BENCH_SERVE=127.0.0.1:{http} '%s' & wait", os.Args[0])); err != nil {
 		t.Fatal(err)
 	}
-	s := &servers{o: o, started: map[string]cluster{}}
-	rep, err := measure(t.Context(), o, choose(o), nil, s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s, m := newServers(o), new(measured)
+	m.measureFiles(t.Context(), o, choose(o), s)
+	rep := newReport(o, m)
 	if len(rep.Rates) != 1 || rep.Rates[0].Series != "GET mine" || rep.Rates[0].PerSecond == 0 || rep.Rates[0].CPU == 0 {
 		t.Errorf("report: %+v", rep)
 	}

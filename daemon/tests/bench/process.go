@@ -3,19 +3,22 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
+	"sync/atomic"
 	"time"
 
 	"weedd/volume/testkit"
 )
 
-const startLimit = 30 * time.Second
+const startLimit = time.Minute
 
 // process is one server.
 type process struct {
@@ -23,6 +26,7 @@ type process struct {
 	master string // host:port, of those that give out file ids
 	volume string // host:port, where files are
 	gossip string // host:port, of weedd
+	s3     string // host:port
 	files  string // directory that is served, of a peer that takes no uploads
 }
 
@@ -43,13 +47,21 @@ func (p *process) stop() error {
 	return nil
 }
 
-// await asks until the response is 200, the process has ended, or it takes too long.
+// await asks until the response is 200.
 func (p *process) await(ctx context.Context, url string) error {
+	return p.retry(ctx, func(ctx context.Context) error {
+		_, err := get(ctx, url)
+		return err
+	})
+}
+
+// retry calls try until it succeeds, the process has ended, or it takes too long.
+func (p *process) retry(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
 	var err error
 	_, _ = testkit.Poll(startLimit, func() error { // err has the result
-		if _, err = get(ctx, url); ctx.Err() != nil || p.Ended() != nil {
+		if err = try(ctx); ctx.Err() != nil || p.Ended() != nil {
 			return nil
 		}
 		return err
@@ -66,14 +78,41 @@ func get(ctx context.Context, url string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return fetch(req)
+}
+
+// fetch returns the body of the response; other statuses than 200 are errors.
+func fetch(req *http.Request) ([]byte, error) {
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
+	buf := bytes.NewBuffer(make([]byte, 0, max(resp.ContentLength, 0)+bytes.MinRead))
+	_, err = buf.ReadFrom(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s: %s", url, resp.Status, body)
+		err = fmt.Errorf("%s %s: %s: %.300s", req.Method, req.URL, resp.Status, buf)
 	}
-	return body, err
+	return buf.Bytes(), err
+}
+
+// portsTried makes sure that no port is handed out twice.
+var portsTried atomic.Int64
+
+// freePorts returns ports that nobody uses. They are below those that Linux gives to outgoing
+// connections, so they stay free while a server starts.
+func freePorts(n int) (ports []string, err error) {
+	const first, count = 20_000, 12_000
+	for range count {
+		port := strconv.Itoa(first + (os.Getpid()*499+int(portsTried.Add(1)))%count)
+		var l net.Listener
+		if l, err = net.Listen("tcp", "127.0.0.1:"+port); err != nil {
+			continue
+		}
+		_ = l.Close() // nothing was sent
+		if ports = append(ports, port); len(ports) == n {
+			return ports, nil
+		}
+	}
+	return nil, fmt.Errorf("no free port: %w", err)
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // aims are the ratios to reach, by connections; 0 is for all others.
@@ -25,15 +26,25 @@ var ratios = []ratio{
 	{"GET weedd", "GET floor", false, nil},
 	{"POST os", "POST bare", false, aims{0: 0.85}},
 	{"POST group", "POST floor", false, aims{64: 1}},
+	{"GET weedd", "GET no-lane", true, nil},
+	{"GET weedd", "GET no-lane", false, nil},
+	{"POST os", "POST no-lane", true, nil},
+	{"POST os", "POST no-lane", false, nil},
+	{"assign weedd", "assign no-lane", true, nil},
+	{"assign weedd", "assign no-lane", false, nil},
 	{"submit 001", "submit 000", false, aims{0: 0.7}},
 	{"shards here", "shards copies", true, aims{0: 1.3}},
 	{"shards here", "shards copies", false, aims{0: 0.77}},
 	{"shards elsewhere", "shards routed", true, aims{0: 1.3}},
 	{"shards elsewhere", "shards routed", false, aims{0: 0.77}},
+	{"GET 4M weedd", "GET 4M bare", true, nil},
 	{"GET 4M weedd", "GET 4M bare", false, nil},
 	{"PUT 4M weedd", "PUT 4M bare", false, nil},
+	{"PUT 4M weedd", "PUT 4M disk", false, aims{0: 1}},
+	{"GET 64M weedd", "GET 64M bare", true, nil},
 	{"GET 64M weedd", "GET 64M bare", false, nil},
-	{"PUT 64M weedd", "PUT 64M bare", false, nil},
+	{"PUT 64M weedd", "PUT 64M bare", false, aims{0: 0.85}},
+	{"PUT 64M weedd", "PUT 64M disk", false, nil},
 	{"copy 4M backup", "copy 4M cp", false, aims{0: 0.7}},
 	{"copy 4M restore", "copy 4M cp", false, aims{0: 0.7}},
 	{"copy 4K backup", "copy 4K cp", false, aims{0: 0.7}},
@@ -47,9 +58,31 @@ const memoryAim = 128
 var against = map[string]aims{
 	"GET":    {0: 2},
 	"submit": {16: 3, 64: 4.5},
-	"GET 4M": {0: 1.1},
-	"PUT 4M": {0: 1},
+	"PUT 4M": {0: 1}, // or as much against the disk, if that is slower
 }
+
+// againstFiles are the aims for a peer that only serves a directory, as nginx does.
+var againstFiles = map[string]aims{"GET 4M": {0: 0.8}, "GET 64M": {0: 0.8}}
+
+// cpuAims are the most seconds of processor time that a series should take for a GiB.
+var cpuAims = map[string]float64{"GET 4M weedd": 0.35, "GET 64M weedd": 0.35}
+
+// againstS3 are the aims for the best peer of each row.
+var againstS3 = map[string]float64{
+	"S3/1 PUT 4K": 2, "S3/3 PUT 4K": 2,
+	"S3/1 GET 4K": 2, "S3/3 GET 4K": 1.3,
+	"S3/1 HEAD 4K": 2, "S3/3 HEAD 4K": 1.3,
+	"S3/1 PUT 64M": 1.1, "S3/3 PUT 64M": 1.1,
+	"S3/1 GET 64M": 1.1, "S3/3 GET 64M": 1.1,
+	"S3/1 list": 2, "S3/3 list": 2,
+	"S3/1 delete": 2, "S3/3 delete": 2,
+}
+
+// The aims for an idle node.
+const (
+	idleWriteAim = 100     // MB a day
+	idleCPUAim   = 1.0 / 3 // of the processor time of -old, if that is a build without S3
+)
 
 // compare returns all ratios that can be measured with these options.
 func compare(o options) []ratio {
@@ -57,7 +90,7 @@ func compare(o options) []ratio {
 	for _, w := range works {
 		ours := w.name + " " + w.ours
 		for _, p := range o.peers {
-			r := ratio{num: ours, den: w.name + " " + p.name}
+			r := ratio{num: ours, den: w.name + " " + p.name, aims: againstFiles[w.name]}
 			if p.speaks() {
 				r.aims = against[w.name]
 			}
@@ -66,6 +99,70 @@ func compare(o options) []ratio {
 		for _, d := range w.by {
 			all = append(all, ratio{num: w.name + " " + d.name, den: w.name + " " + d.old().name})
 		}
+	}
+	return all
+}
+
+// compareTurns returns the ratios of all turns that have figures.
+func compareTurns(o options, turns []*turn) (all []rateCmp) {
+	turns = slices.DeleteFunc(slices.Clone(turns), func(t *turn) bool { return !t.measured() })
+	for _, q := range compare(o) {
+		for _, num := range turns {
+			for _, den := range turns {
+				if num.String() == q.num && den.String() == q.den && num.connections == den.connections {
+					all = append(all, q.of(num, den))
+				}
+			}
+		}
+	}
+	keepEasiestAim(all, "PUT 4M weedd / ")
+	for _, t := range turns {
+		if againstS3[t.work.name] != 0 && t.doer.name == "weedd" {
+			all = append(all, compareS3(t, turns)...)
+		}
+	}
+	return all
+}
+
+// keepEasiestAim is for ratios of which one must reach its aim. The highest keeps it.
+func keepEasiestAim(all []rateCmp, prefix string) {
+	var highest *rateCmp
+	for i := range all {
+		c := &all[i]
+		if c.Aim == 0 || !strings.HasPrefix(c.Name, prefix) {
+			continue
+		}
+		if highest == nil || c.Ratio > highest.Ratio {
+			highest, c = c, highest
+		}
+		if c != nil {
+			c.Aim, c.Reached = 0, true
+		}
+	}
+}
+
+// compareS3 compares a turn of weedd with the best peer, with the best one that syncs, and with -old.
+func compareS3(ours *turn, turns []*turn) (all []rateCmp) {
+	aim := aims{0: againstS3[ours.work.name]}
+	add := func(den *turn, remark string, aim aims) {
+		all = append(all, ratio{num: ours.String(), den: den.doer.name + remark, aims: aim}.of(ours, den))
+	}
+	var others []*turn
+	for _, t := range turns {
+		if t != ours && t.work.name == ours.work.name && t.connections == ours.connections {
+			others = append(others, t)
+		}
+	}
+	slices.SortStableFunc(others, func(a, b *turn) int { return cmp.Compare(b.perSecond(), a.perSecond()) })
+	best := slices.IndexFunc(others, func(t *turn) bool { return t.peer })
+	if best >= 0 {
+		add(others[best], ", the best", aim)
+	}
+	if i := slices.IndexFunc(others, func(t *turn) bool { return t.peer && t.syncs }); i > best {
+		add(others[i], ", the best that syncs", aim)
+	}
+	if i := slices.IndexFunc(others, func(t *turn) bool { return !t.peer }); i >= 0 {
+		add(others[i], "", nil)
 	}
 	return all
 }
@@ -81,11 +178,11 @@ type rateCmp struct {
 	Reached     bool    `json:"reached"`
 }
 
-// of compares two turns, which have as many runs.
+// of compares the rounds that two turns have both done.
 func (q ratio) of(num, den *turn) rateCmp {
 	c := rateCmp{Name: q.num + " / " + q.den, Connections: num.connections, Aim: q.aims.at(num.connections)}
 	var values []float64
-	for i := range num.runs {
+	for i := range min(len(num.runs), len(den.runs)) {
 		if q.cpu {
 			values = append(values, float64(num.runs[i].cpu)/float64(den.runs[i].cpu))
 		} else {

@@ -31,7 +31,7 @@ func TestReport(t *testing.T) {
 		c.cp.runs, c.backup.runs, c.restore.runs = []result{{rate: 10}}, []result{{rate: 9, memory: 20 * mib}}, []result{{rate: 6, memory: 129 * mib}}
 		copied = append(copied, c.all()...)
 	}
-	rep := newReport(o, small, small, large, copied)
+	rep := newReport(o, &measured{small: small, half: small, large: large, copied: copied})
 	named := map[string]bool{}
 	for _, r := range rep.Ratios {
 		named[r.Name] = true

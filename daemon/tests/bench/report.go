@@ -3,24 +3,29 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"text/tabwriter"
-
-	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
 // report is the outcome.
 type report struct {
-	Size    int       `json:"size"` // bytes of a small file
-	Rounds  int       `json:"rounds"`
-	Seconds float64   `json:"seconds"` // of each drive
-	Rates   []rateRow `json:"rates"`
-	Half    []rateRow `json:"half"` // at half of the rates
-	Large   []rateRow `json:"large"`
-	Copies  []copyRow `json:"copies"`
-	Ratios  []rateCmp `json:"ratios"`
+	Size      int        `json:"size"` // bytes of a small file
+	Rounds    int        `json:"rounds"`
+	Seconds   float64    `json:"seconds"` // of each drive
+	Rates     []rateRow  `json:"rates"`
+	Half      []rateRow  `json:"half"` // at half of the rates
+	Large     []rateRow  `json:"large"`
+	Copies    []copyRow  `json:"copies"`
+	S3Servers []s3Server `json:"s3_servers"`
+	S3        []rateRow  `json:"s3"`
+	Keys      []keysRow  `json:"keys"`
+	Idle      []idleRow  `json:"idle"`
+	Ratios    []rateCmp  `json:"ratios"`
 }
 
 // rateRow is what one series did, over all rounds.
@@ -32,6 +37,14 @@ type rateRow struct {
 	P50         float64 `json:"p50_ms"`
 	P99         float64 `json:"p99_ms"`
 	Size        int     `json:"size,omitempty"` // bytes of a large file
+	CPUAim      float64 `json:"cpu_aim_s_per_gib,omitempty"`
+	Failed      string  `json:"failed,omitempty"` // why there are no figures
+}
+
+// keysRow is how one server listed or deleted its keys, over all rounds.
+type keysRow struct {
+	rateRow     // for one key; the latency is that of a request
+	Keys    int `json:"keys"`
 }
 
 // copyRow is what one way to copy volumes did, over all rounds.
@@ -43,43 +56,66 @@ type copyRow struct {
 	MemoryAim   float64 `json:"memory_aim_mib,omitempty"`
 }
 
-func newReport(o options, small, half, large, copied []*turn) *report {
-	rep := &report{Size: o.size, Rounds: o.rounds, Seconds: o.duration.Seconds(), Rates: rows(small), Half: rows(half), Large: rows(large), Copies: copyRows(copied)}
-	type key struct {
-		series      string
-		connections int
+func newReport(o options, m *measured) *report {
+	rep := &report{
+		Size: o.size, Rounds: o.rounds, Seconds: o.duration.Seconds(),
+		Rates: rows(m.small), Half: rows(m.half), Copies: copyRows(m.copied),
+		S3Servers: chooseS3(o), Idle: m.idle, Ratios: append(compareTurns(o, m.turns()), compareIdle(o, m.idle)...),
 	}
-	turns := map[key]*turn{}
-	all := slices.Concat(small, large, copied)
-	for _, t := range all {
-		turns[key{t.String(), t.connections}] = t
+	for _, r := range rows(byWork(m.large)) {
+		if r.Size == s3Small {
+			rep.S3 = append(rep.S3, r)
+		} else {
+			rep.Large = append(rep.Large, r)
+		}
 	}
-	for _, q := range compare(o) {
-		for _, num := range all {
-			if den := turns[key{q.den, num.connections}]; den != nil && num.String() == q.num {
-				rep.Ratios = append(rep.Ratios, q.of(num, den))
-			}
+	for _, t := range byWork(m.keys) {
+		for _, r := range rows([]*turn{t}) {
+			rep.Keys = append(rep.Keys, keysRow{r, t.keys})
 		}
 	}
 	return rep
 }
 
+// byWork puts the turns of all servers together that are compared with each other.
+func byWork(turns []*turn) []*turn {
+	first := func(t *turn) int {
+		return slices.IndexFunc(turns, func(u *turn) bool { return u.work.name == t.work.name && u.connections == t.connections })
+	}
+	return slices.SortedStableFunc(slices.Values(turns), func(a, b *turn) int { return first(a) - first(b) })
+}
+
+// rows leaves out the turns that an interrupted run did not get to.
 func rows(turns []*turn) (rows []rateRow) {
 	for _, t := range turns {
-		var cpu []float64
-		latency := hdr.New(1, 60_000_000, 3)
-		for _, r := range t.runs {
-			cpu = append(cpu, float64(r.cpu.Nanoseconds())/1000)
-			latency.Merge(r.latency)
+		if t.measured() {
+			rows = append(rows, t.row())
+		} else if t.err != nil && !errors.Is(t.err, context.Canceled) {
+			reason, _, _ := strings.Cut(t.err.Error(), "\n")
+			rows = append(rows, rateRow{Series: t.String(), Connections: t.connections, Size: t.size, Failed: reason})
 		}
-		rows = append(rows, rateRow{t.String(), t.connections, t.perSecond(), median(cpu),
-			float64(latency.ValueAtQuantile(50)) / 1000, float64(latency.ValueAtQuantile(99)) / 1000, t.size})
 	}
 	return rows
 }
 
+func (t *turn) row() rateRow {
+	var cpu []float64
+	latency := newLatency()
+	for _, r := range t.runs {
+		cpu = append(cpu, float64(r.cpu.Nanoseconds())/1000)
+		latency.Merge(r.latency)
+	}
+	return rateRow{
+		Series: t.String(), Connections: t.connections, PerSecond: t.perSecond(), CPU: median(cpu), Size: t.size, CPUAim: cpuAims[t.String()],
+		P50: float64(latency.ValueAtQuantile(50)) / 1000, P99: float64(latency.ValueAtQuantile(99)) / 1000,
+	}
+}
+
 func copyRows(turns []*turn) (rows []copyRow) {
 	for _, t := range turns {
+		if !t.measured() {
+			continue
+		}
 		var cpu, memory []float64
 		for _, r := range t.runs {
 			cpu, memory = append(cpu, r.cpu.Seconds()), append(memory, float64(r.memory)/mib)
@@ -102,58 +138,84 @@ func (t *turn) perSecond() float64 {
 }
 
 func (rep *report) print(out io.Writer) error {
+	const rates = "\tconnections\tper second\tp50 ms\tp99 ms\tserver's processor time, µs"
+	return errors.Join(
+		printTable(out, fmt.Sprint(rep.Size, " bytes", rates), rep.Rates, rateRow.cells),
+		printTable(out, "at half that rate"+rates, rep.Half, rateRow.cells),
+		printTable(out, "servers of S3\tnodes\tcopies\tsyncs before it answers", rep.S3Servers, s3Server.cells),
+		printTable(out, "S3/NODES"+rates, rep.S3, rateRow.cells),
+		printTable(out, "keys of S3/NODES"+rates+"\tkeys", rep.Keys, keysRow.cells),
+		printTable(out, "large files\tconnections\tMB/s\tp50 ms\tp99 ms\tserver's processor time, s/GiB\taim", rep.Large, rateRow.largeCells),
+		printTable(out, "all volumes of a node\tMB/s\tprocessor time, s/GiB\tcommand's memory, MiB\taim", rep.Copies, copyRow.cells),
+		printTable(out, "idle/NODES\t% of a core\twakeups a second\tMB written a day\taim", rep.Idle, idleRow.cells),
+		printTable(out, fmt.Sprintf("ratio, median of %d\tconnections\tratio\trange\taim", rep.Rounds), rep.Ratios, rateCmp.cells),
+	)
+}
+
+// printTable prints nothing if there are no rows. Each cell of a row ends with a tab.
+func printTable[Row any](out io.Writer, heading string, rows []Row, cells func(Row) string) error {
+	if len(rows) == 0 {
+		return nil
+	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	for _, part := range []struct {
-		title string
-		rows  []rateRow
-	}{{fmt.Sprintf("%d bytes", rep.Size), rep.Rates}, {"at half that rate", rep.Half}} {
-		if len(part.rows) == 0 {
-			continue
-		}
-		fmt.Fprintf(w, "%s\tconnections\tper second\tp50 ms\tp99 ms\tserver's processor time, µs\t\n", part.title)
-		for _, r := range part.rows {
-			fmt.Fprintf(w, "%s\t%d\t%.0f\t%.2f\t%.2f\t%.1f\t\n", r.Series, r.Connections, r.PerSecond, r.P50, r.P99, r.CPU)
-		}
-		fmt.Fprint(w, "\t\t\t\t\t\t\n")
+	fmt.Fprintln(w, heading+"\t")
+	for _, r := range rows {
+		fmt.Fprintln(w, cells(r))
 	}
-	if len(rep.Large) > 0 {
-		fmt.Fprint(w, "large files\tconnections\tMB/s\tp50 ms\tp99 ms\tserver's processor time, s/GiB\t\n")
-		for _, r := range rep.Large {
-			size := float64(r.Size)
-			fmt.Fprintf(w, "%s\t%d\t%.0f\t%.1f\t%.1f\t%.2f\t\n", r.Series, r.Connections, r.PerSecond*size/1e6, r.P50, r.P99, r.CPU/1e6*(1<<30)/size)
-		}
-		fmt.Fprint(w, "\t\t\t\t\t\t\n")
-	}
-	rep.printCopies(w)
-	fmt.Fprintf(w, "ratio, median of %d\tconnections\tratio\trange\taim\t\n", rep.Rounds)
-	for _, r := range rep.Ratios {
-		aim := ""
-		if r.Aim != 0 {
-			aim = fmt.Sprintf("%.2f %s", r.Aim, verdict(r.Reached))
-		}
-		fmt.Fprintf(w, "%s\t%d\t%.2f\t%.2f-%.2f\t%s\t\n", r.Name, r.Connections, r.Ratio, r.Low, r.High, aim)
-	}
+	fmt.Fprintln(w)
 	return w.Flush()
 }
 
-func (rep *report) printCopies(w io.Writer) {
-	if len(rep.Copies) == 0 {
-		return
+func (r rateRow) cells() string {
+	if r.Failed != "" {
+		return fmt.Sprintf("%s\t%d\t\t\t\t\t\t  failed: %q", r.Series, r.Connections, r.Failed)
 	}
-	fmt.Fprint(w, "all volumes of a node\tMB/s\tprocessor time, s/GiB\tcommand's memory, MiB\taim\t\n")
-	for _, r := range rep.Copies {
-		memory := "\t"
-		if r.MemoryAim != 0 {
-			memory = fmt.Sprintf("%.0f\t%.0f %s", r.Memory, r.MemoryAim, verdict(r.Memory <= r.MemoryAim))
-		}
-		fmt.Fprintf(w, "%s\t%.0f\t%.2f\t%s\t\n", r.Series, r.MBPerSecond, r.CPU, memory)
-	}
-	fmt.Fprint(w, "\t\t\t\t\t\t\n")
+	return fmt.Sprintf("%s\t%d\t%.0f\t%.2f\t%.2f\t%.1f\t", r.Series, r.Connections, r.PerSecond, r.P50, r.P99, r.CPU)
 }
 
-func verdict(reached bool) string {
-	if reached {
-		return "reached"
+func (r rateRow) largeCells() string {
+	if r.Failed != "" {
+		return r.cells()
 	}
-	return "missed"
+	size := float64(r.Size)
+	cpu := r.CPU / 1e6 * (1 << 30) / size
+	return fmt.Sprintf("%s\t%d\t%.0f\t%.1f\t%.1f\t%.2f\t%s\t", r.Series, r.Connections, r.PerSecond*size/1e6, r.P50, r.P99, cpu, verdict("%.2f", r.CPUAim, cpu <= r.CPUAim))
+}
+
+func (r keysRow) cells() string {
+	if r.Failed != "" {
+		return r.rateRow.cells()
+	}
+	return fmt.Sprintf("%s%d\t", r.rateRow.cells(), r.Keys)
+}
+
+func (r copyRow) cells() string {
+	memory := ""
+	if r.MemoryAim != 0 {
+		memory = fmt.Sprintf("%.0f", r.Memory)
+	}
+	return fmt.Sprintf("%s\t%.0f\t%.2f\t%s\t%s\t", r.Series, r.MBPerSecond, r.CPU, memory, verdict("%.0f", r.MemoryAim, r.Memory <= r.MemoryAim))
+}
+
+func (s s3Server) cells() string {
+	return fmt.Sprintf("%s\t%d\t%s\t%s\t", s.Name, s.Nodes, s.Copies, map[bool]string{true: "yes", false: "no"}[s.Syncs])
+}
+
+func (r idleRow) cells() string {
+	return fmt.Sprintf("%s\t%.2f\t%.0f\t%.0f\t%s\t", r.Series, r.CPU, r.Wakeups, r.Written, verdict("%.0f", r.WrittenAim, r.Written <= r.WrittenAim))
+}
+
+func (r rateCmp) cells() string {
+	return fmt.Sprintf("%s\t%d\t%.2f\t%.2f-%.2f\t%s\t", r.Name, r.Connections, r.Ratio, r.Low, r.High, verdict("%.2f", r.Aim, r.Reached))
+}
+
+// verdict formats an aim, and says whether it was reached. 0 is no aim.
+func verdict(format string, aim float64, reached bool) string {
+	switch {
+	case aim == 0:
+		return ""
+	case reached:
+		return fmt.Sprintf(format+" reached", aim)
+	}
+	return fmt.Sprintf(format+" missed", aim)
 }

@@ -17,7 +17,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"weedd/cluster/s3/signature"
 	"weedd/volume/testkit"
 )
 
@@ -33,12 +32,7 @@ http = "%[1]s:9333"
 http = "%[1]s:9000"
 `
 
-const s3Bucket = "bucket"
-
-var (
-	s3Signer = signature.Signer{AccessKey: "BENCHMARK", Secret: "the-secret-of-the-benchmark"}
-	s3Client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
-)
+var s3Client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
 
 // s3Node is a weedd process with an S3 port. Its address is fixed, since its data is used again.
 type s3Node struct {

@@ -13,10 +13,15 @@ import (
 )
 
 // servers are the processes that are measured. Each is started when it is first asked
-// for, and all live until the end of the run.
+// for, and all live until stop is called.
 type servers struct {
 	o       options
 	started map[string]cluster
+	failed  map[string]error // why a server did not start
+}
+
+func newServers(o options) *servers {
+	return &servers{o: o, started: map[string]cluster{}, failed: map[string]error{}}
 }
 
 // cluster is one server, or several nodes that work together: the first is the one that
@@ -26,15 +31,15 @@ type cluster []*process
 // get returns a server by its name in the table of works, and starts it if need be.
 func (s *servers) get(ctx context.Context, name string) (cluster, error) {
 	if c, ok := s.started[name]; ok {
-		return c, nil
+		return c, s.failed[name]
 	}
 	dir := filepath.Join(s.o.dir, strings.ReplaceAll(name, " ", "-"))
 	c, err := s.start(ctx, name, dir)
 	s.started[name] = c // to be stopped, if it did not get far
 	if err != nil {
-		return nil, fmt.Errorf("start %s: %w", name, err)
+		s.failed[name] = fmt.Errorf("start %s: %w", name, err)
 	}
-	return c, nil
+	return c, s.failed[name]
 }
 
 func (s *servers) start(ctx context.Context, name, dir string) (c cluster, err error) {
@@ -60,16 +65,19 @@ func (s *servers) start(ctx context.Context, name, dir string) (c cluster, err e
 	case "floor":
 		add(startBare(ctx, s.o, dir, "-floor"))
 	case "os":
-		add(startNode(ctx, binary, dir, node{master: true, sync: "os"}))
+		add(startNode(ctx, binary, dir, node{masters: 1, sync: "os"}))
+	case "no-lane":
+		add(startNode(ctx, binary, dir, node{masters: 1, sync: "os", noLane: true}))
+	case "disk": // this process writes to it
 	case "group":
-		add(startNode(ctx, binary, dir, node{master: true, sync: "group"}))
+		add(startNode(ctx, binary, dir, node{masters: 1, sync: "group"}))
 	case "pair":
-		add(startNode(ctx, binary, dir, node{master: true, sync: "group"}))
+		add(startNode(ctx, binary, dir, node{masters: 1, sync: "group"}))
 		if err == nil {
 			add(startNode(ctx, binary, dir+"-2", node{sync: "group", join: c[0].gossip}))
 		}
 	case "trio":
-		add(startNode(ctx, binary, dir, node{master: true, sync: "group"}))
+		add(startNode(ctx, binary, dir, node{masters: 1, sync: "group"}))
 		for i := 2; i <= 3 && err == nil; i++ {
 			add(startNode(ctx, binary, fmt.Sprint(dir, "-", i), node{sync: "group", join: c[0].gossip}))
 		}
@@ -82,11 +90,37 @@ func (s *servers) start(ctx context.Context, name, dir string) (c cluster, err e
 func (s *servers) stop() error {
 	var errs []error
 	for _, c := range s.started {
-		for _, p := range slices.Backward(c) { // a master last
-			errs = append(errs, p.stop())
-		}
+		errs = append(errs, c.stop())
 	}
 	return errors.Join(errs...)
+}
+
+func (c cluster) stop() (err error) {
+	for _, p := range slices.Backward(c) { // a sole master last
+		err = errors.Join(err, p.stop())
+	}
+	return err
+}
+
+// kill ends servers whose data is not needed any more.
+func (c cluster) kill() {
+	for _, p := range c {
+		p.Kill()
+	}
+}
+
+// awaitQuiet waits until the servers have ended their background work, or for at most limit.
+func (c cluster) awaitQuiet(ctx context.Context, limit time.Duration) error {
+	const interval, quiet = 100 * time.Millisecond, 15 * time.Millisecond
+	before, err := c.cpu()
+	for end := time.Now().Add(limit); err == nil && time.Now().Before(end) && wait(ctx, time.Now().Add(interval)); {
+		var after time.Duration
+		if after, err = c.cpu(); after-before < quiet {
+			break
+		}
+		before = after
+	}
+	return err
 }
 
 // cpu is how much processor time all of them have taken.

@@ -25,25 +25,30 @@ type doer struct {
 	name   string
 	server string // see servers.start
 	query  string // that requests have
+	syncs  bool   // a server of S3 has synced a write when it answers
+	peer   bool   // it is another product, whose failure is not one of the run
 }
 
 const mib = 1 << 20
 
 var few = []int{16, 64} // connections
 
+// noLane is the server "os" with limits.lane switched off.
+var noLane = doer{name: "no-lane", server: "no-lane"}
+
 var works = []*work{
 	{
 		name: "GET", connections: few, want: http.StatusOK, lanes: readLanes, ours: "weedd",
-		by: []doer{{name: "bare", server: "bare"}, {name: "floor", server: "floor"}, {name: "weedd", server: "os"}},
+		by: []doer{{name: "bare", server: "bare"}, {name: "floor", server: "floor"}, {name: "weedd", server: "os"}, noLane},
 	}, {
 		name: "POST", connections: few, want: http.StatusCreated, lanes: writeLanes, ours: "os",
-		by: []doer{{name: "bare", server: "bare"}, {name: "floor", server: "floor"}, {name: "os", server: "os"}, {name: "group", server: "group"}},
+		by: []doer{{name: "bare", server: "bare"}, {name: "floor", server: "floor"}, {name: "os", server: "os"}, {name: "group", server: "group"}, noLane},
 	}, {
 		name: "submit", connections: few, want: http.StatusCreated, lanes: submitLanes, ours: "weedd",
-		by: []doer{{name: "weedd", server: "group"}, {"000", "pair", "?replication=000"}, {"001", "pair", "?replication=001"}},
+		by: []doer{{name: "weedd", server: "group"}, {name: "000", server: "pair", query: "?replication=000"}, {name: "001", server: "pair", query: "?replication=001"}},
 	}, {
 		name: "assign", connections: few, want: http.StatusOK, lanes: assignLanes, ours: "weedd",
-		by: []doer{{name: "weedd", server: "group"}},
+		by: []doer{{name: "weedd", server: "group"}, noLane},
 	},
 	{
 		name: "shards", size: 8 << 10, connections: few, want: http.StatusOK, lanes: shardLanes, ours: "here",
@@ -55,12 +60,11 @@ var works = []*work{
 // large is a work with large files, by few clients.
 func large(name string, size, connections int) *work {
 	w := &work{name: name, size: size, connections: []int{connections}, ours: "weedd"}
-	server := "os"
+	w.by = []doer{{name: "bare", server: "bare"}, {name: "weedd", server: "os"}}
 	if w.want, w.lanes = http.StatusOK, readLanes; !w.reads() {
 		w.want, w.lanes = http.StatusCreated, writeLanes
-		server = "group"
+		w.by = []doer{{name: "bare", server: "bare"}, {name: "disk", server: "disk"}, {name: "weedd", server: "group"}}
 	}
-	w.by = []doer{{name: "bare", server: "bare"}, {name: "weedd", server: server}}
 	return w
 }
 
@@ -83,13 +87,13 @@ func choose(o options) (all []*series) {
 	for _, w := range works {
 		for _, d := range w.by {
 			all = append(all, &series{work: w, doer: d})
-			if o.old != "" && d.server != "bare" && d.server != "floor" && w.name != "shards" { // its series are compared with each other
+			if o.old != "" && slices.Contains([]string{"os", "group", "pair"}, d.server) {
 				all = append(all, &series{work: w, doer: d.old()})
 			}
 		}
 		for _, p := range o.peers {
 			if p.speaks() || w.reads() {
-				all = append(all, &series{work: w, doer: doer{name: p.name, server: p.name}})
+				all = append(all, &series{work: w, doer: doer{name: p.name, server: p.name, peer: true}})
 			}
 		}
 	}

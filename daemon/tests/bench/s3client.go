@@ -1,0 +1,161 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/cluster/s3/signature"
+)
+
+const (
+	s3Bucket = "bucket"
+	s3Host   = "127.0.0.1" // the same for all nodes, as behind a balancer
+	s3Batch  = 1000        // keys in a page of a listing, in a deletion, and in a directory
+)
+
+// s3Signer has a key in the form that Garage demands. The others accept any.
+var s3Signer = signature.Signer{AccessKey: "GK0123456789abcdef01234567", Secret: strings.Repeat("0123456789abcdef", 4)}
+
+// appendKey appends the key of object i. Within a directory the keys are in no order.
+func appendKey(buf []byte, prefix string, i int64) []byte {
+	buf = append(strconv.AppendInt(append(append(buf, prefix...), '/'), i/s3Batch, 10), '/')
+	return strconv.AppendUint(buf, uint64(i)*0x9e3779b97f4a7c15, 16) // an odd factor gives no number twice
+}
+
+// objectSigner makes the heads of requests for objects, at two hashes each. They are valid for
+// 15 minutes. The body is not signed, as is usual with TLS.
+type objectSigner struct {
+	method, prefix string
+	key            []byte // that is derived from the secret
+	canonical      string // the canonical request after its path
+	toSign         string // the string to sign before its hash
+	headers        string // the head between its path and the signature
+}
+
+func newObjectSigner(method, prefix string, size int, now time.Time) *objectSigner {
+	const signed, payload = "host;x-amz-content-sha256;x-amz-date", "UNSIGNED-PAYLOAD"
+	stamp := now.UTC().Format("20060102T150405Z")
+	scope := stamp[:8] + "/us-east-1/s3/aws4_request"
+	s := &objectSigner{method: method, prefix: "/" + s3Bucket + "/" + prefix, key: []byte("AWS4" + s3Signer.Secret)}
+	for word := range strings.SplitSeq(scope, "/") {
+		s.key = hmacSHA256(s.key, []byte(word))
+	}
+	s.canonical = fmt.Sprintf("\n\nhost:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n\n%s\n%[2]s", s3Host, payload, stamp, signed)
+	s.toSign = "AWS4-HMAC-SHA256\n" + stamp + "\n" + scope + "\n"
+	s.headers = fmt.Sprintf(" HTTP/1.1\r\nHost: %s\r\nUser-Agent: bench\r\nX-Amz-Content-Sha256: %s\r\nX-Amz-Date: %s\r\n", s3Host, payload, stamp)
+	if method == http.MethodPut {
+		s.headers += fmt.Sprintf("Content-Length: %d\r\n", size)
+	}
+	s.headers += fmt.Sprintf("Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=", s3Signer.AccessKey, scope, signed)
+	return s
+}
+
+// head appends the head of the request for object i to an empty buffer.
+func (s *objectSigner) head(buf []byte, i int64) []byte {
+	buf = append(appendKey(append(append(buf, s.method...), '\n'), s.prefix, i), s.canonical...)
+	sum := sha256.Sum256(buf)
+	mac := hmacSHA256(s.key, hex.AppendEncode(append(buf[:0], s.toSign...), sum[:]))
+	buf = append(appendKey(append(append(buf[:0], s.method...), ' '), s.prefix, i), s.headers...)
+	return append(hex.AppendEncode(buf, mac), "\r\n\r\n"...)
+}
+
+func hmacSHA256(key, text []byte) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write(text)
+	return h.Sum(nil)
+}
+
+func (c cluster) s3Addrs() (addrs []string) {
+	for _, p := range c {
+		addrs = append(addrs, p.s3)
+	}
+	return addrs
+}
+
+// putLane writes body to one new key after the other.
+func (c cluster) putLane(prefix string, body []byte) *lane {
+	return &lane{addrs: c.s3Addrs(), body: body, head: newObjectSigner(http.MethodPut, prefix, len(body), time.Now()).head}
+}
+
+// readLane reads the first n objects in any order. Its requests are signed ahead of time.
+func (c cluster) readLane(method, prefix string, n, size int) *lane {
+	s := newObjectSigner(method, prefix, 0, time.Now())
+	requests := make([][]byte, n)
+	for i := range requests {
+		requests[i] = s.head(nil, int64(i))
+	}
+	return &lane{addrs: c.s3Addrs(), length: size, bodiless: method == http.MethodHead, head: func(buf []byte, _ int64) []byte {
+		return append(buf, requests[rand.IntN(n)]...)
+	}}
+}
+
+// storeObjects stores n objects, or as many as it can within limit if that is not 0. It returns their number.
+func (c cluster) storeObjects(ctx context.Context, o options, prefix string, body []byte, n int, limit time.Duration) (int, error) {
+	const slice = 10 * time.Second // after which the requests are signed anew
+	began, stored := time.Now(), int64(0)
+	for {
+		l, d := c.putLane(prefix, body), slice
+		l.limit, l.finite = int64(n), true
+		l.count.Store(stored)
+		if limit > 0 {
+			d = min(d, limit-time.Since(began))
+		}
+		_, err := drive(ctx, []*lane{l}, min(n, 32), http.StatusOK, d, 0)
+		if stored = min(l.count.Load(), l.limit); err != nil || ctx.Err() != nil || stored == l.limit || d < slice {
+			return int(stored), cmp.Or(ctx.Err(), err)
+		}
+		o.progress("%d of %d objects are stored", stored, n)
+	}
+}
+
+// callS3 sends a request for a target in the bucket, and returns the body of the response.
+func (p *process) callS3(ctx context.Context, method, target string, body []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*answerLimit)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.s3+"/"+s3Bucket+target, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Accept-Encoding", "identity") // no server spends time on gzip
+	if len(body) > 0 {
+		sum := md5.Sum(body)
+		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+	}
+	s3Signer.Sign(req, time.Now())
+	return fetch(req)
+}
+
+// createBucket waits until every node stores objects in the bucket.
+func (c cluster) createBucket(ctx context.Context) error {
+	for _, p := range c {
+		err := p.retry(ctx, func(ctx context.Context) error {
+			var created error
+			if p == c[0] {
+				_, created = p.callS3(ctx, http.MethodPut, "", nil) // fails if an earlier try got this far
+			}
+			if _, err := p.callS3(ctx, http.MethodPut, "/ready", content(s3Small)); err != nil {
+				return errors.Join(err, created)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
