@@ -55,6 +55,8 @@ func (t *term) startAdoptions(view placement.View, now time.Time) (started bool)
 // admitAdoption reports whether it is time for an adoption. The first attempt begins
 // immediately; each later one waits longer.
 func (t *term) admitAdoption(cmd *catalog.Adopt, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	a, again := t.rebuildBackoff[cmd.Volume]
 	if again && now.Sub(a.lastAt) < a.delay {
 		return false

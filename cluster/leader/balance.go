@@ -33,7 +33,7 @@ type balancer struct {
 func (b *balancer) currentPlan(view placement.View, settings placement.Settings, now time.Time) placement.BalancePlan {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < 2*b.planInterval() {
+	if !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < b.planInterval()+max(b.planInterval(), surveyPause(len(view.Volumes))) {
 		return b.lastPlan
 	}
 	return b.planLocked(view, settings, now)
@@ -107,9 +107,7 @@ func (t *term) startMoves(view placement.View, now time.Time) {
 		return
 	}
 	busy, running := map[volume.NodeID]bool{}, 0
-	byID := map[volume.ID]*volume.Entry{}
 	for _, vol := range view.Volumes {
-		byID[vol.Entry.Volume] = vol.Entry
 		if len(vol.Entry.Leaving) == 0 {
 			continue
 		}
@@ -126,8 +124,8 @@ func (t *term) startMoves(view placement.View, now time.Time) {
 		if running+len(steps) >= maxConcurrentMoves {
 			break
 		}
-		if e := byID[m.Volume]; e != nil && !busy[m.From] && !busy[m.To] && t.mayMove(m, drain) {
-			steps = append(steps, placement.BeginMove(m, e))
+		if vol := findVolume(view, m.Volume); vol != nil && !busy[m.From] && !busy[m.To] && t.mayMove(m, drain) {
+			steps = append(steps, placement.BeginMove(m, vol.Entry))
 			begun = append(begun, m)
 		}
 		busy[m.From], busy[m.To] = true, true // later moves in the plan rely on this one

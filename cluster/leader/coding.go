@@ -74,7 +74,15 @@ func (t *term) startConversions(view placement.View, now time.Time) {
 	}
 	if len(steps) > 0 {
 		t.proposeSteps(steps)
+		t.pace.requestSurvey()
 	}
+}
+
+// isBusy reports whether volumes were being converted at the last check.
+func (c *conversionState) isBusy() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.summary.Into)+len(c.summary.Out) > 0
 }
 
 // inBackoff reports whether it is too soon for another attempt.
@@ -117,10 +125,8 @@ func (c *conversionState) updateSummary(view placement.View, settings placement.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	summary := cluster.ViewCoding{Short: found.Short, Why: found.WhyShort}
-	exists := map[volume.ID]bool{}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
-		exists[e.Volume] = true
 		shown := viewVolume(view.Volumes[i])
 		switch {
 		case e.Coding == nil:
@@ -145,7 +151,7 @@ func (c *conversionState) updateSummary(view placement.View, settings placement.
 		}
 	}
 	for id, a := range c.backoffs {
-		if !exists[id] || a.expired(now) {
+		if findVolume(view, id) == nil || a.expired(now) {
 			delete(c.backoffs, id)
 		}
 	}
@@ -284,6 +290,7 @@ func (t *term) handleCode(ctx context.Context, op cluster.Code) (cluster.Outcome
 			continue
 		}
 		if !op.DryRun {
+			t.requestSurvey()
 			t.log.Info("operator requested conversion to or from shards", "volumes", len(volumes), "undo", op.Undo)
 		}
 		if op.DryRun {

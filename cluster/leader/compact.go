@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// compactionInterval is how often the leader checks for volumes to compact.
-	compactionInterval = 250 * time.Millisecond
 	// maxConcurrentCompactions bounds the volumes compacted at a time in the whole cluster;
 	// on one node it is one.
 	maxConcurrentCompactions = 4
@@ -40,8 +38,7 @@ const (
 
 // compactions are the volumes that are being compacted, or were recently.
 type compactions struct {
-	checkedAt    time.Time // by the round loop
-	slowestClock time.Time // the slowest clock then, by which expired files are left out
+	slowestClock time.Time // the slowest clock at the last survey, by which expired files are left out
 
 	mu     sync.Mutex
 	runs   map[volume.ID]*compaction
@@ -91,12 +88,12 @@ func (l *Leader) Compact(ctx context.Context, what cluster.Compact) error {
 	if err != nil {
 		return err
 	}
-	return t.compactions.runManual(ctx, t.ctx, what)
+	return t.compactions.runManual(ctx, t.ctx, what, t.requestSurvey)
 }
 
 // runManual registers an operator's request to compact volumes, and waits until the round loop
-// has served it. It returns at once if another such request is being served.
-func (c *compactions) runManual(ctx, term context.Context, what cluster.Compact) error {
+// has served it, which it calls with wake. It returns at once if another such request is being served.
+func (c *compactions) runManual(ctx, term context.Context, what cluster.Compact, wake func()) error {
 	c.mu.Lock()
 	if c.manual != nil {
 		c.mu.Unlock()
@@ -105,6 +102,7 @@ func (c *compactions) runManual(ctx, term context.Context, what cluster.Compact)
 	v := &manualCompaction{request: what, notDoneBefore: time.Now().Add(maxReportLag), tried: map[volume.ID]bool{}, done: make(chan struct{})}
 	c.manual = v
 	c.mu.Unlock()
+	wake()
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -125,13 +123,25 @@ func (c *compactions) runManual(ctx, term context.Context, what cluster.Compact)
 // scheduleCompactions checks the compactions under way, and begins others.
 func (t *term) scheduleCompactions(view placement.View, now time.Time) {
 	c := &t.compactions
-	if now.Sub(c.checkedAt) < compactionInterval {
-		return
-	}
-	c.checkedAt, c.slowestClock = now, t.topo.SlowestClock(now)
+	c.slowestClock = t.topo.SlowestClock(now)
 	if steps := t.orderCompactions(view, now); len(steps) > 0 {
 		t.proposeSteps(steps)
 	}
+	if c.isBusy() {
+		t.toConfirm.raised.Raise() // orders go out at once
+	}
+}
+
+// isBusy reports whether a compaction is under way, or is about to be.
+func (c *compactions) isBusy() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, run := range c.runs {
+		if !run.orderedAt.IsZero() {
+			return true
+		}
+	}
+	return c.manual != nil || len(c.damagedSince) > 0
 }
 
 // orderCompactions checks the compactions under way, and orders new ones: rewrites of volumes
@@ -141,13 +151,9 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 	c := &t.compactions
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	byID := map[volume.ID]*placement.Volume{}
-	for i := range view.Volumes {
-		byID[view.Volumes[i].Entry.Volume] = &view.Volumes[i]
-	}
 	busy, running := map[volume.NodeID]bool{}, 0
 	for id, run := range c.runs {
-		if t.checkCompaction(run, byID[id], now) {
+		if t.checkCompaction(run, findVolume(view, id), now) {
 			delete(c.runs, id)
 		} else if !run.orderedAt.IsZero() {
 			running++
@@ -183,6 +189,15 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 		}
 	}
 	return steps
+}
+
+// findVolume returns a volume of a view that is sorted by id; nil if it has none.
+func findVolume(view placement.View, id volume.ID) *placement.Volume {
+	i, ok := slices.BinarySearchFunc(view.Volumes, id, func(vol placement.Volume, id volume.ID) int { return cmp.Compare(vol.Entry.Volume, id) })
+	if !ok {
+		return nil
+	}
+	return &view.Volumes[i]
 }
 
 func (c *compactions) anyRunning(ids map[volume.ID]bool) bool {

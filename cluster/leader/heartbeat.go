@@ -14,8 +14,11 @@ import (
 )
 
 const (
-	// keepAliveInterval is how often a volume server hears something from its leader.
-	keepAliveInterval = 500 * time.Millisecond
+	// A volume server gets a sign of life as the answer to a report, which wakes nobody, unless
+	// it got orders within minKeepAliveInterval. Without reports it gets one after
+	// maxKeepAliveInterval. It reports every second, and hangs up after 2 s of silence.
+	minKeepAliveInterval = 200 * time.Millisecond
+	maxKeepAliveInterval = 1250 * time.Millisecond
 	// dropRetryInterval is how soon an order to drop that was not obeyed is repeated: the node may
 	// have found that a copy it must ask was not reachable.
 	dropRetryInterval = 10 * time.Second
@@ -29,14 +32,17 @@ func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, e
 	reports, broken := receiveReports(recv, done)
 	s := &heartbeatStream{t: t, send: send, dropSentAt: map[dropKey]time.Time{}, compactSentAt: map[volume.ID]time.Time{}}
 	defer s.detach()
-	ticker := time.NewTicker(keepAliveInterval)
-	defer ticker.Stop()
+	keepAlive := time.NewTimer(maxKeepAliveInterval)
+	defer keepAlive.Stop()
 	for {
 		confirmWanted := t.toConfirm.raised.Wait()
 		decided := t.toConfirm.index.Load() // before the catalog, which then has it
 		cat, changed := t.opt.Log.Catalog()
 		if err := s.sendOrders(cat, decided); err != nil {
 			return fmt.Errorf("send orders to node %s: %w", s.node, err)
+		}
+		if s.node != "" {
+			keepAlive.Reset(maxKeepAliveInterval - time.Since(s.sentAt))
 		}
 		select {
 		case <-t.ctx.Done():
@@ -51,7 +57,7 @@ func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, e
 			}
 		case <-changed:
 		case <-confirmWanted:
-		case <-ticker.C:
+		case <-keepAlive.C:
 			s.keepAliveDue = true
 		}
 	}
@@ -88,6 +94,7 @@ type heartbeatStream struct {
 	sentCatalog     *catalog.Catalog // the catalog that the last orders were made from
 	sentDecided     uint64           // the last decision that it was asked to confirm
 	hasNewReport    bool             // it has reported something since its strays were checked
+	sentAt          time.Time        // when the last orders were sent
 	keepAliveDue    bool             // a sign of life is due
 	straysCheckedAt time.Time        // when its strays were checked
 	dropSentAt      map[dropKey]time.Time
@@ -120,9 +127,8 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	if !current {
 		return fmt.Errorf("heartbeat of node %s: %w: the node has opened a newer stream", s.node, volume.ErrStale)
 	}
-	if news {
-		s.hasNewReport = true
-	}
+	s.hasNewReport = s.hasNewReport || news
+	s.keepAliveDue = s.keepAliveDue || now.Sub(s.sentAt) >= minKeepAliveInterval
 	if cat, _ := s.t.opt.Log.Catalog(); news || completesRestore(cat, r) {
 		s.t.observed.Raise()
 	}
@@ -138,7 +144,10 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 	}
 	o := volume.Orders{Full: s.sentCatalog == nil, Cluster: cat.ClusterID(), Replaces: cat.Inherited().Clusters, Limit: s.t.opt.Placement.VolumeLimit}
 	if s.sentCatalog != cat {
-		o.Entries = s.changedEntries(cat)
+		o.Entries = s.t.topo.EntriesFor(s.node, s.sentCatalog, cat)
+		if d := topology.Draining(cat, s.node); s.sentCatalog == nil || !reflect.DeepEqual(d, topology.Draining(s.sentCatalog, s.node)) {
+			o.Drain = &d
+		}
 	}
 	now := time.Now()
 	if s.sentCatalog != cat || s.hasNewReport || now.Sub(s.straysCheckedAt) > dropRetryInterval {
@@ -148,9 +157,6 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 	o.Drop = append(o.Drop, s.t.leftOvers.ordersFor(s.node, now, s.dropSentAt)...)
 	o.Compact = s.t.compactions.ordersFor(s.node, now, s.compactSentAt)
 	o.Yield = s.t.primaries.ordersFor(s.node)
-	if d := topology.Draining(cat, s.node); s.sentCatalog == nil || !reflect.DeepEqual(d, topology.Draining(s.sentCatalog, s.node)) {
-		o.Drain = &d
-	}
 	o.Unmark = s.t.unmark.ordersFor(s.t.topo, s.node, now)
 	s.sentCatalog = cat
 	if decided > s.sentDecided {
@@ -159,40 +165,8 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 	if !o.Full && o.Decided == 0 && !s.keepAliveDue && len(o.Entries) == 0 && len(o.Drop) == 0 && len(o.Compact) == 0 && len(o.Yield) == 0 && o.Drain == nil && len(o.Unmark) == 0 {
 		return nil
 	}
-	s.keepAliveDue = false
+	s.keepAliveDue, s.sentAt = false, now
 	return s.send(o)
-}
-
-// changedEntries lists the entries that changed since the last catalog sent, for volumes that the
-// node holds, held before, or reports. Catalogs share equal entries, so comparing pointers
-// is enough.
-func (s *heartbeatStream) changedEntries(cat *catalog.Catalog) []volume.Entry {
-	var old []*volume.Entry
-	if s.sentCatalog != nil {
-		old = s.sentCatalog.Volumes()
-	}
-	var out []volume.Entry
-	for _, e := range cat.Volumes() {
-		for len(old) > 0 && old[0].Volume < e.Volume {
-			old = old[1:]
-		}
-		var was *volume.Entry
-		if len(old) > 0 && old[0].Volume == e.Volume {
-			was = old[0]
-		}
-		if was == e {
-			continue
-		}
-		_, _, holds := e.Holder(s.node)
-		held := false
-		if was != nil {
-			_, _, held = was.Holder(s.node)
-		}
-		if holds || held || s.t.topo.ReportsCopy(s.node, e.Volume) {
-			out = append(out, *e)
-		}
-	}
-	return out
 }
 
 // dropOrders lists the orders to drop, except those that the node got a moment ago.

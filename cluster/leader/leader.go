@@ -230,7 +230,7 @@ func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []stri
 
 // ServeHeartbeat serves one volume server's heartbeat stream until it breaks, ctx or the term ends,
 // or the node opens a newer one. The first report must be full. Reports must come at least
-// twice a second, if need be empty ones. recv is called on a goroutine that outlives ServeHeartbeat,
+// once a second, if need be empty ones. recv is called on a goroutine that outlives ServeHeartbeat,
 // so it must fail once ServeHeartbeat has returned. send is called by one goroutine at a time. Empty
 // orders are signs of life.
 func (l *Leader) ServeHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {

@@ -198,7 +198,7 @@ func (t *term) handleBalance(b cluster.Balance) cluster.Outcome {
 		t.moves.pause(now.Add(time.Duration(min(b.Pause, maxPauseSeconds)) * time.Second))
 	case t.moves.startManual():
 		t.log.Info("operator started balancing")
-		t.observed.Raise()
+		t.requestSurvey()
 	}
 	v := t.viewBalance()
 	return cluster.Outcome{Balance: &v}

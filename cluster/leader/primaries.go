@@ -64,6 +64,13 @@ func (t *term) balancePrimaries(view placement.View, now time.Time) (done bool) 
 	return !ok
 }
 
+// isBusy reports whether a hand-over is under way.
+func (l *primaryBalancer) isBusy() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.orderedAt.IsZero()
+}
+
 // ordersFor lists what a node is to hand over.
 func (l *primaryBalancer) ordersFor(node volume.NodeID) []volume.YieldOrder {
 	l.mu.Lock()

@@ -21,14 +21,6 @@ import (
 )
 
 const (
-	// roundInterval is how often a round begins without a signal, to notice who has been silent for
-	// too long. Everything else raises a signal.
-	roundInterval = 250 * time.Millisecond
-	// minRoundDelay is how long a round waits for more signals: what happens together
-	// is decided together.
-	minRoundDelay = 5 * time.Millisecond
-	// maxRoundDelay bounds that wait when planning takes long, see runRounds.
-	maxRoundDelay = 250 * time.Millisecond
 	// probeTimeout bounds a probe. A refusal comes at once. A node that does not respond in
 	// this time has missed the probe.
 	probeTimeout = 500 * time.Millisecond
@@ -60,6 +52,7 @@ type term struct {
 	growQueue growQueue
 
 	toConfirm decisionToConfirm
+	pace      pace
 
 	keys          keyBlocks
 	absences      absences
@@ -80,7 +73,7 @@ type term struct {
 
 	// Used by the round loop alone.
 	nextProbe          time.Time
-	planDuration       time.Duration // what the last plan took
+	agenda             *topology.Agenda
 	grownAt            map[volume.Spec]time.Time
 	growBackoff        map[volume.Spec]backoff // growth that was abandoned
 	foreignSeenAt      map[volume.ID]time.Time // when foreign volumes were first seen
@@ -121,6 +114,7 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		probing:     map[volume.NodeID]chan struct{}{},
 		growLock:    make(chan struct{}, 1),
 	}
+	t.agenda = topology.NewAgenda(t.topo, opt.Placement)
 	t.keys.log, t.keys.now = opt.Log, t.mastersTime
 	return t
 }
@@ -171,13 +165,11 @@ func (t *term) commitBarrier() bool {
 	}
 }
 
-// runRounds runs a round whenever the catalog, gossip or a report has changed, and at least
-// once per roundInterval, until the term ends. Before each round it updates the topology and
-// probes silent nodes.
+// runRounds runs a round whenever the catalog, gossip or a report has changed, or the pace calls
+// for one, until the term ends. Before each round it updates the topology and probes silent nodes.
 func (t *term) runRounds() {
-	ticker := time.NewTicker(roundInterval)
-	defer ticker.Stop()
-	for {
+	t.pace.begin(time.Now())
+	for t.ctx.Err() == nil {
 		cat, catalogChanged := t.opt.Log.Catalog()
 		members, gossipChanged := t.opt.Gossip.Watch()
 		observed := t.observed.Wait()
@@ -186,77 +178,123 @@ func (t *term) runRounds() {
 		t.noteClock()
 		t.probeSilent(cat)
 		t.runRound(cat)
+		t.awaitRound(t.pace.nextRound(len(cat.Volumes()), t.agenda.SteadyUntil()), catalogChanged, gossipChanged, observed)
+		t.absences.noteAlive(members, time.Now()) // gossip saw them until now
+	}
+}
+
+// awaitRound returns when a round is due, soon after a signal, or when the term ends. A change of
+// a volume that raises no signal, such as its growth, waits for roundInterval to pass.
+func (t *term) awaitRound(due time.Time, catalogChanged, gossipChanged, observed <-chan struct{}) {
+	timer := time.NewTimer(max(time.Until(due), t.pace.roundDelay()))
+	defer timer.Stop()
+	for volumeChanged := t.agenda.Changed(); ; {
 		select {
 		case <-t.ctx.Done():
 			return
+		case <-timer.C:
+			return
+		case <-volumeChanged:
+			volumeChanged, t.pace.changedAt = nil, time.Now()
+			timer.Reset(max(time.Until(t.pace.roundAt.Add(roundInterval)), t.pace.roundDelay()))
+			continue
 		case <-catalogChanged:
 		case <-gossipChanged:
 		case <-observed:
 		case <-t.growQueue.wakeup:
-		case <-ticker.C:
 		}
+		t.pace.changedAt = time.Now()
+		timer.Reset(t.pace.roundDelay())
 		select {
 		case <-t.ctx.Done():
-			return
-		case <-time.After(min(max(minRoundDelay, 4*t.planDuration), maxRoundDelay)): // so that planning takes a fifth of one core at most
+		case <-timer.C:
 		}
+		return
 	}
 }
 
 // runRound is one pass of the leader's planning. It proposes the steps that reconcile volumes,
-// begins adoptions, and creates the volumes that somebody waits for. Then it begins
-// compactions, conversions and moves, and creates volumes ahead of need.
+// begins adoptions, and creates the volumes that somebody waits for. A survey then begins
+// compactions, conversions and moves. Last, it creates volumes ahead of need.
 func (t *term) runRound(cat *catalog.Catalog) {
 	now := time.Now()
-	view := t.topo.View(cat, now)
+	survey := t.pace.beginRound(len(cat.Volumes()), now)
+	if survey {
+		t.agenda.Reset()
+	}
+	view := t.agenda.View(cat, now)
 	steps := t.deferRebuilds(placement.Reconcile(view, t.opt.Placement), cat, now)
 	t.progress.noteFailedCopies(view)
 	t.lostDecisions.update(view, now)
 	t.restores.update(view, now)
-	t.planDuration = time.Since(now)
+	t.pace.planDuration = time.Since(now)
+	refresh := func() {
+		cat, _ = t.opt.Log.Catalog()
+		view = t.agenda.View(cat, now)
+	}
 	queued := t.growQueue.popAll()
 	if len(steps) > 0 {
 		t.noteAbandonedVolumes(steps, cat, now)
 		t.conversions.noteOutcomes(steps, now)
 		t.proposeSteps(steps)
-		cat, _ = t.opt.Log.Catalog()
-		view = t.topo.View(cat, now)
+		refresh()
 	}
 	if !awaitsTakeover(cat, view) && t.startAdoptions(view, now) {
-		cat, _ = t.opt.Log.Catalog()
-		view = t.topo.View(cat, now)
+		refresh()
 	}
 	for _, w := range queued {
 		ids, err := t.serveGrow(view, w.req)
 		w.done <- growResult{ids, err}
 		if len(ids) > 0 {
-			cat, _ = t.opt.Log.Catalog()
-			view = t.topo.View(cat, now)
+			refresh()
 		}
 	}
-	t.scheduleCompactions(view, now)
-	t.startConversions(view, now)
-	if len(steps) == 0 {
-		t.startMoves(view, now)
+	if survey {
+		t.runSurvey(t.topo.View(cat, now), len(steps) == 0, now)
 	}
 	t.progress.update(view, t.opt.Placement, cat.Drains(), now)
-	t.trackMoves(view, now)
 	t.leftOvers.update(view, t.opt.Placement)
-	t.growAhead(cat, view, now)
+	if growing := t.growAhead(cat, view, now); growing || !t.agenda.SteadyUntil().After(now) {
+		t.pace.changedAt = now
+	}
 }
 
-// growAhead creates the volumes that will be needed. It reads the catalog again, because
-// volumes created with an outdated replication would keep it.
-func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Time) {
+// runSurvey begins compactions, conversions and, if mayMove is set, moves. view has all volumes.
+// It asks for the next survey soon while such work is under way.
+func (t *term) runSurvey(view placement.View, mayMove bool, now time.Time) {
+	t.scheduleCompactions(view, now)
+	t.startConversions(view, now)
+	if mayMove {
+		t.startMoves(view, now)
+	}
+	t.trackMoves(view, now)
+	balance := t.viewBalance()
+	moving := balance.Work.Copies > 0 && (balance.Rests == "" || balance.Moves[0].UnderWay)
+	if moving || t.moves.isManual() || t.primaries.isBusy() || t.compactions.isBusy() || t.conversions.isBusy() {
+		t.pace.requestSurvey()
+	}
+}
+
+// requestSurvey has all volumes examined soon, for an operator who waits.
+func (t *term) requestSurvey() {
+	t.pace.requestSurvey()
+	t.observed.Raise()
+}
+
+// growAhead creates the volumes that will be needed, and reports whether some may be left to
+// create. It reads the catalog again, because volumes created with an outdated replication would
+// keep it.
+func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Time) (more bool) {
 	if now.Sub(t.slotsFreedAt) < freedSlotsReservedFor {
-		return
+		return true
 	}
 	t.growLock <- struct{}{}
 	defer func() { <-t.growLock }()
 	if newer, _ := t.opt.Log.Catalog(); newer != cat {
-		view = t.topo.View(newer, now)
+		view = t.agenda.View(newer, now)
 	}
-	for _, req := range placement.PlanGrowth(view, t.opt.Placement) {
+	requests := placement.PlanGrowth(view, t.opt.Placement)
+	for _, req := range requests {
 		if now.Sub(t.grownAt[req.Spec]) < minGrowBackoff || t.checkGrowBackoff(req.Spec, now) != nil {
 			continue
 		}
@@ -264,8 +302,9 @@ func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Tim
 		if _, err := t.createVolumes(view, req, req.Count, placement.PlaceVolumes); err != nil {
 			t.log.Debug("cannot create volumes ahead of need", "collection", req.Spec.Collection, "placement", req.Spec.Placement, "err", err)
 		}
-		return // the next one with the load of this one counted
+		break // the next one with the load of this one counted
 	}
+	return len(requests) > 0
 }
 
 // backoff records the last try of something that did not last, such as a rebuilt copy or
@@ -501,7 +540,7 @@ func (t *term) noteProbe(id volume.NodeID, began time.Time, err error) {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		changed = t.topo.NoteProbeRefused(id, began)
 	case t.ctx.Err() == nil:
-		changed = t.topo.NoteProbeMissed(id)
+		changed = t.topo.NoteProbeMissed(id) || t.topo.HasStream(id) // rounds may have stopped, and must probe it again
 	}
 	if changed {
 		t.observed.Raise()

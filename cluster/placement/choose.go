@@ -61,13 +61,16 @@ type candidates struct {
 // newCandidates computes the load of every node of v: its free slots by disk type, and its
 // numbers of copies and primaries.
 func newCandidates(v View) *candidates {
-	c := &candidates{byID: map[volume.NodeID]*candidate{}, seed: volume.ID(len(v.Volumes)), retyped: map[volume.ID]volume.DiskType{}}
+	c := &candidates{byID: map[volume.NodeID]*candidate{}, seed: volume.ID(len(v.Volumes) + v.Resting.size()), retyped: map[volume.ID]volume.DiskType{}}
 	for _, n := range v.Nodes {
 		s := &candidate{Node: n, freeSlots: map[volume.DiskType]int{}}
 		for _, d := range n.Disks {
 			if d.Fenced == "" && !d.Missing && !n.Drain.Has(d.Dir) {
 				s.freeSlots[d.Disk] += d.Max - d.Used
 			}
+		}
+		if load := v.Resting.loads()[n.ID]; load != nil {
+			s.addLoad(load)
 		}
 		c.all, c.byID[n.ID] = append(c.all, s), s
 	}
@@ -76,6 +79,16 @@ func newCandidates(v View) *candidates {
 		c.countVolume(&v.Volumes[i])
 	}
 	return c
+}
+
+// addLoad is countVolume for the volumes at rest.
+func (s *candidate) addLoad(load *restingLoad) {
+	s.copies, s.primaries = load.copies, load.primaries
+	for disk, n := range load.unreported {
+		if n > 0 {
+			s.freeSlots[disk] -= n
+		}
+	}
 }
 
 // countVolume adds one volume to the load of its holders. A copy that is decided but not yet
@@ -469,12 +482,16 @@ func describePlacement(p volume.Placement) string {
 // fails only when not even one can be placed.
 func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 	c := newCandidates(v)
+	open := v.Resting.openVolumes(req.Spec)
 	for i := range v.Volumes {
 		if e := v.Volumes[i].Entry; e.Spec == req.Spec && e.State == volume.StateOpen {
-			for _, h := range e.InSync {
-				if s := c.byID[h.Node]; s != nil {
-					s.specCopies++
-				}
+			open = append(open, e)
+		}
+	}
+	for _, e := range open {
+		for _, h := range e.InSync {
+			if s := c.byID[h.Node]; s != nil {
+				s.specCopies++
 			}
 		}
 	}

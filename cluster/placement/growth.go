@@ -29,7 +29,7 @@ type demand struct {
 func PlanGrowth(v View, settings Settings) []GrowRequest {
 	settings = settings.WithDefaults()
 	c := newCandidates(v)
-	demands := map[volume.Spec]*demand{}
+	demands := restingDemands(v)
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
 		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
@@ -74,6 +74,21 @@ func PlanGrowth(v View, settings Settings) []GrowRequest {
 		return cmp.Or(cmp.Compare(a.Spec.Collection, b.Spec.Collection), cmp.Compare(a.Spec.Placement, b.Spec.Placement),
 			cmp.Compare(a.Spec.TTL.String(), b.Spec.TTL.String()), cmp.Compare(a.Spec.Disk, b.Spec.Disk))
 	})
+	return out
+}
+
+// restingDemands counts the volumes at rest as PlanGrowth counts the others.
+func restingDemands(v View) map[volume.Spec]*demand {
+	out := map[volume.Spec]*demand{}
+	for kind, sum := range v.Resting.demands() {
+		if kind.adopted || kind.placed && !v.isReplicationOf(kind.spec) {
+			continue
+		}
+		d := cmp.Or(out[kind.spec], &demand{})
+		open := d.open + len(sum.open)
+		*d = demand{open: open, complete: open, writable: open, bytes: d.bytes + sum.bytes, files: d.files + sum.files}
+		out[kind.spec] = d
+	}
 	return out
 }
 
@@ -128,8 +143,11 @@ func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settin
 	if d.nearlyFull > 0 && c.findFullLayout(GrowRequest{Spec: spec}, func(s *candidate) bool { return s.hasSpareSpace(spec.Disk) }) != nil {
 		d.complete -= d.nearlyFull // there are better places for new files
 	}
-	nodes, err := c.chooseNodes(GrowRequest{Spec: spec})
-	switch have := d.complete + d.degraded + d.creating; {
+	have := d.complete + d.degraded + d.creating
+	if have >= minimum && !d.needsCompleteVolume(small) {
+		return 0
+	}
+	switch nodes, err := c.chooseNodes(GrowRequest{Spec: spec}); {
 	case err != nil:
 		return 0
 	case len(nodes) < spec.Placement.Copies(): // nodes are down
@@ -139,10 +157,8 @@ func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settin
 		return 1
 	case have < minimum:
 		return min(target-have, c.affordableVolumes(spec))
-	case d.needsCompleteVolume(small):
-		return 1
 	}
-	return 0
+	return 1
 }
 
 // A spec holds little if it has less than a volume's limit divided by smallSpecDivisor.
@@ -157,6 +173,9 @@ const fewFiles = 10
 // placement allows that. That number is not decided while a node is awaited or has not
 // reported: it would be wrong, and the volumes could not be spread over all nodes.
 func (c *candidates) initialVolumeCount(spec volume.Spec, files uint64, settings Settings) int {
+	if files < fewFiles {
+		return 1
+	}
 	copies, nodes := spec.Placement.Copies(), 0
 	for _, s := range c.all {
 		switch _, ok := s.freeSlots[spec.Disk]; {
@@ -167,7 +186,7 @@ func (c *candidates) initialVolumeCount(spec volume.Spec, files uint64, settings
 			nodes++
 		}
 	}
-	if files < fewFiles || nodes <= copies {
+	if nodes <= copies {
 		return 1
 	}
 	return (nodes + nodes - copies - 1) / (nodes - copies) // each leaves out nodes-copies of them, together all
@@ -204,7 +223,7 @@ func (c *candidates) writability(vol *Volume) (writable, complete bool) {
 // whose primary is where req asks for it, by rising id.
 func WritableVolumes(v View, req GrowRequest) []*volume.Entry {
 	c := newCandidates(v)
-	var out []*volume.Entry
+	out := slices.DeleteFunc(v.Resting.openVolumes(req.Spec), func(e *volume.Entry) bool { return !req.allowsPrimary(c.byID[e.Primary]) })
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
 		if e.Spec != req.Spec {

@@ -27,6 +27,9 @@ type View struct {
 	Waived  []volume.NodeID // nodes whose reports on unsure volumes are not waited for
 
 	Replications []catalog.Replication // placements for new volumes of some collections
+
+	Resting  *Resting // sums up the volumes that Volumes leaves out; nil if it has all
+	Revision uint64   // changes with every entry, report on a copy and Unfit, but not with time or nodes
 }
 
 // Node is one volume server as the leader sees it.

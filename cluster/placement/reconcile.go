@@ -141,7 +141,7 @@ func (p *planner) isLeaving(vol *Volume, h volume.Holder) bool {
 // beingDrained reports whether the node or the directory of copy h is being drained.
 func (p *planner) beingDrained(vol *Volume, h volume.Holder) bool {
 	s := p.byID[h.Node]
-	if s == nil || !s.Drain.Node && len(s.Drain.Dirs) == 0 {
+	if s == nil || !s.hasDrain() {
 		return false
 	}
 	r := vol.reportFor(h)

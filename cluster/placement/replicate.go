@@ -156,8 +156,11 @@ func (d *draft) largestFittingSubset(copies []volume.Holder) (best []volume.Hold
 
 // specMayGrow reports whether other volumes may be made with the spec of e. They may not if an
 // operator changed the replication of this volume alone.
-func (v *View) specMayGrow(e *volume.Entry) bool {
-	return e.Super == nil || slices.Contains(v.Replications, catalog.Replication{Collection: e.Spec.Collection, Placement: e.Spec.Placement})
+func (v *View) specMayGrow(e *volume.Entry) bool { return e.Super == nil || v.isReplicationOf(e.Spec) }
+
+// isReplicationOf reports whether an operator has set the placement of spec for its collection.
+func (v *View) isReplicationOf(spec volume.Spec) bool {
+	return slices.Contains(v.Replications, catalog.Replication{Collection: spec.Collection, Placement: spec.Placement})
 }
 
 // AllowsReplication reports whether CheckReplication accepts p for some disk type that the nodes have.

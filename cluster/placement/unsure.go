@@ -15,6 +15,11 @@ import (
 // old to name the node with the newest copy.
 func (p *planner) unreportedNodes(v View) (out []volume.NodeID) {
 	named := map[volume.NodeID]bool{}
+	for id, load := range v.Resting.loads() {
+		if load.copies > 0 {
+			named[id] = true
+		}
+	}
 	for i := range v.Volumes {
 		for _, h := range slices.Concat(v.Volumes[i].Entry.InSync, v.Volumes[i].Entry.Joining) {
 			named[h.Node] = true

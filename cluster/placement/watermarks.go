@@ -19,6 +19,16 @@ func usedAbove(d volume.DiskReport, share float64) bool {
 	return d.AllB > 0 && float64(d.FreeB) < (1-share)*float64(d.AllB)
 }
 
+// NearlyFullDirs lists the directories that are so full that their volumes may be closed to new files.
+func NearlyFullDirs(disks []volume.DiskReport) (dirs []string) {
+	for _, d := range disks {
+		if usedAbove(d, lowWatermark) {
+			dirs = append(dirs, d.Dir)
+		}
+	}
+	return dirs
+}
+
 // hasSpareSpace reports whether a new copy would come to a disk that is not nearly full.
 func (s *candidate) hasSpareSpace(disk volume.DiskType) bool {
 	return s.hasFreeSlot(disk) && slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool {
@@ -43,6 +53,9 @@ func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 		return nil
 	}
 	out := map[volume.Spec]bool{}
+	for kind, d := range v.Resting.demands() {
+		out[kind.spec] = out[kind.spec] || len(d.open) > 0
+	}
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		if _, complete := c.writability(vol); complete && !out[vol.Entry.Spec] {

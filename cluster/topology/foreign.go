@@ -95,12 +95,9 @@ func (m *Map) ExpectForeign(ids []volume.NodeID) {
 func (m *Map) Unreported(cat *catalog.Catalog, now time.Time) (out []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	named := m.holders.holdersOf(cat)
-	for id := range named {
-		m.nodeLocked(id)
-	}
+	m.useCatalogLocked(cat)
 	for id, n := range m.nodes {
-		if !named[id] && !n.expected && n.info.Roles&cluster.RoleVolume == 0 && !n.hadStream {
+		if len(n.named) == 0 && !n.expected && n.info.Roles&cluster.RoleVolume == 0 && !n.hadStream {
 			continue
 		}
 		drain, alive := Draining(cat, id), m.trackAliveLocked(n, now)
@@ -121,25 +118,4 @@ func (m *Map) Unreported(cat *catalog.Catalog, now time.Time) (out []string) {
 	}
 	slices.Sort(out)
 	return out
-}
-
-// holderCache caches the nodes that a catalog names as holders.
-type holderCache struct {
-	cat   *catalog.Catalog
-	nodes map[volume.NodeID]bool
-}
-
-func (n *holderCache) holdersOf(cat *catalog.Catalog) map[volume.NodeID]bool {
-	if n.cat == cat {
-		return n.nodes
-	}
-	n.cat, n.nodes = cat, map[volume.NodeID]bool{}
-	for _, e := range cat.Volumes() {
-		for _, hs := range [][]volume.Holder{e.InSync, e.Joining} {
-			for _, h := range hs {
-				n.nodes[h.Node] = true
-			}
-		}
-	}
-	return n.nodes
 }

@@ -18,8 +18,9 @@ import (
 func (m *Map) RecallAddresses(cat *catalog.Catalog, seen func(volume.NodeID) cluster.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id := range m.holders.holdersOf(cat) {
-		if n := m.nodeLocked(id); n.address() == "" {
+	m.useCatalogLocked(cat)
+	for id, n := range m.nodes {
+		if len(n.named) > 0 && n.address() == "" {
 			n.remembered = seen(id).Volume()
 		}
 	}
@@ -46,5 +47,7 @@ func (m *Map) successorLocked(n *node) volume.NodeID {
 func (m *Map) Holds(cat *catalog.Catalog, id volume.NodeID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.holders.holdersOf(cat)[id]
+	m.useCatalogLocked(cat)
+	n := m.nodes[id]
+	return n != nil && len(n.named) > 0
 }

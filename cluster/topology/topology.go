@@ -9,6 +9,7 @@ package topology
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -37,7 +38,7 @@ type Map struct {
 	streams    uint64                        // counts streams, to give them ids
 	transient  map[volume.ID]transientState  // volumes in a transient state
 	unfit      map[volume.ID][]volume.Holder // copies passed to MarkUnfit
-	holders    holderCache
+	join       join
 	clockAhead time.Duration // see SetClockAhead
 }
 
@@ -68,6 +69,8 @@ type node struct {
 	fullInTerm        bool          // a full report has arrived in this term, on any stream
 	confirmedDecision uint64        // the last decision that it has confirmed, see volume.Report
 	copies            map[volume.ID]*volume.CopyReport
+	named             idSet       // volumes whose entries name it
+	strays            idSet       // volumes of which it reports a stray
 	blocked           []volume.ID // volumes of which it cannot hold a copy
 	disks             []volume.DiskReport
 	aside             []volume.SetAside
@@ -81,14 +84,14 @@ func New(set Settings, now time.Time) *Map {
 	set.Silence = cmp.Or(set.Silence, time.Second)
 	set.Warmup = cmp.Or(set.Warmup, 1500*time.Millisecond)
 	set.Frozen = cmp.Or(set.Frozen, 10*time.Second)
-	return &Map{set: set, started: now, nodes: map[volume.NodeID]*node{},
+	return &Map{set: set, started: now, nodes: map[volume.NodeID]*node{}, join: newJoin(),
 		transient: map[volume.ID]transientState{}, unfit: map[volume.ID][]volume.Holder{}}
 }
 
 func (m *Map) nodeLocked(id volume.NodeID) *node {
 	n := m.nodes[id]
 	if n == nil {
-		n = &node{info: cluster.Node{ID: id}, copies: map[volume.ID]*volume.CopyReport{}}
+		n = &node{info: cluster.Node{ID: id}, copies: map[volume.ID]*volume.CopyReport{}, named: idSet{}, strays: idSet{}}
 		m.nodes[id] = n
 	}
 	return n
@@ -146,24 +149,11 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 	news = r.Full || len(r.RemovedVolumes) > 0 || r.ConfirmedDecision > n.confirmedDecision
 	n.confirmedDecision = max(n.confirmedDecision, r.ConfirmedDecision)
 	if r.Full {
-		n.copies, n.blocked, n.aside, n.receivingFull, n.supportsShards = map[volume.ID]*volume.CopyReport{}, nil, nil, true, r.SupportsShards
+		n.aside, n.receivingFull, n.supportsShards = nil, true, r.SupportsShards
 	}
-	for _, id := range r.RemovedVolumes {
-		delete(n.copies, id)
-		n.blocked = slices.DeleteFunc(n.blocked, func(b volume.ID) bool { return b == id })
-	}
-	for i := range r.Copies {
-		c := &r.Copies[i]
-		n.blocked = slices.DeleteFunc(n.blocked, func(b volume.ID) bool { return b == c.Volume })
-		if c.Blocked {
-			n.blocked = append(n.blocked, c.Volume)
-		}
-		was := n.copies[c.Volume]
-		news = news || differsForPlacement(was, c) || was != nil && differsForPlacement(was.Beside, c.Beside)
-		n.copies[c.Volume] = c
-	}
+	news = m.recordCopiesLocked(n, r) || news
 	if r.Disks != nil {
-		news = news || !slices.EqualFunc(n.disks, r.Disks, sameForPlacement)
+		news = news || !slices.EqualFunc(n.disks, r.Disks, sameForPlacement) || !slices.Equal(placement.NearlyFullDirs(n.disks), placement.NearlyFullDirs(r.Disks))
 		n.disks = r.Disks
 	}
 	if r.Build != "" {
@@ -179,6 +169,38 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 		n.clockOffset = r.Now.Round(0).Sub(now.Round(0)) // Round strips the monotonic clock
 	}
 	return news, true
+}
+
+// recordCopiesLocked records what r says about the copies of n, and reports whether that is news.
+func (m *Map) recordCopiesLocked(n *node, r volume.Report) (news bool) {
+	removed := r.RemovedVolumes
+	if r.Full {
+		removed = slices.Collect(maps.Keys(n.copies))
+	}
+	for _, id := range removed {
+		m.setCopyLocked(n, id, nil)
+	}
+	for i := range r.Copies {
+		c := &r.Copies[i]
+		was := n.copies[c.Volume]
+		if was != nil && c.Beside == nil && *was == *c {
+			continue
+		}
+		news = news || differsForPlacement(was, c) || differsForPlacement(was.Beside, c.Beside)
+		m.setCopyLocked(n, c.Volume, c)
+	}
+	return news
+}
+
+// setCopyLocked replaces the report of n on a volume. nil means none.
+func (m *Map) setCopyLocked(n *node, id volume.ID, c *volume.CopyReport) {
+	n.blocked = slices.DeleteFunc(n.blocked, func(b volume.ID) bool { return b == id })
+	if c == nil {
+		delete(n.copies, id)
+	} else if n.copies[id] = c; c.Blocked {
+		n.blocked = append(n.blocked, id)
+	}
+	m.rejoinLocked(n, id)
 }
 
 // differsForPlacement reports whether two reports on a copy differ in what placement uses. nil
@@ -238,6 +260,13 @@ func (m *Map) NoteProbeMissed(id volume.NodeID) (news bool) {
 	return n.missed == maxMissedProbes
 }
 
+// HasStream reports whether the node has a heartbeat stream.
+func (m *Map) HasStream(id volume.NodeID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.nodeLocked(id).stream != 0
+}
+
 // Reachable reports whether the node answered the last probe, if there was one.
 func (m *Map) Reachable(id volume.NodeID) bool {
 	m.mu.Lock()
@@ -259,7 +288,7 @@ func (m *Map) NoteProbeAccepted(id volume.NodeID, now time.Time) {
 func (m *Map) NodesToProbe(cat *catalog.Catalog) []cluster.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.addHoldersLocked(cat.Volumes())
+	m.useCatalogLocked(cat)
 	var out []cluster.Node
 	for _, n := range m.nodes {
 		if (n.stream == 0 || n.missed > 0) && n.info.Internal != "" {
@@ -268,18 +297,6 @@ func (m *Map) NodesToProbe(cat *catalog.Catalog) []cluster.Node {
 	}
 	slices.SortFunc(out, func(a, b cluster.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return out
-}
-
-// addHoldersLocked adds every holder to the map, so that its absence can be timed.
-func (m *Map) addHoldersLocked(entries []*volume.Entry) {
-	for _, e := range entries {
-		for _, h := range e.InSync {
-			m.nodeLocked(h.Node)
-		}
-		for _, h := range e.Joining {
-			m.nodeLocked(h.Node)
-		}
-	}
 }
 
 // aliveLocked judges whether a node is alive. The evidence, strongest first: its port
@@ -343,26 +360,37 @@ func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 	return p
 }
 
-// View joins the observations with cat.
+// View joins the observations with cat. Nodes and volumes are sorted by id. The caller may change
+// its lists, but not the Copies of a volume, which views share.
 func (m *Map) View(cat *catalog.Catalog, now time.Time) placement.View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.addHoldersLocked(cat.Volumes())
+	v := m.viewWithoutVolumesLocked(cat, now)
+	v.Volumes = m.allVolumesLocked(cat, now)
+	return v
+}
+
+func (m *Map) viewWithoutVolumesLocked(cat *catalog.Catalog, now time.Time) placement.View {
+	m.useCatalogLocked(cat)
 	m.pruneLocked(cat)
-	v := placement.View{Waived: cat.Waived(), Replications: cat.Replications(), Volumes: make([]placement.Volume, 0, len(cat.Volumes()))}
-	for _, n := range m.nodes {
-		p := m.placementNodeLocked(n, now)
-		p.Drain = Draining(cat, n.info.ID)
+	v := placement.View{Waived: cat.Waived(), Replications: cat.Replications(), Revision: m.join.revision}
+	v.Nodes = slices.Grow(v.Nodes, len(m.nodes))
+	for _, id := range slices.Sorted(maps.Keys(m.nodes)) {
+		p := m.placementNodeLocked(m.nodes[id], now)
+		p.Drain = Draining(cat, id)
 		v.Nodes = append(v.Nodes, p)
-	}
-	slices.SortFunc(v.Nodes, func(a, b placement.Node) int { return cmp.Compare(a.ID, b.ID) })
-	for _, e := range cat.Volumes() {
-		v.Volumes = append(v.Volumes, m.volumeLocked(cat, e, now))
-	}
-	for _, n := range v.Nodes {
-		v.Strays = append(v.Strays, m.straysLocked(cat, n.ID)...)
+		v.Strays = append(v.Strays, m.straysLocked(cat, id)...)
 	}
 	return v
+}
+
+// allVolumesLocked lists the volumes of cat, which is in use.
+func (m *Map) allVolumesLocked(cat *catalog.Catalog, now time.Time) []placement.Volume {
+	out, slowest := make([]placement.Volume, len(cat.Volumes())), m.slowestLocked(now)
+	for i, e := range cat.Volumes() {
+		out[i] = m.volumeLocked(cat, m.join.volumes[e.Volume], now, slowest)
+	}
+	return out
 }
 
 // Draining returns what is being drained on a node.
@@ -384,7 +412,7 @@ func Draining(cat *catalog.Catalog, id volume.NodeID) (d volume.DrainOrder) {
 func (m *Map) VolumeView(cat *catalog.Catalog, e *volume.Entry, now time.Time) (placement.View, placement.Volume) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	vol := m.volumeLocked(cat, e, now)
+	vol := m.volumeLocked(cat, new(m.joinLocked(cat, e)), now, m.slowestLocked(now))
 	v := placement.View{Volumes: []placement.Volume{vol}}
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		p := m.placementNodeLocked(m.nodeLocked(h.Node), now)
@@ -392,55 +420,6 @@ func (m *Map) VolumeView(cat *catalog.Catalog, e *volume.Entry, now time.Time) (
 		v.Nodes = append(v.Nodes, p)
 	}
 	return v, vol
-}
-
-// volumeLocked joins the entry e with the reports of its holders, and with the ages that
-// placement needs.
-func (m *Map) volumeLocked(cat *catalog.Catalog, e *volume.Entry, now time.Time) placement.Volume {
-	vol := placement.Volume{Entry: e, Copies: make([]placement.Copy, 0, len(e.InSync)+len(e.Joining))}
-	for _, hs := range [][]volume.Holder{e.InSync, e.Joining} {
-		for _, h := range hs {
-			r := m.nodeLocked(h.Node).copies[e.Volume]
-			if next, moves := e.Successor(h.Node); r != nil && moves && next == h { // the new copy is reported beside the one in sync
-				if r = r.Beside; r != nil && r.Copy != h.Copy {
-					r = nil
-				}
-			}
-			if r != nil && (r.Copy == h.Copy || !cat.IsEarlierLife(e.Volume, r.Epoch)) {
-				vol.Copies = append(vol.Copies, placement.Copy{Node: h.Node, Report: r})
-			}
-		}
-	}
-	vol.Unfit = m.unfit[e.Volume]
-	if e.State == volume.StateNew || e.State == volume.StateExpired {
-		p := m.transient[e.Volume]
-		if life := cat.RestoredAt(e.Volume); p.state != e.State || p.life != life {
-			p = transientState{e.State, life, now}
-			m.transient[e.Volume] = p
-		}
-		vol.InStateFor = now.Sub(p.since)
-	}
-	if !e.Spec.TTL.IsZero() || e.State == volume.StateFull { // a full volume goes into shards when it has been idle for long
-		vol.SinceCreated, vol.SinceLastWrite = m.agesLocked(&vol, now)
-	}
-	return vol
-}
-
-// agesLocked returns SinceCreated and SinceLastWrite of a volume. Files expire by these, so the
-// slowest clock counts: one that runs ahead must not make anything expire early.
-func (m *Map) agesLocked(vol *placement.Volume, now time.Time) (old, idle time.Duration) {
-	slowest := m.slowestLocked(now)
-	e := vol.Entry
-	if e.Born != 0 {
-		old = max(slowest.Sub(time.Unix(e.Born, 0)), 0)
-	}
-	h, _, _ := e.Holder(e.Primary)
-	for _, c := range vol.Copies {
-		if r := c.Report; c.Node == h.Node && r.Copy == h.Copy && r.State == volume.CopyHealthy && r.Size > emptyVolume && !r.Modified.IsZero() {
-			idle = max(slowest.Sub(r.Modified), 0)
-		}
-	}
-	return old, idle
 }
 
 // SetClockAhead notes by how much the leader's clock is ahead of the masters' time.
@@ -468,9 +447,6 @@ func (m *Map) slowestLocked(now time.Time) time.Time {
 	return now.Round(0).Add(behind)
 }
 
-// emptyVolume is the length of a .dat without records: its super block.
-const emptyVolume = 8
-
 // pruneLocked drops notes on volumes that have changed their state or holders since.
 func (m *Map) pruneLocked(cat *catalog.Catalog) {
 	for id, p := range m.transient {
@@ -483,6 +459,9 @@ func (m *Map) pruneLocked(cat *catalog.Catalog) {
 		left := slices.DeleteFunc(slices.Clone(hs), func(h volume.Holder) bool {
 			return !ok || !slices.Contains(e.InSync, h) && !slices.Contains(e.Joining, h)
 		})
+		if len(left) < len(hs) {
+			m.join.noteChanged(id)
+		}
 		if m.unfit[id] = left; len(left) == 0 {
 			delete(m.unfit, id)
 		}
@@ -497,6 +476,7 @@ func (m *Map) MarkUnfit(id volume.ID, copies []volume.Holder) (news bool) {
 	for _, h := range copies {
 		if !slices.Contains(m.unfit[id], h) {
 			m.unfit[id] = append(slices.Clip(m.unfit[id]), h)
+			m.join.noteChanged(id)
 			news = true
 		}
 	}
@@ -549,28 +529,23 @@ func (n *node) isAbandoned(cat *catalog.Catalog) bool {
 
 // straysLocked is Strays.
 func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
+	m.useCatalogLocked(cat)
 	n := m.nodeLocked(id)
 	if n.isAbandoned(cat) {
 		return nil
 	}
 	var out []placement.Stray
-	for vid, r := range n.copies {
+	for _, vid := range slices.Sorted(maps.Keys(n.strays)) {
 		e, known := cat.Volume(vid)
-		for ; r != nil; r = r.Beside {
-			if r.State == volume.CopyLost || r.Blocked {
+		for r := n.copies[vid]; r != nil; r = r.Beside {
+			if !n.isStray(r, e) {
 				continue
-			}
-			if known {
-				if _, named := e.Names(volume.Holder{Node: id, Copy: r.Copy}); named {
-					continue
-				}
 			}
 			deleted := !known && cat.Deleted(vid)
 			out = append(out, placement.Stray{Node: id, Report: r, Deleted: deleted, Forgotten: deleted && cat.KeepsCopy(vid, r.Epoch),
 				EarlierLife: known && cat.IsEarlierLife(vid, r.Epoch), Partial: placement.IsPartial(cat.Abandoned(vid), r)})
 		}
 	}
-	slices.SortFunc(out, func(a, b placement.Stray) int { return cmp.Compare(a.Report.Volume, b.Report.Volume) })
 	return out
 }
 

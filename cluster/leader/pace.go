@@ -1,0 +1,100 @@
+package leader
+
+import (
+	"sync/atomic"
+	"time"
+
+	"weedd/volume/tick"
+)
+
+// A *round* plans for the volumes that are not at rest. A *survey* is a round that also examines
+// all volumes: for times to live, compactions, shards and balance.
+
+const (
+	// roundInterval is the time between two rounds while anything is in motion, unless a signal
+	// calls for one sooner.
+	roundInterval = 250 * time.Millisecond
+	// minRoundDelay is how long a round waits for more signals: what happens together
+	// is decided together.
+	minRoundDelay = 5 * time.Millisecond
+	// maxRoundDelay bounds that wait when planning takes long.
+	maxRoundDelay = 250 * time.Millisecond
+	// quietAfter is how long rounds continue after the last change, so that the checks with
+	// longer intervals see it.
+	quietAfter = progressInterval + roundInterval
+	// quietSurveyInterval is the time between two surveys of a small cluster after that.
+	quietSurveyInterval = 2 * time.Second
+	// surveyPausePerVolume spaces the surveys of a large cluster, so that they take under a
+	// hundredth of a core. While work waits for them, the pause is shorter by busySurveyFactor.
+	surveyPausePerVolume = 300 * time.Microsecond
+	busySurveyFactor     = 10
+)
+
+// pace decides when rounds and surveys are due. Only the round loop uses it, apart from
+// requestSurvey.
+type pace struct {
+	changedAt    time.Time     // when something was last in motion
+	roundAt      time.Time     // when the last round began
+	surveyAt     time.Time     // when the last survey began
+	planDuration time.Duration // what the last plan took
+	requested    atomic.Bool   // see requestSurvey
+}
+
+// begin starts the pace of a term. A large cluster has time to report before its first survey.
+func (p *pace) begin(now time.Time) {
+	p.changedAt, p.surveyAt = now, now.Add(-roundInterval)
+	p.requestSurvey()
+}
+
+// requestSurvey notes that work waits for the next survey. It does not wake the round loop.
+func (p *pace) requestSurvey() { p.requested.Store(true) }
+
+// beginRound notes that a round begins, and reports whether it is a survey.
+func (p *pace) beginRound(volumes int, now time.Time) (survey bool) {
+	p.roundAt = now
+	if now.Before(p.nextSurvey(volumes)) {
+		return false
+	}
+	p.surveyAt = now
+	p.requested.Store(false)
+	return true
+}
+
+func (p *pace) isQuiet() bool { return p.roundAt.Sub(p.changedAt) >= quietAfter }
+
+// nextSurvey returns when the next survey of so many volumes is due.
+func (p *pace) nextSurvey(volumes int) time.Time {
+	switch pause := surveyPause(volumes); {
+	case p.requested.Load():
+		return p.surveyAt.Add(max(roundInterval, pause/busySurveyFactor))
+	case p.isQuiet(): // it shares its wakeup with other periodic work
+		return tick.Next(p.surveyAt.Add(max(quietSurveyInterval, pause)-time.Second), time.Second)
+	default:
+		return p.surveyAt.Add(max(roundInterval, pause))
+	}
+}
+
+// surveyPause returns the time between two surveys that so many volumes call for.
+func surveyPause(volumes int) time.Duration { return time.Duration(volumes) * surveyPausePerVolume }
+
+// nextRound returns when a round is due without a signal. See topology.Agenda.SteadyUntil.
+func (p *pace) nextRound(volumes int, steadyUntil time.Time) time.Time {
+	soonest := p.roundAt.Add(roundInterval)
+	if !p.isQuiet() {
+		return soonest
+	}
+	next := p.nextSurvey(volumes)
+	if steadyUntil.Before(next) {
+		next = steadyUntil
+	}
+	if next.Before(soonest) {
+		return soonest
+	}
+	return next
+}
+
+// roundDelay returns the least pause between two rounds, so that planning takes a fifth of one core
+// at most.
+func (p *pace) roundDelay() time.Duration {
+	return min(max(minRoundDelay, 4*p.planDuration), maxRoundDelay)
+}

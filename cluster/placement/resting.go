@@ -1,0 +1,214 @@
+package placement
+
+import (
+	"slices"
+
+	"weedd/volume"
+)
+
+// Resting sums up volumes that are *at rest*: they have all their copies on nodes that are alive,
+// and no plan needs more of them than their load. Nearly all volumes are at rest nearly always. So
+// a plan that sees only the others costs little, whatever the size of the cluster.
+//
+// These functions give the same result for a View that has its resting volumes summed up:
+// Reconcile, PlanAdoptions, PlanShardAdoptions, LeftOvers, UnknownCopies, PlanGrowth, ChooseNodes,
+// PlaceVolumes, WritableVolumes, NewVolumes, OutstandingRepairs, PostponedRepairs, DrainProgress and
+// CopyTasks. All others need every volume in View.Volumes.
+type Resting struct {
+	volumes map[volume.ID]restingVolume
+	nodes   map[volume.NodeID]*restingLoad
+	kinds   map[restingKind]*restingDemand
+}
+
+type restingVolume struct {
+	entry  *volume.Entry
+	copies []Copy
+}
+
+// restingLoad is the load that resting volumes put on one node.
+type restingLoad struct {
+	copies, primaries int
+	unreported        map[volume.DiskType]int
+}
+
+// restingKind tells apart the volumes of a spec by what decides whether they count as demand.
+type restingKind struct {
+	spec            volume.Spec
+	adopted, placed bool // placed: its replication was changed, see View.specMayGrow
+}
+
+// restingDemand sums up the resting volumes of one kind.
+type restingDemand struct {
+	volumes int
+	open    map[volume.ID]*volume.Entry // all are complete, and on disks with spare space
+	bytes   int64
+	files   uint64
+}
+
+// Absorb moves the volumes of v that are at rest into r, and returns v with the others and with r.
+// None of v.Volumes may be in r. A nil r stands for an empty one.
+func (r *Resting) Absorb(v View, settings Settings) View {
+	if r == nil {
+		r = &Resting{volumes: make(map[volume.ID]restingVolume, len(v.Volumes)), nodes: map[volume.NodeID]*restingLoad{}, kinds: map[restingKind]*restingDemand{}}
+	}
+	p := &planner{candidates: newCandidates(View{Nodes: v.Nodes}), settings: settings.WithDefaults()}
+	hasStray := map[volume.ID]bool{}
+	for _, s := range v.Strays {
+		hasStray[s.Report.Volume] = true
+	}
+	var others []Volume
+	for i := range v.Volumes {
+		vol := &v.Volumes[i]
+		if hasStray[vol.Entry.Volume] || !p.isAtRest(vol) {
+			others = append(others, *vol)
+			continue
+		}
+		r.volumes[vol.Entry.Volume] = restingVolume{vol.Entry, vol.Copies}
+		r.count(vol, 1)
+	}
+	v.Volumes, v.Resting = others, r
+	return v
+}
+
+// Remove takes a volume out of r, if it is there.
+func (r *Resting) Remove(id volume.ID) {
+	if was, ok := r.volumes[id]; ok {
+		delete(r.volumes, id)
+		r.count(&Volume{Entry: was.entry, Copies: was.copies}, -1)
+	}
+}
+
+// count adds vol to the sums n times; n is 1 or -1.
+func (r *Resting) count(vol *Volume, n int) {
+	e := vol.Entry
+	for _, h := range e.InSync {
+		load := r.nodes[h.Node]
+		if load == nil {
+			load = &restingLoad{unreported: map[volume.DiskType]int{}}
+			r.nodes[h.Node] = load
+		}
+		load.copies += n
+		if h.Node == e.Primary {
+			load.primaries += n
+		}
+		if vol.reportFrom(h.Node) == nil {
+			load.unreported[e.Spec.Disk] += n
+		}
+	}
+	kind := restingKind{e.Spec, e.Adopted(), e.Super != nil}
+	d := r.kinds[kind]
+	if d == nil {
+		d = &restingDemand{open: map[volume.ID]*volume.Entry{}}
+		r.kinds[kind] = d
+	}
+	if d.count(vol, n); d.volumes == 0 {
+		delete(r.kinds, kind)
+	}
+}
+
+func (d *restingDemand) count(vol *Volume, n int) {
+	e := vol.Entry
+	d.volumes += n
+	if r := vol.reportFrom(e.Primary); r != nil {
+		d.bytes += int64(n) * r.Size
+		d.files += uint64(n) * r.Files // wraps round for -1
+	}
+	switch {
+	case e.State != volume.StateOpen:
+	case n > 0:
+		d.open[e.Volume] = e
+	default:
+		delete(d.open, e.Volume)
+	}
+}
+
+// isAtRest reports whether vol, which has no strays, is at rest. That depends on the volume, on
+// its ages, and on what DisturbedNodes compares. p knows no other volume.
+func (p *planner) isAtRest(vol *Volume) bool {
+	e := vol.Entry
+	if e.State == volume.StateNew || e.State == volume.StateExpired || e.Fork != nil || e.Restoring != nil || len(e.Leaving) > 0 || len(vol.Unfit) > 0 || !p.needsNothing(vol) {
+		return false
+	}
+	if slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return p.byID[h.Node].hasDrain() }) || slices.ContainsFunc(vol.Copies, vol.isAhead) {
+		return false
+	}
+	if _, retyped := vol.retypedDiskType(); retyped && len(vol.Copies) < len(e.InSync) { // it takes slots of another type
+		return false
+	}
+	if e.Coding != nil {
+		return hasEachShardOnce(e)
+	}
+	return e.State != volume.StateOpen || !p.hasCopyAbove(vol, lowWatermark) // else its state depends on other volumes
+}
+
+// isAhead reports whether c knows a decision on vol that its entry lacks.
+func (vol *Volume) isAhead(c Copy) bool {
+	e := vol.Entry
+	return c.Report.Epoch > e.Epoch || c.Report.Generation > e.Generation || c.Report.EntryVersion > e.Version
+}
+
+// hasEachShardOnce reports whether every copy in sync has shards, and every shard one such copy.
+func hasEachShardOnce(e *volume.Entry) bool {
+	var seen uint32
+	for _, h := range e.InSync {
+		part := e.Coding.Shards(h.Copy)
+		if part == 0 || part&seen != 0 {
+			return false
+		}
+		seen |= part
+	}
+	return seen == e.Coding.All()
+}
+
+func (n *Node) hasDrain() bool { return n.Drain.Node || len(n.Drain.Dirs) > 0 }
+
+// DisturbedNodes lists the nodes that have changed in a way that may end the rest of their volumes.
+func DisturbedNodes(was, now []Node) (out []volume.NodeID) {
+	before := make(map[volume.NodeID]*Node, len(was))
+	for i := range was {
+		before[was[i].ID] = &was[i]
+	}
+	for i := range now {
+		a, b := before[now[i].ID], &now[i]
+		if a == nil || a.Alive != b.Alive || a.hasDrain() != b.hasDrain() || !slices.Equal(NearlyFullDirs(a.Disks), NearlyFullDirs(b.Disks)) {
+			out = append(out, b.ID)
+		}
+	}
+	return out
+}
+
+// size returns the number of volumes in r, which may be nil.
+func (r *Resting) size() int {
+	if r == nil {
+		return 0
+	}
+	return len(r.volumes)
+}
+
+// loads returns the load of each node; none if r is nil.
+func (r *Resting) loads() map[volume.NodeID]*restingLoad {
+	if r == nil {
+		return nil
+	}
+	return r.nodes
+}
+
+// demands returns the sums of each kind; none if r is nil.
+func (r *Resting) demands() map[restingKind]*restingDemand {
+	if r == nil {
+		return nil
+	}
+	return r.kinds
+}
+
+// openVolumes lists the open volumes of spec in r, which may be nil, in no order.
+func (r *Resting) openVolumes(spec volume.Spec) (out []*volume.Entry) {
+	for kind, d := range r.demands() {
+		if kind.spec == spec {
+			for _, e := range d.open {
+				out = append(out, e)
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,242 @@
+package topology
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// join keeps the entries of one catalog joined with the reports of their holders. A report
+// updates the volumes that it names, and another catalog those in which it differs. The lock of
+// the Map guards it.
+type join struct {
+	cat      *catalog.Catalog
+	volumes  map[volume.ID]*joinedVolume
+	revision uint64 // see placement.View.Revision
+	lastDiff catalogDiff
+
+	changed idSet         // volumes that have changed since Agenda.View
+	pending chan struct{} // buffered, 1: changed is not empty
+}
+
+type idSet map[volume.ID]struct{}
+
+// joinedVolume is the part of a placement.Volume that time does not change.
+type joinedVolume struct {
+	entry  *volume.Entry
+	copies []placement.Copy // never changed in place, since views share it
+	// born and lastWrite are zero if they are not known, or if no plan depends on them.
+	born, lastWrite time.Time
+}
+
+func newJoin() join {
+	return join{cat: catalog.New(), volumes: map[volume.ID]*joinedVolume{}, changed: idSet{}, pending: make(chan struct{}, 1)}
+}
+
+func (j *join) noteChanged(id volume.ID) {
+	j.revision++
+	j.changed[id] = struct{}{}
+	select {
+	case j.pending <- struct{}{}:
+	default:
+	}
+}
+
+// popChanged returns the volumes that have changed since the last call.
+func (j *join) popChanged() idSet {
+	select {
+	case <-j.pending:
+	default:
+	}
+	changed := j.changed
+	j.changed = idSet{}
+	return changed
+}
+
+// catalogDiff lists the entries in which two catalogs differ, by rising id.
+type catalogDiff struct {
+	from, to *catalog.Catalog
+	entries  []catalog.EntryChange
+}
+
+// diff returns the entries in which two catalogs differ. It remembers the last result, which
+// every heartbeat stream asks for.
+func (j *join) diff(from, to *catalog.Catalog) []catalog.EntryChange {
+	if j.lastDiff.from != from || j.lastDiff.to != to {
+		j.lastDiff = catalogDiff{from, to, to.ChangesSince(from)}
+	}
+	return j.lastDiff.entries
+}
+
+// useCatalogLocked joins the reports with cat from now on. It may be older than the one before.
+// Every holder becomes a node of the map, so that its absence can be timed.
+func (m *Map) useCatalogLocked(cat *catalog.Catalog) {
+	if m.join.cat == cat {
+		return
+	}
+	changes := m.join.diff(m.join.cat, cat)
+	m.join.cat = cat
+	for _, c := range changes {
+		if c.Was != nil {
+			m.removeEntryLocked(c.Was)
+		}
+		if c.Now != nil {
+			m.addEntryLocked(c.Now)
+		}
+	}
+}
+
+func (m *Map) removeEntryLocked(e *volume.Entry) {
+	delete(m.join.volumes, e.Volume)
+	m.join.noteChanged(e.Volume)
+	for _, h := range slices.Concat(e.InSync, e.Joining) {
+		n := m.nodeLocked(h.Node)
+		delete(n.named, e.Volume)
+		n.noteStrays(e.Volume, nil)
+	}
+}
+
+func (m *Map) addEntryLocked(e *volume.Entry) {
+	m.join.volumes[e.Volume] = new(m.joinLocked(m.join.cat, e))
+	m.join.noteChanged(e.Volume)
+	for _, h := range slices.Concat(e.InSync, e.Joining) {
+		n := m.nodeLocked(h.Node)
+		n.named[e.Volume] = struct{}{}
+		n.noteStrays(e.Volume, e)
+	}
+}
+
+// rejoinLocked updates a volume after the report of n on it has changed.
+func (m *Map) rejoinLocked(n *node, id volume.ID) {
+	var e *volume.Entry
+	if vol := m.join.volumes[id]; vol != nil {
+		e = vol.entry
+		*vol = m.joinLocked(m.join.cat, e)
+	}
+	n.noteStrays(id, e)
+	m.join.noteChanged(id)
+}
+
+// noteStrays notes whether the node reports a stray of a volume whose entry is e; nil for none.
+func (n *node) noteStrays(id volume.ID, e *volume.Entry) {
+	for r := n.copies[id]; r != nil; r = r.Beside {
+		if n.isStray(r, e) {
+			n.strays[id] = struct{}{}
+			return
+		}
+	}
+	delete(n.strays, id)
+}
+
+// isStray reports whether the node has the copy r, although e does not name it. e may be nil.
+func (n *node) isStray(r *volume.CopyReport, e *volume.Entry) bool {
+	if r.State == volume.CopyLost || r.Blocked {
+		return false
+	}
+	if e == nil {
+		return true
+	}
+	_, named := e.Names(volume.Holder{Node: n.info.ID, Copy: r.Copy})
+	return !named
+}
+
+// joinLocked joins the entry e with the reports of its holders.
+func (m *Map) joinLocked(cat *catalog.Catalog, e *volume.Entry) joinedVolume {
+	vol := joinedVolume{entry: e, copies: make([]placement.Copy, 0, len(e.InSync)+len(e.Joining))}
+	for _, hs := range [][]volume.Holder{e.InSync, e.Joining} {
+		for _, h := range hs {
+			r := m.nodeLocked(h.Node).copies[e.Volume]
+			if next, moves := e.Successor(h.Node); r != nil && moves && next == h { // the new copy is reported beside the one in sync
+				if r = r.Beside; r != nil && r.Copy != h.Copy {
+					r = nil
+				}
+			}
+			if r != nil && (r.Copy == h.Copy || !cat.IsEarlierLife(e.Volume, r.Epoch)) {
+				vol.copies = append(vol.copies, placement.Copy{Node: h.Node, Report: r})
+			}
+		}
+	}
+	if !e.Spec.TTL.IsZero() || e.State == volume.StateFull { // a full volume goes into shards when it has been idle for long
+		vol.noteTimes()
+	}
+	return vol
+}
+
+// emptyVolume is the length of a .dat without records: its super block.
+const emptyVolume = 8
+
+// noteTimes sets born and lastWrite.
+func (vol *joinedVolume) noteTimes() {
+	e := vol.entry
+	if e.Born != 0 {
+		vol.born = time.Unix(e.Born, 0)
+	}
+	h, _, _ := e.Holder(e.Primary)
+	for _, c := range vol.copies {
+		if r := c.Report; c.Node == h.Node && r.Copy == h.Copy && r.State == volume.CopyHealthy && r.Size > emptyVolume {
+			vol.lastWrite = r.Modified
+		}
+	}
+}
+
+// volumeLocked adds to a joined volume the ages that placement needs. Files expire by these, so
+// they count by the slowest clock: one that runs ahead must not make anything expire early.
+func (m *Map) volumeLocked(cat *catalog.Catalog, joined *joinedVolume, now, slowest time.Time) placement.Volume {
+	e := joined.entry
+	vol := placement.Volume{Entry: e, Copies: joined.copies, Unfit: m.unfit[e.Volume]}
+	if e.State == volume.StateNew || e.State == volume.StateExpired {
+		p := m.transient[e.Volume]
+		if life := cat.RestoredAt(e.Volume); p.state != e.State || p.life != life {
+			p = transientState{e.State, life, now}
+			m.transient[e.Volume] = p
+		}
+		vol.InStateFor = now.Sub(p.since)
+	}
+	if !joined.born.IsZero() {
+		vol.SinceCreated = max(slowest.Sub(joined.born), 0)
+	}
+	if !joined.lastWrite.IsZero() {
+		vol.SinceLastWrite = max(slowest.Sub(joined.lastWrite), 0)
+	}
+	return vol
+}
+
+// EntriesFor lists the entries of cat that concern a node and differ from those in sent, by rising
+// id. These are of the volumes that the node holds, held before, or reports. sent may be nil.
+func (m *Map) EntriesFor(id volume.NodeID, sent, cat *catalog.Catalog) (out []volume.Entry) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n := m.nodeLocked(id)
+	if sent == nil {
+		m.useCatalogLocked(cat)
+		return m.allEntriesLocked(n)
+	}
+	holds := func(e *volume.Entry) bool {
+		_, _, ok := e.Holder(id)
+		return ok
+	}
+	for _, c := range m.join.diff(sent, cat) {
+		if c.Now != nil && (holds(c.Now) || c.Was != nil && holds(c.Was) || n.copies[c.Now.Volume] != nil) {
+			out = append(out, *c.Now)
+		}
+	}
+	return out
+}
+
+// allEntriesLocked lists the entries of the volumes that n holds or reports, by rising id.
+func (m *Map) allEntriesLocked(n *node) (out []volume.Entry) {
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(n.named)), maps.Keys(n.copies))
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	out = slices.Grow(out, len(ids))
+	for _, id := range ids {
+		if vol := m.join.volumes[id]; vol != nil {
+			out = append(out, *vol.entry)
+		}
+	}
+	return out
+}
