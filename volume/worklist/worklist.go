@@ -1,23 +1,11 @@
-// Package periodic keeps recurring work cheap. Loops that wait with Next wake together. A Set
-// limits their work to what has changed, and a Sweep finds the rest at a fixed cost.
-package periodic
+// Package worklist says which items a loop has to examine. A Set has those that have changed, and
+// a Sweep goes round all of them at a fixed cost.
+package worklist
 
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 )
-
-// Next returns a channel that receives at the next multiple of period on the clock. So all loops
-// of a process whose periods divide one another share one wakeup.
-func Next(period time.Duration) <-chan time.Time { return time.After(Until(period)) }
-
-// Until returns how long Next would wait. It skips a multiple that is less than a hundredth of the
-// period away, because a timer fires early by a clock that is being slowed.
-func Until(period time.Duration) time.Duration {
-	now := time.Now()
-	return now.Add(period / 100).Truncate(period).Add(period).Sub(now)
-}
 
 // Set holds the items that a loop has to examine. Safe for concurrent use. It calls nothing, so it
 // may be used with any lock held.
@@ -102,6 +90,9 @@ func (s *Sweep[T]) Next(n int) []T {
 	s.rest = s.rest[n:]
 	return next
 }
+
+// Restart ends the round.
+func (s *Sweep[T]) Restart() { s.rest = nil }
 
 // Left returns how many items the round still has.
 func (s *Sweep[T]) Left() int { return len(s.rest) }

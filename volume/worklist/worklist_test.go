@@ -1,27 +1,9 @@
-package periodic
+package worklist
 
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
-	"time"
 )
-
-func TestLoopsWakeTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		time.Sleep(300 * time.Millisecond)
-		slow := Next(2 * time.Second)
-		time.Sleep(time.Second)
-		if a, b := <-Next(time.Second), <-slow; !a.Equal(b) || a.Sub(began) != 2*time.Second {
-			t.Errorf("woke after %v and %v", a.Sub(began), b.Sub(began))
-		}
-		time.Sleep(999 * time.Millisecond)
-		if wait := Until(time.Second); wait != 1001*time.Millisecond {
-			t.Errorf("a loop that woke early waits %v", wait)
-		}
-	})
-}
 
 func TestASetHasEachMarkOnce(t *testing.T) {
 	s := NewSet[int]()
