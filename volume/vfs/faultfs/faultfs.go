@@ -89,6 +89,7 @@ type FS struct {
 // node is a file or directory.
 type node struct {
 	dir      bool
+	inode    uint64  // 0 until it is asked for
 	seen     content // what programs see
 	durable  content // what Sync has made durable
 	pending  []write
@@ -236,6 +237,9 @@ func (fs *FS) changeLocked(c change) {
 	}
 	for _, path := range slices.Compact(slices.Clone(c.paths[:c.n])) {
 		fs.unrefLocked(fs.names[path])
+		if parent := fs.names[filepath.Dir(path)]; parent != nil {
+			parent.modified = fs.now()
+		}
 	}
 	c.apply(fs.names)
 	fs.pending = append(fs.pending, c)
