@@ -40,6 +40,13 @@ func NewLimit(log *slog.Logger, maxFiles func() uint64) *Limit {
 // Refused returns how many connections were closed at once.
 func (l *Limit) Refused() int64 { return l.refused.Load() }
 
+// VolumeFiles returns how many files of volumes the process may keep open.
+func (l *Limit) VolumeFiles() int { return VolumeFiles(l.maxFiles()) }
+
+// VolumeFiles returns the share of volumes in a limit on open files: half. Past it they close and
+// reopen their files, so that connections always have the rest.
+func VolumeFiles(limit uint64) int { return int(min(limit/2, math.MaxInt32)) }
+
 // ForClients applies the limit to a port for clients.
 func (l *Limit) ForClients(port net.Listener) net.Listener { return limitedListener{port, l} }
 

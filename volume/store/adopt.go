@@ -66,7 +66,7 @@ func (s *Store) serveAdopted(v *foreign.Volume) (*Volume, error) {
 	fresh, err := o.ours()
 	s.mu.Lock()
 	if err != nil {
-		delete(s.volumes, id)
+		s.unserveLocked(id)
 		s.aside = append(s.aside, aside{id: id, copy: o.copy, dir: at.Dir, base: at.Base, path: at.Base + format.ExtDat, reason: err.Error()})
 		s.mu.Unlock()
 		return nil, errors.Join(err, v.Close())
@@ -75,7 +75,7 @@ func (s *Store) serveAdopted(v *foreign.Volume) (*Volume, error) {
 		s.mu.Unlock()
 		return nil, errors.Join(volume.ErrClosed, fresh.closeFiles())
 	}
-	s.volumes[id] = fresh
+	s.serveLocked(fresh)
 	s.mu.Unlock()
 	return fresh, v.Close()
 }

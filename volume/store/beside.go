@@ -36,7 +36,8 @@ func (s *Store) Serve(id volume.ID, copy volume.CopyID) bool {
 	if v == nil {
 		return false
 	}
-	s.beside[i], s.volumes[id] = s.volumes[id], v
+	s.beside[i] = s.volumes[id]
+	s.serveLocked(v)
 	return true
 }
 
@@ -52,7 +53,8 @@ func (s *Store) findBesideLocked(id volume.ID, copy volume.CopyID) (Served, int)
 // package server says which of them counts, the one that knows the newest epoch is served.
 func (s *Store) putBesideLocked(v Served) {
 	if other := s.volumes[v.ID()]; newestEpoch(v) > newestEpoch(other) {
-		s.volumes[v.ID()], v = v, other
+		s.serveLocked(v)
+		v = other
 	}
 	s.addBesideLocked(v)
 }
@@ -79,9 +81,9 @@ func (s *Store) removeLocked(v Served) {
 		s.beside = slices.DeleteFunc(s.beside, func(other Served) bool { return other == v })
 		return
 	}
-	delete(s.volumes, v.ID())
+	s.unserveLocked(v.ID())
 	if i := slices.IndexFunc(s.beside, func(other Served) bool { return other.ID() == v.ID() }); i >= 0 {
-		s.volumes[v.ID()] = s.beside[i]
+		s.serveLocked(s.beside[i])
 		s.beside = slices.Delete(s.beside, i, i+1)
 	}
 }

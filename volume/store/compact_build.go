@@ -13,6 +13,7 @@ import (
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
 	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
 )
 
 // oldFiles is what a build needs from the volume that is compacted.
@@ -162,6 +163,9 @@ func (b *compactionBuild) readRecord(ctx context.Context, row format.Row, limit 
 	}
 	if err == nil {
 		return rec, true, nil
+	}
+	if errors.Is(err, vfs.ErrReopen) {
+		return nil, false, err
 	}
 	w.Reset()
 	return b.repairRecord(&w.Needle, row, rec, err, repair)

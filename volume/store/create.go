@@ -72,7 +72,7 @@ func (s *Store) createWith(o *operation, id volume.ID, spec volume.Spec, copy vo
 	case o.admitted && s.volumes[id] != nil:
 		s.putBesideLocked(v)
 	case o.admitted:
-		s.volumes[id] = v
+		s.serveLocked(v)
 	}
 	s.mu.Unlock()
 	switch {

@@ -10,11 +10,20 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/volumedir"
+	"weedd/volume/tick"
 )
 
 // newDataDir returns a directory of s that is not open yet.
 func (s *Store) newDataDir(c Dir) *volumedir.Dir {
-	return volumedir.New(c, volumedir.Options{FS: s.opts.FS, MinFree: s.opts.MinFree, Log: s.opts.Log, All: s.directories})
+	return volumedir.New(c, volumedir.Options{FS: s.opts.FS, CheckFS: s.opts.files.FS, InUse: s.opts.files.InUse, MinFree: s.opts.MinFree, Log: s.opts.Log, All: s.directories})
+}
+
+// dirPaths lists the paths of dirs.
+func dirPaths(dirs []Dir) (paths []string) {
+	for _, d := range dirs {
+		paths = append(paths, d.Path)
+	}
+	return paths
 }
 
 // directories lists the directories in the order of Options.Dirs.
@@ -106,15 +115,13 @@ func (f dirContents) close(d *volumedir.Dir) (err error) {
 // missing, or have hung, when the process started. It returns nil when ctx has
 // ended.
 func (s *Store) awaitDir(ctx context.Context, i int, changed func(found []Served)) *volumedir.Dir {
-	tick := time.NewTicker(volumedir.CheckEvery)
-	defer tick.Stop()
 	for {
 		d := s.directories()[i]
 		if d.Problem == "" {
 			return d
 		}
 		select {
-		case <-tick.C:
+		case <-tick.After(volumedir.CheckEvery):
 		case <-ctx.Done():
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"strings"
 
 	"weedd/volume"
 	"weedd/volume/store/format"
@@ -19,10 +20,14 @@ import (
 // to the copy, if that can be written; it goes where the disk goes.
 
 // fail ends the copy: nothing is written to it after err. The first error is
-// kept. An error that comes from closed files does not end the copy.
+// kept. An error that comes from closed files does not end the copy, nor does one from a file
+// that could not be reopened.
 func (v *Volume) fail(err error) error {
 	if errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("%w: volume %d: %w", volume.ErrClosed, v.id, err)
+	}
+	if errors.Is(err, vfs.ErrReopen) {
+		return err
 	}
 	if !v.setFailed(err) {
 		return v.Failed()
@@ -67,7 +72,23 @@ func (v *Volume) failUntilReopened(err error) error {
 // the first.
 func (v *Volume) setFailed(err error) bool {
 	err = fmt.Errorf("%w: volume %d: copy %s failed: %w", volume.ErrReadOnly, v.id, v.copy, err)
-	return v.failed.CompareAndSwap(nil, &err)
+	first := v.failed.CompareAndSwap(nil, &err)
+	if first {
+		v.opts.failures.Add(1)
+	}
+	return first
+}
+
+// Failures returns a number that rises whenever a copy has failed, or a failed one is newly served.
+func (s *Store) Failures() uint64 { return s.opts.failures.Load() }
+
+// failOwner ends the copy whose log or index is at path, because a sync of that file has failed.
+func (s *Store) failOwner(path string, err error) {
+	for _, v := range ofKind[*Volume](s.allOpen()) {
+		if ext, ok := strings.CutPrefix(path, v.base); ok && (ext == format.ExtDat || ext == format.ExtLog || ext == format.ExtIdx) {
+			_ = v.fail(err) // the copy's next write or report tells
+		}
+	}
 }
 
 // recallFailure finds out whether the copy failed in an earlier run, and how much

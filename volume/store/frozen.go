@@ -88,7 +88,7 @@ func (s *Store) replaceFailed(v Served) (Served, error) {
 	case i >= 0:
 		s.beside[i] = fresh
 	case s.volumes[v.ID()] == v || s.volumes[v.ID()] == nil:
-		s.volumes[v.ID()] = fresh
+		s.serveLocked(fresh)
 	default:
 		s.addBesideLocked(fresh)
 	}

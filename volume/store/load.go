@@ -119,11 +119,11 @@ func (s *Store) admit(v Served) (served, duplicate Served) {
 	defer s.mu.Unlock()
 	switch other := s.volumes[v.ID()]; {
 	case other == nil:
-		s.volumes[v.ID()] = v
+		s.serveLocked(v)
 	case v.CopyID() == 0:
 		return other, v
 	case other.CopyID() == 0: // ours is the one that the cluster knows
-		s.volumes[v.ID()] = v
+		s.serveLocked(v)
 		return v, other
 	default:
 		s.putBesideLocked(v)

@@ -72,14 +72,10 @@ func (o opened) asForeign(v *foreign.Volume, err error) opened {
 }
 
 func foreignOptions(at volumedir.Location, id volume.ID, collection string, opts *Options) foreign.Options {
-	o := foreign.Options{
+	return foreign.Options{
 		ID: id, Collection: collection, Dir: at.Dir, FS: at.Dir.ForeignFS(), Base: at.Base,
-		Small: opts.Small, MinFree: opts.MinFree, Cache: opts.cache, Log: opts.Log, Now: opts.Now,
+		Small: opts.Small, MinFree: opts.MinFree, Cache: opts.cache, Log: opts.Log, Now: opts.Now, ShardDirs: dirPaths(opts.Dirs),
 	}
-	for _, d := range opts.Dirs {
-		o.ShardDirs = append(o.ShardDirs, d.Path)
-	}
-	return o
 }
 
 // disown hands the .dat of a copy that does not match its checkpoint to a foreign volume (rule

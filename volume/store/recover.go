@@ -296,7 +296,9 @@ func (r *recovery) finish() error {
 	v.checkpointCommitted = 0
 	// What was found may only be in the page cache, left by a process that was
 	// killed. It has to be synced before it counts as durable.
-	if err := v.dat().Sync(); err != nil {
+	if err := v.dat().Sync(); errors.Is(err, vfs.ErrReopen) {
+		return err
+	} else if err != nil {
 		return r.failUnsynced(err)
 	}
 	if err := v.syncAndCheckpoint(); err != nil {

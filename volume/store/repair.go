@@ -10,6 +10,7 @@ import (
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
 	"weedd/volume/store/reader"
+	"weedd/volume/vfs"
 )
 
 // RepairAt checks the record at a place, or the block of a shard, as Scrub does, and repairs
@@ -30,7 +31,7 @@ func (v *Volume) RepairAt(ctx context.Context, at Place, o ScrubOptions) (bool, 
 	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
 		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
-	if err == nil || v.files.Load() != f {
+	if err == nil || v.files.Load() != f || errors.Is(err, vfs.ErrReopen) {
 		return false, nil
 	}
 	s := &scrubPass{ScrubOptions: o, v: v, files: f}
@@ -95,6 +96,8 @@ func (v *Volume) ReadRecord(generation uint32, offset, length int64) ([]byte, er
 		return rec, nil
 	case v.files.Load() != f:
 		return nil, fmt.Errorf("record at %d of volume %d: %w", offset, v.id, errReplaced)
+	case errors.Is(err, vfs.ErrReopen):
+		return nil, err
 	}
 	return nil, &volume.CorruptError{Volume: v.id, Offset: offset, Reason: err.Error()}
 }

@@ -231,6 +231,9 @@ func (s *scrubPass) checkRecord(ctx context.Context, pos int64) (int64, error) {
 		}
 		rowErr = err
 	}
+	if errors.Is(rowErr, vfs.ErrReopen) {
+		return 0, rowErr
+	}
 	if fixed, ok := s.repairRowFromRecord(pos, row); ok {
 		return fixed.End(needle.V3) - pos, nil
 	}

@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -96,18 +95,50 @@ func servedAs[T Served](s *Store, id volume.ID) (T, error) {
 	return v, nil
 }
 
-// AllServed lists the volumes of both kinds that are served, by id.
-func (s *Store) AllServed() []Served {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.SortedFunc(maps.Values(s.volumes), compareIDs)
+// serveLocked makes v the volume that is served under its id.
+func (s *Store) serveLocked(v Served) {
+	s.unserveLocked(v.ID())
+	s.volumes[v.ID()] = v
+	s.servedIn[v.Location().Dir]++
+	if v.Failed() != nil {
+		s.opts.failures.Add(1)
+	}
 }
 
+// unserveLocked leaves no volume under an id.
+func (s *Store) unserveLocked(id volume.ID) {
+	if v := s.volumes[id]; v != nil {
+		s.servedIn[v.Location().Dir]--
+		delete(s.volumes, id)
+	}
+}
+
+// AllServed lists the volumes of both kinds that are served, by id.
+func (s *Store) AllServed() []Served { return listServed[Served](s) }
+
 // Volumes lists the copies of ours that are served, by id.
-func (s *Store) Volumes() []*Volume { return ofKind[*Volume](s.AllServed()) }
+func (s *Store) Volumes() []*Volume { return listServed[*Volume](s) }
 
 // ForeignVolumes lists the foreign volumes that are served, by id.
-func (s *Store) ForeignVolumes() []*foreign.Volume { return ofKind[*foreign.Volume](s.AllServed()) }
+func (s *Store) ForeignVolumes() []*foreign.Volume { return listServed[*foreign.Volume](s) }
+
+// listServed lists the volumes that are served and are a T, by id.
+func listServed[T Served](s *Store) []T {
+	var ids []volume.ID
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, v := range s.volumes {
+		if _, ok := v.(T); ok {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids) // far faster than sorting the volumes
+	list := slices.Grow([]T(nil), len(ids))
+	for _, id := range ids {
+		list = append(list, s.volumes[id].(T))
+	}
+	return list
+}
 
 func compareIDs(a, b Served) int { return cmp.Compare(a.ID(), b.ID()) }
 

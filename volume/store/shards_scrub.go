@@ -11,6 +11,7 @@ import (
 	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
 	"weedd/volume/store/reader"
+	"weedd/volume/vfs"
 )
 
 // What is in shards is not scrubbed record by record. Each block of a shard has a
@@ -87,6 +88,8 @@ func (s *scrubPass) checkShardBlock(ctx context.Context, set *datfile.Shards, sh
 		return volume.ErrClosed
 	case errors.Is(err, os.ErrClosed):
 		return errShardsChanged
+	case errors.Is(err, vfs.ErrReopen):
+		return err
 	case good:
 		return nil
 	}
@@ -239,7 +242,7 @@ func (v *Volume) repairShardAt(ctx context.Context, at Place, o ScrubOptions) (b
 				continue
 			}
 			good, err := set.File.CheckBlock(i, n, nil)
-			if good || errors.Is(err, os.ErrClosed) {
+			if good || volume.IsAny(err, os.ErrClosed, vfs.ErrReopen) {
 				return false, nil
 			}
 			if d := v.repairBlock(ctx, set, i, n, err); d.Repaired || v.coding.shards.Load() == set {
@@ -260,7 +263,7 @@ func (v *Volume) checkRecordInShards(f *reader.Files, row format.Row, o ScrubOpt
 	if err == nil {
 		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
-	if err == nil {
+	if err == nil || errors.Is(err, vfs.ErrReopen) {
 		return false
 	}
 	o.Found(Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: err.Error(), Err: "the shards with this record are damaged or unreachable, and too few others are available"})

@@ -38,8 +38,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -52,6 +54,7 @@ import (
 	"weedd/volume/store/reader"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
+	"weedd/volume/vfs/fdcache"
 )
 
 // SyncMode says when appended bytes count as durable.
@@ -73,6 +76,8 @@ type Options struct {
 	Sync    SyncMode // "" is SyncGroup
 	MinFree uint64   // no volume is created in a directory with fewer free bytes
 	Boot    string   // identifies the host's current boot; see vfs.BootID
+	// MaxOpen is how many files of Dirs are kept open; 0 is no limit. See package fdcache.
+	MaxOpen int
 	// CompactRate limits how many bytes a second the compaction of one volume
 	// reads and writes while the volume is written to; 0 is no limit.
 	CompactRate int64
@@ -90,7 +95,9 @@ type Options struct {
 	cache *reader.Cache // set by Open
 	bad   chan BadPlace // set by Open; see Store.BadPlaces
 
-	guard fileGuard // set by Open
+	guard    fileGuard      // set by Open
+	files    *fdcache.FS    // set by Open; FS is on top of it
+	failures *atomic.Uint64 // set by Open; see Store.Failures
 }
 
 // Store manages the volumes in all data directories of one node.
@@ -104,8 +111,9 @@ type Store struct {
 	mu         sync.Mutex               // guards the fields below; not held during I/O
 	operations map[volume.ID]*operation // under way
 	dirs       []*volumedir.Dir         // an element is replaced, not changed, when its disk turns up later
-	volumes    map[volume.ID]Served
-	beside     []Served // by id; see CreateBeside
+	volumes    map[volume.ID]Served     // changed only by serveLocked and unserveLocked
+	servedIn   map[*volumedir.Dir]int   // counts those volumes
+	beside     []Served                 // by id; see CreateBeside
 	aside      []aside
 	stray      []aside             // shards without an index next to them; see isReadLocked
 	retired    []Served            // frozen copies that were to be removed; see retire
@@ -144,9 +152,11 @@ func Open(o Options) (*Store, error) {
 	if o.Sync != SyncGroup && o.Sync != SyncOS {
 		return nil, fmt.Errorf("store: sync %q is neither %q nor %q", o.Sync, SyncGroup, SyncOS)
 	}
-	o.cache, o.bad = new(reader.Cache), make(chan BadPlace, maxBad)
+	o.cache, o.bad, o.failures = new(reader.Cache), make(chan BadPlace, maxBad), new(atomic.Uint64)
 	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, operations: map[volume.ID]*operation{}, hungAtStart: map[*volumedir.Dir]*dirOpening{}}
-	s.opts.guard = fileGuard{vfs.NewTracker(o.FS), s}
+	s.servedIn = map[*volumedir.Dir]int{}
+	s.opts.files = fdcache.New(o.FS, fdcache.Options{Dirs: dirPaths(o.Dirs), Limit: o.MaxOpen, SyncFailed: s.failOwner})
+	s.opts.guard = fileGuard{vfs.NewTracker(s.opts.files), s}
 	s.opts.FS = s.opts.guard.fs
 	starts := make([]*dirOpening, len(o.Dirs))
 	hang := make([]bool, len(o.Dirs))
@@ -255,10 +265,7 @@ func (s *Store) Disks() []volume.DiskReport {
 func (s *Store) usedSlots() map[*volumedir.Dir]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	used := map[*volumedir.Dir]int{}
-	for _, v := range s.volumes {
-		used[v.Location().Dir]++
-	}
+	used := maps.Clone(s.servedIn)
 	for _, v := range s.beside {
 		used[v.Location().Dir]++
 	}

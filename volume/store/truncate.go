@@ -12,6 +12,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
 )
 
 // Truncate removes everything from end on, in memory and durably on disk. end must
@@ -88,7 +89,9 @@ func (v *Volume) shrinkLocked(end int64) {
 // truncateDat durably truncates .dat to end. By then the checkpoint covers no more than
 // that.
 func (v *Volume) truncateDat(end int64) error {
-	if err := v.dat().Truncate(end); err != nil {
+	if err := v.dat().Truncate(end); errors.Is(err, vfs.ErrReopen) {
+		return v.failUntilReopened(err) // the file is longer than the state in memory says
+	} else if err != nil {
 		return v.fail(err)
 	}
 	if err := v.syncFile(&v.datSync, v.dat()); err != nil {

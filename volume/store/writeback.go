@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"weedd/volume"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
+	"weedd/volume/tick"
 	"weedd/volume/vfs"
+	"weedd/volume/worklist"
 )
 
 // Another program, or a person, may remove or replace the files of a copy while it is in
@@ -20,8 +23,13 @@ import (
 // start. These may be the last good bytes of the volume, so they are written back under
 // their names. That needs neither another copy nor a master.
 
-// fileCheckEvery is how often the files of all copies are checked.
-const fileCheckEvery = 2 * time.Second
+const (
+	// fileCheckEvery is how often the files of some copies are checked.
+	fileCheckEvery = 2 * time.Second
+	// A check takes so many copies of a directory: few while its names stay as they are, and many
+	// until all were checked since the names changed.
+	fewFileChecks, manyFileChecks = 16, 1000
+)
 
 // fileGuard puts the files of a Store's copies back.
 type fileGuard struct {
@@ -32,44 +40,85 @@ type fileGuard struct {
 // run guards the copies in d until ctx ends, and calls changed when their Health has
 // changed. It does not wait for a disk that hangs.
 func (g fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
-	for pause := fileCheckEvery; ; {
+	due := dueCopies{dir: d, all: worklist.Sweep[*Volume]{List: func() []*Volume {
+		return slices.DeleteFunc(ofKind[*Volume](g.store.allOpen()), func(v *Volume) bool { return v.dir != d })
+	}}}
+	var incomplete []*Volume
+	for pause := tick.Until(fileCheckEvery); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
 		}
-		began, failed := time.Now(), make(chan bool, 1)
-		go func() { failed <- !g.checkAll(ctx, d, changed) }()
+		began, done := time.Now(), make(chan []*Volume, 1)
+		go func() { done <- g.check(ctx, d, due.next(incomplete), changed) }()
 		select {
-		case f := <-failed:
-			if pause = fileCheckEvery; f { // a large file is not copied in vain all the time
+		case incomplete = <-done:
+			if pause = tick.Until(fileCheckEvery); len(incomplete) > 0 { // a large file is not copied in vain all the time
 				pause = max(pause, 4*time.Since(began))
 			}
 		case <-ctx.Done():
-			volumedir.ReturnsInTime(func() { <-failed })
+			volumedir.ReturnsInTime(func() { <-done })
 			return
 		}
 	}
 }
 
-// checkAll checks all copies in d first, so that reports tell of all trouble while the
-// first files are copied. It reports whether all is well afterwards.
-func (g fileGuard) checkAll(ctx context.Context, d *volumedir.Dir, changed func()) (ok bool) {
+// dueCopies picks the copies of a directory whose files are checked next. A file that is removed
+// or replaced changes the directory's time. One that is truncated is found by the slow round.
+type dueCopies struct {
+	dir      *volumedir.Dir
+	all      worklist.Sweep[*Volume]
+	modified time.Time // of the directory, before the last fast round began
+	fast     bool      // that round is under way
+}
+
+// next returns the copies in again, and the next ones of the round.
+func (c *dueCopies) next(again []*Volume) []*Volume {
+	if c.dir.CheckFence() != nil {
+		return again
+	}
+	if c.fast = c.fast && c.all.Left() > 0; !c.fast {
+		if info, err := c.dir.CheckFS().Stat(c.dir.Path); err == nil && !info.Modified.Equal(c.modified) {
+			c.modified, c.fast = info.Modified, true
+			c.all.Restart()
+		}
+	}
+	n := fewFileChecks
+	if c.fast {
+		n = manyFileChecks
+	}
+	due := slices.Clone(again)
+	for _, v := range c.all.Next(n) {
+		if !slices.Contains(again, v) {
+			due = append(due, v)
+		}
+	}
+	return due
+}
+
+// check checks all the copies first, so that reports tell of all trouble while the first files are
+// copied. It returns those that still lack files afterwards.
+func (g fileGuard) check(ctx context.Context, d *volumedir.Dir, copies []*Volume, changed func()) (left []*Volume) {
 	var incomplete []*Volume
-	for _, v := range ofKind[*Volume](g.store.allOpen()) {
-		if v.dir == d && d.CheckFence() == nil && ctx.Err() == nil && len(g.findMissing(v)) > 0 {
+	for _, v := range copies {
+		switch {
+		case v.closed.Load():
+		case d.CheckFence() != nil || ctx.Err() != nil:
+			left = append(left, v)
+		case len(g.findMissing(v)) > 0:
 			incomplete = append(incomplete, v)
 		}
 	}
-	ok = true
 	for _, v := range incomplete {
-		changed()
-		ok = g.restore(ctx, v) == nil && ok
+		if changed(); g.restore(ctx, v) != nil {
+			left = append(left, v)
+		}
 	}
 	if len(incomplete) > 0 {
 		changed()
 	}
-	return ok
+	return left
 }
 
 // heldFiles lists the open files that v cannot do without.
@@ -105,11 +154,15 @@ func (g fileGuard) orphans(v *Volume) (lost []*vfs.TrackedFile) {
 // findMissing returns the names of the files that v has lost, and notes them for Health. It also
 // starts the repair of files that were truncated.
 func (g fileGuard) findMissing(v *Volume) (names []string) {
+	var gone error
 	for _, f := range g.orphans(v) {
 		names = append(names, filepath.Base(f.Path()))
+		if _, err := f.Size(); errors.Is(err, vfs.ErrGone) {
+			gone = fmt.Errorf("another program has removed or replaced %s while it was not open", filepath.Base(f.Path()))
+		}
 	}
 	missing := func(ext string) bool {
-		there, err := vfs.Exists(g.fs, v.base+ext)
+		there, err := vfs.Exists(v.dir.CheckFS(), v.base+ext)
 		return !there && err == nil
 	}
 	if missing(format.ExtCopy) {
@@ -121,6 +174,11 @@ func (g fileGuard) findMissing(v *Volume) (names []string) {
 	if len(names) == 0 || v.closed.Load() || v.dir.CheckPresent() != nil { // a directory that is gone is fenced
 		v.removed.Store(nil)
 		g.checkLengths(v)
+		return nil
+	}
+	if gone != nil { // nothing can be written back
+		v.removed.Store(nil)
+		_ = v.fail(gone) // Health tells
 		return nil
 	}
 	r := volume.Removed{Files: strings.Join(names, ", ")}

@@ -40,7 +40,12 @@ const UUIDName = "vol_dir.uuid"
 
 // Options are what all directories of a node share.
 type Options struct {
-	FS      vfs.FS
+	FS vfs.FS
+	// CheckFS is FS for the checks of a directory, which do not count for InUse. nil is FS.
+	CheckFS vfs.FS
+	// InUse reports whether something waits for the disk of a directory, or has written there since
+	// the last call. nil is always.
+	InUse   func(path string) bool
 	MinFree uint64 // a directory with fewer free bytes is full
 	Log     *slog.Logger
 	All     func() []*Dir // lists the directories of the node, which may share a file system
@@ -62,11 +67,17 @@ type Dir struct {
 
 // New returns a directory that is not open yet.
 func New(c Config, o Options) *Dir {
+	if o.CheckFS == nil {
+		o.CheckFS = o.FS
+	}
 	return &Dir{Config: c, opts: o, foreignFS: o.FS, monitor: monitor{wakeup: make(chan struct{}, 1)}}
 }
 
 // FS returns the file system of the directory.
 func (d *Dir) FS() vfs.FS { return d.opts.FS }
+
+// CheckFS returns the file system for regular checks, see Options.
+func (d *Dir) CheckFS() vfs.FS { return d.opts.CheckFS }
 
 // Open locks the directory and checks that it is one of ours.
 func (d *Dir) Open() error {
@@ -144,7 +155,7 @@ func (d *Dir) Close() error {
 // its disk is no longer mounted, or another one is. It is called before a file
 // is created by name, which might otherwise end up in the bare directory below.
 func (d *Dir) CheckPresent() error {
-	id, err := vfs.ReadFile(d.opts.FS, filepath.Join(d.Path, MarkerName))
+	id, err := vfs.ReadFile(d.opts.CheckFS, filepath.Join(d.Path, MarkerName))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("%w: %s has no marker file %s any more: is its disk mounted?", volume.ErrUnavailable, d.Path, MarkerName)

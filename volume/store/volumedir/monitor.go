@@ -11,15 +11,17 @@ import (
 	"time"
 
 	"weedd/volume/iolock"
+	"weedd/volume/tick"
 	"weedd/volume/vfs"
 )
 
-// How directories are health. A failure shows within WriteProbeEvery * CheckEvery +
-// ResponseLimit, which is less than 5 s.
+// How directories are checked. A failure of a disk in use shows within WriteProbeEvery * CheckEvery +
+// ResponseLimit, which is less than 5 s. So does an idle disk that has vanished or is read-only.
 const (
 	CheckEvery      = time.Second
 	ResponseLimit   = 2500 * time.Millisecond // a disk that takes longer to respond counts as hanging
-	WriteProbeEvery = 2                       // every so many checks write and sync a small file
+	WriteProbeEvery = 2                       // every so many checks write and sync a small file, if the disk is in use
+	IdleProbeEvery  = 15 * time.Minute        // the same for an idle disk
 
 	probeName = ".weedd-probe" // that file; nobody reads it
 )
@@ -54,14 +56,13 @@ type monitor struct {
 
 	checkMu  iolock.Mutex // held during a check; one at a time
 	checks   int          // guarded by checkMu
+	probedAt time.Time    // of the last test write; guarded by checkMu
 	reserved int64        // bytes of the reserve that are known to be there; guarded by checkMu
 }
 
 // Monitor checks the directory every CheckEvery until ctx ends. It calls changed when its health
 // has changed, and for a while after it was fenced. It waits only briefly for a check that hangs.
 func (d *Dir) Monitor(ctx context.Context, changed func()) {
-	tick := time.NewTicker(CheckEvery)
-	defer tick.Stop()
 	var pending chan *condition // a check under way
 	spaceRanShort := false      // reports may have said that the disk is full
 	for {
@@ -93,7 +94,7 @@ func (d *Dir) Monitor(ctx context.Context, changed func()) {
 			continue
 		}
 		select {
-		case <-tick.C:
+		case <-tick.After(CheckEvery):
 		case <-d.wakeup:
 			spaceRanShort = true
 		case <-ctx.Done():
@@ -135,7 +136,7 @@ func (d *Dir) checkLocked() *condition {
 	c.space.Free += d.preallocatedByOthers(c.space)
 	d.checks++
 	if d.checks%WriteProbeEvery == 1 {
-		probe, reserve := d.writeProbe(), d.adjustReserve(c.space.Free)
+		probe, reserve := d.probeLocked(), d.adjustReserve(c.space.Free)
 		if err := cmp.Or(probe, reserve); err != nil && !IsDiskFull(probe) && !IsDiskFull(reserve) {
 			c.fence = fmt.Errorf("a small test write failed: %w", err)
 		}
@@ -156,6 +157,21 @@ func (d *Dir) preallocatedByOthers(own vfs.Space) (n uint64) {
 	return min(n, own.All-min(own.Free, own.All))
 }
 
+// probeLocked tests whether d accepts writes. An idle disk that was well is seldom written to. In
+// between, a file is only opened for writing, which a read-only file system refuses.
+func (d *Dir) probeLocked() error {
+	inUse, was := d.opts.InUse == nil || d.opts.InUse(d.Path), d.latest.Load()
+	if !inUse && was != nil && was.fence == nil && time.Since(d.probedAt) < IdleProbeEvery {
+		f, err := d.openCheckFile(probeName, 0)
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	}
+	d.probedAt = time.Now()
+	return d.writeProbe()
+}
+
 // writeProbe tests whether d accepts a write and an fsync.
 func (d *Dir) writeProbe() error {
 	f, err := d.openCheckFile(probeName, os.O_TRUNC)
@@ -172,13 +188,13 @@ func (d *Dir) writeProbe() error {
 // the check began, so a missing file is created only after d was found to be present again.
 func (d *Dir) openCheckFile(name string, flag int) (vfs.File, error) {
 	path := filepath.Join(d.Path, name)
-	if f, err := d.opts.FS.OpenFile(path, os.O_RDWR|flag); !errors.Is(err, os.ErrNotExist) {
+	if f, err := d.opts.CheckFS.OpenFile(path, os.O_RDWR|flag); !errors.Is(err, os.ErrNotExist) {
 		return f, err
 	}
 	if err := d.CheckPresent(); err != nil {
 		return nil, err
 	}
-	return d.opts.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|flag)
+	return d.opts.CheckFS.OpenFile(path, os.O_RDWR|os.O_CREATE|flag)
 }
 
 // recordCondition stores c as what is known of d, and reports whether that is news.

@@ -41,7 +41,7 @@ func (d *Dir) adjustReserve(free uint64) error {
 		return errors.Join(err, f.Close())
 	case free < minFree/64:
 		d.reserved = 0
-		if err := d.opts.FS.Remove(filepath.Join(d.Path, ReserveName)); !errors.Is(err, os.ErrNotExist) {
+		if err := d.opts.CheckFS.Remove(filepath.Join(d.Path, ReserveName)); !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
