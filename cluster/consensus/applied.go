@@ -43,8 +43,8 @@ func (c countingFSM) Apply(l *raft.Log) any {
 }
 
 // Applied is the index of the last command applied to the Machine here: a read after this call
-// sees all commands up to it. After another member's snapshot was installed it is too low until
-// the next command, which the watchdog makes soon.
+// sees all commands up to it. A snapshot does not raise it, whether it is the leader's or was read
+// at the start. So the leader's watchdog makes a command for a member that got one, or is back.
 func (g *Group) Applied() uint64 { return g.applied.index.Load() }
 
 // AwaitApplied returns nil once the command with that index is applied here.

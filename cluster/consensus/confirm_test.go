@@ -81,7 +81,7 @@ func (s *stubbornGroup) open(i int) *peer {
 		s.t.Fatal(err)
 	}
 	o := Options{
-		Dir: s.t.TempDir(), Log: slog.New(slog.DiscardHandler), Listener: listener, Advertise: p.addr, Machine: p.machine, QuietWhenIdle: true,
+		Dir: s.t.TempDir(), Log: slog.New(slog.DiscardHandler), Listener: listener, Advertise: p.addr, Machine: p.machine,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := host.Dial(ctx, addr, net.KeepAliveConfig{})
 			if err != nil {
@@ -204,32 +204,6 @@ func TestAReadWaitsForTheMajorityOfThePresentMembers(t *testing.T) {
 		second.stop()
 		if err := s.confirm(5 * time.Second); err == nil {
 			t.Error("one of two has confirmed a read")
-		}
-	})
-}
-
-func TestTheWatchdogOfAQuietGroupWakesForAProposal(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var logs *hangingLogs
-		var stuck atomic.Bool
-		peers := newGroup(t, 1, func(o *Options) {
-			o.Stores, logs = hangingStores("only")
-			o.QuietWhenIdle, o.StuckAfter, o.OnStuck = true, time.Second, func(error) { stuck.Store(true) }
-		})
-		propose(t, peers, "a")
-		time.Sleep(time.Second)
-		defer logs.setHang()()
-		if time.Sleep(3 * time.Second); stuck.Load() {
-			t.Fatal("an idle group has written")
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer cancel()
-		if _, err := peers[0].Propose(ctx, 1, []byte("b")); !errors.Is(err, volume.ErrOutcomeUnknown) {
-			t.Errorf("a proposal: %v", err)
-		}
-		if time.Sleep(3 * time.Second); !stuck.Load() {
-			t.Error("nobody noticed")
 		}
 	})
 }

@@ -96,8 +96,6 @@ type Options struct {
 	// members: after an exit by OnStuck, somebody else should lead. It still votes, and can be
 	// handed the leadership.
 	NoElectionFor time.Duration
-	// QuietWhenIdle makes the watchdog write only while a proposal waits.
-	QuietWhenIdle bool
 
 	Heartbeat         time.Duration // a follower that hears nothing for this long, or up to twice as long, calls an election; 300 ms
 	Election          time.Duration // bounds one vote, likewise; 1 s
@@ -106,7 +104,7 @@ type Options struct {
 	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentCooldown; 1.5 s
 	SilentCooldown    time.Duration // 1 min
 	StuckAfter        time.Duration // 10 s
-	CommitEvery       time.Duration // how often an idle leader tells the others what is committed; 50 ms
+	CommitEvery       time.Duration // how soon after its last entry a leader tells the others that it is committed; 50 ms
 	SnapshotEvery     time.Duration // how often to check whether a snapshot is due; 2 min; a DiskMachine needs none
 	SnapshotThreshold uint64        // commands since the last one that make it due; 8192
 	TrailingLogs      uint64        // commands kept behind a snapshot, for members that were away for a short time; 8192, with a DiskMachine 65536
@@ -124,13 +122,15 @@ type Stores struct {
 	Snapshots raft.SnapshotStore
 }
 
+const defaultHeartbeat = 300 * time.Millisecond
+
 func (o Options) withDefaults() Options {
 	set := func(d *time.Duration, def time.Duration) {
 		if *d == 0 {
 			*d = def
 		}
 	}
-	set(&o.Heartbeat, 300*time.Millisecond)
+	set(&o.Heartbeat, defaultHeartbeat)
 	set(&o.Election, max(time.Second, o.Heartbeat))
 	set(&o.Lease, o.Heartbeat)
 	set(&o.CheckEvery, 500*time.Millisecond)
@@ -362,7 +362,7 @@ func (g *Group) Dir() string {
 // start configures and starts raft on stores, and starts the goroutines of the Group.
 func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	g.stores = newGuardedStores(stores, g.logs, g.metrics.write)
-	g.stores.truncating = g.checkTruncation
+	g.stores.truncating, g.stores.storing = g.checkTruncation, g.transport.idleAppends.noteStoring
 	var logs raft.LogStore
 	logs, err := raft.NewLogCache(cachedEntries(g.opt), g.stores)
 	if err != nil {

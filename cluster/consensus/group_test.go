@@ -588,17 +588,20 @@ func TestWatchdogNoticesAHungDisk(t *testing.T) {
 		})
 		propose(t, peers, "a")
 		free := logs.setHang()
+		if time.Sleep(3 * time.Second); len(stuck) > 0 {
+			t.Fatal("an idle group has written")
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+		defer cancel()
+		if _, err := peers[0].Propose(ctx, 1, []byte("b")); !errors.Is(err, volume.ErrOutcomeUnknown) {
+			t.Errorf("a proposal: %v", err)
+		}
 		start := time.Now()
 		select {
 		case err := <-stuck:
 			t.Logf("after %v: %v", time.Since(start).Round(time.Millisecond), err)
 		case <-time.After(testkit.Timeout):
 			t.Error("nobody noticed")
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
-		defer cancel()
-		if _, err := peers[0].Propose(ctx, 1, []byte("b")); !errors.Is(err, volume.ErrOutcomeUnknown) {
-			t.Errorf("a proposal meanwhile: %v", err)
 		}
 		free()
 	})
@@ -638,6 +641,7 @@ func TestALeaderWhoseDiskHangsLetsAnotherLead(t *testing.T) {
 		agree(t, peers, "a")
 		free := disks[old.RaftID()].setHang()
 		began := time.Now()
+		go old.Confirm(t.Context()) // something waits for the disk
 		rest := without(peers, old)
 		propose(t, rest, "b")
 		t.Logf("another led after %v", time.Since(began).Round(time.Millisecond))

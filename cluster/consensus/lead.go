@@ -11,6 +11,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/tick"
 )
 
 // queueTimeout is how long a proposal waits in raft's queue, at most.
@@ -150,17 +151,18 @@ func await[F raft.Future](g *Group, ctx context.Context, start func() F) (future
 }
 
 // runWatchdog is the watchdog. Raft itself does not notice that its disk hangs, and keeps sending
-// heartbeats. So watch commits empty commands, which pass the disks of a majority and the
-// machine's queue. If that takes long, raft can neither hand over nor step down, because all of it
-// waits for the disk. But it can stop its heartbeats, and then the others elect another leader.
+// heartbeats. So while a request waits, the watchdog commits empty commands, which pass the disks of
+// a majority and the machine's queue. If that takes long, raft can neither hand over nor step down,
+// because all of it waits for the disk. But it can stop its heartbeats, and then the others elect
+// another leader. An idle group writes nothing: nobody would notice if its disks hung.
 func (g *Group) runWatchdog(ctx context.Context) {
-	beat := time.NewTicker(g.opt.CheckEvery)
-	defer beat.Stop()
 	for {
 		var err error
 		applied := g.Applied()
-		if !g.isIdle() {
-			err = g.commitNoop(ctx)
+		if due := g.transport.commandDue.Swap(false); due || g.hasWaiting() {
+			if err = g.commitNoop(ctx); due && err != nil {
+				g.transport.commandDue.Store(true)
+			}
 		}
 		if ctx.Err() == nil && isStuck(err) && !g.followersCannotStore() && !g.isCatchingUp(applied) {
 			g.reportStuck()
@@ -171,18 +173,17 @@ func (g *Group) runWatchdog(ctx context.Context) {
 			return
 		}
 		select {
-		case <-beat.C:
+		case <-tick.After(g.opt.CheckEvery):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// isIdle reports whether the watchdog may skip its command: nothing waits for a disk or for the
-// machine, so nobody would notice if they hung.
-func (g *Group) isIdle() bool {
+// hasWaiting reports whether a request waits for a disk or for the machine.
+func (g *Group) hasWaiting() bool {
 	t := g.currentTerm()
-	return g.opt.QuietWhenIdle && (t == nil || t.waiting.Load() == 0)
+	return t != nil && t.waiting.Load() > 0
 }
 
 // commitNoop commits an empty command, and waits StuckAfter at most.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"weedd/volume/tick"
 )
 
 // leases lets the leader's lease adapt like the followers' timeout. Raft cannot change the lease
@@ -30,6 +32,7 @@ type lease struct {
 	// turn is filled while a call uses the fields below. Raft has one goroutine for a member's
 	// heartbeats, but two for a moment if the member is removed and added again.
 	turn        chan struct{}
+	sentAt      time.Time // of the last heartbeat, if it got a response
 	respondedAt time.Time
 	pending     chan heartbeat // gets the outcome of the heartbeat under way; nil if there is none
 }
@@ -65,13 +68,25 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.PrevLogEntry == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0
 }
 
-// heartbeat sends a heartbeat, or goes on waiting for the last one.
+// heartbeatInterval is the time between two heartbeats, for a timeout. Raft would send about twice as
+// many, at random times. On the ticks of this interval, those of all members and groups go together.
+// A longer timeout does not make it longer, since the other members may still have the default.
+func heartbeatInterval(timeout time.Duration) time.Duration {
+	return min(timeout, defaultHeartbeat) / 3
+}
+
+// heartbeat sends a heartbeat when the next one is due, or goes on waiting for the last one.
 func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
 	opt := &t.group.opt
 	l := t.leases.of(id, args.Term, opt.Lease, opt.Election)
 	l.turn <- struct{}{}
 	defer func() { <-l.turn }()
 	if l.pending == nil {
+		select {
+		case <-time.After(time.Until(tick.Next(l.sentAt, heartbeatInterval(opt.Lease)))):
+		case <-t.group.ctx.Done():
+		}
+		l.sentAt = time.Now()
 		late := make(chan heartbeat, 1)
 		l.pending = late
 		t.leases.calls.Go(func() { // ends with its connection
@@ -94,6 +109,8 @@ func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args ra
 		if l.pending = nil; h.err == nil {
 			l.respondedAt = time.Now()
 			l.tolerance.noteHeartbeat(args.Term, l.respondedAt)
+		} else {
+			l.sentAt = time.Time{} // raft pauses by itself
 		}
 		return h.resp, h.err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/tick"
 )
 
 // Member is one seat in the group.
@@ -298,8 +299,6 @@ func (g *Group) AdmitLoop(ctx context.Context, clusterID string, view View) {
 			g.log.Warn(msg, "node", s.Node, "peer", s.Member.Addr, "reason", s.Reason, "err", err)
 		}
 	}
-	retry := time.NewTicker(time.Second)
-	defer retry.Stop()
 	for {
 		nodes, changed := view.Watch()
 		members := g.Members()
@@ -318,7 +317,7 @@ func (g *Group) AdmitLoop(ctx context.Context, clusterID string, view View) {
 		noteMembers(was, g.Members(), nodes)
 		select {
 		case <-changed:
-		case <-retry.C:
+		case <-tick.After(time.Second):
 		case <-ctx.Done():
 			return
 		}

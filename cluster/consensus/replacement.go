@@ -64,7 +64,7 @@ type probeResult struct {
 }
 
 // noteHeartbeat notes a heartbeat of a leader. By default it is late after 200 ms, which is when
-// TCP repeats a lost packet. A leader itself pauses for up to 60 ms.
+// TCP repeats a lost packet. A leader itself pauses for 100 ms.
 func (r *replacement) noteHeartbeat(term uint64, raftID string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

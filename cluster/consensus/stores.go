@@ -27,6 +27,8 @@ type guardedStores struct {
 	writeTime prometheus.Observer // of writes of entries
 	// truncating is called before the entries from an index on make way for the leader's. May be nil.
 	truncating func(from uint64)
+	// storing is called before the entries up to an index are written. May be nil.
+	storing func(last uint64)
 
 	saving chan struct{} // has one element while the term is written; not a mutex, because that may take long
 
@@ -145,6 +147,9 @@ func (m *guardedStores) StoreLog(log *raft.Log) error { return m.StoreLogs([]*ra
 
 // StoreLogs implements raft.LogStore.
 func (m *guardedStores) StoreLogs(logs []*raft.Log) error {
+	if m.storing != nil {
+		m.storing(logs[len(logs)-1].Index)
+	}
 	began := time.Now()
 	m.mu.Lock()
 	m.storingSince = began

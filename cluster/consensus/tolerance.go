@@ -11,9 +11,9 @@ import (
 
 // adaptiveTimeout determines how long a follower waits for a heartbeat before it calls an election. If
 // this machine or the leader's is busy, heartbeats are late although the leader is alive, and an
-// election does not help. So the limit is three times the longest pause between two heartbeats of
-// one leader within pauseWindow, kept between least and most. Where heartbeats are on
-// time, a lost leader is noticed as fast as ever.
+// election does not help. So the limit allows for four times the longest delay of a heartbeat of one
+// leader within pauseWindow, kept between minTimeout and maxTimeout. Where heartbeats are on time, a
+// lost leader is noticed as fast as ever.
 type adaptiveTimeout struct {
 	minTimeout, maxTimeout time.Duration
 	changed                cluster.Signal
@@ -38,7 +38,7 @@ func (p *adaptiveTimeout) noteHeartbeat(term uint64, now time.Time) {
 		return
 	}
 	if pause > p.pause || now.Sub(p.pausedAt) > pauseWindow {
-		more := 3*pause > p.minTimeout || p.pause > pause
+		more := p.timeoutAfter(pause) > p.minTimeout || p.pause > pause
 		if p.pause, p.pausedAt = pause, now; more {
 			p.changed.Raise()
 		}
@@ -48,7 +48,13 @@ func (p *adaptiveTimeout) noteHeartbeat(term uint64, now time.Time) {
 func (p *adaptiveTimeout) timeout() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return min(max(p.minTimeout, 3*p.pause), p.maxTimeout)
+	return p.timeoutAfter(p.pause)
+}
+
+// timeoutAfter returns the timeout for the longest pause between two heartbeats.
+func (p *adaptiveTimeout) timeoutAfter(pause time.Duration) time.Duration {
+	interval := heartbeatInterval(p.minTimeout)
+	return min(max(p.minTimeout, interval+4*(pause-interval)), p.maxTimeout)
 }
 
 // SetHeartbeatHandler implements raft.Transport.

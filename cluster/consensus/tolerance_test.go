@@ -17,8 +17,9 @@ func TestLateHeartbeatsMakePatient(t *testing.T) {
 		why   string
 	}{
 		{0, 1, 300 * ms, "the first one"},
-		{60 * ms, 1, 300 * ms, "in time"},
-		{200 * ms, 1, 600 * ms, "late"},
+		{100 * ms, 1, 300 * ms, "in time"},
+		{150 * ms, 1, 300 * ms, "a little late"},
+		{225 * ms, 1, 600 * ms, "late"},
 		{50 * ms, 1, 600 * ms, "in time again, for now"},
 		{900 * ms, 2, 600 * ms, "another leader"},
 		{800 * ms, 2, time.Second, "very late"},

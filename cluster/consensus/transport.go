@@ -19,7 +19,7 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's network transport, with nine additions:
+// transport is raft's network transport, with ten additions:
 //
 //   - The target's raft id is passed with its address to the stream layer, which has
 //     the other side check it (see stream).
@@ -31,6 +31,7 @@ import (
 //   - After an outage a candidate yields to a member with a newer log (see preVotes).
 //   - It counts the responses that confirm reads (see Leadership).
 //   - Followers replace a leader whose network is poor (see replacement).
+//   - An idle leader makes few calls (see idleAppends, and heartbeat).
 type transport struct {
 	*raft.NetworkTransport
 	group       *Group
@@ -40,8 +41,10 @@ type transport struct {
 	leases      leases
 	preVotes    preVotes
 	replacement replacement
+	idleAppends idleAppends
 	quietUntil  time.Time
 	silent      atomic.Bool // send neither heartbeats nor entries
+	commandDue  atomic.Bool // a member may have nothing but a snapshot; see Group.Applied
 
 	leadership atomic.Pointer[Leadership] // nil unless LeadConfirmed runs a term
 	confirming tasks                      // its calls
@@ -59,6 +62,7 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.NoElectionFor), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
 	t.progress.members = make(map[string]memberProgress)
 	t.replacement.group = g
+	t.idleAppends.told = make(map[raft.ServerID]logEnd)
 	t.preVotes.members = make(map[string]preVote)
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Logger: logger, Stream: s, MaxPool: 3, Timeout: rpcTimeout,
@@ -96,12 +100,16 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if t.silent.Load() {
 		return errSilent
 	}
-	if !isHeartbeat(args) {
-		return t.appendEntries(id, addr, args, resp)
+	if isHeartbeat(args) {
+		var err error
+		*resp, err = t.heartbeat(id, addr, *args)
+		return err
 	}
-	var err error
-	*resp, err = t.heartbeat(id, addr, *args)
-	return err
+	if term := t.group.currentTerm(); term != nil && t.idleAppends.hold(id, args, idleAppendInterval(t.group.opt.Heartbeat), term.ctx.Done()) {
+		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true} // as the member has responded before
+		return nil
+	}
+	return t.appendEntries(id, addr, args, resp)
 }
 
 // appendEntries sends entries or a heartbeat to a member, and records its progress. If entries
@@ -112,6 +120,14 @@ func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	err := t.noteCall(id, addr, t.NetworkTransport.AppendEntries(id, target(id, addr), args, resp))
 	// A heartbeat succeeds on any log; it has neither entries nor predecessor.
 	last := args.PrevLogEntry + uint64(len(args.Entries))
+	if err == nil && resp.Success {
+		t.idleAppends.noteAccepted(id, args)
+	} else {
+		t.idleAppends.forget(id)
+	}
+	if t.progress.noteReached(string(id), err == nil) {
+		t.commandDue.Store(true)
+	}
 	if err == nil {
 		t.progress.note(string(id), last, resp.Success)
 		if resp.Term == args.Term {
@@ -181,7 +197,11 @@ func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 }
 
 func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.noteCall(id, addr, t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data))
+	err := t.noteCall(id, addr, t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data))
+	if err == nil && resp.Success {
+		t.commandDue.Store(true)
+	}
+	return err
 }
 
 func (t *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
@@ -208,6 +228,17 @@ type memberProgress struct {
 	contact     time.Time
 	respondedAt time.Time // last response, even a refusal
 	followedAt  time.Time // it accepted this node as the leader at this time or later
+	unreached   bool      // the last call got no response
+}
+
+// noteReached records whether a call got a response, and reports whether the member is back.
+func (p *progress) noteReached(raftID string, reached bool) (back bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m := p.members[raftID]
+	back, m.unreached = reached && m.unreached, !reached
+	p.members[raftID] = m
+	return back
 }
 
 // note records a response: if ok, the member has entries up to match; else it refused them.

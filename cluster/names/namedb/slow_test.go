@@ -26,7 +26,7 @@ func (m *member) restartSlowly(each time.Duration, onStuck func(error)) {
 	must(m.t, m.Close())
 	var err error
 	m.Group, err = consensus.Open(consensus.Options{
-		Dir: m.dir, Advertise: m.addr, Listener: m.network.listen(m.addr), Log: quiet, QuietWhenIdle: true, OnStuck: onStuck,
+		Dir: m.dir, Advertise: m.addr, Listener: m.network.listen(m.addr), Log: quiet, OnStuck: onStuck,
 		OpenMachine: func(dir string) (_ consensus.DiskMachine, err error) {
 			m.db, err = open(m.disk, dir, quiet)
 			return slowMachine{machine{m.db}, each}, err

@@ -27,9 +27,9 @@ import (
 	"weedd/volume"
 )
 
-// idleAppend is how often an idle leader tells the followers what is committed. Only local
-// snapshots wait for that.
-const idleAppend = 500 * time.Millisecond
+// commitNotice is how soon after its last entry a leader tells the followers that it is committed.
+// Only local snapshots wait for that.
+const commitNotice = 500 * time.Millisecond
 
 // Options configure a Member. All are needed.
 type Options struct {
@@ -91,7 +91,7 @@ func Open(o Options) (_ *Member, err error) {
 	raft := o.Raft
 	raft.Dir, raft.Log, raft.OnStuck = o.Dir, o.Log, m.fail
 	raft.ClusterID = func() string { return fmt.Sprintf("%s-%d", o.Founding.Store, o.Founding.Number) }
-	raft.QuietWhenIdle, raft.CommitEvery = true, idleAppend
+	raft.CommitEvery = commitNotice
 	if m.db, m.group, err = namedb.Open(raft); err != nil {
 		return nil, err
 	}

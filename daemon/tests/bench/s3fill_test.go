@@ -120,7 +120,7 @@ func propose(b *testing.B, dir, store string, first, end int) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(b, err)
 	db, group, err := namedb.Open(consensus.Options{
-		Dir: dir, Advertise: listener.Addr().String(), Listener: listener, Log: slog.New(slog.DiscardHandler), QuietWhenIdle: true,
+		Dir: dir, Advertise: listener.Addr().String(), Listener: listener, Log: slog.New(slog.DiscardHandler),
 	})
 	must(b, err)
 	defer func() { must(b, group.Close()) }()

@@ -1,0 +1,97 @@
+package consensus
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"weedd/cluster"
+	"weedd/volume/tick"
+)
+
+// idleAppends holds back the calls by which raft tells a member again what it knows already. Raft
+// makes one every CommitEvery, since its heartbeats do not say what is committed. That interval must
+// be short after a decision, and cannot be changed while raft runs.
+type idleAppends struct {
+	mu      sync.Mutex
+	told    map[raft.ServerID]logEnd // what each member has accepted as committed; absent after any other outcome
+	stored  uint64                   // the last entry that this node has begun to store
+	changed cluster.Signal
+}
+
+// idleAppendInterval is how often such a call is made nevertheless, for a heartbeat timeout. Raft pauses
+// for up to a fifth of that between heartbeats. If that is too long for members with the default
+// timeout, these calls keep them from an election.
+func idleAppendInterval(timeout time.Duration) time.Duration {
+	if interval := heartbeatInterval(timeout); timeout/5 > interval {
+		return interval
+	}
+	return 2 * time.Second
+}
+
+// logEnd is the last entry of the log of a term's leader.
+type logEnd struct{ term, index uint64 }
+
+// committedEnd returns the end of the log, if a call says only that all of it is committed.
+func committedEnd(args *raft.AppendEntriesRequest) (end logEnd, ok bool) {
+	return logEnd{args.Term, args.PrevLogEntry}, len(args.Entries) == 0 && args.PrevLogEntry > 0 && args.LeaderCommitIndex == args.PrevLogEntry
+}
+
+// noteStoring notes that entries up to an index are about to be stored.
+func (a *idleAppends) noteStoring(index uint64) {
+	a.mu.Lock()
+	a.stored = index
+	a.mu.Unlock()
+	a.changed.Raise()
+}
+
+// noteAccepted notes that a member has accepted a call.
+func (a *idleAppends) noteAccepted(id raft.ServerID, args *raft.AppendEntriesRequest) {
+	if end, ok := committedEnd(args); ok {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.told[id] = end
+	}
+}
+
+// forget notes that a member may no longer know what it was told: it may have been restarted.
+func (a *idleAppends) forget(id raft.ServerID) {
+	a.mu.Lock()
+	delete(a.told, id)
+	a.mu.Unlock()
+	a.changed.Raise()
+}
+
+// repeats reports whether a call tells a member nothing new, and whether entries are on their way.
+func (a *idleAppends) repeats(id raft.ServerID, args *raft.AppendEntriesRequest) (repeats, grown bool) {
+	end, ok := committedEnd(args)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return ok && a.told[id] == end, a.stored > end.index
+}
+
+// hold waits while a call is a repetition, until the next tick of a period at most. It reports
+// whether the call can be left out, because raft has entries to send instead or the term is over.
+func (a *idleAppends) hold(id raft.ServerID, args *raft.AppendEntriesRequest, period time.Duration, termOver <-chan struct{}) (leaveOut bool) {
+	var due <-chan time.Time
+	for {
+		changed := a.changed.Wait()
+		switch repeats, grown := a.repeats(id, args); {
+		case !repeats:
+			return false
+		case grown:
+			a.forget(id) // raft takes the call for a sign of life, so the next one is made
+			return true
+		case due == nil:
+			due = tick.After(period)
+		}
+		select {
+		case <-changed:
+		case <-due:
+			return false
+		case <-termOver:
+			return true
+		}
+	}
+}
