@@ -3,6 +3,8 @@ package daemon
 import (
 	"context"
 	"time"
+
+	"weedd/volume/tick"
 )
 
 const (
@@ -40,7 +42,7 @@ func (d *Daemon) syncClock(ctx context.Context, changed <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-time.After(pause):
+		case <-tick.After(pause):
 		}
 	}
 }

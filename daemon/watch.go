@@ -13,6 +13,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume/tick"
 	"weedd/volume/vnet"
 )
 
@@ -64,7 +65,7 @@ func (d *Daemon) watch(ctx context.Context) error {
 			return nil
 		case again := <-d.opts.Reload:
 			d.reload(again)
-		case <-time.After(next):
+		case <-tick.After(next):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/tick"
 )
 
 // Options configure a Coordinator. All are needed.
@@ -150,7 +151,7 @@ func (k *Coordinator) replicateTo(ctx context.Context, id volume.NodeID) {
 		case <-ctx.Done():
 			return
 		case <-news:
-		case <-time.After(pause):
+		case <-tick.After(pause):
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
+	"weedd/volume/tick"
 )
 
 // Set is all certificates in the configuration of a node. Safe for concurrent use.
@@ -97,14 +98,12 @@ func (s *Set) Check(now time.Time) {
 
 // Run calls Check until ctx ends.
 func (s *Set) Run(ctx context.Context) {
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
 	for {
 		s.Check(time.Now())
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick.After(checkInterval):
 		}
 	}
 }

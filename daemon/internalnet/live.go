@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"weedd/volume/tick"
 	"weedd/volume/vnet"
 )
 
@@ -57,7 +58,7 @@ func dialLive(ctx context.Context, network vnet.Net, addr string) (*liveConn, er
 func watchConn(conn net.Conn) *liveConn {
 	c := &liveConn{Conn: conn, socket: vnet.SocketOf(conn)}
 	c.socket.SetUnsentLimit(maxUnsent)
-	time.AfterFunc(checkInterval, c.check)
+	time.AfterFunc(tick.Until(checkInterval), c.check)
 	return c
 }
 
@@ -80,7 +81,7 @@ func (c *liveConn) check() {
 		c.lastSegments, c.silentChecks = stats.Segments, 0
 	}
 	if c.silentChecks < int(lostAfter/checkInterval) {
-		time.AfterFunc(checkInterval, c.check)
+		time.AfterFunc(tick.Until(checkInterval), c.check)
 		return
 	}
 	c.lost.Store(true)

@@ -45,8 +45,8 @@ const (
 	// electionTime is how long a client that asks for the leader waits for one: as long as
 	// an election may take. If it got an error, it would pause for a second.
 	electionTime = 2 * time.Second
-	// leaderPoll is how often we check for word from the leader, whose heartbeats come some
-	// 20 times a second.
+	// leaderPoll is how often we check for word from the leader, whose heartbeats come
+	// 10 times a second.
 	leaderPoll = 10 * time.Millisecond
 )
 

@@ -10,6 +10,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/names"
+	"weedd/volume/tick"
 )
 
 // term is one term of this master as the leader of the names. It keeps the members, opens the
@@ -47,7 +48,7 @@ func (t *term) run(ctx context.Context) {
 				t.log.Debug("the names could not be opened yet", "err", err)
 			}
 		}
-		await(ctx, checkInterval, changed, whole)
+		await(ctx, tick.Until(checkInterval), changed, whole)
 	}
 }
 
@@ -58,7 +59,7 @@ func (t *term) keepMembers(ctx context.Context) {
 		if was := t.whole.Swap(whole); whole && !was {
 			t.becameWhole.Raise()
 		}
-		await(ctx, checkInterval, moved, nil)
+		await(ctx, tick.Until(checkInterval), moved, nil)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/names/namedb"
+	"weedd/volume/tick"
 )
 
 // How long a monitor pauses while the names are whole, and while they are not. It also asks at once
@@ -49,7 +50,7 @@ func (m *monitor) run(ctx context.Context) {
 		v.UnservedSeconds = int64(time.Since(servedAt) / time.Second)
 		m.latest.Store(v)
 		if v.IsWhole() {
-			await(ctx, wholeInterval, moved, nil)
+			await(ctx, tick.Until(wholeInterval), moved, nil)
 		} else {
 			await(ctx, troubledInterval, moved, nil)
 		}
