@@ -11,6 +11,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/reader"
+	"weedd/volume/vfs/faultfs"
 )
 
 // Any part of a long file can be read. Once it is damaged the bad piece is returned to
@@ -53,4 +54,40 @@ func TestALongFileIsReadInPieces(t *testing.T) {
 		t.Errorf("a damaged file is read: %v", err)
 	}
 	must(t, n.Long.CopyTo(io.Discard, 2*needle.LongPiece+needle.LongPiece, 10)) // undamaged parts can still be read
+}
+
+// Only the first reader of a long file reads it twice. Damage that comes later is still found.
+func TestALongFileThatWasCheckedIsReadOnce(t *testing.T) {
+	t.Parallel()
+	fs, _, v := newVolume(t)
+	const pieces = reader.StreamAbove/needle.LongPiece + 1
+	data := make([]byte, reader.StreamAbove+1) // the last piece has one byte
+	must(t, write(v, record(t, v, 1, data)))
+	reads := 0
+	fs.SetFault(func(op faultfs.Op) error {
+		if op.Kind == faultfs.Read {
+			reads++
+		}
+		return nil
+	})
+	send := func() (sent int, err error) {
+		reads = 0
+		n, err := v.Get(1, cookieOf(1), time.Unix(1e9, 0), false)
+		must(t, err)
+		defer n.Release()
+		var got bytes.Buffer
+		err = n.Long.CopyTo(&got, 0, n.Len())
+		return got.Len(), err
+	}
+	for _, passes := range []int{2, 1} {
+		const metadata = 2 // before and after the data
+		if sent, err := send(); err != nil || sent != len(data) || reads != metadata+passes*pieces {
+			t.Errorf("%d bytes took %d reads, want %d passes over %d pieces: %v", sent, reads, passes, pieces, err)
+		}
+	}
+	row, _ := v.Lookup(1)
+	flip(t, fs, "/d/7.dat", row.Offset+needle.HeaderSize+4+int64(len(data))-1)
+	if sent, err := send(); !errors.Is(err, volume.ErrCorrupt) || sent != len(data)-1 {
+		t.Errorf("%d bytes of a file whose last one is damaged, %v", sent, err)
+	}
 }

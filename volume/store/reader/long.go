@@ -1,8 +1,10 @@
 package reader
 
 import (
+	"hash/maphash"
 	"io"
 	"sync"
+	"unsafe"
 
 	"weedd/volume"
 	"weedd/volume/needle"
@@ -10,19 +12,33 @@ import (
 
 const (
 	StreamAbove  = 1 << 20 // the size of a body above which the data stays on disk
-	longSumsKept = 1 << 16 // checksums of at least this many pieces are remembered for a volume
+	longSumsKept = 1 << 16 // hashes of at least this many pieces are remembered for a volume
 	longPiece    = needle.LongPiece
 )
 
 // long is the data of a long record, which is read from disk while it is sent. All of it
-// was checked once against the record's checksum, which also gave a checksum for each
-// piece.
+// was checked once against the record's checksum, which also gave a hash of each piece.
 type long struct {
 	rd       *Reader
 	r        Row
 	at, size int64 // of the data in .dat
 	id       longID
-	sums     []uint32 // sums[i] is of the first i+1 pieces
+	sums     dataSums
+}
+
+// dataSums is the result of one pass over the data of a long record. A piece that has the same
+// hash later has the bytes that went into the checksum.
+type dataSums struct {
+	checksum uint32   // of all the data
+	hashes   []uint64 // of each piece
+}
+
+var pieceSeed = maphash.MakeSeed()
+
+// hashPiece returns a hash of p that is valid in this process only. It takes half the time of a
+// CRC-32C. maphash.Bytes would take four times as long, because it hashes 128 bytes at a time.
+func hashPiece(p []byte) uint64 {
+	return maphash.Comparable(pieceSeed, unsafe.String(unsafe.SliceData(p), len(p))) // it keeps no reference
 }
 
 // longID identifies a record among all that the volume ever had, wherever it lies.
@@ -68,14 +84,14 @@ func (rd *Reader) readLong(r Row) (*needle.Needle, error) {
 	}
 	l := &long{rd: rd, r: r, at: at, size: size, id: longID{n.Key, n.AppendedAt}}
 	l.sums = rd.long.get(l.id)
-	if l.sums == nil {
+	if l.sums.hashes == nil {
 		l.sums, err = l.computeSums(rd.ReadFull)
-		if err == nil && n.Verify(l.sums[len(l.sums)-1]) != nil {
+		if err == nil && n.Verify(l.sums.checksum) != nil {
 			l.recoverSums(n)
 		}
 	}
 	if err == nil {
-		if err = n.Verify(l.sums[len(l.sums)-1]); err != nil {
+		if err = n.Verify(l.sums.checksum); err != nil {
 			err = rd.corrupt(r.Offset, err.Error())
 		}
 	}
@@ -89,28 +105,27 @@ func (rd *Reader) readLong(r Row) (*needle.Needle, error) {
 	return n, nil
 }
 
-// computeSums reads all of the data and returns the checksums of its pieces.
-func (l *long) computeSums(read reread) ([]uint32, error) {
+// computeSums reads all of the data.
+func (l *long) computeSums(read reread) (dataSums, error) {
 	n, buf := needle.Get(longPiece)
 	defer n.Release()
-	sums := make([]uint32, 0, (l.size+longPiece-1)/longPiece)
-	sum := uint32(0)
+	sums := dataSums{hashes: make([]uint64, 0, (l.size+longPiece-1)/longPiece)}
 	for off := int64(0); off < l.size; off += longPiece {
 		p := buf[:min(longPiece, l.size-off)]
 		if err := read(l.r.in, p, l.at+off); err != nil {
-			return nil, err
+			return dataSums{}, err
 		}
-		sum = needle.UpdateChecksum(sum, p)
-		sums = append(sums, sum)
+		sums.hashes = append(sums.hashes, hashPiece(p))
+		sums.checksum = needle.UpdateChecksum(sums.checksum, p)
 	}
 	return sums, nil
 }
 
-// recoverSums replaces the checksums by those of other bytes, if any can be read that are the
+// recoverSums replaces the sums by those of other bytes, if any can be read that are the
 // data of n.
 func (l *long) recoverSums(n *needle.Needle) {
 	for _, read := range l.rd.rereads(l.rd.shardsOf(l.r)) {
-		if sums, err := l.computeSums(read); err == nil && n.Verify(sums[len(sums)-1]) == nil {
+		if sums, err := l.computeSums(read); err == nil && n.Verify(sums.checksum) == nil {
 			l.sums = sums
 			return
 		}
@@ -142,16 +157,12 @@ func (l *long) CopyTo(w io.Writer, off, n int64) error {
 
 // readPiece reads piece i.
 func (l *long) readPiece(p []byte, i int64) error {
-	before := uint32(0)
-	if i > 0 {
-		before = l.sums[i-1]
-	}
 	at := l.at + i*longPiece
-	if err := l.rd.ReadFull(l.r.in, p, at); err != nil || needle.UpdateChecksum(before, p) == l.sums[i] {
+	if err := l.rd.ReadFull(l.r.in, p, at); err != nil || hashPiece(p) == l.sums.hashes[i] {
 		return err
 	}
 	for _, read := range l.rd.rereads(l.rd.shardsOf(l.r)) {
-		if read(l.r.in, p, at) == nil && needle.UpdateChecksum(before, p) == l.sums[i] {
+		if read(l.r.in, p, at) == nil && hashPiece(p) == l.sums.hashes[i] {
 			return nil
 		}
 	}
@@ -159,35 +170,35 @@ func (l *long) readPiece(p []byte, i int64) error {
 	return l.rd.corrupt(l.r.Offset, "it has changed since it was last read")
 }
 
-// longSums remembers the checksums of long files that were read, so that reading a
+// longSums remembers the sums of long files that were read, so that reading a
 // part of one costs no more than that part. Those that have not been used for a while
 // are forgotten.
 type longSums struct {
 	mu                sync.Mutex
-	current, previous map[longID][]uint32
-	pieces            int // in now
+	current, previous map[longID]dataSums
+	pieces            int // in current
 }
 
-func (s *longSums) get(id longID) []uint32 {
+func (s *longSums) get(id longID) dataSums {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if sums := s.current[id]; sums != nil {
+	if sums, ok := s.current[id]; ok {
 		return sums
 	}
 	return s.previous[id]
 }
 
-func (s *longSums) put(id longID, sums []uint32) {
+func (s *longSums) put(id longID, sums dataSums) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current[id] != nil {
+	if _, ok := s.current[id]; ok {
 		return
 	}
 	if s.current == nil || s.pieces >= longSumsKept {
-		s.previous, s.current, s.pieces = s.current, map[longID][]uint32{}, 0
+		s.previous, s.current, s.pieces = s.current, map[longID]dataSums{}, 0
 	}
 	s.current[id] = sums
-	s.pieces += len(sums)
+	s.pieces += len(sums.hashes)
 }
 
 func (s *longSums) forget(id longID) {
