@@ -10,6 +10,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,10 @@ type Options struct {
 	FS        vfs.FS   // has PeersFile; nil is the host's file system
 	// Admit reports whether a TCP connection that was just accepted may stay. nil admits all.
 	Admit func(net.Conn) bool
+	// ProbeEvery is how often this node probes a member, and how long it waits for it; 0 is the default.
+	ProbeEvery time.Duration
+	// Repeats scales how often this node passes on each piece of news; 0 is the default, 4.
+	Repeats int
 
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error) // for tests; nil asks the system
 }
@@ -173,8 +178,9 @@ func (m *Mesh) config() (*memberlist.Config, error) {
 	}
 	cfg.Name = string(m.opts.Self.ID)
 	cfg.SecretKey = m.opts.Key
-	cfg.ProbeInterval, cfg.ProbeTimeout = probeInterval, probeTimeout
+	cfg.ProbeInterval, cfg.ProbeTimeout = cmp.Or(m.opts.ProbeEvery, probeInterval), probeTimeout
 	cfg.SuspicionMult, cfg.SuspicionMaxTimeoutMult = suspicion, 2
+	cfg.RetransmitMult = cmp.Or(m.opts.Repeats, cfg.RetransmitMult)
 	cfg.AwarenessMaxMultiplier = 4
 	cfg.GossipInterval, cfg.PushPullInterval = 100*time.Millisecond, 10*time.Second
 	cfg.TCPTimeout = tcpTimeout
