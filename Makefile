@@ -38,7 +38,7 @@ WITHOUT_RACE = $(sort $(SEQUENTIAL) $(patsubst %/,%,$(dir \
 	$(shell grep -rlE --include='*_test.go' '^//go:build .*!race|"-race"' cluster daemon volume))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load soak bench fuzz clean
+.PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load soak bench scale fuzz clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -106,6 +106,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 # What runs in parallel waits for most of its time, and measures nothing.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -tags e2e ./daemon/tests/bench/
+	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
@@ -167,6 +168,9 @@ soak: ## both simulations and then the drill, with new seeds, each for SOAKTIME 
 
 bench: build ## measure against a bare HTTP server, in turns; BENCH="-only GET", BENCH=-h tells more
 	$(GO) run -tags e2e ./daemon/tests/bench -weedd ./weedd $(BENCH)
+
+scale: build ## measure three masters with 100 simulated hosts and 100,000 volumes; SCALE=-h tells more
+	$(GO) run -tags e2e ./daemon/tests/scale -weedd ./weedd $(SCALE)
 
 fuzz: ## fuzz every target for FUZZTIME (30s), FUZZERS (2) at once
 	GO='$(GO)' .ci/fuzz $(FUZZTIME) $(FUZZERS)

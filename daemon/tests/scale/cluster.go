@@ -1,0 +1,183 @@
+//go:build e2e
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"weedd/cluster/catalog"
+	"weedd/daemon/internalnet"
+	"weedd/volume"
+	"weedd/volume/testkit"
+)
+
+// waitLimit bounds every wait. It is long enough for a busy machine.
+const waitLimit = 2 * time.Minute
+
+// program is how weedd is run.
+type program struct {
+	path string
+	env  []string
+}
+
+// testbed is three masters and a fleet.
+type testbed struct {
+	options
+	volumes  int
+	progress io.Writer
+	program  program
+	dir      string
+	masters  []*master
+	fleet    *fleet // nil until the catalog is filled
+}
+
+// startCluster starts a cluster with so many volumes. The caller closes the result, also after an
+// error.
+func startCluster(ctx context.Context, o options, volumes int, progress io.Writer) (*testbed, error) {
+	c := &testbed{options: o, volumes: volumes, progress: progress}
+	c.announce("start")
+	key, ids := internalnet.NewKey(), make([]volume.NodeID, o.hosts)
+	for i := range ids {
+		ids[i] = volume.NewNodeID()
+	}
+	if err := c.prepare(key); err != nil {
+		return c, err
+	}
+	cat, err := c.found(ctx, ids)
+	if err != nil {
+		return c, err
+	}
+	// The hosts start first. Otherwise the leader would move the primaries of those that start last.
+	c.fleet = newFleet(key, o.subnet, ids, cat)
+	if err := c.fleet.start(ctx); err != nil {
+		return c, err
+	}
+	c.announce("start of the masters")
+	for _, m := range c.masters {
+		if err := c.startMaster(m); err != nil {
+			return c, err
+		}
+	}
+	if err := c.awaitVoters(ctx); err != nil {
+		return c, err
+	}
+	for _, h := range c.fleet.hosts { // gossip with few repeats may have missed one
+		h.server.mesh.SetJoin([]string{c.masters[0].gossip, c.masters[1].gossip, c.masters[2].gossip})
+	}
+	return c, await(ctx, "all hosts have their orders", c.fleet.checkOrders)
+}
+
+func (c *testbed) startMaster(m *master) error {
+	return m.start(c.keyFile(), len(c.masters), c.fleet.opts.join)
+}
+
+func (c *testbed) announce(step string) {
+	fmt.Fprintf(c.progress, "%s %d volumes: %s\n", time.Now().Format(time.TimeOnly), c.volumes, step)
+}
+
+func (c *testbed) keyFile() string { return filepath.Join(c.dir, "cluster.key") }
+
+// prepare makes the directories and the key's file.
+func (c *testbed) prepare(key internalnet.Key) (err error) {
+	if c.weedd == "" {
+		c.program.env = []string{asWeeddVariable + "=1"}
+		c.program.path, err = os.Executable()
+	} else {
+		c.program.path, err = filepath.Abs(c.weedd)
+	}
+	if err != nil {
+		return err
+	}
+	if c.dir, err = os.MkdirTemp("", "weedd-scale-"); err != nil {
+		return err
+	}
+	for i := 1; i <= 3; i++ {
+		m, err := newMaster(c.program, filepath.Join(c.dir, fmt.Sprint("master", i)), fmt.Sprintf("%s.%d", c.subnet, maxHosts+i))
+		if err != nil {
+			return err
+		}
+		c.masters = append(c.masters, m)
+	}
+	return internalnet.WriteKey(c.keyFile(), key)
+}
+
+// found has the first master found a cluster alone, stops it, and fills its catalog.
+func (c *testbed) found(ctx context.Context, hosts []volume.NodeID) (*catalog.Catalog, error) {
+	m := c.masters[0]
+	if err := m.start(c.keyFile(), 1, nil); err != nil {
+		return nil, err
+	}
+	err := await(ctx, "the cluster is founded", func() error { return m.getJSON(ctx, "/cluster/view", new(struct{})) })
+	if err = errors.Join(err, testkit.Stop(&m.Process)); err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, m.Tail())
+	}
+	return fill(m, hosts, c.volumes)
+}
+
+// awaitVoters waits until all masters have the catalog, and vote.
+func (c *testbed) awaitVoters(ctx context.Context) error {
+	for _, m := range c.masters {
+		if err := await(ctx, m.name+" votes", func() error { return m.checkVoter(ctx, c.volumes) }); err != nil {
+			return fmt.Errorf("%w\n%s", err, m.Tail())
+		}
+	}
+	return nil
+}
+
+// roles returns the leader, and the other masters.
+func (c *testbed) roles(ctx context.Context) (leader *master, followers []*master, err error) {
+	err = await(ctx, "a master leads", func() error {
+		for i, m := range c.masters {
+			var status struct{ IsLeader bool }
+			if m.getJSON(ctx, "/cluster/status", &status) == nil && status.IsLeader {
+				leader, followers = m, slices.Delete(slices.Clone(c.masters), i, i+1)
+				return nil
+			}
+		}
+		return errors.New("none says so")
+	})
+	return leader, followers, err
+}
+
+// describe says where the masters are.
+func (c *testbed) describe(out io.Writer) {
+	for _, m := range c.masters {
+		fmt.Fprintf(out, "%s: process %d, http://%s/cluster/status, %s\n", m.name, m.Pid(), m.http, m.LogFile)
+		if c.weedd == "" {
+			fmt.Fprintf(out, "  go tool pprof http://%s/debug/pprof/profile?seconds=10\n", m.profiles)
+		}
+	}
+}
+
+func (c *testbed) close() error {
+	for _, m := range c.masters {
+		m.Kill()
+	}
+	if c.fleet != nil {
+		c.fleet.close()
+	}
+	return os.RemoveAll(c.dir)
+}
+
+// await calls check until it returns nil. It pauses for a twentieth of the time so far, which bounds
+// the error of a measurement.
+func await(ctx context.Context, what string, check func() error) error {
+	for began := time.Now(); ; sleep(ctx, max(5*time.Millisecond, time.Since(began)/20)) {
+		err := check()
+		switch {
+		case err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case time.Since(began) > waitLimit:
+			return fmt.Errorf("waited %v in vain until %s: %w", waitLimit, what, err)
+		}
+	}
+}

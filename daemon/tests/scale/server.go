@@ -1,0 +1,243 @@
+//go:build e2e
+
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"weedd/cluster"
+	"weedd/cluster/clock"
+	"weedd/cluster/gossip"
+	"weedd/cluster/masterpeer"
+	"weedd/daemon/internalnet"
+	"weedd/daemon/nodepeer"
+	"weedd/volume"
+	"weedd/volume/web/traffic"
+)
+
+// These are the times of a real volume server.
+const (
+	reportEvery    = time.Second
+	heartbeatRetry = 20 * time.Millisecond // doubles up to maxRetry
+	maxRetry       = 250 * time.Millisecond
+)
+
+// A simulated host gossips less than a real one. A hundred hosts that share the processors of one
+// would suspect each other whenever those are busy, and the gossip about it would keep them busy.
+const (
+	probeEvery    = 10 * time.Second
+	gossipRepeats = 1
+)
+
+// serverOptions configure a server.
+type serverOptions struct {
+	key       internalnet.Key
+	clusterID string
+	join      []string
+	responds  func(volume.NodeID) bool // whether primaries can reach that node
+}
+
+// server is one run of a simulated volume server's process.
+type server struct {
+	serverOptions
+	copies *copies
+	net    *hostNet
+	run    uint64
+
+	port   *internalnet.Port
+	pool   *internalnet.Pool
+	rpc    *grpc.Server
+	mesh   *gossip.Mesh
+	client *masterpeer.Client
+
+	ctx  context.Context // ends with kill
+	end  context.CancelFunc
+	work sync.WaitGroup
+
+	mu       sync.Mutex
+	updating map[volume.ID]bool // see updateInSync
+}
+
+// startServer opens the ports of a host, joins gossip, and begins to send heartbeats.
+func startServer(o serverOptions, ip net.IP, stored *copies) (_ *server, err error) {
+	s := &server{serverOptions: o, copies: stored, net: &hostNet{ip: ip}, run: rand.Uint64(), updating: map[volume.ID]bool{}}
+	quiet := slog.New(slog.DiscardHandler)
+	at := func(port string) string { return net.JoinHostPort(ip.String(), port) }
+	trust, err := internalnet.NewTrust(o.key, stored.node)
+	if err != nil {
+		return nil, err
+	}
+	if s.port, err = internalnet.Listen(s.net, at(internalPort), trust, quiet); err != nil {
+		return nil, err
+	}
+	self := cluster.Node{ID: stored.node, Roles: cluster.RoleVolume, Version: cluster.ProtocolVersion, ClusterID: o.clusterID, Ready: true, NoForeign: true,
+		Internal: at(internalPort), VolumeHTTP: at(publicPort), PublicURL: at(publicPort), DataCenter: "dc1", Rack: "rack1"}
+	if s.mesh, err = gossip.Open(gossip.Options{Self: self, Bind: at(gossipPort), Key: o.key.Gossip(), Join: o.join, Log: quiet, Net: s.net,
+		ProbeEvery: probeEvery, Repeats: gossipRepeats}); err != nil {
+		return nil, errors.Join(err, s.port.Close())
+	}
+	s.pool = internalnet.NewPool(internalnet.Dialer{Net: s.net, Trust: trust})
+	s.client = masterpeer.NewClient(masterpeer.ClientOptions{Conns: conns{s.pool}, Masters: s.mesh.Members})
+	s.rpc = grpc.NewServer(internalnet.ServerOptions()...)
+	nodepeer.Register(s.rpc, clock.New(nil), traffic.NewHistory())
+	s.ctx, s.end = context.WithCancel(context.Background())
+	s.work.Go(func() { _ = s.rpc.Serve(s.port.GRPC()) }) // it ends with kill
+	s.work.Go(s.runHeartbeats)
+	return s, nil
+}
+
+// The ports of a simulated host. They stay the same over a restart, and lie below those that the
+// kernel chooses. Nothing listens on the public one.
+const (
+	publicPort   = "28080"
+	internalPort = "27947"
+	gossipPort   = "27946"
+)
+
+// kill closes all sockets without a farewell, like kill -9. It may be called twice.
+func (s *server) kill() {
+	_ = s.port.Close() // errors of a process that is killed do not matter
+	s.net.silent.Store(true)
+	s.end()
+	_ = s.pool.Close()
+	s.rpc.Stop()
+	_ = s.mesh.Close()
+	s.work.Wait()
+}
+
+type conns struct{ pool *internalnet.Pool }
+
+// Conn implements masterpeer.Conns.
+func (c conns) Conn(addr string, node volume.NodeID, use string) (grpc.ClientConnInterface, error) {
+	conn, err := c.pool.Conn(addr, node, use)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+// runHeartbeats opens one stream to the leader after another.
+func (s *server) runHeartbeats() {
+	for wait := heartbeatRetry; s.ctx.Err() == nil; wait = min(2*wait, maxRetry) {
+		began := time.Now()
+		s.runStream()
+		if time.Since(began) > maxRetry {
+			wait = heartbeatRetry
+		}
+		sleep(s.ctx, wait)
+	}
+}
+
+func (s *server) runStream() {
+	ctx, cancel := context.WithCancel(s.ctx)
+	reports := make(chan volume.Report)
+	var sender sync.WaitGroup
+	s.copies.forgetLeader()
+	sender.Go(func() { s.sendReports(ctx, reports) })
+	_ = s.client.Heartbeat(ctx, reports, s.obey) // whatever ended it, the next one begins
+	cancel()
+	sender.Wait()
+	s.copies.forgetLeader()
+}
+
+// sendReports sends a full report, then news at once, and sizes once a second.
+func (s *server) sendReports(ctx context.Context, out chan<- volume.Report) {
+	tick := time.NewTicker(reportEvery)
+	defer tick.Stop()
+	for full := true; ; full = false {
+		r := s.copies.report(full)
+		r.Run = s.run
+		select {
+		case out <- r:
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-s.copies.news:
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *server) obey(o volume.Orders) {
+	for _, e := range o.Entries {
+		if s.copies.learn(e) {
+			s.updateInSync(e)
+		}
+	}
+	s.copies.finishOrders(o)
+	for _, y := range o.Yield {
+		e := s.copies.entry(y.Volume)
+		self, _, _ := e.Holder(s.copies.node)
+		s.work.Go(func() {
+			_ = s.request(volume.Request{Kind: volume.RequestYield, Volume: y.Volume, Epoch: y.Epoch, From: self, ToStaying: true}) // an order may fail
+		})
+	}
+}
+
+// request sends a request to the leader, and learns the entry that comes back.
+func (s *server) request(req volume.Request) error {
+	e, err := s.client.SendRequest(s.ctx, req)
+	if s.copies.learn(e) {
+		s.updateInSync(e)
+	}
+	return err
+}
+
+// updateInSync makes the requests of a primary at which a write always waits: to remove copies
+// that do not respond, and to add those that have caught up. Catching up takes no time.
+func (s *server) updateInSync(e volume.Entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, needed := s.nextRequest(e); !needed || s.updating[e.Volume] || s.ctx.Err() != nil {
+		return
+	}
+	s.updating[e.Volume] = true
+	s.work.Go(func() {
+		for {
+			s.mu.Lock()
+			req, needed := s.nextRequest(s.copies.entry(e.Volume))
+			if !needed || s.ctx.Err() != nil {
+				delete(s.updating, e.Volume)
+				s.mu.Unlock()
+				return
+			}
+			s.mu.Unlock()
+			if s.request(req) != nil {
+				sleep(s.ctx, maxRetry)
+			}
+		}
+	})
+}
+
+func (s *server) nextRequest(e volume.Entry) (req volume.Request, needed bool) {
+	if e.Primary != s.copies.node || e.State == volume.StateNew {
+		return req, false
+	}
+	self, _, _ := e.Holder(e.Primary)
+	req = volume.Request{Kind: volume.RequestRemove, Volume: e.Volume, Epoch: e.Epoch, From: self}
+	req.Copies = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h == self || s.responds(h.Node) })
+	if len(req.Copies) == 0 {
+		req.Kind = volume.RequestAdd
+		req.Copies = slices.DeleteFunc(slices.Clone(e.Joining), func(h volume.Holder) bool { return !s.responds(h.Node) })
+	}
+	return req, len(req.Copies) > 0
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
