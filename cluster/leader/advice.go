@@ -16,7 +16,8 @@ import (
 type adviser struct {
 	observed placement.View
 	settings placement.Settings
-	view     *cluster.View          // with its nodes, drains and moves
+	view     *cluster.View // with its nodes, drains and moves, but not all volumes
+	alive    liveness
 	paused   bool                   // an operator has paused balancing
 	absent   map[volume.NodeID]bool // for so long that they may be lost
 	wrongKey wrongKeyHosts
@@ -108,11 +109,11 @@ func (a *adviser) adviseOnStuckDrain(p cluster.ViewProblem, d cluster.ViewDrain)
 // blockingProblem reports whether a volume cannot be copied to any node. The problem has the
 // advice for that, or none if it ends by itself.
 func (a *adviser) blockingProblem(id volume.ID) (p cluster.ViewProblem, blocked bool) {
-	i := slices.IndexFunc(a.view.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Volume == id })
-	if i < 0 { // it was deleted since the drains were counted
+	found := findVolume(a.observed, id)
+	if found == nil { // it was deleted since the drains were counted
 		return p, true
 	}
-	vol, shown := a.observed.Volumes[i], a.view.Volumes[i]
+	vol, shown := *found, a.alive.show(found)
 	if vol.Entry.Unsure || vol.Entry.Fork != nil {
 		return withFirstStep(p, "follow the advice under the problem that volume %d has itself; weedd explain %[1]d has the details", id), true
 	}
@@ -225,10 +226,13 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, address string) cluste
 
 // expectedBack returns a node if it is down, and nothing says that it will stay so.
 func (a *adviser) expectedBack(id volume.NodeID) (cluster.ViewNode, bool) {
-	i := slices.IndexFunc(a.view.Nodes, func(n cluster.ViewNode) bool { return n.ID == id })
-	if i < 0 || a.isDraining(id) {
+	if a.alive[id] || a.isDraining(id) {
 		return cluster.ViewNode{}, false
 	}
-	n := a.view.Nodes[i]
-	return n, !n.Alive && n.ReplacedBy == ""
+	for i := range a.view.Nodes {
+		if n := &a.view.Nodes[i]; n.ID == id {
+			return *n, !n.Alive && n.ReplacedBy == ""
+		}
+	}
+	return cluster.ViewNode{}, false
 }

@@ -2,8 +2,12 @@ package leader
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"weedd/cluster"
+	"weedd/cluster/summary"
 )
 
 // metrics exports what the leader counts. Masters that do not lead export nothing.
@@ -87,8 +91,10 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	for result, n := range map[string]int64{"done": t.repairs.done.Load(), "failed": t.repairs.failed.Load()} {
 		out <- prometheus.MustNewConstMetric(m.repairs, prometheus.CounterValue, float64(n), result)
 	}
-	if n := t.stats.Load(); n != nil {
-		m.collectStats(n, gauge)
+	select {
+	case <-t.ready: // before that, the catalog may be outdated
+		m.collectSummary(t.summary(cluster.ViewQuery{}), gauge)
+	default:
 	}
 	for _, d := range drains {
 		done := 0.0
@@ -101,20 +107,33 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// collectStats exports the counts of problems, nodes and volumes, and the offsets of clocks.
-func (m *metrics) collectStats(n *viewStats, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
-	for severity, count := range n.problems {
+// collectSummary exports the counts of problems, nodes and volumes, and the offsets of clocks. It
+// counts as weedd status does: a copy that the leader has not heard of yet is not missing, and
+// a volume that is being created lacks none.
+func (m *metrics) collectSummary(v cluster.View, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
+	problems := map[string]int{cluster.SeverityError: 0, cluster.SeverityWarn: 0, cluster.SeverityInfo: 0}
+	for _, p := range v.Problems {
+		problems[p.Severity]++
+	}
+	for severity, count := range problems {
 		gauge(m.problems, float64(count), severity)
 	}
-	for state, count := range n.nodes {
+	nodes, clocks := map[string]int{"ready": 0, "not ready": 0, "not heard yet": 0, "away": 0}, map[string]time.Duration{}
+	for _, n := range v.Nodes {
+		if nodes[n.State()]++; n.Alive && !n.Unheard() {
+			clocks[n.URL] = time.Duration(n.ClockMS) * time.Millisecond
+		}
+	}
+	for state, count := range nodes {
 		gauge(m.nodes, float64(count), state)
 	}
-	for address, ahead := range n.clocks {
+	for address, ahead := range clocks {
 		gauge(m.clocks, ahead.Seconds(), address)
 	}
-	gauge(m.volumes, float64(n.volumes))
-	gauge(m.open, float64(n.open))
-	gauge(m.degraded, float64(n.degraded))
-	gauge(m.unavailable, float64(n.unavailable))
-	gauge(m.missing, float64(n.missing))
+	total, degraded := summary.Total(summary.Adopted(v.Summary.Groups)), v.Summary.Degraded
+	gauge(m.volumes, float64(total.Volumes))
+	gauge(m.open, float64(total.Open))
+	gauge(m.degraded, float64(degraded.Volumes))
+	gauge(m.unavailable, float64(degraded.Unavailable))
+	gauge(m.missing, float64(degraded.Copies))
 }

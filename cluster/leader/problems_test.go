@@ -7,13 +7,16 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/testkit"
 )
@@ -64,6 +67,7 @@ func (c problemCase) run(t *testing.T) {
 		}
 		return i >= 0
 	})
+	l.checkSummaries()
 	switch {
 	case strings.Contains(p.Command, "--yes"):
 		t.Fatalf("the command loses data without asking: %+v", p)
@@ -82,6 +86,21 @@ func (c problemCase) run(t *testing.T) {
 			return o.Type == p.Type && (!strings.HasPrefix(p.What, "volume ") || strings.Fields(o.What)[1] == strings.Fields(p.What)[1])
 		})
 	})
+	l.checkSummaries()
+}
+
+// checkSummaries compares the leader's summaries with those of its complete view. It asks for the
+// totals twice, so that the second answer may come from the cache.
+func (l *lab) checkSummaries() {
+	l.t.Helper()
+	synctest.Wait()
+	for _, q := range []cluster.ViewQuery{{}, {}, {Problems: true, Limit: 2}} {
+		complete := l.view()
+		got, err := l.current().Summary(q)
+		if want := summary.Of(complete, q); err != nil || !reflect.DeepEqual(got, want) {
+			l.t.Fatalf("%+v: %v\ngot  %+v %+v\nwant %+v %+v", q, err, got, got.Summary, want, want.Summary)
+		}
+	}
 }
 
 // sees waits until the problems are as wanted. Waits for master.repair_after are too long for it.

@@ -16,33 +16,52 @@ import (
 // maxAdvisedCollections is for how many collections one problem has commands.
 const maxAdvisedCollections = 5
 
-// singleHostProblems says in one line that files depend on a single host although their volumes
-// have all the copies that were asked for. A cluster on one host cannot do better.
-func singleHostProblems(seen placement.View, v *cluster.View) []cluster.ViewProblem {
-	hosts, staying := map[volume.NodeID]string{}, map[string]bool{}
-	for _, n := range seen.Nodes {
-		if hosts[n.ID] = cmp.Or(hostOf(n.URL), string(n.ID)); n.URL != "" && !n.Drain.Node {
-			staying[hosts[n.ID]] = true
+// singleHostCount counts the volumes whose files depend on a single host although they have all
+// the copies that were asked for.
+type singleHostCount struct {
+	hosts            map[volume.NodeID]int // each node's host, by a number; nil for a cluster on one host, which cannot do better
+	single, together int                   // volumes with one copy, and with several on one host
+	collections      map[string]bool       // of those with one copy
+}
+
+func newSingleHostCount(nodes []placement.Node) singleHostCount {
+	hosts, numbers, staying := map[volume.NodeID]int{}, map[string]int{}, map[string]bool{}
+	for _, n := range nodes {
+		host := cmp.Or(hostOf(n.URL), string(n.ID))
+		if numbers[host] == 0 {
+			numbers[host] = len(numbers) + 1
+		}
+		if hosts[n.ID] = numbers[host]; n.URL != "" && !n.Drain.Node {
+			staying[host] = true
 		}
 	}
 	if len(staying) < 2 {
-		return nil
+		return singleHostCount{}
 	}
-	single, together, collections := 0, 0, map[string]bool{}
-	for _, vol := range v.Volumes {
-		e, r := &vol.Entry, vol.Best()
-		switch {
-		case r == nil || r.Files <= r.Deleted || e.State == volume.StateExpired || len(e.InSync) < e.Copies() || !dependsOnOneHost(e, hosts):
-		case e.Spec.Placement.Copies() == 1:
-			single, collections[e.Spec.Collection] = single+1, true
-		default:
-			together++
-		}
+	return singleHostCount{hosts: hosts, collections: map[string]bool{}}
+}
+
+func (c *singleHostCount) add(vol *cluster.ViewVolume) {
+	e := &vol.Entry
+	if c.hosts == nil || !dependsOnOneHost(e, c.hosts) {
+		return
 	}
+	switch r := vol.Best(); {
+	case r == nil || r.Files <= r.Deleted || e.State == volume.StateExpired || len(e.InSync) < e.Copies():
+	case e.Spec.Placement.Copies() == 1:
+		c.single, c.collections[e.Spec.Collection] = c.single+1, true
+	default:
+		c.together++
+	}
+}
+
+// problems reports all those volumes in one line.
+func (c *singleHostCount) problems(seen placement.View, s3 *cluster.ViewS3) []cluster.ViewProblem {
+	single, together, collections := c.single, c.together, c.collections
 	switch {
 	case single > 0:
 		lost := "files"
-		if v.S3 != nil && collections[volume.ReservedCollection(v.S3.Store)] {
+		if s3 != nil && collections[volume.ReservedCollection(s3.Store)] {
 			lost = "objects of S3"
 			if len(collections) > 1 {
 				lost = "files and objects of S3"
@@ -58,12 +77,16 @@ func singleHostProblems(seen placement.View, v *cluster.View) []cluster.ViewProb
 }
 
 // dependsOnOneHost reports whether there is a host without which the volume cannot be read.
-func dependsOnOneHost(e *volume.Entry, hosts map[volume.NodeID]string) bool {
+func dependsOnOneHost(e *volume.Entry, hosts map[volume.NodeID]int) bool {
 	inShards := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
-	return slices.ContainsFunc(e.InSync, func(down volume.Holder) bool {
+	hostOfCopy := make([]int, 0, 32)
+	for _, h := range e.InSync {
+		hostOfCopy = append(hostOfCopy, hosts[h.Node])
+	}
+	return slices.ContainsFunc(hostOfCopy, func(down int) bool {
 		copies, shards := 0, uint32(0)
-		for _, h := range e.InSync {
-			if hosts[h.Node] == hosts[down.Node] {
+		for i, h := range e.InSync {
+			if hostOfCopy[i] == down {
 				continue
 			}
 			if copies++; inShards {

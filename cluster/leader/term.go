@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -68,7 +67,7 @@ type term struct {
 	volatile      volatileState
 	restoreEnds   restoreEnds
 	restores      restoreMonitor
-	stats         atomic.Pointer[viewStats] // nil until they are counted for the first time
+	censuses      censusCache
 	repairs       repairCounters
 
 	// Used by the round loop alone.
@@ -126,7 +125,6 @@ func (t *term) run() {
 	if t.commitBarrier() {
 		t.begin()
 		wg.Go(t.runBatcher)
-		wg.Go(t.runStats)
 		t.runRounds()
 	}
 	t.awaitProbes()

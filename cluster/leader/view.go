@@ -15,17 +15,120 @@ import (
 	"weedd/volume"
 )
 
+// Summary is View with the totals of all volumes, and a list of those that q selects. The caller must
+// not change the summary.
+func (l *Leader) Summary(q cluster.ViewQuery) (cluster.View, error) {
+	return l.viewWith(func(t *term) cluster.View { return t.summary(q) })
+}
+
+// Findings is the Summary for the log of events. It lists the volumes in which damaged records were
+// repaired.
+func (l *Leader) Findings() (cluster.View, error) { return l.viewWith((*term).findings) }
+
+// Observed returns a channel that is closed when a volume server next reports something new, or is
+// found to be down. It is nil while this master does not lead.
+func (l *Leader) Observed() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.term == nil {
+		return nil
+	}
+	return l.term.observed.Wait()
+}
+
 // outline is the part of view that does not grow with the number of the cluster's volumes.
 func (t *term) outline() cluster.View {
 	cat, _ := t.opt.Log.Catalog()
 	return cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(time.Now()), Foreign: viewForeign(t.foreignVolumes(cat))}
 }
 
-// view renders what the leader knows, for people and for GET /cluster/view.
+// view renders all that the leader knows, for GET /cluster/view.
 func (t *term) view() cluster.View {
+	v := t.summary(cluster.ViewQuery{Limit: cluster.NoLimit})
+	if v.Summary = nil; len(v.Volumes) == 0 {
+		v.Volumes = nil
+	}
+	return v
+}
+
+func (t *term) summary(q cluster.ViewQuery) cluster.View {
+	v, _ := t.render(q)
+	return v
+}
+
+func (t *term) findings() cluster.View {
+	v, repaired := t.render(cluster.ViewQuery{})
+	v.Volumes = repaired
+	return v
+}
+
+// render makes the view for a query, from the catalog and the reports as they are now.
+func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.ViewVolume) {
 	now := time.Now()
 	cat, _ := t.opt.Log.Catalog()
+	members, _ := t.opt.Gossip.Watch()
+	wrongKey := t.findWrongKeyHosts(members)
+	v = t.viewServers(cat, now)
+	wrongKey.clearPlannedStops(&v)
+	foreign := t.foreignVolumes(cat)
+	v.Foreign = viewForeign(foreign)
+	v.Judge()
+	observed, found := t.observe(cat, &v, q, now)
+	v.Volumes, v.Foreign, v.Summary = found.page.Volumes, found.page.Foreign, found.page.Summary
+
+	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes),
+		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
+	stalled := t.progress.fillView(&v, &adv)
+	coding, stuck := t.conversions.status()
+	v.Balance, v.Coding, v.Oldest = t.viewBalance(), coding, cluster.FirstRelease(cat.Version())
+	v.Adopting, v.LeftOvers = t.pendingAdoptions(observed), viewLeftOvers(observed, t.opt.Placement)
+	if t.opt.Backup != nil {
+		v.Backup = t.opt.Backup()
+	}
+
+	names, troubled := v.Names(), found.narrow(observed)
+	v.Problems = slices.Concat(
+		adv.nodeProblems(names), adv.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup), // first, because other problems follow from them
+		t.lostDecisions.problems(v.Leader.Address, now), clockProblems(&v, names), stalled, found.singleHost.problems(observed, v.S3),
+		adv.volumeProblems(troubled), forkProblems(troubled), t.restores.problems(troubled, now), t.rewriteProblems(troubled, &adv),
+		foreignProblems(foreign), foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
+		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),
+		leftOverProblems(v.LeftOvers), t.notAdoptedProblems(), stuck,
+		wrongKey.problems(), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
+		t.clusterProblems(troubled, &adv),
+	)
+	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
+	replaceNodeIDs(&v, names.Replacer())
+	for _, i := range found.repaired {
+		repaired = append(repaired, adv.alive.show(&observed.Volumes[i]))
+	}
+	return v, repaired
+}
+
+// observe returns the observations for the view v, with their census. They have no volumes if the
+// last census still holds, and no problem or advice can depend on a volume.
+func (t *term) observe(cat *catalog.Catalog, v *cluster.View, q cluster.ViewQuery, now time.Time) (placement.View, *census) {
+	young := now.Sub(t.began) < startupGrace
+	if !young && len(cat.Drains()) == 0 && !slices.ContainsFunc(v.Nodes, hasDiskTrouble) {
+		observed := t.topo.ViewWithoutVolumes(cat, now)
+		if known := t.censuses.find(observed, v, q); known != nil && known.isQuiet() && len(observed.Strays) == 0 {
+			return observed, known
+		}
+	}
 	observed := t.topo.View(cat, now)
+	if young { // or a new leader would show no drain at first; later its rounds count
+		t.progress.update(observed, t.opt.Placement, cat.Drains(), now)
+		t.trackMoves(observed, now)
+	}
+	return observed, t.censuses.count(observed, v, q)
+}
+
+func hasDiskTrouble(n cluster.ViewNode) bool {
+	return slices.ContainsFunc(n.Disks, func(d volume.DiskReport) bool { return d.Trouble() != "" })
+}
+
+// viewServers returns the part of a view that is about masters, volume servers and S3.
+func (t *term) viewServers(cat *catalog.Catalog, now time.Time) cluster.View {
 	v := cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(now)}
 	if t.opt.Masters != nil {
 		v.Masters, v.Term = t.opt.Masters()
@@ -38,83 +141,65 @@ func (t *term) view() cluster.View {
 			v.Leader.Address = m.Address
 		}
 	}
-	members, _ := t.opt.Gossip.Watch()
-	wrongKey := t.findWrongKeyHosts(members)
-	wrongKey.clearPlannedStops(&v)
-	alive := map[volume.NodeID]bool{}
-	for _, n := range v.Nodes {
-		alive[n.ID] = n.Alive
-	}
 	v.Nodes = slices.DeleteFunc(v.Nodes, func(n cluster.ViewNode) bool { // nothing is left of it
 		return n.ReplacedBy != "" && !t.topo.Holds(cat, n.ID) && !topology.Draining(cat, n.ID).Node
 	})
-	for _, vol := range observed.Volumes {
-		v.Volumes = append(v.Volumes, viewVolume(vol))
-	}
-	foreign := t.foreignVolumes(cat)
-	v.Foreign = viewForeign(foreign)
-	v.Judge()
-	t.progress.update(observed, t.opt.Placement, cat.Drains(), now) // or a new leader would show no drain at first
-	t.trackMoves(observed, now)
-	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
-	stalled := t.progress.fillView(&v, &adv)
-	v.Balance = t.viewBalance()
-	names := v.Names()
-	coding, stuck := t.conversions.status()
-	v.Coding = coding
-	v.Problems = append(adv.nodeProblems(names), adv.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
-	v.Problems = slices.Concat(v.Problems, t.lostDecisions.problems(v.Leader.Address, now), clockProblems(&v, names), stalled, singleHostProblems(observed, &v))
-	for i, vol := range observed.Volumes {
-		if p, ok := volumeProblem(vol, v.Volumes[i]); ok {
-			v.Problems = append(v.Problems, adv.adviseOnVolume(p, vol))
+	return v
+}
+
+// volumeProblems reports what each of the volumes lacks, and the damaged records of all copies.
+func (a *adviser) volumeProblems(view placement.View) (out []cluster.ViewProblem) {
+	var shown cluster.ViewVolume
+	for i, vol := range view.Volumes {
+		a.alive.fill(&shown, &view.Volumes[i])
+		if p, ok := volumeProblem(vol, shown); ok {
+			out = append(out, a.adviseOnVolume(p, vol))
 		}
-		v.Problems = append(v.Problems, missingPartProblems(v.Volumes[i])...)
+		out = append(out, missingPartProblems(shown)...)
 		for _, c := range vol.Copies {
-			v.Problems = append(v.Problems, adv.damagedRecordProblems(c.Node, c.Report, vol.Entry)...)
+			out = append(out, a.damagedRecordProblems(c.Node, c.Report, vol.Entry)...)
 		}
 	}
-	for _, s := range observed.Strays {
-		v.Problems = append(v.Problems, adv.damagedRecordProblems(s.Node, s.Report, nil)...)
+	for _, s := range view.Strays {
+		out = append(out, a.damagedRecordProblems(s.Node, s.Report, nil)...)
 	}
-	v.Problems = slices.Concat(v.Problems, forkProblems(observed), t.restores.problems(observed, now))
-	v.Problems = append(v.Problems, t.rewriteProblems(observed, &adv)...)
-	v.Problems = append(v.Problems, foreignProblems(foreign)...)
-	ours := func(s placement.Stray) bool {
+	return out
+}
+
+// foreignStrays returns the reported copies that weedd has neither made nor adopted.
+func foreignStrays(cat *catalog.Catalog, observed placement.View) []placement.Stray {
+	return slices.DeleteFunc(slices.Clone(observed.Strays), func(s placement.Stray) bool {
 		_, known := cat.Volume(s.Report.Volume)
 		return known || s.Report.Copy != 0
+	})
+}
+
+func (t *term) unreportedProblems(cat *catalog.Catalog, now time.Time) []cluster.ViewProblem {
+	unreported := t.topo.Unreported(cat, now)
+	if len(unreported) == 0 || now.Sub(t.began) < t.opt.Warmup {
+		return nil
 	}
-	v.Problems = append(v.Problems, foreignShardProblems(slices.DeleteFunc(slices.Clone(observed.Strays), ours), alive, t.opt.Placement)...)
-	v.Problems = append(v.Problems, retypedProblems(observed)...)
-	v.Problems = append(v.Problems, changedFilesProblems(observed.Volumes)...)
-	if unreported := t.topo.Unreported(cat, now); len(unreported) > 0 && now.Sub(t.began) >= t.opt.Warmup {
-		v.Problems = append(v.Problems, infoProblem(volumesUnreported, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(unreported, ", ")))
-	}
-	v.Adopting, v.Oldest = t.pendingAdoptions(observed), cluster.FirstRelease(cat.Version())
-	v.LeftOvers = viewLeftOvers(observed, t.opt.Placement)
-	v.Problems = append(v.Problems, leftOverProblems(v.LeftOvers)...)
-	v.Problems = append(v.Problems, t.notAdoptedProblems()...)
-	v.Problems = append(v.Problems, stuck...)
-	v.Problems = slices.Concat(v.Problems, wrongKey.problems(), deniedDeleteProblems(members))
-	v.Problems = append(v.Problems, takeoverProblems(cat, observed, members)...)
+	return []cluster.ViewProblem{infoProblem(volumesUnreported, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(unreported, ", "))}
+}
+
+// clusterProblems reports on backups, S3, compaction, a recovery and upgrades.
+func (t *term) clusterProblems(troubled placement.View, adv *adviser) (out []cluster.ViewProblem) {
 	if t.opt.Backup != nil {
-		v.Backup = t.opt.Backup()
-		v.Problems = append(v.Problems, backupProblems(*v.Backup)...)
+		out = backupProblems(*adv.view.Backup)
 	}
-	v.Problems = append(v.Problems, s3Problems(&v)...)
+	out = append(out, s3Problems(adv.view)...)
 	if t.volatile.compactionOff() {
-		v.Problems = append(v.Problems, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
+		out = append(out, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
-	if w := placement.UnsureVolumes(observed, t.opt.Placement); w.Count > 0 {
-		v.Problems = append(v.Problems, adv.unsureProblem(w))
+	if w := placement.UnsureVolumes(troubled, t.opt.Placement); w.Count > 0 {
+		out = append(out, adv.unsureProblem(w))
 	}
 	for _, w := range catalog.BlockedFeatures(t.opt.Log.Allows) {
 		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is reported above
-			v.Problems = append(v.Problems, infoProblem(upgradeAwaited, "%s %v", w.What, e))
+			out = append(out, infoProblem(upgradeAwaited, "%s %v", w.What, e))
 		}
 	}
-	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
-	replaceNodeIDs(&v, names.Replacer())
-	return v
+	return out
 }
 
 // replaceNodeIDs replaces node ids in the texts of the view with the names that people use.
@@ -134,31 +219,15 @@ func replaceNodeIDs(v *cluster.View, names *strings.Replacer) {
 	}
 }
 
-// viewVolume converts vol into the form that operators see: its entry, and each holder with its
-// report.
-func viewVolume(vol placement.Volume) cluster.ViewVolume {
-	out := cluster.ViewVolume{Entry: *vol.Entry}
-	for i, hs := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {
-		for _, h := range hs {
-			c := cluster.ViewCopy{Node: h.Node, InSync: i == 0, Bad: vol.WhyBad(h)}
-			for _, r := range vol.Copies {
-				if r.Node == h.Node && (c.Report == nil || r.Report.Copy == h.Copy) {
-					c.Report = r.Report
-				}
-			}
-			out.Copies = append(out.Copies, c)
-		}
-	}
-	return out
-}
-
 // volumeProblem returns the most severe problem of one volume; shown is that volume in the
 // view.
 func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.ViewProblem, bool) {
 	e := vol.Entry
-	n, of := shown.Available()
-	copies := fmt.Sprintf("%d of %s available%s", n, volume.Count(of, "copy"), describeUnavailable(shown))
-	n += shown.Count(cluster.CopyUnheard) // not missed yet
+	available, of := shown.Available()
+	copies := func() string {
+		return fmt.Sprintf("%d of %s available%s", available, volume.Count(of, "copy"), describeUnavailable(shown))
+	}
+	n := available + shown.Count(cluster.CopyUnheard) // not missed yet
 	switch {
 	case e.Unsure, e.Fork != nil && n > 0: // one line is for all of them
 		return cluster.ViewProblem{}, false
@@ -167,13 +236,13 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	case e.State == volume.StateNew:
 		return cluster.ViewProblem{}, false
 	case n == 0:
-		return errorProblem(volumeUnreadable, "volume %d: %s; waiting for a copy that is in sync; weedd explain %[1]d has the details", e.Volume, copies), true
+		return errorProblem(volumeUnreadable, "volume %d: %s; waiting for a copy that is in sync; weedd explain %[1]d has the details", e.Volume, copies()), true
 	case slices.ContainsFunc(shown.Copies, func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }):
-		return errorProblem(primaryDown, "volume %d: %s; node %s is its primary", e.Volume, copies, e.Primary), true
+		return errorProblem(primaryDown, "volume %d: %s; node %s is its primary", e.Volume, copies(), e.Primary), true
 	case n < e.MinCopies():
-		return errorProblem(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
+		return errorProblem(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies(), e.MinCopies()), true
 	case shown.Degraded():
-		return warnProblem(volumeDegraded, "volume %d: %s", e.Volume, copies), true
+		return warnProblem(volumeDegraded, "volume %d: %s", e.Volume, copies()), true
 	case e.State == volume.StateReadOnly && e.Restoring == nil: // with all its copies, so it waits only for an operator
 		return withCommand(infoProblem(volumeReadOnly, "volume %d is read-only", e.Volume), "", "weedd readonly --undo", e.Volume.String()), true
 	}

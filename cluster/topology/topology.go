@@ -370,6 +370,13 @@ func (m *Map) View(cat *catalog.Catalog, now time.Time) placement.View {
 	return v
 }
 
+// ViewWithoutVolumes is View without Volumes, at a cost that does not grow with their number.
+func (m *Map) ViewWithoutVolumes(cat *catalog.Catalog, now time.Time) placement.View {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.viewWithoutVolumesLocked(cat, now)
+}
+
 func (m *Map) viewWithoutVolumesLocked(cat *catalog.Catalog, now time.Time) placement.View {
 	m.useCatalogLocked(cat)
 	m.pruneLocked(cat)

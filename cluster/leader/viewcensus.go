@@ -1,0 +1,143 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"weedd/cluster"
+	"weedd/cluster/placement"
+	"weedd/cluster/summary"
+	"weedd/volume"
+)
+
+// census is what one pass over all volumes finds. All else in a view follows from the nodes, and
+// from the volumes that have a problem. A census does not change once it is made.
+type census struct {
+	page       cluster.View // only Volumes, Foreign and Summary
+	troubled   []int        // indexes of the volumes that may have a problem
+	repaired   []int        // indexes of the volumes in which damaged records were repaired
+	singleHost singleHostCount
+	// needsPlans is set if a volume has a problem whose advice comes from a plan for all volumes.
+	needsPlans bool
+}
+
+// countVolumes makes the census of observed for a query. v has the nodes and the foreign volumes.
+func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
+	s := &census{page: cluster.View{Foreign: v.Foreign}, singleHost: newSingleHostCount(observed.Nodes)}
+	alive, b := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
+	var shown cluster.ViewVolume
+	for i := range observed.Volumes {
+		vol := &observed.Volumes[i]
+		alive.fill(&shown, vol)
+		if b.Add(&shown) {
+			s.troubled, s.needsPlans = append(s.troubled, i), s.needsPlans || needsPlan(vol)
+		}
+		if slices.ContainsFunc(vol.Copies, func(c placement.Copy) bool { return c.Report.Mended > 0 }) {
+			s.repaired = append(s.repaired, i)
+		}
+		s.singleHost.add(&shown)
+	}
+	b.Finish(&s.page, func(i int) cluster.ViewVolume { return alive.show(&observed.Volumes[i]) })
+	return s
+}
+
+func needsPlan(vol *placement.Volume) bool {
+	return vol.Entry.Unsure || vol.Entry.Fork != nil || slices.ContainsFunc(vol.Copies, func(c placement.Copy) bool { return c.Report.Unrepairable })
+}
+
+// isQuiet reports whether no volume has anything to report.
+func (s *census) isQuiet() bool {
+	return len(s.troubled)+len(s.repaired)+s.singleHost.single == 0
+}
+
+// narrow returns observed with only the volumes that the search for problems needs.
+func (s *census) narrow(observed placement.View) placement.View {
+	if s.needsPlans {
+		return observed
+	}
+	all := observed.Volumes
+	observed.Volumes = make([]placement.Volume, len(s.troubled))
+	for i, at := range s.troubled {
+		observed.Volumes[i] = all[at]
+	}
+	return observed
+}
+
+// liveness says which nodes are alive.
+type liveness map[volume.NodeID]bool
+
+func aliveNodes(nodes []cluster.ViewNode) liveness {
+	alive := liveness{}
+	for _, n := range nodes {
+		alive[n.ID] = n.Alive
+	}
+	return alive
+}
+
+// show returns vol in the form that operators see, with the states of its copies.
+func (alive liveness) show(vol *placement.Volume) (out cluster.ViewVolume) {
+	alive.fill(&out, vol)
+	return out
+}
+
+// fill is show into out, whose memory it uses again.
+func (alive liveness) fill(out *cluster.ViewVolume, vol *placement.Volume) {
+	out.Entry, out.Copies = *vol.Entry, slices.Grow(out.Copies[:0], len(vol.Entry.InSync)+len(vol.Entry.Joining))
+	for i, hs := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {
+		for _, h := range hs {
+			c := cluster.ViewCopy{Node: h.Node, InSync: i == 0, Bad: vol.WhyBad(h)}
+			for _, r := range vol.Copies {
+				if r.Node == h.Node && (c.Report == nil || r.Report.Copy == h.Copy) {
+					c.Report = r.Report
+				}
+			}
+			c.State = cluster.CopyStateOf(h, c.InSync, alive[h.Node], c.Bad, c.Report)
+			out.Copies = append(out.Copies, c)
+		}
+	}
+}
+
+// viewVolume is show where the states of the copies do not matter, or are filled in later.
+func viewVolume(vol placement.Volume) cluster.ViewVolume { return liveness(nil).show(&vol) }
+
+// censusCache keeps the last census without a page for as long as a new one would be the same. So
+// the events and the metrics of an idle cluster cost no pass over its volumes. It is safe for
+// concurrent use.
+type censusCache struct {
+	last atomic.Pointer[cachedCensus]
+}
+
+// cachedCensus is a census with what it follows from. The census itself has the hosts of the nodes.
+type cachedCensus struct {
+	*census
+	revision uint64
+	alive    liveness
+}
+
+// isCacheable leaves out foreign volumes, because they also come and go with their nodes.
+func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
+	return q.Limit <= 0 && !summary.HasFilter(q) && len(v.Foreign) == 0
+}
+
+// find returns what countVolumes would return; nil if that is not known. It needs no volumes in observed.
+func (c *censusCache) find(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
+	last := c.last.Load()
+	if last == nil || !isCacheable(v, q) || last.revision != observed.Revision || !maps.Equal(last.alive, aliveNodes(v.Nodes)) ||
+		!maps.Equal(last.singleHost.hosts, newSingleHostCount(observed.Nodes).hosts) {
+		return nil
+	}
+	return last.census
+}
+
+// count is countVolumes.
+func (c *censusCache) count(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
+	if known := c.find(observed, v, q); known != nil {
+		return known
+	}
+	counted := countVolumes(observed, v, q)
+	if isCacheable(v, q) {
+		c.last.Store(&cachedCensus{counted, observed.Revision, aliveNodes(v.Nodes)})
+	}
+	return counted
+}

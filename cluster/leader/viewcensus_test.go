@@ -1,0 +1,72 @@
+package leader
+
+import (
+	"fmt"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// hundredHosts returns a healthy cluster with so many volumes of two copies, and its nodes.
+func hundredHosts(volumes int) (placement.View, *cluster.View) {
+	var observed placement.View
+	v := &cluster.View{}
+	for i := range 100 {
+		n := volume.Node{ID: volume.NodeID(fmt.Sprintf("%016x", i)), URL: fmt.Sprintf("10.0.0.%d:8080", i)}
+		observed.Nodes, v.Nodes = append(observed.Nodes, placement.Node{Node: n, Alive: true}), append(v.Nodes, cluster.ViewNode{Node: n, Alive: true})
+	}
+	for i := range volumes {
+		vol := placement.Volume{Entry: &volume.Entry{Volume: volume.ID(i + 1), Spec: volume.Spec{Collection: "photos", Placement: 1}, State: volume.StateFull, Epoch: 1, Primary: v.Nodes[i%100].ID}}
+		for c := range 2 {
+			h := volume.Holder{Node: v.Nodes[(i+c)%100].ID, Copy: volume.CopyID(2*i + c + 1)}
+			vol.Entry.InSync = append(vol.Entry.InSync, h)
+			vol.Copies = append(vol.Copies, placement.Copy{Node: h.Node, Report: &volume.CopyReport{Volume: vol.Entry.Volume, Copy: h.Copy, State: volume.CopyHealthy, Dir: "/d", Files: 5, Size: 100}})
+		}
+		observed.Volumes = append(observed.Volumes, vol)
+	}
+	return observed, v
+}
+
+func TestACensusAllocatesNothingForAHealthyVolume(t *testing.T) {
+	allocations := func(volumes int) float64 {
+		observed, v := hundredHosts(volumes)
+		return testing.AllocsPerRun(1, func() { countVolumes(observed, v, cluster.ViewQuery{Text: "nothing"}) })
+	}
+	if few, many := allocations(200), allocations(2200); many-few > 500 {
+		t.Errorf("%v allocations for 200 volumes, %v for 2,200", few, many)
+	}
+}
+
+func BenchmarkCensus(b *testing.B) {
+	observed, v := hundredHosts(100_000)
+	v.Nodes[7].Alive = false
+	for name, q := range map[string]cluster.ViewQuery{"totals": {}, "page": {Limit: 100, DegradedFirst: true}, "text": {Limit: 100, Text: "4711"}} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				countVolumes(observed, v, q)
+			}
+		})
+	}
+}
+
+func TestACensusIsKeptOnlyWhileItHolds(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*placement.View, *cluster.View){
+		"a report or an entry": func(o *placement.View, _ *cluster.View) { o.Revision++ },
+		"a node that is down":  func(_ *placement.View, v *cluster.View) { v.Nodes[3].Alive = false },
+		"another address":      func(o *placement.View, _ *cluster.View) { o.Nodes[3].URL = o.Nodes[4].URL },
+		"a foreign volume":     func(_ *placement.View, v *cluster.View) { v.Foreign = make([]cluster.ViewForeign, 1) },
+	} {
+		var cache censusCache
+		observed, v := hundredHosts(10)
+		first := cache.count(observed, v, cluster.ViewQuery{})
+		if page := cache.count(observed, v, cluster.ViewQuery{Limit: 1}); len(page.page.Volumes) != 1 || cache.count(observed, v, cluster.ViewQuery{}) != first {
+			t.Fatal("a page came from the cache, or has replaced the totals in it")
+		}
+		if change(&observed, v); cache.count(observed, v, cluster.ViewQuery{}) == first {
+			t.Errorf("the cache hides %s", name)
+		}
+	}
+}
