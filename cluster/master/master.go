@@ -49,6 +49,8 @@ type Leader interface {
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
 	Memo(ctx context.Context, m cluster.MemoryRequest) (cluster.MemoryResponse, error)
 	View(ctx context.Context) (cluster.View, error)
+	// Summary is View with the totals of all volumes, and a list of those that q selects.
+	Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error)
 	// Outline is View without volumes, work and problems.
 	Outline(ctx context.Context) (cluster.View, error)
 	// Entry returns the leader's entry of a volume; volume.ErrNoVolume if there is none.
@@ -210,6 +212,13 @@ func (m *Master) View(ctx context.Context) (cluster.View, error) {
 	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	return m.opt.Leader.View(ctx)
+}
+
+// Summary is View with the totals of all volumes, and a list of those that q selects.
+func (m *Master) Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error) {
+	ctx, cancel := m.withHoldLimit(ctx)
+	defer cancel()
+	return m.opt.Leader.Summary(ctx, q)
 }
 
 // Outline is View without work, problems and reports of copies. The decisions come from this

@@ -18,6 +18,7 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/mastergrpc"
 	"weedd/cluster/masterpb"
+	"weedd/cluster/summary"
 	"weedd/volume"
 )
 
@@ -32,6 +33,10 @@ type told struct {
 
 func (m *told) View(context.Context) (cluster.View, error)    { return m.view, nil }
 func (m *told) Outline(context.Context) (cluster.View, error) { return m.view, nil }
+
+func (m *told) Summary(_ context.Context, q cluster.ViewQuery) (cluster.View, error) {
+	return summary.Of(m.view, q), nil
+}
 
 func (m *told) Compact(_ context.Context, what cluster.Compact) error {
 	m.asked = append(m.asked, what)

@@ -30,6 +30,8 @@ type Master interface {
 	Memo(ctx context.Context, q cluster.MemoryRequest) (cluster.MemoryResponse, error)
 	DeleteCollection(ctx context.Context, name string) (away []string, err error)
 	View(ctx context.Context) (cluster.View, error)
+	// Summary is View with the totals of all volumes, and a list of those that q selects.
+	Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error)
 	// Outline is View without the reports of copies.
 	Outline(ctx context.Context) (cluster.View, error)
 	Places() master.Places

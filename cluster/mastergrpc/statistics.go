@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/masterpb"
+	"weedd/cluster/summary"
 	"weedd/volume"
 )
 
@@ -18,20 +19,19 @@ func (s *Service) Statistics(ctx context.Context, q *masterpb.StatisticsRequest)
 	if err != nil {
 		return nil, s.statusError("Statistics", err)
 	}
-	v, err := s.view(ctx)
+	v, err := s.opts.Master.Summary(ctx, cluster.ViewQuery{})
 	if err != nil {
 		return nil, s.statusError("Statistics", err)
 	}
-	var some cluster.Sum
-	for _, vol := range v.All() {
-		if q.Collection == "" || vol.Entry.Spec.Collection == q.Collection {
-			some.Add(vol.Sum())
-		}
+	groups := v.Summary.Groups
+	if q.Collection != "" {
+		groups = summary.ByCollection(groups)[q.Collection]
 	}
+	some := summary.Total(groups)
 	free := freeSpace(v, s.opts.VolumeLimit)
 	return &masterpb.StatisticsResponse{
-		TotalSize: uint64(some.Physical + free), UsedSize: uint64(some.Physical), FileCount: some.Files,
-		LogicalTotalSize: uint64(some.Size + free/int64(spec.Placement.Copies())), LogicalUsedSize: uint64(some.Size),
+		TotalSize: uint64(some.Disk + free), UsedSize: uint64(some.Disk), FileCount: some.Files,
+		LogicalTotalSize: uint64(some.Bytes + free/int64(spec.Placement.Copies())), LogicalUsedSize: uint64(some.Bytes),
 	}, nil
 }
 
@@ -43,12 +43,8 @@ func freeSpace(v cluster.View, volumeLimit int64) (free int64) {
 		path string
 	}
 	taken := map[directory]int64{}
-	for _, vol := range v.All() {
-		for _, c := range vol.Copies {
-			if c.Report != nil {
-				taken[directory{c.Node, c.Report.Dir}] += c.Report.Size
-			}
-		}
+	for _, d := range v.Summary.Dirs {
+		taken[directory{d.Node, d.Dir}] = d.Bytes
 	}
 	usable := map[string]int64{} // by file system
 	for _, n := range v.Nodes {
@@ -72,25 +68,17 @@ func freeSpace(v cluster.View, volumeLimit int64) (free int64) {
 
 // CollectionStatistics returns the size of each collection. S3 gateways use it for quotas.
 func (s *Service) CollectionStatistics(ctx context.Context, _ *masterpb.CollectionStatisticsRequest) (*masterpb.CollectionStatisticsResponse, error) {
-	v, err := s.view(ctx)
+	v, err := s.opts.Master.Summary(ctx, cluster.ViewQuery{})
 	if err != nil {
 		return nil, s.statusError("CollectionStatistics", err)
 	}
-	sums, volumes := map[string]*cluster.Sum{}, map[string]uint64{}
-	for _, vol := range v.All() {
-		name := vol.Entry.Spec.Collection
-		if sums[name] == nil {
-			sums[name] = &cluster.Sum{}
-		}
-		sums[name].Add(vol.Sum())
-		volumes[name]++
-	}
+	collections := summary.ByCollection(v.Summary.Groups)
 	out := &masterpb.CollectionStatisticsResponse{}
-	for _, name := range slices.Sorted(maps.Keys(sums)) {
-		sum := sums[name]
+	for _, name := range slices.Sorted(maps.Keys(collections)) {
+		sum := summary.Total(collections[name])
 		out.Collections = append(out.Collections, &masterpb.CollectionStatisticsResponse_CollectionStatistics{
 			Collection: name, FileCount: sum.Files, DeleteCount: sum.Deleted, DeletedByteCount: uint64(sum.Garbage),
-			Size: uint64(sum.Size), PhysicalSize: uint64(sum.Physical), VolumeCount: volumes[name],
+			Size: uint64(sum.Bytes), PhysicalSize: uint64(sum.Disk), VolumeCount: uint64(sum.Volumes),
 		})
 	}
 	return out, nil

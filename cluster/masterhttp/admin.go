@@ -11,6 +11,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/placement"
+	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/web/httpparam"
 	"weedd/volume/web/nodestatus"
@@ -111,14 +112,6 @@ type collectionInfo struct {
 	VolumeCount int `json:",omitempty"`
 }
 
-func (c *collectionInfo) add(vol cluster.ViewVolume, limit int64) {
-	sum := vol.Sum()
-	c.VolumeCount++
-	c.TotalSize += int64(len(vol.Copies)) * limit
-	c.UsedSize += sum.Physical
-	c.FileCount += sum.Files
-}
-
 func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request) error {
 	q, err := parseParams(w, r)
 	if err != nil {
@@ -128,24 +121,19 @@ func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request) error
 	if name == "" {
 		return fmt.Errorf("%w: collection is required", volume.ErrBadRequest)
 	}
-	v, err := a.opts.Master.View(r.Context())
+	v, err := a.opts.Master.Summary(r.Context(), cluster.ViewQuery{})
 	if err != nil {
 		return err
 	}
-	all := collectionInfo{Collection: name, Version: a.version}
+	describe := func(groups []cluster.ViewGroup) collectionInfo {
+		sum := summary.Total(groups)
+		return collectionInfo{Collection: name, FileCount: sum.Files, TotalSize: int64(sum.Copies) * a.opts.VolumeLimit, UsedSize: sum.Disk, Version: a.version, VolumeCount: sum.Volumes}
+	}
+	groups := summary.ByCollection(v.Summary.Groups)[name]
+	all := describe(groups)
 	var kinds []collectionInfo
-	at := map[volume.Spec]int{}
-	for _, vol := range v.All() {
-		spec := vol.Entry.Spec
-		if spec.Collection != name {
-			continue
-		}
-		if _, ok := at[spec]; !ok {
-			at[spec] = len(kinds)
-			kinds = append(kinds, collectionInfo{Collection: name, Version: a.version})
-		}
-		kinds[at[spec]].add(vol, a.opts.VolumeLimit)
-		all.add(vol, a.opts.VolumeLimit)
+	for _, same := range groupBySpec(groups) {
+		kinds = append(kinds, describe(same))
 	}
 	switch {
 	case len(kinds) == 0:
@@ -159,6 +147,18 @@ func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request) error
 		respond.JSON(w, r, http.StatusOK, all)
 	}
 	return nil
+}
+
+// groupBySpec joins the foreign groups with the adopted ones of the same Spec. It keeps their order.
+func groupBySpec(groups []cluster.ViewGroup) (out [][]cluster.ViewGroup) {
+	at := map[volume.Spec]int{}
+	for _, g := range groups {
+		if _, ok := at[g.Spec]; !ok {
+			at[g.Spec], out = len(out), append(out, nil)
+		}
+		out[at[g.Spec]] = append(out[at[g.Spec]], g)
+	}
+	return out
 }
 
 // The types of /dir/status. No member is ever omitted.
@@ -200,8 +200,9 @@ func (a *API) handleDirStatus(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var t topology
+	held := volumesByNode(v)
 	for _, n := range cluster.SortByLocation(v.Nodes) {
-		ids := volumesOn(v, n.ID)
+		ids := held[n.ID]
 		dn := dataNode{Url: n.URL, PublicUrl: n.PublicURL, Volumes: len(ids), Max: n.Slots(), VolumeIds: formatIDRanges(ids)}
 		t.Max += dn.Max
 		t.Free += max(dn.Max-dn.Volumes, 0)
@@ -224,14 +225,18 @@ func (a *API) handleDirStatus(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func volumesOn(v cluster.View, node volume.NodeID) (ids []volume.ID) {
+// volumesByNode returns the sorted volumes of which each node has a copy in sync.
+func volumesByNode(v cluster.View) map[volume.NodeID][]volume.ID {
+	held := map[volume.NodeID][]volume.ID{}
 	for _, vol := range v.All() {
-		if _, inSync, ok := vol.Entry.Holder(node); ok && inSync {
-			ids = append(ids, vol.Entry.Volume)
+		for _, h := range vol.Entry.InSync {
+			held[h.Node] = append(held[h.Node], vol.Entry.Volume)
 		}
 	}
-	slices.Sort(ids)
-	return ids
+	for _, ids := range held {
+		slices.Sort(ids)
+	}
+	return held
 }
 
 // formatIDRanges formats sorted ids as " 1-4 7", each with a blank in front; one blank if there are none.
@@ -271,18 +276,27 @@ func layouts(v cluster.View) (out []layout) {
 	return out
 }
 
-func (a *API) handleVolStatus(w http.ResponseWriter, r *http.Request) error {
-	v, err := a.opts.Master.View(r.Context())
-	if err != nil {
-		return err
-	}
-	type volumes struct {
+// volStatus is the response of /vol/status.
+type volStatus struct {
+	Version string
+	Volumes struct {
 		Max         int
 		Free        int
 		DataCenters map[string]map[string]map[string][]nodestatus.Volume
 	}
-	out := volumes{DataCenters: map[string]map[string]map[string][]nodestatus.Volume{}}
-	all := v.All()
+	Next volume.ID `json:",omitempty"` // the parameter after for the next page
+}
+
+func (a *API) handleVolStatus(w http.ResponseWriter, r *http.Request) error {
+	return a.withView(r, func(v cluster.View) { respond.JSON(w, r, http.StatusOK, a.volStatusOf(v)) })
+}
+
+func (a *API) volStatusOf(v cluster.View) volStatus {
+	status := volStatus{Version: a.version}
+	out := &status.Volumes
+	out.DataCenters = map[string]map[string]map[string][]nodestatus.Volume{}
+	reports := reportsByNode(v)
+	var copies []volume.CopyReport
 	for _, n := range v.Nodes {
 		dc := out.DataCenters[n.DataCenter]
 		if dc == nil {
@@ -292,22 +306,40 @@ func (a *API) handleVolStatus(w http.ResponseWriter, r *http.Request) error {
 		if dc[n.Rack] == nil {
 			dc[n.Rack] = map[string][]nodestatus.Volume{}
 		}
-		var copies []volume.CopyReport
-		for _, vol := range all {
-			for _, c := range vol.Copies {
-				if c.Node == n.ID && c.Report != nil {
-					copies = append(copies, *c.Report)
-				}
-			}
+		copies = copies[:0]
+		for _, r := range reports[n.ID] {
+			copies = append(copies, *r)
 		}
 		records := nodestatus.Volumes(copies)
+		used := len(records)
+		if v.Summary != nil { // the page has only some of its copies
+			used = usedSlots(n)
+		}
 		out.Max += n.Slots()
-		out.Free += max(n.Slots()-len(records), 0)
+		out.Free += max(n.Slots()-used, 0)
 		dc[n.Rack][n.URL] = records
 	}
-	respond.JSON(w, r, http.StatusOK, struct {
-		Version string
-		Volumes volumes
-	}{a.version, out})
-	return nil
+	if v.Summary != nil {
+		status.Next = v.Summary.Next
+	}
+	return status
+}
+
+func reportsByNode(v cluster.View) map[volume.NodeID][]*volume.CopyReport {
+	reports := map[volume.NodeID][]*volume.CopyReport{}
+	for _, vol := range v.All() {
+		for _, c := range vol.Copies {
+			if c.Report != nil {
+				reports[c.Node] = append(reports[c.Node], c.Report)
+			}
+		}
+	}
+	return reports
+}
+
+func usedSlots(n cluster.ViewNode) (used int) {
+	for _, d := range n.Disks {
+		used += d.Used
+	}
+	return used
 }

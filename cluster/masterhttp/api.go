@@ -59,6 +59,8 @@ type Master interface {
 	Compact(ctx context.Context, what cluster.Compact) error
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
 	View(ctx context.Context) (cluster.View, error)
+	// Summary is View with the totals of all volumes, and a list of those that q selects.
+	Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error)
 	// Outline is View without the reports of copies.
 	Outline(ctx context.Context) (cluster.View, error)
 }
@@ -123,6 +125,8 @@ type API struct {
 	fixed      *httprouter.Router
 	files      *httprouter.Router
 	fileClient *http.Client // asks volume servers for the metadata of files
+
+	longLists chan struct{} // has an element for each long list of volumes that is being made
 }
 
 // New makes an API. It starts no goroutines.
@@ -145,6 +149,7 @@ func New(o Options) *API {
 	a := &API{
 		opts: o, version: "weedd " + o.Version, frame: middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("master", traffic.Submit, traffic.Assign, traffic.Lookup), History: o.History},
 	}
+	a.longLists = make(chan struct{}, maxLongLists)
 	a.keys = newKeyTable(a.isDeleted)
 	a.listings = listing.New(listedCluster{o.Master, o.Bulk})
 	a.fileClient = newFileClient(o.DialFiles)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
+	"weedd/volume"
 	"weedd/volume/web/htmlpage"
 )
 
@@ -37,8 +39,8 @@ var (
 )
 
 var pageTemplate = htmlpage.New(pageText, pageStyle, pageScript+pageListingScript, template.FuncMap{
-	"gather": cluster.GroupProblems, "size": formatSize, "available": formatAvailable, "percent": percent, "plural": plural, "number": formatNumber, "duration": formatDuration, "state": pageState,
-	"capitalize": capitalize,
+	"gather": cluster.GroupProblems, "size": formatSize, "available": formatAvailable, "percent": percent, "plural": plural, "number": formatNumber, "duration": formatDuration, "state": summary.StateText,
+	"capitalize": capitalize, "files": countFiles, "listed": listedProblems, "unlisted": unlistedProblems,
 })
 
 // pageData is the data of the page.
@@ -56,9 +58,10 @@ type pageData struct {
 	Names   cluster.Names
 
 	Health            pageHealth
-	Total             pageCollection // all volumes
-	Space             pageDisk       // all disks
+	Total             cluster.ViewGroup // all volumes
+	Space             pageDisk          // all disks
 	Nodes             []pageNode
+	Shown, Folded     []pageNode // Nodes in two parts
 	Listed            pageList
 	Traffic           *pageTraffic // nil if not known
 	Events            []pageEvent  // newest first
@@ -91,10 +94,15 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 		queries.Go(func() { d.Traffic = drawGraphs(a.opts.Traffic(ctx, pageHour), d.Now) })
 	}
 	if fid := q.Get("fid"); fid != "" && !a.opts.NoFiles {
-		queries.Go(func() { d.File = a.findFile(ctx, fid) })
+		queries.Go(func() {
+			d.File = a.findFile(ctx, fid)
+			d.File.Copies = a.copiesOf(ctx, d.File.Volume)
+		})
 	}
-	v, err := a.opts.Master.View(ctx)
+	d.Listed = parseList(q)
+	v, err := a.opts.Master.Summary(ctx, d.Listed.query())
 	if err != nil {
+		v = summary.Of(cluster.View{}, cluster.ViewQuery{})
 		d.ViewErr = err.Error()
 		if a.opts.Known != nil {
 			v.S3 = a.opts.Known().S3 // the names may be served all the same
@@ -107,7 +115,6 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	}
 	queries.Wait()
 	v.Nodes = cluster.SortByLocation(v.Nodes)
-	v.Judge()
 	d.View, d.Names = v, v.Names()
 	names := d.Names.Replacer()
 	for i := range d.Events {
@@ -117,8 +124,20 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 		d.Events, d.Earlier = d.Events[:pageUnfoldedEvents], d.Events[pageUnfoldedEvents:]
 	}
 	d.Others = otherMasters(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
-	d.prepareView(q)
+	d.prepareView()
 	return pageTemplate.Send(w, r, d)
+}
+
+// copiesOf returns the copies of a volume; nil if they are not known.
+func (a *API) copiesOf(ctx context.Context, id volume.ID) []cluster.ViewCopy {
+	if id == 0 {
+		return nil
+	}
+	v, _ := a.opts.Master.Summary(ctx, cluster.ViewQuery{Volumes: []volume.ID{id}, Limit: 1}) // the page's own query reports an error
+	if all := v.All(); len(all) > 0 {
+		return all[0].Copies
+	}
+	return nil
 }
 
 // scheme returns the URL scheme of the public ports.

@@ -78,6 +78,7 @@
       if (value) url.searchParams.set(name, value);
       else url.searchParams.delete(name);
     }
+    if (form.id !== 'lookup' && url.searchParams.has('page')) url.searchParams.set('page', '1'); // of other volumes now
     history.replaceState(null, '', url);
     return look();
   }

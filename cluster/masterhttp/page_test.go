@@ -17,6 +17,7 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
+	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/volumehttp"
 )
@@ -28,6 +29,10 @@ type viewer struct {
 }
 
 func (v viewer) View(context.Context) (cluster.View, error) { return v.view, nil }
+
+func (v viewer) Summary(_ context.Context, q cluster.ViewQuery) (cluster.View, error) {
+	return summary.Of(v.view, q), nil
+}
 
 var twoCopies = volume.Spec{Placement: 1}
 
@@ -86,7 +91,7 @@ func TestThePageSaysWhatTheViewHas(t *testing.T) {
 		w := s.do("GET", path, "", "Accept", "text/html,application/xhtml+xml,*/*;q=0.8")
 		got := text(t, w)
 		for _, want := range []string{"id&lt;1&gt;", "<b>m1:9333</b> (this one) leads in term 12", "volume 7: &lt;script&gt;", "on a&lt;b: ", "weedd drain &#39;&lt;x&gt;&#39;</code>", "r&lt;1&gt;", "2.54 TiB free of 4 TiB",
-			"the disk is slow", "m4:9333", "not seen", "&lt;b&gt;x&lt;/b&gt;", `data-state="error"`, "1 error", `data-volume="100"`, "100 of 1,010", "all=1"} {
+			"the disk is slow", "m4:9333", "not seen", "&lt;b&gt;x&lt;/b&gt;", `data-state="error"`, "1 error", `data-volume="100"`, "1 to 100 of 1,010", "all=1"} {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: no %q", path, want)
 			}

@@ -96,12 +96,11 @@ func (s canvas) draw(name, title string, format func(float64) string, lines ...l
 	top, all := 0.0, make([][pageSteps]float64, len(lines))
 	for i, l := range lines {
 		for _, p := range s.points {
-			at := int(float64(p.At-s.begin) / pageHour.Seconds() * pageSteps)
-			if at < 0 || at >= pageSteps {
-				continue
+			first, last := s.places(p)
+			for at := max(first, 0); at <= min(last, pageSteps-1); at++ {
+				all[i][at] = max(all[i][at], l.value(p))
+				top = max(top, all[i][at])
 			}
-			all[i][at] = max(all[i][at], l.value(p))
-			top = max(top, all[i][at])
 		}
 	}
 	g := pageGraph{Name: name, Title: title, Top: format(roundUp(top))}
@@ -113,6 +112,13 @@ func (s canvas) draw(name, title string, format func(float64) string, lines ...l
 		g.Lines = append(g.Lines, pageLine{Class: l.class, Label: l.label, Path: s.path(all[i], top), Now: format(s.lastMinuteMean(l.value))})
 	}
 	return g
+}
+
+// places returns the first and the last place of a point in a graph. They differ if steps are long, as
+// in a large cluster.
+func (s canvas) places(p cluster.TrafficPoint) (first, last int) {
+	first = int(float64(p.At-s.begin) / pageHour.Seconds() * pageSteps)
+	return first, first + max(s.step*pageSteps/int(pageHour.Seconds()), 1) - 1
 }
 
 // lastMinuteMean returns the mean of the last minute.
@@ -127,8 +133,9 @@ func (s canvas) lastMinuteMean(value func(cluster.TrafficPoint) float64) float64
 
 // path draws the values, starting with the first known one.
 func (s canvas) path(values [pageSteps]float64, top float64) string {
-	first := max(0, int(float64(s.points[0].At-s.begin)/pageHour.Seconds()*pageSteps))
-	last := min(pageSteps-1, int(float64(s.points[len(s.points)-1].At-s.begin)/pageHour.Seconds()*pageSteps))
+	first, _ := s.places(s.points[0])
+	_, last := s.places(s.points[len(s.points)-1])
+	first, last = max(first, 0), min(last, pageSteps-1)
 	var b strings.Builder
 	for i := first; i <= last; i++ {
 		b.WriteByte("ML"[min(i-first, 1)])

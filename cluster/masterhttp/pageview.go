@@ -3,8 +3,6 @@ package masterhttp
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,17 +11,16 @@ import (
 	"unicode/utf8"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/web/htmlpage"
-	"weedd/volume/web/httpparam"
 )
 
-// The most rows in the lists of the page. A filter finds the rest, and /cluster/view has
-// everything.
 const (
-	pageCollections = 15
-	pageVolumes     = 100
-	pageAll         = 1000 // of each, with the parameter all
+	// pageNodes is the most volume servers that the page shows unfolded, unless more need attention.
+	pageNodes = 12
+	// pageProblems is the most problems of one kind that the page lists.
+	pageProblems = 100
 )
 
 // pageHealth is the summary at the top, which operators read first.
@@ -37,6 +34,7 @@ type pageHealth struct {
 type pageNode struct {
 	cluster.ViewNode
 	Name   string
+	Link   string // of its own page; "" if that is not available
 	Disks  []*pageDisk
 	Drains []cluster.ViewDrain
 	Rate   *pageRate // requests of clients; nil if not known
@@ -51,35 +49,62 @@ type pageDisk struct {
 	All     uint64
 }
 
-// pageCollection sums up volumes.
-type pageCollection struct {
-	Name       string
-	Placements []volume.Placement // placements of volumes stored as copies
-	InShards   int                // volumes in shards
-	Volumes    int
-	Degraded   int
-	Unreported int // volumes without any report yet
-	Files      uint64
-	Sum        cluster.Sum
-}
-
-// pageList is the collections and volumes that match the filter.
-type pageList struct {
-	Query       string
-	All         bool
-	Collections []*pageCollection
-	Volumes     []*cluster.ViewVolume
-	Matches     struct{ Collections, Volumes int } // including those not listed
-}
-
 // prepareView prepares the view for the page.
-func (d *pageData) prepareView(q url.Values) {
-	all := d.View.All()
-	d.groupDisks(all)
-	d.Listed = pageList{Query: strings.TrimSpace(q.Get("q")), All: q.Has("all") && !httpparam.No(q.Get("all"))}
-	d.listVolumes(all)
+func (d *pageData) prepareView() {
+	d.Total = summary.Total(d.View.Summary.Groups)
+	d.groupDisks()
+	d.foldNodes()
+	d.Listed.fill(d.View)
 	d.Health = d.health()
 }
+
+// foldNodes folds away the nodes of a large cluster that need no attention.
+func (d *pageData) foldNodes() {
+	for _, n := range d.Nodes {
+		if len(d.Nodes) <= pageNodes || n.needsAttention() {
+			d.Shown = append(d.Shown, n)
+		} else {
+			d.Folded = append(d.Folded, n)
+		}
+	}
+}
+
+// needsAttention leaves out nodes that are not heard yet, because a new leader has heard none.
+func (n pageNode) needsAttention() bool {
+	return !n.Ready && !n.Unheard() || !n.Alive || len(n.Drains) > 0 || len(n.Aside) > 0 || n.Rate != nil && n.Rate.Errors != "" ||
+		slices.ContainsFunc(n.ViewNode.Disks, func(d volume.DiskReport) bool { return d.Trouble() != "" })
+}
+
+// FoldedText sums up the nodes that are folded away.
+func (d pageData) FoldedText() string {
+	text := plural(len(d.Folded), "volume server")
+	if len(d.Shown) > 0 {
+		text = plural(len(d.Folded), "other volume server")
+	}
+	var used []float64
+	unheard := 0
+	for _, n := range d.Folded {
+		if n.Unheard() {
+			unheard++
+		}
+		for _, disk := range n.Disks {
+			used = append(used, disk.usedShare())
+		}
+	}
+	if unheard > 0 {
+		return fmt.Sprintf("%s, %d not heard yet", text, unheard)
+	}
+	if text += ", ready"; len(used) > 0 {
+		text += fmt.Sprintf("; the fullest disk is %.0f %% used", 100*slices.Max(used))
+	}
+	return text
+}
+
+func listedProblems(g cluster.ProblemGroup) cluster.ProblemGroup {
+	return g[:min(len(g), pageProblems)]
+}
+
+func unlistedProblems(g cluster.ProblemGroup) int { return max(len(g)-pageProblems, 0) }
 
 func (d *pageData) health() pageHealth {
 	v := d.View
@@ -98,17 +123,16 @@ func (d *pageData) health() pageHealth {
 	case slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityWarn }):
 		h.State = cluster.SeverityWarn
 	}
-	none, fewer := 0, 0
-	if d.Total.Degraded > 0 {
-		none, fewer = countDegraded(v.Volumes)
-	}
+	degraded, volumes := v.Summary.Degraded, summary.Total(summary.Adopted(v.Summary.Groups)).Volumes
+	none := degraded.Unavailable + degraded.Unheard
+	fewer := degraded.Volumes - none
 	switch {
-	case len(v.Volumes) == 0:
+	case volumes == 0:
 		h.Effect = "There are no volumes yet: the first upload creates some."
 	case none > 0:
 		h.Effect = fmt.Sprintf("No copy of %s can be reached.", plural(none, "volume"))
 	case fewer > 0:
-		h.Effect = fmt.Sprintf("Every file can be read; %s of %d %s.", plural(fewer, "volume"), len(v.Volumes),
+		h.Effect = fmt.Sprintf("Every file can be read; %s of %s %s.", plural(fewer, "volume"), formatNumber(volumes),
 			volume.Agree(fewer, "has fewer copies than it should", "have fewer copies than they should"))
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		h.Effect = "No copy is known to be missing so far."
@@ -139,39 +163,23 @@ func (d *pageData) stoppedNodes() (names []string) {
 	return names
 }
 
-// countDegraded counts the volumes without any copy that can be reached, and those with fewer copies
-// than they should have.
-func countDegraded(volumes []cluster.ViewVolume) (none, fewer int) {
-	for _, v := range volumes {
-		switch n, _ := v.Available(); {
-		case v.Entry.State == volume.StateNew || !v.Degraded():
-		case n == 0:
-			none++
-		default:
-			fewer++
-		}
-	}
-	return none, fewer
-}
-
 // groupDisks groups the directories of each node by file system, with the bytes that volumes use
 // there. Nodes that share a file system are on one host, so it counts only once in the total.
-func (d *pageData) groupDisks(all []cluster.ViewVolume) {
+func (d *pageData) groupDisks() {
 	type place struct {
 		node volume.NodeID
 		dir  string
 	}
 	used := map[place]uint64{}
-	for i := range all {
-		for _, c := range all[i].Copies {
-			for r := c.Report; r != nil; r = r.Beside {
-				used[place{c.Node, r.Dir}] += uint64(max(r.OnDisk(), 0))
-			}
-		}
+	for _, dir := range d.View.Summary.Dirs {
+		used[place{dir.Node, dir.Dir}] = uint64(dir.Disk)
 	}
 	total := map[string]*pageDisk{}
 	for _, n := range d.View.Nodes {
 		shown := pageNode{ViewNode: n, Name: d.Names.Of(n.ID)}
+		if n.Alive && n.URL != "" && !d.WriteKey {
+			shown.Link = d.Scheme + "://" + n.URL + "/ui/index.html"
+		}
 		for _, drain := range d.View.Drains {
 			if drain.Node == n.ID {
 				shown.Drains = append(shown.Drains, drain)
@@ -214,97 +222,12 @@ func (d *pageDisk) add(r volume.DiskReport, volumes uint64) {
 }
 
 // Used returns the share of the disk that its bar fills, in whole percent.
-func (d *pageDisk) Used() string {
-	return fmt.Sprintf("%.0f %%", 100*float64(d.Volumes+d.Other)/float64(max(d.All, 1)))
-}
+func (d *pageDisk) Used() string { return fmt.Sprintf("%.0f %%", 100*d.usedShare()) }
 
-func (c *pageCollection) add(v *cluster.ViewVolume, sum cluster.Sum, degraded bool) {
-	c.Volumes++
-	if degraded {
-		c.Degraded++
-	}
-	if !slices.ContainsFunc(v.Copies, func(c cluster.ViewCopy) bool { return c.Report != nil }) {
-		c.Unreported++
-	}
-	c.Files += sum.Files - min(sum.Deleted, sum.Files)
-	c.Sum.Add(sum)
-}
+func (d *pageDisk) usedShare() float64 { return float64(d.Volumes+d.Other) / float64(max(d.All, 1)) }
 
-// listVolumes sums up all volumes, and lists what matches the filter: collections, largest first, and
-// volumes, those that lack copies first.
-func (d *pageData) listVolumes(all []cluster.ViewVolume) {
-	l := &d.Listed
-	query, collections := strings.ToLower(l.Query), map[string]*pageCollection{}
-	var lackingCopies, others []*cluster.ViewVolume
-	for i := range all {
-		v := &all[i]
-		sum, degraded := v.Sum(), v.Degraded()
-		d.Total.add(v, sum, degraded)
-		if d.File != nil && v.Entry.Volume == d.File.Volume {
-			d.File.Copies = v.Copies
-		}
-		if query != "" && !matchesQuery(v, d.Names, query) {
-			continue
-		}
-		c := collections[v.Entry.Spec.Collection]
-		if c == nil {
-			c = &pageCollection{Name: v.Entry.Spec.Collection}
-			collections[c.Name] = c
-		}
-		c.add(v, sum, degraded)
-		if v.Coded() {
-			c.InShards++
-		} else if p := v.Entry.Spec.Placement; !slices.Contains(c.Placements, p) {
-			c.Placements = append(c.Placements, p)
-		}
-		if degraded {
-			lackingCopies = append(lackingCopies, v)
-		} else {
-			others = append(others, v)
-		}
-	}
-	maxCollections, maxVolumes := pageCollections, pageVolumes
-	if l.All {
-		maxCollections, maxVolumes = pageAll, pageAll
-	}
-	l.Volumes = append(lackingCopies, others...)
-	l.Matches.Volumes = len(l.Volumes)
-	l.Volumes = l.Volumes[:min(len(l.Volumes), maxVolumes)]
-	l.Collections = slices.SortedFunc(maps.Values(collections), func(a, b *pageCollection) int {
-		return cmp.Or(cmp.Compare(b.Sum.Size, a.Sum.Size), cmp.Compare(a.Name, b.Name))
-	})
-	l.Matches.Collections = len(l.Collections)
-	l.Collections = l.Collections[:min(len(l.Collections), maxCollections)]
-}
-
-// matchesQuery reports whether a volume matches the query, which is in lower case: by its number, or by
-// words in its row.
-func matchesQuery(v *cluster.ViewVolume, names cluster.Names, query string) bool {
-	e := v.Entry
-	if n, err := strconv.ParseUint(query, 10, 32); err == nil && uint64(e.Volume) == n {
-		return true
-	}
-	words := []string{e.Spec.Collection, pageState(v)}
-	for _, c := range v.Copies {
-		words = append(words, names.Of(c.Node))
-	}
-	return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToLower(w), query) })
-}
-
-// pageState describes the state of a volume.
-func pageState(v *cluster.ViewVolume) string {
-	state := string(v.Entry.State)
-	if v.Entry.Foreign() {
-		state = "not adopted"
-	}
-	if v.Coded() {
-		state += ", in shards"
-	}
-	if v.Degraded() {
-		state += ", degraded"
-	}
-	return state
-}
+// countFiles returns the files of a group that are neither overwritten nor deleted.
+func countFiles(g cluster.ViewGroup) uint64 { return g.Files - g.Deleted }
 
 func formatAvailable(v *cluster.ViewVolume) string {
 	n, of := v.Available()

@@ -16,6 +16,7 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/placement"
+	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/needle"
 )
@@ -85,6 +86,11 @@ func (f *fake) DeleteCollection(_ context.Context, name string) (away []string, 
 }
 
 func (f *fake) Outline(ctx context.Context) (cluster.View, error) { return f.View(ctx) }
+
+func (f *fake) Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error) {
+	v, err := f.View(ctx)
+	return summary.Of(v, q), err
+}
 
 func (f *fake) View(context.Context) (cluster.View, error) {
 	e := volume.Entry{Volume: 3, State: volume.StateOpen, Primary: "n", InSync: []volume.Holder{{Node: "n", Copy: 1}}}

@@ -56,16 +56,6 @@ func (a *API) handleRaftStats(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// handleView returns everything that the leader knows, for `weedd status`.
-func (a *API) handleView(w http.ResponseWriter, r *http.Request) error {
-	v, err := a.opts.Master.View(r.Context())
-	if err != nil {
-		return err
-	}
-	respond.JSON(w, r, http.StatusOK, v)
-	return nil
-}
-
 // handleKnown returns what this master itself knows, for `weedd status` while no master leads.
 func (a *API) handleKnown(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Known == nil {

@@ -182,43 +182,6 @@ func (c *Client) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 	return out, err
 }
 
-// View returns the leader's view of the cluster.
-func (c *Client) View(ctx context.Context) (cluster.View, error) { return c.view(ctx, viewRequest{}) }
-
-// Outline is View without volumes, work and problems.
-func (c *Client) Outline(ctx context.Context) (cluster.View, error) {
-	v, err := c.view(ctx, viewRequest{Outline: true})
-	v.Volumes, v.Problems = nil, nil
-	return v, err
-}
-
-// view fetches the leader's view, or its outline, in pieces. The timeout applies to each piece.
-func (c *Client) view(ctx context.Context, req viewRequest) (cluster.View, error) {
-	var v cluster.View
-	err := c.callLeader(ctx, 0, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		ctx, cancel := context.WithCancel(ctx) // ends the stream, whatever was read
-		defer cancel()
-		late := time.AfterFunc(attemptTimeout, cancel) // limits the wait for each piece; all of them may take longer
-		defer late.Stop()
-		stream, err := peercall.Open[viewRequest, piece](ctx, conn, ServiceName, "View")
-		if err == nil {
-			err = stream.Send(&req)
-		}
-		if err != nil {
-			return peercall.Error(err)
-		}
-		return peercall.Error(recvPieces(func() (*piece, error) {
-			p, err := stream.Recv()
-			late.Reset(attemptTimeout)
-			return p, err
-		}, &v, maxResponse))
-	})
-	if err != nil {
-		return v, fmt.Errorf("ask the leader for its view: %w", err)
-	}
-	return v, nil
-}
-
 // Entry asks the leader for the entry of a volume. volume.ErrNoVolume means that there is no such
 // volume, volume.ErrUnavailable that no leader answered.
 func (c *Client) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {

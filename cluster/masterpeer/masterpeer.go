@@ -42,6 +42,8 @@ type Service interface {
 	// ServeHeartbeat serves one heartbeat stream. recv fails once Beat has returned.
 	ServeHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error
 	View() (cluster.View, error)
+	// Summary is View with the totals of all volumes, and a list of those that q selects.
+	Summary(q cluster.ViewQuery) (cluster.View, error)
 	// Outline is View without volumes, work and problems.
 	Outline() (cluster.View, error)
 	// Entry returns the leader's entry of a volume; volume.ErrNoVolume if there is none.
@@ -125,11 +127,6 @@ type (
 		Proposal json.RawMessage `json:"proposal"`
 	}
 	empty struct{}
-	// viewRequest asks for the whole view, or its outline. A leader that does not know the field
-	// returns the whole view.
-	viewRequest struct {
-		Outline bool `json:"outline,omitempty"`
-	}
 	// leaderMessage is one message of the leader on a heartbeat stream. Without orders it is
 	// only a sign of life.
 	leaderMessage struct {
@@ -205,43 +202,6 @@ func sendReport(send func(*volume.Report) error, r volume.Report) error {
 		if err := send(&part); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// sendPieces sends v as JSON, split into pieces.
-func sendPieces(stream interface{ Send(*piece) error }, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("encode %T: %w", v, err)
-	}
-	for first := true; first || len(b) > 0; first = false {
-		n := min(pieceSize, len(b))
-		p := piece{data: b[:n], more: len(b) > n}
-		b = b[n:]
-		if err := stream.Send(&p); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// recvPieces joins the pieces that sendPieces sent, at most limit bytes, and decodes them into
-// v.
-func recvPieces(recv func() (*piece, error), v any, limit int) error {
-	var b []byte
-	for more := true; more; {
-		p, err := recv()
-		if err != nil {
-			return err
-		}
-		if len(b)+len(p.data) > limit {
-			return fmt.Errorf("%w: the message exceeds %d bytes", volume.ErrTooLarge, limit)
-		}
-		b, more = append(b, p.data...), p.more
-	}
-	if err := json.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("decode %T: %w", v, err)
 	}
 	return nil
 }

@@ -150,6 +150,9 @@ func (m *fakeMaster) View() (cluster.View, error) {
 	return m.view, nil
 }
 
+// Summary answers as a leader that does not know queries.
+func (m *fakeMaster) Summary(cluster.ViewQuery) (cluster.View, error) { return m.View() }
+
 func (m *fakeMaster) Outline() (cluster.View, error) { return cluster.View{ClusterID: "outline"}, nil }
 
 func (m *fakeMaster) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {

@@ -138,20 +138,3 @@ func serveHeartbeat(s Service, stream grpc.BidiStreamingServer[volume.Report, le
 		},
 		func(o volume.Orders) error { return sendOrders(stream.Send, o) })
 }
-
-// serveView sends the leader's view, or its outline, in pieces.
-func serveView(s Service, stream grpc.BidiStreamingServer[viewRequest, piece]) error {
-	req, err := stream.Recv()
-	if err != nil {
-		return err
-	}
-	view := s.View
-	if req.Outline {
-		view = s.Outline
-	}
-	v, err := view()
-	if err != nil {
-		return err
-	}
-	return sendPieces(stream, v)
-}

@@ -13,6 +13,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
+	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/volumetest"
@@ -314,6 +315,12 @@ func (c *Cluster) View(ctx context.Context) (cluster.View, error) {
 		v.Volumes = append(v.Volumes, vol)
 	}
 	return v, nil
+}
+
+// Summary implements master.Leader.
+func (c *Cluster) Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error) {
+	v, err := c.View(ctx)
+	return summary.Of(v, q), err
 }
 
 // Outline implements master.Leader.

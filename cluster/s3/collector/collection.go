@@ -19,7 +19,7 @@ type Master interface {
 	Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, bool)
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
 	Outline(ctx context.Context) (cluster.View, error)
-	View(ctx context.Context) (cluster.View, error)
+	Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error)
 }
 
 // Collection is the Volumes of a real cluster.
@@ -101,11 +101,11 @@ func errAt(n volume.Node, err error) error { return fmt.Errorf("%s: %v", n.URL, 
 
 // Damaged implements Volumes.
 func (c Collection) Damaged(ctx context.Context) (map[volume.FileID]bool, error) {
-	view, err := c.Master.View(ctx)
+	view, err := c.Master.Summary(ctx, cluster.ViewQuery{Collection: c.Name, Problems: true, Limit: cluster.NoLimit})
 	damaged := map[volume.FileID]bool{}
 	for _, v := range view.Volumes {
 		for _, held := range v.Copies {
-			if held.Report == nil || v.Entry.Spec.Collection != c.Name {
+			if held.Report == nil {
 				continue
 			}
 			for text := range strings.FieldsSeq(held.Report.BadFiles) {

@@ -129,6 +129,7 @@ func callOperatorRoutes(master, volumeServer caller) {
 		"/collection/info?collection=old", "/collection/info?collection=old&detail=true",
 		"/cluster/status", "/cluster/healthz", "/cluster/view", "/cluster/known", "/cluster/events?since=2h&limit=5",
 		"/cluster/traffic?last=10m", "/cluster/gossip", "/cluster/self", "/raft/stats", "/?q=old&all=1",
+		"/cluster/view?limit=1&collection=old", "/vol/status?limit=1", "/?page=2&problems=1",
 	} {
 		master.call(200, "GET "+target, "")
 	}

@@ -545,6 +545,10 @@ func (c caller) Outline(context.Context) (cluster.View, error) {
 	return cluster.View{}, volume.ErrUnavailable
 }
 
+func (c caller) Summary(context.Context, cluster.ViewQuery) (cluster.View, error) {
+	return cluster.View{}, volume.ErrUnavailable
+}
+
 func (c caller) View(context.Context) (cluster.View, error) {
 	return cluster.View{}, volume.ErrUnavailable
 }
