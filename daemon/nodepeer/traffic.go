@@ -24,10 +24,10 @@ type historyResponse struct {
 // does not answer in time, or whose release does not know the question, is listed as
 // silent.
 func (c *Client) Traffic(ctx context.Context, last time.Duration) cluster.Traffic {
-	q := historyQuery(time.Now(), last)
+	nodes := c.Members()
+	q := historyQuery(time.Now(), last, len(nodes))
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
-	nodes := c.Members()
 	responses := make([]*historyResponse, len(nodes)) // nil for nodes that did not answer
 	var queries sync.WaitGroup
 	for i, n := range nodes {
@@ -54,11 +54,15 @@ func (c *Client) queryHistory(ctx context.Context, n cluster.Node, q *traffic.Hi
 	return a
 }
 
-// historyQuery asks for completed steps: of ten seconds for up to an hour, else of a
-// minute.
-func historyQuery(now time.Time, last time.Duration) traffic.HistoryQuery {
+// maxShortSteps is the most steps of ten seconds that all nodes together are asked for: an hour of
+// 20 nodes. To decode more would take much of trafficTimeout.
+const maxShortSteps = 7200
+
+// historyQuery asks so many nodes for completed steps: of ten seconds for up to an hour and up to
+// maxShortSteps, else of a minute.
+func historyQuery(now time.Time, last time.Duration, nodes int) traffic.HistoryQuery {
 	step := traffic.HistoryStep
-	if last > time.Hour {
+	if last > time.Hour || int(last/step)*nodes > maxShortSteps {
 		step = time.Minute
 	}
 	points := int64(min(max(last, step), traffic.HistoryLength) / step)
