@@ -7,11 +7,18 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/tick"
 )
 
 const (
-	// nodesInterval is how often the leader checks for servers that came or went.
-	nodesInterval = 250 * time.Millisecond
+	// nodesInterval is how often the leader checks for servers that came or went. It does so for
+	// nodesWatchTime after each change, because a node counts as down only after some silence.
+	nodesInterval  = 250 * time.Millisecond
+	nodesWatchTime = 3 * time.Second
+	// quietInterval is the pause between those checks while nothing changes. With S3 it is
+	// quietS3Interval, because the state of the names changes without a signal.
+	quietInterval   = 10 * time.Second
+	quietS3Interval = 2 * time.Second
 	// problemsInterval is the shortest pause between checks for problems. The pause is at
 	// least a hundred times as long as a check takes.
 	problemsInterval = 10 * time.Second
@@ -24,28 +31,58 @@ const (
 
 // watchServers logs servers that come and go, as this leader sees them.
 func (m *Role) watchServers(ctx context.Context) {
-	tick := time.NewTicker(nodesInterval)
-	defer tick.Stop()
-	for {
+	select { // a new leader has not met the others yet
+	case <-ctx.Done():
+		return
+	case <-time.After(nodesInterval):
+	}
+	for changedAt := time.Now(); ; {
+		_, gossiped := m.mesh.Watch()
+		_, decided := m.data.Catalog()
+		observed := m.leader.Observed()
+		pause := m.observeServers()
+		if observed == nil || time.Since(changedAt) < nodesWatchTime {
+			pause = nodesInterval
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick.After(pause):
+			continue
+		case <-gossiped:
+		case <-decided:
+		case <-observed:
 		}
-		masters, _ := m.viewMasters()
-		for _, v := range masters {
-			if v.Leader && v.ID == m.self {
-				m.events.ObserveLeader(v.Address)
-			}
+		changedAt = time.Now()
+		select { // what happens together is logged together
+		case <-ctx.Done():
+			return
+		case <-tick.After(nodesInterval):
 		}
-		if nodes, err := m.leader.Nodes(); err == nil {
-			m.events.ObserveServers(nodes, masters)
-		}
-		m.events.ObserveS3(m.viewS3())
 	}
 }
 
-// watchProblems logs other problems that this leader finds, and when they are over.
+// observeServers logs what has changed about the servers. It returns how long the next check can wait
+// without a signal.
+func (m *Role) observeServers() time.Duration {
+	masters, _ := m.viewMasters()
+	for _, v := range masters {
+		if v.Leader && v.ID == m.self {
+			m.events.ObserveLeader(v.Address)
+		}
+	}
+	if nodes, err := m.leader.Nodes(); err == nil {
+		m.events.ObserveServers(nodes, masters)
+	}
+	s3 := m.viewS3()
+	if m.events.ObserveS3(s3); s3 != nil {
+		return quietS3Interval
+	}
+	return quietInterval
+}
+
+// watchProblems logs other problems that this leader finds, and when they are over. Some come
+// with time alone, such as an overdue backup. A check walks the volumes only if any has changed.
 func (m *Role) watchProblems(ctx context.Context) {
 	var last cluster.View
 	for pause := problemsInterval; ; {
@@ -55,7 +92,7 @@ func (m *Role) watchProblems(ctx context.Context) {
 		case <-time.After(pause):
 		}
 		began := time.Now()
-		if v, err := m.leader.View(); err == nil {
+		if v, err := m.leader.Findings(); err == nil {
 			m.events.ObserveProblems(last.Problems, v)
 			last = v
 		}
@@ -68,8 +105,6 @@ func (m *Role) watchProblems(ctx context.Context) {
 func (m *Role) learnEvents(ctx context.Context) {
 	last := map[volume.NodeID]cluster.NotesRequest{}
 	since := m.events.Newest().Add(-eventsOverlap)
-	tick := time.NewTicker(eventsInterval)
-	defer tick.Stop()
 	for {
 		nodes, _ := m.mesh.Watch()
 		addresses := map[volume.NodeID]string{}
@@ -94,7 +129,7 @@ func (m *Role) learnEvents(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick.After(eventsInterval):
 		}
 	}
 }
