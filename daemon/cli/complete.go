@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
@@ -20,6 +21,10 @@ import (
 // completionTimeout is how long completion may wait for a master after a press of the tab
 // key.
 var completionTimeout = 500 * time.Millisecond
+
+// completedVolumes is the most volumes that completion offers. All those of a large cluster would not
+// arrive in time.
+const completedVolumes = 1000
 
 // completer returns the candidates for an argument, after the words args. Text after a tab
 // describes a candidate.
@@ -90,7 +95,7 @@ func completeFromView(cmd *cobra.Command, args []string, o completer) ([]string,
 		}
 		asking.Go(func() {
 			defer c.Close()
-			if v, err := c.Status(ctx); err == nil {
+			if v, err := c.Summary(ctx, cluster.ViewQuery{Limit: completedVolumes}); err == nil {
 				views <- v
 			}
 		})
@@ -143,8 +148,8 @@ func completeVolumes(v cluster.View, args []string) (all []string) {
 
 func completeCollections(v cluster.View, _ []string) []string {
 	names := map[string]bool{}
-	for _, x := range v.Volumes {
-		if c := x.Entry.Spec.Collection; c != "" {
+	for _, g := range summary.Adopted(v.Summary.Groups) {
+		if c := g.Spec.Collection; c != "" {
 			names[c] = true
 		}
 	}
@@ -153,8 +158,8 @@ func completeCollections(v cluster.View, _ []string) []string {
 
 func completeReplications(v cluster.View, _ []string) []string {
 	codes := map[string]string{"000": "one copy", "001": "two copies on two hosts", "010": "two copies on two racks", "100": "two copies in two data centers"}
-	for _, x := range v.Volumes {
-		if p := x.Entry.Spec.Placement; codes[p.String()] == "" {
+	for _, g := range summary.Adopted(v.Summary.Groups) {
+		if p := g.Spec.Placement; codes[p.String()] == "" {
 			codes[p.String()] = volume.Count(p.Copies(), "copy")
 		}
 	}

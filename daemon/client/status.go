@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
 	"weedd/volume"
 )
 
@@ -44,6 +45,19 @@ func (c *Client) Status(ctx context.Context) (cluster.View, error) {
 	})
 	v.Judge()
 	return v, err
+}
+
+// Summary is Status with the totals of all volumes, and a list of only those that q selects. It is
+// much quicker in a large cluster. It ignores DegradedFirst and Skip.
+func (c *Client) Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error) {
+	q.DegradedFirst, q.Skip = false, 0
+	var v cluster.View
+	err := c.retry(ctx, "cluster view", func(ctx context.Context, master string) error {
+		v = cluster.View{}
+		_, err := c.getJSON(ctx, master+"/cluster/view?"+summary.Params(q).Encode(), &v)
+		return err
+	})
+	return summary.Of(v, q), err // an older master ignores the parameters
 }
 
 // Known asks one of Masters, without retries, which nodes it knows. That needs no leader. The

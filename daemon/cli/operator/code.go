@@ -1,11 +1,11 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -98,6 +98,9 @@ With --dry-run, print what would be done for each volume and why, and change not
 	return cmd
 }
 
+// maxQueriedVolumes is the most volumes that one URL names.
+const maxQueriedVolumes = 200
+
 // volumesInShards returns the volumes that have shards or are being coded, of those that op
 // names, or of all if op is nil. first describes the progress of converting the first
 // volume back to copies.
@@ -107,14 +110,27 @@ func (o *requester) volumesInShards(ctx context.Context, op *cluster.Code) (ids 
 		return nil, "", err
 	}
 	defer c.Close()
-	view, err := c.Status(ctx)
+	q := cluster.ViewQuery{Shards: true, Limit: cluster.NoLimit}
+	switch {
+	case op == nil:
+	case op.Collection != nil:
+		q.Collection = cmp.Or(*op.Collection, volume.NoCollection)
+	case len(op.Volumes) <= maxQueriedVolumes:
+		q.Volumes = op.Volumes
+	}
+	view, err := c.Summary(ctx, q)
 	if err != nil {
 		return nil, "", command.WithExitCode(command.ExitUnreachable, err)
 	}
+	named := map[volume.ID]bool{}
+	if op != nil {
+		for _, id := range op.Volumes {
+			named[id] = true
+		}
+	}
 	for _, v := range view.Volumes {
 		e := v.Entry
-		named := op == nil || slices.Contains(op.Volumes, e.Volume) || op.Collection != nil && *op.Collection == e.Spec.Collection
-		if !named || e.Coding == nil && e.Form != volume.FormShards {
+		if op != nil && op.Collection == nil && !named[e.Volume] {
 			continue
 		}
 		if ids = append(ids, e.Volume); len(ids) > 1 {
@@ -135,6 +151,7 @@ func (o *requester) awaitCopies(cmd *cobra.Command, op cluster.Code) error {
 	bar := output.NewProgress(cmd.ErrOrStderr(), "writing copies", 0, true)
 	defer bar.Done()
 	for {
+		began := time.Now()
 		left, first, err := o.volumesInShards(cmd.Context(), &op)
 		if err != nil || len(left) == 0 {
 			return err
@@ -143,7 +160,7 @@ func (o *requester) awaitCopies(cmd *cobra.Command, op cluster.Code) error {
 		select {
 		case <-cmd.Context().Done():
 			return fmt.Errorf("stopped waiting; the conversion continues in the background: %w", cmd.Context().Err())
-		case <-time.After(drainPoll):
+		case <-time.After(max(drainPoll, 5*time.Since(began))): // a long list is work for the leader
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
 	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/filelist"
@@ -106,7 +107,7 @@ func planCollectionDeletion(cmd *cobra.Command, c *admin.Cluster, name string) (
 	var view struct {
 		Backup *cluster.ViewBackup `json:"backup"`
 	}
-	err = c.Get(cmd.Context(), "/cluster/view", nil, &view)
+	err = c.Get(cmd.Context(), "/cluster/view", summary.Params(cluster.ViewQuery{}), &view)
 	return collectionDeletion{Collection: filelist.CollectionsOf(volumes)[0], Uncounted: filelist.Uncounted(volumes, inventory.Unheard), Backup: view.Backup}, err
 }
 

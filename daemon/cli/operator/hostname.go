@@ -28,7 +28,7 @@ func operate(ctx context.Context, c *client.Client, op cluster.Operation) (clust
 	if !errors.Is(err, volume.ErrNotFound) || !errors.As(err, &refused) {
 		return out, err
 	}
-	v, statusErr := c.Status(ctx)
+	v, statusErr := c.Summary(ctx, cluster.ViewQuery{})
 	name, known := nodeNames(op, v)
 	if statusErr != nil || name == nil || slices.Contains(known, *name) { // the error is about something else
 		return out, err

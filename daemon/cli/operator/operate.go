@@ -135,7 +135,7 @@ func (o *requester) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut 
 	defer bar.Done()
 	began, seen := time.Now(), false
 	for {
-		v, err := c.Status(ctx)
+		v, err := c.Summary(ctx, cluster.ViewQuery{})
 		if err != nil {
 			return nil, command.WithExitCode(command.ExitUnreachable, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
 	"weedd/daemon/cli/output"
 	"weedd/volume"
 )
@@ -21,6 +22,7 @@ type viewOptions struct {
 
 // printView prints the view as text: a summary, tables, and problems last.
 func printView(out io.Writer, v cluster.View, more viewOptions) error {
+	v = summary.Of(v, cluster.ViewQuery{Limit: cluster.NoLimit})
 	output.EscapeLines(&v)
 	var b strings.Builder
 	printSummary(&b, v)
@@ -87,18 +89,18 @@ func printSummary(b *strings.Builder, v cluster.View) {
 	if v.Leader != (cluster.ViewLeader{}) {
 		leader = fmt.Sprintf("%s (node %s)", v.Leader.Address, v.Leader.ID)
 	}
-	all := totals(v.Volumes)
+	all := summary.Total(summary.Adopted(v.Summary.Groups))
 	t := output.NewTable(b)
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", output.OrDash(v.ClusterID), v.Health())
 	fmt.Fprintf(t, "leader\t%s\n", leader)
 	fmt.Fprintf(t, "masters\t%d of %d alive\n", count(v.Masters, func(m cluster.ViewMaster) bool { return m.Alive }), len(v.Masters))
 	fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n",
 		count(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
-	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", len(v.Volumes), all.available(), volume.Agree(all.requested, "copy", "copies"))
-	if n := len(v.Foreign); n > 0 {
+	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", all.Volumes, availableText(all), volume.Agree(all.Requested, "copy", "copies"))
+	if n := summary.Total(v.Summary.Groups).Volumes - all.Volumes; n > 0 {
 		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
 	}
-	fmt.Fprintf(t, "files\t%s\n", all.content(", "))
+	fmt.Fprintf(t, "files\t%s\n", contentText(all, ", "))
 	fmt.Fprintf(t, "repair\t%s\n", repair)
 	if text := codingText(v.Coding); text != "" {
 		fmt.Fprintf(t, "shards\t%s\n", text)
@@ -236,90 +238,38 @@ func printDrains(b *strings.Builder, v cluster.View) {
 	}
 }
 
-// volumeGroup sums up the volumes with the same Spec.
-type volumeGroup struct {
-	spec                      volume.Spec
-	volumes, open             int
-	copies, missed, requested int // available, not yet reported, and requested
-	degraded                  int
-	unreported                int   // volumes not yet reported to the leader
-	files                     int64 // of the reported volumes
-	size                      int64
-}
-
 // notKnown replaces a number that would be 0 only because of missing reports.
 const notKnown = "not known yet"
 
-// content formats the number of files and bytes, with sep between them.
-func (g *volumeGroup) content(sep string) string {
-	if g.unreported > 0 && g.unreported == g.volumes {
+// contentText formats the number of files and bytes, with sep between them.
+func contentText(g cluster.ViewGroup, sep string) string {
+	if g.Unreported > 0 && g.Unreported == g.Volumes {
 		return notKnown + strings.TrimSuffix(sep, ", ")
 	}
 	more := ""
-	if g.unreported > 0 {
+	if g.Unreported > 0 {
 		more = " or more"
 	}
-	return fmt.Sprint(g.files, more, sep, output.FormatBytes(g.size), more)
+	return fmt.Sprint(g.Files-g.Deleted, more, sep, output.FormatBytes(g.Bytes), more)
 }
 
-// available formats how many copies are available.
-func (g *volumeGroup) available() string {
-	text := fmt.Sprintf("%d of %d", g.copies, g.requested)
-	if g.missed > 0 {
-		text += fmt.Sprintf(", %d %s", g.missed, cluster.CopyUnheard)
+// availableText formats how many copies are available.
+func availableText(g cluster.ViewGroup) string {
+	text := fmt.Sprintf("%d of %d", g.Available, g.Requested)
+	if g.Unheard > 0 {
+		text += fmt.Sprintf(", %d %s", g.Unheard, cluster.CopyUnheard)
 	}
 	return text
 }
 
-func (g *volumeGroup) add(v cluster.ViewVolume) {
-	g.volumes++
-	n, of := v.Available()
-	g.copies += n
-	g.requested += of
-	g.missed += v.Count(cluster.CopyUnheard)
-	if v.Entry.State == volume.StateOpen {
-		g.open++
-	}
-	if v.Degraded() {
-		g.degraded++
-	}
-	r := v.Best()
-	if r == nil {
-		g.unreported++
-		return
-	}
-	g.files += int64(r.Files) - int64(r.Deleted)
-	g.size += r.Size
-}
-
-func totals(all []cluster.ViewVolume) volumeGroup {
-	var g volumeGroup
-	for _, v := range all {
-		g.add(v)
-	}
-	return g
-}
-
 func printGroups(b *strings.Builder, v cluster.View) {
-	if len(v.Volumes) == 0 {
+	sorted := summary.Adopted(v.Summary.Groups)
+	if len(sorted) == 0 {
 		b.WriteString("\nno volumes yet\n")
 		return
 	}
-	groups := map[volume.Spec]*volumeGroup{}
-	for _, vol := range v.Volumes {
-		g := groups[vol.Entry.Spec]
-		if g == nil {
-			g = &volumeGroup{spec: vol.Entry.Spec}
-			groups[vol.Entry.Spec] = g
-		}
-		g.add(vol)
-	}
-	sorted := make([]*volumeGroup, 0, len(groups))
-	for _, g := range groups {
-		sorted = append(sorted, g)
-	}
-	slices.SortFunc(sorted, func(x, y *volumeGroup) int {
-		a, b := x.spec, y.spec
+	slices.SortFunc(sorted, func(x, y cluster.ViewGroup) int {
+		a, b := x.Spec, y.Spec
 		return cmp.Or(cmp.Compare(a.Collection, b.Collection), cmp.Compare(a.Placement, b.Placement),
 			cmp.Compare(a.TTL.Duration(), b.TTL.Duration()), cmp.Compare(a.Disk, b.Disk))
 	})
@@ -327,9 +277,9 @@ func printGroups(b *strings.Builder, v cluster.View) {
 	t := output.NewTable(b)
 	fmt.Fprintln(t, "COLLECTION\tREPLICATION\tTTL\tDISK\tVOLUMES\tOPEN\tCOPIES AVAILABLE\tDEGRADED\tFILES\tSIZE")
 	for _, g := range sorted {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s\n", collectionText(v, g.spec.Collection), g.spec.Placement,
-			cmp.Or(g.spec.TTL.String(), "never"), cmp.Or(string(g.spec.Disk), "hdd"), g.volumes, g.open,
-			g.available(), g.degraded, g.content("\t"))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s\n", collectionText(v, g.Spec.Collection), g.Spec.Placement,
+			cmp.Or(g.Spec.TTL.String(), "never"), cmp.Or(string(g.Spec.Disk), "hdd"), g.Volumes, g.Open,
+			availableText(g), g.Degraded, contentText(g, "\t"))
 	}
 	t.Flush()
 }
@@ -338,11 +288,8 @@ func printVolumes(b *strings.Builder, v cluster.View) {
 	b.WriteString("\n")
 	t := output.NewTable(b)
 	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tREPLICATION\tSTATE\tEPOCH\tCOPY AT\tCOPY IS\tCOMMITTED\tSIZE\tFILES")
-	names, all := v.Names(), slices.Clip(v.Volumes)
-	for _, f := range v.Foreign {
-		all = append(all, f.ViewVolume)
-	}
-	for _, vol := range all {
+	names := v.Names()
+	for _, vol := range v.All() {
 		e, state := vol.Entry, string(vol.Entry.State)
 		if e.Foreign() {
 			state = "not adopted"
@@ -371,6 +318,9 @@ func printVolumes(b *strings.Builder, v cluster.View) {
 		}
 	}
 	t.Flush()
+	if s := v.Summary; s.Next != 0 {
+		fmt.Fprintf(b, "%d of %s; for the next ones, repeat this with --after %d\n", len(v.Volumes)+len(v.Foreign), volume.Count(s.Matches, "volume"), s.Next)
+	}
 }
 
 func ageText(ms int64) string {

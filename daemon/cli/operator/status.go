@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
+	"weedd/cluster/viewjson"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
@@ -24,6 +26,8 @@ type statusOptions struct {
 	masters []string
 	json    bool
 	viewOptions
+	query   cluster.ViewQuery // from the flags that select volumes
+	paged   bool              // any of those was given
 	whole   bool
 	wait    time.Duration
 	timeout time.Duration
@@ -31,6 +35,7 @@ type statusOptions struct {
 
 func newStatusCommand() *cobra.Command {
 	var opt statusOptions
+	var volumes []string
 	cmd := &cobra.Command{
 		Use:        "status",
 		SuggestFor: []string{"list"},
@@ -53,6 +58,11 @@ Many problems that differ only in names and numbers are shown as one line. --pro
 and --json list them all. The lines with an arrow say what ends a problem: what you must
 do first, if anything, and the command to type.
 
+--volumes and --json list every volume, which takes seconds in a very large cluster.
+--limit, --after, --volume, --collection and --with-problems list only some. The totals,
+the problems and the exit code are still those of the whole cluster. --json then has the
+totals in "summary", and --json --limit 0 lists no volume.
+
 A copy is in sync if the masters have recorded that it has every acknowledged write. It
 is available if its node is also up. A volume is degraded while it has fewer copies
 available than its replication requires.
@@ -65,9 +75,14 @@ one master knows, and what to do next.`,
 		Example: `  weedd status
   weedd status --master 192.168.100.117:9333,192.168.100.172:9333,192.168.100.2:9333
   weedd status --volumes
+  weedd status --with-problems --limit 100
+  weedd status --collection photos --limit 100 --after 4711
   weedd status --whole --wait 5m && systemctl restart weedd
-  weedd status --json | jq '.problems'`,
+  weedd status --json --limit 0 | jq '.problems'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := opt.readSelection(cmd, volumes); err != nil {
+				return command.WithExitCode(command.ExitUsage, err)
+			}
 			return awaitStatus(cmd.Context(), opt, cmd.OutOrStdout())
 		},
 	}
@@ -76,10 +91,59 @@ one master knows, and what to do next.`,
 	f.BoolVar(&opt.json, "json", false, "print the full status as JSON")
 	f.BoolVar(&opt.volumes, "volumes", false, "list every volume and its copies")
 	f.BoolVar(&opt.problems, "problems", false, "list every problem, without grouping similar ones")
+	f.IntVar(&opt.query.Limit, "limit", 0, "list at most this many volumes")
+	f.Uint32Var((*uint32)(&opt.query.After), "after", 0, "list only volumes with a higher number")
+	f.StringSliceVar(&volumes, "volume", nil, "list only these volumes, by number")
+	f.StringVar(&opt.query.Collection, "collection", "", "list only the volumes of this collection")
+	f.BoolVar(&opt.query.Problems, "with-problems", false, "list only volumes that have a problem, or are not whole")
 	f.BoolVar(&opt.whole, "whole", false, "report an error if any node or copy is missing")
 	f.DurationVar(&opt.wait, "wait", 0, "wait up to this long for the cluster to become healthy")
 	f.DurationVar(&opt.timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	return cmd
+}
+
+// readSelection completes the query from the flags that select volumes.
+func (o *statusOptions) readSelection(cmd *cobra.Command, volumes []string) error {
+	given := cmd.Flags().Changed
+	for _, text := range volumes {
+		id, err := volume.ParseID(text)
+		if err != nil {
+			return fmt.Errorf("--volume: %w", err)
+		}
+		o.query.Volumes = append(o.query.Volumes, id)
+	}
+	switch {
+	case o.query.Limit < 0:
+		return errors.New("--limit must not be negative")
+	case !given("limit") || o.query.Limit > cluster.NoLimit:
+		o.query.Limit = cluster.NoLimit
+	}
+	if given("collection") {
+		o.query.Collection = cmp.Or(o.query.Collection, volume.NoCollection)
+	}
+	o.paged = given("limit") || given("after") || summary.HasFilter(o.query)
+	o.volumes = (o.volumes || o.paged) && o.query.Limit > 0
+	return nil
+}
+
+// firstPage is the most volumes that the first request lists. Only the answer that is printed is
+// fetched with more.
+const firstPage = 1000
+
+// listsVolumes reports whether the output has a list of volumes.
+func (o statusOptions) listsVolumes() bool { return o.json || o.volumes || o.paged }
+
+func (o statusOptions) firstQuery() cluster.ViewQuery {
+	q := o.query
+	switch {
+	case o.listsVolumes():
+		q.Limit = min(q.Limit, firstPage)
+	case o.whole:
+		q.Problems, q.Limit = true, firstPage
+	default:
+		q.Limit = 0
+	}
+	return q
 }
 
 // statusInterval is how often the status is polled while waiting.
@@ -91,8 +155,9 @@ func awaitStatus(ctx context.Context, opt statusOptions, out io.Writer) error {
 	deadline := time.Now().Add(opt.wait)
 	for {
 		var answer bytes.Buffer
-		err := status(ctx, opt, &answer)
-		if err == nil || time.Now().Add(statusInterval).After(deadline) {
+		last := time.Now().Add(statusInterval).After(deadline)
+		err := status(ctx, opt, last, &answer)
+		if err == nil || last || !errors.Is(err, errNotYet) && time.Now().Add(statusInterval).After(deadline) {
 			_, werr := answer.WriteTo(out)
 			return errors.Join(err, werr)
 		}
@@ -104,18 +169,59 @@ func awaitStatus(ctx context.Context, opt statusOptions, out io.Writer) error {
 	}
 }
 
-func status(ctx context.Context, opt statusOptions, out io.Writer) error {
-	c, err := command.NewClient(ctx, client.Options{Masters: opt.masters, Patience: opt.timeout, Attempts: 3 * len(opt.masters), Stall: opt.timeout})
+// errNotYet says that the cluster has errors, and that nothing was printed.
+var errNotYet = errors.New("the cluster is not healthy yet")
+
+// status prints the status. Unless this is the last attempt, it fetches no long list of volumes from
+// a cluster with errors, and returns errNotYet instead.
+func status(ctx context.Context, opt statusOptions, last bool, out io.Writer) error {
+	view, err := fetchStatus(ctx, opt, opt.firstQuery(), opt.timeout, out)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	view, err := c.Status(ctx)
-	if err != nil {
-		if err := printLeaderless(ctx, c, opt.json, out); err != nil {
+	if s := view.Summary; opt.listsVolumes() && opt.query.Limit > firstPage && s.Next != 0 {
+		if !last && slices.ContainsFunc(view.Problems, isError) {
+			return errNotYet
+		}
+		if view, err = fetchStatus(ctx, opt, opt.query, opt.timeout+viewjson.ExtraTime(s.Matches), out); err != nil {
 			return err
 		}
-		return command.WithExitCode(command.ExitUnreachable, errors.Join(append([]error{err}, unreadyReasons(ctx, c)...)...))
+	}
+	if opt.json {
+		err = output.PrintJSON(out, forJSON(view, opt.paged))
+	} else {
+		err = printView(out, view, opt.viewOptions)
+	}
+	if n := count(view.Problems, isError); err == nil && n > 0 {
+		err = command.WithExitCode(command.ExitProblems, fmt.Errorf("the cluster has %s", volume.Count(n, "error")))
+	}
+	return err
+}
+
+// forJSON returns v in the form of /cluster/view, where only a page has a summary.
+func forJSON(v cluster.View, paged bool) cluster.View {
+	if !paged {
+		if v.Summary = nil; len(v.Volumes) == 0 {
+			v.Volumes = nil
+		}
+	}
+	return v
+}
+
+// fetchStatus returns the answer to q, with the problems that this command finds itself. Without an
+// answer it prints what a master knows.
+func fetchStatus(ctx context.Context, opt statusOptions, q cluster.ViewQuery, timeout time.Duration, out io.Writer) (cluster.View, error) {
+	c, err := command.NewClient(ctx, client.Options{Masters: opt.masters, Patience: timeout, Attempts: 3 * len(opt.masters), Stall: timeout})
+	if err != nil {
+		return cluster.View{}, err
+	}
+	defer c.Close()
+	view, err := c.Summary(ctx, q)
+	if err != nil {
+		if err := printLeaderless(ctx, c, opt.json, out); err != nil {
+			return view, err
+		}
+		return view, command.WithExitCode(command.ExitUnreachable, errors.Join(append([]error{err}, unreadyReasons(ctx, c)...)...))
 	}
 	absent := cluster.SeverityWarn // severity of a master that does not answer
 	if opt.whole {
@@ -127,15 +233,7 @@ func status(ctx context.Context, opt statusOptions, out io.Writer) error {
 		view.Problems = append(view.Problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "no master leads"})
 	}
 	slices.SortStableFunc(view.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
-	if opt.json {
-		err = output.PrintJSON(out, view)
-	} else {
-		err = printView(out, view, opt.viewOptions)
-	}
-	if n := count(view.Problems, isError); err == nil && n > 0 {
-		err = command.WithExitCode(command.ExitProblems, fmt.Errorf("the cluster has %s", volume.Count(n, "error")))
-	}
-	return err
+	return view, nil
 }
 
 // unreadyReasons asks the masters why they are not ready.
@@ -168,15 +266,18 @@ func missingForWhole(view cluster.View) (problems []cluster.ViewProblem) {
 			lacks("volume server %s is not ready", output.OrDash(n.URL))
 		}
 	}
+	unlisted := view.Summary.NotWhole
 	for _, v := range view.Volumes {
-		if n, of := v.Available(); n < of {
-			lacks("volume %d has %d of %s available", v.Entry.Volume, n, volume.Count(of, "copy"))
-		} else if n, ok := v.Shards(); ok && n.Have < n.Of {
-			lacks("volume %d has %d of %d shards available", v.Entry.Volume, n.Have, n.Of)
+		if !summary.IsWhole(v) {
+			unlisted--
 		}
-		if slices.ContainsFunc(v.Copies, func(c cluster.ViewCopy) bool { return c.Report != nil && c.Report.Removed.Files != "" }) {
-			lacks("removed files of volume %d are not written back yet", v.Entry.Volume)
+		for _, why := range summary.WhyNotWhole(v) {
+			lacks("%s", why)
 		}
+	}
+	if unlisted > 0 {
+		lacks("%s not listed here %s copies, shards or files; weedd status --with-problems lists %s",
+			volume.Count(unlisted, "volume"), volume.Agree(unlisted, "lacks", "lack"), volume.Agree(unlisted, "it", "them"))
 	}
 	if i := slices.IndexFunc(view.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Restoring != nil }); i >= 0 {
 		lacks("volumes are still being restored, such as volume %d", view.Volumes[i].Entry.Volume)
