@@ -4,7 +4,7 @@
 # Exit code 1 means that the cluster has errors. Not failed_when: with it the task would succeed when the time is up.
 - name: Wait until the other nodes are ready
   ansible.builtin.shell:
-    cmd: weedd status --json --master {{ weedd_ask | quote }} || [ $? = 1 ]
+    cmd: "{{ weedd_status_json }} || [ $? = 1 ]"
   environment: "{{ weedd_env }}"
   register: weedd_around
   changed_when: false

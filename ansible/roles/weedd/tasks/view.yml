@@ -1,7 +1,7 @@
 ---
 - name: Run weedd status
-  ansible.builtin.command:
-    argv: [weedd, status, --json, --master, "{{ weedd_ask }}"]
+  ansible.builtin.shell:
+    cmd: "{{ weedd_status_json }}"
   environment: "{{ weedd_env }}"
   register: weedd_view
   changed_when: false

@@ -105,3 +105,8 @@ weedd_token_keys: "{{ query('fileglob', (weedd_key_file | dirname) ~ '/jwt-write
   (weedd_key_file | dirname) ~ '/jwt-read.key') }}"
 weedd_credentials: "{{ (weedd_token_keys | map('basename') + weedd_host.stdout_lines | select('match', 'jwt-'))
   | unique | sort }}"
+
+# The status without its list of volumes, which is long in a large cluster. An older weedd always has that list.
+weedd_status_json: >-
+  case "$(weedd status --help)" in *--limit*) page=--limit=0;; *) page=;; esac;
+  weedd status --json $page --master {{ weedd_ask | quote }}
