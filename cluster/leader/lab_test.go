@@ -116,6 +116,7 @@ type lab struct {
 	s3            *cluster.ViewS3
 	wrongKeyHosts []string      // that the leader hears itself
 	slow          time.Duration // by how much the leader's clock is behind the masters' time
+	clockReads    int           // of the masters' time: each round has one
 
 	doubt  error    // if set, ConfirmLeadership fails with it
 	told   uint64   // what the other masters know
@@ -167,7 +168,7 @@ func (l *lab) elect() {
 	}
 	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters,
 		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
-		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
+		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); l.clockReads++; return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },
 		S3:            func() *cluster.ViewS3 { l.mu.Lock(); defer l.mu.Unlock(); return l.s3 },
 		Backup:        func() *cluster.ViewBackup { l.mu.Lock(); defer l.mu.Unlock(); return new(l.backup) },

@@ -24,9 +24,9 @@ const (
 	quietAfter = progressInterval + roundInterval
 	// quietSurveyInterval is the time between two surveys of a small cluster after that.
 	quietSurveyInterval = 2 * time.Second
-	// surveyPausePerVolume spaces the surveys of a large cluster, so that they take under a
+	// surveyPausePerVolume spaces the surveys of a large cluster, so that they take about a
 	// hundredth of a core. While work waits for them, the pause is shorter by busySurveyFactor.
-	surveyPausePerVolume = 300 * time.Microsecond
+	surveyPausePerVolume = time.Millisecond
 	busySurveyFactor     = 10
 )
 

@@ -217,9 +217,6 @@ func (t *term) awaitRound(due time.Time, catalogChanged, gossipChanged, observed
 func (t *term) runRound(cat *catalog.Catalog) {
 	now := time.Now()
 	survey := t.pace.beginRound(len(cat.Volumes()), now)
-	if survey {
-		t.agenda.Reset()
-	}
 	view := t.agenda.View(cat, now)
 	steps := t.deferRebuilds(placement.Reconcile(view, t.opt.Placement), cat, now)
 	t.progress.noteFailedCopies(view)
@@ -248,7 +245,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 		}
 	}
 	if survey {
-		t.runSurvey(t.topo.View(cat, now), len(steps) == 0, now)
+		t.runSurvey(t.agenda.WholeView(cat, now), len(steps) == 0, now)
 	}
 	t.progress.update(view, t.opt.Placement, cat.Drains(), now)
 	t.leftOvers.update(view, t.opt.Placement)

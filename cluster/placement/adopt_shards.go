@@ -198,8 +198,11 @@ func (p *planner) formAfterAdoption(vol *Volume) volume.Form {
 // shardsAwaitAdoption reports whether SeaweedFS's shards are being replaced by a volume of
 // ours, or are about to be.
 func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
+	if s.Report.Copy != 0 || !s.Report.Shards.Decodes || s.Deleted || p.settings.NoAdopt {
+		return false
+	}
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == s.Report.Volume })
-	return s.Report.Copy == 0 && s.Report.Shards.Decodes && !s.Deleted && !p.settings.NoAdopt && (i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report))
+	return i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report)
 }
 
 // redundantPlacement returns the placement for a volume that is adopted from SeaweedFS's shards

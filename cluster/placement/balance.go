@@ -37,8 +37,10 @@ type disk struct {
 	diskType    volume.DiskType
 	dirs        []volume.DiskReport
 	fs          *fileSystem
-	volumeBytes int64 // bytes of volumes, with incoming copies and without leaving ones
-	copies      []*movableCopy
+	volumeBytes int64         // bytes of volumes, with incoming copies and without leaving ones
+	copies      []movableCopy // see largestFirst
+	sorted      bool
+	barred      map[*candidate]bool // nodes that may hold none of its copies
 }
 
 // fileSystem is shared by disks of one node, or of several nodes on one host.
@@ -52,9 +54,26 @@ type fileSystem struct {
 
 // movableCopy is a copy that may move.
 type movableCopy struct {
+	id     volume.ID
 	vol    *Volume
 	holder volume.Holder
 	size   int64
+	weight float64 // see moveWeight
+	moved  bool    // a copy of its volume moves
+}
+
+// largestFirst returns the copies that may move. Most plans never ask for them.
+func (d *disk) largestFirst() []movableCopy {
+	if !d.sorted {
+		slices.SortFunc(d.copies, func(a, b movableCopy) int {
+			if a.size != b.size {
+				return cmp.Compare(b.size, a.size)
+			}
+			return cmp.Compare(a.id, b.id)
+		})
+		d.sorted = true
+	}
+	return d.copies
 }
 
 // capacity returns how many bytes of volumes the disk can hold. Disks on one file system share
@@ -93,8 +112,8 @@ func (d *disk) nextDir() string {
 // balancer plans moves.
 type balancer struct {
 	*planner
-	disks []*disk
-	moved map[volume.ID]bool
+	disks   []*disk
+	disksOf map[volume.NodeID][]*disk
 }
 
 // PlanBalance plans the moves that make disks equally full, whatever their size, within the
@@ -114,9 +133,9 @@ func PlanBalance(v View, settings Settings) BalancePlan {
 }
 
 // newBalancer groups the usable directories of the live nodes into disks and file systems. It
-// counts the bytes on each, and lists the copies that may move, the largest first.
+// counts the bytes on each, and lists the copies that may move.
 func newBalancer(v View, settings Settings) *balancer {
-	b := &balancer{planner: newPlanner(v, settings), moved: map[volume.ID]bool{}}
+	b := &balancer{planner: newPlanner(v, settings), disksOf: map[volume.NodeID][]*disk{}}
 	shared := map[string]*fileSystem{}
 	for _, s := range b.all {
 		if !s.Alive {
@@ -136,14 +155,18 @@ func newBalancer(v View, settings Settings) *balancer {
 			i := slices.IndexFunc(b.disks, func(d *disk) bool { return d.node == s && d.diskType == r.Disk && d.fs == fs })
 			if i < 0 {
 				i = len(b.disks)
-				b.disks = append(b.disks, &disk{node: s, diskType: r.Disk, fs: fs})
+				b.disks = append(b.disks, &disk{node: s, diskType: r.Disk, fs: fs, barred: map[*candidate]bool{}})
+				b.disksOf[s.ID] = append(b.disksOf[s.ID], b.disks[i])
 				fs.disks++
 			}
 			b.disks[i].dirs = append(b.disks[i].dirs, r)
 		}
 	}
+	var incoming []*Volume
 	for i := range v.Volumes {
-		b.countStoredCopies(&v.Volumes[i])
+		if vol := &v.Volumes[i]; !b.countStoredCopies(vol) {
+			incoming = append(incoming, vol)
+		}
 	}
 	for _, s := range v.Strays {
 		if d := b.diskOf(s.Node, s.Report.Dir); d != nil && s.Report.Copy != 0 { // it is about to be dropped
@@ -151,20 +174,15 @@ func newBalancer(v View, settings Settings) *balancer {
 			d.fs.pendingFreeBytes += s.Report.OnDisk()
 		}
 	}
-	for i := range v.Volumes {
-		b.countIncomingCopies(&v.Volumes[i])
-	}
-	for _, d := range b.disks {
-		slices.SortFunc(d.copies, func(a, b *movableCopy) int {
-			return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.vol.Entry.Volume, b.vol.Entry.Volume))
-		})
+	for _, vol := range incoming {
+		b.countIncomingCopies(vol)
 	}
 	return b
 }
 
 func (b *balancer) diskOf(node volume.NodeID, dir string) *disk {
-	for _, d := range b.disks {
-		if d.node.ID == node && slices.ContainsFunc(d.dirs, func(r volume.DiskReport) bool { return r.Dir == dir }) {
+	for _, d := range b.disksOf[node] {
+		if slices.ContainsFunc(d.dirs, func(r volume.DiskReport) bool { return r.Dir == dir }) {
 			return d
 		}
 	}
@@ -184,13 +202,14 @@ func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 }
 
 // countStoredCopies adds the reported copies of vol to the usage of their disks. If the volume
-// is stable, its copies in sync are listed as movable.
-func (b *balancer) countStoredCopies(vol *Volume) {
-	e := vol.Entry
+// is stable, its copies in sync are listed as movable. It reports whether all copies were reported.
+func (b *balancer) countStoredCopies(vol *Volume) (all bool) {
+	e, all := vol.Entry, true
 	movable := e.State != volume.StateNew && e.State != volume.StateExpired && !vol.MovedRecently && b.needsNothing(vol)
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
 		r := vol.reportWithDir(h)
 		if r == nil {
+			all = false
 			continue
 		}
 		d := b.diskOf(h.Node, r.Dir)
@@ -205,13 +224,14 @@ func (b *balancer) countStoredCopies(vol *Volume) {
 		case i < len(e.InSync) && e.Restoring == nil: // else it still grows to its size, and stays in place
 			d.volumeBytes += size
 			if movable && !r.Compacting {
-				d.copies = append(d.copies, &movableCopy{vol, h, size})
+				d.copies = append(d.copies, movableCopy{id: e.Volume, vol: vol, holder: h, size: size, weight: moveWeight(e, h)})
 			}
 		default:
 			d.volumeBytes += vol.finalBytes(h)
 			d.fs.pendingFreeBytes -= max(vol.finalBytes(h)-size, 0)
 		}
 	}
+	return all
 }
 
 // countIncomingCopies counts the copies of vol that are not made or not reported yet, on the disks where
@@ -235,11 +255,11 @@ func (b *balancer) countIncomingCopies(vol *Volume) {
 // emptiestDisk returns the disk of a node that gets its next copy, or nil if none can take one.
 // If source is on the same node, all disks on its file system are excluded.
 func (b *balancer) emptiestDisk(node volume.NodeID, kind volume.DiskType, source *disk) (best *disk) {
-	for _, d := range b.disks {
+	for _, d := range b.disksOf[node] {
 		if source != nil && d.node == source.node && d.fs == source.fs {
 			continue
 		}
-		if d.node.ID == node && d.diskType == kind && d.acceptsCopy() && (best == nil || d.fullnessWith(0) < best.fullnessWith(0)) {
+		if d.diskType == kind && d.acceptsCopy() && (best == nil || d.fullnessWith(0) < best.fullnessWith(0)) {
 			best = d
 		}
 	}
@@ -297,7 +317,11 @@ func (b *balancer) pickForRelief(from, to *disk) (best *movableCopy) {
 	if movableBytes < excess/10 { // something else fills the disk
 		return nil
 	}
-	for _, c := range from.copies {
+	if b.isBarred(from, to.node) {
+		return nil
+	}
+	for i := range from.largestFirst() {
+		c := &from.copies[i]
 		if best != nil && c.size < excess {
 			break
 		}
@@ -314,15 +338,16 @@ func (b *balancer) pickForRelief(from, to *disk) (best *movableCopy) {
 func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	imbalance := from.fullnessWith(0) - to.fullnessWith(0)
 	equalizing := int64(math.Ceil(imbalance / (1/from.capacity() + 1/to.capacity()))) // moving so many bytes makes them equal
-	if imbalance <= minImbalance*b.meanFullness(from.diskType) || equalizing < b.settings.VolumeLimit/minGapDivisor {
+	if equalizing < b.settings.VolumeLimit/minGapDivisor || imbalance <= minImbalance*b.meanFullness(from.diskType) || b.isBarred(from, to.node) {
 		return nil
 	}
 	bestBenefit, movableBytes := 0.0, int64(0)
-	for _, c := range from.copies {
+	for i := range from.largestFirst() {
+		c := &from.copies[i]
 		if c.size < b.settings.VolumeLimit/minMoveDivisor {
 			break
 		}
-		if b.moved[c.vol.Entry.Volume] || c.size > equalizing && !halvesImbalance(c.size, from, to) {
+		if c.moved || c.size > equalizing && !halvesImbalance(c.size, from, to) {
 			continue
 		}
 		movableBytes += c.size
@@ -346,20 +371,36 @@ func halvesImbalance(n int64, from, to *disk) bool {
 // moveBenefit returns the benefit of moving c, in bytes, if moving equalizing bytes would make the
 // disks equal.
 func (c *movableCopy) moveBenefit(equalizing int64) float64 {
-	benefit := float64(min(c.size, 2*equalizing-c.size))
-	if c.vol.Entry.Primary == c.holder.Node {
-		benefit *= 0.9
+	return c.weight * float64(min(c.size, 2*equalizing-c.size))
+}
+
+// moveWeight returns the share of its benefit that a move of copy h has, given its price.
+func moveWeight(e *volume.Entry, h volume.Holder) float64 {
+	weight := 1.0
+	if e.Primary == h.Node {
+		weight *= 0.9
 	}
-	if c.vol.Entry.State == volume.StateOpen { // it grows, and clients would notice
-		benefit *= 0.5
+	if e.State == volume.StateOpen { // it grows, and clients would notice
+		weight *= 0.5
 	}
-	return benefit
+	return weight
+}
+
+// isBarred reports whether s may hold none of the copies on a disk, as when it is in the wrong rack.
+// It finds that out once for a plan, not for every move.
+func (b *balancer) isBarred(from *disk, s *candidate) bool {
+	barred, known := from.barred[s]
+	if !known {
+		barred = !slices.ContainsFunc(from.copies, func(c movableCopy) bool { return b.mayHoldInstead(s, &c) })
+		from.barred[s] = barred
+	}
+	return barred
 }
 
 // mayMove reports whether c may move between two disks. Each volume moves at most once. The
 // other disk must not become nearly full, unless it stays less full than this one.
 func (b *balancer) mayMove(c *movableCopy, from, to *disk) bool {
-	return !b.moved[c.vol.Entry.Volume] && (from.fs == to.fs || to.fsUsageWith(c.size) <= max(highWatermark, from.fsUsageWith(-c.size))) && b.mayHoldInstead(to.node, c)
+	return !c.moved && (from.fs == to.fs || to.fsUsageWith(c.size) <= max(highWatermark, from.fsUsageWith(-c.size))) && b.mayHoldInstead(to.node, c)
 }
 
 // mayHoldInstead reports whether the copy c may move to node s: the volume's placement must
@@ -401,13 +442,26 @@ func (b *balancer) recordMove(c *movableCopy, from, to *disk) cluster.ViewMove {
 	r := c.vol.reportWithDir(c.holder)
 	m := cluster.ViewMove{Volume: c.vol.Entry.Volume, From: from.node.ID, To: to.node.ID, FromDir: r.Dir, ToDir: to.nextDir(), Bytes: c.size,
 		Reason: fmt.Sprintf("the source disk is %s full, the target disk %s", cluster.Percent(from.fullnessWith(0)), cluster.Percent(to.fullnessWith(0)))}
-	b.moved[m.Volume] = true
+	b.markMoved(c.vol.Entry)
 	from.volumeBytes -= c.size
 	to.volumeBytes += c.size
 	from.fs.pendingFreeBytes += c.size
 	to.fs.pendingFreeBytes -= c.size
 	to.node.freeSlots[to.diskType]--
 	return m
+}
+
+// markMoved keeps all copies of a volume from further moves.
+func (b *balancer) markMoved(e *volume.Entry) {
+	for _, h := range e.InSync {
+		for _, d := range b.disksOf[h.Node] {
+			for i := range d.copies {
+				if d.copies[i].id == e.Volume {
+					d.copies[i].moved = true
+				}
+			}
+		}
+	}
 }
 
 // fullnessByType returns, for each disk type, the emptiest and the fullest node and disk.
@@ -495,7 +549,7 @@ func (p *planner) pendingWork(vol *Volume) (repair, drain bool) {
 			joining = joining || slices.Contains(e.Joining, h)
 		}
 	}
-	repairable := joining || missing > 0 && p.whyNoDestination(vol) == ""
+	repairable := joining || missing > 0 && p.whyNoDestination(vol, false) == ""
 	moves := len(e.Leaving) > 0 && e.Before == nil
 	return repairable && !drain && !moves, repairable && drain
 }

@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -61,7 +62,11 @@ type candidates struct {
 // newCandidates computes the load of every node of v: its free slots by disk type, and its
 // numbers of copies and primaries.
 func newCandidates(v View) *candidates {
-	c := &candidates{byID: map[volume.NodeID]*candidate{}, seed: volume.ID(len(v.Volumes) + v.Resting.size()), retyped: map[volume.ID]volume.DiskType{}}
+	c := &candidates{byID: map[volume.NodeID]*candidate{}, retyped: map[volume.ID]volume.DiskType{}}
+	if v.Resting != nil {
+		c.seed = volume.ID(len(v.Resting.volumes))
+		maps.Copy(c.retyped, v.Resting.retyped)
+	}
 	for _, n := range v.Nodes {
 		s := &candidate{Node: n, freeSlots: map[volume.DiskType]int{}}
 		for _, d := range n.Disks {
@@ -76,7 +81,10 @@ func newCandidates(v View) *candidates {
 	}
 	slices.SortFunc(c.all, func(a, b *candidate) int { return cmp.Compare(a.ID, b.ID) })
 	for i := range v.Volumes {
-		c.countVolume(&v.Volumes[i])
+		if vol := &v.Volumes[i]; !vol.atRest {
+			c.countVolume(vol)
+			c.seed++
+		}
 	}
 	return c
 }
@@ -309,30 +317,28 @@ func (c *candidates) hasLayoutAround(p volume.Placement, anchor volume.NodeID, u
 // prefers a node that leaves places for the copies still to follow, then one with spare space,
 // then the one with the fewest copies.
 func (c *candidates) chooseExtraNode(id volume.ID, spec volume.Spec, nodes []volume.NodeID, usable func(*candidate) bool) (volume.NodeID, bool) {
-	var best *candidate
 	last, eligible := len(nodes)+1 >= spec.Placement.Copies(), func(s *candidate) bool { return usable(s) && s.hasFreeSlot(c.diskTypeFor(s, id, spec.Disk)) }
-	deadEnd := func(s *candidate) int {
-		if last || c.canCompleteLayout(spec.Placement, append(slices.Clip(nodes), s.ID), eligible) {
-			return 0
-		}
-		return 1
-	}
-	nearlyFull := func(s *candidate) int {
-		if s.hasSpareSpace(spec.Disk) {
-			return 0
-		}
-		return 1
-	}
 	better := func(a, b *candidate) bool {
-		return cmp.Or(cmp.Compare(deadEnd(a), deadEnd(b)), cmp.Compare(nearlyFull(a), nearlyFull(b)), cmp.Compare(a.copies, b.copies),
-			cmp.Compare(tieBreak(id, a.ID), tieBreak(id, b.ID)), cmp.Compare(a.ID, b.ID)) < 0
+		if spare := a.hasSpareSpace(spec.Disk); spare != b.hasSpareSpace(spec.Disk) {
+			return spare
+		}
+		if a.copies != b.copies {
+			return a.copies < b.copies
+		}
+		return cmp.Or(cmp.Compare(tieBreak(id, a.ID), tieBreak(id, b.ID)), cmp.Compare(a.ID, b.ID)) < 0
 	}
+	var best *candidate
+	bestLeavesPlaces := false
 	for _, s := range c.all {
-		if !eligible(s) || slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID) || !c.fitsPlacement(spec.Placement, append(slices.Clip(nodes), s.ID)) {
+		if !eligible(s) || bestLeavesPlaces && !better(s, best) || slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID) {
 			continue
 		}
-		if best == nil || better(s, best) {
-			best = s
+		with := append(slices.Clip(nodes), s.ID)
+		if !c.fitsPlacement(spec.Placement, with) {
+			continue
+		}
+		if leavesPlaces := last || c.canCompleteLayout(spec.Placement, with, eligible); leavesPlaces || best == nil || !bestLeavesPlaces && better(s, best) {
+			best, bestLeavesPlaces = s, leavesPlaces
 		}
 	}
 	if best == nil {
@@ -484,7 +490,7 @@ func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 	c := newCandidates(v)
 	open := v.Resting.openVolumes(req.Spec)
 	for i := range v.Volumes {
-		if e := v.Volumes[i].Entry; e.Spec == req.Spec && e.State == volume.StateOpen {
+		if e := v.Volumes[i].Entry; !v.Volumes[i].atRest && e.Spec == req.Spec && e.State == volume.StateOpen {
 			open = append(open, e)
 		}
 	}

@@ -32,6 +32,8 @@ func (c CodeSettings) appliesTo(collection string) bool {
 const (
 	// maxConversionsPerNode bounds the volumes that go into shards, or out of them, on one node.
 	maxConversionsPerNode = 2
+	// maxPostponedConversions ends a plan: each has chosen among all nodes, only to wait for other work.
+	maxPostponedConversions = 200
 	// shardGarbageThreshold is the share of garbage from which a volume in shards is decoded
 	// and compacted. If plain volumes are compacted only at a higher share, that one counts.
 	shardGarbageThreshold = 0.5
@@ -71,7 +73,7 @@ func PlanConversions(v View, settings Settings, code CodeSettings, inCooldown fu
 					busy[h.Node]++
 				}
 			}
-		} else if e.State != volume.StateNew {
+		} else if e.State != volume.StateNew && !vol.atRest {
 			repairing = repairing || p.hasLivePrimary(vol) && slices.ContainsFunc(e.Joining, func(h volume.Holder) bool { return p.isAlive(h) && !vol.isStalled(h) }) // without a primary they have nothing to copy from
 			if e.Coding != nil {
 				if why := p.whyShardsStuck(vol); why != "" {
@@ -80,13 +82,19 @@ func PlanConversions(v View, settings Settings, code CodeSettings, inCooldown fu
 				}
 			}
 		}
-		volumes = append(volumes, vol)
+		if vol.mayConvert(code) {
+			volumes = append(volumes, vol)
+		}
 	}
 	slices.SortFunc(volumes, func(a, b *Volume) int {
 		return cmp.Or(cmp.Compare(operatorPriority(b), operatorPriority(a)), cmp.Compare(b.SinceLastWrite, a.SinceLastWrite), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	atLimit := func(h volume.Holder) bool { return busy[h.Node] >= maxConversionsPerNode }
+	postponed := 0
 	for _, vol := range volumes {
+		if postponed == maxPostponedConversions {
+			break
+		}
 		e := vol.Entry
 		if slices.ContainsFunc(e.InSync, atLimit) || e.Coding == nil && e.Form == "" && inCooldown(e.Volume) {
 			continue
@@ -105,6 +113,7 @@ func PlanConversions(v View, settings Settings, code CodeSettings, inCooldown fu
 		if next := s.Change.Next; next.Coding != e.Coding { // else it is only closed to new files
 			holders := slices.Concat(next.InSync, next.Joining)
 			if repairing || slices.ContainsFunc(holders, atLimit) {
+				postponed++
 				continue
 			}
 			for _, h := range holders {
@@ -114,6 +123,19 @@ func PlanConversions(v View, settings Settings, code CodeSettings, inCooldown fu
 		out.Steps = append(out.Steps, s)
 	}
 	return out
+}
+
+// mayConvert reports whether anything calls for a conversion of vol. It is a quick check, and false of
+// nearly all volumes.
+func (vol *Volume) mayConvert(code CodeSettings) bool {
+	switch e := vol.Entry; {
+	case e.Coding != nil:
+		return vol.whyLeaveShards(code) != ""
+	case e.Form != "":
+		return e.Form == volume.FormShards
+	default:
+		return code.appliesTo(e.Spec.Collection) && vol.SinceLastWrite >= code.IdleAfter
+	}
 }
 
 // clearFormStep ends a request for shards that can no longer be met. The mark would keep the volume

@@ -15,7 +15,7 @@ import (
 type CopyTask struct {
 	Volume  volume.ID
 	Drained volume.NodeID // the node whose copy a drain removes; "" for a repair
-	Blocked string        // why no node can take a copy; "" if one can
+	Blocked string        // why no node can take a copy; "" if one can. Only the first with this Drained has details
 	// MayStall says that a lack of progress is no problem: the volume waits for its turn or for a
 	// node that is down, or shards are being built, whose progress is not reported.
 	MayStall bool
@@ -26,7 +26,7 @@ type CopyTask struct {
 // CopyTasks lists the volumes that a repair or a drain has to make copies of, in the order of
 // v.Volumes.
 func CopyTasks(v View, settings Settings) (out []CopyTask) {
-	p := newPlanner(v, settings)
+	p, explained := newPlanner(v, settings), map[volume.NodeID]bool{}
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		e := vol.Entry
@@ -36,16 +36,17 @@ func CopyTasks(v View, settings Settings) (out []CopyTask) {
 		if e.Coding != nil && e.Coding.Stage != volume.CodingDone { // a conversion
 			continue
 		}
-		if c, ok := p.copyTask(vol); ok {
-			out = append(out, c)
+		if c, ok := p.copyTask(vol, explained); ok {
+			out, explained[c.Drained] = append(out, c), explained[c.Drained] || c.Blocked != ""
 		}
 	}
 	return out
 }
 
 // copyTask describes the repair or drain of one volume: its progress, and what blocks it. It
-// returns false if the volume has all its copies and none is being drained.
-func (p *planner) copyTask(vol *Volume) (c CopyTask, ok bool) {
+// returns false if the volume has all its copies and none is being drained. explained has the
+// values of Drained whose Blocked needs no details.
+func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (c CopyTask, ok bool) {
 	e := vol.Entry
 	c = CopyTask{Volume: e.Volume, Progress: int64(len(e.InSync))}
 	var staying []volume.NodeID
@@ -74,7 +75,7 @@ func (p *planner) copyTask(vol *Volume) (c CopyTask, ok bool) {
 		c.MayStall = c.Why == ""
 		return c, true
 	}
-	c.Blocked = p.whyNoDestination(vol)
+	c.Blocked = p.whyNoDestination(vol, !explained[c.Drained])
 	if !slices.ContainsFunc(e.Joining, p.isAlive) && len(staying) < e.Copies() {
 		c.MayStall = c.MayStall || slices.ContainsFunc(p.all, func(s *candidate) bool { return s.joining >= p.settings.RepairCopies })
 	}

@@ -323,8 +323,12 @@ func (vol *Volume) bytesToCatchUp(h volume.Holder) int64 {
 
 // DrainProgress returns the progress of the drains.
 func DrainProgress(v View, settings Settings, drains []catalog.Drain) (out []cluster.ViewDrain) {
+	if len(drains) == 0 {
+		return nil
+	}
+	p := newPlanner(v, settings)
 	for _, w := range drains {
-		out = append(out, newPlanner(v, settings).drainProgress(v, w))
+		out = append(out, p.drainProgress(v, w))
 	}
 	return out
 }
@@ -342,7 +346,7 @@ func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 		}
 		d.Work.Copies++
 		d.Work.Bytes += vol.expectedBytes(h)
-		if why := p.whyNoDestination(vol); why != "" {
+		if why := p.whyNoDestination(vol, d.Why == ""); why != "" {
 			if d.Stuck++; d.Why == "" {
 				d.Volume, d.Why = vol.Entry.Volume, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why)
 			}
@@ -380,8 +384,9 @@ func (p *planner) drainStateKnown(w catalog.Drain) bool {
 }
 
 // whyNoDestination says why a copy that is to be replaced has no other place; "" if it has one, or
-// will have one when other copies are done.
-func (p *planner) whyNoDestination(vol *Volume) string {
+// will have one when other copies are done. detailed adds a reason for each node, which is too dear
+// for thousands of volumes.
+func (p *planner) whyNoDestination(vol *Volume, detailed bool) string {
 	e := vol.Entry
 	holders := slices.Concat(e.InSync, e.Joining)
 	var staying []volume.NodeID
@@ -407,5 +412,9 @@ func (p *planner) whyNoDestination(vol *Volume) string {
 	if _, ok := d.findMoveWithinNode(staying); ok {
 		return ""
 	}
-	return "no other node can take a copy: " + d.whyNoNodeFits(staying, holders)
+	const why = "no other node can take a copy"
+	if !detailed {
+		return why
+	}
+	return why + ": " + d.whyNoNodeFits(staying, holders)
 }

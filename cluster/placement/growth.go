@@ -32,6 +32,9 @@ func PlanGrowth(v View, settings Settings) []GrowRequest {
 	demands := restingDemands(v)
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
+		if v.Volumes[i].atRest {
+			continue
+		}
 		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
 			continue // nobody has asked for new files of that kind yet
 		}
@@ -226,7 +229,7 @@ func WritableVolumes(v View, req GrowRequest) []*volume.Entry {
 	out := slices.DeleteFunc(v.Resting.openVolumes(req.Spec), func(e *volume.Entry) bool { return !req.allowsPrimary(c.byID[e.Primary]) })
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
-		if e.Spec != req.Spec {
+		if v.Volumes[i].atRest || e.Spec != req.Spec {
 			continue
 		}
 		if ok, _ := c.writability(&v.Volumes[i]); ok && req.allowsPrimary(c.byID[e.Primary]) {

@@ -28,7 +28,7 @@ type View struct {
 
 	Replications []catalog.Replication // placements for new volumes of some collections
 
-	Resting  *Resting // sums up the volumes that Volumes leaves out; nil if it has all
+	Resting  *Resting // sums up the volumes at rest, which Volumes may leave out; may be nil
 	Revision uint64   // changes with every entry, report on a copy and Unfit, but not with time or nodes
 }
 
@@ -65,6 +65,8 @@ type Volume struct {
 	// known or there is none. Both are by the slowest clock of the cluster.
 	SinceCreated, SinceLastWrite time.Duration
 	MovedRecently                bool // it has moved recently, so PlanBalance leaves it in place
+
+	atRest bool // it is summed up in View.Resting, too
 }
 
 // Copy is one node's report on a volume.

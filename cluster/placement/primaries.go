@@ -38,10 +38,12 @@ func BalancePrimaries(v View, settings Settings, inCooldown func(volume.ID) bool
 			continue
 		}
 		for _, h := range e.InSync {
-			n, s := primaries[class(e)], p.byID[h.Node]
-			r := vol.reportFor(h)
-			fit := s.Ready && !s.Drain.Node && vol.isHealthy(h) && !r.NoRoom
-			if gap := n[e.Primary] - n[h.Node]; fit && gap > max(maxGap, 1, n[e.Primary]/10) {
+			n := primaries[class(e)]
+			gap := n[e.Primary] - n[h.Node]
+			if gap <= max(maxGap, 1, n[e.Primary]/10) {
+				continue
+			}
+			if s := p.byID[h.Node]; s.acceptsCopies() && vol.isHealthy(h) && !vol.reportFor(h).NoRoom {
 				maxGap, best, ok = gap, HandOver{e.Volume, e.Epoch, e.Primary, h.Node}, true
 			}
 		}

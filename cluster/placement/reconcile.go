@@ -114,7 +114,7 @@ func newPlanner(v View, settings Settings) *planner {
 		}
 	}
 	p.specHasSpace = p.specsWithSpace(v)
-	if slices.ContainsFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Unsure }) {
+	if slices.ContainsFunc(v.Volumes, func(vol Volume) bool { return !vol.atRest && vol.Entry.Unsure }) {
 		p.unreported = p.unreportedNodes(v)
 	}
 	return p
@@ -219,6 +219,8 @@ func (vol *Volume) allInSyncBad() bool {
 func (p *planner) needsNothing(vol *Volume) bool {
 	e := vol.Entry
 	switch {
+	case vol.atRest:
+		return true
 	case e.Unsure || e.Before != nil:
 		return false
 	case e.Coding != nil:

@@ -56,7 +56,7 @@ func ReplicationStatus(v View, settings Settings, r cluster.Replication) cluster
 			continue
 		}
 		out.Changing++
-		if why := p.whyNoDestination(vol); why != "" {
+		if why := p.whyNoDestination(vol, out.Why == ""); why != "" {
 			if out.Stuck++; out.Why == "" {
 				out.Why = fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why)
 			}

@@ -10,14 +10,15 @@ import (
 // and no plan needs more of them than their load. Nearly all volumes are at rest nearly always. So
 // a plan that sees only the others costs little, whatever the size of the cluster.
 //
-// These functions give the same result for a View that has its resting volumes summed up:
+// These functions give the same result for a View that leaves out its resting volumes:
 // Reconcile, PlanAdoptions, PlanShardAdoptions, LeftOvers, UnknownCopies, PlanGrowth, ChooseNodes,
 // PlaceVolumes, WritableVolumes, NewVolumes, OutstandingRepairs, PostponedRepairs, DrainProgress and
-// CopyTasks. All others need every volume in View.Volumes.
+// CopyTasks. All others need every volume in View.Volumes, and only get faster.
 type Resting struct {
 	volumes map[volume.ID]restingVolume
 	nodes   map[volume.NodeID]*restingLoad
 	kinds   map[restingKind]*restingDemand
+	retyped map[volume.ID]volume.DiskType // see candidates
 }
 
 type restingVolume struct {
@@ -45,11 +46,12 @@ type restingDemand struct {
 	files   uint64
 }
 
-// Absorb moves the volumes of v that are at rest into r, and returns v with the others and with r.
-// None of v.Volumes may be in r. A nil r stands for an empty one.
+// Absorb adds the volumes of v that are at rest to r, and marks them in v.Volumes. It returns v with r,
+// and without these volumes. None of v.Volumes may be in r before. A nil r stands for an empty one.
 func (r *Resting) Absorb(v View, settings Settings) View {
 	if r == nil {
-		r = &Resting{volumes: make(map[volume.ID]restingVolume, len(v.Volumes)), nodes: map[volume.NodeID]*restingLoad{}, kinds: map[restingKind]*restingDemand{}}
+		r = &Resting{volumes: make(map[volume.ID]restingVolume, len(v.Volumes)), nodes: map[volume.NodeID]*restingLoad{},
+			kinds: map[restingKind]*restingDemand{}, retyped: map[volume.ID]volume.DiskType{}}
 	}
 	p := &planner{candidates: newCandidates(View{Nodes: v.Nodes}), settings: settings.WithDefaults()}
 	hasStray := map[volume.ID]bool{}
@@ -65,6 +67,10 @@ func (r *Resting) Absorb(v View, settings Settings) View {
 		}
 		r.volumes[vol.Entry.Volume] = restingVolume{vol.Entry, vol.Copies}
 		r.count(vol, 1)
+		if disk, ok := vol.retypedDiskType(); ok {
+			r.retyped[vol.Entry.Volume] = disk
+		}
+		vol.atRest = true
 	}
 	v.Volumes, v.Resting = others, r
 	return v
@@ -74,6 +80,7 @@ func (r *Resting) Absorb(v View, settings Settings) View {
 func (r *Resting) Remove(id volume.ID) {
 	if was, ok := r.volumes[id]; ok {
 		delete(r.volumes, id)
+		delete(r.retyped, id)
 		r.count(&Volume{Entry: was.entry, Copies: was.copies}, -1)
 	}
 }
@@ -132,7 +139,7 @@ func (p *planner) isAtRest(vol *Volume) bool {
 	if slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return p.byID[h.Node].hasDrain() }) || slices.ContainsFunc(vol.Copies, vol.isAhead) {
 		return false
 	}
-	if _, retyped := vol.retypedDiskType(); retyped && len(vol.Copies) < len(e.InSync) { // it takes slots of another type
+	if len(vol.Copies) < len(e.InSync) && slices.ContainsFunc(vol.Copies, vol.IsRetyped) { // it takes slots of another type
 		return false
 	}
 	if e.Coding != nil {
@@ -175,14 +182,6 @@ func DisturbedNodes(was, now []Node) (out []volume.NodeID) {
 		}
 	}
 	return out
-}
-
-// size returns the number of volumes in r, which may be nil.
-func (r *Resting) size() int {
-	if r == nil {
-		return 0
-	}
-	return len(r.volumes)
 }
 
 // loads returns the load of each node; none if r is nil.

@@ -58,6 +58,9 @@ func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 	}
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
+		if vol.atRest {
+			continue
+		}
 		if _, complete := c.writability(vol); complete && !out[vol.Entry.Spec] {
 			out[vol.Entry.Spec] = !c.hasCopyAbove(vol, lowWatermark)
 		}

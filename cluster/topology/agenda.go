@@ -26,15 +26,29 @@ func NewAgenda(m *Map, settings placement.Settings) *Agenda {
 	return &Agenda{m: m, settings: settings}
 }
 
-// View is Map.View, with the volumes at rest summed up in its Resting. It is valid until the next
-// call.
+// View is Map.View, but the volumes at rest are only summed up in its Resting. The next View
+// changes that sum.
 func (a *Agenda) View(cat *catalog.Catalog, now time.Time) placement.View {
-	a.last = a.resting.Absorb(a.volumesToExamine(cat, now), a.settings)
+	a.absorb(a.volumesToExamine(cat, now), now)
+	return a.last
+}
+
+// WholeView is View with the volumes at rest as well. It examines all of them again: only that finds
+// those whose time to live has ended their rest.
+func (a *Agenda) WholeView(cat *catalog.Catalog, now time.Time) placement.View {
+	a.resting = nil
+	v := a.volumesToExamine(cat, now)
+	a.absorb(v, now)
+	v.Resting = a.resting
+	return v
+}
+
+func (a *Agenda) absorb(v placement.View, now time.Time) {
+	a.last = a.resting.Absorb(v, a.settings)
 	a.resting = a.last.Resting
 	if len(a.last.Volumes)+len(a.last.Strays) > 0 {
 		a.steadyUntil = now
 	}
-	return a.last
 }
 
 // volumesToExamine returns a view of the volumes that may not be at rest, and takes these out of
@@ -68,10 +82,6 @@ func (a *Agenda) volumesToExamine(cat *catalog.Catalog, now time.Time) placement
 	}
 	return v
 }
-
-// Reset has the next View examine all volumes. Only that finds those whose time to live has ended
-// their rest.
-func (a *Agenda) Reset() { a.resting = nil }
 
 // Changed receives once a volume has changed since the last View.
 func (a *Agenda) Changed() <-chan struct{} { return a.m.join.pending }

@@ -131,7 +131,7 @@ func (w *world) report(id volume.NodeID, r volume.Report) {
 	for _, gone := range r.RemovedVolumes {
 		delete(h.copies, gone)
 	}
-	r.Node, r.Disks = id, []volume.DiskReport{{Dir: "/d", Max: 2*len(w.cat.Volumes())/len(w.ids) + 10, Used: len(h.copies), AllB: 100 << 30, FreeB: h.free << 30}}
+	r.Node, r.Disks = id, []volume.DiskReport{{Dir: "/d", Max: 3*len(w.cat.Volumes())/len(w.ids) + 5, Used: len(h.copies), AllB: 100 << 30, FreeB: h.free << 30}}
 	w.m.Report(h.stream, r, w.now)
 }
 
@@ -258,6 +258,24 @@ func (w *world) plans(v placement.View) map[string]any {
 	return out
 }
 
+// surveyPlans is plans with those that need all volumes.
+func (w *world) surveyPlans(v placement.View) map[string]any {
+	out, never := w.plans(v), func(volume.ID) bool { return false }
+	code := placement.CodeSettings{GarbageThreshold: 0.3}
+	out["PlanBalance"], out["PendingWork"] = placement.PlanBalance(v, settings), fmt.Sprint(placement.PendingWork(v, settings))
+	out["BalancePrimaries"] = fmt.Sprint(placement.BalancePrimaries(v, settings, never))
+	out["PlanConversions"], out["Conversions"] = placement.PlanConversions(v, settings, code, never), placement.Conversions(v, settings, code)
+	return out
+}
+
+func (w *world) checkSame(when string, got, want map[string]any) {
+	for name := range want {
+		if !reflect.DeepEqual(got[name], want[name]) {
+			w.t.Fatalf("%s: %s gives %+v, and without resting volumes %+v", when, name, got[name], want[name])
+		}
+	}
+}
+
 // checkJoin compares the view with one from scratch, and each node's orders with a walk of the catalog.
 func (w *world) checkJoin(v placement.View) {
 	for i, e := range w.cat.Volumes() {
@@ -316,7 +334,7 @@ func (h *host) newEntries(id volume.NodeID, cat *catalog.Catalog) (out []volume.
 	return out
 }
 
-// The agenda is never reset here, so whatever it misses stays missed.
+// Whole views are rare here, so that they do not hide what the agenda misses.
 func TestPlansForTheAgendaEqualPlansForAllVolumes(t *testing.T) {
 	t.Parallel()
 	summed, planned := 0, 0
@@ -332,11 +350,10 @@ func TestPlansForTheAgendaEqualPlansForAllVolumes(t *testing.T) {
 			}
 			part, whole := w.agenda.View(w.cat, w.now), w.m.View(w.cat, w.now)
 			w.checkJoin(whole)
-			got, want := w.plans(part), w.plans(whole)
-			for name := range want {
-				if !reflect.DeepEqual(got[name], want[name]) {
-					t.Fatalf("seed %d, step %d: %s gives %+v, and for all volumes %+v", seed, step, name, got[name], want[name])
-				}
+			want, when := w.plans(whole), fmt.Sprintf("seed %d, step %d", seed, step)
+			w.checkSame(when, w.plans(part), want)
+			if step%40 == 39 {
+				w.checkSame(when, w.surveyPlans(w.agenda.WholeView(w.cat, w.now)), w.surveyPlans(whole))
 			}
 			steps := want["Reconcile"].([]placement.Step)
 			summed, planned = summed+len(whole.Volumes)-len(part.Volumes), planned+len(steps)
@@ -418,8 +435,8 @@ func BenchmarkAHundredHosts(b *testing.B) {
 		})
 	}
 	run("view", func() { v = w.m.View(w.cat, w.now) })
-	run("reset", func() { w.agenda.Reset(); w.agenda.View(w.cat, w.now) })
 	run("round", func() { w.round(w.cat.Volumes()[:100]) })
+	run("whole view", func() { v = w.agenda.WholeView(w.cat, w.now) })
 	run("orders", func() { w.m.EntriesFor(w.ids[0], nil, w.cat) })
 	run("compactions", func() { placement.Compactable(v, 0.1); placement.PlanRewrites(v, settings, 0.3, 1) })
 	run("conversions", func() {
@@ -452,6 +469,6 @@ func BenchmarkAHundredHosts(b *testing.B) {
 	}
 	w.ids, w.hosts["new"] = append(w.ids, "new"), &host{free: 100}
 	w.start("new")
-	v = w.m.View(w.cat, w.now)
+	v = w.agenda.WholeView(w.cat, w.now)
 	run("join/balance", func() { placement.PlanBalance(v, settings) })
 }

@@ -1,0 +1,40 @@
+package leader
+
+import (
+	"testing"
+	"time"
+)
+
+func TestThePaceFollowsMotionAndSize(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	now := time.Unix(1_000_000, 0)
+	tests := []struct {
+		name                  string
+		volumes               int
+		quiet, requested      bool
+		steady, round, survey time.Duration
+	}{
+		{"a small cluster in motion", 10, false, false, time.Hour, 250 * ms, 250 * ms},
+		{"a small quiet one", 10, true, false, time.Hour, 2 * time.Second, 2 * time.Second},
+		{"a node has been silent for long", 10, true, false, 700 * ms, 700 * ms, 2 * time.Second},
+		{"a deadline that has passed does not make it spin", 10, true, false, -time.Second, 250 * ms, 2 * time.Second},
+		{"a compaction runs", 10, true, true, time.Hour, 250 * ms, 250 * ms},
+		{"a large cluster in motion", 100_000, false, false, time.Hour, 250 * ms, 100 * time.Second},
+		{"a large quiet one", 100_000, true, false, 9 * time.Second, 9 * time.Second, 100 * time.Second},
+		{"a compaction runs in a large one", 100_000, true, true, time.Hour, 10 * time.Second, 10 * time.Second},
+	}
+	for _, tt := range tests {
+		p := pace{changedAt: now, roundAt: now, surveyAt: now}
+		if p.requested.Store(tt.requested); tt.quiet {
+			p.changedAt = now.Add(-time.Minute)
+		}
+		round, survey := p.nextRound(tt.volumes, now.Add(tt.steady)), p.nextSurvey(tt.volumes)
+		if round.Sub(now) != tt.round || survey.Sub(now) != tt.survey {
+			t.Errorf("%s: a round in %v and a survey in %v, want %v and %v", tt.name, round.Sub(now), survey.Sub(now), tt.round, tt.survey)
+		}
+		if p.beginRound(tt.volumes, survey.Add(-ms)) || !p.beginRound(tt.volumes, survey) {
+			t.Errorf("%s: the survey does not begin when it is due", tt.name)
+		}
+	}
+}
