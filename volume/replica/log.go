@@ -134,8 +134,11 @@ type Options struct {
 	// is nil if the masters decided for the new files. It must not block, and may
 	// be nil.
 	Compacted func(err error)
-	// Changed is called when Report has something new. It must not block.
+	// Changed is called when Report has something new that should not wait. It must not block.
 	Changed func()
+	// Active is called after every step of the copy, which may have changed its log or its Report.
+	// It must be cheap, and may be nil.
+	Active func()
 	// DiskHangs reports whether the disk is known to hang. It must not block, and may be nil.
 	DiskHangs func() bool
 	// SlowSync is how long an fsync may take before the primary asks to be

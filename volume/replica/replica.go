@@ -107,6 +107,9 @@ func New(opts Options) *Replica {
 	if opts.Changed == nil {
 		opts.Changed = func() {}
 	}
+	if opts.Active == nil {
+		opts.Active = func() {}
+	}
 	if opts.Compacted == nil {
 		opts.Compacted = func(error) {}
 	}
@@ -219,6 +222,7 @@ func (r *Replica) applyEffectsLocked() {
 	}
 	r.releaseWaitersLocked()
 	r.startWatchdogLocked()
+	r.opts.Active()
 }
 
 // watchedState is the part of the core's state that Watch and Report show.

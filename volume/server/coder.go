@@ -11,6 +11,8 @@ import (
 	"weedd/volume"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/tick"
+	"weedd/volume/worklist"
 )
 
 // coder takes the steps that bring the shards of each copy in line with its entry.
@@ -22,8 +24,9 @@ type coder struct {
 	requestShards func(context.Context, volume.Holder, ShardRequest) (ShardResponse, error)
 	deleteFiles   func(context.Context, volume.Deletions) []volume.Deleted
 
-	light, heavy signal        // there may be something to do
-	heavySlot    chan struct{} // held while a whole prefix is read or written
+	light, heavy *worklist.Set[volume.ID] // there may be something to do
+	written      *worklist.Set[volume.ID] // they may have got the marks of lost files; this wakes nothing
+	heavySlot    chan struct{}            // held while a whole prefix is read or written
 
 	mu       sync.Mutex
 	jobs     map[volume.ID]codingJob
@@ -47,11 +50,10 @@ type codingJob struct {
 	err     error
 }
 
-// wake has all copies checked for work. It only sends signals, so it may be called with a
-// copy's lock held.
-func (cd *coder) wake() {
-	cd.light.notify()
-	cd.heavy.notify()
+// wake has the copies of volumes checked for work. It may be called with a copy's lock held.
+func (cd *coder) wake(ids ...volume.ID) {
+	cd.light.Add(ids...)
+	cd.heavy.Add(ids...)
 }
 
 // beginStep records that a step starts. If it is too early for that, it returns how long to
@@ -110,6 +112,7 @@ func (cd *coder) addProgress(id volume.ID, n int) {
 	j := cd.jobs[id]
 	j.done += int64(n)
 	cd.jobs[id] = j
+	cd.volumes.markActive(id)
 }
 
 // setShedding records which volume's prefix is being shed; 0 for none.
@@ -129,17 +132,18 @@ func (cd *coder) job(id volume.ID) (j codingJob, shedding bool) {
 
 // run takes light steps, or heavy ones, one at a time.
 func (cd *coder) run(ctx context.Context, heavy bool) {
-	wakeup := cd.light
+	due, sweep := cd.light, cd.newSweep()
 	if heavy {
-		wakeup = cd.heavy
+		due = cd.heavy
 	}
+	var waiting []volume.ID
 	timer := time.NewTimer(codingRetryMin)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-wakeup:
+		case <-due.Added():
 			timer.Reset(codingDebounce) // often several copies change together
 			select {
 			case <-ctx.Done():
@@ -148,19 +152,28 @@ func (cd *coder) run(ctx context.Context, heavy bool) {
 			}
 		case <-timer.C:
 		}
-		next := codingRetryMax
-		for _, r := range cd.volumes.copies() {
-			if wait := cd.advance(ctx, r, heavy); wait > 0 {
-				next = min(next, wait)
+		if !heavy {
+			waiting = append(waiting, cd.written.Pop()...)
+		}
+		ids, next := due.Pop(append(waiting, sweep.Next(cd.sweepSize)...)...), codingRetryMax
+		waiting = nil
+		for _, id := range ids {
+			if wait := cd.advance(ctx, id, heavy); wait > 0 {
+				next, waiting = min(next, wait), append(waiting, id)
 			}
 		}
-		timer.Reset(next)
+		timer.Reset(min(next, tick.Until(codingRetryMax)))
 	}
 }
 
 // advance takes the next step of one copy if it is due, and light or heavy as asked
 // for. It returns how long to wait before the next check, 0 if there is no reason for one.
-func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) time.Duration {
+func (cd *coder) advance(ctx context.Context, id volume.ID, heavy bool) time.Duration {
+	r := cd.volumes.copy(id)
+	if r == nil {
+		return 0
+	}
+	defer cd.volumes.markActive(id)
 	e := r.Entry()
 	v, step, err := cd.nextStep(e)
 	if err != nil || ctx.Err() != nil {
@@ -168,6 +181,7 @@ func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) ti
 	}
 	if !heavy && e.Restoring == nil { // marks of lost files may still arrive
 		if err := v.FindLostFiles(); err != nil {
+			cd.written.Add(id)
 			cd.log.Debug("cannot check the volume for lost files yet", "volume", e.Volume, "err", err)
 		}
 		if wait := cd.applyForeignDeletions(ctx, v, e); wait > 0 {
@@ -197,7 +211,7 @@ func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) ti
 	switch {
 	case err == nil:
 		cd.log.Info("erasure coding step finished", "volume", e.Volume, "what", stepDescriptions[step])
-		cd.wake() // there may be a next step
+		cd.wake(id) // there may be a next step
 	case isWaiting(err):
 		cd.log.Debug("erasure coding step is waiting", "volume", e.Volume, "what", stepDescriptions[step], "err", err)
 	case errors.Is(err, context.Canceled), errors.Is(err, volume.ErrClosed): // the store has ended the step, as when the copy is dropped

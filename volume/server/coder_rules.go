@@ -15,7 +15,7 @@ import (
 // after a restart, and steps that are lost, repeated or outdated do no harm.
 
 const (
-	codingDebounce     = 50 * time.Millisecond // between two checks of all copies
+	codingDebounce     = 50 * time.Millisecond // between two checks of the copies
 	codingRetryMin     = 250 * time.Millisecond
 	codingRetryMax     = 30 * time.Second // at most, before a failed step is retried
 	codingRetryWaiting = 4 * time.Second  // at most, before a step that waits for other nodes is retried

@@ -10,11 +10,11 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/replica"
+	"weedd/volume/worklist"
 )
 
-// handOverCheckEvery is how often this node checks for primaries that have to hand over before
-// they can leave. It also does when an entry changes.
-const handOverCheckEvery = 2 * time.Second
+// handOverRetryEvery is how often a primary tries again that has to hand over before it can leave.
+const handOverRetryEvery = 2 * time.Second
 
 // handOverTimeout limits one hand-over, as writes wait meanwhile.
 const handOverTimeout = 5 * time.Second
@@ -27,7 +27,7 @@ const parallelHandOvers = 256
 type drainer struct {
 	*env
 	volumes *volumeTable
-	wakeup  signal // a primary here may have to hand over
+	due     *worklist.Set[volume.ID] // their primaries may have to hand over
 
 	mu       sync.Mutex
 	draining volume.DrainOrder // which part of this node is being drained
@@ -40,13 +40,14 @@ func (dn *drainer) drain(d volume.DrainOrder) {
 	dn.mu.Lock()
 	dn.draining = d
 	dn.mu.Unlock()
-	dn.wakeup.notify()
+	dn.due.Add(dn.servedIDs()...)
 }
 
 // requestHandOvers notes the volumes whose primaries the masters want on other nodes.
 func (dn *drainer) requestHandOvers(orders []volume.YieldOrder) {
 	for _, y := range orders {
 		dn.volumes.update(y.Volume, func(st *volumeState) { st.handOver = y.Epoch })
+		dn.due.Add(y.Volume)
 	}
 }
 
@@ -55,18 +56,20 @@ func (dn *drainer) requestHandOvers(orders []volume.YieldOrder) {
 // node. Without a hand-over, writes under way would be interrupted when the masters remove
 // the primary.
 func (dn *drainer) run(ctx context.Context) {
-	tick := time.NewTicker(handOverCheckEvery)
-	defer tick.Stop()
+	var tried []volume.ID
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-dn.wakeup:
-		case <-tick.C:
+		case <-dn.due.Added():
+		case <-retryIf(len(tried) > 0, handOverRetryEvery):
 		}
 		var g errgroup.Group
 		g.SetLimit(parallelHandOvers)
-		for _, r := range dn.duePrimaries() {
+		primaries := dn.duePrimaries(dn.due.Pop(tried...))
+		tried = nil
+		for _, r := range primaries {
+			tried = append(tried, r.Entry().Volume)
 			g.Go(func() error {
 				ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 				defer cancel()
@@ -80,19 +83,17 @@ func (dn *drainer) run(ctx context.Context) {
 	}
 }
 
-// duePrimaries lists the primaries here that have to hand over now.
-func (dn *drainer) duePrimaries() (out []*replica.Replica) {
+// duePrimaries lists the primaries of these volumes that are here and have to hand over now.
+func (dn *drainer) duePrimaries(ids []volume.ID) (out []*replica.Replica) {
 	dn.mu.Lock()
 	d := dn.draining
 	dn.mu.Unlock()
-	requested := map[*replica.Replica]volume.Epoch{}
-	dn.volumes.updateAll(func(_ volume.ID, st *volumeState) {
-		if st.copy != nil {
-			requested[st.copy] = st.handOver
+	for _, id := range ids {
+		var r *replica.Replica
+		var epoch volume.Epoch
+		if dn.volumes.update(id, func(st *volumeState) { r, epoch, st.handOver = st.copy, st.handOver, 0 }); r == nil {
+			continue
 		}
-		st.handOver = 0
-	})
-	for r, epoch := range requested {
 		e := r.Entry()
 		h, _, _ := e.Holder(dn.opts.Node)
 		switch {

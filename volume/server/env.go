@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/worklist"
 )
 
 // env is what all parts of a Server share. Its fields do not change after New.
@@ -21,6 +22,20 @@ type env struct {
 	ctx        context.Context   // ends at Close
 	startedAt  time.Time
 	fullOrders chan struct{} // closed after the first full orders of a leader
+	sweepSize  int           // how many volumes a loop examines in each round, although nothing says that they have changed
+}
+
+// newSweep returns a sweep over the volumes of this node. It finds what a missed mark would hide for ever.
+func (ev *env) newSweep() *worklist.Sweep[volume.ID] {
+	return &worklist.Sweep[volume.ID]{List: ev.servedIDs}
+}
+
+// servedIDs lists the volumes that are served.
+func (ev *env) servedIDs() (ids []volume.ID) {
+	for _, v := range ev.opts.Store.AllServed() {
+		ids = append(ids, v.ID())
+	}
+	return ids
 }
 
 // reach returns the state of the directory that a volume's files are in.

@@ -25,6 +25,9 @@ func (s *Server) Remembered() (n int) {
 	return n + len(s.scrubber.lastPass) + len(s.scrubber.failedAt) + len(s.scrubber.bad)
 }
 
+// SetSweepSize changes how many volumes the loops examine without a mark. It must be called before Run.
+func (s *Server) SetSweepSize(n int) { s.sweepSize = n }
+
 // Obey takes orders, as from the leader.
 func (s *Server) Obey(o volume.Orders) { s.obey(o) }
 

@@ -61,26 +61,26 @@ func (ad *adopter) order(e volume.Entry, h volume.Holder, v store.Served) {
 // run adopts volumes one at a time, as each adoption reads a whole volume and keeps
 // a list of its files in memory. It does not wait for one whose disk hangs.
 func (ad *adopter) run(ctx context.Context) {
-	tick := time.NewTicker(adoptRetryMin)
-	defer tick.Stop()
 	var work sync.WaitGroup
 	defer work.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // or the wait would hold up a panic
 	for {
-		for a := ad.nextOrder(); a != nil && ctx.Err() == nil; a = ad.nextOrder() {
+		a, waiting := ad.nextOrder()
+		if a != nil && ctx.Err() == nil {
 			ended := make(chan struct{})
 			work.Go(func() {
 				defer close(ended)
 				ad.attempt(ctx, a)
 			})
 			ad.awaitAttempt(ctx, a.entry.Volume, ended)
+			continue
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-ad.wakeup:
-		case <-tick.C:
+		case <-retryIf(waiting, adoptRetryMin):
 		}
 	}
 }
@@ -101,11 +101,14 @@ func (ad *adopter) awaitAttempt(ctx context.Context, id volume.ID, ended <-chan 
 }
 
 // nextOrder returns the order that is due, nil if none is, and marks it as under way.
-// Orders for disks that cannot be read wait.
-func (ad *adopter) nextOrder() (next *adoption) {
+// Orders for disks that cannot be read wait. waiting says that there are orders to come back to.
+func (ad *adopter) nextOrder() (next *adoption, waiting bool) {
 	ad.volumes.updateAll(func(id volume.ID, st *volumeState) {
 		a := st.adoption
-		if a == nil || a.hopeless || st.adopting || ad.reach(id).Unreadable || a.retryAt.After(time.Now()) {
+		if a == nil || a.hopeless {
+			return
+		}
+		if waiting = true; st.adopting || ad.reach(id).Unreadable || a.retryAt.After(time.Now()) {
 			return
 		}
 		if next == nil || cmp.Or(a.retryAt.Compare(next.retryAt), cmp.Compare(id, next.entry.Volume)) < 0 {
@@ -115,7 +118,7 @@ func (ad *adopter) nextOrder() (next *adoption) {
 	if next != nil { // only this loop begins attempts
 		ad.volumes.update(next.entry.Volume, func(st *volumeState) { st.adopting = true })
 	}
-	return next
+	return next, waiting
 }
 
 // attempt tries once to carry out the order a. After a failure it reports that, and sets the

@@ -15,6 +15,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
+	"weedd/volume/tick"
 )
 
 // An erasure-coded volume has no primary: its shards are on several nodes, each with the
@@ -470,7 +471,7 @@ func (fs *foreignShards) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(wait):
+		case <-tick.After(wait):
 		}
 		for _, v := range fs.opts.Store.ForeignVolumes() {
 			if fs.find(v.ID()) == v && !v.DeletionsPaused() && ctx.Err() == nil && !fs.syncDeletions(ctx, v) {

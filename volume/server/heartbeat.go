@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/tick"
 )
 
 // How soon a broken heartbeat is retried. After all nodes have started, volumes here get
@@ -65,8 +67,7 @@ func (hb *heartbeat) runStream(ctx context.Context) error {
 // is reported at once. Everything else that changed, such as sizes, goes out with each
 // heartbeat, which is also the sign of life.
 func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) {
-	tick := time.NewTicker(hb.opts.ReportEvery)
-	defer tick.Stop()
+	beat, sweep, failures := tick.After(hb.opts.ReportEvery), hb.newSweep(), hb.opts.Store.Failures()
 	sent := map[volume.ID]volume.CopyReport{}
 	rep := hb.fullReport()
 	aside := rep.Aside
@@ -88,9 +89,17 @@ func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) 
 		case <-hb.restart:
 			return
 		case <-hb.volumes.changed:
-			rep = hb.changeReport(sent, false)
-		case <-tick.C:
-			if rep = hb.changeReport(sent, true); !slices.Equal(hb.listAside(), aside) {
+			rep = hb.changeReport(sent, nil)
+		case <-beat:
+			beat = tick.After(hb.opts.ReportEvery)
+			if now := hb.opts.Store.Failures(); now != failures { // an idle copy does not notice its failure
+				failures = now
+				hb.volumes.active.Add(hb.servedIDs()...)
+			}
+			if rep = hb.changeReport(sent, hb.volumes.active.Pop(sweep.Next(hb.sweepSize)...)); rep.Disks == nil {
+				rep.Disks = hb.opts.Store.Disks()
+			}
+			if !slices.Equal(hb.listAside(), aside) {
 				rep = hb.fullReport() // only a full report can say that nothing is set aside any more
 				aside = rep.Aside
 			}
@@ -105,33 +114,41 @@ func (hb *heartbeat) fullReport() volume.Report {
 		Copies: hb.reporter.reportAll(), Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), Now: hb.opts.HostNow(), ConfirmedDecision: knows}
 }
 
-// changeReport reports the copies that differ from what was sent: of those marked as changed
-// or, with all, of all copies. The disks are included with all, and whenever a copy was
+// changeReport reports the copies that differ from what was sent: of those marked as changed and
+// those in more, or of all copies if a disk has changed. The disks are included then, and whenever a copy was
 // created or removed. Otherwise the leader would count a newly reported copy as part of the
 // old DiskReport.Used, and give its slot away again.
-func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, all bool) volume.Report {
+func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, more []volume.ID) volume.Report {
 	rep := volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Now: hb.opts.HostNow()}
 	unsent := hb.volumes.popChanges()
-	rep.RemovedVolumes, rep.ConfirmedDecision, all = unsent.gone, unsent.knows, all || unsent.disks
+	rep.RemovedVolumes, rep.ConfirmedDecision = unsent.gone, unsent.knows
 	for _, id := range rep.RemovedVolumes {
 		delete(sent, id)
 	}
-	if all {
-		rep.Disks = hb.opts.Store.Disks()
+	if unsent.disks {
 		rep.Copies = hb.reporter.reportAll()
 	} else {
-		for id := range unsent.volumes {
+		for _, id := range more {
+			unsent.volumes[id] = true
+		}
+		for _, id := range slices.Sorted(maps.Keys(unsent.volumes)) {
 			if c, ok := hb.reporter.report(id); ok {
 				rep.Copies = append(rep.Copies, c)
 			}
 		}
 	}
+	for _, c := range rep.Copies {
+		if c.Compacting || c.Beside != nil { // these change without a step of the copy
+			hb.volumes.markActive(c.Volume)
+		}
+	}
 	rep.Copies = slices.DeleteFunc(rep.Copies, func(c volume.CopyReport) bool { return sameReport(sent[c.Volume], c) })
+	hb.reporter.noteCompared(len(rep.Copies)+len(rep.RemovedVolumes) > 0)
 	changesSlots := func(c volume.CopyReport) bool {
 		was := sent[c.Volume]
 		return was.Copy != c.Copy || was.State != c.State || (was.Beside == nil) != (c.Beside == nil)
 	}
-	if !all && (len(rep.RemovedVolumes) > 0 || slices.ContainsFunc(rep.Copies, changesSlots)) {
+	if unsent.disks || len(rep.RemovedVolumes) > 0 || slices.ContainsFunc(rep.Copies, changesSlots) {
 		rep.Disks = hb.opts.Store.Disks()
 	}
 	return rep

@@ -85,8 +85,12 @@ func (m *merger) mergeAll(ctx context.Context) bool {
 		}
 	}
 	m.mu.Lock()
+	earlier := m.failures
 	m.failures = failures
 	m.mu.Unlock()
+	for id := range earlier {
+		m.volumes.markActive(id)
+	}
 	for id := range failures {
 		m.volumes.markChanged(id)
 	}

@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/worklist"
 )
 
 // New starts the copies of all volumes in the store that are ours. They take no
@@ -22,7 +23,7 @@ func New(o Options) *Server {
 		o.HostNow = o.Now
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{})}
+	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{}), sweepSize: 32}
 	s := &Server{env: ev, cancel: cancel, volumes: newVolumeTable(ev), surveying: make(chan struct{}, 1)}
 	s.createParts()
 	s.SetRepair(o.Repair)
@@ -51,10 +52,12 @@ func (s *Server) createParts() {
 
 	s.scrubber = newScrubber(ev, volumes, s.holders)
 	s.coder = &coder{env: ev, volumes: volumes, scrubber: s.scrubber, requestShards: s.holders.requestShards, deleteFiles: s.deleteInVolume,
-		light: newSignal(), heavy: newSignal(), heavySlot: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
+		light: worklist.NewSet[volume.ID](), heavy: worklist.NewSet[volume.ID](), written: worklist.NewSet[volume.ID](),
+		heavySlot: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
 	s.merger = &merger{env: ev, volumes: volumes, router: s.router, holders: s.holders, wakeup: newSignal()}
-	s.replication = &replicationWriter{env: ev, volumes: volumes, wakeup: newSignal()}
-	s.drainer = &drainer{env: ev, volumes: volumes, wakeup: newSignal()}
+	s.replication = &replicationWriter{env: ev, volumes: volumes, due: worklist.NewSet[volume.ID]()}
+	s.flusher = newFlusher(ev)
+	s.drainer = &drainer{env: ev, volumes: volumes, due: worklist.NewSet[volume.ID]()}
 
 	s.reporter = &reporter{env: ev, volumes: volumes, scrubber: s.scrubber, coder: s.coder, merger: s.merger}
 	s.gauges = newGauges(ev, s.reporter, s.scrubber)
@@ -75,6 +78,9 @@ func (s *Server) createParts() {
 // openReplica starts the runtime of one copy.
 func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 	id := v.ID()
+	report, flush, code := s.volumes.active.Marker(id), s.flusher.marker(v), s.coder.written.Marker(id)
+	flush()            // recovery may have left rows
+	var version uint64 // of the entry at the last change; guarded by the lock of r
 	r = replica.New(replica.Options{
 		Self: volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}, Volume: id, Log: v,
 		DiskHangs: func() bool { return v.Health().Fenced != nil },
@@ -98,8 +104,14 @@ func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 		},
 		Repair:    s.holders.fetchRecord,
 		Compacted: s.metrics.countCompaction,
-		Changed:   func() { s.copyChanged(id, r) },
-		SlowSync:  s.opts.SlowSync, Throttle: s.throttle, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
+		Active:    func() { report(); flush(); code() },
+		Changed: func() {
+			if s.copyChanged(id, r); r.Entry().Version != version {
+				version = r.Entry().Version
+				s.entryArrived(id)
+			}
+		},
+		SlowSync: s.opts.SlowSync, Throttle: s.throttle, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
 	})
 	return r
 }
@@ -110,7 +122,13 @@ func (s *Server) copyChanged(id volume.ID, r *replica.Replica) {
 	s.scrubber.retry.notify() // a copy with good bytes may have come in sync
 	s.reconciler.switchIfInSync(r)
 	s.merger.wakeFor(r)
-	s.coder.wake()
+	s.coder.wake(id)
+}
+
+// entryArrived wakes the parts that compare a copy with its entry.
+func (s *Server) entryArrived(id volume.ID) {
+	s.drainer.due.Add(id)
+	s.replication.due.Add(id)
 }
 
 // leaderRequests returns how the copy v puts requests to the leader. A frozen copy has none: its

@@ -58,6 +58,8 @@ type Store interface {
 	Reopen(store.Served) (store.Served, error)
 	// Revive replaces a failed copy by one that can be written again.
 	Revive(*store.Volume) (store.Served, error)
+	// Failures rises whenever a copy has failed.
+	Failures() uint64
 	// BadPlaces delivers the damaged blocks of shards that reads have found.
 	BadPlaces() <-chan store.BadPlace
 	// ScrubForeign checks every record of a foreign volume.

@@ -30,12 +30,9 @@ func (s *Server) obey(o volume.Orders) {
 		s.volumes.noteNewLife(e)
 		s.dropper.revoke(e)
 		s.reconciler.reconcile(e)
+		s.entryArrived(e.Volume)
 	}
 	s.drainer.requestHandOvers(o.Yield)
-	if len(o.Entries)+len(o.Yield) > 0 {
-		s.drainer.wakeup.notify()
-		s.replication.wakeup.notify()
-	}
 	for _, c := range o.Compact {
 		if r := s.volumes.copy(c.Volume); r != nil {
 			if err := r.Compact(c); err != nil {
@@ -48,7 +45,7 @@ func (s *Server) obey(o volume.Orders) {
 	if o.Full {
 		s.fullOrdersOnce.Do(func() { close(s.fullOrders) })
 		s.scrubber.wakeup.notify() // some passes wait until it is known where the other copies are
-		s.coder.wake()
+		s.coder.wake(s.servedIDs()...)
 	}
 	if o.Decided != 0 {
 		s.router.routes.expireAll()

@@ -4,49 +4,49 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/worklist"
 )
 
-// replicationCheckEvery is how often the replication in the files of copies is compared with
-// the decided one. That is also done when entries come. A write that failed, as on a full
-// disk, is retried then.
-const replicationCheckEvery = 5 * time.Second
+// replicationRetryEvery is how often a write is retried that failed, as on a full disk.
+const replicationRetryEvery = 5 * time.Second
 
 // replicationWriter records the replication of each volume in the files of its copy here.
 // The cluster itself does not read that: it is for a SeaweedFS that gets the files.
 type replicationWriter struct {
 	*env
 	volumes servedCopies
-	wakeup  signal // entries have come
+	due     *worklist.Set[volume.ID] // their entries have come
 }
 
 // run compares the files with the entries, until ctx ends.
 func (rw *replicationWriter) run(ctx context.Context) {
-	tick := time.NewTicker(replicationCheckEvery)
-	defer tick.Stop()
-	logged := map[volume.ID]bool{} // volumes whose failure was logged
+	logged := map[volume.ID]bool{} // has the volumes to retry, and says whether their failure was logged
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-rw.wakeup:
-		case <-tick.C:
+		case <-rw.due.Added():
+		case <-retryIf(len(logged) > 0, replicationRetryEvery):
 		}
-		for _, r := range rw.volumes.copies() {
-			e := r.Entry()
-			v, err := rw.opts.Store.Volume(e.Volume)
-			if err != nil || v.Spec().Placement == e.Spec.Placement || v.Health().Fenced != nil || ctx.Err() != nil {
+		for _, id := range rw.due.Pop(slices.Sorted(maps.Keys(logged))...) {
+			r := rw.volumes.copy(id)
+			v, err := rw.opts.Store.Volume(id)
+			if r == nil || err != nil || r.Entry().Version == 0 || v.Spec().Placement == r.Entry().Spec.Placement || ctx.Err() != nil {
+				delete(logged, id)
 				continue
 			}
-			err = rw.opts.Store.SetReplication(e.Volume, v.CopyID(), e.Spec.Placement)
-			failed := err != nil && !errors.Is(err, volume.ErrStale) && !errors.Is(err, volume.ErrNoVolume)
-			if failed && !logged[e.Volume] {
-				rw.log.Warn("cannot write the new replication to the volume info yet", "volume", e.Volume, "err", err)
+			if v.Health().Fenced == nil {
+				err = rw.opts.Store.SetReplication(id, v.CopyID(), r.Entry().Spec.Placement)
 			}
-			logged[e.Volume] = failed
+			failed := err != nil && !errors.Is(err, volume.ErrStale) && !errors.Is(err, volume.ErrNoVolume)
+			if failed && !logged[id] {
+				rw.log.Warn("cannot write the new replication to the volume info yet", "volume", id, "err", err)
+			}
+			logged[id] = failed
 		}
-		maps.DeleteFunc(logged, func(id volume.ID, failed bool) bool { return !failed || rw.volumes.copy(id) == nil })
 	}
 }

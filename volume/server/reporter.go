@@ -22,13 +22,16 @@ type reporter struct {
 	coder    *coder
 	merger   *merger
 
-	lastSums atomic.Pointer[copySums]
+	lastSums   atomic.Pointer[copySums]
+	changes    atomic.Uint64             // counts the reports to the leader with news
+	comparedAt atomic.Pointer[time.Time] // when the heartbeat last checked for news
 }
 
 // reportAll lists, sorted by volume, all copies that entries may name, lost ones included,
 // and the foreign volumes.
 func (rp *reporter) reportAll() []volume.CopyReport {
 	var ids []volume.ID
+	changes := rp.changes.Load()
 	for _, v := range rp.opts.Store.ForeignVolumes() {
 		ids = append(ids, v.ID())
 	}
@@ -38,13 +41,15 @@ func (rp *reporter) reportAll() []volume.CopyReport {
 		}
 	})
 	slices.Sort(ids)
-	var out []volume.CopyReport
+	out := slices.Grow([]volume.CopyReport(nil), len(ids))
 	for _, id := range slices.Compact(ids) {
 		if c, ok := rp.report(id); ok {
 			out = append(out, c)
 		}
 	}
-	rp.lastSums.Store(sumCopies(out))
+	sums := sumCopies(out)
+	sums.changes = changes
+	rp.lastSums.Store(sums)
 	return out
 }
 
@@ -160,10 +165,11 @@ func withSuperBlock(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
 	return rep
 }
 
-// copySums are totals over the copies of this node. Each report to the leader updates
-// them, so that a scrape need not ask thousands of copies again.
+// copySums are totals over the copies of this node. They hold until the heartbeat finds news,
+// so that a scrape need not ask thousands of idle copies again.
 type copySums struct {
 	computedAt  time.Time
+	changes     uint64 // of the reporter, before that
 	roles       map[string]int
 	bytes       int64
 	bad, shards int
@@ -198,9 +204,19 @@ func sumCopies(copies []volume.CopyReport) *copySums {
 	return now
 }
 
-// sums returns the totals of the last report, or new ones if that is old.
+// noteCompared notes that the heartbeat has checked the copies for news.
+func (rp *reporter) noteCompared(news bool) {
+	if news {
+		rp.changes.Add(1)
+	}
+	now := time.Now()
+	rp.comparedAt.Store(&now)
+}
+
+// sums returns the last totals, or new ones if a copy may have changed since.
 func (rp *reporter) sums() *copySums {
-	if last := rp.lastSums.Load(); last == nil || time.Since(last.computedAt) > 3*rp.opts.ReportEvery {
+	isRecent := func(t *time.Time) bool { return t != nil && time.Since(*t) <= 3*rp.opts.ReportEvery }
+	if last := rp.lastSums.Load(); last == nil || last.changes != rp.changes.Load() || !isRecent(&last.computedAt) && !isRecent(rp.comparedAt.Load()) {
 		rp.reportAll()
 	}
 	return rp.lastSums.Load()

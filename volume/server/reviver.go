@@ -7,6 +7,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store"
+	"weedd/volume/tick"
 )
 
 const (
@@ -35,22 +36,25 @@ func (r *reviver) run(ctx context.Context) {
 	case <-ctx.Done():
 	case <-r.fullOrders: // earlier entries may lack a successor that was ordered
 	}
-	for tick := time.Tick(reviveAfter); ; {
+	for seen, anyFailed := uint64(0), false; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick:
-			r.reviveDue()
+		case <-tick.After(reviveAfter):
+		}
+		if now := r.opts.Store.Failures(); anyFailed || now != seen {
+			seen, anyFailed = now, r.reviveDue()
 		}
 	}
 }
 
-// reviveDue revives the copies that were needed in the round before, too.
-func (r *reviver) reviveDue() {
+// reviveDue revives the copies that were needed in the round before, too. It reports whether any
+// copy had failed.
+func (r *reviver) reviveDue() (anyFailed bool) {
 	was := r.due
 	r.due = map[*store.Volume]revival{}
 	for _, v := range r.opts.Store.Volumes() {
-		if !r.needsRevival(v) {
+		if anyFailed = anyFailed || v.Failed() != nil; !r.needsRevival(v) {
 			continue
 		}
 		due, seen := was[v]
@@ -64,6 +68,7 @@ func (r *reviver) reviveDue() {
 		}
 		r.due[v] = due
 	}
+	return anyFailed
 }
 
 // needsRevival reports whether v has failed, is still in sync, and has a disk that works. A copy

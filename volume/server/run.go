@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"sync"
-	"time"
 
 	"weedd/volume/store"
 )
@@ -30,8 +29,8 @@ func (s *Server) Run(ctx context.Context) error {
 	work.Go(func() { s.coder.run(ctx, false) })
 	work.Go(func() { s.coder.run(ctx, true) })
 	work.Go(func() { s.opts.Store.Watch(ctx, s.disksChanged) })
-	for _, d := range s.opts.Store.Disks() { // one for each, so that a disk that hangs delays no other
-		work.Go(func() { s.flushLoop(ctx, d.Dir) })
+	for dir := range s.flusher.written { // one for each, so that a disk that hangs delays no other
+		work.Go(func() { s.flusher.run(ctx, dir) })
 	}
 	s.heartbeat.run(ctx)
 	return nil
@@ -48,31 +47,5 @@ func (s *Server) disksChanged(found []store.Served) {
 	s.volumes.markDisksChanged()
 	if len(found) > 0 || thawed {
 		s.heartbeat.restart.notify()
-	}
-}
-
-// flushEvery is how often index rows are written to their files. If the process is killed,
-// files acknowledged after the last flush can be read again only once the copy has reached
-// its primary.
-const flushEvery = time.Second
-
-// flushLoop writes the index rows of the copies in dir to their files, until ctx ends.
-func (s *Server) flushLoop(ctx context.Context, dir string) {
-	tick := time.NewTicker(flushEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		for _, v := range append(s.opts.Store.Volumes(), s.opts.Store.Beside()...) {
-			if v.Dir() != dir {
-				continue
-			}
-			if err := v.Flush(); err != nil {
-				s.log.Warn("cannot flush index rows; keeping them in memory for now", "volume", v.ID(), "err", err)
-			}
-		}
 	}
 }

@@ -53,6 +53,7 @@ func (rn *runner) unlock(id volume.ID) {
 	var held *volumeLock
 	rn.volumes.update(id, func(st *volumeState) { held, st.lock = st.lock, nil })
 	close(held.done)
+	rn.volumes.markActive(id)
 	if held.postponed != nil {
 		rn.reconcile(*held.postponed)
 	}

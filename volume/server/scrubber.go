@@ -64,6 +64,9 @@ type scrubber struct {
 	running          volume.ID
 	runningRequested bool // running was requested
 	requested        []volume.ID
+	due              []volume.ID // by the last plan, most overdue first
+	plannedAt        time.Time
+	periodicRate     int64 // by that plan, scrubs all volumes in half of the period
 	lastPass         map[volume.ID]ScrubReport
 	failedAt         map[volume.ID]time.Time // when the last pass failed
 	bad              map[volume.ID]badPlaces

@@ -11,6 +11,7 @@ import (
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
+	"weedd/volume/tick"
 )
 
 // request queues a pass over each of the volumes, from its start.
@@ -63,8 +64,6 @@ func (sc *scrubber) runPasses(ctx context.Context) {
 	if sc.opts.Scrub > 0 {
 		idle = min(idle, sc.opts.Scrub)
 	}
-	tick := time.NewTicker(idle)
-	defer tick.Stop()
 	for ctx.Err() == nil {
 		v, requested := sc.nextVolume()
 		if v != nil {
@@ -74,7 +73,7 @@ func (sc *scrubber) runPasses(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-sc.wakeup:
-		case <-tick.C:
+		case <-tick.After(idle):
 			sc.forgetRemoved()
 		}
 	}
@@ -95,7 +94,6 @@ func (sc *scrubber) forgetRemoved() {
 
 // nextVolume picks a volume; nil if nothing is due.
 func (sc *scrubber) nextVolume() (v store.Served, requested bool) {
-	now := sc.opts.Now()
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	for len(sc.requested) > 0 {
@@ -109,29 +107,49 @@ func (sc *scrubber) nextVolume() (v store.Served, requested bool) {
 	if sc.opts.Scrub <= 0 {
 		return nil, false
 	}
-	var oldest, leastRecent time.Time
-	for _, other := range sc.opts.Store.AllServed() {
-		if other.Failed() != nil || other.End() <= format.SuperBlockSize {
+	if len(sc.due) == 0 || time.Since(sc.plannedAt) >= scrubCheckEvery {
+		sc.planLocked()
+	}
+	for len(sc.due) > 0 {
+		v, err := sc.opts.Store.Served(sc.due[0])
+		if sc.due = sc.due[1:]; err == nil && sc.isDueLocked(v, sc.opts.Now()) {
+			sc.running, sc.runningRequested = v.ID(), false
+			return v, false
+		}
+	}
+	return nil, false
+}
+
+// planLocked lists the volumes that are due. It examines all, so a plan serves for many passes.
+func (sc *scrubber) planLocked() {
+	var bytes int64
+	var leastRecent time.Time
+	now, done := sc.opts.Now(), map[volume.ID]time.Time{}
+	sc.due, sc.plannedAt = nil, time.Now()
+	for _, v := range sc.opts.Store.AllServed() {
+		if bytes += v.End(); !isScrubbable(v) {
 			continue
 		}
-		done := other.ScrubState().Done
-		last := done
+		last := v.ScrubState().Done
+		if sc.isDueLocked(v, now) {
+			sc.due, done[v.ID()] = append(sc.due, v.ID()), last
+		}
 		if last.IsZero() { // never scrubbed: it has waited since this process started
 			last = sc.startedAt
 		}
 		if leastRecent.IsZero() || last.Before(leastRecent) {
 			leastRecent = last
 		}
-		due := now.Sub(done) >= sc.opts.Scrub && sc.knowsHolders(other) && now.Sub(sc.failedAt[other.ID()]) >= scrubRetryAfter
-		if due && (v == nil || done.Before(oldest)) {
-			v, oldest = other, done
-		}
 	}
+	slices.SortStableFunc(sc.due, func(a, b volume.ID) int { return done[a].Compare(done[b]) })
 	sc.oldest.Store(max(leastRecent.Unix(), 0))
-	if v != nil {
-		sc.running, sc.runningRequested = v.ID(), false
-	}
-	return v, false
+	sc.periodicRate = max(scrubRateMin, int64(2*float64(bytes)/sc.opts.Scrub.Seconds()))
+}
+
+func isScrubbable(v store.Served) bool { return v.Failed() == nil && v.End() > format.SuperBlockSize }
+
+func (sc *scrubber) isDueLocked(v store.Served, now time.Time) bool {
+	return isScrubbable(v) && now.Sub(v.ScrubState().Done) >= sc.opts.Scrub && sc.knowsHolders(v) && now.Sub(sc.failedAt[v.ID()]) >= scrubRetryAfter
 }
 
 // knowsHolders reports whether it is known where the other copies of a volume are, so
@@ -139,15 +157,6 @@ func (sc *scrubber) nextVolume() (v store.Served, requested bool) {
 func (sc *scrubber) knowsHolders(v store.Served) bool {
 	r := sc.volumes.copy(v.ID())
 	return r == nil || r.Entry().Epoch != 0
-}
-
-// periodicRate returns the rate at which all volumes are scrubbed in half of the period.
-func (sc *scrubber) periodicRate() int64 {
-	var all int64
-	for _, v := range sc.opts.Store.AllServed() {
-		all += v.End()
-	}
-	return max(scrubRateMin, int64(2*float64(all)/sc.opts.Scrub.Seconds()))
 }
 
 // scrub makes one pass over a volume.
@@ -178,7 +187,7 @@ func (sc *scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	if o.FromStart = requested; requested {
 		o.Rate = scrubRateRequested
 	} else {
-		o.Rate = sc.periodicRate()
+		o.Rate = sc.periodicRate // only this goroutine plans
 	}
 	var err error
 	switch v := v.(type) {
@@ -187,6 +196,7 @@ func (sc *scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	case *foreign.Volume:
 		err = sc.opts.Store.ScrubForeign(ctx, v, o)
 	}
+	defer sc.volumes.markActive(id)
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	sc.running = 0

@@ -19,6 +19,7 @@
 //	coder              creates, sheds and removes our own shards
 //	merger             merges the copies of a forked volume
 //	replicationWriter  records a changed replication in the files
+//	flusher            writes the index rows of the copies to their files
 //	drainer            hands primaries over
 //	reporter           describes the copies
 //	heartbeat          sends reports and receives orders
@@ -31,6 +32,10 @@
 //	localCopies        finds the copy here for requests that are not forwarded
 //	logReader          serves backups, with foreignReader
 //	logWriter          serves restores
+//
+// An idle copy costs nothing. The loops examine only the volumes that were marked for them, and a few
+// others in turn. Whatever changes a report must call markChanged or markActive, hold the volume's
+// lock, or be a step of the copy.
 //
 // Locks are taken in this order: that of a volume (runner.lock), that of a copy or of the
 // scrubber, that of the table. The other locks guard a few fields, and nothing waits under them.
@@ -78,6 +83,7 @@ type Server struct {
 	merger      *merger
 	reviver     *reviver
 	replication *replicationWriter
+	flusher     *flusher
 	gauges      *gauges
 
 	mu           sync.Mutex

@@ -40,9 +40,7 @@ func (s *Server) Collectors() []prometheus.Collector {
 // their start. It returns how many they are.
 func (s *Server) ScrubNow(ids ...volume.ID) (int, error) {
 	if len(ids) == 0 {
-		for _, v := range s.opts.Store.AllServed() {
-			ids = append(ids, v.ID())
-		}
+		ids = s.servedIDs()
 	}
 	if err := s.scrubber.request(ids...); err != nil {
 		return 0, err
@@ -57,9 +55,7 @@ const scrubPoll = 100 * time.Millisecond
 // first, or this node is about to stop, the passes go on for as long as the process runs.
 func (s *Server) Scrub(ctx context.Context, ids ...volume.ID) ([]ScrubReport, error) {
 	if len(ids) == 0 {
-		for _, v := range s.opts.Store.AllServed() {
-			ids = append(ids, v.ID())
-		}
+		ids = s.servedIDs()
 	}
 	if len(ids) == 0 {
 		return nil, nil

@@ -8,12 +8,14 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/replica"
+	"weedd/volume/worklist"
 )
 
 // volumeTable holds the state of all volumes, and which of it the leader has yet to hear.
 type volumeTable struct {
 	*env
-	changed signal // there may be something to report
+	changed signal                   // there may be something to report
+	active  *worklist.Set[volume.ID] // volumes whose reports are compared at the next heartbeat
 
 	// No method that locks a copy may be called with mu held: copies call markChanged with
 	// their own lock held.
@@ -37,10 +39,11 @@ type servedCopies interface {
 	copy(id volume.ID) *replica.Replica
 	copies() []*replica.Replica
 	markChanged(id volume.ID)
+	markActive(id volume.ID)
 }
 
 func newVolumeTable(ev *env) *volumeTable {
-	return &volumeTable{env: ev, changed: newSignal(), states: map[volume.ID]*volumeState{}, unsent: unsentChanges{volumes: map[volume.ID]bool{}}}
+	return &volumeTable{env: ev, changed: newSignal(), active: worklist.NewSet[volume.ID](), states: map[volume.ID]*volumeState{}, unsent: unsentChanges{volumes: map[volume.ID]bool{}}}
 }
 
 // state returns the present state of a volume; the zero value if nothing is known of it.
@@ -241,8 +244,12 @@ func (t *volumeTable) markChanged(id volume.ID) {
 	t.mu.Lock()
 	t.unsent.volumes[id] = true
 	t.mu.Unlock()
+	t.markActive(id)
 	t.changed.notify()
 }
+
+// markActive notes that the report on a volume may have changed, and can wait for the next heartbeat.
+func (t *volumeTable) markActive(id volume.ID) { t.active.Add(id) }
 
 // markGone has the leader told that this node has nothing of a volume any more.
 func (t *volumeTable) markGone(id volume.ID) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/tick"
 )
 
 // signal wakes one loop. It is a level: notifications that arrive together count as one.
@@ -20,6 +21,14 @@ func (s signal) notify() {
 	case s <- struct{}{}:
 	default:
 	}
+}
+
+// retryIf returns a channel that delivers the next tick of a period, or nothing if there is no need.
+func retryIf(needed bool, period time.Duration) <-chan time.Time {
+	if !needed {
+		return nil
+	}
+	return tick.After(period)
 }
 
 // diskTimeout is how long to wait for work on a disk that may hang.

@@ -1,0 +1,57 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"weedd/volume/store"
+	"weedd/volume/tick"
+	"weedd/volume/worklist"
+)
+
+// flushEvery is how often index rows are written to their files. If the process is killed,
+// files acknowledged after the last flush can be read again only once the copy has reached
+// its primary.
+const flushEvery = time.Second
+
+// flusher writes the index rows of the copies to their files.
+type flusher struct {
+	*env
+	written map[string]*worklist.Set[*store.Volume] // by directory, the copies that may have new rows
+}
+
+func newFlusher(ev *env) *flusher {
+	fl := &flusher{env: ev, written: map[string]*worklist.Set[*store.Volume]{}}
+	for _, d := range ev.opts.Store.Disks() {
+		fl.written[d.Dir] = worklist.NewSet[*store.Volume]()
+	}
+	return fl
+}
+
+// marker returns the function that says that v may have new rows.
+func (fl *flusher) marker(v *store.Volume) func() { return fl.written[v.Dir()].Marker(v) }
+
+// run flushes the copies in dir, until ctx ends.
+func (fl *flusher) run(ctx context.Context, dir string) {
+	written := fl.written[dir]
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-written.Added():
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.After(flushEvery):
+		}
+		for _, v := range written.Pop() {
+			if v.Health().Fenced != nil {
+				written.Add(v)
+			} else if err := v.Flush(); err != nil {
+				fl.log.Warn("cannot flush index rows; keeping them in memory for now", "volume", v.ID(), "err", err)
+				written.Add(v)
+			}
+		}
+	}
+}
