@@ -15,7 +15,7 @@ import (
 
 // Limit keeps the connections of all ports together from using up the process's
 // file descriptors. The last eighth of them is closed to clients, and the last sixteenth
-// to other nodes too: those are for files and for outgoing connections.
+// to other nodes too: those are for files and for outgoing connections. Volumes keep at most half open.
 //
 // It counts nothing. The kernel always gives out the lowest free descriptor, so the number
 // of a new connection says that all below it are in use, whatever for. Safe for concurrent

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/daemon/admission"
 	"weedd/volume"
 )
 
@@ -33,12 +34,15 @@ func checkPorts(f Facts, found *findings) {
 // spareFiles are reserved for connections.
 const spareFiles = 4096
 
+// filesPerVolume is two, and one more for shards, compactions and transfers.
+const filesPerVolume = 3
+
 func checkOpenFiles(f Facts, found *findings) {
 	volumes := 0
 	for _, d := range f.Dirs {
 		volumes += d.Volumes
 	}
-	need := uint64(3*volumes + spareFiles) // three for each volume
+	need := uint64(filesPerVolume*volumes + spareFiles)
 	if f.usesS3() {
 		need += namesFiles
 	}
@@ -57,6 +61,9 @@ func checkOpenFiles(f Facts, found *findings) {
 	case limit == 0:
 	case f.Self != nil && uint64(f.Self.Limits.Files) > limit/5*4: // from seven eighths on, connections are refused
 		found.fail(fmt.Sprintf("weedd has %d files and connections open, and its limit is %d", f.Self.Limits.Files, limit), raise)
+	case filesPerVolume*volumes > admission.VolumeFiles(limit):
+		found.warn(fmt.Sprintf("weedd is limited to %d files and connections (%s), and keeps at most half of that open for its %s; "+
+			"it reopens the others when they are needed, which is slower, and cannot write them back if another program removes them", limit, where, volume.Count(volumes, "volume")), raise)
 	case limit < need:
 		found.warn(fmt.Sprintf("weedd is limited to %d files and connections (%s); with %s it may need %d", limit, where, volume.Count(volumes, "volume"), need), raise)
 	}
