@@ -38,7 +38,7 @@ WITHOUT_RACE = $(sort $(SEQUENTIAL) $(patsubst %/,%,$(dir \
 	$(shell grep -rlE --include='*_test.go' '^//go:build .*!race|"-race"' cluster daemon volume))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load soak bench scale fuzz clean
+.PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load many-copies soak bench scale fuzz clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -156,6 +156,9 @@ chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
 
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/tests/e2e/
+
+many-copies: ## what a volume server with 10,000 copies and 4,096 descriptors costs; MANY='-servers 2' replicates them
+	$(GO) test -tags e2e -v -timeout 1h -count 1 ./daemon/tests/manycopies $(MANY)
 
 repair-load: ## what clients notice of copies that are made under load
 	$(GO) test -tags e2e -v -timeout 10m -count 1 -run TestE2E/copies ./daemon/tests/e2e/

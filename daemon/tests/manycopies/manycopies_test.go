@@ -1,0 +1,244 @@
+//go:build e2e
+
+package manycopies
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/volume/testkit"
+)
+
+var (
+	copies  = flag.Int("copies", 10_000, "copies on each volume server")
+	servers = flag.Int("servers", 1, "volume servers; each has a copy of every volume")
+	limit   = flag.Int("files", 4096, "their limit on open files")
+	idleFor = flag.Duration("idle", time.Minute, "how long they are watched while idle")
+	weedd   = flag.String("weedd", "", "the program; it is built if this is empty")
+	keep    = flag.String("dir", "", "keeps the cluster there, for a later run with -run TestManyCopies/PART")
+	address = flag.String("address", "127.0.0.1", "of all nodes")
+)
+
+const (
+	connections = 32
+	patience    = 10 * time.Minute
+)
+
+var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connections}, Timeout: time.Minute}
+
+// node is a process with one role.
+type node struct {
+	*testkit.Process
+	url string
+}
+
+const configuration = `data = %q
+address = %q
+roles = [%q]
+[log]
+level = "warn"
+[internal]
+port = %s
+[gossip]
+port = %s
+join = [%s]
+[%[3]s]
+http = %[7]s
+%s
+`
+
+// newNode configures a node in dir, and returns it with its gossip address.
+func newNode(t *testing.T, dir, role, join, more string) (n node, gossip string) {
+	ports, err := testkit.FreePorts(3)
+	must(t, err)
+	if earlier, err := os.ReadFile(dir + ".ports"); err == nil {
+		ports = strings.Fields(string(earlier))
+	}
+	must(t, os.WriteFile(dir+".ports", []byte(strings.Join(ports, " ")), 0o600))
+	must(t, os.WriteFile(dir+".toml", fmt.Appendf(nil, configuration, dir, *address, role, ports[0], ports[1], join, ports[2], more), 0o600))
+	if *weedd == "" {
+		*weedd = testkit.Build(t, "weedd/daemon/weedd")
+	}
+	command := []string{"sh", "-c", `ulimit -n "$1" && exec "$2" run --config "$3"`, "sh", strconv.Itoa(*limit), *weedd, dir + ".toml"}
+	return node{&testkit.Process{Command: command, LogFile: dir + ".log"}, "http://" + *address + ":" + ports[2]}, strconv.Quote(*address + ":" + ports[1])
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (n node) call(method, path, body string) (string, error) {
+	req, err := http.NewRequest(method, n.url+path, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	got, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode >= 300 {
+		err = fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, got)
+	}
+	return string(got), err
+}
+
+// await repeats a request until it succeeds.
+func (n node) await(t *testing.T, path string) {
+	t.Helper()
+	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+		_, err := n.call("GET", path, "")
+		if err == nil || time.Since(began) > patience || n.Ended() != nil {
+			must(t, err)
+			return
+		}
+	}
+}
+
+// sum adds up the first group of a pattern in the files of /proc/PID that match a glob.
+func (n node) sum(glob, pattern string) (sum int64) {
+	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/%s", n.Pid(), glob))
+	re := regexp.MustCompile("(?m)" + pattern)
+	for _, path := range paths {
+		text, _ := os.ReadFile(path) // a thread may have ended
+		if m := re.FindSubmatch(text); m != nil {
+			value, _ := strconv.ParseInt(string(m[1]), 10, 64)
+			sum += value
+		}
+	}
+	return sum
+}
+
+func (n node) processorTime() time.Duration {
+	return time.Duration(n.sum("task/*/schedstat", `^(\d+)`))
+}
+func (n node) sleeps() int64  { return n.sum("task/*/status", `^voluntary_ctxt_switches:\s*(\d+)`) }
+func (n node) written() int64 { return n.sum("io", `^write_bytes: (\d+)`) }
+
+// usage describes the descriptors and the memory of n.
+func (n node) usage() string {
+	open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
+	return fmt.Sprintf("%d descriptors, %d MB resident", len(open), n.sum("status", `^VmRSS:\s*(\d+)`)/1000)
+}
+
+func filePath(volume int) string { return fmt.Sprintf("/%d,%x0badcafe", volume, volume) }
+
+func content(volume int, round string) string { return strings.Repeat(fmt.Sprintln(volume, round), 50) }
+
+// forAll makes one request for each volume, and logs what that costs n.
+func (n node) forAll(t *testing.T, what string, request func(volume int) error) {
+	t.Helper()
+	began, before := time.Now(), n.processorTime()
+	var g errgroup.Group
+	g.SetLimit(connections)
+	for volume := 1; volume <= *copies; volume++ {
+		g.Go(func() error { return request(volume) })
+	}
+	must(t, g.Wait())
+	t.Logf("%s: %.0f a second, %v of processor time each; %s", what, float64(*copies)/time.Since(began).Seconds(), (n.processorTime()-before)/time.Duration(*copies), n.usage())
+}
+
+func (n node) writeAll(t *testing.T, round string) {
+	t.Helper()
+	n.forAll(t, "a write to each volume", func(volume int) error {
+		_, err := n.call("PUT", filePath(volume), content(volume, round))
+		return err
+	})
+}
+
+// readAll checks the file in each volume. With round "" any round will do.
+func (n node) readAll(t *testing.T, round string) {
+	t.Helper()
+	n.forAll(t, "a read from each volume", func(volume int) error {
+		got, err := n.call("GET", filePath(volume), "")
+		if err == nil && (!strings.HasPrefix(got, fmt.Sprint(volume, " ")) || round != "" && got != content(volume, round)) {
+			err = fmt.Errorf("volume %d has %.40q", volume, got)
+		}
+		return err
+	})
+}
+
+// restart starts n, and logs how long it takes until it is ready and serves a file.
+func (n node) restart(t *testing.T) {
+	t.Helper()
+	began := time.Now()
+	must(t, n.Launch())
+	n.await(t, "/readyz")
+	n.await(t, filePath(*copies))
+	t.Logf("start: %.2f s, %.2f s of processor time; %s", time.Since(began).Seconds(), n.processorTime().Seconds(), n.usage())
+}
+
+// awaitQuiet waits until the first scrub of new copies has ended, and whatever else follows a start.
+func (n node) awaitQuiet() {
+	for began, before := time.Now(), int64(-1); before != n.written() && time.Since(began) < patience; time.Sleep(5 * time.Second) {
+		before = n.written()
+	}
+}
+
+func TestManyCopies(t *testing.T) {
+	dir := cmp.Or(*keep, t.TempDir())
+	must(t, os.MkdirAll(dir, 0o700))
+	master, gossip := newNode(t, filepath.Join(dir, "master"), "master", "", "expect = 1")
+	master.Start(t)
+	var all []node
+	for i := range *servers {
+		n, _ := newNode(t, filepath.Join(dir, fmt.Sprint("server", i)), "volume", gossip, "")
+		n.Start(t)
+		all = append(all, n)
+	}
+	for _, n := range append(all, master) {
+		n.await(t, "/readyz")
+	}
+	n := all[0]
+
+	t.Run("fill", func(t *testing.T) {
+		for grown := 0; grown < *copies; grown += 100 {
+			_, err := master.call("GET", fmt.Sprintf("/vol/grow?count=%d&replication=00%d", min(100, *copies-grown), *servers-1), "")
+			must(t, err)
+		}
+		n.writeAll(t, "first")
+		n.readAll(t, "first")
+	})
+	t.Run("stop", func(t *testing.T) {
+		began := time.Now()
+		must(t, n.Signal(syscall.SIGTERM))
+		must(t, n.Wait())
+		t.Logf("stop: %.2f s", time.Since(began).Seconds())
+		n.restart(t)
+		n.readAll(t, "")
+	})
+	round := ""
+	t.Run("write", func(t *testing.T) {
+		round = time.Now().Format(time.StampMicro)
+		n.writeAll(t, round)
+	})
+	t.Run("kill", func(t *testing.T) {
+		n.Kill()
+		n.restart(t)
+		n.readAll(t, round)
+	})
+	t.Run("idle", func(t *testing.T) {
+		n.awaitQuiet()
+		busy, sleeps, written := n.processorTime(), n.sleeps(), n.written()
+		time.Sleep(*idleFor)
+		t.Logf("idle: %.3f %% of a core, %.1f wakeups of threads a second, %d bytes written; %s",
+			100*float64(n.processorTime()-busy)/float64(*idleFor), float64(n.sleeps()-sleeps)/idleFor.Seconds(), n.written()-written, n.usage())
+	})
+}
