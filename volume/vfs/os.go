@@ -178,18 +178,37 @@ func BootID() string {
 
 type osFile struct{ *os.File }
 
-// longWrite is the size from which a write is sent to the disk immediately.
-const longWrite = 1 << 20
+const (
+	// longWrite is the size from which a write is sent to the disk immediately.
+	longWrite = 1 << 20
+	// writePiece is how much of a long write is copied before the disk gets it. Pieces end at
+	// multiples of it, so that the page cache can use its largest pages.
+	writePiece = 2 << 20
+)
 
-// WriteAt is that of os.File. Writeback of a long write begins immediately, while the caller
-// prepares more, so that Sync has less to wait for. Sync still reports errors of this
+// WriteAt is that of os.File. The disk writes each piece of a long write while the next one is
+// copied, so that Sync has less to wait for. Sync still reports errors of this
 // writeback: only callers that wait for the pages learn of them.
 func (f osFile) WriteAt(p []byte, off int64) (int, error) {
-	n, err := f.File.WriteAt(p, off)
-	if conn, e := f.SyscallConn(); err == nil && e == nil && n >= longWrite {
-		_ = conn.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), off, int64(n), unix.SYNC_FILE_RANGE_WRITE) })
+	if len(p) < longWrite {
+		return f.File.WriteAt(p, off)
 	}
-	return n, err
+	return writeInPieces(f.File, p, off, func(off, n int64) {
+		_ = f.control("start writeback", func(fd int) error { return unix.SyncFileRange(fd, off, n, unix.SYNC_FILE_RANGE_WRITE) })
+	})
+}
+
+// writeInPieces is w.WriteAt, with a call of written after each piece.
+func writeInPieces(w io.WriterAt, p []byte, off int64, written func(off, n int64)) (total int, err error) {
+	for total < len(p) {
+		at := off + int64(total)
+		n, err := w.WriteAt(p[total:min(len(p), total+int(writePiece-at%writePiece))], at)
+		if total += n; err != nil {
+			return total, err
+		}
+		written(at, int64(n))
+	}
+	return total, nil
 }
 
 func (f osFile) Sync() error { return f.control("fdatasync", unix.Fdatasync) }
