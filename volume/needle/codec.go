@@ -23,8 +23,9 @@ const (
 
 // Lengths in the format, in bytes.
 const (
-	HeaderSize   = 16 // cookie, key, size of the body
-	Align        = 8  // records start at, and are as long as, a multiple of it
+	HeaderSize   = 16             // cookie, key, size of the body
+	Align        = 8              // records start at, and are as long as, a multiple of it
+	DataOffset   = HeaderSize + 4 // where the data begins in a record of version 2 or 3
 	checksumSize = 4
 	timeSize     = 8
 	maxShort     = math.MaxUint8  // name, mime
@@ -145,7 +146,7 @@ func AppendVersion(dst []byte, n *Needle, v Version) ([]byte, error) {
 // was given, by convention that of the data it deletes.
 func (n *Needle) setChecksum() {
 	if !n.Tombstone {
-		n.Checksum = Checksum(n.Data)
+		n.Checksum = n.Frame.Checksum(n.Data)
 	} else if n.Checksum == 0 {
 		n.Checksum = tombstoneMark
 	}
@@ -212,7 +213,9 @@ var (
 // either of its two forms. A record without data but with a checksum is taken
 // for a tombstone; only the index row tells for certain. Errors describe the
 // record; they are not sentinels.
-func (n *Needle) Decode(rec []byte, v Version) error {
+func (n *Needle) Decode(rec []byte, v Version) error { return n.decode(rec, v, Checksum) }
+
+func (n *Needle) decode(rec []byte, v Version, checksum func(data []byte) uint32) error {
 	n.Reset()
 	if len(rec) < HeaderSize {
 		return errShort
@@ -239,7 +242,7 @@ func (n *Needle) Decode(rec []byte, v Version) error {
 	} else if err := n.decodeBody(body); err != nil {
 		return err
 	}
-	return n.Verify(Checksum(n.Data))
+	return n.Verify(checksum(n.Data))
 }
 
 // Verify compares sum, the Checksum of the data, with the one stored, which may be in
@@ -254,8 +257,12 @@ func (n *Needle) Verify(sum uint32) error {
 
 // DecodeStrict reads one version 3 record that must be, byte for byte, as
 // Append writes it. rec is the whole record and nothing else.
-func (n *Needle) DecodeStrict(rec []byte) error {
-	if err := n.Decode(rec, V3); err != nil {
+func (n *Needle) DecodeStrict(rec []byte) error { return n.DecodeStrictWith(rec, Checksum) }
+
+// DecodeStrictWith is DecodeStrict for a caller that has a cheaper way to the Checksum of the data.
+// checksum is called at most once, with the bytes of rec from DataOffset on that are the data.
+func (n *Needle) DecodeStrictWith(rec []byte, checksum func(data []byte) uint32) error {
+	if err := n.decode(rec, V3, checksum); err != nil {
 		return err
 	}
 	h := ParseHeader(rec)

@@ -6,10 +6,8 @@ import (
 	"sync/atomic"
 )
 
-const (
-	frameHead = HeaderSize + 4 // what comes before the data in a record of version 3
-	frameTail = 1 << 10        // usually enough for what comes after it
-)
+// frameTail is usually enough for what comes after the data in a record.
+const frameTail = 1 << 10
 
 // Frame is a buffer for the data of one needle, with space around it for the rest of its
 // record, so that a large file is stored without being copied. Once the record has been
@@ -26,6 +24,9 @@ type Frame struct {
 	class   int
 	encoded atomic.Bool // a record was encoded in it
 	refs    atomic.Int32
+
+	summed int    // how many bytes of the data Checksum has read
+	sum    uint32 // of these
 }
 
 // frames are kept by length, in 16 steps from one power of two to the next.
@@ -40,14 +41,14 @@ func frameClass(n int64) (class int, length int64) {
 // NewFrame returns a frame for n bytes of data, held by the caller. reused reports
 // whether it was used before.
 func NewFrame(n int64) (f *Frame, reused bool) {
-	class, length := frameClass(frameHead + n + frameTail)
+	class, length := frameClass(DataOffset + n + frameTail)
 	if class >= len(frames) {
 		return &Frame{buf: make([]byte, length), size: n, class: -1}, false
 	}
 	if f, reused = frames[class].Get().(*Frame); !reused {
 		f = &Frame{buf: make([]byte, length), class: class}
 	}
-	f.size = n
+	f.size, f.summed, f.sum = n, 0, 0
 	f.encoded.Store(false)
 	f.refs.Store(1)
 	return f, reused
@@ -68,16 +69,41 @@ func (f *Frame) Release() {
 }
 
 // Data returns the empty slice to which the data is to be appended.
-func (f *Frame) Data() []byte { return f.buf[frameHead : frameHead : frameHead+f.size] }
+func (f *Frame) Data() []byte { return f.buf[DataOffset : DataOffset : DataOffset+f.size] }
+
+// holds reports whether data is not empty, and lies where Data begins.
+func (f *Frame) holds(data []byte) bool {
+	return f != nil && len(data) > 0 && &data[0] == &f.buf[DataOffset]
+}
+
+// Checksum returns the Checksum of data. If data lies in f, only the bytes added since the last call
+// are read: an upload can sum them as they arrive, while they are in the processor's cache. Bytes
+// that were summed may change only if the data gets shorter. One goroutine at a time may call it,
+// or encode the needle.
+func (f *Frame) Checksum(data []byte) uint32 {
+	if !f.holds(data) {
+		return Checksum(data)
+	}
+	if len(data) < f.summed {
+		f.summed, f.sum = 0, 0
+	}
+	f.summed, f.sum = len(data), UpdateChecksum(f.sum, data[f.summed:])
+	return f.sum
+}
+
+// InFrame reports whether the record of n can be encoded in its frame, around the data.
+func (n *Needle) InFrame() bool {
+	f := n.Frame
+	return f.holds(n.Data) && n.RecordLength() <= int64(len(f.buf)) && !f.encoded.Load()
+}
 
 // ClaimFrame returns an empty buffer for Append, in which the data of n is already in place.
 // It is valid until Release of n.Frame. It is nil if n has no frame, and from the second
 // call on, because the bytes of the first record may still be on their way to a disk.
 func (n *Needle) ClaimFrame() []byte {
-	f := n.Frame
-	if f == nil || len(n.Data) == 0 || &n.Data[0] != &f.buf[frameHead] || n.RecordLength() > int64(len(f.buf)) || f.encoded.Swap(true) {
+	if !n.InFrame() || n.Frame.encoded.Swap(true) {
 		return nil
 	}
-	f.Retain()
-	return f.buf[:0]
+	n.Frame.Retain()
+	return n.Frame.buf[:0]
 }

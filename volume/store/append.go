@@ -43,7 +43,7 @@ func (v *Volume) Append(records []byte) error {
 			v.log.Warn("could not write index rows; keeping them in memory for now", "volume", v.id, "err", err)
 		}
 	}
-	rows, err := v.parseRecords(records, end, last)
+	rows, sum, err := v.parseRecords(records, end, last, sum)
 	if err != nil {
 		return fmt.Errorf("append to volume %d: %w", v.id, err)
 	}
@@ -56,11 +56,6 @@ func (v *Volume) Append(records []byte) error {
 	v.dir.CountWrite(int64(len(records)))
 	if _, err := v.dat().WriteAt(records, end); err != nil {
 		return v.handleAppendError(end, err)
-	}
-	for i, r := range rows {
-		from := r.Offset - end
-		sum = sum.Extend(records[from : from+r.End(needle.V3)-r.Offset])
-		rows[i].sum = sum.Last
 	}
 
 	v.mu.Lock()
@@ -79,34 +74,34 @@ func (v *Volume) Append(records []byte) error {
 }
 
 // parseRecords checks records that are to be appended at end, after one with the
-// append time last. It applies the rules of recovery, so that Open accepts
-// whatever Append accepted.
-func (v *Volume) parseRecords(records []byte, end int64, last uint64) ([]pendingRow, error) {
+// append time last, and extends sums by them. It applies the rules of recovery, so that
+// Open accepts whatever Append accepted.
+func (v *Volume) parseRecords(records []byte, end int64, last uint64, sums format.Sums) (_ []pendingRow, _ format.Sums, err error) {
 	rows := v.scratch[:0]
 	n := &v.needle
 	defer n.Reset()
 	for off := 0; off < len(records); {
 		rec := records[off:]
 		if len(rec) < needle.HeaderSize {
-			return nil, fmt.Errorf("%w: record %d is cut short", volume.ErrBadRequest, len(rows))
+			return nil, sums, fmt.Errorf("%w: record %d is cut short", volume.ErrBadRequest, len(rows))
 		}
 		h := needle.ParseHeader(rec)
 		length := needle.Length(max(h.Size, 0), needle.V3)
 		if length > int64(len(rec)) {
-			return nil, fmt.Errorf("%w: record %d is cut short", volume.ErrBadRequest, len(rows))
+			return nil, sums, fmt.Errorf("%w: record %d is cut short", volume.ErrBadRequest, len(rows))
 		}
-		if err := n.DecodeStrict(rec[:length]); err != nil {
-			return nil, fmt.Errorf("%w: record %d, key %d: %w", volume.ErrBadRequest, len(rows), h.Key, err)
+		if sums, err = sums.ExtendChecked(rec[:length], n); err != nil {
+			return nil, sums, fmt.Errorf("%w: record %d, key %d: %w", volume.ErrBadRequest, len(rows), h.Key, err)
 		}
 		if n.AppendedAt <= last {
-			return nil, fmt.Errorf("%w: record %d, key %d: append time %d does not follow %d", volume.ErrBadRequest, len(rows), h.Key, n.AppendedAt, last)
+			return nil, sums, fmt.Errorf("%w: record %d, key %d: append time %d does not follow %d", volume.ErrBadRequest, len(rows), h.Key, n.AppendedAt, last)
 		}
-		row := pendingRow{Row: format.Row{Key: n.Key, Offset: end + int64(off), Size: h.Size}, appended: n.AppendedAt}
+		row := pendingRow{Row: format.Row{Key: n.Key, Offset: end + int64(off), Size: h.Size}, sum: sums.Last, appended: n.AppendedAt}
 		if n.Tombstone {
 			row.Size = -1
 		}
 		if row.Offset > format.MaxOffset || row.Offset >= v.limit && !n.Tombstone {
-			return nil, fmt.Errorf("%w: volume is full at %d bytes", volume.ErrNoSpace, row.Offset)
+			return nil, sums, fmt.Errorf("%w: volume is full at %d bytes", volume.ErrNoSpace, row.Offset)
 		}
 		last = n.AppendedAt
 		rows = append(rows, row)
@@ -115,7 +110,7 @@ func (v *Volume) parseRecords(records []byte, end int64, last uint64) ([]pending
 	if len(rows) <= maxSpareRows {
 		v.scratch = rows
 	}
-	return rows, nil
+	return rows, sums, nil
 }
 
 // handleAppendError undoes a write that failed because the disk is full. After any other

@@ -34,6 +34,27 @@ func (s Sums) Extend(p []byte) Sums {
 	return s
 }
 
+// longData is the length from which deriving a checksum costs less than reading the data again.
+const longData = 16 << 10
+
+// ExtendChecked is Extend for one record, which it decodes into n as needle.Needle.DecodeStrict
+// does. Long data is read once for both checksums.
+func (s Sums) ExtendChecked(record []byte, n *needle.Needle) (Sums, error) {
+	start := s.End
+	err := n.DecodeStrictWith(record, func(data []byte) uint32 {
+		if len(data) < longData {
+			return needle.Checksum(data)
+		}
+		head := s.Extend(record[:needle.DataOffset])
+		s = head.Extend(data)
+		return needle.SuffixChecksum(head.Last, s.Last, len(data))
+	})
+	if err != nil {
+		return Sums{}, err
+	}
+	return s.Extend(record[s.End-start:]), nil
+}
+
 // At returns the sum up to end, which must be a whole number of MiB or the end
 // of s.
 func (s Sums) At(end int64) uint32 {
