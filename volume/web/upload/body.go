@@ -170,12 +170,10 @@ func readUpTo(r io.Reader, expect, limit int64, charge *membudget.UploadCharge) 
 	buf = make([]byte, 0, size)
 	for {
 		if have := int64(len(buf)); have == int64(cap(buf)) {
-			next := 4 * have
 			if expect < 0 || have >= all { // the length is not known
-				next = min(2*have, limit+1)
-				all = next
+				all = min(2*have, limit+1)
 			}
-			next, err := charge.Grow(min(next, all), all, have)
+			next, err := charge.Grow(nextBufferSize(have, all), all, have)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -186,6 +184,9 @@ func readUpTo(r io.Reader, expect, limit int64, charge *membudget.UploadCharge) 
 		if int64(len(buf)) > limit {
 			return nil, nil, tooLarge(limit)
 		}
+		if frame != nil && expect >= 0 && int64(cap(buf)) >= all { // the data will stay in this frame
+			frame.Checksum(buf)
+		}
 		if err == io.EOF {
 			return buf, frame, nil
 		}
@@ -193,6 +194,16 @@ func readUpTo(r io.Reader, expect, limit int64, charge *membudget.UploadCharge) 
 			return nil, nil, err
 		}
 	}
+}
+
+// nextBufferSize returns the size of the buffer that follows a full one of have bytes, on the way
+// to all. It is at most about four times have, so that a client holds little more memory than it
+// has sent. The sizes are counted down from all, so that about a third of the bytes are moved.
+func nextBufferSize(have, all int64) int64 {
+	for all/4 > have {
+		all /= 4
+	}
+	return all
 }
 
 // bodyError turns a failure to read a body into a mistake of the client: it hung up,
