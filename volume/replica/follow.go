@@ -17,6 +17,7 @@ type followerStream struct {
 	ended         chan struct{}
 	wakeup        chan struct{} // buffered: the core has something to send
 	partial       []byte        // the first part of a record whose rest has not arrived
+	partialFrame  *needle.Frame // in which partial lies
 	partialLength atomic.Int64  // the length of partial, for reports
 	timed         bool          // the primary wants to know how long syncs take
 }
@@ -328,20 +329,23 @@ func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 }
 
 // bufferPartial stores prefix, the first part of a record, in a buffer that is large enough for
-// the whole record. An empty prefix releases the buffer.
+// the whole record and the rest of its last message. An empty prefix releases the buffer.
 func (f *followerStream) bufferPartial(prefix []byte) {
 	length := int64(len(prefix))
 	f.partialLength.Store(length)
 	if length >= needle.HeaderSize {
 		length = needle.Length(needle.ParseHeader(prefix).Size, needle.V3)
 	}
-	switch {
+	switch old := f.partialFrame; {
 	case length == 0:
-		f.partial = nil
-	case len(f.partial) > 0 && &prefix[0] == &f.partial[0]: // it is in such a buffer already
+		f.partial, f.partialFrame = nil, nil
+		old.Release()
+	case len(f.partial) > 0 && &prefix[0] == &f.partial[0] && int64(cap(prefix)) >= length: // it is in such a buffer already
 		f.partial = prefix
 	default:
-		f.partial = append(make([]byte, 0, length), prefix...)
+		f.partialFrame, _ = needle.NewFrame(length + maxFrame)
+		f.partial = append(f.partialFrame.Data(), prefix...)
+		old.Release()
 	}
 }
 

@@ -65,9 +65,20 @@ type node struct {
 // hooked is a log that hangs in Sync, or has lost acknowledged bytes, on demand.
 type hooked struct {
 	*store.Volume
-	hang     atomic.Pointer[chan struct{}]
-	doubtful atomic.Bool
-	syncs    atomic.Int64
+	hang         atomic.Pointer[chan struct{}]
+	late         atomic.Pointer[chan struct{}] // holds up a sync that has ended
+	doubtful     atomic.Bool
+	syncs        atomic.Int64
+	appends      atomic.Int64
+	appendedData atomic.Pointer[byte] // where the data of the last append began
+}
+
+func (l *hooked) Append(records []byte) error {
+	l.appends.Add(1)
+	if len(records) > needle.DataOffset {
+		l.appendedData.Store(&records[needle.DataOffset])
+	}
+	return l.Volume.Append(records)
 }
 
 func (l *hooked) MayLackWrites() bool { return l.doubtful.Load() }
@@ -82,7 +93,11 @@ func (l *hooked) Sync() (int64, error) {
 	if hang := l.hang.Load(); hang != nil {
 		<-*hang
 	}
-	return l.Volume.Sync()
+	durable, err := l.Volume.Sync()
+	if late := l.late.Load(); late != nil {
+		<-*late
+	}
+	return durable, err
 }
 
 func placement(copies int) volume.Placement { return volume.Placement(copies - 1) }

@@ -85,7 +85,8 @@ type Replica struct {
 	queueMu     sync.Mutex // no other lock is taken under it
 	queue       []*writeOp
 	queueClosed bool
-	writing     bool // a writer is running
+	writing     bool      // a writer is running
+	longQueued  broadcast // wakes a writer that waits for a sync, see syncWhileAppending
 
 	quickWait lazy.SharedTimer
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -22,6 +23,7 @@ type writeOp struct {
 	key         volume.Key
 	multiDelete bool  // it deletes several files, of which key is one
 	length      int64 // of the records that it may append
+	inFrame     bool  // its record is encoded in its needle's frame, and appended alone
 	createOnly  bool
 	rule        volume.DeleteRule
 	after       volume.Epoch     // 0, or see Put
@@ -49,9 +51,16 @@ type writeResult struct {
 	retry   bool // nothing was done, and this copy is about to accept writes
 }
 
+// minLong is the length from which copying a record costs more than a write or a goroutine of its
+// own.
+const minLong = 256 << 10
+
 func newPutOp(n *needle.Needle) *writeOp {
-	return &writeOp{needle: n, key: n.Key, length: n.RecordLength(), done: make(chan writeResult, 1)}
+	length := n.RecordLength()
+	return &writeOp{needle: n, key: n.Key, length: length, inFrame: length >= minLong && n.InFrame(), done: make(chan writeResult, 1)}
 }
+
+func (o *writeOp) isLong() bool { return o.length >= minLong }
 
 func (o *writeOp) finish(res writeResult) {
 	select {
@@ -82,6 +91,9 @@ func (r *Replica) Put(ctx context.Context, n *needle.Needle, createOnly bool, af
 		return volume.PutResult{}, fmt.Errorf("%w: a record of %d bytes", volume.ErrTooLarge, size)
 	}
 	ctx, span := trace.Start(ctx, "write")
+	if n.InFrame() {
+		n.Frame.Checksum(n.Data) // the frame keeps it for the writer, which all uploads share
+	}
 	res := r.submitHolding(ctx, func() *writeOp {
 		o := newPutOp(n)
 		o.createOnly, o.after, o.span = createOnly, after, span
@@ -170,6 +182,9 @@ func (r *Replica) enqueue(o *writeOp) bool {
 		return false
 	}
 	r.queue = append(r.queue, o)
+	if o.isLong() {
+		r.longQueued.notify()
+	}
 	start := !r.writing
 	if start {
 		r.writing = true
@@ -235,8 +250,8 @@ func (r *Replica) runWriter(batches int) {
 		}
 		r.queue = nil
 		r.queueMu.Unlock()
-		for len(batch) > 0 {
-			batch = r.writeBatch(batch)
+		for unsynced := false; len(batch) > 0 || unsynced; {
+			batch, unsynced = r.writeBatch(batch, batches > 1) // a caller stays for its own batch only
 		}
 	}
 }
@@ -266,27 +281,34 @@ func (b *broadcast) notify() {
 	}
 }
 
-// writeBatch appends the records of the first ops of batch, and returns the remaining ops. It
-// syncs at the end of the batch, or earlier if much was appended. If this copy accepts no
-// writes, all ops fail. The other copies work at the same time; releaseWaitersLocked finishes
-// the ops.
-func (r *Replica) writeBatch(batch []*writeOp) (rest []*writeOp) {
+// writeBatch appends the records of the first ops of batch, and returns the ops that are left to
+// do. It syncs at the end of the batch, or earlier if much was appended. With overlap, it may
+// append newer ops during that sync; unsynced then says that it must be called again, even without
+// ops. The other copies work at the same time; releaseWaitersLocked finishes the ops.
+func (r *Replica) writeBatch(batch []*writeOp, overlap bool) (rest []*writeOp, unsynced bool) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
-	r.mu.Lock()
-	err := r.checkWritableLocked()
-	notYet := errors.Is(err, volume.ErrUnavailable) && !r.handingOver
-	if notYet {
-		r.demandLeadLocked()
+	rest = r.appendOps(batch)
+	if !r.unsynced {
+		r.disk.done()
+		return rest, false
 	}
-	r.mu.Unlock()
-	if err != nil {
-		for _, o := range batch {
-			o.finish(writeResult{err: err, retry: notYet})
-		}
-		if r.unsynced {
-			r.syncLog()
-		}
+	switch bytes := r.unsyncedBytes(); {
+	case len(rest) > 0 && bytes < maxUnsynced: // they share the sync
+	case overlap && bytes >= minLong && bytes < maxUnsynced:
+		rest = r.syncWhileAppending()
+	default:
+		r.syncLog()
+	}
+	return rest, r.unsynced
+}
+
+func (r *Replica) unsyncedBytes() int64 { return r.opts.Log.End() - r.opts.Log.Durable() }
+
+// appendOps appends the records of the first ops of batch with one write, and returns the
+// remaining ops. If this copy accepts no writes, all ops fail. The caller holds logMu.
+func (r *Replica) appendOps(batch []*writeOp) (rest []*writeOp) {
+	if len(batch) == 0 || r.refuseUnlessWritable(batch) {
 		return nil
 	}
 	l := r.opts.Log
@@ -307,23 +329,91 @@ func (r *Replica) writeBatch(batch []*writeOp) (rest []*writeOp) {
 	if r.registerOps(ops, end, durable) && durable < end {
 		r.unsynced = true
 	}
-	if r.unsynced && (count == len(batch) || end-durable >= maxUnsynced) {
-		r.syncLog()
-	} else if !r.unsynced {
-		r.disk.done()
-	}
 	return batch[count:]
 }
 
-// syncLog fsyncs the log and reports the durable length to the core. An error fails the copy,
-// and a slow fsync makes it ask for another primary.
+// refuseUnlessWritable fails all ops if this copy accepts no writes, and reports whether it did.
+func (r *Replica) refuseUnlessWritable(ops []*writeOp) bool {
+	r.mu.Lock()
+	err := r.checkWritableLocked()
+	notYet := errors.Is(err, volume.ErrUnavailable) && !r.handingOver
+	if notYet {
+		r.demandLeadLocked()
+	}
+	r.mu.Unlock()
+	if err == nil {
+		return false
+	}
+	for _, o := range ops {
+		o.finish(writeResult{err: err, retry: notYet})
+	}
+	return true
+}
+
+// syncWhileAppending is syncLog, but appends long records that are queued meanwhile: copying them
+// to the page cache may take as long as the sync. It returns the ops that it has popped and not
+// appended. The caller holds logMu throughout, so nobody truncates or replaces the log. The sync
+// may have to wait for the new bytes too, which is why maxUnsynced limits them.
+func (r *Replica) syncWhileAppending() (rest []*writeOp) {
+	r.unsynced = false
+	synced := make(chan struct{})
+	go func() {
+		defer close(synced)
+		r.syncAndReport()
+	}()
+	for !isClosed(synced) && r.unsyncedBytes() < maxUnsynced {
+		if len(rest) == 0 {
+			rest = r.awaitLongOp(synced)
+		}
+		rest = r.appendOps(rest)
+	}
+	<-synced
+	r.disk.done()
+	if r.unsynced {
+		r.disk.add(int(r.unsyncedBytes()))
+	}
+	return rest
+}
+
+// awaitLongOp pops the queue once there is a long record in it. It returns nil if stop is closed
+// first.
+func (r *Replica) awaitLongOp(stop <-chan struct{}) []*writeOp {
+	r.queueMu.Lock()
+	found, queued := slices.ContainsFunc(r.queue, (*writeOp).isLong), r.longQueued.next()
+	r.queueMu.Unlock()
+	if !found {
+		select {
+		case <-queued:
+		case <-stop:
+			return nil
+		}
+	}
+	return r.popQueue()
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// syncLog makes all that was appended durable. The caller holds logMu.
 func (r *Replica) syncLog() {
 	r.unsynced = false
+	r.syncAndReport()
+	r.disk.done()
+}
+
+// syncAndReport fsyncs the log and reports the durable length to the core. An error fails the copy,
+// and a slow fsync makes it ask for another primary.
+func (r *Replica) syncAndReport() {
 	slow := time.AfterFunc(r.opts.SlowSync, r.handleSlowSync)
 	began, before := time.Now(), r.opts.Log.Durable()
 	durable, err := r.opts.Log.Sync()
 	slow.Stop()
-	r.disk.done()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -353,17 +443,18 @@ func errHandingOver(id volume.ID) error {
 }
 
 // bufferSizeFor returns the buffer size that encodeBatch may need for the first ops of batch. It
-// is 0 if the first record is longer than a whole batch: such a record gets a buffer
-// of its own.
+// is 0 if the first record lies in a frame, or is longer than a whole batch: such a record has a
+// buffer of its own.
 func bufferSizeFor(batch []*writeOp) int64 {
-	if batch[0].length > maxBatch {
+	if batch[0].inFrame || batch[0].length > maxBatch {
 		return 0
 	}
 	size := int64(0)
 	for _, o := range batch {
-		if size += o.length; size >= maxBatch {
+		if o.inFrame || size >= maxBatch {
 			break
 		}
+		size += o.length
 	}
 	return min(size, maxBatch)
 }
@@ -380,6 +471,9 @@ func (r *Replica) encodeBatch(batch []*writeOp, buf []byte) (_ []byte, count int
 		o := batch[count]
 		if count > 0 && (o.multiDelete || batch[count-1].multiDelete) {
 			break // they may have keys in common
+		}
+		if count > 0 && (o.inFrame || batch[count-1].inFrame) {
+			break
 		}
 		if len(batch) > 1 && !o.multiDelete {
 			if _, ok := r.batchKeys[o.key]; ok {
