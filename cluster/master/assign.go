@@ -24,6 +24,7 @@ type Request struct {
 	Usual bool
 
 	from volume.NodeID // set if this node's master receives the upload itself
+	seed uint64        // requests with the same seed draw the same primary; 0 is for a draw of its own
 }
 
 // Assignment is one or more file ids: the first, and Count-1 more, each with the next key. Node

@@ -139,7 +139,9 @@ func (c *choices) checkWritable(e *volume.Entry) error {
 // sent no more often than for any other volume.
 func (c *choices) pick(req Request, avoided map[volume.NodeID]bool, tried map[volume.ID]bool) *volume.Entry {
 	var best *volume.Entry
-	bestRank, ties := -1, 0
+	var draws rand.PCG
+	draws.Seed(cmp.Or(req.seed, rand.Uint64()), 0)
+	bestRank, ties := -1, uint64(0)
 	for _, l := range c.open[req.Spec] {
 		e := l.best(c, req, tried)
 		if e == nil {
@@ -159,7 +161,7 @@ func (c *choices) pick(req Request, avoided map[volume.NodeID]bool, tried map[vo
 		case rank > bestRank:
 			best, bestRank, ties = e, rank, 1
 		case rank == bestRank:
-			if ties++; rand.IntN(ties) == 0 {
+			if ties++; draws.Uint64()%ties == 0 {
 				best = e
 			}
 		}

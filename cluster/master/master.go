@@ -96,6 +96,7 @@ type Master struct {
 	blobKeys  keyAllocator // for reserved collections
 	freshness *freshness
 	foreign   foreignCache
+	streaks   streaks
 	choice    atomic.Pointer[choices] // the newest state of catalog and gossip
 
 	choosing sync.Mutex // held while choice is recomputed

@@ -26,6 +26,9 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	req.from = m.opt.Self
+	if len(n.Data) <= maxStreakFile {
+		req.seed = m.streaks.nextSeed()
+	}
 	var last error
 	tried := map[volume.ID]bool{}
 	skip := uint64(1)
