@@ -74,7 +74,7 @@ func (c *client) do(i int64, want int) error {
 		return fmt.Errorf("%s: %w", c.addr, err)
 	}
 	if a.status != want {
-		return fmt.Errorf("%s: status %d, want %d, for %.60q", c.addr, a.status, want, c.buf)
+		return fmt.Errorf("%s: status %d, want %d, for %.60q: %q", c.addr, a.status, want, c.buf, a.text)
 	}
 	if c.lane.length != 0 && a.length != c.lane.length {
 		return fmt.Errorf("%s: %d bytes, want %d, for %.60q", c.addr, a.length, c.lane.length, c.buf)
@@ -109,11 +109,12 @@ func sendAll(l *lane, n int) (err error) {
 	return nil
 }
 
-// answer is what the head of a response says.
+// answer is what a response says.
 type answer struct {
 	status int
 	length int
-	last   bool // the server ends the connection
+	text   string // the beginning of an error's body
+	last   bool   // the server ends the connection
 }
 
 // readAnswer reads one response and drops its body. It only knows as much HTTP as the
@@ -144,9 +145,14 @@ func readAnswer(r *bufio.Reader, bodiless bool) (a answer, err error) {
 			a.last = string(value) == "close"
 		}
 	}
-	if !bodiless {
-		_, err = r.Discard(a.length)
+	if bodiless {
+		return a, nil
 	}
+	if a.status >= http.StatusBadRequest {
+		text, _ := r.Peek(min(a.length, 200)) // Discard gets the same error
+		a.text = string(text)
+	}
+	_, err = r.Discard(a.length)
 	return a, err
 }
 

@@ -107,7 +107,8 @@ func (t *turn) measured() bool { return t.err == nil && len(t.runs) > 0 }
 
 // runRounds does one warm-up and the rounds of all turns.
 func runRounds(ctx context.Context, o options, title string, turns []*turn) {
-	for round := 0; round <= o.rounds && len(turns) > 0 && ctx.Err() == nil; round++ {
+	running := func(t *turn) bool { return t.err == nil }
+	for round := 0; round <= o.rounds && slices.ContainsFunc(turns, running) && ctx.Err() == nil; round++ {
 		d := o.duration
 		if round == 0 {
 			o.progress("%s", title)
@@ -116,7 +117,7 @@ func runRounds(ctx context.Context, o options, title string, turns []*turn) {
 			o.progress("%s: round %d of %d", title, round, o.rounds)
 		}
 		for _, t := range turns {
-			if t.err != nil {
+			if !running(t) {
 				continue
 			}
 			res, err := t.drive(ctx, o, d)

@@ -34,7 +34,7 @@ port = %s
 join = [%s]
 %s
 [volume]
-http = %s
+http = "127.0.0.1:%s"
 sync = %q
 %s
 [limits]
@@ -46,13 +46,13 @@ stop = "5s"
 func (n node) configuration(dir string, ports []string) string {
 	roles, master, join, rate, lane := `"volume"`, "", "", "", ""
 	if n.masters > 0 {
-		roles, master = `"master", "volume"`, fmt.Sprintf("[master]\nexpect = %d\nhttp = %s\n", n.masters, ports[2])
+		roles, master = `"master", "volume"`, fmt.Sprintf("[master]\nexpect = %d\nhttp = \"127.0.0.1:%s\"\n", n.masters, ports[2])
 	}
 	if n.masters > 1 {
 		master += "default_replication = \"001\"\n"
 	}
 	if n.s3 {
-		master += "[s3]\nhttp = " + ports[4]
+		master += fmt.Sprintf("[s3]\nhttp = \"127.0.0.1:%s\"", ports[4])
 	}
 	if n.join != "" {
 		join = fmt.Sprintf("%q", n.join)

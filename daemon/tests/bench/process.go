@@ -18,7 +18,7 @@ import (
 	"weedd/volume/testkit"
 )
 
-const startLimit = time.Minute
+const startLimit = 90 * time.Second // the masters of SeaweedFS may need several elections
 
 // process is one server.
 type process struct {
@@ -100,9 +100,9 @@ func fetch(req *http.Request) ([]byte, error) {
 var portsTried atomic.Int64
 
 // freePorts returns ports that nobody uses. They are below those that Linux gives to outgoing
-// connections, so they stay free while a server starts.
+// connections, so they stay free while a server starts. So are the gRPC ports, 10,000 above them.
 func freePorts(n int) (ports []string, err error) {
-	const first, count = 20_000, 12_000
+	const first, count = 12_000, 10_000
 	for range count {
 		port := strconv.Itoa(first + (os.Getpid()*499+int(portsTried.Add(1)))%count)
 		var l net.Listener

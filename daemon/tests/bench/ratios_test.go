@@ -3,7 +3,10 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,9 +53,98 @@ func TestReport(t *testing.T) {
 	if err := rep.print(&out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"GET weedd / GET old", "GET 4M weedd / GET 4M files", "1.10 missed", "0.70 reached", "s/GiB", "0.70 missed", "128 reached", "128 missed"} {
+	for _, want := range []string{"GET weedd / GET old", "GET 4M weedd / GET 4M files", "1.10 missed", "0.80 reached", "0.35 reached", "GET weedd / GET no-lane", "0.70 reached", "s/GiB", "0.70 missed", "128 reached", "128 missed"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in the report:\n%s", want, out.String())
 		}
+	}
+}
+
+func turnAt(s *series, rate float64) *turn {
+	return &turn{series: s, connections: s.connections[0], runs: []result{{rate: rate, cpu: time.Millisecond, latency: newLatency()}}}
+}
+
+func ratioLines(rep *report) (lines []string) {
+	for _, r := range rep.Ratios {
+		lines = append(lines, fmt.Sprintf("%s: %.2f %s", r.Name, r.Ratio, verdict("%.2f", r.Aim, r.Reached)))
+	}
+	return lines
+}
+
+func TestS3IsComparedWithTheBestPeers(t *testing.T) {
+	t.Parallel()
+	at := func(s s3Server, rate float64) *turn { return turnAt(s.series(s3Works[0], nil), rate) }
+	broken := at(s3Server{Name: "broken", Nodes: 1}, 1000)
+	broken.err = errors.New("status 500\nits log")
+	m := &measured{large: []*turn{
+		at(s3Server{Name: "weedd", Nodes: 1, weedd: "weedd"}, 120), at(s3Server{Name: "old", Nodes: 1, weedd: "old"}, 240),
+		at(s3Server{Name: "slow", Nodes: 1, Syncs: true}, 10), at(s3Server{Name: "safe", Nodes: 1, Syncs: true}, 40),
+		at(s3Server{Name: "fast", Nodes: 1}, 100), broken,
+		at(s3Server{Name: "weedd", Nodes: 3, weedd: "weedd"}, 30),
+		at(s3Server{Name: "safe", Nodes: 3, Syncs: true}, 20), at(s3Server{Name: "fast", Nodes: 3}, 10),
+	}}
+	rep := newReport(options{only: regexp.MustCompile("")}, m)
+	want := []string{
+		"S3/1 GET 4K weedd / fast, the best: 1.20 2.00 missed",
+		"S3/1 GET 4K weedd / safe, the best that syncs: 3.00 2.00 reached",
+		"S3/1 GET 4K weedd / old: 0.50 ",
+		"S3/3 GET 4K weedd / safe, the best: 1.50 1.30 reached",
+	}
+	if got := ratioLines(rep); !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+	var out strings.Builder
+	if err := rep.print(&out); err != nil || !regexp.MustCompile(`GET 4K broken .* failed: "status 500"\n`).MatchString(out.String()) {
+		t.Errorf("%v:\n%s", err, &out)
+	}
+	if err := m.failure(); err != nil {
+		t.Errorf("a peer fails the run: %v", err)
+	}
+	if m.large[0].err = broken.err; m.failure() == nil {
+		t.Error("weedd does not fail the run")
+	}
+}
+
+func TestEveryRowOfS3HasAnAim(t *testing.T) {
+	t.Parallel()
+	for _, s := range chooseS3(options{weedd: "weedd", only: regexp.MustCompile("")}) {
+		for _, w := range append(slices.Clone(s3Works), listWork, deleteWork) {
+			if name := s.series(w, nil).work.name; againstS3[name] == 0 {
+				t.Errorf("%s has none", name)
+			}
+		}
+	}
+}
+
+func TestLargeWritesNeedNotBeatTheDisk(t *testing.T) {
+	t.Parallel()
+	o := options{peers: peers{{"other", "{http} {master}"}}, only: regexp.MustCompile("^PUT 4M (weedd|disk|other)")}
+	for disk, want := range map[float64][]string{
+		80:  {"PUT 4M weedd / PUT 4M disk: 1.25 1.00 reached", "PUT 4M weedd / PUT 4M other: 0.50 "},
+		400: {"PUT 4M weedd / PUT 4M disk: 0.25 ", "PUT 4M weedd / PUT 4M other: 0.50 1.00 missed"},
+	} {
+		var m measured
+		for _, s := range choose(o) {
+			m.large = append(m.large, turnAt(s, map[string]float64{"weedd": 100, "disk": disk, "other": 200}[s.doer.name]))
+		}
+		if got := ratioLines(newReport(o, &m)); !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestIdleRowsAreMeansOfTheirNodes(t *testing.T) {
+	t.Parallel()
+	a, b := new(process), new(process)
+	before := map[*process]counters{a: {time.Second, 5, 7}}
+	after := map[*process]counters{a: {1100 * time.Millisecond, 105, 10_007}, b: {300 * time.Millisecond, 300, 30_000}}
+	ours := idleCluster{name: "weedd", nodes: 3}.row("follower", cluster{a, b}, before, after, 10)
+	if got, want := ours.cells(), "idle/3 weedd follower\t2.00\t20\t173\t100 missed\t"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	rows := []idleRow{ours, {Series: "idle/3 old leader", CPU: 1}, {Series: "idle/3 old follower", CPU: 8}}
+	got := ratioLines(&report{Ratios: compareIdle(options{}, rows)})
+	if want := []string{"idle/3 weedd follower / old, processor time: 0.25 0.33 reached"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -26,6 +26,8 @@ const (
 	s3Bucket = "bucket"
 	s3Host   = "127.0.0.1" // the same for all nodes, as behind a balancer
 	s3Batch  = 1000        // keys in a page of a listing, in a deletion, and in a directory
+
+	storeConnections = 32 // for objects that are only stored to be measured later
 )
 
 // s3Signer has a key in the form that Garage demands. The others accept any.
@@ -115,7 +117,7 @@ func (c cluster) storeObjects(ctx context.Context, o options, prefix string, bod
 		if limit > 0 {
 			d = min(d, limit-time.Since(began))
 		}
-		_, err := drive(ctx, []*lane{l}, min(n, 32), http.StatusOK, d, 0)
+		_, err := drive(ctx, []*lane{l}, min(n, storeConnections), http.StatusOK, d, 0)
 		if stored = min(l.count.Load(), l.limit); err != nil || ctx.Err() != nil || stored == l.limit || d < slice {
 			return int(stored), cmp.Or(ctx.Err(), err)
 		}
@@ -140,22 +142,16 @@ func (p *process) callS3(ctx context.Context, method, target string, body []byte
 	return fetch(req)
 }
 
-// createBucket waits until every node stores objects in the bucket.
+// createBucket waits until all nodes store objects in the bucket, many at a time. For some
+// seconds after its start SeaweedFS only manages one.
 func (c cluster) createBucket(ctx context.Context) error {
-	for _, p := range c {
-		err := p.retry(ctx, func(ctx context.Context) error {
-			var created error
-			if p == c[0] {
-				_, created = p.callS3(ctx, http.MethodPut, "", nil) // fails if an earlier try got this far
-			}
-			if _, err := p.callS3(ctx, http.MethodPut, "/ready", content(s3Small)); err != nil {
-				return errors.Join(err, created)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
+	return c[0].retry(ctx, func(ctx context.Context) error {
+		_, created := c[0].callS3(ctx, http.MethodPut, "", nil) // fails if an earlier try got this far
+		l := c.putLane("ready", content(s3Small))
+		l.limit, l.finite = 2*storeConnections, true
+		if _, err := drive(ctx, []*lane{l}, storeConnections, http.StatusOK, startLimit, 0); err != nil {
+			return errors.Join(err, created)
 		}
-	}
-	return nil
+		return nil
+	})
 }

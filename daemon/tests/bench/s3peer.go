@@ -16,13 +16,43 @@ import (
 
 const s3PeerUsage = `measure another server of S3: 'NAME nodes=1|3 copies=TEXT sync=yes|no: COMMAND'; may be given
 several times. The report repeats how many copies it keeps, and whether it syncs before it answers.
-sh runs the command once for each node, in the new directories 1, 2 and 3, with these placeholders replaced:
+sh runs the command once for each node, in the new directory {dir}/{node}, with these placeholders replaced:
   {node}             1, 2 or 3
   {access} {secret}  the key that must be able to create a bucket, in the region us-east-1
   {http}             port on which the node serves S3
   {WORD}             any other port of the node, such as {rpc}
   {WORD1}            that port of node 1; likewise for 2 and 3
-It must listen on 127.0.0.1 only.`
+It must listen on 127.0.0.1 only. For example, with MinIO 2025-01, Garage 2.2 and SeaweedFS 4.18:
+  minio='MINIO_UPDATE=off MINIO_CALLHOME_ENABLE=off MINIO_ROOT_USER={access} MINIO_ROOT_PASSWORD={secret} \
+    exec minio server --certs-dir certs --address 127.0.0.1:{http} --console-address 127.0.0.1:{console}'
+  garage='export GARAGE_CONFIG_FILE=conf GARAGE_RPC_SECRET={secret} RUST_LOG=warn
+    echo "metadata_dir = \"meta\"
+      data_dir = \"data\"
+      replication_factor = $n
+      rpc_bind_addr = \"127.0.0.1:{rpc}\"
+      rpc_public_addr = \"127.0.0.1:{rpc}\"
+      s3_api = { api_bind_addr = \"127.0.0.1:{http}\", s3_region = \"us-east-1\" }" >conf
+    garage server &
+    until garage status && garage node id -q >id; do sleep 0.2; done
+    [ {node} = 1 ] && for i in $(seq $n); do
+      until [ -s ../$i/id ]; do sleep 0.2; done
+      [ $i = 1 ] || garage node connect $(cat ../$i/id)
+      until garage layout assign -z zone$i -c 100G $(cut -d@ -f1 ../$i/id); do sleep 0.2; done
+    done && garage layout apply --version 1 &&
+      garage key import --yes {access} {secret} && garage key allow --create-bucket {access}
+    wait'
+  weed='AWS_ACCESS_KEY_ID={access} AWS_SECRET_ACCESS_KEY={secret} exec weed server -dir=. -master.telemetry=false \
+    -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.port={master} -master.port.grpc={mastergrpc} -volume.max=30 \
+    -volume.port={volume} -volume.port.grpc={volumegrpc} -filer.port={filer} -filer.port.grpc={filergrpc} \
+    -s3 -s3.port={http} -s3.port.grpc={grpc} -s3.port.iceberg=0 -filer.localSocket=filer.sock -s3.localSocket=s3.sock'
+  go run -tags e2e ./daemon/tests/bench -only S3 -keys 10000 \
+    -s3-peer "minio nodes=1 copies=1 sync=yes: $minio data" \
+    -s3-peer "garage nodes=1 copies=1 sync=no: n=1; $garage" \
+    -s3-peer "garage nodes=3 copies=3 sync=no: n=3; $garage" \
+    -s3-peer "seaweedfs nodes=1 copies=1 sync=no: $weed -master.peers=none" \
+    -s3-peer "seaweedfs nodes=3 copies=1 sync=no: $weed \
+      -master.peers=127.0.0.1:{master1}.{mastergrpc1},127.0.0.1:{master2}.{mastergrpc2},127.0.0.1:{master3}.{mastergrpc3}"
+Inside a container MinIO does not start with several nodes on loopback: it waits for other addresses.`
 
 // s3Peers is a flag that may be given several times.
 type s3Peers []s3Server
@@ -57,7 +87,7 @@ func (s s3Server) startPeer(ctx context.Context, parent string) (c cluster, err 
 	ports := map[string]string{}
 	for i := range s.Nodes {
 		node := strconv.Itoa(i + 1)
-		command, err := expand(s.command, node, ports)
+		command, err := expand(s.command, parent, node, ports)
 		if err != nil {
 			return c, err
 		}
@@ -80,8 +110,8 @@ func (s s3Server) startPeer(ctx context.Context, parent string) (c cluster, err 
 }
 
 // expand replaces the placeholders in the command of a node. ports has those of all nodes, such as "http2".
-func expand(command, node string, ports map[string]string) (_ string, err error) {
-	fixed := map[string]string{"node": node, "access": s3Signer.AccessKey, "secret": s3Signer.Secret}
+func expand(command, dir, node string, ports map[string]string) (_ string, err error) {
+	fixed := map[string]string{"dir": dir, "node": node, "access": s3Signer.AccessKey, "secret": s3Signer.Secret}
 	command = placeholder.ReplaceAllStringFunc(command, func(text string) string {
 		name := strings.Trim(text, "{}")
 		switch {

@@ -20,7 +20,7 @@ import (
 // The files read from volumes in shards: enough data to make shards worthwhile.
 const (
 	shardFiles = 24 * mib
-	shardLeast = 4 * mib // of a volume that goes into shards
+	shardLeast = shardFiles / lanes // that a volume has of them, if it has any; enough to go into shards
 )
 
 // shardLanes reads files at one of three nodes: from copies there or elsewhere ("routed"),
@@ -63,12 +63,13 @@ func shardLanes(ctx context.Context, s *series, body []byte, o options) (lanes [
 // plain reports whether the series reads copies.
 func (s *series) plain() bool { return s.doer.name == "copies" || s.doer.name == "routed" }
 
-// intoShards puts all volumes of the collection into shards that are large enough.
+// intoShards puts all volumes of the collection into shards that have files.
 func (s *series) intoShards(ctx context.Context, o options) error {
-	if out, err := exec.CommandContext(ctx, o.weedd, "code", "--collection", s.doer.name, "--master", s.at[0].master).CombinedOutput(); err != nil {
+	out, err := exec.CommandContext(ctx, o.weedd, "code", "--collection", s.doer.name, "--master", s.at[0].master).CombinedOutput()
+	if err != nil {
 		return fmt.Errorf("weedd code: %w: %s", err, out)
 	}
-	_, err := testkit.Poll(time.Minute, func() error {
+	_, err = testkit.Poll(time.Minute, func() error {
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -79,7 +80,7 @@ func (s *series) intoShards(ctx context.Context, o options) error {
 			}
 			for _, f := range files {
 				if info, gone := os.Stat(f); gone == nil && info.Size() >= shardLeast {
-					return fmt.Errorf("%s is not in shards after a minute", f)
+					return fmt.Errorf("%s is not in shards after a minute; weedd code said:\n%s", f, out)
 				}
 			}
 		}

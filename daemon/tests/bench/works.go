@@ -92,7 +92,7 @@ func choose(o options) (all []*series) {
 			}
 		}
 		for _, p := range o.peers {
-			if p.speaks() || w.reads() {
+			if p.speaks() && w.name != "shards" || w.reads() { // the series of shards are compared with each other
 				all = append(all, &series{work: w, doer: doer{name: p.name, server: p.name, peer: true}})
 			}
 		}
