@@ -11,7 +11,7 @@
 // measured. Backups and restores are compared with cp in the same way.
 //
 // Servers of S3 run one after another, since most of them go on working in the background
-// after they have answered. Idle nodes are watched last, when nothing else runs.
+// after they have answered. Idle nodes are watched while nothing else runs.
 //
 //	go build -o weedd ./daemon/weedd
 //	go run -tags e2e ./daemon/tests/bench -weedd ./weedd -only 'GET 4M|submit'
@@ -141,6 +141,12 @@ func (m *measured) parts(o options) (parts []part) {
 			return c.measure(ctx, o)
 		})
 	}
+	if all := chooseIdle(o); len(all) > 0 {
+		parts = append(parts, func(ctx context.Context, o options) (err error) {
+			m.idle, err = measureIdle(ctx, o, all)
+			return err
+		})
+	}
 	if all := choose(o); len(all) > 0 {
 		parts = append(parts, func(ctx context.Context, o options) error {
 			o.progress("starting the servers of files")
@@ -153,12 +159,6 @@ func (m *measured) parts(o options) (parts []part) {
 		parts = append(parts, func(ctx context.Context, o options) error {
 			m.measureS3(ctx, o, s)
 			return nil
-		})
-	}
-	if all := chooseIdle(o); len(all) > 0 {
-		parts = append(parts, func(ctx context.Context, o options) (err error) {
-			m.idle, err = measureIdle(ctx, o, all)
-			return err
 		})
 	}
 	return parts

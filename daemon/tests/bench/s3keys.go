@@ -30,7 +30,7 @@ var (
 func (m *measured) measureKeys(ctx context.Context, o options, s s3Server, c cluster, err error) {
 	keys := 0
 	if err == nil {
-		o.progress("S3/%d %s: storing %d keys", s.Nodes, s.Name, o.keys)
+		o.progress("S3/%d %s: storing up to %d keys", s.Nodes, s.Name, o.keys)
 		keys, err = c.storeKeys(ctx, o)
 	}
 	measure := func(w s3Work, rounds func(*turn) error) {
