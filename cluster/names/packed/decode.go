@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"reflect"
 	"time"
 )
@@ -49,6 +50,10 @@ func (d *decoder) require(ok bool, err error) {
 }
 
 func (d *decoder) unsigned() uint64 {
+	if b := d.rest; len(b) > 0 && b[0] < 0x80 {
+		d.rest = b[1:]
+		return uint64(b[0])
+	}
 	x, n := binary.Uvarint(d.rest)
 	d.require(n != 0, errShort)
 	d.require(n == 1 || n > 1 && d.rest[n-1] != 0, errMalformed)
@@ -82,36 +87,45 @@ func (d *decoder) bytes(n int) []byte {
 	return b
 }
 
-func (d *decoder) value(v reflect.Value) {
+// value decodes v, and returns what isEmpty would.
+func (d *decoder) value(v reflect.Value) (empty bool) {
 	switch v.Kind() {
 	case reflect.Bool:
 		x := d.unsigned()
 		d.require(x <= 1, errMalformed)
 		v.SetBool(x == 1)
+		return x == 0
 	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
 		x := d.unsigned()
 		d.require(!v.OverflowUint(x), errMalformed)
 		v.SetUint(x)
+		return x == 0
 	case reflect.Int, reflect.Int64:
 		x := d.signed()
 		d.require(!v.OverflowInt(x), errMalformed)
 		v.SetInt(x)
+		return x == 0
 	case reflect.String:
-		v.SetString(string(d.bytes(d.length())))
+		b := d.bytes(d.length())
+		v.SetString(string(b))
+		return len(b) == 0
 	case reflect.Array:
 		copy(v.Bytes(), d.bytes(v.Len()))
+		return v.IsZero()
 	case reflect.Slice:
 		d.elements(v)
+		return v.Len() == 0
 	case reflect.Map:
 		d.pairs(v)
+		return v.Len() == 0
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		d.value(v.Elem())
+		return false
 	case reflect.Struct:
-		d.fields(v)
-	default:
-		panic("packed: no encoding for " + v.Type().String())
+		return d.fields(v)
 	}
+	panic("packed: no encoding for " + v.Type().String())
 }
 
 func (d *decoder) elements(v reflect.Value) {
@@ -145,19 +159,18 @@ func (d *decoder) pairs(v reflect.Value) {
 	}
 }
 
-func (d *decoder) fields(v reflect.Value) {
-	if t, ok := reflect.TypeAssert[*time.Time](v.Addr()); ok {
+func (d *decoder) fields(v reflect.Value) (empty bool) {
+	if v.Type() == timeType {
 		seconds, nanoseconds := d.signed(), d.unsigned()
 		d.require(nanoseconds < 1e9, errMalformed)
+		t, _ := reflect.TypeAssert[*time.Time](v.Addr())
 		*t = time.Unix(seconds, int64(nanoseconds)).UTC()
-		return
+		return t.IsZero()
 	}
 	present := d.unsigned()
 	d.require(present>>v.NumField() == 0, ErrUnknownField)
-	for i := 0; present>>i != 0 && d.err == nil; i++ {
-		if present>>i&1 == 1 {
-			d.value(v.Field(i))
-			d.require(!isEmpty(v.Field(i)), errMalformed)
-		}
+	for left := present; left != 0 && d.err == nil; left &= left - 1 {
+		d.require(!d.value(v.Field(bits.TrailingZeros64(left))), errMalformed)
 	}
+	return present == 0
 }

@@ -112,6 +112,9 @@ func isEmpty(v reflect.Value) bool {
 			t, _ := reflect.TypeAssert[time.Time](v)
 			return t.IsZero()
 		}
+		if v.IsZero() { // much quicker than its fields
+			return true
+		}
 		for i := range v.NumField() {
 			if !isEmpty(v.Field(i)) {
 				return false
