@@ -52,6 +52,7 @@ type Gateway struct {
 	domains domains
 	router  *router
 	keys    *keyCache
+	signing signature.SigningKeys
 	pauses  pauses
 	memory  *membudget.Gate
 	frame   middleware.Frame
@@ -211,6 +212,7 @@ func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address)
 	if r.Claim, err = signature.Parse(r.HTTP, at.hostBucket(), g.opts.Access.Now()); err != nil {
 		return nil, err
 	}
+	r.Claim.Keys = &g.signing
 	r.HTTP = r.HTTP.WithContext(ctx) // a copy: the server's request must not change
 	r.HTTP.Header, r.Query = r.Claim.Header, r.Claim.Query
 	r.Caller = anonymousCaller(r.HTTP)

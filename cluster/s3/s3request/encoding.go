@@ -1,10 +1,8 @@
 package s3request
 
 import (
-	"net/url"
-	"strings"
-
 	"weedd/cluster/s3/s3xml"
+	"weedd/cluster/s3/signature"
 )
 
 // KeyEncoding is how a listing writes keys and prefixes. XML cannot carry every key, so clients ask
@@ -20,15 +18,13 @@ func (r *Request) KeyEncoding() (KeyEncoding, error) {
 	return KeyEncoding(r.Query.Get(name)), nil
 }
 
-// A space becomes %20, which every client decodes; not all of them know +.
-var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/")
-
-// Encode returns a key or a prefix as the listing has it.
+// Encode returns a key or a prefix as the listing has it. A space becomes %20, which every client
+// decodes; not all of them know +.
 func (e KeyEncoding) Encode(key string) string {
 	if e == "" {
 		return key
 	}
-	return keyEscapes.Replace(url.QueryEscape(key))
+	return signature.EscapePath(key)
 }
 
 // WritePrefixes adds the common prefixes to a listing.

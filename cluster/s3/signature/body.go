@@ -124,9 +124,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	var n int
 	var err error
 	if len(p) > 0 {
-		n, err = b.source.Read(p)
+		n, err = b.digests.read(b.source, p)
 	}
-	b.digests.write(p[:n])
 	b.read += int64(n)
 	if err == nil && b.read == b.size {
 		err = b.readEnd()

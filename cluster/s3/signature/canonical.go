@@ -12,27 +12,59 @@ import (
 // canonicalRequests returns the texts that a client of version 4 may have made of r. The first is
 // by the specification. The others exist only for odd paths and headers, on which clients differ.
 func canonicalRequests(r *http.Request, query url.Values, signed []string, payload string) (texts []string) {
-	headers := slices.Compact([]string{canonicalHeaders(r, signed, collapseSpaces), canonicalHeaders(r, signed, collapseWhiteSpace)})
+	collapses := []func(string) string{collapseSpaces, collapseWhiteSpace}
+	if !hasSpaces(r, signed) {
+		collapses = []func(string) string{func(value string) string { return value }}
+	}
 	parameters := canonicalQuery(query)
+	var room [1024]byte
 	for _, path := range pathSpellings(r.URL) {
-		for _, h := range headers {
-			texts = append(texts, strings.Join([]string{r.Method, path, parameters, h, strings.Join(signed, ";"), payload}, "\n"))
+		for _, collapse := range collapses {
+			b := appendLines(room[:0], r.Method, path, parameters)
+			b = append(appendHeaders(b, r, signed, collapse), '\n')
+			for _, name := range signed {
+				b = append(append(b, name...), ';')
+			}
+			b[len(b)-1] = '\n' // the host is always signed
+			texts = append(texts, string(append(b, payload...)))
 		}
 	}
-	return texts
+	return slices.Compact(texts)
+}
+
+func appendLines(b []byte, lines ...string) []byte {
+	for _, line := range lines {
+		b = append(append(b, line...), '\n')
+	}
+	return b
 }
 
 // pathSpellings returns u's path as S3 escapes it, and as it was sent if that differs. Both
 // decode to u.Path, so a signature of either is good for no other key.
 func pathSpellings(u *url.URL) []string {
-	return slices.Compact([]string{cmp.Or(escapePath(u.Path), "/"), cmp.Or(u.RawPath, u.EscapedPath(), "/")})
+	escaped := EscapePath(u.Path)
+	if escaped == u.Path && u.RawPath == "" {
+		return []string{cmp.Or(escaped, "/")}
+	}
+	return slices.Compact([]string{cmp.Or(escaped, "/"), cmp.Or(u.RawPath, u.EscapedPath(), "/")})
 }
 
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
-func escapePath(path string) string { return strings.ReplaceAll(escape(path), "%2F", "/") }
+// EscapePath escapes a path or a key as S3 does: all but letters, digits and "/-._~". A space becomes %20.
+func EscapePath(path string) string {
+	for _, c := range []byte(path) {
+		if !('a' <= c && c <= 'z' || '-' <= c && c <= '9' || 'A' <= c && c <= 'Z' || c == '_' || c == '~') {
+			return strings.ReplaceAll(escape(path), "%2F", "/")
+		}
+	}
+	return path
+}
 
 func canonicalQuery(query url.Values) string {
+	if len(query) == 0 {
+		return ""
+	}
 	var pairs [][2]string
 	for name, values := range query {
 		if name == "X-Amz-Signature" {
@@ -50,39 +82,68 @@ func canonicalQuery(query url.Values) string {
 	return strings.Join(texts, "&")
 }
 
-func canonicalHeaders(r *http.Request, signed []string, collapse func(string) string) string {
-	var b strings.Builder
+func appendHeaders(b []byte, r *http.Request, signed []string, collapse func(string) string) []byte {
 	for _, name := range signed {
-		b.WriteString(name)
-		b.WriteByte(':')
-		for i, value := range sentValues(r, name) {
-			if i > 0 {
-				b.WriteByte(',')
-			}
-			b.WriteString(collapse(value))
+		b = append(append(b, name...), ':')
+		values := sentValues(r, name)
+		if len(values) == 0 {
+			b = append(b, collapse(removedValue(r, name))...)
 		}
-		b.WriteByte('\n')
+		for i, value := range values {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			b = append(b, collapse(value)...)
+		}
+		b = append(b, '\n')
 	}
-	return b.String()
+	return b
 }
 
-// sentValues returns a header as the client sent it. net/http and proxies remove some headers, of
-// which Expect and Transfer-Encoding have only one value in practice.
+// sentValues returns the header whose name is given in lower case. Unlike Header.Values, it allocates nothing.
 func sentValues(r *http.Request, name string) []string {
-	values := r.Header.Values(name)
-	switch {
-	case name == "host":
-		return []string{cmp.Or(r.Host, r.URL.Host)}
-	case len(values) > 0:
-		return values
-	case name == "content-length":
-		return []string{strconv.FormatInt(r.ContentLength, 10)}
-	case name == "expect":
-		return []string{"100-continue"}
-	case name == "transfer-encoding":
-		return []string{"chunked"}
+	if name == "host" {
+		return nil
 	}
-	return nil
+	var room [64]byte
+	key := append(room[:0], name...)
+	for i, c := range key {
+		if 'a' <= c && c <= 'z' && (i == 0 || key[i-1] == '-') {
+			key[i] -= 'a' - 'A'
+		}
+	}
+	return r.Header[string(key)]
+}
+
+// removedValue returns a header that net/http or a proxy has removed. Expect and Transfer-Encoding
+// have only one value in practice.
+func removedValue(r *http.Request, name string) string {
+	switch name {
+	case "host":
+		return cmp.Or(r.Host, r.URL.Host)
+	case "content-length":
+		return strconv.FormatInt(r.ContentLength, 10)
+	case "expect":
+		return "100-continue"
+	case "transfer-encoding":
+		return "chunked"
+	}
+	return ""
+}
+
+// hasSpaces reports whether the rules for spaces may change a signed header.
+func hasSpaces(r *http.Request, signed []string) bool {
+	return maybeSpaced(r.Host) || slices.ContainsFunc(signed, func(name string) bool { return slices.ContainsFunc(sentValues(r, name), maybeSpaced) })
+}
+
+// maybeSpaced reports whether a value has more than visible ASCII.
+func maybeSpaced(value string) bool {
+	for _, c := range []byte(value) {
+		if c <= ' ' || c > '~' {
+			return true
+		}
+	}
+	return false
 }
 
 // collapseSpaces is the rule of Amazon's client for Go.

@@ -27,10 +27,12 @@ type Claim struct {
 	// AccessKey is "" for an anonymous request.
 	AccessKey string
 	// Header has the request's headers, and the x-amz-* parameters of its query, which S3 treats
-	// as headers. A signature covers every x-amz-* in it but x-amz-content-sha256.
+	// as headers. A signature covers every x-amz-* in it but x-amz-content-sha256. Nobody may change it.
 	Header http.Header
 	// Query has the request's parameters; nil for a form.
 	Query url.Values
+	// Keys may be set before Verify.
+	Keys *SigningKeys
 
 	signature string
 	texts     []string // what the client may have signed; the first is by the specification
@@ -103,15 +105,18 @@ func (c *Claim) Verify(secret string) error {
 	if c.AccessKey == "" {
 		return nil
 	}
-	key, sign := []byte(secret), sign2
+	key, sign, known := []byte(secret), sign2, true
 	if c.scope != nil {
-		key, sign = c.scope.signingKey(secret), sign4
+		key, known = c.Keys.keyFor(secret, *c.scope)
+		sign = sign4
 	}
 	c.key, c.verified = nil, false
 	for _, text := range c.texts {
 		// Anybody can sign with an empty secret, so none is valid.
 		if secret != "" && hmac.Equal([]byte(sign(key, text)), []byte(c.signature)) {
-			c.key, c.verified = key, true
+			if c.key, c.verified = key, true; !known {
+				c.Keys.remember(secret, *c.scope, key)
+			}
 			return nil
 		}
 	}
@@ -133,6 +138,9 @@ func (c *Claim) requireVerified() error {
 
 // mergeQuery returns header with the x-amz-* parameters of query. It does not change header.
 func mergeQuery(header http.Header, query url.Values) (http.Header, error) {
+	if len(query) == 0 {
+		return header, nil
+	}
 	merged := make(http.Header, len(header))
 	maps.Copy(merged, header)
 	for name, values := range query {

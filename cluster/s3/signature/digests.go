@@ -6,8 +6,10 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"hash"
+	"io"
 	"net/http"
 	"strings"
+	"sync"
 
 	"weedd/cluster/s3/checksum"
 	"weedd/cluster/s3/s3error"
@@ -109,8 +111,50 @@ func (d *digests) expectChecksum(text string) error {
 	return nil
 }
 
-func (d *digests) write(p []byte) {
-	for _, h := range [...]hash.Hash{d.md5.Hash, d.payload.Hash, d.checksum.Hash} {
+// hashStep is how much of a long read is hashed at a time.
+const hashStep = 128 << 10
+
+// read reads from source into p, and hashes that. It fills a long p, while another goroutine computes
+// the MD5, which takes longer than the transfer and the other sums together.
+func (d *digests) read(source io.Reader, p []byte) (n int, err error) {
+	if len(p) < 2*hashStep {
+		n, err = source.Read(p)
+		d.md5.Write(p[:n])
+		d.writeAllButMD5(p[:n])
+		return n, err
+	}
+	arrived := make(chan []byte, len(p)/hashStep+1)
+	var hashing sync.WaitGroup
+	hashing.Go(func() {
+		for step := range arrived {
+			d.md5.Write(step)
+		}
+	})
+	defer hashing.Wait()
+	defer close(arrived)
+	for n < len(p) && err == nil {
+		var step []byte
+		step, err = fill(source, p[n:min(n+hashStep, len(p))])
+		arrived <- step
+		d.writeAllButMD5(step)
+		n += len(step)
+	}
+	return n, err
+}
+
+// fill returns the part of p that it has read. Unlike io.ReadFull, it leaves errors as they are.
+func fill(source io.Reader, p []byte) (_ []byte, err error) {
+	n := 0
+	for n < len(p) && err == nil {
+		var more int
+		more, err = source.Read(p[n:])
+		n += more
+	}
+	return p[:n], err
+}
+
+func (d *digests) writeAllButMD5(p []byte) {
+	for _, h := range [...]hash.Hash{d.payload.Hash, d.checksum.Hash} {
 		if h != nil {
 			h.Write(p)
 		}

@@ -20,7 +20,7 @@ type Signer struct {
 // Content-MD5 and all x-amz-*. It covers the body if the caller has set x-amz-content-sha256.
 func (s Signer) Sign(r *http.Request, now time.Time) {
 	scope := s.scope(now)
-	r.Header.Set("X-Amz-Date", scope.timestamp())
+	r.Header.Set("X-Amz-Date", scope.timestamp)
 	r.Header.Set(payloadHeader, cmp.Or(r.Header.Get(payloadHeader), unsignedPayload))
 	r.Header.Set("Authorization", fmt.Sprintf("%s Credential=%s/%s, SignedHeaders=%s, Signature=%s",
 		algorithm4, s.AccessKey, scope, strings.Join(headersToSign(r.Header), ";"), s.signature(r, scope)))
@@ -33,14 +33,14 @@ func (s Signer) Presign(r *http.Request, now time.Time, lifetime time.Duration) 
 	query := r.URL.Query()
 	query.Set("X-Amz-Algorithm", algorithm4)
 	query.Set("X-Amz-Credential", s.AccessKey+"/"+scope.String())
-	query.Set("X-Amz-Date", scope.timestamp())
+	query.Set("X-Amz-Date", scope.timestamp)
 	query.Set("X-Amz-Expires", strconv.FormatInt(int64(lifetime/time.Second), 10))
 	query.Set("X-Amz-SignedHeaders", strings.Join(headersToSign(r.Header), ";"))
 	r.URL.RawQuery = canonicalQuery(query)
 	r.URL.RawQuery += "&X-Amz-Signature=" + s.signature(r, scope)
 }
 
-func (s Signer) scope(now time.Time) scope { return scope{now, cmp.Or(s.Region, "us-east-1")} }
+func (s Signer) scope(now time.Time) scope { return newScope(now, cmp.Or(s.Region, "us-east-1")) }
 
 func (s Signer) signature(r *http.Request, scope scope) string {
 	payload := cmp.Or(r.Header.Get(payloadHeader), unsignedPayload)

@@ -19,20 +19,23 @@ const (
 	algorithm4A = "AWS4-ECDSA-P256-SHA256"
 	timeLayout  = "20060102T150405Z"
 	dayLayout   = "20060102"
+	scopeEnd    = "/s3/aws4_request"
 	maxLifetime = 7 * 24 * 60 * 60 // of a URL, in seconds
 )
 
 // scope is when and where a signature of version 4 was made. Every region is accepted.
 type scope struct {
-	time   time.Time
-	region string
+	timestamp string // in timeLayout
+	region    string
 }
 
-func (s scope) day() string { return s.time.UTC().Format(dayLayout) }
+func newScope(signed time.Time, region string) scope {
+	return scope{signed.UTC().Format(timeLayout), region}
+}
 
-func (s scope) timestamp() string { return s.time.UTC().Format(timeLayout) }
+func (s scope) day() string { return s.timestamp[:len(dayLayout)] }
 
-func (s scope) String() string { return s.day() + "/" + s.region + "/s3/aws4_request" }
+func (s scope) String() string { return s.day() + "/" + s.region + scopeEnd }
 
 func (s scope) signingKey(secret string) []byte {
 	key := []byte("AWS4" + secret)
@@ -43,7 +46,7 @@ func (s scope) signingKey(secret string) []byte {
 }
 
 func (s scope) stringToSign(algorithm string, lines ...string) string {
-	return algorithm + "\n" + s.timestamp() + "\n" + s.String() + "\n" + strings.Join(lines, "\n")
+	return algorithm + "\n" + s.timestamp + "\n" + s.day() + "/" + s.region + scopeEnd + "\n" + strings.Join(lines, "\n")
 }
 
 func hmacSHA256(key []byte, text string) []byte {
@@ -76,7 +79,7 @@ func newClaim4(header http.Header, credential, signature string, signed time.Tim
 	if len(fields) != 5 || fields[0] == "" || fields[3] != "s3" || fields[4] != "aws4_request" {
 		return nil, s3error.New(malformed, "The credential must have the form ACCESS-KEY/YYYYMMDD/REGION/s3/aws4_request.")
 	}
-	s := &scope{signed, fields[2]}
+	s := new(newScope(signed, fields[2]))
 	if fields[1] != s.day() {
 		return nil, s3error.New(malformed, "The credential is for the day %.16q, but the request was signed on %s.", fields[1], s.day())
 	}
@@ -84,22 +87,29 @@ func newClaim4(header http.Header, credential, signature string, signed time.Tim
 }
 
 func (r request) headerClaim4(authorization string) (*Claim, error) {
-	fields, count := map[string]string{}, 0
-	for field := range strings.FieldsFuncSeq(authorization, func(r rune) bool { return r == ',' || r == ' ' }) {
-		name, value, _ := strings.Cut(field, "=")
-		fields[name] = value
-		if count++; count > 3 {
-			break
+	var credential, headers, signature string
+	count := 0
+	for part := range strings.SplitSeq(authorization, ",") {
+		for field := range strings.SplitSeq(part, " ") {
+			switch name, value, _ := strings.Cut(field, "="); name {
+			case "Credential":
+				credential = value
+			case "SignedHeaders":
+				headers = value
+			case "Signature":
+				signature = value
+			}
+			count += min(len(field), 1)
 		}
 	}
-	if count != 3 || fields["Credential"] == "" || fields["SignedHeaders"] == "" || fields["Signature"] == "" {
+	if count != 3 || credential == "" || headers == "" || signature == "" {
 		return nil, s3error.New(s3error.AuthorizationHeaderMalformed, "The Authorization header must have Credential, SignedHeaders and Signature, once each.")
 	}
 	signed, err := r.signingTime()
 	if err != nil {
 		return nil, err
 	}
-	c, err := newClaim4(r.merged, fields["Credential"], fields["Signature"], signed, s3error.AuthorizationHeaderMalformed)
+	c, err := newClaim4(r.merged, credential, signature, signed, s3error.AuthorizationHeaderMalformed)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +117,7 @@ func (r request) headerClaim4(authorization string) (*Claim, error) {
 	if payload == "" {
 		return nil, s3error.New(s3error.InvalidRequest, "The header x-amz-content-sha256 is missing. It is the SHA-256 of the body in hex, or %s.", unsignedPayload)
 	}
-	return r.addTexts4(c, parseHeaderNames(fields["SignedHeaders"]), payload)
+	return r.addTexts4(c, parseHeaderNames(headers), payload)
 }
 
 func (r request) urlClaim4() (*Claim, error) {
@@ -174,11 +184,33 @@ func (r request) addTexts4(c *Claim, signed []string, payload string) (*Claim, e
 	return c, nil
 }
 
-func unsignedHeaders(header http.Header, signed []string) []string {
-	return slices.DeleteFunc(append(amzNames(header), "host"), func(name string) bool {
-		_, found := slices.BinarySearch(signed, name)
-		return found || strings.EqualFold(name, payloadHeader)
-	})
+// unsignedHeaders returns the headers that must be signed and are not, in lower case.
+func unsignedHeaders(header http.Header, signed []string) (unsigned []string) {
+	var room [64]byte
+	for name := range header {
+		if !isAmz(name) || strings.EqualFold(name, payloadHeader) {
+			continue
+		}
+		lower := appendLower(room[:0], name)
+		if _, found := slices.BinarySearch(signed, string(lower)); !found {
+			unsigned = append(unsigned, string(lower))
+		}
+	}
+	if slices.Sort(unsigned); !slices.Contains(signed, "host") {
+		unsigned = append(unsigned, "host")
+	}
+	return unsigned
+}
+
+// appendLower appends the name of a header, which is ASCII, in lower case.
+func appendLower(b []byte, name string) []byte {
+	for _, c := range []byte(name) {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		b = append(b, c)
+	}
+	return b
 }
 
 // amzNames returns the names of the x-amz-* headers, in lower case and sorted.
