@@ -3,8 +3,10 @@ package names
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strings"
 
+	"weedd/cluster/names/packed"
 	"weedd/cluster/s3/s3error"
 )
 
@@ -58,13 +60,22 @@ func (p Page) commonPrefix(key string) (string, bool) {
 	return key[:len(key)-len(rest)+i+len(p.Delimiter)], true
 }
 
+// shortPage is the number of objects beyond which a page gets room for all, since it is likely to be full.
+const shortPage = 32
+
 func listObjects(r *reader, b *bucket, p Page) (a Answer) {
 	order := keyOrder{
 		rowPrefix: func(prefix string) []byte { return objectKey(b.ID, prefix) },
 		keyOf:     func(row []byte) string { return string(row[9:]) },
 	}
+	var head objectHead
 	a.Prefixes, a.More = order.list(r, p, successor(objectKey(b.ID, p.After)), func(key string, row, value []byte) {
-		head, _ := decodeHead[objectHead](r, row, value)
+		if _, err := packed.DecodePrefix(value, &head); err != nil {
+			r.damaged(row, err)
+		}
+		if len(a.Objects) == shortPage {
+			a.Objects = slices.Grow(a.Objects, min(p.Limit, MaxPage)-shortPage)
+		}
 		a.Objects = append(a.Objects, head.listed(b, key))
 	})
 	return a

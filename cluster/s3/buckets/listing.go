@@ -77,8 +77,16 @@ func (l *listing) writeObject(d *s3xml.Document, o *names.Object, withOwner bool
 	d.Text("StorageClass", "STANDARD")
 }
 
+// objectSize is about what the description of an object takes, without its key and its owner.
+const objectSize = 288
+
 // sendContents ends a listing of version 1 or 2.
 func (l *listing) sendContents(w http.ResponseWriter, d *s3xml.Document, withOwner bool) error {
+	size := 0
+	for i := range l.Objects {
+		size += objectSize + len(l.Objects[i].Key)
+	}
+	d.Grow(size)
 	for i := range l.Objects {
 		l.writeObject(d.Open("Contents"), &l.Objects[i], withOwner)
 		d.Close()

@@ -126,9 +126,12 @@ type deleteEntry struct {
 }
 
 func parseDeleteList(document []byte) (*deleteList, error) {
-	var list deleteList
-	if err := s3xml.Decode(document, &list); err != nil {
-		return nil, err
+	list := readPlainDeleteList(document)
+	if list == nil {
+		list = new(deleteList)
+		if err := s3xml.Decode(document, list); err != nil {
+			return nil, err
+		}
 	}
 	if n := len(list.Entries); n < 1 || n > names.MaxPage {
 		return nil, s3error.New(s3error.MalformedXML, "Delete must list between 1 and %d objects, but lists %d.", names.MaxPage, n)
@@ -138,12 +141,38 @@ func parseDeleteList(document []byte) (*deleteList, error) {
 			return nil, s3error.New(s3error.MalformedXML, "Each Object needs a Key.")
 		}
 	}
-	return &list, nil
+	return list, nil
+}
+
+// readPlainDeleteList returns nil unless the document is plain, and has no conditions.
+func readPlainDeleteList(document []byte) *deleteList {
+	p, ok := s3xml.NewPlain(document, "Delete")
+	if !ok {
+		return nil
+	}
+	var list deleteList
+	quiet, early := p.Text("Quiet")
+	for len(list.Entries) < names.MaxPage && p.Open("Object") {
+		key, ok := p.Text("Key")
+		version, _ := p.Text("VersionId")
+		if !ok || !p.Close("Object") {
+			return nil
+		}
+		list.Entries = append(list.Entries, &deleteEntry{Key: key, VersionID: version})
+	}
+	if !early {
+		quiet, _ = p.Text("Quiet")
+	}
+	if list.Quiet = quiet == "true"; !list.Quiet && quiet != "false" && quiet != "" || !p.Close("Delete") || !p.AtEnd() {
+		return nil
+	}
+	return &list
 }
 
 // deletions returns what the names are asked to delete, with the entry of each. It gives the other
 // entries their refusal.
 func (l *deleteList) deletions() (deletions []names.Deletion, entries []*deleteEntry) {
+	deletions = make([]names.Deletion, 0, len(l.Entries))
 	for _, entry := range l.Entries {
 		deletion, err := entry.deletion()
 		if err != nil {

@@ -4,7 +4,9 @@ package s3xml
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -43,8 +45,7 @@ func Error(e *s3error.Error, resource, requestID string) *Document {
 
 // Open begins an element.
 func (d *Document) Open(name string) *Document {
-	d.text = append(append(append(d.text, '<'), name...), '>')
-	d.open = append(d.open, name)
+	d.text, d.open = d.beginElement(name), append(d.open, name)
 	return d
 }
 
@@ -58,7 +59,7 @@ func (d *Document) OpenWith(name, attributes string) *Document {
 // Close ends the element that was begun last.
 func (d *Document) Close() *Document {
 	last := len(d.open) - 1
-	d.text = append(append(append(d.text, "</"...), d.open[last]...), '>')
+	d.endElement(d.text, d.open[last])
 	d.open = d.open[:last]
 	return d
 }
@@ -70,7 +71,25 @@ func (d *Document) Content(text string) *Document {
 }
 
 // Text adds an element with a text.
-func (d *Document) Text(name, text string) *Document { return d.Open(name).Content(text).Close() }
+func (d *Document) Text(name, text string) *Document {
+	return d.endElement(appendEscaped(d.beginElement(name), text), name)
+}
+
+// beginElement returns the text of d with a start tag. The caller appends the content, and calls endElement.
+func (d *Document) beginElement(name string) []byte {
+	return append(append(append(d.text, '<'), name...), '>')
+}
+
+func (d *Document) endElement(text []byte, name string) *Document {
+	d.text = append(append(append(text, "</"...), name...), '>')
+	return d
+}
+
+// Grow makes room for n more bytes.
+func (d *Document) Grow(n int) *Document {
+	d.text = slices.Grow(d.text, n)
+	return d
+}
 
 // Optional adds an element with a text, unless that is empty.
 func (d *Document) Optional(name, text string) *Document {
@@ -82,7 +101,7 @@ func (d *Document) Optional(name, text string) *Document {
 
 // Int adds an element with a number.
 func (d *Document) Int(name string, n int64) *Document {
-	return d.Text(name, strconv.FormatInt(n, 10))
+	return d.endElement(strconv.AppendInt(d.beginElement(name), n, 10), name)
 }
 
 // Bool adds an element with true or false.
@@ -90,11 +109,15 @@ func (d *Document) Bool(name string, b bool) *Document { return d.Text(name, str
 
 // Time adds an element with a time. It is cut to the second, so that it equals the time in headers.
 func (d *Document) Time(name string, t time.Time) *Document {
-	return d.Text(name, t.UTC().Format("2006-01-02T15:04:05")+".000Z")
+	text := t.UTC().AppendFormat(d.beginElement(name), time.RFC3339) // much quicker than any other layout
+	return d.endElement(append(text[:len(text)-len("Z")], ".000Z"...), name)
 }
 
 // ETag adds the element ETag, and puts the quotes around etag.
-func (d *Document) ETag(etag string) *Document { return d.Text("ETag", `"`+etag+`"`) }
+func (d *Document) ETag(etag string) *Document {
+	text := appendEscaped(append(d.beginElement("ETag"), "&quot;"...), etag)
+	return d.endElement(append(text, "&quot;"...), "ETag")
+}
 
 // Owner adds an element that names an access key, such as Owner or Initiator.
 func (d *Document) Owner(name, key string) *Document {
@@ -122,11 +145,24 @@ func (d *Document) Send(w http.ResponseWriter, status int) error {
 	return err
 }
 
+// isPlain holds for the bytes that stand for themselves in the content of an element.
+var isPlain = func() (table [256]bool) {
+	for c := ' '; c <= '~'; c++ {
+		table[c] = !strings.ContainsRune(`&<>"`, c)
+	}
+	return table
+}()
+
 // appendEscaped appends s as the content of an element. A character that XML 1.0 forbids becomes a
 // reference, as at Amazon. A strict parser then refuses the document, which is better than reading
 // the key of another object. A byte that is not UTF-8 becomes U+FFFD; no key has one.
 func appendEscaped(b []byte, s string) []byte {
-	for _, r := range s {
+	plain := 0
+	for plain < len(s) && isPlain[s[plain]] {
+		plain++
+	}
+	b = append(b, s[:plain]...)
+	for _, r := range s[plain:] {
 		switch {
 		case r == '&':
 			b = append(b, "&amp;"...)
