@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster/names"
@@ -145,8 +146,9 @@ type race struct {
 	round    time.Duration // how long it waits once a copy has failed that may answer next time
 	results  chan opened
 
-	started []volume.NodeID
-	cancels []context.CancelFunc // of the started ones
+	progressAt atomic.Int64 // nanoseconds from the start to the last progress of a copy
+	started    []volume.NodeID
+	cancels    []context.CancelFunc // of the started ones
 }
 
 // opened is the response of one copy.
@@ -166,10 +168,10 @@ func (o opened) close() {
 // have refused for good.
 func (r *race) run(ctx context.Context, holders []volume.NodeID) (winner opened, final bool, err error) {
 	defer func() { r.cancelLosers(winner.node) }()
-	waiting, stop := progress.Limit(ctx, r.patience)
-	defer stop()
-	ctx = progress.Notify(ctx, func(time.Time) { progress.Made(waiting) })
-	hedge := time.NewTicker(hedgeAfter)
+	began := time.Now()
+	ctx = progress.Notify(ctx, func(time.Time) { r.progressAt.Store(int64(time.Since(began))) })
+	patienceLeft := func() time.Duration { return time.Duration(r.progressAt.Load()) + r.patience - time.Since(began) }
+	hedge := time.NewTimer(min(hedgeAfter, r.patience))
 	defer hedge.Stop()
 	var roundEnds <-chan time.Time
 	final = true
@@ -179,10 +181,15 @@ func (r *race) run(ctx context.Context, holders []volume.NodeID) (winner opened,
 		}
 		select {
 		case <-hedge.C:
+			left := patienceLeft()
+			if left <= 0 {
+				return opened{}, false, cmp.Or(err, fmt.Errorf("waited %v", r.patience))
+			}
+			hedge.Reset(min(hedgeAfter, left))
 		case <-roundEnds:
 			return opened{}, false, err
-		case <-waiting.Done():
-			return opened{}, false, cmp.Or(err, context.Cause(waiting))
+		case <-ctx.Done():
+			return opened{}, false, cmp.Or(err, context.Cause(ctx))
 		case o := <-r.results:
 			if answered++; o.err == nil {
 				return o, false, nil

@@ -70,6 +70,9 @@ const uploadIDLength = 8
 
 // storeAll stores the pieces of body. It returns the blobs that it has stored, also with an error.
 func (u *upload) storeAll(ctx context.Context, body *splitter) ([]names.Blob, error) {
+	if body.left > 0 && body.left <= min(body.blobSize, slowBlobSize) {
+		return u.storeOne(ctx, body)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
@@ -101,6 +104,20 @@ func (u *upload) storeAll(ctx context.Context, body *splitter) ([]names.Blob, er
 		err = ctx.Err()
 	}
 	return storedBlobs(slots), err
+}
+
+// storeOne is storeAll for a body that is certain to be one piece. It needs no goroutine.
+func (u *upload) storeOne(ctx context.Context, body *splitter) ([]names.Blob, error) {
+	p, err := body.next(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer p.release()
+	blob, err := u.store(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	return []names.Blob{blob}, nil
 }
 
 // start runs store in g. It waits for the end, unless more is to be read and the background has room.
