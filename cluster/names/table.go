@@ -3,7 +3,7 @@ package names
 // Reader reads rows from one consistent state, in the order of their keys. A failed read is an
 // error, and never looks like a missing row (rule N6).
 type Reader interface {
-	// Get returns the value of a row. The caller may keep it.
+	// Get returns the value of a row. The caller may keep it, but must not change it.
 	Get(key []byte) (value []byte, found bool, err error)
 	// Scan returns a cursor over the rows from lower up to, but without, upper.
 	Scan(lower, upper []byte) (Cursor, error)

@@ -22,6 +22,7 @@ type engine struct {
 	fs         *guardedFS // its own, because of closing
 	failure    *failure
 	tombstones *tombstones
+	cache      rowCache
 
 	ctx      context.Context // ends when the engine begins to close
 	cancel   context.CancelFunc
@@ -134,11 +135,17 @@ func (e *engine) release(r io.Closer) error {
 	return r.Close()
 }
 
+// isClosing also holds after a failure.
+func (e *engine) isClosing() bool { return e.ctx.Err() != nil || e.failure.stopped() }
+
+func (e *engine) cached() cachedReader { return cachedReader{e, e.cache.currentGeneration()} }
+
 func (e *engine) snapshot() (s *Snapshot, err error) {
 	err = e.use(func() error {
+		cached := e.cached() // first, so that a later commit ends its generation
 		rows := e.db.NewSnapshot()
 		e.track(rows)
-		s = &Snapshot{reader: reader{e, rows, e.use}}
+		s = &Snapshot{reader: reader{e, rows, e.use}, cached: cached}
 		return nil
 	})
 	return s, err
@@ -152,7 +159,7 @@ func (e *engine) write(f func(names.Batch) error) error {
 		if err := errors.Join(f(b), b.err, e.failure.err()); err != nil {
 			return err // the batch is left to the garbage collector, since cursors may be open
 		}
-		if err := rows.Commit(pebble.NoSync); err != nil {
+		if err := e.cache.commit(rows); err != nil {
 			return err
 		}
 		return rows.Close()

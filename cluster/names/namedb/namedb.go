@@ -202,6 +202,10 @@ func (db *DB) apply(index uint64, entry []byte) (outcomes []names.Outcome, err e
 // Snapshot returns the rows as they are now. The caller must close it.
 func (db *DB) Snapshot() (*Snapshot, error) { return db.engine.Load().snapshot() }
 
+// Cached returns the rows as they are now, as far as snapshots have read them lately. It never waits
+// for the disk. It fails with ErrNotCached for other rows, for scans, and once an entry is applied.
+func (db *DB) Cached() names.Reader { return db.engine.Load().cached() }
+
 // Index is that of the last entry in the rows. Group.Applied also counts empty entries.
 func (db *DB) Index() uint64 { return db.index.Load() }
 

@@ -15,7 +15,19 @@ import (
 // rows on disk while it is open.
 type Snapshot struct {
 	reader
+	cached cachedReader
 	closed bool
+}
+
+// Get implements names.Reader.
+func (s *Snapshot) Get(key []byte) (value []byte, found bool, err error) {
+	if value, found, err = s.cached.Get(key); err == nil {
+		return value, found, nil
+	}
+	if value, found, err = s.reader.Get(key); err == nil {
+		s.engine.cache.add(s.cached.generation, key, cachedRow{value, found})
+	}
+	return value, found, err
 }
 
 // Close releases the snapshot. Closing twice is fine.

@@ -1,0 +1,146 @@
+package namedb
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"weedd/cluster/names"
+)
+
+const (
+	rowCacheSize = 16 << 20
+	maxCachedRow = rowCacheSize / 256
+	rowOverhead  = 96 // about what the map needs for a row
+)
+
+// ErrNotCached is the error of a reader from DB.Cached that would need the disk.
+var ErrNotCached = errors.New("the row is not in memory")
+
+// rowCache keeps the rows that snapshots have read by their keys, and knows which of those are missing.
+//
+// Its generation rises before and after each commit. During a commit it has only rows that the
+// commit does not change. So all rows that a reader gets under one generation are of one state, which
+// is the newest. The zero value is empty.
+type rowCache struct {
+	mu         sync.RWMutex
+	generation uint64 // odd during a commit
+	rows       map[string]cachedRow
+	size       int
+}
+
+// cachedRow never changes.
+type cachedRow struct {
+	value []byte
+	found bool
+}
+
+func (c *rowCache) currentGeneration() uint64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.generation
+}
+
+// get finds nothing once the generation has passed.
+func (c *rowCache) get(generation uint64, key []byte) (row cachedRow, ok bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if generation == c.generation {
+		row, ok = c.rows[string(key)]
+	}
+	return row, ok
+}
+
+// add keeps a row of a snapshot that began in a generation, unless a commit may have changed it.
+func (c *rowCache) add(generation uint64, key []byte, row cachedRow) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if generation == c.generation && generation%2 == 0 {
+		c.putLocked(string(key), row)
+	}
+}
+
+// putLocked makes room by dropping rows at random.
+func (c *rowCache) putLocked(key string, row cachedRow) {
+	if c.dropLocked(key); row.size(key) > maxCachedRow {
+		return
+	}
+	if c.rows == nil {
+		c.rows = map[string]cachedRow{}
+	}
+	for c.size += row.size(key); c.size > rowCacheSize; {
+		for other := range c.rows {
+			c.dropLocked(other)
+			break
+		}
+	}
+	c.rows[key] = row
+}
+
+func (c *rowCache) dropLocked(key string) {
+	if row, ok := c.rows[key]; ok {
+		c.size -= row.size(key)
+		delete(c.rows, key)
+	}
+}
+
+func (r cachedRow) size(key string) int { return len(key) + len(r.value) + rowOverhead }
+
+// commit commits a batch, and updates the cached rows that it changes. Calls must not overlap. After
+// an error the DB stops.
+func (c *rowCache) commit(b *pebble.Batch) error {
+	changed, err := c.beginCommit(b)
+	if err == nil {
+		err = b.Commit(pebble.NoSync)
+	}
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, row := range changed {
+		c.putLocked(key, row)
+	}
+	c.generation++
+	return nil
+}
+
+// beginCommit drops the rows that b changes, and returns their next values.
+func (c *rowCache) beginCommit(b *pebble.Batch) (map[string]cachedRow, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.generation++
+	changed := map[string]cachedRow{}
+	for changes := b.Reader(); ; {
+		kind, key, value, ok, err := changes.Next()
+		if !ok {
+			for key := range changed {
+				c.dropLocked(key)
+			}
+			return changed, err
+		}
+		if _, cached := c.rows[string(key)]; cached {
+			changed[string(key)] = cachedRow{bytes.Clone(value), kind == pebble.InternalKeyKindSet}
+		}
+	}
+}
+
+// cachedReader is a names.Reader on one generation of an engine's cache.
+type cachedReader struct {
+	engine     *engine
+	generation uint64
+}
+
+// Get implements names.Reader.
+func (r cachedReader) Get(key []byte) (value []byte, found bool, err error) {
+	row, ok := r.engine.cache.get(r.generation, key)
+	if !ok || r.engine.isClosing() {
+		return nil, false, ErrNotCached
+	}
+	return row.value, row.found, nil
+}
+
+// Scan implements names.Reader.
+func (cachedReader) Scan(_, _ []byte) (names.Cursor, error) { return nil, ErrNotCached }
