@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/names/namepeer"
 	"weedd/cluster/s3/s3error"
 	"weedd/volume"
+	"weedd/volume/lazy"
 )
 
 // indexLifetime is how long an index from the leader serves as Command.After. Any committed index
@@ -66,7 +67,7 @@ func (c *Client) Service() namepeer.Service { return c.router }
 // Do implements names.Store.
 func (c *Client) Do(ctx context.Context, command names.Command) (_ names.Result, err error) {
 	defer c.measure("command", time.Now(), &err)
-	ctx, cancel := context.WithTimeout(ctx, c.opt.Hold())
+	ctx, cancel := c.withHoldLimit(ctx)
 	defer cancel()
 	known, err := c.recentIndex(ctx)
 	if err != nil {
@@ -96,7 +97,7 @@ func stamp(c *names.Command, f namepeer.Founding, after uint64) {
 // Ask implements names.Store.
 func (c *Client) Ask(ctx context.Context, q names.Query) (_ names.Answer, err error) {
 	defer c.measure("query", time.Now(), &err)
-	ctx, cancel := context.WithTimeout(ctx, c.opt.Hold())
+	ctx, cancel := c.withHoldLimit(ctx)
 	defer cancel()
 	resp, _, err := c.send(ctx, &namepeer.Request{Query: &q})
 	if err != nil {
@@ -108,7 +109,7 @@ func (c *Client) Ask(ctx context.Context, q names.Query) (_ names.Answer, err er
 // Snapshot returns this master's own rows, once they have all that was acknowledged before the
 // call. The caller closes it.
 func (c *Client) Snapshot(ctx context.Context) (Snapshot, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.opt.Hold())
+	ctx, cancel := c.withHoldLimit(ctx)
 	defer cancel()
 	_, known, err := c.send(ctx, &namepeer.Request{})
 	if err != nil {
@@ -119,6 +120,14 @@ func (c *Client) Snapshot(ctx context.Context) (Snapshot, error) {
 		return nil, fmt.Errorf("%w: this master has no copy of S3's names now; ask another master", volume.ErrUnavailable)
 	}
 	return m.snapshotAt(ctx, known.index)
+}
+
+// withHoldLimit limits a request. Only one that waits gets a timer.
+func (c *Client) withHoldLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline := time.Now().Add(c.opt.Hold())
+	return lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
+		return context.WithDeadline(ctx, deadline)
+	})
 }
 
 // recentIndex returns an index that the leader has sent within indexLifetime.

@@ -56,6 +56,9 @@ type master struct {
 	full      atomic.Bool   // what it tells the leader of its disk
 	intercept atomic.Pointer[interceptor]
 
+	batches        atomic.Int64 // that it was sent
+	refusesBatches atomic.Bool
+
 	process atomic.Pointer[process] // nil while it is down
 }
 
@@ -179,6 +182,13 @@ func (s service) Serve(ctx context.Context, r namepeer.Request) (namepeer.Respon
 		return (*f)(ctx, r, func() (namepeer.Response, error) { return s.Service.Serve(ctx, r) })
 	}
 	return s.Service.Serve(ctx, r)
+}
+
+func (s service) ServeBatch(ctx context.Context, b namepeer.Batch) ([]namepeer.Response, error) {
+	if s.m.batches.Add(1); s.m.refusesBatches.Load() {
+		return nil, volume.ErrUnavailable
+	}
+	return s.Service.ServeBatch(ctx, b)
 }
 
 func (s service) Health(ctx context.Context, f namepeer.Founding) (namepeer.Health, error) {

@@ -70,12 +70,14 @@ type Member struct {
 	err      error // set before failed is closed
 }
 
-// leader is who leads, as far as a member knows. It never changes.
+// leader is who leads, as far as a member knows. Its fields never change.
 type leader struct {
 	ctx  context.Context // ends when the member knows better
 	peer namepeer.Peer   // zero for none
 	self bool
 	lost namepeer.Peer // the leader before
+
+	queries *batcher // nil unless another master leads
 }
 
 // noLeader is what a master without a member knows.
@@ -188,7 +190,11 @@ func (m *Member) lookUpLeader() leader {
 	if !ok {
 		return leader{}
 	}
-	return leader{peer: m.peerOf(id, addr), self: id == m.group.RaftID()}
+	l := leader{peer: m.peerOf(id, addr), self: id == m.group.RaftID()}
+	if !l.self {
+		l.queries = new(batcher)
+	}
+	return l
 }
 
 func (m *Member) peerOf(raftID, addr string) namepeer.Peer {
@@ -275,6 +281,15 @@ func (m *Member) serve(ctx context.Context, req namepeer.Request) (namepeer.Resp
 		return namepeer.Response{}, errNotReady
 	}
 	return t.serve(ctx, req)
+}
+
+// serveBatch is serve for queries that share a confirmation.
+func (m *Member) serveBatch(ctx context.Context, b namepeer.Batch) ([]namepeer.Response, error) {
+	t := m.awaitTerm(ctx)
+	if t == nil {
+		return nil, errNotReady
+	}
+	return t.serveBatch(ctx, b.Queries, consensus.Witness{RaftID: b.RaftID, Term: b.Term})
 }
 
 // snapshotAt returns a snapshot that includes the entry at index.

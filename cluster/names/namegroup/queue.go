@@ -18,6 +18,7 @@ const (
 	maxEntryCommands = 1024
 	maxQueueBytes    = 16 << 20
 	maxQueueCommands = 8192
+	largeEntryBytes  = 16 << 10 // about 75 new objects
 )
 
 var errQueueFull = fmt.Errorf("%w: more changes of S3's names wait than the masters' disks can store in time", volume.ErrBusy)
@@ -64,6 +65,7 @@ func (p *proposal) finish(resp namepeer.Response, err error) {
 // queue holds the commands that wait for an entry, in the order of their arrival.
 type queue struct {
 	added cluster.Signal
+	large cluster.Signal // raised while largeEntryBytes wait
 
 	mu      sync.Mutex
 	waiting []*proposal
@@ -82,15 +84,24 @@ func (q *queue) add(p *proposal) error {
 		return errQueueFull
 	}
 	q.waiting, q.bytes = append(q.waiting, p), q.bytes+len(p.command)
-	q.added.Raise()
+	if q.added.Raise(); q.bytes >= largeEntryBytes {
+		q.large.Raise()
+	}
 	return nil
 }
 
 // next waits for commands, and returns as many as fit an entry. It returns none when ctx ends.
-func (q *queue) next(ctx context.Context) []*proposal {
+func (q *queue) next(ctx context.Context) []*proposal { return q.await(ctx, &q.added, 0) }
+
+// nextLarge is next, but waits until there are commands of largeEntryBytes.
+func (q *queue) nextLarge(ctx context.Context) []*proposal {
+	return q.await(ctx, &q.large, largeEntryBytes)
+}
+
+func (q *queue) await(ctx context.Context, signal *cluster.Signal, minBytes int) []*proposal {
 	for ctx.Err() == nil {
-		added := q.added.Wait()
-		if batch := q.removeBatch(); len(batch) > 0 {
+		added := signal.Wait()
+		if batch := q.removeBatch(minBytes); len(batch) > 0 {
 			return batch
 		}
 		select {
@@ -101,10 +112,13 @@ func (q *queue) next(ctx context.Context) []*proposal {
 	return nil
 }
 
-// removeBatch removes the commands for one entry. It drops those whose senders have given up.
-func (q *queue) removeBatch() (batch []*proposal) {
+// removeBatch removes the commands for one entry, unless less than minBytes wait. It drops those whose senders have given up.
+func (q *queue) removeBatch(minBytes int) (batch []*proposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.bytes < minBytes {
+		return nil
+	}
 	for size := 0; len(q.waiting) > 0 && len(batch) < maxEntryCommands; {
 		p := q.waiting[0]
 		if len(batch) > 0 && size+len(p.command) > maxEntryBytes {

@@ -10,9 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/cluster/names"
 	"weedd/cluster/names/namepeer"
 	"weedd/cluster/s3/s3error"
 	"weedd/volume"
+	"weedd/volume/lazy"
 	"weedd/volume/progress"
 )
 
@@ -87,15 +89,18 @@ func (r *router) route() route {
 	return route{s, s.Member.leader.Load()}
 }
 
-// bind returns a context that also ends when the route is out of date.
+// bind returns a context that also ends when the route is out of date, if somebody waits for it.
 func (rt route) bind(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(parent)
-	stopState, stopLeader := context.AfterFunc(rt.ctx, cancel), context.AfterFunc(rt.leader.ctx, cancel)
-	return ctx, func() {
-		stopState()
-		stopLeader()
-		cancel()
-	}
+	state, leader := rt.ctx, rt.leader.ctx
+	return lazy.Context(parent, func(parent context.Context) (context.Context, context.CancelFunc) {
+		ctx, cancel := context.WithCancel(parent)
+		stopState, stopLeader := context.AfterFunc(state, cancel), context.AfterFunc(leader, cancel)
+		return ctx, func() {
+			stopState()
+			stopLeader()
+			cancel()
+		}
+	})
 }
 
 func (rt route) isOutdated() bool { return rt.ctx.Err() != nil || rt.leader.ctx.Err() != nil }
@@ -123,6 +128,18 @@ func (r *router) Serve(ctx context.Context, req namepeer.Request) (resp namepeer
 	return resp, err
 }
 
+// ServeBatch implements namepeer.Service.
+func (r *router) ServeBatch(ctx context.Context, b namepeer.Batch) ([]namepeer.Response, error) {
+	rt := r.route()
+	if err := rt.check(b.Founding); err != nil {
+		return nil, err
+	}
+	if !rt.leader.self {
+		return nil, errNotLeader
+	}
+	return rt.Member.serveBatch(ctx, b)
+}
+
 // Health implements namepeer.Service.
 func (r *router) Health(ctx context.Context, f namepeer.Founding) (namepeer.Health, error) {
 	m := r.current().Member
@@ -146,6 +163,9 @@ func (s State) check(f namepeer.Founding) error {
 // deliver repeats a request until a leader has responded, or ctx ends. It sets the founding of a
 // query. A command keeps its own, because its index means nothing in another.
 func (r *router) deliver(ctx context.Context, req *namepeer.Request) (namepeer.Response, error) {
+	if resp, ok := r.askInBatch(ctx, req); ok {
+		return resp, nil
+	}
 	var tried attempts
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		if ctx.Err() != nil {
@@ -171,6 +191,21 @@ func (r *router) deliver(ctx context.Context, req *namepeer.Request) (namepeer.R
 		sleep(waiting, pause)
 		cancel()
 	}
+}
+
+// askInBatch sends a brief query to the leader on another master, together with those of other requests.
+func (r *router) askInBatch(ctx context.Context, req *namepeer.Request) (_ namepeer.Response, ok bool) {
+	rt := r.route()
+	if !isBrief(req.Query) || rt.leader.queries == nil || rt.NotOpen != nil || ctx.Err() != nil {
+		return namepeer.Response{}, false
+	}
+	req.Founding = rt.Founding
+	return rt.leader.queries.ask(req.Query, func(ctx context.Context, queries []names.Query) ([]namepeer.Response, error) {
+		ctx, cancel := rt.bind(ctx)
+		defer cancel()
+		w := rt.Member.group.Witness()
+		return r.opt.Peers.ServeBatch(ctx, rt.leader.peer, namepeer.Batch{Founding: rt.Founding, Queries: queries, RaftID: w.RaftID, Term: w.Term})
+	})
 }
 
 // attempt sends a request once: in this process, to the leader, or through another master.

@@ -15,12 +15,10 @@ import (
 	"weedd/cluster/names/requestlimit"
 	"weedd/cluster/s3/s3error"
 	"weedd/volume"
+	"weedd/volume/lazy"
 )
 
 const (
-	// writers is how many entries are under way at a time. Raft writes an entry to the leader's disk
-	// before it sends it, so a second one keeps all disks busy. More would only make entries smaller.
-	writers = 2
 	// entryVersion is the protocol version that introduced the entries of the names.
 	entryVersion = 3
 	// maxTimeLag is how far the store's time may be behind for a query by age.
@@ -39,15 +37,17 @@ type term struct {
 	hosts    *hosts
 	queue    queue
 	limiter  *requestlimit.Limiter
+	wait     lazy.SharedTimer
 }
 
-// run commits commands until the term ends.
+// run commits commands until the term ends. Raft writes an entry to the leader's disk before it sends
+// it, so a second entry under way keeps all disks busy. But each entry costs every member its syncs,
+// and delays the commands behind it. So the second one must be large.
 func (t *term) run() {
 	var all sync.WaitGroup
 	all.Go(func() { t.hosts.run(t.ctx) })
-	for range writers {
-		all.Go(t.writeEntries)
-	}
+	all.Go(func() { t.writeEntries(t.queue.next) })
+	all.Go(func() { t.writeEntries(t.queue.nextLarge) })
 	all.Wait()
 	t.queue.close()
 }
@@ -91,13 +91,19 @@ func (t *term) serve(ctx context.Context, req namepeer.Request) (resp namepeer.R
 	default:
 		resp, err = t.read(ctx, req.Query)
 	}
-	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
-		resp.Outcome.Refusal, err = refusal, nil
-	}
-	if errors.Is(err, volume.ErrNotLeader) {
+	if err = noteRefusal(&resp, err); errors.Is(err, volume.ErrNotLeader) {
 		err = errNotLeader
 	}
 	return resp, err
+}
+
+// noteRefusal puts a refusal into resp, and returns any other error.
+func noteRefusal(resp *namepeer.Response, err error) error {
+	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
+		resp.Outcome.Refusal = refusal
+		return nil
+	}
+	return err
 }
 
 // admit refuses a request whose key is over its limit, before it costs a log entry or a confirmation.
@@ -135,6 +141,11 @@ func (t *term) write(ctx context.Context, c *names.Command, repeated bool) (name
 	select {
 	case <-p.done:
 		return p.resp, p.err
+	case <-t.wait.Expired():
+	}
+	select {
+	case <-p.done:
+		return p.resp, p.err
 	case <-ctx.Done():
 		return namepeer.Response{}, fmt.Errorf("%w: the disks of a majority of masters have not stored it in time", volume.ErrOutcomeUnknown)
 	}
@@ -142,8 +153,8 @@ func (t *term) write(ctx context.Context, c *names.Command, repeated bool) (name
 
 // writeEntries packs the waiting commands into one entry after another, until the term ends. An entry
 // has the latest time of its commands. A new reading could be in doubt, although theirs were not.
-func (t *term) writeEntries() {
-	for batch := t.queue.next(t.ctx); batch != nil; batch = t.queue.next(t.ctx) {
+func (t *term) writeEntries(next func(context.Context) []*proposal) {
+	for batch := next(t.ctx); batch != nil; batch = next(t.ctx) {
 		commands := make([][]byte, len(batch))
 		var now time.Time
 		for i, p := range batch {
@@ -200,25 +211,74 @@ func (t *term) read(ctx context.Context, q *names.Query) (resp namepeer.Response
 			return resp, err
 		}
 	}
-	began := time.Now()
-	if err := t.lead.Confirm(ctx); err != nil {
-		return resp, err
-	}
-	t.metrics.confirmation.Observe(time.Since(began).Seconds())
-	resp.Index = t.db.Index()
-	if q != nil {
-		resp.Answer, err = t.ask(ctx, *q)
-	}
-	// A later leader may commit an entry, and this member may apply it before that leader has. No
-	// answer may show it, because the next read could miss it.
-	if deposed := t.lead.Check(); deposed != nil {
-		return namepeer.Response{}, deposed
+	err = t.whileConfirmed(ctx, consensus.Witness{}, func() (err error) {
+		if resp.Index = t.db.Index(); q != nil {
+			resp.Answer, err = t.ask(ctx, *q)
+		}
+		return err
+	})
+	if err != nil {
+		resp.Answer = names.Answer{}
 	}
 	return resp, err
 }
 
+// serveBatch is serve for several queries. They share one confirmation, and any error but a refusal.
+func (t *term) serveBatch(ctx context.Context, queries []names.Query, w consensus.Witness) ([]namepeer.Response, error) {
+	responses := make([]namepeer.Response, len(queries))
+	admitted := make([]int, 0, len(queries))
+	for i := range queries {
+		responses[i].Index = t.db.Index()
+		if err := t.limiter.Admit(ctx, queries[i].Caller); err == nil {
+			admitted = append(admitted, i)
+		} else if err := noteRefusal(&responses[i], err); err != nil {
+			return nil, err
+		}
+	}
+	if len(admitted) == 0 {
+		return responses, nil
+	}
+	return responses, t.whileConfirmed(ctx, w, func() (err error) {
+		for _, i := range admitted {
+			resp := &responses[i]
+			resp.Index = t.db.Index()
+			resp.Answer, err = t.ask(ctx, queries[i])
+			if err := noteRefusal(resp, err); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// whileConfirmed calls read when the rows have all that was acknowledged before (rule N8).
+func (t *term) whileConfirmed(ctx context.Context, w consensus.Witness, read func() error) error {
+	began := time.Now()
+	if err := t.lead.ConfirmWith(ctx, w); err != nil {
+		return err
+	}
+	t.metrics.confirmation.Observe(time.Since(began).Seconds())
+	err := read()
+	// A later leader may commit an entry, and this member may apply it before that leader has. No
+	// answer may show it, because the next read could miss it.
+	if deposed := t.lead.Check(); deposed != nil {
+		return deposed
+	}
+	return err
+}
+
 // ask answers a query from the rows as they are here.
 func (t *term) ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	if isBrief(&q) {
+		if answer, err := names.Ask(t.db.Cached(), q); err == nil || s3error.CodeOf(err) != "" {
+			return answer, err
+		}
+	}
+	return t.askSnapshot(ctx, q)
+}
+
+// askSnapshot is ask for rows that may be on disk.
+func (t *term) askSnapshot(ctx context.Context, q names.Query) (names.Answer, error) {
 	answer, err := interruptible(ctx, func() (names.Answer, error) {
 		s, err := t.db.Snapshot()
 		if err != nil {

@@ -81,6 +81,22 @@ func TestTheQueueAndItsEntriesAreBounded(t *testing.T) {
 	}
 }
 
+func TestOnlyALargeEntryBeginsWhileAnotherIsUnderWay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var q queue
+		sizes := make(chan int, 1)
+		go func() { sizes <- len(q.nextLarge(t.Context())) }()
+		for range 4 {
+			synctest.Wait()
+			must(t, q.add(&proposal{ctx: t.Context(), command: make([]byte, largeEntryBytes/4)}))
+		}
+		if n := <-sizes; n != 4 {
+			t.Errorf("the entry has %d commands, want 4", n)
+		}
+	})
+}
+
 func TestACommandWhoseSenderHasGivenUpGetsNoEntry(t *testing.T) {
 	t.Parallel()
 	var q queue

@@ -56,6 +56,8 @@ type Health struct {
 // Service is what a master answers. It refuses calls for another founding.
 type Service interface {
 	Serve(ctx context.Context, r Request) (Response, error)
+	// ServeBatch returns a response for each query, or none. It relays nothing.
+	ServeBatch(ctx context.Context, b Batch) ([]Response, error)
 	Health(ctx context.Context, f Founding) (Health, error)
 }
 
@@ -66,6 +68,7 @@ func Register(srv grpc.ServiceRegistrar, svc Service) {
 		HandlerType: (*Service)(nil),
 		Methods: []grpc.MethodDesc{
 			peercall.Unary(serviceName, "Serve", serve),
+			peercall.Unary(serviceName, "ServeBatch", serveBatch),
 			peercall.Unary(serviceName, "Health", func(s Service, ctx context.Context, f *Founding) (*Health, error) {
 				h, err := s.Health(ctx, *f)
 				return &h, err
