@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"weedd/cluster"
@@ -89,17 +90,17 @@ func (c *Catalog) Deleted(id volume.ID) bool {
 func (c *Catalog) Forgotten(id volume.ID) bool { return inRanges(c.forgotten, id) }
 
 func inRanges(ranges []idRange, id volume.ID) bool {
-	return slices.ContainsFunc(ranges, func(r idRange) bool { return id >= r.From && id <= r.To })
+	i, _ := slices.BinarySearchFunc(ranges, id, func(r idRange, id volume.ID) int { return cmp.Compare(r.To, id) })
+	return i < len(ranges) && ranges[i].From <= id
 }
 
 // Collections lists the names in use, sorted.
 func (c *Catalog) Collections() []string {
-	var names []string
+	names := map[string]bool{}
 	for _, e := range c.volumes {
-		names = append(names, e.Spec.Collection)
+		names[e.Spec.Collection] = true
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.Sorted(maps.Keys(names))
 }
 
 func (c *Catalog) find(id volume.ID) (int, bool) {
@@ -243,16 +244,17 @@ func Decode(b []byte) (Command, error) {
 // decodeStrict refuses fields that T does not have, at any depth. An ignored field would be a
 // decision that other masters apply and this one does not.
 func decodeStrict[T any](b []byte) (v T, err error) {
-	var some T
-	if err := json.Unmarshal(b, &some); err != nil {
-		return v, err
-	}
 	strict := json.NewDecoder(bytes.NewReader(b))
 	strict.DisallowUnknownFields()
-	if err := strict.Decode(&v); err != nil {
-		return v, fmt.Errorf("%w: %w", ErrNewer, err)
+	refusal := strict.Decode(&v)
+	if refusal == nil && len(bytes.Trim(b[strict.InputOffset():], " \t\r\n")) == 0 {
+		return v, nil
 	}
-	return v, nil
+	var none, some T
+	if err := json.Unmarshal(b, &some); err != nil { // b is damaged
+		return none, err
+	}
+	return v, fmt.Errorf("%w: %w", ErrNewer, refusal)
 }
 
 // Apply returns the catalog after cmd. A refused command changes nothing but Version.
@@ -351,10 +353,13 @@ func (c *Catalog) grow(cmd Grow) Result {
 
 func (c *Catalog) applyBatch(cmd Batch) Result {
 	var res Result
-	c.volumes = slices.Clone(c.volumes)
+	shared := true // the list is still that of the last catalog
 	for _, ch := range cmd.Changes {
 		e, err := c.applyChange(ch)
 		if err == nil {
+			if shared {
+				c.volumes, shared = slices.Clone(c.volumes), false
+			}
 			i, _ := c.find(e.Volume)
 			c.volumes[i] = e
 		}

@@ -1,6 +1,7 @@
 package catalog_test
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -73,4 +74,21 @@ func BenchmarkOneChangeOf100000(b *testing.B) {
 			next.ChangesSince(old)
 		}
 	})
+}
+
+func TestABatchThatChangesNothingCopiesNoList(t *testing.T) {
+	old := withMoreVolumes(catalog.New(), 3)
+	stale := catalog.Change{Version: 7, Next: *old.Volumes()[0]}
+	if c, _ := old.Apply(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{stale}}}); &c.Volumes()[0] != &old.Volumes()[0] {
+		t.Error("the list of entries was copied")
+	}
+}
+
+func TestBytesAfterACommandAreDamage(t *testing.T) {
+	command := string(catalog.Command{Keys: &catalog.Keys{Count: 1}}.Encode())
+	for tail, damaged := range map[string]bool{"": false, " \n": false, "}": true, "\x00": true, command: true} {
+		if _, err := catalog.Decode([]byte(command + tail)); (err != nil) != damaged || errors.Is(err, catalog.ErrNewer) {
+			t.Errorf("with %q at the end: %v", tail, err)
+		}
+	}
 }
