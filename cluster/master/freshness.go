@@ -17,6 +17,8 @@ const (
 	// syncInterval is how often the leader is asked in the background, so that requests hardly ever
 	// wait for it.
 	syncInterval = 250 * time.Millisecond
+	// idleAfter is how long after the last request that goes on. The next request then asks itself.
+	idleAfter = 10 * time.Second
 	// QueryTimeout is how long a request waits for a leader to say what is decided. syncTimeout is how
 	// long it waits until this master knows that, once a leader has answered or certainly exists.
 	QueryTimeout = 500 * time.Millisecond
@@ -38,6 +40,9 @@ type freshness struct {
 	began time.Time
 	asOf  atomic.Int64 // this master knows everything decided up to this long after began
 
+	used   atomic.Bool   // a request has come since runSync last checked
+	wakeup chan struct{} // buffered, 1: used was set
+
 	mu       sync.Mutex
 	syncDone chan struct{} // closed when the current request has ended; nil for none
 	// The leader that was last asked without success. It is not asked again until excuse.
@@ -46,7 +51,7 @@ type freshness struct {
 }
 
 func newFreshness() *freshness {
-	c := &freshness{began: time.Now()}
+	c := &freshness{began: time.Now(), wakeup: make(chan struct{}, 1)}
 	c.asOf.Store(-int64(staleAfter))
 	return c
 }
@@ -58,12 +63,22 @@ func (c *freshness) stale() bool {
 	return time.Since(c.began)-time.Duration(c.asOf.Load()) >= staleAfter
 }
 
+// noteUse keeps the background requests going, or starts them again. Nearly always it only reads.
+func (c *freshness) noteUse() {
+	if !c.used.Load() && !c.used.Swap(true) {
+		select {
+		case c.wakeup <- struct{}{}:
+		default:
+		}
+	}
+}
+
 // catchUp waits a moment, if necessary, until this master knows the recent decisions.
 func (m *Master) catchUp(ctx context.Context) {
-	if m.opt.Decisions == nil || !m.freshness.stale() {
+	c := m.freshness
+	if c.noteUse(); m.opt.Decisions == nil || !c.stale() {
 		return
 	}
-	c := m.freshness
 	c.mu.Lock()
 	excused := time.Now().Before(c.skipUntil) && c.failedLeader == m.opt.Decisions.Leads()
 	c.mu.Unlock()
@@ -118,9 +133,19 @@ func (m *Master) syncWithLeader(ctx context.Context) {
 	}
 }
 
-// runSync asks the leader regularly until ctx ends.
+// runSync asks the leader regularly until ctx ends. It pauses while this master has no requests.
 func (m *Master) runSync(ctx context.Context) {
-	for ; ctx.Err() == nil; sleep(ctx, syncInterval) {
+	c := m.freshness
+	for usedAt := time.Now(); ctx.Err() == nil; sleep(ctx, syncInterval) {
+		if c.used.Swap(false) || !c.everSynced() {
+			usedAt = time.Now()
+		}
+		for time.Since(usedAt) > idleAfter && !c.used.Load() && ctx.Err() == nil {
+			select {
+			case <-c.wakeup:
+			case <-ctx.Done():
+			}
+		}
 		select {
 		case <-m.startSync():
 		case <-ctx.Done():

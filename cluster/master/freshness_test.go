@@ -20,6 +20,7 @@ type word struct {
 	frozen time.Time     // when the leader froze; zero if it did not
 	busy   time.Time     // until then the leader answers nothing, although it is heard from
 	late   time.Duration // how long its decisions take to arrive here
+	asked  int
 }
 
 func (w *word) Leads() volume.NodeID {
@@ -33,6 +34,7 @@ func (w *word) Leads() volume.NodeID {
 
 func (w *word) Learn(ctx context.Context) (time.Time, error) {
 	w.mu.Lock()
+	w.asked++
 	leader, silent, late := w.leader, !w.frozen.IsZero() || time.Now().Before(w.busy), w.late
 	w.mu.Unlock()
 	if leader == "" {
@@ -114,6 +116,42 @@ func TestAMasterThatHasJustStartedAsksFirst(t *testing.T) {
 		}
 		if took := time.Since(began); took < master.QueryTimeout || took > master.QueryTimeout+100*time.Millisecond {
 			t.Errorf("with no leader in sight it went by what it has after %v", took)
+		}
+	})
+}
+
+func TestAnIdleMasterLeavesTheLeaderAloneAndAsksBeforeItsNextID(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const late = 30 * time.Millisecond
+		w := &word{leader: "m1", late: late}
+		cluster := three()
+		m := master.New(master.Options{Log: cluster, Gossip: cluster, Leader: cluster, Volumes: cluster, Decisions: w, Logger: slog.New(slog.DiscardHandler)})
+		defer m.Close()
+		assignAfter := func(pause time.Duration) (took time.Duration) {
+			time.Sleep(pause)
+			began := time.Now()
+			assign(t, m, master.Request{})
+			return time.Since(began)
+		}
+		assignAfter(0)
+		for range 2 {
+			time.Sleep(15 * time.Second)
+			w.set(func() { w.asked = 0 })
+			time.Sleep(time.Hour)
+			w.set(func() {
+				if w.asked > 0 {
+					t.Errorf("it asked %d times in an idle hour", w.asked)
+				}
+			})
+			if took := assignAfter(0); took != late {
+				t.Errorf("the first request took %v, and the leader's response %v", took, late)
+			}
+			for range 4 {
+				if took := assignAfter(8 * time.Second); took != 0 {
+					t.Errorf("a request soon after another took %v", took)
+				}
+			}
 		}
 	})
 }
