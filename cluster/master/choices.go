@@ -30,7 +30,8 @@ type primaryVolumes struct {
 	volumes []*volume.Entry
 }
 
-// choices returns the current choices, and recomputes them if something has changed.
+// choices returns the current choices, and updates them if something has changed. A change of the
+// members makes it read every volume again.
 func (m *Master) choices() *choices {
 	if c := m.choice.Load(); c != nil && !c.stale() {
 		return c
@@ -41,41 +42,23 @@ func (m *Master) choices() *choices {
 		return c
 	}
 	cat, catChanged := m.opt.Log.Catalog()
-	members, membersChanged := m.opt.Gossip.Watch()
-	c := newChoices(cat, members)
-	c.catChanged, c.membersChanged = catChanged, membersChanged
+	c := m.choice.Load()
+	if c == nil || isClosed(c.membersChanged) {
+		c = newChoices(m.opt.Gossip.Watch())
+	}
+	c = c.withCatalog(cat)
+	c.catChanged = catChanged
 	m.choice.Store(c)
 	return c
 }
 
-// newChoices sorts the open volumes of cat into writable and unwritable ones, by what gossip
-// says of their nodes. The writable ones are grouped by spec and primary.
-func newChoices(cat *catalog.Catalog, members []cluster.Node) *choices {
-	c := &choices{cat: cat, nodes: map[volume.NodeID]*cluster.Node{}, open: map[volume.Spec][]primaryVolumes{}, unwritable: map[volume.Spec][]*volume.Entry{}}
+// newChoices returns the choices among these members before there is a catalog.
+func newChoices(members []cluster.Node, changed <-chan struct{}) *choices {
+	c := &choices{nodes: map[volume.NodeID]*cluster.Node{}, membersChanged: changed,
+		open: map[volume.Spec][]primaryVolumes{}, unwritable: map[volume.Spec][]*volume.Entry{}}
 	for i := range members {
 		if n := &members[i]; n.Roles&cluster.RoleVolume != 0 {
 			c.nodes[n.ID] = n
-		}
-	}
-	open := map[volume.Spec][]*volume.Entry{}
-	for _, e := range cat.Volumes() {
-		switch {
-		case e.State != volume.StateOpen || e.Unsure:
-		case c.checkWritable(e) == nil:
-			open[e.Spec] = append(open[e.Spec], e)
-		default:
-			c.unwritable[e.Spec] = append(c.unwritable[e.Spec], e)
-		}
-	}
-	for spec, es := range open {
-		slices.SortStableFunc(es, func(a, b *volume.Entry) int {
-			return cmp.Or(cmp.Compare(a.Primary, b.Primary), cmp.Compare(c.degradedRank(a), c.degradedRank(b)))
-		})
-		for from, i := 0, 1; i <= len(es); i++ {
-			if i == len(es) || es[i].Primary != es[from].Primary {
-				c.open[spec] = append(c.open[spec], primaryVolumes{es[from].Primary, es[from:i]})
-				from = i
-			}
 		}
 	}
 	return c

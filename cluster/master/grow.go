@@ -80,9 +80,11 @@ func (m *Master) awaitStall(ctx context.Context, collection string, above volume
 type growProgress struct{ open, opening int }
 
 func growProgressIn(cat *catalog.Catalog, collection string, above volume.ID) (g growProgress) {
-	for _, e := range cat.Volumes() {
+	for _, e := range slices.Backward(cat.Volumes()) {
 		switch {
-		case e.Volume <= above || e.Spec.Collection != collection || e.Adopted():
+		case e.Volume <= above:
+			return g
+		case e.Spec.Collection != collection || e.Adopted():
 		case e.State == volume.StateNew:
 			g.opening++
 		default:

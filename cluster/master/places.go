@@ -1,8 +1,10 @@
 package master
 
 import (
+	"maps"
 	"slices"
 
+	"weedd/cluster/catalog"
 	"weedd/volume"
 )
 
@@ -26,34 +28,65 @@ func (m *Master) Places() Places {
 	m.placing.Lock()
 	defer m.placing.Unlock()
 	if c := m.choices(); m.placed != c {
-		m.placed, m.places = c, c.places(m.places)
+		m.placed, m.places = c, c.places(m.placed, m.places)
 	}
 	return m.places
 }
 
-// places lists the volumes on each volume server. Places that are the same as in last keep
-// their pointers.
-func (c *choices) places(last Places) Places {
+// places lists the volumes on each volume server. last is the result for the choices old, which may
+// be nil. While the members are the same, only the volumes that have changed since are read. Places
+// that are the same as in last keep their pointers.
+func (c *choices) places(old *choices, last Places) Places {
 	p := Places{ByURL: map[string]*Place{}, Decided: c.catChanged, Seen: c.membersChanged}
-	for _, e := range c.cat.Volumes() {
-		if e.State == volume.StateNew {
-			continue // it may still be abandoned
-		}
-		nodes, err := c.holders(e, "")
-		if err != nil {
-			continue // no node with a copy is known
-		}
-		for _, n := range nodes {
-			if p.ByURL[n.URL] == nil {
-				p.ByURL[n.URL] = &Place{Node: n}
-			}
-			p.ByURL[n.URL].Volumes = append(p.ByURL[n.URL].Volumes, e.Volume)
-		}
+	var since *catalog.Catalog
+	if old != nil && old.membersChanged == c.membersChanged {
+		since = old.cat
+		maps.Copy(p.ByURL, last.ByURL)
 	}
-	for url, is := range p.ByURL {
-		if was := last.ByURL[url]; was != nil && was.Node == is.Node && slices.Equal(was.Volumes, is.Volumes) {
+	edited, moved := c.placesOf(c.cat.ChangesSince(since))
+	for url, is := range edited {
+		if before := p.ByURL[url]; before != nil {
+			staying := slices.DeleteFunc(slices.Clone(before.Volumes), func(id volume.ID) bool { return moved[id] })
+			is.Volumes = append(staying, is.Volumes...)
+			slices.Sort(is.Volumes)
+		}
+		switch was := last.ByURL[url]; {
+		case len(is.Volumes) == 0:
+			delete(p.ByURL, url)
+		case was != nil && was.Node == is.Node && slices.Equal(was.Volumes, is.Volumes):
 			p.ByURL[url] = was
+		default:
+			p.ByURL[url] = is
 		}
 	}
 	return p
+}
+
+// placesOf returns where the changed volumes are now, and empty places where they only were. moved
+// has the volumes that were somewhere.
+func (c *choices) placesOf(changes []catalog.EntryChange) (byURL map[string]*Place, moved map[volume.ID]bool) {
+	byURL, moved = map[string]*Place{}, map[volume.ID]bool{}
+	for _, ch := range changes {
+		for _, n := range c.announcedHolders(ch.Now) {
+			if p := byURL[n.URL]; p == nil || len(p.Volumes) == 0 {
+				byURL[n.URL] = &Place{Node: n}
+			}
+			byURL[n.URL].Volumes = append(byURL[n.URL].Volumes, ch.Now.Volume)
+		}
+		for _, n := range c.announcedHolders(ch.Was) {
+			if moved[ch.Was.Volume] = true; byURL[n.URL] == nil {
+				byURL[n.URL] = &Place{Node: n}
+			}
+		}
+	}
+	return byURL, moved
+}
+
+// announcedHolders returns the nodes at which clients are told to find a volume. e may be nil.
+func (c *choices) announcedHolders(e *volume.Entry) []volume.Node {
+	if e == nil || e.State == volume.StateNew { // a new volume may still be abandoned
+		return nil
+	}
+	nodes, _ := c.holders(e, "") // none if no node with a copy is known
+	return nodes
 }
