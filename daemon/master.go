@@ -105,7 +105,7 @@ func (d *Daemon) clusterClient() *masterpeer.Client {
 		return mastersByNearness(members, d.dir.Node())
 	}}
 	if d.master != nil {
-		o.Hint = d.master.LeaderHint
+		o.Hint, o.HintChanged = d.master.LeaderHint, d.master.LeaderChanged
 	}
 	return masterpeer.NewClient(o)
 }

@@ -40,6 +40,9 @@ type ClientOptions struct {
 	// Hint returns the leader as this daemon itself knows it, as a member of raft; the zero value
 	// for none. May be nil.
 	Hint func() LeaderInfo
+	// HintChanged returns a channel that is closed when raft may know another leader. It is needed
+	// with Hint.
+	HintChanged func() <-chan struct{}
 }
 
 // Client calls the current leader, and any master. Its methods are safe for concurrent use. While
@@ -62,7 +65,8 @@ const (
 	attemptTimeout = 3 * time.Second
 	// whoLeadsTimeout limits the query who leads.
 	whoLeadsTimeout = time.Second
-	// hintPoll is how often a waiting call checks whether another master leads now.
+	// hintPoll is how often a waiting call checks whether another master leads now. An idle
+	// heartbeat does not poll.
 	hintPoll = 100 * time.Millisecond
 	// whoLeadsInterval is the shortest pause between two such queries to the masters, by a node
 	// that is no master itself and has calls waiting.

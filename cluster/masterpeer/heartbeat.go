@@ -3,6 +3,7 @@ package masterpeer
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -92,29 +93,51 @@ func sendReports(ctx context.Context, cancel context.CancelCauseFunc, stream grp
 // receiveOrders passes orders on until ctx ends. It ends ctx itself when the leader is silent
 // or no longer leads.
 func (c *Client) receiveOrders(ctx context.Context, cancel context.CancelCauseFunc, m LeaderInfo, path peercall.Path, orders <-chan *volume.Orders, obey func(volume.Orders)) {
-	tick := time.NewTicker(hintPoll)
-	defer tick.Stop()
-	lastMessageAt := time.Now()
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	if c.opt.Hint != nil {
+		watcher.Go(func() { cancel(c.awaitOtherHint(ctx, m)) })
+	}
+	silence := time.NewTimer(maxHeartbeatSilence)
+	defer silence.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case o, ok := <-orders:
-			if !ok {
+			if !ok { // ctx has ended
 				return
 			}
-			if lastMessageAt = time.Now(); o != nil {
+			if o != nil {
 				obey(*o)
-				lastMessageAt = time.Now() // carrying out orders may take long
 			}
-		case <-tick.C:
-			if time.Since(lastMessageAt) > maxHeartbeatSilence && time.Since(path.Received()) > maxHeartbeatSilence { // long orders may be arriving
-				cancel(fmt.Errorf("%w: master %s has sent nothing for %v", volume.ErrUnavailable, m.ID, maxHeartbeatSilence))
-			} else if c.opt.Hint != nil {
-				if h := c.opt.Hint(); h.ID != "" && h.ID != m.ID {
-					cancel(fmt.Errorf("%w: master %s leads now", volume.ErrNotLeader, h.ID))
-				}
+			silence.Reset(maxHeartbeatSilence) // only now, because carrying out orders may take long
+		case <-silence.C:
+			if left := maxHeartbeatSilence - time.Since(path.Received()); left > 0 { // long orders may be arriving
+				silence.Reset(left)
+				continue
 			}
+			cancel(fmt.Errorf("%w: master %s has sent nothing for %v", volume.ErrUnavailable, m.ID, maxHeartbeatSilence))
+		}
+	}
+}
+
+// awaitOtherHint returns an error once this daemon knows a leader other than m, or ctx ends.
+func (c *Client) awaitOtherHint(ctx context.Context, m LeaderInfo) error {
+	for {
+		changed := c.opt.HintChanged()
+		var poll <-chan time.Time
+		switch h := c.opt.Hint(); {
+		case h.ID != "" && h.ID != m.ID:
+			return fmt.Errorf("%w: master %s leads now", volume.ErrNotLeader, h.ID)
+		case h.ID == "" && h.Internal != "": // gossip has yet to say which node that is
+			poll = time.After(hintPoll)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-poll:
 		}
 	}
 }

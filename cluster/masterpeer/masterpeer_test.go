@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -607,6 +608,37 @@ func TestAHeartbeatEndsWhenTheLeaderFallsSilent(t *testing.T) {
 		ms.lead("")
 		if err := ms.client().Heartbeat(ctx(t), nil, nil); !errors.Is(err, volume.ErrUnavailable) {
 			t.Errorf("without a leader: %v", err)
+		}
+	})
+}
+
+func TestAnIdleHeartbeatDoesNotPollAndEndsWhenAnotherLeads(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ms := start(t, "m1")
+		ms.lead("m1")
+		var changed cluster.Signal
+		var reads atomic.Int64
+		var hint atomic.Pointer[masterpeer.LeaderInfo]
+		hint.Store(&masterpeer.LeaderInfo{ID: "m1", Internal: "m1:1"})
+		c := masterpeer.NewClient(masterpeer.ClientOptions{Conns: ms, Masters: ms.nodes, HintChanged: changed.Wait,
+			Hint: func() masterpeer.LeaderInfo { reads.Add(1); return *hint.Load() }})
+		ended := make(chan error, 1)
+		go func() { ended <- c.Heartbeat(t.Context(), nil, func(volume.Orders) {}) }()
+		for range 5 {
+			time.Sleep(time.Second)
+			ms.list[0].orders <- volume.Orders{}
+		}
+		if n := reads.Load(); n > 2 {
+			t.Errorf("the hint was read %d times", n)
+		}
+		hint.Store(&masterpeer.LeaderInfo{Internal: "m2:1"}) // raft knows it before gossip does
+		changed.Raise()
+		synctest.Wait()
+		hint.Store(&masterpeer.LeaderInfo{ID: "m2", Internal: "m2:1"})
+		began := time.Now()
+		if err := <-ended; !errors.Is(err, volume.ErrNotLeader) || time.Since(began) > 100*time.Millisecond {
+			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})
 }

@@ -73,6 +73,9 @@ func (m *Role) LeaderHint() masterpeer.LeaderInfo {
 	return masterpeer.LeaderInfo{ID: id, Internal: addr}
 }
 
+// LeaderChanged returns a channel that is closed when this member may know another leader.
+func (m *Role) LeaderChanged() <-chan struct{} { return m.group.LeaderChanged() }
+
 // Status implements masterhttp.Group.
 func (m *Role) Status() (lead string, self bool, all []string, maxVolume volume.ID) {
 	for _, v := range m.masters() {
