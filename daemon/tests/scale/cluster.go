@@ -68,8 +68,9 @@ func startCluster(ctx context.Context, o options, volumes int, progress io.Write
 	if err := c.awaitVoters(ctx); err != nil {
 		return c, err
 	}
-	for _, h := range c.fleet.hosts { // gossip with few repeats may have missed one
-		h.server.mesh.SetJoin([]string{c.masters[0].gossip, c.masters[1].gossip, c.masters[2].gossip})
+	for _, h := range c.fleet.hosts {
+		h.server.mesh.SetJoin([]string{c.masters[0].gossip, c.masters[1].gossip, c.masters[2].gossip}) // gossip with few repeats may have missed one
+		h.server.startHeartbeats()
 	}
 	return c, await(ctx, "all hosts have their orders", c.fleet.checkOrders)
 }

@@ -67,7 +67,7 @@ type server struct {
 	updating map[volume.ID]bool // see updateInSync
 }
 
-// startServer opens the ports of a host, joins gossip, and begins to send heartbeats.
+// startServer opens the ports of a host, and joins gossip.
 func startServer(o serverOptions, ip net.IP, stored *copies) (_ *server, err error) {
 	s := &server{serverOptions: o, copies: stored, net: &hostNet{ip: ip}, run: rand.Uint64(), updating: map[volume.ID]bool{}}
 	quiet := slog.New(slog.DiscardHandler)
@@ -91,9 +91,10 @@ func startServer(o serverOptions, ip net.IP, stored *copies) (_ *server, err err
 	nodepeer.Register(s.rpc, clock.New(nil), traffic.NewHistory())
 	s.ctx, s.end = context.WithCancel(context.Background())
 	s.work.Go(func() { _ = s.rpc.Serve(s.port.GRPC()) }) // it ends with kill
-	s.work.Go(s.runHeartbeats)
 	return s, nil
 }
+
+func (s *server) startHeartbeats() { s.work.Go(s.runHeartbeats) }
 
 // The ports of a simulated host. They stay the same over a restart, and lie below those that the
 // kernel chooses. Nothing listens on the public one.

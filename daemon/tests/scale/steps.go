@@ -236,6 +236,7 @@ func (c *testbed) loseHost(ctx context.Context, record recorder, name string, h 
 	if err := c.fleet.startHost(h); err != nil {
 		return err
 	}
+	h.server.startHeartbeats()
 	c.fleet.setResponds(h, true)
 	err := awaitAll("its copies are in sync", c.fleet.isInSyncOn)
 	record(name+": after its restart, all copies are in sync", "s", w.seconds(), 0)
