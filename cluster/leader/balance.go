@@ -33,7 +33,7 @@ type balancer struct {
 func (b *balancer) currentPlan(view placement.View, settings placement.Settings, now time.Time) placement.BalancePlan {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < b.planInterval()+max(b.planInterval(), surveyPause(len(view.Volumes))) {
+	if !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < 2*b.planInterval() {
 		return b.lastPlan
 	}
 	return b.planLocked(view, settings, now)

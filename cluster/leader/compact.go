@@ -297,7 +297,7 @@ func (c *compactions) ordersFor(node volume.NodeID, now time.Time, sentAt map[vo
 	defer c.mu.Unlock()
 	var out []volume.CompactOrder
 	for id, run := range c.runs {
-		if run.primary == node && !run.orderedAt.IsZero() && !run.begun && now.Sub(sentAt[id]) >= orderRetryInterval {
+		if run.primary == node && now.Sub(run.orderedAt) < orderTimeout && !run.begun && now.Sub(sentAt[id]) >= orderRetryInterval {
 			out = append(out, run.order)
 			sentAt[id] = now
 		}

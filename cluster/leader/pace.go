@@ -64,7 +64,7 @@ func (p *pace) isQuiet() bool { return p.roundAt.Sub(p.changedAt) >= quietAfter 
 
 // nextSurvey returns when the next survey of so many volumes is due.
 func (p *pace) nextSurvey(volumes int) time.Time {
-	switch pause := surveyPause(volumes); {
+	switch pause := time.Duration(volumes) * surveyPausePerVolume; {
 	case p.requested.Load():
 		return p.surveyAt.Add(max(roundInterval, pause/busySurveyFactor))
 	case p.isQuiet(): // it shares its wakeup with other periodic work
@@ -73,9 +73,6 @@ func (p *pace) nextSurvey(volumes int) time.Time {
 		return p.surveyAt.Add(max(roundInterval, pause))
 	}
 }
-
-// surveyPause returns the time between two surveys that so many volumes call for.
-func surveyPause(volumes int) time.Duration { return time.Duration(volumes) * surveyPausePerVolume }
 
 // nextRound returns when a round is due without a signal. See topology.Agenda.SteadyUntil.
 func (p *pace) nextRound(volumes int, steadyUntil time.Time) time.Time {

@@ -53,7 +53,7 @@ func (t *term) checkReplication(cat *catalog.Catalog, cmd catalog.Replicate, r c
 	if res.Err != nil || cmd.Undo {
 		return next, res.Err
 	}
-	view := t.topo.View(next, time.Now())
+	view := placement.View{Nodes: t.topo.View(cat, time.Now()).Nodes}
 	specs := map[volume.Spec]bool{{Collection: cmd.Collection, Placement: cmd.Placement}: len(cmd.Volumes) == 0}
 	for _, e := range next.Volumes() {
 		if spec := e.Spec; r.Names(e) {

@@ -349,7 +349,10 @@ func (c *candidates) chooseExtraNode(id volume.ID, spec volume.Spec, nodes []vol
 
 func (c *candidates) sortNodes(list []*candidate, compare func(a, b *candidate) int) {
 	slices.SortFunc(list, func(a, b *candidate) int {
-		return cmp.Or(compare(a, b), cmp.Compare(tieBreak(c.seed, a.ID), tieBreak(c.seed, b.ID)), cmp.Compare(a.ID, b.ID))
+		if order := compare(a, b); order != 0 { // the hashes are dear
+			return order
+		}
+		return cmp.Or(cmp.Compare(tieBreak(c.seed, a.ID), tieBreak(c.seed, b.ID)), cmp.Compare(a.ID, b.ID))
 	})
 }
 

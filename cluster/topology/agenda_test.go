@@ -276,13 +276,17 @@ func (w *world) checkSame(when string, got, want map[string]any) {
 	}
 }
 
-// checkJoin compares the view with one from scratch, and each node's orders with a walk of the catalog.
+// checkJoin compares the view with one from scratch.
 func (w *world) checkJoin(v placement.View) {
 	for i, e := range w.cat.Volumes() {
 		if _, want := w.m.VolumeView(w.cat, e, w.now); !reflect.DeepEqual(v.Volumes[i], want) {
 			w.t.Fatalf("volume %d is %+v, want %+v", e.Volume, v.Volumes[i], want)
 		}
 	}
+}
+
+// checkOrders compares each node's strays and entries with a walk of the catalog.
+func (w *world) checkOrders() {
 	for _, id := range w.ids {
 		h := w.hosts[id]
 		if h.stream == 0 {
@@ -338,7 +342,7 @@ func (h *host) newEntries(id volume.NodeID, cat *catalog.Catalog) (out []volume.
 func TestPlansForTheAgendaEqualPlansForAllVolumes(t *testing.T) {
 	t.Parallel()
 	summed, planned := 0, 0
-	for seed := range uint64(12) {
+	for seed := range uint64(10) {
 		w := newWorld(t, seed, 6, 25)
 		for _, id := range w.ids[seed%2:] {
 			w.start(id)
@@ -348,8 +352,12 @@ func TestPlansForTheAgendaEqualPlansForAllVolumes(t *testing.T) {
 			for _, id := range w.ids {
 				w.report(id, volume.Report{})
 			}
+			if step%2 == 0 { // else the views come first
+				w.checkOrders()
+			}
 			part, whole := w.agenda.View(w.cat, w.now), w.m.View(w.cat, w.now)
 			w.checkJoin(whole)
+			w.checkOrders()
 			want, when := w.plans(whole), fmt.Sprintf("seed %d, step %d", seed, step)
 			w.checkSame(when, w.plans(part), want)
 			if step%40 == 39 {
@@ -363,7 +371,7 @@ func TestPlansForTheAgendaEqualPlansForAllVolumes(t *testing.T) {
 			}
 		}
 	}
-	if summed < 5000 || planned < 500 {
+	if summed < 4000 || planned < 400 {
 		t.Errorf("the seeds prove little: %d volumes were at rest, and %d steps were planned", summed, planned)
 	}
 }

@@ -63,6 +63,7 @@ func (m *Map) ForeignView(cat *catalog.Catalog, id volume.ID, now time.Time) (v 
 func (m *Map) AllStrays(cat *catalog.Catalog) (out []placement.Stray) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.useCatalogLocked(cat)
 	for _, id := range slices.Sorted(maps.Keys(m.nodes)) {
 		out = append(out, m.straysLocked(cat, id)...)
 	}

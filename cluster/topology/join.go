@@ -66,6 +66,9 @@ type catalogDiff struct {
 // diff returns the entries in which two catalogs differ. It remembers the last result, which
 // every heartbeat stream asks for.
 func (j *join) diff(from, to *catalog.Catalog) []catalog.EntryChange {
+	if from == to {
+		return nil
+	}
 	if j.lastDiff.from != from || j.lastDiff.to != to {
 		j.lastDiff = catalogDiff{from, to, to.ChangesSince(from)}
 	}
@@ -74,6 +77,9 @@ func (j *join) diff(from, to *catalog.Catalog) []catalog.EntryChange {
 
 // useCatalogLocked joins the reports with cat from now on. It may be older than the one before.
 // Every holder becomes a node of the map, so that its absence can be timed.
+//
+// Heartbeat streams do not call it. They see a new catalog at different moments, and would switch
+// back and forth.
 func (m *Map) useCatalogLocked(cat *catalog.Catalog) {
 	if m.join.cat == cat {
 		return
@@ -212,31 +218,57 @@ func (m *Map) EntriesFor(id volume.NodeID, sent, cat *catalog.Catalog) (out []vo
 	defer m.mu.Unlock()
 	n := m.nodeLocked(id)
 	if sent == nil {
-		m.useCatalogLocked(cat)
-		return m.allEntriesLocked(n)
-	}
-	holds := func(e *volume.Entry) bool {
-		_, _, ok := e.Holder(id)
-		return ok
+		return m.allEntriesLocked(n, cat)
 	}
 	for _, c := range m.join.diff(sent, cat) {
-		if c.Now != nil && (holds(c.Now) || c.Was != nil && holds(c.Was) || n.copies[c.Now.Volume] != nil) {
+		if c.Now != nil && (n.hasCopyOf(c.Now) || c.Was != nil && n.isNamedIn(c.Was)) {
 			out = append(out, *c.Now)
 		}
 	}
 	return out
 }
 
-// allEntriesLocked lists the entries of the volumes that n holds or reports, by rising id.
-func (m *Map) allEntriesLocked(n *node) (out []volume.Entry) {
-	ids := slices.AppendSeq(slices.Collect(maps.Keys(n.named)), maps.Keys(n.copies))
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	out = slices.Grow(out, len(ids))
-	for _, id := range ids {
-		if vol := m.join.volumes[id]; vol != nil {
-			out = append(out, *vol.entry)
+// allEntriesLocked lists the entries of cat whose volumes n holds or reports, by rising id.
+func (m *Map) allEntriesLocked(n *node, cat *catalog.Catalog) (out []volume.Entry) {
+	entries := make(map[volume.ID]*volume.Entry, len(n.named))
+	for id := range n.named {
+		entries[id] = m.join.volumes[id].entry
+	}
+	for id := range n.copies {
+		if entries[id] == nil && m.join.volumes[id] != nil {
+			entries[id] = m.join.volumes[id].entry
 		}
 	}
+	for _, c := range m.join.diff(m.join.cat, cat) {
+		if c.Now != nil && n.hasCopyOf(c.Now) {
+			entries[c.Now.Volume] = c.Now
+		} else if c.Was != nil {
+			delete(entries, c.Was.Volume)
+		}
+	}
+	out = slices.Grow(out, len(entries))
+	for _, id := range slices.Sorted(maps.Keys(entries)) {
+		out = append(out, *entries[id])
+	}
 	return out
+}
+
+// mayHaveStraysLocked lists the volumes of which n may have a stray according to cat, by rising id.
+func (m *Map) mayHaveStraysLocked(n *node, cat *catalog.Catalog) []volume.ID {
+	ids := slices.Collect(maps.Keys(n.strays))
+	for _, c := range m.join.diff(m.join.cat, cat) {
+		if c.Was != nil && n.isNamedIn(c.Was) {
+			ids = append(ids, c.Was.Volume)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// hasCopyOf reports whether e names the node, or the node reports a copy of its volume.
+func (n *node) hasCopyOf(e *volume.Entry) bool { return n.isNamedIn(e) || n.copies[e.Volume] != nil }
+
+func (n *node) isNamedIn(e *volume.Entry) bool {
+	_, _, ok := e.Holder(n.info.ID)
+	return ok
 }

@@ -536,13 +536,12 @@ func (n *node) isAbandoned(cat *catalog.Catalog) bool {
 
 // straysLocked is Strays.
 func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
-	m.useCatalogLocked(cat)
 	n := m.nodeLocked(id)
 	if n.isAbandoned(cat) {
 		return nil
 	}
 	var out []placement.Stray
-	for _, vid := range slices.Sorted(maps.Keys(n.strays)) {
+	for _, vid := range m.mayHaveStraysLocked(n, cat) {
 		e, known := cat.Volume(vid)
 		for r := n.copies[vid]; r != nil; r = r.Beside {
 			if !n.isStray(r, e) {
