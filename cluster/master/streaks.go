@@ -11,35 +11,33 @@ const (
 	maxStreakFile = 16 << 10
 	// streakLength is how many uploads in a row go to one primary.
 	streakLength = 256
-	// busyUploads is how many small uploads a second make a master busy.
+	// A master is busy after busyUploads small uploads without an idlePause between two. Until
+	// then it draws a primary for each, so that a few files are spread evenly too.
 	busyUploads = 4 * streakLength
+	idlePause   = time.Second
 )
 
 // streaks makes the small uploads of a busy master share fsyncs. Files that wait at the same time
 // need one fsync if they go to one primary, and one for each if they are spread. So primaries are
-// drawn for a streak of uploads, and each still gets the same share. Safe for concurrent use.
+// drawn for a streak of uploads, and each still gets the same share. Safe for concurrent use: a
+// race only moves the start of a streak.
 type streaks struct {
-	uploads   atomic.Uint64
-	countedAt atomic.Pointer[time.Time] // when uploads last was a multiple of busyUploads
-	seed      atomic.Uint64             // of the present streak; 0 while the master is not busy
+	lastAt  atomic.Int64  // of an upload, in unix nanoseconds
+	uploads atomic.Uint64 // since the last pause
+	seed    atomic.Uint64 // of the present streak
 }
 
 // nextSeed counts a small upload, and returns its Request.seed.
 func (s *streaks) nextSeed() uint64 {
+	if now := time.Now().UnixNano(); now-s.lastAt.Swap(now) >= int64(idlePause) {
+		s.uploads.Store(0)
+	}
 	n := s.uploads.Add(1)
-	if n%streakLength != 0 {
-		return s.seed.Load()
+	if n < busyUploads {
+		return 0
 	}
-	busy := s.seed.Load() != 0
-	if n%busyUploads == 0 {
-		now := time.Now()
-		before := s.countedAt.Swap(&now)
-		busy = before != nil && now.Sub(*before) < time.Second
+	if n%streakLength == 0 {
+		s.seed.Store(rand.Uint64())
 	}
-	seed := uint64(0)
-	if busy {
-		seed = rand.Uint64() | 1
-	}
-	s.seed.Store(seed)
-	return seed
+	return s.seed.Load()
 }

@@ -18,7 +18,7 @@ func TestOnlyABusyMasterSendsSmallFilesInStreaks(t *testing.T) {
 		size    int
 		pause   time.Duration
 		streaks bool
-	}{{"busy", 1, 0, true}, {"slow", 1, 2 * time.Millisecond, false}, {"larger files", 16<<10 + 1, 0, false}} {
+	}{{"busy", 1, 0, true}, {"with pauses", 1, time.Second, false}, {"larger files", 16<<10 + 1, 0, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := three()
 			c.Make(volume.Spec{}, "a")
@@ -28,22 +28,22 @@ func TestOnlyABusyMasterSendsSmallFilesInStreaks(t *testing.T) {
 				volumes = append(volumes, id.Volume)
 				return volume.ErrTooLarge // nothing is kept, and nothing is repeated
 			}
-			m, data, uploads := open(t, c, time.Second), make([]byte, row.size), 2048+512
+			m, data, uploads := open(t, c, time.Second), make([]byte, row.size), 1024+512
 			if row.streaks {
-				uploads = 2048 + 40*256
+				uploads = 1024 + 40*256
 			}
 			for range uploads {
 				_, _, _ = m.Submit(context.Background(), master.Request{}, &needle.Needle{Data: data})
 				time.Sleep(row.pause)
 			}
 			changes := 0
-			for i := 2048; i < uploads; i++ {
+			for i := 1024; i < uploads; i++ {
 				if volumes[i] != volumes[i-1] {
 					changes++
 				}
 			}
 			if changes == 0 || changes <= 40 != row.streaks { // by chance once in 2^39 runs
-				t.Errorf("%s: the volume changed %d times in %d uploads", row.name, changes, uploads-2048)
+				t.Errorf("%s: the volume changed %d times in %d uploads", row.name, changes, uploads-1024)
 			}
 		})
 	}
