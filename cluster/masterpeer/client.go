@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -48,8 +49,9 @@ type ClientOptions struct {
 // Client calls the current leader, and any master. Its methods are safe for concurrent use. While
 // there is no leader, calls wait for one as long as their context allows.
 type Client struct {
-	opt        ClientOptions
-	hedgeDelay time.Duration // hedgeDelay
+	opt         ClientOptions
+	hedgeDelay  time.Duration // hedgeDelay
+	olderLeader atomic.Pointer[olderLeader]
 
 	mu          sync.Mutex
 	last        LeaderInfo // the leader according to the last responses

@@ -2,6 +2,7 @@ package masterpeer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -20,14 +21,57 @@ const maxHeartbeatSilence = 2 * time.Second
 // obey with each set of orders, one call at a time. The first report must be full. Beat returns
 // when the stream breaks, another master leads, the leader falls silent, or ctx ends, always with
 // the reason. A report taken from the channel may then be lost. obey is not called after that.
+//
+// The first attempt at a leader of an older build fails, and the next one sends JSON.
 func (c *Client) Heartbeat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error {
 	m, ok := c.leader(ctx)
 	if !ok {
 		return fmt.Errorf("heartbeat: %w: no master leads", volume.ErrUnavailable)
 	}
 	err := c.runHeartbeat(ctx, m, reports, obey)
-	c.forgetLeader(m)
+	if errors.Is(err, peercall.ErrUnknownCall) {
+		c.olderLeader.Store(&olderLeader{m.ID, time.Now()})
+	} else {
+		c.forgetLeader(m)
+	}
 	return fmt.Errorf("heartbeat to master %s: %w", m.ID, err)
+}
+
+// olderLeader is a master whose build lacked the method PackedBeat.
+type olderLeader struct {
+	id     volume.NodeID
+	seenAt time.Time
+}
+
+// is reports whether l names that master, and was seen so recently that it was hardly upgraded since.
+func (l *olderLeader) is(id volume.NodeID) bool {
+	return l != nil && l.id == id && time.Since(l.seenAt) < 10*time.Second
+}
+
+// beatStream is a volume server's side of a heartbeat.
+type beatStream interface {
+	Send(*volume.Report) error
+	Recv() (*leaderMessage, error)
+}
+
+func openBeat(ctx context.Context, conn grpc.ClientConnInterface) (beatStream, error) {
+	return peercall.Open[volume.Report, leaderMessage](ctx, conn, ServiceName, "Beat")
+}
+
+func openPackedBeat(ctx context.Context, conn grpc.ClientConnInterface) (beatStream, error) {
+	stream, err := peercall.Open[packedReport, packedOrders](ctx, conn, ServiceName, "PackedBeat")
+	return packedBeat{stream}, err
+}
+
+type packedBeat struct {
+	stream grpc.BidiStreamingClient[packedReport, packedOrders]
+}
+
+func (b packedBeat) Send(r *volume.Report) error { return b.stream.Send((*packedReport)(r)) }
+
+func (b packedBeat) Recv() (*leaderMessage, error) {
+	m, err := b.stream.Recv()
+	return (*leaderMessage)(m), err
 }
 
 // runHeartbeat opens a heartbeat stream to the master m, sends the reports and passes on the
@@ -39,7 +83,11 @@ func (c *Client) runHeartbeat(ctx context.Context, m LeaderInfo, reports <-chan 
 		cancel(nil)
 		return fmt.Errorf("connect to %s: %w", m.Internal, err)
 	}
-	stream, err := peercall.Open[volume.Report, leaderMessage](ctx, conn, ServiceName, "Beat")
+	open := openPackedBeat
+	if c.olderLeader.Load().is(m.ID) {
+		open = openBeat
+	}
+	stream, err := open(ctx, conn)
 	if err != nil {
 		cancel(nil)
 		return decodeError(err)
@@ -73,7 +121,7 @@ func (c *Client) runHeartbeat(ctx context.Context, m LeaderInfo, reports <-chan 
 }
 
 // sendReports sends the reports until ctx ends.
-func sendReports(ctx context.Context, cancel context.CancelCauseFunc, stream grpc.BidiStreamingClient[volume.Report, leaderMessage], reports <-chan volume.Report) {
+func sendReports(ctx context.Context, cancel context.CancelCauseFunc, stream beatStream, reports <-chan volume.Report) {
 	for {
 		select {
 		case <-ctx.Done():

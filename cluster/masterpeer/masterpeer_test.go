@@ -26,6 +26,7 @@ import (
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/volume"
+	"weedd/volume/peercall"
 )
 
 // fakeMaster gives the answers that a test sets.
@@ -591,6 +592,43 @@ func TestOneHeartbeatCarriesReportsUpAndOrdersDown(t *testing.T) {
 		}
 		if entries != 1200 || drops != 3 {
 			t.Errorf("%d entries and %d drops arrived", entries, drops)
+		}
+	})
+}
+
+// olderMasters makes masters seem to be of a build without the method PackedBeat.
+type olderMasters struct {
+	*masters
+	grpc.ClientConnInterface
+}
+
+func (o olderMasters) Conn(addr string, node volume.NodeID, use string) (_ grpc.ClientConnInterface, err error) {
+	o.ClientConnInterface, err = o.masters.Conn(addr, node, use)
+	return o, err
+}
+
+func (o olderMasters) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	return o.ClientConnInterface.NewStream(ctx, desc, strings.Replace(method, "PackedBeat", "Unknown", 1), opts...)
+}
+
+func TestTheSecondHeartbeatToAnOlderLeaderIsJSON(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ms := start(t, "m1")
+		ms.lead("m1")
+		m, c := ms.list[0], masterpeer.NewClient(masterpeer.ClientOptions{Conns: olderMasters{masters: ms}, Masters: ms.nodes})
+		if err := c.Heartbeat(ctx(t), nil, nil); !errors.Is(err, peercall.ErrUnknownCall) {
+			t.Fatal(err)
+		}
+		reports := make(chan volume.Report, 1)
+		reports <- volume.Report{Node: "n1", Full: true, Copies: []volume.CopyReport{{Volume: 7}}}
+		go func() { m.orders <- volume.Orders{Entries: []volume.Entry{{Volume: 7}}} }()
+		var entries []volume.Entry
+		err := c.Heartbeat(ctx(t), reports, func(o volume.Orders) { entries = o.Entries }) // until the leader is silent
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if len(entries) != 1 || len(m.got) != 1 || len(m.got[0].Copies) != 1 {
+			t.Errorf("entries %v, reports %v, and then %v", entries, m.got, err)
 		}
 	})
 }

@@ -65,7 +65,7 @@ func Register(srv *grpc.Server, svc Service) {
 				return empty{}, s.Promise(ctx, r.Proposal)
 			}),
 		},
-		Streams: []grpc.StreamDesc{stream("Beat", serveHeartbeat), stream("Claim", serveClaim), stream("View", serveView)},
+		Streams: []grpc.StreamDesc{stream("Beat", serveHeartbeat), stream("PackedBeat", servePackedHeartbeat), stream("Claim", serveClaim), stream("View", serveView)},
 	}, svc)
 }
 
@@ -127,6 +127,20 @@ func serveGrow(s Service, ctx context.Context, req placement.GrowRequest) (growR
 	return growResponse{Entries: es}, err
 }
 
+func servePackedHeartbeat(s Service, stream grpc.BidiStreamingServer[packedReport, packedOrders]) error {
+	send := func(m *leaderMessage) error { return stream.Send((*packedOrders)(m)) }
+	return s.ServeHeartbeat(stream.Context(),
+		func() (volume.Report, error) {
+			r, err := stream.Recv()
+			if err != nil {
+				return volume.Report{}, err
+			}
+			return volume.Report(*r), nil
+		},
+		func(o volume.Orders) error { return sendOrders(send, o) })
+}
+
+// serveHeartbeat serves the volume servers of older builds.
 func serveHeartbeat(s Service, stream grpc.BidiStreamingServer[volume.Report, leaderMessage]) error {
 	return s.ServeHeartbeat(stream.Context(),
 		func() (volume.Report, error) {
