@@ -131,8 +131,9 @@ func (b *Builder) Finish(v *cluster.View, added func(i int) cluster.ViewVolume) 
 		s.problem = true // it is not adopted
 		b.add(&foreign[i].ViewVolume, s, true)
 	}
-	v.Volumes, v.Foreign = []cluster.ViewVolume{}, nil
-	for _, m := range b.page() {
+	page := b.page()
+	v.Volumes, v.Foreign = make([]cluster.ViewVolume, 0, min(len(page), ours)), nil
+	for _, m := range page {
 		if i := int(m.index); i < ours {
 			v.Volumes = append(v.Volumes, added(i))
 		} else {
