@@ -20,7 +20,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -74,7 +73,7 @@ func main() {
 	flag.Var(&o.peers, "peer", peerUsage)
 	flag.Var(&o.s3Peers, "s3-peer", s3PeerUsage)
 	flag.IntVar(&o.keys, "keys", 1_000_000, "number of S3 keys to list and delete")
-	flag.DurationVar(&o.fill, "fill", 0, "store these keys for at most this long; a slow server then has fewer, as its rows say (default: no limit)")
+	flag.DurationVar(&o.fill, "fill", 0, "store these keys for at most this long, and begin no round of deleting them after as long;\na slow server then has fewer keys, as its rows say (default: no limit)")
 	flag.DurationVar(&o.idle, "idle", time.Minute, "how long to watch idle nodes, after a third as long for them to come to rest")
 	flag.StringVar(&o.dir, "dir", "", "where to put data, on the disk to be measured (default: a temporary directory)")
 	flag.Parse()
@@ -118,7 +117,9 @@ func run(ctx context.Context, o options, out io.Writer) error {
 			err = errors.Join(err, p.run(ctx, o))
 		}
 	}
-	err = cmp.Or(ctx.Err(), errors.Join(err, m.failure()))
+	if err = errors.Join(err, m.failure()); ctx.Err() != nil {
+		err = errors.New("interrupted; the report has what was measured until then")
+	}
 	rep := newReport(o, &m)
 	if o.json {
 		enc := json.NewEncoder(out)

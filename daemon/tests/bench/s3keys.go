@@ -73,18 +73,23 @@ func (t *turn) listRounds(ctx context.Context, o options) error {
 	return nil
 }
 
-// deleteRounds has fewer rounds than -rounds if some connection would get no batch otherwise.
+// deleteRounds has fewer rounds than -rounds if some connection would get no batch otherwise,
+// or if they take longer than -fill. A listing must then find what is left.
 func (t *turn) deleteRounds(ctx context.Context, o options) error {
 	batches := (t.keys + s3Batch - 1) / s3Batch
 	rounds := min(o.rounds, max(batches/t.connections, 1))
+	began, deleted := time.Now(), 0
 	for round := range rounds {
-		first, end := batches*round/rounds*s3Batch, min(batches*(round+1)/rounds*s3Batch, t.keys)
-		err := t.timeKeys(end-first, func(latency *hdr.Histogram) error { return t.at.deleteKeys(ctx, first, end, t.connections, latency) })
+		end := min(batches*(round+1)/rounds*s3Batch, t.keys)
+		err := t.timeKeys(end-deleted, func(latency *hdr.Histogram) error { return t.at.deleteKeys(ctx, deleted, end, t.connections, latency) })
 		if err != nil {
 			return err
 		}
+		if deleted = end; o.fill > 0 && time.Since(began) > o.fill {
+			break
+		}
 	}
-	return t.at[0].retry(ctx, func(ctx context.Context) error { return t.at.checkListing(ctx, 0, newLatency()) })
+	return t.at[0].retry(ctx, func(ctx context.Context) error { return t.at.checkListing(ctx, t.keys-deleted, newLatency()) })
 }
 
 // timeKeys adds a run of work on so many keys. Its rate and its processor time are for one key.

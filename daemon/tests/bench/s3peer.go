@@ -16,8 +16,9 @@ import (
 
 const s3PeerUsage = `measure another server of S3: 'NAME nodes=1|3 copies=TEXT sync=yes|no: COMMAND'; may be given
 several times. The report repeats how many copies it keeps, and whether it syncs before it answers.
-sh runs the command once for each node, in the new directory {dir}/{node}, with these placeholders replaced:
-  {node}             1, 2 or 3
+sh runs the command once for each node, in a new directory, with these placeholders replaced:
+  {node}             1, 2 or 3, which is also the name of that directory
+  {dir}              the absolute path of their parent
   {access} {secret}  the key that must be able to create a bucket, in the region us-east-1
   {http}             port on which the node serves S3
   {WORD}             any other port of the node, such as {rpc}
