@@ -2,6 +2,7 @@ package topology_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -109,7 +110,9 @@ func (w *world) start(id volume.NodeID) {
 	h := w.hosts[id]
 	h.stream, h.sent = w.m.Attach(id, w.now), nil
 	w.gossip()
-	w.report(id, volume.Report{Full: true, SupportsShards: true, Copies: slices.Collect(maps.Values(h.copies))})
+	all := slices.SortedFunc(maps.Values(h.copies), func(a, b volume.CopyReport) int { return cmp.Compare(a.Volume, b.Volume) })
+	w.report(id, volume.Report{Full: true, SupportsShards: true, More: true, Copies: all[:len(all)/2]})
+	w.report(id, volume.Report{Copies: all[len(all)/2:]})
 }
 
 func (w *world) kill(id volume.NodeID) {
@@ -404,8 +407,8 @@ func TestTheAgendaHasOnlyWhatIsNotAtRest(t *testing.T) {
 	}
 	check("all is well", 0, 10*time.Second)
 	id, e := w.ids[0], w.cat.Volumes()[0]
-	if w.report(id, volume.Report{Copies: slices.Collect(maps.Values(w.hosts[id].copies))}); changed() {
-		t.Error("a report that says nothing new is a change")
+	if w.start(id); changed() {
+		t.Error("a full report that says nothing new is a change")
 	}
 	revision := w.m.View(w.cat, w.now).Revision
 	if w.grow(e); !changed() || w.m.View(w.cat, w.now).Revision == revision {

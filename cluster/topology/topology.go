@@ -33,6 +33,10 @@ type Map struct {
 	set     Settings
 	started time.Time
 
+	// longReport is held while a long report waits for mu, and has it. A hundred of them reach a new
+	// leader at once, and its rounds and orders must not queue behind them all.
+	longReport sync.Mutex
+
 	mu         sync.Mutex
 	nodes      map[volume.NodeID]*node
 	streams    uint64                        // counts streams, to give them ids
@@ -71,6 +75,7 @@ type node struct {
 	copies            map[volume.ID]*volume.CopyReport
 	named             idSet       // volumes whose entries name it
 	strays            idSet       // volumes of which it reports a stray
+	unconfirmed       idSet       // copies that the full report under way has not named yet
 	blocked           []volume.ID // volumes of which it cannot hold a copy
 	disks             []volume.DiskReport
 	aside             []volume.SetAside
@@ -135,10 +140,17 @@ func (m *Map) Detach(id volume.NodeID, stream uint64) bool {
 	return true
 }
 
+// maxShortReport is how many copies a report may have without waiting for its turn.
+const maxShortReport = 100
+
 // Report records one report. news is whether the leader should act on it immediately;
 // growth of volumes alone is not news. current is whether the stream is still the node's
 // newest. If it is not, the report is ignored.
 func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, current bool) {
+	if len(r.Copies) > maxShortReport {
+		m.longReport.Lock()
+		defer m.longReport.Unlock()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.nodeLocked(r.Node)
@@ -172,22 +184,32 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 }
 
 // recordCopiesLocked records what r says about the copies of n, and reports whether that is news.
+// A full report removes the copies that it lacks with its last part, so one that is repeated costs little.
 func (m *Map) recordCopiesLocked(n *node, r volume.Report) (news bool) {
-	removed := r.RemovedVolumes
 	if r.Full {
-		removed = slices.Collect(maps.Keys(n.copies))
+		n.unconfirmed = make(idSet, len(n.copies))
+		for id := range n.copies {
+			n.unconfirmed[id] = struct{}{}
+		}
 	}
-	for _, id := range removed {
+	for _, id := range r.RemovedVolumes {
 		m.setCopyLocked(n, id, nil)
 	}
 	for i := range r.Copies {
 		c := &r.Copies[i]
+		delete(n.unconfirmed, c.Volume)
 		was := n.copies[c.Volume]
 		if was != nil && c.Beside == nil && *was == *c {
 			continue
 		}
 		news = news || differsForPlacement(was, c) || differsForPlacement(was.Beside, c.Beside)
 		m.setCopyLocked(n, c.Volume, c)
+	}
+	if !r.More {
+		for id := range n.unconfirmed {
+			m.setCopyLocked(n, id, nil)
+		}
+		n.unconfirmed = nil
 	}
 	return news
 }
