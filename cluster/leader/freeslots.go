@@ -21,6 +21,9 @@ func (t *term) freeSlotsFor(view placement.View, req GrowRequest, err error) err
 	if !errors.Is(err, volume.ErrNoSpace) && !errors.Is(err, placement.ErrAway) {
 		return err
 	}
+	if time.Since(t.began) < startupGrace && !t.topo.AllReported() { // the next report may bring slots
+		return err
+	}
 	if _, placeErr := placement.ChooseNodes(view, req); placeErr == nil { // it fits, so it was refused for another reason
 		return err
 	}
