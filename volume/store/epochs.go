@@ -21,6 +21,7 @@ import (
 func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 	v.checkpointMu.Lock()
 	defer v.checkpointMu.Unlock()
+	defer v.dir.AwaitTurn()()
 	if err := v.checkWritable(); err != nil {
 		return err
 	}
@@ -63,6 +64,7 @@ func replaceFile(fs vfs.FS, path string, data []byte) (renamed bool, err error) 
 func (v *Volume) AddEpoch(e volume.EpochStart) error {
 	v.checkpointMu.Lock()
 	defer v.checkpointMu.Unlock()
+	defer v.dir.AwaitTurn()()
 	if err := v.checkWritable(); err != nil {
 		return err
 	}

@@ -3,12 +3,15 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"weedd/volume"
 	"weedd/volume/store/volumedir"
@@ -112,6 +115,46 @@ func TestAnIdleDiskIsNotWrittenAndItsChecksDoNotGrow(t *testing.T) {
 				t.Errorf("%s was not written back", path)
 			}
 		}
+	})
+}
+
+func TestAStartAfterAKillSyncsEachCopyOnce(t *testing.T) {
+	t.Parallel()
+	fs, _, v := newVolume(t)
+	must(t, errors.Join(write(v, record(t, v, 1, []byte("one"))), v.Flush()))
+	fs = fs.Kill()
+	noted := changes(fs)
+	s := openStore(t, fs)
+	if ops := slices.DeleteFunc(noted(), func(op string) bool { return !strings.Contains(op, "/7.") }); !slices.Equal(ops, []string{"sync /d/7.dat"}) {
+		t.Errorf("%q", ops)
+	}
+	_, v = reopen(t, fs, s)
+	if err := readKey(v, 1); err != nil || !v.isCheckpointCurrent() {
+		t.Errorf("after a stop: %v, or no checkpoint", err)
+	}
+}
+
+func TestEpochsOfManyCopiesTakeFewDescriptors(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fs, s, _ := newVolume(t, withTwoOpenFiles, func(o *Options) { o.Dirs[0].Max = 0 })
+		copies, stuck := addCopies(t, s, 200), make(chan struct{})
+		fs.SetHang(func(op faultfs.Op) <-chan struct{} {
+			if op.Kind == faultfs.Sync && strings.HasSuffix(op.Path, ".wcopy") {
+				return stuck
+			}
+			return nil
+		})
+		var all errgroup.Group
+		for _, v := range copies {
+			all.Go(func() error { return v.AddEpoch(epochOf(1)) })
+			synctest.Wait()
+		}
+		if n := fs.OpenFiles(); n > 140 {
+			t.Errorf("%d files are open", n)
+		}
+		close(stuck)
+		must(t, all.Wait())
 	})
 }
 

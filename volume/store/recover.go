@@ -290,7 +290,8 @@ func (r *recovery) finish() error {
 	if err != nil {
 		return fmt.Errorf("cut .idx: %w", err)
 	}
-	if !changed && !idxChanged && r.pos == r.ckpt.Durable && len(v.unflushedRows) == 0 && v.boot == r.ckpt.Boot {
+	intact := !changed && !idxChanged && len(v.unflushedRows) == 0 && v.boot == r.ckpt.Boot
+	if intact && r.pos == r.ckpt.Durable {
 		return nil
 	}
 	v.checkpointCommitted = 0
@@ -300,6 +301,9 @@ func (r *recovery) finish() error {
 		return err
 	} else if err != nil {
 		return r.failUnsynced(err)
+	}
+	if intact && r.pos-r.ckpt.Durable < format.SumBlock { // reading that again costs less than the three syncs of a checkpoint
+		return nil
 	}
 	if err := v.syncAndCheckpoint(); err != nil {
 		v.log.Warn("could not write a checkpoint after recovery", "volume", v.id, "err", err)

@@ -28,7 +28,7 @@ const (
 	fileCheckEvery = 2 * time.Second
 	// A check takes so many copies of a directory: few while its names stay as they are, and many
 	// until all were checked since the names changed.
-	fewFileChecks, manyFileChecks = 16, 1000
+	fewFileChecks, manyFileChecks = 16, 256
 )
 
 // fileGuard puts the files of a Store's copies back.

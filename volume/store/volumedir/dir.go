@@ -59,9 +59,10 @@ type Dir struct {
 	Synced  prometheus.Observer // gets the duration of each fsync of a volume; may be nil
 
 	opts      Options
-	foreignFS vfs.FS    // see FindIndexes
-	lock      io.Closer // nil unless it is open
-	id        string    // from its marker file
+	foreignFS vfs.FS        // see FindIndexes
+	lock      io.Closer     // nil unless it is open
+	id        string        // from its marker file
+	turns     chan struct{} // holds a token for each caller of AwaitTurn
 	monitor
 }
 
@@ -70,7 +71,17 @@ func New(c Config, o Options) *Dir {
 	if o.CheckFS == nil {
 		o.CheckFS = o.FS
 	}
-	return &Dir{Config: c, opts: o, foreignFS: o.FS, monitor: monitor{wakeup: make(chan struct{}, 1)}}
+	return &Dir{Config: c, opts: o, foreignFS: o.FS, turns: make(chan struct{}, maxTurns), monitor: monitor{wakeup: make(chan struct{}, 1)}}
+}
+
+// maxTurns is enough for a file system to combine the syncs well.
+const maxTurns = 128
+
+// AwaitTurn limits how many volumes of d write a small file at once. After a restart or a failover
+// thousands may want to, and each takes a descriptor and a thread while it waits for the disk.
+func (d *Dir) AwaitTurn() (done func()) {
+	d.turns <- struct{}{}
+	return func() { <-d.turns }
 }
 
 // FS returns the file system of the directory.
