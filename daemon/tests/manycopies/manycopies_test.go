@@ -3,14 +3,18 @@
 package manycopies
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -42,7 +46,7 @@ var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connec
 // node is a process with one role.
 type node struct {
 	*testkit.Process
-	url string
+	url, dir string
 }
 
 const configuration = `data = %q
@@ -73,7 +77,7 @@ func newNode(t *testing.T, dir, role, join, more string) (n node, gossip string)
 		*weedd = testkit.Build(t, "weedd/daemon/weedd")
 	}
 	command := []string{"sh", "-c", `ulimit -n "$1" && exec "$2" run --config "$3"`, "sh", strconv.Itoa(*limit), *weedd, dir + ".toml"}
-	return node{&testkit.Process{Command: command, LogFile: dir + ".log"}, "http://" + *address + ":" + ports[2]}, strconv.Quote(*address + ":" + ports[1])
+	return node{&testkit.Process{Command: command, LogFile: dir + ".log"}, "http://" + *address + ":" + ports[2], dir}, strconv.Quote(*address + ":" + ports[1])
 }
 
 func must(t *testing.T, err error) {
@@ -83,28 +87,28 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (n node) call(method, path, body string) (string, error) {
-	req, err := http.NewRequest(method, n.url+path, strings.NewReader(body))
+func (n node) call(method, path string, body []byte) ([]byte, error) {
+	req, err := http.NewRequest(method, n.url+path, bytes.NewReader(body))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	got, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode >= 300 {
 		err = fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, got)
 	}
-	return string(got), err
+	return got, err
 }
 
 // await repeats a request until it succeeds.
 func (n node) await(t *testing.T, path string) {
 	t.Helper()
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		_, err := n.call("GET", path, "")
+		_, err := n.call("GET", path, nil)
 		if err == nil || time.Since(began) > patience || n.Ended() != nil {
 			must(t, err)
 			return
@@ -138,50 +142,71 @@ func (n node) usage() string {
 	return fmt.Sprintf("%d descriptors, %d MB resident", len(open), n.sum("status", `^VmRSS:\s*(\d+)`)/1000)
 }
 
-func filePath(volume int) string { return fmt.Sprintf("/%d,%x0badcafe", volume, volume) }
+// volumes lists the volumes of n. Their ids have gaps where a slow disk made the leader give up.
+func (n node) volumes() (ids []int) {
+	entries, _ := os.ReadDir(filepath.Join(n.dir, "volumes")) // callers notice that there are none
+	for _, e := range entries {
+		if id, err := strconv.Atoi(strings.TrimSuffix(e.Name(), ".wckpt")); err == nil {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
 
-func content(volume int, round string) string { return strings.Repeat(fmt.Sprintln(volume, round), 50) }
+// Each round of writes gives each volume a file, whose key is the number of the round. Nothing is
+// overwritten, or the volumes would be compacted.
+func filePath(volume, round int) string { return fmt.Sprintf("/%d,%x0badcafe", volume, round) }
+
+func content(volume, round int) []byte {
+	b := make([]byte, 16<<10)
+	_, _ = rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, volume, round))).Read(b) // never fails
+	return b
+}
 
 // forAll makes one request for each volume, and logs what that costs n.
 func (n node) forAll(t *testing.T, what string, request func(volume int) error) {
 	t.Helper()
+	volumes := n.volumes()
 	began, before := time.Now(), n.processorTime()
 	var g errgroup.Group
 	g.SetLimit(connections)
-	for volume := 1; volume <= *copies; volume++ {
+	for _, volume := range volumes {
 		g.Go(func() error { return request(volume) })
 	}
 	must(t, g.Wait())
-	t.Logf("%s: %.0f a second, %v of processor time each; %s", what, float64(*copies)/time.Since(began).Seconds(), (n.processorTime()-before)/time.Duration(*copies), n.usage())
+	t.Logf("%s: %.0f a second, %v of processor time each; %s", what, float64(len(volumes))/time.Since(began).Seconds(), (n.processorTime()-before)/time.Duration(len(volumes)), n.usage())
 }
 
-func (n node) writeAll(t *testing.T, round string) {
+func (n node) writeAll(t *testing.T, round int) {
 	t.Helper()
 	n.forAll(t, "a write to each volume", func(volume int) error {
-		_, err := n.call("PUT", filePath(volume), content(volume, round))
+		_, err := n.call("PUT", filePath(volume, round), content(volume, round))
 		return err
 	})
 }
 
-// readAll checks the file in each volume. With round "" any round will do.
-func (n node) readAll(t *testing.T, round string) {
+func (n node) readAll(t *testing.T, round int) {
 	t.Helper()
 	n.forAll(t, "a read from each volume", func(volume int) error {
-		got, err := n.call("GET", filePath(volume), "")
-		if err == nil && (!strings.HasPrefix(got, fmt.Sprint(volume, " ")) || round != "" && got != content(volume, round)) {
-			err = fmt.Errorf("volume %d has %.40q", volume, got)
+		got, err := n.call("GET", filePath(volume, round), nil)
+		if err == nil && !bytes.Equal(got, content(volume, round)) {
+			err = fmt.Errorf("volume %d has other bytes", volume)
 		}
 		return err
 	})
 }
 
-// restart starts n, and logs how long it takes until it is ready and serves a file.
-func (n node) restart(t *testing.T) {
+// start starts n, and logs how long it takes until it is ready and serves a file.
+func (n node) start(t *testing.T) {
 	t.Helper()
-	began := time.Now()
+	volumes, began := n.volumes(), time.Now()
 	must(t, n.Launch())
 	n.await(t, "/readyz")
-	n.await(t, filePath(*copies))
+	if len(volumes) == 0 {
+		return
+	}
+	n.await(t, filePath(slices.Max(volumes), 1))
 	t.Logf("start: %.2f s, %.2f s of processor time; %s", time.Since(began).Seconds(), n.processorTime().Seconds(), n.usage())
 }
 
@@ -197,41 +222,50 @@ func TestManyCopies(t *testing.T) {
 	must(t, os.MkdirAll(dir, 0o700))
 	master, gossip := newNode(t, filepath.Join(dir, "master"), "master", "", "expect = 1")
 	master.Start(t)
+	master.await(t, "/readyz")
 	var all []node
 	for i := range *servers {
 		n, _ := newNode(t, filepath.Join(dir, fmt.Sprint("server", i)), "volume", gossip, "")
-		n.Start(t)
+		t.Cleanup(n.Kill)
+		n.start(t)
 		all = append(all, n)
-	}
-	for _, n := range append(all, master) {
-		n.await(t, "/readyz")
 	}
 	n := all[0]
 
-	t.Run("fill", func(t *testing.T) {
-		for grown := 0; grown < *copies; grown += 100 {
-			_, err := master.call("GET", fmt.Sprintf("/vol/grow?count=%d&replication=00%d", min(100, *copies-grown), *servers-1), "")
-			must(t, err)
+	filled := t.Run("fill", func(t *testing.T) {
+		for grown, failures := 0, 0; grown < *copies; {
+			count := min(100, *copies-grown)
+			_, err := master.call("GET", fmt.Sprintf("/vol/grow?count=%d&replication=00%d", count, *servers-1), nil)
+			if grown += count; err != nil {
+				if failures++; failures > 10 {
+					t.Fatal(err)
+				}
+				time.Sleep(15 * time.Second) // the leader drops what it has given up
+				grown = len(n.volumes())
+			}
 		}
-		n.writeAll(t, "first")
-		n.readAll(t, "first")
+		n.writeAll(t, 1)
+		n.readAll(t, 1)
 	})
+	if !filled {
+		return
+	}
 	t.Run("stop", func(t *testing.T) {
 		began := time.Now()
 		must(t, n.Signal(syscall.SIGTERM))
 		must(t, n.Wait())
 		t.Logf("stop: %.2f s", time.Since(began).Seconds())
-		n.restart(t)
-		n.readAll(t, "")
+		n.start(t)
+		n.readAll(t, 1)
 	})
-	round := ""
+	round := 1
 	t.Run("write", func(t *testing.T) {
-		round = time.Now().Format(time.StampMicro)
+		round = int(time.Now().Unix())
 		n.writeAll(t, round)
 	})
 	t.Run("kill", func(t *testing.T) {
 		n.Kill()
-		n.restart(t)
+		n.start(t)
 		n.readAll(t, round)
 	})
 	t.Run("idle", func(t *testing.T) {
