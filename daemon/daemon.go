@@ -75,6 +75,8 @@ type Options struct {
 	Memory int64
 	// MaxFiles returns the limit on open files, for tests; nil is that of the process.
 	MaxFiles func() uint64
+	// VolumeFiles is how many files of volumes stay open; 0 is their share of MaxFiles.
+	VolumeFiles int
 	// Now is this host's clock, as far as the masters' time goes, for tests; nil is time.Now.
 	Now func() time.Time
 }

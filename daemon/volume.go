@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,8 @@ func (d *Daemon) openVolume() (err error) {
 		dirs = append(dirs, store.Dir{Path: disk.Path, Disk: disk.Type, Max: disk.Max, Index: disk.Index, Init: !slices.Contains(known, disk.Path)})
 	}
 	v.store, err = store.Open(store.Options{
-		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, MaxOpen: d.conns.VolumeFiles(), Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, Log: d.log, Now: d.clock.Now,
+		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, MaxOpen: cmp.Or(d.opts.VolumeFiles, d.conns.VolumeFiles()),
+		Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, Log: d.log, Now: d.clock.Now,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)

@@ -31,7 +31,17 @@ var themes = []theme{
 func draw(seed uint64) story {
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
-	return addTeamSteps(seed, addS3(seed, s))
+	return limitOpenFiles(seed, addTeamSteps(seed, addS3(seed, s)))
+}
+
+// limitOpenFiles has the volumes of a third of the stories reopen their files all the time. Closed files
+// cannot be written back, so it spares stories that remove files.
+func limitOpenFiles(seed uint64, s story) story {
+	removes := slices.ContainsFunc(s.steps, func(s step) bool { return s.verb == "remove-files" })
+	if seed%3 == 2 && !removes && !slices.Contains(measuredSeeds, seed) {
+		s.shape.openFiles = 3 * s.shape.disks
+	}
+	return s
 }
 
 // measuredSeeds are in the table of DRILL.md. They get no step that changes the cluster.

@@ -143,7 +143,7 @@ func (h *host) start() {
 	ctx, end := context.WithCancelCause(context.Background())
 	p := &process{net: h.w.net.Host(h.ip), end: end, reload: make(chan func() config.Config, 1), done: make(chan struct{})}
 	o := daemon.Options{
-		Log: h.w.journal.logger(h.String(), &p.dead), Version: "drill", Memory: 1 << 30, Reload: p.reload,
+		Log: h.w.journal.logger(h.String(), &p.dead), Version: "drill", Memory: 1 << 30, VolumeFiles: h.w.shape.openFiles, Reload: p.reload,
 		Net: p.net, FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return h.w.now().Add(ahead) },
 	}
 	h.process, h.retry = p, time.Time{}

@@ -35,6 +35,7 @@ type shape struct {
 	clients     string // what the clients do besides uploads and reads, as in "delete,ttl"
 	tight       bool   // all disks are nearly full when the files are deleted in the end
 	s3          bool   // the masters have the section from the start
+	openFiles   int    // that the volumes of a host keep open; 0 is no limit
 	team        bool   // S3 is also used with versions, locks, lifecycle rules, quotas and policies
 }
 
@@ -55,6 +56,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f.StringVar(&s.clients, "clients", "", "")
 	f.BoolVar(&s.tight, "tight", false, "")
 	f.BoolVar(&s.s3, "s3", false, "")
+	f.IntVar(&s.openFiles, "open-files", 0, "")
 	f.BoolVar(&s.team, "team", false, "")
 	return f
 }
