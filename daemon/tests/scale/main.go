@@ -73,6 +73,8 @@ func parseFlags() (o options, err error) {
 		o.sizes = append(o.sizes, n)
 	}
 	switch {
+	case flag.NArg() > 0:
+		return o, fmt.Errorf("%q is no flag; see -h", flag.Arg(0))
 	case o.hosts < 3 || o.hosts > maxHosts:
 		return o, fmt.Errorf("-hosts must be from 3 to %d", maxHosts)
 	case !regexp.MustCompile(`^127\.\d+\.\d+$`).MatchString(o.subnet):

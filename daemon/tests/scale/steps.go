@@ -52,13 +52,25 @@ func (c *testbed) runSteps(ctx context.Context, record recorder) error {
 		if !c.only.MatchString(s.name) {
 			continue
 		}
-		sleep(ctx, c.duration/5) // for the masters to finish what the last step began
+		c.awaitCalm(ctx)
 		c.announce(s.name)
 		if err := c.profile(ctx, s.name, func() error { return s.run(c, ctx, record) }); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
 	return ctx.Err()
+}
+
+// awaitCalm gives the masters some time to finish what they have begun.
+func (c *testbed) awaitCalm(ctx context.Context) {
+	const busy = 0.2 // of a core
+	for range 10 {
+		w := c.startStopwatch()
+		sleep(ctx, min(c.duration/5, time.Second))
+		if w.processorSeconds(c.masters...) < busy*w.seconds() {
+			return
+		}
+	}
 }
 
 // profile runs f. If profiles are wanted, it writes one for each master that runs throughout. The
@@ -174,7 +186,7 @@ func (c *testbed) killLeader(ctx context.Context, record recorder) error {
 		return err
 	}
 	record("kill -9 of the leader: every host has all its orders", "s", w.seconds(), 0)
-	sleep(ctx, c.duration/5) // the last reports are still being read
+	c.awaitCalm(ctx)
 	record("kill -9 of the leader: processor time of the new one", "s", w.processorSeconds(others...), 0)
 	return c.restartMaster(ctx, record, old)
 }
