@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/cluster/placement"
 	"weedd/volume/tick"
 )
 
@@ -28,6 +29,9 @@ const (
 	// hundredth of a core. While work waits for them, the pause is shorter by busySurveyFactor.
 	surveyPausePerVolume = time.Millisecond
 	busySurveyFactor     = 10
+	// failoverPerVolume is how long a survey waits after a node went down. Rounds wait for a
+	// survey, and the failover must not.
+	failoverPerVolume = 30 * time.Microsecond
 )
 
 // pace decides when rounds and surveys are due. Only the round loop uses it, apart from
@@ -37,6 +41,8 @@ type pace struct {
 	roundAt      time.Time     // when the last round began
 	surveyAt     time.Time     // when the last survey began
 	planDuration time.Duration // what the last plan took
+	nodesDown    int           // in the last round
+	heldUntil    time.Time     // see noteNodes
 	requested    atomic.Bool   // see requestSurvey
 }
 
@@ -49,10 +55,25 @@ func (p *pace) begin(now time.Time) {
 // requestSurvey notes that work waits for the next survey. It does not wake the round loop.
 func (p *pace) requestSurvey() { p.requested.Store(true) }
 
+// noteNodes holds the next survey back if a node has gone down. It delays each survey only once, or a node
+// that comes and goes would prevent them all.
+func (p *pace) noteNodes(nodes []placement.Node, volumes int, now time.Time) {
+	down := 0
+	for i := range nodes {
+		if !nodes[i].Alive {
+			down++
+		}
+	}
+	if down > p.nodesDown && !p.heldUntil.After(p.nextSurvey(volumes)) {
+		p.heldUntil = now.Add(time.Duration(volumes) * failoverPerVolume)
+	}
+	p.nodesDown = down
+}
+
 // beginRound notes that a round begins, and reports whether it is a survey.
 func (p *pace) beginRound(volumes int, now time.Time) (survey bool) {
 	p.roundAt = now
-	if now.Before(p.nextSurvey(volumes)) {
+	if now.Before(p.nextSurvey(volumes)) || now.Before(p.heldUntil) {
 		return false
 	}
 	p.surveyAt = now

@@ -3,6 +3,8 @@ package leader
 import (
 	"testing"
 	"time"
+
+	"weedd/cluster/placement"
 )
 
 func TestThePaceFollowsMotionAndSize(t *testing.T) {
@@ -35,6 +37,21 @@ func TestThePaceFollowsMotionAndSize(t *testing.T) {
 		}
 		if p.beginRound(tt.volumes, survey.Add(-ms)) || !p.beginRound(tt.volumes, survey) {
 			t.Errorf("%s: the survey does not begin when it is due", tt.name)
+		}
+	}
+}
+
+func TestASurveyWaitsForOneFailover(t *testing.T) {
+	t.Parallel()
+	const volumes = 100_000
+	began := time.Unix(1_000_000, 0)
+	p := pace{surveyAt: began}
+	for second := 99; second <= 102; second++ { // it is due after 100 s, and another node goes down every second
+		now := began.Add(time.Duration(second) * time.Second)
+		p.changedAt = now
+		p.noteNodes(make([]placement.Node, second-98), volumes, now)
+		if got := p.beginRound(volumes, now); got != (second == 102) {
+			t.Errorf("a survey after %d s: %v", second, got)
 		}
 	}
 }

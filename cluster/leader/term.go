@@ -216,8 +216,9 @@ func (t *term) awaitRound(due time.Time, catalogChanged, gossipChanged, observed
 // compactions, conversions and moves. Last, it creates volumes ahead of need.
 func (t *term) runRound(cat *catalog.Catalog) {
 	now := time.Now()
-	survey := t.pace.beginRound(len(cat.Volumes()), now)
 	view := t.agenda.View(cat, now)
+	t.pace.noteNodes(view.Nodes, len(cat.Volumes()), now)
+	survey := t.pace.beginRound(len(cat.Volumes()), now)
 	steps := t.deferRebuilds(placement.Reconcile(view, t.opt.Placement), cat, now)
 	t.progress.noteFailedCopies(view)
 	t.lostDecisions.update(view, now)

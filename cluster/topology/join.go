@@ -16,8 +16,8 @@ import (
 type join struct {
 	cat      *catalog.Catalog
 	volumes  map[volume.ID]*joinedVolume
-	revision uint64 // see placement.View.Revision
-	lastDiff catalogDiff
+	revision uint64        // see placement.View.Revision
+	diffs    []catalogDiff // the last maxDiffs, newest first
 
 	changed idSet         // volumes that have changed since Agenda.View
 	pending chan struct{} // buffered, 1: changed is not empty
@@ -63,16 +63,24 @@ type catalogDiff struct {
 	entries  []catalog.EntryChange
 }
 
-// diff returns the entries in which two catalogs differ. It remembers the last result, which
-// every heartbeat stream asks for.
+// maxDiffs is how many differences are remembered. While decisions follow each other quickly, the
+// heartbeat streams are at a few different catalogs.
+const maxDiffs = 8
+
+// diff returns the entries in which two catalogs differ. It remembers the result, which every
+// heartbeat stream asks for.
 func (j *join) diff(from, to *catalog.Catalog) []catalog.EntryChange {
 	if from == to {
 		return nil
 	}
-	if j.lastDiff.from != from || j.lastDiff.to != to {
-		j.lastDiff = catalogDiff{from, to, to.ChangesSince(from)}
+	for _, d := range j.diffs {
+		if d.from == from && d.to == to {
+			return d.entries
+		}
 	}
-	return j.lastDiff.entries
+	d := catalogDiff{from, to, to.ChangesSince(from)}
+	j.diffs = slices.Insert(j.diffs[:min(len(j.diffs), maxDiffs-1)], 0, d)
+	return d.entries
 }
 
 // useCatalogLocked joins the reports with cat from now on. It may be older than the one before.
