@@ -20,7 +20,7 @@ import (
 // How often the node checks itself: until it is first ready, and after that.
 const (
 	startCheckInterval = 25 * time.Millisecond
-	checkInterval      = 250 * time.Millisecond
+	checkInterval      = 500 * time.Millisecond
 )
 
 // StopGrace is how long a planned stop may take after Limits.Stop to close everything.

@@ -87,31 +87,39 @@ func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args ra
 		case <-t.group.ctx.Done():
 		}
 		l.sentAt = time.Now()
-		late := make(chan heartbeat, 1)
-		l.pending = late
-		t.leases.calls.Go(func() { // ends with its connection
-			var h heartbeat
-			h.err = t.appendEntries(id, addr, &args, &h.resp)
-			late <- h
-		})
+	}
+	send := func() (h heartbeat) {
+		h.err = t.appendEntries(id, addr, &args, &h.resp)
+		return h
 	}
 	// Raft itself waits for a whole lease after each return.
 	var excused <-chan time.Time
 	if left := l.tolerance.timeout() - opt.Lease - time.Since(l.respondedAt); left > 0 {
-		timer := time.NewTimer(min(left, opt.Lease/4))
-		defer timer.Stop()
-		excused = timer.C
+		excused = time.After(min(left, opt.Lease/4))
+	}
+	if l.pending == nil {
+		if excused == nil {
+			return l.finish(send())
+		}
+		late := make(chan heartbeat, 1)
+		l.pending = late
+		t.leases.calls.Go(func() { late <- send() }) // ends with its connection
 	}
 	select {
 	case <-excused:
 		return raft.AppendEntriesResponse{Term: args.Term}, nil
 	case h := <-l.pending:
-		if l.pending = nil; h.err == nil {
-			l.respondedAt = time.Now()
-			l.tolerance.noteHeartbeat(args.Term, l.respondedAt)
-		} else {
-			l.sentAt = time.Time{} // raft pauses by itself
-		}
-		return h.resp, h.err
+		return l.finish(h)
 	}
+}
+
+// finish notes the outcome of a heartbeat, and returns it.
+func (l *lease) finish(h heartbeat) (raft.AppendEntriesResponse, error) {
+	if l.pending = nil; h.err == nil {
+		l.respondedAt = time.Now()
+		l.tolerance.noteHeartbeat(l.term, l.respondedAt)
+	} else {
+		l.sentAt = time.Time{} // raft pauses by itself
+	}
+	return h.resp, h.err
 }

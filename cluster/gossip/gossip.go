@@ -26,6 +26,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"weedd/cluster"
+	"weedd/volume/tick"
 	"weedd/volume/vfs"
 	"weedd/volume/vnet"
 )
@@ -128,6 +129,7 @@ func Open(o Options) (_ *Mesh, err error) {
 		return nil, err
 	}
 	if err = listen(cfg, o); err == nil {
+		<-tick.After(cfg.GossipInterval) // memberlist's tickers begin now, and then fall on the ticks
 		m.list, err = memberlist.Create(cfg)
 	}
 	if err != nil {

@@ -36,7 +36,7 @@ type liveConn struct {
 }
 
 // checkInterval is how often the connection is checked.
-const checkInterval = lostAfter / 12
+const checkInterval = lostAfter / 6
 
 // maxUnsent is how many bytes may wait in a socket, besides those on their way. The kernel would
 // take 4 MiB, and on a slow link every small message would wait for seconds behind them. In the
