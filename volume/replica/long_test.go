@@ -160,3 +160,25 @@ func TestAFollowerJoinsLongRecordsFromMessages(t *testing.T) {
 		}
 	})
 }
+
+func TestAWriteGivesUpOnAHungDiskAfterOneThatAppendedNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, volume.Spec{}, "a").at("a")
+		a.mustWrite(t, 1, "x")
+		a.mustWrite(t, 1, "x") // unchanged
+		synctest.Wait()
+		defer close(a.holdSyncs())
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() {
+			_, err := a.Put(ctx, &needle.Needle{Key: 2, Cookie: 7, Data: []byte("y")}, false, 0)
+			done <- err
+		}()
+		synctest.Wait()
+		cancel()
+		if synctest.Wait(); len(done) == 0 {
+			t.Error("the write waits for the disk, although its client has gone")
+		}
+	})
+}

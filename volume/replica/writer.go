@@ -315,6 +315,7 @@ func (r *Replica) appendOps(batch []*writeOp) (rest []*writeOp) {
 	pooled, buf := needle.Get(int(bufferSizeFor(batch)))
 	buf, count := r.encodeBatch(batch, buf[:0])
 	ops := batch[:count]
+	before := l.End()
 	if len(buf) > 0 {
 		r.disk.add(len(buf))
 		if err := l.Append(buf); err != nil {
@@ -325,7 +326,9 @@ func (r *Replica) appendOps(batch []*writeOp) (rest []*writeOp) {
 	r.batchFrame.Release()
 	r.batchFrame = nil
 	end, durable := l.End(), l.Durable()
-	r.appendsAreDurable.Store(durable >= end)
+	if end > before {
+		r.appendsAreDurable.Store(durable >= end)
+	}
 	if r.registerOps(ops, end, durable) && durable < end {
 		r.unsynced = true
 	}
