@@ -27,6 +27,7 @@ var layers = []layer{
 	{name: "words", packages: []string{"volume", "cluster"}},
 	{name: "basics", packages: []string{
 		"volume/iolock", "volume/lazy", "volume/progress", "volume/tick", "volume/vfs", "volume/vnet", "volume/trace",
+		"volume/worklist", "volume/vfs/fdcache", "cluster/summary", "cluster/viewjson",
 		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk", "volume/backup/retention",
 		"cluster/names/packed", "cluster/s3/checksum", "cluster/s3/s3error", "cluster/names/action", "cluster/names/policy",
 	}},
@@ -76,7 +77,7 @@ var layers = []layer{
 		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest",
 		"daemon/tests/disasters", "daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi",
 		"daemon/tests/interop", "daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings",
-		"cluster/names/namestest", "cluster/s3/blobs/blobstest",
+		"cluster/names/namestest", "cluster/s3/blobs/blobstest", "daemon/tests/scale", "daemon/tests/manycopies",
 	}},
 }
 
@@ -107,12 +108,13 @@ var owners = map[string][]string{
 		"volume/peercall", "volume/volumepeer", "cluster/masterpeer", "daemon/nodepeer", "daemon/internalnet",
 		"volume/volumepb", "volume/volumegrpc", "cluster/masterpb", "cluster/mastergrpc", "daemon/grpcfront",
 		"daemon/masterrole", "daemon/doctor", "daemon", "daemon/tests/daemontest", "cluster/names/namepeer", "daemon/namesrole",
+		"daemon/tests/scale",
 	},
 }
 
 // silent packages only hold types and decisions. The same input gives the same output, so
 // they can be fuzzed, simulated and replayed.
-var silent = []string{"volume", "cluster", "cluster/catalog", "cluster/placement", "cluster/topology", "volume/needle"}
+var silent = []string{"volume", "cluster", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/summary", "volume/needle"}
 
 // loud packages of the standard library access the outside world.
 var loud = []string{"net", "net/http", "os", "os/exec", "syscall", "log", "log/slog"}
