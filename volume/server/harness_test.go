@@ -359,6 +359,7 @@ type fakeMaster struct {
 	gone    map[volume.NodeID][]volume.ID
 	aside   map[volume.NodeID][]volume.SetAside
 	deaf    atomic.Int64 // how many questions where a volume is are not answered from now on
+	away    atomic.Bool  // no master leads, so heartbeats fail at once
 	decided uint64
 	knows   map[volume.NodeID]uint64 // what nodes have said that they know of that
 	slots   int                      // reports of a copy that was made or went, with the disks
@@ -484,6 +485,10 @@ type masterOf struct {
 
 // Heartbeat implements server.Master.
 func (m masterOf) Heartbeat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error {
+	if m.away.Load() {
+		time.Sleep(time.Millisecond)
+		return volume.ErrUnavailable
+	}
 	for full := true; ; full = false {
 		m.mu.Lock()
 		o := volume.Orders{Full: full, Cluster: m.cluster, Drop: slices.Clone(m.drops[m.node]), Decided: m.decided, Yield: m.yields[m.node]}

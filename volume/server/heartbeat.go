@@ -25,6 +25,11 @@ type heartbeat struct {
 	reporter *reporter
 	obey     func(volume.Orders)
 	restart  signal // there are copies here that the leader's orders did not consider
+
+	// untaken has the copies of a full report that no stream took, as while no master leads. They
+	// serve the next attempt unless something has changed.
+	untaken  []volume.CopyReport
+	failures uint64 // of the store, when all copies were last examined
 }
 
 // run opens one stream after another, until ctx ends.
@@ -67,21 +72,22 @@ func (hb *heartbeat) runStream(ctx context.Context) error {
 // is reported at once. Everything else that changed, such as sizes, goes out with each
 // heartbeat, which is also the sign of life.
 func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) {
-	beat, sweep, failures := tick.After(hb.opts.ReportEvery), hb.newSweep(), hb.opts.Store.Failures()
+	beat, sweep := tick.After(hb.opts.ReportEvery), hb.newSweep()
 	sent := map[volume.ID]volume.CopyReport{}
 	rep := hb.fullReport()
 	aside := rep.Aside
 	for {
+		select {
+		case out <- rep:
+			hb.untaken = nil
+		case <-ctx.Done():
+			return
+		}
 		for _, c := range rep.Copies {
 			if was, ok := sent[c.Volume]; ok && was.Copy == c.Copy && was.Epoch < c.Epoch {
 				hb.metrics.epochs.Inc()
 			}
 			sent[c.Volume] = c
-		}
-		select {
-		case out <- rep:
-		case <-ctx.Done():
-			return
 		}
 		select {
 		case <-ctx.Done():
@@ -92,10 +98,7 @@ func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) 
 			rep = hb.changeReport(sent, nil)
 		case <-beat:
 			beat = tick.After(hb.opts.ReportEvery)
-			if now := hb.opts.Store.Failures(); now != failures { // an idle copy does not notice its failure
-				failures = now
-				hb.volumes.active.Add(hb.servedIDs()...)
-			}
+			hb.markAllAfterFailure()
 			if rep = hb.changeReport(sent, hb.volumes.active.Pop(sweep.Next(hb.sweepSize)...)); rep.Disks == nil {
 				rep.Disks = hb.opts.Store.Disks()
 			}
@@ -107,11 +110,33 @@ func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) 
 	}
 }
 
+// markAllAfterFailure has all copies examined if one has failed: an idle copy does not notice that.
+func (hb *heartbeat) markAllAfterFailure() {
+	if now := hb.opts.Store.Failures(); now != hb.failures {
+		hb.failures = now
+		hb.volumes.active.Add(hb.servedIDs()...)
+	}
+}
+
+// markBusy marks the copies whose reports change without a step of their own.
+func (hb *heartbeat) markBusy(copies []volume.CopyReport) {
+	for _, c := range copies {
+		if c.Compacting || c.Beside != nil {
+			hb.volumes.markActive(c.Volume)
+		}
+	}
+}
+
 // fullReport describes all copies and disks, and what is set aside.
 func (hb *heartbeat) fullReport() volume.Report {
-	knows := hb.volumes.discardChanges()
+	hb.markAllAfterFailure()
+	unsent := hb.volumes.popChanges()
+	if len(hb.volumes.active.Pop())+len(unsent.volumes)+len(unsent.gone) > 0 || unsent.disks || hb.untaken == nil {
+		hb.untaken = hb.reporter.reportAll()
+		hb.markBusy(hb.untaken)
+	}
 	return volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Build: hb.opts.Version, Full: true, SupportsShards: true,
-		Copies: hb.reporter.reportAll(), Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), Now: hb.opts.HostNow(), ConfirmedDecision: knows}
+		Copies: hb.untaken, Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), Now: hb.opts.HostNow(), ConfirmedDecision: unsent.knows}
 }
 
 // changeReport reports the copies that differ from what was sent: of those marked as changed and
@@ -137,11 +162,7 @@ func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, more []v
 			}
 		}
 	}
-	for _, c := range rep.Copies {
-		if c.Compacting || c.Beside != nil { // these change without a step of the copy
-			hb.volumes.markActive(c.Volume)
-		}
-	}
+	hb.markBusy(rep.Copies)
 	rep.Copies = slices.DeleteFunc(rep.Copies, func(c volume.CopyReport) bool { return sameReport(sent[c.Volume], c) })
 	hb.reporter.noteCompared(len(rep.Copies)+len(rep.RemovedVolumes) > 0)
 	changesSlots := func(c volume.CopyReport) bool {

@@ -111,3 +111,23 @@ func TestAChangeWithoutAMarkIsReportedInTime(t *testing.T) {
 		c.wantReported("an append", "a")
 	})
 }
+
+func TestAttemptsToReachALeaderShareOneReport(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a")
+		c.master.grow(1, spec000, "a")
+		c.open(1, 1)
+		c.halt("a")
+		c.master.away.Store(true)
+		a := c.boot("a", c.node("a").fs)
+		time.Sleep(time.Minute)
+		before := c.asked.Load()
+		if time.Sleep(time.Minute); c.asked.Load() != before {
+			t.Errorf("it has examined %d volumes", c.asked.Load()-before)
+		}
+		a.mustPut(t, fileID(1, 1), "one")
+		c.master.away.Store(false)
+		c.wantReported("an upload without a heartbeat", "a")
+	})
+}

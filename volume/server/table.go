@@ -287,15 +287,6 @@ func (t *volumeTable) popChanges() unsentChanges {
 	return c
 }
 
-// discardChanges counts all changes of volumes as sent, because a full report follows.
-func (t *volumeTable) discardChanges() (knows uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	clear(t.unsent.volumes)
-	t.unsent.gone = nil
-	return t.unsent.knows
-}
-
 // background runs f in a goroutine that Close waits for. After Close it does nothing and
 // returns false.
 func (t *volumeTable) background(f func()) bool {
