@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
@@ -177,7 +178,7 @@ func TestAWriteGivesUpOnAHungDiskAfterOneThatAppendedNothing(t *testing.T) {
 		}()
 		synctest.Wait()
 		cancel()
-		if synctest.Wait(); len(done) == 0 {
+		if time.Sleep(time.Second); len(done) == 0 {
 			t.Error("the write waits for the disk, although its client has gone")
 		}
 	})
