@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -75,6 +76,7 @@ type Mesh struct {
 	self           cluster.Node
 	meta           []byte
 	nodes          map[cluster.NodeID]cluster.Node // all ever seen by this process
+	sorted         []cluster.Node                  // the same, by id; nil until Watch needs them
 	changed        chan struct{}
 	join           []string
 	trying         map[string]bool   // addresses to join that are being tried
@@ -237,12 +239,10 @@ func (m *Mesh) Members() []cluster.Node {
 func (m *Mesh) Watch() (members []cluster.Node, changed <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	members = make([]cluster.Node, 0, len(m.nodes))
-	for _, n := range m.nodes {
-		members = append(members, n)
+	if m.sorted == nil {
+		m.sorted = slices.SortedFunc(maps.Values(m.nodes), func(a, b cluster.Node) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	}
-	slices.SortFunc(members, func(a, b cluster.Node) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	return members, m.changed
+	return slices.Clone(m.sorted), m.changed
 }
 
 // Node returns the node with that id.
@@ -337,7 +337,7 @@ func (m *Mesh) setLocked(n cluster.Node) {
 	if n.ID != m.self.ID && (!known || old.Alive != n.Alive) {
 		m.opts.Log.Info("member", "peer", n.ID, "addr", n.Gossip, "roles", n.Roles.String(), "alive", n.Alive)
 	}
-	m.nodes[n.ID] = n
+	m.nodes[n.ID], m.sorted = n, nil
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
