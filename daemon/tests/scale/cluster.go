@@ -55,7 +55,7 @@ func startCluster(ctx context.Context, o options, volumes int, progress io.Write
 		return c, err
 	}
 	// The hosts start first. Otherwise the leader would move the primaries of those that start last.
-	c.fleet = newFleet(key, o.subnet, ids, cat)
+	c.fleet = newFleet(o, key, ids, cat)
 	if err := c.fleet.start(ctx); err != nil {
 		return c, err
 	}

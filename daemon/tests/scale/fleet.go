@@ -27,20 +27,19 @@ type fleet struct {
 }
 
 type host struct {
-	ip       net.IP
-	copies   *copies
-	server   *server     // the latest; nil before the first
-	responds atomic.Bool // primaries count on it
+	ip     net.IP
+	copies *copies
+	server *server      // the latest; nil before the first
+	link   atomic.Int32 // a link
 }
 
 // newFleet gives each host its copies of the volumes in cat. It starts nothing.
-func newFleet(key internalnet.Key, subnet string, ids []volume.NodeID, cat *catalog.Catalog) *fleet {
-	f := &fleet{opts: serverOptions{key: key, clusterID: cat.ClusterID()}, byID: map[volume.NodeID]*host{}}
-	f.opts.responds = func(id volume.NodeID) bool { return f.byID[id].responds.Load() }
+func newFleet(o options, key internalnet.Key, ids []volume.NodeID, cat *catalog.Catalog) *fleet {
+	f := &fleet{opts: serverOptions{key: key, clusterID: cat.ClusterID(), probeEvery: o.probeEvery}, byID: map[volume.NodeID]*host{}}
+	f.opts.linkTo = func(id volume.NodeID) link { return link(f.byID[id].link.Load()) }
 	slots := 4*len(cat.Volumes())/len(ids) + volume.SpareSlots // about half of them are used
 	for i, id := range ids {
-		h := &host{ip: net.ParseIP(fmt.Sprintf("%s.%d", subnet, i+1)), copies: newCopies(id, slots)}
-		h.responds.Store(true)
+		h := &host{ip: net.ParseIP(fmt.Sprintf("%s.%d", o.subnet, i+1)), copies: newCopies(id, slots)}
 		f.hosts, f.byID[id] = append(f.hosts, h), h
 	}
 	for _, h := range f.hosts[:2] { // one of them is always up
@@ -78,18 +77,16 @@ func (f *fleet) awaitQuietGossip(ctx context.Context) error {
 		}
 		return packets
 	}
+	probes := 2 * float64(len(f.hosts)) * window.Seconds() / f.opts.probeEvery.Seconds() // each is acknowledged
 	return await(ctx, "gossip is quiet", func() error {
 		before := sent()
 		sleep(ctx, window)
-		if n := sent() - before; n > int64(len(f.hosts))+probesOfMasters {
+		if n := sent() - before; n > int64(len(f.hosts))+int64(probes) {
 			return fmt.Errorf("%d packets in %v", n, window)
 		}
 		return nil
 	})
 }
-
-// probesOfMasters is more than the hosts acknowledge in that window.
-const probesOfMasters = 10
 
 func (f *fleet) startHost(h *host) error {
 	s, err := startServer(f.opts, h.ip, h.copies)
@@ -109,9 +106,9 @@ func (f *fleet) close() {
 	wg.Wait()
 }
 
-// setResponds tells the primaries that have a copy on h whether it responds.
-func (f *fleet) setResponds(h *host, responds bool) {
-	h.responds.Store(responds)
+// setLink tells the primaries that have a copy on h how it responds.
+func (f *fleet) setLink(h *host, l link) {
+	h.link.Store(int32(l))
 	for _, e := range h.copies.entries() {
 		for _, other := range f.others(h, e) {
 			other.server.updateInSync(other.copies.entry(e.Volume))

@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 
 // Each step checks its own result, and fails if that does not come.
 func TestEveryStepSucceedsInATinyCluster(t *testing.T) {
-	o := options{subnet: "127.0.38", hosts: 4, sizes: []int{48}, only: regexp.MustCompile(""), duration: 50 * time.Millisecond}
+	o := options{subnet: "127.0.38", hosts: 4, sizes: []int{48}, only: regexp.MustCompile(""), probeEvery: time.Second, duration: 50 * time.Millisecond}
 	var out strings.Builder
 	if err := run(t.Context(), o, &out, t.Output()); err != nil {
 		t.Fatal(err)

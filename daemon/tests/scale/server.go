@@ -34,16 +34,26 @@ const (
 // A simulated host gossips less than a real one. A hundred hosts that share the processors of one
 // would suspect each other whenever those are busy, and the gossip about it would keep them busy.
 const (
-	probeEvery    = 10 * time.Second
-	gossipRepeats = 1
+	defaultProbeEvery = 10 * time.Second
+	gossipRepeats     = 1
+)
+
+// link is what primaries know of the host of another copy.
+type link int32
+
+const (
+	responding link = iota
+	silent          // writes wait for it
+	timedOut        // they have waited long enough
 )
 
 // serverOptions configure a server.
 type serverOptions struct {
-	key       internalnet.Key
-	clusterID string
-	join      []string
-	responds  func(volume.NodeID) bool // whether primaries can reach that node
+	key        internalnet.Key
+	clusterID  string
+	join       []string
+	probeEvery time.Duration
+	linkTo     func(volume.NodeID) link
 }
 
 // server is one run of a simulated volume server's process.
@@ -82,7 +92,7 @@ func startServer(o serverOptions, ip net.IP, stored *copies) (_ *server, err err
 	self := cluster.Node{ID: stored.node, Roles: cluster.RoleVolume, Version: cluster.ProtocolVersion, ClusterID: o.clusterID, Ready: true, NoForeign: true,
 		Internal: at(internalPort), VolumeHTTP: at(publicPort), PublicURL: at(publicPort), DataCenter: "dc1", Rack: "rack1"}
 	if s.mesh, err = gossip.Open(gossip.Options{Self: self, Bind: at(gossipPort), Key: o.key.Gossip(), Join: o.join, Log: quiet, Net: s.net,
-		ProbeEvery: probeEvery, Repeats: gossipRepeats}); err != nil {
+		ProbeEvery: o.probeEvery, Repeats: gossipRepeats}); err != nil {
 		return nil, errors.Join(err, s.port.Close())
 	}
 	s.pool = internalnet.NewPool(internalnet.Dialer{Net: s.net, Trust: trust})
@@ -228,10 +238,10 @@ func (s *server) nextRequest(e volume.Entry) (req volume.Request, needed bool) {
 	}
 	self, _, _ := e.Holder(e.Primary)
 	req = volume.Request{Kind: volume.RequestRemove, Volume: e.Volume, Epoch: e.Epoch, From: self}
-	req.Copies = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h == self || s.responds(h.Node) })
+	req.Copies = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h == self || s.linkTo(h.Node) != timedOut })
 	if len(req.Copies) == 0 {
 		req.Kind = volume.RequestAdd
-		req.Copies = slices.DeleteFunc(slices.Clone(e.Joining), func(h volume.Holder) bool { return !s.responds(h.Node) })
+		req.Copies = slices.DeleteFunc(slices.Clone(e.Joining), func(h volume.Holder) bool { return s.linkTo(h.Node) != responding })
 	}
 	return req, len(req.Copies) > 0
 }

@@ -232,12 +232,13 @@ func (c *testbed) loseHost(ctx context.Context, record recorder, name string, h 
 			return nil
 		})
 	}
+	c.fleet.setLink(h, silent)
 	w := c.startStopwatch()
 	if err := fault(); err != nil {
 		return err
 	}
 	sleep(ctx, noticedAfter-time.Since(w.began))
-	c.fleet.setResponds(h, false)
+	c.fleet.setLink(h, timedOut)
 	if err := awaitAll("its volumes accept writes", c.fleet.isWritableWithout); err != nil {
 		return err
 	}
@@ -249,7 +250,7 @@ func (c *testbed) loseHost(ctx context.Context, record recorder, name string, h 
 		return err
 	}
 	h.server.startHeartbeats()
-	c.fleet.setResponds(h, true)
+	c.fleet.setLink(h, responding)
 	err := awaitAll("its copies are in sync", c.fleet.isInSyncOn)
 	record(name+": after its restart, all copies are in sync", "s", w.seconds(), 0)
 	return err
