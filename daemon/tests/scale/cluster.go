@@ -69,14 +69,21 @@ func startCluster(ctx context.Context, o options, volumes int, progress io.Write
 		return c, err
 	}
 	for _, h := range c.fleet.hosts {
-		h.server.mesh.SetJoin([]string{c.masters[0].gossip, c.masters[1].gossip, c.masters[2].gossip}) // gossip with few repeats may have missed one
+		h.server.mesh.SetJoin(c.gossipOfMasters()) // gossip with few repeats may have missed one
 		h.server.startHeartbeats()
 	}
 	return c, await(ctx, "all hosts have their orders", c.fleet.checkOrders)
 }
 
 func (c *testbed) startMaster(m *master) error {
-	return m.start(c.keyFile(), len(c.masters), c.fleet.opts.join)
+	return m.start(c.keyFile(), len(c.masters), append(c.gossipOfMasters(), c.fleet.opts.join...))
+}
+
+func (c *testbed) gossipOfMasters() (addrs []string) {
+	for _, m := range c.masters {
+		addrs = append(addrs, m.gossip)
+	}
+	return addrs
 }
 
 func (c *testbed) announce(step string) {

@@ -35,7 +35,7 @@ const (
 // would suspect each other whenever those are busy, and the gossip about it would keep them busy.
 const (
 	defaultProbeEvery = 10 * time.Second
-	gossipRepeats     = 1
+	gossipRepeats     = 2
 )
 
 // link is what primaries know of the host of another copy.
