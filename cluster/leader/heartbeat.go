@@ -93,6 +93,7 @@ type heartbeatStream struct {
 
 	sentCatalog     *catalog.Catalog // the catalog that the last orders were made from
 	sentDecided     uint64           // the last decision that it was asked to confirm
+	inFullReport    bool             // the next report continues a full one
 	hasNewReport    bool             // it has reported something since its strays were checked
 	sentAt          time.Time        // when the last orders were sent
 	keepAliveDue    bool             // a sign of life is due
@@ -120,8 +121,9 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	case s.node != r.Node:
 		return fmt.Errorf("%w: received a report from node %s on the heartbeat of node %s", volume.ErrBadRequest, r.Node, s.node)
 	}
-	if r.Full {
+	if r.Full || s.inFullReport {
 		s.t.skipUngrantedKeys(r)
+		s.inFullReport = r.More
 	}
 	news, current := s.t.topo.Report(s.id, r, now)
 	if !current {

@@ -1,6 +1,7 @@
 package leader_test
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -69,6 +70,28 @@ func TestKeysDoNotSkipAfterAnOrdinaryRestart(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if next := l.grantKeys(); next.From != b.To {
 			t.Errorf("%+v follows %+v", next, b)
+		}
+	})
+}
+
+func TestKeysAreCheckedInAllPartsOfAFullReport(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a")
+		used := l.grantKeys().To + 1_000_000
+		l.writeKey(used)
+		l.kill("a")
+		time.Sleep(time.Second)
+		last := l.server("a").report(false)
+		parts := []volume.Report{{Node: "a", Full: true, More: true}, {Node: "a", More: true}, last}
+		_ = l.current().ServeHeartbeat(t.Context(), func() (r volume.Report, err error) {
+			if len(parts) == 0 {
+				return r, io.EOF
+			}
+			r, parts = parts[0], parts[1:]
+			return r, nil
+		}, func(volume.Orders) error { return nil })
+		if b := l.grantKeys(); b.From <= used {
+			t.Errorf("granted %+v, though key %d is in use", b, used)
 		}
 	})
 }
