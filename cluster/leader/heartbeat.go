@@ -19,6 +19,11 @@ const (
 	// maxKeepAliveInterval. It reports every second, and hangs up after 2 s of silence.
 	minKeepAliveInterval = 200 * time.Millisecond
 	maxKeepAliveInterval = 1250 * time.Millisecond
+	// overdueAfter is how long after its last report a server of a large cluster is probed.
+	overdueAfter = 1250 * time.Millisecond
+	// quickGossipMembers is up to how many members gossip finds a silent host as quickly as a probe.
+	// memberlist waits for a suspect in proportion to the logarithm of their number, if that is over 1.
+	quickGossipMembers = 10
 	// dropRetryInterval is how soon an order to drop that was not obeyed is repeated: the node may
 	// have found that a copy it must ask was not reachable.
 	dropRetryInterval = 10 * time.Second
@@ -32,8 +37,9 @@ func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, e
 	reports, broken := receiveReports(recv, done)
 	s := &heartbeatStream{t: t, send: send, dropSentAt: map[dropKey]time.Time{}, compactSentAt: map[volume.ID]time.Time{}}
 	defer s.detach()
-	keepAlive := time.NewTimer(maxKeepAliveInterval)
+	keepAlive, overdue := time.NewTimer(maxKeepAliveInterval), time.NewTimer(overdueAfter)
 	defer keepAlive.Stop()
+	defer overdue.Stop()
 	for {
 		confirmWanted := t.toConfirm.raised.Wait()
 		decided := t.toConfirm.index.Load() // before the catalog, which then has it
@@ -54,6 +60,11 @@ func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, e
 		case r := <-reports:
 			if err := s.handleReport(r); err != nil {
 				return err
+			}
+			overdue.Reset(overdueAfter)
+		case <-overdue.C:
+			if members, _ := t.opt.Gossip.Watch(); s.node != "" && len(members) > quickGossipMembers {
+				t.probe(t.topo.Node(s.node))
 			}
 		case <-changed:
 		case <-confirmWanted:
