@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,19 @@ import (
 
 // waitLimit bounds every wait. It is long enough for a busy machine.
 const waitLimit = 2 * time.Minute
+
+// Each host and master has an address of its own, so all use the same ports. These lie below those
+// that the kernel chooses. Nothing listens on a host's public port.
+const (
+	masterPort   = "29333"
+	publicPort   = "28080"
+	internalPort = "27947"
+	gossipPort   = "27946"
+	profilesPort = "26060"
+)
+
+// warmupPerVolume lets a leader's first survey end before anything is measured.
+const warmupPerVolume = 150 * time.Microsecond
 
 // program is how weedd is run.
 type program struct {
@@ -60,6 +74,7 @@ func startCluster(ctx context.Context, o options, volumes int, progress io.Write
 		return c, err
 	}
 	c.announce("start of the masters")
+	warm := time.Now().Add(time.Duration(volumes) * warmupPerVolume)
 	for _, m := range c.masters {
 		if err := c.startMaster(m); err != nil {
 			return c, err
@@ -72,7 +87,11 @@ func startCluster(ctx context.Context, o options, volumes int, progress io.Write
 		h.server.mesh.SetJoin(c.gossipOfMasters()) // gossip with few repeats may have missed one
 		h.server.startHeartbeats()
 	}
-	return c, await(ctx, "all hosts have their orders", c.fleet.checkOrders)
+	if err := await(ctx, "all hosts have their orders", c.fleet.checkOrders); err != nil {
+		return c, err
+	}
+	sleep(ctx, time.Until(warm))
+	return c, nil
 }
 
 func (c *testbed) startMaster(m *master) error {
@@ -124,7 +143,7 @@ func (c *testbed) found(ctx context.Context, hosts []volume.NodeID) (*catalog.Ca
 	}
 	err := await(ctx, "the cluster is founded", func() error { return m.getJSON(ctx, "/cluster/view", new(struct{})) })
 	if err = errors.Join(err, testkit.Stop(&m.Process)); err != nil {
-		return nil, fmt.Errorf("%w\n%s", err, m.Tail())
+		return nil, err
 	}
 	return fill(m, hosts, c.volumes)
 }
@@ -133,10 +152,18 @@ func (c *testbed) found(ctx context.Context, hosts []volume.NodeID) (*catalog.Ca
 func (c *testbed) awaitVoters(ctx context.Context) error {
 	for _, m := range c.masters {
 		if err := await(ctx, m.name+" votes", func() error { return m.checkVoter(ctx, c.volumes) }); err != nil {
-			return fmt.Errorf("%w\n%s", err, m.Tail())
+			return err
 		}
 	}
 	return nil
+}
+
+// explain adds to an error how each master is, and the end of its log.
+func (c *testbed) explain(err error) error {
+	for _, m := range c.masters {
+		err = fmt.Errorf("%w\n\n%s (%v):\n%s", err, m.name, cmp.Or(m.Ended(), errors.New("not ended")), m.Tail())
+	}
+	return err
 }
 
 // roles returns the leader, and the other masters.

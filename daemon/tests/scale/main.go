@@ -98,6 +98,9 @@ func run(ctx context.Context, o options, out, progress io.Writer) error {
 		if err == nil {
 			err = c.runSteps(ctx, t.column(i))
 		}
+		if err != nil && ctx.Err() == nil {
+			err = c.explain(err)
+		}
 		last := err != nil || i == len(o.sizes)-1
 		if last {
 			t.print(out)

@@ -46,14 +46,10 @@ expect = %d
 default_replication = "001"
 `
 
-// newMaster chooses the ports of a master, and makes its directory. It does not start it.
+// newMaster makes the directory of a master. It does not start it.
 func newMaster(weedd program, dir, host string) (*master, error) {
-	ports, err := testkit.FreePorts(4)
-	if err != nil {
-		return nil, err
-	}
-	at := func(i int) string { return net.JoinHostPort(host, ports[i]) }
-	m := &master{name: filepath.Base(dir), host: host, http: at(0), internal: at(1), gossip: at(2), profiles: at(3)}
+	at := func(port string) string { return net.JoinHostPort(host, port) }
+	m := &master{name: filepath.Base(dir), host: host, http: at(masterPort), internal: at(internalPort), gossip: at(gossipPort), profiles: at(profilesPort)}
 	m.Process = testkit.Process{Command: []string{weedd.path, "run", "--config", "weedd.toml"}, Dir: dir,
 		Env: append([]string{profilesVariable + "=" + m.profiles}, weedd.env...), LogFile: filepath.Join(dir, "log")}
 	return m, os.Mkdir(dir, 0o700)
@@ -67,8 +63,7 @@ func (m *master) start(keyFile string, masters int, seeds []string) error {
 	for _, addr := range seeds {
 		join = append(join, strconv.Quote(addr))
 	}
-	port := func(addr string) string { return strings.TrimPrefix(addr, m.host+":") }
-	text := fmt.Sprintf(masterConfig, m.dataDir(), m.host, keyFile, port(m.internal), port(m.gossip), strings.Join(join, ", "), port(m.http), masters)
+	text := fmt.Sprintf(masterConfig, m.dataDir(), m.host, keyFile, internalPort, gossipPort, strings.Join(join, ", "), masterPort, masters)
 	if err := os.WriteFile(filepath.Join(m.Dir, "weedd.toml"), []byte(text), 0o600); err != nil {
 		return err
 	}

@@ -106,14 +106,6 @@ func startServer(o serverOptions, ip net.IP, stored *copies) (_ *server, err err
 
 func (s *server) startHeartbeats() { s.work.Go(s.runHeartbeats) }
 
-// The ports of a simulated host. They stay the same over a restart, and lie below those that the
-// kernel chooses. Nothing listens on the public one.
-const (
-	publicPort   = "28080"
-	internalPort = "27947"
-	gossipPort   = "27946"
-)
-
 // kill closes all sockets without a farewell, like kill -9. It may be called twice.
 func (s *server) kill() {
 	_ = s.port.Close() // errors of a process that is killed do not matter

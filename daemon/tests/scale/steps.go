@@ -197,7 +197,7 @@ func (c *testbed) restartMaster(ctx context.Context, record recorder, m *master)
 		return err
 	}
 	if err := await(ctx, m.name+" assigns again", func() error { return m.assign(ctx, "new") }); err != nil {
-		return fmt.Errorf("%w\n%s", err, m.Tail())
+		return err
 	}
 	record("restart of a master: it assigns", "s", w.seconds(), 0)
 	return nil
