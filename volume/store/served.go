@@ -100,6 +100,9 @@ func (s *Store) serveLocked(v Served) {
 	s.unserveLocked(v.ID())
 	s.volumes[v.ID()] = v
 	s.servedIn[v.Location().Dir]++
+	if _, is := v.(*foreign.Volume); is {
+		s.foreign++
+	}
 	if v.Failed() != nil {
 		s.opts.failures.Add(1)
 	}
@@ -109,6 +112,9 @@ func (s *Store) serveLocked(v Served) {
 func (s *Store) unserveLocked(id volume.ID) {
 	if v := s.volumes[id]; v != nil {
 		s.servedIn[v.Location().Dir]--
+		if _, is := v.(*foreign.Volume); is {
+			s.foreign--
+		}
 		delete(s.volumes, id)
 	}
 }
@@ -120,7 +126,15 @@ func (s *Store) AllServed() []Served { return listServed[Served](s) }
 func (s *Store) Volumes() []*Volume { return listServed[*Volume](s) }
 
 // ForeignVolumes lists the foreign volumes that are served, by id.
-func (s *Store) ForeignVolumes() []*foreign.Volume { return listServed[*foreign.Volume](s) }
+func (s *Store) ForeignVolumes() []*foreign.Volume {
+	s.mu.Lock()
+	none := s.foreign == 0
+	s.mu.Unlock()
+	if none { // idle nodes ask all the time
+		return nil
+	}
+	return listServed[*foreign.Volume](s)
+}
 
 // listServed lists the volumes that are served and are a T, by id.
 func listServed[T Served](s *Store) []T {

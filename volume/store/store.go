@@ -113,6 +113,7 @@ type Store struct {
 	dirs       []*volumedir.Dir         // an element is replaced, not changed, when its disk turns up later
 	volumes    map[volume.ID]Served     // changed only by serveLocked and unserveLocked
 	servedIn   map[*volumedir.Dir]int   // counts those volumes
+	foreign    int                      // counts the foreign ones
 	beside     []Served                 // by id; see CreateBeside
 	aside      []aside
 	stray      []aside             // shards without an index next to them; see isReadLocked
