@@ -73,3 +73,19 @@ func TestAMemberThatStartsFromItsSnapshotCatchesUpWithAnIdleLeader(t *testing.T)
 		}
 	})
 }
+
+func TestAnIdleLeaderNoticesItsHungDiskInTheEnd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var logs *hangingLogs
+		var stuck atomic.Bool
+		propose(t, newGroup(t, 1, func(o *Options) {
+			o.Stores, logs = hangingStores("only")
+			o.OnStuck = func(error) { stuck.Store(true) }
+		}), "a")
+		defer logs.setHang()()
+		if time.Sleep(idleWriteInterval + time.Minute); !stuck.Load() {
+			t.Error("nobody noticed")
+		}
+	})
+}

@@ -150,16 +150,21 @@ func await[F raft.Future](g *Group, ctx context.Context, start func() F) (future
 	}
 }
 
+// idleWriteInterval is how soon the members of an idle group notice that their disks refuse writes.
+// Otherwise the disks of a majority could fail one by one, and the next failover would show it.
+const idleWriteInterval = 15 * time.Minute
+
 // runWatchdog is the watchdog. Raft itself does not notice that its disk hangs, and keeps sending
 // heartbeats. So while a request waits, the watchdog commits empty commands, which pass the disks of
 // a majority and the machine's queue. If that takes long, raft can neither hand over nor step down,
 // because all of it waits for the disk. But it can stop its heartbeats, and then the others elect
-// another leader. An idle group writes nothing: nobody would notice if its disks hung.
+// another leader. An idle group writes only once per idleWriteInterval.
 func (g *Group) runWatchdog(ctx context.Context) {
-	for {
+	for wroteAt := time.Now(); ; {
 		var err error
 		applied := g.Applied()
-		if due := g.transport.commandDue.Swap(false); due || g.hasWaiting() {
+		if due := g.transport.commandDue.Swap(false); due || g.hasWaiting() || time.Since(wroteAt) > idleWriteInterval {
+			wroteAt = time.Now()
 			if err = g.commitNoop(ctx); due && err != nil {
 				g.transport.commandDue.Store(true)
 			}

@@ -11,8 +11,8 @@ import (
 
 // leases lets the leader's lease adapt like the followers' timeout. Raft cannot change the lease
 // while it runs, and refuses one that is longer than the heartbeat timeout. But it counts every
-// heartbeat that returns without an error as contact. So while a heartbeat is late, and its member
-// has been late before, the transport reports it as refused and goes on waiting for the response.
+// heartbeat that returns without an error as contact. So while a heartbeat is late, but no later than
+// the lease allows by now, the transport reports it as refused and goes on waiting for the response.
 //
 // Raft uses the response to a heartbeat only for the lease and for VerifyLeader. Never call that:
 // a refusal would make the leader step down. Whatever must be sure of the leadership uses real
@@ -78,48 +78,42 @@ func heartbeatInterval(timeout time.Duration) time.Duration {
 // heartbeat sends a heartbeat when the next one is due, or goes on waiting for the last one.
 func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
 	opt := &t.group.opt
-	l := t.leases.of(id, args.Term, opt.Lease, opt.Election)
+	// By default an interval and a packet that TCP repeats take just over a lease, so there is a margin.
+	interval := heartbeatInterval(opt.Lease)
+	l := t.leases.of(id, args.Term, opt.Lease+3*interval/2, opt.Election)
 	l.turn <- struct{}{}
 	defer func() { <-l.turn }()
 	if l.pending == nil {
 		select {
-		case <-time.After(time.Until(tick.Next(l.sentAt, heartbeatInterval(opt.Lease)))):
+		case <-time.After(time.Until(tick.Next(l.sentAt, interval))):
 		case <-t.group.ctx.Done():
 		}
 		l.sentAt = time.Now()
-	}
-	send := func() (h heartbeat) {
-		h.err = t.appendEntries(id, addr, &args, &h.resp)
-		return h
+		late := make(chan heartbeat, 1)
+		l.pending = late
+		t.leases.calls.Go(func() { // ends with its connection
+			var h heartbeat
+			h.err = t.appendEntries(id, addr, &args, &h.resp)
+			late <- h
+		})
 	}
 	// Raft itself waits for a whole lease after each return.
 	var excused <-chan time.Time
 	if left := l.tolerance.timeout() - opt.Lease - time.Since(l.respondedAt); left > 0 {
-		excused = time.After(min(left, opt.Lease/4))
-	}
-	if l.pending == nil {
-		if excused == nil {
-			return l.finish(send())
-		}
-		late := make(chan heartbeat, 1)
-		l.pending = late
-		t.leases.calls.Go(func() { late <- send() }) // ends with its connection
+		timer := time.NewTimer(min(left, opt.Lease/4))
+		defer timer.Stop()
+		excused = timer.C
 	}
 	select {
 	case <-excused:
 		return raft.AppendEntriesResponse{Term: args.Term}, nil
 	case h := <-l.pending:
-		return l.finish(h)
+		if l.pending = nil; h.err == nil {
+			l.respondedAt = time.Now()
+			l.tolerance.noteHeartbeat(args.Term, l.respondedAt)
+		} else {
+			l.sentAt = time.Time{} // raft pauses by itself
+		}
+		return h.resp, h.err
 	}
-}
-
-// finish notes the outcome of a heartbeat, and returns it.
-func (l *lease) finish(h heartbeat) (raft.AppendEntriesResponse, error) {
-	if l.pending = nil; h.err == nil {
-		l.respondedAt = time.Now()
-		l.tolerance.noteHeartbeat(l.term, l.respondedAt)
-	} else {
-		l.sentAt = time.Time{} // raft pauses by itself
-	}
-	return h.resp, h.err
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"weedd/volume/tick"
 )
 
 // network delays what members send on the connections that they made, and the responses.
@@ -78,8 +80,21 @@ func TestTheLeaseIsShortWhileResponsesAreOnTime(t *testing.T) {
 		var n network
 		leader := propose(t, newGroup(t, 3, n.use), "a")
 		time.Sleep(time.Second)
-		if n.pause(350 * time.Millisecond); leader.Leading() {
+		if n.pause(460 * time.Millisecond); leader.Leading() {
 			t.Error("the leader stays without a majority")
+		}
+	})
+}
+
+func TestTheLeaseOutlastsAHeartbeatThatTCPRepeats(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var n network
+		leader := propose(t, newGroup(t, 3, n.use), "a")
+		term := leader.Term()
+		time.Sleep(time.Second + tick.Until(heartbeatInterval(defaultHeartbeat)) - time.Millisecond)
+		if n.pause(230 * time.Millisecond); leader.Term() != term {
+			t.Error("the leader has stepped down")
 		}
 	})
 }
