@@ -54,6 +54,9 @@ func (t *term) codeSettings() placement.CodeSettings {
 func (t *term) startConversions(view placement.View, now time.Time) {
 	c := &t.conversions
 	if now.Before(c.nextCheckAt) {
+		if t.pace.wasRequested { // the request may have been for this check
+			t.pace.requestSurvey()
+		}
 		return
 	}
 	began := time.Now()

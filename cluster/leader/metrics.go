@@ -8,11 +8,13 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/summary"
+	"weedd/volume/iolock"
 )
 
 // metrics exports what the leader counts. Masters that do not lead export nothing.
 type metrics struct {
-	leader *Leader
+	leader  *Leader
+	summary scrapedSummary
 
 	copies, bytes, seconds           *prometheus.Desc
 	drainCopies, drainBytes, drained *prometheus.Desc
@@ -21,6 +23,25 @@ type metrics struct {
 
 	problems, nodes, clocks, repairs              *prometheus.Desc
 	volumes, open, degraded, unavailable, missing *prometheus.Desc
+}
+
+// scrapedSummary keeps the summary of a scrape for fifty times as long as it took. So scrapes take a
+// fiftieth of a core at most, and those of a small cluster are current.
+type scrapedSummary struct {
+	mu    iolock.Mutex // held while a summary is made
+	term  *term
+	view  cluster.View
+	until time.Time
+}
+
+func (s *scrapedSummary) of(t *term) cluster.View {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if began := time.Now(); s.term != t || !began.Before(s.until) {
+		s.term, s.view = t, t.summary(cluster.ViewQuery{})
+		s.until = began.Add(50 * time.Since(began))
+	}
+	return s.view
 }
 
 // Collectors returns what the process registers with Prometheus.
@@ -93,7 +114,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 	select {
 	case <-t.ready: // before that, the catalog may be outdated
-		m.collectSummary(t.summary(cluster.ViewQuery{}), gauge)
+		m.collectSummary(m.summary.of(t), gauge)
 	default:
 	}
 	for _, d := range drains {

@@ -44,6 +44,7 @@ type pace struct {
 	nodesDown    int           // in the last round
 	heldUntil    time.Time     // see noteNodes
 	requested    atomic.Bool   // see requestSurvey
+	wasRequested bool          // the last survey was
 }
 
 // begin starts the pace of a term. A large cluster has time to report before its first survey.
@@ -77,7 +78,7 @@ func (p *pace) beginRound(volumes int, now time.Time) (survey bool) {
 		return false
 	}
 	p.surveyAt = now
-	p.requested.Store(false)
+	p.wasRequested = p.requested.Swap(false)
 	return true
 }
 

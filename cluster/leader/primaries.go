@@ -65,10 +65,10 @@ func (t *term) balancePrimaries(view placement.View, now time.Time) (done bool) 
 }
 
 // isBusy reports whether a hand-over is under way.
-func (l *primaryBalancer) isBusy() bool {
+func (l *primaryBalancer) isBusy(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.orderedAt.IsZero()
+	return now.Sub(l.orderedAt) < handOverTimeout
 }
 
 // ordersFor lists what a node is to hand over.

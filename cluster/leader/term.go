@@ -266,7 +266,7 @@ func (t *term) runSurvey(view placement.View, mayMove bool, now time.Time) {
 	t.trackMoves(view, now)
 	balance := t.viewBalance()
 	moving := balance.Work.Copies > 0 && (balance.Rests == "" || balance.Moves[0].UnderWay)
-	if moving || t.moves.isManual() || t.primaries.isBusy() || t.compactions.isBusy() || t.conversions.isBusy() {
+	if moving || t.moves.isManual() || t.primaries.isBusy(now) || t.compactions.isBusy() || t.conversions.isBusy() {
 		t.pace.requestSurvey()
 	}
 }
