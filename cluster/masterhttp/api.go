@@ -70,6 +70,8 @@ type Group interface {
 	// Status returns who leads, as host:port of the public HTTP port; leader is "" while there is
 	// none.
 	Status() (leader string, self bool, peers []string, maxVolume volume.ID)
+	// CountVolumes returns how many volumes the catalog here has.
+	CountVolumes() int
 	// Stats returns raft's own statistics.
 	Stats() map[string]string
 }

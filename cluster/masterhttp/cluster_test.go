@@ -43,6 +43,11 @@ func (g *group) Status() (leader string, self bool, peers []string, maxVolume vo
 	return leader, leader == g.self, g.peers, cat.MaxVolume()
 }
 
+func (g *group) CountVolumes() int {
+	cat, _ := g.Catalog()
+	return len(cat.Volumes())
+}
+
 func (g *group) Stats() map[string]string {
 	stats := map[string]string{"last_contact": "0", "latest_configuration": "[]", "num_peers": "2", "protocol_version": "3",
 		"protocol_version_max": "3", "protocol_version_min": "0", "snapshot_version_max": "1", "snapshot_version_min": "0", "state": "Leader"}

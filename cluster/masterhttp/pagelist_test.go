@@ -129,7 +129,7 @@ type slowViewer struct {
 	release chan struct{}
 }
 
-func (s slowViewer) Status() (string, bool, []string, volume.ID) { return "m1:9333", true, nil, 100_000 }
+func (s slowViewer) CountVolumes() int { return 100_000 }
 
 func (s slowViewer) View(context.Context) (cluster.View, error) {
 	s.running.Add(1)

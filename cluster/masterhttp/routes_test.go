@@ -102,6 +102,8 @@ func (f *fake) View(context.Context) (cluster.View, error) {
 func (f *fake) Status() (string, bool, []string, volume.ID) {
 	return "m:9333", true, []string{"m:9333"}, 3
 }
+func (f *fake) CountVolumes() int { return 3 }
+
 func (f *fake) Stats() map[string]string { return map[string]string{"term": "2"} }
 
 func self() cluster.Node { return cluster.Node{ID: "m", Gossip: "10.0.0.1:7946"} }

@@ -52,8 +52,7 @@ func (a *API) withView(r *http.Request, send func(cluster.View)) error {
 }
 
 func (a *API) mayBeLong(q cluster.ViewQuery) bool {
-	_, _, _, maxVolume := a.opts.Group.Status()
-	return maxVolume > longList && q.Limit > longList && len(q.Volumes) == 0
+	return a.opts.Group.CountVolumes() > longList && q.Limit > longList && len(q.Volumes) == 0
 }
 
 // handleView returns what the leader knows, for `weedd status`.

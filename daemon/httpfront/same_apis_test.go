@@ -43,6 +43,8 @@ func (m masters) Status() (leader string, self bool, peers []string, maxVolume v
 	cat, _ := m.Catalog()
 	return "10.0.0.1:9333", true, []string{"10.0.0.1:9333"}, cat.MaxVolume()
 }
+func (masters) CountVolumes() int { return 0 }
+
 func (masters) Stats() map[string]string { return map[string]string{"state": "Leader"} }
 
 func masterAPI(t *testing.T) http.Handler {

@@ -76,6 +76,12 @@ func (m *Role) LeaderHint() masterpeer.LeaderInfo {
 // LeaderChanged returns a channel that is closed when this member may know another leader.
 func (m *Role) LeaderChanged() <-chan struct{} { return m.group.LeaderChanged() }
 
+// CountVolumes implements masterhttp.Group.
+func (m *Role) CountVolumes() int {
+	cat, _ := m.data.Catalog()
+	return len(cat.Volumes())
+}
+
 // Status implements masterhttp.Group.
 func (m *Role) Status() (lead string, self bool, all []string, maxVolume volume.ID) {
 	for _, v := range m.masters() {
