@@ -288,7 +288,7 @@ func (b *broadcast) notify() {
 func (r *Replica) writeBatch(batch []*writeOp, overlap bool) (rest []*writeOp, unsynced bool) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
-	rest = r.appendOps(batch)
+	rest = r.appendOps(batch, false)
 	if !r.unsynced {
 		r.disk.done()
 		return rest, false
@@ -307,7 +307,7 @@ func (r *Replica) unsyncedBytes() int64 { return r.opts.Log.End() - r.opts.Log.D
 
 // appendOps appends the records of the first ops of batch with one write, and returns the
 // remaining ops. If this copy accepts no writes, all ops fail. The caller holds logMu.
-func (r *Replica) appendOps(batch []*writeOp) (rest []*writeOp) {
+func (r *Replica) appendOps(batch []*writeOp, duringSync bool) (rest []*writeOp) {
 	if len(batch) == 0 || r.refuseUnlessWritable(batch) {
 		return nil
 	}
@@ -326,7 +326,7 @@ func (r *Replica) appendOps(batch []*writeOp) (rest []*writeOp) {
 	r.batchFrame.Release()
 	r.batchFrame = nil
 	end, durable := l.End(), l.Durable()
-	if end > before {
+	if end > before && !duringSync {
 		r.appendsAreDurable.Store(durable >= end)
 	}
 	if r.registerOps(ops, end, durable) && durable < end {
@@ -368,7 +368,7 @@ func (r *Replica) syncWhileAppending() (rest []*writeOp) {
 		if len(rest) == 0 {
 			rest = r.awaitLongOp(synced)
 		}
-		rest = r.appendOps(rest)
+		rest = r.appendOps(rest, true)
 	}
 	<-synced
 	r.disk.done()

@@ -46,10 +46,10 @@ func (fl *flusher) run(ctx context.Context, dir string) {
 		case <-tick.After(flushEvery):
 		}
 		for _, v := range written.Pop() {
-			if v.Health().Fenced != nil {
-				written.Add(v)
-			} else if err := v.Flush(); err != nil {
+			if err := v.Flush(); err != nil {
 				fl.log.Warn("cannot flush index rows; keeping them in memory for now", "volume", v.ID(), "err", err)
+				written.Add(v)
+			} else if v.Health().Fenced != nil { // it has done nothing
 				written.Add(v)
 			}
 		}

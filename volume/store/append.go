@@ -120,7 +120,9 @@ func (v *Volume) handleAppendError(end int64, err error) error {
 	if !volumedir.IsDiskFull(err) {
 		return v.fail(err)
 	}
-	if cutErr := v.dat().Truncate(end); cutErr != nil {
+	if cutErr := v.dat().Truncate(end); errors.Is(cutErr, vfs.ErrReopen) { // the file may be longer than the state in memory says
+		return v.failUntilReopened(fmt.Errorf("%w; it could not be undone: %v", err, cutErr))
+	} else if cutErr != nil {
 		return v.fail(errors.Join(err, cutErr))
 	}
 	return fmt.Errorf("%w: %w", volume.ErrNoSpace, err)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"strings"
+	"syscall"
 
 	"weedd/volume"
 	"weedd/volume/store/format"
@@ -21,12 +22,12 @@ import (
 
 // fail ends the copy: nothing is written to it after err. The first error is
 // kept. An error that comes from closed files does not end the copy, nor does one from a file
-// that could not be reopened.
+// that could not be reopened for a reason that passes, or that something else deals with.
 func (v *Volume) fail(err error) error {
 	if errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("%w: volume %d: %w", volume.ErrClosed, v.id, err)
 	}
-	if errors.Is(err, vfs.ErrReopen) {
+	if errors.Is(err, vfs.ErrReopen) && (vfs.NoDescriptors(err) || volume.IsAny(err, syscall.ENOMEM, syscall.EROFS, vfs.ErrGone)) {
 		return err
 	}
 	if !v.setFailed(err) {

@@ -205,3 +205,21 @@ func TestTroubleOfAnIdleDiskShows(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyALastingErrorOfAReopenEndsItsCopy(t *testing.T) {
+	t.Parallel()
+	for cause, ends := range map[error]bool{syscall.EMFILE: false, syscall.EIO: true} {
+		fs, s, v := newVolume(t, withTwoOpenFiles)
+		addCopies(t, s, 2)
+		fs.SetFault(func(op faultfs.Op) error {
+			if op.Path == "/d/7.dat" {
+				return cause
+			}
+			return nil
+		})
+		if err := write(v, record(t, v, 1, []byte("one"))); !errors.Is(err, cause) || (v.Failed() != nil) != ends {
+			t.Errorf("%v: the write gave %v; failed: %v", cause, err, v.Failed())
+		}
+		fs.SetFault(nil)
+	}
+}

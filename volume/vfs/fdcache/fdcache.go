@@ -80,8 +80,8 @@ func (c *FS) OpenFile(path string, flag int) (vfs.File, error) {
 
 // Rename implements vfs.FS.
 func (c *FS) Rename(oldpath, newpath string) error {
-	moved, replaced := c.pin(oldpath), c.pin(newpath)
-	defer unpin(slices.Concat(moved, replaced))
+	defer unpin(slices.Concat(c.pin(oldpath), c.pin(newpath)))
+	moved := c.filesAt(oldpath) // also those that could not be pinned
 	err := c.change(filepath.Dir(newpath), func() error { return c.FS.Rename(oldpath, newpath) })
 	for _, f := range moved {
 		if err == nil && filepath.Dir(oldpath) == filepath.Dir(newpath) { // elsewhere it stays open, like one without a name
@@ -123,11 +123,15 @@ func (c *FS) change(dir string, do func() error) error {
 // pin keeps the files at path open until unpin. A file that cannot be reopened does not hold up the
 // change of its name; its users get vfs.ErrReopen.
 func (c *FS) pin(path string) []*file {
+	return slices.DeleteFunc(c.filesAt(path), func(f *file) bool { return f.acquire() != nil })
+}
+
+func (c *FS) filesAt(path string) []*file {
 	p := c.pools[filepath.Dir(path)]
 	if p == nil {
 		return nil
 	}
-	return slices.DeleteFunc(p.filesAt(filepath.Clean(path)), func(f *file) bool { return f.acquire() != nil })
+	return p.filesAt(filepath.Clean(path))
 }
 
 func unpin(files []*file) {

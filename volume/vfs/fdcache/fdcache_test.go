@@ -332,3 +332,19 @@ func TestFilesAreUsedWhileOthersCloseThem(t *testing.T) {
 		}
 	}
 }
+
+func TestARenameIsFollowedWithoutDescriptors(t *testing.T) {
+	t.Parallel()
+	disk, cache := newDisk(t, 1)
+	f := create(t, cache, "/a/1")
+	must(t, create(t, cache, "/a/2").Close())
+	disk.SetFault(func(op faultfs.Op) error {
+		if op.Kind == faultfs.Rename {
+			return nil
+		}
+		return syscall.EMFILE
+	})
+	must(t, cache.Rename("/a/1", "/a/3"))
+	disk.SetFault(nil)
+	wantContent(t, f, "/a/1")
+}
