@@ -113,7 +113,7 @@ func awaitWhole(w *world, _ *host, _ step) {
 	w.endFaults()
 	w.startForgotten()
 	w.followAdvice()
-	if !w.chapter.has(^(stopped | died | partitioned)) {
+	if !w.chapter.has(^(stopped | died | partitioned | powerLost)) {
 		w.promiseService()
 	}
 }

@@ -27,6 +27,7 @@ const (
 	stateLost                     // a data directory was lost
 	wrongClock
 	namesLost // a master's names of S3 were lost or damaged
+	powerLost // a record that was never acknowledged may be torn where no checksum shows it
 )
 
 var verbs = []verb{
@@ -48,8 +49,8 @@ var verbs = []verb{
 	{"new-address", 2, stopped | partitioned, newAddress},
 
 	{"kill", 5, died, kill},
-	{"power-cut", 4, died | partitioned, powerCut},
-	{"power-cut-all", 3, died | partitioned, powerCutAll},
+	{"power-cut", 4, died | partitioned | powerLost, powerCut},
+	{"power-cut-all", 3, died | partitioned | powerLost, powerCutAll},
 	{"freeze", 2, partitioned, freeze},
 	{"isolate", 2, partitioned, isolate},
 	{"cut-link", 2, partitioned, cutLink},

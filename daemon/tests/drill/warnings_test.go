@@ -22,5 +22,6 @@ var explainedBy = map[cause][]string{
 	restored:    warnings.Restored,
 	stateLost:   warnings.StateLost,
 	namesLost:   warnings.NamesLost,
+	powerLost:   warnings.CopyDiffers,
 	wrongClock:  warnings.WrongClock,
 }
