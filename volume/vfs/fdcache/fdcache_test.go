@@ -289,8 +289,10 @@ func TestADiskThatHangsDelaysNoOther(t *testing.T) {
 		synctest.Wait()
 		create(t, cache, "/b/2")
 		wantContent(t, b, "/b/1")
-		if !cache.InUse("/a") || !cache.InUse("/a") {
-			t.Error("a read that waits does not count as a use")
+		for look := range 2 {
+			if !cache.InUse("/a") {
+				t.Errorf("look %d: a read that waits does not count as a use", look+1)
+			}
 		}
 		close(stuck)
 	})
