@@ -1,9 +1,7 @@
 package leader
 
 import (
-	"maps"
 	"slices"
-	"sync/atomic"
 
 	"weedd/cluster"
 	"weedd/cluster/placement"
@@ -100,44 +98,3 @@ func (alive liveness) fill(out *cluster.ViewVolume, vol *placement.Volume) {
 
 // viewVolume is show where the states of the copies do not matter, or are filled in later.
 func viewVolume(vol placement.Volume) cluster.ViewVolume { return liveness(nil).show(&vol) }
-
-// censusCache keeps the last census without a page for as long as a new one would be the same. So
-// the events and the metrics of an idle cluster cost no pass over its volumes. It is safe for
-// concurrent use.
-type censusCache struct {
-	last atomic.Pointer[cachedCensus]
-}
-
-// cachedCensus is a census with what it follows from. The census itself has the hosts of the nodes.
-type cachedCensus struct {
-	*census
-	revision uint64
-	alive    liveness
-}
-
-// isCacheable leaves out foreign volumes, because they also come and go with their nodes.
-func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
-	return q.Limit <= 0 && !summary.HasFilter(q) && len(v.Foreign) == 0
-}
-
-// find returns what countVolumes would return; nil if that is not known. It needs no volumes in observed.
-func (c *censusCache) find(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
-	last := c.last.Load()
-	if last == nil || !isCacheable(v, q) || last.revision != observed.Revision || !maps.Equal(last.alive, aliveNodes(v.Nodes)) ||
-		!maps.Equal(last.singleHost.hosts, newSingleHostCount(observed.Nodes).hosts) {
-		return nil
-	}
-	return last.census
-}
-
-// count is countVolumes.
-func (c *censusCache) count(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
-	if known := c.find(observed, v, q); known != nil {
-		return known
-	}
-	counted := countVolumes(observed, v, q)
-	if isCacheable(v, q) {
-		c.last.Store(&cachedCensus{counted, observed.Revision, aliveNodes(v.Nodes)})
-	}
-	return counted
-}

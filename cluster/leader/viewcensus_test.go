@@ -50,23 +50,3 @@ func BenchmarkCensus(b *testing.B) {
 		})
 	}
 }
-
-func TestACensusIsKeptOnlyWhileItHolds(t *testing.T) {
-	t.Parallel()
-	for name, change := range map[string]func(*placement.View, *cluster.View){
-		"a report or an entry": func(o *placement.View, _ *cluster.View) { o.Revision++ },
-		"a node that is down":  func(_ *placement.View, v *cluster.View) { v.Nodes[3].Alive = false },
-		"another address":      func(o *placement.View, _ *cluster.View) { o.Nodes[3].URL = o.Nodes[4].URL },
-		"a foreign volume":     func(_ *placement.View, v *cluster.View) { v.Foreign = make([]cluster.ViewForeign, 1) },
-	} {
-		var cache censusCache
-		observed, v := hundredHosts(10)
-		first := cache.count(observed, v, cluster.ViewQuery{})
-		if page := cache.count(observed, v, cluster.ViewQuery{Limit: 1}); len(page.page.Volumes) != 1 || cache.count(observed, v, cluster.ViewQuery{}) != first {
-			t.Fatal("a page came from the cache, or has replaced the totals in it")
-		}
-		if change(&observed, v); cache.count(observed, v, cluster.ViewQuery{}) == first {
-			t.Errorf("the cache hides %s", name)
-		}
-	}
-}

@@ -181,6 +181,10 @@ func (b *Builder) sortedDirs() []cluster.ViewDir {
 			out = append(out, *d)
 		}
 	}
-	slices.SortFunc(out, func(x, y cluster.ViewDir) int { return cmp.Or(cmp.Compare(x.Node, y.Node), cmp.Compare(x.Dir, y.Dir)) })
+	slices.SortFunc(out, compareDirs)
 	return out
+}
+
+func compareDirs(x, y cluster.ViewDir) int {
+	return cmp.Or(cmp.Compare(x.Node, y.Node), cmp.Compare(x.Dir, y.Dir))
 }

@@ -1,0 +1,123 @@
+package leader
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"weedd/cluster"
+	"weedd/cluster/placement"
+	"weedd/cluster/summary"
+	"weedd/volume"
+)
+
+// censusCache keeps the last census without a page, and counts only the volumes that have changed
+// since. Its results are those of countVolumes. It is safe for concurrent use.
+type censusCache struct {
+	last atomic.Pointer[cachedCensus]
+}
+
+// cachedCensus is a census with what it follows from. The census itself has the hosts of the nodes.
+type cachedCensus struct {
+	*census
+	volumes  []placement.Volume
+	revision uint64
+	alive    liveness
+}
+
+// isCacheable leaves out foreign volumes, because they also come and go with their nodes.
+func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
+	return q.Limit != cluster.NoLimit && !summary.HasFilter(q) && len(v.Foreign) == 0
+}
+
+// withSameNodes returns the last census; nil if a node has changed in a way that a census depends on.
+func (c *censusCache) withSameNodes(observed placement.View, v *cluster.View) *cachedCensus {
+	last := c.last.Load()
+	if last == nil || !maps.Equal(last.alive, aliveNodes(v.Nodes)) || !maps.Equal(last.singleHost.hosts, newSingleHostCount(observed.Nodes).hosts) {
+		return nil
+	}
+	return last
+}
+
+// find returns the census if nothing has changed and q asks for no page, or else nil. It needs no
+// volumes in observed.
+func (c *censusCache) find(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
+	if q.Limit > 0 || !isCacheable(v, q) {
+		return nil
+	}
+	if last := c.withSameNodes(observed, v); last != nil && last.revision == observed.Revision {
+		return last.census
+	}
+	return nil
+}
+
+// count returns the census for a query.
+func (c *censusCache) count(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
+	if !isCacheable(v, q) {
+		return countVolumes(observed, v, q)
+	}
+	totals := c.find(observed, v, cluster.ViewQuery{})
+	if totals == nil {
+		if last := c.withSameNodes(observed, v); last != nil {
+			totals = last.updated(observed, v)
+		}
+		if totals == nil {
+			totals = countVolumes(observed, v, cluster.ViewQuery{})
+		}
+		c.last.Store(&cachedCensus{totals, slices.Clone(observed.Volumes), observed.Revision, aliveNodes(v.Nodes)})
+	}
+	if q.Limit <= 0 {
+		return totals
+	}
+	return totals.withPage(observed, v, q)
+}
+
+// updated returns the census of observed. It returns nil if that takes a new count: volumes have
+// come or gone, many have changed, or one that has changed has or had something to report.
+func (last *cachedCensus) updated(observed placement.View, v *cluster.View) *census {
+	if len(last.volumes) != len(observed.Volumes) {
+		return nil
+	}
+	before, after := placement.View{Nodes: observed.Nodes}, placement.View{Nodes: observed.Nodes}
+	for i := range observed.Volumes {
+		was, is := &last.volumes[i], &observed.Volumes[i]
+		if was.Entry == is.Entry && slices.Equal(was.Copies, is.Copies) && slices.Equal(was.Unfit, is.Unfit) {
+			continue
+		}
+		if was.Entry.Volume != is.Entry.Volume || was.Entry.Spec != is.Entry.Spec || len(after.Volumes) > len(observed.Volumes)/4 {
+			return nil
+		}
+		before.Volumes, after.Volumes = append(before.Volumes, *was), append(after.Volumes, *is)
+	}
+	out, in := countVolumes(before, v, cluster.ViewQuery{}), countVolumes(after, v, cluster.ViewQuery{})
+	if !out.isQuiet() || !in.isQuiet() {
+		return nil
+	}
+	next := *last.census
+	next.singleHost.together += in.singleHost.together - out.singleHost.together
+	if next.page.Summary = summary.Replace(last.page.Summary, out.page.Summary, in.page.Summary); next.page.Summary == nil {
+		return nil
+	}
+	return &next
+}
+
+// withPage returns s, the census of observed, with the page of a query without filters. It examines
+// only the volumes that can be on that page or before it.
+func (s *census) withPage(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
+	all := observed.Volumes
+	first, _ := slices.BinarySearchFunc(all, q.After, func(vol placement.Volume, id volume.ID) int { return cmp.Compare(vol.Entry.Volume, id) })
+	// Two more: the first may be q.After itself, and the last shows that another page follows.
+	end := min(first+min(max(q.Skip, 0), len(all))+min(q.Limit, len(all))+2, len(all))
+	candidates := placement.View{Volumes: slices.Clone(all[first:end])}
+	for _, i := range s.troubled { // degraded ones may come first
+		if i >= end {
+			candidates.Volumes = append(candidates.Volumes, all[i])
+		}
+	}
+	page := countVolumes(candidates, v, q).page
+	out, sum := *s, *s.page.Summary
+	sum.Next = page.Summary.Next
+	out.page.Volumes, out.page.Summary = page.Volumes, &sum
+	return &out
+}
