@@ -28,15 +28,16 @@ import (
 )
 
 type options struct {
-	weedd      string // "" for this program
-	subnet     string // the first three numbers of all addresses
-	hosts      int
-	sizes      []int // numbers of volumes
-	only       *regexp.Regexp
-	duration   time.Duration // of one measurement of processor time
-	probeEvery time.Duration // in the gossip of the hosts
-	profiles   string        // directory; "" for none
-	keep       bool
+	weedd       string // "" for this program
+	subnet      string // the first three numbers of all addresses
+	hosts       int
+	sizes       []int // numbers of volumes
+	only        *regexp.Regexp
+	duration    time.Duration // of one measurement of processor time
+	probeEvery  time.Duration // in the gossip of the hosts
+	clockSpread time.Duration
+	profiles    string // directory; "" for none
+	keep        bool
 }
 
 // maxHosts leaves three addresses of the subnet to the masters.
@@ -62,6 +63,7 @@ func parseFlags() (o options, err error) {
 	flag.IntVar(&o.hosts, "hosts", 100, "number of volume servers")
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "how long to measure processor time")
 	flag.DurationVar(&o.probeEvery, "probe", defaultProbeEvery, "how often each host probes another by gossip; real hosts do every 200ms")
+	flag.DurationVar(&o.clockSpread, "clocks", 5*time.Millisecond, "by how much the hosts' clocks differ; each host reports at the start of its second")
 	flag.StringVar(&o.profiles, "profiles", "", "write a profile of each master in each step into this directory; not with -weedd")
 	flag.BoolVar(&o.keep, "keep", false, "keep the last cluster running until an interrupt")
 	sizes := flag.String("volumes", "10000,100000", "numbers of volumes; each gets a cluster of its own")
@@ -79,8 +81,8 @@ func parseFlags() (o options, err error) {
 		return o, fmt.Errorf("%q is no flag; see -h", flag.Arg(0))
 	case o.hosts < 3 || o.hosts > maxHosts:
 		return o, fmt.Errorf("-hosts must be from 3 to %d", maxHosts)
-	case o.probeEvery <= 0 || o.duration <= 0:
-		return o, errors.New("-probe and -duration must be positive")
+	case o.probeEvery <= 0 || o.duration <= 0 || o.clockSpread < 0:
+		return o, errors.New("-probe and -duration must be positive, and -clocks not negative")
 	case !regexp.MustCompile(`^127\.\d+\.\d+$`).MatchString(o.subnet):
 		return o, errors.New("-net must be three numbers, of which the first is 127")
 	case o.weedd != "" && o.profiles != "":

@@ -21,6 +21,7 @@ import (
 	"weedd/daemon/internalnet"
 	"weedd/daemon/nodepeer"
 	"weedd/volume"
+	"weedd/volume/tick"
 	"weedd/volume/web/traffic"
 )
 
@@ -49,11 +50,12 @@ const (
 
 // serverOptions configure a server.
 type serverOptions struct {
-	key        internalnet.Key
-	clusterID  string
-	join       []string
-	probeEvery time.Duration
-	linkTo     func(volume.NodeID) link
+	key         internalnet.Key
+	clusterID   string
+	join        []string
+	probeEvery  time.Duration
+	clockSpread time.Duration // the most by which the clocks of two hosts differ
+	linkTo      func(volume.NodeID) link
 }
 
 // server is one run of a simulated volume server's process.
@@ -62,6 +64,8 @@ type server struct {
 	copies *copies
 	net    *hostNet
 	run    uint64
+
+	clockError time.Duration // it only shifts the reports
 
 	port   *internalnet.Port
 	pool   *internalnet.Pool
@@ -80,6 +84,7 @@ type server struct {
 // startServer opens the ports of a host, and joins gossip.
 func startServer(o serverOptions, ip net.IP, stored *copies) (_ *server, err error) {
 	s := &server{serverOptions: o, copies: stored, net: &hostNet{ip: ip}, run: rand.Uint64(), updating: map[volume.ID]bool{}}
+	s.clockError = rand.N(o.clockSpread + 1)
 	quiet := slog.New(slog.DiscardHandler)
 	at := func(port string) string { return net.JoinHostPort(ip.String(), port) }
 	trust, err := internalnet.NewTrust(o.key, stored.node)
@@ -152,10 +157,15 @@ func (s *server) runStream() {
 	s.copies.forgetLeader()
 }
 
+// nextBeat is tick.After by the clock of this host.
+func (s *server) nextBeat() <-chan time.Time {
+	now := time.Now().Add(s.clockError)
+	return time.After(tick.Next(now, reportEvery).Sub(now))
+}
+
 // sendReports sends a full report, then news at once, and sizes once a second.
 func (s *server) sendReports(ctx context.Context, out chan<- volume.Report) {
-	tick := time.NewTicker(reportEvery)
-	defer tick.Stop()
+	beat := s.nextBeat()
 	for full := true; ; full = false {
 		r := s.copies.report(full)
 		r.Run = s.run
@@ -166,7 +176,8 @@ func (s *server) sendReports(ctx context.Context, out chan<- volume.Report) {
 		}
 		select {
 		case <-s.copies.news:
-		case <-tick.C:
+		case <-beat:
+			beat = s.nextBeat()
 		case <-ctx.Done():
 			return
 		}

@@ -47,6 +47,7 @@ func (c *testbed) timeResponse(ctx context.Context, record recorder, name string
 	var took []time.Duration
 	var body []byte
 	for len(took) < runs {
+		sleep(ctx, min(reportEvery, c.duration))                 // so that new reports have arrived
 		err := await(ctx, name+" is whole", func() (err error) { // a busy machine makes nodes seem down
 			began := time.Now()
 			body, err = fetch(ctx, followers[0])
@@ -72,16 +73,20 @@ func (c *testbed) timeResponse(ctx context.Context, record recorder, name string
 }
 
 func (c *testbed) measureStatus(ctx context.Context, record recorder) error {
+	return c.timeStatus(ctx, record, "")
+}
+
+func (c *testbed) timeStatus(ctx context.Context, record recorder, prefix string) error {
 	namesAMaster := func(body []byte) error {
 		if !bytes.Contains(body, []byte(c.masters[0].http)) {
 			return fmt.Errorf("it does not name %s", c.masters[0].http)
 		}
 		return nil
 	}
-	if err := c.timeResponse(ctx, record, "weedd status", statusRuns, statusAim, c.runStatus(), namesAMaster); err != nil {
+	if err := c.timeResponse(ctx, record, prefix+"weedd status", statusRuns, statusAim, c.runStatus(), namesAMaster); err != nil {
 		return err
 	}
-	return c.timeResponse(ctx, record, "the page", statusRuns, statusAim, fetchPath("/ui/index.html"), namesAMaster)
+	return c.timeResponse(ctx, record, prefix+"the page", statusRuns, statusAim, fetchPath("/ui/index.html"), namesAMaster)
 }
 
 func (c *testbed) measureComplete(ctx context.Context, record recorder) error {

@@ -163,7 +163,10 @@ func (c *testbed) measureWrites(ctx context.Context, record recorder) error {
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	writer.Go(func() { c.fleet.write(writing) })
-	return c.recordLoad(ctx, record, "under writes", 0)
+	if err := c.recordLoad(ctx, record, "under writes", 0); err != nil {
+		return err
+	}
+	return c.timeStatus(ctx, record, "under writes: ")
 }
 
 // killLeader measures how soon another master does the leader's work. It then restarts the old one.
