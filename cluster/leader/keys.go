@@ -43,10 +43,11 @@ func (k *keyBlocks) highestUngranted(copies []volume.CopyReport) (highest volume
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, c := range copies {
-		if e, ok := cat.Volume(c.Volume); !ok || e.Adopted() || e.Restoring != nil && e.Restoring.Adopted || c.Copy == 0 || c.MaxKey > catalog.LastRaisingKey {
+		ungranted := c.MaxKey >= cat.Ceiling() || k.first != 0 && c.MaxKey >= k.first && c.Modified.Before(k.firstAt)
+		if !ungranted || c.Copy == 0 || c.MaxKey > catalog.LastRaisingKey {
 			continue
 		}
-		if c.MaxKey >= cat.Ceiling() || k.first != 0 && c.MaxKey >= k.first && c.Modified.Before(k.firstAt) {
+		if e, ok := cat.Volume(c.Volume); ok && !e.Adopted() && (e.Restoring == nil || !e.Restoring.Adopted) {
 			highest = max(highest, c.MaxKey)
 		}
 	}
