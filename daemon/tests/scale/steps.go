@@ -177,6 +177,10 @@ func (c *testbed) killLeader(ctx context.Context, record recorder) error {
 	}
 	w := c.startStopwatch()
 	old.Kill()
+	if _, _, err := c.roles(ctx); err != nil {
+		return err
+	}
+	record("kill -9 of the leader: a new one is elected", "s", w.seconds(), 0)
 	for _, collection := range []string{collectionName(0), "new"} { // the second needs a new volume
 		for _, m := range others {
 			if err := await(ctx, m.name+" assigns", func() error { return m.assign(ctx, collection) }); err != nil {
