@@ -56,9 +56,9 @@ func measureIdle(ctx context.Context, o options, all []idleCluster) (rows []idle
 			return nil, fmt.Errorf("%s: %w", i, err)
 		}
 	}
-	o.progress("watching them for %v, after %v of rest", o.idle, (o.idle / 3).Round(time.Second))
+	o.progress("watching them for %v, after as long a rest", o.idle)
 	nodes := slices.Concat(clusters...)
-	wait(ctx, time.Now().Add(o.idle/3))
+	wait(ctx, time.Now().Add(o.idle))
 	if err := syncDisk(o.dir); err != nil { // a write to a page that is dirty already is not counted
 		return nil, err
 	}
