@@ -36,6 +36,9 @@ type host struct {
 // newFleet gives each host its copies of the volumes in cat. It starts nothing.
 func newFleet(o options, key internalnet.Key, ids []volume.NodeID, cat *catalog.Catalog) *fleet {
 	f := &fleet{opts: serverOptions{key: key, clusterID: cat.ClusterID(), probeEvery: o.probeEvery, clockSpread: o.clockSpread}, byID: map[volume.NodeID]*host{}}
+	if len(ids) > 10 { // among fewer, news would often miss a master
+		f.opts.repeats = gossipRepeats
+	}
 	f.opts.linkTo = func(id volume.NodeID) link { return link(f.byID[id].link.Load()) }
 	slots := 4*len(cat.Volumes())/len(ids) + volume.SpareSlots // about half of them are used
 	for i, id := range ids {

@@ -54,6 +54,7 @@ type serverOptions struct {
 	clusterID   string
 	join        []string
 	probeEvery  time.Duration
+	repeats     int           // see gossip.Options
 	clockSpread time.Duration // the most by which the clocks of two hosts differ
 	linkTo      func(volume.NodeID) link
 }
@@ -97,7 +98,7 @@ func startServer(o serverOptions, ip net.IP, stored *copies) (_ *server, err err
 	self := cluster.Node{ID: stored.node, Roles: cluster.RoleVolume, Version: cluster.ProtocolVersion, ClusterID: o.clusterID, Ready: true, NoForeign: true,
 		Internal: at(internalPort), VolumeHTTP: at(publicPort), PublicURL: at(publicPort), DataCenter: "dc1", Rack: "rack1"}
 	if s.mesh, err = gossip.Open(gossip.Options{Self: self, Bind: at(gossipPort), Key: o.key.Gossip(), Join: o.join, Log: quiet, Net: s.net,
-		ProbeEvery: o.probeEvery, Repeats: gossipRepeats}); err != nil {
+		ProbeEvery: o.probeEvery, Repeats: o.repeats}); err != nil {
 		return nil, errors.Join(err, s.port.Close())
 	}
 	s.pool = internalnet.NewPool(internalnet.Dialer{Net: s.net, Trust: trust})
