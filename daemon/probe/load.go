@@ -41,9 +41,9 @@ type prober struct {
 	mu      sync.Mutex
 	rand    *rand.Rand
 	ops     []op
-	live    []volume.FileID       // acknowledged, with no delete attempted
-	next    uint64                // number of the newest value
-	writing map[volume.FileID]int // overwrites in progress
+	live    []volume.FileID        // acknowledged, with no delete attempted
+	next    uint64                 // number of the newest value
+	writing map[volume.FileID]bool // overwrites in progress
 }
 
 // kind is a kind of request.
@@ -106,7 +106,7 @@ func newTransport(secure *tls.Config, dial func(context.Context, string, string)
 
 // newProber finds the volume server of each node.
 func newProber(ctx context.Context, opt Options) (*prober, error) {
-	p := &prober{opt: opt, scheme: "http", http: opt.Client(), began: time.Now(), rand: rand.New(rand.NewPCG(opt.Seed, 1)), writing: map[volume.FileID]int{}}
+	p := &prober{opt: opt, scheme: "http", http: opt.Client(), began: time.Now(), rand: rand.New(rand.NewPCG(opt.Seed, 1)), writing: map[volume.FileID]bool{}}
 	for _, m := range opt.Masters {
 		if rest, ok := strings.CutPrefix(m, "https://"); ok {
 			m, p.scheme = rest, "https"
@@ -226,16 +226,16 @@ func (p *prober) plan(due time.Duration) op {
 	if o.kind != submit && o.kind != assign {
 		i := p.rand.IntN(len(p.live))
 		o.id = p.live[i]
-		// If a delete and an overwrite of one file run at the same time, weedd may answer that it
-		// does not know which came first. No real client does that, so the probe avoids it.
-		if o.kind == remove && p.writing[o.id] > 0 {
+		// If two changes of one file run during a failover, weedd may answer that it does not know
+		// which came first. Few clients do that, so the probe avoids it.
+		if p.writing[o.id] {
 			o.kind = get
 		}
 		if o.kind == remove {
 			p.live = slices.Delete(p.live, i, i+1)
 		}
 		if o.kind == overwrite {
-			p.writing[o.id]++
+			p.writing[o.id] = true
 		}
 	}
 	if o.kind.stores() {
@@ -294,7 +294,7 @@ func (p *prober) record(o op) {
 		p.live = append(p.live, o.id)
 	}
 	if o.kind == overwrite && o.err == nil { // otherwise it may still be in progress
-		p.writing[o.id]--
+		delete(p.writing, o.id)
 	}
 }
 
