@@ -211,8 +211,9 @@ func (n node) start(t *testing.T) {
 }
 
 // awaitQuiet waits until the first scrub of new copies has ended, and whatever else follows a start.
+// A node looks for copies to scrub once a minute.
 func (n node) awaitQuiet() {
-	for began, before := time.Now(), int64(-1); before != n.written() && time.Since(began) < patience; time.Sleep(5 * time.Second) {
+	for began, before := time.Now(), int64(-1); before != n.written() && time.Since(began) < patience; time.Sleep(65 * time.Second) {
 		before = n.written()
 	}
 }
