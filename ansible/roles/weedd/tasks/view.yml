@@ -1,5 +1,5 @@
 ---
-- name: Run weedd status
+- name: Run weedd status # noqa: command-instead-of-shell
   ansible.builtin.shell:
     cmd: "{{ weedd_status_json }}"
   environment: "{{ weedd_env }}"
