@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -65,7 +66,7 @@ var hostFaults = []hostFault{
 	{name: "30 % of packets lost, follower", explains: warnings.Partitioned, inject: words("loss FIRST 30"), heal: words("heal"), at: others, gap: 3 * time.Second},
 	{name: "200 ms late, leader", explains: warnings.Partitioned, inject: words("delay LEADER 200"), heal: words("heal"), at: both, gap: 3 * time.Second},
 	{name: "200 ms late, follower", explains: warnings.Partitioned, inject: words("delay FIRST 200"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "raft's disk hangs, leader", explains: slices.Concat(diskLost, warnings.RaftDiskHangs), inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherLeads, kernel: true},
+	{name: "raft's disk hangs, leader", explains: slices.Concat(diskLost, warnings.RaftDiskHangs), inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherDecides, kernel: true},
 	{name: "volume disk hangs", explains: diskLost, inject: words("slow FIRST 300 data"), heal: words("slow FIRST 0 data"), at: all, gap: 5 * time.Second, during: (*story).fenced, kernel: true},
 	{name: "volume disk full", explains: warnings.DiskTrouble, inject: words("full FIRST data"), heal: words("free FIRST data"), at: all, gap: time.Second, during: (*story).fenced, kernel: true},
 	{name: "volume disk fails", explains: diskLost, inject: words("eio FIRST data"), heal: words("stop FIRST ; repair FIRST ; start FIRST"), at: others, gap: 3 * time.Second, during: (*story).fenced, kernel: true},
@@ -238,6 +239,19 @@ func (x *story) minority(who map[string]int) {
 	if err != nil || code != http.StatusServiceUnavailable || !bytes.Contains(body, []byte("error")) {
 		x.t.Errorf("an upload at the host that was cut off: %d %s %v", code, body, err)
 	}
+}
+
+// anotherDecides is anotherLeads while a request needs a decision. Without one, a leader does not notice that its disk hangs.
+func (x *story) anotherDecides(who map[string]int) {
+	var request sync.WaitGroup
+	defer request.Wait()
+	request.Go(func() {
+		code, body, err := attempt("GET", "http://"+masters()[who["SECOND"]]+"/dir/assign?collection=undecided", "", nil)
+		if err != nil || code != http.StatusOK {
+			x.t.Errorf("an assign that needs new volumes: %d %s %v", code, body, err)
+		}
+	})
+	x.anotherLeads(who)
 }
 
 // anotherLeads waits until the followers have another leader, two seconds longer than it takes where no heartbeat came late
