@@ -6,7 +6,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
-	"weedd/volume/store"
 )
 
 // The outcome of a write depends on what is stored under its key, pending records included.
@@ -15,26 +14,26 @@ import (
 // decidePut compares the upload o with what is stored under its key, pending records included,
 // and reports whether o appends a record. If not, o.res has the result: an error such as a
 // wrong cookie, or success for a write that is not needed.
-func (r *Replica) decidePut(o *writeOp) (appends bool) {
-	row, ok := r.opts.Log.Latest(o.needle.Key)
+func (e *encoder) decidePut(o *writeOp) (appends bool) {
+	row, ok := e.log.Latest(o.needle.Key)
 	if !ok {
 		return true
 	}
 	o.needsCommitted = row.End()
-	overwritten, err := r.changedAfter(o.after, row)
+	overwritten, err := e.copy.changedAfter(o.after, row.Offset)
 	if err != nil {
 		o.res.err = err
 		return false
 	}
 	if o.needle.Restored && (o.after == 0 || !row.Deleted()) { // else the file may have been deleted again
 		o.res.put = volume.PutResult{Checksum: needle.Checksum(o.needle.Data), Size: o.needle.Len()}
-		o.res.put.Unchanged, o.res.err = CompareRestored(r.opts.Log, row, o.needle, !o.createOnly, r.opts.Now())
+		o.res.put.Unchanged, o.res.err = CompareRestored(e.log, row, o.needle, !o.createOnly, e.now())
 		if o.res.err == nil && !o.res.put.Unchanged && overwritten {
 			o.res.err = errOrderUnknown(o.needle.Key)
 		}
 		return o.res.err == nil && !o.res.put.Unchanged
 	}
-	h, err := r.opts.Log.ReadHeader(row)
+	h, err := e.log.ReadHeader(row)
 	if err != nil {
 		o.res.err = err
 		return false
@@ -43,7 +42,7 @@ func (r *Replica) decidePut(o *writeOp) (appends bool) {
 		o.res.err = errOtherCookie(o.needle.Key)
 		return false
 	}
-	same, date := r.compareWithStored(o, row)
+	same, date := e.compareWithStored(o, row)
 	switch {
 	case o.after != 0 && row.Deleted() && !row.Pending:
 		// The index does not say when the file was deleted. If that was before the
@@ -52,12 +51,12 @@ func (r *Replica) decidePut(o *writeOp) (appends bool) {
 		o.res.err = fmt.Errorf("%w: file %d was deleted before or during the write", volume.ErrNotFound, o.needle.Key)
 	case o.createOnly && !same:
 		o.res.err = fmt.Errorf("%w: file %d", volume.ErrExists, o.needle.Key)
-	case same && (o.createOnly || o.after != 0 || r.opts.Log.Spec().TTL.IsZero() && o.needle.TTL.IsZero() && len(o.needle.Data) > 0):
+	case same && (o.createOnly || o.after != 0 || e.log.Spec().TTL.IsZero() && o.needle.TTL.IsZero() && len(o.needle.Data) > 0):
 		o.res.put = volume.PutResult{Unchanged: true, Checksum: needle.Checksum(o.needle.Data), Size: int64(len(o.needle.Data))}
 	case overwritten:
 		o.res.err = errOrderUnknown(o.needle.Key)
 	default:
-		o.needle.Supersede(date, r.opts.Now())
+		o.needle.Supersede(date, e.now())
 		return true
 	}
 	return false
@@ -76,16 +75,16 @@ func errOtherCookie(key volume.Key) error {
 
 // decideDelete checks what is stored under the key of f, pending records included, and
 // reports whether a tombstone must be appended. res receives the outcome.
-func (r *Replica) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted, now time.Time) (appends bool) {
-	row, ok := r.opts.Log.Latest(f.Key)
+func (e *encoder) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted, now time.Time) (appends bool) {
+	row, ok := e.log.Latest(f.Key)
 	if !ok {
 		res.Err = volume.ErrNotFound
 		return false
 	}
 	o.needsCommitted = max(o.needsCommitted, row.End())
-	overwritten, err := r.changedAfter(o.after, row)
+	overwritten, err := e.copy.changedAfter(o.after, row.Offset)
 	if err == nil && !row.Deleted() && f.row != row {
-		err = r.readTarget(f, row, now)
+		err = f.read(e.log, row, now)
 	}
 	switch {
 	case err != nil:
@@ -93,7 +92,7 @@ func (r *Replica) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted,
 	case row.Deleted():
 		res.Err = volume.ErrNotFound
 	case o.rule == volume.DeleteInPrefix:
-		if c := r.Entry().Coding; c == nil || row.Offset >= c.End {
+		if c := e.copy.Entry().Coding; c == nil || row.Offset >= c.End {
 			res.Err = volume.ErrNotFound
 			return false
 		}
@@ -113,10 +112,10 @@ func (r *Replica) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted,
 	return false
 }
 
-// changedAfter reports whether row was appended in an epoch later than after.
+// changedAfter reports whether the record at offset was appended in an epoch later than after.
 // After a compaction this is known only if the new files began with the epoch
 // right after that one.
-func (r *Replica) changedAfter(after volume.Epoch, row store.Row) (bool, error) {
+func (r *Replica) changedAfter(after volume.Epoch, offset int64) (bool, error) {
 	if after == 0 {
 		return false, nil
 	}
@@ -124,7 +123,7 @@ func (r *Replica) changedAfter(after volume.Epoch, row store.Row) (bool, error) 
 	epochs := r.core.Epochs()
 	r.mu.Unlock()
 	for _, e := range epochs { // their starts need not rise
-		if e.Epoch > after && row.Offset >= e.Start {
+		if e.Epoch > after && offset >= e.Start {
 			return true, nil
 		}
 	}

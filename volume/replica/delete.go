@@ -76,7 +76,7 @@ func (r *Replica) prefetchTargets(ctx context.Context, files []deleteTarget) {
 	for part := range slices.Chunk(files, max(filesPerReader, (len(files)+prefetchReaders-1)/prefetchReaders)) {
 		work.Go(func() {
 			for i := range part {
-				if row, ok := r.opts.Log.Latest(part[i].Key); ok && !row.Deleted() && ctx.Err() == nil && r.readTarget(&part[i], row, now) != nil {
+				if row, ok := r.opts.Log.Latest(part[i].Key); ok && !row.Deleted() && ctx.Err() == nil && part[i].read(r.opts.Log, row, now) != nil {
 					part[i].row = store.Row{} // the writer will see
 				}
 			}
@@ -85,47 +85,17 @@ func (r *Replica) prefetchTargets(ctx context.Context, files []deleteTarget) {
 	work.Wait()
 }
 
-// readTarget reads what the deletion of the file at row depends on. A damaged file can be
+// read reads what the deletion of the file at row depends on. A damaged file can be
 // deleted as long as its header is readable.
-func (r *Replica) readTarget(f *deleteTarget, row store.Row, now time.Time) error {
+func (f *deleteTarget) read(l Log, row store.Row, now time.Time) error {
 	f.row = row
-	n, err := r.opts.Log.ReadWithoutData(row)
+	n, err := l.ReadWithoutData(row)
 	if err != nil {
-		h, err := r.opts.Log.ReadHeader(row)
+		h, err := l.ReadHeader(row)
 		f.cookie, f.checksum, f.manifest, f.expired = h.Cookie, 0, false, false
 		return err
 	}
 	defer n.Release()
-	f.cookie, f.checksum, f.manifest, f.expired = n.Cookie, n.Checksum, n.Has(needle.FlagManifest), r.opts.Log.Expired(n, now)
+	f.cookie, f.checksum, f.manifest, f.expired = n.Cookie, n.Checksum, n.Has(needle.FlagManifest), l.Expired(n, now)
 	return nil
-}
-
-// encodeDeletes decides for each file of o whether it is deleted, and appends a tombstone to
-// buf if it is. The outcomes are stored in o.res.
-func (r *Replica) encodeDeletes(o *writeOp, buf []byte, now time.Time) []byte {
-	o.res.deleted = make([]volume.Deleted, len(o.targets))
-	var deleted map[volume.Key]bool // by this op: the log does not know yet
-	if len(o.targets) > 1 {
-		deleted = make(map[volume.Key]bool, len(o.targets))
-	}
-	start := len(buf)
-	for i := range o.targets {
-		f, res := &o.targets[i], &o.res.deleted[i]
-		if deleted[f.Key] {
-			res.Err = volume.ErrNotFound
-			continue
-		}
-		if !r.decideDelete(o, f, res, now) {
-			continue
-		}
-		// A tombstone always fits the format.
-		buf, _ = needle.Append(buf, &needle.Needle{
-			Key: f.Key, Cookie: f.cookie, Checksum: f.checksum, Tombstone: true, AppendedAt: r.opts.Log.NextAppendTime(now),
-		})
-		if deleted != nil {
-			deleted[f.Key] = true
-		}
-	}
-	o.recordBytes = len(buf) - start
-	return buf
 }

@@ -28,9 +28,9 @@ func (p *Throttle) Wrote(took time.Duration) { p.observeWrite(took) }
 
 // Queue returns how many writes the writer has not started with.
 func (r *Replica) Queue() int {
-	r.queueMu.Lock()
-	defer r.queueMu.Unlock()
-	return len(r.queue)
+	r.writer.queue.mu.Lock()
+	defer r.writer.queue.mu.Unlock()
+	return len(r.writer.queue.ops)
 }
 
 // BeginHandOver has r refuse writes, as while it waits for the leader.

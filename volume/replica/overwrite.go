@@ -13,11 +13,11 @@ import (
 
 // compareWithStored reports whether the file stored at row is what o would store, and returns its
 // date. Times are not compared: a client that repeats a PUT sends it at another time.
-func (r *Replica) compareWithStored(o *writeOp, row store.Row) (same bool, date uint64) {
+func (e *encoder) compareWithStored(o *writeOp, row store.Row) (same bool, date uint64) {
 	if row.Size < 0 {
 		return false, needle.UnknownDate
 	}
-	old, err := readStored(r.opts.Log, o.needle, row, r.opts.Now())
+	old, err := readStored(e.log, o.needle, row, e.now())
 	if err != nil {
 		return false, needle.UnknownDate // a bad record is best replaced
 	}

@@ -11,8 +11,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/iolock"
-	"weedd/volume/lazy"
-	"weedd/volume/needle"
 )
 
 // Replica runs one copy of a volume. While the copy is the primary, it accepts
@@ -20,24 +18,18 @@ import (
 // methods are safe for concurrent use.
 //
 // Locks: mu guards the core and the waiters, and is never held during disk or
-// network I/O. logMu is held by whoever changes the log: the writer (one
-// goroutine, running only while something is queued), the entering of an epoch,
-// the switch to compacted files, or the follower's side of a link. It is taken
-// before encodeMu and mu, and is not held during network I/O either.
+// network I/O. logMu is held by whoever changes the log: the writer, the entering
+// of an epoch, the switch to compacted files, or the follower's side of a link. It is taken
+// before mu, and is not held during network I/O either.
 type Replica struct {
 	opts       Options
 	ctx        context.Context // ends at Close
 	cancel     context.CancelFunc
-	goroutines sync.WaitGroup // Add only under mu before closed, or under queueMu before queueClosed
+	goroutines sync.WaitGroup // Add only under mu before closed, or by the writer's queue before it is closed
 
-	logMu             iolock.Mutex            // held by whoever changes the log
-	encodeMu          iolock.Mutex            // held while the writer reads the needles of callers
-	batchKeys         map[volume.Key]struct{} // of the writer, for one batch
-	batchFrame        *needle.Frame           // holds the batch that the writer has encoded; usually nil
-	unsynced          bool                    // the writer has appended records that it has not synced yet; guarded by logMu
-	appendsAreDurable atomic.Bool             // the last append was durable at once, as with sync "os"
-
-	disk diskProgress
+	logMu  iolock.Mutex // held by whoever changes the log
+	writer *writer
+	disk   diskProgress
 
 	// readsAreCurrent says that this copy leads and has published everything
 	// acknowledged in earlier epochs. Reads then do without the locks that
@@ -81,14 +73,6 @@ type Replica struct {
 
 	barrier      uint64 // under way; 0 for none
 	barrierSince time.Time
-
-	queueMu     sync.Mutex // no other lock is taken under it
-	queue       []*writeOp
-	queueClosed bool
-	writing     bool      // a writer is running
-	longQueued  broadcast // wakes a writer that waits for a sync, see syncWhileAppending
-
-	quickWait lazy.SharedTimer
 }
 
 // requestKey identifies a request to the leader. Requests with different keys may run at
@@ -114,7 +98,8 @@ func New(opts Options) *Replica {
 	if opts.Compacted == nil {
 		opts.Compacted = func(error) {}
 	}
-	r := &Replica{opts: opts, peers: map[volume.Holder]*peer{}, openRequests: map[requestKey]bool{}, batchKeys: map[volume.Key]struct{}{}}
+	r := &Replica{opts: opts, peers: map[volume.Holder]*peer{}, openRequests: map[requestKey]bool{}}
+	r.writer = newWriter(r)
 	changed := make(chan struct{})
 	r.changed.Store(&changed)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -461,7 +446,7 @@ func (r *Replica) sendRequestDrained(req volume.Request) (volume.Entry, error) {
 		r.mu.Lock()
 		busy, changed, writesEnded := len(r.waiters) > 0, *r.changed.Load(), r.writesEnded.next()
 		r.mu.Unlock()
-		if !busy && !r.writerBusy() {
+		if !busy && !r.writer.queue.busy() {
 			break
 		}
 		select {
@@ -509,7 +494,7 @@ func (r *Replica) deposeLocked() {
 		o.finish(writeResult{err: r.errOutcomeUnknownLocked()})
 	}
 	r.waiters = nil
-	for _, o := range r.popQueue() { // the writer may hang with the ops that it took before
+	for _, o := range r.writer.queue.pop() { // the writer may hang with the ops that it took before
 		o.finish(writeResult{err: r.errNotPrimaryLocked()})
 	}
 	for _, c := range r.barrierWaiters {
@@ -602,7 +587,7 @@ func (r *Replica) handOver(ctx context.Context, toStaying bool) error {
 		if e.Primary != r.opts.Self.Node || len(e.InSync) < 2 {
 			return nil
 		}
-		if !busy && !r.writerBusy() {
+		if !busy && !r.writer.queue.busy() {
 			next, err := r.opts.SendRequest(ctx, volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, ToStaying: toStaying})
 			r.Learn(next)
 			if errors.Is(err, volume.ErrUnsatisfiable) {
@@ -650,7 +635,7 @@ func (r *Replica) setHandingOver(yes bool) {
 // appended and not yet acknowledged get volume.ErrOutcomeUnknown. The log stays
 // open. Calling Close twice is fine.
 func (r *Replica) Close() error {
-	r.closeQueue()
+	r.writer.queue.close()
 	r.mu.Lock()
 	r.closed = true
 	r.deposeLocked()
