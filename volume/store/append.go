@@ -36,7 +36,7 @@ func (v *Volume) Append(records []byte) error {
 	}
 	v.mu.Lock()
 	end, last, sum := v.end, v.lastAppendTime, v.sums
-	full := len(v.unflushedRows) >= flushAt
+	full, settled := len(v.unflushedRows) >= flushAt, min(v.durable, v.committed)
 	v.mu.Unlock()
 	if full {
 		if err := v.flushRows(); err != nil {
@@ -52,6 +52,11 @@ func (v *Volume) Append(records []byte) error {
 	}
 	if err := v.checkpointBeforeAppend(end); err != nil {
 		return err
+	}
+	if len(records) >= minBulkAppend {
+		if off, n := v.dropBehind.advance(settled, time.Now()); n > 0 {
+			v.dat().DropCache(off, n)
+		}
 	}
 	v.dir.CountWrite(int64(len(records)))
 	if _, err := v.dat().WriteAt(records, end); err != nil {

@@ -63,9 +63,10 @@ type Volume struct {
 
 	checkpointTriedAt atomic.Int64 // End at the last attempt to make a checkpoint
 
-	scratch []pendingRow // of Append
-	needle  needle.Needle
-	trusted format.TrustedLengths // of a copy that failed in an earlier run
+	scratch    []pendingRow // of Append
+	dropBehind dropBehind   // of Append
+	needle     needle.Needle
+	trusted    format.TrustedLengths // of a copy that failed in an earlier run
 
 	compactionMu  iolock.Mutex     // held while new files are built, made ready, put in place or removed; taken before checkpointMu
 	build         *compactionBuild // guarded by compactionMu

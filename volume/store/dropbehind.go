@@ -1,0 +1,36 @@
+package store
+
+import "time"
+
+const (
+	// minBulkAppend is the length from which an append may be part of a bulk load.
+	minBulkAppend = 256 << 10
+	// A copy is being loaded in bulk if bulkBytes are committed within bulkTime.
+	bulkBytes = 16 << 20
+	bulkTime  = time.Second
+	// largestPage is the size of the page cache's largest pages. It drops only whole ones.
+	largestPage = 2 << 20
+)
+
+// dropBehind finds the parts of a bulk load that can leave the page cache. The next appends then
+// reuse their pages, which is faster than getting new ones, and evicts nothing that clients read.
+// Slower uploads stay in the cache, since new files are the most likely to be read.
+type dropBehind struct {
+	from  int64     // where the part begins that is being watched
+	since time.Time // when everything before it was settled
+}
+
+// advance notes that the log is durable and committed up to settled, so that no other copy in sync
+// needs to read it. It returns the n bytes at off that are to be dropped; usually none.
+func (d *dropBehind) advance(settled int64, now time.Time) (off, n int64) {
+	settled -= settled % largestPage
+	off, n = d.from, settled-d.from
+	switch {
+	case n < 0 || now.Sub(d.since) > bulkTime: // n < 0 after a compaction
+		n = 0
+	case n < bulkBytes:
+		return 0, 0
+	}
+	d.from, d.since = settled, now
+	return off, n
+}
