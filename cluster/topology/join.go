@@ -25,10 +25,11 @@ type join struct {
 
 type idSet map[volume.ID]struct{}
 
-// joinedVolume is the part of a placement.Volume that time does not change.
+// joinedVolume is the part of a placement.Volume that time does not change. It is joined when a
+// view needs it, so that the reports of all its holders cost one join.
 type joinedVolume struct {
 	entry  *volume.Entry
-	copies []placement.Copy // never changed in place, since views share it
+	copies []placement.Copy // nil until it is joined; never changed in place, since views share it
 	// born and lastWrite are zero if they are not known, or if no plan depends on them.
 	born, lastWrite time.Time
 }
@@ -115,7 +116,7 @@ func (m *Map) removeEntryLocked(e *volume.Entry) {
 }
 
 func (m *Map) addEntryLocked(e *volume.Entry) {
-	m.join.volumes[e.Volume] = new(m.joinLocked(m.join.cat, e))
+	m.join.volumes[e.Volume] = &joinedVolume{entry: e}
 	m.join.noteChanged(e.Volume)
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		n := m.nodeLocked(h.Node)
@@ -129,7 +130,7 @@ func (m *Map) rejoinLocked(n *node, id volume.ID) {
 	var e *volume.Entry
 	if vol := m.join.volumes[id]; vol != nil {
 		e = vol.entry
-		*vol = m.joinLocked(m.join.cat, e)
+		*vol = joinedVolume{entry: e}
 	}
 	n.noteStrays(id, e)
 	m.join.noteChanged(id)
@@ -201,6 +202,9 @@ func (vol *joinedVolume) noteTimes() {
 // they count by the slowest clock: one that runs ahead must not make anything expire early.
 func (m *Map) volumeLocked(cat *catalog.Catalog, joined *joinedVolume, now, slowest time.Time) placement.Volume {
 	e := joined.entry
+	if joined.copies == nil {
+		*joined = m.joinLocked(cat, e)
+	}
 	vol := placement.Volume{Entry: e, Copies: joined.copies, Unfit: m.unfit[e.Volume]}
 	if e.State == volume.StateNew || e.State == volume.StateExpired {
 		p := m.transient[e.Volume]

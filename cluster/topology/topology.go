@@ -441,7 +441,7 @@ func Draining(cat *catalog.Catalog, id volume.NodeID) (d volume.DrainOrder) {
 func (m *Map) VolumeView(cat *catalog.Catalog, e *volume.Entry, now time.Time) (placement.View, placement.Volume) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	vol := m.volumeLocked(cat, new(m.joinLocked(cat, e)), now, m.slowestLocked(now))
+	vol := m.volumeLocked(cat, &joinedVolume{entry: e}, now, m.slowestLocked(now))
 	v := placement.View{Volumes: []placement.Volume{vol}}
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		p := m.placementNodeLocked(m.nodeLocked(h.Node), now)
