@@ -26,9 +26,10 @@ const (
 	// quietSurveyInterval is the time between two surveys of a small cluster after that.
 	quietSurveyInterval = 2 * time.Second
 	// surveyPausePerVolume spaces the surveys of a large cluster, so that they take about a
-	// hundredth of a core. While work waits for them, the pause is shorter by busySurveyFactor.
+	// hundredth of a core. While work waits for them, the pause is shorter by surveyFactor. It is
+	// longer by as much if nothing has changed since the last one.
 	surveyPausePerVolume = time.Millisecond
-	busySurveyFactor     = 10
+	surveyFactor         = 10
 	// failoverPerVolume is how long a survey waits after a node went down. Rounds wait for a
 	// survey, and the failover must not.
 	failoverPerVolume = 30 * time.Microsecond
@@ -88,8 +89,11 @@ func (p *pace) isQuiet() bool { return p.roundAt.Sub(p.changedAt) >= quietAfter 
 func (p *pace) nextSurvey(volumes int) time.Time {
 	switch pause := time.Duration(volumes) * surveyPausePerVolume; {
 	case p.requested.Load():
-		return p.surveyAt.Add(max(roundInterval, pause/busySurveyFactor))
+		return p.surveyAt.Add(max(roundInterval, pause/surveyFactor))
 	case p.isQuiet(): // it shares its wakeup with other periodic work
+		if p.changedAt.Before(p.surveyAt) {
+			pause *= surveyFactor
+		}
 		return tick.Next(p.surveyAt.Add(max(quietSurveyInterval, pause)-time.Second), time.Second)
 	default:
 		return p.surveyAt.Add(max(roundInterval, pause))

@@ -23,7 +23,7 @@ func TestThePaceFollowsMotionAndSize(t *testing.T) {
 		{"a deadline that has passed does not make it spin", 10, true, false, -time.Second, 250 * ms, 2 * time.Second},
 		{"a compaction runs", 10, true, true, time.Hour, 250 * ms, 250 * ms},
 		{"a large cluster in motion", 100_000, false, false, time.Hour, 250 * ms, 100 * time.Second},
-		{"a large quiet one", 100_000, true, false, 9 * time.Second, 9 * time.Second, 100 * time.Second},
+		{"a large quiet one", 100_000, true, false, 9 * time.Second, 9 * time.Second, 1000 * time.Second},
 		{"a compaction runs in a large one", 100_000, true, true, time.Hour, 10 * time.Second, 10 * time.Second},
 	}
 	for _, tt := range tests {
@@ -38,6 +38,15 @@ func TestThePaceFollowsMotionAndSize(t *testing.T) {
 		if p.beginRound(tt.volumes, survey.Add(-ms)) || !p.beginRound(tt.volumes, survey) {
 			t.Errorf("%s: the survey does not begin when it is due", tt.name)
 		}
+	}
+}
+
+func TestAChangeIsSurveyedSoonAlthoughTheClusterIsQuietAgain(t *testing.T) {
+	t.Parallel()
+	began := time.Unix(1_000_000, 0)
+	p := pace{surveyAt: began, changedAt: began.Add(time.Second), roundAt: began.Add(time.Minute)}
+	if got := p.nextSurvey(100_000).Sub(began); !p.isQuiet() || got != 100*time.Second {
+		t.Errorf("quiet: %v; a survey after %v, want 100 s", p.isQuiet(), got)
 	}
 }
 
