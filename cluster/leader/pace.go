@@ -26,8 +26,8 @@ const (
 	// quietSurveyInterval is the time between two surveys of a small cluster after that.
 	quietSurveyInterval = 2 * time.Second
 	// surveyPausePerVolume spaces the surveys of a large cluster, so that they take about a
-	// hundredth of a core. While work waits for them, the pause is shorter by surveyFactor. It is
-	// longer by as much if nothing has changed since the last one.
+	// hundredth of a core. While work waits for them, they are surveyFactor times as frequent.
+	// While nothing changes, only one in so many is done.
 	surveyPausePerVolume = time.Millisecond
 	surveyFactor         = 10
 	// failoverPerVolume is how long a survey waits after a node went down. Rounds wait for a
@@ -40,7 +40,8 @@ const (
 type pace struct {
 	changedAt    time.Time     // when something was last in motion
 	roundAt      time.Time     // when the last round began
-	surveyAt     time.Time     // when the last survey began
+	surveyAt     time.Time     // when the last survey began, or was skipped
+	surveyedAt   time.Time     // when the last one began
 	planDuration time.Duration // what the last plan took
 	nodesDown    int           // in the last round
 	heldUntil    time.Time     // see noteNodes
@@ -79,8 +80,18 @@ func (p *pace) beginRound(volumes int, now time.Time) (survey bool) {
 		return false
 	}
 	p.surveyAt = now
-	p.wasRequested = p.requested.Swap(false)
+	if p.wasRequested = p.requested.Swap(false); !p.wasRequested && p.maySkipSurvey(volumes, now) {
+		return false
+	}
+	p.surveyedAt = now
 	return true
+}
+
+// maySkipSurvey reports whether nothing has changed since a survey that is recent enough. A skipped
+// survey keeps its place in the schedule. An overdue one would begin with the first sign of a
+// failure, and delay the failover.
+func (p *pace) maySkipSurvey(volumes int, now time.Time) bool {
+	return p.isQuiet() && p.changedAt.Before(p.surveyedAt) && now.Sub(p.surveyedAt) < time.Duration(volumes)*surveyPausePerVolume*surveyFactor
 }
 
 func (p *pace) isQuiet() bool { return p.roundAt.Sub(p.changedAt) >= quietAfter }
@@ -91,9 +102,6 @@ func (p *pace) nextSurvey(volumes int) time.Time {
 	case p.requested.Load():
 		return p.surveyAt.Add(max(roundInterval, pause/surveyFactor))
 	case p.isQuiet(): // it shares its wakeup with other periodic work
-		if p.changedAt.Before(p.surveyAt) {
-			pause *= surveyFactor
-		}
 		return tick.Next(p.surveyAt.Add(max(quietSurveyInterval, pause)-time.Second), time.Second)
 	default:
 		return p.surveyAt.Add(max(roundInterval, pause))

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ func TestThePaceFollowsMotionAndSize(t *testing.T) {
 		{"a deadline that has passed does not make it spin", 10, true, false, -time.Second, 250 * ms, 2 * time.Second},
 		{"a compaction runs", 10, true, true, time.Hour, 250 * ms, 250 * ms},
 		{"a large cluster in motion", 100_000, false, false, time.Hour, 250 * ms, 100 * time.Second},
-		{"a large quiet one", 100_000, true, false, 9 * time.Second, 9 * time.Second, 1000 * time.Second},
+		{"a large quiet one", 100_000, true, false, 9 * time.Second, 9 * time.Second, 100 * time.Second},
 		{"a compaction runs in a large one", 100_000, true, true, time.Hour, 10 * time.Second, 10 * time.Second},
 	}
 	for _, tt := range tests {
@@ -41,15 +42,6 @@ func TestThePaceFollowsMotionAndSize(t *testing.T) {
 	}
 }
 
-func TestAChangeIsSurveyedSoonAlthoughTheClusterIsQuietAgain(t *testing.T) {
-	t.Parallel()
-	began := time.Unix(1_000_000, 0)
-	p := pace{surveyAt: began, changedAt: began.Add(time.Second), roundAt: began.Add(time.Minute)}
-	if got := p.nextSurvey(100_000).Sub(began); !p.isQuiet() || got != 100*time.Second {
-		t.Errorf("quiet: %v; a survey after %v, want 100 s", p.isQuiet(), got)
-	}
-}
-
 func TestASurveyWaitsForOneFailover(t *testing.T) {
 	t.Parallel()
 	const volumes = 100_000
@@ -61,6 +53,35 @@ func TestASurveyWaitsForOneFailover(t *testing.T) {
 		p.noteNodes(make([]placement.Node, second-98), volumes, now)
 		if got := p.beginRound(volumes, now); got != (second == 102) {
 			t.Errorf("a survey after %d s: %v", second, got)
+		}
+	}
+}
+
+func TestSurveysAreSkippedWhileNothingChanges(t *testing.T) {
+	t.Parallel()
+	began := time.Unix(1_000_000, 0)
+	for _, tt := range []struct {
+		name                     string
+		volumes, changeAt, until int // seconds; no change if 0
+		want                     []int
+	}{
+		{"a small cluster skips none", 100, 0, 6, []int{2, 4, 6}},
+		{"a large one does one in ten", 100_000, 0, 2000, []int{1000, 2000}},
+		{"a change does not begin one at once", 100_000, 450, 1500, []int{500, 1500}},
+	} {
+		p := pace{changedAt: began.Add(-time.Minute), surveyAt: began, surveyedAt: began}
+		var got []int
+		for second := 1; second <= tt.until; second++ {
+			now := began.Add(time.Duration(second) * time.Second)
+			if second == tt.changeAt {
+				p.changedAt = now
+			}
+			if p.beginRound(tt.volumes, now) {
+				got = append(got, second)
+			}
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: surveys after %v s, want %v", tt.name, got, tt.want)
 		}
 	}
 }
