@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"weedd/volume/store/format"
 )
 
 // copyWorks copy all volumes of a node, which has files of one size.
@@ -100,7 +102,8 @@ func (c copyTurns) runRound(ctx context.Context, o options, source *process) err
 	return errors.Join(err, os.RemoveAll(target))
 }
 
-// logFiles returns the .dat files of a node, and the sum of their sizes.
+// logFiles returns the .dat files of a node, and the bytes of their records. Empty volumes do not
+// count, since a node may create some at any time.
 func logFiles(p *process) (paths []string, bytes int64, err error) {
 	if paths, err = filepath.Glob(filepath.Join(p.dir(), "*.dat")); err != nil {
 		return nil, 0, err
@@ -110,7 +113,7 @@ func logFiles(p *process) (paths []string, bytes int64, err error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		bytes += info.Size()
+		bytes += max(info.Size()-format.SuperBlockSize, 0)
 	}
 	return paths, bytes, nil
 }
