@@ -27,7 +27,7 @@ const (
 	quietSurveyInterval = 2 * time.Second
 	// surveyPausePerVolume spaces the surveys of a large cluster, so that they take about a
 	// hundredth of a core. While work waits for them, they are surveyFactor times as frequent.
-	// While nothing changes, only one in so many is done.
+	// While nothing changes, they are surveyFactor times as rare.
 	surveyPausePerVolume = time.Millisecond
 	surveyFactor         = 10
 	// failoverPerVolume is how long a survey waits after a node went down. Rounds wait for a

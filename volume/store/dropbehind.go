@@ -8,7 +8,7 @@ const (
 	// A copy is being loaded in bulk if bulkBytes are committed within bulkTime.
 	bulkBytes = 16 << 20
 	bulkTime  = time.Second
-	// largestPage is the size of the page cache's largest pages. It drops only whole ones.
+	// largestPage is the size of the largest pages in the cache. The kernel drops only whole pages.
 	largestPage = 2 << 20
 )
 
