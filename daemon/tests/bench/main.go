@@ -73,7 +73,7 @@ func main() {
 	flag.Var(&o.peers, "peer", peerUsage)
 	flag.Var(&o.s3Peers, "s3-peer", s3PeerUsage)
 	flag.IntVar(&o.keys, "keys", 1_000_000, "number of S3 keys to list and delete")
-	flag.DurationVar(&o.fill, "fill", 0, "store these keys for at most this long, and begin no round of deleting them after as long;\na slow server then has fewer keys, as its rows say (default: no limit)")
+	flag.DurationVar(&o.fill, "fill", 0, "store these keys for at most this long; a million take some servers half an hour.\nA slow server then has fewer keys, as its rows say (default: no limit)")
 	flag.DurationVar(&o.idle, "idle", 70*time.Second, "how long to watch idle nodes, after as long a rest.\nA new node writes its reserve, scrubs and notes the floor of S3 in its first minute")
 	flag.StringVar(&o.dir, "dir", "", "where to put data, on the disk to be measured (default: a temporary directory)")
 	flag.Parse()

@@ -57,10 +57,14 @@ func (p *process) await(ctx context.Context, url string) error {
 
 // retry calls try until it succeeds, the process has ended, or it takes too long.
 func (p *process) retry(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	return p.retryFor(ctx, startLimit, try)
+}
+
+func (p *process) retryFor(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var err error
-	_, _ = testkit.Poll(startLimit, func() error { // err has the result
+	_, _ = testkit.Poll(limit, func() error { // err has the result
 		if err = try(ctx); ctx.Err() != nil || p.Ended() != nil {
 			return nil
 		}

@@ -135,7 +135,7 @@ func (c cluster) objectLanes(ctx context.Context, o options, w s3Work, stored ma
 
 // awaitObject waits until a node has an object. Some servers pass names on in the background.
 func (p *process) awaitObject(ctx context.Context, key, body []byte) error {
-	return p.retry(ctx, func(ctx context.Context) error {
+	return p.retryFor(ctx, settleLimit, func(ctx context.Context) error {
 		got, err := p.callS3(ctx, http.MethodGet, "/"+string(key), nil)
 		if err == nil && !bytes.Equal(got, body) {
 			err = fmt.Errorf("%s: the bytes read differ from those stored", key)

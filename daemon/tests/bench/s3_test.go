@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -83,6 +85,28 @@ func TestObjectsAreStoredOnceAtAllNodes(t *testing.T) {
 	}
 }
 
+func TestObjectsAreSentAgainAfterAnError(t *testing.T) {
+	t.Parallel()
+	for refusals, works := range map[int]bool{2: true, 3: false} {
+		var mu sync.Mutex
+		stored, left := map[string]bool{}, refusals
+		c := serveS3(t, func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
+			if left > 0 && strings.HasSuffix(r.URL.Path, string(appendKey(nil, "p", 70))) {
+				left--
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
+			stored[r.URL.Path] = true
+		})
+		n, err := c.storeObjects(t.Context(), options{progress: t.Logf}, "p", []byte("x"), 100, 0)
+		if (err == nil) != works || works && (n != 100 || len(stored) != 100) {
+			t.Errorf("after %d refusals, %d were counted and %d stored: %v", refusals, n, len(stored), err)
+		}
+	}
+}
+
 func TestListingsAreCounted(t *testing.T) {
 	t.Parallel()
 	pages := map[string]string{
@@ -106,8 +130,24 @@ func TestDeletionsAreCounted(t *testing.T) {
 		deleted + "<Error><Key>k</Key><Code>SlowDown</Code></Error>": "1 of 2 keys were deleted: SlowDown",
 	} {
 		c := serveS3(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, outcome) })
-		if err := c.deleteKeys(t.Context(), 0, 2, 3, newLatency()); fmt.Sprint(err) != want {
+		if _, err := c.deleteKeys(t.Context(), 0, 2, time.Hour, newLatency()); fmt.Sprint(err) != want {
 			t.Errorf("%s: got %v, want %s", outcome, err, want)
+		}
+	}
+}
+
+func TestDeletingEndsAtItsLimit(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[time.Duration]int{0: s3Batch, time.Hour: 5*s3Batch + 1} {
+		var asked atomic.Int64
+		c := serveS3(t, func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			keys := strings.Count(string(body), "<Key>")
+			asked.Add(int64(keys))
+			fmt.Fprint(w, strings.Repeat("<Deleted>", keys))
+		})
+		if n, err := c.deleteKeys(t.Context(), s3Batch, 6*s3Batch+1, limit, newLatency()); n != want || asked.Load() != int64(want) || err != nil {
+			t.Errorf("within %v, %d were counted and %d deleted, want %d: %v", limit, n, asked.Load(), want, err)
 		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 	s3Host   = "127.0.0.1" // the same for all nodes, as behind a balancer
 	s3Batch  = 1000        // keys in a page of a listing, in a deletion, and in a directory
 
-	storeConnections = 32 // for objects that are only stored to be measured later
+	storeConnections = 64 // for objects that are only stored to be measured later
 )
 
 // s3Signer has a key in the form that Garage demands. The others accept any.
@@ -107,19 +107,30 @@ func (c cluster) readLane(method, prefix string, n, size int) *lane {
 }
 
 // storeObjects stores n objects, or as many as it can within limit if that is not 0. It returns their number.
+// As a client would, it sends requests again after an error, but gives up at the third in a row.
 func (c cluster) storeObjects(ctx context.Context, o options, prefix string, body []byte, n int, limit time.Duration) (int, error) {
 	const slice = 10 * time.Second // after which the requests are signed anew
-	began, stored := time.Now(), int64(0)
+	began, stored, failures := time.Now(), int64(0), 0
+	var sent int64 // before an error: any of these may be stored, so all must be
 	for {
 		l, d := c.putLane(prefix, body), slice
 		l.limit, l.finite = int64(n), true
 		l.count.Store(stored)
-		if limit > 0 {
+		if limit > 0 && stored >= sent {
 			d = min(d, limit-time.Since(began))
 		}
 		_, err := drive(ctx, []*lane{l}, min(n, storeConnections), http.StatusOK, d, 0)
-		if stored = min(l.count.Load(), l.limit); err != nil || ctx.Err() != nil || stored == l.limit || d < slice {
-			return int(stored), cmp.Or(ctx.Err(), err)
+		if err != nil || ctx.Err() != nil {
+			if failures++; failures == 3 || ctx.Err() != nil {
+				return int(stored), cmp.Or(ctx.Err(), err)
+			}
+			o.progress("storing the objects from %d on again: %v", stored, err)
+			sent = max(sent, min(l.count.Load(), l.limit))
+			continue
+		}
+		stored, failures = min(l.count.Load(), l.limit), 0
+		if stored == l.limit || d < slice && stored >= sent {
+			return int(stored), nil
 		}
 		o.progress("%d of %d objects are stored", stored, n)
 	}

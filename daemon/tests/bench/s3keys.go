@@ -20,10 +20,19 @@ import (
 
 const keysPrefix = "keys"
 
-// One client lists, since each page needs the one before. Three delete, one at each node if there are three.
+// A slow server takes minutes to list a million keys, and an hour to delete them.
+const (
+	listLimit   = 30 * time.Second // after which no further round of listing begins
+	deleteLimit = 10 * time.Second // after which a round of deleting begins no further batch
+	settleLimit = 5 * time.Minute  // until all nodes have heard of the last changes
+)
+
+const deleteConnections = 3 // one at each node if there are three
+
+// One client lists, since each page needs the one before.
 var (
 	listWork   = s3Work{name: "list", size: 1 << 10, connections: []int{1}}
-	deleteWork = s3Work{name: "delete", size: 1 << 10, connections: []int{3}}
+	deleteWork = s3Work{name: "delete", size: 1 << 10, connections: []int{deleteConnections}}
 )
 
 // measureKeys stores many small objects. It lists all of them in each round, and then deletes a part in each round.
@@ -60,46 +69,54 @@ func (c cluster) storeKeys(ctx context.Context, o options) (int, error) {
 			return 0, err
 		}
 	}
-	return keys, errors.Join(syncDisk(o.dir), c.awaitQuiet(ctx, quietLimit))
+	// What is left for the background grows with the keys: a million get half a minute more.
+	return keys, errors.Join(syncDisk(o.dir), c.awaitQuiet(ctx, quietLimit+time.Duration(keys)*30*time.Microsecond))
 }
 
 func (t *turn) listRounds(ctx context.Context, o options) error {
-	for range o.rounds {
-		err := t.timeKeys(t.keys, func(latency *hdr.Histogram) error { return t.at.checkListing(ctx, t.keys, latency) })
-		if err != nil {
-			return err
-		}
+	round := func(ctx context.Context) error {
+		return t.timeKeys(func(latency *hdr.Histogram) (int, error) { return t.keys, t.at.checkListing(ctx, t.keys, latency) })
 	}
-	return nil
+	began, err := time.Now(), round(ctx)
+	if err != nil && t.peer { // its nodes may not have heard of all keys yet
+		err = t.at[0].retryFor(ctx, settleLimit, round)
+	}
+	for err == nil && len(t.runs) < o.rounds && time.Since(began) < listLimit {
+		err = round(ctx)
+	}
+	return err
 }
 
-// deleteRounds has fewer rounds than -rounds if some connection would get no batch otherwise,
-// or if they take longer than -fill. A listing must then find what is left.
+// deleteRounds has fewer rounds than -rounds if some connection would get no batch otherwise.
+// A listing must then find what is left.
 func (t *turn) deleteRounds(ctx context.Context, o options) error {
 	batches := (t.keys + s3Batch - 1) / s3Batch
 	rounds := min(o.rounds, max(batches/t.connections, 1))
-	began, deleted := time.Now(), 0
+	deleted := 0
 	for round := range rounds {
 		end := min(batches*(round+1)/rounds*s3Batch, t.keys)
-		err := t.timeKeys(end-deleted, func(latency *hdr.Histogram) error { return t.at.deleteKeys(ctx, deleted, end, t.connections, latency) })
+		err := t.timeKeys(func(latency *hdr.Histogram) (int, error) {
+			n, err := t.at.deleteKeys(ctx, deleted, end, deleteLimit, latency)
+			deleted += n
+			return n, err
+		})
 		if err != nil {
 			return err
 		}
-		if deleted = end; o.fill > 0 && time.Since(began) > o.fill {
-			break
-		}
 	}
-	return t.at[0].retry(ctx, func(ctx context.Context) error { return t.at.checkListing(ctx, t.keys-deleted, newLatency()) })
+	o.progress("%s: %d of %d keys are deleted", t, deleted, t.keys)
+	return t.at[0].retryFor(ctx, settleLimit, func(ctx context.Context) error { return t.at.checkListing(ctx, t.keys-deleted, newLatency()) })
 }
 
-// timeKeys adds a run of work on so many keys. Its rate and its processor time are for one key.
-func (t *turn) timeKeys(keys int, work func(*hdr.Histogram) error) error {
+// timeKeys adds a run of work, which returns its number of keys. The rate and the processor time are for one key.
+func (t *turn) timeKeys(work func(*hdr.Histogram) (int, error)) error {
 	before, err := t.at.cpu()
 	if err != nil {
 		return err
 	}
 	began, latency := time.Now(), newLatency()
-	if err := work(latency); err != nil {
+	keys, err := work(latency)
+	if err != nil {
 		return err
 	}
 	took := time.Since(began)
@@ -139,21 +156,35 @@ func element(xml []byte, name string) string {
 }
 
 // deleteKeys deletes the keys with numbers from first up to end, in batches that are spread over the nodes.
-func (c cluster) deleteKeys(ctx context.Context, first, end, connections int, latency *hdr.Histogram) error {
-	var mu sync.Mutex // guards latency
+// It begins no batch but the first after limit, and returns how many keys it has deleted.
+func (c cluster) deleteKeys(ctx context.Context, first, end int, limit time.Duration, latency *hdr.Histogram) (int, error) {
+	var mu sync.Mutex // guards latency and next
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(connections)
-	for i := first; i < end; i += s3Batch {
+	next, deadline := first, time.Now().Add(limit)
+	take := func() (from, to int) {
+		mu.Lock()
+		defer mu.Unlock()
+		if from = next; from == first || time.Now().Before(deadline) {
+			next = min(next+s3Batch, end)
+		}
+		return from, next
+	}
+	for connection := range deleteConnections {
 		g.Go(func() error {
-			began := time.Now()
-			err := c[i/s3Batch%len(c)].deleteBatch(ctx, i, min(i+s3Batch, end))
-			mu.Lock()
-			defer mu.Unlock()
-			recordLatency(latency, time.Since(began))
-			return err
+			for from, to := take(); from < to; from, to = take() {
+				began := time.Now()
+				if err := c[connection%len(c)].deleteBatch(ctx, from, to); err != nil {
+					return err
+				}
+				mu.Lock()
+				recordLatency(latency, time.Since(began))
+				mu.Unlock()
+			}
+			return nil
 		})
 	}
-	return g.Wait()
+	err := g.Wait()
+	return next - first, err
 }
 
 func (p *process) deleteBatch(ctx context.Context, first, end int) error {
