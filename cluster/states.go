@@ -205,7 +205,7 @@ func (w ViewWait) String() string {
 }
 
 // Health sums up the view in a few words. It says "healthy" only if every volume has the copies
-// that were asked for.
+// that were asked for, and there is room for more files.
 func (v View) Health() string {
 	count := map[string]int{}
 	for _, p := range v.Problems {
@@ -224,6 +224,8 @@ func (v View) Health() string {
 		return "not known yet: the new leader is waiting for reports"
 	case v.S3 != nil && !v.S3.IsServed():
 		return "S3 is not served, " + number(SeverityWarn, "warning")
+	case v.RefusesUploads():
+		return "uploads are refused, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0 && v.S3 != nil && !v.S3.IsWhole():
 		return "degraded, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0 && v.hasDegraded():
@@ -232,6 +234,11 @@ func (v View) Health() string {
 		return "healthy, " + number(SeverityWarn, "warning")
 	}
 	return "healthy"
+}
+
+// RefusesUploads reports whether the leader has found no room for files with the default replication.
+func (v View) RefusesUploads() bool {
+	return slices.ContainsFunc(v.Problems, func(p ViewProblem) bool { return p.Type == "uploads-refused" })
 }
 
 // hasDegraded reports whether any volume is degraded, listed or not. New volumes do not count.

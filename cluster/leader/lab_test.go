@@ -104,6 +104,8 @@ type lab struct {
 	end    context.CancelFunc // ends the term
 	wg     sync.WaitGroup
 
+	replication volume.Placement // the default of the next leader
+
 	mu      sync.Mutex
 	members map[volume.NodeID]cluster.Node
 	changed chan struct{}
@@ -166,7 +168,7 @@ func (l *lab) elect() {
 	if l.end != nil {
 		l.end()
 	}
-	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters,
+	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters, DefaultReplication: l.replication,
 		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
 		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); l.clockReads++; return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },

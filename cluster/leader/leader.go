@@ -81,7 +81,8 @@ type Options struct {
 	// zero Node for nothing. nil: it remembers nothing.
 	Remembered func(volume.NodeID) cluster.Node
 	Placement  placement.Settings
-	// DefaultReplication replaces that of a restored volume if the nodes cannot meet it.
+	// DefaultReplication is for uploads that name none. It also replaces that of a restored volume if the
+	// nodes cannot meet it.
 	DefaultReplication volume.Placement
 	// WhyBalancePaused says why volumes must not move automatically to emptier disks now; "" if
 	// they may. nil: they always may.

@@ -188,6 +188,34 @@ var nodeCases = []problemCase{
 		return l, func() { l.with("c", func(s *server) { s.behind = false }) }
 	}},
 	{is: "disk-full", when: "during a pause", command: "weedd balance", cause: func(t *testing.T) (*lab, func()) { return nearlyFull(t, true), nil }},
+	{is: "uploads-refused", when: "with full disks", says: "free space", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.reports("a", func(r *volume.Report) {
+			r.Disks[0].Full, r.Disks[0].Fenced = true, "no room"
+			for i := range r.Copies {
+				r.Copies[i].NoRoom = true
+			}
+		})
+		l.isCalled("uploads are refused, 2 warnings")
+		return l, func() { l.reports("a", nil); l.isCalled("healthy") }
+	}},
+	{is: "uploads-refused", when: "with full volumes in all slots", says: "add a disk or a volume server", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		noSlots := func(r *volume.Report) { r.Disks[0].Max = r.Disks[0].Used }
+		l.reports("a", noSlots)
+		time.Sleep(time.Minute)
+		l.isCalled("healthy") // its volumes still take files
+		l.with("a", func(s *server) { s.size = 1 << 40 })
+		l.isCalled("uploads are refused, 1 warning")
+		return l, func() { l.start("b") }
+	}},
+	{is: "uploads-refused", when: "with too few servers", says: "placement 001 needs", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.replication = 1
+		l.elect()
+		l.isCalled("uploads are refused, 1 warning")
+		return l, func() { l.start("b"); l.isCalled("healthy") }
+	}},
 	{is: "disk-failed", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b", "c")
 		l.badDisk("a", volume.DiskReport{Fenced: "input/output error"})

@@ -114,6 +114,12 @@ func (l *lab) sees(what string, want func([]cluster.ViewProblem) bool) {
 	})
 }
 
+// isCalled waits until the status has this headline.
+func (l *lab) isCalled(health string) {
+	l.t.Helper()
+	l.sees("the status says "+health, func([]cluster.ViewProblem) bool { return l.view().Health() == health })
+}
+
 // enter does what the command of p does.
 func (l *lab) enter(p cluster.ViewProblem, command string) {
 	l.t.Helper()

@@ -95,7 +95,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),
 		leftOverProblems(v.LeftOvers), t.notAdoptedProblems(), stuck,
 		wrongKey.problems(), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
-		t.clusterProblems(troubled, &adv),
+		t.roomProblems(cat, observed, now), t.clusterProblems(troubled, &adv),
 	)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())

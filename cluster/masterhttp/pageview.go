@@ -127,6 +127,8 @@ func (d *pageData) health() pageHealth {
 	none := degraded.Unavailable + degraded.Unheard
 	fewer := degraded.Volumes - none
 	switch {
+	case volumes == 0 && v.RefusesUploads():
+		h.Effect = "There are no volumes yet."
 	case volumes == 0:
 		h.Effect = "There are no volumes yet: the first upload creates some."
 	case none > 0:

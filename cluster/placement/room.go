@@ -1,0 +1,50 @@
+package placement
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"weedd/volume"
+)
+
+// WhyNoRoom says why uploads with placement p are refused until somebody acts: no volume takes them,
+// and none can be made. The error matches volume.ErrNoSpace or volume.ErrUnsatisfiable. It is nil if
+// there is room, or if nodes that are down may have some.
+//
+// nodes needs no volumes. whole returns the view with all of them, and is called only if no new volume
+// fits. now is the masters' time.
+func WhyNoRoom(nodes View, whole func() View, p volume.Placement, now time.Time) error {
+	req := GrowRequest{Spec: volume.Spec{Placement: p, Disk: usualDisk(nodes.Nodes)}}
+	_, err := ChooseNodes(View{Nodes: nodes.Nodes}, req)
+	if err == nil || errors.Is(err, ErrAway) {
+		return nil
+	}
+	v := whole()
+	c := newCandidates(v)
+	for i := range v.Volumes {
+		if vol := &v.Volumes[i]; vol.Entry.Spec.Placement == p {
+			if writable, _ := c.writability(vol); writable || vol.Entry.State == volume.StateNew {
+				return nil
+			}
+		}
+	}
+	if _, helps := FreeSlots(v, req, now); helps {
+		return nil
+	}
+	return err
+}
+
+// usualDisk returns the default disk type, unless all disks are of other types: then clients name one.
+func usualDisk(nodes []Node) volume.DiskType {
+	var types []volume.DiskType
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			types = append(types, d.Disk)
+		}
+	}
+	if len(types) == 0 {
+		return ""
+	}
+	return slices.Min(types)
+}
