@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 
@@ -77,15 +78,14 @@ func TestARepeatMayComeToAnyMaster(t *testing.T) {
 				t.Errorf("a master was killed just now: %d", status)
 			}
 		}
-		c.Await("the others know that it is dead", func() error {
-			v, err := c.View()
-			for _, m := range v.Masters {
-				if m.Alive == (m.ID == c.Nodes[2].Self.ID) {
-					err = fmt.Errorf("master %s: alive is %v", m.ID, m.Alive)
+		for _, n := range c.Nodes[:2] { // each chooses the owner of a key by its own gossip
+			c.Await("the others know that it is dead", func() error {
+				if _, body, err := n.Master(http.MethodGet, "/metrics"); !strings.Contains(string(body), `weedd_gossip_members{state="alive"} 2`) {
+					return fmt.Errorf("%s does not: %v", n.Self.MasterHTTP, err)
 				}
-			}
-			return err
-		})
+				return nil
+			})
+		}
 		for i := range 4 {
 			once("one is dead", fmt.Sprint("later", i), c.Nodes[:2])
 		}
