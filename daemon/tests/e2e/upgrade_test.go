@@ -53,31 +53,38 @@ type closedIsRefused struct{ http.RoundTripper }
 
 func (t closedIsRefused) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
-	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) {
+	if wasClosed(err) {
 		err = fmt.Errorf("%w: %w", syscall.ECONNREFUSED, err)
 	}
 	return resp, err
 }
 
-// keptConnections returns a client for so many planned stops of this build. Each may reset one
-// connection: the kernel does that with a request that arrives just as its port or its idle connection
-// is closed. The node has not read that request, so it counts as refused.
+// wasClosed reports whether the server closed the connection instead of answering. The client sees a
+// reset if its request had arrived, and else the end of the stream, before or after it began to send.
+func wasClosed(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) ||
+		err != nil && strings.Contains(err.Error(), "server closed idle connection") // net/http does not export it
+}
+
+// keptConnections returns a client for so many planned stops of this build. Each may lose one
+// request, which is sent just as the port or its idle connection is closed. No handler has seen that
+// request, so it counts as refused.
 func keptConnections(stops int32) func() *http.Client {
 	return func() *http.Client {
-		t := &fewResets{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
+		t := &fewLosses{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
 		t.left.Store(stops)
 		return &http.Client{Transport: t}
 	}
 }
 
-type fewResets struct {
+type fewLosses struct {
 	*http.Transport
 	left atomic.Int32
 }
 
-func (t *fewResets) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *fewLosses) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.Transport.RoundTrip(r)
-	if errors.Is(err, syscall.ECONNRESET) && t.left.Add(-1) >= 0 {
+	if wasClosed(err) && t.left.Add(-1) >= 0 {
 		err = errors.Join(err, syscall.ECONNREFUSED)
 	}
 	return resp, err
