@@ -2,24 +2,16 @@ package leader
 
 import (
 	"errors"
-	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/catalog"
-	"weedd/cluster/placement"
 	"weedd/volume"
 )
 
 const uploadsRefused problemType = "uploads-refused"
 
-// roomProblems reports that uploads which name no replication are refused. It is only a warning, as a
-// full disk is, so that a full cluster can still be restarted host by host.
-func (t *term) roomProblems(cat *catalog.Catalog, observed placement.View, now time.Time) []cluster.ViewProblem {
-	if now.Sub(t.began) < startupGrace { // uploads wait for volume servers meanwhile
-		return nil
-	}
-	usual := cat.Replication("", t.opt.DefaultReplication)
-	err := placement.WhyNoRoom(observed, func() placement.View { return t.topo.View(cat, now) }, usual, t.mastersTime())
+// roomProblems reports the result of placement.WhyNoRoom for the default replication. It is only a
+// warning, as a full disk is, so that a full cluster can still be restarted host by host.
+func roomProblems(usual volume.Placement, err error) []cluster.ViewProblem {
 	switch {
 	case err == nil:
 		return nil

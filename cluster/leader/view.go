@@ -86,6 +86,12 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		v.Backup = t.opt.Backup()
 	}
 
+	var noRoom error
+	usual := cat.Replication("", t.opt.DefaultReplication)
+	if now.Sub(t.began) >= startupGrace { // until then uploads wait for volume servers
+		noRoom = placement.WhyNoRoom(observed, func() placement.View { return t.topo.View(cat, now) }, usual, t.mastersTime())
+	}
+
 	names, troubled := v.Names(), found.narrow(observed)
 	v.Problems = slices.Concat(
 		adv.nodeProblems(names), adv.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup), // first, because other problems follow from them
@@ -95,7 +101,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),
 		leftOverProblems(v.LeftOvers), t.notAdoptedProblems(), stuck,
 		wrongKey.problems(), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
-		t.roomProblems(cat, observed, now), t.clusterProblems(troubled, &adv),
+		roomProblems(usual, noRoom), t.clusterProblems(troubled, &adv),
 	)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
