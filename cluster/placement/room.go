@@ -12,8 +12,8 @@ import (
 // and none can be made. The error matches volume.ErrNoSpace or volume.ErrUnsatisfiable. It is nil if
 // there is room, or if nodes that are down may have some.
 //
-// nodes needs no volumes. whole returns the view with all of them, and is called only if no new volume
-// fits. now is the masters' time.
+// The first view may lack its volumes. The function whole returns a view that has them, and is called
+// only if no new volume fits. now is the masters' time.
 func WhyNoRoom(nodes View, whole func() View, p volume.Placement, now time.Time) error {
 	req := GrowRequest{Spec: volume.Spec{Placement: p, Disk: usualDisk(nodes.Nodes)}}
 	_, err := ChooseNodes(View{Nodes: nodes.Nodes}, req)

@@ -111,7 +111,7 @@ func (c cluster) readLane(method, prefix string, n, size int) *lane {
 func (c cluster) storeObjects(ctx context.Context, o options, prefix string, body []byte, n int, limit time.Duration) (int, error) {
 	const slice = 10 * time.Second // after which the requests are signed anew
 	began, stored, failures := time.Now(), int64(0), 0
-	var sent int64 // before an error: any of these may be stored, so all must be
+	var sent int64 // objects begun before an error; all are sent again, even after limit
 	for {
 		l, d := c.putLane(prefix, body), slice
 		l.limit, l.finite = int64(n), true
