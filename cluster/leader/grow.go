@@ -149,12 +149,17 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 // growOnce submits g to the round loop, and waits until the volumes that it gets are open. It
 // submits g again while the error may pass by itself.
 func (t *term) growOnce(ctx context.Context, g growRequestState) ([]*volume.Entry, error) {
+	var last error
 	for {
 		observed := t.observed.Wait()
 		ids, err := t.submitGrow(ctx, g)
 		if err == nil {
 			return t.awaitOpen(ctx, g.GrowRequest, ids)
 		}
+		if last != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) { // the earlier error has the reason
+			return nil, last
+		}
+		last = err
 		if !t.worthRetrying(err, g.began) && !volume.IsAny(err, errGrowBackoff, errFreeingSlots) {
 			return nil, err
 		}
