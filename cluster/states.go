@@ -205,7 +205,7 @@ func (w ViewWait) String() string {
 }
 
 // Health sums up the view in a few words. It says "healthy" only if every volume has the copies
-// that were asked for, and there is room for more files.
+// that were asked for, there is room for more files, and no problem has a headline.
 func (v View) Health() string {
 	count := map[string]int{}
 	for _, p := range v.Problems {
@@ -217,6 +217,7 @@ func (v View) Health() string {
 		}
 		return fmt.Sprintf("%d %ss", count[severity], word)
 	}
+	headlined := slices.IndexFunc(v.Problems, func(p ViewProblem) bool { return p.Headline != "" })
 	switch {
 	case count[SeverityError] > 0:
 		return number(SeverityError, "error")
@@ -224,6 +225,8 @@ func (v View) Health() string {
 		return "not known yet: the new leader is waiting for reports"
 	case v.S3 != nil && !v.S3.IsServed():
 		return "S3 is not served, " + number(SeverityWarn, "warning")
+	case headlined >= 0:
+		return v.Problems[headlined].Headline + ", " + number(SeverityWarn, "warning")
 	case v.RefusesUploads():
 		return "uploads are refused, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0 && v.S3 != nil && !v.S3.IsWhole():

@@ -215,6 +215,9 @@ type ViewProblem struct {
 	First    string `json:"first,omitempty"`   // what a person must do, before Command if there is one
 	Command  string `json:"command,omitempty"` // a shell command that ends the problem; "" for none
 	On       string `json:"on,omitempty"`      // the host that Command is for; "" for any with a master
+	// Headline is set on a warning that ends the word "healthy", and View.Health says it instead. Such a
+	// problem is no error, because errors hold up restarts, and stopping a host risks nothing more.
+	Headline string `json:"headline,omitempty"`
 }
 
 // CheckNotRunning is the first step for a node that seems to be down.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -19,6 +20,16 @@ func (b ViewBackup) Overdue() bool {
 
 // Began returns the time of the last good backup, as in "2026-03-01 02:00 UTC".
 func (b ViewBackup) Began() string { return b.Last.UTC().Format("2006-01-02 15:04 MST") }
+
+// RestoreAdvice words the way back after a loss. The arguments are what weedd restore needs after the
+// directory, which the masters do not know. b may be nil.
+func (b *ViewBackup) RestoreAdvice(arguments string) string {
+	command := strings.TrimSpace("weedd restore DIR " + arguments)
+	if b == nil || b.Last.IsZero() {
+		return "the masters know of no backup; if you have one in a directory DIR, run " + command
+	}
+	return fmt.Sprintf("run %s, where DIR is the directory with the backup of %s", command, b.Began())
+}
 
 // Age returns the age of the last good backup, as in "5 h ago", or "none".
 func (b ViewBackup) Age() string {

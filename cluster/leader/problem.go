@@ -85,6 +85,12 @@ func errorProblem(t problemType, format string, args ...any) cluster.ViewProblem
 	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityError, What: fmt.Sprintf(format, args...)}
 }
 
+// withHeadline makes a warning end the word "healthy", without failing weedd status --whole.
+func withHeadline(p cluster.ViewProblem, headline string) cluster.ViewProblem {
+	p.Headline = headline
+	return p
+}
+
 // withFirstStep adds to a problem what a person must do: before its command if it has one, or else to
 // end it.
 func withFirstStep(p cluster.ViewProblem, format string, args ...any) cluster.ViewProblem {

@@ -14,6 +14,7 @@ import (
 const (
 	s3Waiting       problemType = "s3-waiting"
 	s3Unserved      problemType = "s3-unserved"
+	s3NoPort        problemType = "s3-no-port"
 	namesLost       problemType = "names-lost"
 	namesStopped    problemType = "names-member-stopped"
 	namesBehind     problemType = "names-member-behind"
@@ -48,6 +49,10 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	problems := namesMemberProblems(v)
 	if !s.IsServed() {
 		return append(problems, unservedProblem(s))
+	}
+	if len(s.Addresses()) == 0 {
+		p := withHeadline(warnProblem(s3NoPort, "no client can reach the objects of S3: no master that is up has the section [s3]"), "S3 has no port")
+		problems = append(problems, withFirstStep(p, "start a master that has it; or add the section [s3] to the configuration of a master, and restart weedd there"))
 	}
 	problems = append(problems, namesHostProblems(v)...)
 	if s.Contents != nil {

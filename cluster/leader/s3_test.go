@@ -19,6 +19,7 @@ var s3Cases = []problemCase{
 	})},
 	{is: "s3-unserved", when: "during an election", says: "wait a few seconds", cause: withS3(leaderless(9))},
 	{is: "s3-unserved", when: "for long", says: "weedd recover --names", cause: withS3(leaderless(10))},
+	{is: "s3-no-port", says: "add the section [s3]", cause: withS3(withoutPorts)},
 	{is: "names-lost", says: "--empty-names", cause: withS3(func(s *cluster.ViewS3) {
 		s.Phase, s.Leader, s.WaitsFor = cluster.NamesLost, "", "no master has the names any more; run weedd recover --names --empty-names"
 	})},
@@ -59,9 +60,15 @@ func nearTheirQuota(s *cluster.ViewS3) {
 func wholeS3() *cluster.ViewS3 {
 	s := &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Store: s3Store, Leader: "m1", Contents: &cluster.S3Contents{}}}
 	for _, id := range []volume.NodeID{"m1", "m2", "m3"} {
-		s.Members = append(s.Members, cluster.NamesMember{ID: id, Address: string(id) + ":9333", Alive: true, Voter: true, Current: true})
+		s.Members = append(s.Members, cluster.NamesMember{ID: id, Address: string(id) + ":9333", S3: string(id) + ":8333", Alive: true, Voter: true, Current: true})
 	}
 	return s
+}
+
+func withoutPorts(s *cluster.ViewS3) {
+	for i := range s.Members {
+		s.Members[i].S3 = ""
+	}
 }
 
 func leaderless(seconds int64) func(*cluster.ViewS3) {
@@ -112,6 +119,7 @@ func TestS3IsHealthyOnlyWhileItCanLoseAHost(t *testing.T) {
 			{func(s *cluster.ViewS3) { s.Members[2].Current = false }, "degraded, 1 warning"},
 			{func(s *cluster.ViewS3) { s.Members[2].Error = "it hangs" }, "1 error"},
 			{waiting, "S3 is not served, 1 warning"},
+			{withoutPorts, "S3 has no port, 1 warning"},
 			{leaderless(0), "S3 is not served, 1 warning"},
 			{leaderless(10), "1 error"},
 			{func(s *cluster.ViewS3) { // after a takeover
