@@ -34,13 +34,13 @@ func (r Role) String() string {
 	return strings.Join(s, "+")
 }
 
-// ProtocolVersion is the version of the internal protocols and of the catalog's commands
-// that this build speaks. Anything newer than version 1 is used only once every master
+// ProtocolVersion is the version of the internal protocols, and of the commands of catalog and
+// names, that this build speaks. Anything newer than version 1 is used only once every master
 // announces a version that supports it; see daemon/docs/COMPATIBILITY.md.
-const ProtocolVersion = 3
+const ProtocolVersion = 4
 
 // releases names the first release that speaks each protocol version.
-var releases = map[uint8]string{1: "2991e2b", 2: "e1fcede"}
+var releases = map[uint8]string{1: "2991e2b", 2: "e1fcede", 3: "5da5fcd"}
 
 // Release is the first release that speaks a protocol version.
 type Release struct {

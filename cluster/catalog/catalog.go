@@ -125,6 +125,13 @@ type Command struct {
 	Restore        *Restore        `json:"restore,omitempty"`
 
 	Names *NamesChange `json:"names,omitempty"`
+	Use   *Use         `json:"use,omitempty"`
+}
+
+// Use records that the names of S3 are about to get a command of a protocol version. It changes
+// only Catalog.Version, so from then on no older master is admitted.
+type Use struct {
+	Version uint8 `json:"version"`
 }
 
 // Found creates the cluster: it sets the cluster id, which never changes.
@@ -230,7 +237,7 @@ func Decode(b []byte) (Command, error) {
 	}
 	known := 0
 	for _, set := range []bool{cmd.Found != nil, cmd.Keys != nil, cmd.Grow != nil, cmd.Change != nil, cmd.Delete != nil, cmd.Adopt != nil, cmd.Drain != nil, cmd.Replicate != nil, cmd.TakeOver != nil,
-		cmd.PrepareRestore != nil, cmd.Restore != nil, cmd.Names != nil} {
+		cmd.PrepareRestore != nil, cmd.Restore != nil, cmd.Names != nil, cmd.Use != nil} {
 		if set {
 			known++
 		}
@@ -291,6 +298,7 @@ func (c *Catalog) Apply(cmd Command) (*Catalog, Result) {
 		res = next.restore(*cmd.Restore)
 	case cmd.Names != nil:
 		res = next.changeNames(*cmd.Names)
+	case cmd.Use != nil: // it has raised the version
 	default:
 		res.Err = ErrNewer
 	}

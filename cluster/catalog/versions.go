@@ -39,6 +39,7 @@ var laterFeatures = []Feature{
 	{"change.changes.next.origin", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Origin != "" })},
 	{"change.changes.next.abandoned", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return len(e.Abandoned) > 0 })},
 	{"names", NamesVersion, "buckets and objects of S3", func(c Command) bool { return c.Names != nil }},
+	{"use", 4, "repairing and accepting losses of S3", func(c Command) bool { return c.Use != nil }},
 }
 
 // RestoreVersion is the first protocol version whose masters and volume servers know restores.
@@ -54,6 +55,9 @@ func anyNextEntry(has func(volume.Entry) bool) func(Command) bool {
 // Version returns the lowest protocol version that knows all of cmd.
 func (cmd Command) Version() uint8 {
 	v := uint8(1)
+	if cmd.Use != nil {
+		v = cmd.Use.Version
+	}
 	for _, l := range laterFeatures {
 		if l.Version > v && l.UsedBy(cmd) {
 			v = l.Version

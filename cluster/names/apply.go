@@ -14,7 +14,7 @@ import (
 // discard the batch, and stop (rule N9).
 //
 // Members of different builds apply the same log. So whatever changes a decision here, even a
-// limit, needs a new field in Entry or Command, which the leader sets once all members know it.
+// limit, needs a new field in Command, with its line in laterFeatures.
 func Apply(b Batch, index uint64, e Entry) ([]Outcome, error) {
 	w := &writer{reader: &reader{table: b}, batch: b, entryTime: e.Now}
 	w.state = w.reader.state()

@@ -78,6 +78,9 @@ func register(to grpc.ServiceRegistrar, cat Catalog, own func(context.Context, r
 			}
 			return new(struct{}), res.Err
 		}),
+		peercall.Unary(service, "Use", func(_ struct{}, ctx context.Context, use *catalog.Use) (*useResponse, error) {
+			return serveUse(ctx, cat, use)
+		}),
 	}}, struct{}{})
 }
 

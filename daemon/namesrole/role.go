@@ -109,8 +109,7 @@ func New(o Options) *Role {
 	r := &Role{opts: o, dirs: dirsOf(o.Config), peers: &peers{o.Conns, o.Catalog}, metrics: namegroup.NewMetrics(), calls: namepeer.NewClient(o.Conns)}
 	r.founder = &founder{self: o.Self, catalog: o.Catalog, gossip: o.Gossip, peers: r.peers, log: o.Log, patience: foundingPatience}
 	r.monitor = &monitor{state: r.state, obstacles: &r.obstacles, isOff: r.isOff, gossip: o.Gossip, catalog: o.Catalog}
-	r.client = namegroup.NewClient(namegroup.ClientOptions{Self: o.Self, Peers: r.calls, Masters: o.Catalog.Masters, Metrics: r.metrics,
-		Hold: func() time.Duration { return time.Duration(r.hold.Load()) }})
+	r.client = namegroup.NewClient(namegroup.ClientOptions{Self: o.Self, Peers: r.calls, Masters: o.Catalog.Masters, Metrics: r.metrics, Hold: r.holdLimit})
 	r.Reload(o.Config)
 	if o.Config.HasS3() {
 		r.client.Use(namegroup.State{NotOpen: errStarting})
@@ -123,7 +122,13 @@ func New(o Options) *Role {
 }
 
 // Store returns the names, wherever their leader is. While they are not open, its errors say why.
-func (r *Role) Store() names.Store { return store{r.client, r.checkServed} }
+func (r *Role) Store() names.Store { return store{r.gated(r.client), r.checkServed} }
+
+func (r *Role) gated(s names.Store) names.Store {
+	return gate{Store: s, peers: r.peers, hold: r.holdLimit}
+}
+
+func (r *Role) holdLimit() time.Duration { return time.Duration(r.hold.Load()) }
 
 // Snapshot returns this master's own rows, once they have all that was acknowledged before the
 // call. The caller closes it.
@@ -319,7 +324,7 @@ func (r *Role) openMember(f namepeer.Founding) (*namegroup.Member, error) {
 // termOf returns the work of a member in each term in which it leads.
 func (r *Role) termOf(f namepeer.Founding, m *namegroup.Member) func(context.Context, names.Store) {
 	return func(ctx context.Context, store names.Store) {
-		t := &term{founding: f.Number, store: store, catalog: r.opts.Catalog, peers: r.peers, work: r.opts.Lead, log: r.opts.Log,
+		t := &term{founding: f.Number, store: r.gated(store), catalog: r.opts.Catalog, peers: r.peers, work: r.opts.Lead, log: r.opts.Log,
 			roster: roster{founding: f.Number, group: m.Group(), catalog: r.opts.Catalog, gossip: r.opts.Gossip, log: r.opts.Log}}
 		t.run(ctx)
 	}

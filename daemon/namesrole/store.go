@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"weedd/cluster/names"
-	"weedd/cluster/names/namegroup"
 	"weedd/volume"
 )
 
@@ -14,7 +13,7 @@ var errOff = fmt.Errorf("%w: S3 is off; add the section [s3] to the configuratio
 // store is the names as this master's gateway and its admins get them. Where waiting cannot help, it
 // says so at once.
 type store struct {
-	client *namegroup.Client
+	client names.Store
 	check  func(context.Context) error
 }
 

@@ -143,7 +143,7 @@ func (n *network) newLeader(t *testing.T) *member {
 }
 
 func (m *member) do(c names.Command) error {
-	result, err := m.Propose(m.t.Context(), protocolVersion, entry(m.db.Index(), c))
+	result, err := m.Propose(m.t.Context(), names.FirstVersion, entry(m.db.Index(), c))
 	if outcomes, ok := result.([]names.Outcome); ok {
 		return outcomes[0].Err()
 	}

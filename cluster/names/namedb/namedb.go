@@ -31,9 +31,6 @@ import (
 	"weedd/volume/iolock"
 )
 
-// protocolVersion is the version that introduced all commands of this build.
-const protocolVersion = 3
-
 // The names in the directory of a member.
 const (
 	rowsDir        = "rows"
@@ -250,7 +247,7 @@ func (m machine) Apply(index uint64, _ time.Time, entry []byte) any {
 	return outcomes
 }
 
-func (m machine) Version() uint8   { return protocolVersion }
+func (m machine) Version() uint8   { return names.FirstVersion }
 func (m machine) Install() error   { return m.failure.run(m.install) }
 func (m machine) Stop(cause error) { m.failure.stop(cause) }
 func (m machine) Close() error     { return m.close() }

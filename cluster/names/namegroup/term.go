@@ -18,12 +18,8 @@ import (
 	"weedd/volume/lazy"
 )
 
-const (
-	// entryVersion is the protocol version that introduced the entries of the names.
-	entryVersion = 3
-	// maxTimeLag is how far the store's time may be behind for a query by age.
-	maxTimeLag = time.Second
-)
+// maxTimeLag is how far the store's time may be behind for a query by age.
+const maxTimeLag = time.Second
 
 // term is the work of the leader in one term. It implements names.Store without retries.
 type term struct {
@@ -181,7 +177,7 @@ func (t *term) writeEntries(next func(context.Context) []*proposal) {
 func (t *term) commit(ctx context.Context, now time.Time, commands [][]byte) ([]names.Outcome, error) {
 	entry := names.PackEntry(t.founding.Store, now, commands)
 	began := time.Now()
-	result, err := t.log.Propose(ctx, entryVersion, entry)
+	result, err := t.log.Propose(ctx, names.FirstVersion, entry) // the catalog gates newer commands
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,26 @@
+package names
+
+// FirstVersion is the protocol version that introduced the names.
+const FirstVersion = 3
+
+// feature is a field, at any depth of Command, that was added after FirstVersion. An older member
+// stops when it reads one, so it is sent only once all masters know it.
+type feature struct {
+	field   string // with its type: "Command.Repair"; it covers the fields of a new type inside it
+	version uint8  // the protocol version that introduced it
+	usedBy  func(*Command) bool
+}
+
+// laterFeatures lists all of them; a test compares it with the fields that FirstVersion had.
+var laterFeatures = []feature{}
+
+// Version returns the lowest protocol version that knows all of c.
+func (c *Command) Version() uint8 {
+	version := uint8(FirstVersion)
+	for _, f := range laterFeatures {
+		if f.version > version && f.usedBy(c) {
+			version = f.version
+		}
+	}
+	return version
+}

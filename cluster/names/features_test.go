@@ -1,0 +1,90 @@
+package names
+
+import (
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+)
+
+// eachField calls visit for each field within v, with only that field and what encloses it set. It
+// enters a field if visit returns true.
+func eachField(v reflect.Value, visit func(field string) bool) {
+	defer v.SetZero()
+	switch v.Kind() {
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		eachField(v.Elem(), visit)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		eachField(v.Index(0), visit)
+	case reflect.Struct:
+		for i := 0; i < v.NumField() && v.Type().PkgPath() != "time"; i++ {
+			fill(v.Field(i))
+			enter := visit(strings.TrimPrefix(v.Type().String(), "names.") + "." + v.Type().Field(i).Name)
+			v.Field(i).SetZero()
+			if enter {
+				eachField(v.Field(i), visit)
+			}
+		}
+	}
+}
+
+// fill gives v a value that is not empty.
+func fill(v reflect.Value) {
+	switch {
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+	case v.Kind() == reflect.Array:
+		fill(v.Index(0))
+	case v.Type() == reflect.TypeFor[time.Time]():
+		v.Set(reflect.ValueOf(time.Unix(1, 0)))
+	case v.Kind() == reflect.Struct:
+		fill(v.Field(0))
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.Kind() == reflect.String:
+		v.SetString("x")
+	default:
+		v.Set(reflect.ValueOf(1).Convert(v.Type()))
+	}
+}
+
+func TestEveryLaterFieldOfACommandIsBehindTheGate(t *testing.T) {
+	text, err := os.ReadFile("testdata/version3.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := strings.Fields(string(text))
+	unseen := slices.Clone(laterFeatures)
+	var c Command
+	eachField(reflect.ValueOf(&c).Elem(), func(field string) bool {
+		isField := func(f feature) bool { return f.field == field }
+		unseen = slices.DeleteFunc(unseen, isField)
+		i := slices.IndexFunc(laterFeatures, isField)
+		switch {
+		case slices.Contains(first, field):
+			if c.Version() != FirstVersion {
+				t.Errorf("%s is taken for a field of version %d, and version %d knows it", field, c.Version(), FirstVersion)
+			}
+			return true
+		case i < 0:
+			t.Errorf("%s is not in laterFeatures: a member of version %d stops at it", field, FirstVersion)
+		case c.Version() != laterFeatures[i].version || c.Version() <= FirstVersion || c.Version() > cluster.ProtocolVersion:
+			t.Errorf("%s is listed as of version %d, but a command with it is taken for one of version %d: %+v", field, laterFeatures[i].version, c.Version(), c)
+		}
+		return false
+	})
+	for _, f := range unseen {
+		t.Errorf("laterFeatures lists %s, which no command has", f.field)
+	}
+	if n := reflect.TypeFor[Entry]().NumField(); n != 3 {
+		t.Errorf("Entry has %d fields, and nothing gates a new one; put it into Command", n)
+	}
+}
