@@ -78,7 +78,7 @@ func (g *Group) passBarrier(ctx context.Context) (term uint64, ok bool) {
 // returns nil, the Machine has applied no entry of a later leader.
 func (l *Leadership) Check() error {
 	g := l.group
-	if l.ctx.Err() != nil || g.raft.State() != raft.Leader || g.raft.CurrentTerm() != l.term {
+	if l.ctx.Err() != nil || !g.inOffice() || g.raft.CurrentTerm() != l.term {
 		return g.errNotLeader()
 	}
 	return nil

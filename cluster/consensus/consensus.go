@@ -10,8 +10,8 @@
 //
 // Goroutines: raft has its own. In addition, a Group has one that takes leadership changes from
 // raft, so that raft never waits for anybody, one for the watchdog, one that adapts the
-// heartbeat timeout, and one that replaces a late leader. One goroutine of raft calls Machine.Apply
-// and Machine.Restore.
+// heartbeat timeout, one that replaces a late leader, and two that pass calls on to raft. One
+// goroutine of raft calls Machine.Apply and Machine.Restore.
 package consensus
 
 import (
@@ -403,12 +403,35 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	close(g.started)
 	g.wg.Go(func() { g.trackLeadership(notify) })
 	g.wg.Go(func() { g.lead(g.ctx, g.runWatchdog) })
+	g.wg.Go(func() { g.transport.inbox.forwardAll(g.transport.NetworkTransport.Consumer()) })
+	g.wg.Go(func() { g.transport.inbox.forwardAll(g.transport.inbox.accepted) })
 	g.wg.Go(g.adaptHeartbeatTimeout)
 	g.wg.Go(g.transport.replacement.run)
 	if kept != nil {
 		g.wg.Go(func() { g.saveCheckpoints(kept) })
 	}
 	return nil
+}
+
+// awaitStart reports whether raft has started before the Group has closed.
+func (g *Group) awaitStart() bool {
+	select {
+	case <-g.started:
+		return true
+	case <-g.ctx.Done():
+		return false
+	}
+}
+
+// sleep reports whether d has passed before the Group has closed.
+func (g *Group) sleep(d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-g.ctx.Done():
+	}
+	return g.ctx.Err() == nil
 }
 
 // cachedEntries is how many of the newest entries stay in memory. Those of a DiskMachine may be large.

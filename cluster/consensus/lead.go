@@ -272,6 +272,9 @@ func (g *Group) Confirm(ctx context.Context) error {
 
 // Leader returns the internal address and the raft id of the leader, as far as this node knows.
 func (g *Group) Leader() (addr, raftID string, ok bool) {
+	if g.isOvertaken() {
+		return "", "", false
+	}
 	a, id := g.raft.LeaderWithID()
 	return string(a), string(id), a != ""
 }
@@ -280,7 +283,7 @@ func (g *Group) Leader() (addr, raftID string, ok bool) {
 // cut off remains the known leader until an election.
 func (g *Group) HeardLeaderWithin(d time.Duration) bool {
 	_, _, ok := g.Leader()
-	return ok && (g.Leading() || time.Since(g.raft.LastContact()) < d)
+	return ok && (g.Leading() || time.Since(g.raft.LastContact()) < d || time.Since(g.transport.inbox.lastAccepted()) < d)
 }
 
 // LeaderChanged returns a channel that is closed when Leader, or this node's own leadership, may
@@ -293,7 +296,7 @@ func (g *Group) Leading() bool { return g.currentTerm() != nil }
 // Term returns the number of the term in which this node leads; 0 if it does not.
 func (g *Group) Term() uint64 {
 	term := g.raft.CurrentTerm()
-	if g.raft.State() != raft.Leader { // raft gives up the lead before it takes another term
+	if !g.inOffice() { // raft gives up the lead before it takes another term
 		return 0
 	}
 	return term
@@ -319,7 +322,7 @@ func (g *Group) Propose(ctx context.Context, version uint8, command []byte) (any
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("propose: %w: %w", volume.ErrUnavailable, err)
 	}
-	if g.raft.State() != raft.Leader {
+	if !g.inOffice() {
 		return nil, g.errNotLeader()
 	}
 	if err := g.useVersion(version); err != nil {
@@ -356,13 +359,13 @@ func (g *Group) proposeError(err error) error {
 func (g *Group) TransferLeadership(ctx context.Context) error {
 	var errs error
 	for _, m := range g.successors() {
-		if g.raft.State() != raft.Leader {
+		if !g.inOffice() {
 			return nil
 		}
 		_, err := await(g, ctx, func() raft.Future {
 			return g.raft.LeadershipTransferToServer(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr))
 		})
-		if err == nil || g.raft.State() != raft.Leader {
+		if err == nil || !g.inOffice() {
 			return nil
 		}
 		errs = errors.Join(errs, fmt.Errorf("to %s at %s: %w", m.RaftID, m.Addr, err))
@@ -370,7 +373,7 @@ func (g *Group) TransferLeadership(ctx context.Context) error {
 			break
 		}
 	}
-	if g.raft.State() != raft.Leader {
+	if !g.inOffice() {
 		return nil
 	}
 	if errs == nil {

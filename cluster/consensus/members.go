@@ -209,7 +209,7 @@ func (g *Group) Remove(ctx context.Context, raftID string) error {
 
 // changeMembership has a change of membership committed, and returns its index.
 func (g *Group) changeMembership(ctx context.Context, start func() raft.IndexFuture) (uint64, error) {
-	if g.raft.State() != raft.Leader {
+	if !g.inOffice() {
 		return 0, g.errNotLeader()
 	}
 	future, err := await(g, ctx, start)

@@ -94,9 +94,7 @@ func (p *preVotes) withhold(raftID string, led time.Time) bool {
 // ignoresGrant reports whether this candidate ignores the grant of a member, see preVotes.
 func (t *transport) ignoresGrant(raftID string, began time.Time) bool {
 	g := t.group
-	select {
-	case <-g.started:
-	case <-g.ctx.Done():
+	if !g.awaitStart() {
 		return false
 	}
 	led := g.raft.LastContact()

@@ -108,7 +108,7 @@ func (r *replacement) canElect(term uint64) bool {
 // run holds a trial after each late heartbeat, until the Group closes.
 func (r *replacement) run() {
 	defer r.calls.Wait()
-	for r.sleep(time.Until(r.calledAt.Add(r.cooldown))) {
+	for r.group.sleep(time.Until(r.calledAt.Add(r.cooldown))) {
 		select {
 		case <-r.wasLate.Wait():
 			r.mu.Lock()
@@ -175,7 +175,7 @@ func (r *replacement) awaitLateness(ctx context.Context, leader Member) bool {
 		}
 		if took := time.Since(began); took > heartbeat/2 {
 			total += min(took, heartbeat)
-		} else if !r.sleep(heartbeat/6) || ctx.Err() != nil {
+		} else if !r.group.sleep(heartbeat/6) || ctx.Err() != nil {
 			return false
 		}
 	}
@@ -187,7 +187,7 @@ func (r *replacement) awaitLateness(ctx context.Context, leader Member) bool {
 func (r *replacement) probe(members []Member) (prompt []probeResult) {
 	heartbeat := r.group.opt.Heartbeat
 	due := time.Now().Add(heartbeat / 2)
-	if !r.sleep(heartbeat / 6) {
+	if !r.group.sleep(heartbeat / 6) {
 		return nil
 	}
 	results := make(chan probeResult, len(members))
@@ -255,16 +255,5 @@ func (r *replacement) outlastLease(ctx context.Context, term uint64) bool {
 	r.mu.Lock()
 	complained := r.complaint.term != 0 && r.complaint.term+1 == term
 	r.mu.Unlock()
-	return !complained || r.sleep(r.group.opt.Heartbeat) && ctx.Err() == nil
-}
-
-// sleep reports whether d has passed before the Group has closed.
-func (r *replacement) sleep(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-r.group.ctx.Done():
-	}
-	return r.group.ctx.Err() == nil
+	return !complained || r.group.sleep(r.group.opt.Heartbeat) && ctx.Err() == nil
 }

@@ -4,8 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"weedd/cluster"
 )
 
@@ -55,22 +53,6 @@ func (p *adaptiveTimeout) timeout() time.Duration {
 func (p *adaptiveTimeout) timeoutAfter(pause time.Duration) time.Duration {
 	interval := heartbeatInterval(p.minTimeout)
 	return min(max(p.minTimeout, interval+4*(pause-interval)), p.maxTimeout)
-}
-
-// SetHeartbeatHandler implements raft.Transport.
-func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if beat, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-			if beat.Term == probeTerm {
-				t.replacement.respond(rpc)
-				return
-			}
-			now := time.Now()
-			t.tolerance.noteHeartbeat(beat.Term, now)
-			t.replacement.noteHeartbeat(beat.Term, string(beat.ID), now)
-		}
-		handle(rpc)
-	})
 }
 
 // adaptHeartbeatTimeout keeps raft's heartbeat timeout at what adaptiveTimeout says, until the

@@ -19,7 +19,7 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's network transport, with ten additions:
+// transport is raft's network transport, with these additions:
 //
 //   - The target's raft id is passed with its address to the stream layer, which has
 //     the other side check it (see stream).
@@ -32,10 +32,12 @@ import (
 //   - It counts the responses that confirm reads (see Leadership).
 //   - Followers replace a leader whose network is poor (see replacement).
 //   - An idle leader makes few calls (see idleAppends, and heartbeat).
+//   - Only raft's main loop gets calls (see inbox).
 type transport struct {
 	*raft.NetworkTransport
 	group       *Group
 	stream      *stream
+	inbox       *inbox
 	progress    progress
 	tolerance   adaptiveTimeout
 	leases      leases
@@ -59,7 +61,7 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 		Listener: g.opt.Listener, addr: advertised(g.opt.Advertise), dial: g.opt.Dial, resolve: g.opt.Resolve,
 		raftID: g.raftID, clusterID: g.opt.ClusterID, ctx: g.ctx, logs: g.logs, conns: make(map[net.Conn]struct{}),
 	}
-	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.NoElectionFor), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
+	t := &transport{group: g, stream: s, inbox: newInbox(g), quietUntil: time.Now().Add(g.opt.NoElectionFor), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
 	t.progress.members = make(map[string]memberProgress)
 	t.replacement.group = g
 	t.idleAppends.told = make(map[raft.ServerID]logEnd)
@@ -130,11 +132,11 @@ func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	}
 	if err == nil {
 		t.progress.note(string(id), last, resp.Success)
-		if resp.Term == args.Term {
+		if resp.Success { // a refusal does not restart the member's election timer
 			t.progress.noteFollows(string(id), began)
-			if ticket > 0 {
-				leadership.noteAccepted(string(id), ticket)
-			}
+		}
+		if resp.Term == args.Term && ticket > 0 {
+			leadership.noteAccepted(string(id), ticket)
 		}
 	} else if last > 0 {
 		t.awaitResponse(string(id), began)
@@ -173,6 +175,7 @@ func (t *transport) awaitResponse(id string, since time.Time) {
 }
 
 func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	t.inbox.holdVote(args) // a candidate votes for itself
 	return t.noteCall(id, addr, t.NetworkTransport.RequestVote(id, target(id, addr), args, resp))
 }
 

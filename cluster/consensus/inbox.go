@@ -1,0 +1,141 @@
+package consensus
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// inbox passes the calls of other members on to raft's main loop.
+//
+// Raft offers to take heartbeats on the goroutine of their connection, so that they do not wait for
+// the disk. But there they change its state and term while its main loop sleeps in the old role. A
+// candidate then leads in a term that another member has won, and a leader stamps entries with it
+// (hashicorp/raft issue 695). So only the main loop gets heartbeats. The inbox responds by itself to
+// those that change nothing.
+//
+// The leader takes such a response as a promise not to elect another for a while; see
+// Group.LastLedAt. Raft's election timer may run out before it gets the heartbeat, so the inbox
+// keeps that promise itself: it holds back this member's vote.
+type inbox struct {
+	group    *Group
+	calls    chan raft.RPC // the main loop reads it
+	accepted chan raft.RPC // a heartbeat that has its response; raft needs it for its election timer
+
+	mu         sync.Mutex
+	acceptedAt time.Time // of the last such heartbeat; at first the start, since an earlier process may have accepted one
+}
+
+func newInbox(g *Group) *inbox {
+	return &inbox{group: g, calls: make(chan raft.RPC), accepted: make(chan raft.RPC, 1), acceptedAt: time.Now()}
+}
+
+// Consumer implements raft.Transport.
+func (t *transport) Consumer() <-chan raft.RPC { return t.inbox.calls }
+
+// SetHeartbeatHandler implements raft.Transport. Raft's handler is never called.
+func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {
+	t.NetworkTransport.SetHeartbeatHandler(t.takeHeartbeat)
+}
+
+// takeHeartbeat runs on the goroutine of the heartbeat's connection.
+func (t *transport) takeHeartbeat(rpc raft.RPC) {
+	g, beat := t.group, rpc.Command.(*raft.AppendEntriesRequest)
+	if !g.awaitStart() {
+		return
+	}
+	if beat.Term == probeTerm {
+		t.replacement.respond(rpc)
+		return
+	}
+	now := time.Now()
+	t.tolerance.noteHeartbeat(beat.Term, now)
+	t.replacement.noteHeartbeat(beat.Term, string(beat.ID), now)
+	if t.inbox.accept(beat) {
+		rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: g.rpcHeader(), Term: beat.Term, LastLog: g.raft.LastIndex(), Success: true}, nil)
+		return
+	}
+	if g.isOvertaken() {
+		g.changed.Raise()
+	}
+	t.inbox.forward(rpc)
+}
+
+// accept takes a heartbeat if it is from the leader that raft follows already, and reports whether it has.
+func (in *inbox) accept(beat *raft.AppendEntriesRequest) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	_, leader := in.group.raft.LeaderWithID()
+	if leader == "" || string(leader) != string(beat.ID) || in.group.raft.CurrentTerm() != beat.Term {
+		return false
+	}
+	in.acceptedAt = time.Now()
+	select {
+	case in.accepted <- raft.RPC{Command: beat, RespChan: make(chan raft.RPCResponse, 1)}:
+	default: // one is waiting already
+	}
+	return true
+}
+
+// forwardAll passes calls on to the main loop, until the Group closes.
+func (in *inbox) forwardAll(calls <-chan raft.RPC) {
+	for {
+		select {
+		case rpc := <-calls:
+			if request, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
+				in.forwardVote(rpc, request)
+			} else {
+				in.forward(rpc)
+			}
+		case <-in.group.ctx.Done():
+			return
+		}
+	}
+}
+
+func (in *inbox) forward(rpc raft.RPC) {
+	select {
+	case in.calls <- rpc:
+	case <-in.group.ctx.Done():
+	}
+}
+
+// forwardVote passes on a request for a vote, and holds the response back if it grants one.
+func (in *inbox) forwardVote(rpc raft.RPC, request *raft.RequestVoteRequest) {
+	responses := make(chan raft.RPCResponse, 1)
+	in.forward(raft.RPC{Command: request, RespChan: responses})
+	select {
+	case response := <-responses:
+		if vote, ok := response.Response.(*raft.RequestVoteResponse); ok && vote.Granted {
+			in.holdVote(request)
+		}
+		rpc.RespChan <- response
+	case <-in.group.ctx.Done():
+	}
+}
+
+// holdVote waits until this member's promise to the last leader has run out. Raft has taken the
+// request's term by now, so that leader gets no further promise. An ordinary election does not wait
+// here, because raft's timer has waited as long.
+func (in *inbox) holdVote(request *raft.RequestVoteRequest) {
+	if request.LeadershipTransfer {
+		return // the leader has asked for it, or see replacement.outlastLease
+	}
+	in.group.sleep(min(in.group.opt.Heartbeat, defaultHeartbeat) - time.Since(in.lastAccepted()))
+}
+
+func (in *inbox) lastAccepted() time.Time {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.acceptedAt
+}
+
+// isOvertaken reports whether the leader of a later term has called, and raft's main loop has not got
+// to that call. That lasts while the disk hangs.
+func (g *Group) isOvertaken() bool {
+	return g.transport.replacement.lastHeard().term > g.raft.CurrentTerm()
+}
+
+// inOffice reports whether raft leads, and no later leader has called.
+func (g *Group) inOffice() bool { return g.raft.State() == raft.Leader && !g.isOvertaken() }
