@@ -27,8 +27,10 @@ type S3Contents struct {
 	GarbageOverdueSeconds int64 `json:"garbage_overdue_seconds,omitempty"`
 	// AheadSeconds is by how much the store's time is ahead of the masters' time.
 	AheadSeconds int64 `json:"ahead_seconds,omitempty"`
-	// Recovered says that the sweep spares what was stored before weedd recover.
+	// Recovered says that names may have been lost, so the sweep spares what was stored before.
 	Recovered bool `json:"recovered,omitempty"`
+	// Losses describes that, as far as it is known. See ViewS3.Losses.
+	Losses []NamesLoss `json:"losses,omitempty"`
 	// Usage may be 20 s older than the rest.
 	Usage S3Usage `json:"usage,omitzero"`
 	S3Sweep

@@ -14,6 +14,9 @@ const (
 // ReservedCollection returns the collection that holds the blobs of the S3 store with this id.
 func ReservedCollection(store string) string { return reservedPrefix + store }
 
+// StoreOf returns the id of the S3 store whose blobs a reserved collection holds.
+func StoreOf(collection string) string { return strings.TrimPrefix(collection, reservedPrefix) }
+
 // IsReserved reports whether a collection holds the blobs of an S3 store. Only the names read, write
 // and delete its files (rule N7). Every node knows it by its name alone.
 func IsReserved(collection string) bool {
