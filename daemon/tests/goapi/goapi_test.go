@@ -14,7 +14,7 @@ import (
 
 const (
 	apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5"
-	release = "e1fcede" // .ci/run reads this line
+	release = "5da5fcd" // .ci/run reads this line
 	client  = "weedd/daemon/client"
 	tree    = "../../.."
 )
