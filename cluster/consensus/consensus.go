@@ -226,11 +226,9 @@ func Open(o Options) (_ *Group, err error) {
 		}
 	}()
 	logger := g.logs.logger()
-	stores := o.Stores
-	if g.closeStores = func() error { return nil }; stores == nil {
-		if stores, g.closeStores, err = g.openState(logger); err != nil {
-			return nil, err
-		}
+	var stores *Stores
+	if stores, g.closeStores, err = g.openState(logger); err != nil {
+		return nil, err
 	}
 	undo = append(undo, g.closeStores)
 	g.raftID = stores.RaftID
@@ -252,6 +250,9 @@ func Open(o Options) (_ *Group, err error) {
 // directory next to it, until the other masters have admitted it. If the disk returns errors, this
 // node has neither a directory nor a seat.
 func (g *Group) openState(logger hclog.Logger) (_ *Stores, shut func() error, err error) {
+	if g.opt.Stores != nil {
+		return g.useStores(*g.opt.Stores)
+	}
 	if g.opt.OpenMachine != nil {
 		return g.openDiskState()
 	}
@@ -286,6 +287,20 @@ func (g *Group) openState(logger hclog.Logger) (_ *Stores, shut func() error, er
 		return &Stores{Logs: none, Stable: none, Snapshots: raft.NewInmemSnapshotStore()}, func() error { return nil }, nil
 	}
 	return openStores(g.dir, logger)
+}
+
+// useStores is openState for Options.Stores. A DiskMachine has the snapshots.
+func (g *Group) useStores(stores Stores) (_ *Stores, shut func() error, err error) {
+	if g.opt.OpenMachine == nil {
+		return &stores, func() error { return nil }, nil
+	}
+	machine, err := g.opt.OpenMachine(g.dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	g.disk = &diskState{machine: machine}
+	stores.Snapshots = checkpointStore{machine: machine, hangUp: func() { g.transport.stream.dropIncoming() }}
+	return &stores, machine.Close, nil
 }
 
 func errWillRejoin(damage error) error {
