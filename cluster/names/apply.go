@@ -132,6 +132,8 @@ func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
 		return deleteObjects(w, a, c.DeleteObjects)
 	case c.RestoreObject != nil:
 		return restoreObject(w, a.bucket, c.RestoreObject)
+	case c.SwapBlobs != nil:
+		return Result{}, swapBlobs(w, a.bucket, c.SwapBlobs)
 	case c.CreateUpload != nil:
 		return createUpload(w, a, c.CreateUpload)
 	case c.PutPart != nil:
@@ -175,7 +177,7 @@ func executeInStore(w *writer, c *Command) error {
 // inBucket reports whether c is about a bucket that exists.
 func (c *Command) inBucket() bool {
 	return c.UpdateBucket != nil || c.DeleteBucket != nil || c.Grant != nil || c.RestoreObject != nil || c.Expire != nil ||
-		c.PutObject != nil || c.UpdateObject != nil || c.DeleteObjects != nil ||
+		c.PutObject != nil || c.UpdateObject != nil || c.DeleteObjects != nil || c.SwapBlobs != nil ||
 		c.CreateUpload != nil || c.PutPart != nil || c.CompleteUpload != nil || c.AbortUpload != nil
 }
 
@@ -188,6 +190,8 @@ func (c *Command) blobs() []Blob {
 		return c.PutPart.Content.Blobs
 	case c.RestoreObject != nil:
 		return c.RestoreObject.Content.Blobs
+	case c.SwapBlobs != nil:
+		return c.SwapBlobs.New.Blobs
 	}
 	return nil
 }

@@ -56,6 +56,9 @@ func answer(r *reader, q *Query) (Answer, error) {
 		return Answer{}, adminsOnly()
 	case q.Room != nil:
 		return Answer{}, checkRoom(r, q.Bucket.Name, q.Room)
+	case q.GetContent != nil:
+		content, err := namedContent(r, *q.GetContent)
+		return Answer{Content: content}, err
 	case q.ListKeys != nil:
 		return listKeys(r), nil
 	case q.Lifecycles != nil:

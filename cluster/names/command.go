@@ -44,6 +44,8 @@ type Command struct {
 
 	// TimeInDoubt is set by the leader, if no majority of clocks agrees on the time.
 	TimeInDoubt bool
+
+	SwapBlobs *SwapBlobs // for admins
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -215,6 +217,18 @@ type RestoreObject struct {
 	Content   Content
 	Upload    string
 	Condition Condition
+}
+
+// SwapBlobs gives a version, or a part of a version or of an open upload, other blobs with the same bytes.
+// All else stays, so it may be locked. The old blobs become garbage, and rule N4 holds for the new ones.
+//
+// The master that sends it has computed the digests of New from its blobs, and has compared these with the
+// old blobs that are not lost (rule N12).
+type SwapBlobs struct {
+	Key     string
+	Version VersionID // as Query.GetContent gives it
+	Old     ContentID // which must still belong to that version
+	New     Content   // with the kind of checksum that Old has
 }
 
 // Hold keeps the blobs of all contents that have a name now, until it expires or is released.

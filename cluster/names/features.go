@@ -12,7 +12,9 @@ type feature struct {
 }
 
 // laterFeatures lists all of them; a test compares it with the fields that FirstVersion had.
-var laterFeatures = []feature{}
+var laterFeatures = []feature{
+	{"Command.SwapBlobs", 4, func(c *Command) bool { return c.SwapBlobs != nil }},
+}
 
 // Version returns the lowest protocol version that knows all of c.
 func (c *Command) Version() uint8 {

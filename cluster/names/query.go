@@ -41,6 +41,7 @@ type Query struct {
 	Lifecycles *Page // the buckets that have lifecycle rules
 	Scan       *Scan
 	Room       *Room // the gateway asks it as an admin
+	GetContent *ContentID
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -70,6 +71,8 @@ type Answer struct {
 	Explanation *Explanation // of Explain
 	Lifecycles  []Lifecycle  // of Lifecycles
 	Scanned     *Scanned     // of Scan
+
+	Content *NamedContent // of GetContent
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.

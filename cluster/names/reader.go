@@ -161,6 +161,11 @@ type object struct {
 	objectTail
 }
 
+// onlyPart returns the content of an object that was not uploaded in parts.
+func (o *object) onlyPart() Part {
+	return Part{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified}
+}
+
 // objectAt returns nil if there is no such row.
 func (r *reader) objectAt(row []byte) *object {
 	value, found := r.value(row)
@@ -183,7 +188,7 @@ func describeObject(r *reader, b *bucket, key string, o *object, only *Span) (_ 
 	switch {
 	case o.Marker:
 	case o.Upload == 0:
-		described.Parts = []Part{{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified}}
+		described.Parts = []Part{o.onlyPart()}
 	case only == nil:
 		described.Parts = r.allParts(o.Upload, o.PartCount)
 	default:
