@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/names"
 	"weedd/daemon/probe"
 	"weedd/volume/testkit"
 )
@@ -102,16 +103,27 @@ func upgrading(t *testing.T, binary string) {
 
 // upgradingFrom replaces the program on one node after another, under load at all three:
 // first by this build, then by the released one again. One volume is in shards, if the release
-// knows them.
+// knows them. If it knows S3, that is under load too, and each build restores a backup of the other.
 func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	released := buildRelease(t, release.Name)
 	nodes := threeHosts(t, released)
 	// The releases warn of every election and every planned stop.
 	nodes[0].logs.Expect("raft: ", "a master does not answer")
-	for _, n := range nodes {
-		n.start()
+	opt := probe.Options{Masters: []string{nodes[0].master(), nodes[1].master(), nodes[2].master()}, MoveOn: true, Replication: "001",
+		Steady: time.Second, For: time.Second, Recover: wholeWithin, Progress: func(step string) { t.Log(step) }}
+	var objects *releasedObjects
+	ports := int32(1) // that a stop closes under load
+	if release.Protocol >= names.FirstVersion {
+		opt.S3 = &probe.S3Options{Key: startWithS3(t, nodes), Bucket: "chaos", Rate: 10}
+		objects = storeObjects(t, nodes[0], opt.S3.Key)
+		objects.restoreWith(t, binary)
+		ports++
+	} else {
+		for _, n := range nodes {
+			n.start()
+		}
+		awaitReady(t, nodes[:]...)
 	}
-	awaitReady(t, nodes[:]...)
 	files := filled(t, nodes[0], 1, 256<<10)
 	if release.Protocol > 1 {
 		testkit.Await(t, "weedd code takes the volume", func() error {
@@ -123,13 +135,12 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 		})
 		awaitCoded(t, nodes[0], 1, nodes[:])
 	}
-	opt := probe.Options{Masters: []string{nodes[0].master(), nodes[1].master(), nodes[2].master()}, MoveOn: true, Replication: "001",
-		Steady: time.Second, For: time.Second, Recover: wholeWithin, Progress: func(step string) { t.Log(step) }}
 	var reports []*probe.Report
 	for _, to := range []struct{ name, binary string }{{"upgrade", binary}, {"back", released}} {
 		for i, n := range nodes {
 			n.binary = to.binary
-			if opt.Client = keptConnections(1); to.binary == binary { // a release stops
+			opt.Client = keptConnections(ports)
+			if to.binary == binary { // a release stops
 				opt.Client = newConnections
 			}
 			reports = append(reports, probed(t, opt, probe.Fault{
@@ -138,6 +149,9 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 				Heal:   func(ctx context.Context) error { return started(ctx, n) },
 			}))
 			serves(t, n, nodes)
+			if objects != nil {
+				objects.check(t, n)
+			}
 			for fid, want := range files {
 				status, b, err := request(http.MethodGet, "http://"+n.volume()+"/"+fid)
 				if err != nil || !bytes.Equal(b, want) {
@@ -146,6 +160,10 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 			}
 		}
 		if to.binary == binary {
+			if objects != nil {
+				succeeds(t, binary, "backup", objects.backups, "--master", nodes[0].master())
+				objects.restoreWith(t, released)
+			}
 			if oldest := awaitWhole(t, nodes[0]).Oldest; oldest.Protocol == 0 || oldest.Protocol > release.Protocol {
 				t.Fatalf("nothing new was used, but the oldest release is %s", oldest)
 			}
