@@ -108,13 +108,14 @@ func (p *Throttle) observeWrite(took time.Duration) {
 
 // adjustShareLocked halves the share of the rate if writes since the last check took one
 // and a half times as long as undisturbed ones, and doubles it if they have not for a
-// while. After a pause it starts with the smallest share.
+// while. After a pause it starts with the smallest share. The time for which the throttle
+// itself has held the senders back is no pause.
 func (p *Throttle) adjustShareLocked(now time.Time) {
 	if now.Sub(p.adjustedAt) < throttleInterval {
 		return
 	}
 	p.adjustedAt = now
-	if p.baseline.n > 0 && now.Sub(p.lastSentAt) > baselineAfter {
+	if p.baseline.n > 0 && now.Sub(p.nextSendAt) > baselineAfter {
 		p.halvings, p.fastChecks = maxHalvings, 0
 	}
 	slow := p.baseline.n > 0 && p.recent.n > 0 && p.recent.value > p.baseline.value*3/2+latencySlack

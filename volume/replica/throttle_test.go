@@ -115,3 +115,31 @@ func TestRepairsYieldToWrites(t *testing.T) {
 		}
 	})
 }
+
+// At a low rate the throttle itself puts more than a second between two messages.
+func TestALowRateIsReachedToo(t *testing.T) {
+	t.Parallel()
+	for _, rate := range []int64{512 << 10, 4 << 20, 15 << 20} {
+		synctest.Test(t, func(t *testing.T) {
+			var p replica.Throttle
+			p.SetRate(rate)
+			p.Wrote(2 * time.Millisecond)
+			send := func(d time.Duration) (sent int64) {
+				for began := time.Now(); time.Since(began) < d; sent += 1 << 20 {
+					p.Wait(t.Context(), 1<<20)
+				}
+				return sent
+			}
+			for range 2 {
+				if sent := send(time.Second); sent > 2<<20 {
+					t.Errorf("at %d bytes a second, %d were sent in the first second after a pause", rate, sent)
+				}
+				send(time.Minute)
+				if sent := send(10 * time.Second); sent < 9*rate || sent > 11*rate {
+					t.Errorf("at %d bytes a second, %d were sent in 10 s", rate, sent)
+				}
+				time.Sleep(time.Minute)
+			}
+		})
+	}
+}
