@@ -1,6 +1,7 @@
 package output
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,11 +28,19 @@ func WriteFile(name string, force bool, write func(*os.File) error) error {
 	if force {
 		return os.Rename(temp, name)
 	}
-	err = os.Link(temp, name) // fails if name exists
-	if errors.Is(err, fs.ErrPermission) {
-		if _, there := os.Lstat(name); errors.Is(there, fs.ErrNotExist) {
-			return os.Rename(temp, name) // for file systems without hard links, such as on memory cards
-		}
+	return nameIfFree(temp, name, os.Link)
+}
+
+// nameIfFree gives the file temp a name that no other file has. A hard link does that atomically.
+// File systems without hard links refuse them with all kinds of errors, so any error leads to a rename.
+func nameIfFree(temp, name string, link func(oldname, newname string) error) error {
+	err := link(temp, name)
+	if err == nil || errors.Is(err, fs.ErrExist) {
+		return err
 	}
-	return err
+	_, err = os.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return os.Rename(temp, name)
+	}
+	return cmp.Or[error](err, &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist})
 }

@@ -45,7 +45,8 @@ func writeManifest(name string, entries []filelist.Entry) error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	if err := errors.Join(filelist.Encode(f, entries), f.Chmod(0o644), f.Sync(), f.Close()); err != nil {
+	_ = f.Chmod(0o644) // some file systems have no modes
+	if err := errors.Join(filelist.Encode(f, entries), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return os.Rename(f.Name(), name)
