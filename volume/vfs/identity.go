@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -22,7 +23,21 @@ type Identity struct {
 	// Born tells it from a later file with the same inode. It is the time of creation or the
 	// inode's generation; 0 if the file system has neither.
 	Born int64
+	// Size and Modified are set only where the file system may give a file another inode number
+	// once nobody has it open.
+	Size, Modified int64
 }
+
+// Same reports whether a file that was closed with the identity id is the one that has now.
+func (id Identity) Same(now Identity) bool {
+	if id.Device != now.Device || id.Born != now.Born {
+		return false
+	}
+	return id.Inode == now.Inode || id.Modified != 0 && id.Modified == now.Modified && id.Size == now.Size
+}
+
+// renumbering lists the types of file systems that may make up their inode numbers.
+var renumbering = []uint32{unix.FUSE_SUPER_MAGIC, unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.V9FS_MAGIC}
 
 // Identified is a File that can be found again by its name.
 type Identified interface {
@@ -38,16 +53,26 @@ const getGeneration = 0x80007601 | unix.SizeofLong<<16
 // Identity implements Identified.
 func (f osFile) Identity() (id Identity, err error) {
 	err = f.control("identify", func(fd int) error {
-		var x unix.Statx_t
-		if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_INO|unix.STATX_BTIME, &x) == nil && x.Mask&unix.STATX_BTIME != 0 {
-			id = Identity{unix.Mkdev(x.Dev_major, x.Dev_minor), x.Ino, x.Btime.Sec*1e9 + int64(x.Btime.Nsec)}
-			return nil
-		}
 		var st unix.Stat_t
-		err := unix.Fstat(fd, &st)
-		generation, _ := unix.IoctlGetInt(fd, getGeneration) // 0 where it is not supported
-		id = Identity{uint64(st.Dev), st.Ino, int64(generation)}
-		return err
+		if err := unix.Fstat(fd, &st); err != nil {
+			return err
+		}
+		id = Identity{Device: uint64(st.Dev), Inode: st.Ino, Born: born(fd)}
+		var fs unix.Statfs_t
+		if err := unix.Fstatfs(fd, &fs); err == nil && slices.Contains(renumbering, uint32(fs.Type)) {
+			id.Size, id.Modified = st.Size, st.Mtim.Nano()
+		}
+		return nil
 	})
 	return id, err
+}
+
+// born returns Identity.Born of an open file.
+func born(fd int) int64 {
+	var x unix.Statx_t
+	if err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &x); err == nil && x.Mask&unix.STATX_BTIME != 0 {
+		return x.Btime.Sec*1e9 + int64(x.Btime.Nsec)
+	}
+	generation, _ := unix.IoctlGetInt(fd, getGeneration) // 0 where it is not supported
+	return int64(generation)
 }

@@ -350,3 +350,46 @@ func TestARenameIsFollowedWithoutDescriptors(t *testing.T) {
 	disk.SetFault(nil)
 	wantContent(t, f, "/a/1")
 }
+
+// renumberingFS gives a file another inode number each time that it is opened, as FUSE and FAT may.
+type renumberingFS struct {
+	vfs.FS
+	opened uint64
+}
+
+type renumbered struct {
+	vfs.Identified
+	inode uint64
+}
+
+func (fs *renumberingFS) OpenFile(path string, flag int) (vfs.File, error) {
+	f, err := fs.FS.OpenFile(path, flag)
+	if err != nil {
+		return nil, err
+	}
+	fs.opened++
+	return renumbered{f.(vfs.Identified), fs.opened}, nil
+}
+
+// Identity lets the real inode stand for the time of the last change: a replacement has another.
+func (f renumbered) Identity() (vfs.Identity, error) {
+	real, err := f.Identified.Identity()
+	size, sizeErr := f.Size()
+	return vfs.Identity{Inode: f.inode, Size: size, Modified: int64(real.Inode)}, errors.Join(err, sizeErr)
+}
+
+func TestANewInodeNumberAloneIsNoReplacement(t *testing.T) {
+	t.Parallel()
+	disk, _ := newDisk(t, 1)
+	fs := New(&renumberingFS{FS: disk}, Options{Dirs: []string{"/a"}, Limit: 1})
+	f, other := create(t, fs, "/a/1"), create(t, fs, "/a/2")
+	wantContent(t, f, "/a/1")
+	_, err := f.WriteAt([]byte("+"), 4)
+	must(t, err)
+	wantContent(t, other, "/a/2")
+	wantContent(t, f, "/a/1+")
+	must(t, vfs.Replace(disk, "/a/2", []byte("same")))
+	if got, err := read(other); !errors.Is(err, vfs.ErrGone) {
+		t.Errorf("a file that was replaced by one of the same size reads %q, %v", got, err)
+	}
+}

@@ -28,7 +28,7 @@ type file struct {
 	unsynced atomic.Bool    // a change has ended since the last sync began
 
 	mu       iolock.Mutex // held while the file is parked, reopened or closed
-	identity vfs.Identity // known once it was parked
+	identity vfs.Identity // when it was last parked
 	closed   bool
 
 	synced  atomic.Bool           // it was synced before; an earlier process may have left unsynced bytes
@@ -97,7 +97,7 @@ func (f *file) openIfSame(path string, flag int) (vfs.Identified, error) {
 	inner, ok := opened.(vfs.Identified)
 	if ok {
 		var now vfs.Identity
-		if now, err = inner.Identity(); err == nil && now == f.identity {
+		if now, err = inner.Identity(); err == nil && f.identity.Same(now) {
 			return inner, nil
 		}
 	}
@@ -117,7 +117,7 @@ func (f *file) park() (syncErr error) {
 	if f.closed || !f.users.CompareAndSwap(0, parked) {
 		return nil
 	}
-	if !f.identifyLocked() {
+	if named, err := f.inner.Is(f.pool.pathOf(f)); err != nil || !named {
 		f.users.Add(-parked)
 		return nil
 	}
@@ -127,21 +127,14 @@ func (f *file) park() (syncErr error) {
 		}
 		f.synced.Store(true)
 	}
+	var err error
+	if f.identity, err = f.inner.Identity(); err != nil { // after the sync, which may change the file's time
+		f.users.Add(-parked)
+		return syncErr
+	}
 	f.pool.removeOpen(f)
 	_ = f.inner.Close() // nothing is left to write
 	return syncErr
-}
-
-// identifyLocked notes the identity of the file, and reports whether its name leads to it.
-func (f *file) identifyLocked() bool {
-	named, err := f.inner.Is(f.pool.pathOf(f))
-	if named && err == nil && f.identity == (vfs.Identity{}) {
-		f.identity, err = f.inner.Identity()
-	}
-	if err != nil {
-		f.identity = vfs.Identity{}
-	}
-	return named && err == nil
 }
 
 // peek calls do with the file, without counting that as a use. A parked file is opened only for
