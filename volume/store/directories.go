@@ -69,9 +69,7 @@ func (s *Store) startOpening(spec Dir) *dirOpening {
 // awaitOpening waits until at is done, and returns false if its disk hangs. Reading
 // many volumes may take long on a disk that does not hang.
 func (s *Store) awaitOpening(at *dirOpening) bool {
-	select {
-	case <-at.opened:
-	case <-time.After(volumedir.ResponseLimit):
+	if !volumedir.ClosesInTime(at.opened) {
 		return false
 	}
 	for {

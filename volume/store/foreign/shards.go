@@ -250,15 +250,12 @@ func (v *Volume) findShardsAt(base string, encoded int64, n int) (there []bool, 
 		f := scan()
 		return f.there, f.hasIndex
 	}
-	result := make(chan found, 1)
-	go func() { result <- scan() }()
-	select {
-	case f := <-result:
-		return f.there, f.hasIndex
-	case <-time.After(volumedir.ResponseLimit):
+	var f found
+	if !volumedir.ReturnsInTime(func() { f = scan() }) {
 		v.opts.Log.Warn("not searching for shards on a disk that does not answer", "volume", v.opts.ID, "dir", filepath.Dir(base))
 		return nil, false
 	}
+	return f.there, f.hasIndex
 }
 
 // loadShardIndex reads .ecx, and what was deleted since. end is the length of .dat, or 0 if it is

@@ -71,7 +71,7 @@ func New(c Config, o Options) *Dir {
 	if o.CheckFS == nil {
 		o.CheckFS = o.FS
 	}
-	return &Dir{Config: c, opts: o, foreignFS: o.FS, turns: make(chan struct{}, maxTurns), monitor: monitor{wakeup: make(chan struct{}, 1)}}
+	return &Dir{Config: c, opts: o, foreignFS: o.FS, turns: make(chan struct{}, maxTurns), monitor: monitor{wakeup: make(chan struct{}, 1), patience: newPatience()}}
 }
 
 // maxTurns is enough for a file system to combine the syncs well.

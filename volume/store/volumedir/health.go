@@ -76,7 +76,7 @@ func (d *Dir) Health(failed error, removed *volume.Removed) Health {
 	}
 	if r.Fenced != nil {
 		r.Unreadable = c.missing || c.hangs
-		r.Lost = !c.hangs || time.Since(c.since) >= lostAfter
+		r.Lost = !c.hangs || c.fencedFor >= lostAfter
 	}
 	return r
 }

@@ -19,7 +19,7 @@ import (
 // ResponseLimit, which is less than 5 s. So does an idle disk that has vanished or is read-only.
 const (
 	CheckEvery      = time.Second
-	ResponseLimit   = 2500 * time.Millisecond // a disk that takes longer to respond counts as hanging
+	ResponseLimit   = 2500 * time.Millisecond // a disk that takes longer to answer one call counts as hanging
 	WriteProbeEvery = 2                       // every so many checks write and sync a small file, if the disk is in use
 	IdleProbeEvery  = 15 * time.Minute        // the same for an idle disk
 
@@ -34,8 +34,9 @@ type condition struct {
 	fence   error  // why nothing may be written there; nil if all is well
 	missing bool   // with fence: what is at its path is not the directory
 	hangs   bool   // with fence: it does not respond
-	since   time.Time
-	full    bool // less than Options.MinFree was free; ends when an eighth more is
+	// fencedFor is how long the fence has lasted. It is counted by checks, as patience counts steps.
+	fencedFor time.Duration
+	full      bool // less than Options.MinFree was free; ends when an eighth more is
 }
 
 // sameAs reports whether nothing has changed that is worth reporting.
@@ -54,6 +55,8 @@ type monitor struct {
 	written atomic.Uint64
 	wakeup  chan struct{} // has an element when space has run short: check immediately
 
+	patience patience
+
 	checkMu  iolock.Mutex // held during a check; one at a time
 	checks   int          // guarded by checkMu
 	probedAt time.Time    // of the last test write; guarded by checkMu
@@ -63,29 +66,22 @@ type monitor struct {
 // Monitor checks the directory every CheckEvery until ctx ends. It calls changed when its health
 // has changed, and for a while after it was fenced. It waits only briefly for a check that hangs.
 func (d *Dir) Monitor(ctx context.Context, changed func()) {
-	var pending chan *condition // a check under way
+	var pending <-chan struct{} // a check under way
+	var checked *condition      // its result, once pending is closed
 	spaceRanShort := false      // reports may have said that the disk is full
 	for {
 		if pending == nil {
-			pending = make(chan *condition, 1)
-			go func(out chan<- *condition) { out <- d.check() }(pending)
+			pending = start(func() { checked = d.check() })
 		}
-		limit := time.NewTimer(ResponseLimit)
 		var c *condition
-		select {
-		case c = <-pending:
-			pending = nil
-		case <-limit.C:
+		if d.patience.await(pending) {
+			c, pending = checked, nil
+		} else {
 			c = &condition{hangs: true, fence: fmt.Errorf("the disk has not answered for %v", ResponseLimit)}
-		case <-ctx.Done():
-			select {
-			case <-pending:
-			case <-limit.C:
-			}
-			limit.Stop()
+		}
+		if ctx.Err() != nil {
 			return
 		}
-		limit.Stop()
 		if d.recordCondition(c) || spaceRanShort {
 			changed()
 		}
@@ -129,10 +125,12 @@ func (d *Dir) checkLocked() *condition {
 		c.missing = true
 		return c
 	}
+	d.patience.renew()
 	c.written = d.written.Load()
 	if c.space, c.fence = d.opts.FS.Space(d.Path); c.fence != nil {
 		return c
 	}
+	d.patience.renew()
 	c.space.Free += d.preallocatedByOthers(c.space)
 	d.checks++
 	if d.checks%WriteProbeEvery == 1 {
@@ -178,9 +176,12 @@ func (d *Dir) writeProbe() error {
 	if err != nil {
 		return err
 	}
+	d.patience.renew()
 	if _, err = f.WriteAt([]byte("weedd\n"), 0); err == nil {
+		d.patience.renew()
 		err = f.Sync()
 	}
+	d.patience.renew()
 	return errors.Join(err, f.Close())
 }
 
@@ -203,12 +204,16 @@ func (d *Dir) recordCondition(c *condition) bool {
 	if was == nil {
 		was = &condition{}
 	}
-	c.since = time.Now()
 	if c.fence != nil {
-		if was.fence != nil {
-			c.since = was.since
-		}
 		c.space, c.written = was.space, was.written
+	}
+	switch {
+	case c.fence == nil || was.fence == nil:
+		c.fencedFor = 0
+	case c.hangs:
+		c.fencedFor = was.fencedFor + ResponseLimit
+	default:
+		c.fencedFor = was.fencedFor + CheckEvery
 	}
 	minFree := d.opts.MinFree
 	if was.full {
@@ -217,7 +222,7 @@ func (d *Dir) recordCondition(c *condition) bool {
 	c.full = c.space.Free < minFree && c.space.All > 0
 	d.latest.Store(c)
 	if c.sameAs(was) {
-		return c.fence != nil && time.Since(c.since) < 3*lostAfter // callers that wait for lostAfter have to check again
+		return c.fence != nil && c.fencedFor < 3*lostAfter // callers that wait for lostAfter have to check again
 	}
 	switch {
 	case c.fence != nil:
@@ -234,20 +239,5 @@ func (d *Dir) recordCondition(c *condition) bool {
 
 // Responds reports whether the disk of d responds.
 func (d *Dir) Responds() bool {
-	return ReturnsInTime(func() { d.check() }) // what it finds does not matter
-}
-
-// ReturnsInTime reports whether probe returns within ResponseLimit.
-func ReturnsInTime(probe func()) bool {
-	done := make(chan struct{})
-	go func() {
-		probe()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return true
-	case <-time.After(ResponseLimit):
-		return false
-	}
+	return d.patience.await(start(func() { d.check() })) // what it finds does not matter
 }
