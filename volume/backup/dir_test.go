@@ -40,6 +40,7 @@ func TestCreateTakesOnlyAnEmptyDirectory(t *testing.T) {
 func TestTheLockRefusesOthersAndEndsWithItsProcess(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
+	fs.SetSize(1 << 30) // so the mount has a name
 	_, err := create(t, fs).BeginRun()
 	must(t, err)
 	_, err = Create(fs, dirPath)
@@ -177,6 +178,7 @@ type ownedInfo struct {
 }
 
 func (f ownedFile) Stat() (os.FileInfo, error) { return ownedInfo{uid: f.uid}, nil }
+func (ownedInfo) Mode() os.FileMode            { return 0o600 }
 func (i ownedInfo) Sys() any                   { return &syscall.Stat_t{Uid: i.uid} }
 
 func (o ownedFS) OpenFile(path string, flag int) (vfs.File, error) {

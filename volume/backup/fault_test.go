@@ -7,6 +7,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"weedd/volume/vfs/faultfs"
 )
@@ -74,7 +75,7 @@ func failFrom(fs *faultfs.FS, i int, fails func(faultfs.Op) error) {
 	})
 }
 
-func atEachOperation(t *testing.T, test func(i int)) {
+func atEachOperation(t *testing.T, test func(t *testing.T, i int)) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	must(t, newWorkload().run(t, fs))
@@ -85,12 +86,12 @@ func atEachOperation(t *testing.T, test func(i int)) {
 		}
 	}()
 	for ; i <= fs.Ops(); i++ {
-		test(i)
+		synctest.Test(t, func(t *testing.T) { test(t, i) }) // the next session may wait for the lease
 	}
 }
 
 func TestCrashAtEachOperation(t *testing.T) {
-	atEachOperation(t, func(i int) {
+	atEachOperation(t, func(t *testing.T, i int) {
 		fs, w := faultfs.New(uint64(i)), newWorkload()
 		failFrom(fs, i, func(faultfs.Op) error { return faultfs.ErrCrashed })
 		_ = w.run(t, fs)
@@ -107,7 +108,7 @@ func TestCrashAtEachOperation(t *testing.T) {
 
 // A prune after a killed run or prune must not rely on names that are not durable.
 func TestPruneAfterAKillAtEachOperation(t *testing.T) {
-	atEachOperation(t, func(i int) {
+	atEachOperation(t, func(t *testing.T, i int) {
 		fs, w := faultfs.New(uint64(i)), newWorkload()
 		failFrom(fs, i, func(faultfs.Op) error { return faultfs.ErrCrashed })
 		if _ = w.run(t, fs); w.committed == 0 {
@@ -125,7 +126,7 @@ func TestPruneAfterAKillAtEachOperation(t *testing.T) {
 }
 
 func TestFailEachOperation(t *testing.T) {
-	atEachOperation(t, func(i int) {
+	atEachOperation(t, func(t *testing.T, i int) {
 		fs, w := faultfs.New(uint64(i)), newWorkload()
 		fs.FailAt(i)
 		_ = w.run(t, fs)
@@ -138,7 +139,7 @@ func TestFailEachOperation(t *testing.T) {
 }
 
 func TestTheDiskFillsAtEachOperation(t *testing.T) {
-	atEachOperation(t, func(i int) {
+	atEachOperation(t, func(t *testing.T, i int) {
 		fs, w := faultfs.New(uint64(i)), newWorkload()
 		failFrom(fs, i, func(op faultfs.Op) error {
 			if slices.Contains([]faultfs.Kind{faultfs.Write, faultfs.Sync, faultfs.Mkdir, faultfs.Rename}, op.Kind) {

@@ -35,13 +35,30 @@ func (d *Dir) checkOwner() error {
 	return nil
 }
 
-func owner(f vfs.File) (uid uint32, known bool) {
+// Exposed reports whether the file system lets others than the owner read new files, and returns their mode.
+func (s *Session) Exposed() (os.FileMode, bool) { return s.fileMode, s.fileMode&0o044 != 0 }
+
+// describe returns nil if f is no file of the operating system.
+func describe(f vfs.File) os.FileInfo {
 	file, ok := f.(interface{ Stat() (os.FileInfo, error) })
 	if !ok {
-		return 0, false
+		return nil
 	}
-	info, err := file.Stat()
-	if err != nil {
+	info, _ := file.Stat() // nil after an error
+	return info
+}
+
+// modeOf returns 0 if the mode is not known.
+func modeOf(f vfs.File) os.FileMode {
+	if info := describe(f); info != nil {
+		return info.Mode().Perm()
+	}
+	return 0
+}
+
+func owner(f vfs.File) (uid uint32, known bool) {
+	info := describe(f)
+	if info == nil {
 		return 0, false
 	}
 	stat, ok := info.Sys().(*syscall.Stat_t)

@@ -52,6 +52,9 @@ func (s *Session) Prune(ctx context.Context, policy retention.Policy) (*Plan, er
 		return nil, err
 	}
 	remove := func(file string) error {
+		if err := s.lease.confirm(); err != nil {
+			return err
+		}
 		if err := s.fs.Remove(s.join(file)); !errors.Is(err, os.ErrNotExist) {
 			return writeError(err)
 		}

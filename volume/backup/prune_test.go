@@ -123,6 +123,7 @@ func TestAnUnreadableRunStopsTheRemovalOfSegments(t *testing.T) {
 func TestTheSegmentsOfAKilledRunStayUntilTheNextRun(t *testing.T) {
 	t.Parallel()
 	fs, runs := history(t)
+	fs.SetSize(1 << 30) // so the mount has a name, and the prune need not wait for the lease
 	killed := runs[0][1].put(2, "it builds on a run that goes")
 	must(t, saveLog(create(t, fs), killed))
 	fs = fs.Kill()

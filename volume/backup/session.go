@@ -22,8 +22,11 @@ import (
 // most one Writer for each volume.
 type Session struct {
 	*Dir
-	lock   io.Closer
+	flock  io.Closer // nil on a file system without locks
+	lease  *lease    // nil after Close
 	limits limits
+
+	fileMode os.FileMode // that new files get; 0 if it is not known
 
 	mu       sync.Mutex
 	number   uint64          // of the next run
@@ -67,46 +70,81 @@ func Create(fs vfs.FS, path string) (*Session, error) {
 }
 
 // Lock locks the directory for a prune, and removes temporary files. It needs no free space.
-// A run needs Create.
+// A run needs Create. Both may wait for LeaseTimeout, if the session before has died elsewhere.
 func (d *Dir) Lock() (*Session, error) {
 	if f, err := d.fs.OpenFile(d.join(lockFile), os.O_RDWR|os.O_CREATE); err == nil {
 		_ = f.Close() // it was only opened to give it its mode
 	}
-	lock, err := d.fs.Lock(d.join(lockFile))
-	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("%w %s; try again when it has ended", errLocked, d.path)
-	}
-	if err != nil {
+	s := &Session{Dir: d, limits: defaultLimits, unsynced: map[string]bool{}}
+	switch flock, err := d.fs.Lock(d.join(lockFile)); {
+	case err == nil:
+		s.flock = flock
+	case errors.Is(err, vfs.ErrLocked):
+		return nil, d.lockedError()
+	case !volume.IsAny(err, syscall.ENOLCK, syscall.EINVAL, errors.ErrUnsupported): // without locks, the lease is enough
 		return nil, writeError(err)
 	}
-	s := &Session{Dir: d, lock: lock, limits: defaultLimits, unsynced: map[string]bool{}}
-	if err := s.resume(); err != nil {
-		return nil, errors.Join(err, lock.Close())
+	err := s.makeTempFolder()
+	if err == nil || isUnwritable(err) {
+		s.lease, err = d.takeLease(s.flock != nil)
+	}
+	if err == nil {
+		err = s.resume()
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.unlock())
 	}
 	return s, nil
 }
 
+func (d *Dir) lockedError() error {
+	return fmt.Errorf("%w %s; try again when it has ended", errLocked, d.path)
+}
+
+// makeTempFolder makes the first folder of a new directory.
+func (s *Session) makeTempFolder() error {
+	if there, err := vfs.Exists(s.fs, s.join(tempFolder)); there || err != nil {
+		return writeError(err)
+	}
+	if err := s.syncFolder("."); err != nil { // until there is a marker, the lock file says that the folders are ours
+		return err
+	}
+	return s.mkdir(tempFolder)
+}
+
+func (s *Session) unlock() error {
+	if s.lease != nil {
+		s.lease.release()
+		s.lease = nil
+	}
+	if s.flock == nil {
+		return nil
+	}
+	return s.flock.Close()
+}
+
 var tempName = regexp.MustCompile(`^[0-9a-f]{16}\.tmp$`)
 
-// resume continues after the session before, which may have been killed.
+// resume continues after the session before, which may have been killed. If that one has only stood
+// still, it cannot commit a run once its temporary files are gone. So the runs are read after that.
 func (s *Session) resume() error {
+	names, err := s.list(tempFolder)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if file := filepath.Join(tempFolder, name); tempName.MatchString(name) && file != LeaseFile {
+			if err := s.fs.Remove(s.join(file)); err != nil && !isGone(err) {
+				return writeError(err)
+			}
+		}
+	}
 	runs, err := s.runNames()
 	if err != nil {
 		return err
 	}
 	if s.number = 1; len(runs) > 0 {
 		s.number = runs[len(runs)-1].Number + 1
-	}
-	names, err := s.list(tempFolder)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if tempName.MatchString(name) {
-			if err := s.fs.Remove(s.join(tempFolder, name)); err != nil {
-				return writeError(err)
-			}
-		}
 	}
 	if s.writing = slices.Contains(names, writingFile); !s.writing {
 		return nil
@@ -122,14 +160,13 @@ func (s *Session) resume() error {
 // prepare makes the folders and the marker.
 func (s *Session) prepare() error {
 	marker := s.checkMarker()
-	if errors.Is(marker, ErrDamaged) {
-		if err := s.syncFolder("."); err != nil { // until there is a marker, the lock file says that the folders are ours
-			return err
-		}
-	} else if marker != nil {
+	if marker != nil && !errors.Is(marker, ErrDamaged) {
 		return marker
 	}
-	for _, folder := range []string{tempFolder, runsFolder, volumesFolder} {
+	if err := s.makeTempFolder(); err != nil { // Lock does without it on a full disk
+		return err
+	}
+	for _, folder := range []string{runsFolder, volumesFolder} {
 		if err := s.mkdir(folder); err != nil {
 			return err
 		}
@@ -138,6 +175,7 @@ func (s *Session) prepare() error {
 	if err != nil {
 		return writeError(err)
 	}
+	s.fileMode = modeOf(f)
 	_ = f.Close() // nothing was written
 	s.writing = true
 	s.unsynced["."], s.unsynced[".."] = true, true
@@ -207,16 +245,14 @@ func (s *Session) syncFolder(folder string) error {
 // Close makes the segments durable that no run names yet, and releases the lock. All Writers must
 // be closed. A second call does nothing.
 func (s *Session) Close() error {
-	if s.lock == nil {
+	if s.lease == nil {
 		return nil
 	}
 	err := s.syncFolders()
-	if err == nil && s.writing {
+	if err == nil && s.writing && s.lease.confirm() == nil {
 		_ = s.fs.Remove(s.join(tempFolder, writingFile)) // if it stays, the next session syncs more
 	}
-	err = errors.Join(err, s.lock.Close())
-	s.lock = nil
-	return err
+	return errors.Join(err, s.unlock())
 }
 
 func writeError(err error) error {
@@ -235,6 +271,9 @@ func random64() uint64 {
 // publish makes the bytes of t durable and gives it its name. The name is durable after syncFolders.
 func (s *Session) publish(t *tempFile, file string) error {
 	if err := t.finish(); err != nil {
+		return err
+	}
+	if err := s.lease.confirm(); err != nil {
 		return err
 	}
 	s.noteUnsynced(filepath.Dir(file))

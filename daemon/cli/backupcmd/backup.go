@@ -3,6 +3,7 @@ package backupcmd
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -46,7 +47,8 @@ reads all that it builds on, and copies damaged segments again.
 
 Run this command on a master's host, or on a host listed in access.admin. DIR holds
 all files with their ids, and the secrets of S3's keys, so keep it as secret as the
-cluster's disks. For a DIR named list, check or prune, write ./list.
+cluster's disks. For a new DIR whose name reads like a command, such as list or status,
+write ./status.
 
 Exit codes: 0 if the backup is complete, 3 if it was written but lacks files, 1 if none
 was written, 2 if the command line is wrong.`,
@@ -55,7 +57,7 @@ was written, 2 if the command line is wrong.`,
 
   # repair what "weedd backup check" has found:
   weedd backup /mnt/backup --verify`,
-		Args: command.CheckOperandCount,
+		Args: checkBackupOperand,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	f.admin.Add(cmd)
@@ -64,6 +66,23 @@ was written, 2 if the command line is wrong.`,
 	cmd.Flags().BoolVar(&f.json, "json", false, "print the result as JSON")
 	cmd.AddCommand(newListCommand(), newCheckCommand(), newPruneCommand())
 	return cmd
+}
+
+// commandWords are what people type after "weedd backup" in the belief that it is a command.
+var commandWords = strings.Fields(`status state stat stats show info ls log logs history last latest size diff help version
+	verify validate test scrub fsck repair restore create init run start now stop cancel abort resume schedule config
+	delete remove rm forget purge clean cleanup expire gc unlock`)
+
+// checkBackupOperand refuses to take such a word for a new directory, which would get all secrets.
+func checkBackupOperand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 || !slices.Contains(commandWords, strings.ToLower(args[0])) {
+		return command.CheckOperandCount(cmd, args)
+	}
+	if _, err := openDir(cmd, args[0]); err == nil {
+		return command.CheckOperandCount(cmd, args)
+	}
+	return fmt.Errorf("weedd backup has no command %q, only list, check and prune; `weedd status` shows the last backup, and `weedd restore` restores one. "+
+		"To back up into a directory of that name, write ./%s", args[0], args[0])
 }
 
 func (f *backupFlags) run(cmd *cobra.Command, path string) error {
@@ -77,9 +96,13 @@ func (f *backupFlags) run(cmd *cobra.Command, path string) error {
 		return err
 	}
 	defer cluster.Close()
-	dir, err := backup.Create(command.EnvOf(ctx).FS, path)
+	dir, err := awaitLock(meter, func() (*backup.Session, error) { return backup.Create(command.EnvOf(ctx).FS, path) })
 	if err != nil {
 		return explainFailure(cmd, path, err)
+	}
+	if mode, exposed := dir.Exposed(); exposed {
+		meter.Noticef("warning: the file system of %s gives new files the mode %04o instead of 0600, so other users may read all files and the secrets of S3's keys; "+
+			"mount it for one user alone, as with umask=077 or file_mode=0600", path, uint32(mode))
 	}
 	result, err := backuprun.Run(ctx, cluster, dir, backuprun.Options{Verify: f.verify, Patience: f.patience, Progress: meter})
 	meter.Done()

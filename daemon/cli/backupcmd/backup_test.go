@@ -11,6 +11,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/backup"
 	"weedd/volume/bulk"
+	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -91,4 +92,23 @@ func TestTheAdviceForADamagedRunFileWorks(t *testing.T) {
 	run(0, "backup list /it's", "complete")
 	run(0, "backup check /it's", "intact")
 	run(0, "backup prune /it's --keep-last 1", "removed 0 backups of 1")
+}
+
+func TestAWordThatReadsLikeACommandNamesNoNewDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	session, err := backup.Create(vfs.OS{}, "verify")
+	if err == nil {
+		err = session.Close()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := newBackupCommand()
+	cmd.SetContext(command.WithEnv(t.Context(), command.Env{FS: vfs.OS{}}))
+	for line, refused := range map[string]bool{"status": true, "Status": true, "ls /mnt/backup": true, "help": true, "./status": false, "verify": false, "nightly": false} {
+		args := strings.Fields(line)
+		if err := cmd.ValidateArgs(args); (err != nil) != refused || refused && !strings.Contains(err.Error(), "write ./"+args[0]) {
+			t.Errorf("weedd backup %s: %v", line, err)
+		}
+	}
 }

@@ -41,5 +41,19 @@ func openDir(cmd *cobra.Command, path string) (*backup.Dir, error) {
 	return backup.Open(command.EnvOf(cmd.Context()).FS, path)
 }
 
+// awaitLock calls lock, and says why if that takes long.
+func awaitLock(notices io.Writer, lock func() (*backup.Session, error)) (*backup.Session, error) {
+	noticed := make(chan struct{})
+	notice := time.AfterFunc(5*time.Second, func() {
+		defer close(noticed)
+		fmt.Fprintf(notices, "waiting for the directory; after a backup or prune that did not end properly, that takes %v\n", backup.LeaseTimeout)
+	})
+	session, err := lock()
+	if !notice.Stop() {
+		<-noticed
+	}
+	return session, err
+}
+
 // formatTime writes the time of a run as --at reads it.
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

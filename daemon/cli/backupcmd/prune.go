@@ -78,7 +78,7 @@ func pruneDir(cmd *cobra.Command, path string, policy retention.Policy, dryRun b
 	if dryRun {
 		return dir.PlanPrune(cmd.Context(), policy)
 	}
-	session, err := dir.Lock()
+	session, err := awaitLock(cmd.ErrOrStderr(), dir.Lock)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ import (
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
+	"weedd/volume/backup"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -134,7 +135,7 @@ func (h *backupHost) meanwhile(event func()) {
 	var once sync.Once
 	done := make(chan struct{})
 	h.disk.SetHang(func(op faultfs.Op) <-chan struct{} {
-		if op.Kind != faultfs.Write {
+		if op.Kind != faultfs.Write || strings.HasSuffix(op.Path, backup.LeaseFile) {
 			return nil
 		}
 		once.Do(func() {
