@@ -84,15 +84,14 @@ func (g *Group) LastLedAt() time.Time {
 }
 
 // checkTruncation ends this member if the leader lacks commands that are applied here. Raft rules
-// that out, unless a member has gone back in time. The Machine would differ from all others.
+// that out, unless a member has gone back in time. The Machine would differ from all others. With a
+// DiskMachine, the historyLog has refused such a truncation before.
 func (g *Group) checkTruncation(from uint64) {
-	switch applied := g.Applied(); {
-	case from > applied:
-	case g.disk != nil: // a restart would not forget them
-		g.disk.machine.Stop(damaged("the leader lacks the entries %d to %d, which this master has applied: a master was probably restored from a snapshot", from, applied))
-	default:
-		err := fmt.Errorf("the leader lacks the decisions %d to %d, which this master has applied: a master was probably restored from a snapshot; this one follows the leader once it is restarted", from, applied)
-		g.log.Error("decisions of the masters were lost", "err", err)
-		g.opt.OnStuck(err)
+	applied := g.Applied()
+	if from > applied {
+		return
 	}
+	err := fmt.Errorf("the leader lacks the decisions %d to %d, which this master has applied: a master was probably restored from a snapshot; this one follows the leader once it is restarted", from, applied)
+	g.log.Error("decisions of the masters were lost", "err", err)
+	g.opt.OnStuck(err)
 }

@@ -14,6 +14,7 @@ import (
 // checkpointStore shows raft the newest checkpoint of a DiskMachine as its only snapshot.
 type checkpointStore struct {
 	machine DiskMachine
+	history *history
 	hangUp  func() // closes the connection on which a checkpoint arrives
 }
 
@@ -22,6 +23,7 @@ type checkpointMeta struct {
 	Term         uint64
 	Members      []Member
 	MembersIndex uint64
+	Terms        []TermStart `json:",omitempty"`
 }
 
 func newCheckpoint(index uint64, meta checkpointMeta) Checkpoint {
@@ -54,7 +56,7 @@ func (s checkpointStore) Create(_ raft.SnapshotVersion, index, term uint64, conf
 	for _, m := range conf.Servers {
 		meta.Members = append(meta.Members, Member{string(m.ID), string(m.Address), m.Suffrage == raft.Voter})
 	}
-	return &checkpointSink{checkpointStore: s, checkpoint: newCheckpoint(index, meta), err: errors.New("the checkpoint is empty")}, nil
+	return &checkpointSink{checkpointStore: s, meta: meta, checkpoint: newCheckpoint(index, meta), err: errors.New("the checkpoint is empty")}, nil
 }
 
 // List implements raft.SnapshotStore.
@@ -85,6 +87,7 @@ func (s checkpointStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error)
 type checkpointSink struct {
 	checkpointStore
 	checkpoint Checkpoint
+	meta       checkpointMeta // of checkpoint
 
 	stream   *io.PipeWriter // nil before the first Write
 	received chan struct{}  // closed when Receive has returned
@@ -94,7 +97,8 @@ type checkpointSink struct {
 func (s *checkpointSink) ID() string { return strconv.FormatUint(s.checkpoint.Index, 10) }
 
 func (s *checkpointSink) save() error {
-	s.err = s.machine.Save(s.checkpoint)
+	s.meta.Terms = s.history.terms(s.checkpoint.Index)
+	s.err = s.machine.Save(newCheckpoint(s.checkpoint.Index, s.meta))
 	return s.err
 }
 
@@ -102,6 +106,7 @@ func (s *checkpointSink) Write(b []byte) (int, error) {
 	if s.stream == nil {
 		r, w := io.Pipe()
 		s.stream, s.received = w, make(chan struct{})
+		s.checkpoint.Check = s.history.checkSent
 		go func() {
 			defer close(s.received)
 			s.err = s.machine.Receive(s.checkpoint, r)

@@ -84,6 +84,9 @@ type Options struct {
 	// OpenMachine opens a DiskMachine in a directory, which it creates if necessary. It is given in
 	// place of Machine. The Group closes the machine.
 	OpenMachine func(dir string) (DiskMachine, error)
+	// OnDamage is called by Open if the directory of a DiskMachine is damaged. Nothing uses it until
+	// OnDamage returns. May be nil.
+	OnDamage func()
 	// Name tells the metrics and log lines of a further group from those of the first, which has none.
 	Name string
 	Log  *slog.Logger
@@ -298,8 +301,14 @@ func (g *Group) useStores(stores Stores) (_ *Stores, shut func() error, err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	g.disk = &diskState{machine: machine}
-	stores.Snapshots = checkpointStore{machine: machine, hangUp: func() { g.transport.stream.dropIncoming() }}
+	g.disk = &diskState{machine: machine, history: &history{machine: machine}}
+	last, _ := stores.Logs.LastIndex()
+	for index := machine.Newest().Index + 1; index <= last; index++ {
+		if log := new(raft.Log); stores.Logs.GetLog(index, log) == nil {
+			g.disk.history.add(log)
+		}
+	}
+	stores.Snapshots = checkpointStore{machine: machine, history: g.disk.history, hangUp: func() { g.transport.stream.dropIncoming() }}
 	return &stores, machine.Close, nil
 }
 
@@ -402,7 +411,7 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 		if kept, err = g.useDiskMachine(conf, logs); err != nil {
 			return fmt.Errorf("open raft log: %w", err)
 		}
-		logs = kept
+		logs = historyLog{kept, g, g.disk.history}
 	} else {
 		entries := snapshotLog{logs, stores.Snapshots}
 		logs, g.opt.Machine = entries, memoryAdapter{g.opt.Machine, entries, g.log}

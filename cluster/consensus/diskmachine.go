@@ -28,7 +28,8 @@ type DiskMachine interface {
 	Save(c Checkpoint) error
 	// Send returns the newest checkpoint as a stream. It reads nothing before the first Read.
 	Send() (Checkpoint, io.ReadCloser, error)
-	// Receive makes such a stream durable as the checkpoint c. It fails if there is a newer one.
+	// Receive makes such a stream durable as the checkpoint c, with the sender's Meta. It fails if there
+	// is a newer one.
 	Receive(c Checkpoint, r io.Reader) error
 	// Install replaces the value by the newest checkpoint, if the value is older.
 	Install() error
@@ -43,12 +44,16 @@ type Checkpoint struct {
 	Index uint64 // the copy includes all commands up to here
 	Meta  []byte // for raft; the machine only stores it
 	Size  int64  // of its stream; the machine sets it
+	// Check is for Receive, which passes it the sender's checkpoint, and changes nothing if it fails.
+	// May be nil.
+	Check func(sent Checkpoint) error
 }
 
 // diskState is the open directory of a member with a DiskMachine.
 type diskState struct {
 	machine DiskMachine
 	sizes   logSizes // of the entries that were in the log at the start
+	history *history
 }
 
 // openDiskState is openState for a DiskMachine. If the disk returns errors it fails, since the
@@ -61,6 +66,9 @@ func (g *Group) openDiskState() (_ *Stores, shut func() error, err error) {
 	if isDamage(err) {
 		g.stateErr = errWillRejoin(err)
 		g.log.Error("this master has no usable raft state", "dir", g.opt.Dir, "err", g.stateErr)
+		if g.opt.OnDamage != nil {
+			g.opt.OnDamage()
+		}
 		g.damagedDir, g.dir = g.dir, g.dir+newSuffix
 		g.disk, err = openOrEmptyDisk(g.dir, g.opt.OpenMachine)
 	}
@@ -80,8 +88,13 @@ func (g *Group) openDiskState() (_ *Stores, shut func() error, err error) {
 	if err != nil {
 		return nil, nil, errors.Join(err, machine.Close())
 	}
-	stores.Snapshots = checkpointStore{machine, func() { g.transport.stream.dropIncoming() }}
-	return stores, func() error { return errors.Join(machine.Close(), closeLog()) }, nil
+	history := g.disk.history
+	history.openMark(g.disk.sizes.last)
+	stores.Snapshots = checkpointStore{machine, history, func() { g.transport.stream.dropIncoming() }}
+	return stores, func() error {
+		defer history.mark.Close()
+		return errors.Join(machine.Close(), closeLog())
+	}, nil
 }
 
 // openCheckedDisk opens the machine in dir, and checks that the log fits it.
@@ -90,8 +103,11 @@ func openCheckedDisk(dir string, open func(dir string) (DiskMachine, error)) (*d
 	if err != nil {
 		return nil, err
 	}
-	d := &diskState{machine: machine}
-	check := stateCheck{last: machine.Newest().Index, each: d.sizes.add}
+	d := &diskState{machine: machine, history: &history{machine: machine, dir: dir}}
+	check := stateCheck{last: machine.Newest().Index, each: func(log *raft.Log) {
+		d.sizes.add(log)
+		d.history.add(log)
+	}}
 	if err = check.readLog(dir); err == nil && check.last == 0 && machine.Index() > 0 {
 		err = damaged("the log and the checkpoints are lost")
 	}
@@ -120,6 +136,13 @@ type diskAdapter struct {
 	DiskMachine
 	log     *diskLog
 	applied *applied
+	history *history
+}
+
+// Apply implements Machine.
+func (a diskAdapter) Apply(index uint64, at time.Time, command []byte) any {
+	a.history.noteCommitted(index)
+	return a.DiskMachine.Apply(index, at, command)
 }
 
 // Snapshot implements Machine. Raft passes the sink of the checkpointStore.
@@ -147,7 +170,7 @@ func (g *Group) useDiskMachine(conf *raft.Config, logs raft.LogStore) (*diskLog,
 	conf.NoSnapshotRestoreOnStart = true
 	conf.SnapshotInterval, conf.SnapshotThreshold, conf.TrailingLogs = 24*time.Hour, never, never
 	log := newDiskLog(logs, g.disk.machine, g.disk.sizes, g.opt.SnapshotThreshold, g.opt.TrailingLogs)
-	g.opt.Machine = diskAdapter{g.disk.machine, log, &g.applied}
+	g.opt.Machine = diskAdapter{g.disk.machine, log, &g.applied, g.disk.history}
 	g.applied.advance(g.disk.machine.Index())
 	return log, log.dropUnconnected()
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -40,7 +41,7 @@ func readLogState(dir string, each func(*raft.Log) error) (s LogState, err error
 	var failed error
 	check := stateCheck{last: never, each: func(log *raft.Log) {
 		s.LastIndex, s.term = max(s.LastIndex, log.Index), max(s.term, log.Term)
-		s.HasCommands = s.HasCommands || log.Type == raft.LogCommand && len(log.Data) > 0
+		s.HasCommands = s.HasCommands || isCommand(log)
 		if failed == nil {
 			failed = each(log)
 		}
@@ -66,7 +67,15 @@ func RecoverDisk(dir, addr string, open func(dir string) (DiskMachine, error)) (
 		return "", err
 	}
 	defer func() { err = errors.Join(err, machine.Close()) }()
-	log, term, err := applyWholeLog(dir, machine)
+	log, term, err := splitLog(dir, machine.Newest(), machine.Index(), func(log *raft.Log, kept bool) error {
+		if !kept || !isCommand(log) {
+			return nil
+		}
+		if result := machine.Apply(log.Index, log.AppendedAt, log.Data); machine.Index() < log.Index {
+			return fmt.Errorf("apply entry %d: %v", log.Index, result)
+		}
+		return nil
+	})
 	if err != nil {
 		return "", fmt.Errorf("read raft state in %s: %w", dir, err)
 	}
@@ -91,9 +100,9 @@ func (c Checkpoint) RecoveredFrom() (Position, error) {
 	return Position{meta.Term - 1, meta.Index - 1}, nil
 }
 
-// applyWholeLog applies the entries that continue the machine. It returns the term of the last.
-func applyWholeLog(dir string, machine DiskMachine) (_ LogState, term uint64, err error) {
-	c := machine.Newest()
+// splitLog passes the intact entries to each that follow a checkpoint, and a machine with commands up to
+// applied. Those that continue the machine without a gap are kept. It returns the term of the last such.
+func splitLog(dir string, c Checkpoint, applied uint64, each func(log *raft.Log, kept bool) error) (_ LogState, term uint64, err error) {
 	if c.Index > 0 {
 		meta, err := c.snapshotMeta()
 		if err != nil {
@@ -101,21 +110,49 @@ func applyWholeLog(dir string, machine DiskMachine) (_ LogState, term uint64, er
 		}
 		term = meta.Term
 	}
-	last := max(c.Index, machine.Index())
+	last := max(c.Index, applied)
 	state, err := readLogState(dir, func(log *raft.Log) error {
-		if log.Index != last+1 || log.Term < term { // a lower term was left over when a checkpoint arrived
+		if log.Index <= last || log.Term < term { // a lower term was left over when a checkpoint arrived
 			return nil
 		}
-		last, term = log.Index, log.Term
-		if log.Type != raft.LogCommand || len(log.Data) == 0 {
+		kept := log.Index == last+1
+		if kept {
+			last, term = log.Index, log.Term
+		}
+		return each(log, kept)
+	})
+	return state, term, err
+}
+
+// Remains is what RecoverDisk would make of a member.
+type Remains struct {
+	Usable     bool   // it keeps at least one command
+	Kept       uint64 // the index of the last entry that it keeps
+	Last       uint64 // the index of the last entry that the member is known to have had
+	Unreadable uint64 // so many of the entries between the two
+	LogDamaged bool   // the member may have had entries after Last
+}
+
+// FindRemains changes nothing. c and applied are the newest checkpoint and the index of the machine, as
+// far as they are intact. dropped gets the commands that can be read, but would not be kept.
+func FindRemains(dir string, c Checkpoint, applied uint64, dropped func(at time.Time, command []byte)) (Remains, error) {
+	r := Remains{Usable: applied > 0, Kept: max(c.Index, applied)}
+	var readable uint64
+	state, _, err := splitLog(dir, c, applied, func(log *raft.Log, kept bool) error {
+		if kept {
+			r.Kept, r.Usable = log.Index, r.Usable || isCommand(log)
 			return nil
 		}
-		if result := machine.Apply(log.Index, log.AppendedAt, log.Data); machine.Index() < log.Index {
-			return fmt.Errorf("apply entry %d: %v", log.Index, result)
+		readable++
+		if isCommand(log) {
+			dropped(log.AppendedAt, log.Data)
 		}
 		return nil
 	})
-	return state, term, err
+	r.Last = max(r.Kept, state.LastIndex, readMark(dir))
+	r.Unreadable = r.Last - r.Kept - readable
+	r.LogDamaged = state.damaged || state.LastIndex == 0 && c.Index == 0
+	return r, err
 }
 
 // replaceLog puts a raft.db without entries in the place of the old one.

@@ -68,10 +68,10 @@ func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
 	return o
 }
 
-func openEngine(fs *guardedFS, dir string, log *slog.Logger) (*engine, error) {
+func openEngine(fs *guardedFS, dir string, log *slog.Logger, readOnly bool) (*engine, error) {
 	fs = &guardedFS{FS: fs.FS, failure: fs.failure}
 	o, compactions := engineOptions(fs, log), newScheduler(fs.failure)
-	o.Experimental.CompactionScheduler = compactions
+	o.Experimental.CompactionScheduler, o.ReadOnly = compactions, readOnly
 	db, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, damageError{err} // an error of the disk has stopped the DB before

@@ -5,6 +5,7 @@
 // last flush, and raft applies the rest again. The directory of a member holds:
 //
 //	raft-id, raft.db   package consensus
+//	committed, fork    package consensus, for rule N15
 //	rows/              Pebble
 //	checkpoints/N/     the rows up to log index N, mostly as hard links; raft's snapshot
 //	damaged            if it exists, why these files must not be used again
@@ -127,7 +128,7 @@ func (db *DB) load() error {
 }
 
 func (db *DB) openRows() error {
-	e, err := openEngine(db.fs, db.path(rowsDir), db.log)
+	e, err := openEngine(db.fs, db.path(rowsDir), db.log, false)
 	if err != nil {
 		return err
 	}
@@ -280,8 +281,8 @@ func (m machine) Send() (consensus.Checkpoint, io.ReadCloser, error) {
 func (m machine) Receive(c consensus.Checkpoint, r io.Reader) error {
 	m.replacing.Lock()
 	defer m.replacing.Unlock()
-	received := &checkpoint{Index: c.Index, Meta: c.Meta}
-	err := m.checkpoints.add(received, func(dir string) error { return receive(m.fs, dir, received, r) })
+	received := &checkpoint{Index: c.Index}
+	err := m.checkpoints.add(received, func(dir string) error { return receive(m.fs, dir, received, r, c.Check) })
 	if err == nil {
 		_, err = io.Copy(io.Discard, r) // all of it, if this checkpoint was here already
 	}

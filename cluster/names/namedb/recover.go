@@ -2,15 +2,19 @@ package namedb
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"weedd/cluster/consensus"
+	"weedd/cluster/names"
 )
 
 // State is what the directory of a member holds.
@@ -38,26 +42,50 @@ func Inspect(dir string) (State, error) {
 	return s, fs.failure.err()
 }
 
-// Recover makes the member in dir the only one of a new group, at the internal address addr. The
-// member must not be running. All entries of its log count as committed. Of damaged files, Recover
-// uses the rows or the checkpoint, whichever is intact. If it is interrupted, it must be called
-// again. It returns the raft id of the member.
-func Recover(dir, addr string) (raftID string, err error) {
+// Remains is what Recover would make of a member.
+type Remains struct {
+	consensus.Remains
+	Dropped names.Changes // those that can be read
+
+	rowsDamaged, checkpointDamaged bool
+}
+
+// FindRemains reads all files of the member in dir, which must not be running. It changes nothing.
+func FindRemains(dir string) (r Remains, err error) {
 	state, err := Inspect(dir)
+	if err != nil || !state.HasRows {
+		return r, err
+	}
+	dir = consensus.CurrentDir(dir)
+	applied, rowsErr := readOnly(filepath.Join(dir, rowsDir), verifyRows)
+	saved, checkpointErr := readOnly(filepath.Join(dir, checkpointsDir), verifyCheckpoint)
+	for _, err := range []error{rowsErr, checkpointErr} {
+		if err != nil && !errors.Is(err, consensus.ErrDamaged) {
+			return r, err
+		}
+	}
+	r.rowsDamaged, r.checkpointDamaged = rowsErr != nil, checkpointErr != nil
+	r.Remains, err = consensus.FindRemains(dir, saved.describe(), max(applied, saved.Rows), r.Dropped.Add)
+	return r, err
+}
+
+// Recover makes the member in dir the only one of a new group, at the internal address addr. The
+// member must not be running. All entries of its log count as committed. Recover sets damaged rows and
+// checkpoints aside, and uses the rest. If it is interrupted, it must be called again. It returns the
+// raft id of the member.
+func Recover(dir, addr string) (raftID string, err error) {
+	remains, err := FindRemains(dir)
 	if err != nil {
 		return "", err
 	}
-	if !state.HasRows {
-		return "", fmt.Errorf("%s has no names", dir)
+	if !remains.Usable {
+		return "", fmt.Errorf("%s has no names that can be read", dir)
 	}
-	log := slog.New(slog.DiscardHandler)
 	return consensus.RecoverDisk(dir, addr, func(dir string) (consensus.DiskMachine, error) {
-		db, err := open(vfs.Default, dir, log)
-		if errors.Is(err, consensus.ErrDamaged) {
-			if err = salvage(vfs.Default, dir, log); err == nil {
-				db, err = open(vfs.Default, dir, log)
-			}
+		if err := remains.setDamagedAside(dir); err != nil {
+			return nil, err
 		}
+		db, err := open(vfs.Default, dir, slog.New(slog.DiscardHandler))
 		return machine{db}, err
 	})
 }
@@ -72,64 +100,77 @@ func RecoveredFrom(dir string) (consensus.Position, error) {
 	return consensus.Checkpoint{Index: c.Index, Meta: c.Meta}.RecoveredFrom()
 }
 
-// salvage sets aside the rows or the checkpoints, if they are damaged. It reads all their files.
-func salvage(disk vfs.FS, dir string, log *slog.Logger) error {
-	rowsErr := withLockedDir(disk, dir, log, verifyRows)
-	checkpointErr := withLockedDir(disk, dir, log, verifyCheckpoint)
-	for _, err := range []error{rowsErr, checkpointErr} {
-		if err != nil && !errors.Is(err, consensus.ErrDamaged) {
-			return err
-		}
-	}
-	if rowsErr != nil && checkpointErr != nil {
-		return fmt.Errorf("the names in %s are damaged (%w): recover another master, or restore a backup", dir, rowsErr)
-	}
-	return withLockedDir(disk, dir, log, func(db *DB) error {
-		aside := ".damaged-" + time.Now().UTC().Format("20060102T150405.000")
-		if rowsErr != nil {
-			_ = db.fs.Rename(db.path(rowsDir), db.path(rowsDir+aside))
-		}
-		if checkpointErr != nil {
-			_ = db.fs.Rename(db.path(checkpointsDir), db.path(checkpointsDir+aside))
-		}
-		return errors.Join(db.fs.syncDir(db.dir), db.fs.Remove(db.path(damageFile)), db.fs.syncDir(db.dir))
-	})
-}
-
-// withLockedDir calls f with a DB that has read nothing yet.
-func withLockedDir(disk vfs.FS, dir string, log *slog.Logger, f func(*DB) error) error {
-	db, err := lockDir(disk, dir, log)
+// setDamagedAside also removes the note of damage.
+func (r Remains) setDamagedAside(dir string) error {
+	db, err := lockDir(vfs.Default, dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	_ = db.failure.run(func() error { return f(db) })
-	closeErr := db.close()
-	return cmp.Or(db.Err(), closeErr)
+	aside := ".damaged-" + time.Now().UTC().Format("20060102T150405.000")
+	if r.rowsDamaged {
+		_ = db.fs.Rename(db.path(rowsDir), db.path(rowsDir+aside))
+	}
+	if r.checkpointDamaged {
+		_ = db.fs.Rename(db.path(checkpointsDir), db.path(checkpointsDir+aside))
+	}
+	return errors.Join(db.fs.syncDir(dir), db.fs.RemoveAll(db.path(damageFile)), db.fs.syncDir(dir), db.close())
 }
 
-func verifyRows(db *DB) error {
-	if err := errors.Join(db.openRows(), db.failure.err()); err != nil {
-		return err
+// readOnly calls read with a file system that notes no damage on disk. The result is zero for an error,
+// and for a missing directory.
+func readOnly[T any](dir string, read func(*guardedFS, string) (T, error)) (T, error) {
+	var none, result T
+	fs := &guardedFS{FS: vfs.Default, failure: newFailure(vfs.Default, "")}
+	if _, err := fs.Stat(dir); isMissing(err) {
+		return none, nil
 	}
-	if err := db.engine.Load().close(); err != nil { // so that no compaction removes a table
+	_ = fs.failure.run(func() (err error) {
+		result, err = read(fs, dir)
 		return err
+	})
+	if fs.failure.stopped() {
+		return none, context.Cause(fs.failure.ctx)
 	}
-	list, err := db.fs.List(db.path(rowsDir))
-	for _, name := range list {
-		if isTable(name) && err == nil {
-			err = verifyFile(db.fs, db.fs.PathJoin(db.path(rowsDir), name), file{Name: name})
+	return result, nil
+}
+
+// verifyRows returns the index of the rows. It skips the tables that a crash has left incomplete, which
+// Pebble does not use.
+func verifyRows(fs *guardedFS, dir string) (index uint64, err error) {
+	e, err := openEngine(fs, dir, slog.New(slog.DiscardHandler), true)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, e.close()) }()
+	var levels [][]pebble.SSTableInfo
+	if err := e.use(func() (err error) { levels, err = e.db.SSTables(); return err }); err != nil {
+		return 0, err
+	}
+	for _, table := range slices.Concat(levels...) {
+		name := table.BackingSSTNum.String() + ".sst"
+		if err := verifyFile(fs, fs.PathJoin(dir, name), file{Name: name}); err != nil {
+			return 0, err
 		}
 	}
-	return err
+	snapshot, err := e.snapshot()
+	if err != nil {
+		return 0, err
+	}
+	defer snapshot.Close()
+	return names.Applied(snapshot)
 }
 
-func verifyCheckpoint(db *DB) error {
-	err := db.checkpoints.load()
-	c := db.checkpoints.newest()
+// verifyCheckpoint returns the newest checkpoint; an empty one if there is none.
+func verifyCheckpoint(fs *guardedFS, dir string) (checkpoint, error) {
+	saved := &checkpoints{fs: fs, dir: dir}
+	c, _, err := saved.readNewest()
+	if c == nil {
+		return checkpoint{}, err
+	}
 	for _, f := range c.Files {
-		if err == nil {
-			err = verifyFile(db.fs, db.fs.PathJoin(db.checkpoints.path(c.Index), f.Name), f)
+		if err := verifyFile(fs, fs.PathJoin(saved.path(c.Index), f.Name), f); err != nil {
+			return checkpoint{}, err
 		}
 	}
-	return err
+	return *c, nil
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"weedd/cluster/consensus"
 )
 
 // The stream of a checkpoint is its headerFile, and then each of its files followed by its CRC-32C.
@@ -132,7 +134,8 @@ func verifyTable(fs *guardedFS, path string) error {
 }
 
 // receive writes the files of a stream into dir, and lists them in c. A bad stream does not stop the DB.
-func receive(fs *guardedFS, dir string, c *checkpoint, r io.Reader) error {
+// check may be nil.
+func receive(fs *guardedFS, dir string, c *checkpoint, r io.Reader, check func(consensus.Checkpoint) error) error {
 	sent, err := readHeader(r)
 	if err != nil {
 		return fmt.Errorf("receive checkpoint: %w", err)
@@ -140,7 +143,12 @@ func receive(fs *guardedFS, dir string, c *checkpoint, r io.Reader) error {
 	if sent.Index != c.Index {
 		return fmt.Errorf("receive checkpoint: it has index %d instead of %d", sent.Index, c.Index)
 	}
-	c.Rows, c.Files = sent.Rows, sent.Files
+	if check != nil {
+		if err := check(sent.describe()); err != nil {
+			return err
+		}
+	}
+	c.Rows, c.Meta, c.Files = sent.Rows, sent.Meta, sent.Files
 	_ = fs.MkdirAll(dir, 0)
 	for _, f := range c.Files {
 		if err := errors.Join(receiveFile(fs, fs.PathJoin(dir, f.Name), f.Size, r), fs.failure.err()); err != nil {

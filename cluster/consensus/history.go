@@ -1,0 +1,305 @@
+package consensus
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Files in the directory of a member with a DiskMachine.
+const (
+	committedFile = "committed" // the index of a command that was committed, and its checksum
+	forkFile      = "fork"      // a Fork, as JSON
+)
+
+// maxTerms is how many terms a history remembers.
+const maxTerms = 256
+
+// TermStart is where a term begins in a log.
+type TermStart struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+	// Elected is the time of the term's first entry. It tells two leaders of one term apart. It is zero
+	// if the log begins within the term.
+	Elected time.Time `json:"elected,omitzero"`
+}
+
+// Fork says which entries of a member the leader lacks.
+type Fork struct {
+	From uint64 `json:"from"`
+	// Until is the election of another leader in the same term. Raft cannot tell the two apart, so
+	// entries from that time on are the other's. It is zero if there is no such leader.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// history keeps a member with a DiskMachine from dropping committed entries (rule N15). Raft rules
+// that out, unless another member has gone back in time. The member then stops as damaged, so its
+// directory is kept, and it rejoins as a new member. It is safe for concurrent use.
+type history struct {
+	machine DiskMachine
+	dir     string // "" with Options.Stores, which have no files
+
+	mu        sync.Mutex
+	starts    []TermStart // of the log; the newest checkpoint has the earlier ones
+	committed uint64
+
+	// mark is committedFile, since raft forgets at a restart what was committed. It is never synced, and
+	// its errors are ignored: an older index only proves less.
+	mark *os.File
+}
+
+// openMark reads committedFile, and keeps it open. The log ends at last.
+func (h *history) openMark(last uint64) {
+	h.committed = max(min(readMark(h.dir), last), h.machine.Index())
+	h.mark, _ = os.OpenFile(filepath.Join(h.dir, committedFile), os.O_WRONLY|os.O_CREATE, 0o600)
+}
+
+// readMark returns the index in committedFile; 0 if it cannot be read.
+func readMark(dir string) uint64 {
+	b, _ := os.ReadFile(filepath.Join(dir, committedFile))
+	if len(b) < 8 || !bytes.Equal(b[8:], checksum(b[:8])) {
+		return 0
+	}
+	return binary.BigEndian.Uint64(b)
+}
+
+func (h *history) noteCommitted(index uint64) {
+	h.mu.Lock()
+	isNews := index > h.committed
+	h.committed = max(h.committed, index)
+	h.mu.Unlock()
+	if isNews {
+		b := uint64Bytes(index)
+		_, _ = h.mark.WriteAt(append(b, checksum(b)...), 0)
+	}
+}
+
+func (h *history) lastCommitted() uint64 {
+	saved := h.machine.Newest().Index
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return max(h.committed, saved)
+}
+
+// add notes an entry of the log. It replaces the entries from its index on.
+func (h *history) add(log *raft.Log) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for len(h.starts) > 0 && h.starts[len(h.starts)-1].Index >= log.Index {
+		h.starts = h.starts[:len(h.starts)-1]
+	}
+	if len(h.starts) > 0 && h.starts[len(h.starts)-1].Term == log.Term {
+		return
+	}
+	start := TermStart{Term: log.Term, Index: log.Index}
+	if log.Type == raft.LogNoop {
+		start.Elected = log.AppendedAt
+	}
+	h.starts = append(h.starts, start)
+}
+
+// terms returns the latest terms that begin up to an index.
+func (h *history) terms(upTo uint64) []TermStart {
+	c := h.machine.Newest()
+	terms := c.terms()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range h.starts {
+		if s.Index > c.Index && s.Index <= upTo {
+			terms = append(terms, s)
+		}
+	}
+	return terms[max(len(terms)-maxTerms, 0):]
+}
+
+// terms returns the terms up to c. A checkpoint of an older release, or of a recovery, has only its own.
+func (c Checkpoint) terms() []TermStart {
+	var meta checkpointMeta
+	if json.Unmarshal(c.Meta, &meta) != nil {
+		return nil
+	}
+	if len(meta.Terms) == 0 {
+		return []TermStart{{Term: meta.Term, Index: c.Index}}
+	}
+	return meta.Terms
+}
+
+// termAt returns the term of the entry at an index, if the terms reach back so far.
+func termAt(terms []TermStart, index uint64) (term uint64, known bool) {
+	for _, s := range slices.Backward(terms) {
+		if s.Index <= index {
+			return s.Term, true
+		}
+	}
+	return 0, false
+}
+
+// findFork compares two logs that raft would have kept equal up to an index.
+func findFork(own, leaders []TermStart, upTo uint64) (fork Fork, found bool) {
+	fork.From = never
+	for _, s := range slices.Concat(own, leaders) {
+		a, knownA := termAt(own, s.Index)
+		b, knownB := termAt(leaders, s.Index)
+		if knownA && knownB && a != b && s.Index <= upTo {
+			fork.From = min(fork.From, s.Index)
+		}
+	}
+	for _, a := range own {
+		for _, b := range leaders {
+			if a.Term != b.Term || a.Elected.IsZero() || b.Elected.IsZero() || a.Elected.Equal(b.Elected) {
+				continue
+			}
+			fork.From = min(fork.From, a.Index, b.Index)
+			if b.Elected.After(a.Elected) && fork.Until.IsZero() {
+				fork.Until = b.Elected
+			}
+		}
+	}
+	return fork, fork.From != never
+}
+
+// compare stops the member if the leader's log differs from its own up to an index.
+func (h *history) compare(leaders []TermStart, upTo uint64) error {
+	if fork, found := findFork(h.terms(never), leaders, upTo); found {
+		return h.stop(fork)
+	}
+	return nil
+}
+
+// checkSent is Checkpoint.Check for a checkpoint that the leader sends.
+func (h *history) checkSent(sent Checkpoint) error {
+	return h.compare(sent.terms(), min(h.lastCommitted(), sent.Index))
+}
+
+// stop records a fork, and stops the machine. If the record cannot be written, the member does not
+// count as damaged, and finds the fork again when it is reopened.
+func (h *history) stop(fork Fork) error {
+	err := damaged("the leader lacks this master's entries from %d on: another master was probably restored from a snapshot", fork.From)
+	if earlier, found := readFork(h.dir); h.dir != "" && (!found || fork.From < earlier.From) {
+		text, _ := json.Marshal(fork) // never fails for this type
+		if failed := writeFile(filepath.Join(h.dir, forkFile), text); failed != nil {
+			err = fmt.Errorf("%v: %w", err, failed)
+		}
+	}
+	h.machine.Stop(err)
+	return err
+}
+
+func readFork(dir string) (fork Fork, found bool) {
+	text, _ := os.ReadFile(filepath.Join(dir, forkFile))
+	found = json.Unmarshal(text, &fork) == nil
+	return fork, found
+}
+
+// ReadFork passes the commands that the leader lacks to each, if the member in dir has stopped for that
+// reason. The member must not be running.
+func ReadFork(dir string, each func(at time.Time, command []byte)) error {
+	dir = CurrentDir(dir)
+	fork, found := readFork(dir)
+	if !found {
+		return nil
+	}
+	_, err := readLogState(dir, func(log *raft.Log) error {
+		if log.Index >= fork.From && isCommand(log) && (fork.Until.IsZero() || log.AppendedAt.Before(fork.Until)) {
+			each(log.AppendedAt, log.Data)
+		}
+		return nil
+	})
+	return err
+}
+
+// ForgetFork keeps ReadFork from passing the same commands again.
+func ForgetFork(dir string) error {
+	if err := os.Remove(filepath.Join(CurrentDir(dir), forkFile)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// isCommand reports whether an entry changes the machine. The empty ones of the watchdog do not.
+func isCommand(log *raft.Log) bool { return log.Type == raft.LogCommand && len(log.Data) > 0 }
+
+// historyLog is raft's view of the log of a DiskMachine.
+type historyLog struct {
+	raft.LogStore
+	group   *Group
+	history *history
+}
+
+// StoreLog implements raft.LogStore.
+func (l historyLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+
+// StoreLogs implements raft.LogStore.
+func (l historyLog) StoreLogs(logs []*raft.Log) error {
+	if err := l.LogStore.StoreLogs(logs); err != nil {
+		return err
+	}
+	var command uint64
+	for _, log := range logs {
+		l.history.add(log)
+		if isCommand(log) {
+			command = log.Index
+		}
+	}
+	if command > 0 && l.isOnMajority(logs) {
+		l.history.noteCommitted(command)
+	}
+	return nil
+}
+
+// isOnMajority reports whether entries are committed now that this member has them. A leader stores
+// its entries before it sends them. So a follower among three voters need not wait for its word,
+// which a follower that stops would never get.
+func (l historyLog) isOnMajority(logs []*raft.Log) bool {
+	g := l.group
+	<-g.started
+	_, leader, _ := g.Leader()
+	changesMembers := slices.ContainsFunc(logs, func(log *raft.Log) bool { return log.Type == raft.LogConfiguration })
+	if changesMembers || logs[len(logs)-1].Term != g.raft.CurrentTerm() {
+		return false
+	}
+	voters, holders := 0, 0
+	for _, m := range g.Members() {
+		if m.Voter {
+			voters++
+		}
+		if m.Voter && (m.RaftID == g.raftID || m.RaftID == leader) {
+			holders++
+		}
+	}
+	return holders > voters/2
+}
+
+// DeleteRange implements raft.LogStore. Raft calls it only to make way for the leader's entries,
+// because the diskLog trims itself.
+func (l historyLog) DeleteRange(from, to uint64) error {
+	<-l.group.started
+	if from <= max(l.history.lastCommitted(), l.group.raft.AppliedIndex()) {
+		return l.history.stop(Fork{From: from})
+	}
+	return l.LogStore.DeleteRange(from, to)
+}
+
+// Terms returns the latest terms in the log of a member with a DiskMachine.
+func (g *Group) Terms() []TermStart { return g.disk.history.terms(never) }
+
+// CompareTerms stops a member with a DiskMachine if the leader's Terms show that the two logs have
+// forked. Raft takes entries of the same index and term for equal, so it misses some forks. The result
+// is false if those Terms are too old to tell.
+func (g *Group) CompareTerms(leaders []TermStart) (compared bool) {
+	committed := g.disk.history.lastCommitted() // first: only a leader of the present term must have them all
+	if len(leaders) == 0 || leaders[len(leaders)-1].Term < g.raft.CurrentTerm() {
+		return false
+	}
+	_ = g.disk.history.compare(leaders, committed) // the machine has the error
+	return true
+}

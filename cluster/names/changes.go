@@ -1,0 +1,82 @@
+package names
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/volume"
+)
+
+// maxLostKeys bounds Changes.Keys.
+const maxLostKeys = 20
+
+// Changes sums up the commands of entries that are lost. Some of them may have been refused.
+type Changes struct {
+	Uploads, Deletions, Others int
+	FirstUpload                string     // its bucket and key
+	Keys                       []string   // access keys that were removed or changed
+	Ceiling                    volume.Key // above the keys of all their blobs
+	Last                       time.Time  // of the last entry
+}
+
+// Add counts the commands of an entry that was appended at a time.
+func (d *Changes) Add(at time.Time, entry []byte) {
+	d.Last = at.UTC()
+	e, err := Decode[Entry](entry)
+	if err != nil {
+		d.Others++
+	}
+	for _, c := range e.Commands {
+		for _, b := range c.blobs() {
+			d.Ceiling = max(d.Ceiling, b.ID.Key+1)
+		}
+		switch {
+		case c.PutObject != nil:
+			d.addUpload(c.Bucket, c.PutObject.Key)
+		case c.CompleteUpload != nil:
+			d.addUpload(c.Bucket, c.CompleteUpload.Upload.Key)
+		case c.RestoreObject != nil:
+			d.addUpload(c.Bucket, c.RestoreObject.Object.Key)
+		case c.DeleteObjects != nil:
+			d.Deletions += len(c.DeleteObjects.Objects)
+		case c.DeleteKey != nil:
+			d.addKey(*c.DeleteKey)
+		case c.PutKey != nil && c.PutKey.Replace && c.PutKey.Key.Secret != "":
+			d.addKey(c.PutKey.Key.Name)
+		case c.Hold != nil || c.Collected != nil || c.NoteCeiling != nil || c.Expire != nil: // the store repeats these, or does without
+		default:
+			d.Others++
+		}
+	}
+}
+
+func (d *Changes) addUpload(bucket BucketRef, key string) {
+	if d.Uploads == 0 {
+		d.FirstUpload = bucket.Name + "/" + key
+	}
+	d.Uploads++
+}
+
+func (d *Changes) addKey(name string) {
+	d.Others++
+	if !slices.Contains(d.Keys, name) && len(d.Keys) < maxLostKeys {
+		d.Keys = append(d.Keys, name)
+	}
+}
+
+// String lists the changes; "" for none.
+func (d Changes) String() string {
+	var parts []string
+	if d.Uploads > 0 {
+		parts = append(parts, fmt.Sprintf("%s (the first: %.100q)", volume.Count(d.Uploads, "uploaded object"), d.FirstUpload))
+	}
+	if d.Deletions > 0 {
+		parts = append(parts, volume.Count(d.Deletions, "deletion"))
+	}
+	if d.Others > 0 {
+		parts = append(parts, volume.Count(d.Others, "change")+" of keys, buckets, parts, tags or locks")
+	}
+	return strings.Join(parts, ", ")
+}
