@@ -112,7 +112,7 @@ func (l *Leadership) draw() uint64 {
 	voters := l.voters()
 	for _, s := range voters {
 		if id := string(s.ID); id != l.group.raftID && !l.calling[id] {
-			l.calling[id] = l.group.transport.confirming.start(func() { l.callMember(s) })
+			l.calling[id] = l.group.transport.calls.start(func() { l.callMember(s) })
 		}
 	}
 	l.countLocked(voters)

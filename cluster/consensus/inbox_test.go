@@ -25,6 +25,7 @@ import (
 type message struct {
 	caller, callee  *peer
 	heartbeat, vote bool // a pre-vote is neither
+	order           bool // to stand for election
 	response        bool
 }
 
@@ -84,7 +85,7 @@ func (c *lateConn) Write(b []byte) (int, error) {
 	if !bytes.HasPrefix(b, []byte(preambleMagic)) {
 		var args raft.AppendEntriesRequest
 		appends := b[0] == 0 && codec.NewDecoderBytes(b[1:], new(codec.MsgpackHandle)).Decode(&args) == nil
-		c.call = message{caller: c.net.peer(c.from), callee: c.net.peer(c.to), heartbeat: appends && isHeartbeat(&args), vote: b[0] == 1}
+		c.call = message{caller: c.net.peer(c.from), callee: c.net.peer(c.to), heartbeat: appends && isHeartbeat(&args), vote: b[0] == 1, order: b[0] == 3}
 		if err := c.await(c.call); err != nil {
 			return 0, err
 		}
@@ -195,10 +196,7 @@ func TestAHeartbeatOfALaterTermEndsALeadership(t *testing.T) {
 		network.delay(func(m message) bool { return m.involves(old) })
 		go old.Propose(t.Context(), 1, []byte("never committed"))
 		synctest.Wait()
-		// This is the call of replacement.callElection.
-		err := third.transport.TimeoutNow(raft.ServerID(next.RaftID()), raft.ServerAddress(next.addr),
-			&raft.TimeoutNowRequest{RPCHeader: third.rpcHeader()}, new(raft.TimeoutNowResponse))
-		if err != nil {
+		if err := third.transport.tellToStand(next.seat()); err != nil { // as in a replacement
 			t.Fatal(err)
 		}
 		synctest.Wait()

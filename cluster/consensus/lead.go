@@ -24,6 +24,7 @@ type term struct {
 	newest  uint8        // the highest version proposed, applied or not
 	joining []Member     // being admitted: they will get the whole log
 	waiting atomic.Int32 // requests that raft has not finished
+	leaving atomic.Int32 // hand-overs under way; new requests are refused meanwhile
 }
 
 // trackLeadership keeps the current term and the known leader up to date by raft's events,
@@ -136,6 +137,10 @@ func await[F raft.Future](g *Group, ctx context.Context, start func() F) (future
 		if t := g.currentTerm(); t != nil {
 			t.waiting.Add(1)
 			defer t.waiting.Add(-1)
+			if t.leaving.Load() > 0 {
+				done <- answer{err: raft.ErrLeadershipTransferInProgress}
+				return
+			}
 		}
 		f := start()
 		done <- answer{f, f.Error()}
@@ -359,12 +364,7 @@ func (g *Group) proposeError(err error) error {
 func (g *Group) TransferLeadership(ctx context.Context) error {
 	var errs error
 	for _, m := range g.successors() {
-		if !g.inOffice() {
-			return nil
-		}
-		_, err := await(g, ctx, func() raft.Future {
-			return g.raft.LeadershipTransferToServer(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr))
-		})
+		err := g.handOver(ctx, m)
 		if err == nil || !g.inOffice() {
 			return nil
 		}
@@ -380,4 +380,41 @@ func (g *Group) TransferLeadership(ctx context.Context) error {
 		errs = errors.New("no other voter")
 	}
 	return fmt.Errorf("hand over leadership: %w", errs)
+}
+
+// handOver stops taking requests, lets a member catch up, tells it to stand for election, and waits for
+// the end of the term. It gives up after the time of an election.
+//
+// Raft's own hand-over is not used. Its second attempt with a member that is behind and does not respond
+// may never end, and the node then refuses all commands in this term and in every later one.
+func (g *Group) handOver(ctx context.Context, to Member) error {
+	t := g.currentTerm()
+	if t == nil || !g.inOffice() {
+		return g.errNotLeader()
+	}
+	t.leaving.Add(1)
+	defer t.leaving.Add(-1)
+	ctx, cancel := context.WithTimeout(ctx, g.opt.Election)
+	defer cancel()
+	// A request that is under way may still add an entry. One that takes long waits for the machine.
+	for end := time.Now().Add(g.opt.Election / 4); t.waiting.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	if err := g.awaitCaughtUp(ctx, to.RaftID, g.raft.LastIndex()); err != nil {
+		return err
+	}
+	failed := make(chan error, 1)
+	g.transport.calls.start(func() {
+		if err := g.transport.tellToStand(to); err != nil {
+			failed <- err
+		}
+	})
+	select {
+	case <-t.ctx.Done():
+		return nil
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("wait for its election: %w", ctx.Err())
+	}
 }

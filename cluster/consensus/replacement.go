@@ -242,8 +242,7 @@ func (r *replacement) callElection(others []probeResult) bool {
 	}
 	r.calledAt, r.cooldown = time.Now(), min(max(2*r.cooldown, g.opt.Election), g.opt.SilentCooldown)
 	next := all[0]
-	err := g.transport.TimeoutNow(raft.ServerID(next.RaftID), raft.ServerAddress(next.Addr), &raft.TimeoutNowRequest{RPCHeader: g.rpcHeader()}, &raft.TimeoutNowResponse{})
-	if err == nil {
+	if err := g.transport.tellToStand(next.Member); err == nil {
 		g.log.Info("the leader responds late, while the other masters reach each other well: they elect another", "next", next.Addr)
 	}
 	return true

@@ -49,7 +49,7 @@ type transport struct {
 	commandDue  atomic.Bool // a member may have nothing but a snapshot; see Group.Applied
 
 	leadership atomic.Pointer[Leadership] // nil unless LeadConfirmed runs a term
-	confirming tasks                      // its calls
+	calls      tasks                      // its calls, and those of a hand-over
 }
 
 // rpcTimeout is how long a call to another member may make no progress. A follower syncs its
@@ -79,7 +79,7 @@ func (t *transport) closeAll() error {
 	err := t.NetworkTransport.Close()
 	t.NetworkTransport.CloseStreams()
 	t.stream.closeConns()
-	t.confirming.stop()
+	t.calls.stop()
 	return err
 }
 
@@ -209,6 +209,12 @@ func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, a
 
 func (t *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return t.NetworkTransport.TimeoutNow(id, target(id, addr), args, resp)
+}
+
+// tellToStand has a member stand for election at once. The others vote although they have a leader.
+func (t *transport) tellToStand(m Member) error {
+	request := &raft.TimeoutNowRequest{RPCHeader: t.group.rpcHeader()}
+	return t.TimeoutNow(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr), request, new(raft.TimeoutNowResponse))
 }
 
 // progress records what other members have acknowledged to this node as the leader.
