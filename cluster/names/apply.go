@@ -164,6 +164,8 @@ func executeInStore(w *writer, c *Command) error {
 		return removeCollected(w, c.Collected.Garbage)
 	case c.ResetTime != nil:
 		return resetTime(w, c)
+	case c.AcceptLoss != nil:
+		return acceptLoss(w, c.AcceptLoss)
 	case c.NoteCeiling != nil:
 		w.state.noteCeiling(c.NoteCeiling)
 	case c.Recovered != nil:

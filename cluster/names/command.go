@@ -45,7 +45,8 @@ type Command struct {
 	// TimeInDoubt is set by the leader, if no majority of clocks agrees on the time.
 	TimeInDoubt bool
 
-	SwapBlobs *SwapBlobs // for admins
+	SwapBlobs  *SwapBlobs  // for admins
+	AcceptLoss *AcceptLoss // for admins
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -229,6 +230,12 @@ type SwapBlobs struct {
 	Version VersionID // as Query.GetContent gives it
 	Old     ContentID // which must still belong to that version
 	New     Content   // with the kind of checksum that Old has
+}
+
+// AcceptLoss marks up to MaxPage blobs whose loss an operator has accepted. It changes no object, so
+// they may be of locked versions. Blobs without a row are skipped.
+type AcceptLoss struct {
+	Blobs []volume.FileID
 }
 
 // Hold keeps the blobs of all contents that have a name now, until it expires or is released.

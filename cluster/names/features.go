@@ -14,6 +14,7 @@ type feature struct {
 // laterFeatures lists all of them; a test compares it with the fields that FirstVersion had.
 var laterFeatures = []feature{
 	{"Command.SwapBlobs", 4, func(c *Command) bool { return c.SwapBlobs != nil }},
+	{"Command.AcceptLoss", 4, func(c *Command) bool { return c.AcceptLoss != nil }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -166,6 +166,7 @@ type Unnamed struct {
 type BlobRows struct {
 	After volume.FileID
 	Limit int
+	Bare  bool // without their owners, which cost two more reads each
 }
 
 // BlobRow is a blob with its owner.
@@ -174,4 +175,5 @@ type BlobRow struct {
 	Content     ContentID
 	Bucket, Key string    // of the object or the upload; "" for garbage
 	Version     VersionID // of the object, if its bucket has or had versioning
+	Accepted    bool      // see AcceptLoss
 }

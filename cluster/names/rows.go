@@ -133,9 +133,10 @@ type contentOwner struct {
 }
 
 type blobRow struct {
-	Content ContentID
-	Cookie  volume.Cookie
-	Size    int64
+	Content  ContentID
+	Cookie   volume.Cookie
+	Size     int64
+	Accepted bool // see AcceptLoss
 }
 
 // garbageRow stands for one content, or for the parts of an upload.

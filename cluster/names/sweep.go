@@ -69,14 +69,30 @@ func listBlobRows(r *reader, q *BlobRows) Answer {
 		}
 		row := decode[blobRow](r, key, value)
 		id := volume.FileID{Volume: volume.ID(binary.BigEndian.Uint32(key[1:])), Key: volume.Key(lastID(key)), Cookie: row.Cookie}
-		listed := BlobRow{Blob: Blob{ID: id, Size: row.Size}, Content: row.Content}
-		owner := ownerOf(r, row.Content)
-		if version, named := r.nameOf(row.Content, owner); named {
-			listed.Bucket, listed.Key, listed.Version = owner.Bucket, owner.Key, version
+		listed := BlobRow{Blob: Blob{ID: id, Size: row.Size}, Content: row.Content, Accepted: row.Accepted}
+		if !q.Bare {
+			owner := ownerOf(r, row.Content)
+			if version, named := r.nameOf(row.Content, owner); named {
+				listed.Bucket, listed.Key, listed.Version = owner.Bucket, owner.Key, version
+			}
 		}
 		a.BlobRows = append(a.BlobRows, listed)
 	}
 	return a
+}
+
+func acceptLoss(w *writer, c *AcceptLoss) error {
+	if len(c.Blobs) > MaxPage {
+		return s3error.New(s3error.InvalidArgument, "The command names %d blobs; the limit is %d.", len(c.Blobs), MaxPage)
+	}
+	for _, id := range c.Blobs {
+		key := blobKey(id.Volume, id.Key)
+		if row, found := get[blobRow](w.reader, key); found {
+			row.Accepted = true
+			put(w, key, row)
+		}
+	}
+	return nil
 }
 
 // ownerOf decodes none of the content's blobs.

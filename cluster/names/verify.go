@@ -191,7 +191,7 @@ func (v *verifier) contentSize(id ContentID) int64 {
 	blobs := v.blobs(id)
 	for _, b := range blobs {
 		row := need[blobRow](v.reader, v.reach(blobKey(b.ID.Volume, b.ID.Key)))
-		v.expect(row == blobRow{id, b.ID.Cookie, b.Size}, "blob %d of volume %d disagrees with content %d", b.ID.Key, b.ID.Volume, id)
+		v.expect(row == blobRow{id, b.ID.Cookie, b.Size, row.Accepted}, "blob %d of volume %d disagrees with content %d", b.ID.Key, b.ID.Volume, id)
 	}
 	return sizeOf(blobs)
 }

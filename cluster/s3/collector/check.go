@@ -25,6 +25,11 @@ const (
 	// nothing, and read only the indexes of volumes; the scrub reads the bytes.
 	CheckingNames Phase = "names"
 	CheckingBlobs Phase = "blobs"
+	// Accepting takes the place of CheckingNames. It also records that the operator accepts the loss of
+	// the missing blobs. That removes nothing, so a restore can still repair their objects.
+	Accepting Phase = "accept"
+	// Foreseeing stands alone. It lists the blobs that would be missing without the cursor's volume.
+	Foreseeing Phase = "foresee"
 )
 
 // Cursor says where work goes on. It begins with a Phase alone.
@@ -46,9 +51,10 @@ type Step struct {
 
 // Counts sorts blobs by kind. Those that come or go meanwhile may be left out.
 type Counts struct {
-	Named   Amount `json:"named"`   // of objects and of open uploads, the missing ones included
-	Missing Amount `json:"missing"` // they have a name, but are not stored, or known to be damaged
-	Garbage Amount `json:"garbage"` // they have lost their name, and are deleted after s3.garbage_after
+	Named    Amount `json:"named"`    // of objects and of open uploads, the missing ones included
+	Missing  Amount `json:"missing"`  // they have a name, but are not stored, or known to be damaged
+	Accepted Amount `json:"accepted"` // the same, but an operator has accepted their loss
+	Garbage  Amount `json:"garbage"`  // they have lost their name, and are deleted after s3.garbage_after
 	// The others have no row. Their bytes include what a record has besides its data.
 	Young   Amount `json:"young"`   // their uploads may still be under way
 	Spared  Amount `json:"spared"`  // they are kept after a recovery, until the operator agrees
@@ -58,7 +64,7 @@ type Counts struct {
 
 // Plus returns the sum of two Counts.
 func (c Counts) Plus(d Counts) Counts {
-	return Counts{c.Named.plus(d.Named), c.Missing.plus(d.Missing), c.Garbage.plus(d.Garbage),
+	return Counts{c.Named.plus(d.Named), c.Missing.plus(d.Missing), c.Accepted.plus(d.Accepted), c.Garbage.plus(d.Garbage),
 		c.Young.plus(d.Young), c.Spared.plus(d.Spared), c.Orphans.plus(d.Orphans), c.Swept.plus(d.Swept)}
 }
 
@@ -85,7 +91,8 @@ type Missing struct {
 	Blob   string `json:"blob"`
 	Size   int64  `json:"size"`
 
-	Version names.VersionID `json:"version,omitempty"` // if the bucket has or had versioning
+	Version  names.VersionID `json:"version,omitempty"`  // if the bucket has or had versioning
+	Accepted bool            `json:"accepted,omitempty"` // an operator has accepted its loss
 }
 
 // Skipped is a volume that a phase could not finish.
@@ -109,33 +116,67 @@ func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
 			return Step{}, fmt.Errorf("record the consent: %w", err)
 		}
 	}
-	w := &walk{store: s, volumes: ids, step: Step{Volumes: len(ids), Next: &from}}
-	if from.Phase == CheckingNames {
+	w := &walk{store: s, volumes: ids, oneVolume: from.Phase == Foreseeing, step: Step{Volumes: len(ids), Next: &from}}
+	if from.Phase == CheckingNames || from.Phase == Accepting {
 		if w.damaged, err = s.Volumes.Damaged(ctx); err != nil {
 			return Step{}, fmt.Errorf("ask what the scrub has found: %w", err)
 		}
 	}
-	for phase, deadline := from.Phase, time.Now().Add(stepTime); ; {
-		if err := w.advance(ctx); err != nil {
-			return Step{}, err
-		}
-		next := w.step.Next
-		if next == nil || next.Phase != phase {
-			w.step.Done = len(ids)
-			return w.step, nil
-		}
-		if w.step.Done, _ = slices.BinarySearch(ids, next.Volume); len(w.step.Missing) >= names.MaxPage || time.Now().After(deadline) {
-			return w.step, nil
+	if err := w.run(ctx); err != nil {
+		return Step{}, err
+	}
+	if from.Phase == Accepting {
+		if err := w.accept(ctx); err != nil {
+			return Step{}, fmt.Errorf("accept the loss: %w", err)
 		}
 	}
+	return w.step, nil
 }
 
 // walk is one step in progress. step.Next is where it is.
 type walk struct {
-	store   Store
-	volumes []volume.ID
-	damaged map[volume.FileID]bool
-	step    Step
+	store     Store
+	volumes   []volume.ID
+	damaged   map[volume.FileID]bool
+	oneVolume bool // it ends with the rows of the volume at which it has begun
+	bare      bool // it reads the owners only of absent blobs, so it cannot count named ones and garbage
+	step      Step
+}
+
+// run advances until the phase ends, or the step is long enough.
+func (w *walk) run(ctx context.Context) error {
+	for phase, deadline := w.step.Next.Phase, time.Now().Add(stepTime); ; {
+		if err := w.advance(ctx); err != nil {
+			return err
+		}
+		next := w.step.Next
+		if next == nil || next.Phase != phase {
+			w.step.Done = len(w.volumes)
+			return nil
+		}
+		w.step.Done, _ = slices.BinarySearch(w.volumes, next.Volume)
+		if len(w.step.Missing) >= names.MaxPage || time.Now().After(deadline) {
+			return nil
+		}
+	}
+}
+
+// accept records that the loss of the step's missing blobs is accepted.
+func (w *walk) accept(ctx context.Context) error {
+	var ids []volume.FileID
+	for i, m := range w.step.Missing {
+		if id, err := volume.ParseFileID(m.Blob); err == nil && !m.Accepted {
+			ids, w.step.Missing[i].Accepted = append(ids, id), true
+		}
+	}
+	for batch := range slices.Chunk(ids, names.MaxPage) {
+		if err := w.store.do(ctx, names.Command{AcceptLoss: &names.AcceptLoss{Blobs: batch}}); err != nil {
+			return err
+		}
+	}
+	c := &w.step.Counts
+	c.Accepted, c.Missing = c.Accepted.plus(c.Missing), Amount{}
+	return nil
 }
 
 // advance does one page. It skips the rest of a volume that fails.
@@ -145,12 +186,12 @@ func (w *walk) advance(ctx context.Context) (err error) {
 	switch at.Phase {
 	case Sweeping:
 		id, err = w.scanPage(ctx, at, &Cursor{Phase: CheckingNames}, w.sweep)
-	case CheckingNames:
+	case CheckingNames, Accepting, Foreseeing:
 		id, err = w.checkNames(ctx, at)
 	case CheckingBlobs:
 		id, err = w.scanPage(ctx, at, nil, w.countUnnamed)
 	default:
-		return fmt.Errorf("%w: phase %.40q is none of sweep, names and blobs", volume.ErrBadRequest, at.Phase)
+		return fmt.Errorf("%w: phase %.40q is none of sweep, names, blobs, accept and foresee", volume.ErrBadRequest, at.Phase)
 	}
 	if err == nil || !isAboutVolume(ctx, err) {
 		return err
@@ -199,15 +240,24 @@ func (w *walk) countUnnamed(_ context.Context, _ volume.ID, page scannedPage) er
 // later listing has them unless they were deleted.
 func (w *walk) checkNames(ctx context.Context, at Cursor) (volume.ID, error) {
 	after := volume.FileID{Volume: at.Volume, Key: at.Key}
-	rows, err := w.store.rowsAfter(ctx, after)
-	if err != nil || len(rows) == 0 {
-		w.step.Next = &Cursor{Phase: CheckingBlobs}
+	rows, err := w.store.rows(ctx, names.BlobRows{After: after, Limit: names.MaxPage, Bare: w.bare})
+	switch {
+	case err != nil:
 		return 0, err
+	case w.oneVolume && (len(rows) == 0 || rows[0].Blob.ID.Volume != at.Volume):
+		w.step.Next = nil
+		return 0, nil
+	case len(rows) == 0:
+		w.step.Next = &Cursor{Phase: CheckingBlobs}
+		return 0, nil
 	}
 	first := rows[0].Blob.ID
 	rows = slices.DeleteFunc(rows, func(r names.BlobRow) bool { return r.Blob.ID.Volume != first.Volume })
 	last := rows[len(rows)-1].Blob.ID
-	stored, err := w.store.storedBetween(ctx, first.Volume, first.Key, last.Key)
+	var stored map[volume.Key]blobpeer.File
+	if at.Phase != Foreseeing {
+		stored, err = w.store.storedBetween(ctx, first.Volume, first.Key, last.Key)
+	}
 	if err != nil && !errors.Is(err, volume.ErrNoVolume) {
 		return first.Volume, err
 	}
@@ -215,14 +265,14 @@ func (w *walk) checkNames(ctx context.Context, at Cursor) (volume.ID, error) {
 	for _, row := range rows {
 		if row.Bucket == "" {
 			w.step.Counts.Garbage.add(row.Blob.Size)
-			continue
+		} else {
+			w.step.Counts.Named.add(row.Blob.Size)
 		}
-		w.step.Counts.Named.add(row.Blob.Size)
 		if f, ok := stored[row.Blob.ID.Key]; !ok || f.Lost() || w.damaged[volume.FileID{Volume: first.Volume, Key: f.Key}] {
 			absent[row.Blob.ID] = true
 		}
 	}
-	w.step.Next = &Cursor{CheckingNames, last.Volume, last.Key}
+	w.step.Next = &Cursor{at.Phase, last.Volume, last.Key}
 	return first.Volume, w.noteMissing(ctx, absent, after, last)
 }
 
@@ -230,22 +280,31 @@ func (w *walk) checkNames(ctx context.Context, at Cursor) (volume.ID, error) {
 // never gets one again (rule N5). Their rows follow after, up to last.
 func (w *walk) noteMissing(ctx context.Context, absent map[volume.FileID]bool, after, last volume.FileID) error {
 	for len(absent) > 0 && cmp.Or(cmp.Compare(after.Volume, last.Volume), cmp.Compare(after.Key, last.Key)) < 0 {
-		rows, err := w.store.rowsAfter(ctx, after)
+		rows, err := w.store.rows(ctx, names.BlobRows{After: after, Limit: names.MaxPage})
 		if err != nil || len(rows) == 0 {
 			return err
 		}
 		for _, row := range rows {
-			if after = row.Blob.ID; absent[after] && row.Bucket != "" {
-				w.step.Counts.Missing.add(row.Blob.Size)
-				w.step.Missing = append(w.step.Missing, Missing{Bucket: row.Bucket, Key: row.Key, Blob: after.String(), Size: row.Blob.Size, Version: row.Version})
+			after = row.Blob.ID
+			if absent[after] && row.Bucket != "" {
+				w.step.addMissing(row)
 			}
 		}
 	}
 	return nil
 }
 
-func (s Store) rowsAfter(ctx context.Context, after volume.FileID) ([]names.BlobRow, error) {
-	a, err := s.ask(ctx, names.Query{BlobRows: &names.BlobRows{After: after, Limit: names.MaxPage}})
+func (s *Step) addMissing(row names.BlobRow) {
+	if row.Accepted {
+		s.Counts.Accepted.add(row.Blob.Size)
+	} else {
+		s.Counts.Missing.add(row.Blob.Size)
+	}
+	s.Missing = append(s.Missing, Missing{Bucket: row.Bucket, Key: row.Key, Blob: row.Blob.ID.String(), Size: row.Blob.Size, Version: row.Version, Accepted: row.Accepted})
+}
+
+func (s Store) rows(ctx context.Context, page names.BlobRows) ([]names.BlobRow, error) {
+	a, err := s.ask(ctx, names.Query{BlobRows: &page})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", errNames, err)
 	}

@@ -134,3 +134,31 @@ func TestOnlyTheCatalogSaysThatAVolumeIsGone(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAcceptedLossStaysListedAndHidesNoOther(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("many", l.storeMany(1, names.MaxPage+1))
+		later := l.put("later", l.store(2))
+		l.volumes.change(func() { delete(l.volumes.files, 1) })
+		if got := l.walk(collector.Accepting).Counts; got.Accepted.Blobs != names.MaxPage+1 || got.Missing.Blobs != 0 {
+			t.Errorf("accepting: %+v", got)
+		}
+		l.volumes.change(func() { delete(l.volumes.files[2], later[0].ID.Key) })
+		got := l.walk(collector.CheckingNames)
+		if c := got.Counts; c.Accepted.Blobs != names.MaxPage+1 || c.Missing.Blobs != 1 || len(got.Missing) != names.MaxPage+2 || l.summary().Usage.Objects != 2 {
+			t.Errorf("after another loss: %+v, %d listed", c, len(got.Missing))
+		}
+	})
+}
+
+func TestForeseeingListsTheNamedBlobsOfOneVolume(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("all", l.store(1, 2, 3))
+		l.discard(l.store(2))
+		l.volumes.fails[2] = volume.ErrUnavailable
+		step, err := l.Step(t.Context(), collector.Cursor{Phase: collector.Foreseeing, Volume: 2})
+		if err != nil || len(step.Missing) != 1 || step.Missing[0].Key != "all" || step.Next != nil {
+			t.Errorf("%+v, %v", step, err)
+		}
+	})
+}

@@ -17,7 +17,8 @@ import (
 
 type checkOptions struct {
 	common
-	sweep bool
+	sweep  bool
+	accept bool
 }
 
 func newCheckCommand() *cobra.Command {
@@ -33,17 +34,23 @@ for --sweep after weedd recover, and if there are unusually many, because these 
 objects whose names were lost. Run the check without --sweep first. After weedd recover,
 lifecycle rules wait for --sweep too.
 
+--accept-loss records that you accept the loss of the missing blobs, also of locked
+versions. The status is then healthy again. Their objects stay listed and unreadable, and
+weedd restore --repair can still repair them, so keep the backups that may have them.
+
 Run this command on a master's host, or on a host listed in access.admin.
 
-Exit codes: 0 if every name has its blobs, 1 if one has not or a volume had to be skipped,
-2 if no master could answer or the command line is wrong.`,
+Exit codes: 0 if no blob is missing whose loss was not accepted, 1 if one is or a volume
+had to be skipped, 2 if no master could answer or the command line is wrong.`,
 		Example: `  weedd s3 check
   weedd s3 check --json
-  weedd s3 check --sweep`,
+  weedd s3 check --sweep
+  weedd s3 check --accept-loss`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&o.sweep, "sweep", false, "agree that blobs without a name are deleted for good, and delete them first")
+	cmd.Flags().BoolVar(&o.accept, "accept-loss", false, "accept the loss of the missing blobs; this deletes nothing")
 	return cmd
 }
 
@@ -55,6 +62,9 @@ type checkResult struct {
 }
 
 func (o *checkOptions) run(cmd *cobra.Command) error {
+	if o.sweep && o.accept {
+		return usageError("give either --sweep or --accept-loss")
+	}
 	result := checkResult{MissingBlobs: []collector.Missing{}, Skipped: []collector.Skipped{}}
 	if err := o.call(cmd, func(c *admin.Cluster) error { return o.walk(cmd, c, &result) }); err != nil {
 		return err
@@ -64,7 +74,7 @@ func (o *checkOptions) run(cmd *cobra.Command) error {
 	}
 	switch missing := int(result.Missing.Blobs); {
 	case missing > 0:
-		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s %s missing; store those objects again, or restore them from a backup",
+		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s %s missing; repair those objects from a backup with weedd restore DIR s3:// --repair, store them again, or accept the loss with --accept-loss",
 			volume.Count(missing, "blob"), volume.Agree(missing, "is", "are")))
 	case len(result.Skipped) > 0:
 		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s had to be skipped; see weedd status", volume.Count(len(result.Skipped), "volume")))
@@ -74,13 +84,17 @@ func (o *checkOptions) run(cmd *cobra.Command) error {
 
 var phaseTitles = map[collector.Phase]string{
 	collector.Sweeping: "sweeping", collector.CheckingNames: "checking names", collector.CheckingBlobs: "checking blobs",
+	collector.Accepting: "accepting the loss",
 }
 
 // walk has the masters do step after step. Without --json it prints missing blobs as they are found.
 func (o *checkOptions) walk(cmd *cobra.Command, c *admin.Cluster, result *checkResult) error {
-	phases := []collector.Phase{collector.Sweeping, collector.CheckingNames, collector.CheckingBlobs}
-	if !o.sweep {
-		phases = phases[1:]
+	phases := []collector.Phase{collector.CheckingNames, collector.CheckingBlobs}
+	switch {
+	case o.sweep:
+		phases = slices.Insert(phases, 0, collector.Sweeping)
+	case o.accept:
+		phases[0] = collector.Accepting
 	}
 	at, shown := &collector.Cursor{Phase: phases[0]}, 0
 	progress := output.NewProgress(cmd.ErrOrStderr(), phaseTitles[at.Phase], 100, false)
@@ -120,7 +134,11 @@ func missingLines(missing []collector.Missing) string {
 		if m.Version != "" {
 			name = fmt.Sprintf("version %s of %s", m.Version, name)
 		}
-		fmt.Fprintf(&b, "missing: blob %s (%s) of %s\n", m.Blob, output.FormatBytes(m.Size), output.EscapeLine(name))
+		kind := "missing"
+		if m.Accepted {
+			kind = "accepted"
+		}
+		fmt.Fprintf(&b, "%s: blob %s (%s) of %s\n", kind, m.Blob, output.FormatBytes(m.Size), output.EscapeLine(name))
 	}
 	return b.String()
 }
@@ -137,6 +155,9 @@ func (r checkResult) text(swept bool) string {
 	fmt.Fprintln(table, "KIND\tBLOBS\tSIZE\tMEANING")
 	row("named", r.Named, "of objects and open uploads")
 	row("missing", r.Missing, "named, but not stored, or damaged")
+	if r.Accepted.Blobs > 0 {
+		row("accepted", r.Accepted, "missing too, but an operator has accepted their loss")
+	}
 	row("garbage", r.Garbage, "of replaced and deleted objects; deleted after s3.garbage_after")
 	row("young", r.Young, "without a name yet; orphans after two days at most")
 	row("orphans", r.Orphans, "without a name for good; the sweep deletes them")
