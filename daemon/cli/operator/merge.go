@@ -42,7 +42,8 @@ folders when you no longer need them; "weedd volume export" can read them.` + ad
 				return command.WithExitCode(command.ExitUsage, errors.New("--yes only confirms --keep; a merge needs no confirmation"))
 			}
 			sure := yes || keep == ""
-			return o.requestWithConsent(cmd, cluster.Operation{Merge: &cluster.Merge{Volumes: ids, Keep: keep, DryRun: !sure}}, sure, "what only the other copies have may be lost")
+			return o.requestWithConsent(cmd, cluster.Operation{Merge: &cluster.Merge{Volumes: ids, Keep: keep, DryRun: !sure}}, consent{
+				given: sure, when: "what only the other copies have may be lost", volumes: ids, fate: mayLoseBytes})
 		},
 	}
 	o.addFlags(cmd)

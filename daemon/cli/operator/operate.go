@@ -347,7 +347,7 @@ copy returns later, it is not used: its files are set aside on its host, where
 "weedd volume export" can read them. The command is refused while a copy with the whole
 volume is available.
 
-Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
+Without --yes, only print what would be lost, also in objects of S3.` + adminHelp + exitCodesHelp,
 		Example: `  weedd explain 7
   weedd promote 7 192.168.100.172:8080
   weedd promote 7 192.168.100.172:8080 --yes`,
@@ -356,7 +356,8 @@ Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
 			if err != nil {
 				return command.WithExitCode(command.ExitUsage, err)
 			}
-			return o.requestWithConsent(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: args[1], DryRun: !yes}}, yes, "all copies in sync are permanently lost")
+			return o.requestWithConsent(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: args[1], DryRun: !yes}}, consent{
+				given: yes, when: "all copies in sync are permanently lost", volumes: []volume.ID{id}, fate: mayLoseBytes})
 		},
 	}
 	o.addFlags(cmd)
@@ -364,20 +365,41 @@ Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
 	return cmd
 }
 
-// requestWithConsent requests an operation that loses files. Without yes it only shows what would
-// happen. when is the condition that the user confirms with --yes.
-func (o *requester) requestWithConsent(cmd *cobra.Command, op cluster.Operation, yes bool, when string) error {
+// consent is what an operator agrees to with --yes.
+type consent struct {
+	given   bool
+	when    string // the condition that it confirms
+	volumes []volume.ID
+	fate    string // of the objects of S3 in those
+}
+
+// requestWithConsent requests an operation that loses files. Without consent it only shows what would
+// happen.
+func (o *requester) requestWithConsent(cmd *cobra.Command, op cluster.Operation, c consent) error {
 	out, err := o.request(cmd, op)
 	if err != nil {
 		return err
 	}
-	if o.json {
-		err = output.PrintJSON(cmd.OutOrStdout(), out)
-	} else {
-		err = printRepair(cmd.OutOrStdout(), out)
+	var cost *objectCost
+	var note string
+	switch {
+	case !touchesS3(out):
+	case c.given:
+		note = "weedd status will say whether objects of S3 lack bytes now, and what brings them back\n"
+	default:
+		cost = o.findObjectCost(cmd, c.volumes)
+		note = cost.text(c.fate)
 	}
-	if err == nil && !yes {
-		err = command.WithExitCode(command.ExitUsage, fmt.Errorf("nothing was changed; add --yes if %s", when))
+	if o.json {
+		err = output.PrintJSON(cmd.OutOrStdout(), struct {
+			cluster.Outcome
+			S3 *objectCost `json:"s3,omitempty"`
+		}{out, cost})
+	} else if err = printRepair(cmd.OutOrStdout(), out); err == nil {
+		_, err = io.WriteString(cmd.OutOrStdout(), note)
+	}
+	if err == nil && !c.given {
+		err = command.WithExitCode(command.ExitUsage, fmt.Errorf("nothing was changed; add --yes if %s", c.when))
 	}
 	return err
 }
@@ -403,7 +425,7 @@ volume do not count, nor does a copy that has missed a compaction: they are set 
 
 A volume whose restore has not ended can always be given up. Its partial copies are deleted.
 
-Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
+Without --yes, only print what would be lost, also in objects of S3.` + adminHelp + exitCodesHelp,
 		Example: `  weedd repair --dry-run
   weedd forget 7 12
   weedd forget 7 12 --yes`,
@@ -412,7 +434,9 @@ Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
 			if err != nil {
 				return err
 			}
-			return o.requestWithConsent(cmd, cluster.Operation{Forget: &cluster.Forget{Volumes: ids, DryRun: !yes}}, yes, "all copies are permanently lost")
+			return o.requestWithConsent(cmd, cluster.Operation{Forget: &cluster.Forget{Volumes: ids, DryRun: !yes}}, consent{
+				given: yes, when: "all copies are permanently lost", volumes: ids,
+				fate: "cannot be read without these volumes, until a restore repairs them"})
 		},
 	}
 	o.addFlags(cmd)

@@ -51,6 +51,8 @@ for, so --whole succeeds, although its files cannot be read while its host is do
 cluster of several hosts a warning says so.
 With S3, every master must also vote in its names and be up to date there. While S3 waits
 for the section [s3] on some masters, --whole succeeds, so that each can be restarted.
+Objects that are lost, and a missing S3 port, end the word "healthy". They are warnings
+and do not fail --whole, because stopping a host risks nothing more.
 --whole also fails if a directory has a leftover copy that is no longer part of its
 volume (left_overs in JSON), because SeaweedFS would serve that copy after a move back.
 

@@ -1,0 +1,99 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/cluster/s3/collector"
+	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+)
+
+// objectCost counts the objects of S3 that have bytes in some volumes. Old versions and open uploads count.
+type objectCost struct {
+	Objects int            `json:"objects"`
+	Buckets map[string]int `json:"buckets"`
+	// Incomplete says why there may be more.
+	Incomplete string `json:"incomplete,omitempty"`
+}
+
+// mayLoseBytes is the fate of the objects in a volume that goes on with one of its copies.
+const mayLoseBytes = "may lose bytes; which of them do is known only afterwards"
+
+// maxBucketsShown bounds the text. --json has all buckets.
+const maxBucketsShown = 8
+
+// touchesS3 reports whether an outcome may be about a volume of S3.
+func touchesS3(out cluster.Outcome) bool {
+	return out.More > 0 || slices.ContainsFunc(out.Volumes, func(x cluster.Explanation) bool { return volume.IsReserved(x.Entry.Spec.Collection) })
+}
+
+// findObjectCost asks the names, for at most the command's timeout.
+func (o *requester) findObjectCost(cmd *cobra.Command, ids []volume.ID) *objectCost {
+	ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
+	defer cancel()
+	cost := &objectCost{Buckets: map[string]int{}}
+	if err := cost.count(ctx, o.masters, cmd, ids); ctx.Err() != nil {
+		cost.Incomplete = fmt.Sprintf("the names were not read within %v; try a longer --timeout", o.timeout)
+	} else if err != nil {
+		cost.Incomplete = err.Error()
+	}
+	return cost
+}
+
+func (c *objectCost) count(ctx context.Context, masters []string, cmd *cobra.Command, ids []volume.ID) error {
+	flags := command.AdminFlags{Masters: masters}
+	admin, err := flags.Connect(ctx, cmd.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	seen := map[collector.Missing]bool{}
+	for _, id := range ids {
+		for at := (&collector.Cursor{Phase: collector.Foreseeing, Volume: id}); at != nil; {
+			var step collector.Step
+			if err := admin.Post(ctx, s3admin.CheckPath, at, &step); err != nil {
+				return err
+			}
+			for _, m := range step.Missing {
+				if object := (collector.Missing{Bucket: m.Bucket, Key: m.Key, Version: m.Version}); !seen[object] {
+					seen[object] = true
+					c.Objects++
+					c.Buckets[m.Bucket]++
+				}
+			}
+			at = step.Next
+		}
+	}
+	return nil
+}
+
+// text says what the objects lose. fate follows their number.
+func (c *objectCost) text(fate string) string {
+	switch {
+	case c.Objects == 0 && c.Incomplete != "":
+		return fmt.Sprintf("what this costs in objects of S3 cannot be known now: %s\n", output.EscapeLine(c.Incomplete))
+	case c.Objects == 0:
+		return "this costs no object of S3\n"
+	}
+	var buckets []string
+	for _, name := range slices.Sorted(maps.Keys(c.Buckets)) {
+		buckets = append(buckets, fmt.Sprintf("%d in %s", c.Buckets[name], name))
+	}
+	if more := len(buckets) - maxBucketsShown; more > 0 {
+		buckets = append(buckets[:maxBucketsShown], "others in "+volume.Count(more, "more bucket"))
+	}
+	text := fmt.Sprintf("%s of S3 (%s) %s\n", volume.Count(c.Objects, "object"), strings.Join(buckets, ", "), fate)
+	if c.Incomplete != "" {
+		text += fmt.Sprintf("there may be more: %s\n", output.EscapeLine(c.Incomplete))
+	}
+	return text
+}
