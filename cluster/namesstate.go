@@ -47,8 +47,25 @@ type NamesMember struct {
 	Size    int64  `json:"size"`           // bytes on its disk
 	Full    bool   `json:"full,omitempty"` // its disk is too full for more names
 	Error   string `json:"error,omitempty"`
+	// Damage is what the scrub has found in its rows. It goes on with them while the others need it.
+	Damage string `json:"damage,omitempty"`
 	// AuditTrouble says why its master's audit log drops lines, or has lately.
 	AuditTrouble string `json:"audit_trouble,omitempty"`
+}
+
+// CanDoWithout reports whether the other members have a majority that is current, and not damaged.
+func (s NamesState) CanDoWithout(id NodeID) bool {
+	voters, others := 0, 0
+	for _, m := range s.Members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if m.ID != id && m.Current && m.Damage == "" {
+			others++
+		}
+	}
+	return others > voters/2
 }
 
 // IsWhole reports whether the names are as safe as they can be, so that a master may be stopped:

@@ -233,6 +233,8 @@ func (v View) Health() string {
 		return "degraded, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0 && v.hasDegraded():
 		return "degraded, " + number(SeverityWarn, "warning")
+	case v.S3.IsUnchecked():
+		return "not known yet: the objects of S3 are being checked"
 	case count[SeverityWarn] > 0:
 		return "healthy, " + number(SeverityWarn, "warning")
 	}

@@ -13,6 +13,8 @@ type ViewS3 struct {
 	NamesState
 	// UnservedSeconds is for how long this master has found that the names are not served.
 	UnservedSeconds int64 `json:"unserved_seconds,omitempty"`
+	// Doubt changes whenever objects may have lost blobs. Only the leading master sets it.
+	Doubt string `json:"doubt,omitempty"`
 }
 
 // S3Contents is what the leader of the names says about the store.
@@ -25,6 +27,8 @@ type S3Contents struct {
 	GarbageBytes int64 `json:"garbage_bytes"` // of deleted and replaced objects, until their blobs are deleted
 	// GarbageOverdueSeconds is for how long the oldest garbage has been due; 0 while a backup holds it.
 	GarbageOverdueSeconds int64 `json:"garbage_overdue_seconds,omitempty"`
+	// GarbageHeld says that a backup holds garbage.
+	GarbageHeld bool `json:"garbage_held,omitempty"`
 	// AheadSeconds is by how much the store's time is ahead of the masters' time.
 	AheadSeconds int64 `json:"ahead_seconds,omitempty"`
 	// Recovered says that names may have been lost, so the sweep spares what was stored before.
@@ -36,8 +40,10 @@ type S3Contents struct {
 	S3Sweep
 }
 
-// S3Sweep is what keeps the leader of the names from deleting blobs that have no name.
+// S3Sweep is what the leader of the names has found among the blobs.
 type S3Sweep struct {
+	Lost *S3Loss `json:"lost,omitempty"` // nil if it is of an older build
+
 	Orphans     int64  `json:"orphans,omitempty"`     // so many have stopped the sweep; 0 while it runs
 	Undeletable string `json:"undeletable,omitempty"` // a volume whose garbage could not be deleted, and why
 	Unswept     string `json:"unswept,omitempty"`     // a volume that could not be swept, and why

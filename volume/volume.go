@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -287,6 +288,19 @@ type CopyReport struct {
 	// Beside is another copy of the volume on this node, in another directory: the one that
 	// will replace this copy, or one that is left over.
 	Beside *CopyReport `json:"beside,omitempty"`
+}
+
+// FilesWithoutBytes returns the files in BadFiles and LostFiles. r may be nil.
+func (r *CopyReport) FilesWithoutBytes() (ids []FileID) {
+	if r == nil {
+		return nil
+	}
+	for text := range strings.FieldsSeq(r.BadFiles + " " + r.LostFiles) {
+		if id, err := ParseFileID(text); err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // Removed says which files of a copy another program has removed or replaced while they were

@@ -38,7 +38,7 @@ type problemCase struct {
 // Package disasters types such commands into the real program.
 func TestEveryProblemEndsAsItSays(t *testing.T) {
 	t.Parallel()
-	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, backupCases, restoreCases, s3Cases)
+	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, backupCases, restoreCases, s3Cases, s3LossCases)
 	for _, is := range problemTypes(t) {
 		if !slices.ContainsFunc(cases, func(c problemCase) bool { return c.is == is }) {
 			t.Errorf("no case causes and ends a problem of the type %q", is)
@@ -155,6 +155,7 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"weedd recover --without", func(a []string) (none cluster.Operation) { l.recoverWithout(volume.NodeID(a[0])); return none }},
 		{"weedd recover", func([]string) (none cluster.Operation) { l.recoverWithout(); return none }},
 		{"weedd s3 check --sweep", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
+		{"weedd s3 check --accept-loss", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 reset-time", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd collection delete", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},

@@ -54,6 +54,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		p := withHeadline(warnProblem(s3NoPort, "no client can reach the objects of S3: no master that is up has the section [s3]"), "S3 has no port")
 		problems = append(problems, withFirstStep(p, "start a master that has it; or add the section [s3] to the configuration of a master, and restart weedd there"))
 	}
+	problems = append(problems, lostObjectProblems(v)...)
 	problems = append(problems, namesHostProblems(v)...)
 	if s.Contents != nil {
 		problems = append(problems, s3ContentsProblems(s.Contents)...)
@@ -92,6 +93,9 @@ func namesMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 		}
 		if p, ok := namesMemberProblem(v.S3, m); ok {
 			problems = append(problems, p)
+		}
+		if m.Damage != "" {
+			problems = append(problems, namesDamageProblem(v, m))
 		}
 		if m.Full {
 			problems = append(problems, namesDiskProblem(v.S3, m))

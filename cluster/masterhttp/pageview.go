@@ -118,7 +118,7 @@ func (d *pageData) health() pageHealth {
 	switch {
 	case slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError }):
 		h.State = cluster.SeverityError
-	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
+	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard) || v.S3.IsUnchecked():
 		h.State = "unknown"
 	case slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityWarn }):
 		h.State = cluster.SeverityWarn

@@ -33,6 +33,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 	gauge("names_leading", "1 while this master leads the names.", oneIf(v.Leader == e.self))
 	gauge("names_members", "Members that the names should have.", int64(len(v.Members)))
 	gauge("names_members_current", "Members of the names that vote and are up to date.", int64(v.CountCurrent()))
+	gauge("s3_ports", "Masters that are up and serve S3.", int64(len(v.Addresses())))
 	for _, m := range v.Members {
 		if m.ID == e.self {
 			gauge("names_bytes", "Bytes that the rows of the names take on this master's disk.", m.Size)
@@ -49,6 +50,9 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 		gauge("s3_garbage_overdue_seconds", "Seconds for which the oldest garbage has been due.", c.GarbageOverdueSeconds)
 		gauge("s3_buckets_near_quota", "Buckets that use 90% of their quota or more.", c.Usage.NearQuota)
 		collectUsage(out, c.Usage)
+		if c.Lost != nil && (c.Lost.Known || c.Lost.Blobs > 0) {
+			gauge("s3_lost_blobs", "Blobs that objects lack, without those whose loss was accepted.", c.Lost.Blobs)
+		}
 	}
 }
 

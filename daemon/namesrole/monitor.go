@@ -49,7 +49,7 @@ func (m *monitor) run(ctx context.Context) {
 		}
 		v.UnservedSeconds = int64(time.Since(servedAt) / time.Second)
 		m.latest.Store(v)
-		if v.IsWhole() {
+		if v.IsWhole() && !v.IsUnchecked() {
 			await(ctx, tick.Until(wholeInterval), moved, nil)
 		} else {
 			await(ctx, troubledInterval, moved, nil)
@@ -94,7 +94,7 @@ func readContents(db *namedb.DB, buckets *surveyor, o Options) *cluster.S3Conten
 func contentsOf(s names.Summary, now time.Time, garbageAfter time.Duration) cluster.S3Contents {
 	c := cluster.S3Contents{
 		Buckets: s.Buckets, Keys: s.Keys, Objects: s.Usage.Objects, Uploads: s.Usage.Uploads, Bytes: s.Usage.Bytes, GarbageBytes: s.GarbageBytes,
-		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.Spared != 0,
+		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.Spared != 0, GarbageHeld: s.Holds > 0,
 	}
 	if s.Garbage > 0 && s.Holds == 0 {
 		c.GarbageOverdueSeconds = int64(max(now.Sub(s.OldestGarbage.Add(garbageAfter)), 0) / time.Second)

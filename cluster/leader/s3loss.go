@@ -1,0 +1,42 @@
+package leader
+
+import (
+	"slices"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// Problems of data that S3 has lost.
+const (
+	objectsLost  problemType = "objects-lost"
+	namesDamaged problemType = "names-damaged"
+)
+
+// lostObjectProblems reports objects that lack blobs. It is a warning: no copy of those is left that a
+// restart could put at risk.
+func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
+	lost := v.S3.LostBlobs()
+	if lost == nil || lost.Blobs == 0 {
+		return nil
+	}
+	p := warnProblem(objectsLost, "objects of S3 cannot be read: they lack %s with %s; weedd s3 check lists them", volume.Count(lost.Blobs, "blob"), cluster.Bytes(lost.Bytes))
+	p = withFirstStep(p, "%s, which repairs them; or store them again, or delete them; accept only the loss that is left then", v.Backup.RestoreAdvice("s3:// --repair"))
+	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
+}
+
+// namesDamageProblem reports a member that still runs on damaged rows. It stops as soon as it needs one.
+func namesDamageProblem(v *cluster.View, damaged cluster.NamesMember) cluster.ViewProblem {
+	p := withHeadline(warnProblem(namesDamaged, "master %s has damage in the names of S3: %s", damaged.Address, damaged.Damage), "the names of S3 are damaged")
+	others := slices.DeleteFunc(slices.Clone(v.S3.Members), func(m cluster.NamesMember) bool { return m.ID == damaged.ID || m.Damage != "" })
+	switch {
+	case v.S3.CanDoWithout(damaged.ID):
+		return withFirstStep(p, "wait: it is about to get them anew from the others")
+	case len(others) == 0:
+		return withFirstStep(p, "no master has them intact; try a new backup at once, and keep the older ones; then stop weedd on all masters, "+
+			"run weedd recover --names --empty-names --yes on one, and start them; then restore: %s", v.Backup.RestoreAdvice("s3://"))
+	case slices.ContainsFunc(others, func(m cluster.NamesMember) bool { return !m.Current }):
+		return withFirstStep(p, "bring back the other masters; it then gets the names anew by itself")
+	}
+	return withFirstStep(p, "stop weedd there, move the folder names out of its data directory, and start weedd; S3 may then wait for the step that this status shows next")
+}
