@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/daemon/cli"
 	"weedd/volume"
 	"weedd/volume/backup"
 	"weedd/volume/iolock"
@@ -82,6 +83,7 @@ type attempt struct {
 	// killAt counts the operations of the disk that isStep selects. The command dies in that one; 0 is never.
 	killAt int
 	isStep func(faultfs.Op) bool
+	stalls *stalls // nil for none
 }
 
 const exitKilled = -1
@@ -109,7 +111,13 @@ func (b *backups) execLocked(a attempt, args ...string) (stdout []byte, stderr s
 		return map[faultfs.Kind]time.Duration{faultfs.Read: a.delay, faultfs.Write: a.delay}[op.Kind]
 	})
 	began := b.w.journal.now()
-	stdout, stderr, code = b.w.operator.execUntil(ctx, b.disk, args...)
+	env := cli.Env{FS: b.disk, Dial: b.w.operator.dial}
+	if a.stalls != nil {
+		env.Dial = a.stalls.dial
+		b.disk.SetHang(a.stalls.hang)
+	}
+	stdout, stderr, code = b.w.operator.execUntil(ctx, env, args...)
+	b.disk.SetHang(nil)
 	switch open := b.disk.OpenFiles(); {
 	case killed():
 		code = exitKilled
@@ -140,6 +148,7 @@ func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr 
 		return nil, stderr
 	}
 	run.ended, run.promised, run.s3 = time.Now(), promised, s3.end(w.objects)
+	w.checkObjectsAreSaved(run)
 	w.files.excuse(promised, func(f *file) bool {
 		switch {
 		case w.chapter.has(restored), f.retired, f.ttl > 0 && w.chapter.has(wrongClock):

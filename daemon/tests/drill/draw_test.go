@@ -45,7 +45,7 @@ func limitOpenFiles(seed uint64, s story) story {
 }
 
 // measuredSeeds are in the table of DRILL.md. They get no step that changes the cluster.
-var measuredSeeds = []uint64{1, 4, 7, 9, 12, 20, 26, 30}
+var measuredSeeds = []uint64{1, 4, 7, 9, 12, 20, 30}
 
 // addBackups puts backups and restores shortly before or after some steps. They have random numbers of
 // their own, and use a part of a pause, so that the other steps and their times stay as they are.
@@ -74,10 +74,10 @@ func insertStep(r *rand.Rand, steps []step, i int, next step) []step {
 	return slices.Insert(steps, i, next)
 }
 
-// addS3 gives every eighth seed S3, with random numbers of its own. In a quarter of these it is switched on
-// among the faults. The others begin with the loss of one host, which no client may notice.
+// addS3 gives half of the seeds S3, with random numbers of its own. In a quarter of these it is switched on
+// among the faults. The others begin with the loss of one host, which no client may notice, and then with a race.
 func addS3(seed uint64, s story) story {
-	if seed%8 != 2 || slices.Contains(measuredSeeds, seed) {
+	if !slices.Contains([]uint64{0, 2, 3, 5}, seed%8) || slices.Contains(measuredSeeds, seed) {
 		return s
 	}
 	r, hosts := rand.New(rand.NewPCG(seed, 4)), strings.Count(s.shape.hosts, ",")+1
@@ -87,14 +87,17 @@ func addS3(seed uint64, s story) story {
 		next := step{verb: verb, host: r.IntN(hosts+2) - 1, pick: r.IntN(1000), lasts: oneOf(r, time.Second, 8*time.Second)}
 		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)+1), next)
 	}
-	s.shape.team = true
+	s.shape.team = seed%8 == 2 // it costs as much as the rest of a story
 	if r.IntN(4) == 0 {
 		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)/2+1), step{verb: "enable-s3", pick: r.IntN(1000)})
 		return s
 	}
 	fault := step{verb: oneOf(r, singleFaults...), after: drawPause(r) / 4, host: oneOf(r, -1, -1, 0, 1+r.IntN(hosts)), lasts: oneOf(r, time.Second, 3*time.Second, time.Hour)}
 	s.shape.s3 = true
-	s.steps = append([]step{{verb: "fill-bucket", pick: r.IntN(1000)}, fault, {verb: "await-whole", after: faultDelay + time.Second}}, s.steps...)
+	s.steps = append([]step{
+		{verb: "fill-bucket", pick: r.IntN(1000)}, fault, {verb: "await-whole", after: faultDelay + time.Second},
+		{verb: oneOf(r, "depose", "depose", "delete-during-backup", "grow-during-backup"), pick: r.IntN(1000)},
+	}, s.steps...)
 	return s
 }
 
@@ -102,7 +105,7 @@ func addS3(seed uint64, s story) story {
 func addTeamSteps(seed uint64, s story) story {
 	r := rand.New(rand.NewPCG(seed, 7))
 	if verb := oneOf(r, "", "delete-locked", "restore-locked"); s.shape.team && s.shape.s3 && verb != "" {
-		const firstChapter = 3 // of addS3
+		const firstChapter = 4 // of addS3
 		s.steps = insertStep(r, s.steps, firstChapter+r.IntN(len(s.steps)-firstChapter+1), step{verb: verb, pick: r.IntN(1000)})
 	}
 	return s

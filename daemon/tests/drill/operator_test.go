@@ -42,12 +42,14 @@ func newOperator(w *world) *operator {
 func (o *operator) exec(fs vfs.FS, args ...string) (stdout []byte, stderr string, code int) {
 	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
-	return o.execUntil(ctx, fs, args...)
+	return o.execUntil(ctx, cli.Env{FS: fs, Dial: o.dial}, args...)
 }
 
-func (o *operator) execUntil(ctx context.Context, fs vfs.FS, args ...string) (stdout []byte, stderr string, code int) {
+// execUntil runs weedd with the disk and the network of env.
+func (o *operator) execUntil(ctx context.Context, env cli.Env, args ...string) (stdout []byte, stderr string, code int) {
 	var out, errs bytes.Buffer
-	code = cli.Run(ctx, cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Dial: o.dial, FS: fs}, args)
+	env.Stdin, env.Stdout, env.Stderr = strings.NewReader(""), &out, &errs
+	code = cli.Run(ctx, env, args)
 	return out.Bytes(), errs.String(), code
 }
 

@@ -43,6 +43,13 @@ func (r *savedRun) lacksObject(path string) bool {
 	return m.Count > len(m.Files) || slices.Contains(m.Files, "s3://"+bucketName+"/"+path)
 }
 
+// checkObjectsAreSaved fails if a run lacks the bytes of objects, although all could be read while it ran.
+func (w *world) checkObjectsAreSaved(run *savedRun) {
+	if run.Names != nil && run.Names.Missing.Any() && w.chapter.promiseSince(run.s3.began, "the backup") >= readsServed {
+		w.fail(checkBackup, "all objects could be read during backup %d, and it lacks these: %v", run.Number, run.Names.Missing.Files)
+	}
+}
+
 // checkRestoredS3 compares the cluster into which a run was restored with the model, and with this one.
 func (w *world) checkRestoredS3(run *savedRun, other *world) {
 	if run.Names == nil {

@@ -19,6 +19,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
 	"weedd/volume"
+	"weedd/volume/vnet/faultnet"
 )
 
 // This file has the steps that concern only S3, and what the other faults do to the names.
@@ -168,6 +169,30 @@ func leadNames(w *world, h *host, _ step) {
 		}
 		w.journal.note("%s hands the names over: %v", leader, leader.process.daemon.Load().Names().HandOver(context.Background()))
 		w.sleep(300 * time.Millisecond)
+	}
+}
+
+// depose has the leader of the names hand over while all that it hears comes late. So it learns of its successor
+// only after that has deleted an object, and is asked for a listing meanwhile.
+func depose(w *world, _ *host, s step) {
+	const delay = 200 * time.Millisecond // less than a leader waits for responses
+	old, c := w.host(-1), w.s3
+	others := slices.DeleteFunc(w.masters(), func(h *host) bool { return h == old })
+	if !c.ready.Load() || len(others) < 2 || !old.responsive() || old.process.daemon.Load() == nil {
+		return
+	}
+	f, gateway, leader := w.objects.newFolder(), choose(s.pick, others...).gatewayAddr(), old.process.daemon.Load().Names()
+	if !c.put(gateway, f, access{}, s3Request{body: drawBody(c.random)}) {
+		return
+	}
+	for _, other := range others {
+		w.link(other, old, faultnet.Link{Delay: delay}, time.Second)
+	}
+	w.operator.running.Go(func() { w.journal.note("%s hands the names over: %v", old, leader.HandOver(context.Background())) })
+	time.Sleep(time.Millisecond)
+	if c.delete(gateway, f, access{}) {
+		time.Sleep(time.Millisecond) // requests of one instant count as concurrent
+		c.list(old.gatewayAddr(), f, "")
 	}
 }
 
