@@ -1,0 +1,48 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"weedd/cluster/s3/s3backup"
+	"weedd/daemon/cli"
+)
+
+// requestWatch is a connection that calls event before each write that has a text.
+type requestWatch struct {
+	net.Conn
+	text  string
+	event func()
+}
+
+func (c requestWatch) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(c.text)) {
+		c.event()
+	}
+	return c.Conn.Write(b)
+}
+
+// The first object, and so its volume, comes after the backup has listed the volumes, and before it has read the
+// names. The listed volumes are unchanged, so there is no second pass that would find the new one.
+func TestABackupHasTheVolumesThatAreNewerThanItsFirstList(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.backUp()
+		put := sync.OnceFunc(func() { h.s3("PUT", "/photos/late", "in a new volume") })
+		var said strings.Builder
+		exit := cli.Run(t.Context(), cli.Env{Stdout: &said, Stderr: &said, FS: h.disk, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := h.c.Dial(ctx, network, addr)
+			return requestWatch{conn, s3backup.Path, put}, err
+		}}, strings.Fields(h.backupLine()))
+		if exit != 0 {
+			t.Fatalf("exit code %d: %s", exit, &said)
+		}
+		h.run(0, "restore /b s3://photos/late -o -", "in a new volume")
+	})
+}
