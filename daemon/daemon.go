@@ -77,6 +77,9 @@ type Options struct {
 	MaxFiles func() uint64
 	// VolumeFiles is how many files of volumes stay open; 0 is their share of MaxFiles.
 	VolumeFiles int
+	// MinFree replaces the free space that a disk keeps besides the room for a compaction, so that tests
+	// can scale their disks down; 0 is the default.
+	MinFree uint64
 	// Now is this host's clock, as far as the masters' time goes, for tests; nil is time.Now.
 	Now func() time.Time
 }

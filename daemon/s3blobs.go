@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 
+	"weedd/cluster/catalog"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/collector"
 	"weedd/daemon/config"
@@ -60,9 +61,9 @@ func (d *Daemon) reservedVolumes(storeID string) collector.Volumes {
 	seat, remote := masterrole.SeatOf(d.master.Role), volumepeer.NewClient(conns{d.pool}, 0)
 	return collector.Collection{
 		Name: volume.ReservedCollection(storeID), Master: d.master.Master(), Node: d.master.blobs.node,
-		KeyCeiling: func() volume.Key {
+		Catalog: func() *catalog.Catalog {
 			cat, _ := seat.Catalog()
-			return cat.Ceiling()
+			return cat
 		},
 		DeleteAt: func(ctx context.Context, node volume.Node, files volume.Deletions) ([]volume.Deleted, error) {
 			if node.ID == d.dir.Node() && d.volume != nil {

@@ -17,6 +17,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/gossip"
 	"weedd/cluster/masterpeer"
+	"weedd/cluster/names/namedb"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/httpfront"
@@ -28,6 +29,7 @@ import (
 	"weedd/volume/server"
 	"weedd/volume/store"
 	"weedd/volume/store/ledger"
+	"weedd/volume/vfs"
 	"weedd/volume/volumegrpc"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumepeer"
@@ -52,8 +54,23 @@ type volumeRole struct {
 	reserved     blobpeer.Node // for S3's gateways
 }
 
-// minFree is how much space a disk keeps free: with less, no volume is created there.
+// minFree is how much space a disk keeps free besides the room for a compaction: with less, it is full.
 const minFree = 64 << 20
+
+// headroomOfNames returns how much of a file system volumes leave to the names of S3; nil without
+// those. The volumes must be full first, because only then garbage goes early.
+func (d *Daemon) headroomOfNames() func(vfs.Space) uint64 {
+	if !d.cfg.HasS3() {
+		return nil
+	}
+	data, _ := d.opts.FS.Space(d.dir.Path()) // if that fails, no disk is known to be shared
+	return func(disk vfs.Space) uint64 {
+		if disk.Device == "" || disk.Device != data.Device {
+			return 0
+		}
+		return namedb.Reserve(disk.All, 0) / 4 * 5
+	}
+}
 
 // openVolume opens the disks and the public port.
 func (d *Daemon) openVolume() (err error) {
@@ -70,8 +87,9 @@ func (d *Daemon) openVolume() (err error) {
 		dirs = append(dirs, store.Dir{Path: disk.Path, Disk: disk.Type, Max: disk.Max, Index: disk.Index, Init: !slices.Contains(known, disk.Path)})
 	}
 	v.store, err = store.Open(store.Options{
-		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, MaxOpen: cmp.Or(d.opts.VolumeFiles, d.conns.VolumeFiles()),
+		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: cmp.Or(d.opts.MinFree, minFree), MaxOpen: cmp.Or(d.opts.VolumeFiles, d.conns.VolumeFiles()),
 		Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, Log: d.log, Now: d.clock.Now,
+		Headroom: d.headroomOfNames(),
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)

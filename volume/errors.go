@@ -33,6 +33,9 @@ var (
 	// ErrUnreported is the leader's response when a volume is unknown and some volume servers
 	// have not reported yet. It is ErrUnavailable.
 	ErrUnreported = fmt.Errorf("%w: not all volume servers have reported their volumes", ErrUnavailable)
+	// ErrRoomComing says that a disk is full, and that garbage is being removed from it. It is
+	// ErrUnavailable.
+	ErrRoomComing = fmt.Errorf("%w: a disk is full, and room is coming", ErrUnavailable)
 )
 
 // codes is in the order in which Code searches: the errors that say most about
@@ -45,7 +48,8 @@ var codes = []struct {
 	{"not_found", ErrNotFound}, {"cookie", ErrCookie}, {"no_volume", ErrNoVolume}, {"read_only", ErrReadOnly},
 	{"corrupt", ErrCorrupt}, {"exists", ErrExists}, {"too_large", ErrTooLarge}, {"busy", ErrBusy},
 	{"no_space", ErrNoSpace}, {"unsatisfiable", ErrUnsatisfiable}, {"digest", ErrDigest}, {"unauthorized", ErrUnauthorized},
-	{"bad_spec", ErrBadSpec}, {"bad_request", ErrBadRequest}, {"manifest", ErrManifest}, {"closed", ErrClosed}, {"untold", ErrUnreported}, {"unavailable", ErrUnavailable},
+	{"bad_spec", ErrBadSpec}, {"bad_request", ErrBadRequest}, {"manifest", ErrManifest}, {"closed", ErrClosed}, {"untold", ErrUnreported},
+	{"room_coming", ErrRoomComing}, {"unavailable", ErrUnavailable},
 }
 
 // IsAny reports whether err is one of targets.

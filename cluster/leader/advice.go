@@ -22,6 +22,7 @@ type adviser struct {
 	absent   map[volume.NodeID]bool // for so long that they may be lost
 	wrongKey wrongKeyHosts
 	rescues  map[volume.ID]placement.Rescue // nil until it is needed
+	causes   []fullCause                    // of the directories that are full
 }
 
 // coveringDrain returns the drain that covers a directory of a node, or with dir "" the whole node.
@@ -131,7 +132,11 @@ func (a *adviser) blockingProblem(id volume.ID) (p cluster.ViewProblem, blocked 
 func (a *adviser) adviseOnFullDisk(p cluster.ViewProblem, node volume.NodeID, dir string) cluster.ViewProblem {
 	switch {
 	case !slices.ContainsFunc(a.view.Balance.Moves, func(m cluster.ViewMove) bool { return m.From == node && m.FromDir == dir }):
-		return withFirstStep(p, "free space on that disk, or add a disk or a volume server")
+		i := slices.IndexFunc(a.causes, func(c fullCause) bool { return c.at == placement.Location{Node: node, Dir: dir} })
+		if i < 0 {
+			return withFirstStep(p, freeSpaceAdvice)
+		}
+		return a.causes[i].addTo(p)
 	case a.paused:
 		return withCommand(p, "", "weedd balance")
 	}

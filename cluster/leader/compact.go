@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -31,6 +32,8 @@ const (
 	// asks for it. A small volume whose only file is overwritten all the time is always
 	// half garbage, and each compaction costs an epoch.
 	compactionCooldown = 10 * time.Minute
+	// backoffDivisorForRoom shortens the pause after a failure while a disk is short of space.
+	backoffDivisorForRoom = 30
 	// maxReportLag is how old sizes in the view may be: volume servers report them
 	// every second.
 	maxReportLag = 2 * time.Second
@@ -73,16 +76,24 @@ func (c *compaction) inCooldown(vol *placement.Volume, now time.Time) bool {
 	return now.Before(c.retryAt)
 }
 
+// mayMakeRoom reports whether the volume may be compacted now for a disk that is short of space. c may
+// be nil.
+func (c *compaction) mayMakeRoom(now time.Time) bool {
+	return c == nil || c.backoff == 0 || !now.Before(c.retryAt.Add(c.backoff/backoffDivisorForRoom-c.backoff))
+}
+
 // manualCompaction is a compaction that was requested by an operator.
 type manualCompaction struct {
 	request       cluster.Compact
 	notDoneBefore time.Time // it is not done before, because recent deletions may not have been reported yet
 	tried         map[volume.ID]bool
 	done          chan struct{}
+	err           error // valid once done is closed
 }
 
 // Compact compacts volumes, and returns when each has been compacted or tried without
-// success. If another such call is being served, it returns at once.
+// success. If another such call is being served, it returns at once. The error is
+// volume.ErrNoSpace if the new files of a volume did not fit.
 func (l *Leader) Compact(ctx context.Context, what cluster.Compact) error {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
@@ -112,7 +123,7 @@ func (c *compactions) runManual(ctx, term context.Context, what cluster.Compact,
 	}()
 	select {
 	case <-v.done:
-		return nil
+		return v.err
 	case <-term.Done():
 		return &cluster.NotLeaderError{}
 	case <-ctx.Done():
@@ -174,13 +185,19 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 			}
 		}
 		if untried == 0 && !c.anyRunning(v.tried) && !now.Before(v.notDoneBefore) {
+			v.err = t.errDidNotFitLocked(view, v.tried)
 			close(v.done)
 			c.manual = nil
 		}
 	}
 	threshold := t.opt.GarbageThreshold
-	if threshold == 0 || t.volatile.compactionOff() {
+	shortages := placement.Shortages(view, t.opt.Placement, threshold)
+	t.room.noteSurvey(t.isRoomComing(shortages), now)
+	if !t.compactsByItself() {
 		return steps
+	}
+	for _, vol := range placement.CompactableForRoom(view, shortages) {
+		c.tryOrder(vol, vol.Entry.InSync, now, c.runs[vol.Entry.Volume].mayMakeRoom(now), busy, &running)
 	}
 	for _, vol := range placement.Compactable(view, threshold/3) { // a third is enough where a disk is full
 		if vol.HasDeadDamage() || vol.Entry.State == volume.StateNoRoom || vol.GarbageShare() >= threshold {
@@ -189,6 +206,25 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 		}
 	}
 	return steps
+}
+
+func (t *term) compactsByItself() bool {
+	return t.opt.GarbageThreshold > 0 && !t.volatile.compactionOff()
+}
+
+// errDidNotFitLocked names the first of the volumes whose compaction has failed for lack of space; nil
+// if there is none.
+func (t *term) errDidNotFitLocked(view placement.View, tried map[volume.ID]bool) error {
+	for _, id := range slices.Sorted(maps.Keys(tried)) {
+		vol, run := findVolume(view, id), t.compactions.runs[id]
+		if vol == nil || run == nil || run.backoff == 0 {
+			continue
+		}
+		if o := placement.ObstacleToCompaction(view, vol); o.Lacks > 0 {
+			return fmt.Errorf("%w: volume %d was not compacted: %s; weedd status names a way out", volume.ErrNoSpace, id, o.Why)
+		}
+	}
+	return nil
 }
 
 // findVolume returns a volume of a view that is sorted by id; nil if it has none.

@@ -227,7 +227,7 @@ func (t *term) serveGrow(view placement.View, g growRequestState) ([]volume.ID, 
 		return nil, err
 	}
 	ids, err := t.createVolumes(view, req, 1, placement.PlaceVolumes) // the caller waits for it; growAhead creates more if they are needed
-	return ids, t.freeSlotsFor(view, req, err)
+	return ids, t.room.explain(view, req, t.freeSlotsFor(view, req, err), time.Now())
 }
 
 func idsOf(es []*volume.Entry) (ids []volume.ID) {

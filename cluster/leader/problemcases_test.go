@@ -199,6 +199,19 @@ var nodeCases = []problemCase{
 		l.isCalled("uploads are refused, 2 warnings")
 		return l, func() { l.reports("a", nil); l.isCalled("healthy") }
 	}},
+	{is: "room-coming", says: "garbage are being compacted; wait", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.garbage = 0.3
+		l.elect()
+		l.reports("a", func(r *volume.Report) {
+			r.Disks[0].Full, r.Disks[0].Fenced = true, "no room"
+			for i := range r.Copies {
+				c := &r.Copies[i]
+				c.NoRoom, c.Compacting, c.Dir, c.Size, c.DeletedB = true, true, r.Disks[0].Dir, 1<<30, 1<<29
+			}
+		})
+		return l, func() { l.isCalled("uploads wait for room, 2 warnings"); l.reports("a", nil) }
+	}},
 	{is: "uploads-refused", when: "with full volumes in all slots", says: "add a disk or a volume server", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		noSlots := func(r *volume.Report) { r.Disks[0].Max = r.Disks[0].Used }

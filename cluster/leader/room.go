@@ -1,24 +1,181 @@
 package leader
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"slices"
+	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/placement"
 	"weedd/volume"
 )
 
-const uploadsRefused problemType = "uploads-refused"
+const (
+	uploadsRefused problemType = "uploads-refused"
+	roomComing     problemType = "room-coming"
+)
+
+const freeSpaceAdvice = "free space on that disk, or add a disk or a volume server"
 
 // roomProblems reports the result of placement.WhyNoRoom for the default replication. It is only a
 // warning, as a full disk is, so that a full cluster can still be restarted host by host.
-func roomProblems(usual volume.Placement, err error) []cluster.ViewProblem {
+func roomProblems(usual volume.Placement, err error, causes []fullCause) []cluster.ViewProblem {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, volume.ErrNoSpace):
-		return []cluster.ViewProblem{withFirstStep(warnProblem(uploadsRefused, "uploads with replication %s are refused: no volume takes files, and a new one does not fit", usual),
-			"add a disk or a volume server; or free space, raise a disk's max, or undo a drain")}
+	case !errors.Is(err, volume.ErrNoSpace):
+		return []cluster.ViewProblem{withFirstStep(warnProblem(uploadsRefused, "uploads that name no replication are refused: %v", err),
+			"add a volume server, or ask for fewer copies with master.default_replication or weedd replication")}
 	}
-	return []cluster.ViewProblem{withFirstStep(warnProblem(uploadsRefused, "uploads that name no replication are refused: %v", err),
-		"add a volume server, or ask for fewer copies with master.default_replication or weedd replication")}
+	if i := slices.IndexFunc(causes, fullCause.isPassing); i >= 0 {
+		p := warnProblem(roomComing, "uploads with replication %s are held, or told to slow down", usual)
+		return []cluster.ViewProblem{withHeadline(causes[i].addTo(p), "uploads wait for room")}
+	}
+	p := warnProblem(uploadsRefused, "uploads with replication %s are refused: no volume takes files, and a new one does not fit", usual)
+	if len(causes) > 0 {
+		return []cluster.ViewProblem{causes[0].addTo(p)}
+	}
+	return []cluster.ViewProblem{withFirstStep(p, "add a disk or a volume server; or free space, raise a disk's max, or undo a drain")}
+}
+
+// fullCause says why a directory is full, and what helps.
+type fullCause struct {
+	at      placement.Location
+	passing bool // room is coming by itself
+	what    string
+	advice  string
+}
+
+func (c fullCause) isPassing() bool { return c.passing }
+
+func (c fullCause) addTo(p cluster.ViewProblem) cluster.ViewProblem {
+	p.What += "; " + c.what
+	return withFirstStep(p, "%s", c.advice)
+}
+
+// causesOfFullDisks returns the cause for each directory that is full.
+func (t *term) causesOfFullDisks(observed placement.View, v *cluster.View) (causes []fullCause) {
+	if !slices.ContainsFunc(v.Nodes, hasDiskTrouble) {
+		return nil
+	}
+	for _, s := range placement.Shortages(observed, t.opt.Placement, t.opt.GarbageThreshold) {
+		if s.Disk.Full {
+			causes = append(causes, causeOf(s, v.S3, t.compactsByItself()))
+		}
+	}
+	return causes
+}
+
+// isRoomComing reports whether garbage is being removed from a full disk.
+func (t *term) isRoomComing(shortages []placement.Shortage) bool {
+	var s3 *cluster.ViewS3
+	if len(shortages) > 0 && t.opt.S3 != nil {
+		s3 = t.opt.S3()
+	}
+	return slices.ContainsFunc(shortages, func(s placement.Shortage) bool {
+		return s.Disk.Full && causeOf(s, s3, t.compactsByItself()).passing
+	})
+}
+
+// causeOf says why the disk of s is full. s3 may be nil.
+func causeOf(s placement.Shortage, s3 *cluster.ViewS3, compacts bool) fullCause {
+	var objects cluster.S3Contents
+	if s3 != nil && s3.Contents != nil {
+		objects = *s3.Contents
+	}
+	compactable := int64(0)
+	for _, g := range s.Garbage {
+		if g.Why == "" {
+			compactable += g.Bytes
+		}
+	}
+	others := int64(s.Disk.AllB-min(s.Disk.FreeB, s.Disk.AllB)) - s.Stored
+	c := fullCause{at: placement.Location{Node: s.Node, Dir: s.Disk.Dir}, advice: freeSpaceAdvice}
+	switch {
+	case compactable > 0 && !compacts:
+		c.what = fmt.Sprintf("%s of garbage stay, because automatic compaction is off", cluster.Bytes(compactable))
+		c.advice = "request /vol/vacuum?garbageThreshold=0.01 from a master"
+	case compactable > 0:
+		c.what = fmt.Sprintf("room is coming: %s of garbage are being compacted", cluster.Bytes(compactable))
+		c.passing, c.advice = true, "wait"
+	case objects.GarbageBytes > 0 && objects.GarbageHeld:
+		c.what = fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects", cluster.Bytes(objects.GarbageBytes))
+		c.advice = "wait until the backup has ended, or add a disk or a volume server"
+	case len(s.Garbage) > 0:
+		c.what, c.advice = describeStuckGarbage(s.Garbage)
+	case objects.GarbageBytes > 0 && objects.Undeletable != "":
+		c.what = fmt.Sprintf("%s of deleted and replaced objects cannot be removed (%s)", cluster.Bytes(objects.GarbageBytes), objects.Undeletable)
+		c.advice = "start the nodes that are down, and make the volumes writable"
+	case objects.GarbageBytes > 0 && objects.AheadSeconds == 0 && compacts:
+		c.what = fmt.Sprintf("room is coming: %s of deleted and replaced objects are being removed", cluster.Bytes(objects.GarbageBytes))
+		c.passing, c.advice = true, "wait"
+	case others < int64(s.Disk.AllB/4):
+		c.what = "there is no garbage worth a compaction"
+		c.advice = "delete files, objects, old versions or open uploads; or add a disk or a volume server"
+	default:
+		c.what = "no compaction would help"
+	}
+	if !c.passing && others >= int64(s.Disk.AllB/4) {
+		c.what += fmt.Sprintf("; other files than volumes take %s of %s, perhaps those of another program", cluster.Bytes(others), cluster.Bytes(s.Disk.AllB))
+	}
+	return c
+}
+
+// describeStuckGarbage describes volumes that cannot be compacted, by the one that is easiest to help.
+func describeStuckGarbage(garbage []placement.Garbage) (what, advice string) {
+	g := slices.MinFunc(garbage, func(a, b placement.Garbage) int { return cmp.Compare(a.Lacks, b.Lacks) })
+	id := g.Volume.Entry.Volume
+	what = fmt.Sprintf("volume %d has %s of garbage, but cannot be compacted: %s", id, cluster.Bytes(g.Bytes), g.Why)
+	if g.Lacks == 0 {
+		return what, fmt.Sprintf("remove that cause; weedd explain %d has the details", id)
+	}
+	return what, fmt.Sprintf("delete at least %s more of the files or objects in volume %d; or free that much on the disk, or enlarge it; the compaction then begins by itself",
+		cluster.Bytes(g.Lacks+g.Lacks/16), id) // a margin for rounding, and for the records of the deletions
+}
+
+// forecastLag is how long it may take until the leader knows of garbage, or of the room that it has left.
+const forecastLag = 4 * time.Second
+
+// roomForecast decides whether uploads that find the disks full wait, or are refused.
+type roomForecast struct {
+	fullDisks    int
+	coming       bool      // at the last survey
+	unknownUntil time.Time // room may be coming although no survey has found so
+}
+
+// noteDisks reports whether a disk has become full.
+func (f *roomForecast) noteDisks(nodes []placement.Node, now time.Time) (more bool) {
+	full := 0
+	for i := range nodes {
+		for _, d := range nodes[i].Disks {
+			if d.Full {
+				full++
+			}
+		}
+	}
+	more, f.fullDisks = full > f.fullDisks, full
+	if more {
+		f.unknownUntil = now.Add(forecastLag)
+	}
+	return more
+}
+
+func (f *roomForecast) noteSurvey(coming bool, now time.Time) {
+	if coming || f.coming {
+		f.unknownUntil = now.Add(forecastLag)
+	}
+	f.coming = coming
+}
+
+// explain returns the error err of a request for a volume, or volume.ErrRoomComing in its place.
+func (f *roomForecast) explain(view placement.View, req GrowRequest, err error, now time.Time) error {
+	if !errors.Is(err, volume.ErrNoSpace) || f.fullDisks == 0 || !f.coming && now.After(f.unknownUntil) {
+		return err
+	}
+	if _, placeErr := placement.ChooseNodes(view, req); placeErr == nil { // it fits, so it was refused for another reason
+		return err
+	}
+	return volume.ErrRoomComing
 }

@@ -79,6 +79,7 @@ type term struct {
 	shardsMissingSince map[volume.ID]time.Time // since when shards of foreign volumes are missing
 	slotsFreedAt       time.Time               // when a request last waited for slots
 	newCollections     collectionLimiter
+	room               roomForecast
 	probes             sync.WaitGroup
 
 	growLock chan struct{} // buffered, 1: a lock, held while volumes are created, a replication is decided or a collection is deleted
@@ -218,6 +219,9 @@ func (t *term) runRound(cat *catalog.Catalog) {
 	now := time.Now()
 	view := t.agenda.View(cat, now)
 	t.pace.noteNodes(view.Nodes, len(cat.Volumes()), now)
+	if t.room.noteDisks(view.Nodes, now) {
+		t.pace.requestSurvey()
+	}
 	survey := t.pace.beginRound(len(cat.Volumes()), now)
 	steps := t.deferRebuilds(placement.Reconcile(view, t.opt.Placement), cat, now)
 	t.progress.noteFailedCopies(view)

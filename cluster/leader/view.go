@@ -78,6 +78,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 
 	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes),
 		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
+	adv.causes = t.causesOfFullDisks(observed, &v)
 	stalled := t.progress.fillView(&v, &adv)
 	coding, stuck := t.conversions.status()
 	v.Balance, v.Coding, v.Oldest = t.viewBalance(), coding, cluster.FirstRelease(cat.Version())
@@ -101,7 +102,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),
 		leftOverProblems(v.LeftOvers), t.notAdoptedProblems(), stuck,
 		wrongKey.problems(), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
-		roomProblems(usual, noRoom), t.clusterProblems(troubled, &adv),
+		roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv),
 	)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())

@@ -180,7 +180,8 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 }
 
 // errGaveUp returns the error of a request whose ctx ended before it got what it waited for. why is
-// the last obstacle, nil if unknown. Only its text is used, because a longer wait may help.
+// the last obstacle, nil if unknown. Only its text is used, because a longer wait may help. A writer
+// that has outrun the compactions is told to slow down.
 func errGaveUp(ctx context.Context, why error, format string, args ...any) error {
 	what, cause := fmt.Sprintf(format, args...), context.Cause(ctx)
 	switch {
@@ -188,6 +189,8 @@ func errGaveUp(ctx context.Context, why error, format string, args ...any) error
 		return fmt.Errorf("%s: %w", what, cause)
 	case errors.Is(cause, context.Canceled):
 		return fmt.Errorf("%s: the client hung up: %w", what, cause)
+	case errors.Is(why, volume.ErrRoomComing):
+		return fmt.Errorf("%w: %s: %v (%v)", volume.ErrBusy, what, why, cause)
 	case why != nil:
 		return fmt.Errorf("%w: %s: %v (%v)", volume.ErrUnavailable, what, why, cause)
 	}
@@ -218,7 +221,7 @@ func (m *Master) logGrowLocked(ctx context.Context, req Request, err error) {
 		return
 	}
 	level := slog.LevelDebug
-	if ctx.Err() == nil && !isRequestFault(req, err) && err.Error() != m.lastGrowError {
+	if ctx.Err() == nil && !isRequestFault(req, err) && !errors.Is(err, volume.ErrRoomComing) && err.Error() != m.lastGrowError {
 		level, m.lastGrowError = slog.LevelWarn, err.Error()
 	}
 	m.opt.Logger.Log(ctx, level, "could not create a volume", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)

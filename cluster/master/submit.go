@@ -32,6 +32,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 	var last error
 	tried := map[volume.ID]bool{}
 	skip := uint64(1)
+	var fullSince time.Time // since when every attempt has found no space
 	for ctx.Err() == nil {
 		_, choosing := trace.Start(ctx, "choose volume")
 		m.catchUp(ctx)
@@ -59,6 +60,13 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 			continue
 		}
 		m.abandonUpload(a, err)
+		if !errors.Is(err, volume.ErrNoSpace) {
+			fullSince = time.Time{}
+		} else if fullSince.IsZero() {
+			fullSince = time.Now()
+		} else if tried[a.ID.Volume] && time.Since(fullSince) >= noSpacePatience {
+			return Assignment{}, volume.PutResult{}, err
+		}
 		if tried[a.ID.Volume] { // no other volume is left: do not retry immediately
 			sleep(ctx, retryPause)
 		}
@@ -67,6 +75,10 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 	}
 	return Assignment{}, volume.PutResult{}, errGaveUp(ctx, last, "all upload attempts failed")
 }
+
+// noSpacePatience is how long an upload is repeated that fits into no open volume. By then the leader has
+// closed those on full disks, and their nodes know whether garbage will make room.
+const noSpacePatience = 2500 * time.Millisecond
 
 // maxSkip is the most ids skipped at once when id after id is in use.
 const maxSkip = 1 << 12
@@ -92,7 +104,7 @@ func isUploadFault(err error) bool {
 // abandonUpload avoids the node for a while if it seems to be in trouble, and deletes what may
 // have been stored.
 func (m *Master) abandonUpload(a Assignment, err error) {
-	if volume.IsAny(err, volume.ErrNoVolume, volume.ErrNotPrimary, volume.ErrStale, volume.ErrReadOnly, volume.ErrNoSpace, volume.ErrExists, volume.ErrCookie) {
+	if volume.IsAny(err, volume.ErrNoVolume, volume.ErrNotPrimary, volume.ErrStale, volume.ErrReadOnly, volume.ErrNoSpace, volume.ErrRoomComing, volume.ErrExists, volume.ErrCookie) {
 		return // it says nothing about the node
 	}
 	if !errors.Is(err, context.Canceled) { // a client that hung up says nothing about the node

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -56,13 +57,15 @@ type candidates struct {
 	byID map[volume.NodeID]*candidate
 	seed volume.ID // varies the order of equal candidates from one new volume to the next
 
+	smallestLimit int64 // of a volume on any disk, see volume.DiskReport.VolumeLimit
+
 	retyped map[volume.ID]volume.DiskType // volumes whose copies lie on another disk type than their entry names; see diskTypeFor
 }
 
 // newCandidates computes the load of every node of v: its free slots by disk type, and its
 // numbers of copies and primaries.
 func newCandidates(v View) *candidates {
-	c := &candidates{byID: map[volume.NodeID]*candidate{}, retyped: map[volume.ID]volume.DiskType{}}
+	c := &candidates{byID: map[volume.NodeID]*candidate{}, retyped: map[volume.ID]volume.DiskType{}, smallestLimit: math.MaxInt64}
 	if v.Resting != nil {
 		c.seed = volume.ID(len(v.Resting.volumes))
 		maps.Copy(c.retyped, v.Resting.retyped)
@@ -70,6 +73,7 @@ func newCandidates(v View) *candidates {
 	for _, n := range v.Nodes {
 		s := &candidate{Node: n, freeSlots: map[volume.DiskType]int{}}
 		for _, d := range n.Disks {
+			c.smallestLimit = d.VolumeLimit(c.smallestLimit)
 			if d.Fenced == "" && !d.Missing && !n.Drain.Has(d.Dir) {
 				s.freeSlots[d.Disk] += d.Max - d.Used
 			}

@@ -353,7 +353,7 @@ func (d *draft) updateSpaceState() {
 	}
 	if d.next.State == volume.StateOpen && d.reachedSizeLimit(d.vol) {
 		d.next.State = volume.StateFull
-		d.addReason("its file has reached the limit of %d bytes", d.settings.VolumeLimit)
+		d.addReason("its file has reached the limit of %d bytes", d.sizeLimit(d.vol))
 	}
 }
 

@@ -192,6 +192,11 @@ func (p *planner) waitReasons(vol *Volume) (out []string) {
 	if r := vol.reportFrom(e.Primary); r != nil && r.Lost > 0 {
 		addf("damaged shards have cost %d of its files, which stay marked as lost until they are deleted or uploaded again: %s", r.Lost, r.LostFiles)
 	}
+	if o := p.obstacleToCompaction(vol); o.Lacks > 0 && vol.GarbageShare() > 0 {
+		addf("%.0f%% of it is garbage, but it cannot be compacted: %s", 100*vol.GarbageShare(), o.Why)
+	} else if e.State == volume.StateNoRoom {
+		addf("it gets new files again when the disks of its copies have room; weedd status says what takes it")
+	}
 	if len(out) == 0 {
 		addf(NothingToDo)
 	}

@@ -28,7 +28,7 @@ func (p *planner) shouldReopen(vol *Volume) bool {
 	h, _, _ := e.Holder(e.Primary)
 	r := vol.exactReport(h)
 	return r != nil && r.State == volume.CopyHealthy && r.Generation == e.Generation &&
-		r.Size <= p.settings.VolumeLimit/4*3 && vol.farFromExpiry() && p.spaceForNewFiles(vol) > 0
+		r.Size <= p.sizeLimit(vol)/4*3 && vol.farFromExpiry() && p.spaceForNewFiles(vol) > 0
 }
 
 // isEmptyCopy reports whether the copy h is healthy and has no record.

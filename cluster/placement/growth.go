@@ -135,7 +135,7 @@ func (d demand) needsCompleteVolume(small bool) bool {
 func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settings) int {
 	target := settings.writableTarget(spec)
 	minimum := (target + 1) / 2
-	small := d.bytes < settings.VolumeLimit/smallSpecDivisor
+	small := d.bytes < min(settings.VolumeLimit/smallSpecDivisor, c.smallestLimit/2)
 	if small {
 		target = min(target, c.initialVolumeCount(spec, d.files, settings))
 		minimum = 1
@@ -164,7 +164,8 @@ func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settin
 	return 1
 }
 
-// A spec holds little if it has less than a volume's limit divided by smallSpecDivisor.
+// A spec holds little if it has less than a volume's limit divided by smallSpecDivisor, and
+// less than half of a volume on the smallest disk.
 const smallSpecDivisor = 256
 
 // fewFiles is how many files a spec may have before it gets more than one volume.

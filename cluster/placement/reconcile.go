@@ -255,7 +255,7 @@ func (vol *Volume) spaceState() int {
 // reachedSizeLimit reports whether the primary's file has reached the limit.
 func (p *planner) reachedSizeLimit(vol *Volume) bool {
 	r := vol.reportFrom(vol.Entry.Primary)
-	return r != nil && r.Size >= p.settings.VolumeLimit
+	return r != nil && r.Size >= p.sizeLimit(vol)
 }
 
 // reconcileNew opens a new volume once every holder has reported its copy, and deletes it if

@@ -15,7 +15,7 @@ type encoder struct {
 	copy interface {
 		Entry() volume.Entry
 		changedAfter(volume.Epoch, int64) (bool, error)
-		refuseForSpace(*writeOp, error)
+		admit(o *writeOp, n int64) bool
 	}
 
 	mu    iolock.Mutex            // held while the needles of callers are read; taken after Replica.logMu
@@ -89,11 +89,7 @@ func (e *encoder) encodeBatch(batch []*writeOp, buf []byte) (_ []byte, count int
 // encodePut appends the record of the upload o to buf, unless o needs none or the disk has no
 // space. It sets the result of o.
 func (e *encoder) encodePut(o *writeOp, buf []byte, now time.Time) []byte {
-	if !e.decidePut(o) {
-		return buf
-	}
-	if err := e.log.CheckSpace(int64(len(buf)) + o.length); err != nil {
-		e.copy.refuseForSpace(o, err)
+	if !e.decidePut(o) || !e.copy.admit(o, int64(len(buf))+o.length) {
 		return buf
 	}
 	if len(buf) == 0 && o.length > int64(cap(buf)) {

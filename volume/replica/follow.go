@@ -20,6 +20,7 @@ type followerStream struct {
 	partialFrame  *needle.Frame // in which partial lies
 	partialLength atomic.Int64  // the length of partial, for reports
 	timed         bool          // the primary wants to know how long syncs take
+	asksRoom      bool          // and how much room there is
 }
 
 // Serve runs the follower's side of a link that a primary opened. It returns
@@ -183,7 +184,7 @@ func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Mess
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
 	f.bufferPartial(nil)
-	f.timed = m.Timed
+	f.timed, f.asksRoom = m.Timed, m.AsksRoom
 	r.mu.Lock()
 	plan, refusal := r.core.OnHello(*m)
 	r.applyEffectsLocked()
@@ -226,6 +227,9 @@ func (r *Replica) handleBatches(f *followerStream, m *Message, in <-chan *Messag
 	ack := &Message{Kind: KindAck, Stream: last.Stream, Seq: last.Seq, Durable: durable}
 	if f.timed {
 		ack.Synced = time.Since(began)
+	}
+	if f.asksRoom {
+		ack.Room = r.roomToState()
 	}
 	r.mu.Lock()
 	switch {

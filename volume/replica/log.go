@@ -24,6 +24,9 @@ type Log interface {
 	// CheckSpace returns nil if n bytes of records other than deletions may be
 	// appended, and volume.ErrNoSpace otherwise.
 	CheckSpace(n int64) error
+	// Room and ReachedLimit are described at store.Volume.
+	Room() volume.Room
+	ReachedLimit() bool
 	Sync() (durable int64, err error)
 	Publish(committed int64)
 	// SaveTail saves the records from an offset on for a while, if it can.

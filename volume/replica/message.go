@@ -16,11 +16,11 @@ type Kind byte
 // FinishCompaction and AbortCompaction go from the primary to a follower, the
 // others back.
 const (
-	KindHello   Kind = 1 + iota // Stream, Entry, From, To, Epochs, End, Committed, Timed, Yields
+	KindHello   Kind = 1 + iota // Stream, Entry, From, To, Epochs, End, Committed, Timed, AsksRoom, Yields
 	KindWelcome                 // Stream, End, Checksum, Leaving
 	KindRefusal                 // Stream, Code, Reason, Entry (the newest known, if any), End; with CodeMore also Common, Committed
 	KindBatch                   // Stream, Seq, Offset, Bytes, Committed
-	KindAck                     // Stream, Seq, Durable, Synced if the Hello was Timed
+	KindAck                     // Stream, Seq, Durable, Synced if the Hello was Timed, Room if it AsksRoom
 
 	KindCompact          // Stream, Attempt, Compaction, Committed
 	KindFinishCompaction // Stream, Attempt, End (of the log, all committed)
@@ -93,10 +93,11 @@ type Message struct {
 	Checksum uint32 `json:"checksum,omitempty"` // of .dat[0:End)
 	Code     Code   `json:"code,omitempty"`
 	Reason   string `json:"reason,omitempty"`
-	Leaving  bool   `json:"leaving,omitempty"` // this copy is about to be stopped as planned
-	Timed    bool   `json:"timed,omitempty"`   // the primary traces, and wants to know how long the follower's fsyncs take; older versions never set it
-	Yields   bool   `json:"yields,omitempty"`  // the primary hands over to a copy in sync that is merely longer (rule R25)
-	Common   int64  `json:"common,omitempty"`  // where the logs of both copies part
+	Leaving  bool   `json:"leaving,omitempty"`   // this copy is about to be stopped as planned
+	Timed    bool   `json:"timed,omitempty"`     // the primary traces, and wants to know how long the follower's fsyncs take; older versions never set it
+	AsksRoom bool   `json:"asks_room,omitempty"` // the primary wants to know the follower's room; older versions never set it
+	Yields   bool   `json:"yields,omitempty"`    // the primary hands over to a copy in sync that is merely longer (rule R25)
+	Common   int64  `json:"common,omitempty"`    // where the logs of both copies part
 
 	Attempt    uint64            `json:"attempt,omitempty"` // at a compaction; counted by the primary within its epoch
 	Compaction volume.Compaction `json:"compaction,omitzero"`
@@ -108,14 +109,16 @@ type Message struct {
 	Durable   int64  `json:"-"` // fsynced by the follower
 
 	Synced time.Duration `json:"-"` // how long that fsync took; 0 if it is not known
+	Room   volume.Room   `json:"-"` // of the follower, after Durable; never Taken
 }
 
 // The binary forms, big-endian: a Batch is kind, stream, seq, offset,
 // committed, then Bytes; an Ack is kind, stream, seq, durable, and synced unless it
-// is 0. All other kinds are the kind followed by JSON.
+// is 0; with a limited room it has synced, and the room now and soon. All other kinds are the kind followed by JSON.
 const (
-	batchHeader = 1 + 4*8
-	ackLength   = 1 + 3*8
+	batchHeader   = 1 + 4*8
+	ackLength     = 1 + 3*8
+	longAckLength = ackLength + 3*8
 )
 
 // Frame returns the bytes to send as a header and a payload. The payload is
@@ -130,12 +133,16 @@ func (m *Message) Frame() (header, payload []byte) {
 		b = be.AppendUint64(b, uint64(m.Offset))
 		return be.AppendUint64(b, uint64(m.Committed)), m.Bytes
 	case KindAck:
-		b := append(make([]byte, 0, ackLength), byte(m.Kind))
+		b := append(make([]byte, 0, longAckLength), byte(m.Kind))
 		b = be.AppendUint64(b, m.Stream)
 		b = be.AppendUint64(b, m.Seq)
 		b = be.AppendUint64(b, uint64(m.Durable))
-		if m.Synced > 0 {
+		if m.Synced > 0 || m.Room.Limited {
 			b = be.AppendUint64(b, uint64(m.Synced))
+		}
+		if m.Room.Limited {
+			b = be.AppendUint64(b, uint64(m.Room.Now))
+			b = be.AppendUint64(b, uint64(m.Room.Soon))
 		}
 		return b, nil
 	}
@@ -164,13 +171,16 @@ func (m *Message) Unframe(b []byte) error {
 		*m = Message{Kind: kind, Stream: be.Uint64(b[1:]), Seq: be.Uint64(b[9:]),
 			Offset: int64(be.Uint64(b[17:])), Committed: int64(be.Uint64(b[25:])), Bytes: b[batchHeader:]}
 	case KindAck:
-		synced := time.Duration(0)
-		if len(b) == ackLength+8 {
-			synced = time.Duration(be.Uint64(b[ackLength:]))
-		} else if len(b) != ackLength {
+		if len(b) != ackLength && len(b) != ackLength+8 && len(b) != longAckLength {
 			return bad("acknowledgement has the wrong length")
 		}
-		*m = Message{Kind: kind, Stream: be.Uint64(b[1:]), Seq: be.Uint64(b[9:]), Durable: int64(be.Uint64(b[17:])), Synced: synced}
+		*m = Message{Kind: kind, Stream: be.Uint64(b[1:]), Seq: be.Uint64(b[9:]), Durable: int64(be.Uint64(b[17:]))}
+		if len(b) > ackLength {
+			m.Synced = time.Duration(be.Uint64(b[ackLength:]))
+		}
+		if len(b) == longAckLength {
+			m.Room = volume.Room{Limited: true, Now: int64(be.Uint64(b[ackLength+8:])), Soon: int64(be.Uint64(b[ackLength+16:]))}
+		}
 	case KindHello, KindWelcome, KindRefusal, KindCompact, KindFinishCompaction, KindAbortCompaction, KindBuilt, KindReady, KindCompactionFailed, KindLeaving:
 		*m = Message{}
 		if err := json.Unmarshal(b[1:], m); err != nil {
@@ -180,7 +190,7 @@ func (m *Message) Unframe(b []byte) error {
 	default:
 		return bad(fmt.Sprintf("unknown kind %d", kind))
 	}
-	if m.Offset < 0 || m.Committed < 0 || m.Durable < 0 || m.Synced < 0 || m.End < 0 || m.Common < 0 || m.Compaction.At < 0 {
+	if m.Offset < 0 || m.Committed < 0 || m.Durable < 0 || m.Synced < 0 || m.Room.Now < 0 || m.Room.Soon < 0 || m.End < 0 || m.Common < 0 || m.Compaction.At < 0 {
 		return bad("negative offset")
 	}
 	return nil

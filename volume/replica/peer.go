@@ -26,11 +26,12 @@ type peer struct {
 	stream         uint64
 	epoch          volume.Epoch // that stream was offered in
 	attached       bool
-	ackedOnLink    bool  // it has acknowledged something on the last link
-	checksumFailed bool  // its last welcome could not be checked, which was logged
-	nextOffset     int64 // offset of the next byte to send
-	backlogEnd     int64 // end of what it lacked when it attached; everything up to here is throttled
-	durable        int64 // the last length that it reported as durable
+	ackedOnLink    bool        // it has acknowledged something on the last link
+	checksumFailed bool        // its last welcome could not be checked, which was logged
+	nextOffset     int64       // offset of the next byte to send
+	backlogEnd     int64       // end of what it lacked when it attached; everything up to here is throttled
+	durable        int64       // the last length that it reported as durable
+	room           volume.Room // from there on, as it reported last
 	sentSeq        uint64
 	sentCommitted  int64        // committed length last sent
 	catchUpSpan    *trace.Span  // the trace of sending the backlog; usually nil
@@ -277,7 +278,7 @@ func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error
 		}
 		// sentSeq starts at 0 again, because a batch that carried a barrier may
 		// have been lost with the previous link.
-		hello.Timed = trace.On()
+		hello.Timed, hello.AsksRoom = trace.On(), true
 		p.stream, p.epoch, p.attached, p.unackedSince, p.sentSeq = stream, epoch, false, time.Now(), 0
 		return &hello, false, nil
 	}
@@ -349,6 +350,8 @@ func (r *Replica) receiveLoop(p *peer, link Link) error {
 			if m.Stream == p.stream {
 				r.traceAckLocked(p, m)
 				p.durable, p.unackedSince, p.ackedOnLink, p.progressedAt = m.Durable, time.Time{}, true, now
+				p.room = m.Room
+				r.updateFollowersRoomLocked()
 				if p.durable >= p.backlogEnd {
 					p.endCatchUpSpanLocked(nil)
 				}

@@ -43,6 +43,8 @@ type writeResult struct {
 	deleted []volume.Deleted
 	err     error
 	retry   bool // nothing was done, and this copy is about to accept writes
+	// lacksRoom says that nothing was done, because a disk keeps its free space for compactions.
+	lacksRoom bool
 }
 
 // minLong is the length from which copying a record costs more than a write or a goroutine of its

@@ -36,6 +36,8 @@ type Replica struct {
 	// writes take.
 	readsAreCurrent atomic.Bool // set under mu
 
+	followersRoom atomic.Pointer[followersRoom] // nil if no follower sets a limit; set under mu
+
 	peerHasMore atomic.Bool // see Core.PeerHasMore; set under mu
 	compared    atomic.Bool // see Core.Compared; set under mu
 
@@ -67,6 +69,9 @@ type Replica struct {
 	openRequests          map[requestKey]bool // under way
 	watchdogRunning       bool
 	follower              *followerStream // the stream followed now
+
+	closingVersion uint64    // of the entry for which awaitClosing last paused uploads
+	closingUntil   time.Time // the end of that pause
 
 	compactor   compactor
 	lastWatched watchedState // by watchers, when they were last woken

@@ -33,7 +33,7 @@ func (r *Replica) Put(ctx context.Context, n *needle.Needle, createOnly bool, af
 	if n.InFrame() {
 		n.Frame.Checksum(n.Data) // the frame keeps it for the writer, which all uploads share
 	}
-	res := r.submitHolding(ctx, func() *writeOp {
+	res := r.submitPut(ctx, int64(len(n.Data)), createOnly, func() *writeOp {
 		o := newPutOp(n)
 		o.createOnly, o.after, o.span = createOnly, after, span
 		return o

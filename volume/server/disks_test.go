@@ -42,7 +42,7 @@ func TestAFullDiskIsReadAndDeletedFromAndWritableWhenThereIsRoom(t *testing.T) {
 		for key := 100; ; key++ {
 			id := fileID(1, key)
 			if _, err := n.Put(context.Background(), id, file(id, strings.Repeat("x", 1000)), false); err != nil {
-				if key < 104 || !errors.Is(err, volume.ErrNoSpace) {
+				if key < 103 || !errors.Is(err, volume.ErrNoSpace) { // each takes its size again for a compaction
 					t.Errorf("file %d: %v", key-99, err)
 				}
 				break

@@ -74,7 +74,9 @@ func (v *Volume) Append(records []byte) error {
 	if v.opts.Sync == SyncOS {
 		v.durable = v.end
 	}
+	needs := v.demandLocked().Needs
 	v.mu.Unlock()
+	v.dir.KeepRoom(needs)
 	return nil
 }
 

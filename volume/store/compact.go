@@ -117,16 +117,17 @@ func (v *Volume) beginBuild(c Compaction) error {
 		return err
 	}
 	v.mu.Lock()
-	super := v.super
+	super, size := v.super, &buildSize{leftOut: v.demandLocked().Frees}
 	v.mu.Unlock()
 	b := &compactionBuild{
-		Compaction: c, old: v, dir: v.dir, log: v.log, progress: &v.buildProgress,
+		Compaction: c, old: v, dir: v.dir, log: v.log, progress: &v.buildProgress, size: size,
 		pos: format.SuperBlockSize, rows: rowReader{v: v}, walker: format.Walker{F: v.dat(), Version: needle.V3},
 	}
 	if b.shards, err = newRewriter(v, c.MissingShards); err != nil {
 		return err
 	}
 	v.build = b
+	v.building.Store(size)
 	v.buildProgress.Store(0)
 	const flag = os.O_RDWR | os.O_CREATE | os.O_TRUNC
 	if b.dat.f, err = v.opts.FS.OpenFile(v.base+format.ExtNewDat, flag); err != nil {
@@ -142,22 +143,20 @@ func (v *Volume) beginBuild(c Compaction) error {
 }
 
 // checkCompactionSpace returns volume.ErrNoSpace if new files may not fit next to the old ones. On a
-// nearly full disk a compaction is what frees space, so no more has to stay free than the
-// new files take.
+// nearly full disk a compaction is what frees space, so little has to stay free: half of what
+// uploads leave for deletions, and no more than the new files take.
 func (v *Volume) checkCompactionSpace() error {
 	space, err := v.opts.FS.Space(v.dir.Path)
 	if err != nil {
 		return err
 	}
-	v.mu.Lock()
-	need := max(v.end-v.counts.DeletedBytes, 0)
-	v.mu.Unlock()
-	spare := func() uint64 { return min(uint64(need), v.opts.MinFree) }
+	need := v.demand().Needs
+	spare := func() uint64 { return min(uint64(need), v.opts.MinFree/8) }
 	fits := func() bool { return uint64(need)+spare() <= space.Free }
 	if fits() {
 		return nil
 	}
-	need = format.SuperBlockSize // without headers and tombstones of deleted files, which may be most of it
+	need = format.SuperBlockSize // without the tombstones of deleted files, which may be most of it
 	for _, p := range v.files.Load().Index.Live() {
 		need += needle.Length(p.Size(), needle.V3) + format.RowSize
 	}
@@ -289,6 +288,7 @@ func (v *Volume) discardBuild() error {
 		return nil
 	}
 	v.build = nil
+	v.building.Store(nil)
 	var err error
 	for _, o := range []*bufferedFile{&b.dat, &b.idx} {
 		if o.f != nil {

@@ -32,6 +32,7 @@ type compactionBuild struct {
 	dir      *volumedir.Dir
 	log      *slog.Logger
 	progress *atomic.Int64 // gets pos
+	size     *buildSize
 
 	dat, idx       bufferedFile
 	sums           format.Sums // of dat
@@ -136,6 +137,7 @@ func (b *compactionBuild) copyRecord(ctx context.Context, row format.Row, limit 
 	}
 	row.Offset = b.dat.size
 	b.dir.CountWrite(length + format.RowSize)
+	b.size.written.Add(length + format.RowSize)
 	if err := b.dat.write(rec); err != nil {
 		return err
 	}

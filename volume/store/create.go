@@ -113,7 +113,11 @@ func (s *Store) dirWithMostSpace(id volume.ID, disk volume.DiskType) (*volumedir
 		if need > 0 && free >= need+s.opts.MinFree {
 			share |= 1 << 63 // no share is as large
 		}
-		if r.Disk == disk && r.Fenced == "" && r.Used < r.Max && !slices.Contains(avoid, r.Dir) && (best < 0 || share > most) {
+		if r.Full {
+			share = 0
+		}
+		isUsable := r.Fenced == "" || r.Full && r.FreeB >= s.opts.MinFree // it may have filled since the leader chose it
+		if r.Disk == disk && isUsable && r.Used < r.Max && !slices.Contains(avoid, r.Dir) && (best < 0 || share > most) {
 			best, most = i, share
 		}
 	}

@@ -15,7 +15,8 @@ import (
 
 // newDataDir returns a directory of s that is not open yet.
 func (s *Store) newDataDir(c Dir) *volumedir.Dir {
-	return volumedir.New(c, volumedir.Options{FS: s.opts.FS, CheckFS: s.opts.files.FS, InUse: s.opts.files.InUse, MinFree: s.opts.MinFree, Log: s.opts.Log, All: s.directories})
+	return volumedir.New(c, volumedir.Options{FS: s.opts.FS, CheckFS: s.opts.files.FS, InUse: s.opts.files.InUse, MinFree: s.opts.MinFree, Log: s.opts.Log, All: s.directories,
+		Demands: s.demands, Headroom: s.opts.Headroom})
 }
 
 // dirPaths lists the paths of dirs.

@@ -284,7 +284,7 @@ func TestARewriteNeedsSpaceForTheLiveFilesOnly(t *testing.T) {
 	_, _, tight := s.prepare(t, v, 0)
 	for _, err := range []error{tight, v.Restore(t.Context(), nil)} {
 		var need, files, spare, free int
-		_, text, _ := strings.Cut(strings.NewReplacer("the new files", "it", "the whole copy", "it").Replace(fmt.Sprint(err)), volume.ErrNoSpace.Error()+": ")
+		_, text, _ := strings.Cut(strings.NewReplacer("the new files", "it", "the whole copy and a compaction", "it").Replace(fmt.Sprint(err)), volume.ErrNoSpace.Error()+": ")
 		_, _ = fmt.Sscanf(text, "%d bytes are needed (%d for it, and %d that must stay free), but only %d are free", &need, &files, &spare, &free)
 		if need != files+spare || need <= free || free != 300_000 {
 			t.Errorf("on a full disk: %v", err)

@@ -129,7 +129,7 @@ func (v *Volume) restorePrefix(ctx context.Context, throttle func(n int) error) 
 	if set == nil {
 		return nil
 	}
-	if err := errors.Join(v.dir.CheckWritable(), v.dir.CheckSpace("the whole copy", set.End())); err != nil {
+	if err := errors.Join(v.dir.CheckWritable(), v.dir.CheckSpace("the whole copy and a compaction", set.End()+v.dir.Kept())); err != nil {
 		return err
 	}
 	err := v.writePrefixBack(ctx, d, set, throttle)

@@ -64,6 +64,7 @@ func (v *Volume) Switch(e EpochStart) error {
 			v.log.Warn("could not check the new files for lost ones", "volume", v.id, "err", err)
 		}
 	}
+	v.dir.CheckSoon()
 	return nil
 }
 
@@ -159,6 +160,7 @@ func (r replacedFiles) close() error { return errors.Join(r.dat.Close(), r.idx.C
 // skipped other entries.
 func (v *Volume) installBuild(b *compactionBuild, m *format.CompactionMark, e EpochStart, skipped int) replacedFiles {
 	v.build = nil
+	v.building.Store(nil)
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	v.mu.Lock()

@@ -68,9 +68,10 @@ type Volume struct {
 	needle     needle.Needle
 	trusted    format.TrustedLengths // of a copy that failed in an earlier run
 
-	compactionMu  iolock.Mutex     // held while new files are built, made ready, put in place or removed; taken before checkpointMu
-	build         *compactionBuild // guarded by compactionMu
-	buildProgress atomic.Int64     // bytes of .dat that the build has processed
+	compactionMu  iolock.Mutex              // held while new files are built, made ready, put in place or removed; taken before checkpointMu
+	build         *compactionBuild          // guarded by compactionMu
+	buildProgress atomic.Int64              // bytes of .dat that the build has processed
+	building      atomic.Pointer[buildSize] // of the build; nil without one
 
 	image  imageState
 	coding shardState

@@ -40,12 +40,12 @@ func (db *DB) measure() (m measurement) {
 		return nil
 	})
 	if disk, err := db.fs.GetDiskUsage(db.dir); err == nil {
-		m.nearlyFull = disk.AvailBytes < reserve(disk.TotalBytes, uint64(m.size))
+		m.nearlyFull = disk.AvailBytes < Reserve(disk.TotalBytes, uint64(m.size))
 	}
 	m.at = time.Now()
 	db.usage.latest.Store(&m)
 	return m
 }
 
-// reserve returns how many bytes of a disk must stay free for rows of that size.
-func reserve(disk, size uint64) uint64 { return min(256<<20, disk/10) + min(size/4, 4<<30) }
+// Reserve returns how many bytes of a disk must stay free for rows of that size.
+func Reserve(disk, size uint64) uint64 { return min(256<<20, disk/10) + min(size/4, 4<<30) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/catalog"
 	"weedd/volume"
 	"weedd/volume/blobpeer"
 	"weedd/volume/progress"
@@ -24,10 +25,10 @@ type Master interface {
 
 // Collection is the Volumes of a real cluster.
 type Collection struct {
-	Name       string
-	Master     Master
-	KeyCeiling func() volume.Key // of this master's catalog
-	Node       func(volume.NodeID) blobpeer.Node
+	Name    string
+	Master  Master
+	Catalog func() *catalog.Catalog // of this master
+	Node    func(volume.NodeID) blobpeer.Node
 	// DeleteAt deletes files if the primary of their volume is on that node.
 	DeleteAt func(ctx context.Context, node volume.Node, d volume.Deletions) ([]volume.Deleted, error)
 }
@@ -37,7 +38,21 @@ type Collection struct {
 const callTimeout = 10 * time.Second
 
 // Ceiling implements Volumes.
-func (c Collection) Ceiling() volume.Key { return c.KeyCeiling() }
+func (c Collection) Ceiling() volume.Key { return c.Catalog().Ceiling() }
+
+// LacksOpenVolume implements Volumes. It begins with the newest volumes, which are most likely open.
+func (c Collection) LacksOpenVolume() (lacks bool) {
+	for _, e := range slices.Backward(c.Catalog().Volumes()) {
+		if e.Spec.Collection != c.Name {
+			continue
+		}
+		if e.State == volume.StateOpen || e.State == volume.StateNew {
+			return false
+		}
+		lacks = true
+	}
+	return lacks
+}
 
 // List implements Volumes. It leaves out foreign volumes, which cannot be changed until they are adopted.
 func (c Collection) List(ctx context.Context) (ids []volume.ID, err error) {

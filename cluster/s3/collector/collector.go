@@ -39,6 +39,9 @@ type Volumes interface {
 	Damaged(ctx context.Context) (map[volume.FileID]bool, error)
 	// HasFullDisk reports whether a disk of the cluster is full.
 	HasFullDisk(ctx context.Context) bool
+	// LacksOpenVolume reports whether there are volumes, and none is open or being created. It asks no
+	// other node.
+	LacksOpenVolume() bool
 }
 
 // Store is the two halves of one store.
@@ -99,6 +102,7 @@ func (c *Collector) Run(ctx context.Context, store Store) {
 	sweep := &sweepLoop{store: store, opts: c.opts, metrics: c.metrics, state: &c.state}
 	var wg sync.WaitGroup
 	wg.Go(func() { c.repeat(ctx, "collect garbage", garbage.step) })
+	wg.Go(func() { garbage.makeRoom(ctx) })
 	wg.Go(func() { c.repeat(ctx, "raise the floor", floor.step) })
 	wg.Go(func() { c.repeat(ctx, "sweep", sweep.step) })
 	wg.Wait()

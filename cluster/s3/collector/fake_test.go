@@ -27,6 +27,7 @@ type fakeVolumes struct {
 	fails   map[volume.ID]error
 	deletes map[volume.ID]int // calls
 	full    bool
+	closed  bool // no volume is open
 	damaged map[volume.FileID]bool
 	listed  func() // is called once, after the next Keys
 }
@@ -45,6 +46,11 @@ func (v *fakeVolumes) Ceiling() (ceiling volume.Key) {
 func (v *fakeVolumes) HasFullDisk(context.Context) (full bool) {
 	v.change(func() { full = v.full })
 	return full
+}
+
+func (v *fakeVolumes) LacksOpenVolume() (lacks bool) {
+	v.change(func() { lacks = v.closed })
+	return lacks
 }
 
 func (v *fakeVolumes) Damaged(context.Context) (map[volume.FileID]bool, error) { return v.damaged, nil }

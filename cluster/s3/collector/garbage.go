@@ -13,11 +13,16 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/volume"
+	"weedd/volume/iolock"
+	"weedd/volume/tick"
 )
 
 const (
 	// urgentAge is how old garbage must be while a disk is full. Most downloads take less.
-	urgentAge       = 5 * time.Minute
+	urgentAge = 5 * time.Minute
+	// leastAge is how old garbage must be while uploads wait for room. A download that has just found
+	// its object still gets the first blobs.
+	leastAge        = 2 * time.Second
 	parallelVolumes = 32
 	deletionBatch   = 4096
 )
@@ -33,13 +38,41 @@ type garbageLoop struct {
 	metrics metrics
 	state   *stateBox
 
+	mu      iolock.Mutex        // held while garbage is deleted; guards the fields below
 	failed  map[volume.ID]error // since the loop last started over
 	after   names.GarbageRef    // the last content that it has dealt with
 	restart backoff
 }
 
 // step deletes all garbage that is due.
-func (l *garbageLoop) step(ctx context.Context) error {
+func (l *garbageLoop) step(ctx context.Context) error { return l.deleteDue(ctx, l.minAge) }
+
+// makeRoom deletes garbage early, until ctx ends. While a disk is full and no volume takes blobs, the
+// older half goes every second. So as few downloads break as will do.
+func (l *garbageLoop) makeRoom(ctx context.Context) {
+	olderHalf := func(_ context.Context, s names.Summary) (age time.Duration, due bool) {
+		oldest := l.oldest(s)
+		return min(max(oldest/2, leastAge), l.opts.GarbageAfter), s.Garbage > 0 && oldest >= leastAge
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.After(time.Second):
+		}
+		if !l.store.Volumes.LacksOpenVolume() || !l.store.Volumes.HasFullDisk(ctx) {
+			continue
+		}
+		if err := l.deleteDue(ctx, olderHalf); err != nil && ctx.Err() == nil {
+			l.opts.Log.Debug("cannot make room now", "err", err)
+		}
+	}
+}
+
+// deleteDue deletes the garbage that is as old as minAge demands.
+func (l *garbageLoop) deleteDue(ctx context.Context, minAge func(context.Context, names.Summary) (time.Duration, bool)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	summary, err := l.store.summary(ctx)
 	if err != nil {
 		return err
@@ -48,7 +81,7 @@ func (l *garbageLoop) step(ctx context.Context) error {
 	if startsOver {
 		l.failed, l.after = map[volume.ID]error{}, names.GarbageRef{}
 	}
-	if age, due := l.minAge(ctx, summary); due {
+	if age, due := minAge(ctx, summary); due {
 		err = l.collect(ctx, age)
 	}
 	if len(l.failed) == 0 {
@@ -67,11 +100,16 @@ func (l *garbageLoop) minAge(ctx context.Context, s names.Summary) (age time.Dur
 	if s.Garbage == 0 {
 		return 0, false
 	}
-	oldest := max(l.opts.Now().Sub(s.OldestGarbage), s.Now.Sub(s.OldestGarbage))
+	oldest := l.oldest(s)
 	if age = l.opts.GarbageAfter; age > urgentAge && oldest >= urgentAge && l.store.Volumes.HasFullDisk(ctx) {
 		age = urgentAge
 	}
 	return age, oldest >= age
+}
+
+// oldest returns the age of the oldest garbage.
+func (l *garbageLoop) oldest(s names.Summary) time.Duration {
+	return max(l.opts.Now().Sub(s.OldestGarbage), s.Now.Sub(s.OldestGarbage))
 }
 
 func (l *garbageLoop) collect(ctx context.Context, age time.Duration) error {

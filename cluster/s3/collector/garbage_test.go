@@ -108,3 +108,21 @@ func TestAnIdleCollectorWritesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestTheOlderGarbageGoesWhileUploadsWaitForRoom(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		defer l.start()()
+		old := l.discard(l.store(1))
+		l.pass(time.Minute)
+		young := l.discard(l.store(1))
+		l.volumes.change(func() { l.volumes.closed = true })
+		l.pass(10 * time.Second)
+		l.expectStored("while no disk is full", old, young)
+		l.volumes.change(func() { l.volumes.full = true })
+		l.pass(1100 * time.Millisecond)
+		l.expectStored("after a second without room", young)
+		l.volumes.change(func() { l.volumes.closed = false })
+		l.pass(time.Minute)
+		l.expectStored("once there is room", young)
+	})
+}

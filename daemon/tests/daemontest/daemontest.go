@@ -15,6 +15,7 @@ package daemontest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -34,6 +35,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/volume/testkit"
 	"weedd/volume/vfs"
+	"weedd/volume/vfs/faultfs"
 	"weedd/volume/vnet"
 	"weedd/volume/vnet/faultnet"
 )
@@ -91,6 +93,9 @@ type Cluster struct {
 	Net   vnet.Net // of the clients
 	HTTP  *http.Client
 	FS    vfs.FS // of the nodes that start from now on; nil is the host's
+	// DiskSize gives each node that is added from now on a disk of its own in memory, in place of FS.
+	DiskSize int64
+	MinFree  uint64 // see daemon.Options
 
 	network *faultnet.Network // nil on loopback
 	subnet  [4]byte
@@ -168,6 +173,13 @@ func (c *Cluster) Add(expect int, change ...func(i int, c *config.Config)) *Node
 		f(len(c.Nodes), &cfg)
 	}
 	n := &Node{Config: cfg, cluster: c, log: c.log.Source(fmt.Sprintf("node %d (%s)", len(c.Nodes)+1, cfg.Address))}
+	if c.DiskSize > 0 {
+		n.Disk = faultfs.New(1)
+		n.Disk.SetSize(c.DiskSize)
+		if err := errors.Join(n.Disk.MkdirAll(cfg.Data), os.Mkdir(cfg.Data, 0o700)); err != nil { // raft uses the host's files
+			c.T.Fatal(err)
+		}
+	}
 	c.Nodes = append(c.Nodes, n)
 	c.T.Cleanup(c.end) // before its directory is removed
 	n.Start()

@@ -16,6 +16,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
+	"weedd/volume/vfs/faultfs"
 	"weedd/volume/vnet"
 	"weedd/volume/vnet/faultnet"
 )
@@ -25,6 +26,7 @@ type Node struct {
 	Config config.Config
 	Self   cluster.Node  // as announced in its last run
 	Ahead  time.Duration // by how much its clock is wrong, from its next start on
+	Disk   *faultfs.FS   // nil unless Cluster.DiskSize is set
 
 	cluster *Cluster
 	log     *testkit.Source
@@ -56,10 +58,13 @@ func (n *Node) open() (p *process, err error) {
 	if err := level.UnmarshalText([]byte(n.Config.Log.Level)); err != nil {
 		return nil, err
 	}
-	ahead := n.Ahead
+	ahead, fs := n.Ahead, n.cluster.FS
+	if n.Disk != nil {
+		fs = n.Disk
+	}
 	p.daemon, err = daemon.Open(n.Config, daemon.Options{
-		Log: slog.New(slog.NewTextHandler(p, &slog.HandlerOptions{Level: level})), Version: "test", Net: p.net, FS: n.cluster.FS, Reload: p.reload,
-		Now: func() time.Time { return n.cluster.now().Add(ahead) },
+		Log: slog.New(slog.NewTextHandler(p, &slog.HandlerOptions{Level: level})), Version: "test", Net: p.net, FS: fs, Reload: p.reload,
+		MinFree: n.cluster.MinFree, Now: func() time.Time { return n.cluster.now().Add(ahead) },
 	})
 	return p, err
 }

@@ -46,9 +46,14 @@ type Options struct {
 	// InUse reports whether something waits for the disk of a directory, or has written there since
 	// the last call. nil is always.
 	InUse   func(path string) bool
-	MinFree uint64 // a directory with fewer free bytes is full
+	MinFree uint64 // a directory is full with fewer free bytes besides the room for a compaction
 	Log     *slog.Logger
 	All     func() []*Dir // lists the directories of the node, which may share a file system
+	// Demands lists what the compaction of each copy on the node asks of its disk. It may be nil.
+	Demands func() []Demand
+	// Headroom returns how much of a file system new files leave to others, if that is more than
+	// MinFree. It may be nil.
+	Headroom func(vfs.Space) uint64
 }
 
 // Dir is one data directory. Its exported fields must not change once it is shared. Its

@@ -15,25 +15,15 @@ func (d *Dir) estimateFree(c *condition) uint64 {
 	return c.space.Free - min(d.written.Load()-c.written, c.space.Free)
 }
 
-// isFull reports whether less than MinFree is free.
+// isFull reports whether less than MinFree is free, besides the room for a compaction.
 func (d *Dir) isFull(c *condition) bool {
-	return c.full || c.space.All > 0 && d.estimateFree(c) < d.opts.MinFree
+	return c.full || c.space.All > 0 && d.estimateFree(c) < d.opts.MinFree+c.kept()
 }
 
-// CountWrite counts n bytes that are about to be written. If they fill the disk the
-// next check comes immediately, so that the masters hear of it.
+// CountWrite counts n bytes that are about to be written.
 func (d *Dir) CountWrite(n int64) {
-	c := d.latest.Load()
-	if c == nil {
-		return
-	}
-	was := d.isFull(c)
-	d.written.Add(uint64(n))
-	if !was && d.isFull(c) {
-		select {
-		case d.wakeup <- struct{}{}:
-		default:
-		}
+	if c := d.latest.Load(); c != nil {
+		d.wakeIfFills(c, func() { d.written.Add(uint64(n)) })
 	}
 }
 
@@ -114,6 +104,8 @@ func (d *Dir) Report(used int) volume.DiskReport {
 	switch {
 	case c.fence != nil:
 		r.Fenced, r.Missing = c.fence.Error(), c.missing
+	case d.isFull(c) && r.FreeB >= d.opts.MinFree+d.opts.MinFree/8:
+		r.Fenced, r.Full = "its free space is kept for compactions", true
 	case d.isFull(c):
 		r.Fenced, r.Full = fmt.Sprintf("less than %g MiB is free", float64(d.opts.MinFree)/(1<<20)), true
 	}

@@ -36,7 +36,14 @@ type condition struct {
 	hangs   bool   // with fence: it does not respond
 	// fencedFor is how long the fence has lasted. It is counted by checks, as patience counts steps.
 	fencedFor time.Duration
-	full      bool // less than Options.MinFree was free; ends when an eighth more is
+	full      bool // less than Options.MinFree was free besides what is kept; ends when an eighth more is
+
+	// Of the copies on its file system, in bytes; see measureRoom.
+	largest atomic.Int64 // that a compaction needs; it alone rises until the next check
+	built   int64        // by compactions under way
+	garbage int64        // that compactions will soon free
+
+	headroom uint64 // by how much Options.Headroom exceeds MinFree
 }
 
 // sameAs reports whether nothing has changed that is worth reporting.
@@ -53,7 +60,7 @@ type monitor struct {
 	// known about free space. Bytes are counted before they are written, and what is
 	// removed shows only at the next check, so free space is never overestimated.
 	written atomic.Uint64
-	wakeup  chan struct{} // has an element when space has run short: check immediately
+	wakeup  chan struct{} // has an element when free space has changed much: check immediately
 
 	patience patience
 
@@ -110,7 +117,7 @@ func (d *Dir) check() *condition {
 	}
 	c = &condition{}
 	if was := d.latest.Load(); was != nil {
-		*c = *was
+		c.fence, c.missing, c.hangs = was.fence, was.missing, was.hangs
 	}
 	if c.fence == nil {
 		c.written = d.written.Load()
@@ -215,11 +222,12 @@ func (d *Dir) recordCondition(c *condition) bool {
 	default:
 		c.fencedFor = was.fencedFor + CheckEvery
 	}
-	minFree := d.opts.MinFree
+	d.measureRoom(c)
+	minFree := d.opts.MinFree + c.kept()
 	if was.full {
-		minFree += minFree / 8 // so that a disk near the limit does not go back and forth
+		minFree += d.opts.MinFree / 8 // so that a disk near the limit does not go back and forth
 	}
-	c.full = c.space.Free < minFree && c.space.All > 0
+	c.full = d.estimateFree(c) < minFree && c.space.All > 0
 	d.latest.Store(c)
 	if c.sameAs(was) {
 		return c.fence != nil && c.fencedFor < 3*lostAfter // callers that wait for lostAfter have to check again
@@ -229,6 +237,8 @@ func (d *Dir) recordCondition(c *condition) bool {
 		d.opts.Log.Error("data directory is fenced: nothing is written there", "dir", d.Path, "err", c.fence)
 	case was.fence != nil:
 		d.opts.Log.Info("data directory is in use again", "dir", d.Path)
+	case c.full && !was.full && c.garbage > 0: // a fast writer causes this after each compaction
+		d.opts.Log.Info("data directory is full until its garbage is compacted", "dir", d.Path, "full", true, "free", c.space.Free)
 	case c.full && !was.full:
 		d.opts.Log.Warn("data directory is full", "dir", d.Path, "full", true, "free", c.space.Free)
 	case was.full && !c.full:

@@ -1,0 +1,206 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+const (
+	// A disk is short of space if less is free than shortFactor times the room for its largest
+	// compaction, and shortMargin. That is before an overwrite of its largest file can be refused.
+	shortFactor = 3
+	shortMargin = 128 << 20
+	// shortThresholdDivisor divides master.garbage_threshold on such a disk.
+	shortThresholdDivisor = 3
+	// compactionSpare is what a volume server wants free besides the new files, unless they are smaller.
+	compactionSpare = 8 << 20
+	// maxCompaction is more than any compaction writes.
+	maxCompaction = 64 << 30
+)
+
+// Shortage is a directory that is short of space.
+type Shortage struct {
+	Node    volume.NodeID
+	Disk    volume.DiskReport
+	Stored  int64     // bytes of all copies on its file system
+	Garbage []Garbage // of the volumes there that are worth a compaction, the most first
+}
+
+// Garbage is the garbage of one volume.
+type Garbage struct {
+	Volume *Volume
+	Bytes  int64
+	Obstacle
+}
+
+// Obstacle says why a volume cannot be compacted. The zero value means that it can.
+type Obstacle struct {
+	Why string
+	// Lacks is how many bytes are missing on the disk At, if that is the reason.
+	Lacks int64
+	At    Location
+}
+
+// storedCopy is a copy in a directory.
+type storedCopy struct {
+	vol    *Volume
+	report *volume.CopyReport
+}
+
+// Shortages lists the directories that are short of space. threshold is master.garbage_threshold.
+func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
+	settings = settings.WithDefaults()
+	c := newCandidates(View{Nodes: v.Nodes})
+	copies := c.copiesOnTightDisks(v)
+	for _, s := range c.all {
+		for _, d := range s.Disks {
+			here, isTight := copies[fileSystemOf(s.ID, d)]
+			if !isTight || !s.Alive {
+				continue
+			}
+			shortage, largest := Shortage{Node: s.ID, Disk: d}, int64(0)
+			for _, stored := range here {
+				shortage.Stored += stored.report.OnDisk()
+				largest = max(largest, stored.report.Stats().CompactedSize())
+			}
+			if d.Full || d.FreeB < uint64(shortFactor*largest)+min(shortMargin, d.AllB/4) {
+				shortage.Garbage = c.garbageOf(here, d, settings, threshold)
+				out = append(out, shortage)
+			}
+		}
+	}
+	return out
+}
+
+func fileSystemOf(node volume.NodeID, d volume.DiskReport) string {
+	return cmp.Or(d.Device, string(node)+"\n"+d.Dir)
+}
+
+// copiesOnTightDisks lists the copies on each file system that may be short of space.
+func (c *candidates) copiesOnTightDisks(v View) map[string][]storedCopy {
+	copies, names := map[string][]storedCopy{}, map[Location]string{}
+	for _, s := range c.all {
+		for _, d := range s.Disks {
+			if d.Full || d.AllB > 0 && d.Fenced == "" && d.FreeB < shortFactor*maxCompaction {
+				name := fileSystemOf(s.ID, d)
+				copies[name], names[Location{Node: s.ID, Dir: d.Dir}] = nil, name
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	for i := range v.Volumes {
+		for _, held := range v.Volumes[i].Copies {
+			if name, ok := names[Location{Node: held.Node, Dir: held.Report.Dir}]; ok {
+				copies[name] = append(copies[name], storedCopy{&v.Volumes[i], held.Report})
+			}
+		}
+	}
+	return copies
+}
+
+// garbageOf lists the garbage among the copies on d that is worth a compaction. On a full disk its
+// share does not matter. That of a volume in shards always does: with less, its whole copies would
+// take more than its shards.
+func (c *candidates) garbageOf(copies []storedCopy, d volume.DiskReport, settings Settings, threshold float64) (out []Garbage) {
+	least, listed := volume.MinGarbage(d.VolumeLimit(settings.VolumeLimit)), map[volume.ID]bool{}
+	for _, stored := range copies {
+		vol, bytes := stored.vol, stored.report.Stats().Garbage()
+		isWorth := d.Full || float64(bytes) >= threshold/shortThresholdDivisor*float64(stored.report.Size)
+		if vol.Entry.Coding != nil {
+			isWorth = vol.exceedsShardGarbage(threshold)
+		}
+		if isWorth && bytes >= least && !listed[vol.Entry.Volume] {
+			listed[vol.Entry.Volume] = true
+			out = append(out, Garbage{Volume: vol, Bytes: bytes, Obstacle: c.obstacleToCompaction(vol)})
+		}
+	}
+	slices.SortFunc(out, func(a, b Garbage) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Volume.Entry.Volume, b.Volume.Entry.Volume))
+	})
+	return out
+}
+
+// CompactableForRoom lists the volumes that may be compacted now to end the shortages, those with the
+// most garbage first. It includes those whose last attempt has failed.
+func CompactableForRoom(v View, shortages []Shortage) []Volume {
+	if len(shortages) == 0 {
+		return nil
+	}
+	wanted, listed := View{Nodes: v.Nodes, Strays: v.Strays}, map[volume.ID]bool{}
+	for _, s := range shortages {
+		for _, g := range s.Garbage {
+			if id := g.Volume.Entry.Volume; g.Lacks == 0 && !listed[id] {
+				listed[id] = true
+				wanted.Volumes = append(wanted.Volumes, *g.Volume)
+			}
+		}
+	}
+	return Compactable(wanted, 0)
+}
+
+// ObstacleToCompaction says why vol cannot be compacted until something changes.
+func ObstacleToCompaction(v View, vol *Volume) Obstacle {
+	return newCandidates(View{Nodes: v.Nodes}).obstacleToCompaction(vol)
+}
+
+func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
+	e, lead := vol.Entry, vol.reportFrom(vol.Entry.Primary)
+	isMissing := func(h volume.Holder) bool { s := c.byID[h.Node]; return s == nil || !s.Alive || vol.isBad(h) }
+	switch {
+	case lead == nil || e.Unsure || len(e.Joining) > 0 || len(e.InSync) < e.Copies() || slices.ContainsFunc(e.InSync, isMissing):
+		return Obstacle{Why: "a copy is down or not in sync"}
+	case !e.State.Changeable():
+		return Obstacle{Why: "it is read-only"}
+	case lead.Compacting:
+		return Obstacle{}
+	}
+	if lacking := c.disksWithoutRoom(vol, lead.Stats().CompactedSize()); len(lacking) > len(e.InSync)-e.Wholes() || len(lacking) > 0 && e.Coding == nil {
+		return lacking[0]
+	}
+	if lead.Compaction != "" {
+		return Obstacle{Why: "the last attempt was " + lead.Compaction}
+	}
+	return Obstacle{}
+}
+
+// disksWithoutRoom lists the disks of vol that cannot take new files of that size.
+func (c *candidates) disksWithoutRoom(vol *Volume, size int64) (out []Obstacle) {
+	needs := uint64(size + min(size, compactionSpare))
+	for _, h := range vol.Entry.InSync {
+		if d, ok := c.diskOfCopy(vol, h); ok && d.AllB > 0 && d.FreeB < needs {
+			why := fmt.Sprintf("that needs %s in %s of node %s, and %s are free", cluster.Bytes(needs), d.Dir, h.Node, cluster.Bytes(d.FreeB))
+			out = append(out, Obstacle{Why: why, Lacks: int64(needs - d.FreeB), At: Location{Node: h.Node, Dir: d.Dir}})
+		}
+	}
+	return out
+}
+
+// diskOfCopy returns the report on the directory of h.
+func (c *candidates) diskOfCopy(vol *Volume, h volume.Holder) (volume.DiskReport, bool) {
+	if s, r := c.byID[h.Node], vol.reportFrom(h.Node); s != nil && r != nil {
+		if i := slices.IndexFunc(s.Disks, func(d volume.DiskReport) bool { return d.Dir == r.Dir }); i >= 0 {
+			return s.Disks[i], true
+		}
+	}
+	return volume.DiskReport{}, false
+}
+
+// sizeLimit returns the size from which vol takes no new files: the smallest limit of its disks.
+func (p *planner) sizeLimit(vol *Volume) int64 {
+	limit := p.settings.VolumeLimit
+	if p.smallestLimit >= limit {
+		return limit
+	}
+	for _, h := range vol.Entry.InSync {
+		if d, ok := p.diskOfCopy(vol, h); ok {
+			limit = d.VolumeLimit(limit)
+		}
+	}
+	return limit
+}

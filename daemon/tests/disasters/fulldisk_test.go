@@ -1,0 +1,514 @@
+//go:build !race
+
+package disasters_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/signature"
+	"weedd/daemon/config"
+	"weedd/daemon/tests/daemontest"
+	"weedd/volume"
+	"weedd/volume/testkit"
+	"weedd/volume/vfs"
+	"weedd/volume/vfs/faultfs"
+)
+
+// A way is how an application stores and replaces its objects.
+type way string
+
+const (
+	byS3       way = "S3"
+	byVersions way = "S3 with versions" // it deletes the version that it has replaced
+	byNewID    way = "a new file id"    // it deletes the old one
+	bySameID   way = "the same file id"
+)
+
+// smallDisks describes a cluster with default settings on small disks, and its application.
+type smallDisks struct {
+	nodes   int // with more than one, each file has two copies
+	disk    int64
+	object  int
+	way     way
+	writers int
+	shards  bool
+}
+
+func (d smallDisks) String() string {
+	name := fmt.Sprintf("%d x %s, objects of %s by %s", d.nodes, cluster.Bytes(d.disk), cluster.Bytes(d.object), d.way)
+	if d.shards {
+		name += ", in shards"
+	}
+	return name
+}
+
+// scaledDisk is the smallest disk of the promise, divided by 32.
+const scaledDisk = 16 << 20
+
+// application stores numbered objects in a cluster with small disks.
+type application struct {
+	smallDisks
+	t     *testing.T
+	c     *daemontest.Cluster
+	key   signature.Signer
+	noise []byte
+
+	mu      sync.Mutex
+	stored  map[int]storedObject
+	uploads uint64
+}
+
+type storedObject struct {
+	path   string // of a request for it
+	upload uint64
+}
+
+func (d smallDisks) start(t *testing.T, change ...func(int, *config.Config)) *application {
+	c := daemontest.New(t)
+	c.DiskSize, c.MinFree = d.disk, uint64(min(d.disk/8, 64<<20))
+	c.Expect("data directory is full", "could not create a volume")
+	a := &application{smallDisks: d, t: t, c: c, stored: map[int]storedObject{}, noise: make([]byte, d.object)}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(a.noise) // it never fails
+	c.Start(d.nodes, append(change, func(i int, cfg *config.Config) {
+		cfg.Volume.Disks[0].Max, cfg.Master.DefaultReplication = 0, volume.Placement(a.copies()-1)
+		if d.nodes == 2 { // two masters are refused
+			cfg.Master.Expect = 1
+		}
+		if d.nodes == 2 && i == 1 {
+			cfg.Roles = cluster.RoleVolume
+		}
+		if a.usesS3() {
+			daemontest.WithS3(i, cfg)
+		}
+		if d.shards {
+			cfg.Master.CodeAfter = 5 * time.Second
+		}
+	})...)
+	if a.usesS3() {
+		a.key = c.AddS3Key("app")
+		a.mustSend(http.MethodPut, "/docs", nil)
+	}
+	if d.way == byVersions {
+		a.mustSend(http.MethodPut, "/docs?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+	}
+	return a
+}
+
+func (d smallDisks) copies() int  { return min(d.nodes, 2) }
+func (d smallDisks) usesS3() bool { return d.way == byS3 || d.way == byVersions }
+
+// half returns how many objects take half of the disks.
+func (d smallDisks) half() int { return int(d.disk) * d.nodes / d.copies() / 2 / d.object }
+
+func (a *application) content(upload uint64) []byte {
+	return append(binary.BigEndian.AppendUint64(make([]byte, 0, a.object), upload), a.noise[8:]...)
+}
+
+// node returns a node with a master.
+func (a *application) node(turn int) *daemontest.Node {
+	if a.nodes == 2 {
+		return a.c.Nodes[0]
+	}
+	return a.c.Nodes[turn%a.nodes]
+}
+
+func (a *application) mustSend(method, path string, body []byte) []byte {
+	send := a.node(0).Do
+	if a.usesS3() {
+		send = func(method, path string, body []byte) (int, []byte, error) {
+			return a.node(0).S3(a.key, method, path, body)
+		}
+	}
+	status, answer, err := send(method, path, body)
+	if err != nil || status/100 != 2 {
+		a.t.Errorf("%s %s: %d %s %v", method, path, status, answer, err)
+	}
+	return answer
+}
+
+// put stores or replaces an object. Its error has the response.
+func (a *application) put(i int) error {
+	a.mu.Lock()
+	a.uploads++
+	now := storedObject{upload: a.uploads}
+	was, replaces := a.stored[i]
+	a.mu.Unlock()
+	var err error
+	switch n, data := a.node(int(now.upload)), a.content(now.upload); {
+	case a.usesS3():
+		now.path, err = a.putObject(n, i, data)
+	case a.way == bySameID && replaces:
+		now.path = was.path
+		if status, answer, sendErr := n.Do(http.MethodPut, was.path, data); status != http.StatusCreated {
+			err = fmt.Errorf("%d %s %v", status, answer, sendErr)
+		}
+	default:
+		now.path, err = n.Submit("", data)
+		now.path = "/" + now.path
+	}
+	if err != nil {
+		return err
+	}
+	if replaces && was.path != now.path {
+		a.mustSend(http.MethodDelete, was.path, nil)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stored[i] = now
+	return nil
+}
+
+func (a *application) putObject(n *daemontest.Node, i int, data []byte) (path string, err error) {
+	path = fmt.Sprint("/docs/", i)
+	res, err := a.c.HTTP.Do(n.S3Request(a.key, http.MethodPut, path, bytes.NewReader(data)))
+	if err != nil {
+		return "", err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		var answer bytes.Buffer
+		_, _ = answer.ReadFrom(res.Body) // the status says enough
+		return "", fmt.Errorf("%s %s", res.Status, &answer)
+	}
+	if a.way == byVersions {
+		path += "?versionId=" + res.Header.Get("X-Amz-Version-Id")
+	}
+	return path, nil
+}
+
+func (a *application) remove(i int) {
+	a.mustSend(http.MethodDelete, a.stored[i].path, nil)
+	delete(a.stored, i)
+}
+
+func isFull(err error) bool { return err != nil && strings.Contains(err.Error(), "no space left") }
+
+// write puts the objects that next names, until it returns false. It reports whether the cluster was
+// full before that. A writer that is told to slow down tries once more.
+func (a *application) write(next func(writer, turn int) (int, bool)) (full bool) {
+	var wg sync.WaitGroup
+	for writer := range a.writers {
+		wg.Go(func() {
+			for turn := 0; ; turn++ {
+				i, more := next(writer, turn)
+				if !more {
+					return
+				}
+				err := a.put(i)
+				if err != nil && strings.Contains(err.Error(), "room is coming") {
+					a.t.Logf("object %d: %v", i, err)
+					err = a.put(i)
+				}
+				if err != nil {
+					a.mu.Lock()
+					defer a.mu.Unlock()
+					if full = true; !isFull(err) {
+						a.t.Errorf("object %d: %v", i, err)
+					}
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return full
+}
+
+// fill stores new objects until they are refused.
+func (a *application) fill() {
+	first := int(a.uploads)
+	a.write(func(writer, turn int) (int, bool) { return first + turn*a.writers + writer, true })
+}
+
+// overwrite replaces random objects so many times, and reports whether the cluster was full before that.
+func (a *application) overwrite(times int) (full bool) {
+	var own [][]int
+	for i := range a.stored {
+		if len(own) < a.writers {
+			own = append(own, nil)
+		}
+		last := len(own) - 1
+		for w := range own {
+			if len(own[w]) < len(own[last]) {
+				last = w
+			}
+		}
+		own[last] = append(own[last], i)
+	}
+	return a.write(func(writer, turn int) (int, bool) {
+		if writer >= len(own) {
+			return 0, false
+		}
+		return own[writer][rand.IntN(len(own[writer]))], turn*len(own) < times
+	})
+}
+
+// keep deletes objects all over the volumes until n are left.
+func (a *application) keep(n int) {
+	for i := range a.stored {
+		if len(a.stored) > n {
+			a.remove(i)
+		}
+	}
+}
+
+func (a *application) checkObjects() {
+	for i, o := range a.stored {
+		if got := a.mustSend(http.MethodGet, o.path, nil); !bytes.Equal(got, a.content(o.upload)) {
+			a.t.Fatalf("object %d has other bytes", i)
+		}
+	}
+}
+
+// awaitProblem waits for a problem of that type which says what.
+func (a *application) awaitProblem(kind, what string) (p cluster.ViewProblem) {
+	a.t.Helper()
+	a.c.Await(kind+" says "+what, func() error {
+		v, err := a.c.View()
+		for _, p = range v.Problems {
+			if p.Type == kind && strings.Contains(p.What, what) {
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v %v", v.Problems, err)
+	})
+	return p
+}
+
+func (a *application) awaitUpload() {
+	a.t.Helper()
+	a.c.Await("an upload is stored", func() error { return a.put(-1) })
+	a.remove(-1)
+}
+
+func (a *application) countInShards() (n int) {
+	for _, v := range a.c.AwaitWhole().Volumes {
+		if v.Entry.Coding != nil && v.Entry.Coding.Stage == volume.CodingDone {
+			n++
+		}
+	}
+	return n
+}
+
+// keepsItsPromise fills the disks, deletes until half of them is live, and overwrites their whole size.
+func (d smallDisks) keepsItsPromise(t *testing.T) {
+	daemontest.Run(t, func(t *testing.T) {
+		a := d.start(t)
+		if d.shards {
+			a.write(func(writer, turn int) (int, bool) { i := turn*d.writers + writer; return i, i < d.half() })
+			testkit.AwaitWithin(t, time.Hour, "volumes are in shards", func() error {
+				time.Sleep(5 * time.Second)
+				if n := a.countInShards(); n < 6 {
+					return fmt.Errorf("%d are", n)
+				}
+				return nil
+			})
+		}
+		a.fill()
+		t.Logf("full at %d%% of live data", 50*len(a.stored)/d.half())
+		if len(a.stored) <= d.half() {
+			t.Fatalf("the disks are full with %d objects, and half of them is %d", len(a.stored), d.half())
+		}
+		a.keep(d.half())
+		a.awaitUpload()
+		began := time.Now()
+		if a.overwrite(2 * d.half()) {
+			v, _ := a.c.View()
+			t.Fatalf("an overwrite was refused: %+v", v.Problems)
+		}
+		t.Logf("%d overwrites took %v", 2*d.half(), time.Since(began))
+		a.checkObjects()
+	})
+}
+
+func TestSmallDisksGiveSpaceBackAndTakeOverwritesForEver(t *testing.T) {
+	t.Parallel()
+	for _, d := range []smallDisks{
+		{nodes: 1, disk: scaledDisk, object: 128 << 10, way: byS3, writers: 4},
+		{nodes: 1, disk: scaledDisk, object: 128 << 10, way: byVersions, writers: 1},
+		{nodes: 1, disk: scaledDisk, object: 2 << 20, way: bySameID, writers: 1},
+		{nodes: 3, disk: scaledDisk, object: 256 << 10, way: byS3, writers: 2},
+		{nodes: 3, disk: scaledDisk, object: 256 << 10, way: byNewID, writers: 4},
+		{nodes: 3, disk: scaledDisk, object: 256 << 10, way: bySameID, writers: 2},
+	} {
+		t.Run(d.String(), func(t *testing.T) {
+			t.Parallel()
+			d.keepsItsPromise(t)
+		})
+	}
+}
+
+// inScaledCluster runs a test with an application that stores objects of 128 KiB.
+func inScaledCluster(t *testing.T, nodes int, w way, test func(a *application)) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		test(smallDisks{nodes: nodes, disk: scaledDisk, object: 128 << 10, way: w, writers: 1}.start(t))
+	})
+}
+
+func TestAFewDeletionsGiveSpaceBackOnAFullDisk(t *testing.T) {
+	inScaledCluster(t, 1, byNewID, func(a *application) {
+		a.fill()
+		a.awaitProblem("uploads-refused", "no garbage")
+		began := time.Now()
+		if err := a.put(-1); !isFull(err) || time.Since(began) > time.Second {
+			a.t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		a.keep(len(a.stored) - 5)
+		a.awaitUpload()
+	})
+}
+
+func TestAFileThatFitsOnNoDiskIsRefusedSoon(t *testing.T) {
+	inScaledCluster(t, 1, byNewID, func(a *application) {
+		a.awaitUpload()
+		began := time.Now()
+		_, err := a.c.Nodes[0].Submit("", bytes.Repeat(a.noise, 80))
+		if !isFull(err) || !strings.Contains(err.Error(), "507") || time.Since(began) > 3*time.Second {
+			a.t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestTheHoldOfABackupDoesNotGiveWayToAFullDisk(t *testing.T) {
+	inScaledCluster(t, 1, byS3, func(a *application) {
+		hold := func(d time.Duration) {
+			cmd := names.Command{Caller: names.Caller{Admin: true}, Hold: &names.Hold{ID: "backup", For: d}}
+			if _, err := a.c.Nodes[0].Names().Do(context.Background(), cmd); err != nil {
+				a.t.Fatal(err)
+			}
+		}
+		hold(time.Hour)
+		if a.put(0) != nil || !a.overwrite(4*a.half()) {
+			a.t.Fatal("what the backup holds has not filled the disk")
+		}
+		time.Sleep(20 * time.Second)
+		a.awaitProblem("uploads-refused", "a backup is running")
+		hold(0)
+		a.awaitUpload()
+	})
+}
+
+func TestOldVersionsDoNotGiveWayToAFullDisk(t *testing.T) {
+	inScaledCluster(t, 1, byVersions, func(a *application) {
+		for i := 0; ; i++ {
+			path, err := a.putObject(a.c.Nodes[0], 0, a.content(uint64(i)))
+			if isFull(err) {
+				break
+			}
+			a.stored[i] = storedObject{path, uint64(i)}
+		}
+		time.Sleep(20 * time.Second)
+		if p := a.awaitProblem("uploads-refused", "no garbage"); !strings.Contains(p.First, "old versions") {
+			a.t.Errorf("the advice is %q", p.First)
+		}
+		a.checkObjects()
+	})
+}
+
+func TestTheStatusNamesACopyThatKeepsGarbageOnAFullDisk(t *testing.T) {
+	inScaledCluster(t, 2, byNewID, func(a *application) {
+		a.fill()
+		a.c.Nodes[1].Kill()
+		a.keep(a.half())
+		a.awaitProblem("disk-full", "a copy is down")
+		a.c.Nodes[1].Start()
+		a.awaitUpload()
+	})
+}
+
+func TestAWriterThatOutrunsCompactionIsToldToSlowDown(t *testing.T) {
+	inScaledCluster(t, 1, byS3, func(a *application) {
+		a.fill()
+		slow := make(chan struct{})
+		a.c.Nodes[0].Disk.SetHang(func(op faultfs.Op) <-chan struct{} {
+			if op.Kind == faultfs.Sync && strings.HasSuffix(op.Path, ".cpd") {
+				return slow
+			}
+			return nil
+		})
+		a.keep(a.half())
+		a.awaitProblem("room-coming", "being compacted")
+		if err := a.put(-1); err == nil || !strings.Contains(err.Error(), "SlowDown") {
+			a.t.Errorf("the response is %v", err)
+		}
+		close(slow)
+		a.awaitUpload()
+	})
+}
+
+// The primary has space, so only the follower can say that overwrites must wait.
+func TestOverwritesLeaveAFollowerTheRoomToCompact(t *testing.T) {
+	inScaledCluster(t, 2, bySameID, func(a *application) {
+		if err := a.put(0); err != nil {
+			a.t.Fatal(err)
+		}
+		for _, n := range a.c.Nodes {
+			if n.Self.ID == a.c.AwaitWhole().Volumes[0].Entry.Primary {
+				n.Disk.SetSize(1 << 30)
+			} else {
+				n.Disk.SetSize(scaledDisk / 4)
+			}
+		}
+		time.Sleep(2 * time.Second)
+		if a.overwrite(200) {
+			a.t.Error("an overwrite was refused")
+		}
+	})
+}
+
+func TestTheStatusNamesAnotherProgramThatFillsADisk(t *testing.T) {
+	inScaledCluster(t, 1, byNewID, func(a *application) {
+		a.awaitUpload()
+		disk := a.c.Nodes[0].Disk
+		if err := vfs.Write(disk, "/other", make([]byte, scaledDisk-1<<20)); err != nil {
+			a.t.Fatal(err)
+		}
+		a.awaitProblem("uploads-refused", "another program")
+		disk.Unlink("/other")
+		a.awaitUpload()
+	})
+}
+
+// Earlier builds put all of a small disk into one volume, whose compaction does not fit.
+func TestTheAdviceFreesADiskThatOneVolumeFills(t *testing.T) {
+	inScaledCluster(t, 1, byNewID, func(a *application) {
+		a.c.Expect("compaction abandoned", "volume not compacted")
+		n := a.c.Nodes[0]
+		n.Disk.SetSize(1 << 40)
+		time.Sleep(2 * time.Second)
+		a.write(func(_, i int) (int, bool) { return i, i < 112 })
+		n.Disk.SetSize(scaledDisk)
+		time.Sleep(2 * time.Second)
+		a.keep(56)
+		p := a.awaitProblem("uploads-refused", "volume 1 has 7.0 MiB of garbage, but cannot be compacted")
+		if status, answer, err := n.Master(http.MethodPost, "/vol/vacuum?garbageThreshold=0.1"); status != http.StatusInsufficientStorage {
+			a.t.Errorf("vacuum: %d %s %v", status, answer, err)
+		}
+		explained := a.c.Operate(cluster.Operation{Explain: new(volume.ID(1))})
+		if text := fmt.Sprint(explained.Volumes); !strings.Contains(text, "cannot be compacted") {
+			a.t.Errorf("the explanation is %s", text)
+		}
+		advised := regexp.MustCompile(`delete at least ([0-9.]+) MiB more`).FindStringSubmatch(p.First)
+		if advised == nil {
+			a.t.Fatalf("the advice is %q", p.First)
+		}
+		mebibytes, _ := strconv.ParseFloat(advised[1], 64)
+		a.keep(56 - int(mebibytes*8) - 1)
+		a.awaitUpload()
+		a.checkObjects()
+	})
+}

@@ -1,0 +1,160 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/volume"
+)
+
+// The primary admits an upload only if the disk of every copy in sync keeps the room for a compaction
+// after it. Followers state their room in each acknowledgement.
+
+const (
+	// roomPatience is how long an upload to a given id waits for room. The garbage that will make it
+	// shows only at the next check of a disk.
+	roomPatience  = 2500 * time.Millisecond
+	roomPollEvery = 100 * time.Millisecond
+	// askForRoomFrom is the size from which an upload does not rely on earlier acknowledgements.
+	askForRoomFrom = 4 << 20
+	// maxClosingPause is how long uploads wait for the leader to close a volume that has reached its limit.
+	maxClosingPause = time.Second
+)
+
+// submitPut submits an upload of n bytes. The one that takes a volume to its limit returns when the volume
+// is closed, so that the next goes elsewhere. So does a createOnly one that has waited for that, if a
+// master has sent it; a volume server repeats it here.
+func (r *Replica) submitPut(ctx context.Context, n int64, createOnly bool, next func() *writeOp) writeResult {
+	if closed := r.awaitClosing(ctx); closed && createOnly {
+		return writeResult{err: fmt.Errorf("%w: volume %d has just become full", volume.ErrStale, r.opts.Volume)}
+	}
+	if n >= askForRoomFrom {
+		r.askForRoom(ctx)
+	}
+	res := r.submitHolding(ctx, next)
+	for end := time.Now().Add(roomPatience); res.lacksRoom; res = r.submitHolding(ctx, next) {
+		r.askForRoom(ctx)
+		if createOnly || time.Now().After(end) { // a master can try another volume
+			return res
+		}
+		select {
+		case <-time.After(roomPollEvery):
+		case <-ctx.Done():
+			return res
+		}
+	}
+	if res.err == nil {
+		r.awaitClosing(ctx)
+	}
+	return res
+}
+
+// awaitClosing waits while the volume is open although it has reached the limit of its disk, and reports
+// whether it was closed meanwhile. Otherwise a fast writer would fill a small disk with one volume before
+// the leader hears of it. There is one pause for each entry, because the leader may be away, or of a
+// build that knows no such limit.
+func (r *Replica) awaitClosing(ctx context.Context) (closed bool) {
+	if r.Entry().State != volume.StateOpen || !r.opts.Log.ReachedLimit() {
+		return false
+	}
+	r.mu.Lock()
+	if version := r.core.Entry().Version; r.closingVersion != version {
+		r.closingVersion, r.closingUntil = version, time.Now().Add(maxClosingPause)
+		r.opts.Changed()
+	}
+	pause := time.Until(r.closingUntil)
+	r.mu.Unlock()
+	for limit := time.After(pause); ; {
+		changed := *r.changed.Load()
+		if r.Entry().State != volume.StateOpen {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-limit:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// askForRoom has the followers state their room anew, by a barrier.
+func (r *Replica) askForRoom(ctx context.Context) {
+	done := make(chan error, 1)
+	r.mu.Lock()
+	r.awaitBarrierLocked(0, time.Now(), func(err error) { done <- err })
+	r.mu.Unlock()
+	select {
+	case <-done: // if it has failed, the write says why
+	case <-ctx.Done():
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.updateFollowersRoomLocked()
+}
+
+// followersRoom is the least room of the followers in sync, as offsets up to which the log may grow.
+type followersRoom struct {
+	node      volume.NodeID
+	now, soon int64
+}
+
+// updateFollowersRoomLocked sums up the last acknowledgements.
+func (r *Replica) updateFollowersRoomLocked() {
+	var least *followersRoom
+	for _, p := range r.peers {
+		if p.room.Limited && slices.Contains(r.core.Entry().InSync, p.holder) && (least == nil || p.durable+p.room.Now < least.now) {
+			least = &followersRoom{node: p.holder.Node, now: p.durable + p.room.Now, soon: p.durable + p.room.Soon}
+		}
+	}
+	r.followersRoom.Store(least)
+}
+
+// roomToState returns the room for an acknowledgement. A follower whose room is taken holds up no
+// write: it leaves the set in sync when its disk is full.
+func (r *Replica) roomToState() volume.Room {
+	if room := r.opts.Log.Room(); !room.Taken {
+		return room
+	}
+	return volume.Room{}
+}
+
+// admit reports whether n more bytes may be appended, the last of which are those of the upload o. If
+// not, it refuses o.
+func (r *Replica) admit(o *writeOp, n int64) bool {
+	own := r.opts.Log.Room()
+	lacksOwn := own.Limited && n > own.Now
+	if lacksOwn && n <= own.Soon {
+		r.refuseForRoom(o, volume.ErrRoomComing, r.opts.Self.Node)
+		return false
+	}
+	if err := r.opts.Log.CheckSpace(n); err != nil {
+		r.refuseForSpace(o, err)
+		return false
+	}
+	switch others := r.followersRoom.Load(); {
+	case lacksOwn && own.Taken:
+		r.refuseForSpace(o, r.errNoRoom(o, volume.ErrNoSpace, r.opts.Self.Node))
+	case lacksOwn:
+		r.refuseForRoom(o, volume.ErrNoSpace, r.opts.Self.Node)
+	case others == nil || r.opts.Log.End()+n <= others.now:
+		return true
+	case r.opts.Log.End()+n <= others.soon:
+		r.refuseForRoom(o, volume.ErrRoomComing, others.node)
+	default:
+		r.refuseForRoom(o, volume.ErrNoSpace, others.node)
+	}
+	return false
+}
+
+func (r *Replica) refuseForRoom(o *writeOp, kind error, node volume.NodeID) {
+	o.refuse(r.errNoRoom(o, kind, node))
+	o.res.lacksRoom = true
+}
+
+func (r *Replica) errNoRoom(o *writeOp, kind error, node volume.NodeID) error {
+	return fmt.Errorf("%w: volume %d: after %d more bytes the disk of node %s would lack the room for a compaction", kind, r.opts.Volume, o.length, node)
+}

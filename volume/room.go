@@ -1,0 +1,52 @@
+package volume
+
+// A disk keeps the room to compact its largest volume. So that this room is small, a volume takes new
+// files only up to a share of its disk. DISKS.md has the whole argument.
+
+const (
+	volumesPerDisk = 16      // a volume is full at this fraction of its disk
+	minVolumeLimit = 1 << 20 // however small the disk is
+	// minGarbageDivisor divides the limit of a volume. Less garbage is not worth a compaction, even on
+	// a full disk.
+	minGarbageDivisor = 100
+
+	recordOverhead = 28 // bytes of a record that DeletedB does not count: header, checksum and time
+	indexRowSize   = 16
+)
+
+// VolumeLimit returns the size from which a volume on this disk takes no new files, if that is below
+// configured. A directory with few slots gets larger volumes, or it could not be filled.
+func (d DiskReport) VolumeLimit(configured int64) int64 {
+	if d.AllB == 0 || d.Max <= 0 {
+		return configured
+	}
+	share := d.AllB / uint64(min(volumesPerDisk, d.Max))
+	return int64(min(max(share, minVolumeLimit), uint64(configured)))
+}
+
+// MinGarbage returns the least garbage for which a volume of this limit is compacted to make room.
+func MinGarbage(limit int64) int64 { return limit / minGarbageDivisor }
+
+// Stats returns the figures of r.
+func (r *CopyReport) Stats() Stats {
+	return Stats{Files: r.Files, Deleted: r.Deleted, DeletedB: r.DeletedB, MaxKey: r.MaxKey, Size: r.Size, Modified: r.Modified, Revision: r.Revision}
+}
+
+// Garbage returns how many bytes a compaction frees at least.
+func (s Stats) Garbage() int64 { return min(s.DeletedB+int64(s.Deleted)*recordOverhead, s.Size) }
+
+// CompactedSize returns how many bytes a compaction writes at most, with the index. No deletion
+// raises it.
+func (s Stats) CompactedSize() int64 {
+	return s.Size - s.Garbage() + int64(s.Files-min(s.Deleted, s.Files))*indexRowSize
+}
+
+// Room says how many bytes of uploads a copy can take, so that its disk still has the room to compact
+// each of its volumes. The zero value sets no limit.
+type Room struct {
+	Limited bool
+	Now     int64
+	Soon    int64 // once the garbage on its disk is compacted
+	// Taken says that the disk has lost that room already, as when another program fills it.
+	Taken bool
+}

@@ -1,0 +1,55 @@
+package store
+
+import (
+	"sync/atomic"
+
+	"weedd/volume"
+	"weedd/volume/store/volumedir"
+)
+
+// buildSize is what a compaction under way takes of its disk.
+type buildSize struct {
+	leftOut int64 // bytes of the old .dat that it does not copy; later garbage is copied with the tail
+	written atomic.Int64
+}
+
+// demandLocked returns what a compaction of v asks of its disk.
+func (v *Volume) demandLocked() volumedir.Demand {
+	stats := v.counts.Stats(v.end, v.modified, v.super.Revision)
+	d := volumedir.Demand{Dir: v.dir, Needs: stats.CompactedSize(), Frees: stats.Garbage()}
+	if b := v.building.Load(); b != nil {
+		d.Needs, d.Written = d.Needs+d.Frees-b.leftOut, b.written.Load()
+	}
+	return d
+}
+
+func (v *Volume) demand() volumedir.Demand {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.demandLocked()
+}
+
+// demands returns what the compaction of each copy asks of its disk.
+func (s *Store) demands() []volumedir.Demand {
+	s.mu.Lock()
+	copies := make([]*Volume, 0, len(s.volumes))
+	for _, served := range s.volumes {
+		if v, ok := served.(*Volume); ok {
+			copies = append(copies, v)
+		}
+	}
+	s.mu.Unlock()
+	list := make([]volumedir.Demand, len(copies))
+	for i, v := range copies {
+		list[i] = v.demand()
+	}
+	return list
+}
+
+// Room returns how many bytes of uploads v can take. It sets no limit if nobody watches the disk. It
+// does no I/O.
+func (v *Volume) Room() volume.Room { return v.dir.Room(v.demand().Needs) }
+
+// ReachedLimit reports whether v is as large as the size of its disk lets a volume grow by new files.
+// It does no I/O.
+func (v *Volume) ReachedLimit() bool { return v.End() >= v.dir.VolumeLimit() }
