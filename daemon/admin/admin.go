@@ -195,8 +195,13 @@ func (c *Cluster) Post(ctx context.Context, path string, in, out any) error {
 
 // Logs returns the copies of a node. A call goes on at another master as long as its stream is unused.
 // An error that is not ErrNoMaster, volume.ErrUnauthorized or the stream's own is about the node.
-func (c *Cluster) Logs(node cluster.NodeID) bulk.Logs {
-	return bulkhttp.Sender(func(ctx context.Context, call bulkhttp.Call) error {
+func (c *Cluster) Logs(node cluster.NodeID) bulk.Logs { return c.sender(node) }
+
+// Lists is Logs for listings.
+func (c *Cluster) Lists(node cluster.NodeID) bulk.Lists { return c.sender(node) }
+
+func (c *Cluster) sender(node cluster.NodeID) bulkhttp.Sender {
+	return func(ctx context.Context, call bulkhttp.Call) error {
 		return c.masters.try(ctx, node, func(master string) error {
 			err := bulkhttp.Endpoint{
 				HTTP: c.http, URL: master + "/cluster/nodes/" + url.PathEscape(string(node)) + "/volumes", Name: nameOf(master), Stall: streamStall,
@@ -206,7 +211,7 @@ func (c *Cluster) Logs(node cluster.NodeID) bulk.Logs {
 			}
 			return err
 		})
-	})
+	}
 }
 
 // failureOfServer returns nil unless a bulk call has failed because of its master.

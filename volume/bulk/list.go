@@ -30,12 +30,21 @@ type ListQuery struct {
 	From   volume.Key `json:"from"`  // the lowest key
 	Limit  int        `json:"limit"` // from 1 to MaxListed
 	Filter Filter     `json:"filter,omitzero"`
+	Pairs  bool       `json:"pairs,omitempty"` // asks for FileList.Pairs
 }
 
 // FileList is a page of the files of one volume.
 type FileList struct {
 	Files []File     `json:"files"`
 	Next  volume.Key `json:"next,omitempty"` // From of the next page; 0 if there is none
+	// Pairs has an element for each of Files, if the query asks for them. Older nodes send none.
+	Pairs []Pairs `json:"pairs,omitempty"`
+}
+
+// Pairs is what the writer of a file has stored with it, and when.
+type Pairs struct {
+	JSON       string `json:"json"`
+	AppendedAt int64  `json:"appended_at"` // nanoseconds since 1970
 }
 
 // ChunkList is a page of the chunks that the manifests of one volume name.

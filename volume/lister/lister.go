@@ -97,6 +97,7 @@ type scan struct {
 // record is what was read of a row.
 type record struct {
 	file     bulk.File
+	pairs    bulk.Pairs
 	chunks   []chunked.Chunk
 	manifest bool
 	expired  bool
@@ -109,6 +110,9 @@ func (s *scan) listFiles(ctx context.Context, q bulk.ListQuery) (bulk.FileList, 
 		done, err := s.readRows(ctx, rows, func(_ reader.Row, r record) bool {
 			if !r.expired && (r.file.Fault == bulk.Damaged || q.Filter.Match(r.file)) {
 				list.Files = append(list.Files, r.file)
+				if q.Pairs {
+					list.Pairs = append(list.Pairs, r.pairs)
+				}
 			}
 			return len(list.Files) < q.Limit
 		})
@@ -200,6 +204,7 @@ func (s *scan) describe(ctx context.Context, row reader.Row) (r record, err erro
 		}
 		defer s.releaseMemory()
 	}
+	r.pairs = bulk.Pairs{JSON: string(n.Pairs), AppendedAt: int64(n.AppendedAt)}
 	r.file, r.chunks, err = Describe(s.id, n, data, s.reader.ExpiresAt(n))
 	return r, err
 }

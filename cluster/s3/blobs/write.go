@@ -149,7 +149,7 @@ func storedBlobs(slots []*names.Blob) (blobs []names.Blob) {
 
 // store stores a piece as it is: without compression, a name or a type.
 func (u *upload) store(ctx context.Context, p piece) (names.Blob, error) {
-	pairs, err := json.Marshal(label{u.origin.Bucket, u.origin.Key, u.origin.Upload, u.origin.Part, u.id, p.offset, p.last})
+	pairs, err := json.Marshal(Label{u.origin.Bucket, u.origin.Key, u.origin.Upload, u.origin.Part, u.id, p.offset, p.last})
 	if err != nil {
 		return names.Blob{}, err
 	}
@@ -160,8 +160,9 @@ func (u *upload) store(ctx context.Context, p piece) (names.Blob, error) {
 	return names.Blob{ID: a.ID, Size: int64(len(p.data))}, nil
 }
 
-// label is the pairs of a blob's record. Their values are strings, as the format demands.
-type label struct {
+// Label is the pairs of a blob's record. Their values are strings, as the format demands. A salvage
+// puts objects together by them, also those that earlier releases have written.
+type Label struct {
 	Bucket string `json:"Bucket"`
 	Key    string `json:"Key"`
 	Upload string `json:"Upload,omitempty"`

@@ -1,4 +1,4 @@
-// Package s3backup carries the calls that save or restore the objects of S3.
+// Package s3backup carries the calls that save, restore or salvage the objects of S3.
 //
 // They are calls of package bulkhttp on the master's port, which checks who is an admin. A request's
 // body is the length of a message in 4 bytes, and that message in the encoding of package names. A
@@ -56,7 +56,10 @@ func (s *Server) Routes(h bulkhttp.Handler) []s3admin.Route {
 			return nil
 		}}
 	}
-	return []s3admin.Route{route(exportCall, s.export), route(queryCall, s.query), route(commandCall, s.command), route(contentCall, s.content)}
+	return []s3admin.Route{
+		route(exportCall, s.export), route(queryCall, s.query), route(commandCall, s.command), route(contentCall, s.content),
+		route(readCall, s.read), route(copyCall, s.copy),
+	}
 }
 
 // Exported counts what an export has.

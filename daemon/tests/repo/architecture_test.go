@@ -66,7 +66,7 @@ var layers = []layer{
 	{name: "checks of a host", packages: []string{"daemon/doctor"}},
 	{name: "the process", closed: true, packages: []string{"daemon", "daemon/weedflags"}},
 	{name: "the client of admins", skips: node, packages: []string{"daemon/admin", "daemon/backupnames"}},
-	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backuprun", "daemon/restore"}},
+	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backuprun", "daemon/restore", "daemon/salvage"}},
 	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/output", "daemon/cli/command", "daemon/cli/filelist"}},
 	{name: "groups of commands", closed: true, skips: node, packages: []string{"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/cli/s3cmd"}},
 	{name: "the command line", packages: []string{"daemon/cli"}},

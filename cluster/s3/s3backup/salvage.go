@@ -1,0 +1,127 @@
+package s3backup
+
+import (
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+
+	"weedd/cluster/names"
+	"weedd/volume"
+	"weedd/volume/progress"
+)
+
+// The calls of a salvage. Their messages have the blobs to read in a content.
+const (
+	readCall = "read"
+	copyCall = "copy"
+)
+
+// ErrUnreadable says that no copy of a blob could be read. It concerns one object, whatever its cause.
+var ErrUnreadable = errors.New("its bytes cannot be read")
+
+// salvageReply is the result of both calls. A blob that cannot be read is no error of the call, since another
+// master would do no better.
+type salvageReply struct {
+	Unreadable string `json:"unreadable,omitempty"` // the cause
+	reply
+}
+
+// Read writes the bytes of blobs to w.
+func (send Client) Read(ctx context.Context, w io.Writer, blobs []names.Blob) error {
+	c := names.Command{PutPart: &names.PutPart{Content: names.Content{Blobs: blobs}}}
+	return send.salvage(ctx, Call{Name: readCall, Head: withLength(c), Out: w})
+}
+
+// Copy is Do for a RestoreObject or a PutPart whose content has blobs without a name. The names get
+// copies of them, because they refuse blobs from below their floor (rule N6).
+func (send Client) Copy(ctx context.Context, c names.Command) error {
+	return send.salvage(ctx, Call{Name: copyCall, Head: withLength(c)})
+}
+
+func (send Client) salvage(ctx context.Context, call Call) error {
+	var r salvageReply
+	call.Result = &r
+	switch err := send(ctx, call); {
+	case err != nil:
+		return err
+	case r.Unreadable != "":
+		return fmt.Errorf("%w: %s", ErrUnreadable, r.Unreadable)
+	case r.Refusal != nil:
+		return r.Refusal
+	}
+	return nil
+}
+
+func (s *Server) read(ctx context.Context, in io.Reader, out io.Writer) (any, error) {
+	c, err := readMessage[names.Command](in)
+	if err != nil {
+		return nil, err
+	}
+	content, _ := contentOf(&c)
+	if content == nil {
+		return nil, errNotForRestores
+	}
+	if err := s.Blobs.Read(ctx, out, content.Blobs, 0, sizeOf(content.Blobs)); err != nil {
+		return unreadable(ctx, err)
+	}
+	return salvageReply{}, nil
+}
+
+func (s *Server) copy(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
+	c, err := readMessage[names.Command](in)
+	if err != nil {
+		return nil, err
+	}
+	content, origin := contentOf(&c)
+	if content == nil {
+		return nil, errNotForRestores
+	}
+	source, size := content.Blobs, sizeOf(content.Blobs)
+	r, w := io.Pipe()
+	read := make(chan error)
+	go func() {
+		err := s.Blobs.Read(ctx, progressWriter{ctx, w}, source, 0, size)
+		w.CloseWithError(err)
+		read <- err
+	}()
+	sum := md5.New()
+	content.Blobs, err = s.Blobs.Write(ctx, origin, io.TeeReader(r, sum), size)
+	r.Close()
+	if readErr := <-read; readErr != nil && !errors.Is(readErr, io.ErrClosedPipe) {
+		return unreadable(ctx, readErr)
+	}
+	if err != nil {
+		return nil, err
+	}
+	content.MD5, c.Caller = [md5.Size]byte(sum.Sum(nil)), admin
+	return replyWith(s.Names.Do(ctx, c))
+}
+
+// progressWriter keeps a call alive whose own streams are idle.
+type progressWriter struct {
+	ctx context.Context
+	w   io.Writer
+}
+
+// Write implements io.Writer.
+func (p progressWriter) Write(b []byte) (int, error) {
+	progress.Made(p.ctx)
+	return p.w.Write(b)
+}
+
+// unreadable returns the result of a call whose read has failed.
+func unreadable(ctx context.Context, err error) (any, error) {
+	if ctx.Err() != nil || volume.IsAny(err, volume.ErrBusy, volume.ErrClosed) { // this master has failed, and not the blob
+		return nil, fmt.Errorf("%w: %v", volume.ErrUnavailable, err)
+	}
+	return salvageReply{Unreadable: err.Error()}, nil
+}
+
+func sizeOf(blobs []names.Blob) (size int64) {
+	for _, b := range blobs {
+		size += b.Size
+	}
+	return size
+}

@@ -1,0 +1,186 @@
+// Package salvage copies the objects of S3 whose names are missing.
+//
+// Each blob's record has a label with its bucket, its key and its place. Find lists the labels of all
+// blobs that the names do not know, and puts objects together by them. It holds the labels in memory, and
+// no bytes. Copy writes an object to a Target. Nothing is deleted or replaced, so both may be repeated.
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/daemon/admin"
+	"weedd/volume"
+	"weedd/volume/bulk"
+)
+
+// Source is the cluster whose volumes are searched.
+type Source struct {
+	Inventory cluster.Inventory
+	Lists     func(cluster.NodeID) bulk.Lists
+	Names     names.Store // it is not asked unless Inventory has a store
+}
+
+// Volumes returns the volumes of all stores.
+func (s Source) Volumes() []cluster.InventoryVolume {
+	return slices.DeleteFunc(slices.Clone(s.Inventory.Volumes), func(v cluster.InventoryVolume) bool {
+		return !volume.IsReserved(v.Entry.Spec.Collection)
+	})
+}
+
+// Found is the result of a search.
+type Found struct {
+	Objects []Object // by bucket and key, the newest first
+	// Problems name the volumes and the blobs whose labels cannot be read.
+	Problems []string
+}
+
+// piece is a blob without a name.
+type piece struct {
+	blobs.Label
+	blob       names.Blob
+	collection string
+	appended   int64 // nanoseconds since 1970
+}
+
+// search is one call of Find.
+type search struct {
+	Source
+	pieces   []piece
+	problems []string
+}
+
+// Find searches all volumes, and calls searched after each. It goes on after a volume that cannot be read.
+func (s Source) Find(ctx context.Context, searched func()) (Found, error) {
+	f, unread := &search{Source: s}, false
+	for _, v := range s.Volumes() {
+		err := f.searchVolume(ctx, v)
+		if _, ofVolume := errors.AsType[volumeError](err); ofVolume {
+			f.problems, unread = append(f.problems, fmt.Sprintf("volume %d cannot be read: %v", v.Entry.Volume, err)), true
+		} else if err != nil {
+			return Found{}, err
+		}
+		searched()
+	}
+	if err := f.dropNamedSince(ctx); err != nil {
+		return Found{}, err
+	}
+	return Found{assemble(f.pieces, unread), f.problems}, nil
+}
+
+// volumeError says that one volume has failed, and not the masters.
+type volumeError struct{ error }
+
+func (f *search) searchVolume(ctx context.Context, v cluster.InventoryVolume) error {
+	collection := v.Entry.Spec.Collection
+	for from := volume.Key(0); ; {
+		page, err := f.listPage(ctx, v, from)
+		if err != nil {
+			return err
+		}
+		ids := make([]volume.FileID, len(page.Files))
+		for i, file := range page.Files {
+			if ids[i], err = volume.ParseFileID(file.ID); err != nil {
+				return volumeError{err}
+			}
+		}
+		unnamed, err := f.unnamed(ctx, collection, ids)
+		if err != nil {
+			return err
+		}
+		for i, file := range page.Files {
+			if unnamed[ids[i].Key] {
+				f.add(piece{blob: names.Blob{ID: ids[i], Size: file.Size}, collection: collection}, file.Fault, page.Pairs[i])
+			}
+		}
+		if from = page.Next; from == 0 {
+			return nil
+		}
+	}
+}
+
+func (f *search) add(p piece, fault bulk.Fault, pairs bulk.Pairs) {
+	err := json.Unmarshal([]byte(pairs.JSON), &p.Label)
+	switch {
+	case fault != "":
+		f.problems = append(f.problems, fmt.Sprintf("blob %s is %s, and its object is not known", p.blob.ID, fault))
+	case err != nil || names.CheckBucketName(p.Bucket) != nil || names.CheckKey(p.Key) != nil:
+		f.problems = append(f.problems, fmt.Sprintf("blob %s has a damaged label, so its object is not known", p.blob.ID))
+	default:
+		p.appended = pairs.AppendedAt
+		f.pieces = append(f.pieces, p)
+	}
+}
+
+// listPage returns a page of the first copy that shows no damage in it, or else of any copy.
+func (f *search) listPage(ctx context.Context, v cluster.InventoryVolume, from volume.Key) (best bulk.FileList, failure error) {
+	failure = errors.New("no node that is up has all its files")
+	listed := false
+	for _, node := range v.Readers {
+		page, err := f.Lists(node).ListFiles(ctx, v.Entry.Volume, bulk.ListQuery{From: from, Limit: bulk.MaxListed, Pairs: true})
+		switch {
+		case ctx.Err() != nil || volume.IsAny(err, admin.ErrNoMaster, volume.ErrUnauthorized):
+			return best, cmp.Or(ctx.Err(), err)
+		case err != nil:
+			failure = err
+		case len(page.Pairs) != len(page.Files):
+			failure = errors.New("its node, or the master, runs an older build of weedd; upgrade it")
+		case slices.ContainsFunc(page.Files, func(file bulk.File) bool { return file.Fault == bulk.Damaged }):
+			best, listed = page, true
+		default:
+			return page, nil
+		}
+	}
+	if !listed {
+		return best, volumeError{failure}
+	}
+	return best, nil
+}
+
+// unnamed returns the keys of those blobs of one volume that have no row. The names know only blobs
+// of their own store.
+func (f *search) unnamed(ctx context.Context, collection string, ids []volume.FileID) (map[volume.Key]bool, error) {
+	keys := make([]volume.Key, len(ids))
+	for i, id := range ids {
+		keys[i] = id.Key
+	}
+	if store := f.Inventory.Store; len(ids) > 0 && store != "" && collection == volume.ReservedCollection(store) {
+		a, err := f.Names.Ask(ctx, names.Query{Unnamed: &names.Unnamed{Volume: ids[0].Volume, Keys: keys}})
+		if err != nil {
+			return nil, fmt.Errorf("ask the names which blobs they know; weedd status says what they wait for: %w", err)
+		}
+		keys = a.Unnamed
+	}
+	unnamed := make(map[volume.Key]bool, len(keys))
+	for _, key := range keys {
+		unnamed[key] = true
+	}
+	return unnamed, nil
+}
+
+// dropNamedSince drops the pieces of the uploads that were under way during the search, and have their names by now.
+func (f *search) dropNamedSince(ctx context.Context) error {
+	kept := f.pieces[:0]
+	for ofVolume := range runs(f.pieces, func(a, b piece) bool { return a.blob.ID.Volume == b.blob.ID.Volume }) {
+		for batch := range slices.Chunk(ofVolume, bulk.MaxListed) {
+			ids := make([]volume.FileID, len(batch))
+			for i, p := range batch {
+				ids[i] = p.blob.ID
+			}
+			unnamed, err := f.unnamed(ctx, batch[0].collection, ids)
+			if err != nil {
+				return err
+			}
+			kept = append(kept, slices.DeleteFunc(slices.Clone(batch), func(p piece) bool { return !unnamed[p.blob.ID.Key] })...)
+		}
+	}
+	f.pieces = kept
+	return nil
+}

@@ -1,0 +1,136 @@
+package salvage
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster/names"
+)
+
+// Object is what one upload has left.
+type Object struct {
+	Bucket   string    `json:"bucket"`
+	Key      string    `json:"key"`
+	Size     int64     `json:"size"`
+	Modified time.Time `json:"modified"` // when its last blob was stored
+	// ID follows from its blobs, so each search gives the same bytes the same id.
+	ID string `json:"id"`
+	// Parts is 0 unless it was uploaded in parts. Nothing shows whether its last parts are missing.
+	Parts      int  `json:"parts,omitempty"`
+	Incomplete bool `json:"incomplete,omitempty"` // bytes are missing, or may be in a volume that cannot be read
+	Older      bool `json:"older,omitempty"`      // a later upload of its key is complete
+
+	contents []content // one for each part, or one in all
+	isPrefix bool      // another object's key continues this one with a slash
+}
+
+// content is what one request has stored.
+type content struct {
+	part     int
+	blobs    []names.Blob
+	size     int64
+	appended int64 // of its latest blob
+	complete bool
+}
+
+// assemble puts pieces together. partsMayLack says that some volume was not searched.
+func assemble(pieces []piece, partsMayLack bool) []Object {
+	slices.SortFunc(pieces, func(a, b piece) int {
+		return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), cmp.Compare(a.Key, b.Key), cmp.Compare(a.collection, b.collection),
+			cmp.Compare(a.Upload, b.Upload), cmp.Compare(a.Part, b.Part), cmp.Compare(a.Write, b.Write),
+			cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.blob.ID.Key, b.blob.ID.Key))
+	})
+	var objects []Object
+	for ofKey := range runs(pieces, func(a, b piece) bool { return a.Bucket == b.Bucket && a.Key == b.Key }) {
+		var uploads []Object
+		for ofUpload := range runs(ofKey, isSameUpload) {
+			o := objectOf(ofUpload)
+			o.Incomplete = o.Incomplete || partsMayLack && o.Parts > 0
+			uploads = append(uploads, o)
+		}
+		slices.SortStableFunc(uploads, func(a, b Object) int { return b.Modified.Compare(a.Modified) })
+		isPrefix, replaced := hasKeysBelow(pieces, ofKey[0].Bucket, ofKey[0].Key), false
+		for _, o := range uploads {
+			o.Older, o.isPrefix = replaced, isPrefix
+			replaced = replaced || !o.Incomplete
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}
+
+// isSameUpload is for pieces of one key. Each store counts its multipart uploads by itself.
+func isSameUpload(a, b piece) bool {
+	return a.collection == b.collection && a.Upload == b.Upload && (a.Upload != "" || a.Write == b.Write)
+}
+
+// hasKeysBelow reports whether a key is also a directory among sorted pieces.
+func hasKeysBelow(pieces []piece, bucket, key string) bool {
+	i, _ := slices.BinarySearchFunc(pieces, key+"/", func(p piece, prefix string) int {
+		return cmp.Or(cmp.Compare(p.Bucket, bucket), cmp.Compare(p.Key, prefix))
+	})
+	return i < len(pieces) && pieces[i].Bucket == bucket && strings.HasPrefix(pieces[i].Key, key+"/")
+}
+
+// objectOf returns the object of the sorted pieces of one upload.
+func objectOf(pieces []piece) Object {
+	o := Object{Bucket: pieces[0].Bucket, Key: pieces[0].Key}
+	var appended int64
+	id := sha256.New()
+	for ofPart := range runs(pieces, func(a, b piece) bool { return a.Part == b.Part }) {
+		c := latestContent(ofPart)
+		if pieces[0].Upload != "" {
+			o.Parts++
+		}
+		o.Incomplete = o.Incomplete || !c.complete || c.part != o.Parts
+		o.contents, o.Size, appended = append(o.contents, c), o.Size+c.size, max(appended, c.appended)
+		for _, b := range c.blobs {
+			fmt.Fprintln(id, b.ID)
+		}
+	}
+	o.Modified, o.ID = time.Unix(0, appended).UTC(), fmt.Sprintf("%.6x", id.Sum(nil))
+	return o
+}
+
+// latestContent chooses among the writes of one part: the latest that is complete, or else the latest.
+func latestContent(pieces []piece) (best content) {
+	for ofWrite := range runs(pieces, func(a, b piece) bool { return a.Write == b.Write }) {
+		c := contentOf(ofWrite)
+		if best.blobs == nil || c.complete && !best.complete || c.complete == best.complete && c.appended > best.appended {
+			best = c
+		}
+	}
+	return best
+}
+
+// contentOf joins the pieces of one write. A piece whose write was repeated may be stored twice.
+func contentOf(pieces []piece) content {
+	c := content{part: pieces[0].Part, complete: pieces[len(pieces)-1].Last}
+	for twins := range runs(pieces, func(a, b piece) bool { return a.Offset == b.Offset }) {
+		p := twins[0]
+		c.complete = c.complete && p.Offset == c.size
+		c.blobs, c.size, c.appended = append(c.blobs, p.blob), c.size+p.blob.Size, max(c.appended, p.appended)
+	}
+	return c
+}
+
+// runs divides pieces into the runs of those that belong to their first.
+func runs(pieces []piece, belong func(first, p piece) bool) iter.Seq[[]piece] {
+	return func(yield func([]piece) bool) {
+		for rest := pieces; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && belong(rest[0], rest[n]) {
+				n++
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
