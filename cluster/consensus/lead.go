@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -362,8 +363,17 @@ func (g *Group) proposeError(err error) error {
 // when this node no longer leads. It fails if no other voter answers. On a node that does not lead
 // it does nothing.
 func (g *Group) TransferLeadership(ctx context.Context) error {
+	return g.transferTo(ctx, g.successors())
+}
+
+// TransferLeadershipTo is TransferLeadership among the voters with those addresses.
+func (g *Group) TransferLeadershipTo(ctx context.Context, addrs []string) error {
+	return g.transferTo(ctx, slices.DeleteFunc(g.successors(), func(m Member) bool { return !slices.Contains(addrs, m.Addr) }))
+}
+
+func (g *Group) transferTo(ctx context.Context, successors []Member) error {
 	var errs error
-	for _, m := range g.successors() {
+	for _, m := range successors {
 		err := g.handOver(ctx, m)
 		if err == nil || !g.inOffice() {
 			return nil

@@ -53,7 +53,7 @@ type master struct {
 	heartbeat time.Duration // 0 for the default
 	skew      atomic.Int64  // of its clock
 	setClock  func()        // has all hosts confirm its clock
-	full      atomic.Bool   // what it tells the leader of its disk
+	full      atomic.Bool   // its disk is nearly full
 	intercept atomic.Pointer[interceptor]
 
 	batches        atomic.Int64 // that it was sent
@@ -140,7 +140,7 @@ func (m *master) start() {
 	peers, metrics := namepeer.NewClient(p), NewMetrics()
 	p.member, err = Open(Options{
 		Dir: m.dir, Founding: founding, Peers: peers, Metrics: metrics, Log: slog.New(slog.DiscardHandler),
-		Clock: m.newClock(nodes),
+		Clock: m.newClock(nodes), NearlyFull: m.full.Load,
 		Raft: consensus.Options{
 			Advertise: m.addr(raftPort), Listener: forRaft, Dial: dial, Heartbeat: m.heartbeat,
 			NodeID: func(_, addr string) cluster.NodeID {
@@ -189,12 +189,6 @@ func (s service) ServeBatch(ctx context.Context, b namepeer.Batch) ([]namepeer.R
 		return nil, volume.ErrUnavailable
 	}
 	return s.Service.ServeBatch(ctx, b)
-}
-
-func (s service) Health(ctx context.Context, f namepeer.Founding) (namepeer.Health, error) {
-	h, err := s.Service.Health(ctx, f)
-	h.Full = s.m.full.Load()
-	return h, err
 }
 
 func (m *master) kill() {

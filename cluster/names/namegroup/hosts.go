@@ -21,6 +21,11 @@ const (
 	maxReadingAge = 5 * pollInterval
 	// maxClockSpread is by how much the clocks of a majority may differ and still tell the time.
 	maxClockSpread = time.Minute
+	// minLead is how long a master with a full disk leads at least. So the lead does not return to a
+	// master that has handed it over in order to stop.
+	minLead = 5 * time.Second
+	// failedTransferPause follows a transfer of the lead that has failed. Each attempt delays commands.
+	failedTransferPause = time.Minute
 )
 
 // addsData reports whether c must wait for space.
@@ -106,24 +111,59 @@ func (h *hosts) refresh() {
 	}
 }
 
-// spaceError matches volume.ErrNoSpace if the leader's disk is nearly full, or if no majority
-// forms without such a disk.
+// spaceError matches volume.ErrNoSpace if no majority forms without a disk that is nearly full. The
+// leader's own counts like any other, since the lead is about to leave it.
 func (h *hosts) spaceError() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var full []string
-	self, usable := false, 0
+	usable := 0
 	for _, v := range h.voters {
 		if h.reports[v.addr].Full {
-			full, self = append(full, v.addr), self || v.self
+			full = append(full, v.addr)
 		} else if !h.silent[v.addr] {
 			usable++
 		}
 	}
-	if len(full) == 0 || !self && usable > len(h.voters)/2 {
+	if len(full) == 0 || usable > len(h.voters)/2 {
 		return nil
 	}
 	return fmt.Errorf("%w: the disk that holds S3's names is nearly full on the master at %s; free space there, or delete objects", volume.ErrNoSpace, strings.Join(full, " and at "))
+}
+
+// betterLeaders returns the voters that respond and have room, if the leader's own disk is nearly full.
+func (h *hosts) betterLeaders() (addrs []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.ContainsFunc(h.voters, func(v voter) bool { return v.self && h.reports[v.addr].Full }) {
+		return nil
+	}
+	for _, v := range h.voters {
+		if r, known := h.reports[v.addr]; known && !r.Full && !h.silent[v.addr] {
+			addrs = append(addrs, v.addr)
+		}
+	}
+	return addrs
+}
+
+// leaveFullDisk passes the lead to a voter with room, before the leader's disk fails its writes. It returns when
+// ctx ends.
+func (h *hosts) leaveFullDisk(ctx context.Context, transfer func(ctx context.Context, addrs []string) error) {
+	for pause := minLead; sleep(ctx, pause); {
+		reported := h.reported.Wait()
+		pause = minLead
+		if better := h.betterLeaders(); len(better) > 0 {
+			if err := transfer(ctx, better); err != nil {
+				pause = failedTransferPause
+			}
+			h.refresh()
+			continue
+		}
+		select {
+		case <-reported:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // now returns a time that the clocks of a majority have reached, or the zero time if too few

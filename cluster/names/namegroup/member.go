@@ -6,7 +6,7 @@
 // The package does not decide who is a member, nor when a store is open. Its caller does.
 //
 // Goroutines: a Member has one that follows the leader, and one that closes its group. A
-// term adds its writers, and one that polls the hosts. A Client has none.
+// term adds its writers, one that polls the hosts, and one that leaves a full disk. A Client has none.
 package namegroup
 
 import (
@@ -31,7 +31,7 @@ import (
 // Only local snapshots wait for that.
 const commitNotice = 500 * time.Millisecond
 
-// Options configure a Member. All are needed.
+// Options configure a Member. All but NearlyFull are needed.
 type Options struct {
 	Dir      string
 	Founding namepeer.Founding
@@ -42,6 +42,8 @@ type Options struct {
 	Clock   *clock.Clock
 	Metrics *Metrics
 	Log     *slog.Logger
+	// NearlyFull replaces namedb.DB.NearlyFull, for tests.
+	NearlyFull func() bool
 }
 
 // Snapshot is one state of the rows.
@@ -96,6 +98,9 @@ func Open(o Options) (_ *Member, err error) {
 	raft.CommitEvery = commitNotice
 	if m.db, m.group, err = namedb.Open(raft); err != nil {
 		return nil, err
+	}
+	if o.NearlyFull == nil {
+		m.opt.NearlyFull = m.db.NearlyFull
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.running.Go(m.followLeader)
@@ -227,7 +232,7 @@ func (m *Member) voters() (voters []voter) {
 
 func (m *Member) health(ctx context.Context) (namepeer.Health, error) {
 	return interruptible(ctx, func() (namepeer.Health, error) {
-		return namepeer.Health{Full: m.db.NearlyFull(), Clock: m.opt.Clock.Host().Round(0)}, nil
+		return namepeer.Health{Full: m.opt.NearlyFull(), Clock: m.opt.Clock.Host().Round(0)}, nil
 	})
 }
 

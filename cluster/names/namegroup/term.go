@@ -42,6 +42,7 @@ type term struct {
 func (t *term) run() {
 	var all sync.WaitGroup
 	all.Go(func() { t.hosts.run(t.ctx) })
+	all.Go(func() { t.hosts.leaveFullDisk(t.ctx, t.log.TransferLeadershipTo) })
 	all.Go(func() { t.writeEntries(t.queue.next) })
 	all.Go(func() { t.writeEntries(t.queue.nextLarge) })
 	all.Wait()

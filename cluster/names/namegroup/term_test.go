@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -132,15 +133,55 @@ func TestFullDisksRefuseNewDataButNoDeletion(t *testing.T) {
 	})
 }
 
-func TestTheLeadersOwnFullDiskRefusesNewData(t *testing.T) {
+func TestTheLeadLeavesAFullDisk(t *testing.T) {
+	withMasters(t, func(t *testing.T, first, second, third *master) {
+		// work writes for a while, and returns who has led, in order.
+		work := func(write func(), d time.Duration) (leaders []*master) {
+			for began := time.Now(); time.Since(began) < d; time.Sleep(pollInterval) {
+				write()
+				for _, m := range first.all {
+					if m.member().Group().Leading() {
+						leaders = append(leaders, m)
+					}
+				}
+			}
+			return slices.Compact(leaders)
+		}
+		value := 0
+		putting := func() {
+			value++
+			second.mustPut("k", value)
+		}
+		deleting := func() { must(t, second.do(remove("k"))) }
+		first.full.Store(true)
+		led := work(putting, 4*minLead)
+		if len(led) != 2 || led[0] != first {
+			t.Fatalf("with one full disk, %d masters have led in turn", len(led))
+		}
+		last := map[*master]*master{second: third, third: second}[led[1]]
+		led[1].full.Store(true)
+		if led = work(deleting, 4*minLead); len(led) != 2 || led[1] != last {
+			t.Fatalf("with two full disks, %d masters have led in turn, or the one with room does not", len(led))
+		}
+		last.full.Store(true)
+		if led = work(deleting, 4*minLead); len(led) != 1 {
+			t.Fatalf("with all disks full, %d masters have led in turn", len(led))
+		}
+		wantError(t, second.do(put("k", value+1, names.Condition{})), volume.ErrNoSpace, last.addr(raftPort))
+	})
+}
+
+func TestTheFullDiskOfASoleMasterRefusesNewData(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		host := func(addr string, self bool) voter {
-			return voter{addr, self, func(context.Context) (namepeer.Health, error) { return namepeer.Health{Full: self}, nil }}
-		}
-		h := newHosts(func() []voter { return []voter{host("a:1", false), host("b:1", true), host("c:1", false)} })
+		h := newHosts(func() []voter {
+			return []voter{{"a:1", true, func(context.Context) (namepeer.Health, error) { return namepeer.Health{Full: true}, nil }}}
+		})
 		h.poll(t.Context())
-		wantError(t, h.spaceError(), volume.ErrNoSpace, "master at b:1;")
+		wantError(t, h.spaceError(), volume.ErrNoSpace, "master at a:1;")
+		if better := h.betterLeaders(); len(better) > 0 {
+			t.Errorf("it would hand over to %q", better)
+		}
 	})
 }
 
