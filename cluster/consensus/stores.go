@@ -30,6 +30,8 @@ type guardedStores struct {
 	// storing is called before the entries up to an index are written. May be nil.
 	storing func(last uint64)
 
+	voteTerm uint64 // of the vote that raft's main loop is writing
+
 	saving chan struct{} // has one element while the term is written; not a mutex, because that may take long
 
 	mu           sync.Mutex
@@ -43,7 +45,12 @@ func newGuardedStores(s *Stores, logs *logSink, took prometheus.Observer) *guard
 	return &guardedStores{LogStore: s.Logs, StableStore: s.Stable, logs: logs, writeTime: took, saving: make(chan struct{}, 1)}
 }
 
-var termKey = []byte("CurrentTerm")
+// These are raft's keys in the StableStore.
+var (
+	termKey      = []byte("CurrentTerm")
+	voteTermKey  = []byte("LastVoteTerm")
+	candidateKey = []byte("LastVoteCand")
+)
 
 // recoverFaults turns a fault in the mapped file, or a panic of bbolt, into an error.
 func recoverFaults(f func() error) (err error) {
@@ -98,6 +105,10 @@ func (m *guardedStores) saveTerm() error {
 
 // SetUint64 implements raft.StableStore.
 func (m *guardedStores) SetUint64(key []byte, value uint64) error {
+	if string(key) == string(voteTermKey) {
+		m.voteTerm = value // Set follows at once, and writes it
+		return nil
+	}
 	if string(key) != string(termKey) {
 		return m.write(func() error { return m.StableStore.SetUint64(key, value) })
 	}
@@ -111,9 +122,17 @@ func (m *guardedStores) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// Set implements raft.StableStore.
+// Set implements raft.StableStore. It writes the candidate of a vote before its term. In raft's order,
+// a failure between the two would give the new term's vote to the last candidate, whatever its log
+// lacks. In this order the new candidate has the vote of a term that is over.
 func (m *guardedStores) Set(key, value []byte) error {
-	return m.write(func() error { return m.StableStore.Set(key, value) })
+	return m.write(func() error {
+		err := m.StableStore.Set(key, value)
+		if err != nil || string(key) != string(candidateKey) {
+			return err
+		}
+		return m.StableStore.SetUint64(voteTermKey, m.voteTerm)
+	})
 }
 
 // probeWritable tests whether the disk takes writes again, if the last one failed.
