@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"io"
 	"sync"
 	"time"
 
@@ -83,15 +84,40 @@ func (in *inbox) forwardAll(calls <-chan raft.RPC) {
 	for {
 		select {
 		case rpc := <-calls:
-			if request, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
-				in.forwardVote(rpc, request)
-			} else {
-				in.forward(rpc)
-			}
+			in.route(rpc)
 		case <-in.group.ctx.Done():
 			return
 		}
 	}
+}
+
+func (in *inbox) route(rpc raft.RPC) {
+	switch request := rpc.Command.(type) {
+	case *raft.RequestVoteRequest:
+		in.forwardVote(rpc, request)
+	case *raft.InstallSnapshotRequest:
+		in.forwardSnapshot(rpc, request)
+	case *raft.AppendEntriesRequest:
+		// Raft would also commit the entries that follow the call's. They may be those of a deposed leader.
+		request.LeaderCommitIndex = min(request.LeaderCommitIndex, request.PrevLogEntry+uint64(len(request.Entries)))
+		in.forward(rpc)
+	default:
+		in.forward(rpc)
+	}
+}
+
+// forwardSnapshot passes on a snapshot, unless this member has committed its last entry. Raft would take
+// the Machine back to it. A leader sends such a snapshot after many writes have failed here.
+func (in *inbox) forwardSnapshot(rpc raft.RPC, request *raft.InstallSnapshotRequest) {
+	g := in.group
+	var last raft.Log
+	has := request.LastLogIndex <= g.raft.CommitIndex() && g.stores.GetLog(request.LastLogIndex, &last) == nil && last.Term == request.LastLogTerm
+	if !has || request.Term != g.raft.CurrentTerm() {
+		in.forward(rpc)
+		return
+	}
+	_, err := io.Copy(io.Discard, rpc.Reader)
+	rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: g.rpcHeader(), Term: request.Term, Success: true}, err)
 }
 
 func (in *inbox) forward(rpc raft.RPC) {

@@ -287,3 +287,94 @@ func TestBusyDisksLetAReplacedLeaderRefuseAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// newLoneFollower returns a member of three whose leader the test plays, and the other two, which
+// only lend their names and transports. The member has entry 1, of term 1.
+func newLoneFollower(t *testing.T, stable raft.StableStore) (follower, a, b *peer) {
+	quiet := func(o *Options) { o.NoElectionFor = time.Hour }
+	follower = newPeer(t, withTrailingEntries, quiet, func(o *Options) { o.Stores.Stable = stable })
+	a, b = newPeer(t, withTrailingEntries), newPeer(t, withTrailingEntries)
+	if err := follower.Bootstrap([]Member{follower.seat(), a.seat(), b.seat()}); err != nil {
+		t.Fatal(err)
+	}
+	return follower, a, b
+}
+
+// send sends commands of a term to a member, after the entry prev.
+func (p *peer) send(to *peer, term uint64, prev logEnd, commit uint64, commands ...string) {
+	p.t.Helper()
+	request := &raft.AppendEntriesRequest{RPCHeader: p.rpcHeader(), Term: term, PrevLogEntry: prev.index, PrevLogTerm: prev.term, LeaderCommitIndex: commit}
+	for i, c := range commands {
+		request.Entries = append(request.Entries, &raft.Log{Index: prev.index + 1 + uint64(i), Term: term, Data: []byte(c)})
+	}
+	var resp raft.AppendEntriesResponse
+	if err := p.transport.appendEntries(raft.ServerID(to.RaftID()), raft.ServerAddress(to.addr), request, &resp); err != nil || !resp.Success {
+		p.t.Fatalf("the entries are refused: %v", err)
+	}
+	synctest.Wait()
+}
+
+// askVote reports whether a member votes for p, whose log ends with last.
+func (p *peer) askVote(of *peer, term uint64, last logEnd) bool {
+	p.t.Helper()
+	id, request := raft.ServerID(of.RaftID()), &raft.RequestVoteRequest{RPCHeader: p.rpcHeader(), Term: term, LastLogTerm: last.term, LastLogIndex: last.index}
+	var resp raft.RequestVoteResponse
+	if err := p.transport.NetworkTransport.RequestVote(id, target(id, raft.ServerAddress(of.addr)), request, &resp); err != nil {
+		p.t.Fatal(err)
+	}
+	return resp.Granted
+}
+
+func TestAFollowerCommitsOnlyWhatTheLeaderHasCompared(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		follower, old, next := newLoneFollower(t, raft.NewInmemStore())
+		old.send(follower, 2, logEnd{1, 1}, 1, "a", "never committed")
+		next.send(follower, 3, logEnd{2, 2}, 3)
+		if got := follower.machine.all(); !slices.Equal(got, []string{"a"}) {
+			t.Errorf("it has applied %q", got)
+		}
+	})
+}
+
+func TestAnOldSnapshotTakesNoMachineBack(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		follower, leader, _ := newLoneFollower(t, raft.NewInmemStore())
+		leader.send(follower, 2, logEnd{1, 1}, 3, "a", "b")
+		snapshot := bytes.NewBufferString(`["a"]`)
+		request := &raft.InstallSnapshotRequest{
+			RPCHeader: leader.rpcHeader(), SnapshotVersion: 1, Term: 2, LastLogIndex: 2, LastLogTerm: 2, Size: int64(snapshot.Len()),
+			Configuration: raft.EncodeConfiguration(follower.raft.GetConfiguration().Configuration()),
+		}
+		var resp raft.InstallSnapshotResponse
+		err := leader.transport.InstallSnapshot(raft.ServerID(follower.RaftID()), raft.ServerAddress(follower.addr), request, &resp, snapshot)
+		if got := follower.machine.all(); err != nil || !resp.Success || len(got) != 2 {
+			t.Errorf("it has %q; accepted: %v, %v", got, resp.Success, err)
+		}
+	})
+}
+
+// Raft itself votes for its leader at any time. So this vote is as early as one after its timer has run out.
+func TestAVoteWaitsForTheLeaseOfTheLastHeartbeat(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		follower, leader, other := newLoneFollower(t, raft.NewInmemStore())
+		time.Sleep(time.Second)
+		for term, vote := range []func(term uint64) bool{
+			func(term uint64) bool { return leader.askVote(follower, term, logEnd{1, 1}) },
+			func(term uint64) bool { // its own
+				request := &raft.RequestVoteRequest{RPCHeader: follower.rpcHeader(), Term: term}
+				return follower.transport.RequestVote(raft.ServerID(other.RaftID()), raft.ServerAddress(other.addr), request, new(raft.RequestVoteResponse)) == nil
+			},
+		} {
+			term := uint64(term) + 2
+			leader.send(follower, term, logEnd{}, 0)
+			leader.send(follower, term, logEnd{}, 0) // raft follows by now, so the inbox responds
+			began := time.Now()
+			if voted := vote(term + 1); !voted || time.Since(began) != defaultHeartbeat {
+				t.Errorf("voted in term %d: %v, after %v", term+1, voted, time.Since(began))
+			}
+		}
+	})
+}

@@ -142,3 +142,31 @@ func TestEntriesThatCouldNotBeReplacedAreStillThere(t *testing.T) {
 		t.Errorf("%v; entries of terms %d, %d", err, term(3), term(4))
 	}
 }
+
+// noCandidates is a disk that sometimes cannot write for whom a member votes.
+type noCandidates struct{ fullDisk }
+
+func (d *noCandidates) SetUint64(k []byte, v uint64) error { return d.InmemStore.SetUint64(k, v) }
+
+func TestAVoteThatWasHalfWrittenElectsNobody(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := &noCandidates{fullDisk{InmemStore: raft.NewInmemStore()}}
+		voter, behind, leader := newLoneFollower(t, disk)
+		if !behind.askVote(voter, 2, logEnd{1, 1}) {
+			t.Fatal("the first vote is refused")
+		}
+		leader.send(voter, 2, logEnd{1, 1}, 2, "a")
+		disk.full.Store(true)
+		if leader.askVote(voter, 3, logEnd{2, 2}) {
+			t.Error("it grants a vote that it has not written")
+		}
+		disk.full.Store(false)
+		if behind.askVote(voter, 3, logEnd{1, 1}) {
+			t.Error("it votes for a member that lacks a committed entry")
+		}
+		if !leader.askVote(voter, 3, logEnd{2, 2}) || behind.askVote(voter, 3, logEnd{2, 2}) {
+			t.Error("it does not give exactly one vote")
+		}
+	})
+}
