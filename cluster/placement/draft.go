@@ -160,6 +160,9 @@ func (d *draft) cancelOrphanedMoves() {
 		if staying >= d.next.Spec.Placement.Copies() || !slices.Contains(d.next.InSync, h) || d.isOverdue(h) || d.beingDrained(d.vol, h) {
 			return false
 		}
+		if slices.Contains(nodesOf(d.next.Joining), h.Node) { // its replacement is in another directory, and another copy is gone
+			return false
+		}
 		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
 		staying++
 		return true

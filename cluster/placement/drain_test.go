@@ -82,6 +82,21 @@ func TestADrainedNodeIsEmptiedStepByStep(t *testing.T) {
 	}
 }
 
+// A node may be in an entry twice only while its old copy is leaving. The catalog refuses any other step, and with it
+// the new primary.
+func TestAMoveWithinANodeGoesOnWhenTheOtherCopyIsLost(t *testing.T) {
+	t.Parallel()
+	e := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2"), Joining: hs("2.3"), Leaving: hs("2.2")}
+	nodes := []placement.Node{gone(node("a/r/1", 9), 1000*time.Hour), node("a/r/2", 9), node("a/r/3", 9)}
+	steps := placement.Reconcile(placement.View{Nodes: nodes, Volumes: []placement.Volume{vol(e)}}, placement.Settings{})
+	if len(steps) != 1 {
+		t.Fatalf("steps: %+v", steps)
+	}
+	if next := steps[0].Change.Next; next.Primary != "2" || !slices.Equal(next.Leaving, e.Leaving) {
+		t.Errorf("%s, and %v are leaving: %s", sets(next), next.Leaving, steps[0].Reason)
+	}
+}
+
 // Operators take a host or disk away when its drain is done. So a leader must not report
 // that before it has heard from the node.
 func TestADrainIsDoneWhenItIsKnownThatNothingIsLeft(t *testing.T) {
