@@ -99,6 +99,13 @@ func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		all = append(all, reportedCopy{volume.Holder{Node: s.Node, Copy: s.Report.Copy}, s.Report})
 	}
+	for i, c := range all {
+		if c.report.Epoch == 0 { // it has no list of epochs, or has lost it, so only the super block tells its generation
+			report := *c.report
+			report.Generation = max(report.Generation, uint32(report.Revision))
+			all[i].report = &report
+		}
+	}
 	all = slices.DeleteFunc(all, func(c reportedCopy) bool {
 		return c.report.Copy == 0 || slices.Contains(p.waived, c.holder.Node) && c.report.State != volume.CopyHealthy
 	})

@@ -40,6 +40,10 @@ func (o opened) ours() (*Volume, error) {
 // them, and else as a foreign volume. If it fails the files are unchanged, and must be set aside.
 func openAny(at volumedir.Location, id volume.ID, collection string, opts *Options) opened {
 	copy, epochs, err := format.ReadCopyFile(opts.FS, at.Base, id)
+	if errors.Is(err, format.ErrCopyFileDamaged) {
+		err = fmt.Errorf("%w; if the volume has no other copy in sync, stop weedd on that host, run weedd volume fix %s --volume %d there, and start weedd again",
+			err, volume.ShellQuote(at.Dir.Path), id)
+	}
 	o := opened{Location: at, id: id, copy: copy, err: err}
 	if err != nil {
 		return o

@@ -143,6 +143,7 @@ type scrubPass struct {
 
 func (v *Volume) scrubFiles(ctx context.Context, o ScrubOptions) error {
 	v.opts.guard.scrub(ctx, v, o.Found)
+	scrubCopyFile(v, o.Found)
 	state := v.ScrubState()
 	v.mu.Lock()
 	s := &scrubPass{

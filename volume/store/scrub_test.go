@@ -293,3 +293,25 @@ func TestScrubOfAForeignVolumeWithoutItsIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestAScrubRewritesADamagedCopyFile(t *testing.T) {
+	t.Parallel()
+	fs, s, v := newVolume(t)
+	defer s.Close()
+	must(t, v.AddEpoch(volume.EpochStart{Epoch: 1, Start: 8}))
+	must(t, v.AddEpoch(volume.EpochStart{Epoch: 2, Start: 8}))
+	intact := string(fs.Files()["/d/7.wcopy"])
+	scrub := func() (found []Damage) {
+		must(t, v.Scrub(t.Context(), ScrubOptions{Found: func(d Damage) { found = append(found, d) }}))
+		return found
+	}
+	for at := range int64(len(intact)) {
+		flip(t, fs, "/d/7.wcopy", at)
+		if found := scrub(); len(found) != 1 || !found[0].Repaired || string(fs.Files()["/d/7.wcopy"]) != intact {
+			t.Fatalf("byte %d: %+v", at, found)
+		}
+	}
+	if found := scrub(); len(found) > 0 {
+		t.Errorf("in an intact file: %+v", found)
+	}
+}

@@ -349,6 +349,11 @@ func (v *Volume) rewriteSmallFiles() error {
 			return err
 		}
 	}
+	return v.rewriteCopyFileLocked()
+}
+
+// rewriteCopyFileLocked writes the copy file from memory. The caller holds checkpointMu.
+func (v *Volume) rewriteCopyFileLocked() error {
 	renamed, err := replaceFile(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, v.Epochs()))
 	if renamed {
 		v.mu.Lock()

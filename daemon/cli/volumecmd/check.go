@@ -162,9 +162,10 @@ once all is well.
 Damaged records stay as they are. Damaged shards are rebuilt from the other shards, if
 the directory has enough of them.
 
-Copies of a weedd cluster do not need this command. Their daemon repairs the index and
+Copies of a weedd cluster seldom need this command. Their daemon repairs the index and
 the end of the file when it starts, and the cluster replaces a damaged copy from another
-one. For these copies, fix only removes wrong rows from the index.
+one. For these copies, fix only removes wrong rows from the index, and rebuilds a damaged
+.wcopy. Do that only for the last copy of a volume.
 
 Stop any weedd or SeaweedFS that uses the directory first. fix cannot detect a running
 SeaweedFS.

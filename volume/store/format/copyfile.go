@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"syscall"
 
 	"weedd/volume"
 	"weedd/volume/vfs"
@@ -24,6 +25,9 @@ const (
 	CopyHeaderSize = 32
 	CopyEntrySize  = 24
 )
+
+// ErrCopyFileDamaged says that the bytes of a copy file are not those that were written.
+var ErrCopyFileDamaged = errors.New("the copy file is damaged")
 
 // EncodeCopyFile returns the copy file of a copy with these epochs.
 func EncodeCopyFile(id volume.ID, c volume.CopyID, epochs []volume.EpochStart) []byte {
@@ -50,7 +54,7 @@ func AppendEpoch(b []byte, e volume.EpochStart) []byte {
 // machine stopped while it was being appended, so nobody was told of it.
 func decodeCopyFile(b []byte, id volume.ID) (volume.CopyID, []volume.EpochStart, error) {
 	if len(b) < CopyHeaderSize || string(b[:8]) != copyMagic || !EndsWithChecksum(b[:CopyHeaderSize]) {
-		return 0, nil, errors.New("copy file: header fails its checksum")
+		return 0, nil, fmt.Errorf("%w: its header fails its checksum", ErrCopyFileDamaged)
 	}
 	if f := binary.BigEndian.Uint16(b[8:]); f != copyFormat {
 		return 0, nil, fmt.Errorf("copy file: format %d is newer than this program supports", f)
@@ -63,17 +67,34 @@ func decodeCopyFile(b []byte, id volume.ID) (volume.CopyID, []volume.EpochStart,
 	for b = b[CopyHeaderSize:]; len(b) > 0; b = b[min(CopyEntrySize, len(b)):] {
 		if len(b) < CopyEntrySize || !EndsWithChecksum(b[:CopyEntrySize]) {
 			if len(b) > CopyEntrySize {
-				return c, nil, fmt.Errorf("copy file: entry %d fails its checksum", len(epochs))
+				return c, nil, fmt.Errorf("%w: entry %d fails its checksum", ErrCopyFileDamaged, len(epochs))
 			}
 			break
 		}
-		epochs = append(epochs, volume.EpochStart{
-			Epoch:      volume.Epoch(binary.BigEndian.Uint64(b)),
-			Start:      int64(binary.BigEndian.Uint64(b[8:])),
-			Generation: binary.BigEndian.Uint32(b[16:]),
-		})
+		epochs = append(epochs, decodeEpoch(b))
 	}
 	return c, epochs, nil
+}
+
+func decodeEpoch(b []byte) volume.EpochStart {
+	return volume.EpochStart{
+		Epoch:      volume.Epoch(binary.BigEndian.Uint64(b)),
+		Start:      int64(binary.BigEndian.Uint64(b[8:])),
+		Generation: binary.BigEndian.Uint32(b[16:]),
+	}
+}
+
+// SalvageEpochs returns the entries of a damaged copy file that follow the last damaged one. An earlier
+// entry would claim the bytes that were written in the epochs which are lost.
+func SalvageEpochs(b []byte) (epochs []volume.EpochStart) {
+	for at := CopyHeaderSize; at+CopyEntrySize <= len(b); at += CopyEntrySize {
+		if entry := b[at : at+CopyEntrySize]; EndsWithChecksum(entry) {
+			epochs = append(epochs, decodeEpoch(entry))
+		} else {
+			epochs = nil
+		}
+	}
+	return epochs
 }
 
 // ReadCopyFile reads the copy file at base. The copy id is 0 if there is none, as in SeaweedFS's
@@ -82,6 +103,9 @@ func ReadCopyFile(fs vfs.FS, base string, id volume.ID) (volume.CopyID, []volume
 	b, err := vfs.ReadFile(fs, base+ExtCopy)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil, nil
+	}
+	if errors.Is(err, syscall.EIO) {
+		return 0, nil, fmt.Errorf("%w: %w", ErrCopyFileDamaged, err)
 	}
 	if err != nil {
 		return 0, nil, err

@@ -40,6 +40,7 @@ const (
 	fixRecord     = "weedd volume fix leaves it as it is; other records are not affected"
 	fixCheckpoint = "the daemon ignores the checkpoint and reads the whole volume once"
 	fixCluster    = "the cluster replaces this copy from another one; if there is none, weedd volume export saves what can be read"
+	fixCopyFile   = "the cluster replaces this copy from another one; if there is none, weedd volume fix rebuilds this file"
 	fixCompaction = "weedd volume fix finishes it, and so does the daemon when it starts"
 	fixShard      = "reads avoid these bytes; weedd volume fix rebuilds them if there are enough other shards"
 	fixErasure    = "every server with shards of the volume has the same index: copy it from another server"

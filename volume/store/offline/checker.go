@@ -74,7 +74,11 @@ func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, prog
 	}
 	var err error
 	if s.copy, s.epochs, err = format.ReadCopyFile(fs, f.Base, f.ID); err != nil {
-		report.add(Finding{File: format.ExtCopy, Offset: -1, What: err.Error(), Fix: fixCluster})
+		fix := fixCluster
+		if _, known := checkpointedCopy(fs, f); known && errors.Is(err, format.ErrCopyFileDamaged) {
+			fix = fixCopyFile
+		}
+		report.add(Finding{File: format.ExtCopy, Offset: -1, What: err.Error(), Fix: fix})
 	}
 	if s.v, err = openView(fs, f); err != nil {
 		return nil, err

@@ -28,9 +28,9 @@ type FixResult struct {
 // Fix repairs a volume as far as it can without losing anything. For one of SeaweedFS's
 // it finishes an interrupted compaction, truncates a torn tail, and rebuilds the index from
 // the data. What it replaces or truncates is saved in files next to the volume. A copy of ours
-// is repaired by its cluster. Fix only removes wrong rows from its index, so that the
-// daemon rebuilds them: the copy never claims more than it has. A volume without problems
-// is not changed, and with dry no volume is. The caller must hold LockDir. progress is
+// is repaired by its cluster. Fix only rebuilds a damaged copy file, and removes wrong rows from
+// the index, so that the daemon rebuilds them: the copy never claims more than it has. A volume
+// without problems is not changed, and with dry no volume is. The caller must hold LockDir. progress is
 // called with the bytes read.
 //
 // A Fix that fails or is killed may be repeated.
@@ -38,13 +38,16 @@ func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)
 	f.Dirs = nil // only files of this directory are changed
 	res = FixResult{Volume: f.ID, Path: f.Path(), Ours: f.has(format.ExtCopy)}
 	x := &fixer{fs: fs, found: f, dry: dry, res: &res}
+	if err := x.fixCopyFile(); err != nil {
+		return res, fmt.Errorf("fix volume %d: %w", f.ID, err)
+	}
 	s, check, err := runChecker(ctx, fs, f, x.collect, progress)
 	x.checker = s
 	if s != nil {
 		defer func() { err = errors.Join(err, s.v.close()) }()
 	}
 	if err != nil || check.Good {
-		res.Good = err == nil
+		res.Good = err == nil && len(res.Done) == 0
 		return res, err
 	}
 	res.Left = check.Problems()
@@ -75,7 +78,7 @@ func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)
 
 // isFixable reports whether Fix acts on findings of that kind.
 func isFixable(fix string) bool {
-	return slices.Contains([]string{fixIndex, fixOwnIndex, fixTail, fixPadding, fixCompaction, fixShard}, fix)
+	return slices.Contains([]string{fixIndex, fixOwnIndex, fixTail, fixPadding, fixCompaction, fixShard, fixCopyFile}, fix)
 }
 
 // fixer is one run of Fix.
@@ -253,6 +256,43 @@ func sortedKeys(set map[volume.Key]bool) []volume.Key {
 	}
 	slices.Sort(keys)
 	return keys
+}
+
+// fixCopyFile rebuilds a damaged copy file. The daemon does not do that by itself: a copy that has lost
+// its epochs cannot be compared with others, so it should be used only if it is the last one.
+func (x *fixer) fixCopyFile() error {
+	f := x.found
+	_, _, err := format.ReadCopyFile(x.fs, f.Base, f.ID)
+	if !errors.Is(err, format.ErrCopyFileDamaged) {
+		return nil
+	}
+	copy, known := checkpointedCopy(x.fs, f)
+	if !known {
+		return nil
+	}
+	old, _ := vfs.ReadFile(x.fs, x.path(format.ExtCopy)) // one that cannot be read has no epochs to give
+	epochs := format.SalvageEpochs(old)
+	return x.step(func() error {
+		if len(old) > 0 {
+			if err := x.save(format.ExtCopy, 0, int64(len(old)), format.ExtCopy+".before-fix"); err != nil {
+				return err
+			}
+		}
+		return vfs.Replace(x.fs, x.path(format.ExtCopy), format.EncodeCopyFile(f.ID, copy, epochs))
+	}, "rebuild %s from the checkpoint, with %s", format.ExtCopy, volume.Count(len(epochs), "intact epoch"))
+}
+
+// checkpointedCopy returns the id of a copy as its checkpoint has it.
+func checkpointedCopy(fs vfs.FS, f Found) (copy volume.CopyID, known bool) {
+	b, err := vfs.ReadFile(fs, f.Base+format.ExtCheckpoint)
+	if err != nil {
+		return 0, false
+	}
+	c, err := format.DecodeCheckpoint(b)
+	if err != nil || c.Volume != f.ID {
+		return 0, false
+	}
+	return c.Copy, true
 }
 
 // fixOurs removes wrong rows from the index of a copy whose data is good. The

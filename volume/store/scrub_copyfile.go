@@ -1,0 +1,36 @@
+package store
+
+import (
+	"errors"
+	"os"
+	"slices"
+
+	"weedd/volume/store/format"
+)
+
+// scrubCopyFile compares the copy file of v with what is in memory, and rewrites it if it is damaged.
+// Only a start reads that file, and would find the damage too late.
+func scrubCopyFile(v *Volume, found func(Damage)) {
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
+	if v.checkWritable() != nil || v.dir.CheckWritable() != nil {
+		return
+	}
+	if f, err := v.opts.FS.OpenFile(v.base+format.ExtCopy, os.O_RDONLY); err == nil {
+		f.DropCache(0, format.SumBlock)
+		_ = f.Close() // nothing was written
+	}
+	copy, epochs, err := format.ReadCopyFile(v.opts.FS, v.base, v.id)
+	damaged := errors.Is(err, format.ErrCopyFileDamaged)
+	if known := v.Epochs(); err == nil && copy == v.copy && len(known) > 0 {
+		damaged = !slices.Contains(epochs, known[len(known)-1]) // a damaged last entry reads as an incomplete one
+	}
+	if !damaged {
+		return
+	}
+	d := Damage{Place: Place{File: format.ExtCopy}, What: format.ErrCopyFileDamaged.Error(), Repaired: true}
+	if err := v.rewriteCopyFileLocked(); err != nil {
+		d.Err, d.Repaired = err.Error(), false
+	}
+	found(d)
+}
