@@ -170,8 +170,10 @@ func executeInStore(w *writer, c *Command) error {
 		w.state.noteCeiling(c.NoteCeiling)
 	case c.Recovered != nil:
 		w.state.recovered(c.Recovered)
+	case c.NoteLoss != nil:
+		w.state.noteLoss(c.NoteLoss)
 	case c.ResumeSweep != nil:
-		w.state.Spared = 0
+		w.state.Spared, w.state.Losses = 0, nil
 	}
 	return nil
 }

@@ -47,6 +47,8 @@ type Command struct {
 
 	SwapBlobs  *SwapBlobs  // for admins
 	AcceptLoss *AcceptLoss // for admins
+
+	NoteLoss *NoteLoss // for admins
 }
 
 // RequestID makes a repeated command recognisable. It is random.

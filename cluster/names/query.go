@@ -140,6 +140,7 @@ type Summary struct {
 
 	Lifecycles       int64  // buckets that have lifecycle rules
 	LifecycleChanged uint64 // the log index at which any of those last changed
+	Losses           []Loss // see NoteLoss
 }
 
 // GarbagePage asks for garbage that no hold keeps, the oldest first.

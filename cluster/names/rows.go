@@ -60,6 +60,7 @@ type state struct {
 	CeilingNoted  time.Time
 
 	Lifecycle lifecycleTotals
+	Losses    []Loss // while Spared is not 0
 }
 
 // bucketRow is what each request needs of its bucket. Each write changes it, so it is small.

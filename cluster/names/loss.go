@@ -1,0 +1,34 @@
+package names
+
+import (
+	"slices"
+	"time"
+
+	"weedd/volume"
+)
+
+// maxLosses bounds the losses in the state, which each entry writes.
+const maxLosses = 8
+
+// Loss describes names that were lost, for the operator.
+type Loss struct {
+	At      time.Time // the names were whole up to then
+	Dropped string    // the changes that are known to be lost; "" for none
+	Keys    []string  // access keys whose removal or new secret is among them
+}
+
+// NoteLoss records a loss until ResumeSweep. As after Recovered, no blob with a key below Ceiling counts
+// as an orphan meanwhile (rule N15). Without a Ceiling it only describes a loss that is still open.
+type NoteLoss struct {
+	Ceiling volume.Key
+	Loss    Loss
+}
+
+// noteLoss ignores a loss that it knows, since several members may report it.
+func (s *state) noteLoss(c *NoteLoss) {
+	s.Spared = max(s.Spared, c.Ceiling)
+	known := slices.ContainsFunc(s.Losses, func(l Loss) bool { return l.At.Equal(c.Loss.At) })
+	if s.Spared != 0 && !known && len(s.Losses) < maxLosses {
+		s.Losses = append(s.Losses, c.Loss)
+	}
+}
