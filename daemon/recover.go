@@ -58,3 +58,21 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 	done.Names = &recovered
 	return done, err
 }
+
+// PreviewRecovery says what Recover would do with the names of S3, and changes nothing. The result is nil
+// if the master has never had any.
+func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*namesrole.Recovered, error) {
+	if !namesrole.HasNames(cfg) {
+		return nil, nil
+	}
+	dir, err := datadir.Open(fs, cfg.Data)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	plan, err := namesrole.PlanRecovery(cfg, nil, o.EmptyNames)
+	if err != nil {
+		return nil, err
+	}
+	return new(plan.Outcome()), nil
+}

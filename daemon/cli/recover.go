@@ -22,6 +22,7 @@ import (
 	"weedd/daemon/masterrole"
 	"weedd/daemon/namesrole"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 func newRecoverCommand() *cobra.Command {
@@ -56,15 +57,16 @@ You can run the command again to add another server.
 
 With S3, the names (buckets, objects and access keys) are recovered too, from this master's
 copy. It may lack the newest changes: acknowledged objects can vanish, and deleted objects
-and revoked keys can return. "weedd s3 check" shows what differs. Bytes that have lost their
-name are kept until you agree to delete them, with "weedd s3 check --sweep".
+and revoked keys can return. Without --yes, the command only says how much it would drop.
+Afterwards "weedd status" names the ways back: "weedd restore", and "weedd s3 salvage".
+Bytes that have lost their name are kept until you accept the loss.
 
 If the masters still have a leader but the names have none, add --names. It leaves the
 cluster's other state alone, and the other masters keep running: they join by themselves.
 Run it on the master that "weedd status" names. If a running master has newer names, this one
 says so in its log when it starts, and sets its own aside.
 
-A master without intact names is refused. If no master has them, add --empty-names. S3
+A master of whose names nothing can be read is refused. If no master has them, add --empty-names. S3
 then begins again without buckets and keys, ready for "weedd restore". The volumes of the
 old objects stay untouched until you delete their collection.
 
@@ -76,20 +78,23 @@ the configuration is invalid, or --yes is missing.`,
 		Example: `  systemctl stop weedd && weedd recover --yes && systemctl start weedd
   weedd recover --yes --without 192.168.100.172:8080,192.168.100.2:8080
   weedd recover --config /etc/weedd/weedd.toml --yes --json
+  weedd recover --names
   weedd recover --names --yes`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.NamesOnly && len(without) > 0 {
 				return command.WithExitCode(command.ExitUsage, errors.New("--without is about volumes, which --names leaves alone"))
 			}
-			if !yes && o.NamesOnly {
-				return command.WithExitCode(command.ExitUsage, errors.New("this discards the other masters' names of S3; add --yes if a majority has lost them (see weedd recover --help)"))
-			}
-			if !yes {
-				return command.WithExitCode(command.ExitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)"))
-			}
 			env := command.EnvOf(cmd.Context())
 			cfg, err := config.Load(configPath(env, path), env.Environ)
-			if err != nil {
+			if !yes && err == nil {
+				fmt.Fprint(cmd.ErrOrStderr(), previewRecovery(env.FS, cfg, o))
+			}
+			switch {
+			case !yes && o.NamesOnly:
+				return command.WithExitCode(command.ExitUsage, errors.New("this discards the other masters' names of S3; add --yes if a majority has lost them (see weedd recover --help)"))
+			case !yes:
+				return command.WithExitCode(command.ExitUsage, errors.New("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)"))
+			case err != nil:
 				return err
 			}
 			seen := masterrole.SeenNodes(env.FS, cfg.Data)
@@ -169,18 +174,42 @@ func printRecovered(out io.Writer, r daemon.Recovered) error {
 	return err
 }
 
-func describeRecoveredNames(r namesrole.Recovered) string {
-	if !r.Emptied {
-		return fmt.Sprintf("the names of S3 (store %s) continue from this master's copy, which may lack the newest changes:\n"+
-			"  acknowledged objects can vanish, and deleted objects and revoked keys can return\n"+
-			"  weedd s3 check shows what differs; bytes without a name are kept until you add --sweep\n", r.Store)
+// previewRecovery says what a recovery would cost in objects; "" without S3.
+func previewRecovery(fs vfs.FS, cfg config.Config, o daemon.RecoverOptions) string {
+	r, err := daemon.PreviewRecovery(fs, cfg, o)
+	switch {
+	case err != nil:
+		return fmt.Sprintf("what a recovery would drop of S3 cannot be told: %v\n", err)
+	case r == nil:
+		return ""
 	}
-	text := "S3 begins again without buckets, objects and access keys, unless another master still has them\n" +
-		"  the volumes of the old objects stay until you delete their collection\n"
-	for _, dir := range r.Aside {
-		text += "  set aside: " + dir + "\n"
+	text := "nothing was changed; with --yes, " + describeRecoveredNames(*r)
+	if !o.NamesOnly {
+		text += "  which objects will lack their bytes cannot be known beforehand; weedd status reports them afterwards\n"
 	}
 	return text
+}
+
+func describeRecoveredNames(r namesrole.Recovered) string {
+	const waysBack = "  a backup brings objects back (weedd restore), and weedd s3 salvage copies those that have lost only their names\n"
+	if r.Emptied {
+		text := "S3 begins again without buckets, objects and access keys, unless another master still has them\n" +
+			"  the volumes of the old objects stay until you delete their collection\n" + waysBack
+		for _, dir := range r.Aside {
+			text += "  set aside: " + dir + "\n"
+		}
+		return text
+	}
+	dropped := "nothing that this master has"
+	switch {
+	case r.Dropped != "":
+		dropped = r.Dropped
+	case r.LogDamaged:
+		dropped = "nothing that is known, but the log is damaged, and may have had more"
+	}
+	return fmt.Sprintf("the names of S3 (store %s) continue from this master's copy\n  dropped: %s\n"+
+		"  what only other masters had is lost too, and cannot be counted here\n"+
+		"  so acknowledged objects can vanish, and deleted objects and revoked keys can return\n", r.Store, dropped) + waysBack
 }
 
 func describeRecoveredCatalog(r masterrole.Recovered) string {

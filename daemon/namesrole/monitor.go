@@ -96,6 +96,9 @@ func contentsOf(s names.Summary, now time.Time, garbageAfter time.Duration) clus
 		Buckets: s.Buckets, Keys: s.Keys, Objects: s.Usage.Objects, Uploads: s.Usage.Uploads, Bytes: s.Usage.Bytes, GarbageBytes: s.GarbageBytes,
 		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.Spared != 0, GarbageHeld: s.Holds > 0,
 	}
+	for _, l := range s.Losses {
+		c.Losses = append(c.Losses, cluster.NamesLoss{Store: s.Store, At: l.At, Dropped: l.Dropped, Keys: l.Keys})
+	}
 	if s.Garbage > 0 && s.Holds == 0 {
 		c.GarbageOverdueSeconds = int64(max(now.Sub(s.OldestGarbage.Add(garbageAfter)), 0) / time.Second)
 	}

@@ -27,6 +27,7 @@ const (
 type reportRequest struct {
 	// Await is a log index. The master first waits for it, at most for maxLag.
 	Await uint64 `json:"await,omitempty"`
+	Terms bool   `json:"terms,omitempty"` // asks for report.Terms
 }
 
 // report is what a master says about its part in the names.
@@ -49,6 +50,10 @@ type report struct {
 	Logged   consensus.Position  `json:"log_end,omitzero"`
 	Contents *cluster.S3Contents `json:"contents,omitempty"` // if it leads
 
+	Terms []consensus.TermStart `json:"terms,omitempty"` // if it leads
+	// Remains is what weedd recover would make of its damaged names; nil if they are intact, or cannot be read.
+	Remains *consensus.Remains `json:"remains,omitempty"`
+
 	node     cluster.Node
 	answered bool
 }
@@ -64,6 +69,18 @@ func (r report) runs(have catalog.Names) bool { return r.RaftID != "" && r.Found
 func (r report) leads(have catalog.Names) bool { return r.runs(have) && r.Leads }
 
 func (r report) hasNames(have catalog.Names) bool { return r.runs(have) && r.HasNames }
+
+// mayRecover reports whether the master has damaged names of which something may remain. An older
+// release does not tell.
+func (r report) mayRecover() bool { return r.Error != "" && (r.Remains == nil || r.Remains.Usable) }
+
+// kept returns how far a recovery of its damaged names would reach; 0 if that is not known.
+func (r report) kept() uint64 {
+	if r.Remains == nil {
+		return 0
+	}
+	return r.Remains.Kept
+}
 
 // register offers the service.
 func register(to grpc.ServiceRegistrar, cat Catalog, own func(context.Context, reportRequest) report) {
@@ -103,6 +120,10 @@ func (p *peers) change(ctx context.Context, change catalog.NamesChange) error {
 
 // reports asks the masters that are alive, all at once. It returns one report for each master.
 func (p *peers) reports(ctx context.Context, masters []cluster.Node, await uint64) []report {
+	return p.ask(ctx, masters, reportRequest{Await: await})
+}
+
+func (p *peers) ask(ctx context.Context, masters []cluster.Node, req reportRequest) []report {
 	reports := make([]report, len(masters))
 	var calls sync.WaitGroup
 	for i, n := range masters {
@@ -110,7 +131,7 @@ func (p *peers) reports(ctx context.Context, masters []cluster.Node, await uint6
 			continue
 		}
 		calls.Go(func() {
-			r, err := call[report](ctx, p.conns, n, "Report", &reportRequest{Await: await}, reportTimeout)
+			r, err := call[report](ctx, p.conns, n, "Report", &req, reportTimeout)
 			if err != nil {
 				reports[i].Error = "it does not answer: " + err.Error()
 				return

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"weedd/cluster/catalog"
+	"weedd/cluster/consensus"
+	"weedd/cluster/names"
 	"weedd/cluster/names/namedb"
 	"weedd/daemon/config"
 )
@@ -26,6 +28,11 @@ type Recovered struct {
 	Store   string   `json:"store,omitempty"` // "" if the names are emptied
 	Emptied bool     `json:"emptied,omitempty"`
 	Aside   []string `json:"aside,omitempty"` // directories that were set aside
+	// DroppedEntries are those of this master's log that could not be kept. Dropped describes them.
+	DroppedEntries uint64 `json:"dropped_entries,omitempty"`
+	Dropped        string `json:"dropped,omitempty"`
+	// LogDamaged says that the log may have had further entries.
+	LogDamaged bool `json:"log_damaged,omitempty"`
 }
 
 // Recovery is the plan to make the names of a stopped master the only ones. Its caller holds the
@@ -34,7 +41,8 @@ type Recovery struct {
 	dirs     dirs
 	addr     string // internal
 	found    []dir
-	source   *dir // nil for empty names
+	source   *dir           // nil for empty names
+	remains  namedb.Remains // of source
 	founding uint64
 }
 
@@ -61,7 +69,7 @@ func PlanRecovery(cfg config.Config, have *catalog.Names, empty bool) (*Recovery
 	if empty {
 		return r, nil
 	}
-	switch r.source, err = r.newest(store); {
+	switch err := r.chooseSource(store); {
 	case err != nil:
 		return nil, err
 	case r.source != nil:
@@ -69,28 +77,52 @@ func PlanRecovery(cfg config.Config, have *catalog.Names, empty bool) (*Recovery
 	case have != nil && !have.Opened:
 		return nil, nil // it is founded again
 	}
-	return nil, fmt.Errorf("this master has no names of S3 in %s; run weedd recover on a master that has them, "+
+	return nil, fmt.Errorf("this master has no names of S3 that can be read in %s; run weedd recover on a master that has them, "+
 		"or add --empty-names if none has: all buckets, objects and access keys are then lost", r.dirs.root)
 }
 
-// newest returns the directory of a store that has the longest log; nil if none has any. A master that
+// chooseSource chooses the directory of a store of which the most remains, if any does. A master that
 // was catching up after an earlier recovery has more in the older one.
-func (r *Recovery) newest(store string) (best *dir, err error) {
-	var longest uint64
-	var errs error
+func (r *Recovery) chooseSource(store string) error {
 	for _, d := range r.found {
 		if d.store != store {
 			continue
 		}
-		state, err := namedb.Inspect(r.dirs.memberDir(d))
-		if errs = errors.Join(errs, err); err == nil && state.HasRows && state.LastIndex > longest {
-			best, longest = &d, state.LastIndex
+		remains, err := namedb.FindRemains(r.dirs.memberDir(d))
+		if err != nil {
+			return fmt.Errorf("the names of S3 cannot be read: %w; run weedd recover on another master, or add --empty-names if none has intact names", err)
+		}
+		if remains.Usable && remains.Kept > r.remains.Kept {
+			r.source, r.remains = &d, remains
 		}
 	}
-	if errs != nil {
-		return nil, fmt.Errorf("the names of S3 cannot be read: %w; run weedd recover on another master, or add --empty-names if none has intact names", errs)
+	return nil
+}
+
+// HasNames reports whether a master has ever had names of S3.
+func HasNames(cfg config.Config) bool {
+	found, _ := dirsOf(cfg).list()
+	return len(found) > 0
+}
+
+// Outcome describes what Run will do.
+func (r *Recovery) Outcome() Recovered {
+	if r.source == nil {
+		return Recovered{Emptied: true}
 	}
-	return best, nil
+	kept, last := r.remains.Kept, r.remains.Last
+	out := Recovered{Store: r.source.store, DroppedEntries: last - kept, LogDamaged: r.remains.LogDamaged}
+	if last == kept {
+		return out
+	}
+	out.Dropped = fmt.Sprintf("the last %d of %d entries of the log", last-kept, last)
+	if r.remains.Unreadable > 0 {
+		out.Dropped += fmt.Sprintf(", of which %d cannot be read", r.remains.Unreadable)
+	}
+	if changes := r.remains.Dropped.String(); changes != "" {
+		out.Dropped += ", with " + changes
+	}
+	return out
 }
 
 // Run carries out the plan. If it fails half way, it can be planned and run again.
@@ -102,7 +134,7 @@ func (r *Recovery) Run() (Recovered, error) {
 	work := dir{r.source.store, r.founding, recoveringSuffix}
 	err := r.dirs.rename(*r.source, work.String())
 	if err == nil && r.source.suffix != recoveredSuffix { // a second recovery would make them look newer than they are
-		_, err = namedb.Recover(r.dirs.memberDir(work), r.addr)
+		err = r.rewrite(work)
 	}
 	if err == nil {
 		err = r.withdrawRequests()
@@ -113,7 +145,18 @@ func (r *Recovery) Run() (Recovered, error) {
 	if err != nil {
 		return Recovered{}, fmt.Errorf("recover the names of S3: %w; when that is put right, run weedd recover --names --yes", err)
 	}
-	return Recovered{Store: work.store}, nil
+	return r.Outcome(), nil
+}
+
+// rewrite makes a group of one of the member in d. It notes the loss first, because the recovery hides
+// what it has dropped. A fork of this member is no loss any more: the operator has chosen its side.
+func (r *Recovery) rewrite(d dir) error {
+	loss := names.Loss{At: time.Now().UTC(), Dropped: r.Outcome().Dropped, Keys: r.remains.Dropped.Keys}
+	if err := errors.Join(consensus.ForgetFork(r.dirs.memberDir(d)), r.dirs.writeLoss(d, names.NoteLoss{Loss: loss})); err != nil {
+		return err
+	}
+	_, err := namedb.Recover(r.dirs.memberDir(d), r.addr)
+	return err
 }
 
 // withdrawRequests removes earlier requests for empty names.

@@ -8,6 +8,7 @@
 //	obstacle.go  refuse requests at once that only an operator can help
 //	dirs.go      the directories, one for each founding
 //	recover.go   weedd recover; claim.go completes it at the next start
+//	loss.go      find and report the names that a restored master has cost
 //	monitor.go   a recent state for operators; metrics.go exports it
 //	peers.go     the calls between masters; state.go sums up their reports
 //
@@ -284,16 +285,17 @@ func (r *Role) switchTo(ctx context.Context, f namepeer.Founding) {
 		return
 	}
 	buckets := new(surveyor)
-	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, changed: &r.changed, log: r.opts.Log,
+	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, peers: r.peers, changed: &r.changed, log: r.opts.Log,
+		losses:   lossReporter{dirs: r.dirs, store: r.gated(r.client), catalog: r.opts.Catalog, log: r.opts.Log},
 		contents: func(m *namegroup.Member) *cluster.S3Contents { return readContents(m.DB(), buckets, r.opts) },
-		open:     func() (*namegroup.Member, error) { return r.openMember(f) }, mayBootstrap: r.founder.mayBootstrap,
+		open:     func(onDamage func()) (*namegroup.Member, error) { return r.openMember(f, onDamage) }, mayBootstrap: r.founder.mayBootstrap,
 		lead: func(ctx context.Context, m *namegroup.Member) { m.Lead(ctx, r.termOf(f, m)) }, addr: r.opts.Port.Addr().String()}
 	r.runner.Store(next)
 	next.start(ctx)
 }
 
 // openMember opens this master's member of a founding.
-func (r *Role) openMember(f namepeer.Founding) (*namegroup.Member, error) {
+func (r *Role) openMember(f namepeer.Founding, onDamage func()) (*namegroup.Member, error) {
 	nodeOf := func(raftID, addr string) cluster.Node {
 		nodes, _ := r.opts.Gossip.Watch()
 		for _, n := range nodes {
@@ -306,7 +308,7 @@ func (r *Role) openMember(f namepeer.Founding) (*namegroup.Member, error) {
 	return namegroup.Open(namegroup.Options{
 		Dir: r.dirs.memberDir(dirOf(f)), Founding: f, Peers: r.calls, Clock: r.opts.Clock, Metrics: r.metrics, Log: r.opts.Log,
 		Raft: consensus.Options{
-			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease,
+			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 				return r.opts.Dialer.Dial(ctx, internalnet.ProtoNames, addr, "")
 			},
@@ -336,7 +338,7 @@ func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 		defer func() { rep.AuditTrouble = trouble() }()
 	}
 	if run := r.runner.Load(); run != nil {
-		return run.report(ctx, req.Await)
+		return run.report(ctx, req)
 	}
 	found, err := r.dirs.list()
 	if err != nil {

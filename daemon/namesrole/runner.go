@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/consensus"
+	"weedd/cluster/names/namedb"
 	"weedd/cluster/names/namegroup"
 	"weedd/cluster/names/namepeer"
 )
@@ -28,16 +29,20 @@ type runner struct {
 	dirs         dirs
 	gossip       Gossip
 	catalog      Catalog
-	open         func() (*namegroup.Member, error)
+	peers        *peers
+	losses       lossReporter
+	open         func(onDamage func()) (*namegroup.Member, error)
 	lead         func(context.Context, *namegroup.Member)
 	contents     func(*namegroup.Member) *cluster.S3Contents
 	mayBootstrap func(store string) bool
 	changed      *cluster.Signal // raised when member changes
 	log          *slog.Logger
 
-	member  atomic.Pointer[namegroup.Member] // nil while it is closed
-	failure atomic.Pointer[string]           // why it is closed
-	stop    func()                           // closes the member, and waits for that
+	member  atomic.Pointer[namegroup.Member]  // nil while it is closed
+	failure atomic.Pointer[string]            // why it is closed
+	remains atomic.Pointer[consensus.Remains] // of its damaged directory; nil if not known
+	owes    atomic.Bool                       // a loss may not be recorded yet
+	stop    func()                            // closes the member, and waits for that
 }
 
 func (r *runner) start(ctx context.Context) {
@@ -69,7 +74,11 @@ func (r *runner) runMember(ctx context.Context) error {
 	if err := r.dirs.create(dirOf(r.founding)); err != nil {
 		return err
 	}
-	m, err := r.open()
+	if err := r.dirs.noteFork(dirOf(r.founding)); err != nil {
+		return err
+	}
+	r.owes.Store(true)
+	m, err := r.open(r.findRemains)
 	if err != nil {
 		return err
 	}
@@ -90,9 +99,24 @@ func (r *runner) runMember(ctx context.Context) error {
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { r.lead(ctx, m) })
-	wg.Go(func() { r.setOthersAside(ctx, group) })
+	wg.Go(func() { r.compareTerms(ctx, group) })
+	wg.Go(func() {
+		r.losses.run(ctx, r.founding.Store)
+		if ctx.Err() == nil {
+			r.owes.Store(false)
+			r.setOthersAside(ctx, group)
+		}
+	})
 	await(ctx, 0, m.Failed(), nil)
 	return m.Err()
+}
+
+// findRemains finds out which recovery the status can advise.
+func (r *runner) findRemains() {
+	remains, err := namedb.FindRemains(r.dirs.memberDir(dirOf(r.founding)))
+	if err == nil {
+		r.remains.Store(&remains.Remains)
+	}
 }
 
 func (r *runner) close(m *namegroup.Member) {
@@ -137,8 +161,8 @@ func isVoter(group *consensus.Group) bool {
 	return slices.ContainsFunc(group.Members(), func(m consensus.Member) bool { return m.Voter && m.RaftID == group.RaftID() })
 }
 
-// report describes the member, after it has applied index, or maxLag is over.
-func (r *runner) report(ctx context.Context, index uint64) (rep report) {
+// report describes the member, after it has applied req.Await, or maxLag is over.
+func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 	m := r.member.Load()
 	if m == nil {
 		if why := r.failure.Load(); why != nil {
@@ -147,18 +171,24 @@ func (r *runner) report(ctx context.Context, index uint64) (rep report) {
 		return rep
 	}
 	group := m.Group()
-	if m.DB().Index() < index {
+	if m.DB().Index() < req.Await {
 		ctx, cancel := context.WithTimeout(ctx, maxLag)
 		defer cancel()
-		_ = group.AwaitApplied(ctx, index) // Applied tells
+		_ = group.AwaitApplied(ctx, req.Await) // Applied tells
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
 		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.DB().NearlyFull()}
 	if rep.Leads {
 		rep.Contents = r.contents(m)
 	}
+	if rep.Leads && req.Terms {
+		rep.Terms = group.Terms()
+	}
+	if r.owes.Load() {
+		rep.Follows = false // the names must not seem whole before the loss shows
+	}
 	if err := group.StateError(); err != nil {
-		rep.Error = err.Error()
+		rep.Error, rep.Remains = err.Error(), r.remains.Load()
 	}
 	for _, mem := range group.Members() {
 		if mem.Voter {

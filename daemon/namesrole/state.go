@@ -108,8 +108,15 @@ func phaseOf(have catalog.Names, reports []report, led bool) (cluster.NamesPhase
 
 // lostAdvice says what to do when no master has intact names.
 func lostAdvice(reports []report) string {
-	if i := slices.IndexFunc(reports, func(r report) bool { return r.Error != "" }); i >= 0 {
-		return "no master has intact names; to continue with what can be read, stop " + reports[i].node.MasterHTTP + ", and run weedd recover --names --yes there"
+	var best report
+	for _, r := range reports {
+		if r.mayRecover() && (best.Error == "" || r.kept() > best.kept()) {
+			best = r
+		}
+	}
+	if best.Error != "" {
+		return "no master has intact names; to continue with what can be read, stop " + best.node.MasterHTTP + ", and run weedd recover --names --yes there; " +
+			"without --yes it only says how much it would drop"
 	}
 	return "no master has the names any more; to begin with empty ones, stop one master, run weedd recover --names --empty-names --yes there, " +
 		"start it, and then restore a backup"

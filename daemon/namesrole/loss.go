@@ -1,0 +1,118 @@
+package namesrole
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"weedd/cluster"
+	"weedd/cluster/consensus"
+	"weedd/cluster/names"
+	"weedd/volume/vfs"
+)
+
+// lossFile is a names.NoteLoss as JSON, in the directory of a founding. It stays there until the store
+// has recorded it.
+const lossFile = "loss.json"
+
+func (ds dirs) lossPath(d dir) string { return filepath.Join(ds.path(d), lossFile) }
+
+func (ds dirs) writeLoss(d dir, note names.NoteLoss) error {
+	text, _ := json.Marshal(note) // never fails for this type
+	if err := vfs.Replace(vfs.OS{}, ds.lossPath(d), text); err != nil {
+		return fmt.Errorf("note a loss of names: %w", err)
+	}
+	return nil
+}
+
+// noteFork notes what the leader lacks, if the member in d has stopped for that reason (rule N15). The
+// member is closed. Once it is open again, its directory may be set aside.
+func (ds dirs) noteFork(d dir) error {
+	var lost names.Changes
+	if err := consensus.ReadFork(ds.memberDir(d), lost.Add); err != nil {
+		return err
+	}
+	if dropped := lost.String(); dropped != "" {
+		note := names.NoteLoss{Ceiling: max(lost.Ceiling, 1), Loss: names.Loss{At: lost.Last, Dropped: dropped, Keys: lost.Keys}}
+		if err := ds.writeLoss(d, note); err != nil {
+			return err
+		}
+	}
+	return consensus.ForgetFork(ds.memberDir(d))
+}
+
+// lossReporter has the store record the losses that this master has noted.
+type lossReporter struct {
+	dirs    dirs
+	store   names.Store
+	catalog Catalog
+	log     *slog.Logger
+}
+
+// run returns when no directory of a store has a note any more, or ctx ends. Those of earlier foundings
+// count too: members that have stopped may have cost the names their majority.
+func (r lossReporter) run(ctx context.Context, store string) {
+	found, _ := r.dirs.list() // the runner meets the same error, and reports it
+	for _, d := range found {
+		var note names.NoteLoss
+		text, _ := os.ReadFile(r.dirs.lossPath(d))
+		if d.store != store || d.suffix != "" || json.Unmarshal(text, &note) != nil {
+			continue
+		}
+		for err := r.record(ctx, note); err != nil; err = r.record(ctx, note) {
+			r.log.Debug("a loss of names could not be recorded yet", "err", err)
+			await(ctx, checkInterval, nil, nil)
+			if ctx.Err() != nil {
+				return
+			}
+		}
+		if err := errors.Join(os.Remove(r.dirs.lossPath(d)), vfs.OS{}.SyncDir(r.dirs.path(d))); err != nil {
+			r.log.Warn("a loss of names was recorded, and will be again at the next start", "err", err)
+		}
+	}
+}
+
+// record falls back on a command that older masters know. It spares as much, but describes nothing.
+func (r lossReporter) record(ctx context.Context, note names.NoteLoss) error {
+	if note.Ceiling != 0 { // a recovery has recorded its own
+		cat, _ := r.catalog.Catalog()
+		note.Ceiling = max(note.Ceiling, cat.Ceiling())
+		r.log.Info("the store is told of lost names", "dropped", note.Loss.Dropped, "keys", note.Loss.Keys)
+	}
+	admin := names.Caller{Admin: true}
+	_, err := r.store.Do(ctx, names.Command{Caller: admin, NoteLoss: &note})
+	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); !tooOld {
+		return err
+	}
+	if note.Ceiling == 0 {
+		return nil
+	}
+	_, err = r.store.Do(ctx, names.Command{Caller: admin, Recovered: &names.Recovered{Ceiling: note.Ceiling}})
+	return err
+}
+
+// compareTerms compares the member's log with that of each new leader, until ctx ends (rule N15).
+func (r *runner) compareTerms(ctx context.Context, group *consensus.Group) {
+	for ctx.Err() == nil {
+		changed := group.LeaderChanged()
+		if _, leader, known := group.Leader(); !known || leader == group.RaftID() || r.comparedWithLeader(ctx, group) {
+			await(ctx, 0, changed, nil)
+		} else {
+			await(ctx, checkInterval, changed, nil)
+		}
+	}
+}
+
+// comparedWithLeader reports whether that is done. An older release tells no terms.
+func (r *runner) comparedWithLeader(ctx context.Context, group *consensus.Group) bool {
+	for _, rep := range r.peers.ask(ctx, r.catalog.Masters(), reportRequest{Terms: true}) {
+		if rep.Leads && rep.Founding == r.founding.Number && (rep.Terms == nil || group.CompareTerms(rep.Terms)) {
+			return true
+		}
+	}
+	return false
+}
