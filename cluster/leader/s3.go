@@ -22,10 +22,8 @@ const (
 	namesOnOneHost  problemType = "names-on-one-host"
 	namesAhead      problemType = "names-time-ahead"
 	sweepStopped    problemType = "sweep-stopped"
-	sweepSpares     problemType = "sweep-spares"
 	sweepIncomplete problemType = "sweep-incomplete"
 	garbageOverdue  problemType = "garbage-overdue"
-	s3LeftOver      problemType = "s3-left-over"
 	nearQuota       problemType = "bucket-near-quota"
 	auditDrops      problemType = "audit-log-drops"
 )
@@ -60,11 +58,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		problems = append(problems, s3ContentsProblems(s.Contents)...)
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
 	}
-	for _, collection := range s.Leftovers { // not earlier: weedd recover may yet make it the present one
-		p := infoProblem(s3LeftOver, "collection %s has the objects of an earlier store of S3, whose names are gone", collection)
-		problems = append(problems, withCommand(withFirstStep(p, "make sure that you need none of them"), "", "weedd collection delete", collection))
-	}
-	return problems
+	return append(problems, namesLossProblems(v)...)
 }
 
 // unservedProblem says why the names are not served. Waiting for the first founding is no error, so
@@ -168,12 +162,7 @@ func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
 func s3ContentsProblems(c *cluster.S3Contents) (problems []cluster.ViewProblem) {
 	if c.Orphans > 0 {
 		p := warnProblem(sweepStopped, "the sweep of S3 has stopped: at least %d blobs have no name, so names may have been lost", c.Orphans)
-		p = withFirstStep(p, "run weedd s3 check, and make sure that you need none of the blobs without a name")
-		problems = append(problems, withCommand(p, "", "weedd s3 check --sweep"))
-	}
-	if c.Recovered {
-		p := warnProblem(sweepSpares, "the names of S3 were recovered, so lifecycle rules pause, and the sweep keeps older blobs that have no name")
-		p = withFirstStep(p, "run weedd s3 check, and make sure that you need none of the blobs without a name, nor what weedd s3 lifecycle shows as due")
+		p = withFirstStep(p, "copy what you need of them with weedd s3 salvage --bucket salvaged; only if you need none of the rest, delete them")
 		problems = append(problems, withCommand(p, "", "weedd s3 check --sweep"))
 	}
 	if c.Unswept != "" {

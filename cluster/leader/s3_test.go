@@ -41,7 +41,10 @@ var s3Cases = []problemCase{
 	}},
 	{is: "names-time-ahead", says: "48h0m0s ahead", command: "weedd s3 reset-time", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.AheadSeconds = 48 * 3600 })},
 	{is: "sweep-stopped", says: "1301 blobs have no name", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Orphans = 1301 })},
-	{is: "sweep-spares", says: "run weedd s3 check", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Recovered = true })},
+	{is: "sweep-spares", says: "weedd restore DIR s3://; then copy the objects that still have no name with weedd s3 salvage", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Recovered = true })},
+	{is: "names-dropped", says: "repeat weedd s3 key remove 'old key'", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) {
+		s.Contents.Recovered, s.Contents.Losses = true, []cluster.NamesLoss{{Store: s3Store, Dropped: "1 deletion", Keys: []string{"old key"}}}
+	})},
 	{is: "sweep-incomplete", says: "volume 7", cause: withS3(func(s *cluster.ViewS3) { s.Contents.Unswept = "volume 7: unavailable" })},
 	{is: "garbage-overdue", says: "7 h after they were due; make its volumes writable", cause: withS3(func(s *cluster.ViewS3) {
 		s.Contents.GarbageOverdueSeconds, s.Contents.Undeletable = 7*3600, "volume 7: volume is read-only"
@@ -115,7 +118,7 @@ func TestS3IsHealthyOnlyWhileItCanLoseAHost(t *testing.T) {
 			{func(*cluster.ViewS3) {}, "healthy"},
 			{nearTheirQuota, "healthy"},
 			{func(s *cluster.ViewS3) { s.Contents.GarbageOverdueSeconds, s.Contents.AheadSeconds = 3600, 60 }, "healthy"},
-			{func(s *cluster.ViewS3) { s.Contents.Recovered = true }, "healthy, 1 warning"},
+			{func(s *cluster.ViewS3) { s.Contents.Recovered = true }, "names may be lost, 1 warning"},
 			{func(s *cluster.ViewS3) { s.Members[2].Current = false }, "degraded, 1 warning"},
 			{func(s *cluster.ViewS3) { s.Members[2].Error = "it hangs" }, "1 error"},
 			{waiting, "S3 is not served, 1 warning"},

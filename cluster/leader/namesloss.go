@@ -1,0 +1,54 @@
+package leader
+
+import (
+	"fmt"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// Problems of names that are lost. Each lasts until the operator accepts the loss, by its command.
+const (
+	sweepSpares  problemType = "sweep-spares"
+	namesDropped problemType = "names-dropped"
+	s3LeftOver   problemType = "s3-left-over"
+)
+
+// namesLossProblems reports the open losses of names. It is called only while the names are served,
+// because weedd recover may yet make an earlier store the present one.
+func namesLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
+	for _, loss := range v.S3.Losses() {
+		if loss.Store == v.S3.Store {
+			problems = append(problems, presentLossProblem(loss, v.Backup))
+			continue
+		}
+		collection := volume.ReservedCollection(loss.Store)
+		p := warnProblem(s3LeftOver, "collection %s has the objects of an earlier store of S3, whose names are gone", collection)
+		p = withFirstStep(withHeadline(p, "names are lost"), "%s; only if you need none of the rest, delete it", waysBack(v.Backup))
+		problems = append(problems, withCommand(p, "", "weedd collection delete", collection))
+	}
+	return problems
+}
+
+func presentLossProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) cluster.ViewProblem {
+	const paused = "lifecycle rules pause, and the sweep keeps older blobs that have no name"
+	p := withHeadline(warnProblem(sweepSpares, "the names of S3 may lack their newest changes since a recovery; %s", paused), "names may be lost")
+	if loss.Dropped != "" {
+		until := loss.At.UTC().Format("2006-01-02 15:04 MST")
+		p = withHeadline(warnProblem(namesDropped, "the names of S3 have lost changes from before %s: %s; %s", until, loss.Dropped, paused), "names are lost")
+	}
+	var steps []string
+	if len(loss.Keys) > 0 {
+		key := volume.ShellQuote(loss.Keys[0])
+		p.What += fmt.Sprintf("; access keys that were removed, or got a new secret, work again as before: %q", loss.Keys)
+		steps = append(steps, fmt.Sprintf("repeat weedd s3 key remove %s (or weedd s3 key set %s --rotate) for each such key, now and after a restore", key, key))
+	}
+	steps = append(steps, waysBack(backup), "only if you need none of the blobs that weedd s3 check finds without a name, nor what weedd s3 lifecycle shows as due, accept the loss")
+	return withCommand(withFirstStep(p, "%s", strings.Join(steps, "; ")), "", "weedd s3 check --sweep")
+}
+
+// waysBack advises a restore, and then the salvage of what no backup has.
+func waysBack(backup *cluster.ViewBackup) string {
+	return backup.RestoreAdvice("s3://") + "; then copy the objects that still have no name with weedd s3 salvage --bucket salvaged"
+}

@@ -1,0 +1,188 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
+)
+
+// followLossAdvice runs the commands of a problem in the order in which it names them.
+func (h *s3BackupHost) followLossAdvice(is string, says ...string) {
+	h.t.Helper()
+	d := s3Desk{h.c}
+	p := d.awaitProblem(is)
+	if out := d.await(wholeLine, 0, says...); strings.Contains(out, "healthy") {
+		h.t.Errorf("the loss is open:\n%s", out)
+	}
+	for _, command := range regexp.MustCompile(`weedd (s3 key remove \w+|restore DIR s3://|s3 salvage --bucket \w+)`).FindAllStringSubmatch(p.First, -1) {
+		h.run(0, strings.Replace(command[1], "DIR", "/b", 1)+" --master "+h.node().Self.MasterHTTP)
+	}
+	d.await(strings.Replace(p.Command, "collection delete", "collection delete --yes", 1), 0)
+	d.await(wholeLine, 0, "  healthy")
+}
+
+// wantSalvaged checks an object that weedd s3 salvage has copied.
+func (h *s3BackupHost) wantSalvaged(target, want string) {
+	h.t.Helper()
+	h.run(0, "s3 key set app --read salvaged --master "+h.node().Self.MasterHTTP)
+	h.wantObject("/salvaged"+target, want)
+}
+
+// Rule N15. One master's names go back in time, and elect a leader with a master that was behind.
+func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
+	t.Parallel()
+	for _, sameTerm := range []bool{false, true} {
+		daemontest.Run(t, func(t *testing.T) {
+			h := newS3BackupHost(t, 3, twoCopies)
+			c := h.c
+			c.Expect(warnings.NamesLost...)
+			c.Expect("names of S3 have stopped")
+			restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+			revoked := c.AddS3Key("revoked")
+			h.s3("PUT", "/photos/early", "early")
+			h.run(0, h.backupLine())
+			backedUp := time.Now()
+			store := c.AwaitNames().Store
+
+			dir, saved := filepath.Join(restored.Config.Data, "names"), filepath.Join(daemontest.TempDir(t), "saved")
+			if sameTerm { // each side elects a leader once after the snapshot
+				killNodes(c.Nodes...)
+			}
+			restored.Kill()
+			if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
+				t.Fatal(err)
+			}
+			restored.Start()
+			if sameTerm {
+				intact.Start()
+			} else {
+				c.AwaitNames()
+				lagging.Kill()
+			}
+			c.Await("an upload", func() error {
+				if status, answer, err := restored.S3(h.key, "PUT", "/photos/late", []byte("late")); status != http.StatusOK {
+					return fmt.Errorf("%d %s, %v", status, answer, err)
+				}
+				return nil
+			})
+			h.run(0, "s3 key remove revoked --master "+restored.Self.MasterHTTP)
+			killNodes(intact, restored)
+			if err := errors.Join(os.RemoveAll(dir), os.Rename(saved, dir)); err != nil {
+				t.Fatal(err)
+			}
+			startNodes(restored, lagging)
+			c.Await("a leader", func() error { _, err := listBuckets(t, restored); return err })
+			createBucket(t, restored, "newer")
+			intact.Start()
+
+			d := s3Desk{c}
+			d.awaitProblem("names-dropped")
+			v, _ := c.View()
+			if losses := v.S3.Losses(); len(losses) != 1 || !losses[0].Follows(store, backedUp) || losses[0].Follows(store, time.Now()) {
+				t.Errorf("%+v", losses)
+			}
+			if s := h.summary(); s.Spared == 0 {
+				t.Errorf("nothing is spared, and lifecycle rules go on: %+v", s)
+			}
+			d.await("weedd s3 check", 0, "spared")
+			if aside := namesFiles(intact, "*/member.damaged-*/raft.db"); len(aside) != 1 {
+				t.Errorf("set aside: %q", aside)
+			}
+			if status, _, _ := intact.S3(revoked, "GET", "/", nil); status != http.StatusOK {
+				t.Errorf("the masters differ: the removed key gets %d", status)
+			}
+			h.followLossAdvice("names-dropped", "names are lost", `uploaded object`, `"photos/late"`, `work again as before: ["revoked"]`)
+			h.wantSalvaged("/photos/late", "late")
+			if status, _, _ := intact.S3(revoked, "GET", "/", nil); status != http.StatusForbidden {
+				t.Errorf("the removed key gets %d", status)
+			}
+		})
+	}
+}
+
+// A sole master has one object in a backup and a newer one. Whatever befalls its names, the status leads to both.
+func TestTheAdviceForLostNamesBringsTheObjectsBack(t *testing.T) {
+	t.Parallel()
+	zeroFirstPages := func(t *testing.T, n *daemontest.Node) {
+		db := namesFiles(n, "*/member/raft.db")[0]
+		b, err := os.ReadFile(db)
+		if err != nil {
+			t.Fatal(err)
+		}
+		clear(b[:16<<10])
+		if err := os.WriteFile(db, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		name           string
+		harm           func(*testing.T, *daemontest.Node)
+		drops, problem string
+	}{
+		{"an entry before the uploads is damaged", func(t *testing.T, n *daemontest.Node) { damageNamesLog(t, n, "secret-of-other") },
+			`of which 1 cannot be read, with 2 uploaded objects (the first: "photos/saved")`, "names-dropped"},
+		{"the log has lost its first pages", zeroFirstPages, "without buckets", "s3-left-over"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			daemontest.Run(t, func(t *testing.T) {
+				h := newS3BackupHost(t, 1)
+				h.c.Expect(warnings.NamesLost...)
+				n := h.node()
+				h.c.AddS3Key("other")
+				h.s3("PUT", "/photos/saved", "saved")
+				h.run(0, h.backupLine())
+				h.s3("PUT", "/photos/newer", "newer")
+				typeRecover(t, n, "--names", 2, "in use by another weedd")
+				n.Stop()
+				c.harm(t, n)
+				n.Start()
+				advice := s3Desk{h.c}.awaitProblem("names-lost").First
+				flags := regexp.MustCompile(`weedd recover ([- a-z]+) --yes`).FindStringSubmatch(advice)[1]
+				n.Stop()
+				typeRecover(t, n, flags, 2, "nothing was changed", c.drops)
+				typeRecover(t, n, flags+" --yes", 0, c.drops)
+				n.Start()
+				h.followLossAdvice(c.problem, "names are lost", "with the backup of")
+				h.wantObject("/photos/saved", "saved")
+				h.wantSalvaged("/photos/newer", "newer")
+			})
+		})
+	}
+}
+
+func TestTheAdviceAfterATakeoverBringsTheObjectsBack(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.c.Expect(warnings.StateLost...)
+		n := h.node()
+		h.s3("PUT", "/photos/saved", "saved")
+		h.run(0, h.backupLine())
+		h.s3("PUT", "/photos/newer", "newer")
+		n.Stop()
+		loseDirs(t, n, "raft", "names")
+		n.Start()
+		h.c.Await("the volumes are taken over", func() error {
+			out, err := h.c.TryOperate(cluster.Operation{TakeOver: &cluster.TakeOver{}})
+			if err == nil && !out.TakeOver.Done {
+				err = fmt.Errorf("%+v", *out.TakeOver)
+			}
+			return err
+		})
+		h.followLossAdvice("s3-left-over", "names are lost")
+		h.wantObject("/photos/saved", "saved")
+		h.wantSalvaged("/photos/newer", "newer")
+	})
+}
