@@ -96,7 +96,7 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 		return Result{}, err
 	}
 	result, err := r.commit(ctx, dir, saved)
-	if err == nil && result.Complete() {
+	if err == nil && result.Complete() && len(result.Losses) == 0 {
 		r.reportToMasters(ctx, result.Began)
 	}
 	return result, err
@@ -123,6 +123,7 @@ func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved p
 		saved, err = r.savePasses(ctx)
 	}
 	if err == nil {
+		r.s3.noteEarlierStores(saved, inventory.Store)
 		err = r.s3.check(ctx, r.copier.dir.Dir, saved, earlier, proven, r.options.Progress)
 	}
 	return saved, cmp.Or(context.Cause(ctx), err)
@@ -279,7 +280,7 @@ func (r *run) summary(ctx context.Context) backup.Run {
 	}
 	summary := backup.Run{
 		Cluster: first.Cluster, Began: first.Now, Ended: first.Now.Add(time.Since(r.began)),
-		Ceiling: max(first.Ceiling, latest.Ceiling), MaxVolume: max(first.MaxVolume, latest.MaxVolume),
+		Ceiling: max(first.Ceiling, latest.Ceiling), MaxVolume: max(first.MaxVolume, latest.MaxVolume), Losses: r.s3.losses,
 	}
 	for _, c := range first.Replications {
 		summary.Replications = append(summary.Replications, backup.Replication(c))

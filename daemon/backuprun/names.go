@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/names"
 	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/admin"
 	"weedd/daemon/backupnames"
@@ -24,6 +26,7 @@ type savedNames struct {
 	hold    *hold
 	names   *backup.Names // nil if they could not be read
 	missing []string      // says so then
+	losses  []backup.Loss
 }
 
 // save commits the hold, and then stores the names. It returns only errors that end the run.
@@ -33,6 +36,9 @@ func (s *savedNames) save(ctx context.Context, store s3backup.Client, dir *backu
 	err := s.hold.begin(ctx, patience, lapsed)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no master could reach their leader in %v", patience)
+	}
+	if err == nil {
+		err = s.noteLosses(ctx, store)
 	}
 	if err == nil {
 		s.names, err = exportNames(ctx, store, dir, o.Progress)
@@ -45,6 +51,31 @@ func (s *savedNames) save(ctx context.Context, store s3backup.Client, dir *backu
 		return nil
 	}
 	return err
+}
+
+// noteLosses notes the losses of names that the operator has not accepted. It asks the names themselves,
+// because the view of the masters may be some seconds old.
+func (s *savedNames) noteLosses(ctx context.Context, store s3backup.Client) error {
+	answer, err := store.Ask(ctx, names.Query{Summary: &struct{}{}})
+	if err != nil || answer.Summary.Spared == 0 {
+		return err
+	}
+	s.losses = []backup.Loss{{Store: answer.Summary.Store}}
+	return nil
+}
+
+// noteEarlierStores notes a loss for each store whose blobs are left over, after a takeover or a new
+// beginning with empty names.
+func (s *savedNames) noteEarlierStores(saved pass, present string) {
+	stores := map[string]bool{}
+	for _, v := range saved.reserved() {
+		if store := volume.StoreOf(v.Spec.Collection); store != present && v.Files > 0 {
+			stores[store] = true
+		}
+	}
+	for _, store := range slices.Sorted(maps.Keys(stores)) {
+		s.losses = append(s.losses, backup.Loss{Store: store})
+	}
 }
 
 // noteVolumesWithoutStore notes that S3 is missing if a cluster without a store has volumes of one, as

@@ -17,6 +17,8 @@ import (
 type Source struct {
 	dir  *backup.Dir
 	runs []backup.Run // newest first; not empty
+	// beforeLosses are the last runs before the open losses of names, oldest first. It is empty if a run was chosen.
+	beforeLosses []backup.Run
 }
 
 // RunID identifies a run.
@@ -66,8 +68,18 @@ func NewSource(dir *backup.Dir, at At) (*Source, error) {
 		return nil, fmt.Errorf("there is no such backup; the oldest is %s, and the newest %s", idOf(runs[0]), idOf(runs[len(runs)-1]))
 	case at != At{}:
 		s.runs = s.runs[:1]
+	default:
+		s.beforeLosses = backup.BeforeLosses(runs)
 	}
 	return s, nil
+}
+
+// BeforeLosses returns a source for the last run before each open loss of names, oldest first.
+func (s *Source) BeforeLosses() (sources []*Source) {
+	for _, run := range s.beforeLosses {
+		sources = append(sources, &Source{dir: s.dir, runs: []backup.Run{run}})
+	}
+	return sources
 }
 
 // UnreadableError says that the run which was asked for cannot be used, but an earlier one can.
@@ -117,6 +129,9 @@ func (s *Source) Select(collections []string) (*Selection, error) {
 			}
 			return has
 		})
+		if len(collections) == 0 {
+			run.Missing = slices.Concat(run.Missing, s.describeLosses())
+		}
 		if len(collections) == 0 || len(names) > 0 {
 			selection.add(run, names, volumes, damage)
 		}
@@ -126,6 +141,14 @@ func (s *Source) Select(collections []string) (*Selection, error) {
 		}
 	}
 	return nil, notFoundError(fmt.Sprintf("the backup has no collection %q", wanted[0]))
+}
+
+// describeLosses says which runs have what the newest lacks of S3.
+func (s *Source) describeLosses() (lines []string) {
+	for _, run := range s.beforeLosses {
+		lines = append(lines, fmt.Sprintf("it lacks the objects that S3 has lost since %s; to get them, restore s3:// with --at %d", idOf(run), run.Number))
+	}
+	return lines
 }
 
 // notFoundError is volume.ErrNotFound in other words.

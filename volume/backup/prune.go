@@ -26,7 +26,7 @@ type Plan struct {
 // Decision says whether a run stays.
 type Decision struct {
 	Run     Run
-	Good    bool // it was complete, its names are there, and no segment of it is missing or too short
+	Good    bool // it was complete, follows no open loss, its names are there, and no segment of it is missing or too short
 	Keep    bool
 	Reasons []string // for Keep
 }
@@ -94,9 +94,11 @@ func (d *Dir) newPruner(ctx context.Context, policy retention.Policy) (*pruner, 
 	if p.names, err = d.namesFiles(); err != nil {
 		return nil, err
 	}
+	beforeLosses := BeforeLosses(refs.runs)
 	backups := make([]retention.Backup, len(refs.runs))
 	for i, r := range refs.runs {
-		backups[i] = retention.Backup{Time: r.Began, Good: r.Complete() && !p.isUnreadable(r) && (r.Names == nil || len(p.names[r.Names.Sum]) > 0)}
+		afterLoss := len(r.Losses) > 0 || len(beforeLosses) > 0 && r.Number > beforeLosses[0].Number // a loss may be noticed late
+		backups[i] = retention.Backup{Time: r.Began, Good: r.Complete() && !afterLoss && !p.isUnreadable(r) && (r.Names == nil || len(p.names[r.Names.Sum]) > 0)}
 	}
 	for _, id := range refs.volumes {
 		if err := cmp.Or(ctx.Err(), p.markBroken(id, backups)); err != nil {
@@ -104,7 +106,11 @@ func (d *Dir) newPruner(ctx context.Context, policy retention.Policy) (*pruner, 
 		}
 	}
 	lastOfStore := p.lastRunsOfStores(backups)
+	beforeLosses = append(beforeLosses, beforeLostBytes(refs.runs)...)
 	for i, reasons := range policy.Apply(backups) {
+		if slices.ContainsFunc(beforeLosses, func(r Run) bool { return r.Number == refs.runs[i].Number }) {
+			reasons = append(reasons, "last before a loss in S3")
+		}
 		if len(reasons) == 0 && lastOfStore[i] {
 			reasons = append(reasons, "last of S3's store "+refs.runs[i].Names.Store)
 		}

@@ -34,6 +34,8 @@ type Run struct {
 	Missing []string `json:"missing,omitempty"`
 	// NamesUnread says that the cluster had S3, but that its names could not be read. Missing says why.
 	NamesUnread bool `json:"s3_unread,omitempty"`
+	// Losses say that the cluster itself lacked names. The run may be complete all the same, but is not good.
+	Losses []Loss `json:"s3_losses,omitempty"`
 
 	// Commit sets the other fields.
 

@@ -112,6 +112,9 @@ func (f *backupFlags) run(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return explainFailure(cmd, path, err)
 	}
+	if len(result.Losses) > 0 {
+		meter.Notice("warning: S3 has lost names, so this backup does not count as good, and a prune keeps the last one from before; `weedd status` says how to repair and accept the loss")
+	}
 	if f.json {
 		err = output.PrintJSON(cmd.OutOrStdout(), struct {
 			Complete bool `json:"complete"`
@@ -215,6 +218,8 @@ func listFiles(m bulk.Missing) string {
 // runState says whether a run had all files when it was written.
 func runState(r backup.Run) string {
 	switch {
+	case r.Complete() && len(r.Losses) > 0:
+		return "complete, but after a loss in S3"
 	case r.Complete():
 		return "complete"
 	case r.IncompleteVolumes == 0 && len(r.Missing) == 0:

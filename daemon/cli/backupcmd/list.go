@@ -62,6 +62,7 @@ type listedRun struct {
 	Complete bool `json:"complete"`
 	backup.Run
 	Incomplete []backup.Volume `json:"incomplete,omitempty"`
+	BeforeLoss bool            `json:"before_loss,omitempty"` // it is the last before a loss of names that is still open
 }
 
 type unreadableRun struct {
@@ -80,8 +81,10 @@ func unreadableRuns(runs []backup.UnreadableRun) (list []unreadableRun) {
 func readList(dir *backup.Dir, allDetails bool) (runList, error) {
 	runs, unreadable, err := dir.Runs()
 	list := runList{Backups: []listedRun{}, Unreadable: unreadableRuns(unreadable)}
+	beforeLosses := backup.BeforeLosses(runs)
 	for i, run := range runs {
 		listed := listedRun{Complete: run.Complete(), Run: run}
+		listed.BeforeLoss = slices.ContainsFunc(beforeLosses, func(r backup.Run) bool { return r.Number == run.Number })
 		if run.IncompleteVolumes > 0 && (allDetails || i == len(runs)-1) {
 			for v, err := range dir.Volumes(run) {
 				if err != nil {
@@ -119,6 +122,11 @@ func (l runList) text() string {
 				output.FormatBytes(r.Bytes), output.FormatBytes(r.Added), runState(r.Run))
 		}
 		table.Flush()
+		for _, r := range l.Backups {
+			if r.BeforeLoss {
+				fmt.Fprintf(&b, "\nbackup %d is the last from before S3 lost names; a prune keeps it until that loss is accepted\n", r.Number)
+			}
+		}
 		if newest := l.Backups[len(l.Backups)-1]; !newest.Complete {
 			fmt.Fprintf(&b, "\nbackup %d:\n%s", newest.Number, describeMissing(newest.Run, newest.Incomplete))
 		}

@@ -29,6 +29,9 @@ other rules work alike. Days begin in this host's time zone, and weeks on Monday
 newest backup and the last good one always stay. A backup is good if it was complete and
 none of its files is missing; a prune does not read them, as "weedd backup check" does.
 
+After a loss in S3, the last backup from before it stays until a later one shows that the
+loss was repaired or accepted. Backups in between are not good.
+
 If S3 began again with empty names, the last backup of the old ones stays until a later
 good backup has as many keys, buckets and objects. To give it up, delete its file in runs/.
 

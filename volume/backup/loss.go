@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"slices"
+	"time"
+)
+
+// Loss is a loss of names of S3 that the operator had not accepted when a run began. Its JSON is part
+// of the format.
+type Loss struct {
+	Store string    `json:"store"`       // that has lost names; an earlier one has lost all
+	At    time.Time `json:"at,omitzero"` // up to which the names were whole; zero if that is not known
+}
+
+// follows reports whether a run has the names from before the loss.
+func (l Loss) follows(r Run) bool {
+	shown := slices.ContainsFunc(r.Losses, func(o Loss) bool { return o.Store == l.Store && o.At.Equal(l.At) })
+	return r.Names != nil && r.Names.Store == l.Store && !shown && (l.At.IsZero() || !r.Began.After(l.At))
+}
+
+// BeforeLosses returns the last run before each loss of names that is still open, as far as the newest
+// run with names knows. Both lists are oldest first.
+func BeforeLosses(runs []Run) (before []Run) {
+	var open []Loss
+	for _, r := range runs {
+		if r.Names != nil {
+			open = slices.Clone(r.Losses)
+		}
+	}
+	for _, r := range slices.Backward(runs) {
+		if left := slices.DeleteFunc(open, func(l Loss) bool { return l.follows(r) }); len(left) < len(open) {
+			before, open = append(before, r), left
+		}
+	}
+	slices.Reverse(before)
+	return before
+}
+
+// beforeLostBytes returns each run after which more objects lacked their bytes, back to the last run in
+// which none did. runs are oldest first.
+func beforeLostBytes(runs []Run) (before []Run) {
+	var later *Names
+	for _, r := range slices.Backward(runs) {
+		if r.Names == nil {
+			continue
+		}
+		if later != nil && r.Names.Missing.Count < later.Missing.Count {
+			before = append(before, r)
+		}
+		if !r.Names.Missing.Any() {
+			break
+		}
+		later = r.Names
+	}
+	return before
+}
