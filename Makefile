@@ -109,6 +109,7 @@ e2e: ## test the built program: three processes, kill -9, all of Go's source as 
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
+	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/disasters/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
@@ -156,6 +157,7 @@ chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
 
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/tests/e2e/
+	$(GO) test -tags e2e -v -timeout 30m -count 1 -run TestFaults ./daemon/tests/disasters/
 
 many-copies: ## what a volume server with 10,000 copies and 4,096 descriptors costs; MANY='-servers 2' replicates them
 	$(GO) test -tags e2e -v -timeout 1h -count 1 ./daemon/tests/manycopies $(MANY)

@@ -49,4 +49,6 @@ type Room struct {
 	Soon    int64 // once the garbage on its disk is compacted
 	// Taken says that the disk has lost that room already, as when another program fills it.
 	Taken bool
+	// MaxVolume is the size up to which the disk always keeps the room for a volume.
+	MaxVolume int64
 }

@@ -131,8 +131,9 @@ func describeStuckGarbage(garbage []placement.Garbage) (what, advice string) {
 	if g.Lacks == 0 {
 		return what, fmt.Sprintf("remove that cause; weedd explain %d has the details", id)
 	}
-	return what, fmt.Sprintf("delete at least %s more of the files or objects in volume %d; or free that much on the disk, or enlarge it; the compaction then begins by itself",
-		cluster.Bytes(g.Lacks+g.Lacks/16), id) // a margin for rounding, and for the records of the deletions
+	lacks := cluster.Bytes(g.Lacks + g.Lacks/16) // with a margin for rounding, and for the records of the deletions
+	return what, fmt.Sprintf("enlarge that disk by %s, or delete that much more from volume %d; or add a disk of twice its size to volume.disks, restart weedd there, and run weedd drain %s %s",
+		lacks, id, volume.ShellQuote(string(g.At.Node)), volume.ShellQuote(g.At.Dir))
 }
 
 // forecastLag is how long it may take until the leader knows of garbage, or of the room that it has left.

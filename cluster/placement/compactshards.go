@@ -80,7 +80,13 @@ func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
 	if e.Coding.Stage == volume.CodingPlain && vol.GarbageShare() > 0 && vol.anyReport(e.InSync, func(r *volume.CopyReport) bool { return r.CodingErr != "" }) {
 		return true
 	}
-	return vol.exceedsShardGarbage(threshold) && vol.anyReport(e.InSync, func(r *volume.CopyReport) bool { return r.NoRoom })
+	return vol.isWorthARewriteForSpace(threshold) && vol.anyReport(e.InSync, func(r *volume.CopyReport) bool { return r.NoRoom })
+}
+
+// isWorthARewriteForSpace reports whether a volume in shards has so much garbage that two whole copies of
+// the rest take less than its shards.
+func (vol *Volume) isWorthARewriteForSpace(threshold float64) bool {
+	return threshold > 0 && vol.GarbageShare() >= max(1.0/3, threshold)
 }
 
 // exceedsShardGarbage reports whether a volume in shards has enough garbage to be compacted

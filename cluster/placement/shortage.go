@@ -113,7 +113,7 @@ func (c *candidates) garbageOf(copies []storedCopy, d volume.DiskReport, setting
 		vol, bytes := stored.vol, stored.report.Stats().Garbage()
 		isWorth := d.Full || float64(bytes) >= threshold/shortThresholdDivisor*float64(stored.report.Size)
 		if vol.Entry.Coding != nil {
-			isWorth = vol.exceedsShardGarbage(threshold)
+			isWorth = vol.isWorthARewriteForSpace(threshold)
 		}
 		if isWorth && bytes >= least && !listed[vol.Entry.Volume] {
 			listed[vol.Entry.Volume] = true

@@ -314,6 +314,9 @@ func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 	if err != nil {
 		return fmt.Errorf("volume %d: batch at offset %d: %w", r.opts.Volume, m.Offset, err)
 	}
+	if err := r.checkRoomToCatchUp(int64(complete), m.Committed); err != nil {
+		return err
+	}
 	part := *m
 	part.Offset, part.Bytes = end, records[:complete]
 	r.mu.Lock()

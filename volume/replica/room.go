@@ -19,6 +19,8 @@ const (
 	roomPollEvery = 100 * time.Millisecond
 	// askForRoomFrom is the size from which an upload does not rely on earlier acknowledgements.
 	askForRoomFrom = 4 << 20
+	// maxLastBytes is what a copy that catches up may take of the space that a disk keeps for deletions.
+	maxLastBytes = 4 << 20
 	// maxClosingPause is how long uploads wait for the leader to close a volume that has reached its limit.
 	maxClosingPause = time.Second
 )
@@ -117,9 +119,25 @@ func (r *Replica) updateFollowersRoomLocked() {
 // write: it leaves the set in sync when its disk is full.
 func (r *Replica) roomToState() volume.Room {
 	if room := r.opts.Log.Room(); !room.Taken {
-		return room
+		return volume.Room{Limited: room.Limited, Now: room.Now, Soon: room.Soon}
 	}
 	return volume.Room{}
+}
+
+// checkRoomToCatchUp returns volume.ErrNoSpace if this copy is far behind the committed length, and n more
+// bytes would take the room for a compaction. The last bytes are not refused, because the volume cannot be
+// compacted without this copy. Nor are those of a volume too large to have room kept for it.
+func (r *Replica) checkRoomToCatchUp(n, committed int64) error {
+	backlog := committed - r.opts.Log.End()
+	if backlog <= 0 {
+		return nil
+	}
+	room := r.opts.Log.Room()
+	lastBytes := min(maxLastBytes, room.MaxVolume/32)
+	if room.Limited && !room.Taken && n > room.Now && backlog > room.Now+lastBytes && committed <= room.MaxVolume {
+		return fmt.Errorf("%w: volume %d: the free space of this disk is kept for compactions", volume.ErrNoSpace, r.opts.Volume)
+	}
+	return nil
 }
 
 // admit reports whether n more bytes may be appended, the last of which are those of the upload o. If

@@ -100,7 +100,11 @@ func printSummary(b *strings.Builder, v cluster.View) {
 	if n := summary.Total(v.Summary.Groups).Volumes - all.Volumes; n > 0 {
 		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
 	}
-	fmt.Fprintf(t, "files\t%s\n", contentText(all, ", "))
+	files := contentText(all, ", ")
+	if all.Garbage > 0 {
+		files += fmt.Sprintf("; %s of that is garbage, which a compaction frees", output.FormatBytes(all.Garbage))
+	}
+	fmt.Fprintf(t, "files\t%s\n", files)
 	fmt.Fprintf(t, "repair\t%s\n", repair)
 	if text := codingText(v.Coding); text != "" {
 		fmt.Fprintf(t, "shards\t%s\n", text)

@@ -6,10 +6,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -150,11 +153,8 @@ func (a *application) put(i int) error {
 	switch n, data := a.node(int(now.upload)), a.content(now.upload); {
 	case a.usesS3():
 		now.path, err = a.putObject(n, i, data)
-	case a.way == bySameID && replaces:
-		now.path = was.path
-		if status, answer, sendErr := n.Do(http.MethodPut, was.path, data); status != http.StatusCreated {
-			err = fmt.Errorf("%d %s %v", status, answer, sendErr)
-		}
+	case a.way == bySameID:
+		now.path, err = putFile(n, was.path, data)
 	default:
 		now.path, err = n.Submit("", data)
 		now.path = "/" + now.path
@@ -169,6 +169,22 @@ func (a *application) put(i int) error {
 	defer a.mu.Unlock()
 	a.stored[i] = now
 	return nil
+}
+
+// putFile stores a file under the id in path, or with "" under one that it has assigned.
+func putFile(n *daemontest.Node, path string, data []byte) (string, error) {
+	if path == "" {
+		var assigned struct{ FID string }
+		status, answer, err := n.Master(http.MethodGet, "/dir/assign")
+		if status != http.StatusOK || json.Unmarshal(answer, &assigned) != nil {
+			return "", fmt.Errorf("%d %s %v", status, answer, err)
+		}
+		path = "/" + assigned.FID
+	}
+	if status, answer, err := n.Do(http.MethodPut, path, data); status != http.StatusCreated {
+		return "", fmt.Errorf("%d %s %v", status, answer, err)
+	}
+	return path, nil
 }
 
 func (a *application) putObject(n *daemontest.Node, i int, data []byte) (path string, err error) {
@@ -235,24 +251,10 @@ func (a *application) fill() {
 
 // overwrite replaces random objects so many times, and reports whether the cluster was full before that.
 func (a *application) overwrite(times int) (full bool) {
-	var own [][]int
-	for i := range a.stored {
-		if len(own) < a.writers {
-			own = append(own, nil)
-		}
-		last := len(own) - 1
-		for w := range own {
-			if len(own[w]) < len(own[last]) {
-				last = w
-			}
-		}
-		own[last] = append(own[last], i)
-	}
+	objects := slices.Collect(maps.Keys(a.stored))
+	each := len(objects) / a.writers // no two writers share an object
 	return a.write(func(writer, turn int) (int, bool) {
-		if writer >= len(own) {
-			return 0, false
-		}
-		return own[writer][rand.IntN(len(own[writer]))], turn*len(own) < times
+		return objects[writer*each+rand.IntN(each)], turn*a.writers < times
 	})
 }
 
@@ -309,7 +311,7 @@ func (d smallDisks) keepsItsPromise(t *testing.T) {
 		a := d.start(t)
 		if d.shards {
 			a.write(func(writer, turn int) (int, bool) { i := turn*d.writers + writer; return i, i < d.half() })
-			testkit.AwaitWithin(t, time.Hour, "volumes are in shards", func() error {
+			testkit.AwaitWithin(t, 5*time.Minute, "volumes are in shards", func() error {
 				time.Sleep(5 * time.Second)
 				if n := a.countInShards(); n < 6 {
 					return fmt.Errorf("%d are", n)
@@ -470,6 +472,23 @@ func TestOverwritesLeaveAFollowerTheRoomToCompact(t *testing.T) {
 	})
 }
 
+// The two hosts that are left cannot hold all copies.
+func TestARepairLeavesTheRoomToCompact(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := smallDisks{nodes: 3, disk: scaledDisk, object: 256 << 10, way: byNewID, writers: 1}
+		a := d.start(t, func(_ int, cfg *config.Config) { cfg.Master.RepairAfter = time.Second })
+		a.write(func(_, i int) (int, bool) { return i, i < d.half()*14/10 })
+		a.c.Nodes[2].Kill()
+		time.Sleep(30 * time.Second)
+		for _, n := range a.c.Nodes[:2] {
+			if free := scaledDisk - n.Disk.Used(); free < scaledDisk/16 || free > scaledDisk/4 {
+				t.Errorf("%s are free", cluster.Bytes(free))
+			}
+		}
+	})
+}
+
 func TestTheStatusNamesAnotherProgramThatFillsADisk(t *testing.T) {
 	inScaledCluster(t, 1, byNewID, func(a *application) {
 		a.awaitUpload()
@@ -502,7 +521,7 @@ func TestTheAdviceFreesADiskThatOneVolumeFills(t *testing.T) {
 		if text := fmt.Sprint(explained.Volumes); !strings.Contains(text, "cannot be compacted") {
 			a.t.Errorf("the explanation is %s", text)
 		}
-		advised := regexp.MustCompile(`delete at least ([0-9.]+) MiB more`).FindStringSubmatch(p.First)
+		advised := regexp.MustCompile(`by ([0-9.]+) MiB, or delete that much more`).FindStringSubmatch(p.First)
 		if advised == nil {
 			a.t.Fatalf("the advice is %q", p.First)
 		}

@@ -97,7 +97,7 @@ func (d *Dir) Room(own int64) volume.Room {
 		return max(free-largest, 0)
 	}
 	taken := free < max(largest, int64(d.opts.MinFree/8))
-	return volume.Room{Limited: true, Now: uploads(free), Soon: uploads(free + c.garbage), Taken: taken}
+	return volume.Room{Limited: true, Now: uploads(free), Soon: uploads(free + c.garbage), Taken: taken, MaxVolume: int64(c.space.All / alwaysKeptDivisor)}
 }
 
 // VolumeLimit returns the size from which a volume in d takes no new files, unless the masters have
