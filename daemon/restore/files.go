@@ -35,6 +35,8 @@ const (
 	FileReadOnly    FileState = "read_only" // its volume, or that of a chunk, is read-only
 	FileRefused     FileState = "refused"   // the cluster uses the number of its volume for other files
 	FileFailed      FileState = "failed"
+
+	fileRepaired FileState = "repaired" // only of objects: the cluster had its name, and has got its bytes back
 )
 
 // FileResult is the result for one file.

@@ -26,10 +26,14 @@ type ObjectOptions struct {
 	Overwrite bool
 	// Keys adds the keys that the store lacks, with their rights, also if it has others.
 	Keys bool
+	// ReplaceKeys names keys that get the access key and the secret of the backup, and their rights.
+	ReplaceKeys []string
 	// NoLifecycle restores buckets as if the backup had no lifecycle rules.
 	NoLifecycle bool
-	DryRun      bool
-	Progress    Progress
+	// Repair only gives the store's objects the bytes that they have lost, which every restore does.
+	Repair   bool
+	DryRun   bool
+	Progress Progress
 }
 
 // ObjectReport is the result of a restore of objects. In a dry run it says what would happen.
@@ -37,13 +41,17 @@ type ObjectReport struct {
 	URL    string `json:"url"`
 	Backup RunID  `json:"backup"`
 
-	Keys    int   `json:"keys"`    // that were added
+	Keys    int   `json:"keys"`    // that were added or replaced
 	Buckets int   `json:"buckets"` // that were created
 	Objects int64 `json:"objects"` // that were written
 	// Versions counts the old versions and the delete markers that were written.
 	Versions int64 `json:"versions,omitempty"`
 	Bytes    int64 `json:"bytes"` // of both
-	// Unchanged and UnchangedVersions count what the store has already.
+	// Repaired counts the objects and old versions that the store had without all their bytes.
+	Repaired int64 `json:"repaired,omitempty"`
+	// OtherBackups are the numbers of the runs that have given bytes which Backup lacks.
+	OtherBackups []uint64 `json:"other_backups,omitempty"`
+	// Unchanged and UnchangedVersions count what the store has already, with all bytes.
 	Unchanged         int64 `json:"unchanged"`
 	UnchangedVersions int64 `json:"unchanged_versions,omitempty"`
 	// Newer are the objects that have changed since the backup, and stay as they are.
@@ -51,11 +59,19 @@ type ObjectReport struct {
 	// Failed are the objects that the backup lacks bytes of, or that the store has refused. Each is its
 	// URL, a colon and the cause.
 	Failed bulk.Missing `json:"failed,omitzero"`
+	// Earlier is a run that has the first of those objects whole whose bytes Backup lacks.
+	Earlier RunID `json:"earlier,omitzero"`
 	// Problems are sentences about anything else that is missing.
 	Problems []string `json:"problems,omitempty"`
 
 	// KeysLeftOut are the keys of the backup that the store lacks. So it lacks their rights, too.
 	KeysLeftOut []string `json:"keys_left_out,omitempty"`
+	// OtherKeys are keys of the backup whose names other keys have in the store. These stay, and get none of
+	// the backup's rights. WithoutRights are the buckets that lack such a right.
+	OtherKeys     []string `json:"other_keys,omitempty"`
+	WithoutRights []string `json:"without_rights,omitempty"`
+	// RotatedKeys have got another secret since the backup, and keep it.
+	RotatedKeys []string `json:"rotated_keys,omitempty"`
 	// OtherSettings are the buckets whose settings differ from the backup's, and stay as they are.
 	OtherSettings []string `json:"other_settings,omitempty"`
 	// Expiring are the buckets whose lifecycle rules may delete what was restored.
@@ -66,7 +82,7 @@ type ObjectReport struct {
 
 // IsComplete reports whether the store has all selected objects as the backup has them.
 func (r ObjectReport) IsComplete() bool {
-	return !r.Newer.Any() && !r.Failed.Any() && len(r.Problems) == 0
+	return !r.Newer.Any() && !r.Failed.Any() && len(r.Problems) == 0 && len(r.OtherKeys) == 0
 }
 
 // ErrNoS3 says that a cluster cannot take objects.
@@ -83,13 +99,23 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 	if volume.IsAny(err, volume.ErrBadRequest, admin.ErrUpgrade) {
 		err = fmt.Errorf("%w: %v", ErrNoS3, err)
 	}
-	if err == nil && !opt.DryRun {
+	if err == nil && !opt.DryRun && !opt.Repair {
 		err = prepare(ctx, c, s.settingsFor(answer.Summary.Store), opt.Replication)
 	}
 	if err != nil {
 		return r.report, err
 	}
-	err = r.restoreAll(ctx, answer.Summary)
+	writer := newObjectWriter(r.store, s, opt, answer.Summary.Now)
+	opt.Progress.Start(s.Bytes)
+	if opt.Repair {
+		err = r.repairAll(ctx, writer)
+	} else {
+		err = r.restoreAll(ctx, answer.Summary, writer)
+	}
+	r.report.Repaired, r.report.OtherBackups = writer.repairs.count.Load(), s.OtherRunsUsed()
+	if err == nil && r.lacking != nil {
+		r.report.Earlier, _ = s.FindWhole(ctx, r.lacking)
+	}
 	if errors.Is(err, backup.ErrDamaged) {
 		r.report.Problems, err = append(r.report.Problems, fmt.Sprintf("the rest of the names is lost: %v", err)), nil
 	}
@@ -119,17 +145,17 @@ type objectRestore struct {
 	selection *ObjectSelection
 	opt       ObjectOptions
 
-	mu     sync.Mutex // for the fields of report that count objects
-	report ObjectReport
+	mu      sync.Mutex // for lacking, and the fields of report that count objects
+	report  ObjectReport
+	lacking *backupnames.Object // the first whose bytes the backup lacks
 }
 
-func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary) error {
+func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary, writer *objectWriter) error {
 	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Names.Store}
 	if err := settings.restoreKeys(ctx, summary); err != nil {
 		return err
 	}
-	r.opt.Progress.Start(r.selection.Bytes)
-	err := r.restoreBuckets(ctx, settings, newObjectWriter(r.store, r.selection, r.opt, summary.Now))
+	err := r.restoreBuckets(ctx, settings, writer)
 	if err == nil || errors.Is(err, backup.ErrDamaged) {
 		err = cmp.Or(settings.finishLifecycles(ctx), err)
 	}
@@ -161,6 +187,10 @@ func (r *objectRestore) count(o *backupnames.Object, state FileState, err error)
 		return fmt.Errorf("%s: %w", o.URL(), err)
 	case err != nil:
 		r.report.Failed.Add(fmt.Sprintf("%s: %v", o.URL(), err))
+		if volume.IsAny(err, ErrNotInBackup, backup.ErrDamaged) {
+			r.lacking = cmp.Or(r.lacking, o)
+		}
+	case state == fileRepaired: // the writer has counted it
 	case state == FileNewer:
 		r.report.Newer.Add(backupnames.URL(o.Bucket, o.Key))
 	case state == FileUnchanged && o.IsCurrent():

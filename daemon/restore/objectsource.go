@@ -26,6 +26,7 @@ type ObjectSelection struct {
 	run     backup.Run
 	volumes map[volume.ID]*backup.Volume // that hold blobs
 	logs    *logPool
+	others  otherRuns
 }
 
 // ErrNoNames says that no run has anything of S3.
@@ -158,18 +159,10 @@ func (s *ObjectSelection) WriteObject(ctx context.Context, w io.Writer, o *backu
 func (s *ObjectSelection) writePart(ctx context.Context, w io.Writer, o *backupnames.Object, i int) error {
 	sum := md5.New()
 	for _, b := range o.Blobs[i] {
-		err := volume.ErrNotFound
-		if v := s.volumes[b.ID.Volume]; v != nil && ctx.Err() == nil {
-			err = s.logs.withFile(v, b.ID, func(f *backup.File) error {
-				if f.Size != b.Size {
-					return volume.ErrNotFound
-				}
-				return f.WriteData(io.MultiWriter(w, sum))
-			})
-		}
-		switch {
-		case ctx.Err() != nil:
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		switch err := s.writeBlob(io.MultiWriter(w, sum), b); {
 		case volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie):
 			return fmt.Errorf("its blob %s is %w", b.ID, ErrNotInBackup)
 		case err != nil:

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/s3backup"
 	"weedd/cluster/s3/s3error"
 	"weedd/volume"
 	"weedd/volume/backup"
@@ -17,6 +18,7 @@ import (
 type ObjectStore interface {
 	names.Store
 	Write(ctx context.Context, c names.Command, content io.Reader, size int64) error
+	Verify(ctx context.Context, id names.ContentID) (s3backup.Reading, error)
 }
 
 // patientStore repeats calls while the cluster is unavailable, for the patience.
@@ -32,6 +34,17 @@ func (s patientStore) Ask(ctx context.Context, q names.Query) (a names.Answer, e
 func (s patientStore) Do(ctx context.Context, c names.Command) (r names.Result, err error) {
 	err = repeat(ctx, func() error { r, err = s.store.Do(ctx, c); return err })
 	return r, err
+}
+
+func (s patientStore) verify(ctx context.Context, id names.ContentID) (found s3backup.Reading, err error) {
+	err = repeat(ctx, func() error { found, err = s.store.Verify(ctx, id); return err })
+	return found, err
+}
+
+// canRead reports false also if that is not known.
+func (s patientStore) canRead(ctx context.Context, id names.ContentID) bool {
+	found, err := s.verify(ctx, id)
+	return err == nil && found == s3backup.Reading{}
 }
 
 // write sends a command with the size bytes that content writes. They count as progress only if it succeeds.
@@ -71,6 +84,9 @@ func isPassing(err error) bool {
 func concernsOneObject(err error) bool {
 	if _, ofBackup := errors.AsType[*sourceError](err); ofBackup {
 		return volume.IsAny(err, backup.ErrDamaged, ErrNotInBackup)
+	}
+	if _, silent := errors.AsType[*silentError](err); silent {
+		return true
 	}
 	code := s3error.CodeOf(err)
 	return errors.Is(err, volume.ErrTooLarge) || code != "" && code != s3error.NoSuchBucket && code.Status() < http.StatusInternalServerError

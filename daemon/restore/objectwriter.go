@@ -29,14 +29,16 @@ type objectWriter struct {
 	opt       ObjectOptions
 	began     time.Time           // by the store's time
 	long      *semaphore.Weighted // for contents from longLog bytes on, which would make the backup's disk seek
+	repairs   repairState
 }
 
 func newObjectWriter(store patientStore, s *ObjectSelection, opt ObjectOptions, began time.Time) *objectWriter {
 	return &objectWriter{store: store, selection: s, opt: opt, began: began, long: semaphore.NewWeighted(parallelLongLogs)}
 }
 
-// restore writes o unless old, which may be nil, is the same or newer. The command's condition holds only
-// while old is there, so no write of a client is lost (rule N2). If o has a version, old is that version.
+// restore writes o unless old, which may be nil, is newer; or repairs old if it is the same. The command's
+// condition holds only while old is there, so no write of a client is lost (rule N2). If o has a version, old is
+// that version.
 func (w *objectWriter) restore(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, old *names.Object, mayReplace bool) (state FileState, err error) {
 	progress := &countedProgress{Progress: w.opt.Progress}
 	defer func() { w.opt.Progress.Add(o.Size - progress.counted.Load()) }()
@@ -47,7 +49,7 @@ func (w *objectWriter) restore(ctx context.Context, bucket names.BucketRef, o *b
 			if attempt > 1 { // the answer to its own command was lost
 				return FileRestored, nil
 			}
-			return w.restoreMutable(ctx, bucket, o)
+			return w.restorePresent(ctx, bucket, o, progress)
 		case w.opt.Overwrite && o.Version == "":
 		case old == nil:
 			condition.IfNoneMatch = "*"
@@ -85,10 +87,29 @@ func isSameObject(present, saved *names.Object) bool {
 // a delete marker.
 func (w *objectWriter) present(ctx context.Context, bucket names.BucketRef, key string, version names.VersionID) (*names.Object, error) {
 	answer, err := w.store.Ask(ctx, names.Query{Bucket: bucket, GetObject: &names.GetObject{Key: key, Version: version, Only: &names.Span{}}})
-	if code := s3error.CodeOf(err); code == s3error.NoSuchKey || code == s3error.NoSuchVersion || names.MarkerOf(err) != "" {
+	if isAbsent(err) {
 		return nil, nil
 	}
 	return answer.Object, err
+}
+
+// isAbsent reports whether a query has found no object, or a delete marker.
+func isAbsent(err error) bool {
+	code := s3error.CodeOf(err)
+	return code == s3error.NoSuchKey || code == s3error.NoSuchVersion || names.MarkerOf(err) != ""
+}
+
+// restorePresent restores an object whose name the store has. It counts as present only if its bytes are.
+func (w *objectWriter) restorePresent(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, progress Progress) (FileState, error) {
+	bytesState, err := w.repair(ctx, bucket, o, o.Version, progress)
+	if err != nil || bytesState == FileNewer {
+		return bytesState, err
+	}
+	state, err := w.restoreMutable(ctx, bucket, o)
+	if bytesState == fileRepaired {
+		state = fileRepaired
+	}
+	return state, err
 }
 
 // restoreMutable overwrites what can change without the time of an object, if that is asked for.
@@ -151,17 +172,19 @@ func (w *objectWriter) write(ctx context.Context, bucket names.BucketRef, o *bac
 
 func contentOf(p names.Part) names.Content { return names.Content{MD5: p.MD5, Checksum: p.Checksum} }
 
-// writeParts sends the parts that are not stored yet.
-func (w *objectWriter) writeParts(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, upload string, stored map[int]bool, progress Progress) error {
+// writeParts sends the parts that are not stored yet, or have lost their bytes.
+func (w *objectWriter) writeParts(ctx context.Context, bucket names.BucketRef, o *backupnames.Object, upload string, stored map[int]names.ContentID, progress Progress) error {
 	parts, ctx := errgroup.WithContext(ctx)
 	parts.SetLimit(parallelParts)
 	for i, p := range o.Parts {
-		if stored[p.Number] {
-			progress.Add(p.Size)
-			continue
-		}
 		put := &names.PutPart{Upload: names.UploadRef{Key: o.Key, ID: upload}, Number: p.Number, Content: contentOf(p)}
-		parts.Go(func() error { return w.writeContent(ctx, names.Command{Bucket: bucket, PutPart: put}, o, i, progress) })
+		parts.Go(func() error {
+			if content, found := stored[p.Number]; found && w.store.canRead(ctx, content) {
+				progress.Add(p.Size)
+				return nil
+			}
+			return w.writeContent(ctx, names.Command{Bucket: bucket, PutPart: put}, o, i, progress)
+		})
 	}
 	return parts.Wait()
 }
@@ -188,3 +211,5 @@ func (p *countedProgress) Add(n int64) {
 	p.counted.Add(n)
 	p.Progress.Add(n)
 }
+
+func (p *countedProgress) takeBack() { p.Add(-p.counted.Load()) }

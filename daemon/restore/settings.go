@@ -12,7 +12,6 @@ import (
 	"weedd/cluster/names/action"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/s3/s3error"
-	"weedd/daemon/backupnames"
 )
 
 // settingsRestore restores access keys and buckets. Unless it is asked to, it brings back no key and no
@@ -26,6 +25,7 @@ type settingsRestore struct {
 
 	keys       map[string]bool // the names of those that the store has
 	added      map[string]bool // by this restore
+	namesakes  map[string]bool // have only their name in common with a key of the backup
 	unfinished []pendingRules
 }
 
@@ -36,64 +36,6 @@ func (r *settingsRestore) do(ctx context.Context, c names.Command) error {
 	}
 	_, err := r.store.Do(ctx, c)
 	return err
-}
-
-// restoreKeys adds the keys that the store lacks, if they are to return.
-func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summary) error {
-	answer, err := r.store.Ask(ctx, names.Query{ListKeys: &struct{}{}})
-	if err != nil {
-		return err
-	}
-	var saved []names.Key
-	if err := r.selection.Read(ctx, backupnames.Visitor{Key: func(k *names.Key) error { saved = append(saved, *k); return nil }}); err != nil {
-		return err
-	}
-	r.keys, r.added = map[string]bool{}, map[string]bool{}
-	for _, k := range answer.Keys {
-		r.keys[k.Name] = true
-	}
-	whole := r.selection.Scope.Bucket == ""
-	interrupted := !r.sameStore && summary.Usage.Objects == 0 && areAmong(answer.Keys, saved)
-	wanted := r.opt.Keys || whole && (len(answer.Keys) == 0 || interrupted)
-	for _, k := range saved {
-		switch {
-		case r.keys[k.Name]:
-		case wanted:
-			if err := r.addKey(ctx, k); err != nil {
-				return err
-			}
-		case whole:
-			r.report.KeysLeftOut = append(r.report.KeysLeftOut, k.Name)
-		}
-	}
-	return nil
-}
-
-// areAmong reports whether all keys are from saved, which is sorted. Only a restore repeats the time of a key.
-func areAmong(keys, saved []names.Key) bool {
-	return !slices.ContainsFunc(keys, func(k names.Key) bool {
-		i, found := slices.BinarySearchFunc(saved, k, func(a, b names.Key) int { return cmp.Compare(a.Name, b.Name) })
-		return !found || !saved[i].Created.Equal(k.Created)
-	})
-}
-
-func (r *settingsRestore) addKey(ctx context.Context, k names.Key) error {
-	err := r.do(ctx, names.Command{PutKey: &names.PutKey{Key: k}})
-	if s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
-		if answer, failed := r.store.Ask(ctx, names.Query{Secret: &k.AccessKey}); failed == nil && answer.Key.Name == k.Name {
-			err = nil
-		}
-	}
-	switch {
-	case err == nil:
-		r.keys[k.Name], r.added[k.Name] = true, true
-		r.report.Keys++
-	case !concernsOneObject(err):
-		return fmt.Errorf("key %s: %w", k.Name, err)
-	default:
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was refused: %v", k.Name, err))
-	}
-	return nil
 }
 
 // targetBucket is a bucket that objects are restored into.
@@ -170,17 +112,19 @@ func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket)
 // has made it, or one that was interrupted, or it was declared for a new cluster. Any bucket gets the
 // rights of the keys that have returned.
 func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Bucket {
-	backedUp, whole := r.withPresentKeys(saved), r.selection.Scope.Prefix == ""
+	gone, whole := r.goneFrom(present), r.selection.Scope.Prefix == ""
+	isNew := isEmpty(present) && (!r.sameStore || present.ID != saved.ID)
+	r.reportGoneKeys(saved, gone, whole || isNew)
+	backedUp := withoutKeys(saved, gone)
 	keepIrreversible(&backedUp, present)
 	if r.opt.Overwrite && whole {
 		return backedUp
 	}
 	chosen := *present
-	isNew := isEmpty(present) && (!r.sameStore || present.ID != saved.ID)
 	if isNew {
 		addLackingSettings(&chosen, &backedUp)
 	}
-	if before, _ := policyWithout(saved, func(key string) bool { return !r.keys[key] || r.added[key] }); chosen.Policy == before {
+	if before, _ := policyWithout(saved, func(key string) bool { return gone(key) || r.added[key] }); chosen.Policy == before {
 		chosen.Policy = backedUp.Policy
 	}
 	if isPlaceholder(chosen.Lifecycle) {
@@ -232,24 +176,56 @@ func orList[T any](first, second []T) []T {
 	return second
 }
 
-// withPresentKeys returns a bucket without the rights of keys that the store lacks, and reports these.
-func (r *settingsRestore) withPresentKeys(saved *names.Bucket) names.Bucket {
+// goneFrom returns a function that tells which keys get none of the backup's rights on a bucket: those that
+// the store lacks, and namesakes that the bucket does not name already.
+func (r *settingsRestore) goneFrom(present *names.Bucket) func(key string) bool {
+	named := keysOf(present)
+	return func(key string) bool { return !r.keys[key] || r.namesakes[key] && !slices.Contains(named, key) }
+}
+
+// keysOf returns the keys that a bucket names: in its grants, in its policy, or as its owner.
+func keysOf(b *names.Bucket) []string {
+	_, principals := policyWithout(b, func(string) bool { return false })
+	keys := slices.Concat(slices.Collect(maps.Keys(b.Grants)), principals)
+	if b.Owner != "" {
+		keys = append(keys, b.Owner)
+	}
+	return keys
+}
+
+// withoutKeys returns a bucket without the rights of the keys that are gone.
+func withoutKeys(saved *names.Bucket, gone func(key string) bool) names.Bucket {
 	b := *saved
+	b.Policy, _ = policyWithout(saved, gone)
 	b.Grants = maps.Clone(b.Grants)
-	var principals []string
-	b.Policy, principals = policyWithout(saved, func(key string) bool { return !r.keys[key] })
-	for _, key := range slices.Concat(slices.Sorted(maps.Keys(b.Grants)), principals, []string{b.Owner}) {
-		if key == "" || r.keys[key] {
-			continue
-		}
-		if delete(b.Grants, key); key == b.Owner {
-			b.Owner = ""
-		}
-		if i, found := slices.BinarySearch(r.report.KeysLeftOut, key); !found {
-			r.report.KeysLeftOut = slices.Insert(r.report.KeysLeftOut, i, key)
-		}
+	maps.DeleteFunc(b.Grants, func(key string, _ names.Right) bool { return gone(key) })
+	if gone(b.Owner) {
+		b.Owner = ""
 	}
 	return b
+}
+
+// reportGoneKeys reports the keys that a saved bucket names in vain. A namesake matters only if the
+// bucket's settings are restored.
+func (r *settingsRestore) reportGoneKeys(saved *names.Bucket, gone func(key string) bool, withSettings bool) {
+	for _, key := range keysOf(saved) {
+		switch {
+		case !r.keys[key]:
+			r.report.KeysLeftOut = withName(r.report.KeysLeftOut, key)
+		case gone(key) && withSettings:
+			r.report.OtherKeys = withName(r.report.OtherKeys, key)
+			r.report.WithoutRights = withName(r.report.WithoutRights, saved.Name)
+		}
+	}
+}
+
+// withName adds a name to sorted ones, unless they have it.
+func withName(sorted []string, name string) []string {
+	i, found := slices.BinarySearch(sorted, name)
+	if found {
+		return sorted
+	}
+	return slices.Insert(sorted, i, name)
 }
 
 // policyWithout returns a bucket's policy as it is once some keys are gone, and all keys that it has named.

@@ -19,9 +19,9 @@ type restoreUpload struct {
 	object *backupnames.Object
 }
 
-// open returns an upload that an interrupted restore has left, with the numbers of its parts, or else a
-// new one.
-func (u restoreUpload) open(ctx context.Context) (id string, stored map[int]bool, err error) {
+// open returns an upload that an interrupted restore has left, with the contents of its parts by
+// number, or else a new one.
+func (u restoreUpload) open(ctx context.Context) (id string, stored map[int]names.ContentID, err error) {
 	left, err := u.list(ctx)
 	if err != nil {
 		return "", nil, err
@@ -56,9 +56,9 @@ func (u restoreUpload) list(ctx context.Context) (refs []names.UploadRef, err er
 	return refs, err
 }
 
-// storedParts returns the numbers of an upload's parts, and nil if one of them is not of the object.
-func (u restoreUpload) storedParts(ctx context.Context, ref names.UploadRef) (map[int]bool, error) {
-	stored, wanted := map[int]bool{}, u.object.Parts
+// storedParts returns the contents of an upload's parts, and nil if one of them is not of the object.
+func (u restoreUpload) storedParts(ctx context.Context, ref names.UploadRef) (map[int]names.ContentID, error) {
+	stored, wanted := map[int]names.ContentID{}, u.object.Parts
 	for page := (names.ListParts{Upload: ref, Limit: names.MaxPage}); ; {
 		answer, err := u.store.Ask(ctx, names.Query{Bucket: u.bucket, ListParts: &page})
 		if err != nil {
@@ -71,7 +71,7 @@ func (u restoreUpload) storedParts(ctx context.Context, ref names.UploadRef) (ma
 			if len(wanted) == 0 || !isSamePart(wanted[0], p) {
 				return nil, nil
 			}
-			stored[p.Number], page.After = true, p.Number
+			stored[p.Number], page.After = p.Content, p.Number
 		}
 		if !answer.More {
 			return stored, nil

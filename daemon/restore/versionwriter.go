@@ -93,10 +93,10 @@ func (w versionWriter) makeCurrent(ctx context.Context, o *backupnames.Object, s
 			return "", err
 		case state != FileNewer && !isAbove(latest, &o.Object):
 			return state, nil
-		case isCopy(latest, &o.Object) && (state == FileRestored || attempt > 1):
+		case isCopy(latest, &o.Object) && attempt > 1:
 			return FileRestored, nil
 		case isCopy(latest, &o.Object):
-			return FileUnchanged, nil
+			return w.repairCopy(ctx, o, latest.Version, state)
 		case !w.objects.opt.Overwrite:
 			return FileNewer, nil
 		case w.objects.opt.DryRun:
@@ -106,6 +106,17 @@ func (w versionWriter) makeCurrent(ctx context.Context, o *backupnames.Object, s
 			return FileRestored, err
 		}
 	}
+}
+
+// repairCopy repairs the version that is a copy of o; state is what has become of o itself.
+func (w versionWriter) repairCopy(ctx context.Context, o *backupnames.Object, version names.VersionID, state FileState) (FileState, error) {
+	progress := &countedProgress{Progress: w.objects.opt.Progress}
+	defer progress.takeBack() // the bytes of o were counted once
+	copyState, err := w.objects.repair(ctx, w.bucket.ref, o, version, progress)
+	if state == FileRestored || state == fileRepaired {
+		return state, err
+	}
+	return copyState, err
 }
 
 // latest returns the newest version or delete marker of a key, or nil.
@@ -150,6 +161,6 @@ func (w versionWriter) addCopy(ctx context.Context, o backupnames.Object, latest
 	}
 	o.Version, o.Place, o.Modified = "", "", time.Time{}
 	progress := &countedProgress{Progress: w.objects.opt.Progress}
-	defer func() { progress.Add(-progress.counted.Load()) }() // the bytes of o were counted once
+	defer progress.takeBack() // the bytes of o were counted once
 	return w.objects.write(ctx, w.bucket.ref, &o, condition, progress)
 }

@@ -30,6 +30,9 @@ func (s auditedStore) Do(ctx context.Context, c names.Command) (names.Result, er
 		if c.RestoreObject != nil {
 			line.Object, line.Version = c.RestoreObject.Object.Key, string(c.RestoreObject.Object.Version)
 		}
+		if c.SwapBlobs != nil {
+			line.Object, line.Version = c.SwapBlobs.Key, string(c.SwapBlobs.Version)
+		}
 		if err != nil {
 			code := cmp.Or(s3error.CodeOf(err), s3error.InternalError)
 			line.Status, line.Error = code.Status(), string(code)
@@ -56,6 +59,8 @@ func operationOf(c names.Command) string {
 		return "DeleteBucket"
 	case c.RestoreObject != nil:
 		return "RestoreBackup"
+	case c.SwapBlobs != nil:
+		return "SwapBlobs"
 	case c.ResumeSweep != nil:
 		return "ResumeSweep"
 	case c.ResetTime != nil:

@@ -39,10 +39,17 @@ func (send Client) Do(ctx context.Context, c names.Command) (names.Result, error
 }
 
 // Write is Do for a RestoreObject or a PutPart whose content is the size bytes of r. The content
-// has its MD5, and no blobs.
+// has its MD5, and no blobs. It also sends a SwapBlobs, which needs only its Old.
 func (send Client) Write(ctx context.Context, c names.Command, r io.Reader, size int64) error {
 	_, err := exchange[names.Result](ctx, send, Call{Name: contentCall, Head: binary.BigEndian.AppendUint64(withLength(c), uint64(size)), In: r})
 	return err
+}
+
+// Verify has the master read all blobs of a content.
+func (send Client) Verify(ctx context.Context, id names.ContentID) (found Reading, err error) {
+	q := names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{id}}}
+	err = send(ctx, Call{Name: verifyCall, Head: withLength(q), Result: &found})
+	return found, err
 }
 
 func withLength[M names.Message](m M) []byte {

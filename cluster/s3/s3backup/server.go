@@ -32,6 +32,7 @@ const (
 	queryCall   = "query"
 	commandCall = "command"
 	contentCall = "content"
+	verifyCall  = "verify"
 )
 
 // Snapshot is one state of the rows.
@@ -59,6 +60,7 @@ func (s *Server) Routes(h bulkhttp.Handler) []s3admin.Route {
 	return []s3admin.Route{
 		route(exportCall, s.export), route(queryCall, s.query), route(commandCall, s.command), route(contentCall, s.content),
 		route(readCall, s.read), route(copyCall, s.copy),
+		route(verifyCall, s.verify),
 	}
 }
 
@@ -115,7 +117,7 @@ func (s *Server) export(ctx context.Context, _ io.Reader, out io.Writer) (any, e
 	return exported, nil
 }
 
-// reply is the result of all calls but export.
+// reply is the result of a query or a command.
 type reply struct {
 	Message []byte         `json:"message,omitempty"`
 	Refusal *s3error.Error `json:"refusal,omitempty"`
@@ -181,9 +183,15 @@ func (s *Server) content(ctx context.Context, in io.Reader, _ io.Writer) (any, e
 	if err != nil {
 		return nil, err
 	}
-	content, origin := contentOf(&c)
 	var size int64
-	if content == nil || binary.Read(in, binary.BigEndian, &size) != nil || size < 0 || size > names.MaxPutSize {
+	if binary.Read(in, binary.BigEndian, &size) != nil || size < 0 || size > names.MaxPutSize {
+		return nil, errNotForRestores
+	}
+	if c.SwapBlobs != nil {
+		return replyWith(names.Result{}, s.swap(ctx, c.SwapBlobs.Old, in))
+	}
+	content, origin := contentOf(&c)
+	if content == nil {
 		return nil, errNotForRestores
 	}
 	sum := md5.New()

@@ -24,10 +24,11 @@ type restoreOptions struct {
 	dir         string
 	at          string
 	collections []string
+	replaceKeys []string
 	replication string
 	output      string
 
-	overwrite, keys, noLifecycle, force, unproven, dryRun, json bool
+	overwrite, keys, noLifecycle, repair, force, unproven, dryRun, json bool
 }
 
 func newRestoreCommand() *cobra.Command {
@@ -46,9 +47,13 @@ volume for other files, nothing is restored. Then it restores all of S3.
 s3://BUCKET restores a bucket with its settings, s3://BUCKET/PREFIX/ the objects whose
 keys begin so, s3://BUCKET/KEY one object, and s3:// all of S3. An object that has
 changed since the backup stays as it is, unless --overwrite is given. Access keys return
-only with all of S3, into a store that has none; or with --keys. Versions keep their ids
-and their locks. In a bucket with versioning, --overwrite adds a new current version.
+only with all of S3, into a store that has none; or with --keys. A key of the same name
+keeps its secret, unless --replace-key names it. Versions keep their ids and their locks.
+In a bucket with versioning, --overwrite adds a new current version.
 Lifecycle rules return last, and then delete what is due, unless --no-lifecycle is given.
+
+An object that the cluster has is read, and gets back the bytes that it has lost, even if
+it is locked. --repair does only that: nothing that was deleted or changed returns.
 
 With ids, it puts those files back into volumes that are in use, with their chunks. The
 id - reads a list from standard input: ids, the output of weedd ls, or a manifest. A
@@ -76,6 +81,9 @@ a wrong command line.`,
   weedd restore /mnt/backup s3://photos
   weedd restore /mnt/backup s3://photos/2026/ --at 2d
   weedd restore /mnt/backup s3://photos/cat.jpg --overwrite
+
+  # after objects have lost their bytes:
+  weedd restore /mnt/backup s3:// --repair
 
   # without a cluster:
   weedd restore /mnt/backup s3://photos/cat.jpg -o cat.jpg
@@ -108,7 +116,9 @@ a wrong command line.`,
 	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's)")
 	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files and objects that have changed, and the settings of named buckets")
 	f.BoolVar(&opt.keys, "keys", false, "also restore the access keys of S3 that the cluster lacks, even revoked ones")
+	f.StringArrayVar(&opt.replaceKeys, "replace-key", nil, "give the access key of this name the backup's secret and rights; may be repeated")
 	f.BoolVar(&opt.noLifecycle, "no-lifecycle", false, "restore buckets without their lifecycle rules, which may delete old objects at once")
+	f.BoolVar(&opt.repair, "repair", false, "only give objects the bytes that they have lost; bring back nothing that was deleted")
 	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file or object here instead; - is standard output")
 	f.BoolVar(&opt.force, "force", false, "replace an existing output file")
 	f.BoolVar(&opt.unproven, "unproven", false, "from a damaged backup, also take files that its lost part may have deleted or replaced")
@@ -120,6 +130,7 @@ a wrong command line.`,
 // check refuses what the command line alone shows to be wrong.
 func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 	given := cmd.Flags().Changed
+	withoutS3 := given("collection") || given("output") || len(ids) > 0 && !backupnames.IsURL(ids[0])
 	switch {
 	case len(ids) == 0 && o.overwrite:
 		return errors.New("--overwrite is for named files, because a volume in use is never replaced. " +
@@ -127,10 +138,14 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 			"to replace its files, pipe weedd ls COLLECTION --backup DIR into weedd restore DIR - --overwrite; for the objects of S3, name s3://")
 	case slices.ContainsFunc(o.collections, volume.IsReserved):
 		return errors.New("that collection holds the objects of S3, which are restored by their names; give s3:// instead of --collection")
-	case o.keys && (given("collection") || given("output") || len(ids) > 0 && !backupnames.IsURL(ids[0])):
+	case given("replace-key") && withoutS3:
+		return errors.New("--replace-key is for S3; example: weedd restore /mnt/backup s3:// --replace-key app")
+	case o.keys && withoutS3:
 		return errors.New("--keys is for S3; example: weedd restore /mnt/backup s3:// --keys")
-	case o.noLifecycle && (given("collection") || given("output") || len(ids) > 0 && !backupnames.IsURL(ids[0])):
+	case o.noLifecycle && withoutS3:
 		return errors.New("--no-lifecycle is for S3; example: weedd restore /mnt/backup s3://photos --no-lifecycle")
+	case o.repair && (len(ids) == 0 || withoutS3 || o.overwrite || o.keys || given("replace-key")):
+		return errors.New("--repair is for objects in the cluster, and changes nothing else; example: weedd restore /mnt/backup s3:// --repair")
 	case len(ids) > 0 && (given("collection") || given("replication")):
 		return errors.New("--collection and --replication are for whole volumes; give either them or ids")
 	case given("output") && (len(ids) != 1 || ids[0] == "-" || o.output == ""):
@@ -202,7 +217,7 @@ func commandLine(cmd *cobra.Command, flags command.AdminFlags, words ...string) 
 	if cmd.Flags().Changed("master") {
 		words = append(words, "--master", strings.Join(flags.Masters, ","))
 	}
-	if flags.TokenFile != "" && words[0] == "restore" {
+	if flags.TokenFile != "" && (words[0] == "restore" || words[0] == "s3") {
 		words = append(words, "--token-file", flags.TokenFile)
 	}
 	line := "weedd"

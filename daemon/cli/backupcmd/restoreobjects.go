@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,10 +16,11 @@ import (
 	"weedd/daemon/cli/output"
 	"weedd/daemon/restore"
 	"weedd/volume"
+	"weedd/volume/backup"
 	"weedd/volume/bulk"
 )
 
-var errObjectsIncomplete = command.WithExitCode(exitIncomplete, errors.New("the restore is incomplete: objects are missing, or differ from the backup"))
+var errObjectsIncomplete = command.WithExitCode(exitIncomplete, errors.New("the restore is incomplete: objects or access keys are missing, or differ from the backup"))
 
 // checkURLs refuses operands that are not all buckets, prefixes or objects.
 func checkURLs(urls []string, toFile bool) error {
@@ -71,10 +73,16 @@ func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt r
 	} else {
 		err = writeOutput(opt.output, opt.force, cmd.OutOrStdout(), func(w io.Writer) error { return s.WriteObject(cmd.Context(), w, object) })
 	}
+	if object != nil && volume.IsAny(err, restore.ErrNotInBackup, backup.ErrDamaged) {
+		if earlier, found := s.FindWhole(cmd.Context(), object); found {
+			err = fmt.Errorf("%w; --at %d has it whole", err, earlier.Number)
+		}
+	}
 	if err != nil {
 		return output.EscapeError(fmt.Errorf("%s: %w", url, err))
 	}
 	linePrinter{cmd.ErrOrStderr()}.linef("%s is from %s", object.URL(), s.Backup)
+	printOtherBackups(linePrinter{cmd.ErrOrStderr()}, s.OtherRunsUsed())
 	return nil
 }
 
@@ -167,30 +175,25 @@ func (c objectsCommand) restoreAll(source *restore.Source, replication *volume.P
 func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.Placement) (restore.ObjectReport, error) {
 	defer s.Close()
 	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
-		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, NoLifecycle: c.opt.noLifecycle, DryRun: c.opt.dryRun, Progress: c.progress,
+		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, ReplaceKeys: c.opt.replaceKeys,
+		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, DryRun: c.opt.dryRun, Progress: c.progress,
 	})
 	c.progress.Done()
 	switch {
 	case err == nil:
 		c.print(report)
-	case !errors.Is(err, restore.ErrNoS3) && !c.opt.dryRun:
+	case !volume.IsAny(err, restore.ErrNoS3, restore.ErrNoSuchKey) && !c.opt.dryRun:
 		err = fmt.Errorf("the restore is not finished: %w; repeat the command to go on", output.EscapeError(err))
 	}
 	return report, err
 }
 
 func (c objectsCommand) print(r restore.ObjectReport) {
-	p, verb := c.printer(), "restored"
-	if c.opt.dryRun {
-		verb = "would restore"
+	p := c.printer()
+	again := func(flags ...string) string {
+		return c.advise(append([]string{"restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Backup.Number)}, flags...)...)
 	}
-	again := func(flag string) string {
-		return c.advise("restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Backup.Number), flag)
-	}
-	p.linef("%s %s, %s; %s; %s", verb, countObjects(r.Objects, r.Versions), output.FormatBytes(r.Bytes), volume.Count(r.Buckets, "bucket"), volume.Count(r.Keys, "access key"))
-	if r.Unchanged+r.UnchangedVersions > 0 {
-		p.linef("in the cluster already: %s", countObjects(r.Unchanged, r.UnchangedVersions))
-	}
+	c.printCounts(r)
 	if r.Newer.Any() {
 		p.linef("changed since the backup, and left alone: %s", listObjects(r.Newer))
 	}
@@ -200,10 +203,7 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	if r.Newer.Any() || len(r.OtherSettings) > 0 {
 		p.linef("  to replace them: %s", again("--overwrite"))
 	}
-	if len(r.KeysLeftOut) > 0 {
-		p.linef("access keys that were left out, with their rights: %s", nameSome(r.KeysLeftOut, len(r.KeysLeftOut)))
-		p.linef("  to restore all keys that the cluster lacks, even revoked ones: %s", again("--keys"))
-	}
+	printKeys(p, r, again)
 	if len(r.Expiring) > 0 {
 		p.linef("warning: lifecycle rules delete restored objects that are old enough, within minutes, in: %s", nameSome(r.Expiring, len(r.Expiring)))
 		p.linef("  to keep them, delete the bucket's rules if it has them, and run: %s", again("--no-lifecycle"))
@@ -217,8 +217,65 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	if more := r.Failed.Count - maxListed; more > 0 {
 		p.linef("and %s; --json names the first %d", volume.Count(more, "more object"), bulk.MaxMissing)
 	}
+	if r.Earlier.Number != 0 {
+		words := []string{"restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Earlier.Number)}
+		if c.opt.repair {
+			words = append(words, "--repair")
+		}
+		p.linef("%s has bytes that this one lacks: %s", r.Earlier, c.advise(words...))
+	}
 	for _, problem := range r.Problems {
 		p.linef("%s", problem)
+	}
+}
+
+func (c objectsCommand) printCounts(r restore.ObjectReport) {
+	p, restored, repaired := c.printer(), "restored", "repaired"
+	if c.opt.dryRun {
+		restored, repaired = "would restore", "would repair"
+	}
+	if !c.opt.repair {
+		p.linef("%s %s, %s; %s; %s", restored, countObjects(r.Objects, r.Versions), output.FormatBytes(r.Bytes), volume.Count(r.Buckets, "bucket"), volume.Count(r.Keys, "access key"))
+	}
+	if c.opt.repair || r.Repaired > 0 {
+		p.linef("%s %s that had lost bytes", repaired, volume.Count(r.Repaired, "object"))
+	}
+	printOtherBackups(p, r.OtherBackups)
+	if r.Unchanged+r.UnchangedVersions > 0 {
+		p.linef("in the cluster already: %s", countObjects(r.Unchanged, r.UnchangedVersions))
+	}
+	if c.opt.repair {
+		p.linef("objects that are newer than the backup were not read; to find those that have lost bytes: %s", c.advise("s3", "check"))
+	}
+}
+
+// printKeys names the keys whose holders are locked out. again returns the command with more flags.
+func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string) string) {
+	if len(r.KeysLeftOut) > 0 {
+		p.linef("access keys that were left out, with their rights: %s", nameSome(r.KeysLeftOut, len(r.KeysLeftOut)))
+		p.linef("  to restore all keys that the cluster lacks, even revoked ones: %s", again("--keys"))
+	}
+	if len(r.RotatedKeys) > 0 {
+		p.linef("access keys that have got another secret since the backup, and keep it: %s", nameSome(r.RotatedKeys, len(r.RotatedKeys)))
+		p.linef("  to give one its old secret back, even if that has leaked: %s", again("--replace-key", "NAME"))
+	}
+	if len(r.OtherKeys) == 0 {
+		return
+	}
+	p.linef("access keys that were not restored, because the cluster has other keys of their names: %s", nameSome(r.OtherKeys, len(r.OtherKeys)))
+	if len(r.WithoutRights) > 0 {
+		p.linef("  buckets that do not give the cluster's keys the ownership, grants or policy of the backup's: %s", nameSome(r.WithoutRights, len(r.WithoutRights)))
+	}
+	var flags []string
+	for _, name := range r.OtherKeys {
+		flags = append(flags, "--replace-key", name)
+	}
+	p.linef("  to restore them with their rights, which ends the secrets of the cluster's keys: %s", again(flags...))
+}
+
+func printOtherBackups(p linePrinter, numbers []uint64) {
+	if len(numbers) > 0 {
+		p.linef("bytes that this backup lacks are from %s %s", volume.Agree(len(numbers), "backup", "backups"), strings.Trim(fmt.Sprint(numbers), "[]"))
 	}
 }
 

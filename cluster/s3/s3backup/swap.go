@@ -1,0 +1,129 @@
+package s3backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/checksum"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+	"weedd/volume/progress"
+)
+
+// Reading is what a master has found when it read the blobs of a content. The zero value says that it
+// has read them all.
+type Reading struct {
+	Lost bool `json:"lost,omitempty"` // a blob is missing or damaged on every copy
+	// Silent is a volume of which no copy has answered. Whether its blobs are lost is not known.
+	Silent volume.ID `json:"silent,omitempty"`
+}
+
+// isLost reports whether a read has failed for good.
+func isLost(err error) bool {
+	return volume.IsAny(err, volume.ErrNoVolume, volume.ErrNotFound, volume.ErrCorrupt)
+}
+
+// readBlob copies a whole blob to w.
+func (s *Server) readBlob(ctx context.Context, w io.Writer, b names.Blob) error {
+	defer progress.Made(ctx)
+	return s.Blobs.Read(ctx, w, []names.Blob{b}, 0, b.Size)
+}
+
+// verify reads the blobs that a query answers with, as a client's request would.
+func (s *Server) verify(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
+	q, err := readMessage[names.Query](in)
+	if err != nil {
+		return nil, err
+	}
+	if q.GetBlobs == nil || len(q.GetBlobs.Contents) != 1 {
+		return nil, errNotForRestores
+	}
+	answer, err := s.Names.Ask(ctx, q)
+	if s3error.CodeOf(err) == s3error.InternalError { // it was collected, so its object has changed
+		return Reading{Lost: true}, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", volume.ErrUnavailable, err)
+	}
+	var found Reading
+	for _, b := range answer.Blobs[0] {
+		switch err := s.readBlob(ctx, io.Discard, b); {
+		case isLost(err):
+			found.Lost = true
+		case errors.Is(err, volume.ErrUnavailable):
+			return Reading{Silent: b.ID.Volume}, ctx.Err()
+		case err != nil:
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// swap gives a content the bytes of r as new blobs, if they prove to be the same (rule N12). Of the
+// sender's word it takes only which content is meant.
+func (s *Server) swap(ctx context.Context, id names.ContentID, r io.Reader) error {
+	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, GetContent: &id})
+	if errors.Is(err, volume.ErrBadRequest) {
+		return s3error.New(s3error.InvalidRequest, "New blobs for an object wait for the upgrade of all masters.")
+	}
+	if err != nil {
+		return err
+	}
+	old := answer.Content
+	origin := blobs.Origin{Bucket: old.Bucket, Key: old.Key, Upload: old.Upload, Part: old.Part.Number}
+	written, err := s.Blobs.Write(ctx, origin, r, old.Part.Size)
+	if err != nil {
+		return err
+	}
+	content, err := s.compare(ctx, old, written)
+	if err != nil {
+		s.Blobs.Discard(written)
+		return err
+	}
+	swap := &names.SwapBlobs{Key: old.Key, Version: old.Version, Old: id, New: content}
+	_, err = s.Names.Do(ctx, names.Command{Caller: admin, Bucket: names.BucketRef{Name: old.Bucket}, SwapBlobs: swap})
+	if waits, ok := errors.AsType[*cluster.UpgradeError](err); ok { // the command has not left this master
+		s.Blobs.Discard(written)
+		return s3error.New(s3error.InvalidRequest, "Giving an object new blobs %v.", waits)
+	}
+	return err
+}
+
+// compare reads new blobs back, and refuses them unless they equal each old blob that is not lost. It
+// returns them with their digests, which names.Apply compares with the stored ones.
+func (s *Server) compare(ctx context.Context, old *names.NamedContent, written []names.Blob) (names.Content, error) {
+	content := names.Content{Blobs: written}
+	md5Sum, chosenSum := md5.New(), checksum.Algorithm(old.Part.Checksum.Algorithm).New()
+	digests := io.Writer(md5Sum)
+	if chosenSum != nil {
+		digests = io.MultiWriter(md5Sum, chosenSum)
+	}
+	var offset int64
+	for _, b := range old.Blobs {
+		oldSum, newSum := sha256.New(), sha256.New()
+		if err := s.Blobs.Read(ctx, io.MultiWriter(digests, newSum), written, offset, b.Size); err != nil {
+			return content, err
+		}
+		offset += b.Size
+		switch err := s.readBlob(ctx, oldSum, b); {
+		case isLost(err):
+		case err != nil:
+			return content, err
+		case !bytes.Equal(oldSum.Sum(nil), newSum.Sum(nil)):
+			return content, s3error.New(s3error.BadDigest, "The new bytes differ from those that the object still has.")
+		}
+	}
+	content.MD5 = [md5.Size]byte(md5Sum.Sum(nil))
+	if chosenSum != nil {
+		content.Checksum = names.Checksum{Algorithm: old.Part.Checksum.Algorithm, Sum: chosenSum.Sum(nil)}
+	}
+	return content, nil
+}

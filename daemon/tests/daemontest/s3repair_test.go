@@ -1,0 +1,194 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/signature"
+	"weedd/daemon/tests/warnings"
+	"weedd/volume"
+)
+
+// blobsOf returns the blobs of the current version of a key.
+func (h *s3BackupHost) blobsOf(bucket, key string) [][]names.Blob {
+	return h.ask(names.Query{Bucket: names.BucketRef{Name: bucket}, GetObject: &names.GetObject{Key: key, Blobs: true}}).Blobs
+}
+
+// loseBlobs removes the files of all volumes of a single host, and has the volumes forgotten.
+func (h *s3BackupHost) loseBlobs() {
+	h.t.Helper()
+	h.c.Expect("copy is missing on this node")
+	var ids []volume.ID
+	for _, v := range h.c.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory.Volumes {
+		ids = append(ids, v.Entry.Volume)
+	}
+	n := h.node()
+	n.Stop()
+	for _, id := range ids {
+		files, _ := filepath.Glob(strings.TrimSuffix(copyOf(n, id), ".dat") + ".*")
+		for _, file := range files {
+			os.Remove(file)
+		}
+	}
+	n.Start()
+	h.c.AwaitNames()
+	h.forget(ids...)
+}
+
+func (h *s3BackupHost) forget(ids ...volume.ID) {
+	h.c.Expect("volume forgotten at an operator's request")
+	h.c.Await("the volumes are forgotten", func() error {
+		_, err := h.c.TryOperate(cluster.Operation{Forget: &cluster.Forget{Volumes: ids}})
+		return err
+	})
+}
+
+// follow runs the command that a restore has printed after some words.
+func (h *s3BackupHost) follow(wantExit int, said, words string, says ...string) {
+	h.t.Helper()
+	advice := regexp.MustCompile(words + `.*: weedd (.*)`).FindStringSubmatch(said)
+	if advice == nil {
+		h.t.Fatalf("no command follows %q in:\n%s", words, said)
+	}
+	h.run(wantExit, advice[1], says...)
+}
+
+func TestARestoreRepairsVersionsOfEveryKind(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.fillVersions()
+		h.backUp()
+		h.s3("PUT", "/photos/a?tagging", "<Tagging><TagSet><Tag><Key>after</Key><Value>the backup</Value></Tag></TagSet></Tagging>")
+		want := h.state()
+		h.loseBlobs()
+		h.restore(0, "--dry-run", "would repair 15 objects")
+		h.restore(0, "s3:// --dry-run --json", `"repaired":15`, `"unchanged":0`)
+		h.restore(0, "", "repaired 15 objects")
+		h.wantState(want)
+		if said := h.restore(0, "", "in the cluster already: 6 objects"); strings.Contains(said, "repaired") {
+			t.Errorf("intact objects were repaired: %s", said)
+		}
+	})
+}
+
+func TestARepairBringsNothingElseBack(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.fill()
+		h.putInParts("/photos/large", strings.Repeat("x", names.MinPartSize), "the end of the object")
+		h.backUp()
+		h.s3("DELETE", "/photos/2026/dog.jpg", "")
+		h.s3("DELETE", "/public", "")
+		h.s3("PUT", "/photos/2026x", "newer")
+		h.do(names.Command{DeleteKey: new("reader")})
+		want, large := h.state(), h.blobsOf("photos", "large")
+
+		// Nobody has noticed the damage yet.
+		h.c.Expect(warnings.RecordDamaged...)
+		h.c.Expect("records near the end of the volume are damaged")
+		h.node().Stop()
+		flip(t, copyOf(h.c.Nodes[0], large[1][0].ID.Volume), []byte("the end of the object"))
+		h.c.Nodes[0].Start()
+		h.c.AwaitNames()
+		h.restore(2, "--repair", "s3:// --repair")
+		h.restore(0, "s3:// --repair", "repaired 1 object", "already: 2 objects")
+		h.wantState(want)
+		if got := h.blobsOf("photos", "large"); got[0][0] != large[0][0] {
+			t.Error("an intact part was written again")
+		}
+	})
+}
+
+func TestARestoreTakesBytesFromTheBackupThatHasThem(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.s3("PUT", "/photos/a", "a cat")
+		h.s3("PUT", "/photos/b", "a dog")
+		h.backUp()
+		want := h.state()
+		h.loseBlobs()
+		h.run(3, h.backupLine(), "missing from S3")
+		h.s3("DELETE", "/photos/b", "")
+		h.run(0, "restore /b s3://photos/b -o -", "a dog", "are from backup 1")
+		h.restore(0, "", "from backup 2", "restored 1 object", "repaired 1 object", "are from backup 1")
+		h.wantState(want)
+
+		// The objects have other blobs now, which no backup has.
+		h.loseBlobs()
+		h.run(3, h.backupLine(), "missing from S3")
+		h.run(1, "restore /b s3://photos/b -o -", "--at 2 has it whole")
+		said := h.restore(3, "s3:// --repair", "not restored: s3://photos/a", "not in the backup")
+		h.follow(0, said, "has bytes that this one lacks", "repaired 2 objects")
+		h.wantState(want)
+	})
+}
+
+func TestARestoreDoesNotCountObjectsOnAHostThatIsDown(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 3)
+		for i := range 100 {
+			h.s3("PUT", fmt.Sprint("/photos/", i), "a cat")
+		}
+		h.backUp()
+		want, lost := h.state(), h.blobsOf("photos", "0")[0][0].ID
+		h.holders(lost.String())[0].Kill()
+		h.restore(3, "s3:// --repair", fmt.Sprintf("s3://photos/0: its volume %d cannot be read", lost.Volume), "repaired 0 objects")
+		for _, v := range h.c.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory.Volumes {
+			if len(v.Readers) == 0 {
+				h.forget(v.Entry.Volume)
+			}
+		}
+		h.restore(0, "s3:// --repair")
+		h.wantState(want)
+	})
+}
+
+func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.s3("PUT", "/photos/a", "a cat")
+		auditor, reader := h.c.AddS3Key("auditor"), h.c.AddS3Key("reader")
+		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, Grant: &names.Grant{Key: "reader", Right: names.Read}})
+		h.update("photos", names.UpdateBucket{Policy: new(`{"Version":"2012-10-17","Statement":[` +
+			`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam:::user/auditor"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"}]}`)})
+		h.backUp()
+		wantGet := func(key signature.Signer, want int) {
+			t.Helper()
+			if status, _, err := h.node().S3(key, "GET", "/photos/a", nil); status != want {
+				t.Errorf("GET with %s: %d, %v; want %d", key.AccessKey, status, err, want)
+			}
+		}
+
+		h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "reader", Secret: "a-rotated-secret"}, Replace: true}})
+		h.restore(0, "", "another secret since the backup, and keep it: reader")
+		wantGet(reader, http.StatusForbidden)
+
+		h.rebuild(s3BackupSettings)
+		h.c.AwaitNames()
+		var namesakes []signature.Signer
+		for name, accessKey := range map[string]string{"app": "AKapp", "auditor": "AKother1", "reader": "AKother2"} {
+			h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: name, AccessKey: accessKey, Secret: "another-secret"}}})
+			namesakes = append(namesakes, signature.Signer{AccessKey: accessKey, Secret: "another-secret"})
+		}
+		h.restore(1, "--replace-key nobody", `no access key named "nobody"`)
+		h.restore(3, "s3://photos --json", `"other_keys":["app","auditor","reader"]`, `"without_rights":["photos"]`)
+		said := h.restore(3, "--keys", "other keys of their names: app auditor reader", "of the backup's: photos")
+		for _, key := range namesakes {
+			wantGet(key, http.StatusForbidden)
+		}
+		h.follow(0, said, "to restore them with their rights", "3 access keys")
+		for _, key := range []signature.Signer{h.key, auditor, reader} {
+			wantGet(key, http.StatusOK)
+		}
+		h.restore(0, "")
+	})
+}
