@@ -27,6 +27,9 @@ type Restore struct {
 	// Replication, if set, replaces that of the volumes.
 	Replication *volume.Placement `json:"replication,omitempty"`
 	DryRun      bool              `json:"dry_run,omitempty"`
+	// Reuse also takes numbers that this cluster has used for volumes of its own, which are deleted. It deletes
+	// those that are read-only and vacant.
+	Reuse bool `json:"reuse,omitempty"`
 	// Planned is what the earlier pages of a dry run would take, see Plan.
 	Planned []PlannedLoad `json:"planned,omitempty"`
 }
@@ -85,6 +88,9 @@ type RestoreOutcome struct {
 	Spec volume.Spec `json:"spec"`
 	// Nodes get its new copies, the primary first. It is empty if this request makes none.
 	Nodes []NodeID `json:"nodes,omitempty"`
+	// Taken is set by a dry run with Reuse. It describes a volume of this cluster that must first give the
+	// number up.
+	Taken *volume.Spec `json:"taken,omitempty"`
 	// Why is the reason for a refusal, with what to do. Otherwise it is "" unless no copy of the volume
 	// can be read.
 	Why string `json:"why,omitempty"`

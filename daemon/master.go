@@ -70,7 +70,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc,
 		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 		Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, Ping: d.nodes.Ping, DialFiles: d.dialHTTP,
-		Bulk: nodes.Node, S3: append(s3admin.Routes(store), s3admin.CheckRoute(store, d.reservedVolumes), s3admin.LifecycleRoute(store, d.clock.Now), s3admin.ResetTimeRoute(store)), ViewS3: m.names.View, Stopping: d.stopping,
+		IsVacant: d.isVacant, Bulk: nodes.Node, S3: append(s3admin.Routes(store), s3admin.CheckRoute(store, d.reservedVolumes), s3admin.LifecycleRoute(store, d.clock.Now), s3admin.ResetTimeRoute(store)), ViewS3: m.names.View, Stopping: d.stopping,
 	}
 	if m.grpc != nil {
 		s.GRPC = m.grpc

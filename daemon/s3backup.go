@@ -4,8 +4,10 @@ import (
 	"context"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/collector"
 	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/s3/s3backup"
+	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
 )
 
@@ -15,4 +17,14 @@ func (d *Daemon) newBackupServer(store names.Store) (*s3backup.Server, []s3admin
 	role := d.master.names
 	s := &s3backup.Server{Names: store, Snapshot: func(ctx context.Context) (s3backup.Snapshot, error) { return role.Snapshot(ctx) }}
 	return s, s.Routes(bulkhttp.Handler{Log: d.log, Stopping: d.stopping})
+}
+
+// isVacant reports whether a volume has no file, or only garbage of S3.
+func (d *Daemon) isVacant(ctx context.Context, e volume.Entry) (bool, error) {
+	volumes := collector.Collection{Name: e.Spec.Collection, Master: d.master.Master(), Node: d.master.blobs.node}
+	if e.Spec.Collection == volume.ReservedCollection(d.master.names.StoreID()) {
+		return collector.Store{Names: d.master.names.Store(), Volumes: volumes}.HasOnlyGarbage(ctx, e.Volume)
+	}
+	hasFiles, err := volumes.HasFiles(ctx, e.Volume)
+	return err == nil && !hasFiles, err
 }

@@ -21,6 +21,8 @@ type life struct {
 	KeepBelow volume.Epoch `json:"keep_below,omitempty"`
 	// Abandoned is that of the last entry, with that entry's own restore if it never ended.
 	Abandoned volume.AbandonedRestores `json:"abandoned,omitempty"`
+	// Reused says that this cluster has had another volume with the number.
+	Reused bool `json:"reused,omitempty"`
 }
 
 // maxAbandoned bounds the abandoned restores that are remembered of a volume. Copies of older ones are set aside.
@@ -127,6 +129,10 @@ func (c *Catalog) HasUsed(id volume.ID) bool {
 	return exists || c.Deleted(id)
 }
 
+// MayReuse reports whether a restore may give a number to another volume than the one that had it. That one
+// must be deleted. A forgotten one is not, since its files may still turn up.
+func (c *Catalog) MayReuse(id volume.ID) bool { return inRanges(c.deleted, id) }
+
 // OriginOf returns the id of the cluster in which a volume was first made, as far as that is known.
 func (c *Catalog) OriginOf(id volume.ID) string {
 	if l, ok := c.lifeOf(id); ok {
@@ -139,12 +145,15 @@ func (c *Catalog) OriginOf(id volume.ID) string {
 }
 
 // SharesVolume reports whether a number means the same volume here as in a backup. A cluster uses a
-// number for one volume only. So it is enough that both volumes have been in one cluster: the one
-// that was backed up, or the origin that the backup names.
+// number for one volume only, unless a restore has reused it. So it is enough that both volumes have been
+// in one cluster: the one that was backed up, or the origin that the backup names.
 //
 // A takeover does not learn the lost cluster's id if all data directories were lost. Any backup then
 // counts as one of that cluster, or it could never get back what the disks lacked.
 func (c *Catalog) SharesVolume(id volume.ID, backup, origin string) bool {
+	if l, _ := c.lifeOf(id); l.Reused {
+		return origin == l.Origin
+	}
 	ours := []string{c.cluster, c.OriginOf(id)}
 	if c.isInherited(id) {
 		if len(c.inherited.Clusters) == 0 {

@@ -39,6 +39,8 @@ type RestoredVolume struct {
 	Restoring  volume.Restoring `json:"restoring"`
 	// Version is 0, or that of the entry of an unfinished restore, which starts over.
 	Version uint64 `json:"version,omitempty"`
+	// Reuse takes the number of another volume, which was deleted.
+	Reuse bool `json:"reuse,omitempty"`
 }
 
 const (
@@ -106,7 +108,7 @@ func (c *Catalog) restore(cmd Restore) (res Result) {
 	for _, v := range cmd.Volumes {
 		e, err := c.restoredEntry(cmd, v)
 		if err == nil {
-			c.beginLife(e)
+			c.beginLife(e, v.Reuse)
 		}
 		res.Entries, res.Errs = append(res.Entries, e), append(res.Errs, err)
 	}
@@ -122,7 +124,7 @@ func (c *Catalog) restoredEntry(cmd Restore, v RestoredVolume) (*volume.Entry, e
 	e := &volume.Entry{Volume: v.Volume, Spec: v.NewVolume.Spec, State: volume.StateNew, Epoch: epoch, Version: firstVersionAt(epoch),
 		Generation: v.Generation, Primary: v.NewVolume.Primary, InSync: sortHolders(v.NewVolume.Holders), Born: cmd.Born,
 		Restoring: &v.Restoring, Origin: v.Origin}
-	if l, ok := c.lifeOf(v.Volume); ok {
+	if l, ok := c.lifeOf(v.Volume); ok && !v.Reuse {
 		e.Origin, e.Abandoned = l.Origin, l.Abandoned
 	}
 	if old, ok := c.Volume(v.Volume); ok {
@@ -150,7 +152,9 @@ func (c *Catalog) checkRestorable(backup string, v RestoredVolume) error {
 		return refuse(volume.ErrBadRequest, "volume ids were not raised above it first")
 	case !c.HasEpochsLeft(v.Volume, v.Epoch):
 		return refuse(volume.ErrBadRequest, "its epochs are used up")
-	case c.HasUsed(v.Volume) && !c.SharesVolume(v.Volume, backup, v.Origin):
+	case v.Reuse && !c.MayReuse(v.Volume):
+		return refuse(volume.ErrExists, "the other volume with that number is not deleted")
+	case !v.Reuse && c.HasUsed(v.Volume) && !c.SharesVolume(v.Volume, backup, v.Origin):
 		return refuse(volume.ErrExists, "this cluster has used the number for other files")
 	case exists && (old.Restoring == nil || old.Unsure): // an unsure restore may have ended
 		return refuse(volume.ErrExists, "it is in use")
@@ -214,9 +218,9 @@ func withoutID(ranges []idRange, id volume.ID) (out []idRange) {
 }
 
 // beginLife puts e into the catalog. The caller has cloned the volumes and the lives.
-func (c *Catalog) beginLife(e *volume.Entry) {
+func (c *Catalog) beginLife(e *volume.Entry, reuse bool) {
 	was, _ := c.lifeOf(e.Volume)
-	l := life{Volume: e.Volume, Origin: e.Origin, First: e.Epoch, Last: e.Epoch, KeepBelow: was.KeepBelow, Abandoned: e.Abandoned}
+	l := life{Volume: e.Volume, Origin: e.Origin, First: e.Epoch, Last: e.Epoch, KeepBelow: was.KeepBelow, Abandoned: e.Abandoned, Reused: reuse || was.Reused}
 	if i, exists := c.find(e.Volume); exists {
 		c.volumes[i] = e
 	} else {

@@ -39,11 +39,17 @@ var laterFeatures = []Feature{
 	{"change.changes.next.origin", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Origin != "" })},
 	{"change.changes.next.abandoned", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return len(e.Abandoned) > 0 })},
 	{"names", NamesVersion, "buckets and objects of S3", func(c Command) bool { return c.Names != nil }},
+	{"restore.volumes.reuse", ReuseVersion, "restoring into a cluster that has stored something", func(c Command) bool {
+		return c.Restore != nil && slices.ContainsFunc(c.Restore.Volumes, func(v RestoredVolume) bool { return v.Reuse })
+	}},
 	{"use", 4, "repairing and accepting losses of S3", func(c Command) bool { return c.Use != nil }},
 }
 
 // RestoreVersion is the first protocol version whose masters and volume servers know restores.
 const RestoreVersion = 3
+
+// ReuseVersion is the first protocol version whose masters know RestoredVolume.Reuse.
+const ReuseVersion = 4
 
 // anyNextEntry returns a function that reports whether has holds for any entry in a Change.
 func anyNextEntry(has func(volume.Entry) bool) func(Command) bool {

@@ -100,6 +100,9 @@ type Options struct {
 	Backup func() *cluster.ViewBackup
 	// S3 fills in that part of View, and must not wait; nil leaves it out.
 	S3 func() *cluster.ViewS3
+	// IsVacant reports whether a volume has no file, or only garbage of S3. If it is nil, no restore reuses a
+	// number.
+	IsVacant func(context.Context, volume.Entry) (bool, error)
 	// Warmup is how long after an election a volume server that gossip has not
 	// met has to appear before it can count as down; default 1.5 s.
 	Warmup time.Duration

@@ -79,8 +79,16 @@ func (t *term) handleRestore(ctx context.Context, r cluster.Restore) (out cluste
 	if err := checkRestore(r); err != nil {
 		return out, err
 	}
+	r.Reuse = r.Reuse && t.opt.IsVacant != nil && t.opt.Log.Allows(catalog.ReuseVersion) == nil
+	request := placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication}
+	if r.Reuse {
+		if request.Yielding, err = t.freeNumbers(ctx, r); err != nil {
+			return out, fmt.Errorf("restore: %w", err)
+		}
+	}
 	err = t.withRestoreView(ctx, func(cat *catalog.Catalog, view placement.View) error {
-		plan, err := placement.PlanRestore(view, cat, t.opt.Placement, placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication, Unheard: t.topo.Unreported(cat, time.Now())})
+		request.Unheard = t.topo.Unreported(cat, time.Now())
+		plan, err := placement.PlanRestore(view, cat, t.opt.Placement, request)
 		if out.Restore = plan.Outcomes; err != nil || len(plan.Volumes) == 0 {
 			return err
 		}

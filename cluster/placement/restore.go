@@ -22,6 +22,9 @@ type RestoreRequest struct {
 	cluster.Restore
 	Usual   volume.Placement // the default replication
 	Unheard []string         // nodes that may have foreign volumes which the view lacks
+	// Yielding are the volumes of this cluster that a dry run counts as deleted, although they have the
+	// numbers of the backup's.
+	Yielding map[volume.ID]bool
 }
 
 // PlanRestore decides for each volume of a backup whether it is restored, and on which nodes (rule R27).
@@ -34,6 +37,9 @@ func PlanRestore(v View, cat *catalog.Catalog, settings Settings, req RestoreReq
 			if o, err = p.place(b); err != nil {
 				return RestorePlan{}, fmt.Errorf("%s: %w", describeBackedUp(b), err)
 			}
+		}
+		if vol := p.volumes[b.Volume]; vol != nil && req.Yielding[b.Volume] {
+			o.Taken = &vol.Entry.Spec
 		}
 		if o.Volume = b.Volume; o.Why != "" {
 			o.Why = describeBackedUp(b) + ": " + o.Why
@@ -77,12 +83,31 @@ func refusal(b cluster.RestoreVolume, format string, args ...any) cluster.Restor
 
 const otherFilesAdvice = "restore into a cluster that has stored nothing yet, or leave this collection out with --collection"
 
+// trialAdvice says how a volume with other files gives its number up.
+func (p *restorePlanner) trialAdvice(collection string) string {
+	switch {
+	case !p.req.Reuse:
+		return ""
+	case p.cat.Names().HasCollection(collection):
+		return "its blobs must stay while a backup or an upload runs, and for a day if they have no name; repeat the restore later, or else "
+	case collection == "":
+		return fmt.Sprintf("if they were only a trial, delete them with weedd ls %s | weedd rm - and repeat the restore; or else ", volume.ShellQuote(volume.NoCollection))
+	}
+	return fmt.Sprintf("if they were only a trial, delete them with weedd collection delete %s and repeat the restore; or else ", volume.ShellQuote(collection))
+}
+
+// reuses reports whether a volume gets the number of another one, which is deleted.
+func (p *restorePlanner) reuses(b cluster.RestoreVolume) bool {
+	return p.req.Reuse && p.cat.MayReuse(b.Volume) && !p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin)
+}
+
 // judge returns the outcome for a volume, or false if it needs new copies.
 func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcome, decided bool) {
 	vol, same := p.volumes[b.Volume], p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin)
 	switch {
+	case p.req.Yielding[b.Volume], p.reuses(b):
 	case vol != nil && (!same || vol.Entry.Spec.Collection != b.Spec.Collection || vol.Entry.Spec.TTL != b.Spec.TTL):
-		return refusal(b, "this cluster uses that number for other files%s; %s", inCollection(vol.Entry.Spec.Collection), otherFilesAdvice), true
+		return refusal(b, "this cluster uses that number for other files%s; %s%s", inCollection(vol.Entry.Spec.Collection), p.trialAdvice(vol.Entry.Spec.Collection), otherFilesAdvice), true
 	case vol != nil:
 		o, decided = p.judgeExisting(b, vol)
 	case !p.cat.Deleted(b.Volume):
@@ -212,7 +237,7 @@ func (p *restorePlanner) newestEpoch(b cluster.RestoreVolume) volume.Epoch {
 
 func (p *restorePlanner) newLife(b cluster.RestoreVolume, o cluster.RestoreOutcome) catalog.RestoredVolume {
 	v := catalog.RestoredVolume{NewVolume: catalog.NewVolume{Spec: o.Spec, Primary: o.Nodes[0]}, Volume: b.Volume, Origin: b.Origin,
-		Super: b.Super, Generation: b.Generation, Epoch: p.newestEpoch(b), Restoring: b.Restoring}
+		Super: b.Super, Generation: b.Generation, Epoch: p.newestEpoch(b), Restoring: b.Restoring, Reuse: p.reuses(b)}
 	for _, node := range o.Nodes {
 		v.NewVolume.Holders = append(v.NewVolume.Holders, volume.Holder{Node: node})
 	}

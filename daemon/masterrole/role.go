@@ -98,7 +98,8 @@ type Services struct {
 	S3        []s3admin.Route
 	Browser   filebrowser.Browser
 	ViewS3    func() *cluster.ViewS3 // never waits
-	Stopping  <-chan struct{}        // closed when a planned stop begins
+	IsVacant  func(context.Context, volume.Entry) (bool, error)
+	Stopping  <-chan struct{} // closed when a planned stop begins
 }
 
 // Role is the master role of one node. Call Open, Start, Run and Close, in this order.
@@ -225,7 +226,7 @@ func (m *Role) Start(s Services) http.Handler {
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication,
-		WhyBalancePaused: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3,
+		WhyBalancePaused: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, IsVacant: s.IsVacant,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: writableTargets(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},
 	})

@@ -71,6 +71,7 @@ func (v *filling) noteOutcome(outcome cluster.RestoreOutcome, replication *volum
 	}
 	r := v.result
 	r.Why, r.Wanted, v.waitsFor = outcome.Why, nil, errNotCreated
+	r.WasTaken = r.WasTaken || outcome.Taken != nil
 	switch outcome.State {
 	case cluster.RestoreFilling:
 		if r.State, r.Spec, r.Why = VolumeRestored, outcome.Spec, ""; r.Spec != wanted {
@@ -106,6 +107,9 @@ func (f filler) restore(ctx context.Context, volumes []*filling) error {
 	if err := prepare(ctx, f.cluster, f.selection.settings, f.opt.Replication); err != nil {
 		return err
 	}
+	if err := f.freeNumbers(ctx, volumes); err != nil {
+		return err
+	}
 	if err := f.request(ctx, volumes, false); err != nil {
 		return err
 	}
@@ -130,17 +134,21 @@ func prepare(ctx context.Context, c Cluster, settings cluster.PrepareRestore, re
 
 // request asks for entries that wait for the targets of the volumes.
 func (f filler) request(ctx context.Context, volumes []*filling, dryRun bool) error {
-	request := cluster.Restore{Cluster: f.selection.settings.Cluster, Replication: f.opt.Replication, DryRun: dryRun}
+	outcomes, err := requestVolumes(ctx, f.cluster, f.requestFor(volumes, dryRun))
+	for i, outcome := range outcomes {
+		volumes[i].noteOutcome(outcome, f.opt.Replication)
+	}
+	return err
+}
+
+func (f filler) requestFor(volumes []*filling, dryRun bool) cluster.Restore {
+	request := cluster.Restore{Cluster: f.selection.settings.Cluster, Replication: f.opt.Replication, DryRun: dryRun, Reuse: true}
 	for _, v := range volumes {
 		asked := restoreVolume(v.saved)
 		asked.Restoring.Log = v.target
 		request.Volumes = append(request.Volumes, asked)
 	}
-	outcomes, err := requestVolumes(ctx, f.cluster, request)
-	for i, outcome := range outcomes {
-		volumes[i].noteOutcome(outcome, f.opt.Replication)
-	}
-	return err
+	return request
 }
 
 // fillAll returns when each volume serves its files, or has failed.

@@ -22,6 +22,8 @@ type VolumeOptions struct {
 	Unproven bool
 	DryRun   bool
 	Progress Progress
+	// Vacate moves the objects of S3 out of a volume, as s3backup.Client.Vacate does.
+	Vacate func(context.Context, volume.ID) error
 }
 
 // VolumeState says what a restore has done with a volume, or would do.
@@ -45,6 +47,8 @@ type VolumeResult struct {
 	// Spec is what it has in the cluster. Wanted is set if that is not what was asked for.
 	Spec   volume.Spec  `json:"spec"`
 	Wanted *volume.Spec `json:"wanted,omitempty"`
+	// WasTaken says that the cluster had a volume of its own with the number, which has or would have to go.
+	WasTaken bool `json:"was_taken,omitempty"`
 	// Why is the reason for a refusal or failure, or what is wrong with a volume in use. It names the volume.
 	Why string `json:"why,omitempty"`
 	// AsOf is set if the run could not read the volume, and has its log from the run of that time.

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"weedd/cluster/names"
+	"weedd/volume"
 )
 
 // Call is one call, in the form in which it is sent.
@@ -50,6 +51,13 @@ func (send Client) Verify(ctx context.Context, id names.ContentID) (found Readin
 	q := names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{id}}}
 	err = send(ctx, Call{Name: verifyCall, Head: withLength(q), Result: &found})
 	return found, err
+}
+
+// Vacate has the master move all objects and open uploads out of a volume that is read-only.
+func (send Client) Vacate(ctx context.Context, id volume.ID) error {
+	q := names.Query{BlobRows: &names.BlobRows{After: volume.FileID{Volume: id}}}
+	_, err := exchange[names.Result](ctx, send, Call{Name: vacateCall, Head: withLength(q)})
+	return err
 }
 
 func withLength[M names.Message](m M) []byte {

@@ -33,6 +33,7 @@ const (
 	commandCall = "command"
 	contentCall = "content"
 	verifyCall  = "verify"
+	vacateCall  = "vacate"
 )
 
 // Snapshot is one state of the rows.
@@ -60,7 +61,7 @@ func (s *Server) Routes(h bulkhttp.Handler) []s3admin.Route {
 	return []s3admin.Route{
 		route(exportCall, s.export), route(queryCall, s.query), route(commandCall, s.command), route(contentCall, s.content),
 		route(readCall, s.read), route(copyCall, s.copy),
-		route(verifyCall, s.verify),
+		route(verifyCall, s.verify), route(vacateCall, s.vacate),
 	}
 }
 
@@ -188,7 +189,7 @@ func (s *Server) content(ctx context.Context, in io.Reader, _ io.Writer) (any, e
 		return nil, errNotForRestores
 	}
 	if c.SwapBlobs != nil {
-		return replyWith(names.Result{}, s.swap(ctx, c.SwapBlobs.Old, in))
+		return replyWith(names.Result{}, s.repair(ctx, c.SwapBlobs.Old, in))
 	}
 	content, origin := contentOf(&c)
 	if content == nil {

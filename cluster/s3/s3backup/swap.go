@@ -67,17 +67,25 @@ func (s *Server) verify(ctx context.Context, in io.Reader, _ io.Writer) (any, er
 	return found, nil
 }
 
-// swap gives a content the bytes of r as new blobs, if they prove to be the same (rule N12). Of the
-// sender's word it takes only which content is meant.
-func (s *Server) swap(ctx context.Context, id names.ContentID, r io.Reader) error {
-	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, GetContent: &id})
-	if errors.Is(err, volume.ErrBadRequest) {
-		return s3error.New(s3error.InvalidRequest, "New blobs for an object wait for the upgrade of all masters.")
-	}
+// repair gives a content the bytes of r. Of the sender's word it takes only which content is meant.
+func (s *Server) repair(ctx context.Context, id names.ContentID, r io.Reader) error {
+	old, err := s.namedContent(ctx, id)
 	if err != nil {
 		return err
 	}
-	old := answer.Content
+	return s.swap(ctx, old, r)
+}
+
+func (s *Server) namedContent(ctx context.Context, id names.ContentID) (*names.NamedContent, error) {
+	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, GetContent: &id})
+	if errors.Is(err, volume.ErrBadRequest) {
+		return nil, s3error.New(s3error.InvalidRequest, "Giving an object new blobs waits for the upgrade of all masters.")
+	}
+	return answer.Content, err
+}
+
+// swap gives a content the bytes of r as new blobs, if they prove to be the same (rule N12).
+func (s *Server) swap(ctx context.Context, old *names.NamedContent, r io.Reader) error {
 	origin := blobs.Origin{Bucket: old.Bucket, Key: old.Key, Upload: old.Upload, Part: old.Part.Number}
 	written, err := s.Blobs.Write(ctx, origin, r, old.Part.Size)
 	if err != nil {
@@ -88,7 +96,7 @@ func (s *Server) swap(ctx context.Context, id names.ContentID, r io.Reader) erro
 		s.Blobs.Discard(written)
 		return err
 	}
-	swap := &names.SwapBlobs{Key: old.Key, Version: old.Version, Old: id, New: content}
+	swap := &names.SwapBlobs{Key: old.Key, Version: old.Version, Old: old.Part.Content, New: content}
 	_, err = s.Names.Do(ctx, names.Command{Caller: admin, Bucket: names.BucketRef{Name: old.Bucket}, SwapBlobs: swap})
 	if waits, ok := errors.AsType[*cluster.UpgradeError](err); ok { // the command has not left this master
 		s.Blobs.Discard(written)

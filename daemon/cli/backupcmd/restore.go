@@ -41,8 +41,9 @@ the one that was backed up. File ids stay the same. The command needs an admin's
 It may be interrupted and repeated, and goes on where it was.
 
 Without ids, it restores the volumes that the cluster does not have, from the newest
-backup. A volume that is in use stays as it is. If the cluster has used the number of a
-volume for other files, nothing is restored. Then it restores all of S3.
+backup. A volume that is in use stays as it is. If the cluster has other files under the
+number of a volume, nothing is restored until they are deleted; objects move out of the
+way. Then it restores all of S3.
 
 s3://BUCKET restores a bucket with its settings, s3://BUCKET/PREFIX/ the objects whose
 keys begin so, s3://BUCKET/KEY one object, and s3:// all of S3. An object that has

@@ -46,7 +46,7 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 		return err
 	}
 	defer c.Close()
-	choices := restore.VolumeOptions{Unproven: opt.unproven, DryRun: opt.dryRun, Progress: progress}
+	choices := restore.VolumeOptions{Unproven: opt.unproven, DryRun: opt.dryRun, Progress: progress, Vacate: c.S3().Vacate}
 	if opt.replication != "" {
 		placement, _ := volume.ParsePlacement(opt.replication) // check has accepted it
 		choices.Replication = &placement
@@ -244,6 +244,9 @@ func (r volumesReport) printRestored(p linePrinter) {
 		verb = "would restore"
 	}
 	p.linef("%s %s, %s", verb, volume.Count(len(restored), "volume"), output.FormatBytes(bytes))
+	if taken := slices.DeleteFunc(restored, func(v restore.VolumeResult) bool { return !v.WasTaken }); len(taken) > 0 {
+		p.linef("in place of this cluster's own %s, which had no files; objects move to other volumes", nameVolumes(taken))
+	}
 	for _, change := range slices.Sorted(maps.Keys(changed)) {
 		p.linef("%s, to fit this cluster: %s", change, nameVolumes(changed[change]))
 	}

@@ -272,8 +272,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 
 		h.rebuild(s3BackupSettings)
 		h.c.AddS3Key("app")
-		h.s3("PUT", "/photos", "")
-		h.s3("PUT", "/photos/early", "its volume has the number 1")
+		h.put("", 100) // its volume has the number 1
 		h.restore(1, "", "uses that number for other files", "S3 alone: weedd restore /b s3:// --at 3")
 		h.restore(0, "s3:// --at 3", "restored 5 objects")
 		h.wantObject("/photos/2026x", "no folder")

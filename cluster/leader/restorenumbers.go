@@ -1,0 +1,65 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/volume"
+)
+
+// rivalsOf returns this cluster's own volumes that have the numbers of a backup's, and that a restore may
+// delete once they are vacant (rule R27).
+func rivalsOf(cat *catalog.Catalog, r cluster.Restore) (rivals []*volume.Entry) {
+	for _, b := range r.Volumes {
+		e, exists := cat.Volume(b.Volume)
+		if exists && !cat.SharesVolume(b.Volume, r.Cluster, b.Origin) && !e.Adopted() && !e.Unsure && e.Restoring == nil {
+			rivals = append(rivals, e)
+		}
+	}
+	return rivals
+}
+
+// freeNumbers deletes the rivals that are read-only and vacant. A dry run instead returns those that can
+// become so: the vacant ones, and those of S3, whose objects can move.
+func (t *term) freeNumbers(ctx context.Context, r cluster.Restore) (yielding map[volume.ID]bool, err error) {
+	yielding = map[volume.ID]bool{}
+	cat, _ := t.opt.Log.Catalog()
+	for _, e := range rivalsOf(cat, r) {
+		if r.DryRun && cat.Names().HasCollection(e.Spec.Collection) {
+			yielding[e.Volume] = true
+			continue
+		}
+		if !r.DryRun && !t.isClosed(e) {
+			continue
+		}
+		vacant, err := t.opt.IsVacant(ctx, *e)
+		switch {
+		case err != nil || !vacant: // the plan refuses its number
+		case r.DryRun:
+			yielding[e.Volume] = true
+		case t.isClosed(e):
+			t.log.Info("deleting a vacant volume, because a restore needs its number", "volume", e.Volume)
+			res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &catalog.Delete{Volumes: []volume.ID{e.Volume}}})
+			if err := cmp.Or(err, res.Err); err != nil {
+				return nil, fmt.Errorf("delete volume %d: %w", e.Volume, err)
+			}
+			t.propagateDecisions(ctx) // a node that is not told would set its copy aside
+		}
+	}
+	return yielding, ctx.Err()
+}
+
+// isClosed reports whether e still is the entry of its volume, and whether its primary has stopped all writes.
+func (t *term) isClosed(e *volume.Entry) bool {
+	cat, _ := t.opt.Log.Catalog()
+	now, exists := cat.Volume(e.Volume)
+	if !exists || now.Version != e.Version || e.State != volume.StateReadOnly {
+		return false
+	}
+	_, vol := t.topo.VolumeView(cat, now, time.Now())
+	return vol.WhyStateUnconfirmed() == ""
+}

@@ -1,0 +1,77 @@
+package s3backup
+
+import (
+	"context"
+	"io"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+	"weedd/volume"
+)
+
+// parallelMoves are the contents that move at a time.
+const parallelMoves = 8
+
+// vacate gives new blobs to each content that has one in a volume. The volume is read-only, so they go to
+// others.
+func (s *Server) vacate(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
+	q, err := readMessage[names.Query](in)
+	if err != nil {
+		return nil, err
+	}
+	if q.BlobRows == nil {
+		return nil, errNotForRestores
+	}
+	q.Caller = admin
+	for id := q.BlobRows.After.Volume; q.BlobRows.After.Volume == id; {
+		answer, err := s.Names.Ask(ctx, q)
+		if err == nil {
+			err = s.moveAll(ctx, answer.BlobRows, id)
+		}
+		if err != nil || !answer.More {
+			return replyWith(names.Result{}, err)
+		}
+		q.BlobRows.After = answer.BlobRows[len(answer.BlobRows)-1].Blob.ID
+	}
+	return replyWith(names.Result{}, nil)
+}
+
+// moveAll moves the contents of those rows that are of a volume, and have a name.
+func (s *Server) moveAll(ctx context.Context, rows []names.BlobRow, id volume.ID) error {
+	moves, ctx := errgroup.WithContext(ctx)
+	moves.SetLimit(parallelMoves)
+	begun := map[names.ContentID]bool{}
+	for _, row := range rows {
+		if row.Blob.ID.Volume != id || row.Bucket == "" || begun[row.Content] {
+			continue
+		}
+		begun[row.Content] = true
+		moves.Go(func() error {
+			switch err := s.move(ctx, row.Content); {
+			case s3error.CodeOf(err) == s3error.PreconditionFailed: // it has lost its name meanwhile
+				return nil
+			case isLost(err):
+				return s3error.New(s3error.InvalidRequest, "Object %q of bucket %q has lost bytes. Delete it.", row.Key, row.Bucket)
+			default:
+				return err
+			}
+		})
+	}
+	return moves.Wait()
+}
+
+// move swaps the blobs of a content for a copy of them.
+func (s *Server) move(ctx context.Context, id names.ContentID) error {
+	old, err := s.namedContent(ctx, id)
+	if err != nil {
+		return err
+	}
+	r, w := io.Pipe()
+	var reading errgroup.Group
+	reading.Go(func() error { return w.CloseWithError(s.Blobs.Read(ctx, w, old.Blobs, 0, old.Part.Size)) })
+	defer reading.Wait()
+	defer r.Close()
+	return s.swap(ctx, old, r)
+}
