@@ -60,7 +60,13 @@ func (s *savedNames) noteLosses(ctx context.Context, store s3backup.Client) erro
 	if err != nil || answer.Summary.Spared == 0 {
 		return err
 	}
-	s.losses = []backup.Loss{{Store: answer.Summary.Store}}
+	summary := answer.Summary
+	for _, l := range summary.Losses {
+		s.losses = append(s.losses, backup.Loss{Store: summary.Store, At: l.At})
+	}
+	if len(s.losses) == 0 { // an older master has kept the loss from being described
+		s.losses = []backup.Loss{{Store: summary.Store}}
+	}
 	return nil
 }
 
