@@ -128,7 +128,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	d.closers.push(v.server.Close)
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
-		Blobs: volumeBlobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
+		Blobs: volumeBlobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server, d},
 		Access: d.access, TLS: d.cfg.TLS.Cert != "", WrongKeyHosts: d.hostsWithOtherKey, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
@@ -181,10 +181,18 @@ func (d *Daemon) volumeLimits(cfg config.Config) volumehttp.Limits {
 type volumeBlobs struct{ *server.Server }
 
 // scrubber lets the public API scrub volumes.
-type scrubber struct{ *server.Server }
+type scrubber struct {
+	*server.Server
+	daemon *Daemon
+}
 
-// Scrub implements volumehttp.Scrubber.
-func (b scrubber) Scrub(ids ...volume.ID) (int, error) { return b.ScrubNow(ids...) }
+// Scrub implements volumehttp.Scrubber. A scrub of everything includes a master's names of S3.
+func (b scrubber) Scrub(ids ...volume.ID) (int, error) {
+	if names := b.daemon.Names(); names != nil && len(ids) == 0 {
+		names.Scrub()
+	}
+	return b.ScrubNow(ids...)
+}
 
 // ScrubProgress implements volumehttp.Scrubber.
 func (b scrubber) ScrubProgress() any { return b.ScrubStatus() }

@@ -38,6 +38,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 		if m.ID == e.self {
 			gauge("names_bytes", "Bytes that the rows of the names take on this master's disk.", m.Size)
 			gauge("names_disk_full", "1 while this master's disk is too full for more names.", oneIf(m.Full))
+			gauge("names_damaged", "1 while this master runs on names in which the scrub has found damage.", oneIf(m.Damage != ""))
 			break
 		}
 	}

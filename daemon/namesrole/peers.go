@@ -46,6 +46,7 @@ type report struct {
 	Applied  uint64  `json:"applied,omitempty"`
 	Size     int64   `json:"size,omitempty"`
 	Full     bool    `json:"full,omitempty"`
+	Damage   string  `json:"damage,omitempty"`
 
 	Logged   consensus.Position  `json:"log_end,omitzero"`
 	Contents *cluster.S3Contents `json:"contents,omitempty"` // if it leads

@@ -89,14 +89,15 @@ const catchUpRetry = 100 * time.Millisecond
 
 // Role is one master's part in the names. Safe for concurrent use.
 type Role struct {
-	opts    Options
-	dirs    dirs
-	peers   *peers
-	founder *founder
-	monitor *monitor
-	metrics *namegroup.Metrics
-	calls   *namepeer.Client
-	client  *namegroup.Client
+	opts     Options
+	dirs     dirs
+	peers    *peers
+	founder  *founder
+	monitor  *monitor
+	scrubber *scrubber
+	metrics  *namegroup.Metrics
+	calls    *namepeer.Client
+	client   *namegroup.Client
 
 	hold      atomic.Int64           // limits.hold
 	caughtUp  atomic.Bool            // the catalog here has been current since the start
@@ -108,6 +109,7 @@ type Role struct {
 // New registers the calls of other masters. It starts nothing, and touches no disk.
 func New(o Options) *Role {
 	r := &Role{opts: o, dirs: dirsOf(o.Config), peers: &peers{o.Conns, o.Catalog}, metrics: namegroup.NewMetrics(), calls: namepeer.NewClient(o.Conns)}
+	r.scrubber = &scrubber{self: o.Self, period: o.Config.Volume.Scrub, view: r.View, log: o.Log}
 	r.founder = &founder{self: o.Self, catalog: o.Catalog, gossip: o.Gossip, peers: r.peers, log: o.Log, patience: foundingPatience}
 	r.monitor = &monitor{state: r.state, obstacles: &r.obstacles, isOff: r.isOff, gossip: o.Gossip, catalog: o.Catalog}
 	r.client = namegroup.NewClient(namegroup.ClientOptions{Self: o.Self, Peers: r.calls, Masters: o.Catalog.Masters, Metrics: r.metrics, Hold: r.holdLimit})
@@ -285,7 +287,7 @@ func (r *Role) switchTo(ctx context.Context, f namepeer.Founding) {
 		return
 	}
 	buckets := new(surveyor)
-	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, peers: r.peers, changed: &r.changed, log: r.opts.Log,
+	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, peers: r.peers, changed: &r.changed, scrubber: r.scrubber, log: r.opts.Log,
 		losses:   lossReporter{dirs: r.dirs, store: r.gated(r.client), catalog: r.opts.Catalog, log: r.opts.Log},
 		contents: func(m *namegroup.Member) *cluster.S3Contents { return readContents(m.DB(), buckets, r.opts) },
 		open:     func(onDamage func()) (*namegroup.Member, error) { return r.openMember(f, onDamage) }, mayBootstrap: r.founder.mayBootstrap,

@@ -36,6 +36,7 @@ type runner struct {
 	contents     func(*namegroup.Member) *cluster.S3Contents
 	mayBootstrap func(store string) bool
 	changed      *cluster.Signal // raised when member changes
+	scrubber     *scrubber
 	log          *slog.Logger
 
 	member  atomic.Pointer[namegroup.Member]  // nil while it is closed
@@ -99,6 +100,7 @@ func (r *runner) runMember(ctx context.Context) error {
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { r.lead(ctx, m) })
+	wg.Go(func() { r.scrubber.run(ctx, m.DB()) })
 	wg.Go(func() { r.compareTerms(ctx, group) })
 	wg.Go(func() {
 		r.losses.run(ctx, r.founding.Store)
@@ -177,7 +179,7 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 		_ = group.AwaitApplied(ctx, req.Await) // Applied tells
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
-		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.DB().NearlyFull()}
+		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.DB().NearlyFull(), Damage: r.scrubber.found()}
 	if rep.Leads {
 		rep.Contents = r.contents(m)
 	}

@@ -69,7 +69,7 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 		}
 	}
 	for _, r := range reports {
-		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error, AuditTrouble: r.AuditTrouble}
+		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error, AuditTrouble: r.AuditTrouble, Damage: r.Damage}
 		id := namesID(r.node, have.Founding)
 		if r.runs(have) {
 			id, m.HasNames, m.Applied, m.Size, m.Full = r.RaftID, r.HasNames, r.Applied, r.Size, r.Full

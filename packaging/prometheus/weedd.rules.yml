@@ -238,6 +238,37 @@ groups:
             The names of S3 have no majority, or are lost. No bucket or object can be used; files with ids still can.
           command: "weedd status"
 
+      - alert: WeeddS3HasNoPort
+        expr: max by (cluster) (weedd_s3_ports) == 0 and max by (cluster) (weedd_names_served) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No master serves S3"
+          description: >-
+            The objects are there, but no master that is up has the section [s3].
+          command: "weedd status"
+
+      # The metric is absent while a new leader of the names checks the objects.
+      - alert: WeeddObjectsLost
+        expr: max by (cluster) (weedd_s3_lost_blobs) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Objects of S3 lack {{ $value }} blobs, and cannot be read"
+          description: >-
+            No copy has their bytes. A restore repairs those that a backup has; the loss of the others can be accepted.
+          command: "weedd status; weedd s3 check"
+
+      - alert: WeeddNamesDamaged
+        expr: weedd_names_damaged == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The names of S3 are damaged on {{ $labels.instance }}"
+          description: >-
+            That master cannot get them anew, because the others need it. It stops when it needs a damaged row.
+          command: "weedd status"
+
       - alert: WeeddS3Waits
         expr: min by (cluster) (weedd_names_waiting) == 1
         for: 2h

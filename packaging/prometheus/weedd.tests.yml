@@ -448,6 +448,26 @@ tests:
           - {labels: '{alertname="WeeddBucketNearQuota",cluster="a",bucket="logs"}', value: 1}
           - {labels: '{alertname="WeeddAuditLogDrops",cluster="full"}', value: 1}
 
+  - name: losses of S3
+    interval: 1m
+    input_series:
+      - {series: 'weedd_s3_lost_blobs{cluster="lost"}', values: "3x10"}
+      - {series: 'weedd_names_damaged{cluster="damaged"}', values: "1x10"}
+      - {series: 'weedd_s3_ports{cluster="closed"}', values: "0x10"}
+      - {series: 'weedd_names_served{cluster="closed"}', values: "1x10"}
+      - {series: 'weedd_s3_lost_blobs{cluster="well"}', values: "0x10"}
+      - {series: 'weedd_names_damaged{cluster="well"}', values: "1 0x9"}
+      - {series: 'weedd_s3_ports{cluster="well"}', values: "1x10"}
+      - {series: 'weedd_names_served{cluster="well"}', values: "1x10"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m, exp_samples: []}
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="WeeddObjectsLost",cluster="lost"}', value: 1}
+          - {labels: '{alertname="WeeddNamesDamaged",cluster="damaged"}', value: 1}
+          - {labels: '{alertname="WeeddS3HasNoPort",cluster="closed"}', value: 1}
+
   - name: garbage of S3
     interval: 1m
     input_series:

@@ -117,7 +117,7 @@ func verifyFile(fs *guardedFS, path string, f file) (err error) {
 	return nil
 }
 
-func verifyTable(fs *guardedFS, path string) error {
+func verifyTable(fs vfs.FS, path string) error {
 	f, err := fs.Open(path)
 	if err != nil {
 		return err
