@@ -86,6 +86,32 @@ func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt r
 	return nil
 }
 
+// selectBeforeLosses returns what the last backup before each open loss of names has of a URL, in place of
+// newest. It returns newest if they have nothing of it, and for a single object or a repair of bytes.
+func selectBeforeLosses(cmd *cobra.Command, source *restore.Source, newest *restore.ObjectSelection, url string, opt restoreOptions) ([]*restore.ObjectSelection, error) {
+	if opt.repair || newest.Scope.Exact {
+		return []*restore.ObjectSelection{newest}, nil
+	}
+	var selections []*restore.ObjectSelection
+	for _, before := range source.BeforeLosses() {
+		s, err := selectObjects(cmd, before, url, opt.dir)
+		if err == nil {
+			selections = append(selections, s)
+		} else if !errors.Is(err, volume.ErrNotFound) {
+			return nil, err
+		}
+	}
+	if len(selections) == 0 {
+		return []*restore.ObjectSelection{newest}, nil
+	}
+	newest.Close()
+	if newest.Backup.Number > selections[len(selections)-1].Backup.Number {
+		linePrinter{cmd.ErrOrStderr()}.linef("%s follows a loss of names, so an earlier one is used; if the cluster also lacks what was written since: %s",
+			newest.Backup, commandLine(cmd, opt.AdminFlags, "restore", opt.dir, url, "--at", fmt.Sprint(newest.Backup.Number)))
+	}
+	return selections, nil
+}
+
 // restoreObjects restores what the URLs name. It changes nothing unless the backup has them all.
 func restoreObjects(cmd *cobra.Command, source *restore.Source, urls []string, opt restoreOptions) error {
 	var selections []*restore.ObjectSelection
@@ -94,7 +120,11 @@ func restoreObjects(cmd *cobra.Command, source *restore.Source, urls []string, o
 		if err != nil {
 			return err
 		}
-		selections = append(selections, s)
+		chosen, err := selectBeforeLosses(cmd, source, s, url, opt)
+		if err != nil {
+			return err
+		}
+		selections = append(selections, chosen...)
 	}
 	progress := newMeter(cmd.ErrOrStderr(), "restoring")
 	c, err := connectAsAdmin(cmd.Context(), &opt.AdminFlags, progress)

@@ -42,7 +42,8 @@ func TestABackupAfterALossOfNamesHidesNoEarlierOne(t *testing.T) {
 		}
 		h.run(0, "backup list /b", "backup 1 is the last from before S3 lost names", "complete, but after a loss")
 		h.run(3, "restore /b"+master, "restore s3:// with --at 1")
-		h.run(0, "restore /b s3:// --at 1"+master)
+		h.run(0, "restore /b s3://films"+master, "from backup 3")
+		h.run(0, "restore /b s3://"+master, "from backup 1", "restore /b s3:// --at 3")
 		h.run(0, "collection delete "+collection+" --yes"+master)
 		if after := h.backUp(); after.Names.Objects != 2 || !lastBackup().Equal(after.Began) {
 			t.Errorf("after the loss was accepted: %+v, and the last good backup is that of %v", after.Names, lastBackup())
