@@ -36,9 +36,16 @@ type TermStart struct {
 // Fork says which entries of a member the leader lacks.
 type Fork struct {
 	From uint64 `json:"from"`
-	// Until is the election of another leader in the same term. Raft cannot tell the two apart, so
-	// entries from that time on are the other's. It is zero if there is no such leader.
+	// Raft cannot tell two leaders of one term apart, so it may have added entries of the other side.
+	// The later election divides the sides in time. Since is that election if it was on this side, and
+	// Until if it was on the other. Both are zero if there were no two leaders.
+	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
+}
+
+// has reports whether an entry is on this member's side of the fork.
+func (f Fork) has(log *raft.Log) bool {
+	return log.Index >= f.From && !log.AppendedAt.Before(f.Since) && (f.Until.IsZero() || log.AppendedAt.Before(f.Until))
 }
 
 // history keeps a member with a DiskMachine from dropping committed entries (rule N15). Raft rules
@@ -158,9 +165,12 @@ func findFork(own, leaders []TermStart, upTo uint64) (fork Fork, found bool) {
 			if a.Term != b.Term || a.Elected.IsZero() || b.Elected.IsZero() || a.Elected.Equal(b.Elected) {
 				continue
 			}
-			fork.From = min(fork.From, a.Index, b.Index)
-			if b.Elected.After(a.Elected) && fork.Until.IsZero() {
-				fork.Until = b.Elected
+			switch from := min(a.Index, b.Index); {
+			case from > fork.From: // the logs have forked earlier
+			case a.Elected.After(b.Elected):
+				fork = Fork{From: from, Since: a.Elected}
+			default:
+				fork = Fork{From: from, Until: b.Elected}
 			}
 		}
 	}
@@ -209,7 +219,7 @@ func ReadFork(dir string, each func(at time.Time, command []byte)) error {
 		return nil
 	}
 	_, err := readLogState(dir, func(log *raft.Log) error {
-		if log.Index >= fork.From && isCommand(log) && (fork.Until.IsZero() || log.AppendedAt.Before(fork.Until)) {
+		if isCommand(log) && fork.has(log) {
 			each(log.AppendedAt, log.Data)
 		}
 		return nil

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"weedd/cluster"
@@ -18,14 +19,18 @@ const (
 // namesLossProblems reports the open losses of names. It is called only while the names are served,
 // because weedd recover may yet make an earlier store the present one.
 func namesLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
-	for _, loss := range v.S3.Losses() {
+	losses, headline := v.S3.Losses(), "names may be lost"
+	if slices.ContainsFunc(losses, func(l cluster.NamesLoss) bool { return l.Dropped != "" || l.Store != v.S3.Store }) {
+		headline = "names are lost"
+	}
+	for _, loss := range losses {
 		if loss.Store == v.S3.Store {
-			problems = append(problems, presentLossProblem(loss, v.Backup))
+			problems = append(problems, withHeadline(presentLossProblem(loss, v.Backup), headline))
 			continue
 		}
 		collection := volume.ReservedCollection(loss.Store)
 		p := warnProblem(s3LeftOver, "collection %s has the objects of an earlier store of S3, whose names are gone", collection)
-		p = withFirstStep(withHeadline(p, "names are lost"), "%s; only if you need none of the rest, delete it", waysBack(v.Backup))
+		p = withFirstStep(withHeadline(p, headline), "%s; only if you need none of the rest, delete it", waysBack(v.Backup))
 		problems = append(problems, withCommand(p, "", "weedd collection delete", collection))
 	}
 	return problems
@@ -33,10 +38,10 @@ func namesLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 
 func presentLossProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) cluster.ViewProblem {
 	const paused = "lifecycle rules pause, and the sweep keeps older blobs that have no name"
-	p := withHeadline(warnProblem(sweepSpares, "the names of S3 may lack their newest changes since a recovery; %s", paused), "names may be lost")
+	p := warnProblem(sweepSpares, "the names of S3 may lack their newest changes since a recovery; %s", paused)
 	if loss.Dropped != "" {
 		until := loss.At.UTC().Format("2006-01-02 15:04 MST")
-		p = withHeadline(warnProblem(namesDropped, "the names of S3 have lost changes from before %s: %s; %s", until, loss.Dropped, paused), "names are lost")
+		p = warnProblem(namesDropped, "the names of S3 have lost changes from before %s: %s; %s", until, loss.Dropped, paused)
 	}
 	var steps []string
 	if len(loss.Keys) > 0 {

@@ -70,6 +70,7 @@ func (r lossReporter) run(ctx context.Context, store string) {
 				return
 			}
 		}
+		r.log.Info("the store was told that names may be lost", "dropped", note.Loss.Dropped, "keys", note.Loss.Keys)
 		if err := errors.Join(os.Remove(r.dirs.lossPath(d)), vfs.OS{}.SyncDir(r.dirs.path(d))); err != nil {
 			r.log.Warn("a loss of names was recorded, and will be again at the next start", "err", err)
 		}
@@ -81,7 +82,6 @@ func (r lossReporter) record(ctx context.Context, note names.NoteLoss) error {
 	if note.Ceiling != 0 { // a recovery has recorded its own
 		cat, _ := r.catalog.Catalog()
 		note.Ceiling = max(note.Ceiling, cat.Ceiling())
-		r.log.Info("the store is told of lost names", "dropped", note.Loss.Dropped, "keys", note.Loss.Keys)
 	}
 	admin := names.Caller{Admin: true}
 	_, err := r.store.Do(ctx, names.Command{Caller: admin, NoteLoss: &note})

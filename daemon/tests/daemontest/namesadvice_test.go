@@ -40,6 +40,23 @@ func (h *s3BackupHost) wantSalvaged(target, want string) {
 	h.wantObject("/salvaged"+target, want)
 }
 
+// saveNames copies the names of a master that does not run. The result puts them back.
+func saveNames(t *testing.T, n *daemontest.Node) (restore func()) {
+	dir, saved := filepath.Join(n.Config.Data, "names"), filepath.Join(daemontest.TempDir(t), "saved")
+	if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(saved, dir)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func awaitNamesLeader(t *testing.T, c *daemontest.Cluster, n *daemontest.Node) {
+	c.Await("the names have a leader", func() error { _, err := listBuckets(t, n); return err })
+}
+
 // Rule N15. One master's names go back in time, and elect a leader with a master that was behind.
 func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 	t.Parallel()
@@ -56,14 +73,11 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 			backedUp := time.Now()
 			store := c.AwaitNames().Store
 
-			dir, saved := filepath.Join(restored.Config.Data, "names"), filepath.Join(daemontest.TempDir(t), "saved")
 			if sameTerm { // each side elects a leader once after the snapshot
 				killNodes(c.Nodes...)
 			}
 			restored.Kill()
-			if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
-				t.Fatal(err)
-			}
+			restore := saveNames(t, restored)
 			restored.Start()
 			if sameTerm {
 				intact.Start()
@@ -79,11 +93,9 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 			})
 			h.run(0, "s3 key remove revoked --master "+restored.Self.MasterHTTP)
 			killNodes(intact, restored)
-			if err := errors.Join(os.RemoveAll(dir), os.Rename(saved, dir)); err != nil {
-				t.Fatal(err)
-			}
+			restore()
 			startNodes(restored, lagging)
-			c.Await("a leader", func() error { _, err := listBuckets(t, restored); return err })
+			awaitNamesLeader(t, c, restored)
 			createBucket(t, restored, "newer")
 			intact.Start()
 
@@ -184,5 +196,46 @@ func TestTheAdviceAfterATakeoverBringsTheObjectsBack(t *testing.T) {
 		h.followLossAdvice("s3-left-over", "names are lost")
 		h.wantObject("/photos/saved", "saved")
 		h.wantSalvaged("/photos/newer", "newer")
+	})
+}
+
+// The intact master has the later term, and wins the election when it returns. So the two others stop, and
+// what they have taken meanwhile is the loss.
+func TestNamesOfTwoMastersThatLoseAnElectionAreReported(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 3, twoCopies)
+		c, d := h.c, s3Desk{h.c}
+		c.Expect(warnings.NamesLost...)
+		c.Expect("names of S3 have stopped")
+		restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+		c.AwaitNames()
+		killNodes(c.Nodes...)
+		restore := saveNames(t, restored)
+		for i := range 4 {
+			startNodes(restored, intact)
+			awaitNamesLeader(t, c, restored)
+			createBucket(t, restored, fmt.Sprint("kept-", i))
+			killNodes(restored, intact)
+		}
+		restore()
+		startNodes(restored, lagging)
+		awaitNamesLeader(t, c, restored)
+		createBucket(t, restored, "dropped")
+		restored.Kill()
+		intact.Start()
+		c.Await("the second master stops", func() error {
+			if !strings.Contains(lagging.Log(), "the leader lacks") {
+				return errors.New("it runs")
+			}
+			return nil
+		})
+		restored.Start()
+		d.await("weedd status", 1, "stop "+intact.Self.MasterHTTP+", and run weedd recover --names --yes")
+		intact.Stop()
+		typeRecover(t, intact, "--names --yes", 0)
+		intact.Start()
+		d.await(wholeLine, 0, "names are lost", "1 change of keys, buckets")
+		wantBuckets(t, c, "kept-0", "kept-1", "kept-2", "kept-3", "photos")
 	})
 }
