@@ -170,3 +170,23 @@ func TestAVoteThatWasHalfWrittenElectsNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedWritesOfAFollowerDoNotMakeTheLeaderGoBack(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		peers, setFull := groupOnFullDisks(t, nil)
+		leader := propose(t, peers, "a")
+		agree(t, peers, "a")
+		follower := without(peers, leader)[0]
+		setFull(follower, true)
+		last := leader.LastPosition()
+		request := &raft.AppendEntriesRequest{
+			RPCHeader: leader.rpcHeader(), Term: last.Term, PrevLogEntry: last.Index, PrevLogTerm: last.Term,
+			Entries: []*raft.Log{{Index: last.Index + 1, Term: last.Term}},
+		}
+		err := leader.transport.AppendEntries(raft.ServerID(follower.RaftID()), raft.ServerAddress(follower.addr), request, new(raft.AppendEntriesResponse))
+		if !errors.Is(err, errNotStored) {
+			t.Errorf("raft gets %v", err)
+		}
+	})
+}

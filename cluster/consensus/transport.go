@@ -19,20 +19,9 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's network transport, with these additions:
-//
-//   - The target's raft id is passed with its address to the stream layer, which has
-//     the other side check it (see stream).
-//   - It records what each member has acknowledged, because raft does not publish that.
-//   - A node in its quiet time does not stand for election.
-//   - A leader that cannot commit stops its heartbeats (see stopHeartbeats).
-//   - A member that was away gets entries as soon as it is back (see awaitResponse).
-//   - A leader waits longer for a member that has been late before (see leases).
-//   - After an outage a candidate yields to a member with a newer log (see preVotes).
-//   - It counts the responses that confirm reads (see Leadership).
-//   - Followers replace a leader whose network is poor (see replacement).
-//   - An idle leader makes few calls (see idleAppends, and heartbeat).
-//   - Only raft's main loop gets calls (see inbox).
+// transport is raft's network transport. It records what each member has acknowledged, because raft
+// does not publish that. It also holds back, refuses and responds to calls in raft's place;
+// daemon/docs/MASTERS.md lists where, and what each such place relies on.
 type transport struct {
 	*raft.NetworkTransport
 	group       *Group
@@ -111,8 +100,16 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true} // as the member has responded before
 		return nil
 	}
-	return t.appendEntries(id, addr, args, resp)
+	err := t.appendEntries(id, addr, args, resp)
+	if err == nil && !resp.Success && !resp.NoRetryBackoff && resp.Term == args.Term {
+		return errNotStored
+	}
+	return err
 }
+
+// errNotStored stands for the refusal of a member whose log fits, but whose disk has failed. After a
+// refusal raft would go back by one entry each time, and in the end send a snapshot that is too old.
+var errNotStored = errors.New("the member could not store the entries")
 
 // appendEntries sends entries or a heartbeat to a member, and records its progress. If entries
 // could not be sent, it returns only once the member responds again; see awaitResponse.
