@@ -69,9 +69,8 @@ func (g *Group) AwaitApplied(ctx context.Context, index uint64) error {
 // responses to calls that began at that time or later. It is zero if that never happened.
 //
 // Unless this node hands over, no other member's Lead begins for a Heartbeat after that time, or for
-// the default Heartbeat if that is shorter. Each of that majority holds back its vote for as long:
-// by raft's election timer if raft has responded, and else by inbox.holdVote. A replacement skips
-// both, and waits in replacement.outlastLease.
+// the default Heartbeat if that is shorter. Each of that majority holds back its vote for as long; see
+// inbox.holdVote. A replacement skips that, and waits in replacement.outlastLease.
 func (g *Group) LastLedAt() time.Time {
 	times := []time.Time{time.Now()} // this node's own vote
 	for _, m := range g.Members() {

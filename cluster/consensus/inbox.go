@@ -16,16 +16,16 @@ import (
 // (hashicorp/raft issue 695). So only the main loop gets heartbeats. The inbox responds by itself to
 // those that change nothing.
 //
-// The leader takes such a response as a promise not to elect another for a while; see
-// Group.LastLedAt. Raft's election timer may run out before it gets the heartbeat, so the inbox
-// keeps that promise itself: it holds back this member's vote.
+// The leader takes each success as a promise not to elect another for a while; see Group.LastLedAt.
+// Raft's election timer may run out before it gets the heartbeat, so the inbox keeps that promise
+// itself: it holds back this member's vote.
 type inbox struct {
 	group    *Group
 	calls    chan raft.RPC // the main loop reads it
 	accepted chan raft.RPC // a heartbeat that has its response; raft needs it for its election timer
 
 	mu         sync.Mutex
-	acceptedAt time.Time // of the last such heartbeat; at first the start, since an earlier process may have accepted one
+	acceptedAt time.Time // of a leader's last call; at first the start, since an earlier process may have had one
 }
 
 func newInbox(g *Group) *inbox {
@@ -60,7 +60,7 @@ func (t *transport) takeHeartbeat(rpc raft.RPC) {
 	if g.isOvertaken() {
 		g.changed.Raise()
 	}
-	t.inbox.forward(rpc)
+	t.inbox.route(rpc)
 }
 
 // accept takes a heartbeat if it is from the leader that raft follows already, and reports whether it has.
@@ -100,6 +100,7 @@ func (in *inbox) route(rpc raft.RPC) {
 	case *raft.AppendEntriesRequest:
 		// Raft would also commit the entries that follow the call's. They may be those of a deposed leader.
 		request.LeaderCommitIndex = min(request.LeaderCommitIndex, request.PrevLogEntry+uint64(len(request.Entries)))
+		in.noteCall(request.Term)
 		in.forward(rpc)
 	default:
 		in.forward(rpc)
@@ -149,6 +150,15 @@ func (in *inbox) holdVote(request *raft.RequestVoteRequest) {
 		return // the leader has asked for it, or see replacement.outlastLease
 	}
 	in.group.sleep(min(in.group.opt.Heartbeat, defaultHeartbeat) - time.Since(in.lastAccepted()))
+}
+
+// noteCall notes a leader's call, unless raft is going to refuse its term.
+func (in *inbox) noteCall(term uint64) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if term >= in.group.raft.CurrentTerm() {
+		in.acceptedAt = time.Now()
+	}
 }
 
 func (in *inbox) lastAccepted() time.Time {

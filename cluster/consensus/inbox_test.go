@@ -369,8 +369,9 @@ func TestAVoteWaitsForTheLeaseOfTheLastHeartbeat(t *testing.T) {
 			},
 		} {
 			term := uint64(term) + 2
-			leader.send(follower, term, logEnd{}, 0)
-			leader.send(follower, term, logEnd{}, 0) // raft follows by now, so the inbox responds
+			for range term - 1 { // raft responds to the first heartbeat of term 2, and the inbox to those of term 3
+				leader.send(follower, term, logEnd{}, 0)
+			}
 			began := time.Now()
 			if voted := vote(term + 1); !voted || time.Since(began) != defaultHeartbeat {
 				t.Errorf("voted in term %d: %v, after %v", term+1, voted, time.Since(began))
