@@ -166,9 +166,9 @@ repair-load: ## what clients notice of copies that are made under load
 	$(GO) test -tags e2e -v -timeout 10m -count 1 -run TestE2E/copies ./daemon/tests/e2e/
 
 # The seeds begin where no run before began. The drill runs even if a simulation has failed.
-soak: ## both simulations and then the drill, with new seeds, each for SOAKTIME (10m)
+soak: ## both simulations, the seeded test of raft and then the drill, with new seeds, each for SOAKTIME (10m)
 	base=$$(date +%s)000; \
-		$(GO) test -v -count 1 -timeout 0 -run TestSeeds ./daemon/tests/copysim ./daemon/tests/mastersim -sim.for $(SOAKTIME) -sim.base $$base; simulated=$$?; \
+		$(GO) test -v -count 1 -timeout 0 -run TestSeeds ./daemon/tests/copysim ./daemon/tests/mastersim ./cluster/consensus -sim.for $(SOAKTIME) -sim.base $$base; simulated=$$?; \
 		$(GO) test -tags e2e -v -count 1 -timeout 0 -run TestStories ./daemon/tests/drill -drill.for $(SOAKTIME) -drill.base $$base && exit $$simulated
 
 bench: build ## measure against a bare HTTP server, in turns; BENCH="-only GET", BENCH=-h tells more
