@@ -119,12 +119,12 @@ func namesMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.Vie
 	return withFirstStep(p, "stop no other master until that is over; if it lasts, weedd doctor on its host checks the disk and the network"), true
 }
 
-// namesDiskProblem is an error if writes are refused: the leader's disk is nearly full, or no majority
-// forms without such a disk.
+// namesDiskProblem is an error if writes are refused, because no majority forms without a disk that is
+// nearly full.
 func namesDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.ViewProblem {
-	voters, withSpace, refused := 0, 0, false
+	voters, withSpace := 0, 0
 	for _, m := range s.Members {
-		if refused = refused || m.Full && m.ID == s.Leader; !m.Voter {
+		if !m.Voter {
 			continue
 		}
 		if voters++; m.Alive && !m.Full {
@@ -132,7 +132,7 @@ func namesDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.ViewP
 		}
 	}
 	p := warnProblem(namesDiskFull, "master %s: the disk with the names of S3 is nearly full", full.Address)
-	if refused || withSpace <= voters/2 {
+	if withSpace <= voters/2 {
 		p = errorProblem(namesDiskFull, "%s, so new objects are refused", p.What)
 	}
 	return withFirstStep(p, "free space on the disk of its data directory, or enlarge that disk")

@@ -30,7 +30,7 @@ var s3Cases = []problemCase{
 		s.Members = append(s.Members, cluster.NamesMember{Address: "m4:9332", Voter: true, Error: "its master was removed"})
 	})},
 	{is: "names-disk-full", says: "nearly full; free space", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Full = true })},
-	{is: "names-disk-full", when: "at the leader", says: "new objects are refused", cause: withS3(func(s *cluster.ViewS3) { s.Members[0].Full = true })},
+	{is: "names-disk-full", when: "at the leader", says: "m1:9333: the disk with the names of S3 is nearly full; free space", cause: withS3(func(s *cluster.ViewS3) { s.Members[0].Full = true })},
 	{is: "names-disk-full", when: "at a majority", says: "new objects are refused", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Full, s.Members[2].Full = true, true })},
 	{is: "names-on-one-host", says: "three hosts", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a")
