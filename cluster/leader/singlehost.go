@@ -13,6 +13,12 @@ import (
 	"weedd/volume"
 )
 
+// Problems of roles that only one host has.
+const (
+	mastersOnOneHost problemType = "masters-on-one-host"
+	s3PortOnOneHost  problemType = "s3-port-on-one-host"
+)
+
 // maxAdvisedCollections is for how many collections one problem has commands.
 const maxAdvisedCollections = 5
 
@@ -144,4 +150,36 @@ func replicationCommand(seen placement.View, collection string) (command string,
 		return fmt.Sprintf("weedd replication %s %s", volume.ShellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
 	}
 	return "", err
+}
+
+// soleRoleProblems names a host that alone has the masters, or alone has a port of S3. It reports nothing if that is the only
+// host, or if namesHostProblems says more.
+func soleRoleProblems(v *cluster.View) []cluster.ViewProblem {
+	masters, ports := map[string]bool{}, map[string]bool{}
+	for _, m := range v.Masters {
+		masters[hostOf(m.Address)] = true
+	}
+	if v.S3 == nil && len(masters) == 1 {
+		host := hostOf(v.Masters[0].Address)
+		isElsewhere := func(n cluster.ViewNode) bool { return n.ID != v.Masters[0].ID && n.URL != "" && hostOf(n.URL) != host }
+		if slices.ContainsFunc(v.Nodes, isElsewhere) {
+			p := infoProblem(mastersOnOneHost, "one host down would stop new uploads and lookups: only %s runs a master", host)
+			return []cluster.ViewProblem{withFirstStep(p, "if that matters, run masters on three hosts; they join by themselves")}
+		}
+	}
+	if v.S3 == nil || !v.S3.IsWhole() || len(masters) < 2 { // the port of a master that is down is not known
+		return nil
+	}
+	var host string
+	for _, m := range v.S3.Members {
+		if m.S3 != "" {
+			host = hostOf(m.Address)
+			ports[host] = true
+		}
+	}
+	if len(ports) != 1 {
+		return nil
+	}
+	p := warnProblem(s3PortOnOneHost, "one host down would leave S3 without a port: only the master on %s has the section [s3]", host)
+	return []cluster.ViewProblem{withFirstStep(p, "add the section [s3] to the configuration of the other masters, and restart them one after another")}
 }

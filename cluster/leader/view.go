@@ -194,7 +194,7 @@ func (t *term) clusterProblems(troubled placement.View, adv *adviser) (out []clu
 	if t.opt.Backup != nil {
 		out = backupProblems(*adv.view.Backup)
 	}
-	out = append(out, s3Problems(adv.view)...)
+	out = slices.Concat(out, s3Problems(adv.view), soleRoleProblems(adv.view))
 	if t.volatile.compactionOff() {
 		out = append(out, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
