@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"weedd/cluster"
+	"weedd/cluster/s3/collector"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/namesrole"
 )
@@ -11,13 +12,14 @@ import (
 func (d *Daemon) startNames() {
 	m := d.master
 	d.startCollector()
+	watcher := new(collector.Watcher)
 	m.names = namesrole.New(namesrole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
-		Port: d.port, Dialer: d.dialer(), Conns: conns{d.pool}, RPC: d.rpc, Clock: d.clock, Log: d.log, Lead: d.newNamesLeader(),
+		Port: d.port, Dialer: d.dialer(), Conns: conns{d.pool}, RPC: d.rpc, Clock: d.clock, Log: d.log, Lead: d.newNamesLeader(watcher),
 		AuditTrouble: m.audit.Trouble,
 		Sweep: func() cluster.S3Sweep {
 			s := m.blobs.State()
-			return cluster.S3Sweep{Orphans: s.StoppedAt, Undeletable: s.Undeletable.First, Unswept: s.Unswept.First}
+			return cluster.S3Sweep{Lost: watcher.Loss(), Orphans: s.StoppedAt, Undeletable: s.Undeletable.First, Unswept: s.Unswept.First}
 		},
 	})
 }

@@ -57,7 +57,9 @@ func (d *Daemon) collectBlobs(ctx context.Context, storeID string) {
 }
 
 // reservedVolumes returns the collection of a store.
-func (d *Daemon) reservedVolumes(storeID string) collector.Volumes {
+func (d *Daemon) reservedVolumes(storeID string) collector.Volumes { return d.watchedVolumes(storeID) }
+
+func (d *Daemon) watchedVolumes(storeID string) collector.Watched {
 	seat, remote := masterrole.SeatOf(d.master.Role), volumepeer.NewClient(conns{d.pool}, 0)
 	return collector.Collection{
 		Name: volume.ReservedCollection(storeID), Master: d.master.Master(), Node: d.master.blobs.node,

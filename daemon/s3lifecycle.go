@@ -5,16 +5,23 @@ import (
 	"sync"
 
 	"weedd/cluster/s3/audit"
+	"weedd/cluster/s3/collector"
 	"weedd/cluster/s3/expirer"
+	"weedd/daemon/masterrole"
 )
 
 // newNamesLeader returns the work of one term as the leader of the names.
-func (d *Daemon) newNamesLeader() func(ctx context.Context, storeID string) {
+func (d *Daemon) newNamesLeader(watcher *collector.Watcher) func(ctx context.Context, storeID string) {
 	rules := expirer.New(expirer.Options{Now: d.clock.Now, Log: d.log})
 	d.metrics.MustRegister(rules.Collectors()...)
+	decided := func() <-chan struct{} {
+		_, changed := masterrole.SeatOf(d.master.Role).Catalog()
+		return changed
+	}
 	return func(ctx context.Context, storeID string) {
 		var wg sync.WaitGroup
 		wg.Go(func() { rules.Run(ctx, audit.Expiries(d.master.names.Store(), d.master.audit)) })
+		wg.Go(func() { watcher.Run(ctx, d.master.names.Store(), d.watchedVolumes(storeID), decided, d.log) })
 		d.collectBlobs(ctx, storeID)
 		wg.Wait()
 	}

@@ -86,7 +86,7 @@ func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster
 		}
 	}
 	for _, vol := range view.Volumes {
-		if r := primaryReport(vol); r != nil && r.Lost > 0 {
+		if r := primaryReport(vol); r != nil && r.Lost > 0 && !adv.isLeftToNames(vol.Entry) {
 			out = append(out, lostFilesProblem(r, vol.Entry))
 		}
 	}

@@ -128,6 +128,8 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 		return fmt.Errorf("%w: a heartbeat must begin with a full report that names its node", volume.ErrBadRequest)
 	case s.node == "":
 		s.node, s.id = r.Node, s.t.topo.Attach(r.Node, now)
+		cat, _ := s.t.opt.Log.Catalog()
+		s.t.s3Doubts.noteReturn(cat, s.node)
 		s.t.log.Info("volume server connected", "peer", s.node)
 	case s.node != r.Node:
 		return fmt.Errorf("%w: received a report from node %s on the heartbeat of node %s", volume.ErrBadRequest, r.Node, s.node)

@@ -273,6 +273,7 @@ func (t *term) handlePromote(ctx context.Context, p cluster.Promote) (cluster.Ou
 	if p.DryRun {
 		return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
 	}
+	defer t.s3Doubts.note(&ch.Next)
 	if e.Next, err = t.proposeChange(ctx, ch); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
 	}
@@ -288,6 +289,9 @@ func (t *term) handleForget(ctx context.Context, f cluster.Forget) (out cluster.
 	}
 	if !f.DryRun {
 		res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &catalog.Delete{Volumes: f.Volumes, Forget: true}})
+		for _, e := range out.Volumes {
+			t.s3Doubts.note(&e.Entry)
+		}
 		if err := cmp.Or(err, res.Err); err != nil {
 			return cluster.Outcome{}, fmt.Errorf("forget: %w", err)
 		}

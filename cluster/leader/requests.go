@@ -44,6 +44,9 @@ func (t *term) handleRequest(ctx context.Context, req volume.Request) (volume.En
 			return *e, err
 		}
 		next, err := t.proposeChange(cluster.WithCauses(ctx, cluster.Causes{0: {Why: requestReason(req)}}), ch)
+		if req.Kind == volume.RequestLead || req.Kind == volume.RequestMerged { // its files may have gone back in time
+			t.s3Doubts.note(e)
+		}
 		switch {
 		case err == nil:
 			t.log.Info("request of a copy granted", "ask", req.Kind, "volume", req.Volume, "peer", req.From.Node, "epoch", next.Epoch, "failed", req.Failed)

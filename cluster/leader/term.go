@@ -69,6 +69,7 @@ type term struct {
 	restores      restoreMonitor
 	censuses      censusCache
 	repairs       repairCounters
+	s3Doubts      s3Doubts
 
 	// Used by the round loop alone.
 	nextProbe          time.Time

@@ -94,6 +94,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	}
 
 	names, troubled := v.Names(), found.narrow(observed)
+	t.s3Doubts.fillView(&v, troubled)
 	v.Problems = slices.Concat(
 		adv.nodeProblems(names), adv.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup), // first, because other problems follow from them
 		t.lostDecisions.problems(v.Leader.Address, now), clockProblems(&v, names), stalled, found.singleHost.problems(observed, v.S3),
@@ -296,6 +297,9 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 		}
 	}
 	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil {
+		if len(ids) == r.Damaged && a.isLeftToNames(e) {
+			return nil
+		}
 		p.What += "; no copy has good bytes of " + r.BadFiles
 		return []cluster.ViewProblem{adviseOnLostFiles(p, e, ids)}
 	}

@@ -9,8 +9,9 @@ import (
 	"weedd/volume/store"
 )
 
-// maxNamedFiles is how many lost files a report names.
-const maxNamedFiles = 50
+// maxNamedFiles is how many lost files a report names. It names more damaged blobs of S3, since only
+// those count as lost to their objects.
+const maxNamedFiles, maxNamedBlobs = 50, 2000
 
 // badPlaces are the places of one copy with damage that could not be repaired. A place stays in
 // the list until it is repaired, or until a whole pass does not find it any more. Offsets
@@ -64,7 +65,11 @@ func (b badPlaces) addTo(rep volume.CopyReport, v store.Served) volume.CopyRepor
 	}
 	slices.SortFunc(files, func(a, b volume.FileID) int { return cmp.Compare(a.Key, b.Key) })
 	var names []string
-	for _, id := range files[:min(len(files), maxNamedFiles)] {
+	limit := maxNamedFiles
+	if volume.IsReserved(v.Spec().Collection) {
+		limit = maxNamedBlobs
+	}
+	for _, id := range files[:min(len(files), limit)] {
 		names = append(names, id.String())
 	}
 	rep.BadFiles = strings.Join(names, " ")

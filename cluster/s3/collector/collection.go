@@ -3,8 +3,8 @@ package collector
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"weedd/cluster"
@@ -54,8 +54,15 @@ func (c Collection) LacksOpenVolume() (lacks bool) {
 	return lacks
 }
 
-// List implements Volumes. It leaves out foreign volumes, which cannot be changed until they are adopted.
-func (c Collection) List(ctx context.Context) (ids []volume.ID, err error) {
+// List implements Volumes.
+func (c Collection) List(ctx context.Context) ([]volume.ID, error) {
+	entries, err := c.Entries(ctx)
+	return slices.Sorted(maps.Keys(entries)), err
+}
+
+// Entries implements Watched. It leaves out foreign volumes, which cannot be changed until they are adopted.
+func (c Collection) Entries(ctx context.Context) (map[volume.ID]volume.Entry, error) {
+	entries := map[volume.ID]volume.Entry{}
 	for q := (cluster.InventoryQuery{}); ; {
 		out, err := c.Master.Operate(ctx, cluster.Operation{Inventory: &q})
 		if err != nil {
@@ -66,11 +73,11 @@ func (c Collection) List(ctx context.Context) (ids []volume.ID, err error) {
 		}
 		for _, v := range out.Inventory.Volumes {
 			if q.After = v.Entry.Volume; v.Entry.Spec.Collection == c.Name && !v.Entry.Foreign() {
-				ids = append(ids, v.Entry.Volume)
+				entries[v.Entry.Volume] = v.Entry
 			}
 		}
 		if !out.Inventory.More {
-			return ids, nil
+			return entries, nil
 		}
 	}
 }
@@ -116,21 +123,25 @@ func errAt(n volume.Node, err error) error { return fmt.Errorf("%s: %v", n.URL, 
 
 // Damaged implements Volumes.
 func (c Collection) Damaged(ctx context.Context) (map[volume.FileID]bool, error) {
+	_, damaged, err := c.Doubt(ctx)
+	return damaged, err
+}
+
+// Doubt implements Watched.
+func (c Collection) Doubt(ctx context.Context) (string, map[volume.FileID]bool, error) {
 	view, err := c.Master.Summary(ctx, cluster.ViewQuery{Collection: c.Name, Problems: true, Limit: cluster.NoLimit})
 	damaged := map[volume.FileID]bool{}
 	for _, v := range view.Volumes {
 		for _, held := range v.Copies {
-			if held.Report == nil {
-				continue
-			}
-			for text := range strings.FieldsSeq(held.Report.BadFiles) {
-				if id, err := volume.ParseFileID(text); err == nil {
-					damaged[volume.FileID{Volume: id.Volume, Key: id.Key}] = true
-				}
+			for _, id := range held.Report.FilesWithoutBytes() {
+				damaged[volume.FileID{Volume: id.Volume, Key: id.Key}] = true
 			}
 		}
 	}
-	return damaged, err
+	if view.S3 == nil {
+		return "", damaged, err
+	}
+	return view.S3.Doubt, damaged, err
 }
 
 // HasFullDisk implements Volumes.

@@ -1,0 +1,67 @@
+package leader
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// s3Doubts counts the events of a term after which objects of S3 may lack blobs. The leader of the
+// names checks the objects, which takes a while. The view is not healthy until it has.
+type s3Doubts struct{ events atomic.Uint64 }
+
+// note counts an event of the volume e. A decision must have been proposed before.
+func (d *s3Doubts) note(e *volume.Entry) {
+	if volume.IsReserved(e.Spec.Collection) {
+		d.events.Add(1)
+	}
+}
+
+// noteReturn counts the volumes whose only copy is on a node that has connected. No other copy would
+// notice that its files went back in time.
+func (d *s3Doubts) noteReturn(cat *catalog.Catalog, node volume.NodeID) {
+	for _, e := range cat.Volumes() {
+		if len(e.InSync) == 1 && e.Primary == node {
+			d.note(e)
+		}
+	}
+}
+
+// fillView sets v.S3.Doubt, and says whether the last check has covered it.
+func (d *s3Doubts) fillView(v *cluster.View, troubled placement.View) {
+	if v.S3 == nil {
+		return
+	}
+	s3 := *v.S3 // others read the original
+	s3.Doubt = fmt.Sprintf("%d.%d.%x", v.Term, d.events.Load(), sumOfLostKeys(troubled))
+	if lost := s3.LostBlobs(); lost != nil && lost.Checked != s3.Doubt {
+		s3.Contents = new(*s3.Contents)
+		s3.Contents.Lost = &cluster.S3Loss{Blobs: lost.Blobs, Bytes: lost.Bytes, Checked: lost.Checked}
+	}
+	v.S3 = &s3
+}
+
+// sumOfLostKeys changes with the blobs that reports name as having no good bytes.
+func sumOfLostKeys(troubled placement.View) (sum uint64) {
+	for _, vol := range troubled.Volumes {
+		if !volume.IsReserved(vol.Entry.Spec.Collection) {
+			continue
+		}
+		for _, c := range vol.Copies {
+			for _, id := range c.Report.FilesWithoutBytes() {
+				sum += uint64(id.Key)
+			}
+		}
+	}
+	return sum
+}
+
+// isLeftToNames reports whether the leader of the names finds out what files of e without good bytes
+// cost. They may be garbage, or an accepted loss.
+func (a *adviser) isLeftToNames(e *volume.Entry) bool {
+	return a.view.S3.LostBlobs() != nil && e.Spec.Collection == volume.ReservedCollection(a.view.S3.Store)
+}

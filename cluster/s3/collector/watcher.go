@@ -1,0 +1,213 @@
+package collector
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/volume"
+	"weedd/volume/tick"
+)
+
+// Watched is what a Watcher needs of a collection.
+type Watched interface {
+	Volumes
+	// Doubt returns cluster.ViewS3.Doubt, and what Damaged would return at the same moment.
+	Doubt(ctx context.Context) (string, map[volume.FileID]bool, error)
+	// Entries returns those of the volumes that List would return.
+	Entries(ctx context.Context) (map[volume.ID]volume.Entry, error)
+}
+
+const (
+	// A Watcher asks for the doubt after quietPause, or after busyPause while it has work or objects
+	// lack blobs. It asks settlePause after a change of the catalog, and never more often.
+	quietPause  = 10 * time.Second
+	busyPause   = 2 * time.Second
+	settlePause = 250 * time.Millisecond
+	// floorPause is how often it reads the floor while no object lacks a blob.
+	floorPause = time.Hour
+	// recountRest is how many times longer than its check a volume rests before writes to the names
+	// have it checked again.
+	recountRest = 10
+)
+
+// Watcher counts the blobs that objects lack. It checks all volumes when it starts and when the floor
+// has risen, and otherwise only those that may have changed. It writes nothing. It outlives terms.
+// Safe for concurrent use.
+type Watcher struct {
+	loss atomic.Pointer[cluster.S3Loss]
+}
+
+// Loss returns what w has found in this term.
+func (w *Watcher) Loss() *cluster.S3Loss {
+	if loss := w.loss.Load(); loss != nil {
+		return loss
+	}
+	return new(cluster.S3Loss)
+}
+
+// Run watches a store until ctx ends. decided returns a channel that is closed at the next change of
+// the catalog. Calls must not overlap.
+func (w *Watcher) Run(ctx context.Context, store names.Store, volumes Watched, decided func() <-chan struct{}, log *slog.Logger) {
+	defer w.loss.Store(nil)
+	t := &tally{store: Store{store, volumes}, volumes: volumes, found: map[volume.ID]*finding{}, publish: w.loss.Store}
+	for ctx.Err() == nil {
+		changed, pause := decided(), quietPause
+		err := t.update(ctx)
+		if err != nil && ctx.Err() == nil {
+			log.Debug("cannot check the blobs of all objects now", "err", err)
+		}
+		if err != nil || t.loss.Blobs > 0 {
+			pause = busyPause
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.After(pause):
+		case <-changed:
+			select {
+			case <-ctx.Done():
+			case <-time.After(settlePause):
+			}
+		}
+	}
+}
+
+// tally is the knowledge of one term.
+type tally struct {
+	store   Store
+	volumes Watched
+	publish func(*cluster.S3Loss)
+
+	found     map[volume.ID]*finding // for each volume that has rows
+	listed    bool                   // found has the stamps that go with doubt
+	doubt     string
+	summary   names.Summary
+	summaryAt time.Time
+	loss      cluster.S3Loss
+}
+
+// finding is the result of the last check of a volume.
+type finding struct {
+	stamp     stamp
+	due       bool // it must be checked again
+	lost      Amount
+	index     uint64 // of the names before the check
+	restUntil time.Time
+}
+
+// stamp changes whenever a volume may have lost blobs, or got them back.
+type stamp struct {
+	epoch  volume.Epoch // 0 if the volume is gone
+	damage volume.Key   // the sum of the damaged keys
+}
+
+// update checks the volumes that are due. A volume that fails stays due, and the others go on.
+func (t *tally) update(ctx context.Context) error {
+	doubt, damaged, err := t.volumes.Doubt(ctx)
+	if err != nil {
+		return fmt.Errorf("ask the leading master: %w", err)
+	}
+	if doubt != t.doubt {
+		t.doubt, t.listed = doubt, false
+	}
+	if err := t.readSummary(ctx); err != nil {
+		return err
+	}
+	if !t.listed {
+		if err := t.list(ctx, damaged); err != nil {
+			return err
+		}
+	}
+	var failed error
+	for _, id := range slices.Sorted(maps.Keys(t.found)) {
+		if err := t.check(ctx, id, damaged); err != nil {
+			failed = fmt.Errorf("volume %d: %w", id, err)
+		}
+	}
+	if failed == nil {
+		t.loss.Known, t.loss.Checked = true, doubt
+		t.publish(new(t.loss))
+	}
+	return failed
+}
+
+// readSummary makes all volumes due when the floor has risen: an upload that was under way during a
+// loss gives its lost blobs a name only afterwards.
+func (t *tally) readSummary(ctx context.Context) error {
+	if t.listed && t.loss.Blobs == 0 && time.Since(t.summaryAt) < floorPause {
+		return nil
+	}
+	summary, err := t.store.summary(ctx)
+	if err != nil {
+		return err
+	}
+	if summary.Floor != t.summary.Floor {
+		t.listed = false
+		for _, f := range t.found {
+			f.due = true
+		}
+	}
+	t.summary, t.summaryAt = summary, time.Now()
+	return nil
+}
+
+// list finds the volumes that have rows, and makes those due whose stamps have changed. So are
+// those with one copy, which can go back in time within an epoch. It reads one row of each volume.
+func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool) error {
+	entries, err := t.volumes.Entries(ctx)
+	if err != nil {
+		return fmt.Errorf("list the volumes: %w", err)
+	}
+	damage := map[volume.ID]volume.Key{}
+	for id := range damaged {
+		damage[id.Volume] += id.Key
+	}
+	for next := volume.ID(1); next != 0; {
+		rows, err := t.store.rows(ctx, names.BlobRows{After: volume.FileID{Volume: next}, Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(rows) == 0 {
+			break
+		}
+		id := rows[0].Blob.ID.Volume
+		now := stamp{entries[id].Epoch, damage[id]}
+		if f := t.found[id]; f == nil {
+			t.found[id] = &finding{stamp: now, due: true}
+		} else if f.stamp != now || len(entries[id].InSync) == 1 {
+			f.stamp, f.due = now, true
+		}
+		next = id + 1
+	}
+	t.listed = true
+	return nil
+}
+
+// check counts the lost blobs of a volume if it is due. A volume that lacks some is also counted after a
+// write to the names, which may have repaired or deleted their objects, or accepted the loss.
+func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.FileID]bool) error {
+	f, began := t.found[id], time.Now()
+	mayBeMended := f.lost.Blobs > 0 && f.index != t.summary.Index && !began.Before(f.restUntil)
+	if !f.due && !mayBeMended {
+		return nil
+	}
+	w := &walk{store: t.store, damaged: damaged, oneVolume: true, bare: true, step: Step{Next: &Cursor{Phase: CheckingNames, Volume: id}}}
+	for w.step.Next != nil {
+		if _, err := w.checkNames(ctx, *w.step.Next); err != nil {
+			return err
+		}
+		w.step.Missing = nil // there may be millions
+	}
+	lost := w.step.Counts.Missing
+	t.loss.Blobs += lost.Blobs - f.lost.Blobs
+	t.loss.Bytes += lost.Bytes - f.lost.Bytes
+	t.publish(new(t.loss))
+	*f = finding{stamp: f.stamp, lost: lost, index: t.summary.Index, restUntil: time.Now().Add(recountRest * time.Since(began))}
+	return nil
+}

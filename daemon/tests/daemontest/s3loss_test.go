@@ -1,0 +1,127 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/daemon/config"
+	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
+)
+
+// awaitUnhealthy waits until the status has the texts. Meanwhile it must never say "healthy".
+func (d s3Desk) awaitUnhealthy(texts ...string) {
+	d.T.Helper()
+	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+		exit, out := d.try(wholeLine)
+		switch {
+		case strings.Contains(out, "  healthy") || time.Since(began) > time.Minute:
+			d.T.Fatalf("waiting for %q:\n%s", texts, out)
+		case exit == 0 && hasAll(out, texts):
+			return
+		}
+	}
+}
+
+func singleCopies(cfg *config.Config) {
+	cfg.Master.DefaultReplication, cfg.Master.WritableVolumes = 0, 1
+}
+
+var oneFullNode = []cluster.Role{cluster.RoleMaster | cluster.RoleVolume}
+
+func TestAForgottenVolumeIsNotHealthyUntilItsLossIsRepairedOrAccepted(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startBlobLab(t, oneFullNode, singleCopies)
+		n, d, h := l.Nodes[0], s3Desk{l.Cluster}, &s3BackupHost{backupHost: newBackupHost(t, l.Cluster)}
+		saved := l.bytes(100)
+		l.must(n, http.MethodPut, "/saved", saved)
+		h.backUp()
+		h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{}})
+		l.must(n, http.MethodPut, "/held", l.bytes(2*labBlobSize))
+		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, UpdateObject: &names.UpdateObject{Key: "held", LegalHold: new(true)}})
+		id := l.blobsOf("held")[0].ID.Volume
+		d.await(wholeLine, 0, isHealthy)
+
+		l.Expect(warnings.StateLost...)
+		n.Stop()
+		files, _ := filepath.Glob(strings.TrimSuffix(copyOf(n, id), "dat") + "*")
+		for _, path := range files {
+			if err := os.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.Start()
+		d.await("weedd forget "+id.String(), 2, "2 objects of S3 (2 in photos) cannot be read without")
+		d.await("weedd forget --yes "+id.String(), 0)
+		d.awaitUnhealthy("objects are lost", "they lack 3 blobs", "run weedd restore DIR s3:// --repair, where DIR", "weedd s3 check --accept-loss")
+		d.awaitPage(n, "/", "Objects are lost")
+		d.awaitPage(n, "/metrics", "weedd_s3_lost_blobs 3\n")
+		n.Kill()
+		n.Start()
+		d.awaitUnhealthy("they lack 3 blobs")
+
+		h.restore(0, "s3:// --repair")
+		l.expect(n, "/saved", saved)
+		d.awaitUnhealthy("they lack 2 blobs")
+		d.await(d.awaitProblem("objects-lost").Command, 0, "accepted: blob", "photos/held")
+		d.await(wholeLine, 0, "  healthy")
+		n.Kill()
+		n.Start()
+		d.await(wholeLine, 0, "  healthy")
+		d.await("weedd s3 check", 0, "accepted: blob")
+	})
+}
+
+func TestTheStatusKnowsOfDamagedBlobsAndOfACopyThatWentBackInTime(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startBlobLab(t, []cluster.Role{cluster.RoleMaster, cluster.RoleVolume}, singleCopies)
+		gateway, n, d := l.Nodes[0], l.Nodes[1], s3Desk{l.Cluster}
+		data := l.bytes(100)
+		l.must(gateway, http.MethodPut, "/damaged", data)
+		path := copyOf(n, l.blobsOf("damaged")[0].ID.Volume)
+		n.Stop()
+		snapshot := t.TempDir()
+		disk := n.Config.Volume.Disks[0].Path
+		if err := os.CopyFS(snapshot, os.DirFS(disk)); err != nil {
+			t.Fatal(err)
+		}
+		n.Start()
+		l.must(gateway, http.MethodPut, "/newer", l.bytes(100))
+		d.await(wholeLine, 0, "  healthy")
+
+		n.Stop()
+		if err := os.RemoveAll(disk); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.CopyFS(disk, os.DirFS(snapshot)); err != nil {
+			t.Fatal(err)
+		}
+		n.Start()
+		d.awaitUnhealthy("they lack 1 blob ", "the masters know of no backup")
+		l.must(gateway, http.MethodDelete, "/newer", nil)
+		d.await(wholeLine, 0, "  healthy")
+
+		l.Expect(warnings.Damaged...)
+		flip(t, path, data)
+		if status, body, err := n.Do(http.MethodPost, "/admin/scrub", nil); err != nil || status/100 != 2 {
+			t.Fatalf("scrub: %d %s %v", status, body, err)
+		}
+		d.await(wholeLine, 0, "not known yet")
+		d.awaitUnhealthy("they lack 1 blob ")
+		n.Stop()
+		n.Start()
+		d.awaitUnhealthy("they lack 1 blob ")
+		d.await("weedd s3 check --accept-loss", 0, "photos/damaged")
+		d.await(wholeLine, 0, "  healthy")
+	})
+}
