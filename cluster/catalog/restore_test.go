@@ -167,6 +167,26 @@ func TestOnlyTheSameVolumeIsRestoredUnderANumber(t *testing.T) {
 }
 
 // Rule R27.
+func TestOnlyTheNumberOfADeletedVolumeIsReused(t *testing.T) {
+	t.Parallel()
+	v := backedUp(1, "A")
+	v.Reuse = true
+	inUse := withVolume("B")
+	for name, c := range map[string]*catalog.Catalog{"in use": inUse, "forgotten": first(inUse.Apply(deleteCommand(1, true)))} {
+		if _, _, err := restore(c, "A", v); !errors.Is(err, volume.ErrExists) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	reused, _ := mustRestore(t, first(inUse.Apply(deleteCommand(1, false))), "A", v)
+	again, _ := mustRestore(t, first(reused.Apply(deleteCommand(1, false))), "B", backedUp(1, "A"))
+	for _, c := range []*catalog.Catalog{reused, again} {
+		if c.SharesVolume(1, "B", "B") || !c.SharesVolume(1, "B", "A") {
+			t.Error("the number does not mean the restored volume alone")
+		}
+	}
+}
+
+// Rule R27.
 func TestAVolumeStaysClosedUntilItIsRestored(t *testing.T) {
 	t.Parallel()
 	v := backedUp(1, "A")

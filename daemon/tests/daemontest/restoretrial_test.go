@@ -78,12 +78,20 @@ func TestObjectsOfATrialMoveOutOfTheWayOfARestore(t *testing.T) {
 	})
 }
 
-func TestAVolumeOfATrialStaysWhileABackupOrAnUploadNeedsIt(t *testing.T) {
+func TestAVolumeOfATrialStaysWhileAnObjectOrABackupNeedsIt(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		files := h.backUpFilesAndRebuild(1)
 		h.s3("PUT", "/trial", "")
 		h.s3("PUT", "/trial/first", "first")
+
+		// The leader does not take the command's word that the objects have moved.
+		h.c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{1}}})
+		asked := cluster.RestoreVolume{Volume: 1, Origin: "other", Restoring: volume.Restoring{Log: volume.LogPrefix{End: 8}}}
+		out, err := h.c.TryOperate(cluster.Operation{Restore: &cluster.Restore{Cluster: "other", Reuse: true, Volumes: []cluster.RestoreVolume{asked}}})
+		if err != nil || out.Restore[0].State != cluster.RestoreRefused {
+			t.Fatalf("%+v, %v", out.Restore, err)
+		}
 
 		// A backup of the new cluster needs the old blobs.
 		h.do(names.Command{Hold: &names.Hold{ID: "backup", For: time.Hour}})
@@ -95,11 +103,22 @@ func TestAVolumeOfATrialStaysWhileABackupOrAnUploadNeedsIt(t *testing.T) {
 		}
 		h.do(names.Command{Hold: &names.Hold{ID: "backup"}})
 
+		h.restore(0, "", "in place of this cluster's own")
+		h.wantObject("/trial/first", "first")
+		h.wantFiles(files)
+	})
+}
+
+func TestAVolumeOfATrialStaysWhileAnUploadNeedsIt(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		files := h.backUpFilesAndRebuild(1)
+		h.s3("PUT", "/trial", "")
 		data := bytes.Repeat([]byte("x"), 2<<20+1000)
 		finish := h.beginPut("/trial/slow", data, 2<<20+1)
-		status := make(chan int)
+		status := make(chan int, 1)
 		time.AfterFunc(10*time.Second, func() { status <- finish() })
-		h.restore(0, "", "restored 1 volume")
+		h.restore(0, "", "restored 3 volumes", "in place of this cluster's own volume 1")
 		if got := <-status; got != http.StatusOK {
 			t.Fatalf("the upload got %d", got)
 		}
