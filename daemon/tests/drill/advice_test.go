@@ -35,6 +35,7 @@ func (w *world) followAdvice() cluster.View {
 		w.helpToStart()
 		view, healthy := w.statusOfAll()
 		view.Problems = slices.DeleteFunc(view.Problems, w.accepted)
+		healthy = healthy && !strings.HasPrefix(view.Health(), "not known yet")
 		if healthy && len(view.Problems) == 0 && !w.startForgotten() && !w.undoDrains(view) && w.showsAll(view) {
 			if good++; good == 3 {
 				return view
@@ -217,6 +218,10 @@ func (a advice) follow() bool {
 		return a.startHost()
 	case strings.HasPrefix(a.Command, "timedatectl"):
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
+	case a.Type == "objects-lost":
+		return a.sure() && a.repairObjects()
+	case slices.Contains(namesLossTypes, a.Type):
+		return a.sure() && a.recoverObjects()
 	case recoverNamesPattern.MatchString(a.First):
 		return a.sure() && a.recoverNames()
 	case strings.HasPrefix(a.Command, "weedd recover"):
@@ -232,7 +237,7 @@ func (a advice) follow() bool {
 	case says("replace the disk and undo the drain") && d != nil:
 		return a.replaceDisk(h, d)
 	case says("free space on that disk") && d != nil:
-		d.size = diskSize
+		d.size = d.capacity
 		d.apply()
 		return true
 	case says("give up the drain") && a.undoDrains(a.healthyDrains()):
@@ -253,8 +258,6 @@ func (a advice) follow() bool {
 		})
 	case strings.HasPrefix(a.Command, "weedd collection delete"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
-	case a.Command == "weedd s3 check":
-		return a.sure() && a.deleteDamagedObjects()
 	case says("repeat weedd restore") && a.backups.repeatRestore():
 		return true
 	case says("permanently lost, and add --yes"):
@@ -420,22 +423,6 @@ func (a advice) deleteDamaged() bool {
 	return a.typeIn("")
 }
 
-// deleteDamagedObjects deletes the objects that weedd s3 check lists. If there are none, the damaged blob
-// is garbage or an orphan, and the operator waits.
-func (a advice) deleteDamagedObjects() bool {
-	a.clients.pause()
-	report, passed := a.runS3Check()
-	switch {
-	case len(report.MissingBlobs) > 0:
-		a.files.assessTails()
-		a.deleteObjectsOf(report.MissingBlobs)
-	case passed && report.Garbage.Blobs == 0:
-		a.blame(wrongClock) // files expire
-		a.passTwoDays()
-	}
-	return true
-}
-
 // hasState reports whether a host has the raft state of a cluster.
 func (h *host) hasState() bool {
 	_, err := os.Stat(h.raftDir())
@@ -478,9 +465,7 @@ func (a advice) recoverNames() bool {
 	a.Command = recoverNamesPattern.FindString(a.First)
 	return a.restartWith(cmp.Or(a.hostAt(addressPattern.FindString(a.First+a.What)), a.masters()[0]), func(h *host) {
 		a.blame(namesLost)
-		if strings.Contains(a.recoverOn(h), "--empty-names") && len(a.masters()) == 1 {
-			a.recoverOn(h, "--empty-names")
-		}
+		a.recoverOn(h)
 	})
 }
 

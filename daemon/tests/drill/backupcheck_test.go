@@ -4,6 +4,7 @@ package drill
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -72,10 +73,10 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 	s.s3 = run.Names != nil
 	w, other := b.w, b.w.foundAnother("backup"+run.number(), s)
 	defer other.killAll()
-	stdout, stderr, code := other.operator.exec(b.disk, other.operator.withMasters("restore", backupDir, "--at", run.number())...)
-	w.journal.note("$ weedd restore --at %d, into %s\n%s%sexit code %d", run.Number, s.hosts, stdout, stderr, code)
-	if code != map[bool]int{true: 0, false: exitIncomplete}[run.IsComplete] {
-		w.fail(checkBackup, "backup %d is complete: %t, and its restore exits with %d:\n%s%s", run.Number, run.IsComplete, code, stdout, stderr)
+	if w.shape.tried && run.isFinal && run.s3.hasBucket {
+		b.restoreAfterTrialLocked(run, other)
+	} else {
+		b.restoreIntoLocked(run, other, map[bool]int{true: 0, false: exitIncomplete}[run.IsComplete])
 	}
 	listed, servers := other.list(checkBackup), other.addresses.Load().servers
 	for i, f := range w.files.list() {
@@ -86,6 +87,7 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 		r := other.readRestored(choose(i, servers...), f, states)
 		switch l, isListed := listed[f.id]; {
 		case !r.answered() && mayLackChunks(f, states):
+		case slices.Contains(states, gone) && strings.Contains(r.text, "only S3 may use"): // its volume is newer than the run, and S3 has got the number
 		case !r.answered() || !slices.Contains(states, r.content):
 			w.fail(checkBackup, "%s is wrong in backup %d: %s, and it must be one of %v", f.id, run.Number, r, states)
 		case isListed && (f.ttl == 0 || timed) && !f.expiresAt(l.Expires):
@@ -98,6 +100,34 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 			w.fail(checkBackup, "after the restore of backup %d: %v", run.Number, err)
 		}
 	}
+}
+
+// restoreIntoLocked restores a run into another cluster, and fails unless the command exits with want.
+func (b *backups) restoreIntoLocked(run *savedRun, other *world, want int, more ...string) {
+	args := append([]string{"restore", backupDir, "--at", run.number()}, more...)
+	stdout, stderr, code := other.operator.exec(b.disk, other.operator.withMasters(args...)...)
+	b.w.journal.note("$ weedd %s, into %s\n%s%sexit code %d", strings.Join(args, " "), other.shape.hosts, stdout, stderr, code)
+	if code != want {
+		b.w.fail(checkBackup, "weedd %s exits with %d instead of %d:\n%s%s", strings.Join(args, " "), code, want, stdout, stderr)
+	}
+}
+
+// restoreAfterTrialLocked restores a run into a cluster that somebody has tried out, with an object and with a key of the
+// application's name. The restore must say that the key is another, and the object must outlive it.
+func (b *backups) restoreAfterTrialLocked(run *savedRun, other *world) {
+	const body = "does it work?"
+	namesake := credentials{appKey.name, "DRILLTRIAL", "the-secret-of-the-trial"}
+	other.s3.addKey(namesake, "--create-buckets")
+	p := place{other.s3, other.addresses.Load().gateways[0], "trial"}
+	p.mustSend(s3Request{method: http.MethodPut, as: namesake})
+	p.mustSend(s3Request{method: http.MethodPut, path: "first", body: []byte(body), as: namesake})
+	b.restoreIntoLocked(run, other, exitIncomplete)
+	if r := p.mustSend(s3Request{method: http.MethodGet, path: "first", as: namesake}); string(r.body) != body {
+		b.w.fail(checkBackup, "after the restore, an object of the new cluster has the bytes %.20q", r.body)
+	}
+	p.mustSend(s3Request{method: http.MethodDelete, path: "first", as: namesake})
+	p.mustSend(s3Request{method: http.MethodDelete, as: namesake})
+	b.restoreIntoLocked(run, other, 0, "s3://", "--replace-key", appKey.name)
 }
 
 // mayLackChunks reports whether a file was stored or deleted chunk by chunk during a run.

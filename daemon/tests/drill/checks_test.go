@@ -21,6 +21,7 @@ const (
 	checkRest   = "rest"   // the cluster comes to rest
 	checkLog    = "log"    // no warning without a fault that explains it
 	checkBackup = "backup" // each backup keeps its promise
+	checkSpace  = "space"  // small disks get their space back
 	checkList   = "ls"     // the listing has exactly the files
 
 	checkObjects = "objects" // S3 is linearizable, and each name has its bytes
@@ -187,11 +188,12 @@ func inspect(w *world, _ *host, _ step) {
 	w.clients.pause()
 	w.operator.running.Wait()
 	w.sleep(noticeTime)
-	if _, healthy := w.operator.status(); healthy && !w.files.latent && !w.chapter.has(restored|stateLost) {
+	if view, healthy := w.operator.status(); healthy && !w.files.latent && !w.chapter.has(restored|stateLost) {
 		err := w.readAnywhere()
 		if _, still := w.operator.status(); still && err != nil {
 			w.fail(checkStatus, "the cluster is healthy, and %v", err)
 		}
+		w.inspectObjects(view)
 		if view, whole := w.operator.status("--whole"); whole {
 			w.checkRedundancy(view)
 		}

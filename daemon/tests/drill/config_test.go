@@ -61,11 +61,17 @@ func (h *host) configure() config.Config {
 		if w.chapter.has(stateLost) { // as the key's help advises for a single master
 			add(`alone_after = "5s"`)
 		}
-		add("volume_size_limit = \"%dMiB\"\nwritable_volumes = %d\nrepair_after = %q", s.volumeMiB, s.writable, s.repairAfter)
+		if !s.small {
+			add("volume_size_limit = \"%dMiB\"", s.volumeMiB)
+		}
+		add("writable_volumes = %d\nrepair_after = %q", s.writable, s.repairAfter)
 		add("code_after = %q\ncode_shards = %q\nbalance = %q", s.codeAfter, s.shards, []string{"on", "on", "off"}[h.reloads%3])
 	}
-	if h.master && w.hasS3 {
-		add("[s3]\ngarbage_after = %q", garbageAfter)
+	if h.master && w.hasS3 && !w.lacksPorts {
+		add("[s3]")
+		if !s.small {
+			add("garbage_after = %q", garbageAfter)
+		}
 	}
 	if h.server {
 		add("[volume]\nrepair_rate = %q", []string{"64MiB", "1MiB"}[h.reloads%2])

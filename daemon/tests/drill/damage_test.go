@@ -129,6 +129,25 @@ func flipByte(w *world, h *host, s step) {
 	w.files.assess()
 }
 
+// flipAllCopies damages some data in each log that has it.
+func (w *world) flipAllCopies(of content) {
+	for _, h := range w.present() {
+		for _, d := range h.disks {
+			files, names := volumeFiles(d)
+			for _, name := range slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".dat" }) {
+				for _, r := range parseLog(files[name]) {
+					if r.content == of && writeBack(d, baseOf(name)+".idx") {
+						w.journal.note("flip byte %d of %s:%s%s", r.dataAt, h, d.path, name)
+						d.fs.Flip(name, r.dataAt)
+					}
+				}
+			}
+		}
+	}
+	w.files.latent = true
+	w.files.assess()
+}
+
 // rowSize is the length of a row of .idx.
 const rowSize = 16
 

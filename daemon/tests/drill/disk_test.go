@@ -25,7 +25,8 @@ type disk struct {
 // A medium is a file system and its condition.
 type medium struct {
 	fs       *faultfs.FS
-	size     int64
+	capacity int64
+	size     int64          // less than capacity while another program has taken room
 	failing  []faultfs.Kind // the operations that fail
 	readOnly bool
 	delay    time.Duration   // of each write and sync
@@ -36,7 +37,7 @@ type medium struct {
 
 // replace puts a new, empty disk there.
 func (d *disk) replace(seed uint64) {
-	d.medium, d.unmounted = medium{fs: faultfs.New(seed), size: diskSize, broken: map[string]bool{}}, false
+	d.medium, d.unmounted = medium{fs: faultfs.New(seed), capacity: d.capacity, size: d.capacity, broken: map[string]bool{}}, false
 	d.apply()
 }
 

@@ -31,7 +31,7 @@ var themes = []theme{
 func draw(seed uint64) story {
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
-	return limitOpenFiles(seed, addTeamSteps(seed, addS3(seed, s)))
+	return limitOpenFiles(seed, addSmallDisks(seed, addTeamSteps(seed, addS3(seed, s))))
 }
 
 // limitOpenFiles has the volumes of a third of the stories reopen their files all the time. Closed files
@@ -41,6 +41,17 @@ func limitOpenFiles(seed uint64, s story) story {
 	if seed%3 == 2 && !removes && !slices.Contains(measuredSeeds, seed) {
 		s.shape.openFiles = 3 * s.shape.disks
 	}
+	return s
+}
+
+// addSmallDisks begins every tenth story by wearing out small disks, unless their number makes that costly.
+func addSmallDisks(seed uint64, s story) story {
+	const mostDisks = 4
+	if seed%10 != 3 || strings.Count(s.shape.hosts, "v")*s.shape.disks > mostDisks {
+		return s
+	}
+	s.shape.small, s.shape.slots = true, 30
+	s.steps = append([]step{{verb: choose(int(seed/10), "fill-disks", "overwrite-disks"), after: time.Second}, {verb: "recover-by-advice"}}, s.steps...)
 	return s
 }
 
@@ -88,6 +99,7 @@ func addS3(seed uint64, s story) story {
 		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)+1), next)
 	}
 	s.shape.team = seed%8 == 2 // it costs as much as the rest of a story
+	s.shape.nightly, s.shape.tried = seed%3 == 0, seed%3 == 1
 	if r.IntN(4) == 0 {
 		s.steps = insertStep(r, s.steps, r.IntN(len(s.steps)/2+1), step{verb: "enable-s3", pick: r.IntN(1000)})
 		return s

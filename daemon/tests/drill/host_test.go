@@ -66,8 +66,9 @@ const restartPause = 2 * time.Second // RestartSec of the units
 func (w *world) newHost(roles string, rack int) *host {
 	h := &host{w: w, number: len(w.hosts) + 1, ip: w.newIP(), master: strings.Contains(roles, "m"), server: strings.Contains(roles, "v"), rack: rack}
 	if h.server {
+		capacity := map[bool]int64{true: smallDisk, false: diskSize}[w.shape.small]
 		for i := range w.shape.disks {
-			h.disks = append(h.disks, &disk{path: fmt.Sprintf("/srv/disk%d", i+1)})
+			h.disks = append(h.disks, &disk{path: fmt.Sprintf("/srv/disk%d", i+1), medium: medium{capacity: capacity}})
 		}
 	}
 	h.install()
@@ -145,6 +146,9 @@ func (h *host) start() {
 	o := daemon.Options{
 		Log: h.w.journal.logger(h.String(), &p.dead), Version: "drill", Memory: 1 << 30, VolumeFiles: h.w.shape.openFiles, Reload: p.reload,
 		Net: p.net, FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return h.w.now().Add(ahead) },
+	}
+	if h.w.shape.small {
+		o.MinFree = smallMinFree
 	}
 	h.process, h.retry = p, time.Time{}
 	go func() {

@@ -27,6 +27,8 @@ type objects struct {
 	everForgot bool
 	keptUntil  time.Time
 
+	acceptedLosses int // of blobs, in this chapter; only the goroutine of the steps uses it
+
 	surveys []survey
 	unsafe  map[blobID]bool    // in a tail that R25 allows to be cut
 	broken  map[volume.ID]bool // see files.broken
@@ -155,7 +157,7 @@ func (m *objects) newChapter() {
 		clear(m.active[:])
 		m.revoked = nil
 	}
-	m.forgetful, m.surveys = false, nil
+	m.forgetful, m.surveys, m.acceptedLosses = false, nil, 0
 	clear(m.unsafe)
 	clear(m.broken)
 }

@@ -72,7 +72,7 @@ func (w *world) promiseService() {
 	defer c.mu.Unlock()
 	c.service.ended = time.Now()
 	c.earlier, c.service = append(c.earlier, c.service), service{level: allServed}
-	if w.shape.slots < 30 || c.ever&disaster != 0 || w.replicationChanged { // a new volume may find no place
+	if w.shape.slots < 30 || w.shape.small || c.ever&disaster != 0 || w.replicationChanged { // a new volume may find no place
 		c.service.level = readsServed
 	}
 }

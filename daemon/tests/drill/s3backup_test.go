@@ -90,6 +90,9 @@ func (w *world) keptItems(items []names.Item, since time.Time) (kept []names.Ite
 		switch item.Blobs = nil; {
 		case item.Key != nil:
 			item.Key.Serial = 0
+			if w.shape.tried && item.Key.Name == appKey.name { // the key of the trial has got its secret
+				item.Key.Created = time.Time{}
+			}
 		case item.Bucket != nil:
 			item.Bucket.ID, item.Bucket.Usage = 0, names.Usage{}
 			clearChangingSettings(item.Bucket)

@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -136,12 +137,19 @@ func (w *world) checkFolder(f *folder) {
 	if !r.ok() {
 		w.fail(checkStatus, "the cluster is whole, and %s cannot be listed: %s", f.prefix, r)
 	}
+	w.checkStates(f, seen, began)
 	for key, etag := range seen {
-		if states := f.statesBetween(key, w.objects.sureBefore(began), began); !slices.Contains(states, etag) {
-			w.fail(checkObjects, "%s has the ETag %q, and must have one of %q", f.path(key), etag, states)
-		}
 		if w.objects.isForgetful() { // what is there now is owed from now on
 			f.end(f.begin(access{key: key, isWrite: true, isFound: true, etag: etag}), succeeded, etags{})
+		}
+	}
+}
+
+// checkStates checks the objects that a folder had at a time.
+func (w *world) checkStates(f *folder, seen etags, at time.Time) {
+	for key, etag := range seen {
+		if states := f.statesBetween(key, w.objects.sureBefore(at), at); !slices.Contains(states, etag) {
+			w.fail(checkObjects, "%s has the ETag %q, and must have one of %q", f.path(key), etag, states)
 		}
 	}
 }
@@ -168,25 +176,20 @@ func (w *world) runS3Check(flags ...string) (report s3Report, passed bool) {
 	return report, json.Unmarshal(stdout, &report) == nil && code == 0
 }
 
-// deleteLostObjects deletes what weedd s3 check reports, after checking that a fault has destroyed it.
+// deleteLostObjects deletes what weedd s3 check reports. The status is healthy, so the operator has accepted each loss.
 func (w *world) deleteLostObjects() {
 	report, passed := w.runS3Check()
-	if !passed && (len(report.MissingBlobs) == 0 || len(report.Skipped) > 0) {
+	missing := report.MissingBlobs
+	if !passed && (len(missing) == 0 || len(report.Skipped) > 0) {
 		w.fail(checkStatus, "the cluster is whole, and weedd s3 check fails: %+v", report)
 	}
-	w.deleteObjectsOf(report.MissingBlobs)
-}
-
-func (w *world) deleteObjectsOf(missing []collector.Missing) {
-	owners := map[string]*names.Object{}
-	for _, item := range w.exportAll() {
-		for _, blob := range slices.Concat(item.Blobs...) {
-			owners[blob.ID.String()] = item.Object
+	w.checkLosses(missing)
+	for _, m := range missing {
+		if !m.Accepted {
+			w.fail(checkStatus, "the cluster is healthy, and %s/%s lacks the blob %s", m.Bucket, m.Key, m.Blob)
 		}
 	}
-	for _, m := range missing {
-		w.checkLoss(m, owners[m.Blob])
-	}
+	owners := w.blobOwners()
 	gateway := w.addresses.Load().gateways[0]
 	for _, m := range missing {
 		if f, key := w.objects.findKey(m.Key); m.Bucket != bucketName {
@@ -196,6 +199,24 @@ func (w *world) deleteObjectsOf(missing []collector.Missing) {
 		} else if !w.s3.delete(gateway, f, access{key: key, ifMatch: owners[m.Blob].ETag}) {
 			w.fail(checkStatus, "the cluster is whole, and %s cannot be deleted", m.Key)
 		}
+	}
+}
+
+// blobOwners returns the version that each blob is of.
+func (w *world) blobOwners() map[string]*names.Object {
+	owners := map[string]*names.Object{}
+	for _, item := range w.exportAll() {
+		for _, blob := range slices.Concat(item.Blobs...) {
+			owners[blob.ID.String()] = item.Object
+		}
+	}
+	return owners
+}
+
+func (w *world) checkLosses(missing []collector.Missing) {
+	owners := w.blobOwners()
+	for _, m := range missing {
+		w.checkLoss(m, owners[m.Blob])
 	}
 }
 
@@ -241,6 +262,56 @@ func (w *world) readAllObjects(gateways []string) {
 			}
 		}
 	}
+}
+
+// inspectObjects fails if the status says that the cluster is healthy, and no gateway serves some object. Faults may be in
+// effect.
+func (w *world) inspectObjects(view cluster.View) {
+	if !saysHealthy(view) || !w.s3.ready.Load() || w.objects.isForgetful() {
+		return
+	}
+	err := w.readBucketAnywhere(bucketName, appKey)
+	for _, f := range w.team.features {
+		if w.team.isActive.Load() {
+			err = errors.Join(err, w.readBucketAnywhere(f.bucket(), teamKey))
+		}
+	}
+	if view, _ := w.operator.status(); err != nil && saysHealthy(view) && w.objects.acceptedLosses == 0 {
+		w.fail(checkStatus, "the cluster is healthy, and %v", err)
+	}
+}
+
+// readBucketAnywhere returns an error for the first version that no gateway serves.
+func (w *world) readBucketAnywhere(bucket string, as credentials) error {
+	gateways := slices.Clone(w.addresses.Load().gateways)
+	get := func(path string) (r s3Response, failures error) {
+		for i, gateway := range gateways {
+			r = w.s3.send(gateway, s3Request{bucket: bucket, method: http.MethodGet, path: path, as: as}, s3error.NoSuchVersion)
+			if r.ok() || r.code() == s3error.NoSuchVersion { // a rule or a request in doubt may have deleted it
+				gateways[0], gateways[i] = gateways[i], gateways[0] // it is asked first from now on
+				return r, nil
+			}
+			failures = errors.Join(failures, errors.New(r.String()))
+		}
+		return r, fmt.Errorf("no gateway serves %s/%s:\n%w", bucket, path, failures)
+	}
+	listing, err := get("?versions")
+	if err != nil {
+		return err
+	}
+	for _, v := range (place{c: w.s3, bucket: bucket}).parseVersions(listing) {
+		if v.etag == "" {
+			continue
+		}
+		r, err := get(versionPath(v))
+		if err != nil {
+			return err
+		}
+		if r.ok() && !bytes.Equal(r.body, w.objects.body(r.etag())) {
+			w.fail(checkObjects, "%s of %s has %d wrong bytes: %s", v, bucket, len(r.body), r)
+		}
+	}
+	return nil
 }
 
 // checkBlobRedundancy holds a status that passes --whole against the disks.
@@ -294,6 +365,9 @@ func (w *world) checkS3Rest() {
 	w.team.checkLater()
 	w.deleteObjects()
 	w.team.deleteAll()
+	if w.shape.small { // garbage has its default time
+		w.passTwoDays()
+	}
 	w.await("deleted objects keep their space", func() error {
 		w.operator.request(w.addresses.Load().masters[0], "/vol/vacuum?garbageThreshold=0.001")
 		return errors.Join(w.findUnnamedBlobs(collection), w.findLargeRecords(collection))

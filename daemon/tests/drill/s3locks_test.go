@@ -242,6 +242,22 @@ func restoreLocked(w *world, _ *host, s step) {
 	})
 }
 
+// damageLocked stores a locked version, makes a backup, and damages each copy of its bytes.
+func damageLocked(w *world, _ *host, _ step) {
+	t, b := w.team, w.backups
+	if !t.isActive.Load() {
+		return
+	}
+	body, lock := randomData(t.random, 1000), t.locks.retention(names.Governance, longRetention)
+	lock.isHeld = true
+	key := "damaged/" + t.remember(body)
+	t.at(lockBucket).send(s3Request{method: http.MethodPut, path: key, body: body, header: lock.headers()})
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.saveLocked(attempt{limit: impatience})
+	w.flipAllCopies(contentOf(body))
+}
+
 // checkPresent fails if a gateway says that a version is missing, or has another lock.
 func (f *lockFeature) checkPresent(p place, all ...version) {
 	for _, v := range all {

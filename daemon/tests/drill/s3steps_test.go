@@ -100,6 +100,22 @@ func enableS3(w *world, _ *host, s step) {
 	}
 }
 
+// closeS3 restarts all masters without the section [s3], as a mistake in their configuration would.
+func closeS3(w *world, _ *host, s step) {
+	restartAll := func(lacksPorts bool) {
+		w.lacksPorts = lacksPorts
+		for _, h := range w.masters() {
+			if h.responsive() {
+				w.blame(stopped)
+				h.stop()
+				h.start()
+			}
+		}
+	}
+	restartAll(true)
+	w.later(s.lasts, "S3 has its ports again", func() { restartAll(false) })
+}
+
 // loseNames removes the directory of the names from a master, from all but that one, or from all.
 func loseNames(w *world, h *host, s step) {
 	h = w.master(h)

@@ -37,6 +37,9 @@ type shape struct {
 	s3          bool   // the masters have the section from the start
 	openFiles   int    // that the volumes of a host keep open; 0 is no limit
 	team        bool   // S3 is also used with versions, locks, lifecycle rules, quotas and policies
+	small       bool   // the disks are small, and volumes and garbage have their default limits
+	nightly     bool   // a backup and a prune come between a loss of S3 and the advice
+	tried       bool   // the cluster for the last backup is tried out before the restore
 }
 
 func (s *shape) flags() *flag.FlagSet {
@@ -58,6 +61,9 @@ func (s *shape) flags() *flag.FlagSet {
 	f.BoolVar(&s.s3, "s3", false, "")
 	f.IntVar(&s.openFiles, "open-files", 0, "")
 	f.BoolVar(&s.team, "team", false, "")
+	f.BoolVar(&s.small, "small", false, "")
+	f.BoolVar(&s.nightly, "nightly", false, "")
+	f.BoolVar(&s.tried, "tried", false, "")
 	return f
 }
 

@@ -97,8 +97,14 @@ var verbs = []verb{
 	{"lead-names", 0, stopped, leadNames},
 	{"delete-locked", 0, 0, deleteLocked},
 	{"restore-locked", 0, 0, restoreLocked},
+	{"damage-locked", 0, damaged, damageLocked},
+	{"restore-behind-laggard", 0, died | partitioned | restored, restoreBehindLaggard},
+	{"close-s3", 0, stopped, closeS3},
 	{"pass-day", 0, 0, passDay},
 	{"await-whole", 0, 0, awaitWhole},
+
+	{"fill-disks", 0, diskTrouble, fillDisks},
+	{"overwrite-disks", 0, diskTrouble, overwriteDisks},
 
 	{"snapshot", 0, 0, takeSnapshot},
 	{"inspect", 0, 0, inspect},

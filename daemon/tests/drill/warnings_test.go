@@ -11,6 +11,9 @@ import (
 // disaster is every cause by which stored bytes are gone.
 const disaster = damaged | restored | stateLost
 
+// entriesDropped is logged by a master whose names have entries that a restored leader lacks.
+var entriesDropped = slices.Concat(warnings.NamesLost, []string{"this master's names of S3 have stopped"})
+
 // explainedBy has the warnings and errors that each cause explains. Every other one fails the story.
 var explainedBy = map[cause][]string{
 	operated:    warnings.Operated,
@@ -19,8 +22,8 @@ var explainedBy = map[cause][]string{
 	partitioned: warnings.Partitioned,
 	diskTrouble: slices.Concat(warnings.DiskTrouble, warnings.RecordDamaged), // what a backup cannot read is repaired
 	damaged:     warnings.Damaged,
-	restored:    warnings.Restored,
-	stateLost:   warnings.StateLost,
+	restored:    slices.Concat(warnings.Restored, entriesDropped),
+	stateLost:   slices.Concat(warnings.StateLost, []string{"the recovered names of S3 are not used"}), // the others still have theirs
 	namesLost:   warnings.NamesLost,
 	powerLost:   warnings.CopyDiffers,
 	wrongClock:  warnings.WrongClock,

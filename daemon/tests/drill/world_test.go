@@ -42,6 +42,7 @@ type world struct {
 
 	catalogRestored    bool // the only master was restored, and started without weedd recover
 	hasS3              bool
+	lacksPorts         bool // no master has the section [s3] just now
 	mayUseS3           bool // from the start, or from a step on
 	replicationChanged bool // that of the objects
 }
@@ -116,6 +117,9 @@ func play(t *testing.T, s story, dir string) {
 	w := newWorld(s.shape, dir, newJournal(t))
 	if s.shape.slots < 30 { // the last slot may go to another copy after the leader has chosen it
 		w.journal.log.Expect("could not create a volume", "copy is missing on this node", "ignored an order to drop", "deleting volumes", failedCopy)
+	}
+	if s.shape.small { // garbage stays until the disks are full
+		w.journal.log.Expect("data directory is full", "could not create a volume")
 	}
 	w.mayUseS3 = s.shape.s3 || slices.ContainsFunc(s.steps, func(s step) bool { return s.verb == "enable-s3" })
 	w.found()
@@ -260,6 +264,9 @@ func (w *world) newChapter() {
 	defer c.mu.Unlock()
 	c.causes, c.stops = 0, 0
 	w.journal.explainNothing()
+	if w.hasS3 && c.ever&damaged != 0 { // the blobs of deleted and repaired objects stay until their garbage is due
+		w.journal.log.Expect("a damaged record is kept as it is")
+	}
 }
 
 // later ends a fault after d.

@@ -1,0 +1,291 @@
+//go:build e2e
+
+package drill
+
+import (
+	"context"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/collector"
+	"weedd/cluster/s3/s3error"
+	"weedd/daemon/backupnames"
+	"weedd/volume/backup"
+)
+
+// This file follows the advice after S3 has lost bytes or names. The operator accepts only the loss that neither a
+// backup nor the disks can undo.
+
+var (
+	restorePattern = regexp.MustCompile(`weedd restore DIR s3://( --[a-z-]+)*`)
+	salvagePattern = regexp.MustCompile(`weedd s3 salvage --bucket ([a-z0-9-]+)`)
+
+	// namesLossTypes are the problems that tell of lost names.
+	namesLossTypes = []string{"sweep-spares", "names-dropped", "s3-left-over"}
+)
+
+// hasWholeNames reports whether all masters have the names, and no error comes first.
+func (a advice) hasWholeNames() bool {
+	isError := func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError }
+	return a.view.S3 != nil && a.view.S3.IsWhole() && !slices.ContainsFunc(a.view.Problems, isError)
+}
+
+func saysHealthy(v cluster.View) bool { return strings.HasPrefix(v.Health(), "healthy") }
+
+func (a advice) checkNotHealthy() {
+	if saysHealthy(a.view) {
+		a.fail(checkStatus, "the cluster is healthy, and has a loss: %s", describe(a.ViewProblem))
+	}
+}
+
+// repairObjects follows the advice for objects that lack bytes.
+func (a advice) repairObjects() bool {
+	if a.view.S3 == nil || !a.view.S3.IsWhole() {
+		return false
+	}
+	b := a.backups
+	a.clients.pause()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a.checkNotHealthy()
+	a.files.assessTails()
+	report, _ := a.runS3Check()
+	a.checkLosses(report.MissingBlobs)
+	saved := b.readObjectsLocked(b.runs...)
+	b.passNightLocked()
+	code := a.restoreLocked()
+	report, _ = a.runS3Check()
+	if m, found := a.findSaved(report.MissingBlobs, saved); found {
+		if code == 0 {
+			a.fail(checkAdvice, "the advised restore succeeds, and %s/%s still lacks the blob %s, which a backup has", m.Bucket, m.Key, m.Blob)
+		}
+		a.journal.note("a backup had %s/%s, so its loss is not accepted", m.Bucket, m.Key)
+		return true
+	}
+	a.objects.acceptedLosses += len(report.MissingBlobs)
+	return len(report.MissingBlobs) == 0 || a.typeIn(a.Command)
+}
+
+// restoreLocked types the restore that the advice names, if the operator has a backup of S3.
+func (a advice) restoreLocked() (code int) {
+	if !slices.ContainsFunc(a.backups.runs, func(r *savedRun) bool { return r.Names != nil }) {
+		return 0
+	}
+	line := restorePattern.FindString(a.First)
+	if line == "" {
+		a.fail(checkAdvice, "there is a backup, and the status advises no restore: %s", describe(a.ViewProblem))
+	}
+	args := strings.Fields(strings.Replace(line, "DIR", backupDir, 1))[1:]
+	_, _, code = a.backups.execLocked(attempt{limit: commandLimit}, a.operator.withMasters(args...)...)
+	return code
+}
+
+// passNightLocked stands for the timer that makes a backup and prunes the others, before the operator has seen a loss.
+func (b *backups) passNightLocked() {
+	if !b.w.shape.nightly || len(b.runs) == 0 {
+		return
+	}
+	b.saveLocked(attempt{limit: commandLimit})
+	b.mustRunLocked("backup", "prune", backupDir, "--keep-last", "1")
+	var list struct{ Backups []backup.Run }
+	stdout, _, _ := b.w.operator.exec(b.disk, "backup", "list", backupDir, "--json")
+	b.w.must(json.Unmarshal(stdout, &list))
+	b.runs = slices.DeleteFunc(b.runs, func(r *savedRun) bool {
+		return !slices.ContainsFunc(list.Backups, func(kept backup.Run) bool { return kept.Number == r.Number })
+	})
+}
+
+// readObjectsLocked returns the versions that some runs have with all their bytes.
+func (b *backups) readObjectsLocked(runs ...*savedRun) (all []backupnames.Object) {
+	for _, run := range runs {
+		if run.Names == nil || run.Names.Missing.Count > len(run.Names.Missing.Files) {
+			continue
+		}
+		dir, err := backup.Open(b.disk, backupDir)
+		b.w.must(err)
+		b.w.must(backupnames.Read(context.Background(), dir, run.Names, backupnames.Scope{}, backupnames.Visitor{Object: func(o *backupnames.Object) error {
+			if !slices.Contains(run.Names.Missing.Files, o.URL()) {
+				all = append(all, *o)
+			}
+			return nil
+		}}))
+	}
+	return all
+}
+
+// findSaved returns a missing blob of a version that is among the saved ones.
+func (w *world) findSaved(missing []collector.Missing, saved []backupnames.Object) (_ collector.Missing, found bool) {
+	owners := w.blobOwners()
+	for _, m := range missing {
+		o := owners[m.Blob]
+		if o != nil && slices.ContainsFunc(saved, func(s backupnames.Object) bool {
+			return s.Bucket == m.Bucket && s.Key == o.Key && s.Version == o.Version && s.ETag == o.ETag && s.Modified.Equal(o.Modified)
+		}) {
+			return m, true
+		}
+	}
+	return collector.Missing{}, false
+}
+
+// recoverObjects follows the advice after a loss of names: it restores, then salvages, and only then gives up the blobs.
+func (a advice) recoverObjects() bool {
+	if !a.hasWholeNames() {
+		return false
+	}
+	b := a.backups
+	a.clients.pause()
+	a.operator.running.Wait()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a.checkNotHealthy()
+	a.checkKeptNames()
+	owed := b.owedAfterLossLocked()
+	b.passNightLocked()
+	if i := slices.IndexFunc(b.runs, func(r *savedRun) bool { return r.Names != nil }); i >= 0 { // deleted objects will return
+		a.allowForgetting(b.runs[i].s3.sureBefore)
+		a.team.hasLoss = true
+	}
+	if code := a.restoreLocked(); code != 0 && code != exitIncomplete {
+		return true
+	}
+	present := a.etagsByFolder()
+	for _, o := range owed {
+		if f, key := a.objects.findKey(o.Key); present[f][key] == "" {
+			a.fail(checkAdvice, "%s was in the last backup before the loss, and the advised restore has not brought it back", o.Key)
+		}
+	}
+	if a.salvage() {
+		a.typeIn(a.Command + map[bool]string{true: " --yes"}[strings.HasPrefix(a.Command, "weedd collection delete")])
+	}
+	return true
+}
+
+// checkKeptNames holds the names to what they had to keep, before a restore hides what they have lost.
+func (w *world) checkKeptNames() {
+	present := w.etagsByFolder()
+	for _, f := range w.objects.list() {
+		w.checkStates(f, present[f], time.Now())
+	}
+}
+
+// etagsByFolder returns the objects of bucketName. It needs no access key.
+func (w *world) etagsByFolder() map[*folder]etags {
+	all := map[*folder]etags{}
+	for _, item := range w.export() {
+		if o := item.Object; o != nil {
+			f, key := w.objects.findKey(o.Key)
+			seen := all[f]
+			seen[key] = o.ETag
+			all[f] = seen
+		}
+	}
+	return all
+}
+
+// owedAfterLossLocked returns the objects of the last backup before the names could forget, as far as no client has
+// written them since.
+func (b *backups) owedAfterLossLocked() []backupnames.Object {
+	m := b.w.objects
+	for _, run := range slices.Backward(b.runs) {
+		if run.Names != nil && run.s3.hasBucket {
+			return slices.DeleteFunc(b.readObjectsLocked(run), func(o backupnames.Object) bool {
+				return o.Bucket != bucketName || m.wasWrittenSince(o.Key, run.s3.began)
+			})
+		}
+	}
+	return nil
+}
+
+// salvage types the advised command, checks what it has found, and removes its bucket. It reports whether the operator
+// may now give up the blobs.
+func (a advice) salvage() bool {
+	advised := salvagePattern.FindStringSubmatch(a.First)
+	if advised == nil {
+		a.fail(checkAdvice, "the status advises to give up blobs, and not to salvage them: %s", describe(a.ViewProblem))
+	}
+	owed, bucket := a.salvageable(), advised[1]
+	succeeded := a.operator.run(strings.Fields(advised[0])[1:]...)
+	var copies []names.Deletion
+	in := ""
+	for _, item := range a.exportAll() {
+		if item.Bucket != nil {
+			in = item.Bucket.Name
+		} else if item.Object != nil && in == bucket {
+			copies = append(copies, names.Deletion{Key: item.Object.Key})
+			delete(owed, etagOf(a.objects.body(item.Object.ETag))) // an object in parts has another ETag
+			delete(owed, item.Object.ETag)
+		}
+	}
+	for _, path := range owed {
+		if succeeded {
+			a.fail(checkAdvice, "%s has lost its name, the disks have its bytes, and weedd s3 salvage has not found it", path)
+		}
+		a.journal.note("%s is not salvaged yet", path)
+	}
+	for page := range slices.Chunk(copies, names.MaxPage) {
+		_, err := a.masters()[0].process.daemon.Load().Names().Store().Do(context.Background(), names.Command{
+			Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: bucket}, DeleteObjects: &names.DeleteObjects{Objects: page},
+		})
+		a.must(err)
+	}
+	a.operator.run("s3", "bucket", "remove", bucket)
+	return len(owed) == 0
+}
+
+// salvageable returns the paths of the acknowledged objects of one blob that have lost their names and kept their
+// bytes, by the MD5 of these. A disk that went back in time may have bytes that its volume no longer has.
+func (w *world) salvageable() map[string]string {
+	all := map[string]string{}
+	if w.chapter.has(restored) && slices.ContainsFunc(w.hosts, func(h *host) bool { return h.server && h.snapshot != nil }) {
+		return all
+	}
+	named := map[string]bool{}
+	for _, seen := range w.etagsByFolder() {
+		for _, etag := range seen {
+			named[etagOf(w.objects.body(etag))] = true
+		}
+	}
+	stored, now := w.readDisks().contents(), time.Now().Add(time.Millisecond)
+	for _, f := range w.objects.list() {
+		for key := range folderKeys {
+			states := f.statesBetween(key, now, now)
+			if body := w.objects.body(states[0]); len(states) == 1 && body != nil && stored[contentOf(body)] != 0 && !named[etagOf(body)] {
+				all[etagOf(body)] = f.path(key)
+			}
+		}
+	}
+	return all
+}
+
+// restoreBehindLaggard restores a master from a snapshot while a second one has missed some objects, and the third is
+// down. The first two then elect a leader that lacks these objects. Only the third can know of them, and must tell.
+func restoreBehindLaggard(w *world, h *host, s step) {
+	c := w.s3
+	h = w.master(h)
+	others := slices.DeleteFunc(w.masters(), func(o *host) bool { return o == h })
+	if len(others) != 2 || !c.ready.Load() {
+		return
+	}
+	laggard, witness, f := choose(s.pick, others...), choose(s.pick+1, others...), w.objects.newFolder()
+	takeSnapshot(w, h, s)
+	laggard.kill()
+	w.sleep(faultDelay)
+	isStored := c.put(witness.gatewayAddr(), f, access{}, s3Request{body: randomData(c.random, 100)})
+	w.sleep(replicationLag)
+	witness.kill()
+	restoreHost(w, h, step{pick: 1})
+	laggard.start()
+	w.sleep(noticeTime)
+	witness.start()
+	w.sleep(noticeTime)
+	_, r := c.get(witness.gatewayAddr(), f, 0, byteRange{})
+	view, _ := w.operator.status()
+	if isStored && r.code() == s3error.NoSuchKey && len(view.S3.Losses()) == 0 {
+		w.fail(checkStatus, "%s was acknowledged and has vanished, and the status tells of no lost names", f.path(0))
+	}
+}
