@@ -127,7 +127,7 @@ func (b *backups) restoreAfterTrialLocked(run *savedRun, other *world) {
 	}
 	p.mustSend(s3Request{method: http.MethodDelete, path: "first", as: namesake})
 	p.mustSend(s3Request{method: http.MethodDelete, as: namesake})
-	b.restoreIntoLocked(run, other, 0, "s3://", "--replace-key", appKey.name)
+	b.restoreIntoLocked(run, other, 0, "s3://", "--keys", "--replace-key", appKey.name)
 }
 
 // mayLackChunks reports whether a file was stored or deleted chunk by chunk during a run.

@@ -162,7 +162,9 @@ func (w *world) found() {
 	for range 30 {
 		w.sleep(time.Second)
 		view, healthy := w.operator.status("--whole")
-		view.Problems = slices.DeleteFunc(view.Problems, func(p cluster.ViewProblem) bool { return p.Type == "names-on-one-host" })
+		view.Problems = slices.DeleteFunc(view.Problems, func(p cluster.ViewProblem) bool {
+			return p.Type == "names-on-one-host" || p.Type == "masters-on-one-host"
+		})
 		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 && (!w.hasS3 || w.namesState().Phase == cluster.NamesOpen) {
 			return
 		}
