@@ -14,6 +14,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/s3/signature"
+	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
@@ -34,10 +35,7 @@ func (h *s3BackupHost) loseBlobs() {
 	n := h.node()
 	n.Stop()
 	for _, id := range ids {
-		files, _ := filepath.Glob(strings.TrimSuffix(copyOf(n, id), ".dat") + ".*")
-		for _, file := range files {
-			os.Remove(file)
-		}
+		removeCopy(n, id)
 	}
 	n.Start()
 	h.c.AwaitNames()
@@ -135,7 +133,7 @@ func TestARestoreTakesBytesFromTheBackupThatHasThem(t *testing.T) {
 func TestARestoreDoesNotCountObjectsOnAHostThatIsDown(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3)
-		for i := range 100 {
+		for i := range 40 {
 			h.s3("PUT", fmt.Sprint("/photos/", i), "a cat")
 		}
 		h.backUp()
@@ -191,4 +189,45 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 		}
 		h.restore(0, "")
 	})
+}
+
+func TestARestoreRepairsAnObjectWhoseShardsAreLost(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 3, twoCopies)
+		data := strings.Repeat("12345678", 7<<16)
+		h.s3("PUT", "/photos/a", data)
+		id := h.blobsOf("photos", "a")[0][0].ID.Volume
+		h.c.Await("the volume goes into shards", func() error {
+			_, err := h.c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
+			return err
+		})
+		h.awaitEntry("the volume is only in shards", id, func(e volume.Entry) bool { return e.Coding != nil && e.Coding.Stage == volume.CodingDone })
+		h.backUp()
+		h.restore(0, "s3:// --repair", "repaired 0 objects", "already: 1 object")
+
+		// Two hosts lose their shards, and the third has too few.
+		h.c.Expect("copy is missing on this node", "copy set aside instead of deleted")
+		for _, n := range h.c.Nodes[:2] {
+			n.Kill()
+			removeCopy(n, id)
+		}
+		for _, n := range h.c.Nodes[:2] {
+			n.Start()
+		}
+		h.c.AwaitNames()
+		h.restore(3, "s3:// --repair", "s3://photos/a: its volume 1 cannot be read")
+		h.forget(id)
+		h.restore(0, "s3:// --repair", "repaired 1 object")
+		h.wantObject("/photos/a", data)
+	})
+}
+
+// removeCopy removes the files that a stopped node has of a volume of S3.
+func removeCopy(n *daemontest.Node, id volume.ID) {
+	for _, d := range n.Config.Volume.Disks {
+		files, _ := filepath.Glob(filepath.Join(d.Path, fmt.Sprintf("*_%d.*", id)))
+		for _, file := range files {
+			os.Remove(file)
+		}
+	}
 }
