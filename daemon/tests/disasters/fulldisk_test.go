@@ -454,20 +454,29 @@ func TestAWriterThatOutrunsCompactionIsToldToSlowDown(t *testing.T) {
 
 // The primary has space, so only the follower can say that overwrites must wait.
 func TestOverwritesLeaveAFollowerTheRoomToCompact(t *testing.T) {
-	inScaledCluster(t, 2, bySameID, func(a *application) {
-		if err := a.put(0); err != nil {
-			a.t.Fatal(err)
-		}
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := smallDisks{nodes: 2, disk: scaledDisk, object: 512 << 10, way: bySameID, writers: 1}
+		a := d.start(t, func(_ int, cfg *config.Config) { cfg.Master.GarbageThreshold = 0 })
+		err := a.put(0)
+		primary := a.c.AwaitWhole().Volumes[0].Entry.Primary
 		for _, n := range a.c.Nodes {
-			if n.Self.ID == a.c.AwaitWhole().Volumes[0].Entry.Primary {
+			if n.Self.ID == primary {
 				n.Disk.SetSize(1 << 30)
-			} else {
-				n.Disk.SetSize(scaledDisk / 4)
 			}
 		}
 		time.Sleep(2 * time.Second)
-		if a.overwrite(200) {
-			a.t.Error("an overwrite was refused")
+		for i := 0; err == nil && i < 40; i++ {
+			err = a.put(0)
+		}
+		if err == nil || !strings.Contains(err.Error(), "room for a compaction") {
+			t.Fatalf("the last overwrite: %v", err)
+		}
+		if status, answer, err := a.c.Nodes[0].Master(http.MethodPost, "/vol/vacuum"); status != http.StatusOK {
+			t.Fatalf("vacuum: %d %s %v", status, answer, err)
+		}
+		if err := a.put(0); err != nil {
+			t.Error(err)
 		}
 	})
 }
