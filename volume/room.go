@@ -1,7 +1,7 @@
 package volume
 
 // A disk keeps the room to compact its largest volume. So that this room is small, a volume takes new
-// files only up to a share of its disk. DISKS.md has the whole argument.
+// files only up to a share of its disk. COMPACTION.md has the whole argument.
 
 const (
 	volumesPerDisk = 16      // a volume is full at this fraction of its disk
@@ -9,6 +9,10 @@ const (
 	// minGarbageDivisor divides the limit of a volume. Less garbage is not worth a compaction, even on
 	// a full disk.
 	minGarbageDivisor = 100
+
+	// A compaction leaves maxSpare free, or this fraction of a smaller disk.
+	maxSpare     = 8 << 20
+	spareDivisor = 64
 
 	recordOverhead = 28 // bytes of a record that DeletedB does not count: header, checksum and time
 	indexRowSize   = 16
@@ -26,6 +30,13 @@ func (d DiskReport) VolumeLimit(configured int64) int64 {
 
 // MinGarbage returns the least garbage for which a volume of this limit is compacted to make room.
 func MinGarbage(limit int64) int64 { return limit / minGarbageDivisor }
+
+// SpaceToCompact returns how many bytes must be free on a disk for new files of a size. On a nearly full
+// disk a compaction is what frees space, so little more is asked: half of what uploads leave for
+// deletions, and no more than the new files take.
+func SpaceToCompact(size int64, disk uint64) uint64 {
+	return uint64(size) + min(uint64(size), maxSpare, disk/spareDivisor)
+}
 
 // Stats returns the figures of r.
 func (r *CopyReport) Stats() Stats {

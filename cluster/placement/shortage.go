@@ -16,8 +16,6 @@ const (
 	shortMargin = 128 << 20
 	// shortThresholdDivisor divides master.garbage_threshold on such a disk.
 	shortThresholdDivisor = 3
-	// compactionSpare is what a volume server wants free besides the new files, unless they are smaller.
-	compactionSpare = 8 << 20
 	// maxCompaction is more than any compaction writes.
 	maxCompaction = 64 << 30
 )
@@ -171,9 +169,9 @@ func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 
 // disksWithoutRoom lists the disks of vol that cannot take new files of that size.
 func (c *candidates) disksWithoutRoom(vol *Volume, size int64) (out []Obstacle) {
-	needs := uint64(size + min(size, compactionSpare))
 	for _, h := range vol.Entry.InSync {
-		if d, ok := c.diskOfCopy(vol, h); ok && d.AllB > 0 && d.FreeB < needs {
+		d, ok := c.diskOfCopy(vol, h)
+		if needs := volume.SpaceToCompact(size, d.AllB); ok && d.AllB > 0 && d.FreeB < needs {
 			why := fmt.Sprintf("that needs %s in %s of node %s, and %s are free", cluster.Bytes(needs), d.Dir, h.Node, cluster.Bytes(d.FreeB))
 			out = append(out, Obstacle{Why: why, Lacks: int64(needs - d.FreeB), At: Location{Node: h.Node, Dir: d.Dir}})
 		}

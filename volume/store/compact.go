@@ -142,17 +142,14 @@ func (v *Volume) beginBuild(c Compaction) error {
 	return b.dat.write(front[:])
 }
 
-// checkCompactionSpace returns volume.ErrNoSpace if new files may not fit next to the old ones. On a
-// nearly full disk a compaction is what frees space, so little has to stay free: half of what
-// uploads leave for deletions, and no more than the new files take.
+// checkCompactionSpace returns volume.ErrNoSpace if new files may not fit next to the old ones.
 func (v *Volume) checkCompactionSpace() error {
 	space, err := v.opts.FS.Space(v.dir.Path)
 	if err != nil {
 		return err
 	}
 	need := v.demand().Needs
-	spare := func() uint64 { return min(uint64(need), v.opts.MinFree/8) }
-	fits := func() bool { return uint64(need)+spare() <= space.Free }
+	fits := func() bool { return volume.SpaceToCompact(need, space.All) <= space.Free }
 	if fits() {
 		return nil
 	}
@@ -163,7 +160,7 @@ func (v *Volume) checkCompactionSpace() error {
 	if fits() {
 		return nil
 	}
-	return volumedir.NoSpaceError("the new files", need, spare(), space.Free)
+	return volumedir.NoSpaceError("the new files", need, volume.SpaceToCompact(need, space.All)-uint64(need), space.Free)
 }
 
 // FinishCompaction copies the rest up to end, which must be both End and

@@ -568,6 +568,6 @@ func TestCompactionWithoutRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(t, write(v, record(t, v, 2, nil)))
-	fs.SetSpace(vfs.Space{All: 1 << 30, Free: 2000})
+	fs.SetSpace(vfs.Space{All: 1 << 30, Free: 2300}) // twice the new files
 	must(t, v.Compact(t.Context(), c, nil))
 }
