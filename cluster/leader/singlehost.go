@@ -167,7 +167,7 @@ func soleRoleProblems(v *cluster.View) []cluster.ViewProblem {
 			return []cluster.ViewProblem{withFirstStep(p, "if that matters, run masters on three hosts; they join by themselves")}
 		}
 	}
-	if v.S3 == nil || !v.S3.IsWhole() || len(masters) < 2 { // the port of a master that is down is not known
+	if v.S3 == nil || !v.S3.IsServed() || !v.S3.IsWhole() || len(masters) < 2 { // the port of a master that is down is not known
 		return nil
 	}
 	var host string
