@@ -21,12 +21,19 @@ func FindMissing(ctx context.Context, dir *backup.Dir, n *backup.Names, volumes 
 	return findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, lost: lost}, batchBlobs)
 }
 
+// EachAbsent calls absent for each blob of an object that volumes lack, mostly in the order of their ids.
+func EachAbsent(ctx context.Context, dir *backup.Dir, n *backup.Names, volumes map[volume.ID]backup.Volume, absent func(volume.FileID)) error {
+	_, err := findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, absent: absent}, batchBlobs)
+	return err
+}
+
 // blobCheck looks up the blobs of objects, which it knows by their places in the names.
 type blobCheck struct {
 	dir     *backup.Dir
 	names   *backup.Names
 	volumes map[volume.ID]backup.Volume
 	lost    map[volume.FileID]bool
+	absent  func(volume.FileID) // may be nil
 
 	batch   []blobUse
 	count   int     // of missing objects
@@ -96,7 +103,12 @@ func (c *blobCheck) lookUp(ctx context.Context, uses []blobUse, missing map[int6
 		return err
 	}
 	defer log.Close()
-	return log.FindAbsent(ctx, ids, func(i int) { missing[uses[i].object] = true })
+	return log.FindAbsent(ctx, ids, func(i int) {
+		missing[uses[i].object] = true
+		if c.absent != nil {
+			c.absent(ids[i])
+		}
+	})
 }
 
 func (c *blobCheck) nameMissing(ctx context.Context) (bulk.Missing, error) {

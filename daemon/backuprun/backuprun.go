@@ -96,7 +96,7 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 		return Result{}, err
 	}
 	result, err := r.commit(ctx, dir, saved)
-	if err == nil && result.Complete() && len(result.Losses) == 0 {
+	if err == nil && result.Sufficient() && len(result.Losses) == 0 {
 		r.reportToMasters(ctx, result.Began)
 	}
 	return result, err
@@ -125,6 +125,9 @@ func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved p
 	if err == nil {
 		r.s3.noteEarlierStores(saved, inventory.Store)
 		err = r.s3.check(ctx, r.copier.dir.Dir, saved, earlier, proven, r.options.Progress)
+	}
+	if err == nil && len(r.plan.unheard) == 0 {
+		err = r.s3.noteAcceptance(ctx, r.cluster.S3(), r.copier.dir.Dir, saved)
 	}
 	return saved, cmp.Or(context.Cause(ctx), err)
 }
@@ -280,7 +283,8 @@ func (r *run) summary(ctx context.Context) backup.Run {
 	}
 	summary := backup.Run{
 		Cluster: first.Cluster, Began: first.Now, Ended: first.Now.Add(time.Since(r.began)),
-		Ceiling: max(first.Ceiling, latest.Ceiling), MaxVolume: max(first.MaxVolume, latest.MaxVolume), Losses: r.s3.losses,
+		Ceiling: max(first.Ceiling, latest.Ceiling), MaxVolume: max(first.MaxVolume, latest.MaxVolume),
+		Losses: r.s3.losses, Accepted: r.s3.accepted,
 	}
 	for _, c := range first.Replications {
 		summary.Replications = append(summary.Replications, backup.Replication(c))

@@ -23,10 +23,11 @@ const exportAttempts = 5
 
 // savedNames is the part of a run that S3 adds. The zero value is that of a cluster without S3.
 type savedNames struct {
-	hold    *hold
-	names   *backup.Names // nil if they could not be read
-	missing []string      // says so then
-	losses  []backup.Loss
+	hold     *hold
+	names    *backup.Names // nil if they could not be read
+	missing  []string      // says so then
+	losses   []backup.Loss
+	accepted bool // see backup.Run.Accepted
 }
 
 // save commits the hold, and then stores the names. It returns only errors that end the run.

@@ -37,7 +37,7 @@ func BeforeLosses(runs []Run) (before []Run) {
 }
 
 // beforeLostBytes returns each run after which more objects lacked their bytes, back to the last run in
-// which none did. runs are oldest first.
+// which none did, or in which that loss was accepted. runs are oldest first.
 func beforeLostBytes(runs []Run) (before []Run) {
 	var later *Names
 	for _, r := range slices.Backward(runs) {
@@ -47,7 +47,7 @@ func beforeLostBytes(runs []Run) (before []Run) {
 		if later != nil && r.Names.Missing.Count < later.Missing.Count {
 			before = append(before, r)
 		}
-		if !r.Names.Missing.Any() {
+		if !r.Names.Missing.Any() || r.Accepted {
 			break
 		}
 		later = r.Names

@@ -26,7 +26,7 @@ type Plan struct {
 // Decision says whether a run stays.
 type Decision struct {
 	Run     Run
-	Good    bool // it was complete, follows no open loss, its names are there, and no segment of it is missing or too short
+	Good    bool // it was sufficient, follows no open loss, its names are there, and no segment of it is missing or too short
 	Keep    bool
 	Reasons []string // for Keep
 }
@@ -98,7 +98,7 @@ func (d *Dir) newPruner(ctx context.Context, policy retention.Policy) (*pruner, 
 	backups := make([]retention.Backup, len(refs.runs))
 	for i, r := range refs.runs {
 		afterLoss := len(r.Losses) > 0 || len(beforeLosses) > 0 && r.Number > beforeLosses[0].Number // a loss may be noticed late
-		backups[i] = retention.Backup{Time: r.Began, Good: r.Complete() && !afterLoss && !p.isUnreadable(r) && (r.Names == nil || len(p.names[r.Names.Sum]) > 0)}
+		backups[i] = retention.Backup{Time: r.Began, Good: r.Sufficient() && !afterLoss && !p.isUnreadable(r) && (r.Names == nil || len(p.names[r.Names.Sum]) > 0)}
 	}
 	for _, id := range refs.volumes {
 		if err := cmp.Or(ctx.Err(), p.markBroken(id, backups)); err != nil {

@@ -36,6 +36,8 @@ type Run struct {
 	NamesUnread bool `json:"s3_unread,omitempty"`
 	// Losses say that the cluster itself lacked names. The run may be complete all the same, but is not good.
 	Losses []Loss `json:"s3_losses,omitempty"`
+	// Accepted says that the run lacks only blobs of S3 whose loss the operator had accepted.
+	Accepted bool `json:"s3_accepted,omitempty"`
 
 	// Commit sets the other fields.
 
@@ -105,6 +107,9 @@ func (v Volume) Complete() bool { return !v.Missing.Any() && v.CarriedFrom.IsZer
 func (r Run) Complete() bool {
 	return len(r.Missing) == 0 && r.IncompleteVolumes == 0 && (r.Names == nil || !r.Names.Missing.Any())
 }
+
+// Sufficient reports whether the run had all files but those that the operator had given up.
+func (r Run) Sufficient() bool { return r.Complete() || r.Accepted }
 
 // The kinds of lines in a run file.
 const (

@@ -123,7 +123,7 @@ func (f *backupFlags) run(cmd *cobra.Command, path string) error {
 	} else {
 		_, err = fmt.Fprint(cmd.OutOrStdout(), describeResult(result))
 	}
-	if err == nil && !result.Complete() {
+	if err == nil && !result.Sufficient() {
 		err = command.WithExitCode(exitIncomplete, fmt.Errorf("backup %d is %s; `weedd status` says what the cluster needs", result.Number, runState(result.Run)))
 	}
 	return err
@@ -158,6 +158,9 @@ func describeResult(r backuprun.Result) string {
 		fmt.Fprintf(&b, "repaired %s\n", volume.Count(r.Repaired, "missing or damaged segment"))
 	}
 	b.WriteString(describeMissing(r.Run, r.Incomplete))
+	if r.Accepted {
+		b.WriteString("that loss was accepted\n")
+	}
 	return b.String()
 }
 
@@ -222,6 +225,8 @@ func runState(r backup.Run) string {
 		return "complete, but after a loss in S3"
 	case r.Complete():
 		return "complete"
+	case r.Accepted:
+		return "complete but for " + volume.Count(r.Names.Missing.Count, "object") + " whose loss was accepted"
 	case r.IncompleteVolumes == 0 && len(r.Missing) == 0:
 		return "incomplete: it lacks " + volume.Count(r.Names.Missing.Count, "object")
 	case r.IncompleteVolumes == 0 && r.NamesUnread:
