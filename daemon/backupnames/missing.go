@@ -21,9 +21,9 @@ func FindMissing(ctx context.Context, dir *backup.Dir, n *backup.Names, volumes 
 	return findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, lost: lost}, batchBlobs)
 }
 
-// EachAbsent calls absent for each blob of an object that volumes lack, mostly in the order of their ids.
-func EachAbsent(ctx context.Context, dir *backup.Dir, n *backup.Names, volumes map[volume.ID]backup.Volume, absent func(volume.FileID)) error {
-	_, err := findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, absent: absent}, batchBlobs)
+// EachMissingBlob calls each for the blobs for which FindMissing returns an object, volume by volume.
+func EachMissingBlob(ctx context.Context, dir *backup.Dir, n *backup.Names, volumes map[volume.ID]backup.Volume, lost map[volume.FileID]bool, each func(volume.FileID)) error {
+	_, err := findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, lost: lost, each: each}, batchBlobs)
 	return err
 }
 
@@ -33,7 +33,7 @@ type blobCheck struct {
 	names   *backup.Names
 	volumes map[volume.ID]backup.Volume
 	lost    map[volume.FileID]bool
-	absent  func(volume.FileID) // may be nil
+	each    func(volume.FileID) // may be nil
 
 	batch   []blobUse
 	count   int     // of missing objects
@@ -90,10 +90,16 @@ func (c *blobCheck) lookUpBatch(ctx context.Context) error {
 
 // lookUp adds the objects that lack one of these blobs of one volume to missing.
 func (c *blobCheck) lookUp(ctx context.Context, uses []blobUse, missing map[int64]bool) error {
+	note := func(i int) {
+		missing[uses[i].object] = true
+		if c.each != nil {
+			c.each(uses[i].id)
+		}
+	}
 	ids := make([]volume.FileID, len(uses))
 	for i, u := range uses {
 		if ids[i] = u.id; c.lost[u.id] {
-			missing[u.object] = true
+			note(i)
 		}
 	}
 	v := c.volumes[ids[0].Volume]
@@ -103,12 +109,7 @@ func (c *blobCheck) lookUp(ctx context.Context, uses []blobUse, missing map[int6
 		return err
 	}
 	defer log.Close()
-	return log.FindAbsent(ctx, ids, func(i int) {
-		missing[uses[i].object] = true
-		if c.absent != nil {
-			c.absent(ids[i])
-		}
-	})
+	return log.FindAbsent(ctx, ids, note)
 }
 
 func (c *blobCheck) nameMissing(ctx context.Context) (bulk.Missing, error) {

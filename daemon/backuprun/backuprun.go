@@ -127,7 +127,7 @@ func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved p
 		err = r.s3.check(ctx, r.copier.dir.Dir, saved, earlier, proven, r.options.Progress)
 	}
 	if err == nil && len(r.plan.unheard) == 0 {
-		err = r.s3.noteAcceptance(ctx, r.cluster.S3(), r.copier.dir.Dir, saved)
+		err = r.s3.judgeGaps(ctx, r.cluster.S3(), r.copier.dir.Dir, saved)
 	}
 	return saved, cmp.Or(context.Cause(ctx), err)
 }

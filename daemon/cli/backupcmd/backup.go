@@ -226,7 +226,7 @@ func runState(r backup.Run) string {
 	case r.Complete():
 		return "complete"
 	case r.Accepted:
-		return "complete but for " + volume.Count(r.Names.Missing.Count, "object") + " whose loss was accepted"
+		return "complete, but for an accepted loss"
 	case r.IncompleteVolumes == 0 && len(r.Missing) == 0:
 		return "incomplete: it lacks " + volume.Count(r.Names.Missing.Count, "object")
 	case r.IncompleteVolumes == 0 && r.NamesUnread:
