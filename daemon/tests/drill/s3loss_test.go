@@ -15,6 +15,7 @@ import (
 	"weedd/cluster/s3/collector"
 	"weedd/cluster/s3/s3error"
 	"weedd/daemon/backupnames"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/backup"
 )
 
@@ -59,6 +60,7 @@ func (a advice) repairObjects() bool {
 	saved := b.readObjectsLocked(b.runs...)
 	b.passNightLocked()
 	code := a.restoreLocked()
+	a.journal.log.Expect(warnings.RecordDamaged...) // a damaged blob stays on the disk until it is collected
 	report, _ = a.runS3Check()
 	if m, found := a.findSaved(report.MissingBlobs, saved); found {
 		if code == 0 {
@@ -277,6 +279,11 @@ func restoreBehindLaggard(w *world, h *host, s step) {
 	w.sleep(faultDelay)
 	isStored := c.put(witness.gatewayAddr(), f, access{}, s3Request{body: randomData(c.random, 100)})
 	w.sleep(replicationLag)
+	if w.shape.nightly {
+		w.backups.mu.Lock()
+		w.backups.saveLocked(attempt{limit: commandLimit})
+		w.backups.mu.Unlock()
+	}
 	witness.kill()
 	restoreHost(w, h, step{pick: 1})
 	laggard.start()
