@@ -144,6 +144,31 @@ func (d *draft) makePrimary(h volume.Holder) {
 	d.next.InSync = inSync
 }
 
+// drainYieldsAt is the share of garbage from which a drain gives up a new copy on a full disk. With less,
+// that copy may as well use the last of the space.
+const drainYieldsAt = 0.1
+
+// dropMovesToFullDisks removes the new copy of a move if its disk has become full. It may never catch up,
+// and no compaction runs while it joins. So deleting would give no space back on any disk of the volume.
+func (d *draft) dropMovesToFullDisks() {
+	isAway := func(h volume.Holder) bool { return !d.isLive(h) }
+	isDrained := func(h volume.Holder) bool { return d.beingDrained(d.vol, h) }
+	switch inSync := d.next.InSync; {
+	case d.next.Before != nil, len(inSync) < d.next.Copies(), slices.ContainsFunc(inSync, isAway), d.vol.hasBadFiles():
+		return
+	case slices.ContainsFunc(inSync, isDrained) && d.vol.GarbageShare() < drainYieldsAt:
+		return
+	}
+	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
+		r := d.vol.exactReport(h)
+		if r == nil || !r.NoRoom || d.mayHaveOnlyBytes(h) {
+			return false
+		}
+		d.addReason("the new copy on node %s is given up, because its disk is full", h.Node)
+		return true
+	})
+}
+
 // cancelOrphanedMoves cancels moves whose new copy is gone: the old copy stays. Another destination was
 // not planned, and may be worse than the present place.
 func (d *draft) cancelOrphanedMoves() {

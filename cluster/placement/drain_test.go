@@ -97,6 +97,38 @@ func TestAMoveWithinANodeGoesOnWhenTheOtherCopyIsLost(t *testing.T) {
 	}
 }
 
+// A new copy that cannot catch up would keep its volume from being compacted for ever.
+func TestAMoveToAFullDiskIsGivenUp(t *testing.T) {
+	t.Parallel()
+	source, full := node("a/r/2", 9), fenced(node("a/r/3", 9), "full")
+	for name, tt := range map[string]struct {
+		source  placement.Node
+		garbage int64
+		want    string
+		leaving int
+	}{
+		"for balance":                {source, 0, "1: 1.1 2.2 |  open", 0},
+		"for a drain, with garbage":  {drained(source), 50, "1: 1.1 2.2 |  open", 1},
+		"for a drain, without":       {drained(source), 0, "1: 1.1 2.2 | 3.3 open", 1},
+		"while the old copy is away": {gone(source, time.Second), 50, "1: 1.1 2.2 | 3.3 open", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			primary, joining := rep("1", 1, "healthy"), rep("3", 3, "healthy")
+			primary.Report.Size, primary.Report.DeletedB, joining.Report.NoRoom = 100, tt.garbage, true
+			e := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2"), Joining: hs("3.3"), Leaving: hs("2.2")}
+			v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), tt.source, full}, Volumes: []placement.Volume{vol(e, primary, rep("2", 2, "healthy"), joining)}}
+			next := *v.Volumes[0].Entry
+			for _, step := range placement.Reconcile(v, placement.Settings{}) {
+				next = step.Change.Next
+			}
+			if sets(next) != tt.want || len(next.Leaving) != tt.leaving {
+				t.Errorf("%s, and %v are leaving", sets(next), next.Leaving)
+			}
+		})
+	}
+}
+
 // Operators take a host or disk away when its drain is done. So a leader must not report
 // that before it has heard from the node.
 func TestADrainIsDoneWhenItIsKnownThatNothingIsLeft(t *testing.T) {

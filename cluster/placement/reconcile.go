@@ -194,6 +194,7 @@ func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	if d.primaryIsLive() {
 		if d.next.State != volume.StateExpired && !d.holdJoinsForCompaction() { // an expired volume gets no new copies
 			d.markMisplacedCopies()
+			d.dropMovesToFullDisks()
 			d.addMissingCopies()
 			d.removeSurplusCopies()
 			d.finishReplicationChange()
