@@ -32,6 +32,9 @@ func (d *Daemon) stop() error {
 	defer clientsLeft.Stop()
 	d.handOver(handOverCtx)
 	<-clientsLeft.C
+	if handOverCtx.Err() == nil {
+		d.handOverVolumes(handOverCtx) // the leader may have put new ones here before it heard of the stop
+	}
 	var wg sync.WaitGroup
 	for _, s := range d.servers() {
 		wg.Go(func() {
@@ -72,15 +75,20 @@ func (d *Daemon) handOver(ctx context.Context) {
 			}
 		})
 	}
-	if d.volume != nil {
-		if err := d.volume.server.HandOver(ctx); err != nil {
-			d.log.Warn("not all volumes could be handed over", "err", err)
-		}
-	}
+	d.handOverVolumes(ctx)
 	if d.master != nil {
 		if err := d.master.HandOver(ctx); err != nil {
 			d.log.Warn("leadership of the masters could not be handed over", "err", err)
 		}
+	}
+}
+
+func (d *Daemon) handOverVolumes(ctx context.Context) {
+	if d.volume == nil {
+		return
+	}
+	if err := d.volume.server.HandOver(ctx); err != nil {
+		d.log.Warn("not all volumes could be handed over", "err", err)
 	}
 }
 
