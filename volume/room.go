@@ -58,7 +58,8 @@ type Room struct {
 	Limited bool
 	Now     int64
 	Soon    int64 // once the garbage on its disk is compacted
-	// Taken says that the disk has lost that room already, as when another program fills it.
+	// Taken says that the disk has lost half of that room already, as when another program fills it. Uploads
+	// that were admitted at the same time take less, and a volume that is half garbage still fits then.
 	Taken bool
 	// MaxVolume is the size up to which the disk always keeps the room for a volume.
 	MaxVolume int64

@@ -32,6 +32,7 @@ type peer struct {
 	backlogEnd     int64       // end of what it lacked when it attached; everything up to here is throttled
 	durable        int64       // the last length that it reported as durable
 	room           volume.Room // from there on, as it reported last
+	roomStatedAt   time.Time
 	sentSeq        uint64
 	sentCommitted  int64        // committed length last sent
 	catchUpSpan    *trace.Span  // the trace of sending the backlog; usually nil
@@ -350,7 +351,7 @@ func (r *Replica) receiveLoop(p *peer, link Link) error {
 			if m.Stream == p.stream {
 				r.traceAckLocked(p, m)
 				p.durable, p.unackedSince, p.ackedOnLink, p.progressedAt = m.Durable, time.Time{}, true, now
-				p.room = m.Room
+				p.room, p.roomStatedAt = m.Room, now
 				r.updateFollowersRoomLocked()
 				if p.durable >= p.backlogEnd {
 					p.endCatchUpSpanLocked(nil)

@@ -19,6 +19,10 @@ const (
 	roomPollEvery = 100 * time.Millisecond
 	// askForRoomFrom is the size from which an upload does not rely on earlier acknowledgements.
 	askForRoomFrom = 4 << 20
+	// One from doubtRoomFrom relies on them only while other volumes cannot have taken that room, at fillRate
+	// bytes a second. Smaller ones, to each volume of a disk, fit into what it keeps for deletions.
+	doubtRoomFrom = 64 << 10
+	fillRate      = 1 << 30
 	// maxLastBytes is what a copy that catches up may take of the space that a disk keeps for deletions.
 	maxLastBytes = 4 << 20
 	// maxClosingPause is how long uploads wait for the leader to close a volume that has reached its limit.
@@ -32,7 +36,7 @@ func (r *Replica) submitPut(ctx context.Context, n int64, createOnly bool, next 
 	if closed := r.awaitClosing(ctx); closed && createOnly {
 		return writeResult{err: fmt.Errorf("%w: volume %d has just become full", volume.ErrStale, r.opts.Volume)}
 	}
-	if n >= askForRoomFrom {
+	if n >= askForRoomFrom || n >= doubtRoomFrom && r.mayLackRoom(n) {
 		r.askForRoom(ctx)
 	}
 	res := r.submitHolding(ctx, next)
@@ -83,6 +87,12 @@ func (r *Replica) awaitClosing(ctx context.Context) (closed bool) {
 	}
 }
 
+// mayLackRoom reports whether a follower may no longer have the room for n bytes that it stated last.
+func (r *Replica) mayLackRoom(n int64) bool {
+	others := r.followersRoom.Load()
+	return others != nil && float64(others.now-r.opts.Log.End()-n) < fillRate*time.Since(others.statedAt).Seconds()
+}
+
 // askForRoom has the followers state their room anew, by a barrier.
 func (r *Replica) askForRoom(ctx context.Context) {
 	done := make(chan error, 1)
@@ -102,6 +112,7 @@ func (r *Replica) askForRoom(ctx context.Context) {
 type followersRoom struct {
 	node      volume.NodeID
 	now, soon int64
+	statedAt  time.Time
 }
 
 // updateFollowersRoomLocked sums up the last acknowledgements.
@@ -109,7 +120,7 @@ func (r *Replica) updateFollowersRoomLocked() {
 	var least *followersRoom
 	for _, p := range r.peers {
 		if p.room.Limited && slices.Contains(r.core.Entry().InSync, p.holder) && (least == nil || p.durable+p.room.Now < least.now) {
-			least = &followersRoom{node: p.holder.Node, now: p.durable + p.room.Now, soon: p.durable + p.room.Soon}
+			least = &followersRoom{node: p.holder.Node, now: p.durable + p.room.Now, soon: p.durable + p.room.Soon, statedAt: p.roomStatedAt}
 		}
 	}
 	r.followersRoom.Store(least)

@@ -481,6 +481,39 @@ func TestOverwritesLeaveAFollowerTheRoomToCompact(t *testing.T) {
 	})
 }
 
+// A primary knows a follower's room from the last write to its own volume. Other volumes may have taken it since.
+func TestOverwritesOfQuietVolumesLeaveAFollowerTheRoomToCompact(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := smallDisks{nodes: 2, disk: scaledDisk, object: 256 << 10, way: bySameID, writers: 1}
+		a := d.start(t, func(_ int, cfg *config.Config) { cfg.Master.GarbageThreshold = 0 })
+		a.write(func(_, i int) (int, bool) { return i, i < d.half() })
+		roomy, tight := a.c.Nodes[0], a.c.Nodes[1]
+		roomy.Disk.SetSize(1 << 30)
+		var led []int // by the roomy node; one object of each volume
+		for _, v := range a.c.AwaitWhole().Volumes {
+			for i, o := range a.stored {
+				if v.Entry.Primary == roomy.Self.ID && strings.HasPrefix(o.path, "/"+v.Entry.Volume.String()+",") {
+					led = append(led, i)
+					break
+				}
+			}
+		}
+		if len(led) < 2 {
+			t.Fatalf("the roomy node leads %d volumes with files", len(led))
+		}
+		time.Sleep(2 * time.Second)
+		for a.put(led[0]) == nil {
+		}
+		for _, i := range led[1:] {
+			_ = a.put(i) // the first may fit
+		}
+		if free := scaledDisk - tight.Disk.Used(); free < scaledDisk/16+int64(a.c.MinFree/4) {
+			t.Errorf("%s are free on the follower", cluster.Bytes(free))
+		}
+	})
+}
+
 // The two hosts that are left cannot hold all copies.
 func TestARepairLeavesTheRoomToCompact(t *testing.T) {
 	t.Parallel()
