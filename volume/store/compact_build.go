@@ -41,6 +41,7 @@ type compactionBuild struct {
 	rows           rowReader
 	walker         format.Walker // over the old .dat
 	shards         *rewriter     // reads what is only in shards; nil if nothing is
+	damaged        []int64       // offsets in dat of the records that were kept as they are
 
 	// Not set before everything live at At was copied: until then the memory is
 	// needed for the index as of At.
@@ -136,6 +137,9 @@ func (b *compactionBuild) copyRecord(ctx context.Context, row format.Row, limit 
 		row.Size = needle.ParseHeader(rec).Size
 	}
 	row.Offset = b.dat.size
+	if !good {
+		b.damaged = append(b.damaged, row.Offset)
+	}
 	b.dir.CountWrite(length + format.RowSize)
 	b.size.written.Add(length + format.RowSize)
 	if err := b.dat.write(rec); err != nil {

@@ -64,8 +64,20 @@ func (v *Volume) Switch(e EpochStart) error {
 			v.log.Warn("could not check the new files for lost ones", "volume", v.id, "err", err)
 		}
 	}
+	v.reportKeptDamage(b.damaged)
 	v.dir.CheckSoon()
 	return nil
+}
+
+// reportKeptDamage reports the damaged records in the new files, since what was known of the old ones no
+// longer counts. It also makes the volume due for the scrub, which finds those that the queue has no room for.
+func (v *Volume) reportKeptDamage(offsets []int64) {
+	if len(offsets) > 0 {
+		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, true)
+	}
+	for _, offset := range offsets {
+		v.opts.reportBad(v.id, Place{Offset: offset})
+	}
 }
 
 func (v *Volume) checkSwitchable(e EpochStart, m *format.CompactionMark) error {

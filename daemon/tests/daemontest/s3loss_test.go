@@ -3,9 +3,11 @@
 package daemontest_test
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -81,6 +83,34 @@ func TestAForgottenVolumeIsNotHealthyUntilItsLossIsRepairedOrAccepted(t *testing
 		n.Start()
 		d.await(wholeLine, 0, "  healthy")
 		d.await("weedd s3 check", 0, "accepted: blob")
+	})
+}
+
+// A compaction moves a damaged record to another offset.
+func TestACompactionHidesNoDamagedBlob(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startBlobLab(t, oneFullNode, func(cfg *config.Config) { singleCopies(cfg); cfg.S3.GarbageAfter = time.Second })
+		n, d, data := l.Nodes[0], s3Desk{l.Cluster}, l.bytes(100)
+		l.must(n, http.MethodPut, "/other", l.bytes(1000))
+		l.must(n, http.MethodPut, "/damaged", data)
+		id := l.blobsOf("damaged")[0].ID.Volume
+		l.Expect(warnings.Damaged...)
+		flip(t, copyOf(n, id), data)
+		if status, body, err := n.Do(http.MethodPost, "/admin/scrub", nil); err != nil || status/100 != 2 {
+			t.Fatalf("scrub: %d %s %v", status, body, err)
+		}
+		d.await(wholeLine, 0, "they lack 1 blob ")
+		l.must(n, http.MethodDelete, "/other", nil)
+		l.Await("a compaction", func() error {
+			_, _, err := n.Master(http.MethodPost, "/vol/vacuum?garbageThreshold=0.1")
+			if v, _ := l.View(); !slices.ContainsFunc(v.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Volume == id && v.Entry.Generation > 0 }) {
+				return fmt.Errorf("not yet: %v", err)
+			}
+			return nil
+		})
+		time.Sleep(20 * time.Second) // the names check the new generation
+		d.awaitUnhealthy("they lack 1 blob ")
 	})
 }
 
