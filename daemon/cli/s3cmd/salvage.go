@@ -183,6 +183,8 @@ func (s *salvagedObject) copyTo(ctx context.Context, target salvage.Target, prog
 	switch {
 	case errors.Is(err, s3backup.ErrUnreadable):
 		s.State, s.Error = salvageFailed, err.Error()
+	case errors.Is(err, volume.ErrNoSpace):
+		return fmt.Errorf("copy %s: %w; make room and repeat this, or copy to another disk with --dir", output.EscapeLine(s.Name()), err)
 	case err != nil:
 		return fmt.Errorf("copy %s: %w", output.EscapeLine(s.Name()), err)
 	case wasThere:

@@ -5,6 +5,9 @@ package drill
 import (
 	"context"
 	"encoding/json"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -211,7 +214,12 @@ func (a advice) salvage() bool {
 		a.fail(checkAdvice, "the status advises to give up blobs, and not to salvage them: %s", describe(a.ViewProblem))
 	}
 	owed, bucket := a.salvageable(), advised[1]
-	succeeded := a.operator.run(strings.Fields(advised[0])[1:]...)
+	stdout, stderr, code := a.operator.exec(nil, a.operator.withMasters(strings.Fields(advised[0])[1:]...)...)
+	a.journal.note("$ %s\n%s%sexit code %d", advised[0], stdout, stderr, code)
+	succeeded := code == 0
+	if !succeeded && strings.Contains(stderr, "with --dir") {
+		succeeded = a.salvageIntoDirectory(owed)
+	}
 	var copies []names.Deletion
 	in := ""
 	for _, item := range a.exportAll() {
@@ -237,6 +245,22 @@ func (a advice) salvage() bool {
 	}
 	a.operator.run("s3", "bucket", "remove", bucket)
 	return len(owed) == 0
+}
+
+// salvageIntoDirectory follows the advice for a cluster without room, and deletes from owed what it finds.
+func (w *world) salvageIntoDirectory(owed map[string]string) (succeeded bool) {
+	dir, err := os.MkdirTemp(w.dir, "salvaged")
+	w.must(err)
+	succeeded = w.operator.run("s3", "salvage", "--dir", dir)
+	w.must(filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		body, err := os.ReadFile(path)
+		delete(owed, etagOf(body))
+		return err
+	}))
+	return succeeded
 }
 
 // salvageable returns the paths of the acknowledged objects of one blob that have lost their names and kept their
