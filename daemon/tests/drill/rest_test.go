@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 )
 
 // This file checks that the cluster comes to rest, and gives back what it no longer needs.
@@ -215,6 +216,9 @@ func (w *world) leftovers() (err error) {
 	for _, h := range w.present() {
 		for _, d := range h.disks {
 			for _, name := range slices.Sorted(maps.Keys(d.fs.Files())) {
+				if path.Ext(name) == format.ExtFailure && w.chapter.ever&damaged != 0 { // a copy has failed after its files were removed
+					continue
+				}
 				if !strings.HasPrefix(name, "/.weedd-") && !strings.HasPrefix(name, "/cut/") && name != "/vol_dir.uuid" &&
 					(path.Dir(name) != "/" || collectionOf(name) != objects) {
 					err = errors.Join(err, fmt.Errorf("%s:%s%s", h, d.path, name))
