@@ -135,6 +135,9 @@ func failingDisk(w *world, h *host, s step) {
 	kinds := choose(s.pick/6, []faultfs.Kind{faultfs.Sync}, []faultfs.Kind{faultfs.Write}, []faultfs.Kind{faultfs.Read},
 		[]faultfs.Kind{faultfs.Write, faultfs.Sync, faultfs.SyncDir, faultfs.Rename, faultfs.Remove, faultfs.Truncate})
 	w.trouble(h, s, func(m *medium) { m.failing, m.littered = kinds, true }, func(m *medium) { m.failing = nil })
+	if w.chapter.has(damaged) { // what has gone into removed files since then cannot be written back now
+		w.files.assess()
+	}
 }
 
 func slowDisk(w *world, h *host, s step) {
