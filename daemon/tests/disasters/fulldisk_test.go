@@ -113,8 +113,13 @@ func (d smallDisks) start(t *testing.T, change ...func(int, *config.Config)) *ap
 func (d smallDisks) copies() int  { return min(d.nodes, 2) }
 func (d smallDisks) usesS3() bool { return d.way == byS3 || d.way == byVersions }
 
-// half returns how many objects take half of the disks.
-func (d smallDisks) half() int { return int(d.disk) * d.nodes / d.copies() / 2 / d.object }
+// half returns how many objects take half of the disks. A few large files may all have a copy on one disk.
+func (d smallDisks) half() int {
+	if onOneDisk := int(d.disk) / 2 / d.object; onOneDisk <= 4 && !d.usesS3() {
+		return onOneDisk
+	}
+	return int(d.disk) * d.nodes / d.copies() / 2 / d.object
+}
 
 func (a *application) content(upload uint64) []byte {
 	return append(binary.BigEndian.AppendUint64(make([]byte, 0, a.object), upload), a.noise[8:]...)
@@ -320,7 +325,7 @@ func (d smallDisks) keepsItsPromise(t *testing.T) {
 			})
 		}
 		a.fill()
-		t.Logf("full at %d%% of live data", 50*len(a.stored)/d.half())
+		t.Logf("full at %d%% of live data", 100*len(a.stored)*d.object*d.copies()/d.nodes/int(d.disk))
 		if len(a.stored) <= d.half() {
 			t.Fatalf("the disks are full with %d objects, and half of them is %d", len(a.stored), d.half())
 		}
