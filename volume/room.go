@@ -58,7 +58,7 @@ type Room struct {
 	Limited bool
 	Now     int64
 	Soon    int64 // once the garbage on its disk is compacted
-	// Taken says that the disk has lost half of that room already, as when another program fills it. Uploads
+	// Taken says that another program has filled the disk at a stroke, or that half of that room is gone. Uploads
 	// that were admitted at the same time take less, and a volume that is half garbage still fits then.
 	Taken bool
 	// MaxVolume is the size up to which the disk always keeps the room for a volume.

@@ -24,6 +24,7 @@ import (
 	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/testkit"
 	"weedd/volume/vfs"
@@ -515,6 +516,26 @@ func TestOverwritesOfQuietVolumesLeaveAFollowerTheRoomToCompact(t *testing.T) {
 		}
 		if free := scaledDisk - tight.Disk.Used(); free < scaledDisk/16+int64(a.c.MinFree/4) {
 			t.Errorf("%s are free on the follower", cluster.Bytes(free))
+		}
+	})
+}
+
+// The other program leaves a little, but not the room for a compaction.
+func TestAFollowerThatAnotherProgramFillsHoldsUpNoOverwrite(t *testing.T) {
+	inScaledCluster(t, 2, bySameID, func(a *application) {
+		a.c.Expect(warnings.DiskTrouble...)
+		if err := a.put(0); err != nil {
+			a.t.Fatal(err)
+		}
+		primary := a.c.AwaitWhole().Volumes[0].Entry.Primary
+		for _, n := range a.c.Nodes {
+			if n.Self.ID != primary {
+				n.Disk.SetSize(n.Disk.Used() + int64(a.c.MinFree/4))
+			}
+		}
+		time.Sleep(2 * time.Second)
+		if err := a.put(0); err != nil {
+			a.t.Error(err)
 		}
 	})
 }

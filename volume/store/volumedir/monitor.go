@@ -43,6 +43,8 @@ type condition struct {
 	built   int64        // by compactions under way
 	garbage int64        // that compactions will soon free
 
+	// squeezed says that another program has filled the disk at a stroke. It lasts while the disk is full.
+	squeezed bool
 	headroom uint64 // by how much Options.Headroom exceeds MinFree
 }
 
@@ -228,6 +230,7 @@ func (d *Dir) recordCondition(c *condition) bool {
 		minFree += d.opts.MinFree / 8 // so that a disk near the limit does not go back and forth
 	}
 	c.full = d.estimateFree(c) < minFree && c.space.All > 0
+	c.squeezed = c.full && (was.squeezed || d.estimateFree(was) > d.estimateFree(c)+d.opts.MinFree/2)
 	d.latest.Store(c)
 	if c.sameAs(was) {
 		return c.fence != nil && c.fencedFor < 3*lostAfter // callers that wait for lostAfter have to check again

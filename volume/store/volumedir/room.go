@@ -96,7 +96,7 @@ func (d *Dir) Room(own int64) volume.Room {
 		}
 		return max(free-largest, 0)
 	}
-	taken := free < max(largest/2, int64(d.opts.MinFree/8))
+	taken := free < max(largest/2, int64(d.opts.MinFree/8)) || c.squeezed && free < largest+int64(d.opts.MinFree/2)
 	return volume.Room{Limited: true, Now: uploads(free), Soon: uploads(free + c.garbage), Taken: taken, MaxVolume: int64(c.space.All / alwaysKeptDivisor)}
 }
 
