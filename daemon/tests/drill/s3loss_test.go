@@ -315,8 +315,9 @@ func restoreBehindLaggard(w *world, h *host, s step) {
 	witness.start()
 	w.sleep(noticeTime)
 	_, r := c.get(witness.gatewayAddr(), f, 0, byteRange{})
-	view, _ := w.operator.status()
-	if isStored && r.code() == s3error.NoSuchKey && len(view.S3.Losses()) == 0 {
+	isReported := func(int) bool { view, _ := w.operator.status(); return len(view.S3.Losses()) > 0 }
+	// The witness learns of the fork only when the leader calls it, which may have waited since it was down.
+	if isStored && r.code() == s3error.NoSuchKey && !w.persist(3*noticeTime, isReported, 0) {
 		w.fail(checkStatus, "%s was acknowledged and has vanished, and the status tells of no lost names", f.path(0))
 	}
 }
