@@ -27,7 +27,7 @@ var layers = []layer{
 	{name: "words", packages: []string{"volume", "cluster"}},
 	{name: "basics", packages: []string{
 		"volume/iolock", "volume/lazy", "volume/progress", "volume/tick", "volume/vfs", "volume/vnet", "volume/trace",
-		"volume/worklist", "volume/vfs/fdcache", "cluster/summary", "cluster/viewjson",
+		"volume/worklist", "volume/textfile", "volume/vfs/fdcache", "cluster/summary", "cluster/viewjson",
 		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk", "volume/backup/retention",
 		"cluster/names/packed", "cluster/s3/checksum", "cluster/s3/s3error", "cluster/names/action", "cluster/names/policy",
 	}},

@@ -1,0 +1,124 @@
+// Package textfile reads text files in the encodings in which editors or shells save them.
+//
+// Notepad and Excel put a byte order mark before UTF-8, and PowerShell's > writes UTF-16. Every
+// small file that a person may have written is read through this package.
+package textfile
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode/utf32"
+)
+
+// Error says why a file is not usable as text.
+type Error struct {
+	Line   int    // 0 for the whole file
+	Reason string // a sentence without its subject: "is compressed ..."
+}
+
+func (e *Error) Error() string {
+	if e.Line == 0 {
+		return "the file " + e.Reason
+	}
+	return fmt.Sprintf("line %d %s", e.Line, e.Reason)
+}
+
+// Read returns the text of a file, as Decode does. Its errors name the file.
+func Read(path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	text, err := Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
+}
+
+// Decode returns the text of a file as Normalize does, or an *Error if it is no text in Unicode.
+// It does not guess a code page, since a wrong guess would change names and secrets.
+func Decode(data []byte) ([]byte, error) {
+	for _, f := range otherFormats {
+		if bytes.HasPrefix(data, []byte(f.begin)) {
+			return nil, &Error{Reason: fmt.Sprintf("is %s; save it as plain text", f.name)}
+		}
+	}
+	text := Normalize(data)
+	if at := bytes.IndexByte(text, 0); at >= 0 {
+		return nil, &Error{lineOf(text, at), "contains zero bytes; it is not a text file, or was damaged by a power failure"}
+	}
+	for at := 0; at < len(text); {
+		r, size := utf8.DecodeRune(text[at:])
+		if r == utf8.RuneError && size == 1 {
+			return nil, &Error{lineOf(text, at), "is not in UTF-8, but in an encoding such as Windows-1252; save the file as UTF-8"}
+		}
+		at += size
+	}
+	return text, nil
+}
+
+// otherFormats lists formats that are mistaken for text, by their first bytes.
+var otherFormats = []struct{ begin, name string }{
+	{"{\\rtf", "a rich text document (RTF)"},
+	{"PK\x03\x04", "a ZIP archive or an office document"},
+	{"\xd0\xcf\x11\xe0", "an office document"},
+	{"%PDF", "a PDF document"},
+	{"\x1f\x8b", "compressed with gzip"},
+	{"\x7fELF", "a program"},
+}
+
+func lineOf(text []byte, at int) int { return 1 + bytes.Count(text[:at], []byte("\n")) }
+
+// Normalize converts UTF-16 and UTF-32 to UTF-8, ends lines with \n, and removes the byte order
+// mark and DOS's end-of-file mark. It keeps all other bytes, also those that are not UTF-8. So it
+// suits formats that are ASCII except in their comments.
+func Normalize(data []byte) []byte {
+	from, data := detect(data)
+	text, _ := from.NewDecoder().Bytes(data) // invalid characters become U+FFFD
+	text = bytes.TrimRight(text, "\x1a")
+	for _, end := range []string{"\r\r\n", "\r\n", "\r"} { // the first was converted twice
+		text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))
+	}
+	return text
+}
+
+var (
+	utf16LE = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+	utf16BE = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+)
+
+// byteOrderMarks begins with those of UTF-32, because one begins like that of UTF-16.
+var byteOrderMarks = []struct {
+	mark     string
+	encoding encoding.Encoding
+}{
+	{"\xff\xfe\x00\x00", utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)},
+	{"\x00\x00\xfe\xff", utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)},
+	{"\xff\xfe", utf16LE},
+	{"\xfe\xff", utf16BE},
+	{"\xef\xbb\xbf", encoding.Nop},
+}
+
+// detect returns the encoding of a file, and what follows its byte order mark. UTF-16 without a
+// mark is recognised if it begins with a character of ASCII.
+func detect(data []byte) (encoding.Encoding, []byte) {
+	for _, m := range byteOrderMarks {
+		if rest, ok := bytes.CutPrefix(data, []byte(m.mark)); ok {
+			return m.encoding, rest
+		}
+	}
+	switch {
+	case len(data) == 0 || len(data)%2 == 1:
+	case data[0] != 0 && data[1] == 0:
+		return utf16LE, data
+	case data[0] == 0 && data[1] != 0:
+		return utf16BE, data
+	}
+	return encoding.Nop, data
+}
