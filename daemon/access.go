@@ -29,6 +29,9 @@ func openAccess(cfg config.Config) (a access.Rules, err error) {
 	if a.Admin, err = parsePrefixes(cfg.Access.Admin); err != nil {
 		return a, err
 	}
+	if a.Proxies, err = parsePrefixes(cfg.Access.Proxies); err != nil {
+		return a, err
+	}
 	a.Monitor, err = parsePrefixes(cfg.Access.Monitor)
 	a.Proxied = !cfg.Access.Loopback
 	a.Names = ownNames(cfg)

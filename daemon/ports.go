@@ -85,6 +85,9 @@ func (d *Daemon) setLane(cfg config.Config) {
 // newHTTPServer returns the server of a port. passedOn says that its requests come from other
 // nodes.
 func (d *Daemon) newHTTPServer(h http.Handler, passedOn bool) *httpfront.Server {
+	if !passedOn { // those carry the headers of a client, which nobody has checked
+		h = d.access.TrustProxies(h)
+	}
 	return httpfront.New(httpfront.Traced(d.tracer, h, passedOn), d.log)
 }
 

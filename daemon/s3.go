@@ -57,7 +57,7 @@ func (d *Daemon) startS3() {
 		Pictures: pictures.Resizer{Editor: d.images, Downloads: p.downloads},
 	})
 	p.setLimits(d.cfg)
-	p.http = httpfront.New(httpfront.TracedAs(d.tracer, p.gateway, s3Route), d.log)
+	p.http = httpfront.New(httpfront.TracedAs(d.tracer, d.access.TrustProxies(p.gateway), s3Route), d.log)
 	// The gateway asks for the client's certificate itself: the paths that httpfront exempts are
 	// buckets here.
 	p.http.UseTLS(tlsConfig, "")

@@ -104,6 +104,7 @@ type Access struct {
 	Admin     []string      `mapstructure:"admin"`    // those that may destroy data, in addition to loopback
 	Loopback  bool          `mapstructure:"loopback"` // whether this host has the rights of Admin
 	Monitor   []string      `mapstructure:"monitor"`  // those that may read the state of the cluster, in addition to the above; none allows all
+	Proxies   []string      `mapstructure:"proxies"`  // those whose X-Forwarded-For and X-Forwarded-Proto count
 	Names     []string      `mapstructure:"names"`    // of this node in URLs, in addition to its host name
 	Origins   []string      `mapstructure:"origins"`  // web origins from which browsers may use masters and volume servers
 }

@@ -424,6 +424,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"grpc.names":       {"filer1,.example.org", []string{"filer1", ".example.org"}},
 		"access.write_key": {"/k", "/k"}, "access.read_key": {"/v", "/v"}, "access.write_life": {"3s", 3 * time.Second}, "access.read_life": {"0s", time.Duration(0)},
 		"access.allow": {"10.0.0.0/8,::1", []string{"10.0.0.0/8", "::1"}}, "access.admin": {"10.0.0.1", []string{"10.0.0.1"}},
+		"access.proxies": {"10.0.0.5", []string{"10.0.0.5"}},
 		"access.monitor": {"10.0.0.0/8", []string{"10.0.0.0/8"}}, "access.loopback": {"false", false}, "access.names": {"a.example,b", []string{"a.example", "b"}},
 		"access.origins": {"https://a.example,http://b:81", []string{"https://a.example", "http://b:81"}}, "limits.downloads": {"9MiB", Memory{Bytes: 9 * MiB}},
 		"master.http": {"127.0.0.1:19333", Listen{"127.0.0.1", 19333}}, "master.grpc": {"0", GRPC{Off: true}}, "master.files": {"false", false}, "master.expect": {"5", 5}, "master.lease": {"1s", time.Second}, "master.alone_after": {"5s", 5 * time.Second}, "master.volume_size_limit": {"1.5GiB", GiB + GiB/2},

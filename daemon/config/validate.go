@@ -208,7 +208,7 @@ func (c *check) access() {
 	for _, l := range []struct {
 		key  string
 		list []string
-	}{{"access.allow", c.Access.Allow}, {"access.admin", c.Access.Admin}, {"access.monitor", c.Access.Monitor}} {
+	}{{"access.allow", c.Access.Allow}, {"access.admin", c.Access.Admin}, {"access.monitor", c.Access.Monitor}, {"access.proxies", c.Access.Proxies}} {
 		for _, s := range l.list {
 			if _, err := access.ParsePrefix(s); err != nil {
 				c.complain(l.key, "%q %v", shorten(s), err)

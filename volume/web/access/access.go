@@ -29,6 +29,7 @@ type Rules struct {
 	Allow               []netip.Prefix   // who may write at a volume server, and ask a master; everybody if empty
 	Admin               []netip.Prefix   // who may destroy data, besides loopback
 	Monitor             []netip.Prefix   // who else may see the state of the cluster; everybody if empty
+	Proxies             []netip.Prefix   // whose word on their clients counts; see TrustProxies
 	Proxied             bool             // a proxy on this host forwards requests of others, so loopback proves nothing
 	Names               []string         // of this node, in lower case, in addition to its addresses; .example.org is all names there; any if empty
 	Clock               func() time.Time // see Now; nil is time.Now
@@ -205,8 +206,7 @@ func (a *Rules) CheckChunks(r *http.Request, m chunked.Manifest) error {
 // volume.ErrUnauthorized.
 var ErrNotListed = fmt.Errorf("%w: this address is not in access.allow", volume.ErrUnauthorized)
 
-// CheckAddress refuses callers that are not listed: only the address at the other
-// end of the connection counts. The error is ErrNotListed.
+// CheckAddress refuses callers that are not listed. The error is ErrNotListed.
 func (a *Rules) CheckAddress(r *http.Request) error {
 	if a.Allows(callerAddress(r)) {
 		return nil
@@ -225,8 +225,9 @@ func (a *Rules) CheckAdmin(r *http.Request) error {
 	if a.hasAdminToken(r) {
 		return nil
 	}
-	if addr := callerAddress(r); !a.IsAdmin(addr) {
-		return fmt.Errorf("%w: %s may not call %s: it needs %san address in access.admin or a token for the file id %s", volume.ErrUnauthorized, addr, r.URL.Path, a.loopbackHint(), AdminFileID)
+	if !a.isFromAdmin(r) {
+		return fmt.Errorf("%w: %s may not call %s: it needs %san address in access.admin or a token for the file id %s",
+			volume.ErrUnauthorized, callerAddress(r), r.URL.Path, a.loopbackHint(r), AdminFileID)
 	}
 	return a.checkHost(r)
 }
@@ -250,7 +251,7 @@ func (a *Rules) RestrictsMaintenance() bool {
 // set, only callers from loopback, in any of the lists, or with a token for AdminFileID
 // may. The error is volume.ErrUnauthorized.
 func (a *Rules) CheckMonitor(r *http.Request) error {
-	if a.IsMonitor(callerAddress(r)) || a.hasAdminToken(r) {
+	if a.mayWatch(callerAddress(r)) || a.isFromAdmin(r) || a.hasAdminToken(r) {
 		return nil
 	}
 	return fmt.Errorf("%w: this address is not in access.monitor", volume.ErrUnauthorized)
@@ -276,8 +277,20 @@ func (a *Rules) IsAdmin(addr netip.Addr) bool {
 }
 
 // IsMonitor reports whether a caller at addr may see the state of the cluster.
-func (a *Rules) IsMonitor(addr netip.Addr) bool {
-	return len(a.Monitor) == 0 || isListed(addr, a.Monitor) || isListed(addr, a.Allow) || a.IsAdmin(addr)
+func (a *Rules) IsMonitor(addr netip.Addr) bool { return a.mayWatch(addr) || a.IsAdmin(addr) }
+
+// mayWatch is IsMonitor for a caller that is no admin.
+func (a *Rules) mayWatch(addr netip.Addr) bool {
+	return len(a.Monitor) == 0 || isListed(addr, a.Monitor) || isListed(addr, a.Allow)
+}
+
+// isFromAdmin is IsAdmin for the caller of r. The loopback of a proxy need not be this host.
+func (a *Rules) isFromAdmin(r *http.Request) bool {
+	addr := callerAddress(r)
+	if addr.IsLoopback() && IsForwarded(r) {
+		return false
+	}
+	return a.IsAdmin(addr)
 }
 
 func (a *Rules) hasAdminToken(r *http.Request) bool {
@@ -285,14 +298,14 @@ func (a *Rules) hasAdminToken(r *http.Request) bool {
 }
 
 // loopbackHint returns the words in CheckAdmin's error that mention loopback, if it is trusted.
-func (a *Rules) loopbackHint() string {
-	if a.Proxied {
+func (a *Rules) loopbackHint(r *http.Request) string {
+	if a.Proxied || IsForwarded(r) {
 		return ""
 	}
 	return "loopback, "
 }
 
-// callerAddress returns the address at the other end of the connection. If that is not an IP
+// callerAddress returns the address of the peer, or of a trusted proxy's client. If that is not an IP
 // address it returns the zero value, which is in no list.
 func callerAddress(r *http.Request) netip.Addr {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)

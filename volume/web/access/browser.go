@@ -42,7 +42,7 @@ func (a *Rules) checkSite(r *http.Request) error {
 // have its own name point at this node's address (DNS rebinding), and the browser would
 // take both for one site.
 func (a *Rules) checkHost(r *http.Request) error {
-	if r.TLS != nil || a.isOwnName(r.Host) { // a browser has seen a certificate for the name
+	if OverTLS(r) || a.isOwnName(r.Host) { // a browser has seen a certificate for the name
 		return nil
 	}
 	return fmt.Errorf("%w: %.100q is not a known name of this node, and %s needs one: use the node's address, or add the name to access.names",
@@ -86,7 +86,7 @@ func (a *Rules) isOwnName(host string) bool {
 // the response: it has no &, which JSON escapes, and no quotes of the client's.
 func curlCommand(r *http.Request) string {
 	scheme, line := "http", "curl"
-	if r.TLS != nil {
+	if OverTLS(r) {
 		scheme = "https"
 	}
 	if r.Method != http.MethodGet {
