@@ -13,6 +13,8 @@ type callRecord struct {
 	context.Context
 	counted atomic.Bool
 
+	corsRules []names.CORSRule // that it has put
+
 	// For the audit log. Only the goroutine of the handler sends prechecks and commands.
 	object    string // which a form names in its body
 	deletions []names.Deletion
@@ -47,6 +49,9 @@ func (s recordedCalls) Do(ctx context.Context, c names.Command) (_ names.Result,
 	c.Caller.Counted = record.count(c.Caller)
 	if c.DeleteObjects != nil {
 		record.deletions = c.DeleteObjects.Objects
+	}
+	if c.UpdateBucket != nil && c.UpdateBucket.CORS != nil {
+		record.corsRules = *c.UpdateBucket.CORS
 	}
 	record.result, err = s.store.Do(ctx, c)
 	return record.result, err

@@ -98,8 +98,8 @@ func (g *Gateway) Collectors() []prometheus.Collector {
 // ServeHTTP implements http.Handler.
 func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 	at := g.domains.address(hr.Host, hr.URL.Path)
-	if at.isHealth() {
-		g.frame.Uncounted(health{g.opts.Names, g.opts.Stopping}).ServeHTTP(rw, hr)
+	if check := g.healthCheck(hr, at); check != nil {
+		g.frame.Uncounted(check).ServeHTTP(rw, hr)
 		return
 	}
 	continueEmptyBody(rw, hr)
@@ -187,7 +187,11 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	if err := op.check(r); err != nil {
 		return err
 	}
-	return g.runAsCaller(w, r, op)
+	if err := g.runAsCaller(w, r, op); err != nil {
+		return err
+	}
+	g.warnOfOrigins(r, w.calls.corsRules)
+	return nil
 }
 
 // admit refuses the requests that no key could make acceptable.

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
 )
 
 // HealthPath is where balancers check a gateway. No name of a bucket begins with an underscore.
@@ -15,14 +17,45 @@ const HealthPath = "/_health"
 
 func (a address) isHealth() bool { return !a.inHost && a.key == "" && a.bucket == HealthPath[1:] }
 
+// minioBucket and minioKeys make up the paths at which MinIO is checked.
+const minioBucket = "minio"
+
+var minioKeys = []string{"health/live", "health/ready", "health/cluster", "health/cluster/read"}
+
+// isMinIOCheck reports whether r is what is sent to check MinIO. Such a request has no signature.
+func isMinIOCheck(r *http.Request, at address) bool {
+	if at.inHost || at.bucket != minioBucket || !slices.Contains(minioKeys, at.key) {
+		return false
+	}
+	return r.URL.RawQuery == "" && r.Header.Get("Authorization") == "" && isRead(r)
+}
+
+// healthCheck returns the handler of a health check, and nil for a request of S3.
+func (g *Gateway) healthCheck(r *http.Request, at address) http.Handler {
+	if at.isHealth() {
+		return health{names: g.opts.Names, stopping: g.opts.Stopping}
+	}
+	if !isMinIOCheck(r, at) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), healthWait)
+	defer cancel()
+	_, err := g.opts.Names.Ask(ctx, names.Query{Bucket: names.BucketRef{Name: minioBucket}, CORS: &struct{}{}}) // anybody may ask that
+	if err == nil {
+		return nil
+	}
+	return health{names: g.opts.Names, stopping: g.opts.Stopping, unreadable: s3error.CodeOf(err) != s3error.NoSuchBucket}
+}
+
 // healthWait is how long a check waits for the leader of the names. An election is shorter, so it
 // does not take all gateways out of a balancer at once.
 const healthWait = 3 * time.Second
 
 // health tells a balancer whether to send requests here. It needs no key.
 type health struct {
-	names    names.Store
-	stopping <-chan struct{}
+	names      names.Store
+	stopping   <-chan struct{}
+	unreadable bool // the names have just failed, so it does not wait for them again
 }
 
 // ServeHTTP implements http.Handler.
@@ -41,16 +74,22 @@ func (h health) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, "ready")
 }
 
+// errUnreadable has no cause: that may name nodes, and anybody may ask.
+var errUnreadable = errors.New(`the names cannot be read; "weedd status" says why`)
+
 func (h health) check(ctx context.Context) error {
 	select {
 	case <-h.stopping:
 		return errors.New("stopping")
 	default:
 	}
+	if h.unreadable {
+		return errUnreadable
+	}
 	ctx, cancel := context.WithTimeout(ctx, healthWait)
 	defer cancel()
 	if _, err := h.names.Ask(ctx, names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}}); err != nil {
-		return errors.New(`the names cannot be read; "weedd status" says why`) // the cause may name nodes, and anybody may ask
+		return errUnreadable
 	}
 	return nil
 }

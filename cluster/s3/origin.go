@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"fmt"
 	"net/http"
 
 	"weedd/cluster/names"
@@ -23,10 +24,13 @@ func corsRules(r *s3request.Request, store names.Store) ([]names.CORSRule, error
 	return answer.Bucket.CORS, nil
 }
 
+var varyOnOrigin = []string{"Origin"} // no spare capacity, so append copies it
+
 // allowOrigin lets the page that has sent r read the response, if the bucket's rules say so. That
 // holds for errors too.
 func allowOrigin(w http.ResponseWriter, r *s3request.Request, store names.Store) error {
 	if r.Header("Origin") == "" {
+		w.Header()["Vary"] = varyOnOrigin // or a cache would give this response to a page that needs the rules
 		return nil
 	}
 	rules, err := corsRules(r, store)
@@ -43,9 +47,22 @@ func preflight(w http.ResponseWriter, r *s3request.Request, store names.Store) e
 	if err != nil {
 		return err
 	}
-	if !cors.Allow(w.Header(), rules, r.HTTP) {
-		return s3error.New(s3error.AccessForbidden, "No CORS rule of the bucket allows this origin with this method and these headers.")
+	if cors.Allow(w.Header(), rules, r.HTTP) {
+		w.WriteHeader(http.StatusOK)
+		return nil
 	}
-	w.WriteHeader(http.StatusOK)
-	return nil
+	const refused = "No CORS rule of the bucket allows this origin with this method and these headers."
+	if len(cors.OddOrigins(rules)) > 0 {
+		return s3error.New(s3error.AccessForbidden, refused+" One AllowedOrigin is not as browsers send it; "+originAdvice+".")
+	}
+	return s3error.New(s3error.AccessForbidden, refused)
+}
+
+const originAdvice = "write a scheme and a host without a path, as in https://app.example.org"
+
+// warnOfOrigins logs a probable mistake in rules that r has put. S3 has no way to warn its client.
+func (g *Gateway) warnOfOrigins(r *s3request.Request, rules []names.CORSRule) {
+	if odd := cors.OddOrigins(rules); len(odd) > 0 {
+		g.opts.Log.Warn("a CORS rule has an origin that no browser sends; "+originAdvice, "bucket", r.Bucket, "origin", fmt.Sprintf("%.100s", odd[0]))
+	}
 }

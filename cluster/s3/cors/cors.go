@@ -29,7 +29,7 @@ func Allow(response http.Header, rules []names.CORSRule, r *http.Request) bool {
 		return false
 	}
 	for _, rule := range rules {
-		if slices.Contains(rule.Methods, method) && matchesAny(rule.Origins, origin) && allowsHeaders(rule, headers) {
+		if slices.Contains(rule.Methods, method) && allowsOrigin(rule, origin) && allowsHeaders(rule, headers) {
 			putHeaders(response, rule, origin, headers)
 			return true
 		}
