@@ -53,9 +53,12 @@ func (c *Claim) Body(r *http.Request, options BodyOptions) (*Body, error) {
 	if err := c.requireVerified(); err != nil {
 		return nil, err
 	}
-	sums, err := newDigests(c.Header, r.Header, options)
+	sums, err := newDigests(c.Header, options)
 	if err != nil {
 		return nil, err
+	}
+	if sums.hasPlaceholder(c.Query) {
+		sums.checksum.want = nil
 	}
 	b := &Body{source: r.Body, size: r.ContentLength, digests: sums}
 	if r.Body == nil {

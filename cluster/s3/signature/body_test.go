@@ -59,7 +59,7 @@ func TestABodyEndsWellOnlyIfEverythingHolds(t *testing.T) {
 		"two checksums":          {header: []string{crcHeader, crc, "x-amz-checksum-crc32c", crc}, code: s3error.InvalidRequest},
 		"unknown algorithm":      {header: []string{"x-amz-checksum-adler", crc}, code: s3error.InvalidRequest},
 		"wrong sum in the query": {body: "data", query: crcHeader + "=" + url.QueryEscape(otherCRC), code: s3error.BadDigest},
-		"URL made before a body": {body: "data", query: crcHeader + "=" + url.QueryEscape(emptyCRC), algorithm: checksum.CRC32},
+		"empty sum in the query": {body: "data", query: crcHeader + "=" + url.QueryEscape(emptyCRC), code: s3error.BadDigest},
 		"algorithm of a client":  {body: "data", header: []string{"x-amz-sdk-checksum-algorithm", "sha1"}, algorithm: checksum.SHA1},
 		"algorithm of an upload": {body: "data", options: BodyOptions{Algorithm: checksum.SHA256}, algorithm: checksum.SHA256},
 		"another algorithm":      {header: []string{crcHeader, crc}, options: BodyOptions{Algorithm: checksum.SHA256}, code: s3error.InvalidRequest},

@@ -26,8 +26,8 @@ const (
 type Claim struct {
 	// AccessKey is "" for an anonymous request.
 	AccessKey string
-	// Header has the request's headers, and the x-amz-* parameters of its query, which S3 treats
-	// as headers. A signature covers every x-amz-* in it but x-amz-content-sha256. Nobody may change it.
+	// Header has the request's headers, and the parameters of its query that S3 treats as
+	// headers. A signature covers every x-amz-* in it but x-amz-content-sha256. Nobody may change it.
 	Header http.Header
 	// Query has the request's parameters; nil for a form.
 	Query url.Values
@@ -51,7 +51,7 @@ func Parse(r *http.Request, hostBucket string, now time.Time) (*Claim, error) {
 	if err != nil {
 		return nil, s3error.New(s3error.InvalidURI, "The query cannot be parsed: %v.", err)
 	}
-	header, err := mergeQuery(r.Header, query)
+	header, err := mergeQuery(r, query)
 	if err != nil {
 		return nil, err
 	}
@@ -136,15 +136,15 @@ func (c *Claim) requireVerified() error {
 	return nil
 }
 
-// mergeQuery returns header with the x-amz-* parameters of query. It does not change header.
-func mergeQuery(header http.Header, query url.Values) (http.Header, error) {
+// mergeQuery returns the headers of r with the parameters that count as headers. It does not change r.
+func mergeQuery(r *http.Request, query url.Values) (http.Header, error) {
 	if len(query) == 0 {
-		return header, nil
+		return r.Header, nil
 	}
-	merged := make(http.Header, len(header))
-	maps.Copy(merged, header)
+	merged := make(http.Header, len(r.Header))
+	maps.Copy(merged, r.Header)
 	for name, values := range query {
-		if !isAmz(name) || isSignatureParameter(name) {
+		if !countsAsHeader(r, query, name) {
 			continue
 		}
 		if len(values) > 1 || !ValidHeader(name, values[0]) {
@@ -156,6 +156,26 @@ func mergeQuery(header http.Header, query url.Values) (http.Header, error) {
 		merged.Set(name, values[0])
 	}
 	return merged, nil
+}
+
+// countsAsHeader reports whether a parameter of r stands for the header of its name. Those that
+// describe an upload yield to a header that was sent, since HTTP clients add a type by themselves.
+func countsAsHeader(r *http.Request, query url.Values, name string) bool {
+	if isAmz(name) {
+		return !isSignatureParameter(name)
+	}
+	if r.Method != http.MethodPut && r.Method != http.MethodPost || query.Get(name) == "" {
+		return false
+	}
+	switch header := http.CanonicalHeaderKey(name); header {
+	case "Content-Md5":
+		return true
+	case "Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type":
+		return r.Header[header] == nil
+	case "Expires": // in version 2 it is when the URL expires
+		return r.Header[header] == nil && !query.Has("Signature")
+	}
+	return false
 }
 
 func isAmz(name string) bool {

@@ -8,6 +8,7 @@ import (
 	"hash"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 
@@ -30,8 +31,8 @@ type digests struct {
 	inTrailer              bool // the client's checksum follows the payload
 }
 
-// newDigests reads the sums in header. sent is header without what came from the query.
-func newDigests(header, sent http.Header, options BodyOptions) (*digests, error) {
+// newDigests reads the sums in header.
+func newDigests(header http.Header, options BodyOptions) (*digests, error) {
 	d := &digests{md5: digest{Hash: md5.New()}}
 	if values := header.Values("Content-Md5"); len(values) > 0 {
 		want, err := base64.StdEncoding.DecodeString(values[0])
@@ -44,12 +45,18 @@ func newDigests(header, sent http.Header, options BodyOptions) (*digests, error)
 		return nil, err
 	}
 	d.checksum.Hash = d.algorithm.New()
-	// Amazon's client for JavaScript signs a URL before it knows the body, and puts the checksum
-	// of no bytes into the query. That sum says nothing about the upload.
-	if d.checksum.want != nil && sent != nil && sent.Get(d.algorithm.Header()) == "" && !d.checksum.differs() {
-		d.checksum.want = nil
-	}
 	return d, nil
+}
+
+// hasPlaceholder reports whether the query has a checksum that says nothing about the upload. Amazon's
+// SDK for JavaScript signs a URL before it knows the body, and adds the CRC of no bytes, with the name
+// of its algorithm. A SHA is never taken for that, since it may be there to bind the URL to a content.
+// d must not have read anything.
+func (d *digests) hasPlaceholder(query url.Values) bool {
+	signedURL := query.Has("X-Amz-Signature")
+	bySDK := query.Has("x-amz-sdk-checksum-algorithm") && query.Has(strings.ToLower(d.algorithm.Header()))
+	isCRC := d.algorithm.CanCombine()
+	return signedURL && bySDK && isCRC && !d.checksum.differs()
 }
 
 func (d *digests) chooseChecksum(header http.Header, options BodyOptions) error {

@@ -59,7 +59,7 @@ func (c *Claim) FormBody(file io.Reader) (*Body, error) {
 	if err := c.requireVerified(); err != nil {
 		return nil, err
 	}
-	sums, err := newDigests(c.Header, nil, BodyOptions{})
+	sums, err := newDigests(c.Header, BodyOptions{})
 	if err != nil {
 		return nil, err
 	}
