@@ -39,6 +39,9 @@ func TestRanges(t *testing.T) {
 		f.send("GET /photos/a", "", "Range: bytes=9-", "If-Range: "+etagOf("other")).want(200).wantBody(data)
 		f.send("PUT /photos/empty", "").want(200)
 		f.send("GET /photos/empty", "", "Range: bytes=0-").wantError(416, "InvalidRange")
+		f.send("GET /photos/empty", "", "Range: bytes=-0").wantError(416, "InvalidRange")
+		f.send("GET /photos/empty", "", "Range: bytes=-10").want(200, "Content-Range: ", "Content-Length: 0")
+		f.send("HEAD /photos/empty", "", "Range: bytes=-10").want(200)
 	})
 }
 

@@ -32,17 +32,26 @@ func (s selection) status() int {
 }
 
 // parseRange returns the range in an object of this size, or none for all of it. Amazon ignores a
-// header that it cannot read, and one with several ranges.
+// header that it cannot read, and one with several ranges. The tail of an empty object is all of it.
 func (s selector) parseRange(size int64) (_ *byterange.Range, satisfiable bool) {
 	text := strings.Join(s.header["Range"], ",")
 	if strings.Contains(text, ",") {
 		return nil, true
+	}
+	if size == 0 && s.asksForTail() {
+		_, satisfiable = s.parseRange(1)
+		return nil, satisfiable
 	}
 	ranges, err := byterange.Parse(text, size)
 	if len(ranges) == 0 {
 		return nil, !errors.Is(err, byterange.ErrUnsatisfiable)
 	}
 	return &ranges[0], true
+}
+
+// asksForTail reports whether the range counts from the end, as in "bytes=-10".
+func (s selector) asksForTail() bool {
+	return strings.HasPrefix(strings.TrimSpace(strings.TrimPrefix(s.header.Get("Range"), "bytes=")), "-")
 }
 
 // span says which parts the names must return, before the object is known; nil means all. Without
@@ -55,7 +64,7 @@ func (s selector) span(withBytes bool) *names.Span {
 	switch {
 	case want == nil || s.header["If-Range"] != nil:
 		return nil
-	case strings.HasPrefix(strings.TrimSpace(strings.TrimPrefix(s.header.Get("Range"), "bytes=")), "-"):
+	case s.asksForTail():
 		return &names.Span{Start: -want.Length, Length: want.Length}
 	}
 	return &names.Span{Start: want.Start, Length: want.Length}
