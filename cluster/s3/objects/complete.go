@@ -21,7 +21,7 @@ const maxCompletionSize = 4 << 20
 
 // CompleteUpload answers CompleteMultipartUpload. No bytes move, so it needs no slowResponse.
 func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) error {
-	// It does not ask for the upload, which is gone if the client repeats its completion.
+	// The upload cannot name the bucket: it is gone if the client repeats its completion.
 	bucket, err := h.writableBucket(r, action.PutObject, r.Key)
 	if err != nil {
 		return err
@@ -34,6 +34,9 @@ func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) e
 	if err != nil {
 		return err
 	}
+	if err := h.checkCompletionAgrees(r); err != nil {
+		return err
+	}
 	complete.Upload = uploadOf(r)
 	result, err := h.do(r, exactBucket(bucket), names.Command{CompleteUpload: &complete})
 	if err != nil {
@@ -43,6 +46,21 @@ func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) e
 	d := s3xml.New("CompleteMultipartUploadResult").Text("Location", location(r.HTTP, r.HTTP.URL.Path))
 	d.Text("Bucket", r.Bucket).Text("Key", r.Key).ETag(result.Object.ETag)
 	return addObjectChecksum(d, result.Object).Send(w, http.StatusOK)
+}
+
+// checkCompletionAgrees is checkAgreement for a completion. It leaves a missing upload to the command.
+func (h *Handlers) checkCompletionAgrees(r *s3request.Request) error {
+	if !repeatsBeginning(r.HTTP.Header) {
+		return nil
+	}
+	answer, err := h.ask(r, names.Query{GetUpload: new(uploadOf(r))})
+	if s3error.CodeOf(err) == s3error.NoSuchUpload {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return checkAgreement(r.HTTP.Header, answer.Upload)
 }
 
 // location returns the URL of a path on the host that r has asked.

@@ -9,6 +9,7 @@ import (
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/checksum"
 	"weedd/cluster/s3/lifecycle"
+	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/s3xml"
 	"weedd/cluster/s3/signature"
@@ -82,7 +83,38 @@ func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
 	if err != nil {
 		return partTarget{}, err
 	}
+	if err := checkAgreement(r.HTTP.Header, answer.Upload); err != nil {
+		return partTarget{}, err
+	}
 	return partTarget{answer.Bucket, upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
+}
+
+// repeatsBeginning reports whether a part or a completion has a header that checkAgreement compares.
+func repeatsBeginning(header http.Header) bool {
+	return cmp.Or(header.Get(algorithmHeader), header.Get(checksumTypeHeader), header.Get("X-Amz-Acl")) != ""
+}
+
+// checkAgreement refuses a part or a completion that asks for another kind of checksum, or another
+// ACL, than its upload was created with. Neither can change any more.
+func checkAgreement(header http.Header, upload *names.Upload) error {
+	algorithm, algorithmErr := parseAlgorithm(header)
+	kind, kindErr := parseChecksumType(header)
+	canned := header.Get("X-Amz-Acl")
+	acl, aclErr := s3request.ParseCannedACL(canned)
+	if err := cmp.Or(algorithmErr, kindErr, aclErr); err != nil {
+		return err
+	}
+	switch begun := upload.Checksum; {
+	case canned != "" && acl != upload.Meta.ACL:
+		return s3error.New(s3error.InvalidRequest, "The upload was created with the ACL %s, but this request has %s.", cmp.Or(string(upload.Meta.ACL), "private"), canned)
+	case begun.Algorithm == "":
+		return nil
+	case algorithm != "" && string(algorithm) != begun.Algorithm:
+		return s3error.New(s3error.InvalidRequest, "The upload was created with %s checksums, but this request has %s.", begun.Algorithm, algorithm)
+	case kind != "" && kind != checksumType(begun):
+		return s3error.New(s3error.BadDigest, "The upload was created with the checksum type %s, but this request has %s.", checksumType(begun), kind)
+	}
+	return nil
 }
 
 func (t partTarget) origin() blobs.Origin {

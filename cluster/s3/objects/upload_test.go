@@ -121,3 +121,35 @@ func TestPagesOfUploadsListEachOnce(t *testing.T) {
 		f.send("GET /photos?uploads&prefix=b/", "").wantElements("Key", "b/1 b/2")
 	})
 }
+
+func TestNoRequestMayContradictTheBeginningOfItsUpload(t *testing.T) {
+	inFixture(t, func(t *testing.T, f *fixture) {
+		f.send("PUT /photos/source", "x").want(200)
+		begun := []string{"x-amz-checksum-algorithm: CRC32", "x-amz-checksum-type: FULL_OBJECT", "x-amz-acl: public-read"}
+		upload := f.createUpload("a", begun...)
+		part := "PUT " + upload + "&partNumber=1"
+		f.send(part, "x", begun...).want(200)
+		for header, code := range map[string]string{
+			"x-amz-checksum-algorithm: SHA256": "InvalidRequest",
+			"x-amz-checksum-type: COMPOSITE":   "BadDigest",
+			"x-amz-acl: private":               "InvalidRequest",
+		} {
+			f.send(part, "x", header).wantError(400, code)
+			f.send(part, "", header, "x-amz-copy-source: /photos/source").wantError(400, code)
+			f.send("POST "+upload, completion("x"), header).wantError(400, code)
+		}
+		for range 2 {
+			f.send("POST "+upload, completion("x"), begun...).want(200)
+		}
+
+		upload = f.createUpload("b", "x-amz-checksum-algorithm: CRC32")
+		f.send("PUT "+upload+"&partNumber=1", "x").want(200)
+		document := strings.Replace(completion("x"), "</Part>", "<ChecksumCRC32>"+sumOf(checksum.CRC32, "x")+"</ChecksumCRC32></Part>", 1)
+		f.send("POST "+upload, document, "x-amz-checksum-type: FULL_OBJECT").wantError(400, "BadDigest")
+		f.send("POST "+upload, document, "x-amz-checksum-type: COMPOSITE").want(200)
+
+		upload = f.createUpload("c") // it leaves the checksum open
+		f.send("PUT "+upload+"&partNumber=1", "x", begun[:2]...).want(200)
+		f.send("POST "+upload, completion("x"), "x-amz-checksum-type: FULL_OBJECT", "x-amz-acl: bucket-owner-full-control").want(200)
+	})
+}
