@@ -2,7 +2,6 @@ package objects
 
 import (
 	"cmp"
-	"context"
 	"io"
 	"net/http"
 
@@ -50,11 +49,8 @@ func parsePut(key string, header http.Header) (putRequest, error) {
 
 // putBody stores a body, gives it its name, and sets the headers that describe the new object.
 func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket *names.Bucket, put putRequest, body *signature.Body) (object *names.Object, err error) {
-	if err := h.checkRoom(r, bucket, names.Room{Key: put.Key, Size: body.Size()}); err != nil {
-		return nil, err
-	}
 	origin := blobs.Origin{Bucket: bucket.Name, Key: put.Key}
-	if put.Content, err = h.storeBody(r.Context(), origin, body, cmp.Or(put.algorithm, defaultAlgorithm)); err != nil {
+	if put.Content, err = h.storeBody(r, bucket, origin, body, cmp.Or(put.algorithm, defaultAlgorithm)); err != nil {
 		return nil, err
 	}
 	result, err := h.commit(r, exactBucket(bucket), put.Content, names.Command{PutObject: &put.PutObject})
@@ -71,17 +67,21 @@ func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket *
 // storeBody stores a body as blobs. The body fails at its end unless its digests are right, so a
 // content is both durable and checked (rule N1). fallback is the checksum to compute if the client
 // has named none.
-func (h *Handlers) storeBody(ctx context.Context, origin blobs.Origin, body *signature.Body, fallback checksum.Algorithm) (names.Content, error) {
+func (h *Handlers) storeBody(r *s3request.Request, bucket *names.Bucket, origin blobs.Origin, body *signature.Body, fallback checksum.Algorithm) (names.Content, error) {
+	room := names.Room{Key: origin.Key, Size: body.Size(), Upload: origin.Upload, Part: origin.Part}
+	source, err := h.withinQuota(r, bucket, room, &limitedBody{body: body, left: names.MaxPutSize})
+	if err != nil {
+		return names.Content{}, err
+	}
 	if body.Size() > names.MaxPutSize {
 		return names.Content{}, errTooLarge()
 	}
-	var source io.Reader = &limitedBody{body: body, left: names.MaxPutSize}
 	named, _ := body.Checksum()
 	fallbackHash := fallback.New()
 	if named == "" {
 		source = io.TeeReader(source, fallbackHash)
 	}
-	stored, err := h.blobs.Write(ctx, origin, source, body.Size())
+	stored, err := h.blobs.Write(r.Context(), origin, source, body.Size())
 	if err != nil {
 		return names.Content{}, err
 	}

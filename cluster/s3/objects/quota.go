@@ -1,19 +1,63 @@
 package objects
 
 import (
+	"io"
+
 	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
 )
 
-// checkRoom refuses bytes that the quota of b would refuse, before they are read. The caller of r
-// must be known to have the right to write. Apply decides again, and alone for a negative size,
-// which is unknown. Only a bucket that is nearly full costs a query.
+// checkRoom refuses bytes that the quota of b would refuse, before they are stored. The caller of r
+// must be known to have the right to write. Apply decides again. A negative size, which is unknown,
+// counts as 0. Only a bucket that is nearly full costs a query.
 func (h *Handlers) checkRoom(r *s3request.Request, b *names.Bucket, room names.Room) error {
 	if room.Size = max(room.Size, 0); room.FitsInto(b) {
 		return nil
 	}
 	_, err := h.names.Ask(r.Context(), names.Query{Caller: names.Caller{Admin: true}, Bucket: exactBucket(b), Room: new(room)})
 	return err
+}
+
+// roomStep is how many bytes of a body of unknown length arrive between two queries for room.
+const roomStep = 4 << 20
+
+// withinQuota is checkRoom for a body. If its size is unknown, the reader that is returned fails soon
+// after the bytes have passed the quota.
+func (h *Handlers) withinQuota(r *s3request.Request, b *names.Bucket, room names.Room, body io.Reader) (io.Reader, error) {
+	if err := h.checkRoom(r, b, room); err != nil {
+		return nil, err
+	}
+	if room.Size >= 0 || b.Quota.Bytes == 0 {
+		return body, nil
+	}
+	check := func(size int64) error {
+		room.Size = size
+		return h.checkRoom(r, b, room)
+	}
+	return &growingBody{body: body, check: check, allowed: b.Quota.Bytes - b.Usage.Bytes}, nil
+}
+
+// growingBody asks for room as its bytes arrive.
+type growingBody struct {
+	body    io.Reader
+	check   func(size int64) error
+	read    int64
+	allowed int64 // without another check
+}
+
+func (g *growingBody) Read(p []byte) (int, error) {
+	n, err := g.body.Read(p)
+	g.read += int64(n)
+	if g.read <= g.allowed {
+		return n, err
+	}
+	g.allowed = g.read + roomStep
+	// A query that merely fails ends no upload, since Apply decides again.
+	if refusal := g.check(g.read); s3error.CodeOf(refusal) == s3error.QuotaExceeded {
+		return 0, refusal
+	}
+	return n, err
 }
 
 // room asks for this place to get size bytes.

@@ -48,10 +48,7 @@ func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := h.checkRoom(r, target.bucket, target.room(body.Size())); err != nil {
-		return err
-	}
-	content, err := h.storeBody(r.Context(), target.origin(), body, defaultAlgorithm)
+	content, err := h.storeBody(r, target.bucket, target.origin(), body, defaultAlgorithm)
 	if err != nil {
 		return err
 	}
