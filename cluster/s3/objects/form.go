@@ -19,6 +19,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	form.Claim.OnlyVersion4 = r.Claim.OnlyVersion4
 	if err := r.Authenticate(form.Claim.AccessKey, form.Claim.Verify); err != nil {
 		return err
 	}

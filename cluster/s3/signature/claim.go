@@ -31,8 +31,9 @@ type Claim struct {
 	Header http.Header
 	// Query has the request's parameters; nil for a form.
 	Query url.Values
-	// Keys may be set before Verify.
-	Keys *SigningKeys
+	// Keys and OnlyVersion4 may be set before Verify.
+	Keys         *SigningKeys
+	OnlyVersion4 bool
 
 	signature string
 	texts     []string // what the client may have signed; the first is by the specification
@@ -99,11 +100,14 @@ func (r request) claim() (*Claim, error) {
 	return r.headerClaim4(rest)
 }
 
-// Verify checks that the holder of secret made the claim. Its only error is SignatureDoesNotMatch,
-// after which it may be called with another secret. An anonymous claim always holds.
+// Verify checks that the holder of secret made the claim. After SignatureDoesNotMatch it may be
+// called with another secret. An anonymous claim always holds.
 func (c *Claim) Verify(secret string) error {
 	if c.AccessKey == "" {
 		return nil
+	}
+	if c.scope == nil && c.OnlyVersion4 {
+		return errVersion2()
 	}
 	key, sign, known := []byte(secret), sign2, true
 	if c.scope != nil {

@@ -43,7 +43,19 @@ func (r request) urlClaim2() (*Claim, error) {
 	if err := r.checkExpiry(time.Unix(seconds, 0)); err != nil {
 		return nil, err
 	}
+	if i := slices.IndexFunc(unsignedSubresources, r.query.Has); i >= 0 {
+		return nil, s3error.New(s3error.InvalidRequest, "A signature of version 2 does not cover ?%s, so the holder of this URL could do another operation with it. Sign the URL with version 4 (%s).", unsignedSubresources[i], algorithm4)
+	}
 	return r.claim2(accessKey, signature, expires), nil
+}
+
+// unsignedSubresources select operations of weedd, but are newer than version 2. A URL with one is
+// valid without it too, as for DeleteBucket. list-type is not here: without it, a listing stays one.
+var unsignedSubresources = []string{"attributes", "ownershipControls", "policyStatus", "publicAccessBlock"}
+
+// errVersion2 begins with Amazon's words, which clients look for.
+func errVersion2() error {
+	return s3error.New(s3error.InvalidRequest, "The authorization mechanism you have provided is not supported. Please use %s. This server has turned signature version 2 off (s3.signature_v2).", algorithm4)
 }
 
 func (r request) claim2(accessKey, signature, date string) *Claim {
