@@ -41,6 +41,9 @@ type Claim struct {
 	scope     *scope   // nil in version 2
 	verified  bool
 	key       []byte // the signing key of version 4, once verified
+
+	sent          *http.Request // with signedHeaders: only for a header or a URL of version 4
+	signedHeaders []string
 }
 
 // Parse returns the claim of r. It refuses what no secret could make valid, such as an expired
@@ -124,12 +127,7 @@ func (c *Claim) Verify(secret string) error {
 			return nil
 		}
 	}
-	err := s3error.New(s3error.SignatureDoesNotMatch, "The signature does not match the one that the server computed. Check the secret key, and that no proxy changes the host, the path or a signed header.").
-		With("AWSAccessKeyId", c.AccessKey).With("StringToSign", c.texts[0]).With("SignatureProvided", c.signature)
-	if c.canonical != "" {
-		return err.With("CanonicalRequest", c.canonical)
-	}
-	return err
+	return c.mismatch()
 }
 
 // requireVerified keeps a caller that forgot Verify from reading a body.

@@ -177,7 +177,7 @@ func (r request) addTexts4(c *Claim, signed []string, payload string) (*Claim, e
 		return nil, s3error.New(s3error.AccessDenied, "The request has headers that must be signed, but are not: %.200s.", unsigned).With("HeadersNotSigned", unsigned)
 	}
 	requests := canonicalRequests(r.Request, r.query, signed, payload)
-	c.canonical = requests[0]
+	c.canonical, c.sent, c.signedHeaders = requests[0], r.Request, signed
 	for _, text := range requests {
 		c.texts = append(c.texts, c.scope.stringToSign(algorithm4, hexSHA256(text)))
 	}
