@@ -38,10 +38,10 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 		name = "OTEL_EXPORTER_OTLP_ENDPOINT"
 	}
 	to := os.Getenv(name)
-	if to == "" || strings.EqualFold(strings.TrimSpace(os.Getenv("OTEL_SDK_DISABLED")), "true") {
+	if to == "" || namedValue("OTEL_SDK_DISABLED") == "true" {
 		return nil, nil
 	}
-	switch wanted := strings.Fields(strings.ReplaceAll(strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER")), ",", " ")); {
+	switch wanted := strings.Fields(strings.ReplaceAll(namedValue("OTEL_TRACES_EXPORTER"), ",", " ")); {
 	case slices.Contains(wanted, "none"):
 		return nil, nil
 	case len(wanted) > 0 && !slices.Contains(wanted, "otlp"):
@@ -51,11 +51,13 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 		return nil, fmt.Errorf("%s is not the URL of a collector, such as http://localhost:4318", name)
 	}
 	var client otlptrace.Client
-	switch p := cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), os.Getenv("OTEL_EXPORTER_OTLP_PROTOCOL"), "http/protobuf"); p {
+	switch p := cmp.Or(namedValue("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), namedValue("OTEL_EXPORTER_OTLP_PROTOCOL"), "http/protobuf"); p {
 	case "grpc":
 		client = otlptracegrpc.NewClient()
-	case "http/protobuf", "http/json":
-		client = otlptracehttp.NewClient()
+	case "http/protobuf":
+		client = otlptracehttp.NewClient(otlptracehttp.WithEncoding(otlptracehttp.EncodingProtobuf))
+	case "http/json": // the library itself knows this name only in small letters
+		client = otlptracehttp.NewClient(otlptracehttp.WithEncoding(otlptracehttp.EncodingJSON))
 	default:
 		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_PROTOCOL is %q; it must be grpc, http/protobuf or http/json", p)
 	}
@@ -74,6 +76,12 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 	provider := sdk.NewTracerProvider(sdk.WithResource(about), sdk.WithSpanProcessor(newQueue(out)))
 	tracers.Add(1)
 	return &Tracer{provider, provider.Tracer("weedd"), out}, nil
+}
+
+// namedValue returns a variable whose value is one of some names. OpenTelemetry lets those count in
+// any letter case.
+func namedValue(variable string) string {
+	return strings.ToLower(strings.TrimSpace(os.Getenv(variable)))
 }
 
 // closeTimeout is how long Close waits for a collector.

@@ -47,6 +47,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		{"http://", "", "is not the URL"},
 		{"http://localhost:4318", "zipkin", `"zipkin"`},
 		{"http://localhost:4317", "grpc", ""},
+		{"http://localhost:4317", "GRPC", ""},
 		{"http://localhost:4318", "http/json", ""},
 	} {
 		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", test.endpoint)
@@ -54,6 +55,27 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		tracer, err := Open("a", "1", slog.New(slog.DiscardHandler))
 		if (err == nil) != (test.say == "") || err != nil && !strings.Contains(err.Error(), test.say) {
 			t.Errorf("%s by %q: %v", test.endpoint, test.protocol, err)
+		}
+		_ = tracer.Close(t.Context())
+	}
+}
+
+func TestTheProtocolCountsInAnyLetterCase(t *testing.T) {
+	for protocol, want := range map[string]string{"HTTP/JSON": "application/json", " Http/Protobuf ": "application/x-protobuf"} {
+		sent := make(chan string, 1)
+		s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { sent <- r.Header.Get("Content-Type") }))
+		defer s.Close()
+		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", s.URL)
+		t.Setenv("OTEL_EXPORTER_OTLP_PROTOCOL", protocol)
+		t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "1")
+		tracer, err := Open("a", "1", slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, span := tracer.tracer.Start(t.Context(), "work")
+		span.End()
+		if got := <-sent; got != want {
+			t.Errorf("%q sends %s", protocol, got)
 		}
 		_ = tracer.Close(t.Context())
 	}
