@@ -2,6 +2,7 @@ package volumehttp
 
 import (
 	_ "embed"
+	"net/http"
 
 	"weedd/volume"
 	"weedd/volume/web/htmlpage"
@@ -33,9 +34,16 @@ type pageData struct {
 	More    int // volumes not listed
 }
 
-// hasPage reports whether there is a page. As in SeaweedFS, there is none if writes
-// need a token.
-func (a *API) hasPage() bool { return len(a.opts.Access.WriteKey) == 0 }
+const whyNoPage = "this volume server shows no page, because access.write_key is set; open the page of a master, or run weedd status"
+
+// handlePageIfAny shows the page. As in SeaweedFS, there is none if writes need a token.
+func (a *API) handlePageIfAny(x *exchange) error {
+	if len(a.opts.Access.WriteKey) > 0 {
+		x.sendError(http.StatusBadRequest, whyNoPage) // a returned error would have no body
+		return nil
+	}
+	return a.requireMonitor(a.handlePage)(x)
+}
 
 // handlePage shows operators the disks and volumes of this node. The state of the cluster is on
 // the page of any master.

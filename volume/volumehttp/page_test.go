@@ -50,8 +50,8 @@ func TestThePageSaysHowANodeIs(t *testing.T) {
 	if head := get("HEAD", access.Rules{}); head.Code != 200 || head.Body.Len() > 0 || head.Header().Get("Content-Length") != w.Header().Get("Content-Length") {
 		t.Errorf("HEAD: %d %v", head.Code, head.Header())
 	}
-	if w := get("GET", access.Rules{WriteKey: []byte("k")}); w.Code != 400 { // a page for those who need tokens for files, and there is none for it
-		t.Errorf("with a key: %d", w.Code)
+	if w := get("GET", access.Rules{WriteKey: []byte("k")}); w.Code != 400 || !strings.Contains(w.Body.String(), "because access.write_key is set") {
+		t.Errorf("with a key: %d %s", w.Code, w.Body)
 	}
 	for _, path = range []string{"/", "/ui", "/ui/"} {
 		for browser, status := range map[string]int{"*/*": 400, "text/html,application/xhtml+xml,*/*;q=0.8": 200} {

@@ -45,9 +45,7 @@ func (a *API) routes(fromPeer bool) routes {
 	p.handle(t.fixed, "/status", a.requireMonitor(a.handleStatus), "GET", "HEAD")
 	p.handle(t.fixed, "/healthz", a.handleHealthz, "GET", "HEAD", "POST", "PUT", "DELETE")
 	p.handle(t.fixed, "/readyz", a.handleReadyz, "GET", "HEAD", "POST", "PUT", "DELETE")
-	if a.hasPage() {
-		p.handle(t.fixed, "/ui/index.html", a.requireMonitor(a.handlePage), "GET", "HEAD")
-	}
+	p.handle(t.fixed, "/ui/index.html", a.handlePageIfAny, "GET", "HEAD")
 	p.handleKind(t.fixed, "/delete", traffic.Delete, a.handleDeleteBatch, "POST", "DELETE")
 	if a.opts.Scrub != nil {
 		p.handle(t.fixed, "/admin/scrub", a.handleScrubProgress, "GET", "HEAD")
@@ -112,8 +110,8 @@ func (p port) run(w http.ResponseWriter, r *http.Request, kind traffic.Kind, h h
 // handlePageOrNoRoute answers a path without a route. If a person has typed it to see the page, that
 // is the response.
 func (a *API) handlePageOrNoRoute(x *exchange) error {
-	if a.hasPage() && htmlpage.Requested(x.r) {
-		return a.requireMonitor(a.handlePage)(x)
+	if htmlpage.Requested(x.r) {
+		return a.handlePageIfAny(x)
 	}
 	return a.handleNoRoute(x)
 }
