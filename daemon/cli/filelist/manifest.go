@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"weedd/daemon/cli/output"
 	"weedd/volume"
 )
 
@@ -65,7 +66,7 @@ func (e Entry) check() error {
 // Encode writes entries as JSON Lines.
 func Encode(w io.Writer, entries []Entry) error {
 	out := bufio.NewWriter(w)
-	enc := json.NewEncoder(out)
+	enc := json.NewEncoder(output.Escaping(out)) // before the buffer, which may split a character
 	enc.SetEscapeHTML(false)
 	for _, e := range entries {
 		if err := enc.Encode(e); err != nil {

@@ -24,10 +24,10 @@ func (p printer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// escapeControls escapes control characters that could steer a terminal as in JSON, such as
-// \u001b.
+// escapeControls escapes the characters that could steer a terminal or reorder its text. It writes
+// them as JSON does, such as \u001b, so output in JSON keeps its meaning.
 func escapeControls(s string) string {
-	steers := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	steers := func(r rune) bool { return BreaksLine(r) && r != '\n' && r != '\t' }
 	var out strings.Builder
 	for {
 		i := strings.IndexFunc(s, steers)
