@@ -12,11 +12,12 @@ import (
 
 	"weedd/daemon/certs"
 	"weedd/daemon/config"
+	"weedd/volume/textfile"
 )
 
 // CheckSecrets reads the files with secrets as a start does. It returns an error if a
 // start would fail. notes are about what a start would accept: keys that can be
-// guessed, and files that only another user can read.
+// guessed or that an editor has changed, and files that only another user can read.
 func CheckSecrets(cfg config.Config) (notes []string, err error) {
 	_, key := certs.ClusterKey(cfg)
 	if key != nil {
@@ -40,6 +41,10 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 	}{{"access.write_key", access.WriteKey}, {"access.read_key", access.ReadKey}} {
 		if why := whyGuessable(k.key); why != "" {
 			notes = append(notes, fmt.Sprintf("%s can be guessed, which would let anybody sign tokens: %s; generate a key with `head -c 32 /dev/urandom | base64`", k.name, why))
+		}
+		if !bytes.Equal(k.key, textfile.ToUTF8(k.key)) {
+			notes = append(notes, k.name+" seems to have a byte order mark or to be in UTF-16; those bytes are part of the key, so tokens that other programs sign "+
+				"with its text are refused; if you need those, save it as UTF-8 without a byte order mark on all nodes")
 		}
 	}
 	return notes, err

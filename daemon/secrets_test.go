@@ -33,6 +33,11 @@ func TestSecretsAreReadBeforeAStart(t *testing.T) {
 		{"a short signing key", good, "k3Yw", "access.write_key can be guessed", ""},
 		{"the signing key of a document", good, "blahblahblahblah", "access.write_key can be guessed", ""},
 		{"that of a web page", good, "your-256-bit-secret", "access.write_key can be guessed", ""},
+		{"a cluster key from Notepad", file("marked", "\ufeff"+internalnet.NewKey().Text()), "", "", ""},
+		{"one from PowerShell", file("wide", "\xff\xfe"+strings.Join(strings.Split(internalnet.NewKey().Text(), ""), "\x00")+"\x00"), "", "", ""},
+		{"one with a comment in Latin-1", file("latin", "# cl\xe9\n"+internalnet.NewKey().Text()), "", "", ""},
+		{"one from WordPad", file("rich", "{\\rtf1 "+internalnet.NewKey().Text()), "", "", "rich text"},
+		{"a signing key from Notepad", good, "\ufefflL1q4zQd0sYpT3m9Rk2v\r\n", "byte order mark", ""},
 		{"an empty signing key", good, "\n", "", "is empty"},
 	} {
 		cfg := config.Config{ClusterKey: c.cluster}

@@ -9,6 +9,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume/textfile"
 )
 
 // publicPair is the certificate of the public ports, with the authorities of their clients.
@@ -19,7 +20,7 @@ type publicPair struct {
 }
 
 func (p *publicPair) read() (from, until time.Time, err error) {
-	pair, err := tls.LoadX509KeyPair(p.files.Cert, p.files.Key)
+	pair, err := textfile.ReadKeyPair(p.files.Cert, p.files.Key)
 	if err != nil {
 		return from, until, fmt.Errorf("tls.cert %s, tls.key %s: %w", p.files.Cert, p.files.Key, err)
 	}

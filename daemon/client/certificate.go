@@ -2,11 +2,11 @@ package client
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
+
+	"weedd/volume/textfile"
 )
 
 // Security is how a client uses TLS. The zero value uses it for addresses with https://,
@@ -36,19 +36,15 @@ func ReadSecurity(getenv func(name string) string) (s Security, err error) {
 	case (cert == "") != (key == ""):
 		return s, fmt.Errorf("a client certificate needs both %sCERT and %[1]sKEY", envPrefix)
 	case cert != "":
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, err := textfile.ReadKeyPair(cert, key)
 		if err != nil {
 			return s, fmt.Errorf("client certificate %s with the key %s: %w", cert, key, err)
 		}
 		s.Config.Certificates = []tls.Certificate{pair}
 	}
 	if path := getenv(envPrefix + "CA"); path != "" {
-		pem, err := os.ReadFile(path)
-		if err != nil {
+		if s.Config.RootCAs, err = textfile.ReadCertPool(path); err != nil {
 			return s, fmt.Errorf("%sCA: %w", envPrefix, err)
-		}
-		if s.Config.RootCAs = x509.NewCertPool(); !s.Config.RootCAs.AppendCertsFromPEM(pem) {
-			return s, fmt.Errorf("%sCA: %s contains no certificate", envPrefix, path)
 		}
 	}
 	return s, nil

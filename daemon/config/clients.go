@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 
 	"weedd/cluster"
+	"weedd/volume/textfile"
 )
 
 // Authority returns the file with the authorities of a role's clients, "" if they need no
@@ -28,21 +28,9 @@ func (t TLS) LoadAuthority(role cluster.Role) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	pool, err := loadPool(path)
+	pool, err := textfile.ReadCertPool(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", key, err)
-	}
-	return pool, nil
-}
-
-func loadPool(path string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s contains no certificate", path)
 	}
 	return pool, nil
 }
@@ -58,7 +46,7 @@ func (in *input) checkAuthorities(cfg Config) {
 		if f.path == "" || in.bad[f.key] || in.hasComplaint(f.key) {
 			continue
 		}
-		if _, err := loadPool(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // checkSecrets reports missing files
+		if _, err := textfile.ReadCertPool(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // checkSecrets reports missing files
 			in.add(Complaint{Key: f.key, Text: err.Error()})
 		}
 	}

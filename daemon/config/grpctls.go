@@ -5,6 +5,8 @@ import (
 	"crypto/x509"
 	"fmt"
 	"time"
+
+	"weedd/volume/textfile"
 )
 
 // GRPCFiles holds the contents of the files of a GRPCTLS.
@@ -16,10 +18,10 @@ type GRPCFiles struct {
 
 // Load reads the files. An error says what is wrong and in which file.
 func (g GRPCTLS) Load() (f GRPCFiles, err error) {
-	if f.CA, err = loadPool(g.CA); err != nil {
+	if f.CA, err = textfile.ReadCertPool(g.CA); err != nil {
 		return f, fmt.Errorf("grpc.ca: %w", err)
 	}
-	if f.Cert, err = tls.LoadX509KeyPair(g.Cert, g.Key); err != nil {
+	if f.Cert, err = textfile.ReadKeyPair(g.Cert, g.Key); err != nil {
 		return f, fmt.Errorf("grpc.cert %s with grpc.key %s: %w", g.Cert, g.Key, err)
 	}
 	if err := f.Verify(f.Cert.Leaf, f.Cert.Certificate[1:]); err != nil {

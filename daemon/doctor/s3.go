@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"weedd/volume"
+	"weedd/volume/textfile"
 	"weedd/volume/vfs"
 )
 
@@ -76,7 +77,7 @@ func InspectNames(path string) Names {
 // uncertifiedHosts returns the host names of the domains for which the first certificate in a file is
 // not valid. It returns none if the file cannot be read.
 func uncertifiedHosts(certFile string, domains []string) (hosts []string) {
-	text, _ := os.ReadFile(certFile)
+	text, _ := textfile.ReadPEM(certFile)
 	block, rest := pem.Decode(text)
 	for block != nil && block.Type != "CERTIFICATE" {
 		block, rest = pem.Decode(rest)

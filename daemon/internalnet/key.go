@@ -12,6 +12,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+
+	"weedd/volume/textfile"
 )
 
 // MinKeyBytes is the minimum length of a cluster key.
@@ -98,11 +100,17 @@ func LoadKey(path string) (Key, error) {
 	if mode := info.Mode().Perm(); mode&0o027 != 0 {
 		return Key{}, fmt.Errorf("%w: %s has mode %04o and other users have access; run chmod 0600 %s", ErrKey, path, mode, path)
 	}
-	key, err := ParseKey(text)
-	if err != nil {
-		return Key{}, fmt.Errorf("%s: %w", path, err)
+	if key, err := ParseKey(text); err == nil {
+		return key, nil // whatever its comments are made of
 	}
-	return key, nil
+	key, err := ParseKey(textfile.Normalize(text))
+	if err == nil {
+		return key, nil
+	}
+	if _, cause := textfile.Decode(text); cause != nil {
+		err = fmt.Errorf("%w; %v", err, cause)
+	}
+	return Key{}, fmt.Errorf("%s: %w", path, err)
 }
 
 // WriteKey writes a key to a new file that only its owner can read.

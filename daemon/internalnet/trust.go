@@ -10,13 +10,13 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/textfile"
 )
 
 // Proto is the protocol of a connection, and its ALPN name.
@@ -93,15 +93,11 @@ func LoadPKI(files PKI, node volume.NodeID) (*Trust, error) {
 // in which they are valid, including the authority. If they are unusable, the old ones
 // stay in effect.
 func (t *Trust) Renew() (from, until time.Time, err error) {
-	pem, err := os.ReadFile(t.files.CA)
+	roots, err := textfile.ReadCertPool(t.files.CA)
 	if err != nil {
 		return from, until, fmt.Errorf("read certificate authority: %w", err)
 	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return from, until, fmt.Errorf("read certificate authority %s: no certificate found", t.files.CA)
-	}
-	cert, err := tls.LoadX509KeyPair(t.files.Cert, t.files.Key)
+	cert, err := textfile.ReadKeyPair(t.files.Cert, t.files.Key)
 	if err != nil {
 		return from, until, fmt.Errorf("load certificate %s with key %s: %w", t.files.Cert, t.files.Key, err)
 	}

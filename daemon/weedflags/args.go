@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"weedd/daemon/config"
+	"weedd/volume/textfile"
 )
 
 // given is the value of a flag, and the name to use in messages: "-port", or the place in
@@ -159,7 +160,7 @@ func (t *translation) readOptions() {
 	for id := range t.given {
 		typed[id] = true
 	}
-	for line := range strings.Lines(string(data)) {
+	for line := range strings.Lines(string(textfile.Normalize(data))) {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "//") {
 			continue

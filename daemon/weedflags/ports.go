@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"weedd/volume/textfile"
 )
 
 // Users do not configure the ports for internal calls and gossip, and a host may run many
@@ -41,7 +43,7 @@ func (t *translation) ports() {
 	if t.exists(file) {
 		data, err := t.read(file)
 		if err == nil {
-			_, err = fmt.Sscanf(string(data), "internal %d\ngossip %d\n", &internal, &gossip)
+			_, err = fmt.Sscanf(string(textfile.Normalize(data)), "internal %d\ngossip %d\n", &internal, &gossip)
 		}
 		if err != nil || min(internal, gossip) < 1 || max(internal, gossip) > 65535 {
 			t.faults.add(file, "cannot be read as two lines, such as `internal %d` and `gossip %d`", firstPort, firstPort+1)

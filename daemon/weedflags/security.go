@@ -14,6 +14,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume/textfile"
 )
 
 // settings are what SeaweedFS's commands read from the first security.toml they find,
@@ -40,7 +41,7 @@ func (t *translation) findSettings() settings {
 		data, err := t.read(path)
 		table := map[string]any{}
 		if err == nil {
-			err = toml.Unmarshal(data, &table)
+			err = toml.Unmarshal(textfile.ToUTF8(data), &table)
 		}
 		var wrong *toml.DecodeError
 		if errors.As(err, &wrong) {

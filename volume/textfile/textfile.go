@@ -21,6 +21,9 @@ type Error struct {
 	Reason string // a sentence without its subject: "is compressed ..."
 }
 
+// NotUTF8 is the Reason for text in a code page.
+const NotUTF8 = "is not in UTF-8, but in an encoding such as Windows-1252; save the file as UTF-8"
+
 func (e *Error) Error() string {
 	if e.Line == 0 {
 		return "the file " + e.Reason
@@ -56,7 +59,7 @@ func Decode(data []byte) ([]byte, error) {
 	for at := 0; at < len(text); {
 		r, size := utf8.DecodeRune(text[at:])
 		if r == utf8.RuneError && size == 1 {
-			return nil, &Error{lineOf(text, at), "is not in UTF-8, but in an encoding such as Windows-1252; save the file as UTF-8"}
+			return nil, &Error{lineOf(text, at), NotUTF8}
 		}
 		at += size
 	}
@@ -79,12 +82,17 @@ func lineOf(text []byte, at int) int { return 1 + bytes.Count(text[:at], []byte(
 // mark and DOS's end-of-file mark. It keeps all other bytes, also those that are not UTF-8. So it
 // suits formats that are ASCII except in their comments.
 func Normalize(data []byte) []byte {
-	from, data := detect(data)
-	text, _ := from.NewDecoder().Bytes(data) // invalid characters become U+FFFD
-	text = bytes.TrimRight(text, "\x1a")
+	text := bytes.TrimRight(ToUTF8(data), "\x1a")
 	for _, end := range []string{"\r\r\n", "\r\n", "\r"} { // the first was converted twice
 		text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))
 	}
+	return text
+}
+
+// ToUTF8 is Normalize for text whose line ends may be part of a secret, and so must stay.
+func ToUTF8(data []byte) []byte {
+	from, data := detect(data)
+	text, _ := from.NewDecoder().Bytes(data) // invalid characters become U+FFFD
 	return text
 }
 

@@ -9,11 +9,10 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"weedd/daemon/admin"
 	"weedd/daemon/client"
+	"weedd/volume/textfile"
 )
 
 // AdminFlags say where the cluster is, for a command that needs an admin's rights.
@@ -61,7 +60,7 @@ func readToken(path string) (string, error) {
 }
 
 // ReadSecret returns the text of a small file that not everybody can read, without the space around
-// it and without a byte order mark.
+// it.
 func ReadSecret(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -71,6 +70,6 @@ func ReadSecret(path string) (string, error) {
 	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o004 != 0 {
 		return "", fmt.Errorf("every user can read %s; give it mode 600", path)
 	}
-	text, err := io.ReadAll(transform.NewReader(io.LimitReader(file, 16<<10), unicode.BOMOverride(transform.Nop)))
-	return strings.TrimSpace(string(text)), err
+	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
+	return strings.TrimSpace(string(textfile.Normalize(data))), err
 }
