@@ -96,6 +96,7 @@ func execute(w *writer, c *Command) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	who.unrevised = !c.Revised
 	if c.CreateBucket != nil {
 		return createBucket(w, who, c.Bucket.Name, c.CreateBucket)
 	}

@@ -49,6 +49,9 @@ type Command struct {
 	AcceptLoss *AcceptLoss // for admins
 
 	NoteLoss *NoteLoss // for admins
+
+	// Revised asks for the decisions of RevisedVersion. Store.Do sets it; see Dependence.
+	Revised bool
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -143,6 +146,8 @@ type UpdateObject struct {
 	Retention        *Retention
 	LegalHold        *bool
 	BypassGovernance bool
+
+	PutsNoTags bool // Tags is empty because the request puts an empty set, and not because it deletes them
 }
 
 // DeleteObjects deletes up to MaxPage objects or versions. A missing one is no error.

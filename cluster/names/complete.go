@@ -27,7 +27,8 @@ func completeUpload(w *writer, a *access, c *CompleteUpload) (Result, error) {
 	o.Meta.Lock = b.Lock.withDefault(o.Meta.Lock, w.state.Now)
 	o.Checksum, err = checksumOfParts(u.Checksum, c, chosen)
 	s := w.stack(b, key)
-	if err := cmp.Or(a.requireCompletion(key, &u.Meta), checkPartSizes(chosen), checkSize(c.Size, o.Size), err, c.Condition.check(key, s.latest)); err != nil {
+	refusal := cmp.Or(a.requireCompletion(key, &u.Meta), a.requireConditionOn(key, c.Condition, s.latest))
+	if err := cmp.Or(refusal, checkPartSizes(chosen), checkSize(c.Size, o.Size), err, c.Condition.check(key, s.latest)); err != nil {
 		return Result{}, err
 	}
 	if err := s.makeRoom(a, Usage{Objects: 1, Uploads: -1, Bytes: o.Size - u.Bytes}); err != nil {

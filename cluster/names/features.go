@@ -16,6 +16,9 @@ var laterFeatures = []feature{
 	{"Command.NoteLoss", 4, func(c *Command) bool { return c.NoteLoss != nil }},
 	{"Command.SwapBlobs", 4, func(c *Command) bool { return c.SwapBlobs != nil }},
 	{"Command.AcceptLoss", 4, func(c *Command) bool { return c.AcceptLoss != nil }},
+	{"Command.Revised", 4, func(c *Command) bool { return c.Revised }},
+	{"Caller.Referer", 4, func(c *Command) bool { return c.Caller.Referer != "" }},
+	{"UpdateObject.PutsNoTags", 4, func(c *Command) bool { return c.UpdateObject != nil && c.UpdateObject.PutsNoTags }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -95,7 +95,8 @@ type Caller struct {
 	TLS       bool   // whether the client uses TLS, for policies
 	// CannedACL is the request's x-amz-acl. Policies and ownership tell the private ones apart.
 	CannedACL string
-	Counted   bool // the first call of a client's request, which counts for Key.RequestLimit
+	Counted   bool   // the first call of a client's request, which counts for Key.RequestLimit
+	Referer   string // the request's header, for policies
 }
 
 // Pair is a header, a tag, or an item of user metadata.

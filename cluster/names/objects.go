@@ -12,7 +12,7 @@ func putObject(w *writer, a *access, c *PutObject) (Result, error) {
 		return Result{}, err
 	}
 	s := w.stack(b, c.Key)
-	if err := c.Condition.check(c.Key, s.latest); err != nil {
+	if err := cmp.Or(a.requireConditionOn(c.Key, c.Condition, s.latest), c.Condition.check(c.Key, s.latest)); err != nil {
 		return Result{}, err
 	}
 	if err := s.makeRoom(a, Usage{Objects: 1, Bytes: sizeOf(c.Content.Blobs)}); err != nil {
@@ -133,7 +133,7 @@ func deleteObjects(w *writer, a *access, c *DeleteObjects) (Result, error) {
 
 func deleteObject(s *stack, a *access, d Deletion, bypassGovernance bool) (Deleted, error) {
 	o, err := s.version(d.Version)
-	if err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d), err, d.Condition.checkDeletion(d.Key, o)); err != nil {
+	if err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d), err, a.requireConditionOn(d.Key, d.Condition, o), d.Condition.checkDeletion(d.Key, o)); err != nil {
 		return Deleted{}, err
 	}
 	switch {
@@ -148,7 +148,7 @@ func deleteObject(s *stack, a *access, d Deletion, bypassGovernance bool) (Delet
 
 func (c Condition) needsObject() bool { return c.IfMatch != "" || c.Size != nil || c.Modified != nil }
 
-// checkDeletion lets the deletion of nothing succeed. A delete marker matches no condition.
+// checkDeletion leaves a missing object to its caller. A delete marker matches no condition.
 func (c Condition) checkDeletion(key string, o *object) error {
 	switch {
 	case o == nil:

@@ -14,13 +14,15 @@ type principal struct {
 	admin     bool
 	mayCreate bool
 
-	address, cannedACL string // see Caller
-	tls                bool
+	address, cannedACL, referer string // see Caller
+	tls                         bool
+
+	unrevised bool // its command lacks Command.Revised
 }
 
 // identify refuses a caller whose key is gone, or has another secret by now.
 func identify(r *reader, c Caller) (principal, error) {
-	who := principal{admin: c.Admin, mayCreate: c.Admin, address: c.Address, cannedACL: c.CannedACL, tls: c.TLS}
+	who := principal{admin: c.Admin, mayCreate: c.Admin, address: c.Address, cannedACL: c.CannedACL, referer: c.Referer, tls: c.TLS}
 	if c.AccessKey == "" {
 		return who, nil
 	}
@@ -66,6 +68,7 @@ type attempt struct {
 	page       *Page     // of a listing
 	creates    bool      // the action is part of writing a new object
 	incomplete bool      // what is empty here is not known; see policy.Request
+	tagsKnown  bool      // although it is incomplete
 }
 
 // needs returns the right that allows try, and the ACL that may allow it instead.
@@ -118,8 +121,8 @@ func (v verdict) allowed() bool { return v.reason >= byAdmin }
 // decide decides every action (rule N14). Having written an object gives no right to it, so a grant
 // that is withdrawn is withdrawn in full.
 func (a *access) decide(try attempt) (v verdict) {
-	// Without versioning, the id "null" must be no way round a policy that names the plain action.
-	if try.version != "" && a.bucket.Versioning != Unversioned {
+	// Without versioning, the id "null" needs the plain action, and a denial of either action refuses it.
+	if try.version != "" && (a.bucket.Versioning != Unversioned || !a.who.unrevised && a.denies(try.action.OnVersion(), try)) {
 		try.action = try.action.OnVersion()
 	}
 	v.action, v.statement = try.action, a.statementFor(try)
@@ -179,8 +182,12 @@ func (a *access) statementFor(try attempt) int {
 	}
 	r := policy.Request{
 		Principal: a.who.name, Action: try.action, Bucket: a.bucket.name, Key: try.key,
-		Address: a.who.address, TLS: a.who.tls, ACL: a.cannedACL(try), Incomplete: try.incomplete,
-		StoredTags: tagMap(orZero(try.stored).Tags), NewTags: tagMap(try.tags), Memo: a.memo,
+		Address: a.who.address, TLS: a.who.tls, Referer: a.who.referer, ACL: a.cannedACL(try),
+		Incomplete: try.incomplete, TagsKnown: try.tagsKnown, ExactTagNames: a.who.unrevised,
+		StoredTags: tagMap(orZero(try.stored).Tags), NewTags: tagMap(try.tags),
+	}
+	if try.stored == nil { // the tags differ from key to key
+		r.Memo = a.memo
 	}
 	if p := try.page; p != nil {
 		r.Listing = &policy.Listing{Prefix: p.Prefix, Delimiter: p.Delimiter, MaxKeys: p.Limit}
@@ -197,6 +204,13 @@ func tagMap(tags []Pair) map[string]string {
 		values[tag.Name] = tag.Value
 	}
 	return values
+}
+
+// denies reports whether a statement of the policy denies an action.
+func (a *access) denies(act action.Action, try attempt) bool {
+	try.action = act
+	i := a.statementFor(try)
+	return i >= 0 && a.policy.Statements[i].Deny
 }
 
 func (a *access) allows(act action.Action, try attempt) bool {

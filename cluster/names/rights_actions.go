@@ -22,7 +22,7 @@ func (a *access) authorizeCommand(c *Command) error {
 		return a.require(attempt{action: action.PutObject, key: c.PutPart.Upload.Key, incomplete: true})
 	case c.CompleteUpload != nil: // requireCompletion decides again, with the upload
 		key := c.CompleteUpload.Upload.Key
-		return cmp.Or(a.requireCompletion(key, &Meta{}), a.requireCondition(key, c.CompleteUpload.Condition))
+		return cmp.Or(a.require(attempt{action: action.PutObject, key: key, incomplete: true}), a.requireCondition(key, c.CompleteUpload.Condition))
 	case c.AbortUpload != nil:
 		return a.require(attempt{action: action.AbortMultipartUpload, key: c.AbortUpload.Key})
 	case c.DeleteObjects != nil: // requireDeletion decides each key
@@ -60,14 +60,25 @@ func (a *access) requireWrite(key string, meta *Meta) error {
 // requireCompletion checks the completion of an upload that began with this metadata. A block or a
 // denial that has come since then holds. The upload does not remember which private ACL it named.
 func (a *access) requireCompletion(key string, meta *Meta) error {
-	return a.require(attempt{action: action.PutObject, key: key, tags: meta.Tags, acl: meta.ACL, incomplete: true})
+	return a.require(attempt{action: action.PutObject, key: key, tags: meta.Tags, acl: meta.ACL, incomplete: true, tagsKnown: !a.who.unrevised})
 }
 
 // requireCondition checks a condition on an ETag, which tests a guess at the content. As at Amazon, it
 // needs GetObject. Without a policy, whoever may write may also list the ETags.
 func (a *access) requireCondition(key string, c Condition) error {
-	namesETag := func(etag string) bool { return etag != "" && etag != "*" }
-	return a.requireIf(a.policy != nil && (namesETag(c.IfMatch) || namesETag(c.IfNoneMatch)), action.GetObject, attempt{key: key, incomplete: true})
+	return a.requireIf(a.policy != nil && c.namesETag(), action.GetObject, attempt{key: key, incomplete: true})
+}
+
+// requireConditionOn decides that again, with the tags of the version that is compared.
+func (a *access) requireConditionOn(key string, c Condition, o *object) error {
+	if a.who.unrevised || a.policy == nil || !c.namesETag() || o.present() == nil {
+		return nil
+	}
+	return a.require(attempt{action: action.GetObject, key: key, stored: &Meta{Tags: o.Meta.Tags}})
+}
+
+func (c Condition) namesETag() bool {
+	return c.IfMatch != "" && c.IfMatch != "*" || c.IfNoneMatch != "" && c.IfNoneMatch != "*"
 }
 
 func (a *access) requireIf(needed bool, act action.Action, try attempt) error {
@@ -76,6 +87,12 @@ func (a *access) requireIf(needed bool, act action.Action, try attempt) error {
 	}
 	try.action = act
 	return a.require(try)
+}
+
+// requireUndeniedIf is requireIf for an action that nothing has to allow.
+func (a *access) requireUndeniedIf(needed bool, act action.Action, try attempt) error {
+	try.action = act
+	return a.requireIf(needed && a.decide(try).reason == deniedByPolicy, act, try)
 }
 
 // requireUpdate checks the change of a stored object that has this metadata.
@@ -89,8 +106,9 @@ func (a *access) requireUpdate(c *UpdateObject, stored *Meta) error {
 	}
 	refusal := cmp.Or(
 		a.requireIf(c.Meta == nil && c.Tags == nil && c.ACL == nil && c.Retention == nil && c.LegalHold == nil, action.PutObject, try),
-		a.requireIf(len(try.tags) > 0, action.PutObjectTagging, try),
-		a.requireIf(c.Tags != nil && len(try.tags) == 0, action.DeleteObjectTagging, try),
+		a.requireIf(len(try.tags) > 0 || c.PutsNoTags, action.PutObjectTagging, try),
+		a.requireIf(c.Tags != nil && len(try.tags) == 0 && !c.PutsNoTags, action.DeleteObjectTagging, try),
+		a.requireUndeniedIf(c.PutsNoTags, action.DeleteObjectTagging, try), // since it has that effect
 		a.requireIf(c.ACL != nil, action.PutObjectACL, try),
 		a.requireIf(c.Retention != nil, action.PutObjectRetention, try),
 		a.requireIf(c.LegalHold != nil, action.PutObjectLegalHold, try),

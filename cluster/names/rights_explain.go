@@ -19,6 +19,7 @@ type Explain struct {
 	CannedACL string
 	Tags      []Pair // that the request brings
 	Page      Page   // of a listing
+	Referer   string
 }
 
 // Explanation is the answer to Explain.
@@ -42,7 +43,7 @@ func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
 	if err := checkOwner(r, q.KeyName); err != nil {
 		return Answer{}, err
 	}
-	a := accessTo(r, principal{name: q.KeyName, address: q.Address, tls: q.TLS, cannedACL: q.CannedACL}, b)
+	a := accessTo(r, principal{name: q.KeyName, address: q.Address, tls: q.TLS, cannedACL: q.CannedACL, referer: q.Referer}, b)
 	try := attempt{action: q.Action, key: q.Key, version: q.Version, tags: q.Tags}
 	if q.Action.Class() == action.ListsBucket {
 		try.page = &q.Page

@@ -87,7 +87,11 @@ func checkPolicy(r *reader, a *access, document string) (*string, *policy.Policy
 	if len(document) > policy.MaxSize && !a.who.admin || len(document) > maxRestoredPolicy {
 		return nil, nil, s3error.New(s3error.MalformedPolicy, "The policy has %d bytes; the limit is %d.", len(document), policy.MaxSize)
 	}
-	parsed, err := policy.Parse(a.bucket.name, document)
+	parse := policy.Parse
+	if a.who.unrevised {
+		parse = policy.ParseVersion3
+	}
+	parsed, err := parse(a.bucket.name, document)
 	if err != nil {
 		return nil, nil, err
 	}

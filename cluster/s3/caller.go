@@ -11,11 +11,16 @@ import (
 	"weedd/cluster/s3/s3request"
 )
 
+// maxReferer is as much of a Referer as browsers send. It bounds the work of a policy.
+const maxReferer = 4096
+
 // anonymousCaller returns what policies know of a request, apart from its key. The address and TLS
 // are those of the connection: anybody can send a header such as X-Forwarded-For.
 func anonymousCaller(r *http.Request) names.Caller {
 	address, _, _ := net.SplitHostPort(r.RemoteAddr)
 	c := names.Caller{Address: address, TLS: r.TLS != nil}
+	referer := r.Referer()
+	c.Referer = referer[:min(len(referer), maxReferer)]
 	if canned := r.Header.Get("X-Amz-Acl"); canned != "" {
 		if _, err := s3request.ParseCannedACL(canned); err == nil { // else the handler refuses it
 			c.CannedACL = canned

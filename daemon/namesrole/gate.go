@@ -9,6 +9,8 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/names"
+	"weedd/cluster/names/action"
+	"weedd/cluster/s3/s3error"
 	"weedd/volume"
 )
 
@@ -23,12 +25,63 @@ type gate struct {
 
 // Do implements names.Store. While a master is too old for c, the error is a *cluster.UpgradeError.
 func (g gate) Do(ctx context.Context, c names.Command) (names.Result, error) {
+	revised, err := g.revises(ctx, &c)
+	if err != nil {
+		return names.Result{}, err
+	}
+	if c.Revised = revised; !revised {
+		c = c.Unrevised()
+	}
 	if version := c.Version(); version > names.FirstVersion {
 		if err := g.pass(ctx, version); err != nil {
 			return names.Result{}, err
 		}
 	}
 	return g.Store.Do(ctx, c)
+}
+
+// revises reports whether c is to get the revised decisions. While a master is too old for them, a
+// command that can do without is decided as that master would.
+func (g gate) revises(ctx context.Context, c *names.Command) (bool, error) {
+	switch dependence := c.Dependence(); {
+	case dependence == names.NeedsRevision, g.hasRecorded(names.RevisedVersion):
+		return true, nil
+	case dependence == names.Independent:
+		return false, nil
+	case dependence == names.DiffersWithPolicy:
+		if has, err := g.hasPolicy(ctx, c.Bucket); !has {
+			return false, err
+		}
+	}
+	err := g.pass(ctx, names.RevisedVersion)
+	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); tooOld {
+		return false, nil
+	}
+	return true, err
+}
+
+// hasPolicy leaves the refusal of a missing bucket to the command, whose blobs then become garbage.
+func (g gate) hasPolicy(ctx context.Context, bucket names.BucketRef) (bool, error) {
+	answer, err := g.Store.Ask(ctx, names.Query{Caller: names.Caller{Admin: true}, Bucket: bucket, GetBucket: new(action.GetBucketPolicy)})
+	if s3error.CodeOf(err) == s3error.NoSuchBucket {
+		return false, nil
+	}
+	return err == nil && answer.Bucket.Policy != "", err
+}
+
+// Ask implements names.Store. A leader that is too old to read a referer has no policy that needs one.
+func (g gate) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	answer, err := g.Store.Ask(ctx, q)
+	if q.Caller.Referer == "" || !errors.Is(err, volume.ErrBadRequest) || g.hasRecorded(names.RevisedVersion) {
+		return answer, err
+	}
+	q.Caller.Referer = ""
+	return g.Store.Ask(ctx, q)
+}
+
+func (g gate) hasRecorded(version uint8) bool {
+	cat, _ := g.peers.catalog.Catalog()
+	return cat.Version() >= version
 }
 
 // pass returns nil once the catalog has recorded a version. It waits for a leader of the catalog.

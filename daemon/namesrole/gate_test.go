@@ -10,6 +10,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/names"
+	"weedd/cluster/names/namestest"
 	"weedd/volume"
 )
 
@@ -67,5 +68,70 @@ func TestTheLeaderTellsTheGateWhichMasterItWaitsFor(t *testing.T) {
 	resp, err := serveUse(t.Context(), refusing{}, &catalog.Use{Version: 9})
 	if err != nil || resp.Waits == nil || resp.Waits.Version != 9 || len(resp.Waits.Unseen) != 1 {
 		t.Errorf("%+v, %v", resp, err)
+	}
+}
+
+// olderNames keeps the last command. Like a leader of the first version, it cannot read a referer.
+type olderNames struct {
+	names.Store
+	sent *names.Command
+}
+
+func (s olderNames) Do(_ context.Context, c names.Command) (names.Result, error) {
+	*s.sent = c
+	return names.Result{}, nil
+}
+
+func (s olderNames) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	if q.Caller.Referer != "" {
+		return names.Answer{}, volume.ErrBadRequest
+	}
+	return s.Store.Ask(ctx, q)
+}
+
+func TestTheGateAsksForTheRevisionOnlyWhereItMattersAndAllKnowIt(t *testing.T) {
+	const policy = `{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "*", "Condition": {"Null": {"aws:Referer": true}}}}`
+	store, admin, browser := namestest.New(), names.Caller{Admin: true}, names.Caller{Referer: "https://shop.example/"}
+	open, guarded := names.BucketRef{Name: "open"}, names.BucketRef{Name: "guarded"}
+	setPolicy := names.Command{Caller: admin, Bucket: guarded, UpdateBucket: &names.UpdateBucket{Policy: new(policy)}}
+	for _, c := range []names.Command{{Caller: admin, Bucket: open, CreateBucket: &names.CreateBucket{}}, {Caller: admin, Bucket: guarded, CreateBucket: &names.CreateBucket{}}, setPolicy} {
+		if _, err := store.Do(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	before := catalogAfter(t, catalog.FoundNames, catalog.OpenNames)
+	after, _ := before.Apply(catalog.Command{Use: &catalog.Use{Version: names.RevisedVersion}})
+	// A command that tries to record the version fails in the last cluster, which has no leader.
+	clusters := []leaderless{{now: after}, {now: before, masters: []cluster.Node{{Version: names.FirstVersion}}}, {now: before}}
+	put, take := &names.PutObject{Key: "k"}, &names.DeleteObjects{Objects: []names.Deletion{{Key: "k", Condition: names.Condition{IfMatch: "*"}}}}
+	for name, c := range map[string]struct {
+		command names.Command
+		want    [3]uint8 // the version that is sent in each cluster; 0 for none
+	}{
+		"a plain write":              {names.Command{Bucket: guarded, PutObject: put}, [3]uint8{4, 3, 3}},
+		"a referer without a policy": {names.Command{Caller: browser, Bucket: open, PutObject: put}, [3]uint8{4, 3, 3}},
+		"a referer with a policy":    {names.Command{Caller: browser, Bucket: guarded, PutObject: put}, [3]uint8{4, 3, 0}},
+		"a conditional deletion":     {names.Command{Bucket: open, DeleteObjects: take}, [3]uint8{4, 3, 0}},
+		"a policy with a referer":    {setPolicy, [3]uint8{4, 0, 0}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var got [3]uint8
+			for i, cat := range clusters {
+				var sent names.Command
+				g := gate{olderNames{store, &sent}, &peers{catalog: cat}, func() time.Duration { return time.Second }}
+				if _, err := g.Do(t.Context(), c.command); err == nil {
+					got[i] = sent.Version()
+				}
+			}
+			if got != c.want {
+				t.Errorf("%s: versions %v, want %v", name, got, c.want)
+			}
+		})
+	}
+	for i, want := range []error{volume.ErrBadRequest, nil} {
+		g := gate{Store: olderNames{Store: store}, peers: &peers{catalog: clusters[i]}}
+		if _, err := g.Ask(t.Context(), names.Query{Caller: browser, Bucket: open, CORS: &struct{}{}}); !errors.Is(err, want) {
+			t.Errorf("a query with a referer in cluster %d: %v, want %v", i, err, want)
+		}
 	}
 }

@@ -79,7 +79,7 @@ func (s *Store) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rand.Read(c.Request[:])
-	c.Store, c.After = StoreID, s.index
+	c.Store, c.After, c.Revised = StoreID, s.index, true
 	encoded, err := names.EncodeCommand(c)
 	if err != nil {
 		return names.Result{}, err

@@ -32,6 +32,7 @@ const (
 	cannedACL
 	existingTag
 	requestTag
+	referer
 )
 
 // factNames has the condition keys. The name of a tag follows its key after a slash.
@@ -39,6 +40,7 @@ var factNames = []string{
 	sourceIP: "aws:SourceIp", secureTransport: "aws:SecureTransport",
 	prefix: "s3:prefix", delimiter: "s3:delimiter", maxKeys: "s3:max-keys",
 	cannedACL: "s3:x-amz-acl", existingTag: "s3:ExistingObjectTag", requestTag: "s3:RequestObjectTag",
+	referer: "aws:Referer",
 }
 
 // appliesTo reports whether a request for an action can have the fact.
@@ -55,6 +57,8 @@ func (f fact) appliesTo(a action.Action) bool {
 	}
 	return true
 }
+
+func (f fact) isTag() bool { return f == existingTag || f == requestTag }
 
 // test is an operator without its Not and its IfExists.
 type test uint8
@@ -99,45 +103,79 @@ func (t test) suits(f fact) bool {
 	return (t == inNetwork) == (f == sourceIP)
 }
 
-// value returns the fact of r that c is about.
-func (c Condition) value(r *Request) (value string, found bool) {
+// values returns the fact of r that c is about. Only a tag can have several values: one for each
+// spelling of its name.
+func (c Condition) values(r *Request) []string {
 	switch {
 	case !c.Fact.appliesTo(r.Action):
 	case c.Fact == sourceIP:
-		return r.Address, r.Address != ""
+		return unlessEmpty(r.Address)
 	case c.Fact == secureTransport:
-		return strconv.FormatBool(r.TLS), true
+		return []string{strconv.FormatBool(r.TLS)}
+	case c.Fact == referer:
+		return unlessEmpty(r.Referer)
 	case c.Fact == cannedACL:
-		return r.ACL, r.ACL != ""
+		return unlessEmpty(r.ACL)
 	case c.Fact == existingTag:
-		value, found = r.StoredTags[c.Tag]
+		return c.tagValues(r.StoredTags, r.ExactTagNames)
 	case c.Fact == requestTag:
-		value, found = r.NewTags[c.Tag]
+		return c.tagValues(r.NewTags, r.ExactTagNames)
 	case r.Listing == nil:
 	case c.Fact == prefix:
-		return r.Listing.Prefix, r.Listing.Prefix != ""
+		return unlessEmpty(r.Listing.Prefix)
 	case c.Fact == delimiter:
-		return r.Listing.Delimiter, r.Listing.Delimiter != ""
+		return unlessEmpty(r.Listing.Delimiter)
 	case c.Fact == maxKeys:
-		return strconv.Itoa(r.Listing.MaxKeys), true
+		return []string{strconv.Itoa(r.Listing.MaxKeys)}
 	}
-	return value, found
+	return nil
 }
 
-// holds reports whether r meets c. It returns ifUnknown for a fact that an incomplete request lacks.
-func (c Condition) holds(r *Request, ifUnknown bool) bool {
-	value, found := c.value(r)
-	// A listing without a prefix is one with an empty prefix: the client may choose either form.
-	empty := (c.Fact == prefix || c.Fact == delimiter) && r.Listing != nil
+func unlessEmpty(value string) []string {
+	if value == "" {
+		return nil
+	}
+	return []string{value}
+}
+
+func (c Condition) tagValues(tags map[string]string, exact bool) (values []string) {
+	for name, value := range tags {
+		if name == c.Tag || !exact && strings.EqualFold(name, c.Tag) {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// holds reports whether r meets c, in a statement that denies or allows. A fact that is not known yet
+// favours the caller. Of several values, one is enough to deny, and all are needed to allow.
+func (c Condition) holds(r *Request, deny bool) bool {
+	values := c.values(r)
+	found := len(values) > 0
 	switch {
-	case !found && r.Incomplete && c.Fact >= cannedACL && c.Fact.appliesTo(r.Action):
-		return ifUnknown
+	case !found && r.mayYetHave(c.Fact):
+		return !deny
 	case c.Test == isNull:
 		return slices.Contains(c.Values, strconv.FormatBool(!found))
-	case !found && (c.IfExists || !empty):
-		return c.IfExists || c.Not
+	case !found && c.IfExists:
+		return true
+	case !found && (c.Fact == prefix || c.Fact == delimiter) && r.Listing != nil:
+		return c.holdsFor("") // the client may choose either form
+	case !found:
+		return c.Not
+	case deny:
+		return slices.ContainsFunc(values, c.holdsFor)
 	}
+	return !slices.ContainsFunc(values, func(value string) bool { return !c.holdsFor(value) })
+}
+
+func (c Condition) holdsFor(value string) bool {
 	return c.Not != slices.ContainsFunc(c.Values, func(want string) bool { return c.Test.passes(value, want) })
+}
+
+// mayYetHave reports whether the lack of a fact only means that it is not known.
+func (r *Request) mayYetHave(f fact) bool {
+	return r.Incomplete && f.appliesTo(r.Action) && (f == cannedACL || f.isTag() && !r.TagsKnown)
 }
 
 // passes compares a fact with a value that Parse has checked.

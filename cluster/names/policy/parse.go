@@ -25,8 +25,14 @@ func Parse(bucket, document string) (*Policy, error) {
 	return (&parser{bucket: bucket}).policy(document)
 }
 
+// ParseVersion3 is Parse as it was in protocol version 3, which lacked aws:Referer.
+func ParseVersion3(bucket, document string) (*Policy, error) {
+	return (&parser{bucket: bucket, version3: true}).policy(document)
+}
+
 type parser struct {
 	bucket                   string
+	version3                 bool
 	searches, extraWildcards int
 	keys                     []node // the principals that name a key, with that name as their text, in the document's order
 }
@@ -265,8 +271,8 @@ func (p *parser) conditions(block node) (conditions []Condition, _ error) {
 func (p *parser) condition(c Condition, operator string, key node) (_ Condition, err error) {
 	name, tag, hasTag := strings.Cut(key.name, "/")
 	c.Fact, c.Tag = fact(max(slices.IndexFunc(factNames, func(known string) bool { return strings.EqualFold(known, name) }), 0)), tag
-	switch needsTag := c.Fact == existingTag || c.Fact == requestTag; {
-	case c.Fact == 0, needsTag != hasTag, needsTag && tag == "":
+	switch needsTag := c.Fact.isTag(); {
+	case c.Fact == 0, c.Fact == referer && p.version3, needsTag != hasTag, needsTag && tag == "":
 		return c, fmt.Errorf("weedd does not evaluate the condition key %.100q", key.name)
 	case !c.Test.suits(c.Fact):
 		return c, fmt.Errorf("the operator %s cannot compare %s", operator, factNames[c.Fact])

@@ -48,6 +48,7 @@ type Request struct {
 
 	Address string // of the client; "" if it is not known
 	TLS     bool
+	Referer string
 	Listing *Listing // nil unless the action lists
 	ACL     string   // the canned ACL that the request brings
 
@@ -56,6 +57,10 @@ type Request struct {
 	// Incomplete says that an empty key, an empty ACL and missing tags are merely not known. The
 	// request then gets the best answer that any values could give.
 	Incomplete bool
+	TagsKnown  bool // although it is Incomplete
+
+	// ExactTagNames makes the case of a tag's name count, as it did in protocol version 3.
+	ExactTagNames bool
 
 	Memo Memo // may be nil
 }
@@ -99,7 +104,7 @@ func (p *Policy) candidates(r *Request) []int {
 	name := strings.ToLower(string(r.Action))
 	for i := range p.Statements {
 		s := &p.Statements[i]
-		fails := func(c Condition) bool { return !c.holds(r, !s.Deny) }
+		fails := func(c Condition) bool { return !c.holds(r, s.Deny) }
 		if s.Principals.has(r.Principal) && s.Actions.has(name) && !slices.ContainsFunc(s.Conditions, fails) {
 			found = append(found, i)
 		}

@@ -79,7 +79,7 @@ var refused = []struct{ text, names string }{
 	{when(`"DateLessThan": {"aws:CurrentTime": "2026-01-01"}`), `"DateLessThan"`},
 	{when(`"ForAnyValue:StringLike": {"s3:prefix": "a"}`), `"ForAnyValue:StringLike"`},
 	{when(`"NullIfExists": {"s3:prefix": true}`), `"NullIfExists"`},
-	{when(`"StringLike": {"aws:Referer": "a"}`), `"aws:Referer"`},
+	{when(`"StringLike": {"aws:UserAgent": "a"}`), `"aws:UserAgent"`},
 	{when(`"StringLike": {"": "a"}`), `key ""`},
 	{when(`"StringLike": {"s3:ExistingObjectTag": "a"}`), `"s3:ExistingObjectTag"`},
 	{when(`"StringLike": {"s3:prefix": "a", "S3:Prefix": "b"}`), "twice"},
@@ -139,7 +139,7 @@ var evaluated = []struct {
 		requests{list(Listing{MaxKeys: 2})}, requests{list(Listing{MaxKeys: 1}), list(Listing{MaxKeys: 3})}},
 	{when(`"StringEqualsIgnoreCaseIfExists": {"s3:x-amz-acl": "PRIVATE"}`), requests{put(""), put("private")}, requests{put("public-read")}},
 	{when(`"StringEquals": {"s3:ExistingObjectTag/A": ""}`), requests{{Action: action.GetObject, Key: "k", StoredTags: map[string]string{"A": ""}}},
-		requests{get("k"), {Action: action.GetObject, Key: "k", StoredTags: map[string]string{"a": ""}, NewTags: map[string]string{"A": ""}}}},
+		requests{get("k"), {Action: action.GetObject, Key: "k", StoredTags: map[string]string{"b": ""}, NewTags: map[string]string{"A": ""}}}},
 	{when(`"StringLike": {"s3:RequestObjectTag/a": "b*"}`), requests{{Action: action.PutObject, Key: "k", NewTags: map[string]string{"a": "bc"}}}, requests{put("")}},
 }
 
@@ -222,9 +222,9 @@ func TestPatternsMatchAsRegularExpressionsDo(t *testing.T) {
 func TestTheStoredFormStays(t *testing.T) {
 	p := mustParse(t, document(`"Sid": "s"`, `"Effect": "Deny"`, `"NotPrincipal": {"AWS": "a"}`, `"Condition": {"StringNotLikeIfExists": {"s3:RequestObjectTag/t": "v"}}`))
 	got := fmt.Sprintln(hex.EncodeToString(packed.Append(nil, p)),
-		[]fact{sourceIP, secureTransport, prefix, delimiter, maxKeys, cannedACL, existingTag, requestTag},
+		[]fact{sourceIP, secureTransport, prefix, delimiter, maxKeys, cannedACL, existingTag, requestTag, referer},
 		[]test{equals, equalsFold, like, numberEquals, numberLess, numberAtMost, numberGreater, numberAtLeast, boolean, inNetwork, isNull})
-	if want := "01013f01730103010161010101047333" + "3a2a0101012a013f080174030101010176 [1 2 3 4 5 6 7 8] [1 2 3 4 5 6 7 8 9 10 11]\n"; got != want {
+	if want := "01013f01730103010161010101047333" + "3a2a0101012a013f080174030101010176 [1 2 3 4 5 6 7 8 9] [1 2 3 4 5 6 7 8 9 10 11]\n"; got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
 }

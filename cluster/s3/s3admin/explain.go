@@ -32,6 +32,7 @@ type Question struct {
 	MaxKeys   int               `json:"max_keys,omitempty"`
 	ACL       string            `json:"acl,omitempty"`
 	Tags      map[string]string `json:"tags,omitempty"`
+	Referer   string            `json:"referer,omitempty"`
 }
 
 // Explanation is the response to a Question.
@@ -65,7 +66,7 @@ func (q Question) parse() (e names.Explain, err error) {
 		return e, fmt.Errorf("%w: %.64q is not an IP address", volume.ErrBadRequest, q.SourceIP)
 	}
 	e = names.Explain{
-		KeyName: q.Key, Action: act, Key: q.Object, Version: names.VersionID(q.Version), Address: q.SourceIP, TLS: q.TLS, CannedACL: q.ACL,
+		KeyName: q.Key, Action: act, Key: q.Object, Version: names.VersionID(q.Version), Address: q.SourceIP, TLS: q.TLS, CannedACL: q.ACL, Referer: q.Referer,
 		Page: names.Page{Prefix: q.Prefix, Delimiter: q.Delimiter, Limit: min(max(cmp.Or(q.MaxKeys, names.MaxPage), 1), names.MaxPage)},
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Tags)) {

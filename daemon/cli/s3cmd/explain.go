@@ -61,6 +61,7 @@ func addQuestionFlags(cmd *cobra.Command, q *s3admin.Question) {
 	f.StringVar(&q.Version, "version-id", "", "version of the object that the request names")
 	f.StringVar(&q.SourceIP, "source-ip", "", "IP address from which the request comes")
 	f.BoolVar(&q.TLS, "tls", false, "the request comes over TLS")
+	f.StringVar(&q.Referer, "referer", "", "`URL` in the request's header Referer")
 	f.StringVar(&q.Prefix, "prefix", "", "prefix of a listing")
 	f.StringVar(&q.Delimiter, "delimiter", "", "delimiter of a listing")
 	f.IntVar(&q.MaxKeys, "max-keys", 1000, "size of a listing's page")

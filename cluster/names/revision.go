@@ -1,0 +1,70 @@
+package names
+
+import (
+	"slices"
+
+	"weedd/cluster/names/policy"
+)
+
+// RevisedVersion is the protocol version that has corrected some decisions of Apply. A command asks
+// for them with Command.Revised, so older entries are decided as before. Queries always get them.
+const RevisedVersion = 4
+
+// Dependence says whether Command.Revised can change the outcome of a command. A cluster's first
+// revised command ends its way back to an older release, so only those that depend on it ask for it.
+type Dependence uint8
+
+// The kinds of dependence.
+const (
+	Independent       Dependence = iota
+	DiffersWithPolicy            // only if its bucket has a policy
+	Differs
+	NeedsRevision // it would be refused without
+)
+
+// Dependence returns how c depends on Command.Revised.
+func (c *Command) Dependence() Dependence {
+	switch {
+	case c.UpdateBucket != nil && isLaterPolicy(c.Bucket.Name, orZero(c.UpdateBucket.Policy)):
+		return NeedsRevision
+	case c.hasDeletion(func(d Deletion) bool { return d.Condition.IfMatch != "" }):
+		return Differs
+	case !c.Caller.Admin && c.inBucket() && c.meetsRevisedRights():
+		return DiffersWithPolicy
+	}
+	return Independent
+}
+
+func isLaterPolicy(bucket, document string) bool {
+	_, before := policy.ParseVersion3(bucket, document)
+	_, now := policy.Parse(bucket, document)
+	return before != nil && now == nil
+}
+
+// meetsRevisedRights reports whether a policy could see a referer, tags or the null version in c.
+func (c *Command) meetsRevisedRights() bool {
+	switch {
+	case c.Caller.Referer != "", c.UpdateObject != nil, c.CompleteUpload != nil:
+		return true
+	case c.PutObject != nil:
+		return len(c.PutObject.Meta.Tags) > 0 || c.PutObject.Condition.namesETag()
+	case c.CreateUpload != nil:
+		return len(c.CreateUpload.Meta.Tags) > 0
+	}
+	return c.hasDeletion(func(d Deletion) bool { return d.Version == NullVersion || d.Condition.namesETag() })
+}
+
+func (c *Command) hasDeletion(is func(Deletion) bool) bool {
+	return c.DeleteObjects != nil && slices.ContainsFunc(c.DeleteObjects.Objects, is)
+}
+
+// Unrevised returns c without what only the revised decisions read.
+func (c Command) Unrevised() Command {
+	c.Revised, c.Caller.Referer = false, ""
+	if c.UpdateObject != nil {
+		update := *c.UpdateObject
+		update.PutsNoTags = false
+		c.UpdateObject = &update
+	}
+	return c
+}
