@@ -1,6 +1,7 @@
 package bucketaccess
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
@@ -42,6 +43,8 @@ func readPolicy(r *s3request.Request) (names.UpdateBucket, error) {
 	document, err := r.Document(policy.MaxSize, signature.BodyOptions{})
 	if s3error.CodeOf(err) == s3error.MaxMessageLengthExceeded {
 		err = s3error.New(s3error.MalformedPolicy, "A policy may have at most %d bytes.", policy.MaxSize)
+	} else if err == nil && hasOtherEncoding(document) {
+		err = s3error.New(s3error.MalformedPolicy, "The policy has a byte order mark, or is in UTF-16. Save it as UTF-8 without a byte order mark.")
 	} else if err == nil {
 		err = json.Unmarshal(document, new(json.RawMessage))
 	}
@@ -49,6 +52,12 @@ func readPolicy(r *s3request.Request) (names.UpdateBucket, error) {
 		err = s3error.New(s3error.MalformedPolicy, "The policy is not valid JSON: at byte %d: %v.", broken.Offset, broken)
 	}
 	return names.UpdateBucket{Policy: new(string(document))}, err
+}
+
+// hasOtherEncoding recognises the files that Windows writes. They are not converted, since a policy is
+// read back as it was put.
+func hasOtherEncoding(document []byte) bool {
+	return bytes.HasPrefix(document, []byte("\ufeff")) || bytes.IndexByte(document[:min(len(document), 4)], 0) >= 0
 }
 
 // DeletePolicy is DeleteBucketPolicy.

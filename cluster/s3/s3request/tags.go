@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"net/url"
 	"strings"
+	"unicode"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
@@ -12,7 +13,7 @@ import (
 )
 
 // ParseTagHeader reads the tags of x-amz-tagging, which has the form of a query. The names check
-// their number and their text.
+// their number and their length.
 func ParseTagHeader(header string) (tags []names.Pair, err error) {
 	for item := range strings.SplitSeq(header, "&") {
 		if item == "" {
@@ -26,10 +27,10 @@ func ParseTagHeader(header string) (tags []names.Pair, err error) {
 		}
 		tags = append(tags, names.Pair{Name: name, Value: value})
 	}
-	return tags, nil
+	return tags, CheckTagText(tags)
 }
 
-// ParseTags reads a document Tagging. The names check the number and the text of the tags.
+// ParseTags reads a document Tagging. The names check the number and the length of the tags.
 func ParseTags(document []byte) (tags []names.Pair, err error) {
 	var tagging struct {
 		XMLName xml.Name `xml:"Tagging"`
@@ -49,7 +50,18 @@ func ParseTags(document []byte) (tags []names.Pair, err error) {
 		}
 		tags = append(tags, names.Pair{Name: *tag.Key, Value: *tag.Value})
 	}
-	return tags, nil
+	return tags, CheckTagText(tags)
+}
+
+// CheckTagText refuses tags with control characters, most of which no XML parser reads back. The names
+// take those, so that tags which are stored can still be copied and restored.
+func CheckTagText(tags []names.Pair) error {
+	for _, tag := range tags {
+		if strings.ContainsFunc(tag.Name+tag.Value, unicode.IsControl) {
+			return s3error.New(s3error.InvalidTag, "The tag %.128q has a control character in its key or its value.", tag.Name)
+		}
+	}
+	return nil
 }
 
 // ReadTags reads the tags in the body.

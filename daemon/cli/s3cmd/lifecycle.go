@@ -3,7 +3,6 @@ package s3cmd
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"weedd/daemon/admin"
 	"weedd/daemon/cli/output"
 	"weedd/volume"
+	"weedd/volume/textfile"
 )
 
 type lifecycleOptions struct {
@@ -81,7 +81,7 @@ func (o *lifecycleOptions) request(cmd *cobra.Command, bucket string) (run s3adm
 	if !cmd.Flags().Changed("rules") {
 		return run, nil
 	}
-	document, err := os.ReadFile(o.rules)
+	document, err := textfile.Read(o.rules)
 	if err != nil {
 		return run, usageError("--rules: %w", err)
 	}
