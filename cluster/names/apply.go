@@ -156,7 +156,7 @@ func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
 func executeInStore(w *writer, c *Command) error {
 	switch {
 	case c.PutKey != nil:
-		return putKey(w, c.PutKey, c.Request)
+		return putKey(w, c.PutKey, c.Request, c.Revised)
 	case c.DeleteKey != nil:
 		return deleteKey(w, *c.DeleteKey)
 	case c.Hold != nil:

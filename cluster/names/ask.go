@@ -59,6 +59,8 @@ func answer(r *reader, q *Query) (Answer, error) {
 	case q.GetContent != nil:
 		content, err := namedContent(r, *q.GetContent)
 		return Answer{Content: content}, err
+	case q.GetKey != nil:
+		return getKey(r, *q.GetKey)
 	case q.ListKeys != nil:
 		return listKeys(r), nil
 	case q.Lifecycles != nil:

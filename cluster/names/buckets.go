@@ -26,6 +26,8 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 		return Result{}, s3error.New(s3error.AccessDenied, "Access denied: key %q may not create buckets.", who.name)
 	case w.state.Buckets >= MaxBuckets:
 		return Result{}, s3error.New(s3error.TooManyBuckets, "There are %d buckets already, which is the limit.", MaxBuckets)
+	case isAtBucketLimit(w.reader, who):
+		return Result{}, s3error.New(s3error.TooManyBuckets, "Key %q has reached its bucket limit of %d. Delete a bucket, or ask an admin to raise the limit.", who.name, who.bucketLimit)
 	}
 	b := &bucket{name, bucketRow{ID: BucketID(w.newID()), Created: w.state.timeOr(c.Created), Region: c.Region, ACL: c.ACL}}
 	b.Access.Ownership = c.Ownership

@@ -43,7 +43,7 @@ func (d *Changes) Add(at time.Time, entry []byte) {
 			d.Deletions += len(c.DeleteObjects.Objects)
 		case c.DeleteKey != nil:
 			d.addKey(*c.DeleteKey)
-		case c.PutKey != nil && c.PutKey.Replace && c.PutKey.Key.Secret != "":
+		case c.PutKey != nil && c.PutKey.Replace && (c.PutKey.Key.Secret != "" || c.PutKey.Key.Disabled):
 			d.addKey(c.PutKey.Key.Name)
 		case c.Hold != nil || c.Collected != nil || c.NoteCeiling != nil || c.Expire != nil: // the store repeats these, or does without
 		default:

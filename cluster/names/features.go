@@ -19,6 +19,9 @@ var laterFeatures = []feature{
 	{"Command.Revised", 4, func(c *Command) bool { return c.Revised }},
 	{"Caller.Referer", 4, func(c *Command) bool { return c.Caller.Referer != "" }},
 	{"UpdateObject.PutsNoTags", 4, func(c *Command) bool { return c.UpdateObject != nil && c.UpdateObject.PutsNoTags }},
+	{"Key.Disabled", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.Disabled }},
+	{"Key.AllBuckets", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.AllBuckets != NoRight }},
+	{"Key.BucketLimit", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.BucketLimit != 0 }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 
 	"weedd/cluster/s3/s3error"
 )
 
-func putKey(w *writer, c *PutKey, request RequestID) error {
+func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 	old, exists := w.keyByName(c.Key.Name)
 	key := c.Key
 	key.AccessKey, key.Secret = cmp.Or(key.AccessKey, old.AccessKey), cmp.Or(key.Secret, old.Secret)
-	if err := cmp.Or(CheckAccessKey(key), checkRequestLimit(key.RequestLimit)); err != nil {
+	kept := exists && key.AccessKey == old.AccessKey
+	if err := cmp.Or(checkAccessKey(key, revised || kept), CheckKeySettings(key)); err != nil {
 		return err
 	}
 	switch {
@@ -42,11 +44,41 @@ func putKey(w *writer, c *PutKey, request RequestID) error {
 // MaxRequestLimit is the highest Key.RequestLimit. No cluster serves more.
 const MaxRequestLimit = 1_000_000
 
-func checkRequestLimit(limit int) error {
-	if limit < 0 || limit > MaxRequestLimit {
+// CheckKeySettings refuses limits or a right that no key can have.
+func CheckKeySettings(k Key) error {
+	switch {
+	case k.RequestLimit < 0 || k.RequestLimit > MaxRequestLimit:
 		return s3error.New(s3error.InvalidArgument, "A request limit must be between 1 and %d a second, or 0 for none.", MaxRequestLimit)
+	case k.BucketLimit < 0 || k.BucketLimit > MaxBuckets:
+		return s3error.New(s3error.InvalidArgument, "A bucket limit must be between 1 and %d, or 0 for none.", MaxBuckets)
+	case k.AllBuckets > Own:
+		return s3error.New(s3error.InvalidArgument, "The right %d is unknown.", k.AllBuckets)
 	}
 	return nil
+}
+
+// isAtBucketLimit reports whether who has a limit, and owns as many buckets.
+func isAtBucketLimit(r *reader, who principal) bool {
+	if who.bucketLimit == 0 {
+		return false
+	}
+	owned := 0
+	for name, right := range r.rightsOf(who.name) {
+		if right == Own && need[bucketRow](r, textKey(bucketTable, name)).Owner == who.name {
+			owned++
+		}
+	}
+	return owned >= who.bucketLimit
+}
+
+// getKey costs the same however many other keys and buckets there are.
+func getKey(r *reader, name string) (Answer, error) {
+	key, found := r.keyByName(name)
+	if !found {
+		return Answer{}, noSuchEntity(name)
+	}
+	key.Secret = ""
+	return Answer{Key: &key, Rights: maps.Collect(r.rightsOf(name))}, nil
 }
 
 // newSerial derives a serial from the random id of its command. A counter would repeat itself in

@@ -132,13 +132,23 @@ func CheckCORS(rules []CORSRule) error {
 
 // CheckAccessKey refuses a key whose name, access key or secret cannot be stored, or could not
 // stand in a signed request.
-func CheckAccessKey(k Key) error {
+func CheckAccessKey(k Key) error { return checkAccessKey(k, true) }
+
+// isPlainAccessKey reports whether an access key is one that PutKey takes without Command.Revised.
+func isPlainAccessKey(text string) bool {
+	return text != "" && len(text) <= maxSecretLength && madeOf(text, letters+digits+"._@+-")
+}
+
+func checkAccessKey(k Key, revised bool) error {
 	control := func(c rune) bool { return c < ' ' || c > '~' }
+	endsCredential := func(c rune) bool { return c == ' ' || c == ',' || control(c) }
 	switch {
 	case k.Name == "" || len(k.Name) > maxNameLength || !madeOf(k.Name, letters+digits+"._@+-"):
 		return s3error.New(s3error.InvalidArgument, "The name of a key must have 1 to %d letters, digits or characters of ._@+-", maxNameLength)
-	case k.AccessKey == "" || len(k.AccessKey) > maxSecretLength || !madeOf(k.AccessKey, letters+digits+"._@+-"):
+	case !revised && !isPlainAccessKey(k.AccessKey):
 		return s3error.New(s3error.InvalidArgument, "An access key must have 1 to %d letters, digits or characters of ._@+-", maxSecretLength)
+	case k.AccessKey == "" || len(k.AccessKey) > maxSecretLength || strings.ContainsFunc(k.AccessKey, endsCredential):
+		return s3error.New(s3error.InvalidArgument, "An access key must have 1 to %d printable ASCII characters, and no space or comma.", maxSecretLength)
 	case k.Secret == "" || len(k.Secret) > maxSecretLength || strings.ContainsFunc(k.Secret, control):
 		return s3error.New(s3error.InvalidArgument, "A secret must have 1 to %d printable ASCII characters.", maxSecretLength)
 	}

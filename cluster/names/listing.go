@@ -122,10 +122,10 @@ func limitOrMax(limit int) int {
 	return min(limit, MaxPage)
 }
 
-// listBuckets walks over all buckets for an admin, and over its own rights for a key.
+// listBuckets walks over all buckets for an admin or a key with a right on all, and else over the key's rights.
 func listBuckets(r *reader, who principal, p Page) (a Answer, err error) {
 	table := []byte{bucketTable}
-	if !who.admin {
+	if !who.admin && who.allBuckets == NoRight {
 		if who.name == "" {
 			return a, s3error.New(s3error.AccessDenied, "Access denied: a request to list buckets must be signed.")
 		}

@@ -14,7 +14,7 @@ const maxLosses = 8
 type Loss struct {
 	At      time.Time // the names were whole up to then
 	Dropped string    // the changes that are known to be lost; "" for none
-	Keys    []string  // access keys whose removal or new secret is among them
+	Keys    []string  // access keys whose removal, disabling or new secret is among them
 }
 
 // NoteLoss records a loss until ResumeSweep. As after Recovered, no blob with a key below Ceiling counts

@@ -83,10 +83,14 @@ type Key struct {
 	Created   time.Time
 	// RequestLimit is how many requests the key may make in a second, at all gateways; 0 for any.
 	RequestLimit int
+
+	Disabled    bool  // its requests are refused; it keeps its secret, its rights and its buckets
+	AllBuckets  Right // the least right that it has on each bucket
+	BucketLimit int   // it creates no bucket while it owns as many; 0 for any
 }
 
 // Caller is who sends a command or a query. The zero value is anonymous. The leader refuses a
-// key that is gone or has another serial with InvalidAccessKeyId, so revoking is immediate.
+// key that is gone, is disabled or has another serial with InvalidAccessKeyId, so revoking is immediate.
 type Caller struct {
 	AccessKey string
 	Serial    uint64 // of the secret against which the gateway has checked the signature

@@ -42,6 +42,7 @@ type Query struct {
 	Scan       *Scan
 	Room       *Room // the gateway asks it as an admin
 	GetContent *ContentID
+	GetKey     *string // by its name, without its secret
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -49,7 +50,7 @@ type Query struct {
 type Answer struct {
 	Bucket *Bucket
 
-	Key      *Key     // of Secret
+	Key      *Key     // of Secret and GetKey
 	Keys     []Key    // of ListKeys
 	Buckets  []Bucket // of ListBuckets
 	Object   *Object  // of GetObject
@@ -73,6 +74,8 @@ type Answer struct {
 	Scanned     *Scanned     // of Scan
 
 	Content *NamedContent // of GetContent
+
+	Rights map[string]Right // of GetKey, by bucket; without Key.AllBuckets
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.

@@ -147,6 +147,18 @@ func (r *reader) grants(id BucketID) (grants map[string]Right) {
 	return grants
 }
 
+// rightsOf yields the buckets that a key owns or was granted a right on, with that right.
+func (r *reader) rightsOf(keyName string) iter.Seq2[string, Right] {
+	return func(yield func(string, Right) bool) {
+		prefix := rightKey(keyName, "")
+		for row, value := range r.under(prefix...) {
+			if !yield(string(row[len(prefix):]), decode[Right](r, row, value)) {
+				return
+			}
+		}
+	}
+}
+
 func (r *reader) keyByName(name string) (Key, bool) {
 	accessKey, found := get[string](r, textKey(keyNameTable, name))
 	if !found {

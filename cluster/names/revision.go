@@ -27,6 +27,8 @@ func (c *Command) Dependence() Dependence {
 	switch {
 	case c.UpdateBucket != nil && isLaterPolicy(c.Bucket.Name, orZero(c.UpdateBucket.Policy)):
 		return NeedsRevision
+	case c.PutKey != nil && isLaterAccessKey(c.PutKey.Key):
+		return NeedsRevision
 	case c.hasDeletion(func(d Deletion) bool { return d.Condition.IfMatch != "" }):
 		return Differs
 	case !c.Caller.Admin && c.inBucket() && c.meetsRevisedRights():
@@ -40,6 +42,8 @@ func isLaterPolicy(bucket, document string) bool {
 	_, now := policy.Parse(bucket, document)
 	return before != nil && now == nil
 }
+
+func isLaterAccessKey(k Key) bool { return !isPlainAccessKey(k.AccessKey) && CheckAccessKey(k) == nil }
 
 // meetsRevisedRights reports whether a policy could see a referer, tags or the null version in c.
 func (c *Command) meetsRevisedRights() bool {

@@ -14,13 +14,16 @@ type principal struct {
 	admin     bool
 	mayCreate bool
 
+	allBuckets  Right // see Key
+	bucketLimit int
+
 	address, cannedACL, referer string // see Caller
 	tls                         bool
 
 	unrevised bool // its command lacks Command.Revised
 }
 
-// identify refuses a caller whose key is gone, or has another secret by now.
+// identify refuses a caller whose key is gone or disabled, or has another secret by now.
 func identify(r *reader, c Caller) (principal, error) {
 	who := principal{admin: c.Admin, mayCreate: c.Admin, address: c.Address, cannedACL: c.CannedACL, referer: c.Referer, tls: c.TLS}
 	if c.AccessKey == "" {
@@ -30,7 +33,11 @@ func identify(r *reader, c Caller) (principal, error) {
 	if !found || key.Serial != c.Serial {
 		return principal{}, unknownAccessKey()
 	}
+	if key.Disabled {
+		return principal{}, s3error.New(s3error.InvalidAccessKeyID, "The access key is disabled. An admin can enable it with weedd s3 key enable %s.", key.Name)
+	}
 	who.name, who.mayCreate = key.Name, c.Admin || key.MayCreate
+	who.allBuckets, who.bucketLimit = key.AllBuckets, key.BucketLimit
 	return who, nil
 }
 
@@ -38,7 +45,7 @@ func identify(r *reader, c Caller) (principal, error) {
 type access struct {
 	who    principal
 	bucket *bucket
-	right  Right          // as an admin, as its owner, or by a grant
+	right  Right          // as an admin, as its owner, by a grant, or on all buckets
 	policy *policy.Policy // nil if the bucket has none, and for an admin
 	memo   policy.Memo    // for the keys of a DeleteObjects; otherwise nil
 }
@@ -49,7 +56,8 @@ func accessTo(r *reader, who principal, b *bucket) *access {
 	case who.admin, who.name != "" && who.name == b.Owner:
 		a.right = Own
 	case who.name != "":
-		a.right, _ = get[Right](r, rightKey(who.name, b.name))
+		granted, _ := get[Right](r, rightKey(who.name, b.name))
+		a.right = max(granted, who.allBuckets)
 	}
 	if b.Access.HasPolicy && !who.admin {
 		a.policy = r.policy(b)

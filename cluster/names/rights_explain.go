@@ -43,7 +43,12 @@ func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
 	if err := checkOwner(r, q.KeyName); err != nil {
 		return Answer{}, err
 	}
-	a := accessTo(r, principal{name: q.KeyName, address: q.Address, tls: q.TLS, cannedACL: q.CannedACL, referer: q.Referer}, b)
+	key, _ := r.keyByName(q.KeyName)
+	if key.Disabled {
+		reason := fmt.Sprintf("key %s is disabled; weedd s3 key enable %[1]s enables it", key.Name)
+		return Answer{Explanation: &Explanation{Action: q.Action, Reason: reason}}, nil
+	}
+	a := accessTo(r, principal{name: q.KeyName, allBuckets: key.AllBuckets, address: q.Address, tls: q.TLS, cannedACL: q.CannedACL, referer: q.Referer}, b)
 	try := attempt{action: q.Action, key: q.Key, version: q.Version, tags: q.Tags}
 	if q.Action.Class() == action.ListsBucket {
 		try.page = &q.Page
@@ -78,6 +83,9 @@ func (a *access) describe(v verdict) string {
 		list = "the object's ACL " + string(v.list)
 	}
 	has := fmt.Sprintf("key %s has the right %s, and the action needs %s", a.who.name, a.right, v.need)
+	if a.right != NoRight && a.right == a.who.allBuckets {
+		has = fmt.Sprintf("key %s has the right %s on all buckets, and the action needs %s", a.who.name, a.right, v.need)
+	}
 	if a.who.name == "" {
 		has = fmt.Sprintf("the action needs a key with the right %s", v.need)
 	}

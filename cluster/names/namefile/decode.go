@@ -51,7 +51,10 @@ func decodeLine[Line any](value []byte, use func(*Line) (*names.Item, error)) (*
 }
 
 func decodeKey(k *keyLine) (*names.Item, error) {
-	return &names.Item{Key: &names.Key{Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created, RequestLimit: k.RequestLimit}}, nil
+	return &names.Item{Key: &names.Key{
+		Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created, RequestLimit: k.RequestLimit,
+		Disabled: k.Disabled, AllBuckets: names.Right(k.AllBuckets), BucketLimit: k.BucketLimit,
+	}}, nil
 }
 
 func (d *Decoder) beginBucket(b *bucketLine) (*names.Item, error) {

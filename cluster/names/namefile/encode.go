@@ -27,7 +27,7 @@ func (e *Encoder) Encode(item names.Item) error {
 	switch {
 	case item.Key != nil:
 		k := item.Key
-		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit})
+		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit, k.Disabled, right(k.AllBuckets), k.BucketLimit})
 	case item.Bucket != nil:
 		e.bucket = item.Bucket.Name
 		return e.writeLine(bucketKind, encodeBucket(item.Bucket))

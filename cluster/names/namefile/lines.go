@@ -26,6 +26,9 @@ type keyLine struct {
 	MayCreate    bool      `json:"may_create,omitempty"`
 	Created      time.Time `json:"created"`
 	RequestLimit int       `json:"request_limit,omitempty"`
+	Disabled     bool      `json:"disabled,omitempty"`
+	AllBuckets   right     `json:"all_buckets,omitempty"`
+	BucketLimit  int       `json:"bucket_limit,omitempty"`
 }
 
 type bucketLine struct {

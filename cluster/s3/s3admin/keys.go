@@ -3,6 +3,7 @@ package s3admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +22,17 @@ type Key struct {
 	Rights        map[string]Right `json:"rights,omitempty"` // by bucket
 	Created       time.Time        `json:"created"`
 	RequestLimit  int              `json:"request_limit"` // in a second; 0 for none
+	BucketLimit   int              `json:"bucket_limit"`  // 0 for none
+	AllBuckets    Right            `json:"all_buckets"`   // the least right that it has on each bucket
+	Disabled      bool             `json:"disabled"`
+}
+
+// keyOf returns k without its rights on single buckets.
+func keyOf(k *names.Key) Key {
+	return Key{
+		Name: k.Name, AccessKey: k.AccessKey, CreateBuckets: k.MayCreate, Rights: map[string]Right{}, Created: k.Created.UTC(),
+		RequestLimit: k.RequestLimit, BucketLimit: k.BucketLimit, AllBuckets: rights[k.AllBuckets], Disabled: k.Disabled,
+	}
 }
 
 // KeyList is the response to a GET of KeysPath.
@@ -38,6 +50,27 @@ type KeyChange struct {
 	CreateBuckets *bool            `json:"create_buckets,omitempty"` // a new key may, unless this says no
 	Rights        map[string]Right `json:"rights,omitempty"`         // by bucket
 	RequestLimit  *int             `json:"request_limit,omitempty"`  // in a second; 0 for none
+	BucketLimit   *int             `json:"bucket_limit,omitempty"`   // 0 for none
+	AllBuckets    Right            `json:"all_buckets,omitempty"`
+	Disabled      *bool            `json:"disabled,omitempty"`
+}
+
+// appliedTo returns old with the settings that c names. Its access key and its secret are those of c.
+func (c KeyChange) appliedTo(old Key) (names.Key, error) {
+	all, err := cmp.Or(c.AllBuckets, old.AllBuckets, None).parse()
+	return names.Key{
+		Name: c.Name, AccessKey: c.AccessKey, Secret: c.Secret, AllBuckets: all,
+		MayCreate:    *cmp.Or(c.CreateBuckets, &old.CreateBuckets),
+		RequestLimit: *cmp.Or(c.RequestLimit, &old.RequestLimit),
+		BucketLimit:  *cmp.Or(c.BucketLimit, &old.BucketLimit),
+		Disabled:     *cmp.Or(c.Disabled, &old.Disabled),
+	}, err
+}
+
+// CheckNew refuses a key that no store would add.
+func (c KeyChange) CheckNew() error {
+	key, err := c.appliedTo(Key{})
+	return cmp.Or(err, names.CheckAccessKey(key), names.CheckKeySettings(key))
 }
 
 // ChangedKey is the response to a KeyChange.
@@ -53,8 +86,8 @@ func (s admin) listKeys(ctx context.Context) (KeyList, error) {
 	}
 	list, byName := KeyList{Keys: []Key{}}, map[string]map[string]Right{}
 	for _, k := range a.Keys {
-		byName[k.Name] = map[string]Right{}
-		list.Keys = append(list.Keys, Key{Name: k.Name, AccessKey: k.AccessKey, CreateBuckets: k.MayCreate, Rights: byName[k.Name], Created: k.Created.UTC(), RequestLimit: k.RequestLimit})
+		key := keyOf(&k)
+		list.Keys, byName[k.Name] = append(list.Keys, key), key.Rights
 	}
 	buckets, err := s.listBuckets(ctx)
 	for _, b := range buckets.Buckets {
@@ -69,13 +102,34 @@ func (s admin) listKeys(ctx context.Context) (KeyList, error) {
 }
 
 func (s admin) key(ctx context.Context, name string) (Key, error) {
+	a, err := s.ask(ctx, names.Query{GetKey: &name})
+	switch {
+	case errors.Is(err, volume.ErrBadRequest): // the leader is too old for that query
+		return s.listedKey(ctx, name)
+	case s3error.CodeOf(err) == s3error.NoSuchEntity:
+		return Key{}, noSuchKey(name)
+	case err != nil:
+		return Key{}, err
+	}
+	key := keyOf(a.Key)
+	for bucket, right := range a.Rights {
+		key.Rights[bucket] = rights[right]
+	}
+	return key, nil
+}
+
+func noSuchKey(name string) error {
+	return s3error.New(s3error.NoSuchEntity, "there is no key %q; weedd s3 key list shows the keys", name)
+}
+
+func (s admin) listedKey(ctx context.Context, name string) (Key, error) {
 	list, err := s.listKeys(ctx)
 	if err != nil {
 		return Key{}, err
 	}
 	i := slices.IndexFunc(list.Keys, func(k Key) bool { return k.Name == name })
 	if i < 0 {
-		return Key{}, s3error.New(s3error.NoSuchEntity, "there is no key %q; weedd s3 key list shows the keys", name)
+		return Key{}, noSuchKey(name)
 	}
 	return list.Keys[i], nil
 }
@@ -115,10 +169,15 @@ func (s admin) changeKey(ctx context.Context, c KeyChange) (out ChangedKey, err 
 
 // planKey returns the command that makes the key as c asks for, or none if it is so already.
 func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([]names.Command, error) {
-	next := names.Key{Name: c.Name, AccessKey: c.AccessKey, Secret: c.Secret, MayCreate: *cmp.Or(c.CreateBuckets, &old.CreateBuckets)}
-	next.RequestLimit = *cmp.Or(c.RequestLimit, &old.RequestLimit)
+	next, err := c.appliedTo(old)
+	if err != nil {
+		return nil, err
+	}
 	if (c.AccessKey == "") != (c.Secret == "") || c.Action == Add && c.Secret == "" {
 		return nil, fmt.Errorf("%w: give both access_key and secret", volume.ErrBadRequest)
+	}
+	if err := names.CheckAccessKey(next); err != nil && c.Secret != "" { // Apply may still state an older rule
+		return nil, err
 	}
 	if !isNew {
 		a, err := s.ask(ctx, names.Query{Secret: &old.AccessKey})
@@ -129,11 +188,16 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 		if !same && c.Action == Add {
 			return nil, s3error.New(s3error.EntityAlreadyExists, "key %s exists; weedd s3 key set changes it, or gives it a new secret", c.Name)
 		}
-		if same && next.MayCreate == old.CreateBuckets && next.RequestLimit == old.RequestLimit {
+		if same && hasSameSettings(&next, a.Key) {
 			return nil, nil
 		}
 	}
 	return []names.Command{{PutKey: &names.PutKey{Key: next, Replace: !isNew}}}, nil
+}
+
+func hasSameSettings(a, b *names.Key) bool {
+	return a.MayCreate == b.MayCreate && a.RequestLimit == b.RequestLimit && a.BucketLimit == b.BucketLimit &&
+		a.AllBuckets == b.AllBuckets && a.Disabled == b.Disabled
 }
 
 // planGrants returns the commands that change the key's rights. A missing bucket is thus refused

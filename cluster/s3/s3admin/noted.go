@@ -65,6 +65,15 @@ func describeKey(c *names.PutKey) string {
 	if c.Key.RequestLimit > 0 {
 		what += fmt.Sprintf("; its limit is %d requests a second", c.Key.RequestLimit)
 	}
+	if c.Key.BucketLimit > 0 {
+		what += fmt.Sprintf("; its bucket limit is %d", c.Key.BucketLimit)
+	}
+	if c.Key.AllBuckets != names.NoRight {
+		what += fmt.Sprintf("; it has the right %s on all buckets", c.Key.AllBuckets)
+	}
+	if c.Key.Disabled {
+		what += "; it is disabled"
+	}
 	return what
 }
 

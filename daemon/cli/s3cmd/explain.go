@@ -46,7 +46,7 @@ Exit codes: 0 if the action is allowed, 1 if it is denied or the question was re
 			if err := o.print(cmd, e, explanationText(e)); err != nil || e.Allowed {
 				return err
 			}
-			return command.WithExitCode(command.ExitProblems, errors.New("the request would get AccessDenied"))
+			return command.WithExitCode(command.ExitProblems, errors.New("the request would be refused"))
 		},
 	}
 	o.addFlags(cmd)

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,12 +17,13 @@ import (
 const rightsHelp = `
 
 A key has one right on each bucket. read lists it and reads its objects. write also
-stores and deletes objects. own also changes its settings, and deletes it.`
+stores and deletes objects. own also changes its settings, and deletes it.
+--all-buckets gives it at least that right on every bucket, also on later ones.`
 
 func newKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "key",
-		Short: "List, add, change and remove access keys",
+		Short: "List, add, import, change, disable and remove access keys",
 		Long:  `Manage the access keys with which clients sign their requests. There is no default key.` + rightsHelp,
 		Example: `  weedd s3 key add app
   weedd s3 key list`,
@@ -38,20 +40,37 @@ With --access-key and --secret-file the key gets those instead, and no secret is
 printed. Adding it again with the same ones is no error.` + rightsHelp + adminHelp,
 			Example: `  weedd s3 key add app
   weedd s3 key add viewer --create-buckets=false --read photos
-  weedd s3 key add backup --access-key BACKUP01 --secret-file backup.secret`,
+  weedd s3 key add backup --all-buckets read --access-key BACKUP01 --secret-file backup.secret`,
 		}),
 		changingKey(s3admin.Set, &cobra.Command{
 			Use:   "set NAME",
-			Short: "Change the rights, the request limit or the secret of an access key",
+			Short: "Change the rights, the limits or the secret of an access key",
 			Long: `Change an access key. What you do not name stays as it is. The change holds for the
 next request at every master, also for URLs that were signed before.
 
 --request-limit bounds the key's requests in a second, at all masters together. A request
-over the limit gets SlowDown, and clients repeat it after a pause.` + rightsHelp + adminHelp,
+over the limit gets SlowDown, and clients repeat it after a pause. --bucket-limit keeps
+the key from creating a bucket while it owns as many.` + rightsHelp + adminHelp,
 			Example: `  weedd s3 key set viewer --write photos --none invoices
   weedd s3 key set crawler --request-limit 200
+  weedd s3 key set tenant --bucket-limit 100
   weedd s3 key set app --rotate`,
 		}),
+		switchingKey(true, &cobra.Command{
+			Use:   "disable NAME",
+			Short: "Refuse all requests of an access key, until it is enabled",
+			Long: `Disable an access key. Its next request is refused at every master, as are the URLs that
+it has signed. It keeps its secret, its rights and its buckets.` + adminHelp,
+			Example: `  weedd s3 key disable app`,
+		}),
+		switchingKey(false, &cobra.Command{
+			Use:   "enable NAME",
+			Short: "Let a disabled access key work again",
+			Long: `Enable an access key. It works as before it was disabled, and so do the URLs that it
+has signed. If its secret may be known to others, first run weedd s3 key set --rotate.` + adminHelp,
+			Example: `  weedd s3 key enable app`,
+		}),
+		newKeyImportCommand(),
 		changingKey(s3admin.Remove, &cobra.Command{
 			Use:   "remove NAME",
 			Short: "Remove an access key",
@@ -89,25 +108,63 @@ func keyTable(keys []s3admin.Key) string {
 	}
 	var b strings.Builder
 	table := output.NewTable(&b)
-	fmt.Fprintln(table, "KEY\tACCESS KEY\tREQUESTS/S\tCREATES BUCKETS\tBUCKETS")
+	fmt.Fprintln(table, "KEY\tACCESS KEY\tSTATE\tREQUESTS/S\tCREATES BUCKETS\tBUCKETS")
 	for _, k := range keys {
-		creates := "no"
-		if k.CreateBuckets {
-			creates = "yes"
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", k.Name, k.AccessKey, countOrDash(int64(k.RequestLimit)), creates, describeRights(k.Rights))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", k.Name, k.AccessKey, describeState(k), countOrDash(int64(k.RequestLimit)), describeCreation(k), describeBuckets(k))
 	}
 	table.Flush()
 	return b.String()
 }
 
+func describeState(k s3admin.Key) string {
+	if k.Disabled {
+		return "disabled"
+	}
+	return "enabled"
+}
+
+func describeCreation(k s3admin.Key) string {
+	switch {
+	case !k.CreateBuckets:
+		return "no"
+	case k.BucketLimit > 0:
+		return fmt.Sprintf("up to %d", k.BucketLimit)
+	}
+	return "yes"
+}
+
+// describeBuckets shows the right on all buckets as that on *, which sorts first.
+func describeBuckets(k s3admin.Key) string {
+	rights := map[string]s3admin.Right{}
+	maps.Copy(rights, k.Rights)
+	if k.AllBuckets != "" && k.AllBuckets != s3admin.None { // an older master sends none
+		rights["*"] = k.AllBuckets
+	}
+	return describeRights(rights)
+}
+
+// switchingKey gives cmd the work of disabling a key, or of enabling it.
+func switchingKey(disabled bool, cmd *cobra.Command) *cobra.Command {
+	var o common
+	o.addFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var done s3admin.ChangedKey
+		if err := o.post(cmd, s3admin.KeysPath, s3admin.KeyChange{Action: s3admin.Set, Name: args[0], Disabled: &disabled}, &done); err != nil {
+			return err
+		}
+		return o.print(cmd, done, fmt.Sprintf("key %s is %s\n", done.Key.Name, describeState(done.Key)))
+	}
+	return cmd
+}
+
 type keyOptions struct {
 	common
-	action                s3admin.Action
-	accessKey, secretFile string
-	rotate, createBuckets bool
-	requestLimit          int
-	buckets               map[s3admin.Right]*[]string
+	action                    s3admin.Action
+	accessKey, secretFile     string
+	allBuckets                string
+	rotate, createBuckets     bool
+	requestLimit, bucketLimit int
+	buckets                   map[s3admin.Right]*[]string
 }
 
 // changingKey gives cmd the flags and the work of an action.
@@ -123,6 +180,8 @@ func changingKey(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	f.StringVar(&o.secretFile, "secret-file", "", "file with the secret for --access-key")
 	f.BoolVar(&o.createBuckets, "create-buckets", action == s3admin.Add, "whether the key may create buckets")
 	f.IntVar(&o.requestLimit, "request-limit", 0, "`requests` that the key may make in a second; 0 for no limit")
+	f.IntVar(&o.bucketLimit, "bucket-limit", 0, "`buckets` that the key may own before it can create no more; 0 for no limit")
+	f.StringVar(&o.allBuckets, "all-buckets", "", "`right` of the key on all buckets: read, write, own or none")
 	for _, right := range []s3admin.Right{s3admin.Read, s3admin.Write, s3admin.Own} {
 		o.buckets[right] = f.StringSlice(string(right), nil, fmt.Sprintf("`buckets` on which the key gets the right %s", right))
 	}
@@ -148,6 +207,9 @@ func (o *keyOptions) run(cmd *cobra.Command, name string) error {
 	if err := o.post(cmd, s3admin.KeysPath, change, &done.ChangedKey); err != nil {
 		return err
 	}
+	if done.Changed {
+		warnOfShortSecret(cmd, change)
+	}
 	if change.Secret == "" || o.secretFile != "" {
 		return o.print(cmd, done, outcome("key", name, o.action, done.Changed))
 	}
@@ -156,6 +218,15 @@ func (o *keyOptions) run(cmd *cobra.Command, name string) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), strings.TrimSpace(outcome("key", name, o.action, true))+"; its secret is shown only now")
 	}
 	return o.print(cmd, done, fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", change.AccessKey, change.Secret))
+}
+
+// minSafeSecret is the length below which a secret gets a warning. MinIO refuses shorter ones.
+const minSafeSecret = 8
+
+func warnOfShortSecret(cmd *cobra.Command, c s3admin.KeyChange) {
+	if c.Secret != "" && len(c.Secret) < minSafeSecret {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the secret of key %s has fewer than %d characters, so it is easy to guess; to replace it: weedd s3 key set %[1]s --rotate\n", c.Name, minSafeSecret)
+	}
 }
 
 // change returns the request that the flags ask for.
@@ -177,18 +248,26 @@ func (o *keyOptions) change(cmd *cobra.Command, name string) (c s3admin.KeyChang
 		c.AccessKey, c.Secret = newCredentials()
 	}
 	c.CreateBuckets, c.RequestLimit = ifGiven(cmd, "create-buckets", o.createBuckets), ifGiven(cmd, "request-limit", o.requestLimit)
+	c.BucketLimit, c.AllBuckets = ifGiven(cmd, "bucket-limit", o.bucketLimit), s3admin.Right(o.allBuckets)
 	for right, buckets := range o.buckets {
 		for _, b := range *buckets {
-			if other, ok := c.Rights[b]; ok && other != right {
-				return c, usageError("bucket %q is named for two rights; each includes the lower ones, so give only the highest", b)
+			if err := addRight(c.Rights, b, right); err != nil {
+				return c, usageError("%w", err)
 			}
-			c.Rights[b] = right
 		}
 	}
-	if o.action == s3admin.Set && c.Secret == "" && c.CreateBuckets == nil && c.RequestLimit == nil && len(c.Rights) == 0 {
+	if o.action == s3admin.Set && c.Secret == "" && c.CreateBuckets == nil && c.RequestLimit == nil && c.BucketLimit == nil && c.AllBuckets == "" && len(c.Rights) == 0 {
 		return c, usageError("nothing to change; see weedd s3 key set --help")
 	}
 	return c, nil
+}
+
+func addRight(rights map[string]s3admin.Right, bucket string, right s3admin.Right) error {
+	if other, ok := rights[bucket]; ok && other != right {
+		return fmt.Errorf("bucket %q is named for two rights; each includes the lower ones, so give only the highest", bucket)
+	}
+	rights[bucket] = right
+	return nil
 }
 
 // newCredentials returns a random access key and secret, as long as Amazon's. They need no quotes in

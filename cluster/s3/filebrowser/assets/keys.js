@@ -34,7 +34,9 @@ export function keysView(signIn) {
 function rightsOf(key) {
   const all = Object.entries(key.rights ?? {}), texts = all.slice(0, rightsShown).map(([bucket, right]) => `${bucket}: ${right}`);
   if (all.length > rightsShown) texts.push(`${number(all.length - rightsShown)} more`);
-  if (key.create_buckets) texts.push('creates buckets');
+  if (key.all_buckets && key.all_buckets !== 'none') texts.unshift(`all buckets: ${key.all_buckets}`);
+  if (key.disabled) texts.unshift('disabled');
+  if (key.create_buckets) texts.push(key.bucket_limit ? `creates buckets, up to ${number(key.bucket_limit)}` : 'creates buckets');
   return texts.length ? el('div', { class: 'facts' }, texts.map(text => el('span', { class: 'badge' }, text))) : el('span', { class: 'soft' }, 'none');
 }
 

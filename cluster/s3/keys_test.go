@@ -1,0 +1,67 @@
+package s3
+
+import (
+	"testing"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+)
+
+// setKey gives a key other settings, and keeps its secret.
+func (l *lab) setKey(k names.Key) {
+	l.t.Helper()
+	l.command(names.Command{PutKey: &names.PutKey{Key: k, Replace: true}})
+}
+
+func TestADisabledKeyIsRefusedAlthoughItsSecretIsCached(t *testing.T) {
+	l := newLab(t)
+	l.ann.send("PUT /bucket/k", "bytes", "X-Amz-Acl: public-read").is(200)
+	l.setKey(names.Key{Name: "ann", MayCreate: true, Disabled: true})
+	for _, line := range []string{"GET /", "GET /bucket", "GET /bucket/k", "PUT /bucket/new", "DELETE /bucket/k", "PUT /other", "GET /bucket?policy"} {
+		l.ann.send(line, "").fails(s3error.InvalidAccessKeyID, "weedd s3 key enable ann")
+	}
+	l.anonymous.send("GET /bucket/k", "").is(200)
+	l.setKey(names.Key{Name: "ann"})
+	l.ann.send("DELETE /bucket/k", "").is(204)
+}
+
+func TestARightOnAllBucketsCoversLaterOnesAndYieldsToADenial(t *testing.T) {
+	l := newLab(t)
+	l.setKey(names.Key{Name: "bob", AllBuckets: names.Read})
+	l.ann.send("PUT /later", "").is(200)
+	l.ann.send("PUT /later/k", "bytes").is(200)
+	l.bob.send("GET /", "").is(200, "<Name>bucket<", "<Name>later<")
+	l.bob.send("GET /later/k", "").is(200, "bytes")
+	l.bob.send("PUT /later/k", "").fails(s3error.AccessDenied)
+
+	l.command(names.Command{Bucket: names.BucketRef{Name: "bucket"}, Grant: &names.Grant{Key: "bob", Right: names.Write}})
+	l.bob.send("PUT /bucket/k", "").is(200)
+	l.ann.send("PUT /bucket?policy", policyOf("Deny GetObject /*")).is(204)
+	l.bob.send("GET /bucket/k", "").fails(s3error.AccessDenied)
+
+	l.setKey(names.Key{Name: "bob"})
+	l.bob.send("GET /later/k", "").fails(s3error.AccessDenied)
+	l.bob.send("GET /", "").is(200).lacks("later")
+}
+
+func TestABucketLimitCountsOnlyTheBucketsThatAKeyOwns(t *testing.T) {
+	l := newLab(t)
+	l.setKey(names.Key{Name: "bob", MayCreate: true, BucketLimit: 2})
+	l.command(names.Command{Bucket: names.BucketRef{Name: "bucket"}, Grant: &names.Grant{Key: "bob", Right: names.Own}})
+	for _, bucket := range []string{"one", "two", "two"} {
+		l.bob.send("PUT /"+bucket, "").is(200)
+	}
+	l.bob.send("PUT /three", "").fails(s3error.TooManyBuckets, "bucket limit of 2")
+	l.ann.send("PUT /anns", "").is(200)
+	l.bob.send("DELETE /one", "").is(204)
+	l.bob.send("PUT /three", "").is(200)
+}
+
+func TestAccessKeysMayHavePunctuation(t *testing.T) {
+	l := newLab(t)
+	for _, accessKey := range []string{"team:app", "team~app", "team#1", "app$prod", "a=b", `<"%&;\>`} {
+		key := names.Key{Name: "bob", AccessKey: accessKey, Secret: "secret"}
+		l.setKey(key)
+		l.clientOf(key).send("GET /", "").is(200, "<ID>bob<")
+	}
+}
