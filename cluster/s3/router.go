@@ -19,7 +19,7 @@ type operation struct {
 	request  string
 	handle   s3request.Handler // nil if weedd lacks it
 	kind     traffic.Kind
-	obeys    []string // the conditions and the headers of object lock that a write obeys
+	obeys    []string // the conditions, and the headers of its own, that a write obeys
 	versions bool     // it obeys the parameter versionId
 }
 
@@ -137,8 +137,14 @@ func (o *route) checkRead(r *s3request.Request) error {
 		}
 	}
 	return o.checkParameters(r, func(name string) bool {
-		return r.Key != "" || r.Query.Get(name) != "" || slices.Contains(listParameters, name)
+		return r.Key != "" || r.Query.Get(name) != "" || slices.Contains(listParameters, name) || isOwnParameter(name)
 	})
+}
+
+// isOwnParameter reports whether a parameter is the application's. S3 gives none of these a meaning.
+func isOwnParameter(name string) bool {
+	name = strings.ToLower(name)
+	return strings.HasPrefix(name, "x-") && !strings.HasPrefix(name, "x-amz-")
 }
 
 // listParameters are those that clients send without a value.
@@ -162,13 +168,12 @@ func (o *route) checkWrite(r *s3request.Request) error {
 		return err
 	}
 	return o.checkParameters(r, func(name string) bool {
-		lower := strings.ToLower(name)
-		return name == "versionId" || strings.HasPrefix(lower, "x-amz-") || slices.Contains(signedParameters, lower)
+		return name == "versionId" || s3request.IsHeader(name, o.obeys) || isOwnParameter(name) || slices.Contains(signedParameters, strings.ToLower(name))
 	})
 }
 
 // signedParameters are what SDKs add to the URL of any write, in lower case.
-var signedParameters = strings.Fields(`x-id awsaccesskeyid signature expires
+var signedParameters = strings.Fields(`x-amz-expires x-amz-signedheaders awsaccesskeyid signature expires
 	content-type content-md5 content-disposition content-encoding content-language cache-control`)
 
 // checkParameters refuses the parameters that neither select the operation nor are allowed.

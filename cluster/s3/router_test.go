@@ -95,7 +95,11 @@ func TestWhatIsNotSupportedChangesNothing(t *testing.T) {
 		"POST /bucket|X-Amz-Object-Lock-Legal-Hold: ON":                  s3error.NotImplemented,
 		"PUT /bucket/k|X-Amz-Object-Lock-Legal-Hold: ON":                 s3error.InvalidRequest,
 		"PUT /bucket/k|X-Amz-Grant-Read: id=bob":                         s3error.NotImplemented,
-		"PUT /bucket/k|X-Amz-Website-Redirect-Location: /":               s3error.NotImplemented,
+		"PUT /bucket/k|X-Amz-New-Thing: 1":                               s3error.NotImplemented,
+		"PUT /bucket/k?x-amz-new-thing":                                  s3error.NotImplemented,
+		"PUT /bucket/k?newThing&x-user=42":                               s3error.NotImplemented,
+		"PUT /bucket/k?If-Match=other":                                   s3error.NotImplemented,
+		"DELETE /bucket/k?X-Amz-New-Thing=":                              s3error.NotImplemented,
 		"PUT /bucket/k|X-Amz-Checksum-New: AAAA":                         s3error.NotImplemented,
 		"PUT /bucket/k|Content-Range: bytes 5-9/10":                      s3error.NotImplemented,
 		"PUT /other|X-Amz-Bucket-Object-Lock-Enabled: yes":               s3error.InvalidArgument,
@@ -114,6 +118,16 @@ func TestWhatIsNotSupportedChangesNothing(t *testing.T) {
 	l.ann.send("GET /bucket?prefix=&delimiter=&metadata=true", "").is(200, "<Key>k</Key>")
 	l.ann.send("PUT /other?x-id=CreateBucket", "", "X-Amz-Bucket-Object-Lock-Enabled: False", "X-Amz-User-Agent: js").is(200)
 	l.ann.send("DELETE /bucket/k?versionId=null", "").is(204)
+}
+
+func TestAnApplicationMayAddParametersOfItsOwn(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.send("PUT /bucket/k?x-user=42&X-Trace&x-amz-grant-read=", "bytes").is(200)
+	l.ann.send("GET /bucket/k?x-user=42", "").is(200, "bytes")
+	l.ann.send("GET /bucket?x-trace", "").is(200, "<Key>k</Key>")
+	l.ann.send("POST /bucket/k?uploads&x-user=42", "").is(200, "<UploadId>")
+	l.ann.send("DELETE /bucket/k?x-user=42", "").is(204)
 }
 
 // The router loses no part of a path, and never takes a request with a subresource of the table for

@@ -69,7 +69,7 @@ func parseCopy(r *s3request.Request) (c copyRequest, err error) {
 		return c, err
 	}
 	c.ontoItself = c.source.bucket == r.Bucket && c.source.key == r.Key
-	c.changes = c.replaceMeta || c.algorithm != "" || header.Get(storageClassHeader) != ""
+	c.changes = c.replaceMeta || c.algorithm != "" || header.Get(storageClassHeader) != "" || header.Get(redirectHeader) != ""
 	return c, nil
 }
 
@@ -90,11 +90,11 @@ func parseDirective(header http.Header, name string) (replace bool, err error) {
 	return directive == "REPLACE", nil
 }
 
-// meta returns the metadata of the copy. An ACL or a lock is never copied.
+// meta returns the metadata of the copy. An ACL, a lock or a redirect is never copied.
 func (c copyRequest) meta(source names.Meta) names.Meta {
 	meta := c.Meta
 	if !c.replaceMeta {
-		meta.Headers, meta.User = source.Headers, source.User
+		meta.Headers, meta.User = withRedirectOf(source.Headers, c.Meta.Headers), source.User
 	}
 	if !c.replaceTags {
 		meta.Tags = source.Tags

@@ -61,6 +61,9 @@ func (h *Handlers) askSource(r *s3request.Request, source copySource, only *name
 	if err != nil {
 		return answer, sourceError(err)
 	}
+	if expected := r.Header("X-Amz-Source-Expected-Bucket-Owner"); expected != "" && expected != answer.Bucket.Owner {
+		return answer, s3error.New(s3error.AccessDenied, "The source's bucket does not belong to the owner in x-amz-source-expected-bucket-owner.")
+	}
 	unchanged, err := checkReadConditions(r.HTTP.Header, sourcePrefix, answer.Object)
 	switch {
 	case !unchanged:

@@ -17,6 +17,7 @@ import (
 const (
 	userPrefix         = "x-amz-meta-"
 	storageClassHeader = "X-Amz-Storage-Class"
+	redirectHeader     = "X-Amz-Website-Redirect-Location"
 	standardClass      = "STANDARD"
 	defaultContentType = "binary/octet-stream"
 )
@@ -42,14 +43,18 @@ func parseMeta(header http.Header) (meta names.Meta, err error) {
 	return meta, names.CheckMeta(meta)
 }
 
+// storageClasses are Amazon's. None of them promises more than standardClass, which every object gets.
+var storageClasses = strings.Fields(`STANDARD REDUCED_REDUNDANCY STANDARD_IA ONEZONE_IA INTELLIGENT_TIERING GLACIER GLACIER_IR DEEP_ARCHIVE
+	OUTPOSTS SNOW EXPRESS_ONEZONE FSX_OPENZFS FSX_ONTAP AWS_BACKUP_WARM AWS_BACKUP_LOW_COST_WARM`)
+
 func checkStorageClass(class string) error {
-	switch class {
-	case "", standardClass:
-		return nil
-	case "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "GLACIER_IR", "DEEP_ARCHIVE", "OUTPOSTS", "SNOW", "EXPRESS_ONEZONE":
-		return s3error.New(s3error.NotImplemented, "weedd does not support the storage class %s. It has only %s.", class, standardClass)
+	if class == "GLACIER" {
+		return s3error.New(s3error.NotImplemented, "weedd does not support the storage class %s. It archives nothing.", class)
 	}
-	return s3error.New(s3error.InvalidStorageClass, "%.40q is not a storage class. weedd has only %s.", class, standardClass)
+	if class != "" && !slices.Contains(storageClasses, class) {
+		return s3error.New(s3error.InvalidStorageClass, "%.40q is not a storage class. weedd has only %s.", class, standardClass)
+	}
+	return nil
 }
 
 func parseStoredHeaders(header http.Header) (stored []names.Pair) {
@@ -61,6 +66,19 @@ func parseStoredHeaders(header http.Header) (stored []names.Pair) {
 		if value != "" {
 			stored = append(stored, names.Pair{Name: name, Value: asUTF8(value)})
 		}
+	}
+	if target := header.Get(redirectHeader); target != "" {
+		stored = append(stored, names.Pair{Name: redirectHeader, Value: asUTF8(target)})
+	}
+	return stored
+}
+
+// withRedirectOf returns the stored headers with the redirect of others in place of their own.
+func withRedirectOf(stored, others []names.Pair) []names.Pair {
+	isRedirect := func(p names.Pair) bool { return p.Name == redirectHeader }
+	stored = slices.DeleteFunc(slices.Clone(stored), isRedirect)
+	if i := slices.IndexFunc(others, isRedirect); i >= 0 {
+		stored = append(stored, others[i])
 	}
 	return stored
 }

@@ -18,7 +18,24 @@ var knownHeaders = strings.Fields(`
 	acl tagging storage-class mp-object-size expected-bucket-owner if-match-size if-match-last-modified-time
 	copy-source copy-source-range metadata-directive tagging-directive object-annotation-directive
 	copy-source-if-match copy-source-if-none-match copy-source-if-modified-since copy-source-if-unmodified-since
-	request-payer bypass-governance-retention mfa cf-id`)
+	source-expected-bucket-owner website-redirect-location
+	request-payer bypass-governance-retention mfa cf-id
+	server-side-encryption-bucket-key-enabled bucket-object-lock-token confirm-remove-self-bucket-access`)
+
+// optionalHeaders begin the names of further headers of S3, which ask for nothing if they are empty.
+var optionalHeaders = strings.Fields("server-side-encryption grant- object-lock- checksum- copy-source- write-offset-bytes")
+
+func isKnown(name string) bool {
+	return strings.HasPrefix(name, "meta-") || slices.Contains(knownHeaders, name)
+}
+
+// IsHeader reports whether a parameter stands for an x-amz-* header of S3. Any other may select an
+// operation, even without a value. obeyed is as for CheckHeaders.
+func IsHeader(parameter string, obeyed []string) bool {
+	name, ok := strings.CutPrefix(strings.ToLower(parameter), "x-amz-")
+	begins := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return ok && (isKnown(name) || slices.ContainsFunc(optionalHeaders, begins) || slices.Contains(obeyed, http.CanonicalHeaderKey(parameter)))
+}
 
 // CheckHeaders refuses each x-amz-* header of a write that weedd does not know, or such a field of
 // a form. It may ask for encryption, a lock or an append, so it must not be ignored. obeyed
@@ -26,7 +43,7 @@ var knownHeaders = strings.Fields(`
 func CheckHeaders(h http.Header, obeyed []string) error {
 	for _, canonical := range slices.Sorted(maps.Keys(h)) {
 		name, ok := strings.CutPrefix(strings.ToLower(canonical), "x-amz-")
-		if !ok || strings.HasPrefix(name, "meta-") || slices.Contains(knownHeaders, name) || slices.Contains(obeyed, canonical) {
+		if !ok || isKnown(name) || slices.Contains(obeyed, canonical) {
 			continue
 		}
 		if strings.Join(h[canonical], "") != "" {

@@ -29,7 +29,11 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	return s3xml.New("VersioningConfiguration").Optional("Status", string(b.Versioning)).Send(w, http.StatusOK)
+	d := s3xml.New("VersioningConfiguration")
+	if b.Versioning != names.Unversioned { // a tool that has put MfaDelete expects to read it
+		d.Text("Status", string(b.Versioning)).Text("MfaDelete", "Disabled")
+	}
+	return d.Send(w, http.StatusOK)
 }
 
 // Put is PutBucketVersioning.

@@ -1,0 +1,49 @@
+package s3
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3error"
+)
+
+// These tests are the sentences under "Other differences from Amazon" in S3-OPERATIONS.md. The package
+// objects has that of a body of unknown length.
+
+func TestHavingWrittenAnObjectGivesNoRightToIt(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.send("PUT /bucket?acl", "", "X-Amz-Acl: public-read-write").is(200)
+	l.bob.send("PUT /bucket/k", "bytes").is(200)
+	l.bob.send("GET /bucket/k", "").fails(s3error.AccessDenied)
+	l.ann.send("PUT /bucket/k?acl", "", "X-Amz-Acl: authenticated-read").is(200)
+	l.bob.send("GET /bucket/k", "").is(200, "bytes")
+}
+
+func TestAnObjectInPartsHasTheTimeOfItsCompletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		var upload struct{ UploadId string }
+		l.ann.send("POST /bucket/k?uploads", "", "X-Amz-Checksum-Algorithm: CRC64NVME").decode(&upload)
+		path := "/bucket/k?uploadId=" + upload.UploadId
+		etag := strings.Join(l.ann.send("PUT "+path+"&partNumber=1", "without a checksum").is(200).Header()["ETag"], "")
+		l.names.Advance(time.Hour)
+		l.ann.send("POST "+path, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></CompleteMultipartUpload>").is(200)
+		l.ann.send("HEAD /bucket/k", "").has("Last-Modified: Sat, 01 Jan 2000 01:00:00 GMT")
+	})
+}
+
+func TestLocksAndDeletionsNeedNoMD5AndAMarkerHasNoTime(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.command(names.Command{Bucket: names.BucketRef{Name: "bucket"}, UpdateBucket: &names.UpdateBucket{Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{}}})
+	l.ann.send("PUT /bucket/k", "bytes", "X-Amz-Object-Lock-Legal-Hold: ON").is(200)
+	var deleted struct {
+		Marker string `xml:"Deleted>DeleteMarkerVersionId"`
+	}
+	l.ann.send("POST /bucket?delete", "<Delete><Object><Key>k</Key></Object></Delete>").decode(&deleted)
+	l.ann.send("GET /bucket/k?versionId="+deleted.Marker, "").fails(s3error.MethodNotAllowed).has("X-Amz-Delete-Marker: true", "Last-Modified: ")
+}
