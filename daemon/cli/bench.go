@@ -55,6 +55,7 @@ The exit code is 1 if any operation failed.`,
   weedd bench --size 4MiB --count 500 --collection bench --json
   weedd bench --master 192.168.100.117:9333,192.168.100.172:9333 --keep`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			command.WarnOfBucket(cmd, opt.masters, opt.spec.Collection)
 			return bench(cmd.Context(), opt, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}

@@ -9,6 +9,7 @@ import (
 	"weedd/daemon/backupnames"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/filelist"
+	"weedd/daemon/restore"
 	"weedd/volume/backup"
 	"weedd/volume/bulk"
 )
@@ -28,6 +29,25 @@ func (l listing) buckets(ctx context.Context) (all []filelist.Collection, proble
 		return all, []string{err.Error()}, nil
 	}
 	return all, nil, err
+}
+
+// findBucket reports whether the backup has a bucket that a user may mean by name.
+func findBucket(ctx context.Context, source *restore.Source, name string) (command.Bucket, bool) {
+	b := command.Bucket{Name: command.BucketName(name)}
+	if b.Name == "" {
+		return b, false
+	}
+	s, err := source.SelectObjects(ctx, backupnames.Scope{Bucket: b.Name})
+	if err == nil {
+		s.Close()
+	}
+	return b, err == nil
+}
+
+// HasBucket implements filelist.Source.
+func (l listing) HasBucket(ctx context.Context, name string) bool {
+	_, ok := findBucket(ctx, l.source, name)
+	return ok
 }
 
 // objects lists the current objects whose URLs begin with url. An object has its URL in place of an id, and

@@ -212,18 +212,3 @@ func parseAt(s string, now time.Time) (restore.At, error) {
 	}
 	return restore.At{}, fmt.Errorf(`--at %q is neither the number of a backup nor a time; examples: 12, 2026-01-31T12:00:00Z, "2026-01-31 14:30", 2026-01-31, 36h, 2d`, s)
 }
-
-// commandLine returns a command for advice. It reaches the same cluster as the running one.
-func commandLine(cmd *cobra.Command, flags command.AdminFlags, words ...string) string {
-	if cmd.Flags().Changed("master") {
-		words = append(words, "--master", strings.Join(flags.Masters, ","))
-	}
-	if flags.TokenFile != "" && (words[0] == "restore" || words[0] == "s3") {
-		words = append(words, "--token-file", flags.TokenFile)
-	}
-	line := "weedd"
-	for _, word := range words {
-		line += " " + volume.ShellQuote(word)
-	}
-	return line
-}

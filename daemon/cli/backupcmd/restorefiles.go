@@ -33,7 +33,7 @@ func restoreFiles(cmd *cobra.Command, source *restore.Source, args []string, opt
 	files := restore.NewFiles(c, finder, restore.FileOptions{Overwrite: opt.overwrite, DryRun: opt.dryRun, Progress: progress})
 	report := &filesReport{
 		out: cmd.OutOrStdout(), opt: opt, states: map[restore.FileState]int{}, backups: map[string]int{}, advice: map[string]bool{},
-		advise: func(words ...string) string { return commandLine(cmd, opt.AdminFlags, words...) },
+		advise: func(words ...string) string { return opt.CommandLine(cmd, words...) },
 	}
 	badLine := func(err error) {
 		report.badLines++

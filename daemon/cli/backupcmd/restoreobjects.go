@@ -107,7 +107,7 @@ func selectBeforeLosses(cmd *cobra.Command, source *restore.Source, newest *rest
 	newest.Close()
 	if newest.Backup.Number > selections[len(selections)-1].Backup.Number {
 		linePrinter{cmd.ErrOrStderr()}.linef("%s follows a loss of names, so an earlier one is used; if the cluster also lacks what was written since: %s",
-			newest.Backup, commandLine(cmd, opt.AdminFlags, "restore", opt.dir, url, "--at", fmt.Sprint(newest.Backup.Number)))
+			newest.Backup, opt.CommandLine(cmd, "restore", opt.dir, url, "--at", fmt.Sprint(newest.Backup.Number)))
 	}
 	return selections, nil
 }
@@ -163,7 +163,7 @@ type objectsCommand struct {
 }
 
 func (c objectsCommand) advise(words ...string) string {
-	return commandLine(c.cmd, c.opt.AdminFlags, words...)
+	return c.opt.CommandLine(c.cmd, words...)
 }
 
 func (c objectsCommand) printer() linePrinter {

@@ -32,7 +32,7 @@ type volumesReport struct {
 func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptions) error {
 	selection, err := source.Select(opt.collections)
 	if errors.Is(err, volume.ErrNotFound) {
-		err = fmt.Errorf("%w; weedd ls --backup %s lists the collections", err, volume.ShellQuote(opt.dir))
+		return explainMissingCollection(cmd, source, opt, err)
 	}
 	if err != nil {
 		return err
@@ -250,4 +250,26 @@ func (r volumesReport) printRestored(p linePrinter) {
 	for _, change := range slices.Sorted(maps.Keys(changed)) {
 		p.linef("%s, to fit this cluster: %s", change, nameVolumes(changed[change]))
 	}
+}
+
+// explainMissingCollection adds advice to err, which says that the backup lacks one of the collections.
+func explainMissingCollection(cmd *cobra.Command, source *restore.Source, opt restoreOptions, err error) error {
+	for _, name := range opt.collections {
+		if _, err := source.Select([]string{name}); !errors.Is(err, volume.ErrNotFound) {
+			continue
+		}
+		b, ok := findBucket(cmd.Context(), source, name)
+		if !ok {
+			continue
+		}
+		words := []string{"restore", opt.dir, b.URL()}
+		if opt.at != "" {
+			words = append(words, "--at", opt.at)
+		}
+		if opt.dryRun {
+			words = append(words, "--dry-run")
+		}
+		return b.Explain("to restore its objects: %s", opt.CommandLine(cmd, words...))
+	}
+	return fmt.Errorf("%w; weedd ls --backup %s lists the collections", err, volume.ShellQuote(opt.dir))
 }

@@ -152,6 +152,10 @@ func StartMaster(t *testing.T) *Master {
 			}
 			w.WriteHeader(m.status)
 		case "/cluster/view":
+			if len(m.views) == 0 {
+				http.NotFound(w, r)
+				return
+			}
 			answer = m.views[0]
 			if len(m.views) > 1 {
 				m.views = m.views[1:]

@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -30,12 +31,17 @@ func (f *AdminFlags) Add(cmd *cobra.Command) {
 // Connect returns a client with the network and the certificates of the running command. It waits
 // for a master if none answers, and says so.
 func (f *AdminFlags) Connect(ctx context.Context, stderr io.Writer) (*admin.Cluster, error) {
+	return f.connect(ctx, 0, func(line string) { fmt.Fprintln(stderr, line) })
+}
+
+// connect is Connect with those two of admin.Options.
+func (f AdminFlags) connect(ctx context.Context, patience time.Duration, notice func(string)) (*admin.Cluster, error) {
 	env := EnvOf(ctx)
 	security, err := client.ReadSecurity(env.Getenv)
 	if err != nil {
 		return nil, err
 	}
-	o := admin.Options{Masters: f.Masters, Security: security, Dial: env.Dial, Notice: func(line string) { fmt.Fprintln(stderr, line) }}
+	o := admin.Options{Masters: f.Masters, Security: security, Dial: env.Dial, Patience: patience, Notice: notice}
 	if f.TokenFile != "" {
 		if o.Token, err = readToken(f.TokenFile); err != nil {
 			return nil, WithExitCode(ExitUsage, fmt.Errorf("--token-file: %w", err))

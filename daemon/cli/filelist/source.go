@@ -17,6 +17,9 @@ type Source interface {
 	// or page fails. Chunks that belong to a file are left out. What cannot be read goes into the
 	// Problems of a page. The error is volume.ErrNotFound if there is no such collection.
 	Files(ctx context.Context, collection string, filter bulk.Filter, page func(bulk.Page) error) error
+	// HasBucket reports whether a name that no collection has is that of a bucket. Files lists its
+	// objects for s3://NAME.
+	HasBucket(ctx context.Context, name string) bool
 }
 
 // OpenBackup returns the Source for a directory of backups. at is the value of --at, or "" for the

@@ -70,6 +70,9 @@ With --dry-run, print what would be done for each volume and why, and change not
 					return err
 				}
 			}
+			if err := o.refuseToCodeBucket(cmd, collection, op); err != nil {
+				return err
+			}
 			var out cluster.Outcome
 			if !all || len(op.Volumes) > 0 {
 				out, err = o.request(cmd, cluster.Operation{Code: &op})
@@ -96,6 +99,23 @@ With --dry-run, print what would be done for each volume and why, and change not
 	cmd.Flags().BoolVar(&wait, "wait", false, "with --undo, wait until the volumes are copies")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and why")
 	return cmd
+}
+
+// refuseToCodeBucket returns an error if only a bucket has the name that was given as a collection.
+func (o *requester) refuseToCodeBucket(cmd *cobra.Command, collection string, op cluster.Code) error {
+	flags := command.AdminFlags{Masters: o.masters}
+	b, ok := flags.FindBucket(cmd.Context(), collection)
+	if !ok {
+		return nil
+	}
+	words := []string{"code", "--collection", b.Collection}
+	if op.Undo {
+		words = append(words, "--undo")
+	}
+	if op.DryRun {
+		words = append(words, "--dry-run")
+	}
+	return b.Explain("all buckets share their volumes; to convert them all: %s", flags.CommandLine(cmd, words...))
 }
 
 // maxQueriedVolumes is the most volumes that one URL names.

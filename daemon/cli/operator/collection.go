@@ -74,7 +74,7 @@ func (o *collectionDeleteOptions) run(cmd *cobra.Command, name string) error {
 		return err
 	}
 	defer c.Close()
-	d, err := planCollectionDeletion(cmd, c, name)
+	d, err := o.plan(cmd, c, name)
 	if err != nil {
 		return err
 	}
@@ -94,13 +94,17 @@ func (o *collectionDeleteOptions) run(cmd *cobra.Command, name string) error {
 	return err
 }
 
-func planCollectionDeletion(cmd *cobra.Command, c *admin.Cluster, name string) (d collectionDeletion, err error) {
+func (o *collectionDeleteOptions) plan(cmd *cobra.Command, c *admin.Cluster, name string) (d collectionDeletion, err error) {
 	inventory, err := c.Inventory(cmd.Context())
 	if err != nil {
 		return d, err
 	}
 	volumes := slices.DeleteFunc(inventory.Volumes, func(v cluster.InventoryVolume) bool { return v.Entry.Spec.Collection != name })
 	if len(volumes) == 0 {
+		if b, ok := o.cluster.FindBucket(cmd.Context(), name); ok {
+			return d, b.Explain("to delete it, empty it with an S3 client, as in: aws s3 rm --recursive %s; then run: %s",
+				b.URL(), o.cluster.CommandLine(cmd, "s3", "bucket", "remove", b.Name))
+		}
 		return d, fmt.Errorf("there is no collection %q; weedd ls lists the collections", name)
 	}
 	c.Recount(cmd.Context(), volumes)

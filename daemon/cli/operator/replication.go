@@ -16,10 +16,23 @@ import (
 	"weedd/volume"
 )
 
+// replicationOptions has the flags that weedd replication shares with weedd s3 replication.
+type replicationOptions struct {
+	requester
+	undo, dryRun, wait, yes bool
+}
+
+func (o *replicationOptions) addFlags(cmd *cobra.Command) {
+	o.requester.addFlags(cmd)
+	cmd.Flags().BoolVar(&o.undo, "undo", false, "use master.default_replication for new volumes again")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only show what would be done")
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the change is complete")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask before copies are removed")
+}
+
 func newReplicationCommand() *cobra.Command {
-	var o requester
+	var o replicationOptions
 	var volumes []string
-	var undo, dryRun, wait, yes bool
 	cmd := &cobra.Command{
 		Use:   "replication COLLECTION [REPLICATION]",
 		Short: "Show or change the replication of a collection",
@@ -43,7 +56,9 @@ With --volume, change only the given volumes, in any collection. New volumes are
 affected.
 
 With --undo, new volumes get master.default_replication again. Existing volumes stay as
-they are.` + adminHelp + exitCodesHelp,
+they are.
+
+A bucket is no collection. "weedd s3 replication" is for the objects of S3.` + adminHelp + exitCodesHelp,
 		Example: `  weedd replication pictures 001
   weedd replication pictures
   weedd replication --wait '(default)' 010
@@ -61,35 +76,117 @@ they are.` + adminHelp + exitCodesHelp,
 			if err != nil {
 				return command.WithExitCode(command.ExitUsage, err)
 			}
-			r.Undo, r.DryRun = undo, dryRun
-			if r.Placement != nil && !undo && !dryRun && !yes && isInteractive(cmd) {
-				if err := o.confirmRemoval(cmd, r); err != nil {
-					return err
-				}
-			}
-			out, err := o.request(cmd, cluster.Operation{Replication: &r})
-			if err == nil && wait && !dryRun {
-				err = o.awaitReplication(cmd, r, &out)
-			}
-			switch {
-			case err != nil:
+			if err := o.refuseBucket(cmd, r); err != nil {
 				return err
-			case o.json:
-				return output.PrintJSON(cmd.OutOrStdout(), out)
-			case out.Replication == nil:
-				return errors.New("the master's response has no replication data; the master may run an older version")
 			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), replicationText(r, *out.Replication))
-			return err
+			return o.run(cmd, r)
 		},
 	}
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&volumes, "volume", nil, "change only these volumes, instead of a collection")
-	cmd.Flags().BoolVar(&undo, "undo", false, "use master.default_replication for new volumes again")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the change is complete")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before copies are removed")
 	return cmd
+}
+
+// NewS3ReplicationCommand returns the command replication for weedd s3.
+func NewS3ReplicationCommand() *cobra.Command {
+	var o replicationOptions
+	cmd := &cobra.Command{
+		Use:   "replication [REPLICATION]",
+		Short: "Show or change the replication of all objects",
+		Long: `Change how many copies the objects of S3 have, present and future. All buckets share one
+collection, so they have the same replication. Without REPLICATION, show the current
+replication and the progress of any change.
+
+This is "weedd replication" for that collection. Its help explains REPLICATION and the flags.` + adminHelp + exitCodesHelp,
+		Example: `  weedd s3 replication
+  weedd s3 replication --dry-run 002
+  weedd s3 replication --wait 002`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			placement, err := parseOptionalPlacement(args)
+			if err != nil {
+				return command.WithExitCode(command.ExitUsage, fmt.Errorf("%w; this command is for all buckets, and takes the name of none", err))
+			}
+			collection, err := o.collectionOfS3(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return o.run(cmd, cluster.Replication{Collection: collection, Placement: placement})
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+// collectionOfS3 returns the collection that holds the objects.
+func (o *requester) collectionOfS3(ctx context.Context) (string, error) {
+	c, err := o.client(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	view, err := c.Summary(ctx, cluster.ViewQuery{})
+	switch {
+	case err != nil:
+		return "", command.WithExitCode(command.ExitUnreachable, err)
+	case view.S3 == nil:
+		return "", errors.New("this cluster has no S3; it begins once each master has the section [s3] in its configuration")
+	case view.S3.Store == "":
+		return "", errors.New("S3 has no collection yet; weedd status shows what it waits for")
+	}
+	return volume.ReservedCollection(view.S3.Store), nil
+}
+
+// refuseBucket returns an error if only a bucket has the name that was given as a collection.
+func (o *replicationOptions) refuseBucket(cmd *cobra.Command, r cluster.Replication) error {
+	flags := command.AdminFlags{Masters: o.masters}
+	b, ok := flags.FindBucket(cmd.Context(), r.Collection)
+	if !ok {
+		return nil
+	}
+	// A replication that was set for a future collection keeps its meaning, and can be undone.
+	now, err := o.request(cmd, cluster.Operation{Replication: &cluster.Replication{Collection: b.Name}})
+	if err != nil {
+		return err
+	}
+	words := []string{"s3", "replication"}
+	if r.Placement != nil {
+		words = append(words, r.Placement.String())
+	}
+	for _, flag := range []string{"undo", "dry-run", "wait"} {
+		if cmd.Flag(flag).Value.String() == "true" {
+			words = append(words, "--"+flag)
+		}
+	}
+	refusal := b.Explain("all buckets have the same replication; for all their objects, run: %s", flags.CommandLine(cmd, words...))
+	if now.Replication == nil || now.Replication.New == nil || r.Collection != b.Name {
+		return refusal
+	}
+	_, err = fmt.Fprintln(cmd.ErrOrStderr(), refusal)
+	return err
+}
+
+// run shows or changes the replication that r names.
+func (o *replicationOptions) run(cmd *cobra.Command, r cluster.Replication) error {
+	r.Undo, r.DryRun = o.undo, o.dryRun
+	if r.Placement != nil && !o.undo && !o.dryRun && !o.yes && isInteractive(cmd) {
+		if err := o.confirmRemoval(cmd, r); err != nil {
+			return err
+		}
+	}
+	out, err := o.request(cmd, cluster.Operation{Replication: &r})
+	if err == nil && o.wait && !o.dryRun {
+		err = o.awaitReplication(cmd, r, &out)
+	}
+	switch {
+	case err != nil:
+		return err
+	case o.json:
+		return output.PrintJSON(cmd.OutOrStdout(), out)
+	case out.Replication == nil:
+		return errors.New("the master's response has no replication data; the master may run an older version")
+	}
+	_, err = fmt.Fprint(cmd.OutOrStdout(), replicationText(r, *out.Replication))
+	return err
 }
 
 // confirmRemoval asks whether to go on if r leaves any volume with fewer copies.
@@ -127,14 +224,17 @@ func parseReplicationArgs(args, volumes []string) (r cluster.Replication, err er
 		}
 		args = args[1:]
 	}
-	if len(args) > 0 {
-		p, err := volume.ParsePlacement(args[0])
-		if err != nil {
-			return r, err
-		}
-		r.Placement = &p
+	r.Placement, err = parseOptionalPlacement(args)
+	return r, err
+}
+
+// parseOptionalPlacement returns nil without an argument.
+func parseOptionalPlacement(args []string) (*volume.Placement, error) {
+	if len(args) == 0 {
+		return nil, nil
 	}
-	return r, nil
+	p, err := volume.ParsePlacement(args[0])
+	return &p, err
 }
 
 // awaitReplication waits until all copies are as requested, and updates out.
@@ -168,7 +268,7 @@ func replicationText(r cluster.Replication, is cluster.Replicated) string {
 		}
 		fmt.Fprintf(&b, "collection %s: new volumes get %s\n", cmp.Or(r.Collection, volume.NoCollection), next)
 	}
-	if len(r.Volumes) == 0 && len(is.Has) == 0 {
+	if len(r.Volumes) == 0 && len(is.Has) == 0 && !volume.IsReserved(r.Collection) {
 		b.WriteString("it has no volumes; if you meant another collection, weedd status lists them\n")
 	}
 	for _, has := range is.Has {

@@ -85,7 +85,11 @@ one master knows, and what to do next.`,
 			if err := opt.readSelection(cmd, volumes); err != nil {
 				return command.WithExitCode(command.ExitUsage, err)
 			}
-			return awaitStatus(cmd.Context(), opt, cmd.OutOrStdout())
+			err := awaitStatus(cmd.Context(), opt, cmd.OutOrStdout())
+			if command.ExitCode(err) != command.ExitUnreachable {
+				opt.noteBucket(cmd)
+			}
+			return err
 		},
 	}
 	command.AddMasterFlag(cmd, &opt.masters)
@@ -102,6 +106,14 @@ one master knows, and what to do next.`,
 	f.DurationVar(&opt.wait, "wait", 0, "wait up to this long for the cluster to become healthy")
 	f.DurationVar(&opt.timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	return cmd
+}
+
+// noteBucket says so if --collection names only a bucket. The exit code remains that of the cluster.
+func (o *statusOptions) noteBucket(cmd *cobra.Command) {
+	flags := command.AdminFlags{Masters: o.masters}
+	if b, ok := flags.FindBucket(cmd.Context(), o.query.Collection); ok {
+		fmt.Fprintln(cmd.ErrOrStderr(), b.Explain("all buckets share their volumes; to list those: %s", flags.CommandLine(cmd, "status", "--collection", b.Collection)))
+	}
 }
 
 // readSelection completes the query from the flags that select volumes.

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/admin"
+	"weedd/daemon/backupnames"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/filelist"
 	"weedd/daemon/cli/output"
@@ -35,7 +36,7 @@ func NewLsCommand(openBackup filelist.OpenBackup) *cobra.Command {
 	var opt lsOptions
 	cmd := &cobra.Command{
 		Use:        "ls [COLLECTION]",
-		Short:      "List the collections, or the files of one",
+		Short:      "List the collections, the files of one, or objects of S3",
 		SuggestFor: []string{"list"},
 		Long: `Without COLLECTION, list the collections with their files and bytes. These figures come
 from the counters of the volumes, so each chunk of a large file counts as a file.
@@ -45,8 +46,9 @@ The collection without a name is "` + volume.NoCollection + `". A file in chunks
 whole size. Chunks that belong to no file, also those of an upload that is still running,
 are listed as files. "weedd rm" and "weedd download" accept the output, as text or JSON.
 
-With --backup, the buckets of S3 are listed among the collections, and s3://BUCKET or
-s3://BUCKET/PREFIX lists objects.
+In place of COLLECTION, s3://BUCKET or s3://BUCKET/PREFIX lists objects of S3, and s3://
+lists those of all buckets. --name is then for the whole key. "weedd s3 bucket list" lists
+the buckets; with --backup they are listed among the collections.
 
 Whoever has an id can read the file, so only an admin may list files: run this on a
 master's host or on a host listed in access.admin, or use --token-file.
@@ -59,6 +61,7 @@ was listed; 2 if the command line is wrong or no master could be reached.`,
   weedd ls photos --name '*.tmp' | weedd rm -
   weedd ls photos --json | weedd download - copies/
   weedd ls "` + volume.NoCollection + `"
+  weedd ls s3://photos/2026/
   weedd ls photos --backup /mnt/backup
   weedd ls s3://photos/2026/ --backup /mnt/backup`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -77,7 +80,11 @@ was listed; 2 if the command line is wrong or no master could be reached.`,
 			if len(args) == 0 {
 				return p.printCollections(cmd.Context(), source)
 			}
-			return p.printFiles(cmd.Context(), source, args[0], filter)
+			err = p.printFiles(cmd.Context(), source, args[0], filter)
+			if errors.Is(err, volume.ErrNotFound) && !backupnames.IsURL(args[0]) {
+				return opt.explainMissing(cmd, source, args[0])
+			}
+			return err
 		},
 	}
 	opt.cluster.Add(cmd)
@@ -109,6 +116,8 @@ func (o *lsOptions) check(cmd *cobra.Command, args []string) (filter bulk.Filter
 	switch {
 	case len(args) == 1 && args[0] == "":
 		return filter, fmt.Errorf("COLLECTION is empty; the collection without a name is %q", volume.NoCollection)
+	case o.chunks && backupnames.IsURL(args[0]):
+		return filter, errors.New("--chunks cannot be used with objects of S3")
 	case o.at != "" && o.backup == "":
 		return filter, errors.New("--at chooses a backup, so it needs --backup")
 	case o.chunks && o.backup != "":
@@ -126,17 +135,36 @@ func (o *lsOptions) check(cmd *cobra.Command, args []string) (filter bulk.Filter
 	return filter, filter.Check()
 }
 
+// explainMissing returns the error for a name that no collection has.
+func (o *lsOptions) explainMissing(cmd *cobra.Command, source filelist.Source, name string) error {
+	if !source.HasBucket(cmd.Context(), name) {
+		return fmt.Errorf("there is no collection %q; weedd ls without it lists the collections", name)
+	}
+	b := command.Bucket{Name: name}
+	words := []string{"ls", b.URL()}
+	for _, flag := range []string{"name", "since", "backup", "at"} {
+		if f := cmd.Flag(flag); f.Changed {
+			words = append(words, "--"+flag, f.Value.String())
+		}
+	}
+	if cmd.Flags().Changed("larger") { // its String is rounded
+		words = append(words, "--larger", fmt.Sprint(int64(o.larger)))
+	}
+	return b.Explain("to list its objects: %s", o.cluster.CommandLine(cmd, words...))
+}
+
 func (o *lsOptions) open(cmd *cobra.Command, openBackup filelist.OpenBackup) (filelist.Source, error) {
 	if o.backup != "" {
 		return openBackup(cmd.Context(), o.backup, o.at)
 	}
 	c, err := o.cluster.Connect(cmd.Context(), cmd.ErrOrStderr())
-	return clusterSource{c, o.chunks}, err
+	return clusterSource{c, o.cluster, o.chunks}, err
 }
 
 // clusterSource implements filelist.Source for a running cluster.
 type clusterSource struct {
 	cluster    *admin.Cluster
+	flags      command.AdminFlags
 	withChunks bool
 }
 
@@ -150,7 +178,19 @@ func (s clusterSource) Collections(ctx context.Context) (_ []filelist.Collection
 }
 
 func (s clusterSource) Files(ctx context.Context, collection string, filter bulk.Filter, page func(bulk.Page) error) error {
-	return command.WithAdminExitCode(s.cluster.ListFiles(ctx, collection, filter, s.withChunks, page))
+	if backupnames.IsURL(collection) {
+		return command.WithAdminExitCode(s.objects(ctx, collection, filter, page))
+	}
+	err := s.cluster.ListFiles(ctx, collection, filter, s.withChunks, page)
+	if volume.IsReserved(collection) && errors.Is(err, volume.ErrUnauthorized) {
+		return fmt.Errorf("%w; weedd ls s3:// lists the objects", err)
+	}
+	return command.WithAdminExitCode(err)
+}
+
+func (s clusterSource) HasBucket(ctx context.Context, name string) bool {
+	_, ok := s.flags.FindBucket(ctx, name)
+	return ok
 }
 
 func (s clusterSource) Close() error {
@@ -222,9 +262,6 @@ func (p *listPrinter) printFiles(ctx context.Context, source filelist.Source, na
 		p.printProblems(page.Problems)
 		return err
 	})
-	if errors.Is(err, volume.ErrNotFound) {
-		return fmt.Errorf("there is no collection %q; weedd ls without it lists the collections", name)
-	}
 	return cmp.Or(err, p.result())
 }
 

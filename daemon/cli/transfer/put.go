@@ -43,6 +43,7 @@ directories, or to keep a list of many files, use "weedd upload".`,
   tar c src | weedd put --name src.tar -
   id=$(weedd put report.pdf | cut -f1)`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			command.WarnOfBucket(cmd, opt.masters, opt.spec.Collection)
 			return put(cmd.Context(), opt, args, cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}

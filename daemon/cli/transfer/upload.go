@@ -66,6 +66,7 @@ an unused name instead.`,
   weedd upload /srv/pics      # run it again to resume after Ctrl-C or a crash`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.anyName = !cmd.Flags().Changed("manifest")
+			command.WarnOfBucket(cmd, opt.masters, opt.spec.Collection)
 			return upload(cmd.Context(), opt, args, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}

@@ -1,0 +1,98 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3admin"
+	"weedd/cluster/summary"
+	"weedd/daemon/backupnames"
+	"weedd/volume"
+)
+
+// Bucket is a bucket that a user has named in place of a collection.
+type Bucket struct {
+	Name       string
+	Collection string // that holds the objects of all buckets
+}
+
+// BucketName returns the bucket that a user may mean by NAME or by s3://NAME/...; "" for none.
+func BucketName(given string) string {
+	if scope, err := backupnames.ParseURL(given); err == nil {
+		return scope.Bucket
+	}
+	if names.CheckBucketName(given) != nil {
+		return ""
+	}
+	return given
+}
+
+// URL returns the bucket as commands take it.
+func (b Bucket) URL() string { return backupnames.URL(b.Name, "") }
+
+// Explain says that the bucket is no collection, and gives advice.
+func (b Bucket) Explain(format string, args ...any) error {
+	return fmt.Errorf("%s is a bucket of S3, not a collection; %s", b.Name, fmt.Sprintf(format, args...))
+}
+
+// bucketTimeout bounds FindBucket, because commands for collections must work while S3 does not.
+const bucketTimeout = 10 * time.Second
+
+// FindBucket reports whether collection has no volumes, and is the name of a bucket. It reports false
+// if it cannot tell, as for a caller who is no admin.
+func (f AdminFlags) FindBucket(ctx context.Context, collection string) (Bucket, bool) {
+	name := BucketName(collection)
+	if name == "" {
+		return Bucket{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
+	defer cancel()
+	c, err := f.connect(ctx, time.Nanosecond, nil) // asks each master once
+	if err != nil {
+		return Bucket{}, false
+	}
+	defer c.Close()
+	var view cluster.View
+	err = c.Get(ctx, "/cluster/view", summary.Params(cluster.ViewQuery{Collection: name}), &view)
+	if err != nil || view.S3 == nil || view.S3.Store == "" || view.Summary == nil {
+		return Bucket{}, false
+	}
+	if view.Summary.Matches > 0 && name == collection {
+		return Bucket{}, false
+	}
+	var list s3admin.BucketList
+	if c.Get(ctx, s3admin.BucketsPath, nil, &list) != nil {
+		return Bucket{}, false
+	}
+	found := slices.ContainsFunc(list.Buckets, func(b s3admin.Bucket) bool { return b.Name == name })
+	return Bucket{name, volume.ReservedCollection(view.S3.Store)}, found
+}
+
+// WarnOfBucket is for commands that store files. They go on, because the first file makes a collection.
+func WarnOfBucket(cmd *cobra.Command, masters []string, collection string) {
+	if b, ok := (AdminFlags{Masters: masters}).FindBucket(cmd.Context(), collection); ok {
+		fmt.Fprintln(cmd.ErrOrStderr(), b.Explain("this command stores nothing in the bucket; for that use an S3 client, as in: aws s3 cp FILE %s/", b.URL()))
+	}
+}
+
+// CommandLine returns a command for advice. It reaches the same cluster as the running one, cmd.
+func (f AdminFlags) CommandLine(cmd *cobra.Command, words ...string) string {
+	if cmd.Flags().Changed("master") {
+		words = append(words, "--master", strings.Join(f.Masters, ","))
+	}
+	if f.TokenFile != "" && slices.Contains([]string{"ls", "restore", "s3"}, words[0]) {
+		words = append(words, "--token-file", f.TokenFile)
+	}
+	line := "weedd"
+	for _, word := range words {
+		line += " " + volume.ShellQuote(word)
+	}
+	return line
+}
