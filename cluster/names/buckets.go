@@ -3,6 +3,7 @@ package names
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"time"
 
 	"weedd/cluster/s3/s3error"
@@ -18,8 +19,11 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 	if err := cmp.Or(CheckBucketName(name), checkACL(c.ACL), checkName("region", c.Region), checkOwner(w.reader, c.Owner), c.Ownership.check(c.ACL)); err != nil {
 		return Result{}, err
 	}
+	if err := CheckTags(c.Tags, MaxBucketTags); err != nil {
+		return Result{}, err
+	}
 	if b, exists := w.bucket(name); exists {
-		return recreateBucket(accessTo(w.reader, who, b), c)
+		return recreateBucket(w.reader, accessTo(w.reader, who, b), c)
 	}
 	switch {
 	case !who.mayCreate:
@@ -34,6 +38,9 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 	if c.Lock {
 		b.Versioning, b.Lock = VersioningEnabled, &BucketLock{}
 	}
+	if len(c.Tags) > 0 {
+		put(w, idKey(settingsTable, b.ID), settingsRow{Tags: c.Tags})
+	}
 	setOwner(w, b, cmp.Or(c.Owner, who.name))
 	w.state.Buckets++
 	return Result{Bucket: b.ID}, nil
@@ -41,15 +48,15 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 
 // recreateBucket answers the creation of a bucket that exists. In us-east-1 alone, Amazon lets
 // the owner succeed, and resets the ACL. Clients create a bucket just in case, so a request that
-// would change the ACL, or add a lock, gets the answer of the other regions.
-func recreateBucket(a *access, c *CreateBucket) (Result, error) {
+// would change the ACL or the tags, or add a lock, gets the answer of the other regions.
+func recreateBucket(r *reader, a *access, c *CreateBucket) (Result, error) {
 	const legacy = "us-east-1"
 	b := a.bucket
 	switch {
 	case a.who.admin || a.right != Own:
 		return Result{}, s3error.New(s3error.BucketAlreadyExists, "Bucket %q exists already.", b.name)
 	case cmp.Or(c.Region, legacy) == legacy && cmp.Or(b.Region, legacy) == legacy && c.ACL == b.ACL && (!c.Lock || b.Lock != nil) &&
-		(c.Ownership == "" || c.Ownership == b.Access.Ownership):
+		(c.Ownership == "" || c.Ownership == b.Access.Ownership) && (len(c.Tags) == 0 || slices.Equal(c.Tags, r.settings(b.ID).Tags)):
 		return Result{Bucket: b.ID}, nil
 	}
 	return Result{}, s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already, and you own it.", b.name)

@@ -90,6 +90,7 @@ type CreateBucket struct {
 	Created   time.Time // for admins, who restore it; zero for now
 	Lock      bool      // with object lock, and so with versioning
 	Ownership Ownership
+	Tags      []Pair
 }
 
 // UpdateBucket replaces the settings that are not nil.

@@ -13,6 +13,8 @@ type feature struct {
 
 // laterFeatures lists all of them; a test compares it with the fields that FirstVersion had.
 var laterFeatures = []feature{
+	{"CreateBucket.Tags", 4, func(c *Command) bool { return c.CreateBucket != nil && len(c.CreateBucket.Tags) > 0 }},
+	{"LifecycleRule.Spelling", 4, hasSpelledRule},
 	{"Command.NoteLoss", 4, func(c *Command) bool { return c.NoteLoss != nil }},
 	{"Command.SwapBlobs", 4, func(c *Command) bool { return c.SwapBlobs != nil }},
 	{"Command.AcceptLoss", 4, func(c *Command) bool { return c.AcceptLoss != nil }},

@@ -2,6 +2,7 @@ package names
 
 import (
 	"cmp"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -35,6 +36,23 @@ type LifecycleRule struct {
 	OldVersionDays    int  // since they were replaced
 	KeptOldVersions   int  // the newest old versions, which stay whatever their age
 	AbortUploadsAfter int  // days since they began
+
+	Spelling RuleSpelling
+}
+
+// RuleSpelling is what the document of a rule had that changes nothing. Tools compare what they read
+// with what they have put.
+type RuleSpelling struct {
+	EmptyFilter    bool // a filter without conditions had no empty Prefix
+	EmptyPrefix    bool // an And had an empty Prefix beside other conditions
+	NeedlessAnd    bool // an And had fewer than two conditions
+	KeepsMarkers   bool // ExpiredObjectDeleteMarker was false, beside another action
+	MinimumByClass bool // the least size for transitions was varies_by_storage_class
+}
+
+func hasSpelledRule(c *Command) bool {
+	isSpelled := func(r LifecycleRule) bool { return r.Spelling != RuleSpelling{} }
+	return c.UpdateBucket != nil && slices.ContainsFunc(orZero(c.UpdateBucket.Lifecycle), isSpelled)
 }
 
 // CheckLifecycle refuses rules that S3 does not allow.

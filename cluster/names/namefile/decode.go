@@ -126,7 +126,7 @@ func decodeLifecycleRule(r lifecycleRule) names.LifecycleRule {
 	return names.LifecycleRule{
 		ID: string(r.ID), Disabled: r.Disabled, Prefix: string(r.Prefix), Tags: decodePairs(r.Tags), LargerThan: r.LargerThan, SmallerThan: r.SmallerThan,
 		WithoutFilter: r.WithoutFilter, ExpireDays: r.ExpireDays, ExpireDate: r.ExpireDate, ExpireMarkers: r.ExpireMarkers,
-		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter,
+		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter, Spelling: names.RuleSpelling(r.Spelling),
 	}
 }
 

@@ -79,7 +79,7 @@ func encodeLifecycleRule(r names.LifecycleRule) lifecycleRule {
 	return lifecycleRule{
 		ID: text(r.ID), Disabled: r.Disabled, Prefix: text(r.Prefix), Tags: encodePairs(r.Tags), LargerThan: r.LargerThan, SmallerThan: r.SmallerThan,
 		WithoutFilter: r.WithoutFilter, ExpireDays: r.ExpireDays, ExpireDate: r.ExpireDate, ExpireMarkers: r.ExpireMarkers,
-		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter,
+		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter, Spelling: spelling(r.Spelling),
 	}
 }
 

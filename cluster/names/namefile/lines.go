@@ -88,6 +88,15 @@ type lifecycleRule struct {
 	OldVersionDays    int       `json:"old_version_days,omitempty"`
 	KeptOldVersions   int       `json:"kept_old_versions,omitempty"`
 	AbortUploadsAfter int       `json:"abort_uploads_days,omitempty"`
+	Spelling          spelling  `json:"spelling,omitzero"`
+}
+
+type spelling struct {
+	EmptyFilter    bool `json:"empty_filter,omitempty"`
+	EmptyPrefix    bool `json:"empty_prefix,omitempty"`
+	NeedlessAnd    bool `json:"needless_and,omitempty"`
+	KeepsMarkers   bool `json:"keeps_markers,omitempty"`
+	MinimumByClass bool `json:"minimum_by_class,omitempty"`
 }
 
 type corsRule struct {

@@ -43,6 +43,7 @@ func golden() []names.Item {
 			Lifecycle: []names.LifecycleRule{{
 				ID: "all", Disabled: true, Prefix: "a", Tags: pairs("a", "b"), LargerThan: new(int64(0)), SmallerThan: new(int64(9)), WithoutFilter: true,
 				ExpireDays: 1, ExpireDate: at, ExpireMarkers: true, OldVersionDays: 2, KeptOldVersions: 3, AbortUploadsAfter: 4,
+				Spelling: names.RuleSpelling{EmptyFilter: true, EmptyPrefix: true, NeedlessAnd: true, KeepsMarkers: true, MinimumByClass: true},
 			}},
 		}},
 		{Object: &names.Object{Key: "a", Modified: at, Version: "02", DeleteMarker: true}},
@@ -100,7 +101,7 @@ func TestTheLinesStayAsTheyAre(t *testing.T) {
 func TestTheFormatKnowsEveryFieldOfTheNames(t *testing.T) {
 	for value, want := range map[any]int{
 		(*names.Item)(nil): 4, (*names.Key)(nil): 10, (*names.Bucket)(nil): 18, (*names.CORSRule)(nil): 6,
-		(*names.Object)(nil): 14, (*names.Meta)(nil): 5, (*names.Part)(nil): 6, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 13,
+		(*names.Object)(nil): 14, (*names.Meta)(nil): 5, (*names.Part)(nil): 6, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {
 			t.Errorf("%v has %d fields, and the format knows %d; add the new ones to it, and to the restore", kind, kind.NumField(), want)
