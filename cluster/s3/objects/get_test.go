@@ -27,6 +27,7 @@ func TestRanges(t *testing.T) {
 			{"bytes=-2", 206, "89", "bytes 8-9/10"},
 			{"bytes=0-99999999999999999999", 206, data, "bytes 0-9/10"},
 			{"bytes=0-1,4-5", 200, data, ""},
+			{"bytes= -1", 200, data, ""},
 			{"bytes=5-3", 200, data, ""},
 			{"lines=1-2", 200, data, ""},
 		} {

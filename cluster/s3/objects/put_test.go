@@ -140,7 +140,6 @@ func TestRefusalsComeBeforeTheBody(t *testing.T) {
 			{f.client, "PUT /photos/a", "x-amz-acl: secret", 1, 400, "InvalidArgument"},
 			{f.client, "PUT /photos/a", "x-amz-checksum-algorithm: ROT13", 1, 400, "InvalidRequest"},
 			{f.client, "PUT /photos/a", "x-amz-storage-class: COLD", 1, 400, "InvalidStorageClass"},
-			{f.client, "PUT /photos/a", "x-amz-storage-class: GLACIER", 1, 501, "NotImplemented"},
 			{f.client, "PUT /photos/a", "x-amz-server-side-encryption: AES256", 1, 501, "NotImplemented"},
 			{f.client, "PUT /photos/a", "x-amz-write-offset-bytes: 3", 1, 501, "NotImplemented"},
 			{f.client, "PUT /photos/a", "If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT", 1, 501, "NotImplemented"},

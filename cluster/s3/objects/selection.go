@@ -32,10 +32,10 @@ func (s selection) status() int {
 }
 
 // parseRange returns the range in an object of this size, or none for all of it. Amazon ignores a
-// header that it cannot read, and one with several ranges. The tail of an empty object is all of it.
+// header that it cannot read, and one with several ranges or a space. The tail of an empty object is all of it.
 func (s selector) parseRange(size int64) (_ *byterange.Range, satisfiable bool) {
 	text := strings.Join(s.header["Range"], ",")
-	if strings.Contains(text, ",") {
+	if strings.ContainsAny(text, ", \t") {
 		return nil, true
 	}
 	if size == 0 && s.asksForTail() {
@@ -51,7 +51,7 @@ func (s selector) parseRange(size int64) (_ *byterange.Range, satisfiable bool) 
 
 // asksForTail reports whether the range counts from the end, as in "bytes=-10".
 func (s selector) asksForTail() bool {
-	return strings.HasPrefix(strings.TrimSpace(strings.TrimPrefix(s.header.Get("Range"), "bytes=")), "-")
+	return strings.HasPrefix(s.header.Get("Range"), "bytes=-")
 }
 
 // span says which parts the names must return, before the object is known; nil means all. Without

@@ -55,7 +55,7 @@ func TestABodyEndsWellOnlyIfEverythingHolds(t *testing.T) {
 		"unknown payload":        {header: []string{payloadHeader, "STREAMING-OTHER"}, code: s3error.InvalidArgument},
 		"right checksum":         {body: "data", header: []string{crcHeader, crc, "x-amz-checksum-type", "FULL_OBJECT"}, algorithm: checksum.CRC32},
 		"wrong checksum":         {body: "data", header: []string{crcHeader, emptyCRC}, code: s3error.BadDigest},
-		"malformed checksum":     {body: "data", header: []string{crcHeader, "bad"}, code: s3error.BadDigest},
+		"malformed checksum":     {body: "data", header: []string{crcHeader, "bad"}, code: s3error.InvalidRequest},
 		"two checksums":          {header: []string{crcHeader, crc, "x-amz-checksum-crc32c", crc}, code: s3error.InvalidRequest},
 		"unknown algorithm":      {header: []string{"x-amz-checksum-adler", crc}, code: s3error.InvalidRequest},
 		"wrong sum in the query": {body: "data", query: crcHeader + "=" + url.QueryEscape(otherCRC), code: s3error.BadDigest},

@@ -113,7 +113,7 @@ func (d *digests) trailerName() string {
 func (d *digests) expectChecksum(text string) error {
 	var ok bool
 	if d.checksum.want, ok = d.algorithm.Decode(text); !ok {
-		return s3error.New(s3error.BadDigest, "%s must be %d bytes in base64.", d.algorithm.Header(), d.algorithm.Size())
+		return s3error.New(s3error.InvalidRequest, "%s must be %d bytes in base64.", d.algorithm.Header(), d.algorithm.Size())
 	}
 	return nil
 }
