@@ -23,7 +23,7 @@ func TestTheLifeOfABucket(t *testing.T) {
 	l.ann.send("PUT /Photos", "").fails(s3error.InvalidBucketName)
 	l.ann.send("PUT /photos", inRegion("a b")).fails(s3error.InvalidLocationConstraint)
 	l.ann.send("PUT /photos", "<Other/>").fails(s3error.MalformedXML)
-	l.ann.send("PUT /photos", "<CreateBucketConfiguration><Tags><Tag/></Tags></CreateBucketConfiguration>").fails(s3error.NotImplemented)
+	l.ann.send("PUT /photos", "<CreateBucketConfiguration><Tags><Tag/></Tags></CreateBucketConfiguration>").fails(s3error.InvalidTag)
 	l.ann.send("PUT /photos", "<CreateBucketConfiguration><Location/></CreateBucketConfiguration>").fails(s3error.NotImplemented)
 	l.ann.send("PUT http://photos.example.org/", inRegion("eu-west-1")).is(200).has("Location: /photos")
 	l.ann.send("HEAD /photos/", "").is(200).has("X-Amz-Bucket-Region: eu-west-1")

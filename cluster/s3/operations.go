@@ -26,7 +26,7 @@ func operations(store names.Store, blobStore blobs.Store, resizer pictures.Resiz
 	return []operation{
 		// Buckets.
 		{name: "ListBuckets", request: "GET /", handle: b.List},
-		{name: "CreateBucket", request: "PUT /bucket", handle: b.Create, obeys: []string{versioning.BucketLockHeader, "X-Amz-Object-Ownership"}},
+		{name: "CreateBucket", request: "PUT /bucket", handle: b.Create, obeys: []string{versioning.BucketLockHeader, "X-Amz-Object-Ownership", buckets.NamespaceHeader}},
 		{name: "HeadBucket", request: "HEAD /bucket", handle: b.Head},
 		{name: "DeleteBucket", request: "DELETE /bucket", handle: b.Delete},
 		{name: "GetBucketLocation", request: "GET /bucket?location", handle: b.GetLocation},

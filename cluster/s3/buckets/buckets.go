@@ -4,9 +4,11 @@ package buckets
 import (
 	"cmp"
 	"encoding/xml"
+	"errors"
 	"net/http"
 	"regexp"
 
+	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
@@ -35,24 +37,21 @@ const defaultRegion = "us-east-1"
 
 func regionOf(b *names.Bucket) string { return cmp.Or(b.Region, defaultRegion) }
 
+// NamespaceHeader says among which buckets the name of a new one must be unique.
+const NamespaceHeader = "X-Amz-Bucket-Namespace"
+
 // Create is CreateBucket.
 func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
-	acl, err := s3request.ParseCannedACL(r.Header("X-Amz-Acl"))
+	create, err := parseCreate(r)
 	if err != nil {
 		return err
 	}
-	lock, err := versioning.ParseBucketLock(r.HTTP.Header)
-	if err != nil {
-		return err
-	}
-	region, err := readRegion(r)
-	if err != nil {
-		return err
-	}
-	create := names.CreateBucket{Region: region, ACL: acl, Lock: lock, Ownership: names.Ownership(r.Header("X-Amz-Object-Ownership"))}
 	_, err = h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), CreateBucket: &create})
-	if s3error.CodeOf(err) == s3error.BucketAlreadyOwnedByYou && region == "" {
+	if s3error.CodeOf(err) == s3error.BucketAlreadyOwnedByYou && create.Region == "" && create.Tags == nil {
 		err = h.createAgain(r, create, err)
+	}
+	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); tooOld && create.Tags != nil { // at this code, Terraform sets them afterwards
+		return s3error.New(s3error.UnsupportedArgument, "CreateBucket takes tags once all masters are upgraded. Set them with PutBucketTagging.")
 	}
 	if err != nil {
 		return err
@@ -60,6 +59,21 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 	w.Header().Set("Location", "/"+r.Bucket)
 	w.WriteHeader(http.StatusOK)
 	return nil
+}
+
+func parseCreate(r *s3request.Request) (create names.CreateBucket, err error) {
+	if namespace := r.Header(NamespaceHeader); namespace != "" && namespace != "global" {
+		return create, s3error.New(s3error.NotImplemented, "weedd does not support the namespace %.40q. All its buckets are in the global one.", namespace)
+	}
+	if create.ACL, err = s3request.ParseCannedACL(r.Header("X-Amz-Acl")); err != nil {
+		return create, err
+	}
+	if create.Lock, err = versioning.ParseBucketLock(r.HTTP.Header); err != nil {
+		return create, err
+	}
+	create.Ownership = names.Ownership(r.Header("X-Amz-Object-Ownership"))
+	create.Region, create.Tags, err = readConfiguration(r)
+	return create, err
 }
 
 // createAgain lets an owner create a bucket twice, as Amazon does in the default region. Amazon also
@@ -75,31 +89,32 @@ func (h *Handlers) createAgain(r *s3request.Request, create names.CreateBucket, 
 
 var validRegion = regexp.MustCompile(`^[A-Za-z0-9._-]{0,63}$`)
 
-// readRegion reads the body of CreateBucket. The default region is "".
-func readRegion(r *s3request.Request) (string, error) {
+// readConfiguration reads the body of CreateBucket. The default region is "".
+func readConfiguration(r *s3request.Request) (region string, tags []names.Pair, err error) {
 	document, err := r.Document(s3request.MaxSettingSize, signature.BodyOptions{})
 	if err != nil || len(document) == 0 {
-		return "", err
+		return "", nil, err
 	}
 	var c struct {
-		XMLName xml.Name   `xml:"CreateBucketConfiguration"`
-		Region  string     `xml:"LocationConstraint"`
-		Tags    []struct{} `xml:"Tags>Tag"`
-		Other   []xml.Name `xml:",any"`
+		XMLName xml.Name                      `xml:"CreateBucketConfiguration"`
+		Region  string                        `xml:"LocationConstraint"`
+		Tags    []struct{ Key, Value string } `xml:"Tags>Tag"`
+		Other   []xml.Name                    `xml:",any"`
 	}
 	switch err := s3xml.Decode(document, &c); {
 	case err != nil:
-		return "", err
-	case len(c.Tags) > 0:
-		return "", s3error.New(s3error.NotImplemented, "weedd does not support tags in CreateBucket. Set them with PutBucketTagging.")
+		return "", nil, err
 	case len(c.Other) > 0:
-		return "", s3error.New(s3error.NotImplemented, "weedd does not support %.40s in CreateBucketConfiguration.", c.Other[0].Local)
+		return "", nil, s3error.New(s3error.NotImplemented, "weedd does not support %.40s in CreateBucketConfiguration.", c.Other[0].Local)
 	case !validRegion.MatchString(c.Region):
-		return "", s3error.New(s3error.InvalidLocationConstraint, "A region has at most 63 letters, digits, dots, hyphens and underscores.")
-	case c.Region == defaultRegion:
-		return "", nil
+		return "", nil, s3error.New(s3error.InvalidLocationConstraint, "A region has at most 63 letters, digits, dots, hyphens and underscores.")
+	case c.Region != defaultRegion:
+		region = c.Region
 	}
-	return c.Region, nil
+	for _, tag := range c.Tags {
+		tags = append(tags, names.Pair{Name: tag.Key, Value: tag.Value})
+	}
+	return region, tags, cmp.Or(s3request.CheckTagText(tags), names.CheckTags(tags, names.MaxBucketTags))
 }
 
 // Head is HeadBucket.

@@ -25,17 +25,12 @@ func writeFilter(d *s3xml.Document, r names.LifecycleRule) {
 		d.Text("Prefix", r.Prefix)
 		return
 	}
-	conditions := len(r.Tags)
-	for _, has := range []bool{r.Prefix != "", r.LargerThan != nil, r.SmallerThan != nil} {
-		if has {
-			conditions++
-		}
-	}
+	conditions := countConditions(r)
 	defer d.Open("Filter").Close()
-	if conditions > 1 {
+	if conditions > 1 || r.Spelling.NeedlessAnd {
 		defer d.Open("And").Close()
 	}
-	if r.Prefix != "" || conditions == 0 {
+	if r.Prefix != "" || r.Spelling.EmptyPrefix || conditions == 0 && !r.Spelling.EmptyFilter {
 		d.Text("Prefix", r.Prefix)
 	}
 	for _, tag := range r.Tags {
@@ -49,15 +44,39 @@ func writeFilter(d *s3xml.Document, r names.LifecycleRule) {
 	}
 }
 
-func writeActions(d *s3xml.Document, r names.LifecycleRule) {
-	switch {
-	case r.ExpireDays > 0:
-		d.Open("Expiration").Int("Days", int64(r.ExpireDays)).Close()
-	case !r.ExpireDate.IsZero():
-		d.Open("Expiration").Time("Date", r.ExpireDate).Close()
-	case r.ExpireMarkers || r.OldVersionDays == 0 && r.AbortUploadsAfter == 0:
-		d.Open("Expiration").Bool("ExpiredObjectDeleteMarker", r.ExpireMarkers).Close()
+func countConditions(r names.LifecycleRule) int {
+	conditions := len(r.Tags)
+	for _, has := range []bool{r.Prefix != "", r.LargerThan != nil, r.SmallerThan != nil} {
+		if has {
+			conditions++
+		}
 	}
+	return conditions
+}
+
+// deletes reports whether a rule has an action that deletes something.
+func deletes(r names.LifecycleRule) bool {
+	return r.ExpireDays > 0 || !r.ExpireDate.IsZero() || r.ExpireMarkers || r.OldVersionDays > 0 || r.AbortUploadsAfter > 0
+}
+
+func writeExpiration(d *s3xml.Document, r names.LifecycleRule) {
+	namesMarkers := r.ExpireMarkers || r.Spelling.KeepsMarkers || !deletes(r)
+	if r.ExpireDays == 0 && r.ExpireDate.IsZero() && !namesMarkers {
+		return
+	}
+	defer d.Open("Expiration").Close()
+	if r.ExpireDays > 0 {
+		d.Int("Days", int64(r.ExpireDays))
+	} else if !r.ExpireDate.IsZero() {
+		d.Time("Date", r.ExpireDate)
+	}
+	if namesMarkers {
+		d.Bool("ExpiredObjectDeleteMarker", r.ExpireMarkers)
+	}
+}
+
+func writeActions(d *s3xml.Document, r names.LifecycleRule) {
+	writeExpiration(d, r)
 	if r.OldVersionDays > 0 {
 		d.Open("NoncurrentVersionExpiration").Int("NoncurrentDays", int64(r.OldVersionDays))
 		if r.KeptOldVersions > 0 {

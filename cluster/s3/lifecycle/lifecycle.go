@@ -3,8 +3,11 @@
 package lifecycle
 
 import (
+	"errors"
 	"net/http"
+	"slices"
 
+	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
@@ -29,20 +32,43 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	if len(a.Bucket.Lifecycle) == 0 {
 		return s3error.New(s3error.NoSuchLifecycleConfiguration, "The bucket has no lifecycle configuration.")
 	}
-	setTransitionDefault(w.Header())
+	setTransitionDefault(w.Header(), a.Bucket.Lifecycle)
 	return Document(a.Bucket.Lifecycle).Send(w, http.StatusOK)
 }
 
-// Put is PutBucketLifecycleConfiguration.
+// Put is PutBucketLifecycleConfiguration. While a master is too old for the spelling of the rules, it
+// stores them without.
 func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
-	setTransitionDefault(w.Header())
-	return h.replace(w, r, http.StatusOK, func() ([]names.LifecycleRule, error) {
-		document, err := r.Document(MaxDocumentSize, signature.BodyOptions{})
-		if err != nil {
-			return nil, err
-		}
-		return Parse(document)
-	})
+	put := func(adapt func([]names.LifecycleRule) []names.LifecycleRule) error {
+		return h.replace(w, r, http.StatusOK, func() ([]names.LifecycleRule, error) {
+			rules, err := readRequest(r)
+			if err != nil {
+				return nil, err
+			}
+			rules = adapt(rules)
+			setTransitionDefault(w.Header(), rules)
+			return rules, nil
+		})
+	}
+	err := put(slices.Clone)
+	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); tooOld {
+		return put(withoutSpelling)
+	}
+	return err
+}
+
+// readRequest returns at least one rule. The first keeps the value of TransitionDefaultHeader.
+func readRequest(r *s3request.Request) ([]names.LifecycleRule, error) {
+	document, err := r.Document(MaxDocumentSize, signature.BodyOptions{})
+	if err != nil {
+		return nil, err
+	}
+	rules, err := Parse(document)
+	if err != nil {
+		return nil, err
+	}
+	rules[0].Spelling.MinimumByClass = r.Header(TransitionDefaultHeader) == minimumByClass
+	return rules, nil
 }
 
 // Delete is DeleteBucketLifecycle.
@@ -63,6 +89,16 @@ func (h *Handlers) replace(w http.ResponseWriter, r *s3request.Request, status i
 // waits until it reads it back.
 const TransitionDefaultHeader = "X-Amz-Transition-Default-Minimum-Object-Size"
 
-func setTransitionDefault(h http.Header) {
-	h.Set(TransitionDefaultHeader, "all_storage_classes_128K")
+// The values of TransitionDefaultHeader.
+const (
+	minimumForAll  = "all_storage_classes_128K"
+	minimumByClass = "varies_by_storage_class"
+)
+
+func setTransitionDefault(h http.Header, rules []names.LifecycleRule) {
+	minimum := minimumForAll
+	if rules[0].Spelling.MinimumByClass {
+		minimum = minimumByClass
+	}
+	h.Set(TransitionDefaultHeader, minimum)
 }

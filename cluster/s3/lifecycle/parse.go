@@ -26,8 +26,22 @@ func Parse(document []byte) ([]names.LifecycleRule, error) {
 	return readRules(&top)
 }
 
-// ParseFile is Parse, but also reads the JSON of the aws command and of mc.
+// ParseFile is Parse, but also reads the JSON of the aws command and of mc. It is for a dry run, so
+// it leaves out the spelling, which an older leader would refuse.
 func ParseFile(document []byte) ([]names.LifecycleRule, error) {
+	rules, err := parseXMLOrJSON(document)
+	return withoutSpelling(rules), err
+}
+
+func withoutSpelling(rules []names.LifecycleRule) []names.LifecycleRule {
+	rules = slices.Clone(rules)
+	for i := range rules {
+		rules[i].Spelling = names.RuleSpelling{}
+	}
+	return rules
+}
+
+func parseXMLOrJSON(document []byte) ([]names.LifecycleRule, error) {
 	document = bytes.TrimLeft(document, " \t\r\n\ufeff")
 	if bytes.HasPrefix(document, []byte("<")) {
 		return Parse(document)
@@ -88,7 +102,23 @@ func readRule(e *element) (r names.LifecycleRule, err error) {
 	if err == nil && expiration == nil && old == nil && abort == nil {
 		err = s3error.New(s3error.InvalidRequest, "At least one action needs to be specified in a rule.")
 	}
+	r.Spelling = spellingOf(e, r)
 	return r, err
+}
+
+// spellingOf returns where the element of a rule differs from what Document would write. It notes no
+// more than that, since a spelling needs masters of protocol version 4.
+func spellingOf(e *element, r names.LifecycleRule) names.RuleSpelling {
+	filter, conditions := e.child("Filter"), countConditions(r)
+	and := filter.child("And")
+	hasPrefix := cmp.Or(and, filter).child("Prefix") != nil
+	namesMarkers := e.child("Expiration").child("ExpiredObjectDeleteMarker") != nil
+	return names.RuleSpelling{
+		EmptyFilter:  filter != nil && conditions == 0 && !hasPrefix,
+		EmptyPrefix:  conditions > 0 && hasPrefix && r.Prefix == "",
+		NeedlessAnd:  and != nil && conditions < 2,
+		KeepsMarkers: namesMarkers && !r.ExpireMarkers && deletes(r),
+	}
 }
 
 func readFilter(rule *element, r *names.LifecycleRule) error {

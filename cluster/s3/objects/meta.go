@@ -48,9 +48,6 @@ var storageClasses = strings.Fields(`STANDARD REDUCED_REDUNDANCY STANDARD_IA ONE
 	OUTPOSTS SNOW EXPRESS_ONEZONE FSX_OPENZFS FSX_ONTAP AWS_BACKUP_WARM AWS_BACKUP_LOW_COST_WARM`)
 
 func checkStorageClass(class string) error {
-	if class == "GLACIER" {
-		return s3error.New(s3error.NotImplemented, "weedd does not support the storage class %s. It archives nothing.", class)
-	}
 	if class != "" && !slices.Contains(storageClasses, class) {
 		return s3error.New(s3error.InvalidStorageClass, "%.40q is not a storage class. weedd has only %s.", class, standardClass)
 	}

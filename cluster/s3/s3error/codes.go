@@ -77,6 +77,7 @@ const (
 	SlowDown                                       Code = "SlowDown"
 	TooManyBuckets                                 Code = "TooManyBuckets"
 	UnexpectedContent                              Code = "UnexpectedContent"
+	UnsupportedArgument                            Code = "UnsupportedArgument"
 	XAmzContentSHA256Mismatch                      Code = "XAmzContentSHA256Mismatch"
 )
 
