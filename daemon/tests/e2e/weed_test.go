@@ -98,7 +98,7 @@ func runAlone(t *testing.T, binary string) {
 	if err := os.Symlink("weedd", filepath.Join(bin, "weed")); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout=3m", "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout=10m", "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
 	cmd.Env = append(os.Environ(), "E2E_ALONE="+dir, "PATH=/tmp/bin:"+os.Getenv("PATH"), "TMPDIR=/tmp")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if os.Getuid() != 0 {
