@@ -53,7 +53,7 @@ func (d *Daemon) startS3() {
 	}
 	p.gateway = s3.New(s3.Options{
 		Names: names.Store(), Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
-		Stopping: d.stopping, History: d.history, Audit: d.master.audit, Log: d.log,
+		PublicURL: d.cfg.S3.PublicURL, Stopping: d.stopping, History: d.history, Audit: d.master.audit, Log: d.log,
 		Pictures: pictures.Resizer{Editor: d.images, Downloads: p.downloads},
 	})
 	p.setLimits(d.cfg)

@@ -2,11 +2,13 @@ package s3
 
 import (
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
+	"weedd/volume/web/access"
 )
 
 // address is what a request is about.
@@ -63,6 +65,19 @@ func (a address) hostBucket() string {
 		return a.bucket
 	}
 	return ""
+}
+
+// usesHTTPS reports whether the client has used that scheme. Behind a proxy that is not trusted, the
+// public URL tells the scheme of its own host.
+func usesHTTPS(r *http.Request, at address, publicURL string) bool {
+	publicHost, isHTTPS := strings.CutPrefix(strings.TrimSuffix(publicURL, "/"), "https://")
+	if !isHTTPS || r.TLS != nil || access.IsForwarded(r) {
+		return access.OverTLS(r)
+	}
+	if at.inHost {
+		publicHost = at.bucket + "." + publicHost
+	}
+	return strings.EqualFold(strings.TrimSuffix(r.Host, ":443"), strings.TrimSuffix(publicHost, ":443"))
 }
 
 // maxBucketLength is that of the longest name of a bucket.

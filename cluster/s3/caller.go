@@ -9,16 +9,17 @@ import (
 	"weedd/cluster/names/action"
 	"weedd/cluster/s3/s3error"
 	"weedd/cluster/s3/s3request"
+	"weedd/volume/web/access"
 )
 
 // maxReferer is as much of a Referer as browsers send. It bounds the work of a policy.
 const maxReferer = 4096
 
 // anonymousCaller returns what policies know of a request, apart from its key. The address and TLS
-// are those of the connection: anybody can send a header such as X-Forwarded-For.
+// are those of the connection, or of a trusted proxy's client.
 func anonymousCaller(r *http.Request) names.Caller {
 	address, _, _ := net.SplitHostPort(r.RemoteAddr)
-	c := names.Caller{Address: address, TLS: r.TLS != nil}
+	c := names.Caller{Address: address, TLS: access.OverTLS(r)}
 	referer := r.Referer()
 	c.Referer = referer[:min(len(referer), maxReferer)]
 	if canned := r.Header.Get("X-Amz-Acl"); canned != "" {

@@ -32,11 +32,12 @@ import (
 
 // Options are what a Gateway is made of. It needs Names, Blobs and Log.
 type Options struct {
-	Names    names.Store
-	Blobs    blobs.Store
-	Pictures pictures.Resizer
-	Domains  []string     // a host BUCKET.DOMAIN names a bucket
-	Access   access.Rules // for its lists of addresses, and its clock
+	Names     names.Store
+	Blobs     blobs.Store
+	Pictures  pictures.Resizer
+	Domains   []string     // a host BUCKET.DOMAIN names a bucket
+	PublicURL string       // where clients reach S3; may be ""
+	Access    access.Rules // for its lists of addresses, and its clock
 	// AuthorityKey is the configuration key that makes clients need a certificate; "" if they need none.
 	AuthorityKey string
 	Stopping     <-chan struct{} // closed when the node begins to stop
@@ -220,6 +221,7 @@ func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address)
 	r.HTTP = r.HTTP.WithContext(ctx) // a copy: the server's request must not change
 	r.HTTP.Header, r.Query = r.Claim.Header, r.Claim.Query
 	r.Caller = anonymousCaller(r.HTTP)
+	r.HTTPS = usesHTTPS(r.HTTP, at, g.opts.PublicURL)
 	return g.router.find(r)
 }
 

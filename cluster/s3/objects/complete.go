@@ -43,7 +43,7 @@ func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) e
 		return err
 	}
 	setNewVersion(w.Header(), result.Object)
-	d := s3xml.New("CompleteMultipartUploadResult").Text("Location", location(r.HTTP, r.HTTP.URL.Path))
+	d := s3xml.New("CompleteMultipartUploadResult").Text("Location", location(r, r.HTTP.URL.Path))
 	d.Text("Bucket", r.Bucket).Text("Key", r.Key).ETag(result.Object.ETag)
 	return addObjectChecksum(d, result.Object).Send(w, http.StatusOK)
 }
@@ -64,9 +64,9 @@ func (h *Handlers) checkCompletionAgrees(r *s3request.Request) error {
 }
 
 // location returns the URL of a path on the host that r has asked.
-func location(r *http.Request, path string) string {
-	u := url.URL{Scheme: "http", Host: r.Host, Path: path}
-	if r.TLS != nil {
+func location(r *s3request.Request, path string) string {
+	u := url.URL{Scheme: "http", Host: r.HTTP.Host, Path: path}
+	if r.HTTPS {
 		u.Scheme = "https"
 	}
 	return u.String()

@@ -70,7 +70,7 @@ func sendFormResult(w http.ResponseWriter, r *s3request.Request, fields http.Hea
 		w.WriteHeader(http.StatusSeeOther)
 		return nil
 	}
-	address := location(r.HTTP, strings.TrimSuffix(r.HTTP.URL.Path, "/")+"/"+object.Key)
+	address := location(r, strings.TrimSuffix(r.HTTP.URL.Path, "/")+"/"+object.Key)
 	w.Header().Set("Location", address)
 	switch fields.Get("success_action_status") {
 	case "200":

@@ -29,6 +29,7 @@ type Handler func(w http.ResponseWriter, r *Request) error
 type Request struct {
 	HTTP        *http.Request // its body is unchecked; only a form is read from there
 	ID          string
+	HTTPS       bool   // the client has used that scheme, as far as is known; for links, not for rights
 	Bucket, Key string // "" if the operation has none
 	Query       url.Values
 	Caller      names.Caller
