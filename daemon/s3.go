@@ -55,6 +55,8 @@ func (d *Daemon) startS3() {
 		Names: names.Store(), Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
 		PublicURL: d.cfg.S3.PublicURL, Stopping: d.stopping, History: d.history, Audit: d.master.audit, Log: d.log,
 		Pictures: pictures.Resizer{Editor: d.images, Downloads: p.downloads},
+
+		OnlyVersion4: !d.cfg.S3.SignatureV2,
 	})
 	p.setLimits(d.cfg)
 	p.http = httpfront.New(httpfront.TracedAs(d.tracer, d.access.TrustProxies(p.gateway), s3Route), d.log)

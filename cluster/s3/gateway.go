@@ -44,6 +44,7 @@ type Options struct {
 	History      *traffic.History
 	Audit        *audit.Log // may be nil
 	Log          *slog.Logger
+	OnlyVersion4 bool // refuse signatures of version 2
 }
 
 // Gateway is the http.Handler of the S3 port. Safe for concurrent use.
@@ -217,7 +218,7 @@ func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address)
 	if r.Claim, err = signature.Parse(r.HTTP, at.hostBucket(), g.opts.Access.Now()); err != nil {
 		return nil, err
 	}
-	r.Claim.Keys = &g.signing
+	r.Claim.Keys, r.Claim.OnlyVersion4 = &g.signing, g.opts.OnlyVersion4
 	r.HTTP = r.HTTP.WithContext(ctx) // a copy: the server's request must not change
 	r.HTTP.Header, r.Query = r.Claim.Header, r.Claim.Query
 	r.Caller = anonymousCaller(r.HTTP)

@@ -1,6 +1,8 @@
 package s3
 
 import (
+	"encoding/base64"
+	"mime/multipart"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -48,4 +50,36 @@ func TestURLOfVersion2CoversTheTypeInItsQuery(t *testing.T) {
 	l.ann.send("HEAD /bucket/a", "").has("Content-Type: image/png", "Expires: ")
 	l.anonymous.send("PUT "+url+"&Content-Type=text/html", "x").fails(s3error.SignatureDoesNotMatch)
 	l.anonymous.send("PUT "+l.ann.url2("PUT", "/bucket/a")+"&Content-Type=text/html", "x").fails(s3error.SignatureDoesNotMatch)
+}
+
+func TestVersion2CanBeTurnedOff(t *testing.T) {
+	for _, off := range []bool{false, true} {
+		l := newLab(t, func(o *Options) { o.OnlyVersion4 = off })
+		l.ann.send("PUT /bucket/a", "x", "X-Amz-Acl: public-read").is(200)
+		l.anonymous.send("GET /bucket/a", "").is(200)
+		inHeader := miniosigner.SignV2(*l.anonymous.request("GET /bucket/a", ""), l.ann.signer.AccessKey, l.ann.signer.Secret, false)
+		for _, got := range []reply{l.serve(inHeader), l.anonymous.send("GET "+l.ann.url2("GET", "/bucket/a"), ""), l.ann.postForm2()} {
+			if off {
+				got.fails(s3error.InvalidRequest, "Please use AWS4-HMAC-SHA256", "s3.signature_v2")
+			} else {
+				got.is(200)
+			}
+		}
+	}
+}
+
+// postForm2 uploads an object by a form with a signature of version 2.
+func (c client) postForm2() reply {
+	const conditions = `[{"bucket":"bucket"},{"key":"posted"},{"success_action_status":"200"}]`
+	policy := base64.StdEncoding.EncodeToString([]byte(`{"expiration":"2999-01-01T00:00:00Z","conditions":` + conditions + `}`))
+	var body strings.Builder
+	form := multipart.NewWriter(&body)
+	for _, field := range [][2]string{
+		{"key", "posted"}, {"success_action_status", "200"}, {"policy", policy}, {"AWSAccessKeyId", c.signer.AccessKey},
+		{"signature", miniosigner.PostPresignSignatureV2(policy, c.signer.Secret)}, {"file", "x"},
+	} {
+		form.WriteField(field[0], field[1])
+	}
+	form.Close()
+	return c.lab.anonymous.send("POST /bucket", body.String(), "Content-Type: "+form.FormDataContentType())
 }

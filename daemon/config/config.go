@@ -215,7 +215,7 @@ func Default() Config {
 			Stop:         30 * time.Second,
 			Lane:         true,
 		},
-		S3: S3{GarbageAfter: 6 * time.Hour},
+		S3: S3{GarbageAfter: 6 * time.Hour, SignatureV2: true},
 	}
 }
 

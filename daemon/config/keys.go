@@ -207,6 +207,8 @@ var keys = []key{
 		doc: "Where browsers reach S3, such as a balancer. The file browser uses it for downloads and links. The\ndefault is the host in the page's address, with the port of s3.http."},
 	{name: "s3.audit_log", live: true, sample: `"/var/log/weedd/s3-audit.jsonl"`, field: func(c *Config) any { return &c.S3.AuditLog },
 		doc: "A file that gets a line of JSON for each request to this master, and for each change by an admin.\nIts directory must exist. To rotate the log, rename the file."},
+	{name: "s3.signature_v2", field: func(c *Config) any { return &c.S3.SignatureV2 },
+		doc: "Accept signatures of version 2, in headers, URLs and forms. The holder of such a URL can edit it\nto do another operation. boto3 makes such URLs by default. Use the same value on every master."},
 	{name: "s3.garbage_after", min: int64(time.Second), max: int64(24 * time.Hour), field: func(c *Config) any { return &c.S3.GarbageAfter },
 		doc: "How long the bytes of a replaced or deleted object are kept for downloads that have begun. A\ndownload that takes longer is broken off. Use the same value on every master."},
 }

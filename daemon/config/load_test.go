@@ -438,6 +438,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"s3.public_url": {"https://s3.example", "https://s3.example"}, "s3.audit_log": {"/var/log/audit.jsonl", "/var/log/audit.jsonl"},
 
 		"s3.http": {"9100", Listen{"", 9100}}, "s3.domains": {"a.example,b", []string{"a.example", "b"}}, "s3.garbage_after": {"1h", time.Hour},
+		"s3.signature_v2": {"false", false},
 	}
 	seen := map[string]string{}
 	for _, k := range keys {

@@ -22,6 +22,7 @@ type S3 struct {
 	PublicURL    string        `mapstructure:"public_url"`    // where the links of the file browser lead; "" for the page's host
 	GarbageAfter time.Duration `mapstructure:"garbage_after"` // how long the bytes of replaced and deleted objects stay
 	AuditLog     string        `mapstructure:"audit_log"`     // a file; "" for no log
+	SignatureV2  bool          `mapstructure:"signature_v2"`  // accept signatures of version 2
 }
 
 // HasS3 reports whether the daemon serves S3.
