@@ -33,6 +33,7 @@ var s3Programs = []s3Program{
 	{"README", "aws", "command -v aws && command -v curl", readmeScript},
 	{"aws", "aws", "command -v aws", scriptIn("aws.sh")},
 	{"boto3", "boto3 1.36 or newer", `python3 -c 'import botocore as b; assert [int(n) for n in b.__version__.split(".")] >= [1, 36]'`, scriptIn("boto3.sh")},
+	{"JavaScript", "Amazon's SDK for JavaScript (in NODE_PATH)", javaScriptSDKInstalled, javaScriptIn("sdk.js")},
 	{"rclone", "rclone", "command -v rclone", scriptIn("rclone.sh")},
 	{"moving in", "rclone, aws and boto3", `command -v rclone && command -v aws && python3 -c "import boto3"`, movingScript},
 	{"restic", "restic", "command -v restic", scriptIn("restic.sh")},
@@ -44,6 +45,14 @@ var s3Programs = []s3Program{
 func scriptIn(name string) func(*testing.T, *s3Cluster) string {
 	return func(t *testing.T, _ *s3Cluster) string {
 		return string(must(os.ReadFile(filepath.Join("testdata", "s3", name)))(t))
+	}
+}
+
+const javaScriptSDKInstalled = `node -e 'for (const name of ["client-s3", "lib-storage", "s3-presigned-post", "s3-request-presigner"]) require("@aws-sdk/" + name)'`
+
+func javaScriptIn(name string) func(*testing.T, *s3Cluster) string {
+	return func(t *testing.T, _ *s3Cluster) string {
+		return fmt.Sprintf(`NODE_EXTRA_CA_CERTS=$CERTIFICATE node %q`, must(filepath.Abs(filepath.Join("testdata", "s3", name)))(t))
 	}
 }
 
@@ -60,14 +69,14 @@ func (p s3Program) run(t *testing.T, c *s3Cluster, tree string) {
 	}
 	if out, err := bash(p.installed); err != nil {
 		t.Logf("%v\n%s", err, out)
-		notChecked(t, fmt.Sprintf("S3 with %s: it is not installed; E2E_S3_CLIENTS may name its directory", p.needs))
+		notChecked(t, fmt.Sprintf("S3 with %s: it is not installed; E2E_S3_CLIENTS may name the directory of programs", p.needs))
 	}
 	if out, err := bash(p.script(t, c)); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// environment returns the variables of a program. It inherits none but PATH, so it finds no keys or
+// environment returns the variables of a program. It inherits only PATH and NODE_PATH, so it finds no keys or
 // endpoints of the user. A request to any other host than the nodes goes to a proxy that fails the test.
 func (c *s3Cluster) environment(t *testing.T) []string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -82,7 +91,7 @@ func (c *s3Cluster) environment(t *testing.T) []string {
 	return []string{
 		"PATH=" + path, "LC_ALL=C.UTF-8", "ONE=" + c.url(0), "TWO=" + c.url(1), "SECURE=" + c.url(withTLS), "CERTIFICATE=" + c.certificate,
 		"AWS_ACCESS_KEY_ID=" + c.accessKey, "AWS_SECRET_ACCESS_KEY=" + c.secret, "AWS_EC2_METADATA_DISABLED=true",
-		"CHECKPOINT_DISABLE=1", "MC_UPDATE=off", "MINIO_UPDATE=off",
+		"NODE_PATH=" + os.Getenv("NODE_PATH"), "CHECKPOINT_DISABLE=1", "MC_UPDATE=off", "MINIO_UPDATE=off",
 		"http_proxy=" + proxy.URL, "https_proxy=" + proxy.URL, "no_proxy=" + strings.Join([]string{c.nodes[0].addr, c.nodes[1].addr, c.nodes[2].addr}, ","),
 	}
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 python3 - <<'PYTHON'
 import os, pathlib, subprocess, urllib.request
-import boto3
+import boto3, botocore.config
 
 one, two, secure = (boto3.client("s3", endpoint_url=os.environ[node], verify=os.environ["CERTIFICATE"], region_name="us-east-1")
                     for node in ("ONE", "TWO", "SECURE"))
@@ -21,8 +21,17 @@ assert trailers - {None}, "no request had a trailer"
 # In this region, URLs and forms have signatures of version 2.
 for key, path in files.items():
     url = two.generate_presigned_url("get_object", {"Bucket": "boto3", "Key": key})
-    assert urllib.request.urlopen(url).read() == path.read_bytes(), url
+    assert "AWSAccessKeyId=" in url and urllib.request.urlopen(url).read() == path.read_bytes(), url
+version4 = boto3.client("s3", endpoint_url=os.environ["TWO"], region_name="us-east-1", config=botocore.config.Config(signature_version="s3v4"))
+url = version4.generate_presigned_url("get_object", {"Bucket": "boto3", "Key": "small"})
+assert "X-Amz-Signature=" in url and urllib.request.urlopen(url).read() == files["small"].read_bytes(), url
+try:
+    urllib.request.urlopen(two.generate_presigned_url("get_bucket_policy_status", {"Bucket": "boto3"}))
+    raise AssertionError("a URL with a subresource that it does not sign was served")
+except urllib.error.HTTPError as refusal:
+    assert b"version 4" in refusal.read()
 form = one.generate_presigned_post("boto3", "posted")
+assert "AWSAccessKeyId" in form["fields"], form
 fields = [word for name, value in form["fields"].items() for word in ("--form-string", f"{name}={value}")]
 subprocess.run(["curl", "-fsS", *fields, "-F", f"file=@{files['small']}", form["url"]], check=True)
 assert secure.get_object(Bucket="boto3", Key="posted")["Body"].read() == files["small"].read_bytes()
