@@ -141,6 +141,7 @@ func TestAFormMustBeComplete(t *testing.T) {
 		"no access key":        {append(signed2(document(""))[2:], rest...), s3error.InvalidArgument},
 		"no policy":            {append(slices.Delete(signed4(""), 6, 8), rest...), s3error.InvalidArgument},
 		"another policy":       {slices.Concat(signed2("{}")[:4], signed2(document(""))[4:], rest), s3error.SignatureDoesNotMatch},
+		"version 4A":           {slices.Concat([]string{"x-amz-algorithm", "AWS4-ECDSA-P256-SHA256"}, signed4("")[2:], rest), s3error.NotImplemented},
 		"key after the file":   {[]string{"file", "data", "key", "a"}, s3error.InvalidArgument},
 		"two keys":             {append([]string{"KEY", "b"}, rest...), s3error.InvalidArgument},
 		"line end in a header": {append([]string{"x-amz-meta-a", "b\r\nc: d"}, rest...), s3error.InvalidArgument},

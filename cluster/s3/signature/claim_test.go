@@ -54,6 +54,7 @@ func TestARefusalNamesItsCause(t *testing.T) {
 		{"amazon header", "?", "?a%zz&", 0, s3error.InvalidURI, "query"},
 		{"amazon header", host, host + "X-Amz-Security-Token: t\r\n", 0, s3error.InvalidToken, "Session tokens"},
 		{"amazon URL", "?", "?X-Amz-Security-Token=t&", 0, s3error.InvalidToken, "Session tokens"},
+		{"version 2 URL", "?", "?x-amz-security-token=t&", 0, s3error.InvalidToken, "Session tokens"},
 		{"amazon header", algorithm4, algorithm4A, 0, s3error.NotImplemented, "4A"},
 		{"amazon URL", algorithm4, algorithm4A, 0, s3error.NotImplemented, "4A"},
 		{"amazon header", algorithm4, "Bearer", 0, s3error.InvalidArgument, algorithm4},
