@@ -61,7 +61,8 @@ func (a *access) apply(state etags) (right bool, next etags) {
 	}
 	have, due := state[a.key], succeeded
 	switch {
-	case have == "" && a.ifMatch != "" && (!a.isWrite || a.etag != ""): // a deletion of nothing succeeds
+	case have == "" && a.isWrite && a.etag == "" && a.result == succeeded: // with a condition too, while a master's version is not known
+	case have == "" && a.ifMatch != "":
 		due = keyMissing
 	case have != "" && (a.ifAbsent || a.ifMatch != "" && a.ifMatch != have):
 		due = condFailed

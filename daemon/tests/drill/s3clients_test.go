@@ -245,7 +245,8 @@ func (c *s3Clients) crowd() {
 }
 
 func (c *s3Clients) delete(gateway string, f *folder, a access) bool {
-	return c.write(gateway, f, a, s3Request{method: http.MethodDelete, path: f.path(a.key)}).ok()
+	r := c.write(gateway, f, a, s3Request{method: http.MethodDelete, path: f.path(a.key)})
+	return r.ok() || r.code() == s3error.NoSuchKey
 }
 
 // copy copies what a key was last seen to have. That is a read of the source, and then a write.
