@@ -151,7 +151,8 @@ type UpdateObject struct {
 	PutsNoTags bool // Tags is empty because the request puts an empty set, and not because it deletes them
 }
 
-// DeleteObjects deletes up to MaxPage objects or versions. A missing one is no error.
+// DeleteObjects deletes up to MaxPage objects or versions. A missing one is no error, unless its
+// condition has IfMatch.
 type DeleteObjects struct {
 	Objects          []Deletion
 	BypassGovernance bool

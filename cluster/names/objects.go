@@ -137,6 +137,8 @@ func deleteObject(s *stack, a *access, d Deletion, bypassGovernance bool) (Delet
 		return Deleted{}, err
 	}
 	switch {
+	case o == nil && d.Condition.IfMatch != "" && !a.who.unrevised: // of two such deletions, only one succeeds
+		return Deleted{}, noSuchKey(d.Key)
 	case d.Version != "":
 		return Deleted{Version: d.Version, DeleteMarker: o != nil && o.Marker}, s.remove(o, bypassGovernance)
 	case o == nil && d.Condition.needsObject():

@@ -69,6 +69,9 @@ func TestOnlyARevisedCommandGetsTheCorrectedDecisions(t *testing.T) {
 		"the null version, with the plain action denied": {deny("DeleteObject"), func(l *lab) names.Command {
 			return l.deleteVersion("k", names.NullVersion)
 		}, denied, denied},
+		"a missing object is deleted if it matches": {"", func(l *lab) names.Command {
+			return l.deleteIf(names.Deletion{Key: "gone", Condition: names.Condition{IfMatch: "*"}})
+		}, "", s3error.NoSuchKey},
 		"an access key with a colon": {"", func(*lab) names.Command {
 			return names.Command{Caller: admin, PutKey: &names.PutKey{Key: names.Key{Name: "app", AccessKey: "team:app", Secret: "secret"}}}
 		}, s3error.InvalidArgument, ""},

@@ -28,6 +28,17 @@ func TestDelete(t *testing.T) {
 	})
 }
 
+func TestOnlyOneOfTwoWorkersTakesAJob(t *testing.T) {
+	inFixture(t, func(t *testing.T, f *fixture) {
+		for _, etag := range []string{etagOf("x"), "*"} {
+			f.send("PUT /photos/job", "x").want(200)
+			f.send("DELETE /photos/job", "", "If-Match: "+etag).want(204)
+			f.send("DELETE /photos/job", "", "If-Match: "+etag).wantError(404, "NoSuchKey")
+			f.send("POST /photos?delete", "<Delete><Object><Key>job</Key><ETag>"+etag+"</ETag></Object></Delete>").want(200).wantElements("Code", "NoSuchKey")
+		}
+	})
+}
+
 func TestDeleteManyAnswersForEachKey(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		const list = `
