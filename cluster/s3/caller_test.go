@@ -25,6 +25,14 @@ func TestAPolicySeesTheReferer(t *testing.T) {
 	l.ann.send("GET /bucket?policyStatus", "").is(200, "<IsPublic>true<")
 }
 
+func TestADenialOfPuttingTagsHoldsForAnEmptySet(t *testing.T) {
+	l := newLab(t)
+	l.ann.send("PUT /bucket/k", "", "X-Amz-Tagging: team=a").is(200)
+	l.ann.send("PUT /bucket?policy", policyOf(`Deny PutObjectTagging /* "Null": {"s3:RequestObjectTag/team": true}`)).is(204)
+	l.ann.send("PUT /bucket/k?tagging", "<Tagging><TagSet/></Tagging>").fails(s3error.AccessDenied)
+	l.ann.send("DELETE /bucket/k?tagging", "").is(204)
+}
+
 func TestAPolicyFromWindowsIsRefusedForItsEncoding(t *testing.T) {
 	l := newLab(t)
 	for _, body := range []string{"\ufeff" + policyOf("Allow GetObject /*"), "\xff\xfe{\x00}\x00", "\xfe\xff\x00{\x00}", "{\x00}\x00"} {

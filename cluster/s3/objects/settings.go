@@ -27,7 +27,7 @@ func (h *Handlers) PutTags(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.update(w, r, r.BucketRef(), names.UpdateObject{Tags: &tags}, http.StatusOK)
+	return h.update(w, r, r.BucketRef(), names.UpdateObject{Tags: &tags, PutsNoTags: len(tags) == 0}, http.StatusOK)
 }
 
 // DeleteTags answers DeleteObjectTagging.
