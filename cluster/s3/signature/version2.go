@@ -20,7 +20,8 @@ func sign2(secret []byte, text string) string {
 }
 
 func (r request) headerClaim2(authorization string) (*Claim, error) {
-	accessKey, signature, _ := strings.Cut(authorization, ":")
+	colon := strings.LastIndexByte(authorization, ':') // an access key may have one too
+	accessKey, signature := authorization[:max(colon, 0)], authorization[colon+1:]
 	if accessKey == "" || signature == "" {
 		return nil, s3error.New(s3error.InvalidArgument, "An Authorization header of version 2 must have the form AWS ACCESS-KEY:SIGNATURE.")
 	}

@@ -75,7 +75,11 @@ func checkAlgorithm(name string, malformed s3error.Code) error {
 
 // newClaim4 returns a claim that still lacks its texts. malformed is the code of its errors.
 func newClaim4(header http.Header, credential, signature string, signed time.Time, malformed s3error.Code) (*Claim, error) {
-	fields := strings.SplitN(credential, "/", 5)
+	fields := strings.Split(credential, "/")
+	if slashes := len(fields) - 5; slashes > 0 { // they belong to the access key
+		fields[slashes] = strings.Join(fields[:slashes+1], "/")
+		fields = fields[slashes:]
+	}
 	if len(fields) != 5 || fields[0] == "" || fields[3] != "s3" || fields[4] != "aws4_request" {
 		return nil, s3error.New(malformed, "The credential must have the form ACCESS-KEY/YYYYMMDD/REGION/s3/aws4_request.")
 	}
