@@ -46,7 +46,7 @@ func presentLossProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) clus
 	var steps []string
 	if len(loss.Keys) > 0 {
 		key := volume.ShellQuote(loss.Keys[0])
-		p.What += fmt.Sprintf("; access keys that were removed, or got a new secret, work again as before: %q", loss.Keys)
+		p.What += fmt.Sprintf("; access keys that were removed or disabled, or got a new secret, work again as before: %q", loss.Keys)
 		steps = append(steps, fmt.Sprintf("repeat weedd s3 key remove %s (or weedd s3 key set %s --rotate) for each such key, now and after a restore", key, key))
 	}
 	steps = append(steps, waysBack(backup), "only if you need none of the blobs that weedd s3 check finds without a name, nor what weedd s3 lifecycle shows as due, accept the loss")
