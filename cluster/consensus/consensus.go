@@ -392,6 +392,9 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("open raft log: %w", err)
 	}
+	if g.transport.inbox.match.snapshot, err = snapshotEnd(stores.Snapshots); err != nil {
+		return fmt.Errorf("list raft snapshots: %w", err)
+	}
 	notify := make(chan bool, 16)
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(cmp.Or(g.raftID, "nobody"))
@@ -413,7 +416,7 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 		}
 		logs = historyLog{kept, g, g.disk.history}
 	} else {
-		entries := snapshotLog{logs, stores.Snapshots}
+		entries := &snapshotLog{LogStore: logs, snapshots: stores.Snapshots}
 		logs, g.opt.Machine = entries, memoryAdapter{g.opt.Machine, entries, g.log}
 	}
 	machine := countingFSM{fsm{g.opt.Machine, sync.OnceFunc(g.replaceDamaged)}, &g.applied, g.metrics.apply}

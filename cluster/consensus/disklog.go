@@ -32,7 +32,6 @@ type diskLog struct {
 }
 
 func newDiskLog(logs raft.LogStore, machine DiskMachine, sizes logSizes, threshold, trailing uint64) *diskLog {
-	logs = snapshotLog{logs, checkpointStore{machine: machine}}
 	return &diskLog{LogStore: logs, machine: machine, sizes: sizes, threshold: threshold, trailing: trailing, grown: make(chan struct{}, 1)}
 }
 
@@ -106,13 +105,17 @@ func (l *diskLog) trim(slowest uint64) error {
 	return l.deleteBefore(keep)
 }
 
-// dropUnconnected deletes the entries up to lastUnconnected; see snapshotLog.
+// dropUnconnected deletes the entries up to lastUnconnected. Those on the disk go in small steps.
 func (l *diskLog) dropUnconnected() error {
-	last, err := lastUnconnected(l.LogStore, checkpointStore{machine: l.machine})
+	checkpoints := checkpointStore{machine: l.machine}
+	last, err := lastUnconnected(l.LogStore, checkpoints)
 	if err != nil {
 		return err
 	}
-	return l.deleteBefore(last + 1)
+	if err := l.deleteBefore(last + 1); err != nil {
+		return err
+	}
+	return dropUnconnected(l.LogStore, checkpoints)
 }
 
 func (l *diskLog) deleteBefore(keep uint64) error {

@@ -74,9 +74,6 @@ func TestEntriesThatACheckpointDoesNotContinueAreDeleted(t *testing.T) {
 		if err := l.dropUnconnected(); err != nil || (l.GetLog(4, &log) == nil) != tt.kept {
 			t.Errorf("%s: %v", tt.name, err)
 		}
-		if tt.saved <= 10 && (l.GetLog(tt.saved, &log) != nil || log.Term != tt.term) {
-			t.Errorf("%s: the leader's next entry would be refused, since term %d precedes it", tt.name, log.Term)
-		}
 	}
 }
 

@@ -30,7 +30,7 @@ func idleAppendInterval(timeout time.Duration) time.Duration {
 	return 2 * time.Second
 }
 
-// logEnd is the last entry of the log of a term's leader.
+// logEnd is the last entry of a log, or of a part of one.
 type logEnd struct{ term, index uint64 }
 
 // committedEnd returns the end of the log, if a call says only that all of it is committed.

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"io"
 	"sync"
 	"time"
 
@@ -23,6 +22,7 @@ type inbox struct {
 	group    *Group
 	calls    chan raft.RPC // the main loop reads it
 	accepted chan raft.RPC // a heartbeat that has its response; raft needs it for its election timer
+	match    logMatch
 
 	mu         sync.Mutex
 	acceptedAt time.Time // of a leader's last call; at first the start, since an earlier process may have had one
@@ -98,27 +98,15 @@ func (in *inbox) route(rpc raft.RPC) {
 	case *raft.InstallSnapshotRequest:
 		in.forwardSnapshot(rpc, request)
 	case *raft.AppendEntriesRequest:
-		// Raft would also commit the entries that follow the call's. They may be those of a deposed leader.
-		request.LeaderCommitIndex = min(request.LeaderCommitIndex, request.PrevLogEntry+uint64(len(request.Entries)))
 		in.noteCall(request.Term)
-		in.forward(rpc)
+		if isHeartbeat(request) {
+			in.forward(rpc)
+			return
+		}
+		in.forwardEntries(rpc, request)
 	default:
 		in.forward(rpc)
 	}
-}
-
-// forwardSnapshot passes on a snapshot, unless this member has committed its last entry. Raft would take
-// the Machine back to it. A leader sends such a snapshot after many writes have failed here.
-func (in *inbox) forwardSnapshot(rpc raft.RPC, request *raft.InstallSnapshotRequest) {
-	g := in.group
-	var last raft.Log
-	has := request.LastLogIndex <= g.raft.CommitIndex() && g.stores.GetLog(request.LastLogIndex, &last) == nil && last.Term == request.LastLogTerm
-	if !has || request.Term != g.raft.CurrentTerm() {
-		in.forward(rpc)
-		return
-	}
-	_, err := io.Copy(io.Discard, rpc.Reader)
-	rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: g.rpcHeader(), Term: request.Term, Success: true}, err)
 }
 
 func (in *inbox) forward(rpc raft.RPC) {
@@ -128,18 +116,26 @@ func (in *inbox) forward(rpc raft.RPC) {
 	}
 }
 
-// forwardVote passes on a request for a vote, and holds the response back if it grants one.
-func (in *inbox) forwardVote(rpc raft.RPC, request *raft.RequestVoteRequest) {
+// exchange passes on a call, and returns the response instead of sending it.
+func (in *inbox) exchange(rpc raft.RPC) raft.RPCResponse {
 	responses := make(chan raft.RPCResponse, 1)
-	in.forward(raft.RPC{Command: request, RespChan: responses})
+	rpc.RespChan = responses
+	in.forward(rpc)
 	select {
 	case response := <-responses:
-		if vote, ok := response.Response.(*raft.RequestVoteResponse); ok && vote.Granted {
-			in.holdVote(request)
-		}
-		rpc.RespChan <- response
+		return response
 	case <-in.group.ctx.Done():
+		return raft.RPCResponse{Error: raft.ErrRaftShutdown}
 	}
+}
+
+// forwardVote passes on a request for a vote, and holds the response back if it grants one.
+func (in *inbox) forwardVote(rpc raft.RPC, request *raft.RequestVoteRequest) {
+	response := in.exchange(rpc)
+	if vote, ok := response.Response.(*raft.RequestVoteResponse); ok && vote.Granted {
+		in.holdVote(request)
+	}
+	rpc.RespChan <- response
 }
 
 // holdVote waits until this member's promise to the last leader has run out. Raft has taken the

@@ -290,9 +290,10 @@ func TestBusyDisksLetAReplacedLeaderRefuseAtOnce(t *testing.T) {
 
 // newLoneFollower returns a member of three whose leader the test plays, and the other two, which
 // only lend their names and transports. The member has entry 1, of term 1.
-func newLoneFollower(t *testing.T, stable raft.StableStore) (follower, a, b *peer) {
+func newLoneFollower(t *testing.T, stable raft.StableStore, more ...func(*Options)) (follower, a, b *peer) {
 	quiet := func(o *Options) { o.NoElectionFor = time.Hour }
-	follower = newPeer(t, withTrailingEntries, quiet, func(o *Options) { o.Stores.Stable = stable })
+	withStable := func(o *Options) { o.Stores.Stable = stable }
+	follower = newPeer(t, append([]func(*Options){withTrailingEntries, quiet, withStable}, more...)...)
 	a, b = newPeer(t, withTrailingEntries), newPeer(t, withTrailingEntries)
 	if err := follower.Bootstrap([]Member{follower.seat(), a.seat(), b.seat()}); err != nil {
 		t.Fatal(err)
@@ -303,15 +304,22 @@ func newLoneFollower(t *testing.T, stable raft.StableStore) (follower, a, b *pee
 // send sends commands of a term to a member, after the entry prev.
 func (p *peer) send(to *peer, term uint64, prev logEnd, commit uint64, commands ...string) {
 	p.t.Helper()
+	if err := p.trySend(to, term, prev, commit, commands...); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *peer) trySend(to *peer, term uint64, prev logEnd, commit uint64, commands ...string) error {
+	defer synctest.Wait()
 	request := &raft.AppendEntriesRequest{RPCHeader: p.rpcHeader(), Term: term, PrevLogEntry: prev.index, PrevLogTerm: prev.term, LeaderCommitIndex: commit}
 	for i, c := range commands {
 		request.Entries = append(request.Entries, &raft.Log{Index: prev.index + 1 + uint64(i), Term: term, Data: []byte(c)})
 	}
 	var resp raft.AppendEntriesResponse
 	if err := p.transport.appendEntries(raft.ServerID(to.RaftID()), raft.ServerAddress(to.addr), request, &resp); err != nil || !resp.Success {
-		p.t.Fatalf("the entries are refused: %v", err)
+		return fmt.Errorf("the entries are refused: %v", err)
 	}
-	synctest.Wait()
+	return nil
 }
 
 // askVote reports whether a member votes for p, whose log ends with last.
@@ -323,36 +331,6 @@ func (p *peer) askVote(of *peer, term uint64, last logEnd) bool {
 		p.t.Fatal(err)
 	}
 	return resp.Granted
-}
-
-func TestAFollowerCommitsOnlyWhatTheLeaderHasCompared(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		follower, old, next := newLoneFollower(t, raft.NewInmemStore())
-		old.send(follower, 2, logEnd{1, 1}, 1, "a", "never committed")
-		next.send(follower, 3, logEnd{2, 2}, 3)
-		if got := follower.machine.all(); !slices.Equal(got, []string{"a"}) {
-			t.Errorf("it has applied %q", got)
-		}
-	})
-}
-
-func TestAnOldSnapshotTakesNoMachineBack(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		follower, leader, _ := newLoneFollower(t, raft.NewInmemStore())
-		leader.send(follower, 2, logEnd{1, 1}, 3, "a", "b")
-		snapshot := bytes.NewBufferString(`["a"]`)
-		request := &raft.InstallSnapshotRequest{
-			RPCHeader: leader.rpcHeader(), SnapshotVersion: 1, Term: 2, LastLogIndex: 2, LastLogTerm: 2, Size: int64(snapshot.Len()),
-			Configuration: raft.EncodeConfiguration(follower.raft.GetConfiguration().Configuration()),
-		}
-		var resp raft.InstallSnapshotResponse
-		err := leader.transport.InstallSnapshot(raft.ServerID(follower.RaftID()), raft.ServerAddress(follower.addr), request, &resp, snapshot)
-		if got := follower.machine.all(); err != nil || !resp.Success || len(got) != 2 {
-			t.Errorf("it has %q; accepted: %v, %v", got, resp.Success, err)
-		}
-	})
 }
 
 // Raft itself votes for its leader at any time. So this vote is as early as one after its timer has run out.

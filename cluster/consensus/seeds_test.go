@@ -154,6 +154,9 @@ func (w *world) awaitCatchUp() {
 		return w.acked > before && !slices.ContainsFunc(w.hosts, func(h *simHost) bool { return h.value.Count <= before })
 	})
 	if !caughtUp {
+		for _, h := range w.hosts {
+			w.note("%s", h.describe())
+		}
 		w.fail("not all members have a new command %v after the last fault", mendTime)
 	}
 }
@@ -295,6 +298,22 @@ func (h *simHost) process() *simProcess {
 	h.w.mu.Lock()
 	defer h.w.mu.Unlock()
 	return h.running
+}
+
+// describe tells what raft believes, and what the disk has.
+func (h *simHost) describe() string {
+	p := h.process()
+	if p == nil {
+		return h.name + " is down"
+	}
+	stats := p.Stats()
+	text := h.name + ":"
+	for _, key := range []string{"state", "term", "commit_index", "last_log_index", "last_log_term", "last_snapshot_index", "last_snapshot_term"} {
+		text += fmt.Sprintf(" %s=%s", key, stats[key])
+	}
+	first, _ := h.disk.FirstIndex()
+	last, _ := h.disk.LastIndex()
+	return fmt.Sprintf("%s; its disk has the entries %d to %d", text, first, last)
 }
 
 func (h *simHost) setProcess(p *simProcess) {

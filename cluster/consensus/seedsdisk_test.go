@@ -119,8 +119,8 @@ func (s *simSnapshot) Close() error {
 	}
 	d.host.w.mu.Lock()
 	defer d.host.w.mu.Unlock()
-	d.snapshots = append(d.snapshots, s)
-	slices.SortFunc(d.snapshots, func(a, b *simSnapshot) int {
+	d.snapshots = slices.Insert(d.snapshots, 0, s)
+	slices.SortStableFunc(d.snapshots, func(a, b *simSnapshot) int {
 		return cmp.Or(cmp.Compare(b.meta.Term, a.meta.Term), cmp.Compare(b.meta.Index, a.meta.Index))
 	})
 	d.snapshots = d.snapshots[:min(2, len(d.snapshots))]

@@ -4,74 +4,87 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
 
-// snapshotLog is a log that may begin right after a snapshot from the leader.
-//
-// Raft keeps the entries that a member had before it installed such a snapshot. Some of them may never
-// have been committed. As the leader it would send them to a new member, which would apply them. So
-// they are deleted; see lastUnconnected.
-type snapshotLog struct {
-	raft.LogStore
-	snapshots raft.SnapshotStore
-}
-
-// GetLog implements raft.LogStore. It stands in for the deleted entry with which the newest snapshot
-// ends. A follower with a longer, outdated log looks up its term, and would else ask for the snapshot
-// again and again. A leader never sends it, because the entry before it is missing.
-func (l snapshotLog) GetLog(index uint64, log *raft.Log) error {
-	err := l.LogStore.GetLog(index, log)
-	if !errors.Is(err, raft.ErrLogNotFound) {
-		return err
+// snapshotEnd returns the last entry of the newest snapshot; zero if there is none.
+func snapshotEnd(snapshots raft.SnapshotStore) (logEnd, error) {
+	list, err := snapshots.List()
+	if err != nil || len(list) == 0 {
+		return logEnd{}, err
 	}
-	if first, failed := l.FirstIndex(); failed != nil || first != index+1 {
-		return err
-	}
-	list, failed := l.snapshots.List()
-	if failed != nil || len(list) == 0 || list[0].Index != index {
-		return err
-	}
-	*log = raft.Log{Index: index, Term: list[0].Term, Type: raft.LogNoop}
-	return nil
+	return logEnd{list[0].Term, list[0].Index}, nil
 }
 
 // lastUnconnected returns the index of the newest snapshot if that does not continue the entries
 // before it, and else 0.
+//
+// Raft keeps the entries that a member had before it installed a snapshot from the leader. Some of them
+// may never have been committed. As the leader it would send them to a new member, which would apply
+// them. So they are deleted.
 func lastUnconnected(logs raft.LogStore, snapshots raft.SnapshotStore) (uint64, error) {
-	list, err := snapshots.List()
-	if err != nil || len(list) == 0 {
+	end, err := snapshotEnd(snapshots)
+	if err != nil || end.index == 0 {
 		return 0, err
 	}
 	var log raft.Log
-	switch err := logs.GetLog(list[0].Index, &log); {
-	case err == nil && log.Term == list[0].Term:
+	switch err := logs.GetLog(end.index, &log); {
+	case err == nil && log.Term == end.term:
 		return 0, nil
 	case err != nil && !errors.Is(err, raft.ErrLogNotFound):
 		return 0, err
 	}
-	return list[0].Index, nil
+	return end.index, nil
 }
 
-// dropUnconnected deletes the entries up to lastUnconnected.
-func (l snapshotLog) dropUnconnected() error {
-	last, err := lastUnconnected(l, l.snapshots)
-	if err != nil {
+// dropUnconnected deletes the entries up to lastUnconnected. An empty log may still have some in memory;
+// see guardedStores.DeleteRange.
+func dropUnconnected(logs raft.LogStore, snapshots raft.SnapshotStore) error {
+	last, err := lastUnconnected(logs, snapshots)
+	if err != nil || last == 0 {
 		return err
 	}
-	first, err := l.FirstIndex()
-	if err != nil || first == 0 || first > last {
+	first, err := logs.FirstIndex()
+	if err != nil || first > last {
 		return err
 	}
-	return l.DeleteRange(first, last)
+	return logs.DeleteRange(first, last)
+}
+
+// snapshotLog is the log of a Machine. It takes no entries while it has unconnected ones, so the member
+// cannot take office with them.
+type snapshotLog struct {
+	raft.LogStore
+	snapshots   raft.SnapshotStore
+	unconnected atomic.Bool // their deletion has failed
+}
+
+// StoreLog implements raft.LogStore.
+func (l *snapshotLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+
+// StoreLogs implements raft.LogStore.
+func (l *snapshotLog) StoreLogs(logs []*raft.Log) error {
+	if l.unconnected.Load() {
+		if err := l.dropUnconnected(); err != nil {
+			return err
+		}
+	}
+	return l.LogStore.StoreLogs(logs)
+}
+
+func (l *snapshotLog) dropUnconnected() error {
+	err := dropUnconnected(l.LogStore, l.snapshots)
+	l.unconnected.Store(err != nil)
+	return err
 }
 
 // memoryAdapter is a Machine whose log loses its unconnected entries with each snapshot that it
 // restores. Raft also restores one at each start.
 type memoryAdapter struct {
 	Machine
-	entries snapshotLog
+	entries *snapshotLog
 	log     *slog.Logger
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime/debug"
 	"sync"
 	"syscall"
@@ -23,6 +24,7 @@ import (
 type guardedStores struct {
 	raft.LogStore
 	raft.StableStore
+	snapshots raft.SnapshotStore
 	logs      *logSink
 	writeTime prometheus.Observer // of writes of entries
 	// truncating is called before the entries from an index on make way for the leader's. May be nil.
@@ -42,7 +44,10 @@ type guardedStores struct {
 }
 
 func newGuardedStores(s *Stores, logs *logSink, took prometheus.Observer) *guardedStores {
-	return &guardedStores{LogStore: s.Logs, StableStore: s.Stable, logs: logs, writeTime: took, saving: make(chan struct{}, 1)}
+	return &guardedStores{
+		LogStore: s.Logs, StableStore: s.Stable, snapshots: s.Snapshots, logs: logs, writeTime: took,
+		saving: make(chan struct{}, 1), truncated: map[uint64]*raft.Log{},
+	}
 }
 
 // These are raft's keys in the StableStore.
@@ -182,7 +187,7 @@ func (m *guardedStores) StoreLogs(logs []*raft.Log) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.storingSince = (time.Time{}); err == nil {
-		m.truncated = nil
+		clear(m.truncated)
 	}
 	return err
 }
@@ -223,22 +228,43 @@ func (m *guardedStores) DeleteRange(from, to uint64) error {
 	if err != nil {
 		return err
 	}
-	if from > first && to >= last && m.truncating != nil {
+	if from > first && to >= last {
+		return m.truncate(from, to)
+	}
+	if to >= last { // the whole log: either the snapshot has it, or it begins after the snapshot
+		snapshot, err := snapshotEnd(m.snapshots)
+		if err != nil {
+			return err
+		}
+		if from > snapshot.index {
+			return m.truncate(from, to)
+		}
+	}
+	m.mu.Lock()
+	maps.DeleteFunc(m.truncated, func(index uint64, _ *raft.Log) bool { return index <= to })
+	m.mu.Unlock()
+	if last == 0 {
+		return nil
+	}
+	return m.write(func() error { return m.LogStore.DeleteRange(from, to) })
+}
+
+// truncate deletes the end of the log, and keeps it in memory.
+func (m *guardedStores) truncate(from, to uint64) error {
+	if m.truncating != nil {
 		m.truncating(from)
 	}
 	lost := map[uint64]*raft.Log{}
-	for i := from; from > first && to >= last && i <= to; i++ {
+	for i := from; i <= to; i++ {
 		l := new(raft.Log)
 		if m.GetLog(i, l) == nil {
 			lost[i] = l
 		}
 	}
-	err = m.write(func() error { return m.LogStore.DeleteRange(from, to) })
-	if len(lost) > 0 {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.truncated = lost
-	}
+	err := m.write(func() error { return m.LogStore.DeleteRange(from, to) })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.Copy(m.truncated, lost)
 	return err
 }
 
