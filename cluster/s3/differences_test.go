@@ -1,7 +1,8 @@
 package s3
 
 import (
-	"strings"
+	"crypto/md5"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,7 +30,8 @@ func TestAnObjectInPartsHasTheTimeOfItsCompletion(t *testing.T) {
 		var upload struct{ UploadId string }
 		l.ann.send("POST /bucket/k?uploads", "", "X-Amz-Checksum-Algorithm: CRC64NVME").decode(&upload)
 		path := "/bucket/k?uploadId=" + upload.UploadId
-		etag := strings.Join(l.ann.send("PUT "+path+"&partNumber=1", "without a checksum").is(200).Header()["ETag"], "")
+		l.ann.send("PUT "+path+"&partNumber=1", "without a checksum").is(200)
+		etag := fmt.Sprintf("%x", md5.Sum([]byte("without a checksum")))
 		l.names.Advance(time.Hour)
 		l.ann.send("POST "+path, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></CompleteMultipartUpload>").is(200)
 		l.ann.send("HEAD /bucket/k", "").has("Last-Modified: Sat, 01 Jan 2000 01:00:00 GMT")
