@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3error"
@@ -13,12 +14,17 @@ import (
 // Tags come out of a header as they went in, and so does a key out of a listing.
 func FuzzEscapedText(f *testing.F) {
 	f.Add("a b+c/%2F", "&=é\xff")
+	f.Add("\x01", "")
 	f.Fuzz(func(t *testing.T, name, value string) {
 		tags, err := ParseTagHeader("first&" + url.QueryEscape(name) + "=" + url.QueryEscape(value))
-		if err != nil || !slices.Equal(tags, []names.Pair{{Name: "first"}, {Name: name, Value: value}}) {
+		if strings.ContainsFunc(name+value, unicode.IsControl) {
+			if err == nil || s3error.CodeOf(err) != s3error.InvalidTag {
+				t.Fatalf("a control character gets %v", err)
+			}
+		} else if err != nil || !slices.Equal(tags, []names.Pair{{Name: "first"}, {Name: name, Value: value}}) {
 			t.Fatalf("%q, %v", tags, err)
 		}
-		if _, err := ParseTagHeader(name); err != nil && s3error.CodeOf(err) != s3error.InvalidArgument {
+		if _, err := ParseTagHeader(name); err != nil && s3error.CodeOf(err) != s3error.InvalidArgument && s3error.CodeOf(err) != s3error.InvalidTag {
 			t.Fatal(err)
 		}
 		encoded := KeyEncoding("url").Encode(name)
