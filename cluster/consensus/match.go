@@ -11,36 +11,63 @@ import (
 // the entries, and a snapshot leaves those behind. One goroutine uses it: the one that passes on entries
 // and snapshots.
 type logMatch struct {
-	snapshot  logEnd // the last entry of the snapshot that raft has installed last, or has begun with
-	confirmed logEnd // the term of the last leader that has had a success, and the highest index of those
+	snapshot  logEnd // the last entry of this member's newest snapshot; one of its own counts from the next refusal on
+	confirmed logEnd // the term of the last leader, and the highest index up to which its log is known to equal this one
 }
 
 func (m *logMatch) confirm(term, index uint64) {
-	if term > m.confirmed.term || index > m.confirmed.index {
+	if term > m.confirmed.term || term == m.confirmed.term && index > m.confirmed.index {
 		m.confirmed = logEnd{term, index}
 	}
 }
 
-// skipSnapshot takes the entries of the snapshot out of a call that contains its last one. The call then
-// names no previous entry, so raft compares none. Raft would compare with the log from before the
-// snapshot, and refuse every call until its next start.
+func (m *logMatch) isConfirmed(term, index uint64) bool {
+	return term == m.confirmed.term && index <= m.confirmed.index
+}
+
+// skipSnapshot takes the entries of the snapshot out of a call, once the leader has shown its last one. The
+// call then names no previous entry, so raft compares none. Raft would look for them in the log, which has
+// them no longer or has others, and refuse the call.
 func (m *logMatch) skipSnapshot(request *raft.AppendEntriesRequest) {
-	last := slices.IndexFunc(request.Entries, func(l *raft.Log) bool { return m.snapshot == logEnd{l.Term, l.Index} })
-	if last >= 0 || m.snapshot == (logEnd{request.PrevLogTerm, request.PrevLogEntry}) {
-		request.PrevLogEntry, request.PrevLogTerm, request.Entries = 0, 0, request.Entries[last+1:]
+	endsSnapshot := func(l *raft.Log) bool { return m.snapshot == logEnd{l.Term, l.Index} }
+	if m.snapshot == previousEntry(request) || slices.ContainsFunc(request.Entries, endsSnapshot) {
+		m.confirm(request.Term, m.snapshot.index)
 	}
+	if request.PrevLogEntry > m.snapshot.index || !m.isConfirmed(request.Term, m.snapshot.index) {
+		return
+	}
+	skipped := min(m.snapshot.index-request.PrevLogEntry, uint64(len(request.Entries)))
+	request.PrevLogEntry, request.PrevLogTerm, request.Entries = 0, 0, request.Entries[skipped:]
+}
+
+func previousEntry(request *raft.AppendEntriesRequest) logEnd {
+	return logEnd{request.PrevLogTerm, request.PrevLogEntry}
 }
 
 func (in *inbox) forwardEntries(rpc raft.RPC, request *raft.AppendEntriesRequest) {
-	last := request.PrevLogEntry + uint64(len(request.Entries))
+	previous := previousEntry(request)
+	last := previous.index + uint64(len(request.Entries))
 	// Raft would also commit the entries that follow the call's. They may be those of a deposed leader.
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
 	in.match.skipSnapshot(request)
 	response := in.exchange(rpc)
 	if r, ok := response.Response.(*raft.AppendEntriesResponse); ok && r.Success {
 		in.match.confirm(request.Term, last)
+	} else {
+		in.noteRefusal(request.Term, previous)
 	}
 	rpc.RespChan <- response
+}
+
+// noteRefusal prepares for the leader's next calls. It goes back by one entry with each refusal, whatever the
+// cause, and at last sends its snapshot.
+func (in *inbox) noteRefusal(term uint64, previous logEnd) {
+	if _, own := in.group.ends(); own.Index > in.match.snapshot.index {
+		in.match.snapshot = logEnd{own.Term, own.Index}
+	}
+	if in.hasEntry(term, previous) {
+		in.match.confirm(term, previous.index)
+	}
 }
 
 // forwardSnapshot passes on a snapshot, unless this member has its last entry. Raft would take the Machine
@@ -62,7 +89,7 @@ func (in *inbox) forwardSnapshot(rpc raft.RPC, request *raft.InstallSnapshotRequ
 
 // hasEntry reports whether this member has an entry of the leader of a term, in its log or in a snapshot.
 func (in *inbox) hasEntry(term uint64, entry logEnd) bool {
-	if confirmed := in.match.confirmed; term == confirmed.term && entry.index <= confirmed.index {
+	if entry == in.match.snapshot || in.match.isConfirmed(term, entry.index) {
 		return true
 	}
 	var log raft.Log

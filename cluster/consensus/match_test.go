@@ -70,6 +70,44 @@ func TestAnOldSnapshotTakesNoMachineBack(t *testing.T) {
 	}
 }
 
+// A member has a snapshot of its own that ends at index 4, and after it only an entry of a deposed leader.
+// The next leader goes back until its entries are taken.
+func TestAMemberTakesEntriesAfterItsOwnSnapshot(t *testing.T) {
+	t.Parallel()
+	for name, story := range map[string]func(follower, next *peer, disk *fullDisk){
+		"at its end": func(follower, next *peer, _ *fullDisk) {
+			next.send(follower, 3, logEnd{2, 4}, 5, "d")
+		},
+		"after an older snapshot": func(follower, next *peer, disk *fullDisk) {
+			disk.full.Store(true)
+			if next.trySend(follower, 3, logEnd{2, 4}, 5, "d") == nil {
+				next.t.Fatal("a full disk has taken the entry")
+			}
+			disk.full.Store(false)
+			next.sendSnapshot(follower, 3, logEnd{2, 2}, "a")
+			follower.hasApplied("a", "b", "c")
+			next.send(follower, 3, logEnd{2, 2}, 5, "in the snapshot")
+			next.send(follower, 3, logEnd{2, 3}, 5, "in the snapshot", "d")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				disk := &fullDisk{InmemStore: raft.NewInmemStore()}
+				follower, old, next := newLoneFollower(t, raft.NewInmemStore(), func(o *Options) { o.Stores.Logs, o.TrailingLogs = disk, 1 })
+				old.send(follower, 2, logEnd{1, 1}, 4, "a", "b", "c", "never committed")
+				if err := follower.raft.Snapshot().Error(); err != nil {
+					t.Fatal(err)
+				}
+				if next.trySend(follower, 3, logEnd{3, 5}, 5) == nil {
+					t.Fatal("an entry of another term is taken for the previous one")
+				}
+				story(follower, next, disk)
+				follower.hasApplied("a", "b", "c", "d")
+			})
+		})
+	}
+}
+
 // failingLog is a log whose writes or deletions fail on demand.
 type failingLog struct {
 	fullDisk

@@ -60,12 +60,19 @@ func (p Position) After(q Position) bool {
 
 // LastPosition returns the end of this member's log, or of its snapshot.
 func (g *Group) LastPosition() Position {
+	log, snapshot := g.ends()
+	if snapshot.Index > log.Index {
+		return snapshot
+	}
+	return log
+}
+
+// ends returns the end of the log, and that of the snapshot which raft has taken or restored last. The
+// store may have a newer snapshot that could not be restored.
+func (g *Group) ends() (log, snapshot Position) {
 	stats := g.raft.Stats() // raft publishes the terms nowhere else
 	number := func(key string) uint64 { n, _ := strconv.ParseUint(stats[key], 10, 64); return n }
-	if number("last_snapshot_index") > number("last_log_index") {
-		return Position{number("last_snapshot_term"), number("last_snapshot_index")}
-	}
-	return Position{number("last_log_term"), number("last_log_index")}
+	return Position{number("last_log_term"), number("last_log_index")}, Position{number("last_snapshot_term"), number("last_snapshot_index")}
 }
 
 func (g *Group) member(raftID string) (Member, bool) {
