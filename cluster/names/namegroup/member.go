@@ -115,6 +115,9 @@ func (m *Member) Group() *consensus.Group { return m.group }
 // DB is for status. Its rows may be out of date; see Client.Snapshot.
 func (m *Member) DB() *namedb.DB { return m.db }
 
+// NearlyFull reports whether this member's disk should take no more names.
+func (m *Member) NearlyFull() bool { return m.opt.NearlyFull() }
+
 // Failed returns a channel that is closed when the member stops by itself, because its disk fails
 // or hangs, or because it cannot apply an entry. Nothing else stops with it (rule N11). The caller
 // closes it, and may open it again.
