@@ -78,6 +78,8 @@ type Options struct {
 	Lead func(ctx context.Context, store string)
 	// Sweep says what holds that work up. May be nil.
 	Sweep func() cluster.S3Sweep
+	// NearlyFull replaces the measurement of the disk, for tests. May be nil.
+	NearlyFull func() bool
 }
 
 // checkInterval is how often a leader looks for changes that nothing signals.
@@ -308,7 +310,7 @@ func (r *Role) openMember(f namepeer.Founding, onDamage func()) (*namegroup.Memb
 		return cluster.Node{}
 	}
 	return namegroup.Open(namegroup.Options{
-		Dir: r.dirs.memberDir(dirOf(f)), Founding: f, Peers: r.calls, Clock: r.opts.Clock, Metrics: r.metrics, Log: r.opts.Log,
+		Dir: r.dirs.memberDir(dirOf(f)), Founding: f, Peers: r.calls, Clock: r.opts.Clock, Metrics: r.metrics, Log: r.opts.Log, NearlyFull: r.opts.NearlyFull,
 		Raft: consensus.Options{
 			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) {

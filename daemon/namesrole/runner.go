@@ -179,7 +179,7 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 		_ = group.AwaitApplied(ctx, req.Await) // Applied tells
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
-		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.DB().NearlyFull(), Damage: r.scrubber.found()}
+		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.NearlyFull(), Damage: r.scrubber.found()}
 	if rep.Leads {
 		rep.Contents = r.contents(m)
 	}
