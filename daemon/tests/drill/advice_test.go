@@ -472,7 +472,10 @@ func (a advice) recoverNames() bool {
 // recoverOn types the command of the advice on a stopped master. It returns the error, if any.
 func (a advice) recoverOn(h *host, flags ...string) (stderr string) {
 	h.reap()
-	args := slices.Concat(strings.Fields(a.Command)[1:], flags, []string{"--yes", "--config", h.configFile()})
+	args := slices.Concat(strings.Fields(a.Command)[1:], flags, []string{"--config", h.configFile()})
+	_, preview, _ := a.operator.exec(h.fs(), args...)
+	a.journal.note("$ weedd %s\n%s", strings.Join(args, " "), preview)
+	args = append(args, "--yes")
 	stdout, stderr, code := a.operator.exec(h.fs(), args...)
 	a.journal.note("$ weedd %s\n%s%sexit code %d", strings.Join(args, " "), stdout, stderr, code)
 	if code != 0 {
@@ -480,7 +483,10 @@ func (a advice) recoverOn(h *host, flags ...string) (stderr string) {
 	}
 	if slices.Contains(args, "--empty-names") {
 		h.lacksNames = true
+	} else {
+		a.checkDropsAreTold(h, preview, string(stdout))
 	}
+	h.doomedUploads = 0
 	a.allowForgetting(h.namesKeptUntil())
 	return ""
 }

@@ -40,6 +40,9 @@ type host struct {
 	wasLeftBehind  bool      // it once had no power for so long that its volumes went on without it
 	lacksNames     bool      // in this chapter it has had no names of S3, or damaged ones
 	hasCrashImage  bool      // see freezeNames
+	doomedUploads  int       // acknowledged ones behind a damaged entry of its log of the names
+
+	namesNearlyFull atomic.Bool
 
 	process *process   // nil while weedd does not run
 	ended   []*process // whose goroutines may not have returned yet
@@ -146,6 +149,7 @@ func (h *host) start() {
 	o := daemon.Options{
 		Log: h.w.journal.logger(h.String(), &p.dead), Version: "drill", Memory: 1 << 30, VolumeFiles: h.w.shape.openFiles, Reload: p.reload,
 		Net: p.net, FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return h.w.now().Add(ahead) },
+		NamesNearlyFull: h.namesNearlyFull.Load,
 	}
 	if h.w.shape.small {
 		o.MinFree = smallMinFree

@@ -69,6 +69,9 @@ func (a advice) repairObjects() bool {
 		if code == 0 {
 			a.fail(checkAdvice, "the advised restore succeeds, and %s/%s still lacks the blob %s, which a backup has", m.Bucket, m.Key, m.Blob)
 		}
+		if _, kept := a.findSaved([]collector.Missing{m}, b.readObjectsLocked(b.runs...)); !kept {
+			a.fail(checkBackup, "%s/%s lacks the blob %s, and a prune has removed the last backup that had it", m.Bucket, m.Key, m.Blob)
+		}
 		a.journal.note("a backup had %s/%s, so its loss is not accepted", m.Bucket, m.Key)
 		return true
 	}

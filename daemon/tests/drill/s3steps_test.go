@@ -27,6 +27,13 @@ import (
 func (h *host) namesDir() string    { return filepath.Join(h.dataDir(), "names") }
 func (h *host) gatewayAddr() string { return h.ip.String() + ":9000" }
 
+// namesFiles returns the paths in the directory of the member that match a pattern.
+func (h *host) namesFiles(pattern string) []string {
+	paths, err := filepath.Glob(filepath.Join(h.namesDir(), "*", "member", pattern))
+	h.w.must(err)
+	return paths
+}
+
 func (w *world) masters() []*host {
 	return slices.DeleteFunc(w.present(), func(h *host) bool { return !h.master })
 }
@@ -135,10 +142,7 @@ func damageNames(w *world, h *host, s step) {
 	h = w.master(h)
 	h.kill()
 	h.reap()
-	pattern := choose(s.pick, "raft.db", "rows/MANIFEST-*", "raft-id")
-	paths, err := filepath.Glob(filepath.Join(h.namesDir(), "*", "member", pattern))
-	w.must(err)
-	for _, path := range paths {
+	for _, path := range h.namesFiles(choose(s.pick, "raft.db", "rows/MANIFEST-*", "raft-id")) {
 		w.journal.note("destroy %s", path)
 		if info, err := os.Stat(path); err == nil && s.pick/3%2 == 0 {
 			w.must(os.WriteFile(path, randomData(w.s3.random, int(info.Size())), 0o600))
@@ -150,21 +154,25 @@ func damageNames(w *world, h *host, s step) {
 	w.startLater(min(s.lasts, 3*time.Second), h)
 }
 
-// outrunMaster kills a master, and lets the log of the names grow until that needs a checkpoint. The
-// entries delete long keys that do not exist. They bypass the gateway, whose XML would cost most of the time.
-func outrunMaster(w *world, h *host, _ step) {
-	const entries = 72 // of 1 MB; the log keeps 64 MiB
-	h = w.master(h)
-	h.kill()
-	w.sleep(11 * time.Second) // the log keeps more for a member that has answered lately
-	other := find(w.masters(), (*host).responsive)
+// growLog adds entries of 1 MB to the log of the names. They delete long keys that do not exist, and bypass
+// the gateway, whose XML would cost most of the time.
+func (w *world) growLog(entries int) {
+	h := find(w.masters(), (*host).responsive)
 	deletions := slices.Repeat([]names.Deletion{{Key: strings.Repeat("x", 1024)}}, names.MaxPage)
 	for range entries {
-		_, err := other.process.daemon.Load().Names().Store().Do(context.Background(), names.Command{
+		_, err := h.process.daemon.Load().Names().Store().Do(context.Background(), names.Command{
 			Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: bucketName}, DeleteObjects: &names.DeleteObjects{Objects: deletions},
 		})
 		w.must(err)
 	}
+}
+
+// outrunMaster kills a master, and lets the log of the names grow until that needs a checkpoint.
+func outrunMaster(w *world, h *host, _ step) {
+	h = w.master(h)
+	h.kill()
+	w.sleep(11 * time.Second) // the log keeps more for a member that has answered lately
+	w.growLog(72)             // it keeps 64 MiB
 	w.sleep(2 * time.Second)
 	installed := w.journal.installed.Load()
 	h.start()
@@ -268,6 +276,14 @@ func killUpload(w *world, h *host, s step) {
 	})
 	w.sleep(500 * time.Millisecond)
 	kill(w, h, s)
+}
+
+// damageObject stores an object, and damages each copy of it before any backup has it.
+func damageObject(w *world, _ *host, s step) {
+	body := randomData(w.s3.random, 1000)
+	if w.s3.ready.Load() && w.s3.put(choose(s.pick, w.addresses.Load().gateways...), w.objects.newFolder(), access{}, s3Request{body: body}) {
+		w.flipAllCopies(contentOf(body))
+	}
 }
 
 // changeBucket gives the collection of the objects shards, or another replication.

@@ -24,7 +24,7 @@ var explainedBy = map[cause][]string{
 	damaged:     warnings.Damaged,
 	restored:    slices.Concat(warnings.Restored, entriesDropped),
 	stateLost:   slices.Concat(warnings.StateLost, []string{"the recovered names of S3 are not used"}), // the others still have theirs
-	namesLost:   warnings.NamesLost,
+	namesLost:   slices.Concat(warnings.NamesLost, []string{"the scrub has found damage in this master's names"}),
 	powerLost:   warnings.CopyDiffers,
 	wrongClock:  warnings.WrongClock,
 }
