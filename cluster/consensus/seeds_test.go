@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -325,12 +326,15 @@ func (h *simHost) setProcess(p *simProcess) {
 // run starts the member again and again, until ctx ends.
 func (h *simHost) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		p, err := h.open()
-		if err != nil {
+		switch p, err := h.open(); {
+		case err == nil:
+			h.serve(ctx, p)
+		case h.w.onDisk && errors.Is(err, syscall.ENOSPC): // its owner opens it again (rule N11)
+			h.w.note("%s does not start: %v", h.name, err)
+		default:
 			h.w.fail("%s does not start: %v", h.name, err)
 			return
 		}
-		h.serve(ctx, p)
 		pause(ctx, h.w.faultTime())
 	}
 }
