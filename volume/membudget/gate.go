@@ -17,7 +17,8 @@ import (
 // A charge is granted while less than the limit is in use, so the last one may exceed the
 // limit, and no request is too large. Requests that wait for more could fill the gate with
 // what they hold already. So one of them at a time goes on beyond the limit until it ends.
-// Safe for concurrent use.
+//
+// If the charges have owners, the gate is divided among them; see Owner. Safe for concurrent use.
 type Gate struct {
 	limit     atomic.Int64 // 0 for no limit
 	hold      atomic.Int64 // how long a request may wait, in nanoseconds
@@ -27,14 +28,15 @@ type Gate struct {
 	waiters atomic.Int64 // see Waiting
 
 	mu        sync.Mutex
-	wakeup    chan struct{} // closed when a request that waits may go on; nil while nobody waits
-	hasWakeup atomic.Bool   // wakeup is not nil; set under mu
+	owned     holdings                // without the charges that have no owner
+	wakeups   map[Owner]chan struct{} // each is closed when a waiting request of its owner may go on
+	hasWakeup atomic.Bool             // wakeups is not empty; set under mu
 }
 
 // NewGate makes a gate for that many bytes, 0 for no limit. A request waits there up to
 // hold (limits.hold). The gate counts the bytes in use in gauge, which may be nil.
 func NewGate(bytes int64, hold time.Duration, gauge *atomic.Int64) *Gate {
-	g := &Gate{used: cmp.Or(gauge, new(atomic.Int64))}
+	g := &Gate{used: cmp.Or(gauge, new(atomic.Int64)), owned: holdings{}, wakeups: map[Owner]chan struct{}{}}
 	g.Set(bytes, hold)
 	return g
 }
@@ -55,19 +57,48 @@ func (g *Gate) isFull(used int64) bool {
 	return bytes > 0 && used >= bytes
 }
 
-// wakeupChannel returns a channel that is closed when a request that waits may go on.
-func (g *Gate) wakeupChannel() <-chan struct{} {
+// isFullForLocked reports whether a full gate is also full for an owner. What another owner holds
+// beyond the limit does not count, or it would use up the discount.
+func (g *Gate) isFullForLocked(owner Owner) bool {
+	if owner == "" {
+		return true
+	}
+	var others int64
+	for other, n := range g.owned {
+		if other != owner {
+			others += min(n, g.limit.Load())
+		}
+	}
+	return g.isFull(g.owned[owner] + others - discount(others))
+}
+
+// wakeupChannel returns a channel that is closed when a waiting request of an owner may go on.
+func (g *Gate) wakeupChannel(owner Owner) <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.wakeup == nil {
-		g.wakeup = make(chan struct{})
+	if g.wakeups[owner] == nil {
+		g.wakeups[owner] = make(chan struct{})
 		g.hasWakeup.Store(true)
 	}
-	return g.wakeup
+	return g.wakeups[owner]
+}
+
+// wakeLocked wakes the waiting requests: all, or those whose owners have room in a full gate.
+func (g *Gate) wakeLocked(all bool) {
+	for owner, wakeup := range g.wakeups {
+		if all || !g.isFullForLocked(owner) {
+			close(wakeup)
+			delete(g.wakeups, owner)
+		}
+	}
+	g.hasWakeup.Store(len(g.wakeups) > 0)
 }
 
 // GateCharge is one request's share of a Gate. It is used by one goroutine, which calls End.
 type GateCharge struct {
+	// Owner may be set while the charge is empty. Either all charges of a gate have one, or none has.
+	Owner Owner
+
 	gate        *Gate
 	held        int64
 	begun       bool // the request holds memory while it waits
@@ -79,7 +110,7 @@ func (g *Gate) NewCharge() GateCharge { return GateCharge{gate: g} }
 
 // Child returns an empty charge for another goroutine of the same request. c must have been
 // charged only once.
-func (c *GateCharge) Child() GateCharge { return GateCharge{gate: c.gate, begun: true} }
+func (c *GateCharge) Child() GateCharge { return GateCharge{Owner: c.Owner, gate: c.gate, begun: true} }
 
 // Add waits until the request may take n more bytes. Errors are volume.ErrBusy, and those
 // of ctx.
@@ -93,7 +124,7 @@ func (c *GateCharge) Add(ctx context.Context, n int64) error {
 	g.waiters.Add(1)
 	defer g.waiters.Add(-1)
 	for {
-		wakeup := g.wakeupChannel()
+		wakeup := g.wakeupChannel(c.Owner)
 		if c.tryAdd(n) { // the gate may have opened before it was known that somebody waits
 			return nil
 		}
@@ -109,10 +140,25 @@ func (c *GateCharge) Add(ctx context.Context, n int64) error {
 
 // tryAdd charges n bytes if that is possible now.
 func (c *GateCharge) tryAdd(n int64) bool {
+	if c.Owner == "" {
+		return c.take(n)
+	}
+	g := c.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !c.take(n) {
+		return false
+	}
+	g.owned.add(c.Owner, n)
+	return true
+}
+
+// take is tryAdd without the owner's account. It needs the lock only if there is an owner.
+func (c *GateCharge) take(n int64) bool {
 	g := c.gate
 	for {
 		used := g.used.Load()
-		if g.isFull(used) && !c.mayOverdraw {
+		if g.isFull(used) && !c.mayOverdraw && g.isFullForLocked(c.Owner) {
 			if c.mayOverdraw = c.begun && g.overdrawn.CompareAndSwap(false, true); !c.mayOverdraw {
 				return false
 			}
@@ -126,23 +172,23 @@ func (c *GateCharge) tryAdd(n int64) bool {
 
 // End gives everything back.
 func (c *GateCharge) End() {
-	g, held, over := c.gate, c.held, c.mayOverdraw
+	g, owner, held, over := c.gate, c.Owner, c.held, c.mayOverdraw
 	if held == 0 {
 		return
 	}
-	*c = GateCharge{gate: g}
+	*c = GateCharge{Owner: owner, gate: g}
 	used := g.used.Add(-held)
 	if over {
 		g.overdrawn.Store(false)
 	}
-	if g.isFull(used) && !over || !g.hasWakeup.Load() {
+	opened := over || !g.isFull(used)
+	if owner == "" && !(opened && g.hasWakeup.Load()) {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.wakeup != nil {
-		close(g.wakeup)
-		g.wakeup = nil
-		g.hasWakeup.Store(false)
+	if owner != "" {
+		g.owned.add(owner, -held)
 	}
+	g.wakeLocked(opened)
 }

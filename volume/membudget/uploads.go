@@ -30,6 +30,9 @@ import (
 // An upload that needs over half of the budget is charged half of it, and only one such
 // runs at a time.
 //
+// The share of clients is divided among owners; see Owner. A new upload does not wait behind those
+// of an owner that holds more than its own.
+//
 // Backups and restores run in the background: they hold memory for long, so they use the
 // share of clients, and no upload waits behind one that waits. Safe for concurrent use.
 type Uploads struct {
@@ -44,6 +47,7 @@ type Uploads struct {
 	total   int64           // 0 for no limit
 	hold    time.Duration   // how long a new upload may wait for memory
 	used    [2]int64        // by uploadSource
+	owned   holdings        // of used[fromClient]
 	active  int             // uploads of clients that hold memory
 	large   *UploadCharge   // the one that needs over half
 	waiting []*UploadCharge // longest waiting first
@@ -83,7 +87,7 @@ const (
 // NewUploads makes a budget of total bytes, 0 for no limit. A new upload waits up to hold
 // (limits.hold) for memory, and then gets volume.ErrBusy.
 func NewUploads(total int64, hold time.Duration) *Uploads {
-	return &Uploads{total: total, hold: hold, work: NewGate(total/workShare, math.MaxInt64, nil)}
+	return &Uploads{total: total, hold: hold, owned: holdings{}, work: NewGate(total/workShare, math.MaxInt64, nil)}
 }
 
 // Set changes what NewUploads was given. Uploads that have begun go on.
@@ -111,6 +115,7 @@ type UploadCharge struct {
 	budget     *Uploads
 	ctx        context.Context // of the upload
 	source     uploadSource
+	owner      Owner
 	background bool          // see AdmitBackground
 	continues  bool          // see AdmitPiece
 	gauge      *atomic.Int64 // shows the bytes held; nil for none
@@ -147,8 +152,9 @@ func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error
 
 // AdmitPiece is Admit for one of the pieces in which a client's upload is stored. It waits for a buffer
 // of first bytes, which may grow to all. A piece that continues an upload waits until ctx ends.
+// The piece belongs to the owner of ctx.
 func (b *Uploads) AdmitPiece(ctx context.Context, first, all int64, continues bool) (*UploadCharge, error) {
-	c := &UploadCharge{budget: b, ctx: ctx, source: fromClient, continues: continues, startedAt: time.Now()}
+	c := &UploadCharge{budget: b, ctx: ctx, source: fromClient, owner: ownerOf(ctx), continues: continues, startedAt: time.Now()}
 	if _, err := c.reserve(first, all, 0); err != nil {
 		return nil, err
 	}
@@ -323,6 +329,7 @@ func (b *Uploads) setHeldLocked(c *UploadCharge, n int64) {
 		if b.active += change; c.background {
 			b.background += change
 		}
+		b.owned.add(c.owner, n-c.held)
 	}
 	if n != c.held && c.held > largeBuffer { // a buffer that grows is replaced by a new one
 		b.addGarbageLocked(c.held)
@@ -378,7 +385,7 @@ func (b *Uploads) grantLocked(c *UploadCharge) int64 {
 			cost = b.total / 2
 		}
 		step := n < c.fullBuffer || c.background && b.background > 0
-		if more := cost - c.held; b.total == 0 || more <= 0 || b.fitsLocked(c.source, more, step) {
+		if more := cost - c.held; b.total == 0 || more <= 0 || b.fitsLocked(c, more, step) {
 			if b.total > 0 && cost == b.total/2 {
 				b.large = c
 			}
@@ -391,14 +398,17 @@ func (b *Uploads) grantLocked(c *UploadCharge) int64 {
 
 // fitsLocked reports whether the budget allows more bytes, which are a step of an
 // upload or all that it still needs.
-func (b *Uploads) fitsLocked(from uploadSource, more int64, step bool) bool {
+func (b *Uploads) fitsLocked(c *UploadCharge, more int64, step bool) bool {
 	nodes, clients := b.used[fromNode], b.used[fromClient]
+	if c.source == fromClient && !step { // steps get no discount: they must leave room for uploads to finish
+		clients -= discount(clients - b.owned[c.owner])
+	}
 	switch {
-	case from == fromNode && nodes+more <= b.total/4:
+	case c.source == fromNode && nodes+more <= b.total/4:
 		return true
 	case nodes+clients+more > b.total:
 		return false
-	case from == fromNode:
+	case c.source == fromNode:
 		return b.countStuckLocked() == 0
 	case step:
 		return clients+more <= (b.total-b.total/4)/2
@@ -419,26 +429,40 @@ func (b *Uploads) countStuckLocked() (n int) {
 // hasQueueLocked reports whether a new upload has to wait behind others: those that have
 // begun go first.
 func (b *Uploads) hasQueueLocked(c *UploadCharge) bool {
-	return slices.ContainsFunc(b.waiting, func(w *UploadCharge) bool { return c.background || !w.background && w.source == c.source })
+	owned := b.owned[c.owner]
+	return slices.ContainsFunc(b.waiting, func(w *UploadCharge) bool {
+		return c.background || !w.background && w.source == c.source && owned >= b.barLocked(w)
+	})
+}
+
+// noBar lets every new upload start.
+const noBar = math.MaxInt64
+
+// barLocked returns the bar that w sets while it waits: a new upload may overtake it only if its
+// owner holds less than that. None overtakes an upload without an owner, which may be so large
+// that pieces would never leave room for it.
+func (b *Uploads) barLocked(w *UploadCharge) int64 {
+	if w.owner == "" {
+		return 0
+	}
+	return b.owned[w.owner]
 }
 
 // resumeWaitingLocked resumes the waiting uploads that now fit. Those that have begun
-// come first, and may overtake each other. New ones keep their order. New ones of clients
-// only start when none that has begun is waiting. Those in the background come last.
+// come first, and may overtake each other. New ones keep their order, and those of clients
+// stay behind those that have begun, unless they are below the bar. Those in the background come last.
 func (b *Uploads) resumeWaitingLocked() {
 	if len(b.waiting) == 0 {
 		return
 	}
-	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held > 0 })
-	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == fromNode })
-	switch stuck := b.countStuckLocked(); {
-	case stuck == 0:
-		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == fromClient && !c.background })
-	case stuck == b.active && b.used[fromNode] <= b.total/4: // nobody will give anything back
+	bar := b.grantWaitingLocked(noBar, func(c *UploadCharge) bool { return c.held > 0 })
+	b.grantWaitingLocked(noBar, func(c *UploadCharge) bool { return c.held == 0 && c.source == fromNode })
+	b.grantWaitingLocked(bar, func(c *UploadCharge) bool { return c.held == 0 && c.source == fromClient && !c.background })
+	if stuck := b.countStuckLocked(); stuck > 0 && stuck == b.active && b.used[fromNode] <= b.total/4 { // nobody will give anything back
 		b.abortSlowestLocked()
 	}
 	if b.countWaitingLocked() == 0 {
-		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.background })
+		b.grantWaitingLocked(noBar, func(c *UploadCharge) bool { return c.background })
 	}
 }
 
@@ -454,19 +478,19 @@ func (b *Uploads) abortSlowestLocked() {
 }
 
 // grantWaitingLocked goes through the selected waiting uploads in their order, and resumes
-// those that fit.
-func (b *Uploads) grantWaitingLocked(selected func(*UploadCharge) bool) {
-	full := false
+// those that fit. New ones must be below the bar. It returns the bar that the others leave.
+func (b *Uploads) grantWaitingLocked(bar int64, selected func(*UploadCharge) bool) int64 {
 	b.waiting = slices.DeleteFunc(b.waiting, func(c *UploadCharge) bool {
-		if !selected(c) || full && c.held == 0 {
+		if !selected(c) || c.held == 0 && b.owned[c.owner] >= bar {
 			return false
 		}
 		n := b.grantLocked(c)
 		if n == 0 {
-			full = true
+			bar = min(bar, b.barLocked(c))
 			return false
 		}
 		c.granted <- n
 		return true
 	})
+	return bar
 }
