@@ -233,12 +233,17 @@ func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route) erro
 		if err := g.checkPause(w, r, accessKey, verify); err != nil {
 			return err
 		}
-		return g.keys.authenticateAtLeader(r, accessKey, verify)
+		if err := g.keys.authenticateAtLeader(r, accessKey, verify); err != nil {
+			return err
+		}
+		r.ChargeCaller()
+		return nil
 	}
 	run := func(authenticate func(*s3request.Request, string, func(string) error) error) error {
 		if err := authenticate(r, r.Claim.AccessKey, r.Claim.Verify); err != nil {
 			return err
 		}
+		r.ChargeCaller()
 		if err := checkExpectedOwner(r, g.names); err != nil {
 			return err
 		}

@@ -1,6 +1,19 @@
 package s3request
 
-import "weedd/cluster/names"
+import (
+	"weedd/cluster/names"
+	"weedd/volume/membudget"
+)
+
+// ChargeCaller makes Caller the owner of the memory for the request's upload and documents. All
+// anonymous callers are one owner, since addresses are cheap.
+func (r *Request) ChargeCaller() {
+	owner := membudget.Owner("s3:" + r.Caller.AccessKey)
+	r.HTTP = r.HTTP.WithContext(membudget.WithOwner(r.Context(), owner))
+	if r.Memory != nil {
+		r.Memory.Owner = owner
+	}
+}
 
 // reserve waits until the request may use n more bytes for its documents.
 func (r *Request) reserve(n int) error {
