@@ -1,0 +1,168 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weedd/cluster/s3/signature"
+	"weedd/volume/testkit"
+)
+
+const (
+	slowUploads = 1000
+	slowRounds  = 5
+)
+
+var slowSigner = signature.Signer{AccessKey: "SLOW", Secret: strings.Repeat("slow", 10)}
+
+// BenchmarkSlowUploads compares the latency of one key's requests with and without a thousand slow
+// uploads of another key, in turns. The node has 512 MiB, so those ask for more memory than there is.
+func BenchmarkSlowUploads(b *testing.B) {
+	b.Setenv("GOMEMLIMIT", "512MiB")
+	n := newS3Node(b, scratchDir(b, b.TempDir()), "127.0.24.6", "")
+	n.createBucket()
+	n.createSlowBucket()
+	requests := []struct {
+		name, method, target string
+		body                 []byte
+	}{
+		{"PUT of 1 KiB", http.MethodPut, "/small", make([]byte, 1<<10)},
+		{"GET of 1 KiB", http.MethodGet, "/small", nil},
+		{"PUT of 4 MiB", http.MethodPut, "/large", make([]byte, 4*mib)},
+		{"GET of 4 MiB", http.MethodGet, "/large", nil},
+		{"listing", http.MethodGet, "?list-type=2", nil},
+	}
+	usual, beside := make([]timings, len(requests)), make([]timings, len(requests))
+	measure := func(into []timings) {
+		for i, r := range requests {
+			into[i].add(func() error {
+				_, err := n.call(r.method, r.target, r.body)
+				return err
+			})
+		}
+	}
+	var refused int64
+	for range slowRounds {
+		n.awaitWaiting(`0`)
+		measure(usual)
+		hangUp := n.beginSlowUploads()
+		n.awaitWaiting(`[5-9]\d\d`)
+		<-time.After(2 * time.Second) // their first bytes have been read
+		measure(beside)
+		refused += hangUp()
+	}
+	for i, r := range requests {
+		ratio := float64(beside[i].quantile(0.5)) / float64(usual[i].quantile(0.5))
+		fmt.Printf("%s: ratio of medians %.2f\n  usually %v\n  beside slow uploads %v\n", r.name, ratio, &usual[i], &beside[i])
+	}
+	load, err := os.ReadFile("/proc/loadavg")
+	must(b, err)
+	fmt.Printf("%d slow uploads were refused and begun again; %s; load %s", refused, n.usage(), load)
+}
+
+// timings are those of one kind of request. Failed ones count too.
+type timings struct {
+	took   []time.Duration
+	failed int
+}
+
+// add repeats a request for 0.3 s.
+func (t *timings) add(request func() error) {
+	for start := time.Now(); time.Since(start) < 300*time.Millisecond; {
+		began := time.Now()
+		if request() != nil {
+			t.failed++
+		}
+		t.took = append(t.took, time.Since(began))
+	}
+	slices.Sort(t.took)
+}
+
+func (t *timings) quantile(q float64) time.Duration {
+	return t.took[int(q*float64(len(t.took)))].Round(time.Microsecond)
+}
+
+func (t *timings) String() string {
+	return fmt.Sprintf("median %v, 99%% within %v, %d of %d failed", t.quantile(0.5), t.quantile(0.99), t.failed, len(t.took))
+}
+
+func (n *s3Node) createSlowBucket() {
+	secret := filepath.Join(n.Dir, "slow-secret")
+	must(n.b, os.WriteFile(secret, []byte(slowSigner.Secret), 0o600))
+	must(n.b, n.command("s3", "key", "add", "slow", "--access-key", slowSigner.AccessKey, "--secret-file", secret).Run())
+	_, err := fetch(n.slowPut(n.b.Context(), "/slow", nil))
+	must(n.b, err)
+}
+
+func (n *s3Node) slowPut(ctx context.Context, target string, body io.Reader) *http.Request {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+n.host+":9000"+target, body)
+	must(n.b, err)
+	slowSigner.Sign(req, time.Now())
+	return req
+}
+
+// beginSlowUploads keeps uploads open that send 128 KiB and then 2 KiB a second. One that is refused
+// begins again; hangUp returns how often.
+func (n *s3Node) beginSlowUploads() (hangUp func() int64) {
+	ctx, cancel := context.WithCancel(n.b.Context())
+	beginning := make([]byte, 128<<10)
+	var refused atomic.Int64
+	var running sync.WaitGroup
+	for i := range slowUploads {
+		<-time.After(time.Millisecond) // so their later bytes are spread over each second
+		running.Go(func() {
+			for ctx.Err() == nil {
+				req := n.slowPut(ctx, fmt.Sprint("/slow/", i), io.MultiReader(bytes.NewReader(beginning), trickle{}))
+				req.ContentLength = 1 << 30
+				if res, err := s3Client.Do(req); err == nil {
+					res.Body.Close()
+				}
+				if ctx.Err() == nil {
+					refused.Add(1)
+				}
+			}
+		})
+	}
+	return func() int64 {
+		cancel()
+		running.Wait()
+		return refused.Load()
+	}
+}
+
+// trickle gives 2 KiB a second.
+type trickle struct{}
+
+func (trickle) Read(p []byte) (int, error) {
+	<-time.After(time.Second)
+	return min(len(p), 2<<10), nil
+}
+
+// awaitWaiting waits until the number of uploads that wait for memory matches a pattern.
+func (n *s3Node) awaitWaiting(pattern string) {
+	line := regexp.MustCompile(`(?m)^weedd_requests_waiting\{.*"memory"\} ` + pattern + `$`)
+	testkit.Await(n.b, "the metrics match "+line.String(), func() error {
+		req, err := http.NewRequest(http.MethodGet, "http://"+n.host+":9333/metrics", nil)
+		must(n.b, err)
+		metrics, err := fetch(req)
+		if err == nil && !line.Match(metrics) {
+			return errors.New("they do not")
+		}
+		return err
+	})
+}
