@@ -70,5 +70,7 @@ contents:
   - {src: packaging/one-node.toml, dst: /usr/share/doc/weedd/examples/one-node.toml, file_info: {mode: 0644}}
   - {src: packaging/systemd/disks.conf, dst: /usr/share/doc/weedd/examples/disks.conf, file_info: {mode: 0644}}
   - {src: packaging/haproxy/weedd.cfg, dst: /usr/share/doc/weedd/examples/haproxy.cfg, file_info: {mode: 0644}}
+  - {src: packaging/nginx/weedd.conf, dst: /usr/share/doc/weedd/examples/nginx.conf, file_info: {mode: 0644}}
+  - {src: packaging/caddy/Caddyfile, dst: /usr/share/doc/weedd/examples/Caddyfile, file_info: {mode: 0644}}
   - {src: packaging/logrotate.conf, dst: /usr/share/doc/weedd/examples/logrotate.conf, file_info: {mode: 0644}}
   - {src: packaging/systemd/backup.env, dst: /usr/share/doc/weedd/examples/backup.env, file_info: {mode: 0644}}

@@ -122,7 +122,7 @@ func TestE2E(t *testing.T) {
 	run("a backup outlives a kill, and fills a new node", backingUp)
 	run("the tools fetch the tokens they need", toolsWithTokens)
 	run("other people's programs are served", otherPrograms)
-	run("HAProxy gives clients of S3 one address", balancer)
+	run("a proxy gives clients of S3 one address", behindProxies)
 	run("the lane is switched, and left, without a lost request", laneUnderLoad)
 	run("commands of SeaweedFS work as typed", typing)
 	run("the page, in a browser", pages)

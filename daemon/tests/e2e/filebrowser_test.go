@@ -29,8 +29,8 @@ func fileBrowser(t *testing.T, binary string) {
 	behind.env = []string{"WEEDD_S3_PUBLIC_URL=http://" + behind.addr + "0:9080"}
 	c.start(t)
 	setup := map[string]string{"chromium": chromium, "directory": t.TempDir(), "plain": c.nodes[0].addr, "secure": c.nodes[withTLS].addr, "accessKey": c.accessKey, "secret": c.secret}
-	if _, err := exec.LookPath("haproxy"); err == nil { // balancer tells if it is missing
-		startHAProxy(t, [3]*node{behind, behind, behind})
+	if _, err := exec.LookPath("haproxy"); err == nil { // behindProxies tells if it is missing
+		haproxy.start(t, [3]*node{behind, behind, behind})
 		setup["balancer"] = behind.addr + "0"
 		testkit.Await(t, "HAProxy serves the page", func() error { return getOK("http://" + setup["balancer"] + ":9001/ui/files") })
 	}
