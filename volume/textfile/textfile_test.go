@@ -11,29 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/text/encoding"
+	"weedd/volume/testkit"
 )
-
-// savedForms returns a text as different programs save it.
-func savedForms(text string) map[string]string {
-	encode := func(e encoding.Encoding, text string) string {
-		encoded, _ := e.NewEncoder().String(text)
-		return encoded
-	}
-	crlf := strings.ReplaceAll(text, "\n", "\r\n")
-	return map[string]string{
-		"UTF-8":                       text,
-		"UTF-8 with a mark":           "\ufeff" + crlf,
-		"UTF-16 of PowerShell":        "\xff\xfe" + encode(utf16LE, crlf),
-		"UTF-16, big-endian":          "\xfe\xff" + encode(utf16BE, text),
-		"UTF-16 without a mark":       encode(utf16LE, text),
-		"UTF-16, big-endian, bare":    encode(utf16BE, text),
-		"UTF-32":                      encode(byteOrderMarks[0].encoding, "\ufeff"+text),
-		"line ends of old Macs":       strings.ReplaceAll(text, "\n", "\r"),
-		"line ends converted twice":   strings.ReplaceAll(text, "\n", "\r\r\n"),
-		"the end-of-file mark of DOS": crlf + "\x1a",
-	}
-}
 
 func write(t *testing.T, data string) string {
 	t.Helper()
@@ -46,7 +25,7 @@ func write(t *testing.T, data string) string {
 
 func TestEverySavedFormGivesTheSameText(t *testing.T) {
 	for _, text := range []string{"name = Zoë 🙂 \ufffd\n\nend\n", "<?xml version=\"1.0\"?>\n"} {
-		for name, data := range savedForms(text) {
+		for name, data := range testkit.SavedForms(text) {
 			if got, err := Read(write(t, data)); string(got) != text || err != nil {
 				t.Errorf("%s: got %q, %v", name, got, err)
 			}
@@ -88,7 +67,7 @@ func TestCertificatesAreReadInEverySavedForm(t *testing.T) {
 	issuer, _ := newPair(t)
 	both := x509.NewCertPool()
 	both.AppendCertsFromPEM([]byte(cert + issuer))
-	chains, keys := savedForms(cert+issuer), savedForms(key)
+	chains, keys := testkit.SavedForms(cert+issuer), testkit.SavedForms(key)
 	chains["joined files with marks"], keys["joined files with marks"] = "\ufeff"+cert+"\ufeff"+issuer, key
 	chains["a comment in Latin-1"], keys["a comment in Latin-1"] = "friendlyName: Zo\xeb\n"+cert+issuer, key
 	for name, chain := range chains {
