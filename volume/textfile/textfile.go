@@ -1,7 +1,7 @@
 // Package textfile reads text files in the encodings in which editors or shells save them.
 //
 // Notepad and Excel put a byte order mark before UTF-8, and PowerShell's > writes UTF-16. Every
-// small file that a person may have written is read through this package.
+// file that a person may have written is read through this package.
 package textfile
 
 import (
@@ -47,10 +47,8 @@ func Read(path string) ([]byte, error) {
 // Decode returns the text of a file as Normalize does, or an *Error if it is no text in Unicode.
 // It does not guess a code page, since a wrong guess would change names and secrets.
 func Decode(data []byte) ([]byte, error) {
-	for _, f := range otherFormats {
-		if bytes.HasPrefix(data, []byte(f.begin)) {
-			return nil, &Error{Reason: fmt.Sprintf("is %s; save it as plain text", f.name)}
-		}
+	if err := CheckFormat(data); err != nil {
+		return nil, err
 	}
 	text := Normalize(data)
 	if at := bytes.IndexByte(text, 0); at >= 0 {
@@ -67,13 +65,23 @@ func Decode(data []byte) ([]byte, error) {
 }
 
 // otherFormats lists formats that are mistaken for text, by their first bytes.
-var otherFormats = []struct{ begin, name string }{
-	{"{\\rtf", "a rich text document (RTF)"},
-	{"PK\x03\x04", "a ZIP archive or an office document"},
-	{"\xd0\xcf\x11\xe0", "an office document"},
-	{"%PDF", "a PDF document"},
-	{"\x1f\x8b", "compressed with gzip"},
-	{"\x7fELF", "a program"},
+var otherFormats = []struct{ begin, reason string }{
+	{"{\\rtf", "is a rich text document (RTF); save it as plain text"},
+	{"PK\x03\x04", "is a ZIP archive or an office document; save it as plain text, or save the sheet as CSV UTF-8"},
+	{"\xd0\xcf\x11\xe0", "is an office document; save it as plain text, or save the sheet as CSV UTF-8"},
+	{"%PDF", "is a PDF document; save it as plain text"},
+	{"\x1f\x8b", "is compressed with gzip; gunzip it first"},
+	{"\x7fELF", "is a program; name a text file"},
+}
+
+// CheckFormat returns an *Error if a file begins like a format that is not plain text.
+func CheckFormat(start []byte) error {
+	for _, f := range otherFormats {
+		if bytes.HasPrefix(start, []byte(f.begin)) {
+			return &Error{Reason: f.reason}
+		}
+	}
+	return nil
 }
 
 func lineOf(text []byte, at int) int { return 1 + bytes.Count(text[:at], []byte("\n")) }

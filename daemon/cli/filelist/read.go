@@ -15,8 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	encoding "golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"weedd/volume/textfile"
 )
 
 // listReader reads the entries of a list. People edit lists with editors and
@@ -71,48 +70,6 @@ func atLine(line int, err error) error {
 	return fmt.Errorf("line %d: %w", line, err)
 }
 
-// plainText converts a file to UTF-8 with \n line ends.
-func plainText(r io.Reader) (io.Reader, error) {
-	in := bufio.NewReader(r)
-	start, _ := in.Peek(4) // the next read returns the error
-	var decoder transform.Transformer = encoding.BOMOverride(transform.Nop)
-	switch {
-	case bytes.HasPrefix(start, []byte("PK\x03\x04")):
-		return nil, errors.New("it is a workbook or an archive; save the sheet as CSV UTF-8")
-	case bytes.HasPrefix(start, []byte{0x1f, 0x8b}):
-		return nil, errors.New("it is compressed; gunzip it first")
-	case len(start) > 1 && start[0] != 0 && start[1] == 0:
-		decoder = encoding.UTF16(encoding.LittleEndian, encoding.IgnoreBOM).NewDecoder()
-	case len(start) > 1 && start[0] == 0 && start[1] != 0:
-		decoder = encoding.UTF16(encoding.BigEndian, encoding.IgnoreBOM).NewDecoder()
-	}
-	return &lineEnds{r: transform.NewReader(in, decoder)}, nil
-}
-
-// lineEnds converts \r\n and \r to \n.
-type lineEnds struct {
-	r       io.Reader
-	afterCR bool
-}
-
-func (l *lineEnds) Read(p []byte) (int, error) {
-	for {
-		n, err := l.r.Read(p)
-		out := p[:0]
-		for _, b := range p[:n] {
-			if b != '\n' || !l.afterCR {
-				out = append(out, b)
-			}
-			if l.afterCR = b == '\r'; l.afterCR {
-				out[len(out)-1] = '\n'
-			}
-		}
-		if len(out) > 0 || err != nil || len(p) == 0 {
-			return len(out), err
-		}
-	}
-}
-
 const maxLineLength = 1 << 20
 
 // next returns the next line that is not blank, trimmed.
@@ -138,7 +95,7 @@ const maxHeaderLine = 30 // lines; spreadsheets may have titles above the column
 
 // read determines which format the list has, and reads it.
 func (m *listReader) read(r io.Reader) error {
-	text, err := plainText(r)
+	text, err := textfile.NewReader(r)
 	if err != nil {
 		return err
 	}
