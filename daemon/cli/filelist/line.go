@@ -57,9 +57,12 @@ func cutField(s string) (field, rest string) {
 	return s, ""
 }
 
+// unquoteID removes the quotes that an id gets in CSV, for its comma.
+func unquoteID(field string) string { return strings.Trim(field, `"`) }
+
 func beginsWithID(line string) bool {
 	first, _ := cutField(line)
-	_, err := volume.ParseFileID(first)
+	_, err := volume.ParseFileID(unquoteID(first))
 	return err == nil
 }
 
@@ -76,7 +79,7 @@ func parseLine(line string) (Entry, error) {
 	if err != nil || size < 0 {
 		size = SizeUnknown
 	}
-	return listedEntry(fields[0], line, size)
+	return listedEntry(unquoteID(fields[0]), line, size)
 }
 
 // listedEntry returns the entry of a listed file. Its path begins with the id. So it is distinct

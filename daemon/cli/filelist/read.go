@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,6 +83,7 @@ func (m *listReader) next() (string, error) {
 		if err == bufio.ErrBufferFull {
 			return "", fmt.Errorf("line %d is too long for a manifest", m.lineNumber)
 		}
+		b = bytes.Trim(b, "\ufeff\x1a") // joined files have the marks of their beginnings and ends
 		if b = bytes.TrimSpace(b); len(b) > 0 {
 			return string(b), nil
 		}
@@ -93,6 +95,11 @@ func (m *listReader) next() (string, error) {
 
 const maxHeaderLine = 30 // lines; spreadsheets may have titles above the column names
 
+type numberedLine struct {
+	number int
+	text   string
+}
+
 // read determines which format the list has, and reads it.
 func (m *listReader) read(r io.Reader) error {
 	text, err := textfile.NewReader(r)
@@ -100,11 +107,11 @@ func (m *listReader) read(r io.Reader) error {
 		return err
 	}
 	m.lines = bufio.NewReaderSize(text, maxLineLength)
-	first := ""
+	var above []numberedLine
 	for range maxHeaderLine {
 		s, err := m.next()
 		switch {
-		case err == io.EOF && first == "":
+		case err == io.EOF && len(above) == 0:
 			return nil
 		case err == io.EOF:
 			return errNoManifest
@@ -112,10 +119,8 @@ func (m *listReader) read(r io.Reader) error {
 			return err
 		case s[0] == '{':
 			return m.readLines(s)
-		case beginsWithID(s):
-			return m.readText(s)
-		case isHeading(s):
-			return m.readText("")
+		case beginsWithID(s), isHeading(s):
+			return m.readText(above, s)
 		case s[0] == '[':
 			return fmt.Errorf("line %d: the entries are one JSON array, but each must be on its own line; convert them with jq -c '.[]'", m.lineNumber)
 		}
@@ -124,12 +129,12 @@ func (m *listReader) read(r io.Reader) error {
 				return m.readTable(columns, comma, strings.Contains(s, string(comma)+" "))
 			}
 		}
-		first = s
+		above = append(above, numberedLine{m.lineNumber, s})
 	}
 	return errNoManifest
 }
 
-var errNoManifest = errors.New("found neither JSON lines nor a header with the columns path, fid and sha256, nor lines that begin with a file id")
+var errNoManifest = errors.New("found neither JSON lines nor a header with the columns path, fid and sha256, nor lines that begin with a file id such as 3,01637037d6")
 
 // readLines reads JSON lines, beginning with the line s.
 func (m *listReader) readLines(s string) error {
@@ -146,8 +151,20 @@ func (m *listReader) readLines(s string) error {
 	})
 }
 
-// readText reads lines that begin with a file id, beginning with the line s.
-func (m *listReader) readText(s string) error {
+// damagedID tells a line that was meant to have a file id from a title.
+var damagedID = regexp.MustCompile(`^"?\d+[,;].*[[:xdigit:]]{6}|[,;][[:xdigit:]]{9}`)
+
+// readText reads lines that begin with a file id, beginning with the line s. above has the lines before it.
+func (m *listReader) readText(above []numberedLine, s string) error {
+	for _, line := range above {
+		if isComment(line.text) || !damagedID.MatchString(line.text) {
+			continue
+		}
+		_, bad := parseLine(line.text)
+		if err := m.found(line.number, Entry{}, bad); err != nil {
+			return err
+		}
+	}
 	return m.eachLine(s, func(s string) error {
 		if isHeading(s) {
 			return nil
@@ -157,10 +174,14 @@ func (m *listReader) readText(s string) error {
 	})
 }
 
+func isComment(line string) bool {
+	return strings.HasPrefix(line, "//") || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "```")
+}
+
 // eachLine calls read for s and all further lines, except comments.
 func (m *listReader) eachLine(s string, read func(string) error) (err error) {
 	for {
-		if s != "" && !strings.HasPrefix(s, "//") && !strings.HasPrefix(s, "#") && !strings.HasPrefix(s, "```") {
+		if s != "" && !isComment(s) {
 			if err := read(s); err != nil {
 				return err
 			}

@@ -113,6 +113,30 @@ func TestWhatASpreadsheetHasSpoiltIsNamed(t *testing.T) {
 	}
 }
 
+func TestNoIDOfAListIsPassedOver(t *testing.T) {
+	t.Parallel()
+	const a, b = "3,01637037d6", "4,02637037d6"
+	for _, c := range []struct {
+		why, text string
+		ids       int
+		bad       string
+	}{
+		{"a title and a comment", "Files, December\n# " + a + "\n" + b, 1, "[]"},
+		{"a column of CSV", "\"fid\"\r\n\"" + a + "\"\r\n\"" + b + "\"\r\n", 2, "[]"},
+		{"joined files", "\ufeff" + a + "\r\n\ufeff" + b + "\r\n\x1a", 2, "[]"},
+		{"a first id without its volume", "\n,01637037d6\n" + b, 1, "[line 2: "},
+		{"a title with a number", "Report,202612\n" + b, 1, "[]"},
+		{"a first id with a space", "3, 01637037d6\n" + b, 1, "[line 1: "},
+		{"a first id with colour codes", "3,\x1b[32m01637037d6\x1b[0m\n" + b, 1, "[line 1: "},
+		{"a first id in two cells", "3;01637037d6\n" + b, 1, `[line 1: `},
+	} {
+		entries, bad, err := ReadAll(strings.NewReader(c.text))
+		if err != nil || len(entries) != c.ids || !strings.HasPrefix(fmt.Sprint(bad), c.bad) {
+			t.Errorf("%s: %v, %v, %v", c.why, entries, bad, err)
+		}
+	}
+}
+
 func FuzzManifest(f *testing.F) {
 	f.Add([]byte(`{"path":"a","fid":"3,0163703712","size":1,"sha256":"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"}`))
 	f.Add([]byte("path;fid;sha256\r\na;\"3,0163703712\";e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"))
