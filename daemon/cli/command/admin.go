@@ -77,5 +77,15 @@ func ReadSecret(path string) (string, error) {
 		return "", fmt.Errorf("every user can read %s; give it mode 600", path)
 	}
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
-	return strings.TrimSpace(string(textfile.Normalize(data))), err
+	if err != nil {
+		return "", err
+	}
+	text := strings.TrimSpace(string(textfile.Normalize(data)))
+	if !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return text, nil // even if it begins like another format
+	}
+	if _, err := textfile.Decode(data); err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
 }
