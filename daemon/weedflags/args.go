@@ -156,6 +156,10 @@ func (t *translation) readOptions() {
 		t.faults.add(o.name, "%v", err)
 		return
 	}
+	if err := textfile.CheckFormat(data); err != nil { // all its lines would count as flags of other commands
+		t.faults.add(o.name, "%s: %v", path, err)
+		return
+	}
 	typed := map[string]bool{}
 	for id := range t.given {
 		typed[id] = true

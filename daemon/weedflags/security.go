@@ -39,9 +39,9 @@ func (t *translation) findSettings() settings {
 		}
 		s.file = path
 		data, err := t.read(path)
-		table := map[string]any{}
+		var table map[string]any
 		if err == nil {
-			err = toml.Unmarshal(textfile.ToUTF8(data), &table)
+			table, err = parseSettings(data)
 		}
 		var wrong *toml.DecodeError
 		if errors.As(err, &wrong) {
@@ -55,6 +55,20 @@ func (t *translation) findSettings() settings {
 		break
 	}
 	return s
+}
+
+// parseSettings changes the line ends only of a file that is no TOML as it is, since they may be part of a key.
+func parseSettings(data []byte) (table map[string]any, _ error) {
+	if toml.Unmarshal(textfile.ToUTF8(data), &table) == nil {
+		return table, nil
+	}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return nil, err
+	}
+	clear(table)
+	err = toml.Unmarshal(text, &table)
+	return table, err
 }
 
 // flatten records the values of a table by dotted names, with lists joined by commas.
