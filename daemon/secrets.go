@@ -28,7 +28,7 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		trust = nil // the same error
 	}
 	access, signing := openAccess(cfg)
-	for _, e := range []error{key, trust, signing} {
+	for _, e := range []error{key, trust, signing, checkPublicPair(cfg.TLS)} {
 		if errors.Is(e, fs.ErrPermission) {
 			notes = append(notes, fmt.Sprintf("not checked: %v", e))
 			continue
@@ -48,6 +48,16 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		}
 	}
 	return notes, err
+}
+
+func checkPublicPair(files config.TLS) error {
+	if files.Cert == "" {
+		return nil
+	}
+	if _, err := textfile.ReadKeyPair(files.Cert, files.Key); err != nil {
+		return fmt.Errorf("tls.cert %s, tls.key %s: %w", files.Cert, files.Key, err)
+	}
+	return nil
 }
 
 // Secrets has a digest of each secret that only a start reads, by its key in the configuration.
