@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"weedd/daemon/certs"
 	"weedd/daemon/config"
@@ -45,6 +46,10 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		if !bytes.Equal(k.key, textfile.ToUTF8(k.key)) {
 			notes = append(notes, k.name+" seems to have a byte order mark or to be in UTF-16; those bytes are part of the key, so tokens that other programs sign "+
 				"with its text are refused; if you need those, save it as UTF-8 without a byte order mark on all nodes")
+		}
+		if utf8.Valid(k.key) && !bytes.Equal(k.key, bytes.TrimSpace(k.key)) {
+			notes = append(notes, k.name+" begins or ends with white space; that is part of the key, so tokens that other programs sign "+
+				"without it are refused; if you need those, remove it on all nodes")
 		}
 	}
 	return notes, err

@@ -38,6 +38,7 @@ func TestSecretsAreReadBeforeAStart(t *testing.T) {
 		{"one with a comment in Latin-1", file("latin", "# cl\xe9\n"+internalnet.NewKey().Text()), "", "", ""},
 		{"one from WordPad", file("rich", "{\\rtf1 "+internalnet.NewKey().Text()), "", "", "rich text"},
 		{"a signing key from Notepad", good, "\ufefflL1q4zQd0sYpT3m9Rk2v\r\n", "byte order mark", ""},
+		{"one from echo in cmd.exe", good, "lL1q4zQd0sYpT3m9Rk2v \r\n", "ends with white space", ""},
 		{"an empty signing key", good, "\n", "", "is empty"},
 	} {
 		cfg := config.Config{ClusterKey: c.cluster}
@@ -50,6 +51,19 @@ func TestSecretsAreReadBeforeAStart(t *testing.T) {
 		}
 		if (err == nil) != (c.fault == "") || err != nil && strings.Count(err.Error(), c.fault) != 1 {
 			t.Errorf("%s: %v", c.why, err)
+		}
+	}
+}
+
+// Tokens were signed with these bytes, so only the line end is removed.
+func TestASigningKeyKeepsWhatAnEditorHasAdded(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	for _, want := range []string{"\ufeffkey", " key ", "\xff\xfek\x00\r\x00\n\x00"} {
+		if err := os.WriteFile(path, []byte(want+"\r\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := signingKey("access.write_key", path); string(got) != want || err != nil {
+			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 }
