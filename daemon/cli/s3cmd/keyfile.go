@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -162,6 +163,9 @@ func parseKeyColumns(cells []string) (columns []string, _ error) {
 	return columns, nil
 }
 
+// roundedNumber matches what a spreadsheet makes of a long row of digits.
+var roundedNumber = regexp.MustCompile(`^\d([.,]\d+)?E\+\d+$`)
+
 func parseKey(columns, cells []string) (s3admin.KeyChange, error) {
 	c := s3admin.KeyChange{Action: s3admin.Add, Rights: map[string]s3admin.Right{}}
 	if len(cells) != len(columns) {
@@ -174,6 +178,9 @@ func parseKey(columns, cells []string) (s3admin.KeyChange, error) {
 		}
 		if name == "" {
 			return c, fmt.Errorf("column %d has no name", i+1)
+		}
+		if roundedNumber.MatchString(cell) {
+			return c, fmt.Errorf("column %s: a spreadsheet has probably rounded it as a number; format the column as text, and enter it again", name)
 		}
 		if err := keyColumns[name](&c, cell); err != nil {
 			return c, fmt.Errorf("column %s: %w", name, err)

@@ -61,6 +61,7 @@ func TestAMalformedFileAddsNoKeyAndShowsNoSecret(t *testing.T) {
 		"PK\x03\x04":                 "office document",
 		good + "b,B,hush,hush,,,\n":  "line 3: it has 7 cells instead of 6",
 		good + "b,B,\"hush,,,\n":     "line 3",
+		good + "b,B,1.2E+19,,,\n":    "line 3: column secret: a spreadsheet",
 		good + "b,B,,,,\n":           "line 3: A secret must",
 		good + "b,B B,hush,,,\n":     "line 3: An access key must",
 		good + "b,B,hush\xe4,,,\n":   "line 3 is not in UTF-8",
