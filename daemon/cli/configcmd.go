@@ -11,6 +11,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/doctor"
 )
 
 // addConfigFlag adds --config. configPath turns its value into the path to use.
@@ -74,8 +75,9 @@ func newConfigCheck() *cobra.Command {
 		Long: `Read the file and the environment as "weedd run" would on this host, without starting
 the daemon. All errors are reported together, each with its file and line.
 
-Two findings are only warnings: a token signing key that can be guessed, and a port
-that another process uses. Ports are not reported while this node is running.
+Some findings are only warnings: a token signing key that can be guessed or that an
+editor has changed, an audit log that cannot be written, and a port that another process
+uses. Ports are not reported while this node is running.
 
 Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 		Example: `  weedd config check
@@ -89,6 +91,9 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 				return err
 			}
 			notes, err := daemon.CheckSecrets(cfg)
+			if err := doctor.CheckAuditLog(cfg); err != nil {
+				notes = append(notes, err.Error())
+			}
 			for _, note := range notes {
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", path, note)
 			}

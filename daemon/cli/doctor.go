@@ -218,6 +218,9 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 		f.Before = append(f.Before, doctor.Finding{Severity: cluster.SeverityInfo, Check: "nodes", What: "not examined: " + queryErr.Error(), Do: "sudo weedd doctor"})
 	}
 	notes, err := daemon.CheckSecrets(cfg)
+	if err := doctor.CheckAuditLog(cfg); err != nil {
+		notes = append(notes, err.Error())
+	}
 	for _, n := range notes {
 		if f.NotQueried && strings.HasPrefix(n, "not checked: ") {
 			continue // already reported as unasked
