@@ -1,6 +1,11 @@
 package cluster
 
-import "weedd/volume"
+import (
+	"fmt"
+	"strings"
+
+	"weedd/volume"
+)
 
 // View is what a master knows about the whole cluster. GET /cluster/view returns it as
 // JSON, and `weedd status` prints it. Decisions (the entries of volumes) come from the
@@ -218,6 +223,26 @@ type ViewProblem struct {
 	// Headline is set on a warning that ends the word "healthy", and View.Health says it instead. Such a
 	// problem is no error, because errors hold up restarts, and stopping a host risks nothing more.
 	Headline string `json:"headline,omitempty"`
+}
+
+// Then separates the steps of ViewProblem.First. That stays one line, as older commands expect.
+const Then = "; then "
+
+// Steps returns the lines in which First is shown. They have numbers if there are several.
+func (p ViewProblem) Steps() []string {
+	if p.First == "" {
+		return nil
+	}
+	steps := strings.Split(p.First, Then)
+	if len(steps) > 1 {
+		for i, step := range steps {
+			steps[i] = fmt.Sprintf("%d. %s", i+1, step)
+		}
+	}
+	if p.Command != "" {
+		steps[len(steps)-1] += "; then:"
+	}
+	return steps
 }
 
 // CheckNotRunning is the first step for a node that seems to be down.

@@ -59,21 +59,18 @@ func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool
 }
 
 // remedyText returns the lines with what to do and what to type; "" if there is neither.
-func remedyText(p cluster.ViewProblem) string {
-	const arrow = "         → "
-	line := p.Command
-	if p.On != "" {
-		line = "on " + p.On + ": " + line
-	}
+func remedyText(p cluster.ViewProblem) (text string) {
+	lines := p.Steps()
 	switch {
-	case p.First != "" && p.Command != "":
-		return arrow + p.First + "; then:\n" + arrow + line + "\n"
-	case p.First != "":
-		return arrow + p.First + "\n"
+	case p.Command != "" && p.On != "":
+		lines = append(lines, "on "+p.On+": "+p.Command)
 	case p.Command != "":
-		return arrow + line + "\n"
+		lines = append(lines, p.Command)
 	}
-	return ""
+	for _, line := range lines {
+		text += "         → " + line + "\n"
+	}
+	return text
 }
 
 func printSummary(b *strings.Builder, v cluster.View) {
