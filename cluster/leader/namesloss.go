@@ -30,7 +30,8 @@ func namesLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 		}
 		collection := volume.ReservedCollection(loss.Store)
 		p := warnProblem(s3LeftOver, "collection %s has the objects of an earlier store of S3, whose names are gone", collection)
-		p = withFirstStep(withHeadline(p, headline), "%s; only if you need none of the rest, delete it", waysBack(v.Backup))
+		steps := append(waysBack(v.Backup), "make sure that you need none of the rest, because it will be deleted")
+		p = withFirstStep(withHeadline(p, headline), "%s", strings.Join(steps, cluster.Then))
 		problems = append(problems, withCommand(p, "", "weedd collection delete", collection))
 	}
 	return problems
@@ -47,13 +48,15 @@ func presentLossProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) clus
 	if len(loss.Keys) > 0 {
 		key := volume.ShellQuote(loss.Keys[0])
 		p.What += fmt.Sprintf("; access keys that were removed or disabled, or got a new secret, work again as before: %q", loss.Keys)
-		steps = append(steps, fmt.Sprintf("repeat weedd s3 key remove %s (or weedd s3 key set %s --rotate) for each such key, now and after a restore", key, key))
+		steps = append(steps, fmt.Sprintf("revoke each such key again, now and after a restore, as in weedd s3 key remove %[1]s, "+
+			"weedd s3 key disable %[1]s or weedd s3 key set %[1]s --rotate", key))
 	}
-	steps = append(steps, waysBack(backup), "only if you need none of the blobs that weedd s3 check finds without a name, nor what weedd s3 lifecycle shows as due, accept the loss")
-	return withCommand(withFirstStep(p, "%s", strings.Join(steps, "; ")), "", "weedd s3 check --sweep")
+	steps = append(steps, waysBack(backup)...)
+	steps = append(steps, "make sure that you need nothing that will be deleted: the blobs that weedd s3 check finds without a name, and what weedd s3 lifecycle shows as due")
+	return withCommand(withFirstStep(p, "%s", strings.Join(steps, cluster.Then)), "", "weedd s3 check --sweep")
 }
 
 // waysBack advises a restore, and then the salvage of what no backup has.
-func waysBack(backup *cluster.ViewBackup) string {
-	return backup.RestoreAdvice("s3://") + "; then copy the objects that still have no name with weedd s3 salvage --bucket salvaged"
+func waysBack(backup *cluster.ViewBackup) []string {
+	return []string{backup.RestoreAdvice("s3://"), "copy the objects that still have no name with weedd s3 salvage --bucket salvaged"}
 }

@@ -162,7 +162,8 @@ func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
 func s3ContentsProblems(c *cluster.S3Contents) (problems []cluster.ViewProblem) {
 	if c.Orphans > 0 {
 		p := warnProblem(sweepStopped, "the sweep of S3 has stopped: at least %d blobs have no name, so names may have been lost", c.Orphans)
-		p = withFirstStep(p, "copy what you need of them with weedd s3 salvage --bucket salvaged; only if you need none of the rest, delete them")
+		p = withFirstStep(p, "copy what you need of them with weedd s3 salvage --bucket salvaged"+cluster.Then+
+			"make sure that you need none of the rest, because it will be deleted")
 		problems = append(problems, withCommand(p, "", "weedd s3 check --sweep"))
 	}
 	if c.Unswept != "" {

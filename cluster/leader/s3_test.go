@@ -42,7 +42,7 @@ var s3Cases = []problemCase{
 	{is: "names-time-ahead", says: "48h0m0s ahead", command: "weedd s3 reset-time", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.AheadSeconds = 48 * 3600 })},
 	{is: "sweep-stopped", says: "1301 blobs have no name", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Orphans = 1301 })},
 	{is: "sweep-spares", says: "weedd restore DIR s3://; then copy the objects that still have no name with weedd s3 salvage", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) { s.Contents.Recovered = true })},
-	{is: "names-dropped", says: "repeat weedd s3 key remove 'old key'", command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) {
+	{is: "names-dropped", says: "weedd s3 key remove 'old key', weedd s3 key disable 'old key' or weedd s3 key set 'old key' --rotate" + cluster.Then, command: "weedd s3 check --sweep", cause: endedByCommand(func(s *cluster.ViewS3) {
 		s.Contents.Recovered, s.Contents.Losses = true, []cluster.NamesLoss{{Store: s3Store, Dropped: "1 deletion", Keys: []string{"old key"}}}
 	})},
 	{is: "sweep-incomplete", says: "volume 7", cause: withS3(func(s *cluster.ViewS3) { s.Contents.Unswept = "volume 7: unavailable" })},
