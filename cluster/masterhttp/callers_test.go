@@ -174,6 +174,8 @@ func (w *walk) send(role string, settings int, from, tokens, page, method, path,
 	switch {
 	case answer.Code == http.StatusUnauthorized, strings.Contains(text, `"status":401`): // for one of many files
 		return mayNot
+	case answer.Code == http.StatusBadRequest && strings.Contains(text, "shows no page"):
+		return mayNot
 	case answer.Code == http.StatusMethodNotAllowed, answer.Code == http.StatusNotFound && strings.HasPrefix(text, "404 page"),
 		answer.Code == http.StatusBadRequest && role != "master" && r.URL.Path != "/"+fileInTable && (text == "" || strings.Contains(text, "no such path")):
 		return noRoute

@@ -102,7 +102,7 @@ var deviations = map[string]replay.Deviation{
 	"master-volumes/a collection name with dots climbs out of the data directory": refused("collection-name", 406),
 	"master-volumes/and is deleted by that name":                                  refused("collection-name", 400),
 
-	"jwt/the volume ui is off when a write key is set":    {Why: "token-order", Status: 400, Only: true, Body: replay.Text("")},
+	"jwt/the volume ui is off when a write key is set":    {Why: "token-order", Status: 400, Only: true, Body: replay.Text("{{any}}"), Headers: map[string]string{"Content-Type": "application/json"}},
 	"jwt/error: HEAD without a token":                     {Why: "content-length", Headers: map[string]string{"Content-Length": "{{int}}"}},
 	"jwt/error: junk path is refused before it is parsed": {Why: "token-order", Status: 400, Only: true, Body: replay.Text("")},
 	"jwt/error: POST of a bad key checks the token first": {Why: "token-order", Status: 400},
