@@ -70,7 +70,7 @@ func (a *above) start(t *testing.T, masters ...string) {
 
 func (a *above) stop(t *testing.T) {
 	t.Helper()
-	stop(t, a.s3, a.filer)
+	stopWeed(t, a.s3, a.filer)
 }
 
 // awaitAnswer waits until a program answers with 200.

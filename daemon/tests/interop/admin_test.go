@@ -43,5 +43,5 @@ func (a *above) admin(t *testing.T) {
 			return nil
 		})
 	}
-	stop(t, p) // which fails if it has ended by itself
+	stopWeed(t, p) // which fails if it has ended by itself
 }

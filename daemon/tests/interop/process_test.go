@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"weedd/volume/testkit"
@@ -41,11 +42,18 @@ func start(t *testing.T, dir, name string, command ...string) *testkit.Process {
 	return p
 }
 
-// stop stops programs, which must exit with 0.
-func stop(t *testing.T, processes ...*testkit.Process) {
+// stopWeed stops programs of SeaweedFS, which must have run until now. They may exit as they like.
+func stopWeed(t *testing.T, processes ...*testkit.Process) {
 	t.Helper()
-	if err := testkit.Stop(processes...); err != nil {
-		t.Error(err)
+	for _, p := range processes {
+		if err := p.Signal(syscall.SIGTERM); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, p := range processes {
+		if err := p.Wait(); err != nil {
+			t.Logf("%v\n%s", err, p.Tail())
+		}
 	}
 }
 

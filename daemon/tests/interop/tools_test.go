@@ -80,7 +80,7 @@ func (a *above) folders(t *testing.T) {
 			}
 			return err
 		})
-		stop(t, p)
+		stopWeed(t, p)
 	})
 }
 

@@ -85,7 +85,7 @@ func (w *seaweedfs) awaitVolumes(t *testing.T, servers int) {
 
 func (w *seaweedfs) stop(t *testing.T) {
 	t.Helper()
-	stop(t, append(w.volumes[:], w.master)...)
+	stopWeed(t, append(w.volumes[:], w.master)...)
 }
 
 // shell runs commands in SeaweedFS's administration shell.

@@ -95,7 +95,9 @@ func (s *site) stopWeedd(t *testing.T, nodes ...*testkit.Process) {
 	if len(nodes) > 1 {
 		defer s.log(t).Expect(warnings.AllStopped...)()
 	}
-	stop(t, nodes...)
+	if err := testkit.Stop(nodes...); err != nil {
+		t.Error(err)
+	}
 }
 
 // awaitReady waits until every host serves. Meanwhile requests for existing files may
