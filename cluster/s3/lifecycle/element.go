@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -152,7 +153,11 @@ func decodeJSON(document []byte) (*element, error) {
 	var top map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber()
-	if err := decoder.Decode(&top); err != nil {
+	err := decoder.Decode(&top)
+	if broken, ok := errors.AsType[*json.SyntaxError](err); ok {
+		err = fmt.Errorf("line %d: %w", 1+bytes.Count(document[:broken.Offset-1], []byte("\n")), err)
+	}
+	if err != nil {
 		return nil, malformed("The rules are neither XML nor a JSON object: %.200s.", err.Error())
 	}
 	if len(bytes.TrimSpace(document[decoder.InputOffset():])) > 0 {
