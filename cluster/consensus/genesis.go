@@ -368,7 +368,11 @@ func (g *Genesis) founders(nodes []cluster.Node, p Proposal) (list []Founder, wh
 		list = append(list, Founder{n.ID, n.RaftID, n.Internal})
 	}
 	if len(list) != g.opt.Expect {
-		return nil, fmt.Sprintf("%s found, but a new cluster needs exactly %d", volume.Count(len(list), "master"), g.opt.Expect)
+		why = fmt.Sprintf("%s found, but a new cluster needs exactly %d", volume.Count(len(list), "master"), g.opt.Expect)
+		if len(list) > g.opt.Expect {
+			why += fmt.Sprintf("; stop all but %d of them, and start those again once a master leads", g.opt.Expect)
+		}
+		return nil, why
 	}
 	slices.SortFunc(list, func(a, b Founder) int { return cmp.Compare(a.Node, b.Node) })
 	return list, ""

@@ -218,6 +218,8 @@ func (a advice) follow() bool {
 		return a.startHost()
 	case strings.HasPrefix(a.Command, "timedatectl"):
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
+	case strings.Contains(a.What, "stop all but"):
+		return a.pauseAddedMasters()
 	case a.Type == "objects-lost":
 		return a.sure() && a.repairObjects()
 	case slices.Contains(namesLossTypes, a.Type):
@@ -317,6 +319,19 @@ func (a advice) startHost() bool {
 		a.typeIn("weedd drain " + a.On + ":8080")
 	}
 	return true
+}
+
+// pauseAddedMasters lets as many masters as the story began with found a new cluster.
+func (a advice) pauseAddedMasters() bool {
+	masters := a.masters()
+	added := masters[min(len(masters), strings.Count(a.shape.hosts, "m")):]
+	a.blame(stopped)
+	for _, h := range added {
+		a.journal.note("stop %s to follow: %s", h, describe(a.ViewProblem))
+		h.stop()
+	}
+	a.sleep(noticeTime)
+	return a.startForgotten()
 }
 
 func (a advice) restartWith(h *host, change func(*host)) bool {
