@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"os"
@@ -87,7 +88,6 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 		r := other.readRestored(choose(i, servers...), f, states)
 		switch l, isListed := listed[f.id]; {
 		case !r.answered() && mayLackChunks(f, states):
-		case slices.Contains(states, gone) && strings.Contains(r.text, "only S3 may use"): // its volume is newer than the run, and S3 has got the number
 		case !r.answered() || !slices.Contains(states, r.content):
 			w.fail(checkBackup, "%s is wrong in backup %d: %s, and it must be one of %v", f.id, run.Number, r, states)
 		case isListed && (f.ttl == 0 || timed) && !f.expiresAt(l.Expires):
@@ -107,7 +107,8 @@ func (b *backups) restoreIntoLocked(run *savedRun, other *world, want int, more 
 	args := append([]string{"restore", backupDir, "--at", run.number()}, more...)
 	stdout, stderr, code := other.operator.exec(b.disk, other.operator.withMasters(args...)...)
 	b.w.journal.note("$ weedd %s, into %s\n%s%sexit code %d", strings.Join(args, " "), other.shape.hosts, stdout, stderr, code)
-	if code != want {
+	isCompleted := !run.IsComplete && code == 0 && bytes.Contains(stdout, []byte("bytes that this backup lacks are from"))
+	if code != want && !isCompleted {
 		b.w.fail(checkBackup, "weedd %s exits with %d instead of %d:\n%s%s", strings.Join(args, " "), code, want, stdout, stderr)
 	}
 }

@@ -195,6 +195,9 @@ func (c *clients) read(server string, f *file) reading {
 	if status == http.StatusOK {
 		return reading{node: server, status: status, content: contentOf(body)}
 	}
+	if bytes.Contains(body, []byte("only S3 may use")) { // a new cluster has given the number of its volume to S3
+		status = http.StatusNotFound
+	}
 	return reading{node: server, status: status, text: strings.TrimSpace(string(body))}
 }
 

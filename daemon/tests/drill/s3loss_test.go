@@ -89,8 +89,23 @@ func (a advice) restoreLocked() (code int) {
 		a.fail(checkAdvice, "there is a backup, and the status advises no restore: %s", describe(a.ViewProblem))
 	}
 	args := strings.Fields(strings.Replace(line, "DIR", backupDir, 1))[1:]
-	_, _, code = a.backups.execLocked(attempt{limit: commandLimit}, a.operator.withMasters(args...)...)
+	_, stderr, code := a.backups.execLocked(attempt{limit: commandLimit}, a.operator.withMasters(args...)...)
+	if a.shape.small && strings.Contains(stderr, "no space left") {
+		a.enlargeDisks()
+	}
 	return code
+}
+
+// enlargeDisks makes room for a restore beside the blobs that have lost their names.
+func (w *world) enlargeDisks() {
+	w.journal.note("enlarge the disks")
+	for _, h := range w.present() {
+		for _, d := range h.disks {
+			d.capacity += smallDisk
+			d.size += smallDisk
+			d.apply()
+		}
+	}
 }
 
 // passNightLocked stands for the timer that makes a backup and prunes the others, before the operator has seen a loss.
