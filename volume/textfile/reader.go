@@ -15,7 +15,7 @@ func NewReader(r io.Reader) (io.Reader, error) {
 	}
 	from, rest := detect(start)
 	_, _ = in.Discard(len(start) - len(rest)) // the mark is in the buffer
-	return &lineEnds{r: from.NewDecoder().Reader(in)}, nil
+	return &lineEnds{r: from.decode(in)}, nil
 }
 
 // lineEnds converts \r\n and \r to \n.

@@ -1,7 +1,8 @@
 // Package textfile reads text files in the encodings in which editors or shells save them.
 //
 // Notepad and Excel put a byte order mark before UTF-8, and PowerShell's > writes UTF-16. Every
-// file that a person may have written is read through this package.
+// file that a person may have written is read through this package. The Go client uses it, so it
+// imports only the standard library.
 package textfile
 
 import (
@@ -9,10 +10,6 @@ import (
 	"fmt"
 	"os"
 	"unicode/utf8"
-
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 )
 
 // Error says why a file is not usable as text.
@@ -95,46 +92,4 @@ func Normalize(data []byte) []byte {
 		text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))
 	}
 	return text
-}
-
-// ToUTF8 is Normalize for text whose line ends may be part of a secret, and so must stay.
-func ToUTF8(data []byte) []byte {
-	from, data := detect(data)
-	text, _ := from.NewDecoder().Bytes(data) // invalid characters become U+FFFD
-	return text
-}
-
-var (
-	utf16LE = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	utf16BE = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
-)
-
-// byteOrderMarks begins with those of UTF-32, because one begins like that of UTF-16.
-var byteOrderMarks = []struct {
-	mark     string
-	encoding encoding.Encoding
-}{
-	{"\xff\xfe\x00\x00", utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)},
-	{"\x00\x00\xfe\xff", utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)},
-	{"\xff\xfe", utf16LE},
-	{"\xfe\xff", utf16BE},
-	{"\xef\xbb\xbf", encoding.Nop},
-}
-
-// detect returns the encoding of a file, and what follows its byte order mark. UTF-16 without a
-// mark is recognised if it begins with a character of ASCII.
-func detect(data []byte) (encoding.Encoding, []byte) {
-	for _, m := range byteOrderMarks {
-		if rest, ok := bytes.CutPrefix(data, []byte(m.mark)); ok {
-			return m.encoding, rest
-		}
-	}
-	switch {
-	case len(data) == 0 || len(data)%2 == 1:
-	case data[0] != 0 && data[1] == 0:
-		return utf16LE, data
-	case data[0] == 0 && data[1] != 0:
-		return utf16BE, data
-	}
-	return encoding.Nop, data
 }
