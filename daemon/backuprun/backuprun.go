@@ -105,8 +105,9 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 // saveAll saves the names, if the cluster has any, and then the volumes.
 func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved pass, err error) {
 	if r.plan = newPlan(inventory); inventory.Store == "" {
-		r.s3.noteVolumesWithoutStore(inventory)
-		return r.savePasses(ctx)
+		saved, err = r.savePasses(ctx)
+		r.s3.noteVolumesWithoutStore(saved)
+		return saved, err
 	}
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

@@ -257,6 +257,28 @@ func TestAForeignVolumeOfASilentNodeIsNotTakenForDeleted(t *testing.T) {
 	})
 }
 
+func TestARunThatWaitsForATakeoverSavesItsVolumes(t *testing.T) {
+	withCluster(t, 2, func(t *testing.T, c *fakeCluster) {
+		onDisks := c.volumes
+		awaitTakeover := func() {
+			c.volumes, c.inventory.Unheard = nil, []string{"volumes of an earlier cluster wait for weedd takeover"}
+			c.onNth("Inventory", 3, func() error {
+				c.volumes, c.inventory.Unheard = onDisks, nil
+				return nil
+			})
+		}
+		awaitTakeover()
+		if r := c.backUp(); r.Volumes != 2 {
+			t.Errorf("%+v", r)
+		}
+		onDisks[2].Entry.Spec.Collection = volume.ReservedCollection("0123456789abcdef")
+		awaitTakeover()
+		if r := c.backUpIncomplete(); r.Volumes != 2 || !r.NamesUnread {
+			t.Errorf("with a volume of S3: %+v", r)
+		}
+	})
+}
+
 func TestARunWaitsForTheOtherCopyOfAForeignVolume(t *testing.T) {
 	withCluster(t, 1, func(t *testing.T, c *fakeCluster) {
 		v := c.volumes[1]

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/admin"
@@ -87,13 +86,10 @@ func (s *savedNames) noteEarlierStores(saved pass, present string) {
 
 // noteVolumesWithoutStore notes that S3 is missing if a cluster without a store has volumes of one, as
 // between a takeover and the recovery of the names.
-func (s *savedNames) noteVolumesWithoutStore(inventory cluster.Inventory) {
-	for _, v := range inventory.Volumes {
-		if collection := v.Entry.Spec.Collection; volume.IsReserved(collection) {
-			s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because the cluster has their collection %s, but serves no names; "+
-				"once the masters have the section [s3], `weedd status` says what S3 waits for", collection)}
-			return
-		}
+func (s *savedNames) noteVolumesWithoutStore(saved pass) {
+	if ids := slices.Sorted(maps.Keys(saved.reserved())); len(ids) > 0 {
+		s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because the cluster has their collection %s, but serves no names; "+
+			"once the masters have the section [s3], `weedd status` says what S3 waits for", saved[ids[0]].Spec.Collection)}
 	}
 }
 

@@ -32,8 +32,8 @@ func (p *plan) add(v cluster.InventoryVolume, inventory cluster.Inventory) {
 	p.tasks[v.Entry.Volume] = &task{listed: v, names: inventory.Names}
 }
 
-// update takes in a later inventory. It drops the unsaved volumes that were deleted, and adds those of
-// SeaweedFS that a silent server has reported at last.
+// update takes in a later inventory. It drops the unsaved volumes that were deleted, and adds those that the
+// masters did not know: of SeaweedFS on a silent server, or of a takeover.
 func (p *plan) update(inventory cluster.Inventory) error {
 	if inventory.Cluster != p.first.Cluster {
 		return fmt.Errorf("the masters were of cluster %s, and are now of %s; give only those of one", p.first.Cluster, inventory.Cluster)
@@ -44,7 +44,7 @@ func (p *plan) update(inventory cluster.Inventory) error {
 		switch t := p.tasks[v.Entry.Volume]; {
 		case t != nil:
 			t.listed, t.names = v, inventory.Names
-		case len(p.unheard) > 0 && (v.Entry.Foreign() || v.Entry.Adopted()):
+		case len(p.unheard) > 0 && (len(inventory.Unheard) == 0 || v.Entry.Foreign() || v.Entry.Adopted()):
 			p.add(v, inventory)
 		}
 	}
