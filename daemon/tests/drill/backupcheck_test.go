@@ -79,7 +79,7 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 	} else {
 		b.restoreIntoLocked(run, other, map[bool]int{true: 0, false: exitIncomplete}[run.IsComplete])
 	}
-	listed, servers := other.list(checkBackup), other.addresses.Load().servers
+	listed, servers := other.list(checkBackup, !run.IsComplete), other.addresses.Load().servers
 	for i, f := range w.files.list() {
 		states, timed := run.statesOf(f), f.ttl > 0 && w.chapter.ever&(wrongClock|restored) == 0
 		if f.ttl > 0 && (!timed || time.Since(f.firstSent) > f.ttl-ttlSlack) {

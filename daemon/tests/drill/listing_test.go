@@ -12,12 +12,14 @@ import (
 	"weedd/volume/bulk"
 )
 
-// list returns the files that weedd ls shows in all collections of a whole cluster.
-func (w *world) list(check string) map[volume.FileID]bulk.File {
+// list returns the files that weedd ls shows in all collections of a whole cluster. Only the restore of an
+// incomplete backup may have lost ones.
+func (w *world) list(check string, mayHaveLost bool) map[volume.FileID]bulk.File {
 	all := map[volume.FileID]bulk.File{}
 	for _, name := range collections {
 		stdout, stderr, code := w.operator.exec(nil, w.operator.withMasters("ls", name, "--json")...)
-		if code != 0 && !strings.Contains(stderr, "there is no collection") {
+		isExcused := strings.Contains(stderr, "there is no collection") || mayHaveLost && strings.Contains(stderr, "damaged or lost")
+		if code != 0 && !isExcused {
 			w.fail(check, "weedd ls %s fails:\n%s%s", name, stdout, stderr)
 		}
 		for line := range bytes.Lines(stdout) {
@@ -35,7 +37,7 @@ func (w *world) list(check string) map[volume.FileID]bulk.File {
 
 // checkListing holds weedd ls against the model. No client runs.
 func (w *world) checkListing() {
-	listed := w.list(checkList)
+	listed := w.list(checkList, false)
 	for _, f := range w.files.list() {
 		l, isListed := listed[f.id]
 		delete(listed, f.id)
