@@ -439,8 +439,8 @@ func (d *draft) survivesWithout(h volume.Holder) bool {
 }
 
 // canDropBadCopy reports whether h is bad and not needed to rebuild its shards. A failed copy
-// can still be read. So it stays until all others have their shards, or another copy has
-// the whole volume.
+// can still be read. So it stays until all others have their shards and know of no damage in
+// them, or another copy has the whole volume.
 func (d *draft) canDropBadCopy(h volume.Holder) bool {
 	if d.shardsNeeded(h) && d.vol.exactReport(h).State != volume.CopyFailed { // it differs from the primary, but only after its shards
 		return false
@@ -455,7 +455,7 @@ func (d *draft) canDropBadCopy(h volume.Holder) bool {
 		case o == h:
 		case reported && r.Whole > 0:
 			return true
-		case !reported || r.Shards.Here&part != part || !slices.Contains(d.next.InSync, o) && r.State != volume.CopyFailed:
+		case !reported || r.Unrepairable || r.Shards.Here&part != part || !slices.Contains(d.next.InSync, o) && r.State != volume.CopyFailed:
 			othersComplete = false
 		}
 	}

@@ -34,6 +34,7 @@ type piece struct {
 	whole        bool
 	keep, here   uint32
 	failed       bool
+	damaged      bool // a block of its shards is bad, and not repaired yet
 	end          int64
 	data, parity int
 	whyNot       string // it cannot make shards
@@ -77,7 +78,7 @@ func (w *world) view() placement.View {
 	e := w.entry()
 	out := placement.Volume{Entry: e, SinceLastWrite: w.idle}
 	for h, p := range w.kept {
-		r := &volume.CopyReport{Volume: 1, Copy: h.Copy, State: volume.CopyHealthy, Epoch: p.epoch, Size: worldSize, Committed: worldSize, Leads: h.Node == e.Primary, Dir: "/d", CodingErr: p.whyNot}
+		r := &volume.CopyReport{Volume: 1, Copy: h.Copy, State: volume.CopyHealthy, Epoch: p.epoch, Size: worldSize, Committed: worldSize, Leads: h.Node == e.Primary, Dir: "/d", CodingErr: p.whyNot, Unrepairable: p.damaged}
 		if p.failed {
 			r.State = volume.CopyFailed
 		}
@@ -417,6 +418,23 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 					delete(w.kept, in[lost])
 					w.want("coded: 2 2 2")
 				}
+			}
+		},
+		"a copy failed whose shards are needed to repair a damaged one": func(t *testing.T) {
+			w := coded(t, three...)
+			w.code.Data, w.code.Parity = 4, 2
+			w.want("coded: 2 2 2")
+			failed, damaged := w.entry().InSync[0], w.entry().InSync[1]
+			w.kept[failed].failed, w.kept[damaged].damaged = true, true
+			for w.round() {
+			}
+			if held, _, _ := w.entry().Holder(failed.Node); held != failed {
+				t.Fatalf("a new copy displaces the only shards that can repair the damage:\n%s", strings.Join(w.log, "\n"))
+			}
+			w.kept[damaged].damaged = false
+			w.want("coded: 2 2 2")
+			if held, _, _ := w.entry().Holder(failed.Node); held == failed {
+				t.Error("the failed copy stays after the repair")
 			}
 		},
 		"a copy that was to have all of it back is lost, and nobody else is there to have it": func(t *testing.T) {
