@@ -544,6 +544,9 @@ func handOver(t *testing.T, begin func(c *cluster)) *cluster {
 			if _, e := c.node("c").Put(context.Background(), id, file(id, "x"), false); e != nil {
 				err = errors.Join(err, e)
 			}
+			if i%20 == 19 {
+				time.Sleep(time.Millisecond) // the clock of a bubble stands still while any goroutine is running
+			}
 		}
 	}()
 	begin(c)
