@@ -50,6 +50,12 @@ type savedRun struct {
 	isFinal  bool // it was made after the last step
 }
 
+// lacksOnlyVolumesOfS3 reports whether the run has gaps in volumes, and only in those of buckets.
+func (r *savedRun) lacksOnlyVolumesOfS3() bool {
+	hasFileIDs := func(v backup.Volume) bool { return !volume.IsReserved(v.Spec.Collection) }
+	return len(r.Incomplete) > 0 && !slices.ContainsFunc(r.Incomplete, hasFileIDs)
+}
+
 // statesOf returns the states that f may have in the run.
 func (r *savedRun) statesOf(f *file) []content {
 	switch states, known := r.promised[f]; {

@@ -108,7 +108,8 @@ func (b *backups) restoreIntoLocked(run *savedRun, other *world, want int, more 
 	stdout, stderr, code := other.operator.exec(b.disk, other.operator.withMasters(args...)...)
 	b.w.journal.note("$ weedd %s, into %s\n%s%sexit code %d", strings.Join(args, " "), other.shape.hosts, stdout, stderr, code)
 	isCompleted := !run.IsComplete && code == 0 && bytes.Contains(stdout, []byte("bytes that this backup lacks are from"))
-	if code != want && !isCompleted {
+	lacksOnlyGarbage := !run.IsComplete && code == 0 && run.lacksOnlyVolumesOfS3() // checkRestoredS3 reads the objects
+	if code != want && !isCompleted && !lacksOnlyGarbage {
 		b.w.fail(checkBackup, "weedd %s exits with %d instead of %d:\n%s%s", strings.Join(args, " "), code, want, stdout, stderr)
 	}
 }

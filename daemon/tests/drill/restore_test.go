@@ -123,8 +123,9 @@ func (b *backups) finish() bool {
 		return false
 	}
 	output := b.continueRestoreLocked(attempt{limit: commandLimit})
-	mayRefuse := b.w.chapter.ever&(stateLost|restored) != 0 || b.w.shape.slots < 30 // the numbers, or the slots, went to other volumes
-	if b.unfinished != nil && !(mayRefuse && strings.Contains(output, "the cluster refuses")) {
+	mayRefuse := b.w.chapter.ever&(stateLost|restored) != 0 || b.w.shape.slots < 30                     // the numbers, or the slots, went to other volumes
+	isTakenOver := b.w.chapter.ever&stateLost != 0 && strings.Contains(output, "it is in use, but has") // in the middle of its restore
+	if b.unfinished != nil && !isTakenOver && !(mayRefuse && strings.Contains(output, "the cluster refuses")) {
 		b.w.fail(checkBackup, "a healthy cluster does not restore a collection:\n%s", output)
 	}
 	b.unfinished = nil
