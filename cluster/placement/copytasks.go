@@ -144,9 +144,21 @@ func (p *planner) bestPromotable(vol *Volume) volume.NodeID {
 		if _, refused := p.promotedEntry(vol, c); refused != "" {
 			continue
 		}
-		if best.report == nil || cmp.Or(cmp.Compare(c.report.Epoch, best.report.Epoch), cmp.Compare(c.report.Size, best.report.Size)) > 0 {
+		if best.report == nil || isNewer(c.report, best.report) {
 			best = c
 		}
 	}
 	return best.holder.Node
+}
+
+// isNewer reports whether copy a has later writes than b. The epoch alone does not tell: a copy that
+// joins has the newest epoch before it has any data.
+func isNewer(a, b *volume.CopyReport) bool {
+	hasMore := func(a, b *volume.CopyReport) bool {
+		return a.Files > 0 && b.Files == 0 || a.Generation == b.Generation && a.Committed > b.Size
+	}
+	if hasMore(a, b) != hasMore(b, a) {
+		return hasMore(a, b)
+	}
+	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Size, b.Size)) > 0
 }

@@ -77,3 +77,32 @@ func TestShardsThatTheVolumeHasLeftBehindMayBePromoted(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCopyWithTheLatestWritesIsAdvised(t *testing.T) {
+	t.Parallel()
+	type report = volume.CopyReport
+	for name, tt := range map[string]struct{ better, worse report }{
+		"the other has only begun to join": {
+			report{Epoch: 2, Generation: 2, Files: 9, Size: 900}, report{Epoch: 4, Generation: 2, Size: 8}},
+		"the other has begun to join after a compaction": {
+			report{Epoch: 2, Generation: 1, Files: 9, Size: 900, Committed: 900}, report{Epoch: 4, Generation: 2, Size: 8}},
+		"the other has joined halfway": {
+			report{Epoch: 2, Generation: 2, Files: 9, Size: 900, Committed: 900}, report{Epoch: 4, Generation: 2, Files: 4, Size: 400, Committed: 400}},
+		"the other is longer by writes that were never acknowledged": {
+			report{Epoch: 4, Generation: 2, Files: 5, Size: 500, Committed: 500}, report{Epoch: 2, Generation: 2, Files: 9, Size: 900, Committed: 400}},
+		"the other has missed a compaction": {
+			report{Epoch: 4, Generation: 2, Files: 5, Size: 500, Committed: 500}, report{Epoch: 2, Generation: 1, Files: 9, Size: 900, Committed: 900}},
+	} {
+		for _, on := range [][2]volume.NodeID{{"2", "3"}, {"3", "2"}} {
+			entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateOpen, Epoch: 4, Generation: 2, Primary: "1", InSync: hs("1.1")}
+			v := placement.View{Nodes: []placement.Node{gone(node("a/r/1", 9), time.Hour), node("a/r/2", 9), node("a/r/3", 9)}, Volumes: []placement.Volume{vol(entry)}}
+			for i, r := range []report{tt.better, tt.worse} {
+				r.Volume, r.Copy, r.State = 1, volume.CopyID(i+2), volume.CopyHealthy
+				v.Strays = append(v.Strays, placement.Stray{Node: on[i], Report: &r})
+			}
+			if got := placement.Rescues(v)[1].Promote; got != on[0] {
+				t.Errorf("%s: node %q is advised, want %s", name, got, on[0])
+			}
+		}
+	}
+}
