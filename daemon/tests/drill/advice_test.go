@@ -248,6 +248,9 @@ func (a advice) follow() bool {
 		if a.startForgotten() || a.stood < 2*hesitation {
 			return false
 		}
+		if a.shape.small && len(a.present()) >= mostHosts {
+			a.enlargeDisks()
+		}
 		addHost(a.world, nil, step{})
 	case says("delete what was set aside"):
 		return a.restartWith(h, func(h *host) {
@@ -480,7 +483,10 @@ func (a advice) recoverNames() bool {
 	a.Command = recoverNamesPattern.FindString(a.First)
 	return a.restartWith(cmp.Or(a.hostAt(addressPattern.FindString(a.First+a.What)), a.masters()[0]), func(h *host) {
 		a.blame(namesLost)
-		a.recoverOn(h)
+		noneHasNames := !slices.ContainsFunc(a.masters(), func(m *host) bool { return !m.lacksNames })
+		if refusal := a.recoverOn(h); noneHasNames && strings.Contains(refusal, "--empty-names") {
+			a.recoverOn(h, "--empty-names")
+		}
 	})
 }
 

@@ -161,6 +161,8 @@ func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr 
 			return true
 		case w.chapter.has(stateLost) && (f.doomed || len(run.Missing) > 0):
 			return true
+		case f.doomed && f.chunks != nil && f.places == nil: // no check has seen which volumes have its chunks
+			return true
 		}
 		return run.admitsLack(f) || f.doomed && w.operator.told(f) // then the operator may have given it up
 	})

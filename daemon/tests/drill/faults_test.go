@@ -119,7 +119,7 @@ func (w *world) trouble(h *host, s step, begin, end func(*medium)) *host {
 
 func fullDisk(w *world, h *host, s step) {
 	free := choose[int64](s.pick/6, 0, 100<<10, 10<<20, 40<<20)
-	w.trouble(h, s, func(m *medium) { m.size = m.fs.Used() + free }, func(m *medium) { m.size = m.capacity })
+	w.trouble(h, s, func(m *medium) { m.size = min(m.fs.Used()+free, m.capacity) }, func(m *medium) { m.size = m.capacity })
 }
 
 // readOnlyDisk restarts the host in half of the cases, so that it finds the disk like that.

@@ -96,7 +96,7 @@ func (a advice) restoreLocked() (code int) {
 	return code
 }
 
-// enlargeDisks makes room for a restore beside the blobs that have lost their names.
+// enlargeDisks makes room for live data, or for a restore beside the blobs that have lost their names.
 func (w *world) enlargeDisks() {
 	w.journal.note("enlarge the disks")
 	for _, h := range w.present() {
