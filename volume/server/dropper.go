@@ -128,7 +128,7 @@ func (dr *dropper) dropAll(ctx context.Context, drops []volume.Drop) {
 			switch p := st.drop; {
 			case p == nil || p.Copy != d.Copy || p.Epoch != d.Epoch: // the order has expired or was replaced
 			case err == nil:
-				st.drop = nil
+				st.drop = p.done(time.Now())
 			default:
 				var next pendingDrop
 				next, level = p.failed(time.Now())

@@ -77,3 +77,36 @@ func TestANodeForgetsADeletedVolume(t *testing.T) {
 		}
 	})
 }
+
+// The leader orders each copy to be dropped once, and repeats that only much later.
+func TestAVolumeThatIsDeletedWhileItMovesLosesBothCopies(t *testing.T) {
+	t.Parallel()
+	for _, order := range [][2]int{{0, 1}, {1, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startWide(t, "a")
+			c.master.grow(1, spec000, "a")
+			c.open(1, 1)
+			a, m := c.node("a"), c.master
+			a.mustPut(t, fileID(1, 1), "old")
+			from, to := c.begin(1, "a")
+			c.eventually("both copies are there", func() bool { return len(a.disk.Beside()) == 1 })
+			m.mu.Lock()
+			for _, i := range order {
+				m.drops["a"] = append(m.drops["a"], volume.Drop{Volume: 1, Copy: []volume.Holder{from, to}[i].Copy, Deleted: true})
+			}
+			clear(m.entries)
+			m.notifyLocked()
+			m.mu.Unlock()
+			synctest.Wait()
+			if _, err := a.Get(context.Background(), fileID(1, 1), false); !errors.Is(err, volume.ErrNoVolume) {
+				t.Errorf("a read after the orders %v: %v", order, err)
+			}
+			if left := len(a.disk.AllServed()) + len(a.disk.Beside()); left > 0 {
+				t.Errorf("%d copies are left after the orders %v", left, order)
+			}
+			if aside := a.disk.Aside(); len(aside) > 0 {
+				t.Errorf("set aside after the orders %v: %v", order, aside)
+			}
+		})
+	}
+}

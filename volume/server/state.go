@@ -114,6 +114,7 @@ type pendingDrop struct {
 	retryAt     time.Time     // of the next attempt
 	backoff     time.Duration // before retryAt
 	newLife     uint64        // the version of an entry that has restored the removed volume; 0 for none
+	next        *volume.Drop  // the order for another copy of the removed volume on this node
 }
 
 // order returns the state after the leader has sent d. A repeated order keeps its pause.
@@ -122,6 +123,10 @@ func (p pendingDrop) order(d volume.Drop, now time.Time) pendingDrop {
 		p.silentUntil = now.Add(dropWarnAfter)
 	}
 	if p.Copy != d.Copy {
+		displaced := p.Drop
+		if p.next = nil; p.VolumeRemoved() && d.VolumeRemoved() {
+			p.next = &displaced
+		}
 		p.newLife = 0 // the restored volume may be deleted in turn
 	}
 	if p.Copy != d.Copy || p.Epoch != d.Epoch || p.VolumeRemoved() != d.VolumeRemoved() {
@@ -129,6 +134,16 @@ func (p pendingDrop) order(d volume.Drop, now time.Time) pendingDrop {
 	}
 	p.Drop, p.orderedAt = d, now
 	return p
+}
+
+// done returns the order that is pending once p is carried out; nil for none. The other copy of a
+// removed volume is served from then on, and must go on refusing requests.
+func (p pendingDrop) done(now time.Time) *pendingDrop {
+	if p.next == nil || p.newLife != 0 {
+		return nil
+	}
+	next := pendingDrop{}.order(*p.next, now)
+	return &next
 }
 
 // failed returns the state after a failed attempt, and the level at which to log it.
