@@ -68,6 +68,21 @@ func isMember(n cluster.Node, founding uint64, m consensus.Member) bool {
 	return n.Internal == m.Addr
 }
 
+// findMember returns the master of m, or the zero value. Gossip also remembers the masters that were
+// at its address before, so the raft id counts first, and then who is alive.
+func findMember(nodes []cluster.Node, founding uint64, m consensus.Member) (found cluster.Node) {
+	for _, n := range nodes {
+		switch {
+		case n.Roles&cluster.RoleMaster == 0 || !isMember(n, founding, m):
+		case namesID(n, founding) != "":
+			return n
+		case m.Addr != "" && !found.Alive:
+			found = n
+		}
+	}
+	return found
+}
+
 // roster changes the members of the names while this master leads them.
 type roster struct {
 	founding uint64

@@ -43,3 +43,27 @@ func TestTheMembersOfTheNamesFollowThoseOfTheCatalog(t *testing.T) {
 		}
 	}
 }
+
+func TestAMemberIsNotTakenForAnEarlierMasterAtItsAddress(t *testing.T) {
+	t.Parallel()
+	earlier := cluster.Node{ID: "earlier", Roles: cluster.RoleMaster, Internal: "B"}
+	nowhere := cluster.Node{ID: "nowhere", Roles: cluster.RoleMaster}
+	starting := cluster.Node{ID: "starting", Roles: cluster.RoleMaster, Internal: "B", Alive: true}
+	running := cluster.Node{ID: "running", Roles: cluster.RoleMaster, Internal: "B", Alive: true, NamesID: "b", Founding: 5}
+	for _, tt := range []struct {
+		nodes []cluster.Node
+		addr  string
+		want  cluster.NodeID
+	}{
+		{[]cluster.Node{earlier, running}, "B", "running"},
+		{[]cluster.Node{nowhere, earlier, running}, "", "running"},
+		{[]cluster.Node{earlier, starting}, "B", "starting"},
+		{[]cluster.Node{starting, earlier}, "B", "starting"},
+		{[]cluster.Node{earlier}, "B", "earlier"},
+		{[]cluster.Node{nowhere, earlier, starting}, "", ""},
+	} {
+		if got := findMember(tt.nodes, 5, consensus.Member{RaftID: "b", Addr: tt.addr}).ID; got != tt.want {
+			t.Errorf("at %q among %v: %q, want %q", tt.addr, tt.nodes, got, tt.want)
+		}
+	}
+}

@@ -302,12 +302,7 @@ func (r *Role) switchTo(ctx context.Context, f namepeer.Founding) {
 func (r *Role) openMember(f namepeer.Founding, onDamage func()) (*namegroup.Member, error) {
 	nodeOf := func(raftID, addr string) cluster.Node {
 		nodes, _ := r.opts.Gossip.Watch()
-		for _, n := range nodes {
-			if n.Roles&cluster.RoleMaster != 0 && isMember(n, f.Number, consensus.Member{RaftID: raftID, Addr: addr}) {
-				return n
-			}
-		}
-		return cluster.Node{}
+		return findMember(nodes, f.Number, consensus.Member{RaftID: raftID, Addr: addr})
 	}
 	return namegroup.Open(namegroup.Options{
 		Dir: r.dirs.memberDir(dirOf(f)), Founding: f, Peers: r.calls, Clock: r.opts.Clock, Metrics: r.metrics, Log: r.opts.Log, NearlyFull: r.opts.NearlyFull,
@@ -317,7 +312,8 @@ func (r *Role) openMember(f namepeer.Founding, onDamage func()) (*namegroup.Memb
 				return r.opts.Dialer.Dial(ctx, internalnet.ProtoNames, addr, "")
 			},
 			Resolve: func(raftID string) (string, bool) { n := nodeOf(raftID, ""); return n.Internal, n.Internal != "" },
-			NodeID:  func(raftID, addr string) cluster.NodeID { return nodeOf(raftID, addr).ID },
+			// Never by address: the answer is kept for as long as that member leads.
+			NodeID:  func(raftID, _ string) cluster.NodeID { return nodeOf(raftID, "").ID },
 			Version: func(raftID, addr string) uint8 { return max(nodeOf(raftID, addr).Version, catalog.NamesVersion) },
 			Stopped: func(raftID, addr string) bool {
 				n := nodeOf(raftID, addr)
