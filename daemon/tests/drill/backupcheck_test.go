@@ -88,6 +88,7 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 		r := other.readRestored(choose(i, servers...), f, states)
 		switch l, isListed := listed[f.id]; {
 		case !r.answered() && mayLackChunks(f, states):
+		case r.status == http.StatusGone && run.admitsLack(f): // a restore keeps the mark of a lost file
 		case !r.answered() || !slices.Contains(states, r.content):
 			w.fail(checkBackup, "%s is wrong in backup %d: %s, and it must be one of %v", f.id, run.Number, r, states)
 		case isListed && (f.ttl == 0 || timed) && !f.expiresAt(l.Expires):
