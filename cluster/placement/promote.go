@@ -84,10 +84,11 @@ func (vol *Volume) isObsoleteCopy(r *volume.CopyReport) bool {
 }
 
 // copyOn finds the copy of vol that a node reports, named by the entry or not. It prefers a
-// healthy one: a node that got the disk of another has lost its own copy, and has that node's.
+// healthy one: a node that got the disk of another has lost its own copy, and has that node's. Of
+// two healthy ones it takes the newer.
 func (p *planner) copyOn(vol *Volume, node volume.NodeID) (c reportedCopy, ok bool) {
 	consider := func(r *volume.CopyReport) {
-		if r != nil && r.Copy != 0 && (!ok || c.report.State != volume.CopyHealthy && !c.report.Frozen && r.State == volume.CopyHealthy) {
+		if r != nil && r.Copy != 0 && (!ok || isBetterOnNode(r, c.report)) {
 			c, ok = reportedCopy{volume.Holder{Node: node, Copy: r.Copy}, r}, true
 		}
 	}
@@ -98,4 +99,12 @@ func (p *planner) copyOn(vol *Volume, node volume.NodeID) (c reportedCopy, ok bo
 		}
 	}
 	return c, ok
+}
+
+// isBetterOnNode reports whether to promote a instead of b, which is on the same node.
+func isBetterOnNode(a, b *volume.CopyReport) bool {
+	if a.State != volume.CopyHealthy || b.Frozen {
+		return false
+	}
+	return b.State != volume.CopyHealthy || isNewer(a, b)
 }

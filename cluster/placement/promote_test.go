@@ -1,6 +1,7 @@
 package placement_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -104,5 +105,18 @@ func TestTheCopyWithTheLatestWritesIsAdvised(t *testing.T) {
 				t.Errorf("%s: node %q is advised, want %s", name, got, on[0])
 			}
 		}
+	}
+}
+
+// Disks were swapped, so that a node has its own copy, which is behind, and the one that was in sync.
+func TestTheNewerOfTwoCopiesOnANodeIsPromoted(t *testing.T) {
+	t.Parallel()
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateOpen, Epoch: 4, Primary: "1", InSync: hs("1.1"), Joining: hs("2.2")}
+	own := rep("2", 2, volume.CopyHealthy)
+	own.Report.Epoch, own.Report.Files, own.Report.Size = 3, 5, 500
+	v := placement.View{Nodes: []placement.Node{gone(node("a/r/1", 9), time.Hour), node("a/r/2", 9)}, Volumes: []placement.Volume{vol(entry, own)},
+		Strays: []placement.Stray{{Node: "2", Report: &volume.CopyReport{Volume: 1, Copy: 1, State: volume.CopyHealthy, Epoch: 4, Files: 6, Size: 600}}}}
+	if ch, _, err := placement.Promote(v, 1, "2"); err != nil || !slices.Equal(ch.Next.InSync, hs("2.1")) {
+		t.Errorf("%q, %v", sets(ch.Next), err)
 	}
 }
