@@ -379,11 +379,15 @@ func (w *world) checkS3Rest() {
 // passTwoDays moves all clocks. The collector gets a turn for each day. It notes the ceiling once an hour,
 // and the store's time follows a jump only after some seconds. So the last hour of each day passes by itself.
 func (w *world) passTwoDays() {
+	poll := garbageAfter // of the collector
+	if w.shape.small {
+		poll = time.Minute
+	}
 	for range 2 {
 		w.skip(day - time.Hour)
 		w.sleep(storeTimeLag)
 		w.skip(time.Hour)
-		w.sleep(garbageAfter + time.Second)
+		w.sleep(poll + time.Second)
 	}
 }
 
