@@ -46,6 +46,7 @@ const (
 	waiting              // waiting for the next request after one that the lane answered
 	busy                 // answering
 	ending               // answering, and closing the connection afterwards
+	closed               // a request that was read just before is not answered
 )
 
 // Read implements net.Conn for the server.
@@ -176,11 +177,19 @@ func (c *conn) readHead() (verdict, error) {
 // Close implements net.Conn. If the lane is answering, the connection closes after the
 // answer, however often Close is called.
 func (c *conn) Close() error {
-	if c.state.CompareAndSwap(busy, ending) || c.state.Load() == ending {
-		return nil
+	for {
+		switch was := c.state.Load(); was {
+		case busy, ending:
+			if c.state.CompareAndSwap(was, ending) {
+				return nil
+			}
+		default:
+			if c.state.CompareAndSwap(was, closed) {
+				defer c.lane.forget(c)
+				return c.Conn.Close()
+			}
+		}
 	}
-	defer c.lane.forget(c)
-	return c.Conn.Close()
 }
 
 // abort closes the connection immediately and cancels its request.

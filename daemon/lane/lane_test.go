@@ -267,3 +267,27 @@ func TestALaneThatIsOff(t *testing.T) {
 		}
 	}
 }
+
+// closedAfterRead is a connection that a stop closes just after it has returned a request.
+type closedAfterRead struct {
+	net.Conn
+	owner *conn
+}
+
+func (c *closedAfterRead) Read(p []byte) (int, error) {
+	n := copy(p, "DELETE /file HTTP/1.1\r\nHost: a\r\n\r\n")
+	return n, c.owner.Close()
+}
+
+// Its client gets no answer, and may send it to another node.
+func TestARequestOnAConnectionThatWasClosedIsNotCarriedOut(t *testing.T) {
+	t.Parallel()
+	l := New(&http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the handler ran") })})
+	socket, client := net.Pipe()
+	defer client.Close()
+	inner := &closedAfterRead{Conn: socket}
+	inner.owner = l.wrap(inner)
+	if _, err := inner.owner.Read(make([]byte, 100)); err != io.EOF {
+		t.Errorf("the server reads: %v", err)
+	}
+}

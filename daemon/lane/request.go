@@ -21,12 +21,15 @@ type request struct {
 // respond answers the request whose head was read last, and reports whether the
 // connection can take another.
 func (c *conn) respond() (again bool) {
+	// Only Close changes the state meanwhile. Nothing may be done that the client cannot hear of.
+	if was := c.state.Load(); was == closed || !c.state.CompareAndSwap(was, busy) {
+		return false
+	}
 	r := &request{life: lazy.Deferred{Context: c.values, Derive: c.derive}}
 	asked := c.request(r)
 	a := &c.response
 	a.reset(c, asked, &r.body)
 	c.halfOpen.Store(false)
-	c.state.Store(busy)
 	defer func() {
 		r.life.Cancel()
 		if again = again && c.state.CompareAndSwap(busy, waiting); !again {
