@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/bulk"
@@ -42,6 +43,7 @@ func (w *world) checkListing() {
 		l, isListed := listed[f.id]
 		delete(listed, f.id)
 		switch {
+		case !isListed && f.ttl > 0 && time.Since(f.firstSent) > f.ttl-ttlSlack: // a restore does not begin its life anew
 		case !slices.ContainsFunc(f.valid(), func(c content) bool { return isListed == (c != gone) && int64(c.size) == l.Size }):
 			w.fail(checkList, "%s must be one of %v, and is listed as %+v", f.id, f.valid(), l)
 		case isListed && (l.Chunks != len(f.chunks) || !f.expiresAt(l.Expires) && w.chapter.ever&(wrongClock|restored) == 0):
