@@ -18,6 +18,9 @@ func (s *Server) obey(o volume.Orders) {
 	s.mu.Lock()
 	s.heardLeader, s.otherCluster = true, ""
 	s.mu.Unlock()
+	if o.Full {
+		s.router.routes.doubtAll()
+	}
 	if o.Drain != nil {
 		s.drainer.drain(*o.Drain)
 	}

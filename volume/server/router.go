@@ -133,7 +133,7 @@ func (rt *router) locate(ctx context.Context, id volume.ID, fresh bool) (route, 
 	e, nodes, err := rt.opts.Master.Locate(ctx, id, past)
 	switch {
 	case err == nil:
-		return rt.routes.put(route{e, nodes, now.Add(routeLife)}, expiries), nil
+		return rt.routes.put(route{entry: e, nodes: nodes, freshUntil: now.Add(routeLife)}, expiries), nil
 	case errors.Is(err, volume.ErrNoVolume):
 		rt.routes.remove(id)
 		return route{}, fmt.Errorf("locate volume %d: %w", id, err)

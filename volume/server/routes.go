@@ -24,6 +24,7 @@ type route struct {
 	entry      volume.Entry
 	nodes      []volume.Node // of its holders, those that the master knew
 	freshUntil time.Time
+	doubted    bool // it is from before the present leader's first orders
 }
 
 // get returns the last response, however old; the zero value if there is none.
@@ -45,6 +46,17 @@ func (r *routeCache) expireAll() {
 	r.expiries++
 }
 
+// doubtAll lets any response replace the known ones. Masters that have lost their state may give
+// a volume a lower version than it had.
+func (r *routeCache) doubtAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, known := range r.known {
+		known.doubted = true
+		r.known[id] = known
+	}
+}
+
 // remove forgets a volume that does not exist any more.
 func (r *routeCache) remove(id volume.ID) {
 	r.mu.Lock()
@@ -60,7 +72,7 @@ func (r *routeCache) put(fresh route, expiries int) route {
 	if expiries != r.expiries {
 		fresh.freshUntil = time.Time{}
 	}
-	if old := r.known[fresh.entry.Volume]; old.entry.Version > fresh.entry.Version {
+	if old := r.known[fresh.entry.Volume]; !old.doubted && old.entry.Version > fresh.entry.Version {
 		old.freshUntil = fresh.freshUntil
 		fresh = old
 	}

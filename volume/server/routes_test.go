@@ -1,0 +1,24 @@
+package server
+
+import (
+	"testing"
+
+	"weedd/volume"
+)
+
+func TestOnlyANewLeaderLetsARouteGoBack(t *testing.T) {
+	t.Parallel()
+	var routes routeCache
+	put := func(version uint64) uint64 {
+		return routes.put(route{entry: volume.Entry{Volume: 1, Version: version}}, 0).entry.Version
+	}
+	if put(9); put(5) != 9 {
+		t.Error("a master that lags has replaced a newer route")
+	}
+	if routes.doubtAll(); put(5) != 5 {
+		t.Error("a route from before the new leader stays")
+	}
+	if put(4) != 5 {
+		t.Error("the new route is doubted too")
+	}
+}
