@@ -84,6 +84,9 @@ func (d smallDisks) start(t *testing.T, change ...func(int, *config.Config)) *ap
 	c := daemontest.New(t)
 	c.DiskSize, c.MinFree = d.disk, uint64(min(d.disk/8, 64<<20))
 	c.Expect("data directory is full", "could not create a volume")
+	if d.shards { // a disk may fill up while a volume goes into shards, which is then given up
+		c.Expect(warnings.DiskTrouble...)
+	}
 	a := &application{smallDisks: d, t: t, c: c, stored: map[int]storedObject{}, noise: make([]byte, d.object)}
 	_, _ = rand.NewChaCha8([32]byte{}).Read(a.noise) // it never fails
 	c.Start(d.nodes, append(change, func(i int, cfg *config.Config) {
@@ -311,19 +314,27 @@ func (a *application) countInShards() (n int) {
 	return n
 }
 
+// awaitShards waits until no more volumes go into shards. Their number is a matter of chance: at some
+// sizes, shards save no space.
+func (a *application) awaitShards() {
+	n := 0
+	testkit.AwaitWithin(a.t, 5*time.Minute, "volumes are in shards", func() error {
+		time.Sleep(15 * time.Second)
+		before := n
+		if n = a.countInShards(); n == 0 || n > before {
+			return fmt.Errorf("%d are", n)
+		}
+		return nil
+	})
+}
+
 // keepsItsPromise fills the disks, deletes until half of them is live, and overwrites their whole size.
 func (d smallDisks) keepsItsPromise(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		a := d.start(t)
 		if d.shards {
 			a.write(func(writer, turn int) (int, bool) { i := turn*d.writers + writer; return i, i < d.half() })
-			testkit.AwaitWithin(t, 5*time.Minute, "volumes are in shards", func() error {
-				time.Sleep(5 * time.Second)
-				if n := a.countInShards(); n < 6 {
-					return fmt.Errorf("%d are", n)
-				}
-				return nil
-			})
+			a.awaitShards()
 		}
 		a.fill()
 		t.Logf("full at %d%% of live data", 100*len(a.stored)*d.object*d.copies()/d.nodes/int(d.disk))
