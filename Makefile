@@ -51,7 +51,7 @@ PLAIN_TESTS = $(shell grep -hoP '^func \K(Test|Fuzz|Example)\w*' $(PLAIN_FILES) 
 PLAIN_PACKAGES = ./daemon/tests/daemontest $(addprefix ./,$(sort $(dir $(PLAIN_FILES))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e e2e-helm drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python chaos faults repair-load many-copies soak bench scale fuzz protections clean
+.PHONY: help run build test check generate packages image check-packages e2e e2e-helm drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load many-copies soak bench scale fuzz protections clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -159,7 +159,7 @@ check-ansible: ## lint playbooks and scripts; configs/ is what the playbooks giv
 		(cd ansible && yamllint --strict . && ansible-lint --offline -p); linted=$$?; wait $$! && exit $$linted
 	yamllint --strict --config-file ansible/.yamllint packaging/helm/*.yaml
 	cd ansible && ansible-playbook --syntax-check $$(ls *.yml | grep -vx galaxy.yml) >/dev/null
-	shellcheck ansible/lab/lab ansible/lab/e2e ansible/roles/weedd/files/certificates .ci/run .ci/fuzz
+	shellcheck ansible/lab/lab ansible/lab/e2e ansible/roles/weedd/files/certificates .ci/run .ci/fuzz .ci/check-js
 	@dir=$$(mktemp -d) && trap 'rm -rf $$dir' EXIT && $(HOST_CONFIGS)=$$dir >/dev/null && for file in $$dir/*; do \
 		cmp $$file configs/$${file##*/} || { echo 'configs/ is out of date: make generate' >&2; exit 1; }; done && \
 		$(HOST_CONFIGS)=$$dir -e '{"weedd_settings": {"access": {"allow": ["10.0.0.0/8"]}}}' >/dev/null && \
@@ -171,6 +171,9 @@ TYPED_PYTHON = ansible/lab/sitecustomize.py
 check-python: ## lint the Python files that have types, and check those; needs ruff and mypy
 	ruff check --no-cache $(TYPED_PYTHON)
 	mypy --strict --cache-dir /dev/null $(TYPED_PYTHON)
+
+check-js: ## lint the scripts that .ci/older-scripts does not list, and check their types; needs eslint and tsc
+	.ci/check-js
 
 # Exact times are checked by host-faults, which has the machine to itself.
 e2e-hosts: ## try the playbooks on three systemd hosts made on this machine (ansible/lab); needs root
