@@ -128,6 +128,9 @@ func execute(w *writer, c *Command) (Result, error) {
 	if err := checkTime(a.bucket, c); err != nil { // no retention or lifecycle period begins while clocks disagree
 		return Result{}, err
 	}
+	if err := checkUndoable(a.bucket, c.UndoableTo, w.state.Now); err != nil {
+		return Result{}, err
+	}
 	result, err := executeInBucket(w, a, c)
 	if err == nil {
 		announceExpiry(w, a.bucket, c, &result) // adds when a lifecycle rule will delete what was written

@@ -128,7 +128,7 @@ func describeBucket(r *reader, b *bucket, q *Query) *Bucket {
 		described.Lifecycle = lifecycleRules(r, b)
 	}
 	if wantsSettings || q.CORS != nil {
-		addCORS(r, described)
+		addBrowserSettings(r, described)
 	}
 	return described
 }

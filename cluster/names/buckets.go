@@ -95,7 +95,7 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	b := a.bucket
 	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
 	err := cmp.Or(checkACL(orZero(c.ACL)), checkCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)),
-		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle)))
+		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle)), checkWebsite(c.Website))
 	if err != nil {
 		return err
 	}
@@ -125,6 +125,11 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	if c.Tags != nil {
 		settings := w.settings(b.ID)
 		settings.Tags = *c.Tags
+		put(w, idKey(settingsTable, b.ID), settings)
+	}
+	if c.Website != nil {
+		settings := w.settings(b.ID)
+		settings.Website = *c.Website
 		put(w, idKey(settingsTable, b.ID), settings)
 	}
 	if c.Owner != nil {
@@ -173,4 +178,8 @@ func addSettings(r *reader, b *Bucket) {
 	b.Policy = r.policyText(b.ID)
 }
 
-func addCORS(r *reader, b *Bucket) { b.CORS, _ = get[[]CORSRule](r, idKey(corsTable, b.ID)) }
+// addBrowserSettings adds the settings that say how browsers are served: the CORS rules and the web site.
+func addBrowserSettings(r *reader, b *Bucket) {
+	b.CORS, _ = get[[]CORSRule](r, idKey(corsTable, b.ID))
+	b.Website = r.settings(b.ID).Website
+}

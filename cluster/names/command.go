@@ -57,6 +57,9 @@ type Command struct {
 	DeclareKey    *Key
 	DeclareBucket *DeclareBucket
 	AddMarks      *[]Mark // of a backup
+
+	// UndoableTo is set for a write that a return to this time must be able to undo; see checkUndoable.
+	UndoableTo time.Time
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -113,6 +116,7 @@ type UpdateBucket struct {
 	Policy       *string // "" deletes it
 	Lifecycle    *[]LifecycleRule
 	Ownership    *Ownership // "" deletes it
+	Website      *Website   // the zero value deletes it
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.

@@ -44,7 +44,7 @@ func items(r *reader) iter.Seq[Item] {
 			stored := &bucket{string(row[1:]), decode[bucketRow](r, row, value)}
 			b := stored.brief()
 			addSettings(r, b)
-			addCORS(r, b)
+			addBrowserSettings(r, b)
 			b.Lifecycle = lifecycleRules(r, stored)
 			if !yield(Item{Bucket: b}) {
 				return

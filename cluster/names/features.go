@@ -27,6 +27,8 @@ var laterFeatures = []feature{
 	{"Key.Disabled", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.Disabled }},
 	{"Key.AllBuckets", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.AllBuckets != NoRight }},
 	{"Key.BucketLimit", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.BucketLimit != 0 }},
+	{"UpdateBucket.Website", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Website != nil }},
+	{"Command.UndoableTo", 4, func(c *Command) bool { return !c.UndoableTo.IsZero() }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -136,6 +136,7 @@ type Bucket struct {
 	Lifecycle    []LifecycleRule
 	PublicPolicy bool // whether Policy allows something to everybody
 	Ownership    Ownership
+	Website      Website
 }
 
 // Usage counts what is stored. Objects are the current versions that are no delete markers. Bytes

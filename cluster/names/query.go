@@ -12,8 +12,8 @@ type Query struct {
 	Caller Caller
 	Bucket BucketRef
 
-	// Secret asks for the key with this access key, and CORS for Bucket.CORS. Neither needs a
-	// right: the gateway asks them for itself.
+	// Secret asks for the key with this access key, and CORS for Bucket.CORS and Bucket.Website. Neither
+	// needs a right: the gateway asks them for itself.
 	Secret *string
 	CORS   *struct{}
 
@@ -47,7 +47,7 @@ type Query struct {
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
-// its grants, tags and CORS rules. CORS adds only the rules.
+// its grants, tags and CORS rules. CORS adds only the rules and the web site.
 type Answer struct {
 	Bucket *Bucket
 

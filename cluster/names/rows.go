@@ -82,7 +82,8 @@ type bucketRow struct {
 }
 
 type settingsRow struct {
-	Tags []Pair
+	Tags    []Pair
+	Website Website
 }
 
 // objectHead is what a listing decodes of an object.

@@ -22,6 +22,20 @@ func checkTime(b *bucket, c *Command) error {
 	return nil
 }
 
+// checkUndoable refuses a write that a return to the time to could not undo: one that may overwrite a version,
+// or whose version would not be dated later. The zero time asks for nothing.
+func checkUndoable(b *bucket, to, now time.Time) error {
+	switch {
+	case to.IsZero():
+		return nil
+	case b.Versioning != VersioningEnabled:
+		return s3error.New(s3error.InvalidBucketState, "The versioning of bucket %q is no longer enabled, so this change could not be undone.", b.name)
+	case !now.After(to):
+		return s3error.New(s3error.ServiceUnavailable, "The store's time stands still, so this change could not be undone. An admin finds the cause with weedd status.")
+	}
+	return nil
+}
+
 // resetTime takes the store's time back to that of the log entry which carries c. It does nothing unless the store's
 // time is ahead, and refuses while the masters' clocks disagree. The dates of objects stay, so each retention and each
 // lifecycle rule's count of days only ends later. Holds, which keep garbage from being collected, move back.

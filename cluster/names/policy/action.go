@@ -38,7 +38,7 @@ const (
 )
 
 // The actions on buckets. As at Amazon, the action that puts a setting also deletes it, except for
-// the policy.
+// the policy and the web site.
 const (
 	ListBucket                       Action = "s3:ListBucket"
 	ListBucketVersions               Action = "s3:ListBucketVersions"
@@ -65,6 +65,9 @@ const (
 	PutBucketPublicAccessBlock       Action = "s3:PutBucketPublicAccessBlock"
 	GetBucketOwnershipControls       Action = "s3:GetBucketOwnershipControls"
 	PutBucketOwnershipControls       Action = "s3:PutBucketOwnershipControls"
+	GetBucketWebsite                 Action = "s3:GetBucketWebsite"
+	PutBucketWebsite                 Action = "s3:PutBucketWebsite"
+	DeleteBucketWebsite              Action = "s3:DeleteBucketWebsite"
 )
 
 // ActionClass is a set of actions that the same right and the same ACL allow.
@@ -93,14 +96,18 @@ var classes = classify(map[ActionClass][]Action{
 	},
 	UnlocksObject:  {PutObjectLegalHold, BypassGovernanceRetention},
 	ListsBucket:    {ListBucket, ListBucketVersions, ListBucketMultipartUploads, GetBucketLocation},
-	InspectsBucket: {GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration},
+	InspectsBucket: {GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration, GetBucketWebsite},
 	ManagesBucket: {
 		DeleteBucket, GetBucketACL, PutBucketACL, GetBucketCORS, PutBucketCORS, GetBucketTagging, PutBucketTagging,
 		PutBucketVersioning, PutBucketObjectLockConfiguration, PutLifecycleConfiguration,
 		GetBucketPolicy, PutBucketPolicy, DeleteBucketPolicy, GetBucketPolicyStatus,
 		GetBucketPublicAccessBlock, PutBucketPublicAccessBlock, GetBucketOwnershipControls, PutBucketOwnershipControls,
+		PutBucketWebsite, DeleteBucketWebsite,
 	},
 })
+
+// laterActions are those that protocol version 3 lacked.
+var laterActions = []Action{GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite}
 
 func classify(members map[ActionClass][]Action) map[Action]ActionClass {
 	classes := map[Action]ActionClass{}

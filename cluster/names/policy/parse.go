@@ -23,7 +23,7 @@ func Parse(bucket, document string) (*Policy, error) {
 	return (&parser{bucket: bucket}).policy(document)
 }
 
-// ParseVersion3 is Parse as it was in protocol version 3, which lacked aws:Referer.
+// ParseVersion3 is Parse as it was in protocol version 3, which lacked aws:Referer and laterActions.
 func ParseVersion3(bucket, document string) (*Policy, error) {
 	return (&parser{bucket: bucket, version3: true}).policy(document)
 }
@@ -192,8 +192,11 @@ var lowerActions = func() map[Action]string {
 }()
 
 // anyAction reports whether an action in a set passes a test.
-func anyAction(set Set, passes func(Action) bool) bool {
+func (p *parser) anyAction(set Set, passes func(Action) bool) bool {
 	for a, name := range lowerActions {
+		if p.version3 && slices.Contains(laterActions, a) {
+			continue
+		}
 		if passes(a) && set.has(name) {
 			return true
 		}
@@ -207,7 +210,7 @@ func (p *parser) action(n node) (string, error) {
 	if err := p.checkPattern(pattern); err != nil {
 		return "", err
 	}
-	if !anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true }) {
+	if !p.anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true }) {
 		return "", fmt.Errorf("weedd does not evaluate the action %.100q", n.text)
 	}
 	return pattern, nil
@@ -238,12 +241,12 @@ func (p *parser) resource(n node) (string, error) {
 func (p *parser) checkApplies(s *Statement) error {
 	onBucket, onObjects := s.Resources.has(p.bucket), s.mayCoverObjects()
 	covered := func(a Action) bool { return a.OnObject() && onObjects || !a.OnObject() && onBucket }
-	if !anyAction(s.Actions, covered) {
+	if !p.anyAction(s.Actions, covered) {
 		return fmt.Errorf("none of its actions applies to its resources; the bucket is arn:aws:s3:::%s, and its objects are arn:aws:s3:::%[1]s/*", p.bucket)
 	}
 	checked := map[fact]bool{}
 	for _, c := range s.Conditions {
-		if !checked[c.Fact] && !anyAction(s.Actions, func(a Action) bool { return covered(a) && c.Fact.appliesTo(a) }) {
+		if !checked[c.Fact] && !p.anyAction(s.Actions, func(a Action) bool { return covered(a) && c.Fact.appliesTo(a) }) {
 			return fmt.Errorf("none of its actions has the condition key %s", factNames[c.Fact])
 		}
 		checked[c.Fact] = true
