@@ -21,7 +21,7 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 	if err := cmp.Or(CheckBucketName(name), checkACL(c.ACL), checkName("region", c.Region), checkOwner(w.reader, c.Owner), c.Ownership.check(c.ACL)); err != nil {
 		return Result{}, err
 	}
-	if err := CheckTags(c.Tags, MaxBucketTags); err != nil {
+	if err := cmp.Or(CheckTags(c.Tags, MaxBucketTags), who.requireCreationOfSession(name, c)); err != nil {
 		return Result{}, err
 	}
 	if b, exists := w.bucket(name); exists {

@@ -29,6 +29,9 @@ var laterFeatures = []feature{
 	{"Key.BucketLimit", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.BucketLimit != 0 }},
 	{"UpdateBucket.Website", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Website != nil }},
 	{"Command.UndoableTo", 4, func(c *Command) bool { return !c.UndoableTo.IsZero() }},
+	{"Key.Trust", 4, func(c *Command) bool { return c.PutKey != nil && len(c.PutKey.Key.Trust) > 0 }},
+	{"Key.Generation", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.Generation != 0 }},
+	{"Caller.Session", 4, func(c *Command) bool { return c.Caller.Session != nil }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -40,6 +40,7 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 	if key.AccessKey != old.AccessKey || key.Secret != old.Secret {
 		key.Serial = newSerial(request)
 	}
+	carrySessions(&key, old, request)
 	put(w, textKey(keyNameTable, key.Name), key.AccessKey)
 	put(w, textKey(accessKeyTable, key.AccessKey), key)
 	return nil
@@ -48,7 +49,7 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 // maxRequestLimit is the highest Key.RequestLimit. No cluster serves more.
 const maxRequestLimit = 1_000_000
 
-// CheckKeySettings refuses limits or a right that no key can have.
+// CheckKeySettings refuses limits, a right or rules that no key can have.
 func CheckKeySettings(k Key) error {
 	switch {
 	case k.RequestLimit < 0 || k.RequestLimit > maxRequestLimit:
@@ -58,7 +59,7 @@ func CheckKeySettings(k Key) error {
 	case k.AllBuckets > Own:
 		return s3error.New(s3error.InvalidArgument, "The right %d is unknown.", k.AllBuckets)
 	}
-	return nil
+	return checkTrustSize(k.Trust)
 }
 
 // isAtBucketLimit reports whether the caller's key has a bucket limit, and already owns that many buckets.

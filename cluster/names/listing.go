@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/cluster/names/policy"
 	"weedd/cluster/names/positional"
 	"weedd/cluster/names/s3error"
 )
@@ -130,6 +131,9 @@ func limitOrMax(limit int) int {
 // listBuckets returns a page of the buckets that the caller has a right on. For an admin, or a key with a right on
 // all buckets, it walks over the table of buckets. For another key it walks over the rows of that key's rights.
 func listBuckets(r *reader, who principal, p Page) (a Answer, err error) {
+	if err := who.requireOfSession(true, "", attempt{action: policy.ListAllMyBuckets}); err != nil {
+		return a, err
+	}
 	table := []byte{bucketTable}
 	if !who.admin && who.allBuckets == NoRight {
 		if !who.hasKey() {

@@ -87,6 +87,9 @@ type Key struct {
 	Disabled    bool  // its requests are refused; it keeps its secret, its rights and its buckets
 	AllBuckets  Right // the least right that it has on each bucket
 	BucketLimit int   // it creates no bucket while it owns as many; 0 for any
+
+	Trust      []TrustRule // who else may have a session of it
+	Generation uint64      // Apply draws another when the key is disabled, which ends its sessions for good
 }
 
 // Caller is who sends a command or a query. The zero value is anonymous. The leader refuses a
@@ -101,6 +104,8 @@ type Caller struct {
 	CannedACL string
 	Counted   bool   // the first call of a client's request, which counts for Key.RequestLimit
 	Referer   string // the request's header, for policies
+
+	Session *Session // nil if the key itself has signed
 }
 
 // Pair is a header, a tag, or an item of user metadata.

@@ -15,6 +15,7 @@ type principal struct {
 
 	allBuckets  Right // see Key
 	bucketLimit int
+	session     *policy.Policy // nil unless the caller is a narrowed session
 
 	address, cannedACL, referer string // see Caller
 	tls                         bool
@@ -25,9 +26,13 @@ type principal struct {
 // hasKey reports whether the request was signed. An anonymous caller has no key, and an admin needs none.
 func (who principal) hasKey() bool { return who.name != "" }
 
-// identify looks up the key of a caller. It refuses one that is gone or disabled, or has another secret by now.
+// identify looks up the key of a caller. It refuses one that is gone or disabled, or has another secret by now,
+// and a session that has ended.
 func identify(r *reader, c Caller) (principal, error) {
 	who := principal{admin: c.Admin, mayCreate: c.Admin, address: c.Address, cannedACL: c.CannedACL, referer: c.Referer, tls: c.TLS}
+	if c.Session != nil && (c.Admin || c.AccessKey == "") {
+		return principal{}, s3error.New(s3error.AccessDenied, "Access denied: a session needs a key, and is never an admin.")
+	}
 	if c.AccessKey == "" {
 		return who, nil
 	}
@@ -37,6 +42,12 @@ func identify(r *reader, c Caller) (principal, error) {
 	}
 	if key.Disabled {
 		return principal{}, s3error.New(s3error.InvalidAccessKeyID, "The access key is disabled. An admin can enable it with weedd s3 key enable %s.", key.Name)
+	}
+	if c.Session != nil {
+		if err := c.Session.check(key); err != nil {
+			return principal{}, err
+		}
+		who.session = c.Session.Policy
 	}
 	who.name, who.mayCreate = key.Name, c.Admin || key.MayCreate
 	who.allBuckets, who.bucketLimit = key.AllBuckets, key.BucketLimit
@@ -49,8 +60,12 @@ type access struct {
 	bucket *bucket
 	right  Right          // as an admin, as its owner, by a grant, or on all buckets
 	policy *policy.Policy // nil if the bucket has none, and for an admin
-	memo   policy.Memo    // for the keys of a DeleteObjects; otherwise nil
+
+	memo, sessionMemo policy.Memo // of each policy, for the keys of a DeleteObjects; otherwise nil
 }
+
+// hasPolicy reports whether a policy applies to the caller: that of the bucket, or that of its session.
+func (a *access) hasPolicy() bool { return a.policy != nil || a.who.session != nil }
 
 // accessTo returns what who may do in a bucket: its right, and the policy that applies to it.
 func accessTo(r *reader, who principal, b *bucket) *access {
@@ -110,6 +125,8 @@ const (
 	restrictedPolicy
 	unsignedPolicy
 	ignoredACL
+	deniedBySession
+	outsideSession
 
 	// These allow.
 	byAdmin
@@ -130,21 +147,25 @@ type verdict struct {
 
 func (v verdict) allowed() bool { return v.reason >= byAdmin }
 
+// denied reports whether a statement denies the attempt, which is more than that nothing allows it.
+func (v verdict) denied() bool { return v.reason == deniedByPolicy || v.reason == deniedBySession }
+
 func (v verdict) hasStatement() bool { return v.statement != policy.NoStatement }
 
 // decide says whether an attempt is allowed, and why. Every action is decided here (rule N14). It weighs the caller's
 // right on the bucket, the bucket's policy, and the ACL, and the first case of the switch that applies wins. If none
-// applies, the verdict's zero reason refuses. Having written an object gives no right to it.
+// applies, the verdict's zero reason refuses. Having written an object gives no right to it. The policy of a session
+// comes last, and can only refuse.
 func (a *access) decide(try attempt) (v verdict) {
 	if a.needsVersionAction(try) {
 		try.action = try.action.OnVersion()
 	}
 	v.action = try.action
-	v.statement = a.statementFor(try)
+	v.statement = a.evaluate(a.policy, a.memo, try)
 	v.need, v.list = a.needs(try) // the right that it needs, and the ACL that may give that right
 	settings, block := a.bucket.Access, orZero(a.bucket.Access.Block)
 	managesPolicy := try.action == policy.GetBucketPolicy || try.action == policy.PutBucketPolicy || try.action == policy.DeleteBucketPolicy
-	policyDenies := v.hasStatement() && a.policy.Statements[v.statement].Deny
+	policyDenies := isDenial(a.policy, v.statement)
 	policyAllows := v.hasStatement() && !policyDenies
 	aclAllows := v.list.gives(a.who) >= v.need
 	restricted := settings.PublicPolicy && block.RestrictPublicBuckets
@@ -172,7 +193,7 @@ func (a *access) decide(try attempt) (v verdict) {
 	case aclAllows:
 		v.reason = ignoredACL
 	}
-	return v
+	return a.narrow(v, try)
 }
 
 // gives returns the right that an ACL gives to who.
@@ -203,9 +224,9 @@ func (a *access) needsVersionAction(try attempt) bool {
 	return a.bucket.Versioning != Unversioned || !a.who.unrevised && a.denies(try.action.OnVersion(), try)
 }
 
-// statementFor returns the index of the policy's statement that applies to try, or policy.NoStatement.
-func (a *access) statementFor(try attempt) int {
-	if a.policy == nil {
+// evaluate returns the index of the statement of p that applies to try, or policy.NoStatement. p may be nil.
+func (a *access) evaluate(p *policy.Policy, memo policy.Memo, try attempt) int {
+	if p == nil {
 		return policy.NoStatement
 	}
 	r := policy.Request{
@@ -215,12 +236,17 @@ func (a *access) statementFor(try attempt) int {
 		StoredTags: tagMap(orZero(try.stored).Tags), NewTags: tagMap(try.tags),
 	}
 	if try.stored == nil { // a memo serves many keys, so it must not depend on the tags of one
-		r.Memo = a.memo
+		r.Memo = memo
 	}
-	if p := try.page; p != nil {
-		r.Listing = &policy.Listing{Prefix: p.Prefix, Delimiter: p.Delimiter, MaxKeys: p.Limit}
+	if page := try.page; page != nil {
+		r.Listing = &policy.Listing{Prefix: page.Prefix, Delimiter: page.Delimiter, MaxKeys: page.Limit}
 	}
-	return a.policy.Evaluate(&r)
+	return p.Evaluate(&r)
+}
+
+// isDenial reports whether a result of evaluate is a statement that denies.
+func isDenial(p *policy.Policy, statement int) bool {
+	return statement != policy.NoStatement && p.Statements[statement].Deny
 }
 
 func tagMap(tags []Pair) map[string]string {
@@ -234,11 +260,10 @@ func tagMap(tags []Pair) map[string]string {
 	return values
 }
 
-// denies reports whether a statement of the policy denies an action.
+// denies reports whether a statement of either policy denies an action.
 func (a *access) denies(act policy.Action, try attempt) bool {
 	try.action = act
-	i := a.statementFor(try)
-	return i != policy.NoStatement && a.policy.Statements[i].Deny
+	return isDenial(a.policy, a.evaluate(a.policy, a.memo, try)) || isDenial(a.who.session, a.evaluate(a.who.session, a.sessionMemo, try))
 }
 
 func (a *access) allows(act policy.Action, try attempt) bool {
@@ -254,6 +279,8 @@ func (a *access) require(try attempt) error {
 		return nil
 	case v.reason == deniedByPolicy:
 		return s3error.New(s3error.AccessDenied, "Access denied: the policy of bucket %q denies %s to this request.", a.bucket.name, v.action)
+	case v.reason == deniedBySession, v.reason == outsideSession:
+		return refusedBySession(v.action)
 	case v.reason == blockedACL:
 		return s3error.New(s3error.AccessDenied, "Access denied: the ACL is public, and bucket %q has BlockPublicAcls.", a.bucket.name)
 	case !a.who.hasKey():

@@ -26,8 +26,8 @@ func (a *access) authorizeCommand(c *Command) error {
 		return a.require(attempt{action: policy.AbortMultipartUpload, key: c.AbortUpload.Key})
 	case c.DeleteObjects != nil: // requireDeletion decides each key
 		err := a.precheck(Precheck{Action: policy.DeleteObject})
-		if a.policy != nil {
-			a.memo = policy.Memo{} // so the statements are matched once for all keys
+		if a.hasPolicy() {
+			a.memo, a.sessionMemo = policy.Memo{}, policy.Memo{} // so the statements are matched once for all keys
 		}
 		return err
 	case c.UpdateObject != nil: // requireUpdate decides it
@@ -67,13 +67,13 @@ func (a *access) requireCompletion(key string, meta *Meta) error {
 // guess at the content, so as at Amazon it needs GetObject. Without a policy it needs nothing, since
 // whoever may write may also list the ETags.
 func (a *access) requireCondition(key string, c Condition) error {
-	return a.requireIf(a.policy != nil && c.namesETag(), policy.GetObject, attempt{key: key, incomplete: true})
+	return a.requireIf(a.hasPolicy() && c.namesETag(), policy.GetObject, attempt{key: key, incomplete: true})
 }
 
 // requireConditionOn repeats the check of requireCondition once the compared version o is known,
 // because the policy may depend on its tags.
 func (a *access) requireConditionOn(key string, c Condition, o *object) error {
-	if a.who.unrevised || a.policy == nil || !c.namesETag() || o.present() == nil {
+	if a.who.unrevised || !a.hasPolicy() || !c.namesETag() || o.present() == nil {
 		return nil
 	}
 	return a.require(attempt{action: policy.GetObject, key: key, stored: &Meta{Tags: o.Meta.Tags}})
@@ -91,10 +91,10 @@ func (a *access) requireIf(needed bool, act policy.Action, try attempt) error {
 	return a.require(try)
 }
 
-// requireUndeniedIf refuses an action that is needed only if the policy denies it. Nothing has to allow it.
+// requireUndeniedIf refuses an action that is needed only if a policy denies it. Nothing has to allow it.
 func (a *access) requireUndeniedIf(needed bool, act policy.Action, try attempt) error {
 	try.action = act
-	return a.requireIf(needed && a.decide(try).reason == deniedByPolicy, act, try)
+	return a.requireIf(needed && a.decide(try).denied(), act, try)
 }
 
 // requireUpdate checks that the caller may make each change that c asks of an object whose present metadata is stored.

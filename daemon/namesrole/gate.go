@@ -73,8 +73,14 @@ func (g gate) hasPolicy(ctx context.Context, bucket names.BucketRef) (bool, erro
 }
 
 // Ask implements names.Store. If the leader is too old to decode a query with a referer, it asks again
-// without. Such a leader has no policy that needs one.
+// without. Such a leader has no policy that needs one. A session needs all masters to know sessions, so
+// none begins that could read but not write.
 func (g gate) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	if q.Caller.Session != nil && !g.hasRecorded(names.RevisedVersion) {
+		if err := g.requireVersion(ctx, names.RevisedVersion); err != nil {
+			return names.Answer{}, err
+		}
+	}
 	answer, err := g.Store.Ask(ctx, q)
 	if q.Caller.Referer == "" || !errors.Is(err, volume.ErrBadRequest) || g.hasRecorded(names.RevisedVersion) {
 		return answer, err

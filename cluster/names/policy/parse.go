@@ -31,6 +31,7 @@ func ParseVersion3(bucket, document string) (*Policy, error) {
 type parser struct {
 	bucket                   string
 	version3                 bool
+	session                  bool // the policy is a session's, and has no bucket
 	searches, extraWildcards int
 	keys                     []node // the principals that name a key, with that name as their text, in the document's order
 }
@@ -103,10 +104,12 @@ func (p *parser) statement(object node) (s Statement, err error) {
 		}
 		seen[element] = true
 	}
-	for _, element := range []string{"Effect", "Principal", "Action", "Resource"} {
-		if !seen[element] {
-			return s, fmt.Errorf("it lacks the element %s", element)
-		}
+	if err := p.checkElements(seen); err != nil {
+		return s, err
+	}
+	if p.session {
+		s.Principals.Members = []string{everybody}
+		return s, nil
 	}
 	if s.Principals.Not && !s.Deny {
 		return s, errors.New("NotPrincipal needs the Effect Deny")
@@ -210,14 +213,15 @@ func (p *parser) action(n node) (string, error) {
 	if err := p.checkPattern(pattern); err != nil {
 		return "", err
 	}
-	if !p.anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true }) {
+	known := p.session && isSessionAction(pattern) || p.anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true })
+	if !known {
 		return "", fmt.Errorf("weedd does not evaluate the action %.100q", n.text)
 	}
 	return pattern, nil
 }
 
-// resource returns the pattern of a resource without the prefix of its ARN. It must be able to match
-// the policy's own bucket.
+// resource returns the pattern of a resource without the prefix of its ARN. In the policy of a
+// bucket it must be able to match that bucket.
 func (p *parser) resource(n node) (string, error) {
 	const arn = "arn:aws:s3:::"
 	pattern, isARN := strings.CutPrefix(n.text, arn)
@@ -230,7 +234,10 @@ func (p *parser) resource(n node) (string, error) {
 	}
 	bucket, _, _ := strings.Cut(pattern, "/")
 	wellFormed := isARN || pattern == "*"
-	if !wellFormed || !matches(bucket, p.bucket) {
+	switch {
+	case p.session && !wellFormed:
+		return "", fmt.Errorf("the resource %.100q does not begin with %s", n.text, arn)
+	case !p.session && (!wellFormed || !matches(bucket, p.bucket)):
 		return "", fmt.Errorf("the resource %.100q is neither %s%s nor within it", n.text, arn, p.bucket)
 	}
 	return pattern, nil

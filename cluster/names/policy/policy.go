@@ -1,4 +1,4 @@
-// Package policy evaluates the policy of a bucket. It is pure: the same text and the same request
+// Package policy evaluates the policy of a bucket or a session. It is pure: the same text and the same request
 // always give the same answer, so the names may use it in Apply.
 //
 // A Policy is stored in the encoding of package positional. So its structs may only grow at their ends,

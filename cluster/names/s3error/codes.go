@@ -16,6 +16,7 @@ const (
 	EntityAlreadyExists                            Code = "EntityAlreadyExists"
 	EntityTooLarge                                 Code = "EntityTooLarge"
 	EntityTooSmall                                 Code = "EntityTooSmall"
+	ExpiredToken                                   Code = "ExpiredToken"
 	IllegalVersioningConfigurationException        Code = "IllegalVersioningConfigurationException"
 	IncompleteBody                                 Code = "IncompleteBody"
 	IncorrectNumberOfFilesInPostRequest            Code = "IncorrectNumberOfFilesInPostRequest"
@@ -79,6 +80,17 @@ const (
 	UnexpectedContent                              Code = "UnexpectedContent"
 	UnsupportedArgument                            Code = "UnsupportedArgument"
 	XAmzContentSHA256Mismatch                      Code = "XAmzContentSHA256Mismatch"
+)
+
+// The codes that only STS has.
+const (
+	ExpiredTokenException   Code = "ExpiredTokenException"
+	IDPCommunicationError   Code = "IDPCommunicationError"
+	InvalidAction           Code = "InvalidAction"
+	InvalidIdentityToken    Code = "InvalidIdentityToken"
+	MalformedPolicyDocument Code = "MalformedPolicyDocument"
+	PackedPolicyTooLarge    Code = "PackedPolicyTooLarge"
+	ValidationError         Code = "ValidationError"
 )
 
 // Status returns the HTTP status that goes with c.
