@@ -29,7 +29,7 @@ import (
 type Options struct {
 	Masters  []string // as in client.Options
 	Security client.Security
-	Token    string // as for admintoken.NewTransport; "" for none
+	Tokens   admintoken.Tokens
 	// Dial makes the connections, without a proxy; nil is the host's network.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Patience is how long a call waits for a master that can answer it; 0 is a minute.
@@ -69,7 +69,7 @@ func New(o Options) (*Cluster, error) {
 	dial, proxy := failover.Dialer(o.Dial)
 	transport := bulkhttp.NewTransport(dial, o.Security.Config)
 	transport.Proxy = proxy
-	c := &Cluster{http: admintoken.NewTransport(transport, o.Token)}
+	c := &Cluster{http: admintoken.NewTransport(transport, o.Tokens)}
 	c.masters = newMasterList(parser.Masters(), c.identify, cmp.Or(o.Patience, time.Minute), o.Notice)
 	return c, nil
 }

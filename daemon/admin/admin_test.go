@@ -20,6 +20,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterhttp"
 	"weedd/daemon/admin"
+	"weedd/daemon/admintoken"
 	"weedd/daemon/front"
 	"weedd/volume"
 	"weedd/volume/base/vnet/faultnet"
@@ -91,7 +92,7 @@ func (w *world) serve(i int, h http.Handler) {
 }
 
 func (w *world) connect(token string, given ...int) *admin.Cluster {
-	o := admin.Options{Token: token, Dial: w.network.Host(netip.MustParseAddr(thisHost)).DialContext, Notice: func(line string) { w.notices = append(w.notices, line) }}
+	o := admin.Options{Tokens: admintoken.Tokens{Given: token}, Dial: w.network.Host(netip.MustParseAddr(thisHost)).DialContext, Notice: func(line string) { w.notices = append(w.notices, line) }}
 	for _, i := range given {
 		o.Masters = append(o.Masters, address(i))
 	}

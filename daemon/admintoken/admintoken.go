@@ -27,6 +27,10 @@ const FileName = "admin.token"
 // Variable names a file with a token that commands send without a proof. Names with WEEDD_ belong to the daemon.
 const Variable = "WEED_ADMIN_TOKEN_FILE"
 
+// KeyVariable names a file with the cluster key, from which a command derives the token. It serves where no
+// node has written one, as in the pod of a backup.
+const KeyVariable = "WEED_CLUSTER_KEY_FILE"
+
 // usualFiles are those of systemd's units, and the copy on a host without a node.
 var usualFiles = []string{"/run/weedd/" + FileName, "/run/weedd-*/" + FileName, "/etc/weedd/" + FileName}
 

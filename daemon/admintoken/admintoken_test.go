@@ -66,7 +66,7 @@ func withoutOurToken(t *testing.T, h http.Handler) http.Handler {
 }
 
 func newClient(t *testing.T, given string) *http.Client {
-	c := &http.Client{Transport: NewTransport(&http.Transport{DisableKeepAlives: true}, given)}
+	c := &http.Client{Transport: NewTransport(&http.Transport{DisableKeepAlives: true}, Tokens{Given: given})}
 	t.Cleanup(c.CloseIdleConnections)
 	return c
 }
@@ -118,6 +118,18 @@ func TestAUserWithoutTheTokenIsToldWhatToDo(t *testing.T) {
 	}
 	if got := post(newClient(t, ours), serve(t, false, node).URL); got != "admitted" {
 		t.Errorf("with a token that is given: %s", got)
+	}
+}
+
+func TestADerivedTokenGoesOnlyToANodeThatProvesIt(t *testing.T) {
+	c := &http.Client{Transport: NewTransport(&http.Transport{DisableKeepAlives: true}, Tokens{Derived: ours})}
+	for _, secure := range []bool{false, true} {
+		if got := post(c, plain(serve(t, secure, closedNode(ours, "/nowhere/"+FileName)))); got != "admitted" {
+			t.Errorf("our node: %s", got)
+		}
+		if got := post(c, plain(serve(t, secure, withoutOurToken(t, closedNode(theirs, "/nowhere/"+FileName))))); got == "admitted" {
+			t.Error("another cluster has admitted the command")
+		}
 	}
 }
 
@@ -176,7 +188,7 @@ func TestOtherServersAreNotChallenged(t *testing.T) {
 		dials.Add(1)
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}}
-	post(&http.Client{Transport: NewTransport(base, "")}, s.URL)
+	post(&http.Client{Transport: NewTransport(base, Tokens{})}, s.URL)
 	if dials.Load() != 1 {
 		t.Errorf("%d connections for one request", dials.Load())
 	}

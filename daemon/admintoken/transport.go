@@ -26,8 +26,8 @@ const challengeTimeout = 5 * time.Second
 
 // Transport sends the requests of a command, with the token where that is needed. Safe for concurrent use.
 type Transport struct {
-	base  *http.Transport
-	given string
+	base   *http.Transport
+	tokens Tokens
 
 	mu    sync.Mutex
 	nodes map[string]*node // by keyOf; nil for a server that has asked for no token
@@ -40,17 +40,23 @@ type node struct {
 	transport *http.Transport // each of its connections has brought the proof
 }
 
-// NewTransport returns a Transport on top of base. A token that is given goes to every server, and no other is looked for.
-func NewTransport(base *http.Transport, given string) *Transport {
-	return &Transport{base: base, given: given, nodes: map[string]*node{}}
+// Tokens are those that a command has without looking for files. Each may be "".
+type Tokens struct {
+	Given   string // goes to every server, and no other is looked for
+	Derived string // from the cluster key; like one that is found, it goes only to a server that proves it
+}
+
+// NewTransport returns a Transport on top of base.
+func NewTransport(base *http.Transport, tokens Tokens) *Transport {
+	return &Transport{base: base, tokens: tokens, nodes: map[string]*node{}}
 }
 
 // RoundTrip implements http.RoundTripper. It sends the token to a server that has proven that it
 // has it. Any other server gets the request without the token first, and is challenged only if it
 // refuses.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if t.given != "" {
-		return t.base.RoundTrip(withToken(r, t.given))
+	if t.tokens.Given != "" {
+		return t.base.RoundTrip(withToken(r, t.tokens.Given))
 	}
 	n, findFirst := t.lookup(r)
 	if findFirst {
@@ -180,6 +186,9 @@ func (t *Transport) find(ctx context.Context, u *url.URL) (_ *node, closed bool)
 	}
 	conn.Close()
 	tokens := candidates(a.file, u.Scheme == "https")
+	if t.tokens.Derived != "" {
+		tokens = append(tokens, t.tokens.Derived)
+	}
 	i := slices.IndexFunc(tokens, a.proves)
 	if i < 0 {
 		return nil, true

@@ -16,6 +16,7 @@ import (
 	"weedd/daemon/admin"
 	"weedd/daemon/admintoken"
 	"weedd/daemon/client"
+	"weedd/daemon/internalnet"
 	"weedd/volume/base/textfile"
 )
 
@@ -46,7 +47,7 @@ func (f AdminFlags) connect(ctx context.Context, patience time.Duration, notice 
 		return nil, err
 	}
 	o := admin.Options{Masters: f.Masters, Security: security, Dial: env.Dial, Patience: patience, Notice: notice}
-	if o.Token, err = givenToken(env, f.TokenFile); err != nil {
+	if o.Tokens, err = readTokens(env, f.TokenFile); err != nil {
 		return nil, err
 	}
 	return admin.New(o)
@@ -55,8 +56,21 @@ func (f AdminFlags) connect(ctx context.Context, patience time.Duration, notice 
 // AsAdmin returns a function that wraps a transport, so that it sends the admin's token: the one
 // that the user has named, or else one that it finds on this host.
 func AsAdmin(env Env) (func(*http.Transport) http.RoundTripper, error) {
-	token, err := givenToken(env, "")
-	return func(t *http.Transport) http.RoundTripper { return admintoken.NewTransport(t, token) }, err
+	tokens, err := readTokens(env, "")
+	return func(t *http.Transport) http.RoundTripper { return admintoken.NewTransport(t, tokens) }, err
+}
+
+// readTokens returns the token that the user has named, and the one that follows from a cluster key.
+func readTokens(env Env, flag string) (tokens admintoken.Tokens, err error) {
+	if path := env.Getenv(admintoken.KeyVariable); path != "" {
+		key, err := internalnet.LoadKey(path)
+		if err != nil {
+			return tokens, UsageError("%s: %w", admintoken.KeyVariable, err)
+		}
+		tokens.Derived = admintoken.New(key.Admin())
+	}
+	tokens.Given, err = givenToken(env, flag)
+	return tokens, err
 }
 
 // givenToken returns the token in the file of --token-file, or else of the variable; "" if neither is set.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weedd/daemon/admin"
+	"weedd/daemon/admintoken"
 	"weedd/daemon/client"
 	"weedd/daemon/config"
 	"weedd/volume"
@@ -49,7 +50,7 @@ func TestAnAdminReadsLogsOfAClosedCluster(t *testing.T) {
 
 		connect := func(token string) *admin.Cluster {
 			secure := client.Security{Always: true, Config: c.HTTP.Transport.(*http.Transport).TLSClientConfig}
-			a, err := admin.New(admin.Options{Masters: []string{c.Nodes[0].Self.MasterHTTP}, Security: secure, Token: token, Dial: c.Dial})
+			a, err := admin.New(admin.Options{Masters: []string{c.Nodes[0].Self.MasterHTTP}, Security: secure, Tokens: admintoken.Tokens{Given: token}, Dial: c.Dial})
 			if err != nil {
 				t.Fatal(err)
 			}

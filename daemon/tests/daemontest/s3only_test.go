@@ -51,7 +51,7 @@ func onlyS3(t *testing.T) func(int, *config.Config) {
 
 // startClosed starts a cluster whose own client is an admin, as the commands are.
 func startClosed(t *testing.T, c *daemontest.Cluster, hosts int, change ...func(int, *config.Config)) *s3BackupHost {
-	c.HTTP.Transport = admintoken.NewTransport(c.HTTP.Transport.(*http.Transport), "")
+	c.HTTP.Transport = admintoken.NewTransport(c.HTTP.Transport.(*http.Transport), admintoken.Tokens{})
 	return &s3BackupHost{backupHost: newBackupHost(t, c.Start(hosts, change...))}
 }
 
