@@ -66,6 +66,8 @@ type NotesRequest struct {
 	Since time.Time `json:"since,omitzero"` // only notes since then; for a master that has not answered yet, or was restarted since
 	// LastBackup is when the last good backup that the caller knows of began. Older releases ignore it.
 	LastBackup time.Time `json:"last_backup,omitzero"`
+	// BackupPlace is where that backup went, or "" if the caller does not know.
+	BackupPlace string `json:"backup_place,omitempty"`
 }
 
 // Notes are a master's notes in the order in which it made them, and where the next request

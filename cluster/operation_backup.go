@@ -60,7 +60,13 @@ type InventoryVolume struct {
 // BackedUp tells the masters of a backup that has all files.
 type BackedUp struct {
 	Began time.Time `json:"began"` // Inventory.Now of that backup
+	// Place says where it went: the address of a bucket, or HOST:PATH. A master of 0.3.0 refuses the field.
+	Place string `json:"place,omitempty"`
 }
+
+// HeaderBackupOf has the cluster's id in the requests of a backup to its bucket. S3 refuses a request with
+// the id of its own cluster, and says so with the same header.
+const HeaderBackupOf = "Weedd-Backup-Of"
 
 // PrepareRestore raises keys and volume ids far above those of a backup, and sets what the backup
 // says of collections without a setting here (rule R27). Repeating it changes nothing.

@@ -224,6 +224,7 @@ type ViewCopy struct {
 // ViewBackup is what the masters know of backups. A good backup is one that has all files.
 type ViewBackup struct {
 	Last         time.Time `json:"last,omitzero"`                   // when the last good backup began; zero if there was none
+	Place        string    `json:"place,omitempty"`                 // as in BackedUp; "" if it is not known
 	AgeSeconds   int64     `json:"age_seconds,omitempty"`           // since Last, by the masters' time
 	OverdueAfter int64     `json:"overdue_after_seconds,omitempty"` // master.backup_overdue; 0 if no backup is expected
 }
@@ -237,14 +238,22 @@ func (b ViewBackup) Overdue() bool {
 func (b ViewBackup) Began() string { return b.Last.UTC().Format("2006-01-02 15:04 MST") }
 
 // RestoreAdvice returns the advice to restore from the last backup. arguments is what weedd restore needs
-// after the backup's directory. The masters do not know that directory, so the advice calls it DIR. b may be
-// nil.
+// after the backup's directory or bucket. The masters do not know how the operator's host reaches that, so the
+// advice calls it DIR. b may be nil.
 func (b *ViewBackup) RestoreAdvice(arguments string) string {
 	command := strings.TrimSpace("weedd restore DIR " + arguments)
 	if b == nil || b.Last.IsZero() {
-		return "the masters know of no backup; if you have one in a directory DIR, run " + command
+		return "the masters know of no backup; if you have one in a directory or bucket DIR, run " + command
 	}
-	return fmt.Sprintf("run %s, where DIR is the directory with the backup of %s", command, b.Began())
+	return fmt.Sprintf("run %s, where DIR has the backup of %s%s", command, b.Began(), b.inPlace())
+}
+
+// inPlace continues a sentence with the place of the last good backup, if that is known.
+func (b ViewBackup) inPlace() string {
+	if b.Place == "" {
+		return ""
+	}
+	return ", in " + b.Place
 }
 
 // Age returns the age of the last good backup, as in "5 h ago", or "none".
@@ -262,7 +271,7 @@ func (b ViewBackup) Age() string {
 	}
 }
 
-// String returns the time and the age of the last good backup, and whether the next is overdue.
+// String returns the time, the age and the place of the last good backup, and whether the next is overdue.
 func (b ViewBackup) String() string {
 	text := b.Age()
 	if !b.Last.IsZero() {
@@ -271,7 +280,7 @@ func (b ViewBackup) String() string {
 	if b.Overdue() {
 		text += " (overdue)"
 	}
-	return text
+	return text + b.inPlace()
 }
 
 // Traffic is the recent client load on all nodes, in steps of equal length, the oldest

@@ -15,6 +15,7 @@ func TestTheLastBackupInWords(t *testing.T) {
 		"2026-03-01 02:00 UTC, 1 min ago": {Last: at, AgeSeconds: 60, OverdueAfter: 60},
 		"2026-03-01 02:00 UTC, 37 h ago (overdue)": {Last: at, AgeSeconds: 37 * 3600, OverdueAfter: 36 * 3600},
 		"2026-03-01 02:00 UTC, 400 days ago":       {Last: at, AgeSeconds: 400 * 86400},
+		"2026-03-01 02:00 UTC, 0 min ago, in a:/b": {Last: at, Place: "a:/b"},
 	} {
 		if got := b.String(); got != want {
 			t.Errorf("%#v: got %q, want %q", b, got, want)

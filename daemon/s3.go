@@ -68,12 +68,26 @@ func (d *Daemon) startS3() {
 		OnlyVersion4: !d.cfg.S3.SignatureV2,
 	})
 	p.setLimits(d.cfg)
-	p.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(p.gateway), s3Route), d.log)
+	p.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(d.refuseOwnBackups(p.gateway)), s3Route), d.log)
 	// The gateway asks for the client's certificate itself: the paths that UseTLS exempts are
 	// buckets here.
 	p.http.UseTLS(tlsConfig, "")
 	d.metrics.MustRegister(p.gateway.Collectors()...)
 	d.registerWaiting("names", p.gateway.Waiting)
+}
+
+// refuseOwnBackups keeps a backup out of the cluster that it is of, with which it would be lost. Only the
+// cluster can tell, because any address may lead to it.
+func (d *Daemon) refuseOwnBackups(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		id := r.Header.Get(cluster.HeaderBackupOf)
+		if id == "" || id != d.dir.ClusterID() {
+			h.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set(cluster.HeaderBackupOf, id)
+		w.WriteHeader(http.StatusForbidden)
+	})
 }
 
 // startAudit makes the audit log. Every master has one, so that a reload can turn it on.

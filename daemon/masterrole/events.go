@@ -121,7 +121,8 @@ func (m *Role) learnEvents(ctx context.Context) {
 			if !known {
 				req.Since = since
 			}
-			req.LastBackup = m.backup.time()
+			backup := m.backup.last()
+			req.LastBackup, req.BackupPlace = backup.Began, backup.Place
 			if notes, err := m.client.Notes(ctx, n, req); err == nil {
 				m.events.Learn(notes)
 				last[n.ID] = cluster.NotesRequest{Run: notes.Run, Next: notes.Next, Since: since}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,11 +22,13 @@ const (
 	backupClockSkew = time.Minute
 	// backupPushTimeout is how long the report of a backup waits for the other masters.
 	backupPushTimeout = 2 * time.Second
+	// maxBackupPlace bounds the bytes of a place, which masters send each other again and again.
+	maxBackupPlace = 1024
 )
 
-// lastBackup remembers when the last good backup began, across restarts of this master. Masters
-// send each other that time with their requests for events, and keep the latest. The catalog does
-// not have it, because a new command would keep older releases from running the cluster. If the
+// lastBackup remembers when the last good backup began and where it went, across restarts of this
+// master. Masters send each other both with their requests for events, and keep the latest. The catalog
+// does not have them, because a new command would keep older releases from running the cluster. If the
 // time is lost, the backup only seems older than it is. Safe for concurrent use.
 type lastBackup struct {
 	dir *datadir.Dir
@@ -33,11 +37,11 @@ type lastBackup struct {
 
 	overdueAfter atomic.Int64 // master.backup_overdue, which changes live
 
-	mu    iolock.Mutex              // held while the time is raised
-	began atomic.Pointer[time.Time] // set under mu; readers do not wait for the disk
+	mu    iolock.Mutex                     // held while the time is raised
+	known atomic.Pointer[cluster.BackedUp] // set under mu; readers do not wait for the disk
 }
 
-// openLastBackup reads the file. A master can do without it, so damage is only logged.
+// openLastBackup reads the files. A master can do without them, so damage is only logged.
 func openLastBackup(dir *datadir.Dir, now func() time.Time, log *slog.Logger) *lastBackup {
 	b := &lastBackup{dir: dir, now: now, log: log}
 	var began time.Time
@@ -48,25 +52,37 @@ func openLastBackup(dir *datadir.Dir, now func() time.Time, log *slog.Logger) *l
 	if err != nil {
 		log.Warn("the saved time of the last backup is ignored", "file", datadir.BackupFile, "err", err)
 	}
-	b.began.Store(&began)
+	known := cluster.BackedUp{Began: began}
+	// The place has a file of its own, because older releases read the first one as a time. They leave
+	// this one as it is, so it counts only if it repeats that time.
+	placeText, _ := dir.Read(datadir.BackupPlaceFile)
+	if place, ok := strings.CutPrefix(placeText, text+" "); ok {
+		known.Place = place
+	}
+	b.known.Store(&known)
 	return b
 }
 
 func (b *lastBackup) inFuture(t time.Time) bool { return t.After(b.now().Add(backupClockSkew)) }
 
-// time returns when the last good backup began; zero for none. A time that was recorded while the
+// last returns the last good backup; zero for none. A time that was recorded while the
 // clocks were ahead counts as none, or it would hide all later backups and their absence.
-func (b *lastBackup) time() time.Time {
-	if began := *b.began.Load(); !b.inFuture(began) {
-		return began
+func (b *lastBackup) last() cluster.BackedUp {
+	if known := *b.known.Load(); !b.inFuture(known.Began) {
+		return known
 	}
-	return time.Time{}
+	return cluster.BackedUp{}
 }
 
-// raise records when a good backup began, in memory and on the disk. It ignores a time that is in
-// the future, or not after the known one.
-func (b *lastBackup) raise(began time.Time) {
-	isNews := func() bool { return began.After(b.time()) && !b.inFuture(began) }
+// raise records a good backup, in memory and on the disk. It ignores one that is in the future, or not
+// after the known one. But it takes the place of the known one, whose time an older master may have
+// brought first.
+func (b *lastBackup) raise(news cluster.BackedUp) {
+	isNews := func() bool {
+		known := b.last()
+		addsPlace := news.Began.Equal(known.Began) && known.Place == "" && news.Place != ""
+		return addsPlace || news.Began.After(known.Began) && !b.inFuture(news.Began)
+	}
 	if !isNews() { // a disk that hangs must not delay the exchange of events
 		return
 	}
@@ -75,36 +91,46 @@ func (b *lastBackup) raise(began time.Time) {
 	if !isNews() {
 		return
 	}
-	utc := began.UTC()
-	b.began.Store(&utc)
-	if err := b.dir.Write(datadir.BackupFile, utc.Format(time.RFC3339Nano)); err != nil {
+	news.Began = news.Began.UTC()
+	b.known.Store(&news)
+	began := news.Began.Format(time.RFC3339Nano)
+	err := b.dir.Write(datadir.BackupFile, began)
+	if err == nil {
+		err = b.dir.Write(datadir.BackupPlaceFile, began+" "+news.Place)
+	}
+	if err != nil {
 		b.log.Warn("cannot save the time of the last backup", "err", err)
 	}
 }
 
 func (b *lastBackup) view() *cluster.ViewBackup {
-	v := &cluster.ViewBackup{Last: b.time(), OverdueAfter: int64(time.Duration(b.overdueAfter.Load()) / time.Second)}
+	last := b.last()
+	v := &cluster.ViewBackup{Last: last.Began, Place: last.Place, OverdueAfter: int64(time.Duration(b.overdueAfter.Load()) / time.Second)}
 	if !v.Last.IsZero() {
 		v.AgeSeconds = int64(max(b.now().Sub(v.Last), 0) / time.Second)
 	}
 	return v
 }
 
-// recordBackup handles the operation BackedUp. The other masters that are up learn the time before
-// it returns, so that the time outlives this one.
-func (m *Role) recordBackup(ctx context.Context, began time.Time) error {
+// recordBackup handles the operation BackedUp. The other masters that are up learn of the backup before
+// it returns, so that the news outlives this one.
+func (m *Role) recordBackup(ctx context.Context, backup cluster.BackedUp) error {
+	began := backup.Began
 	switch {
+	case len(backup.Place) > maxBackupPlace || strings.ContainsFunc(backup.Place, func(r rune) bool { return !strconv.IsPrint(r) }):
+		return fmt.Errorf("%w: the place of a backup must be printable, and have at most %d bytes", volume.ErrBadRequest, maxBackupPlace)
 	case began.Unix() <= 0:
 		return fmt.Errorf("%w: backed_up needs the time at which the backup began", volume.ErrBadRequest)
 	case m.backup.inFuture(began):
 		return fmt.Errorf("%w: the backup began at %s, which is in the future by the masters' clocks", volume.ErrBadRequest, began.UTC().Format(time.RFC3339))
 	}
-	m.backup.raise(began)
+	m.backup.raise(backup)
 	m.logRequest(ctx, fmt.Sprintf("The backup of %s is complete", cluster.ViewBackup{Last: began}.Began()))
 
 	ctx, cancel := context.WithTimeout(ctx, backupPushTimeout)
 	defer cancel()
-	req := cluster.NotesRequest{Since: time.Now(), LastBackup: m.backup.time()}
+	last := m.backup.last()
+	req := cluster.NotesRequest{Since: time.Now(), LastBackup: last.Began, BackupPlace: last.Place}
 	var wg sync.WaitGroup
 	for _, n := range m.mesh.Members() {
 		if m.isOtherLiveMaster(n) {

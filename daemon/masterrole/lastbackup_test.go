@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/daemon/datadir"
 	"weedd/volume/base/vfs"
 )
@@ -33,9 +34,32 @@ func TestTheTimeOfTheLastBackupRisesButNotIntoTheFuture(t *testing.T) {
 			return openLastBackup(dir, func() time.Time { return step.now }, slog.New(slog.DiscardHandler))
 		}
 		b := open()
-		b.raise(step.told)
-		if got, reopened := b.time(), open().time(); !got.Equal(step.want) || !reopened.Equal(step.want) {
+		b.raise(cluster.BackedUp{Began: step.told})
+		if got, reopened := b.last().Began, open().last().Began; !got.Equal(step.want) || !reopened.Equal(step.want) {
 			t.Errorf("%s: got %v, after a restart %v, want %v", step.name, got, reopened, step.want)
 		}
+	}
+}
+
+func TestAPlaceIsShownOnlyWithItsOwnBackup(t *testing.T) {
+	t.Parallel()
+	dir := datadir.Unlocked(vfs.OS{}, t.TempDir())
+	open := func() *lastBackup { return openLastBackup(dir, time.Now, slog.New(slog.DiscardHandler)) }
+	first := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, step := range []struct{ name, told, want string }{
+		{"an older master brings the time alone", "", ""},
+		{"the place follows", "a:/my backups", "a:/my backups"},
+		{"the older master repeats the time", "", "a:/my backups"},
+	} {
+		open().raise(cluster.BackedUp{Began: first, Place: step.told})
+		if got := open().last().Place; got != step.want {
+			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
+		}
+	}
+	if err := dir.Write(datadir.BackupFile, "2020-01-02T00:00:00Z"); err != nil {
+		t.Fatal(err)
+	}
+	if got := open().last(); got.Place != "" || !got.Began.After(first) {
+		t.Errorf("after an older release has recorded a later backup: %+v", got)
 	}
 }

@@ -19,7 +19,7 @@ func (m *Role) Collectors() []prometheus.Collector {
 		}),
 		gauge("weedd_raft_voters", "Masters with a vote.", func() int { all, _ := m.countVoters(); return all }),
 		gauge("weedd_raft_voters_alive", "Masters with a vote that this node sees alive.", func() int { _, alive := m.countVoters(); return alive }),
-		gauge("weedd_backup_last_good_timestamp_seconds", "Unix time at which the last good backup began; 0 if there was none.", func() int { return int(max(m.backup.time().Unix(), 0)) }),
+		gauge("weedd_backup_last_good_timestamp_seconds", "Unix time at which the last good backup began; 0 if there was none.", func() int { return int(max(m.backup.last().Began.Unix(), 0)) }),
 		gauge("weedd_backup_overdue_after_seconds", "The value of master.backup_overdue; 0 if no backup is expected.", func() int { return int(m.backup.view().OverdueAfter) }),
 	})
 }

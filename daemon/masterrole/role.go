@@ -13,7 +13,7 @@
 //	leaderless.go    what an operator learns while no master leads; takeover.go acts on it
 //	seennodes.go     nodes that are remembered across restarts, as in foreignnodes.go
 //	succession.go    which new node is the same host as one that is gone
-//	lastbackup.go    the time of the last good backup
+//	lastbackup.go    the time and the place of the last good backup
 package masterrole
 
 import (

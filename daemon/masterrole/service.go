@@ -41,7 +41,7 @@ func (s service) Compact(ctx context.Context, what cluster.Compact) error {
 
 func (s service) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	if op.BackedUp != nil {
-		return cluster.Outcome{}, s.m.recordBackup(ctx, op.BackedUp.Began)
+		return cluster.Outcome{}, s.m.recordBackup(ctx, *op.BackedUp)
 	}
 	out, err := s.Leader.Operate(ctx, op)
 	if err == nil {
@@ -91,7 +91,7 @@ func (s service) HoldRing(_ context.Context, held ring.Held) (ring.Held, error) 
 }
 
 func (s service) Notes(_ context.Context, req cluster.NotesRequest) (cluster.Notes, error) {
-	s.m.backup.raise(req.LastBackup)
+	s.m.backup.raise(cluster.BackedUp{Began: req.LastBackup, Place: req.BackupPlace})
 	return s.m.events.NotesSince(req), nil
 }
 

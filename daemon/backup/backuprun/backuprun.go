@@ -55,6 +55,8 @@ type Options struct {
 	// Patience is how long the run goes on trying while no volume advances.
 	Patience time.Duration
 	Progress Progress
+	// Place tells the masters where the backup went; see cluster.BackedUp.
+	Place string
 }
 
 // Result is a run that was written. It may be incomplete.
@@ -319,7 +321,11 @@ func (r *run) summary(ctx context.Context) backup.Run {
 func (r *run) reportToMasters(ctx context.Context, began time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, lateCallTimeout)
 	defer cancel()
-	if _, err := r.cluster.Operate(ctx, cluster.Operation{BackedUp: &cluster.BackedUp{Began: began}}); err != nil {
+	_, err := r.cluster.Operate(ctx, cluster.Operation{BackedUp: &cluster.BackedUp{Began: began, Place: r.options.Place}})
+	if errors.Is(err, volume.ErrBadRequest) { // an older master knows no places
+		_, err = r.cluster.Operate(ctx, cluster.Operation{BackedUp: &cluster.BackedUp{Began: began}})
+	}
+	if err != nil {
 		r.options.Progress.Notice(fmt.Sprintf("warning: the backup is good, but `weedd status` will not show it: %v", err))
 	}
 }

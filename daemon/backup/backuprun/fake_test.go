@@ -184,6 +184,9 @@ func (c *fakeCluster) S3() s3backup.Client { return nil }
 
 func (c *fakeCluster) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	_, err := c.enter(ctx, call{method: "Operate"})
+	if err == nil && op.BackedUp.Place != "" { // as a master of 0.3.0
+		err = volume.ErrBadRequest
+	}
 	if err == nil {
 		c.backedUp = append(c.backedUp, op.BackedUp.Began)
 	}
@@ -286,7 +289,7 @@ func (c *fakeCluster) run(ctx context.Context, verify bool) (Result, error) {
 		return Result{}, err
 	}
 	defer dir.Close()
-	return Run(ctx, c, dir, Options{Verify: verify, Patience: testPatience, Progress: c})
+	return Run(ctx, c, dir, Options{Verify: verify, Patience: testPatience, Progress: c, Place: "host:/backup"})
 }
 
 // backUp makes a backup that must be complete, and have exactly the cluster's files.

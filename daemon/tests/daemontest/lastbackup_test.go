@@ -15,6 +15,14 @@ import (
 	"weedd/daemon/tests/daemontest"
 )
 
+// placeOf returns another place for each time, and none for no backup.
+func placeOf(backup time.Time) string {
+	if backup.IsZero() {
+		return ""
+	}
+	return fmt.Sprint("host:/backup-", backup.UnixNano())
+}
+
 func TestTheTimeOfTheLastBackupOutlivesEveryMaster(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -28,14 +36,16 @@ func TestTheTimeOfTheLastBackupOutlivesEveryMaster(t *testing.T) {
 				warned := slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool {
 					return p.Type == "backup-overdue" && p.Severity == cluster.SeverityWarn
 				})
-				if v.Backup == nil || !v.Backup.Last.Equal(last) || warned != overdue {
+				if v.Backup == nil || !v.Backup.Last.Equal(last) || v.Backup.Place != placeOf(last) || warned != overdue {
 					return fmt.Errorf("%v, %v", v.Backup, v.Problems)
 				}
 				return nil
 			})
 			return v
 		}
-		backedUp := func(at time.Time) cluster.Operation { return cluster.Operation{BackedUp: &cluster.BackedUp{Began: at}} }
+		backedUp := func(at time.Time) cluster.Operation {
+			return cluster.Operation{BackedUp: &cluster.BackedUp{Began: at, Place: placeOf(at)}}
+		}
 		masterHas := func(n *daemontest.Node, path, text string) {
 			t.Helper()
 			c.Await(path+" has "+text, func() error {
