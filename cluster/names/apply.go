@@ -184,6 +184,8 @@ func executeInStore(w *writer, c *Command) error {
 		return resetTime(w, c)
 	case c.AcceptLoss != nil:
 		return acceptLoss(w, c.AcceptLoss)
+	case c.UseKey != nil:
+		return w.state.useKey(c.UseKey)
 	case c.AddMarks != nil:
 		addMarks(w, *c.AddMarks)
 	case c.NoteCeiling != nil:

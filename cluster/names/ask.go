@@ -49,6 +49,10 @@ func answer(r *reader, q *Query) (Answer, error) {
 	}
 	a.redact(q, &answer)
 	answer.Bucket = describeBucket(r, a.bucket, q)
+	isEmptyObject := answer.Object != nil && answer.Object.Size == 0 // it has no blobs to tell whether it counts as sealed
+	if q.Precheck != nil || q.GetUpload != nil || isEmptyObject {
+		answer.Bucket.ActiveKey = r.state().ActiveKey
+	}
 	return answer, nil
 }
 

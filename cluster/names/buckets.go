@@ -95,7 +95,8 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	b := a.bucket
 	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
 	err := cmp.Or(checkACL(orZero(c.ACL)), checkCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)),
-		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle)), checkWebsite(c.Website))
+		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle)),
+		w.state.checkEncryption(orZero(c.Encryption)), checkWebsite(c.Website))
 	if err != nil {
 		return err
 	}
@@ -114,6 +115,10 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	}
 	if c.ACL != nil {
 		b.ACL = *c.ACL
+		w.putBucket(b)
+	}
+	if c.Encryption != nil {
+		b.Encryption = *c.Encryption
 		w.putBucket(b)
 	}
 	if c.Lifecycle != nil {
@@ -169,7 +174,7 @@ func deleteBucket(w *writer, b *bucket) error {
 // brief returns the bucket without its grants, tags and CORS rules.
 func (b *bucket) brief() *Bucket {
 	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage,
-		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota,
+		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota, Encryption: b.Encryption,
 		PublicAccess: b.Access.Block, PublicPolicy: b.Access.PublicPolicy, Ownership: b.Access.Ownership}
 }
 

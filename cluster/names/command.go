@@ -60,6 +60,8 @@ type Command struct {
 
 	// UndoableTo is set for a write that a return to this time must be able to undo; see checkUndoable.
 	UndoableTo time.Time
+
+	UseKey *UseKey // for admins
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -115,8 +117,9 @@ type UpdateBucket struct {
 	PublicAccess *PublicAccessChange
 	Policy       *string // "" deletes it
 	Lifecycle    *[]LifecycleRule
-	Ownership    *Ownership // "" deletes it
-	Website      *Website   // the zero value deletes it
+	Ownership    *Ownership        // "" deletes it
+	Website      *Website          // the zero value deletes it
+	Encryption   *BucketEncryption // the zero value deletes it
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.

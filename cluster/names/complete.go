@@ -101,7 +101,7 @@ func checkPartSizes(parts []Part) error {
 // objectOfParts returns the version that consists of an upload's parts. Its MD5 is that of the parts'
 // MD5s, as S3 defines the ETag. The caller sets its checksum.
 func objectOfParts(head objectHead, u *upload, parts []Part) *object {
-	head.PartCount = len(parts)
+	head.PartCount, head.SealedBytes = len(parts), sealedSizeOfParts(parts)
 	o := &object{head, objectTail{Meta: u.Meta, Upload: u.id()}}
 	sums := make([]byte, 0, md5.Size*len(parts))
 	for _, part := range parts {

@@ -1,12 +1,13 @@
 package names
 
 import (
+	"cmp"
 	"weedd/cluster/names/s3error"
 	"weedd/volume"
 )
 
-// checkContent refuses a content that is too large, that has a malformed checksum, or that has a blob
-// which checkBlob refuses.
+// checkContent refuses a content that is too large, that has a malformed checksum, that is not sealed
+// with the active key, or that has a blob which checkBlob refuses.
 func checkContent(w *writer, c Content) error {
 	seen := blobSet{}
 	for _, b := range c.Blobs {
@@ -17,7 +18,7 @@ func checkContent(w *writer, c Content) error {
 	if size := sizeOf(c.Blobs); size > MaxPutSize {
 		return s3error.New(s3error.EntityTooLarge, "The upload has %d bytes; the limit is %d.", size, int64(MaxPutSize))
 	}
-	return c.Checksum.checkSum()
+	return cmp.Or(c.Checksum.checkSum(), w.state.checkSealed(c.Blobs))
 }
 
 // blobSet holds file ids without their cookies, as the rows do.

@@ -32,6 +32,12 @@ var laterFeatures = []feature{
 	{"Key.Trust", 4, func(c *Command) bool { return c.PutKey != nil && len(c.PutKey.Key.Trust) > 0 }},
 	{"Key.Generation", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.Generation != 0 }},
 	{"Caller.Session", 4, func(c *Command) bool { return c.Caller.Session != nil }},
+	{"Command.UseKey", 4, func(c *Command) bool { return c.UseKey != nil }},
+	{"Blob.Seal", 4, hasSealedBlob},
+	{"Part.Sealed", 4, hasSealedPart},
+	{"Object.Sealed", 4, func(c *Command) bool { return c.RestoreObject != nil && c.RestoreObject.Object.Sealed }},
+	{"Caller.Encryption", 4, func(c *Command) bool { return c.Caller.Encryption != "" }},
+	{"UpdateBucket.Encryption", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Encryption != nil }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"time"
 
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -36,13 +37,14 @@ const (
 	MaxCORSRules    = 100
 )
 
-// MaxBlobSize is the size of the largest blob.
+// MaxBlobSize is the plain size of the largest blob.
 const MaxBlobSize = 8 << 20
 
 // Blob is one stored file. It never changes, and belongs to exactly one content (rule N5).
 type Blob struct {
 	ID   volume.FileID
-	Size int64
+	Size int64      // of its plain bytes; see StoredSize
+	Seal seal.Stamp // zero if it is plain
 }
 
 // ContentID names the blobs that one upload, or one part, has brought. It is never used again.
@@ -106,6 +108,8 @@ type Caller struct {
 	Referer   string // the request's header, for policies
 
 	Session *Session // nil if the key itself has signed
+	// Encryption is the request's x-amz-server-side-encryption, for policies. Only commands have it.
+	Encryption string
 }
 
 // Pair is a header, a tag, or an item of user metadata.
@@ -142,6 +146,11 @@ type Bucket struct {
 	PublicPolicy bool // whether Policy allows something to everybody
 	Ownership    Ownership
 	Website      Website
+
+	Encryption BucketEncryption
+	// ActiveKey is the store's. It is set only in the answers to Precheck, to GetUpload, and to
+	// GetObject for an empty object.
+	ActiveKey seal.KeyID
 }
 
 // Usage counts what is stored. Objects are the current versions that are no delete markers. Bytes
@@ -189,6 +198,7 @@ type Part struct {
 	MD5      [16]byte
 	Checksum Checksum
 	Modified time.Time
+	Sealed   bool // it has blobs, and they are sealed
 }
 
 // Object is an object without its bytes. Listings leave out Meta and Parts.
@@ -209,6 +219,8 @@ type Object struct {
 	Place        VersionID // of a null version: where it is among its key's versions, for a restore
 
 	Expires *Due // of a current version that a lifecycle rule will expire; not in listings
+
+	Sealed bool // it has blobs, and all of them are sealed
 }
 
 // Upload is a multipart upload that is neither completed nor aborted.

@@ -32,7 +32,7 @@ func objectOf(w *writer, b *bucket, key string, head objectHead, c Content) *obj
 	if head.HasID { // the null version is found without its rank
 		owner.Version = head.Rank
 	}
-	head.Size, head.MD5 = sizeOf(c.Blobs), c.MD5
+	head.Size, head.SealedBytes, head.MD5 = sizeOf(c.Blobs), sealedSizeOf(c.Blobs), c.MD5
 	o := &object{head, objectTail{Content: w.addContent(owner, c.Blobs)}}
 	if len(c.Blobs) <= maxInlineBlobs { // with this copy, a download need not read the row of the content
 		o.Blobs = c.Blobs

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"weedd/cluster/names/policy"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -146,6 +147,8 @@ type Summary struct {
 	Lifecycles       int64  // buckets that have lifecycle rules
 	LifecycleChanged uint64 // the log index at which any of those last changed
 	Losses           []Loss // see NoteLoss
+
+	ActiveKey seal.KeyID // that seals all new blobs; zero while encryption is off
 }
 
 // IsRecovered reports whether the names were recovered or have lost entries, and the operator has not yet

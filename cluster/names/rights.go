@@ -17,8 +17,8 @@ type principal struct {
 	bucketLimit int
 	session     *policy.Policy // nil unless the caller is a narrowed session
 
-	address, cannedACL, referer string // see Caller
-	tls                         bool
+	address, cannedACL, referer, encryption string // see Caller
+	tls                                     bool
 
 	unrevised bool // its command lacks Command.Revised
 }
@@ -29,7 +29,7 @@ func (who principal) hasKey() bool { return who.name != "" }
 // identify looks up the key of a caller. It refuses one that is gone or disabled, or has another secret by now,
 // and a session that has ended.
 func identify(r *reader, c Caller) (principal, error) {
-	who := principal{admin: c.Admin, mayCreate: c.Admin, address: c.Address, cannedACL: c.CannedACL, referer: c.Referer, tls: c.TLS}
+	who := principal{admin: c.Admin, mayCreate: c.Admin, address: c.Address, cannedACL: c.CannedACL, referer: c.Referer, encryption: c.Encryption, tls: c.TLS}
 	if c.Session != nil && (c.Admin || c.AccessKey == "") {
 		return principal{}, s3error.New(s3error.AccessDenied, "Access denied: a session needs a key, and is never an admin.")
 	}
@@ -231,7 +231,7 @@ func (a *access) evaluate(p *policy.Policy, memo policy.Memo, try attempt) int {
 	}
 	r := policy.Request{
 		Principal: a.who.name, Action: try.action, Bucket: a.bucket.name, Key: try.key,
-		Address: a.who.address, TLS: a.who.tls, Referer: a.who.referer, ACL: a.cannedACL(try),
+		Address: a.who.address, TLS: a.who.tls, Referer: a.who.referer, Encryption: a.who.encryption, ACL: a.cannedACL(try),
 		Incomplete: try.incomplete, TagsKnown: try.tagsKnown, ExactTagNames: a.who.unrevised,
 		StoredTags: tagMap(orZero(try.stored).Tags), NewTags: tagMap(try.tags),
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -62,6 +63,8 @@ type state struct {
 
 	Lifecycle lifecycleTotals
 	Losses    []Loss // while isRecovered
+
+	ActiveKey seal.KeyID // zero while encryption is off
 }
 
 // bucketRow is what each request needs of its bucket. Each write changes it, so it is small.
@@ -79,6 +82,7 @@ type bucketRow struct {
 	Access     accessRow
 
 	HasLifecycle bool
+	Encryption   BucketEncryption
 }
 
 type settingsRow struct {
@@ -100,6 +104,8 @@ type objectHead struct {
 	HasID    bool      // it is not the null version
 	Marker   bool      // it is a delete marker
 	Replaced time.Time // zero in the latest version
+
+	SealedBytes int64 // how much of Size lies in sealed blobs
 }
 
 // objectTail is the rest of an object's row. Exactly one of Content and Upload is set, except
@@ -143,6 +149,7 @@ type blobRow struct {
 	Cookie   volume.Cookie
 	Size     int64
 	Accepted bool // see AcceptLoss
+	Seal     seal.Stamp
 }
 
 // garbageRow stands for one content, or for the parts of an upload.
@@ -167,7 +174,7 @@ func (h *objectHead) etag() string {
 func (h *objectHead) listed(b *bucket, key string) Object {
 	o := Object{Key: key, Size: h.Size, Checksum: h.Checksum, Modified: h.Modified, Owner: h.Owner, PartCount: h.PartCount, DeleteMarker: h.Marker, Replaced: h.Replaced}
 	if !h.Marker {
-		o.ETag = h.etag()
+		o.ETag, o.Sealed = h.etag(), h.isSealed()
 	}
 	if b.Versioning != Unversioned {
 		o.Version = h.versionID()

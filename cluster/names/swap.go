@@ -51,8 +51,9 @@ func swapBlobs(w *writer, b *bucket, c *SwapBlobs) error {
 	owner := ownerOf(w.reader, c.Old)
 	w.discardContent(c.Old, part.Size)
 	if owner.isPart() {
-		part.Content = w.addContent(owner, c.New.Blobs)
+		part.Content, part.Sealed = w.addContent(owner, c.New.Blobs), sealedSizeOf(c.New.Blobs) > 0
 		put(w, partKey(owner.Upload, part.Number), part)
+		countSealed(w, b, owner, part.sealedSize()-old.Part.sealedSize())
 		return nil
 	}
 	s := w.stack(b, c.Key)
@@ -61,7 +62,21 @@ func swapBlobs(w *writer, b *bucket, c *SwapBlobs) error {
 		return err
 	}
 	swapped := objectOf(w, b, c.Key, o.objectHead, c.New)
-	o.Content, o.Blobs = swapped.Content, swapped.Blobs
+	o.Content, o.Blobs, o.SealedBytes = swapped.Content, swapped.Blobs, swapped.SealedBytes
 	s.rewrite(o)
 	return nil
+}
+
+// countSealed adds to the sealed bytes of the version that a part belongs to. An open upload counts them
+// only when it is completed.
+func countSealed(w *writer, b *bucket, owner contentOwner, added int64) {
+	completed := w.versionOfUpload(b, owner.Key, owner.Upload)
+	if completed == nil || added == 0 {
+		return
+	}
+	s := w.stack(b, owner.Key)
+	if o, _ := s.version(completed.versionID()); o != nil { // nil only after a failed read
+		o.SealedBytes += added
+		s.rewrite(o)
+	}
 }

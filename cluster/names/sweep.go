@@ -45,7 +45,7 @@ func (s *state) summary() *Summary {
 		Store: s.Store, Index: s.Index, Now: s.Now, Buckets: s.Buckets, Keys: s.Keys, Usage: s.Usage,
 		Garbage: s.Garbage.Contents, GarbageBytes: s.Garbage.Bytes, OldestGarbage: s.Garbage.Oldest,
 		Floor: s.Floor, Spared: s.Spared, Losses: s.Losses, Holds: len(s.Holds),
-		Lifecycles: s.Lifecycle.Buckets, LifecycleChanged: s.Lifecycle.Changed,
+		Lifecycles: s.Lifecycle.Buckets, LifecycleChanged: s.Lifecycle.Changed, ActiveKey: s.ActiveKey,
 	}
 }
 
@@ -79,7 +79,7 @@ func listBlobRows(r *reader, q *BlobRows) Answer {
 		row := decode[blobRow](r, key, value)
 		// The key is the table's byte, the volume and the file key.
 		id := volume.FileID{Volume: volume.ID(binary.BigEndian.Uint32(key[1:])), Key: volume.Key(lastID(key)), Cookie: row.Cookie}
-		listed := BlobRow{Blob: Blob{ID: id, Size: row.Size}, Content: row.Content, Accepted: row.Accepted}
+		listed := BlobRow{Blob: Blob{ID: id, Size: row.Size, Seal: row.Seal}, Content: row.Content, Accepted: row.Accepted}
 		if !q.Bare {
 			owner := ownerOf(r, row.Content)
 			if version, named := r.nameOf(row.Content, owner); named {

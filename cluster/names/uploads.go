@@ -67,7 +67,8 @@ func putPart(w *writer, a *access, c *PutPart) error {
 		u.Parts++
 	}
 	id := w.addContent(contentOwner{Bucket: b.name, Key: c.Upload.Key, Upload: u.id(), Part: c.Number}, c.Content.Blobs)
-	put(w, key, Part{Number: c.Number, Content: id, Size: size, MD5: c.Content.MD5, Checksum: c.Content.Checksum, Modified: w.state.Now})
+	sealed := sealedSizeOf(c.Content.Blobs) > 0
+	put(w, key, Part{Number: c.Number, Content: id, Size: size, MD5: c.Content.MD5, Checksum: c.Content.Checksum, Modified: w.state.Now, Sealed: sealed})
 	u.Bytes += size - old.Size
 	put(w, u.row, u.uploadRow)
 	w.addUsage(b, Usage{Bytes: size - old.Size})

@@ -154,10 +154,11 @@ func (v *verifier) version(b *bucket, key string, o *object) {
 		if o.HasID {
 			owner.Version = o.Rank
 		}
-		v.named(o.Content, owner, o.Size)
+		v.named(o.onlyPart(), owner)
 		v.expect(o.Blobs == nil || slices.Equal(o.Blobs, v.blobs(o.Content)), "the row of %q in bucket %q has other blobs than its content", key, b.name)
 	default:
 		parts := v.namedParts(owner, o.PartCount, o.Size)
+		v.expect(sealedSizeOfParts(parts) == o.SealedBytes, "the row of %q in bucket %q miscounts its sealed parts", key, b.name)
 		runs := need[[]run](v.reader, v.reach(idKey(runTable, o.Upload)))
 		v.expect(slices.Equal(runs, runsOf(parts)), "the runs of %q in bucket %q disagree with its parts", key, b.name)
 		v.expect(!o.HasID || need[rank](v.reader, v.reach(idKey(completedTable, o.Upload))) == o.Rank, "an upload of %q in bucket %q names another version", key, b.name)
@@ -181,16 +182,18 @@ func (v *verifier) namedParts(owner contentOwner, count int, size int64) []Part 
 	for _, part := range parts {
 		v.reach(partKey(owner.Upload, part.Number))
 		owner.Part = part.Number
-		v.named(part.Content, owner, part.Size)
+		v.named(part, owner)
 		total += part.Size
 	}
 	v.expect(total == size, "the parts of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
 	return parts
 }
 
-func (v *verifier) named(id ContentID, owner contentOwner, size int64) {
+func (v *verifier) named(part Part, owner contentOwner) {
+	id := part.Content
 	v.expect(ownerOf(v.reader, id) == owner, "content %d of %q in bucket %q was stored for another owner", id, owner.Key, owner.Bucket)
-	v.expect(v.contentSize(id) == size, "the blobs of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
+	v.expect(v.contentSize(id) == part.Size, "the blobs of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
+	v.expect(sealedSizeOf(v.blobs(id)) == part.sealedSize(), "the rows of %q in bucket %q disagree on whether it is sealed", owner.Key, owner.Bucket)
 }
 
 // contentSize checks a content against the rows of its blobs, notes all as reached, and returns its size.
@@ -200,7 +203,7 @@ func (v *verifier) contentSize(id ContentID) int64 {
 	blobs := v.blobs(id)
 	for _, b := range blobs {
 		row := need[blobRow](v.reader, v.reach(blobKey(b.ID.Volume, b.ID.Key)))
-		v.expect(row == blobRow{Content: id, Cookie: b.ID.Cookie, Size: b.Size, Accepted: row.Accepted}, "blob %d of volume %d disagrees with content %d", b.ID.Key, b.ID.Volume, id)
+		v.expect(row == blobRow{Content: id, Cookie: b.ID.Cookie, Size: b.Size, Accepted: row.Accepted, Seal: b.Seal}, "blob %d of volume %d disagrees with content %d", b.ID.Key, b.ID.Volume, id)
 	}
 	return sizeOf(blobs)
 }

@@ -66,7 +66,7 @@ func (w *writer) addContent(owner contentOwner, blobs []Blob) ContentID {
 	id := ContentID(w.newID())
 	putBoth(w, idKey(contentTable, id), owner, blobs)
 	for _, b := range blobs {
-		put(w, blobKey(b.ID.Volume, b.ID.Key), blobRow{Content: id, Cookie: b.ID.Cookie, Size: b.Size})
+		put(w, blobKey(b.ID.Volume, b.ID.Key), blobRow{Content: id, Cookie: b.ID.Cookie, Size: b.Size, Seal: b.Seal})
 	}
 	return id
 }

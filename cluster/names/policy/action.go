@@ -65,6 +65,8 @@ const (
 	PutBucketPublicAccessBlock       Action = "s3:PutBucketPublicAccessBlock"
 	GetBucketOwnershipControls       Action = "s3:GetBucketOwnershipControls"
 	PutBucketOwnershipControls       Action = "s3:PutBucketOwnershipControls"
+	GetEncryptionConfiguration       Action = "s3:GetEncryptionConfiguration"
+	PutEncryptionConfiguration       Action = "s3:PutEncryptionConfiguration"
 	GetBucketWebsite                 Action = "s3:GetBucketWebsite"
 	PutBucketWebsite                 Action = "s3:PutBucketWebsite"
 	DeleteBucketWebsite              Action = "s3:DeleteBucketWebsite"
@@ -96,18 +98,18 @@ var classes = classify(map[ActionClass][]Action{
 	},
 	UnlocksObject:  {PutObjectLegalHold, BypassGovernanceRetention},
 	ListsBucket:    {ListBucket, ListBucketVersions, ListBucketMultipartUploads, GetBucketLocation},
-	InspectsBucket: {GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration, GetBucketWebsite},
+	InspectsBucket: {GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration, GetBucketWebsite, GetEncryptionConfiguration},
 	ManagesBucket: {
 		DeleteBucket, GetBucketACL, PutBucketACL, GetBucketCORS, PutBucketCORS, GetBucketTagging, PutBucketTagging,
 		PutBucketVersioning, PutBucketObjectLockConfiguration, PutLifecycleConfiguration,
 		GetBucketPolicy, PutBucketPolicy, DeleteBucketPolicy, GetBucketPolicyStatus,
 		GetBucketPublicAccessBlock, PutBucketPublicAccessBlock, GetBucketOwnershipControls, PutBucketOwnershipControls,
-		PutBucketWebsite, DeleteBucketWebsite,
+		PutBucketWebsite, DeleteBucketWebsite, PutEncryptionConfiguration,
 	},
 })
 
 // laterActions are those that protocol version 3 lacked.
-var laterActions = []Action{GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite}
+var laterActions = []Action{GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite, GetEncryptionConfiguration, PutEncryptionConfiguration}
 
 func classify(members map[ActionClass][]Action) map[Action]ActionClass {
 	classes := map[Action]ActionClass{}

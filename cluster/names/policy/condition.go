@@ -30,7 +30,8 @@ const (
 	cannedACL
 	existingTag
 	requestTag
-	referer
+	referer // protocol version 3 lacked this one, and all after it
+	encryption
 )
 
 // factNames has the condition keys. The name of a tag follows its key after a slash.
@@ -38,7 +39,7 @@ var factNames = []string{
 	sourceIP: "aws:SourceIp", secureTransport: "aws:SecureTransport",
 	prefix: "s3:prefix", delimiter: "s3:delimiter", maxKeys: "s3:max-keys",
 	cannedACL: "s3:x-amz-acl", existingTag: "s3:ExistingObjectTag", requestTag: "s3:RequestObjectTag",
-	referer: "aws:Referer",
+	referer: "aws:Referer", encryption: "s3:x-amz-server-side-encryption",
 }
 
 // appliesTo reports whether a request for the action a can have a value for the condition key f.
@@ -48,6 +49,8 @@ func (f fact) appliesTo(a Action) bool {
 		return a.Class() == ListsBucket && a != GetBucketLocation
 	case cannedACL:
 		return a.SetsACL()
+	case encryption:
+		return a == PutObject
 	case existingTag:
 		return a.OnObject() && a.Class() != WritesObject && a != DeleteObjectVersion && a != BypassGovernanceRetention
 	case requestTag:
@@ -115,6 +118,8 @@ func (c Condition) values(r *Request) []string {
 		return unlessEmpty(r.Referer)
 	case c.Fact == cannedACL:
 		return unlessEmpty(r.ACL)
+	case c.Fact == encryption:
+		return unlessEmpty(r.Encryption)
 	case c.Fact == existingTag:
 		return c.tagValues(r.StoredTags, r.ExactTagNames)
 	case c.Fact == requestTag:
@@ -176,7 +181,7 @@ func (c Condition) holdsFor(value string) bool {
 
 // mayYetHave reports whether a fact that r lacks may only be unknown so far, because r is incomplete.
 func (r *Request) mayYetHave(f fact) bool {
-	return r.Incomplete && f.appliesTo(r.Action) && (f == cannedACL || f.isTag() && !r.TagsKnown)
+	return r.Incomplete && f.appliesTo(r.Action) && (f == cannedACL || f == encryption || f.isTag() && !r.TagsKnown)
 }
 
 // passes compares the value of a request with a value of the policy, which Parse has checked.

@@ -23,7 +23,7 @@ func Parse(bucket, document string) (*Policy, error) {
 	return (&parser{bucket: bucket}).policy(document)
 }
 
-// ParseVersion3 is Parse as it was in protocol version 3, which lacked aws:Referer and laterActions.
+// ParseVersion3 is Parse as it was in protocol version 3, which lacked laterActions and some condition keys.
 func ParseVersion3(bucket, document string) (*Policy, error) {
 	return (&parser{bucket: bucket, version3: true}).policy(document)
 }
@@ -298,7 +298,7 @@ func (p *parser) condition(c Condition, operator string, key node) (_ Condition,
 	known := i > 0 // the first name is empty
 	c.Fact, c.Tag = fact(max(i, 0)), tag
 	needsTag := c.Fact.isTag() // the name of a tag follows its key, after a slash
-	tooNew := c.Fact == referer && p.version3
+	tooNew := c.Fact >= referer && p.version3
 	switch {
 	case !known, tooNew, needsTag != hasTag, needsTag && tag == "":
 		return c, fmt.Errorf("weedd does not evaluate the condition key %.100q", key.name)

@@ -50,10 +50,12 @@ type Request struct {
 	Listing *Listing // nil unless the action lists
 	ACL     string   // the canned ACL that the request brings
 
+	Encryption string // the kind that the request asks for
+
 	StoredTags, NewTags map[string]string // of the object, and those that the request brings
 
-	// Incomplete says that an empty key, an empty ACL and missing tags are merely not known. The
-	// request then gets the best answer that any values could give.
+	// Incomplete says that an empty key, an empty ACL or encryption, and missing tags are merely not
+	// known. The request then gets the best answer that any values could give.
 	Incomplete bool
 	TagsKnown  bool // although it is Incomplete
 

@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster/master"
 	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/base/membudget"
 	"weedd/volume/blobpeer"
@@ -34,6 +35,8 @@ type Options struct {
 	Replication volume.Placement
 	Uploads     *membudget.Uploads
 	Limits      Limits
+	// Keys returns the keys that this master has now. It may be nil, and so may its result.
+	Keys func() *seal.Keys
 }
 
 // Limits are the settings that can change at any time.
@@ -59,6 +62,13 @@ func New(o Options) *Cluster {
 
 // SetLimits changes Options.Limits. Calls under way go on.
 func (c *Cluster) SetLimits(l Limits) { c.limits.Store(&l) }
+
+func (c *Cluster) keys() *seal.Keys {
+	if c.opts.Keys == nil {
+		return nil
+	}
+	return c.opts.Keys()
+}
 
 // request returns the request for a volume that may take blobs: one in the store's reserved
 // collection, without a time to live (rule N7).

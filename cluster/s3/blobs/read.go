@@ -3,6 +3,7 @@ package blobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/base/progress"
@@ -27,7 +29,12 @@ const (
 
 // Read implements Store.
 func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []names.Blob, offset, length int64) error {
-	d := download{opts: &c.opts, hold: c.limits.Load().Hold, out: countingWriter{w: w}}
+	d := download{opts: &c.opts, keys: c.keys(), hold: c.limits.Load().Hold, out: countingWriter{w: w}}
+	for _, b := range blobs { // before the first byte, after which a client could not be told why
+		if b.IsSealed() && !d.keys.Has(b.Seal.Key) {
+			return &seal.MissingKeyError{ID: b.Seal.Key}
+		}
+	}
 	for _, b := range blobs {
 		if length == 0 {
 			break
@@ -36,12 +43,12 @@ func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []names.Blob, off
 			offset -= b.Size
 			continue
 		}
-		part := blobpeer.Range{Blob: b.ID, Size: b.Size, Offset: offset, Length: min(length, b.Size-offset)}
+		part := blobRange{blob: b, offset: offset, length: min(length, b.Size-offset)}
 		if err := d.copyRange(ctx, part); err != nil {
 			return cmp.Or(d.out.err, ctx.Err(), fmt.Errorf("read blob %s: %w", b.ID, err))
 		}
 		offset = 0
-		length -= part.Length
+		length -= part.length
 	}
 	if length > 0 {
 		return fmt.Errorf("%w: the range ends %d bytes after the last blob", volume.ErrBadRequest, length)
@@ -53,9 +60,17 @@ func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []names.Blob, off
 // delays it once, and not for every blob.
 type download struct {
 	opts     *Options
+	keys     *seal.Keys
 	hold     time.Duration
 	out      countingWriter
 	failures map[volume.NodeID]int
+}
+
+// blobRange is the plain bytes of one blob that are still to be sent.
+type blobRange struct {
+	blob           names.Blob
+	offset, length int64
+	refuted        []volume.NodeID // whose copies have failed authentication at offset
 }
 
 // countingWriter tells the client's errors from those of a copy.
@@ -75,22 +90,28 @@ func (c *countingWriter) Write(p []byte) (n int, err error) {
 // copyRange writes a range of one blob to the client. Whenever an attempt fails, even in the middle, the next one asks
 // the holders for the rest. It gives up when the client's writer fails, ctx ends, all copies refuse for good, or no
 // byte has come for the duration d.hold.
-func (d *download) copyRange(ctx context.Context, part blobpeer.Range) error {
+func (d *download) copyRange(ctx context.Context, part blobRange) error {
 	deadline := time.Now().Add(d.hold)
 	// round is how long an attempt waits for the other copies once one has failed. It grows with each attempt.
 	for round := firstRound; ; round = pace.NextPause(round, firstRound, d.hold) {
 		before := d.out.written
-		attempt := &race{node: d.opts.Node, part: part, patience: time.Until(deadline), round: round, results: make(chan opened)}
-		final, err := d.copyOnce(ctx, attempt)
+		attempt := &race{node: d.opts.Node, patience: time.Until(deadline), round: round, results: make(chan opened)}
+		final, err := d.copyOnce(ctx, attempt, part)
 		n := d.out.written - before
-		part.Offset += n
-		part.Length -= n
-		if part.Length == 0 || d.out.err != nil {
+		part.offset += n
+		part.length -= n
+		if part.length == 0 || d.out.err != nil {
 			return d.out.err
+		}
+		if n > 0 { // a copy with one bad frame may have the next ones intact
+			part.refuted = nil
 		}
 		switch {
 		case final || ctx.Err() != nil:
 			return err
+		case errors.Is(err, seal.ErrNotAuthentic): // that copy has answered, so the wait begins again
+			part.refuted = append(part.refuted, attempt.winner)
+			deadline = time.Now().Add(d.hold)
 		case n > 0: // progress restarts the wait
 			deadline = time.Now().Add(d.hold)
 		case time.Until(deadline) <= retryPause:
@@ -101,15 +122,31 @@ func (d *download) copyRange(ctx context.Context, part blobpeer.Range) error {
 	}
 }
 
-// copyOnce looks up the holders of the blob, lets them race, and writes to the client what the winner sends of r.part.
+// copyOnce looks up the holders of the blob, lets them race, and writes to the client what the winner sends of part.
 // It notes a failure for each holder that was asked before the winner, or for all that were asked if none has won, so
 // that later attempts ask them last. final means that another attempt would not help.
-func (d *download) copyOnce(ctx context.Context, r *race) (final bool, err error) {
-	holders, err := d.opts.Master.Lookup(ctx, r.part.Blob.Volume, "") // in any collection
+func (d *download) copyOnce(ctx context.Context, r *race, part blobRange) (final bool, err error) {
+	holders, err := d.opts.Master.Lookup(ctx, part.blob.ID.Volume, "") // in any collection
 	if err != nil {
 		return volume.IsAny(err, volume.ErrNoVolume, volume.ErrClosed), err
 	}
-	winner, final, err := r.run(ctx, d.inOrder(holders))
+	candidates := slices.DeleteFunc(d.inOrder(holders), func(id volume.NodeID) bool { return slices.Contains(part.refuted, id) })
+	if len(candidates) == 0 && len(part.refuted) > 0 {
+		return true, fmt.Errorf("%w at byte %d, on the nodes %v", seal.ErrNotAuthentic, part.offset, part.refuted)
+	}
+	var out io.Writer = &d.out
+	r.part = blobpeer.Range{Blob: part.blob.ID, Size: part.blob.StoredSize(), Offset: part.offset, Length: part.length}
+	if part.blob.IsSealed() { // each attempt begins at the start of a frame, so no frame is joined from two copies
+		opener, err := d.keys.NewOpener(out, part.blob.Seal, part.blob.Size, part.offset, part.length)
+		if err != nil {
+			return true, err
+		}
+		defer opener.Close() // the caller sees whether bytes are missing
+		out = opener
+		r.part.Offset, r.part.Length = opener.Stored()
+	}
+	winner, final, err := r.run(ctx, candidates)
+	r.winner = winner.node
 	for _, id := range r.started {
 		if id == winner.node {
 			break
@@ -120,7 +157,7 @@ func (d *download) copyOnce(ctx context.Context, r *race) (final bool, err error
 		return final, err
 	}
 	defer winner.close()
-	if err = winner.stream.CopyTo(&d.out); err != nil {
+	if err = winner.stream.CopyTo(out); err != nil {
 		d.noteFailure(winner.node)
 	}
 	return false, err
@@ -158,6 +195,7 @@ type race struct {
 	progressAt atomic.Int64 // nanoseconds from the start to the last progress of a copy
 	started    []volume.NodeID
 	cancels    []context.CancelFunc // of the started ones
+	winner     volume.NodeID        // "" unless a copy has answered
 }
 
 // opened is the response of one copy.

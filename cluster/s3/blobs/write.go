@@ -14,6 +14,7 @@ import (
 
 	"weedd/cluster/master"
 	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/base/membudget"
 	"weedd/volume/needle"
@@ -26,9 +27,11 @@ const fullBlobSize = names.MaxBlobSize / 4
 // disks busy, and many uploads, which do that anyway, hold about one blob each.
 const backgroundBlobs = 6
 
-// maxBlobs is the most blobs of one content; a command has room for that many. Only a small
-// limits.file_size reaches it.
-const maxBlobs = 1 << 16
+// The most blobs of one content; a command has room for that many. Only a small limits.file_size reaches them.
+const (
+	maxBlobs       = 1 << 16
+	maxSealedBlobs = maxBlobs / 2 // its stamp doubles the size of a blob in a command
+)
 
 // Write implements Store. It stores r as blobs in the collection of the store, and discards them again if it fails.
 func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size int64) ([]names.Blob, error) {
@@ -37,9 +40,16 @@ func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size in
 		return nil, err
 	}
 	u := upload{master: c.opts.Master, request: req, origin: origin, id: rand.Text()[:uploadIDLength], background: c.background}
-	body := &splitter{r: r, left: size, blobSize: min(fullBlobSize, c.limits.Load().FileSize), budget: c.opts.Uploads}
-	if size > maxBlobs*body.blobSize {
-		return nil, errTooManyBlobs(body.blobSize)
+	fileSize := c.limits.Load().FileSize
+	body := &splitter{r: r, left: size, blobSize: min(fullBlobSize, fileSize), maxPieces: maxBlobs, budget: c.opts.Uploads}
+	if !origin.SealWith.IsZero() {
+		if u.key, err = c.keys().Get(origin.SealWith); err != nil {
+			return nil, err
+		}
+		body.blobSize, body.maxPieces, body.sealed = min(fullBlobSize, seal.PlainSize(fileSize)), maxSealedBlobs, true
+	}
+	if size > body.maxPieces*body.blobSize {
+		return nil, body.errTooManyBlobs()
 	}
 	blobs, err := u.storeAll(volume.WithReservedAccess(ctx), body)
 	if now, _ := c.request(); err == nil && now.Spec != req.Spec { // the new store would name blobs outside its collection
@@ -52,8 +62,8 @@ func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size in
 	return blobs, nil
 }
 
-func errTooManyBlobs(blobSize int64) error {
-	return fmt.Errorf("%w: one request may bring %d blobs of %d bytes; upload in parts, or raise limits.file_size", volume.ErrTooLarge, maxBlobs, blobSize)
+func (s *splitter) errTooManyBlobs() error {
+	return fmt.Errorf("%w: one request may bring %d blobs of %d bytes; upload in parts, or raise limits.file_size", volume.ErrTooLarge, s.maxPieces, s.blobSize)
 }
 
 // upload stores the blobs of one content.
@@ -61,7 +71,8 @@ type upload struct {
 	master  Master
 	request master.Request
 	origin  Origin
-	id      string // tells its blobs from those of other writes of the same key
+	id      string    // tells its blobs from those of other writes of the same key
+	key     *seal.Key // nil leaves them plain
 
 	background *semaphore.Weighted // of backgroundBlobs; all uploads share it
 }
@@ -150,20 +161,26 @@ func storedBlobs(slots []*names.Blob) (blobs []names.Blob) {
 	return blobs
 }
 
-// store stores a piece as it is: without compression, a name or a type. Its label lets a salvage put the object
-// together.
+// store seals a piece if the upload has a key, and stores it without compression, a name or a type. Its label lets a
+// salvage put the object together.
 func (u *upload) store(ctx context.Context, p piece) (names.Blob, error) {
+	blob, data := names.Blob{Size: int64(len(p.data))}, p.data
+	if u.key != nil {
+		blob.Seal, data = u.key.Seal(p.memory[:len(p.data)])
+	}
 	pairs, err := json.Marshal(Label{
 		Bucket: u.origin.Bucket, Key: u.origin.Key, Upload: u.origin.Upload, Part: u.origin.Part, Write: u.id, Offset: p.offset, Last: p.last,
+		SealKey: blob.Seal.Key, Salt: blob.Seal.Salt,
 	})
 	if err != nil {
 		return names.Blob{}, err
 	}
-	a, _, err := u.master.Submit(ctx, u.request, &needle.Needle{Flags: needle.FlagPairs, Pairs: pairs, Data: p.data, Frame: p.frame})
+	a, _, err := u.master.Submit(ctx, u.request, &needle.Needle{Flags: needle.FlagPairs, Pairs: pairs, Data: data, Frame: p.frame})
 	if err != nil {
 		return names.Blob{}, err
 	}
-	return names.Blob{ID: a.ID, Size: int64(len(p.data))}, nil
+	blob.ID = a.ID
+	return blob, nil
 }
 
 // Label is the pairs of a blob's record. Their values are strings, as the format demands. A salvage
@@ -176,11 +193,16 @@ type Label struct {
 	Write  string `json:"Write"`
 	Offset int64  `json:"Offset,string,omitempty"`
 	Last   bool   `json:"Last,string,omitempty"`
+
+	// A sealed blob repeats its stamp here.
+	SealKey seal.KeyID `json:"SealKey,omitzero"`
+	Salt    seal.Salt  `json:"Salt,omitzero"`
 }
 
 // piece is the bytes of one blob, with their memory.
 type piece struct {
 	data   []byte
+	memory []byte        // begins with data, and has room for the tags if that is to be sealed
 	frame  *needle.Frame // in which data lies; nil if it is small
 	charge *membudget.UploadCharge
 	offset int64 // in the content
@@ -201,13 +223,15 @@ const (
 // Each piece is an upload of its own to the budget. So one that has arrived is stored and frees its
 // memory whatever the next one waits for, and uploads cannot block each other.
 type splitter struct {
-	r        io.Reader
-	left     int64 // bytes that r still has; negative if that is not known
-	blobSize int64
-	budget   *membudget.Uploads
+	r         io.Reader
+	left      int64 // bytes that r still has; negative if that is not known
+	blobSize  int64
+	maxPieces int64
+	sealed    bool // the pieces will be
+	budget    *membudget.Uploads
 
 	offset int64
-	pieces int
+	pieces int64
 	fast   bool    // the last piece came fast, so the next one gets its whole buffer at once
 	ahead  []byte  // the first byte of the next piece, if it has been read
 	probe  [1]byte // ahead lies in it
@@ -219,8 +243,8 @@ type splitter struct {
 // a small object with a wrong digest stores no blob.
 func (s *splitter) next(ctx context.Context) (p piece, err error) {
 	s.pieces++
-	if s.pieces > maxBlobs {
-		return p, errTooManyBlobs(s.blobSize)
+	if s.pieces > s.maxPieces {
+		return p, s.errTooManyBlobs()
 	}
 	maxSize := s.blobSize
 	if s.left >= 0 { // the size of the body is known
@@ -234,7 +258,7 @@ func (s *splitter) next(ctx context.Context) (p piece, err error) {
 	if p.charge, err = s.budget.AdmitPiece(ctx, max(firstBuffer, 1), maxSize, continuesUpload); err != nil {
 		return p, err
 	}
-	p.grow(firstBuffer)
+	s.grow(&p, firstBuffer)
 	p.data = append(p.data, s.ahead...) // the byte that findEnd has read ahead
 	s.ahead = nil
 	err = s.fill(ctx, &p, maxSize)
@@ -250,13 +274,19 @@ func (s *splitter) next(ctx context.Context) (p piece, err error) {
 	return p, nil
 }
 
-// grow moves the data to a buffer of n bytes, which the budget has allowed.
-func (p *piece) grow(n int64) {
-	if p.data == nil && n <= membudget.FirstPiece {
-		p.data = make([]byte, 0, n)
-		return
+// grow moves the data of p to a buffer of n bytes, which the budget has allowed. The tags follow these
+// bytes, so that sealing needs no second buffer. They are too few to count.
+func (s *splitter) grow(p *piece, n int64) {
+	room := n
+	if s.sealed {
+		room = seal.StoredSize(n)
 	}
-	p.frame, p.data = p.charge.Frame(p.data, n)
+	if p.data == nil && n <= membudget.FirstPiece {
+		p.memory = make([]byte, 0, room)
+	} else {
+		p.frame, p.memory = p.charge.Frame(p.data, room)
+	}
+	p.data = p.memory[:len(p.memory):n]
 }
 
 // fill reads up to maxSize bytes of the body into p. Each time the buffer is full, it gets memory from the budget for a
@@ -283,7 +313,7 @@ func (s *splitter) fill(ctx context.Context, p *piece, maxSize int64) error {
 		if err != nil {
 			return err
 		}
-		p.grow(bufferSize)
+		s.grow(p, bufferSize)
 	}
 }
 

@@ -161,7 +161,9 @@ func (ks *Keys) IDs() (ids []KeyID) {
 }
 
 // Has reports whether ks has the key with this id.
-func (ks *Keys) Has(id KeyID) bool { return slices.Contains(ks.IDs(), id) }
+func (ks *Keys) Has(id KeyID) bool {
+	return slices.ContainsFunc(ks.all(), func(k *Key) bool { return k.id == id })
+}
 
 // Get returns the key with this id, or a *MissingKeyError.
 func (ks *Keys) Get(id KeyID) (*Key, error) {
