@@ -120,6 +120,7 @@ func removeCollected(w *writer, refs []GarbageRef) error {
 		for _, b := range w.blobs(ref.Content) {
 			w.batch.Delete(blobKey(b.ID.Volume, b.ID.Key))
 			totals.Bytes -= b.Size
+			w.state.KeysInUse.countBlob(b, -1)
 		}
 		w.batch.Delete(idKey(contentTable, ref.Content))
 		totals.Contents--

@@ -149,6 +149,7 @@ type Summary struct {
 	Losses           []Loss // see NoteLoss
 
 	ActiveKey seal.KeyID // that seals all new blobs; zero while encryption is off
+	KeysInUse KeyUses
 }
 
 // IsRecovered reports whether the names were recovered or have lost entries, and the operator has not yet

@@ -65,6 +65,7 @@ type state struct {
 	Losses    []Loss // while isRecovered
 
 	ActiveKey seal.KeyID // zero while encryption is off
+	KeysInUse KeyUses
 }
 
 // bucketRow is what each request needs of its bucket. Each write changes it, so it is small.

@@ -45,7 +45,7 @@ func (s *state) summary() *Summary {
 		Store: s.Store, Index: s.Index, Now: s.Now, Buckets: s.Buckets, Keys: s.Keys, Usage: s.Usage,
 		Garbage: s.Garbage.Contents, GarbageBytes: s.Garbage.Bytes, OldestGarbage: s.Garbage.Oldest,
 		Floor: s.Floor, Spared: s.Spared, Losses: s.Losses, Holds: len(s.Holds),
-		Lifecycles: s.Lifecycle.Buckets, LifecycleChanged: s.Lifecycle.Changed, ActiveKey: s.ActiveKey,
+		Lifecycles: s.Lifecycle.Buckets, LifecycleChanged: s.Lifecycle.Changed, ActiveKey: s.ActiveKey, KeysInUse: s.KeysInUse,
 	}
 }
 

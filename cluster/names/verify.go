@@ -17,6 +17,7 @@ func Verify(table Reader) error {
 	v.keys()
 	v.buckets()
 	v.garbage()
+	v.expect(slices.Equal(v.keysInUse, v.stored.KeysInUse), "the encryption keys in use are %v, but the store counts %v", v.keysInUse, v.stored.KeysInUse)
 	v.tables()
 	return v.err
 }
@@ -28,6 +29,8 @@ type verifier struct {
 	stored  state
 	seed    maphash.Seed
 	reached [256]rowSet // by table
+
+	keysInUse KeyUses
 }
 
 // rowSet identifies a multiset of rows by the sum of their keys' hashes.
@@ -204,6 +207,7 @@ func (v *verifier) contentSize(id ContentID) int64 {
 	for _, b := range blobs {
 		row := need[blobRow](v.reader, v.reach(blobKey(b.ID.Volume, b.ID.Key)))
 		v.expect(row == blobRow{Content: id, Cookie: b.ID.Cookie, Size: b.Size, Accepted: row.Accepted, Seal: b.Seal}, "blob %d of volume %d disagrees with content %d", b.ID.Key, b.ID.Volume, id)
+		v.keysInUse.countBlob(b, 1)
 	}
 	return sizeOf(blobs)
 }

@@ -67,6 +67,7 @@ func (w *writer) addContent(owner contentOwner, blobs []Blob) ContentID {
 	putBoth(w, idKey(contentTable, id), owner, blobs)
 	for _, b := range blobs {
 		put(w, blobKey(b.ID.Volume, b.ID.Key), blobRow{Content: id, Cookie: b.ID.Cookie, Size: b.Size, Seal: b.Seal})
+		w.state.KeysInUse.countBlob(b, 1)
 	}
 	return id
 }
