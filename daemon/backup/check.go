@@ -99,7 +99,7 @@ type checker struct {
 
 // checkTextFiles reports a damaged marker and the run files that cannot be read.
 func (c *checker) checkTextFiles() error {
-	if err := c.dir.checkMarker(); errors.Is(err, ErrDamaged) {
+	if _, err := c.dir.readMarker(); errors.Is(err, ErrDamaged) {
 		if !isMissing(err) || len(c.refs.runs) > 0 { // else the first run is just making it, or was killed
 			c.report.add(newDamage(0, err))
 		}

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"syscall"
 
+	lru "github.com/hashicorp/golang-lru"
+
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 )
@@ -59,15 +61,28 @@ var (
 type Dir struct {
 	fs   vfs.FS
 	path string
+
+	key    *Key       // nil for a plain backup
+	chunks *lru.Cache // what was decrypted last
+}
+
+func newDir(fs vfs.FS, path string) *Dir {
+	chunks, _ := lru.New(cachedChunks) // the size is valid
+	return &Dir{fs: vfs.Private(fs), path: filepath.Clean(path), chunks: chunks}
 }
 
 // Open opens a backup directory for reading. It accepts one whose marker is missing or damaged, if
-// it has runs or a lock file.
-func Open(fs vfs.FS, path string) (*Dir, error) {
-	d := &Dir{fs: vfs.Private(fs), path: filepath.Clean(path)}
-	err := d.checkMarker()
-	if errors.Is(err, ErrDamaged) {
-		err = d.checkUnmarked()
+// it has runs or a lock file. keys must include that of an encrypted backup, and be empty for a plain one.
+func Open(fs vfs.FS, path string, keys ...*Key) (*Dir, error) {
+	d := newDir(fs, path)
+	keyID, err := d.readMarker()
+	switch {
+	case err == nil:
+		d.key, err = d.keyWithID(keyID, keys)
+	case errors.Is(err, ErrDamaged):
+		if err = d.checkUnmarked(); err == nil {
+			d.key, err = d.keyOfFiles(keys)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -76,20 +91,6 @@ func Open(fs vfs.FS, path string) (*Dir, error) {
 }
 
 func (d *Dir) join(names ...string) string { return filepath.Join(d.path, filepath.Join(names...)) }
-
-const markerKind = "weedd-backup"
-
-func (d *Dir) checkMarker() error {
-	f, err := d.fs.OpenFile(d.join(markerFile), os.O_RDONLY)
-	if errors.Is(err, syscall.ENOTDIR) {
-		return fmt.Errorf("%s is %w", d.path, errNotBackup)
-	}
-	if err != nil {
-		return readError(markerFile, err)
-	}
-	defer f.Close()
-	return checkFirstLine(f, markerFile, markerKind, Format)
-}
 
 // checkUnmarked returns nil if the directory is ours although its marker is missing or damaged.
 func (d *Dir) checkUnmarked() error {

@@ -135,7 +135,7 @@ func saveSpan(s *Session, l testLog, span Span) error {
 
 // backUp makes a run a day after the last, with segments of that many records.
 func backUp(fs vfs.FS, rows int, logs ...testLog) (r Run, err error) {
-	s, err := Create(fs, dirPath)
+	s, err := Create(fs, dirPath, keysOf(fs)...)
 	if err != nil {
 		return r, err
 	}
@@ -166,14 +166,14 @@ func mustBackUp(t testing.TB, fs vfs.FS, rows int, logs ...testLog) Run {
 
 func open(t testing.TB, fs vfs.FS) *Dir {
 	t.Helper()
-	d, err := Open(fs, dirPath)
+	d, err := Open(fs, dirPath, keysOf(fs)...)
 	must(t, err)
 	return d
 }
 
 func create(t testing.TB, fs vfs.FS) *Session {
 	t.Helper()
-	s, err := Create(fs, dirPath)
+	s, err := Create(fs, dirPath, keysOf(fs)...)
 	must(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s

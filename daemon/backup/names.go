@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -102,7 +101,7 @@ func (d *Dir) verifyNames(ctx context.Context, twins []namesFile) (intact namesF
 // readNamesFile calls visit for each line of one file of names. At the end it checks the lines
 // against the sum in the file's name.
 func (d *Dir) readNamesFile(ctx context.Context, name namesFile, visit func(kind string, value []byte) error) error {
-	f, err := d.fs.OpenFile(d.join(name.path()), os.O_RDONLY)
+	f, err := d.openFile(name.path())
 	if err != nil {
 		return readError(name.path(), err)
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"os"
 	"slices"
 
 	"weedd/volume"
@@ -39,7 +38,7 @@ func (c *segmentFiles) get(s segment) (vfs.File, error) {
 		c.open = append(slices.Delete(c.open, i, i+1), o)
 		return o.File, nil
 	}
-	f, err := c.dir.fs.OpenFile(c.dir.join(s.file()), os.O_RDONLY)
+	f, err := c.dir.openFile(s.file())
 	if err != nil {
 		return nil, err
 	}

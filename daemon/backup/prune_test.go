@@ -15,7 +15,7 @@ import (
 )
 
 func prune(t testing.TB, fs vfs.FS, last int) (*Plan, error) {
-	d, err := Open(fs, dirPath)
+	d, err := Open(fs, dirPath, keysOf(fs)...)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -185,7 +184,7 @@ func isMissing(err error) bool {
 }
 
 func (d *Dir) openRun(file string) (f vfs.File, size int64, err error) {
-	if f, err = d.fs.OpenFile(d.join(file), os.O_RDONLY); err != nil {
+	if f, err = d.openFile(file); err != nil {
 		return nil, 0, readError(file, err)
 	}
 	size, err = f.Size()

@@ -40,16 +40,17 @@ type Session struct {
 const writingFile = "writing"
 
 // Create locks a backup directory for a run. It makes one if path is empty, or if only its last
-// element is missing.
-func Create(fs vfs.FS, path string) (*Session, error) {
-	d := &Dir{fs: vfs.Private(fs), path: filepath.Clean(path)}
+// element is missing. A new one is encrypted with the first of keys, if there is any; otherwise they are
+// as for Open.
+func Create(fs vfs.FS, path string, keys ...*Key) (*Session, error) {
+	d := newDir(fs, path)
 	switch err := d.fs.Mkdir(d.path); {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("%w: %s does not exist; is its disk mounted?", ErrWrite, filepath.Dir(d.path))
 	case err != nil && !errors.Is(err, os.ErrExist):
 		return nil, writeError(err)
 	}
-	_, err := Open(fs, path)
+	_, err := Open(fs, path, keys...)
 	if errors.Is(err, errNotBackup) {
 		err = d.checkEmpty()
 	}
@@ -63,7 +64,7 @@ func Create(fs vfs.FS, path string) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.prepare(); err != nil {
+	if err := s.prepare(keys); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -161,11 +162,18 @@ func (s *Session) resume() error {
 	return err
 }
 
-// prepare makes the folders and the marker.
-func (s *Session) prepare() error {
-	marker := s.checkMarker()
-	if marker != nil && !errors.Is(marker, ErrDamaged) {
-		return marker
+// prepare makes the folders and the marker. It selects the key under the lock, since another session may
+// have begun the backup meanwhile.
+func (s *Session) prepare(keys []*Key) error {
+	keyID, err := s.readMarker()
+	marked := err == nil
+	if marked {
+		s.key, err = s.keyWithID(keyID, keys)
+	} else if errors.Is(err, ErrDamaged) {
+		s.key, err = s.keyOfFiles(keys)
+	}
+	if err != nil {
+		return err
 	}
 	if err := s.makeTempFolder(); err != nil { // Lock does without it on a full disk
 		return err
@@ -183,22 +191,10 @@ func (s *Session) prepare() error {
 	_ = f.Close() // nothing was written
 	s.writing = true
 	s.unsynced["."], s.unsynced[".."] = true, true
-	if marker == nil {
+	if marked {
 		return nil
 	}
 	return s.writeMarker()
-}
-
-func (s *Session) writeMarker() error {
-	t, err := s.newTemp()
-	if err != nil {
-		return err
-	}
-	defer t.discard()
-	if err := t.write(firstLine(markerKind, Format)); err != nil {
-		return err
-	}
-	return s.publish(t, markerFile)
 }
 
 func (s *Session) mkdir(folder string) error {
@@ -290,7 +286,20 @@ func (s *Session) publish(t *tempFile, file string) error {
 	return nil
 }
 
+// newTemp begins a run, a file of names or a segment.
 func (s *Session) newTemp() (*tempFile, error) {
+	t, err := s.newPlainTemp()
+	if err != nil || s.key == nil {
+		return t, err
+	}
+	if err := t.encrypt(s.key); err != nil {
+		t.discard()
+		return nil, err
+	}
+	return t, nil
+}
+
+func (s *Session) newPlainTemp() (*tempFile, error) {
 	path := s.join(tempFolder, fmt.Sprintf("%016x.tmp", random64()))
 	f, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 	if err != nil {

@@ -21,9 +21,21 @@ type tempFile struct {
 	written int64
 	block   *[blockSize]byte
 	buf     []byte // the part of block that follows what is written
+
+	encryption *encryption // nil for a plain file
 }
 
 func (t *tempFile) write(p []byte) error {
+	if t.encryption == nil {
+		return t.store(p)
+	}
+	t.encryption.size += int64(len(p))
+	_, err := t.encryption.stream.Write(p)
+	return err
+}
+
+// store appends p as it is.
+func (t *tempFile) store(p []byte) error {
 	for len(p) > 0 {
 		n := min(len(p), blockSize-len(t.buf))
 		t.buf = append(t.buf, p[:n]...)
@@ -46,7 +58,20 @@ func (t *tempFile) flush() error {
 	return nil
 }
 
+// flushAll ends the content, and writes what is left of it.
+func (t *tempFile) flushAll() error {
+	if t.encryption != nil {
+		if err := t.encryption.stream.Close(); err != nil {
+			return err
+		}
+	}
+	return t.flush()
+}
+
 func (t *tempFile) truncate(size int64) error {
+	if t.encryption != nil {
+		return t.truncateEncrypted(size)
+	}
 	if size >= t.written {
 		t.buf = t.buf[:size-t.written]
 		return nil
@@ -57,7 +82,7 @@ func (t *tempFile) truncate(size int64) error {
 
 // finish syncs and closes the file. Its pages leave the cache, since nobody reads them soon.
 func (t *tempFile) finish() error {
-	if err := t.flush(); err != nil {
+	if err := t.flushAll(); err != nil {
 		return err
 	}
 	if err := t.f.Sync(); err != nil {

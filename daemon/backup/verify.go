@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"slices"
 
 	"weedd/volume/base/vfs"
@@ -23,7 +22,7 @@ func (bad blockSet) touches(r row) bool {
 // verifySegment reads every byte of a file from the disk. With ErrDamaged it returns the blocks of
 // data that are bad, or cannot be proven. progress, if not nil, is told of the bytes of data.
 func (d *Dir) verifySegment(ctx context.Context, s segment, progress func(int64)) (bad blockSet, err error) {
-	f, err := d.fs.OpenFile(d.join(s.file()), os.O_RDONLY)
+	f, err := d.openFile(s.file())
 	if err != nil {
 		return allBlocks(s), readError(s.file(), err)
 	}
