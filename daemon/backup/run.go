@@ -178,6 +178,18 @@ func (d *Dir) Runs() (runs []Run, unreadable []UnreadableRun, err error) {
 	return runs, unreadable, nil
 }
 
+// NewestRun returns the last of Runs, or the zero Run. It reads no earlier file, since in a bucket each costs a
+// request. The error is ErrNewer if a later file is of a newer format.
+func (d *Dir) NewestRun() (Run, error) {
+	names, err := d.runNames()
+	for _, name := range slices.Backward(names) {
+		if r, err := d.readRun(name.File()); !errors.Is(err, ErrDamaged) {
+			return r, err
+		}
+	}
+	return Run{}, err
+}
+
 func isMissing(err error) bool {
 	e, ok := errors.AsType[*damageError](err)
 	return ok && e.why == whyMissing

@@ -28,31 +28,29 @@ type namedLog struct {
 }
 
 func readHistory(dir *backup.Dir) (*history, error) {
-	runs, unreadable, err := dir.Runs()
+	newest, err := dir.NewestRun()
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range unreadable {
-		if errors.Is(u.Err, backup.ErrNewer) {
-			return nil, u.Err
-		}
-	}
-	h := &history{volumes: map[volume.ID]backup.Volume{}}
+	h := &history{newest: newest, volumes: map[volume.ID]backup.Volume{}}
 	var reading iolock.Mutex // the callers wait here, and not in the sync.Mutex of once
-	once := sync.OnceValues(func() (map[volume.ID][]namedLog, error) { return readLogs(dir, runs) })
+	once := sync.OnceValues(func() (map[volume.ID][]namedLog, error) { return readLogs(dir) })
 	h.logs = func() (map[volume.ID][]namedLog, error) {
 		reading.Lock()
 		defer reading.Unlock()
 		return once()
 	}
-	if len(runs) == 0 {
+	if newest.Number == 0 {
 		return h, nil
 	}
-	h.newest = runs[len(runs)-1]
 	return h, eachVolume(dir, h.newest, func(v backup.Volume) { h.volumes[v.ID] = v })
 }
 
-func readLogs(dir *backup.Dir, runs []backup.Run) (map[volume.ID][]namedLog, error) {
+func readLogs(dir *backup.Dir) (map[volume.ID][]namedLog, error) {
+	runs, _, err := dir.Runs()
+	if err != nil {
+		return nil, err
+	}
 	logs := map[volume.ID][]namedLog{}
 	for _, run := range runs {
 		err := eachVolume(dir, run, func(v backup.Volume) { logs[v.ID] = slices.Compact(append(logs[v.ID], namedLog{v.Log, v.Generation})) })
