@@ -62,7 +62,7 @@ var layers = []layer{
 	}},
 	{name: "checks of a host", packages: []string{"daemon/doctor"}},
 	{name: "the process", closed: true, packages: []string{"daemon", "daemon/weedflags"}},
-	{name: "what backups build on", closed: true, skips: node, packages: []string{"daemon/admin", "daemon/backup"}},
+	{name: "what backups build on", closed: true, skips: node, packages: []string{"daemon/admin", "daemon/backup", "daemon/backup/bucket"}},
 	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backup/backuprun", "daemon/backup/restore", "daemon/backup/salvage"}},
 	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/command", "daemon/cli/filelist"}},
 	{name: "groups of commands", closed: true, skips: node, packages: []string{
