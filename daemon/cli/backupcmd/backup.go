@@ -90,7 +90,7 @@ func (f *backupFlags) run(cmd *cobra.Command, path string) error {
 	if f.patience < 0 {
 		return command.UsageError("--wait cannot be negative")
 	}
-	meter := newMeter(cmd.ErrOrStderr(), "backing up")
+	meter := command.NewMeter(cmd.ErrOrStderr(), "backing up")
 	cluster, err := connectAsAdmin(ctx, &f.admin, meter)
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ func TestAJournalGetsALineAMinute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		m := newMeter(&out, "backing up")
+		m := command.NewMeter(&out, "backing up")
 		m.Start(150 << 20)
 		for range 170 { // the total was too low
 			time.Sleep(time.Second)

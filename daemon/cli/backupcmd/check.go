@@ -75,7 +75,7 @@ func checkDir(cmd *cobra.Command, path string) (report checkReport, err error) {
 	if err != nil {
 		return report, err
 	}
-	meter := newMeter(cmd.ErrOrStderr(), "checking")
+	meter := command.NewMeter(cmd.ErrOrStderr(), "checking")
 	defer meter.Done()
 	var shown int64
 	report.Report, err = dir.Check(cmd.Context(), func(done, total int64) {

@@ -22,7 +22,7 @@ const fileBatch = 10_000
 
 func restoreFiles(cmd *cobra.Command, source *restore.Source, args []string, opt restoreOptions) error {
 	ctx := cmd.Context()
-	progress := newMeter(cmd.ErrOrStderr(), "restoring")
+	progress := command.NewMeter(cmd.ErrOrStderr(), "restoring")
 	c, err := connectAsAdmin(ctx, &opt.AdminFlags, progress)
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ func restoreObjects(cmd *cobra.Command, source *restore.Source, urls []string, o
 		}
 		selections = append(selections, chosen...)
 	}
-	progress := newMeter(cmd.ErrOrStderr(), "restoring")
+	progress := command.NewMeter(cmd.ErrOrStderr(), "restoring")
 	c, err := connectAsAdmin(cmd.Context(), &opt.AdminFlags, progress)
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ type objectsCommand struct {
 	cmd      *cobra.Command
 	opt      restoreOptions
 	cluster  *admin.Cluster
-	progress *meter
+	progress *command.Meter
 }
 
 func (c objectsCommand) advise(words ...string) string {

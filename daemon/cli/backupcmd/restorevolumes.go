@@ -39,7 +39,7 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	if !opt.json {
 		printRuns(linePrinter{cmd.OutOrStdout()}, selection.Runs)
 	}
-	progress := newMeter(cmd.ErrOrStderr(), "restoring")
+	progress := command.NewMeter(cmd.ErrOrStderr(), "restoring")
 	c, err := connectAsAdmin(cmd.Context(), &opt.AdminFlags, progress)
 	if err != nil {
 		return err
