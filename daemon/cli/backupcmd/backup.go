@@ -1,6 +1,7 @@
 package backupcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/admin"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/backuprun"
 	"weedd/daemon/cli/command"
@@ -19,6 +21,8 @@ import (
 
 type backupFlags struct {
 	admin    command.AdminFlags
+	place    command.BackupFlags
+	keep     backup.Retention
 	verify   bool
 	patience time.Duration
 	json     bool
@@ -28,7 +32,7 @@ func newBackupCommand() *cobra.Command {
 	var f backupFlags
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
-		Short: "Back up a running cluster into a directory",
+		Short: "Back up a running cluster into a directory or a bucket",
 		Long: `Back up all files of a running cluster, and its settings, into DIR. DIR is made if its
 parent exists. A later backup into the same DIR copies only what was added, and each is
 a complete point to go back to with "weedd restore".
@@ -44,15 +48,27 @@ out multipart uploads that are still open.
 Segment files that are missing from DIR are copied again. With --verify the backup also
 reads all that it builds on, and copies damaged segments again.
 
-Run this command on a master's host, or on a host listed in access.admin. DIR holds
-all files with their ids, and the secrets of S3's keys, so keep it as secret as the
-cluster's disks. For a new DIR whose name reads like a command, such as list or status,
-write ./status.
+DIR may also be a bucket of another S3, as https://HOST/BUCKET or https://HOST/BUCKET/PREFIX.
+Its credentials come from --credentials, or else from AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, or else from ~/.aws/credentials. AWS_PROFILE, AWS_REGION,
+AWS_SESSION_TOKEN, AWS_SHARED_CREDENTIALS_FILE and AWS_CA_BUNDLE work as for aws. Files
+wait for their upload in TMPDIR, or else in /var/tmp.
+
+DIR holds all files with their ids, and the secrets of S3's keys. With --age-key, a new
+DIR is encrypted, and every later command needs that key. Keep a copy of it elsewhere.
+
+With --keep-last and the like, old backups are then removed, as by "weedd backup prune".
+
+Run this command on a master's host, or on a host listed in access.admin. For a new DIR
+whose name reads like a command, such as list or status, write ./status.
 
 Exit codes: 0 if the backup is complete, 3 if it was written but lacks files, 1 if none
-was written, 2 if the command line is wrong.`,
+was written, 2 if the command line is wrong; after a complete backup, those of the prune.`,
 		Example: `  weedd backup /mnt/backup
   weedd backup /mnt/backup --master 192.168.100.117,192.168.100.172 --json
+
+  # into a bucket, encrypted, and keep one for each of 7 days:
+  weedd backup https://s3.example.org/backups --credentials backup.credentials --age-key backup-age.key --keep-daily 7
 
   # repair what "weedd backup check" has found:
   weedd backup /mnt/backup --verify`,
@@ -60,6 +76,8 @@ was written, 2 if the command line is wrong.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	f.admin.Add(cmd)
+	f.place.Add(cmd)
+	addRetentionFlags(cmd, &f.keep)
 	cmd.Flags().BoolVar(&f.verify, "verify", false, "read what the backup builds on, and copy damaged parts again")
 	cmd.Flags().DurationVar(&f.patience, "wait", 2*time.Minute, "how long to wait for volumes that cannot be read, in all")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print the result as JSON")
@@ -78,52 +96,111 @@ func checkBackupOperand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !slices.Contains(commandWords, strings.ToLower(args[0])) {
 		return command.CheckOperandCount(cmd, args)
 	}
-	if _, err := openDir(cmd, args[0]); err == nil {
+	if _, err := backup.Open(command.EnvOf(cmd.Context()).FS, args[0]); err == nil || errors.Is(err, backup.ErrKey) {
 		return command.CheckOperandCount(cmd, args)
 	}
 	return fmt.Errorf("weedd backup has no command %q, only list, check and prune; `weedd status` shows the last backup, and `weedd restore` restores one. "+
 		"To back up into a directory of that name, write ./%s", args[0], args[0])
 }
 
-func (f *backupFlags) run(cmd *cobra.Command, path string) error {
+// backupReport is the result of backup.
+type backupReport struct {
+	Complete bool `json:"complete"`
+	backuprun.Result
+	Pruned *pruneResult `json:"pruned,omitempty"`
+}
+
+func (r backupReport) text() string {
+	if r.Pruned == nil {
+		return describeResult(r.Result)
+	}
+	return describeResult(r.Result) + r.Pruned.summary()
+}
+
+func (f *backupFlags) run(cmd *cobra.Command, name string) error {
 	ctx := cmd.Context()
 	if f.patience < 0 {
 		return command.UsageError("--wait cannot be negative")
 	}
+	prunes := slices.ContainsFunc(retentionFlags, cmd.Flags().Changed)
+	if err := f.keep.Validate(); prunes && err != nil {
+		return command.UsageError("%w; example: --keep-daily 7 --keep-weekly 4", err)
+	}
 	meter := command.NewMeter(cmd.ErrOrStderr(), "backing up")
+	place, err := parsePlace(command.EnvOf(ctx), name, f.place)
+	if err != nil {
+		return err
+	}
+	defer place.Close()
 	cluster, err := connectAsAdmin(ctx, &f.admin, meter)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
-	dir, err := awaitLock(meter, func() (*backup.Session, error) { return backup.Create(command.EnvOf(ctx).FS, path) })
+	dir, err := beginBackup(ctx, place, cluster, meter)
 	if err != nil {
-		return explainFailure(cmd, path, err)
+		return explainFailure(cmd, name, err)
 	}
-	if mode, exposed := dir.Exposed(); exposed {
-		meter.Noticef("warning: the file system of %s gives new files the mode %04o instead of 0600, so other users may read all files and the secrets of S3's keys; "+
-			"mount it for one user alone, as with umask=077 or file_mode=0600", path, uint32(mode))
-	}
-	result, err := backuprun.Run(ctx, cluster, dir, backuprun.Options{Verify: f.verify, Patience: f.patience, Progress: meter})
+	result, err := backuprun.Run(ctx, cluster, dir, backuprun.Options{Verify: f.verify, Patience: f.patience, Progress: meter, Place: place.String()})
 	meter.Done()
+	report := backupReport{Complete: result.Complete(), Result: result}
+	var pruneErr error
+	if prunes && (err == nil || errors.Is(err, backup.ErrWrite)) { // a full disk needs it most
+		report.Pruned, pruneErr = prune(ctx, dir, f.keep)
+	}
 	if closed := dir.Close(); closed != nil && err == nil { // the run is durable already
 		meter.Noticef("warning: %v", closed)
 	}
 	if err != nil {
-		return explainFailure(cmd, path, err)
+		if report.Pruned != nil {
+			meter.Notice(strings.TrimSpace(report.Pruned.summary()))
+		}
+		return explainFailure(cmd, name, err)
 	}
-	if len(result.Losses) > 0 {
-		meter.Notice("warning: S3 has lost names, so this backup does not count as good, and a prune keeps the last one from before; `weedd status` says how to repair and accept the loss")
+	return report.finish(cmd, f.json, pruneErr)
+}
+
+// beginBackup locks the place, unless it is a part of the cluster.
+func beginBackup(ctx context.Context, p *place, cluster *admin.Cluster, meter *command.Meter) (*backup.Session, error) {
+	if p.bucket != nil {
+		inventory, err := cluster.InventoryOf(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("ask the masters for their cluster: %w", err)
+		}
+		p.bucket.Cluster = inventory.Cluster
 	}
-	report := struct {
-		Complete bool `json:"complete"`
-		backuprun.Result
-	}{result.Complete(), result}
-	err = command.Print(cmd.OutOrStdout(), f.json, report, func() string { return describeResult(result) })
-	if err == nil && !result.Sufficient() {
-		err = command.WithExitCode(exitIncomplete, fmt.Errorf("backup %d is %s; `weedd status` says what the cluster needs", result.Number, runState(result.Run)))
+	if err := p.connect(ctx, meter); err != nil {
+		return nil, err
 	}
-	return err
+	dir, err := p.awaitLock(ctx, meter, func() (*backup.Session, error) { return backup.Create(p.fs, p.name, p.keys...) })
+	if err != nil {
+		return nil, err
+	}
+	if mode, exposed := dir.Exposed(); exposed && p.keys == nil {
+		meter.Noticef("warning: the file system of %s gives new files the mode %04o instead of 0600, so other users may read all files and the secrets of S3's keys; "+
+			"mount it for one user alone, as with umask=077 or file_mode=0600", p.name, uint32(mode))
+	}
+	return dir, nil
+}
+
+// finish prints the report, and returns the error that the command ends with.
+func (r backupReport) finish(cmd *cobra.Command, asJSON bool, pruneErr error) error {
+	if len(r.Losses) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: S3 has lost names, so this backup does not count as good, and a prune keeps the last one from before; `weedd status` says how to repair and accept the loss")
+	}
+	if err := command.Print(cmd.OutOrStdout(), asJSON, r, r.text); err != nil {
+		return err
+	}
+	if pruneErr != nil {
+		pruneErr = fmt.Errorf("backup %d was written, but the prune after it has failed: %w", r.Number, pruneErr)
+	} else if r.Pruned != nil {
+		pruneErr = r.Pruned.verdict()
+	}
+	if r.Sufficient() {
+		return pruneErr
+	}
+	incomplete := fmt.Errorf("backup %d is %s; `weedd status` says what the cluster needs", r.Number, runState(r.Run))
+	return errors.Join(command.WithExitCode(exitIncomplete, incomplete), pruneErr)
 }
 
 // explainFailure says why no backup was written, and what to do.

@@ -15,9 +15,10 @@ import (
 
 func newCheckCommand() *cobra.Command {
 	var asJSON bool
+	var flags command.BackupFlags
 	cmd := &cobra.Command{
 		Use:   "check DIR",
-		Short: "Read every byte of the backups in a directory",
+		Short: "Read every byte of the backups in a directory or a bucket",
 		Long: `Read every file in DIR, and compare it with its checksums. The result names the damaged
 and missing parts, the backups that need them, and the files that are lost with them.
 It also looks up the blobs of S3's objects, in the newest backup and in damaged ones.
@@ -25,12 +26,14 @@ It also looks up the blobs of S3's objects, in the newest backup and in damaged 
 No cluster is needed, and nothing is written. So it also checks a copy at another site,
 or on storage that cannot be changed. It may run beside a backup or a prune.
 
+` + placeHelp + `
+
 Exit codes: 0 if all backups are intact, 3 if there is damage that is not repaired, 1 if
 DIR cannot be read or has no backup, 2 if the command line is wrong.`,
 		Example: `  weedd backup check /mnt/backup
   weedd backup check /mnt/backup --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			report, err := checkDir(cmd, args[0])
+			report, err := checkDir(cmd, args[0], flags)
 			if err != nil {
 				return err
 			}
@@ -38,7 +41,7 @@ DIR cannot be read or has no backup, 2 if the command line is wrong.`,
 				Intact bool `json:"intact"`
 				checkReport
 			}{report.isIntact(), report}
-			err = command.Print(cmd.OutOrStdout(), asJSON, result, func() string { return report.text(args[0]) })
+			err = command.Print(cmd.OutOrStdout(), asJSON, result, func() string { return report.text(args[0], flags) })
 			switch {
 			case err != nil:
 				return err
@@ -50,6 +53,7 @@ DIR cannot be read or has no backup, 2 if the command line is wrong.`,
 			return nil
 		},
 	}
+	flags.Add(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
@@ -62,19 +66,20 @@ type checkReport struct {
 
 func (r checkReport) isIntact() bool { return isIntact(r.Report) && len(r.LostObjects) == 0 }
 
-func (r checkReport) text(path string) string {
+func (r checkReport) text(path string, flags command.BackupFlags) string {
 	var b strings.Builder
 	for _, lost := range r.LostObjects {
 		fmt.Fprintf(&b, "backup %d has lost bytes of %s\n", lost.Run, command.EscapeLine(listObjects(lost.Objects)))
 	}
-	return b.String() + describeReport(r.Report, path)
+	return b.String() + describeReport(r.Report, path, flags)
 }
 
-func checkDir(cmd *cobra.Command, path string) (report checkReport, err error) {
-	dir, err := openDir(cmd, path)
+func checkDir(cmd *cobra.Command, name string, flags command.BackupFlags) (report checkReport, err error) {
+	dir, place, err := openDir(cmd.Context(), name, flags)
 	if err != nil {
 		return report, err
 	}
+	defer place.Close()
 	meter := command.NewMeter(cmd.ErrOrStderr(), "checking")
 	defer meter.Done()
 	var shown int64
@@ -100,7 +105,7 @@ func isIntact(r backup.Report) bool {
 	return len(r.HurtRuns) == 0 && r.Damaged == len(r.Damage) && !slices.ContainsFunc(r.Damage, func(d backup.Damage) bool { return !d.Twin })
 }
 
-func describeReport(r backup.Report, path string) string {
+func describeReport(r backup.Report, path string, flags command.BackupFlags) string {
 	var b strings.Builder
 	for _, d := range r.Damage {
 		fmt.Fprintln(&b, command.EscapeLine(describeDamage(d)))
@@ -120,7 +125,7 @@ func describeReport(r backup.Report, path string) string {
 	if strings.HasPrefix(path, "-") || slices.Contains([]string{"list", "check", "prune"}, path) {
 		path = "./" + path
 	}
-	fmt.Fprintf(&b, "\nTo copy again what the cluster still has:\n  weedd backup %s --verify\n", volume.ShellQuote(path))
+	fmt.Fprintf(&b, "\nTo copy again what the cluster still has:\n  weedd backup %s --verify\n", flags.Quote(path))
 	b.WriteString("For what is still damaged then, take the files from another copy of the directory, or\nprune the backups that need them.\n")
 	if slices.ContainsFunc(r.Damage, func(d backup.Damage) bool { return strings.HasSuffix(d.File, ".run") }) {
 		b.WriteString("A prune leaves a damaged file in runs/ alone: replace it, or delete it to give that backup up.\n")

@@ -7,10 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"weedd/daemon/admin"
-	"weedd/daemon/backup"
 	"weedd/daemon/cli/command"
 	"weedd/volume"
 )
@@ -35,25 +32,6 @@ func connectAsAdmin(ctx context.Context, flags *command.AdminFlags, notices io.W
 		err = fmt.Errorf("this command needs an admin's rights; run it on a master's host or on one in access.admin, or give --token-file: %w", command.EscapeError(err))
 	}
 	return nil, err
-}
-
-// openDir opens a backup directory for reading.
-func openDir(cmd *cobra.Command, path string) (*backup.Dir, error) {
-	return backup.Open(command.EnvOf(cmd.Context()).FS, path)
-}
-
-// awaitLock calls lock. If that takes more than five seconds, it tells the user what it waits for.
-func awaitLock(notices io.Writer, lock func() (*backup.Session, error)) (*backup.Session, error) {
-	noticed := make(chan struct{})
-	notice := time.AfterFunc(5*time.Second, func() {
-		defer close(noticed)
-		fmt.Fprintf(notices, "waiting for the directory; after a backup or prune that did not end properly, that takes %v\n", backup.LeaseTimeout)
-	})
-	session, err := lock()
-	if !notice.Stop() {
-		<-noticed
-	}
-	return session, err
 }
 
 // formatTime writes the time of a run as --at reads it.

@@ -14,9 +14,10 @@ import (
 
 func newListCommand() *cobra.Command {
 	var asJSON bool
+	var flags command.BackupFlags
 	cmd := &cobra.Command{
 		Use:   "list DIR",
-		Short: "List the backups in a directory",
+		Short: "List the backups in a directory or a bucket",
 		Long: `List the backups in DIR, oldest first. No cluster is needed. "weedd restore --at" takes
 a time from this list. ADDED is the space that a backup took when it was written.
 OBJECTS are those of S3; their blobs count among FILES.
@@ -24,15 +25,18 @@ OBJECTS are those of S3; their blobs count among FILES.
 A backup is complete if it had all files then. If the newest is not, the list ends with
 what it lacks; --json says that of all. "weedd backup check" tells whether they are intact.
 
+` + placeHelp + `
+
 Exit codes: 0 on success, 1 if DIR or the file of a backup cannot be read, 2 if the
 command line is wrong.`,
 		Example: `  weedd backup list /mnt/backup
   weedd backup list /mnt/backup --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, err := openDir(cmd, args[0])
+			dir, place, err := openDir(cmd.Context(), args[0], flags)
 			if err != nil {
 				return err
 			}
+			defer place.Close()
 			list, err := readList(dir, asJSON)
 			if err != nil {
 				return err
@@ -44,6 +48,7 @@ command line is wrong.`,
 			return err
 		},
 	}
+	flags.Add(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the list as JSON")
 	return cmd
 }

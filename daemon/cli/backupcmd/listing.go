@@ -20,18 +20,25 @@ import (
 )
 
 // OpenListing is a filelist.OpenBackup. A listing has the files as they were at the time of their run.
-func OpenListing(ctx context.Context, dir, at string) (filelist.Source, error) {
-	source, err := openSource(ctx, dir, at)
+func OpenListing(ctx context.Context, dir, at string, flags command.BackupFlags) (filelist.Source, error) {
+	source, place, err := openSource(ctx, dir, at, flags)
 	if err != nil {
 		return nil, err
 	}
-	return listing{source, command.EnvOf(ctx).Stderr}, nil
+	return listing{source, place, command.EnvOf(ctx).Stderr}, nil
 }
 
 // listing lists a backup. It says on stderr which run that is.
 type listing struct {
 	source *restore.Source
+	place  *place
 	stderr io.Writer
+}
+
+// Close implements io.Closer.
+func (l listing) Close() error {
+	l.place.Close()
+	return nil
 }
 
 // selectRun returns the run that has the collections, and what it is known to lack.

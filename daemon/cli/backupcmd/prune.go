@@ -1,6 +1,8 @@
 package backupcmd
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,11 +16,12 @@ import (
 )
 
 func newPruneCommand() *cobra.Command {
-	policy := backup.Retention{Zone: time.Local}
+	var policy backup.Retention
+	var place command.BackupFlags
 	var dryRun, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "prune DIR",
-		Short: "Remove old backups from a directory",
+		Short: "Remove old backups from a directory or a bucket",
 		Long: `Remove the backups in DIR that no rule keeps, and the data that only they need. No cluster
 and no free space are needed. A prune refuses to run beside a backup or another prune.
 
@@ -33,6 +36,8 @@ loss was repaired or accepted. Backups in between are not good.
 If S3 began again with empty names, the last backup of the old ones stays until a later
 good backup has as many keys, buckets and objects. To give it up, delete its file in runs/.
 
+` + placeHelp + `
+
 Exit codes: 0 on success, 3 if no space was freed because the file of a backup is
 damaged, 1 if the prune failed, 2 if the command line is wrong.`,
 		Example: `  weedd backup prune /mnt/backup --keep-daily 7 --keep-weekly 4 --dry-run
@@ -41,46 +46,63 @@ damaged, 1 if the prune failed, 2 if the command line is wrong.`,
 			if err := policy.Validate(); err != nil {
 				return command.UsageError("%w; example: --keep-daily 7 --keep-weekly 4", err)
 			}
-			plan, err := pruneDir(cmd, args[0], policy, dryRun)
+			result, err := pruneDir(cmd, args[0], place, policy, dryRun)
 			if cmd.Context().Err() != nil {
 				return errors.New("interrupted. The backups that stay are unharmed, and the next prune continues")
 			}
 			if err != nil {
 				return err
 			}
-			result := newPruneResult(plan, dryRun)
-			err = command.Print(cmd.OutOrStdout(), asJSON, result, result.text)
-			if err == nil && len(plan.Unreadable) > 0 {
-				err = command.WithExitCode(exitIncomplete, fmt.Errorf("all data stays, because %s may need it; replace that file, or delete it to give that backup up", plan.Unreadable[0].File))
-			}
-			return err
+			return cmp.Or(command.Print(cmd.OutOrStdout(), asJSON, result, result.text), result.verdict())
 		},
 	}
+	place.Add(cmd)
+	addRetentionFlags(cmd, &policy)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+var retentionFlags = []string{"keep-last", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly"}
+
+func addRetentionFlags(cmd *cobra.Command, policy *backup.Retention) {
+	policy.Zone = time.Local
 	f := cmd.Flags()
 	f.IntVar(&policy.Last, "keep-last", 0, "keep the newest `N` backups")
 	f.IntVar(&policy.Daily, "keep-daily", 0, "keep one backup for each of `N` days")
 	f.IntVar(&policy.Weekly, "keep-weekly", 0, "keep one backup for each of `N` weeks")
 	f.IntVar(&policy.Monthly, "keep-monthly", 0, "keep one backup for each of `N` months")
 	f.IntVar(&policy.Yearly, "keep-yearly", 0, "keep one backup for each of `N` years")
-	f.BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
-	f.BoolVar(&asJSON, "json", false, "print the result as JSON")
-	return cmd
 }
 
-func pruneDir(cmd *cobra.Command, path string, policy backup.Retention, dryRun bool) (*backup.Plan, error) {
-	dir, err := openDir(cmd, path)
+func pruneDir(cmd *cobra.Command, name string, flags command.BackupFlags, policy backup.Retention, dryRun bool) (*pruneResult, error) {
+	ctx := cmd.Context()
+	dir, place, err := openDir(ctx, name, flags)
 	if err != nil {
 		return nil, err
 	}
+	defer place.Close()
 	if dryRun {
-		return dir.PlanPrune(cmd.Context(), policy)
+		plan, err := dir.PlanPrune(ctx, policy)
+		if err != nil {
+			return nil, err
+		}
+		return newPruneResult(plan, true), nil
 	}
-	session, err := awaitLock(cmd.ErrOrStderr(), dir.Lock)
+	session, err := place.awaitLock(ctx, cmd.ErrOrStderr(), dir.Lock)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := session.Prune(cmd.Context(), policy)
-	return plan, errors.Join(err, session.Close())
+	result, err := prune(ctx, session, policy)
+	return result, errors.Join(err, session.Close())
+}
+
+func prune(ctx context.Context, session *backup.Session, policy backup.Retention) (*pruneResult, error) {
+	plan, err := session.Prune(ctx, policy)
+	if err != nil {
+		return nil, err
+	}
+	return newPruneResult(plan, false), nil
 }
 
 // pruneResult is what a prune has done, or would do.
@@ -101,8 +123,8 @@ type prunedRun struct {
 	Reasons []string  `json:"reasons,omitempty"`
 }
 
-func newPruneResult(plan *backup.Plan, dryRun bool) pruneResult {
-	r := pruneResult{DryRun: dryRun, Backups: []prunedRun{}, Segments: plan.Segments, Freed: plan.Bytes, Unreadable: unreadableRuns(plan.Unreadable)}
+func newPruneResult(plan *backup.Plan, dryRun bool) *pruneResult {
+	r := &pruneResult{DryRun: dryRun, Backups: []prunedRun{}, Segments: plan.Segments, Freed: plan.Bytes, Unreadable: unreadableRuns(plan.Unreadable)}
 	for _, d := range plan.Runs {
 		r.Backups = append(r.Backups, prunedRun{d.Run.Number, d.Run.Began, d.Good, d.Keep, d.Reasons})
 		if !d.Keep {
@@ -130,10 +152,21 @@ func (r pruneResult) text() string {
 	for _, u := range r.Unreadable {
 		fmt.Fprintln(&b, command.EscapeLine(u.Error))
 	}
+	return b.String() + r.summary()
+}
+
+func (r pruneResult) summary() string {
 	format := "removed %s of %d, and freed %s\n"
 	if r.DryRun {
 		format = "would remove %s of %d, and free %s; nothing was changed\n"
 	}
-	fmt.Fprintf(&b, format, volume.Count(r.Removed, "backup"), len(r.Backups), command.FormatBytes(r.Freed))
-	return b.String()
+	return fmt.Sprintf(format, volume.Count(r.Removed, "backup"), len(r.Backups), command.FormatBytes(r.Freed))
+}
+
+// verdict returns the error that the command ends with.
+func (r pruneResult) verdict() error {
+	if len(r.Unreadable) == 0 {
+		return nil
+	}
+	return command.WithExitCode(exitIncomplete, fmt.Errorf("all data stays, because %s may need it; replace that file, or delete it to give that backup up", r.Unreadable[0].File))
 }

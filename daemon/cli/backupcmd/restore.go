@@ -20,6 +20,7 @@ import (
 
 type restoreOptions struct {
 	command.AdminFlags
+	place       command.BackupFlags
 	dir         string
 	at          string
 	collections []string
@@ -30,14 +31,27 @@ type restoreOptions struct {
 	overwrite, keys, noLifecycle, repair, force, unproven, dryRun, json bool
 }
 
+// CommandLine is that of AdminFlags. A restore also gets the flags that open the backup.
+func (o restoreOptions) CommandLine(cmd *cobra.Command, words ...string) string {
+	if words[0] == "restore" {
+		words = append(words, o.place.Words()...)
+	}
+	return o.AdminFlags.CommandLine(cmd, words...)
+}
+
+// quotedDir returns the backup with the flags that open it, for advice.
+func (o restoreOptions) quotedDir() string { return o.place.Quote(o.dir) }
+
 func newRestoreCommand() *cobra.Command {
 	var opt restoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore DIR [ID|URL]...",
 		Short: "Restore a cluster, files or objects from a backup",
-		Long: `Restore from the backup directory DIR into a running cluster: a new one of any size, or
+		Long: `Restore from the backup in DIR into a running cluster: a new one of any size, or
 the one that was backed up. File ids stay the same. The command needs an admin's rights.
 It may be interrupted and repeated, and goes on where it was.
+
+` + placeHelp + `
 
 Without ids, it restores the volumes that the cluster does not have, from the newest
 backup. A volume that is in use stays as it is. If the cluster has other files under the
@@ -69,6 +83,7 @@ left as it is against the backup; 1 if the restore has failed or was refused; an
 a wrong command line.`,
 		Example: `  weedd restore /mnt/backup
   weedd restore /mnt/backup --at 2026-01-31 --dry-run
+  weedd restore https://s3.example.org/backups --credentials backup.credentials --age-key backup-age.key
 
   # after a collection was deleted by mistake:
   weedd restore /mnt/backup --collection photos
@@ -93,10 +108,12 @@ a wrong command line.`,
 			if err := opt.check(cmd, args[1:]); err != nil {
 				return command.WithExitCode(command.ExitUsage, err)
 			}
-			source, err := openSource(cmd.Context(), opt.dir, opt.at)
-			switch {
-			case err != nil:
+			source, place, err := openSource(cmd.Context(), opt.dir, opt.at, opt.place)
+			if err != nil {
 				return err
+			}
+			defer place.Close()
+			switch {
 			case len(args) == 1:
 				return restoreVolumes(cmd, source, opt)
 			case backup.IsURL(args[1]) && opt.output != "":
@@ -110,6 +127,7 @@ a wrong command line.`,
 		},
 	}
 	opt.Add(cmd)
+	opt.place.Add(cmd)
 	f := cmd.Flags()
 	f.StringVar(&opt.at, "at", "", "use the backup with this number, or the last by this time, date, or duration ago")
 	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "" is the unnamed one`)
@@ -132,6 +150,8 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 	given := cmd.Flags().Changed
 	withoutS3 := given("collection") || given("output") || len(ids) > 0 && !backup.IsURL(ids[0])
 	switch {
+	case slices.ContainsFunc(ids, func(id string) bool { return addressPattern.MatchString(id) && !backup.IsURL(id) }):
+		return errors.New("the backup comes first, and then what to restore; example: weedd restore https://s3.example.org/backups s3://photos")
 	case len(ids) == 0 && o.overwrite:
 		return errors.New("--overwrite is for named files, because a volume in use is never replaced. " +
 			"To take a collection back in time, delete it first with weedd collection delete; " +
@@ -169,21 +189,25 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 	return err
 }
 
-// openSource opens the runs of a directory that --at allows.
-func openSource(ctx context.Context, path, at string) (*restore.Source, error) {
+// openSource opens the runs of a backup that --at allows. The caller must close the place.
+func openSource(ctx context.Context, name, at string, flags command.BackupFlags) (*restore.Source, *place, error) {
 	limit, err := parseAt(at, time.Now())
 	if err != nil {
-		return nil, command.WithExitCode(command.ExitUsage, err)
+		return nil, nil, command.WithExitCode(command.ExitUsage, err)
 	}
-	dir, err := backup.Open(command.EnvOf(ctx).FS, path)
+	dir, place, err := openDir(ctx, name, flags)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	source, err := restore.NewSource(dir, limit)
 	if bad, ok := errors.AsType[*restore.UnreadableError](err); ok {
 		err = fmt.Errorf("%w; --at %d uses the backup before it", err, bad.Earlier.Number)
 	}
-	return source, err
+	if err != nil {
+		place.Close()
+		return nil, nil, err
+	}
+	return source, place, nil
 }
 
 // parseAt reads the value of --at. A time without a zone is in that of now, and stands for the last

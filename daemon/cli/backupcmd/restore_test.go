@@ -117,7 +117,7 @@ func TestTheReportOfVolumesPassesOnWhatIsMissing(t *testing.T) {
 	}
 	r.Unfinished = []volume.ID{9}
 	var out strings.Builder
-	r.print(linePrinter{&out}, "/my backup", func(words ...string) string { return command.AdminFlags{}.CommandLine(newRestoreCommand(), words...) })
+	r.print(linePrinter{&out}, restoreOptions{dir: "/my backup"}, func(words ...string) string { return command.AdminFlags{}.CommandLine(newRestoreCommand(), words...) })
 	const want = `restored 2 volumes, 2.0 KiB
 disk type hdd instead of ssd, to fit this cluster: volume 1
 replication 000 instead of 002, to fit this cluster: volume 1

@@ -131,7 +131,7 @@ func (r *filesReport) adviceFor(f restore.FileResult) string {
 			return "--overwrite replaces files that have other content now"
 		}
 	case restore.FileExpired:
-		return "the content of an expired file can still be fetched: weedd restore " + volume.ShellQuote(r.opt.dir) + " ID -o FILE"
+		return "the content of an expired file can still be fetched: weedd restore " + r.opt.quotedDir() + " ID -o FILE"
 	case restore.FileUnproven:
 		return "--unproven restores files that the lost part of the backup may have deleted or replaced"
 	case restore.FileNoVolume:
@@ -139,7 +139,7 @@ func (r *filesReport) adviceFor(f restore.FileResult) string {
 	case restore.FileReadOnly:
 		return "make the volume writable, and repeat the command: " + r.advise("readonly", "--undo", f.Volume.String())
 	case restore.FileRefused:
-		return "the content of a refused file can still be fetched: weedd restore " + volume.ShellQuote(r.opt.dir) + " ID -o FILE"
+		return "the content of a refused file can still be fetched: weedd restore " + r.opt.quotedDir() + " ID -o FILE"
 	}
 	return ""
 }

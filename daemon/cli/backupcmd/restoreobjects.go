@@ -38,23 +38,23 @@ func checkURLs(urls []string, toFile bool) error {
 }
 
 // selectObjects finds what a URL names. checkURLs has accepted it.
-func selectObjects(cmd *cobra.Command, source *restore.Source, url, dir string) (*restore.ObjectSelection, error) {
+func selectObjects(cmd *cobra.Command, source *restore.Source, url string, opt restoreOptions) (*restore.ObjectSelection, error) {
 	scope, _ := backup.ParseURL(url)
 	s, err := source.SelectObjects(cmd.Context(), scope)
 	switch {
 	case err == nil:
 		return s, nil
 	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoNames && scope.Prefix != "":
-		err = fmt.Errorf("%w; a prefix ends in a slash, and weedd ls %s --backup %s lists the objects", err, backup.URL(scope.Bucket, ""), volume.ShellQuote(dir))
+		err = fmt.Errorf("%w; a prefix ends in a slash, and weedd ls %s --backup %s lists the objects", err, backup.URL(scope.Bucket, ""), opt.quotedDir())
 	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoNames:
-		err = fmt.Errorf("%w; weedd ls --backup %s lists the buckets", err, volume.ShellQuote(dir))
+		err = fmt.Errorf("%w; weedd ls --backup %s lists the buckets", err, opt.quotedDir())
 	}
 	return nil, command.EscapeError(fmt.Errorf("%s: %w", url, err))
 }
 
 // extractObject writes the bytes of the newest version of one object to opt.output.
 func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt restoreOptions) error {
-	s, err := selectObjects(cmd, source, url, opt.dir)
+	s, err := selectObjects(cmd, source, url, opt)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func selectBeforeLosses(cmd *cobra.Command, source *restore.Source, newest *rest
 	}
 	var selections []*restore.ObjectSelection
 	for _, before := range source.BeforeLosses() {
-		s, err := selectObjects(cmd, before, url, opt.dir)
+		s, err := selectObjects(cmd, before, url, opt)
 		if err == nil {
 			selections = append(selections, s)
 		} else if !errors.Is(err, volume.ErrNotFound) {
@@ -116,7 +116,7 @@ func selectBeforeLosses(cmd *cobra.Command, source *restore.Source, newest *rest
 func restoreObjects(cmd *cobra.Command, source *restore.Source, urls []string, opt restoreOptions) error {
 	var selections []*restore.ObjectSelection
 	for _, url := range urls {
-		s, err := selectObjects(cmd, source, url, opt.dir)
+		s, err := selectObjects(cmd, source, url, opt)
 		if err != nil {
 			return err
 		}

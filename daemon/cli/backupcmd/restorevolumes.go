@@ -61,7 +61,7 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	}
 	objects := objectsCommand{cmd, opt, c, progress}
 	if !opt.json {
-		report.print(linePrinter{cmd.OutOrStdout()}, opt.dir, objects.advise)
+		report.print(linePrinter{cmd.OutOrStdout()}, opt, objects.advise)
 	}
 	switch {
 	case len(opt.collections) > 0:
@@ -178,12 +178,12 @@ func (p linePrinter) linef(format string, args ...any) {
 }
 
 // print shows the report. advise makes a command line of words.
-func (r volumesReport) print(p linePrinter, dir string, advise func(words ...string) string) {
+func (r volumesReport) print(p linePrinter, opt restoreOptions, advise func(words ...string) string) {
 	r.printRestored(p)
 	if inUse := r.inState(restore.VolumeInUse); len(inUse) > 0 {
 		p.linef("in use and left alone: %s", nameVolumes(inUse))
 		p.linef("  files that were deleted from a volume in use return only when they are named:")
-		p.linef("  weedd ls COLLECTION --backup %s --at TIME | %s", volume.ShellQuote(dir), advise("restore", dir, "-"))
+		p.linef("  weedd ls COLLECTION --backup %s --at TIME | %s", opt.quotedDir(), advise("restore", opt.dir, "-"))
 	}
 	unproven := 0
 	for _, v := range r.Volumes {
@@ -200,7 +200,7 @@ func (r volumesReport) print(p linePrinter, dir string, advise func(words ...str
 		p.linef("not finished by an earlier restore, and serving no file: %s; repeat that restore, or give them up with weedd forget", nameVolumeIDs(r.Unfinished))
 	}
 	if e := r.Earlier; e != nil {
-		words := []string{"restore", dir, "--at", fmt.Sprint(e.Number)}
+		words := []string{"restore", opt.dir, "--at", fmt.Sprint(e.Number)}
 		for _, name := range e.Collections {
 			words = append(words, "--collection", name)
 		}
@@ -272,5 +272,5 @@ func explainMissingCollection(cmd *cobra.Command, source *restore.Source, opt re
 		}
 		return b.Explain("to restore its objects: %s", opt.CommandLine(cmd, words...))
 	}
-	return fmt.Errorf("%w; weedd ls --backup %s lists the collections", err, volume.ShellQuote(opt.dir))
+	return fmt.Errorf("%w; weedd ls --backup %s lists the collections", err, opt.quotedDir())
 }

@@ -6,6 +6,7 @@ package filelist
 import (
 	"context"
 
+	"weedd/daemon/cli/command"
 	"weedd/volume/bulk"
 )
 
@@ -22,9 +23,9 @@ type Source interface {
 	HasBucket(ctx context.Context, name string) bool
 }
 
-// OpenBackup returns the Source for a directory of backups. at is the value of --at, or "" for the
+// OpenBackup returns the Source for a directory or bucket of backups. at is the value of --at, or "" for the
 // newest backup. If the Source is an io.Closer, the caller closes it.
-type OpenBackup func(ctx context.Context, dir, at string) (Source, error)
+type OpenBackup func(ctx context.Context, dir, at string, flags command.BackupFlags) (Source, error)
 
 // Collection is the size of a collection. It comes from the counters of the volumes, so each chunk
 // counts as a file, and Bytes is the space in one copy.

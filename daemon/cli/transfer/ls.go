@@ -23,6 +23,7 @@ import (
 
 type lsOptions struct {
 	cluster     command.AdminFlags
+	place       command.BackupFlags
 	backup, at  string
 	name, since string
 	larger      command.ByteSize
@@ -87,12 +88,13 @@ was listed; 2 if the command line is wrong or no master could be reached.`,
 		},
 	}
 	opt.cluster.Add(cmd)
+	opt.place.Add(cmd)
 	f := cmd.Flags()
 	f.StringVar(&opt.name, "name", "", "only files whose whole name matches this pattern, with *, ? and [a-z]")
 	f.StringVar(&opt.since, "since", "", "only files whose time is this or later: 2026-01-31, 2026-01-31T12:00:00Z, or an age such as 24h")
 	f.Var(&opt.larger, "larger", "only files with more bytes than this, such as 10MiB")
 	f.BoolVar(&opt.chunks, "chunks", false, "also list the chunks of large files; deleting one destroys its file")
-	f.StringVar(&opt.backup, "backup", "", "list what the backup in this directory has, without a cluster")
+	f.StringVar(&opt.backup, "backup", "", "list what the backup in this directory or bucket has, without a cluster")
 	f.StringVar(&opt.at, "at", "", "with --backup: the time of the backup (default: the newest)")
 	f.BoolVar(&opt.json, "json", false, "print a line of JSON for each file or collection")
 	return cmd
@@ -119,6 +121,8 @@ func (o *lsOptions) check(cmd *cobra.Command, args []string) (filter bulk.Filter
 		return filter, errors.New("--chunks cannot be used with objects of S3")
 	case o.at != "" && o.backup == "":
 		return filter, errors.New("--at chooses a backup, so it needs --backup")
+	case o.place != command.BackupFlags{} && o.backup == "":
+		return filter, errors.New("--age-key and --credentials open a backup, so they need --backup")
 	case o.chunks && o.backup != "":
 		return filter, errors.New("--chunks cannot be used with --backup")
 	}
@@ -142,7 +146,7 @@ func (o *lsOptions) explainMissing(cmd *cobra.Command, source filelist.Source, n
 	}
 	b := command.Bucket{Name: name}
 	words := []string{"ls", b.URL()}
-	for _, flag := range []string{"name", "since", "backup", "at"} {
+	for _, flag := range []string{"name", "since", "backup", "at", "age-key", "credentials"} {
 		if f := cmd.Flag(flag); f.Changed {
 			words = append(words, "--"+flag, f.Value.String())
 		}
@@ -155,7 +159,7 @@ func (o *lsOptions) explainMissing(cmd *cobra.Command, source filelist.Source, n
 
 func (o *lsOptions) open(cmd *cobra.Command, openBackup filelist.OpenBackup) (filelist.Source, error) {
 	if o.backup != "" {
-		return openBackup(cmd.Context(), o.backup, o.at)
+		return openBackup(cmd.Context(), o.backup, o.at, o.place)
 	}
 	c, err := o.cluster.Connect(cmd.Context(), cmd.ErrOrStderr())
 	return clusterSource{c, o.cluster, o.chunks}, err
