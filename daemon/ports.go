@@ -60,6 +60,9 @@ func (d *Daemon) httpServers() (s []*front.HTTP) {
 	if d.s3 != nil {
 		s = append(s, d.s3.http)
 	}
+	if d.s3 != nil && d.s3.website != nil {
+		s = append(s, d.s3.website.http)
+	}
 	return s
 }
 

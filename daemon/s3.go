@@ -26,6 +26,8 @@ type s3Port struct {
 	gateway  *s3.Gateway
 	blobs    *blobs.Cluster
 
+	website *websitePort // nil without s3.website
+
 	declared declaration.Declaration
 	names    *declaration.Store
 
@@ -47,7 +49,7 @@ func (d *Daemon) listenS3() error {
 		return err
 	}
 	d.s3 = &s3Port{listener: l, declared: declared, memory: d.opts.Memory}
-	return nil
+	return d.listenWebsite()
 }
 
 // startS3 connects the gateway with the names and the volumes. The master role must have been started.
@@ -65,13 +67,17 @@ func (d *Daemon) startS3() {
 		PublicURL: d.cfg.S3.PublicURL, Stopping: d.stopping, History: d.history, Audit: d.master.audit, Log: d.log,
 		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads},
 
-		OnlyVersion4: !d.cfg.S3.SignatureV2,
+		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2,
 	})
 	p.setLimits(d.cfg)
 	p.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(d.refuseOwnBackups(p.gateway)), s3Route), d.log)
 	// The gateway asks for the client's certificate itself: the paths that UseTLS exempts are
 	// buckets here.
 	p.http.UseTLS(tlsConfig, "")
+	if p.website != nil {
+		p.website.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(http.HandlerFunc(p.gateway.ServeWebsite)), s3Route), d.log)
+		p.website.http.UseTLS(tlsConfig, "")
+	}
 	d.metrics.MustRegister(p.gateway.Collectors()...)
 	d.registerWaiting("names", p.gateway.Waiting)
 }
@@ -121,6 +127,9 @@ func (p *s3Port) setLimits(cfg config.Config) {
 func (p *s3Port) serve(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.http.Serve(p.listener) })
+	if p.website != nil {
+		g.Go(func() error { return p.website.serve(ctx) })
+	}
 	p.names.Run(ctx)
 	<-ctx.Done()
 	return errors.Join(p.http.Close(), g.Wait()) // after a planned stop nothing is left to abort

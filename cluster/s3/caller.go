@@ -47,6 +47,7 @@ var writeActions = map[string]policy.Action{
 	"PutBucketPolicy": policy.PutBucketPolicy, "DeleteBucketPolicy": policy.DeleteBucketPolicy,
 	"PutPublicAccessBlock": policy.PutBucketPublicAccessBlock, "DeletePublicAccessBlock": policy.PutBucketPublicAccessBlock,
 	"PutBucketOwnershipControls": policy.PutBucketOwnershipControls, "DeleteBucketOwnershipControls": policy.PutBucketOwnershipControls,
+	"PutBucketWebsite": policy.PutBucketWebsite, "DeleteBucketWebsite": policy.DeleteBucketWebsite, "Rewind": policy.PutObject,
 }
 
 // checkAnonymousWrite refuses a write without a signature, unless an ACL or a policy may allow it.

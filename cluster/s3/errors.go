@@ -52,9 +52,15 @@ func (g *Gateway) explain(r *s3request.Request, err error) *s3error.Error {
 	return s3error.New(s3error.InternalError, "The request has failed. The log of this node has the cause, under the id of the request.")
 }
 
-// sendError answers a request with the document of an error, and drops the headers that the handler
-// had set for a success.
+// sendError answers a request with the document of an error.
 func sendError(w *response, r *s3request.Request, err error) {
+	refusal, status := prepareError(w, r, err)
+	_ = s3request.ErrorDocument(refusal, r.HTTP.URL.EscapedPath(), r.ID).Send(w, status) // if that fails, nobody is left to tell
+}
+
+// prepareError returns what the client is told of an error, and its status. It replaces the headers that
+// the handler had set for a success.
+func prepareError(w *response, r *s3request.Request, err error) (*s3error.Error, int) {
 	refusal := r.Explain(err)
 	status := refusal.Code.Status()
 	if status == http.StatusNotImplemented || w.limited { // no fault of the cluster, so no alert may count it
@@ -66,7 +72,7 @@ func sendError(w *response, r *s3request.Request, err error) {
 	maps.DeleteFunc(w.Header(), func(name string, _ []string) bool { return !belongsToError(name, status) })
 	s3request.DescribeRefusal(w.Header(), refusal)
 	web.RetryLater(w.Header(), status)
-	_ = s3request.ErrorDocument(refusal, r.HTTP.URL.EscapedPath(), r.ID).Send(w, status) // if that fails, nobody is left to tell
+	return refusal, status
 }
 
 // belongsToError reports whether a header that was set before an error stays. The others describe a

@@ -31,8 +31,9 @@ type Options struct {
 	Names     names.Store
 	Blobs     blobs.Store
 	Pictures  objects.Resizer
-	Domains   []string     // a host BUCKET.DOMAIN names a bucket
-	PublicURL string       // where clients reach S3; may be ""
+	Domains   []string // a host BUCKET.DOMAIN names a bucket
+	PublicURL string   // where clients reach S3; may be ""
+	Websites  Websites
 	Access    access.Rules // for its lists of addresses, and its clock
 	// AuthorityKey is the configuration key that makes clients need a certificate; "" if they need none.
 	AuthorityKey string
@@ -55,6 +56,8 @@ type Gateway struct {
 	memory  *membudget.Gate
 	frame   web.Frame
 	metrics *metrics
+
+	getObject s3request.Handler // for web sites
 }
 
 // New returns a gateway. It has no goroutines of its own.
@@ -69,6 +72,8 @@ func New(o Options) *Gateway {
 		memory:  membudget.NewGate(0, 0, nil),
 		frame:   web.Frame{Log: o.Log, History: o.History, Metrics: web.NewMetrics("s3", web.Read, web.Write, web.Delete)},
 		metrics: newMetrics(),
+
+		getObject: objects.New(store, o.Blobs, o.Pictures).Get,
 	}
 }
 
@@ -93,8 +98,7 @@ func (g *Gateway) Collectors() []prometheus.Collector {
 	return append(g.frame.Metrics.Collectors(), g.metrics.requests, g.metrics.seconds, g.metrics.limited)
 }
 
-// ServeHTTP implements http.Handler. It answers health checks itself. Every other request runs in the
-// frame that all ports share, and ends with its line in the audit log and its metrics.
+// ServeHTTP implements http.Handler. It answers health checks itself.
 func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 	at := g.domains.address(hr.Host, hr.URL.Path)
 	if check := g.healthCheck(hr, at); check != nil {
@@ -102,7 +106,12 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 		return
 	}
 	continueEmptyBody(rw, hr)
-	w := newResponse(hr.Context(), rw)
+	g.run(newResponse(hr.Context(), rw), hr, at, g.serve, sendError)
+}
+
+// run has serve answer a request, and refuse send its error. The request runs in the frame that all
+// ports share, and ends with its line in the audit log and its metrics.
+func (g *Gateway) run(w *response, hr *http.Request, at address, serve func(*response, *s3request.Request, address) error, refuse func(*response, *s3request.Request, error)) {
 	r := &s3request.Request{HTTP: hr, Bucket: at.bucket, Key: at.key, Now: g.opts.Access.Now, Memory: new(g.memory.NewCharge())}
 	r.Explain = func(err error) *s3error.Error {
 		refusal := g.explain(r, err)
@@ -117,8 +126,8 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 		defer func() { g.noteError(w, r, err) }()
 		defer recoverAsError(&err)
 		r.ID = w.Header().Get(web.HeaderRequestID)
-		return g.serve(w, r, at)
-	}, func(err error) { sendError(w, r, err) })
+		return serve(w, r, at)
+	}, func(err error) { refuse(w, r, err) })
 }
 
 // noteError records what the audit log and the metrics need to know of a request's error. If the
@@ -185,6 +194,9 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	if err := op.check(r); err != nil {
 		return err
 	}
+	if op.name == "HeadBucket" && r.Claim.AccessKey != "" {
+		g.opts.Websites.announce(w.Header(), r.Bucket)
+	}
 	if err := g.runAsCaller(w, r, op); err != nil {
 		return err
 	}
@@ -207,14 +219,14 @@ func (g *Gateway) serveUnresolved(w *response, r *s3request.Request, why error) 
 }
 
 // admit refuses the requests that no key could make acceptable.
-func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) error {
+func (g *Gateway) admit(w *response, r *http.Request) error {
 	switch {
 	case g.opts.Access.CheckAddress(r) != nil:
 		return s3error.New(s3error.AccessDenied, "This address is not in access.allow.")
 	case g.opts.AuthorityKey != "" && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0):
 		w.Header().Set("Connection", "close") // only a new handshake can bring a certificate
 		return s3error.New(s3error.AccessDenied, "This port needs a client certificate from the authority in %s.", g.opts.AuthorityKey)
-	case web.WantsServiceWorker(r):
+	case web.WantsServiceWorker(r) && !w.isWebsite:
 		return s3error.New(s3error.AccessDenied, "An object cannot be a service worker, which could intercept requests for other objects.")
 	}
 	return g.names.admit()

@@ -39,6 +39,9 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "GetBucketCors", request: "GET /bucket?cors", handle: b.GetCORS},
 		{name: "PutBucketCors", request: "PUT /bucket?cors", handle: b.PutCORS},
 		{name: "DeleteBucketCors", request: "DELETE /bucket?cors", handle: b.DeleteCORS},
+		{name: "GetBucketWebsite", request: "GET /bucket?website", handle: b.GetWebsite},
+		{name: "PutBucketWebsite", request: "PUT /bucket?website", handle: b.PutWebsite},
+		{name: "DeleteBucketWebsite", request: "DELETE /bucket?website", handle: b.DeleteWebsite},
 
 		// Objects.
 		{name: "PutObject", request: "PUT /bucket/key", handle: o.Put, kind: web.Write, obeys: onPut},
@@ -98,8 +101,6 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "DeleteBucketEncryption", request: "DELETE /bucket?encryption", handle: b.DeleteMissing},
 		{name: "GetBucketReplication", request: "GET /bucket?replication", handle: b.GetMissing(s3error.ReplicationConfigurationNotFoundError, "replication configuration")},
 		{name: "DeleteBucketReplication", request: "DELETE /bucket?replication", handle: b.DeleteMissing},
-		{name: "GetBucketWebsite", request: "GET /bucket?website", handle: b.GetMissing(s3error.NoSuchWebsiteConfiguration, "website configuration")},
-		{name: "DeleteBucketWebsite", request: "DELETE /bucket?website", handle: b.DeleteMissing},
 
 		// Not supported.
 		{name: "PutBucketAccelerateConfiguration", request: "PUT /bucket?accelerate"},
@@ -108,7 +109,6 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "PutBucketRequestPayment", request: "PUT /bucket?requestPayment"},
 		{name: "PutBucketEncryption", request: "PUT /bucket?encryption"},
 		{name: "PutBucketReplication", request: "PUT /bucket?replication"},
-		{name: "PutBucketWebsite", request: "PUT /bucket?website"},
 		{name: "ListBucketAnalyticsConfigurations", request: "GET /bucket?analytics"},
 		{name: "GetBucketAnalyticsConfiguration", request: "GET /bucket?analytics&id"},
 		{name: "PutBucketAnalyticsConfiguration", request: "PUT /bucket?analytics&id"},

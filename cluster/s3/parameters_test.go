@@ -30,7 +30,7 @@ func TestEachParameterOfTheModelIsTreatedAsThePageSays(t *testing.T) {
 		page, inputs, used := readParameterPage(t), readInputs(t), map[rowKey]bool{}
 		untouched := newModelLab(t).readAll()
 		for _, op := range allOperations() {
-			if op.handle == nil || op.name == "PostObject" { // the model has no forms
+			if op.handle == nil || op.name == "PostObject" || strings.Contains(op.request, "?weedd-") { // the model has no forms, and none of our own operations
 				continue
 			}
 			base, call := inputs.base(op.name), caller(t, op.name)
@@ -396,7 +396,7 @@ func (l *modelLab) readAll() string {
 	var all strings.Builder
 	for path := range strings.FieldsSeq(`/ /empty?versioning /new?location /new?acl /new?tagging /new?object-lock /new?ownershipControls
 		/bucket?versions /bucket?uploads /bucket?acl /bucket?tagging /bucket?cors /bucket?object-lock /bucket?policy /bucket?publicAccessBlock
-		/bucket?ownershipControls /bucket?lifecycle /bucket/k /bucket/k?acl /bucket/k?tagging /bucket/k?uploadId=` + l.upload) {
+		/bucket?ownershipControls /bucket?lifecycle /bucket?website /bucket/k /bucket/k?acl /bucket/k?tagging /bucket/k?uploadId=` + l.upload) {
 		all.WriteString(describe(l.ann.send("GET "+path, "")))
 	}
 	return all.String()

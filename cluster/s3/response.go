@@ -9,14 +9,17 @@ import (
 	"weedd/volume/web"
 )
 
-// response is the writer that handlers get. No response leaves it without the headers that keep a
-// page from acting for other buckets.
+// response is the writer that handlers get. No response of the S3 port leaves it without the headers
+// that keep a page from acting for other buckets.
 type response struct {
 	web.FrameWriter
 	operation string // for metrics
 	status    int    // 0 until the response has begun
 	limited   bool   // the request's key is over its limit
 	calls     callRecord
+
+	isWebsite   bool
+	inPlaceOfOK int // the status of the error that a web site's error document stands for; 0 for none
 
 	// For the audit log.
 	claimedKey string // an access key, whatever the signature is worth
@@ -35,6 +38,9 @@ func (w *response) WriteHeader(status int) {
 	if w.hasBegun() {
 		return
 	}
+	if status == http.StatusOK {
+		status = cmp.Or(w.inPlaceOfOK, status)
+	}
 	w.status = status
 	contentType := strings.Join(w.Header()["Content-Type"], ",")
 	// Without a type, net/http would guess one, so the response is sandboxed like a page. A 304 is
@@ -42,7 +48,9 @@ func (w *response) WriteHeader(status int) {
 	if status != http.StatusNotModified {
 		contentType = cmp.Or(contentType, "text/html")
 	}
-	web.PutSandboxHeaders(w.Header(), contentType)
+	if !w.isWebsite {
+		web.PutSandboxHeaders(w.Header(), contentType)
+	}
 	w.FrameWriter.WriteHeader(status)
 }
 

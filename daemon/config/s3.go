@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"strings"
@@ -20,6 +21,8 @@ type S3 struct {
 	HTTP          Listen        `mapstructure:"http"`            // the zero value is no gateway; Load sets it if the section is given
 	Domains       []string      `mapstructure:"domains"`         // a host BUCKET.DOMAIN names a bucket
 	PublicURL     string        `mapstructure:"public_url"`      // where the links of the file browser lead; "" for the page's host
+	Website       Listen        `mapstructure:"website"`         // the port of web sites; the zero value is none
+	WebsiteURL    string        `mapstructure:"website_url"`     // a site is at BUCKET and a dot before its host; may be ""
 	GarbageAfter  time.Duration `mapstructure:"garbage_after"`   // how long the bytes of replaced and deleted objects stay
 	AuditLog      string        `mapstructure:"audit_log"`       // a file; "" for no log
 	AccessKey     string        `mapstructure:"access_key"`      // a key that is added once; "" for none
@@ -42,6 +45,14 @@ func (c Config) S3Addr() string {
 	return c.bind(c.S3.HTTP)
 }
 
+// WebsiteAddr is S3Addr for the port of web sites.
+func (c Config) WebsiteAddr() string {
+	if !c.HasS3() || c.S3.Website == (Listen{}) {
+		return ""
+	}
+	return c.bind(c.S3.Website)
+}
+
 // completeS3 turns the gateway on if the file or the environment has its section.
 func (in *input) completeS3(cfg *Config) {
 	place, given := in.sectionGiven(s3Section)
@@ -60,10 +71,19 @@ func isOrigin(text string) bool {
 	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
 }
 
+// isOriginByName is isOrigin for a host that is no IP address.
+func isOriginByName(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && isOrigin(text) && net.ParseIP(u.Hostname()) == nil
+}
+
 func (c *check) s3() {
 	c.declaration()
 	if text := c.S3.PublicURL; text != "" && !isOrigin(text) {
 		c.complain("s3.public_url", "%q is not an address of S3; write it with a scheme and without a path, as in https://s3.example.org", shorten(text))
+	}
+	if text := c.S3.WebsiteURL; text != "" && !isOriginByName(text) {
+		c.complain("s3.website_url", "%q is not the address of a domain; write it with a scheme and without a path, as in https://sites.example.net", shorten(text))
 	}
 	for _, name := range c.S3.Domains {
 		_, err := netip.ParseAddr(name)

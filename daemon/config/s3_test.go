@@ -22,6 +22,8 @@ func TestS3IsOnWhereItsSectionIs(t *testing.T) {
 		"a leading dot":           {file: master + "[s3]\ndomains = [\".example.org\"]\n", complaint: "is not a domain"},
 		"an address":              {file: master + "[s3]\ndomains = [\"10.0.0.1\"]\n", complaint: "is not a domain"},
 		"links without a scheme":  {file: master + "[s3]\npublic_url = \"s3.example.org:80\"\n", complaint: "is not an address of S3"},
+		"sites at an address":     {file: master + "[s3]\nwebsite_url = \"http://10.0.0.1\"\n", complaint: "is not the address of a domain"},
+		"sites on the port of S3": {file: master + "[s3]\nwebsite = 9000\n", complaint: "is also used by"},
 		"links with a path":       {file: master + "[s3]\npublic_url = \"https://example.org/s3\"\n", complaint: "is not an address of S3"},
 	} {
 		l := onHost("127.0.0.1")

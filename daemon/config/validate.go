@@ -273,6 +273,7 @@ func (c *check) ports() {
 	}
 	if c.HasS3() {
 		add("s3.http", c.S3.HTTP)
+		add("s3.website", c.S3.Website)
 	}
 	for i, p := range ports {
 		for _, q := range ports[:i] {

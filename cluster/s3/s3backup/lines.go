@@ -59,6 +59,12 @@ type bucketLine struct {
 	Ownership     names.Ownership    `json:"ownership,omitempty"`
 	Policy        text               `json:"policy,omitempty"`
 	Lifecycle     []lifecycleRule    `json:"lifecycle,omitempty"`
+	Website       website            `json:"website,omitzero"`
+}
+
+type website struct {
+	Index string `json:"index"`
+	Error string `json:"error,omitempty"`
 }
 
 type bucketLock struct {

@@ -40,6 +40,7 @@ func golden() []names.Item {
 			Name: "vault", ID: 4, Created: at, Usage: names.Usage{Bytes: 3, OldVersions: 1, DeleteMarkers: 2}, Versioning: names.VersioningEnabled,
 			Lock: &names.BucketLock{Mode: names.Governance, Days: 1, Years: 2}, Quota: names.Quota{Bytes: 3, Objects: 4}, Policy: "{ }", Ownership: names.BucketOwnerEnforced,
 			PublicAccess: &names.PublicAccessBlock{BlockPublicACLs: true, IgnorePublicACLs: true, BlockPublicPolicy: true, RestrictPublicBuckets: true},
+			Website:      names.Website{Index: "index.html", Error: "404.html"},
 			Lifecycle: []names.LifecycleRule{{
 				ID: "all", Disabled: true, Prefix: "a", Tags: pairs("a", "b"), LargerThan: new(int64(0)), SmallerThan: new(int64(9)), WithoutFilter: true,
 				ExpireDays: 1, ExpireDate: at, ExpireMarkers: true, OldVersionDays: 2, KeptOldVersions: 3, AbortUploadsAfter: 4,
@@ -101,7 +102,7 @@ func TestTheLinesStayAsTheyAre(t *testing.T) {
 // A field that the names get must reach the backup, or be listed as one that a restore makes anew.
 func TestTheFormatKnowsEveryFieldOfTheNames(t *testing.T) {
 	for value, want := range map[any]int{
-		(*names.Item)(nil): 5, (*names.Key)(nil): 10, (*names.Bucket)(nil): 18, (*names.CORSRule)(nil): 6,
+		(*names.Item)(nil): 5, (*names.Key)(nil): 10, (*names.Bucket)(nil): 19, (*names.CORSRule)(nil): 6,
 		(*names.Object)(nil): 14, (*names.Meta)(nil): 5, (*names.Part)(nil): 6, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {

@@ -162,6 +162,7 @@ func keepIrreversible(b, present *names.Bucket) {
 func addLackingSettings(b, saved *names.Bucket) {
 	b.CORS, b.Tags, b.Lifecycle = orList(b.CORS, saved.CORS), orList(b.Tags, saved.Tags), orList(b.Lifecycle, saved.Lifecycle)
 	b.Quota, b.Policy, b.PublicAccess = cmp.Or(b.Quota, saved.Quota), cmp.Or(b.Policy, saved.Policy), cmp.Or(b.PublicAccess, saved.PublicAccess)
+	b.Website = cmp.Or(b.Website, saved.Website)
 	if b.ACL == names.Private || saved.Ownership != names.BucketOwnerEnforced { // which allows no other ACL
 		b.Ownership = cmp.Or(b.Ownership, saved.Ownership)
 	}
@@ -251,7 +252,7 @@ func policyWithout(b *names.Bucket, gone func(key string) bool) (document string
 func hasSameSettings(a, b *names.Bucket) bool {
 	return a.Owner == b.Owner && a.ACL == b.ACL && maps.Equal(a.Grants, b.Grants) && slices.Equal(a.Tags, b.Tags) && reflect.DeepEqual(a.CORS, b.CORS) &&
 		a.Versioning == b.Versioning && reflect.DeepEqual(a.Lock, b.Lock) && a.Quota == b.Quota && a.Policy == b.Policy && a.Ownership == b.Ownership &&
-		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle)
+		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle) && a.Website == b.Website
 }
 
 // changeSettings sends what differs between the present settings and the chosen ones.
@@ -265,6 +266,9 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 	}
 	if chosen.Versioning != names.Unversioned {
 		update.Versioning = &chosen.Versioning
+	}
+	if chosen.Website != present.Website { // older masters do not know it
+		update.Website = &chosen.Website
 	}
 	if err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: update}); err != nil {
 		return err

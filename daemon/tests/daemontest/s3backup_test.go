@@ -178,6 +178,7 @@ func (h *s3BackupHost) fill() {
 	h.do(names.Command{Bucket: photos, Grant: &names.Grant{Key: "reader", Right: names.Read}})
 	h.do(names.Command{Bucket: photos, UpdateBucket: &names.UpdateBucket{
 		Tags: &[]names.Pair{{Name: "team", Value: "a"}}, CORS: &[]names.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}, MaxAgeSeconds: new(0)}},
+		Website: &names.Website{Index: "index.html", Error: "404.html"},
 	}})
 	h.s3("PUT", "/public", "", "X-Amz-Acl", "public-read")
 	h.s3("PUT", "/photos/empty", "")
@@ -259,7 +260,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		h.restore(0, "s3://photos/2026/", "restored 2 objects") // its volume must not get the number of fid's
 		h.restore(0, "", "restored 1 volume", "restored 3 objects", "left out, with their rights: reader", "s3:// --at 3 --keys")
 		h.restore(0, "s3:// --at 3 --keys", "1 access key")
-		if b := h.ask(names.Query{Bucket: names.BucketRef{Name: "photos"}, GetBucket: new(policy.GetBucketACL)}).Bucket; b.Grants["reader"] != names.Read || len(b.CORS) != 1 {
+		if b := h.ask(names.Query{Bucket: names.BucketRef{Name: "photos"}, GetBucket: new(policy.GetBucketACL)}).Bucket; b.Grants["reader"] != names.Read || len(b.CORS) != 1 || b.Website.Index == "" {
 			t.Errorf("the declared bucket is %+v", b)
 		}
 

@@ -1,0 +1,56 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster/s3"
+	"weedd/daemon/front"
+)
+
+// websitePort is where the gateway serves buckets as web sites.
+type websitePort struct {
+	listener net.Listener
+	http     *front.HTTP
+}
+
+// listenWebsite opens the port, if there is to be one.
+func (d *Daemon) listenWebsite() error {
+	if d.cfg.WebsiteAddr() == "" {
+		return nil
+	}
+	l, err := d.listen(d.cfg.WebsiteAddr(), "port of web sites (s3.website)")
+	if err == nil {
+		d.s3.website = &websitePort{listener: l}
+	}
+	return err
+}
+
+// websites returns where browsers find the sites.
+func (d *Daemon) websites(hasTLS bool) s3.Websites {
+	if d.s3.website == nil {
+		return s3.Websites{}
+	}
+	if public, err := url.Parse(d.cfg.S3.WebsiteURL); err == nil && public.Host != "" {
+		return s3.Websites{Scheme: public.Scheme, Domain: strings.ToLower(public.Hostname()), Port: public.Port()}
+	}
+	sites := s3.Websites{Scheme: "http", Port: strconv.Itoa(portOf(d.s3.website.listener))}
+	if hasTLS {
+		sites.Scheme = "https"
+	}
+	return sites
+}
+
+// serve serves the port until ctx ends.
+func (p *websitePort) serve(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return p.http.Serve(p.listener) })
+	<-ctx.Done()
+	return errors.Join(p.http.Close(), g.Wait())
+}
