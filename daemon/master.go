@@ -26,7 +26,7 @@ type masterRole struct {
 	names    *namesrole.Role
 	blobs    blobCollector
 	audit    *audit.Log
-	restored *blobs.Cluster // takes the bytes of objects from backups, also without the section [s3]
+	restored *blobs.Cluster // takes the bytes of objects from backups and rewinds, also without the section [s3]
 	listener net.Listener
 	http     *front.HTTP
 	grpc     *grpcPort // nil without the port
@@ -77,7 +77,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	}
 	backups, routes := d.newBackupServer(store)
 	s.S3 = append(s.S3, routes...)
-	s.S3 = append(s.S3, s3admin.ListRoute(store))
+	s.S3 = append(s.S3, s3admin.ListRoute(store), s3admin.RewindRoute(store, func() blobs.Store { return m.restored }, d.clock.Now))
 	s.Browser = d.newFileBrowser()
 	m.http = d.newHTTPServer(d.guard(d.catchUp.Before(m.Start(s)), masterGate), false)
 	m.restored = d.newBlobStore(m.names.StoreID)

@@ -16,7 +16,8 @@ import (
 // interrupted stands in the audit log for the error that has broken off a response.
 const interrupted = "Interrupted"
 
-// audit writes the audit log's line for a request that has ended. A DeleteObjects also gets a line for each of its keys.
+// audit writes the audit log's line for a request that has ended. A DeleteObjects or a Rewind also gets a
+// line for each of its keys.
 func (g *Gateway) audit(w *response, r *s3request.Request, began time.Time) {
 	if !g.opts.Audit.IsOn() {
 		return
@@ -28,6 +29,11 @@ func (g *Gateway) audit(w *response, r *s3request.Request, began time.Time) {
 	deletions := describeDeletions(line, w.calls.deletions, w.calls.result)
 	if r.Key != "" && len(deletions) == 1 { // a DeleteObject needs only one line
 		line, deletions = deletions[0], nil
+	}
+	for _, version := range w.calls.rewound {
+		each := line
+		each.Object, each.Version, each.Marker, each.Status, each.Error = version.Object, version.Version, version.Marker, http.StatusOK, ""
+		g.opts.Audit.Add(each)
 	}
 	line.BytesIn, line.BytesOut = w.BytesReceived(), w.BytesSent()
 	line.Seconds = float64(time.Since(began).Microseconds()) / 1e6

@@ -2,9 +2,11 @@ package s3
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/audit"
 )
 
 // callRecord is what one request has asked of the names. It is also that request's context, so the
@@ -15,7 +17,9 @@ type callRecord struct {
 
 	corsRules []names.CORSRule // that it has put
 
-	// For the audit log. Only the goroutine of the handler sends prechecks and commands.
+	// For the audit log. Only the handler's goroutine sends prechecks, but a rewind sends several commands at once.
+	mu        sync.Mutex
+	rewound   []audit.Line
 	object    string // which a form names in its body
 	deletions []names.Deletion
 	result    names.Result // of the last command
@@ -46,20 +50,31 @@ type recordedCalls struct{ store names.Store }
 
 // Do implements names.Store. It notes in the request's record what the audit log and the warning about CORS rules
 // need, and marks the call that counts for the key's request limit.
-func (s recordedCalls) Do(ctx context.Context, c names.Command) (_ names.Result, err error) {
+func (s recordedCalls) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	record, ok := ctx.Value(callRecordKey{}).(*callRecord)
 	if !ok {
 		return s.store.Do(ctx, c)
 	}
 	c.Caller.Counted = record.count(c.Caller)
-	if c.DeleteObjects != nil {
-		record.deletions = c.DeleteObjects.Objects
+	result, err := s.store.Do(ctx, c)
+	record.note(c, result)
+	return result, err
+}
+
+func (c *callRecord) note(command names.Command, result names.Result) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !command.UndoableTo.IsZero() {
+		c.rewound = append(c.rewound, audit.Rewound(command, result)...)
+		return
 	}
-	if c.UpdateBucket != nil && c.UpdateBucket.CORS != nil {
-		record.corsRules = *c.UpdateBucket.CORS
+	if command.DeleteObjects != nil {
+		c.deletions = command.DeleteObjects.Objects
 	}
-	record.result, err = s.store.Do(ctx, c)
-	return record.result, err
+	if command.UpdateBucket != nil && command.UpdateBucket.CORS != nil {
+		c.corsRules = *command.UpdateBucket.CORS
+	}
+	c.result = result
 }
 
 // Ask implements names.Store.

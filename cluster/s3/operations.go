@@ -92,6 +92,10 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "ListParts", request: "GET /bucket/key?uploadId", handle: o.ListParts},
 		{name: "ListMultipartUploads", request: "GET /bucket?uploads", handle: o.ListUploads},
 
+		// Operations that only weedd has.
+		{name: "PreviewRewind", request: "GET /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
+		{name: "Rewind", request: "POST /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
+
 		// Settings that no bucket has.
 		{name: "GetBucketAccelerateConfiguration", request: "GET /bucket?accelerate", handle: b.GetDefault("AccelerateConfiguration")},
 		{name: "GetBucketLogging", request: "GET /bucket?logging", handle: b.GetDefault("BucketLoggingStatus")},

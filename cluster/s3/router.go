@@ -20,6 +20,7 @@ type operation struct {
 	handle   s3request.Handler // nil if weedd lacks it
 	kind     web.RequestKind
 	obeys    []string // the conditions, and the headers of its own, that a write obeys
+	reads    []string // the optional parameters of its own
 	versions bool     // it obeys the parameter versionId
 }
 
@@ -186,7 +187,7 @@ var signedParameters = strings.Fields(`x-amz-expires x-amz-signedheaders awsacce
 // checkParameters refuses the parameters that neither select the operation nor are allowed.
 func (o *route) checkParameters(r *s3request.Request, allowed func(name string) bool) error {
 	for _, name := range slices.Sorted(maps.Keys(r.Query)) {
-		if !slices.Contains(o.parameters, name) && !allowed(name) {
+		if !slices.Contains(o.parameters, name) && !slices.Contains(o.reads, name) && !allowed(name) {
 			return s3error.New(s3error.NotImplemented, "weedd does not support the parameter %.100q in %s.", name, o.name)
 		}
 	}

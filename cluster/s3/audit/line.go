@@ -46,6 +46,18 @@ type Line struct {
 	Seconds     float64   `json:"seconds,omitempty"`
 }
 
+// Rewound returns a line for the version or delete marker that a command of a rewind has added, if it has.
+func Rewound(c names.Command, result names.Result) []Line {
+	switch {
+	case c.UndoableTo.IsZero():
+	case result.Object != nil:
+		return []Line{{Object: result.Object.Key, Version: string(result.Object.Version)}}
+	case len(result.Deleted) > 0:
+		return []Line{{Object: c.DeleteObjects.Objects[0].Key, Version: string(result.Deleted[0].Version), Marker: true}}
+	}
+	return nil
+}
+
 // maxText bounds a client's text in a line. Every valid one fits, even a source with each byte escaped.
 const maxText = 4 * names.MaxKeyLength
 

@@ -39,6 +39,10 @@ func (s auditedStore) Do(ctx context.Context, c names.Command) (names.Result, er
 		}
 		s.log.Add(line)
 	}
+	for _, line := range audit.Rewound(c, result) {
+		line.Actor, line.Address, line.Operation, line.Bucket, line.Status = audit.Admin, cluster.CausesFrom(ctx)[0].By, "Rewind", c.Bucket.Name, http.StatusOK
+		s.log.Add(line)
+	}
 	return result, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,6 @@ import (
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
-	"weedd/daemon/config"
 	"weedd/volume"
 )
 
@@ -210,27 +208,12 @@ func openSource(ctx context.Context, name, at string, flags command.BackupFlags)
 	return source, place, nil
 }
 
-// parseAt reads the value of --at. A time without a zone is in that of now, and stands for the last
-// second that it covers.
+// parseAt reads the value of --at.
 func parseAt(s string, now time.Time) (restore.At, error) {
 	if number, err := strconv.ParseUint(s, 10, 64); s == "" || err == nil && number > 0 {
 		return restore.At{Number: number}, nil
 	}
-	if ago, err := config.ParseDuration(s); err == nil && ago > 0 {
-		return restore.At{Time: now.Add(-ago)}, nil
-	}
-	text := strings.Replace(s, " ", "T", 1)
-	for _, form := range []struct {
-		layout        string
-		days, minutes int // that it covers
-	}{{time.RFC3339, 0, 0}, {"2006-01-02T15:04:05", 0, 0}, {"2006-01-02T15:04", 0, 1}, {time.DateOnly, 1, 0}} {
-		t, err := time.ParseInLocation(form.layout, text, now.Location())
-		if err != nil || t.Year() < 1970 {
-			continue
-		}
-		if form.days+form.minutes > 0 {
-			t = t.AddDate(0, 0, form.days).Add(time.Duration(form.minutes)*time.Minute - time.Second)
-		}
+	if t, err := command.ParsePast(s, now); err == nil {
 		return restore.At{Time: t}, nil
 	}
 	return restore.At{}, fmt.Errorf(`--at %q is neither the number of a backup nor a time; examples: 12, 2026-01-31T12:00:00Z, "2026-01-31 14:30", 2026-01-31, 36h, 2d`, s)

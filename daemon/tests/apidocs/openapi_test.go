@@ -18,6 +18,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/s3/collector"
 	"weedd/cluster/s3/lifecycle"
+	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/bulk"
@@ -51,6 +52,8 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3DryRun":       reflect.TypeFor[s3admin.DryRun](),
 		"S3DryRunStep":   reflect.TypeFor[s3admin.DryRunStep](),
 		"S3DueItem":      reflect.TypeFor[lifecycle.PreviewItem](),
+		"S3Rewind":       reflect.TypeFor[objects.Rewind](),
+		"S3RewindStep":   reflect.TypeFor[objects.RewindStep](),
 		"S3Explanation":  reflect.TypeFor[s3admin.Explanation](),
 		"S3Step":         reflect.TypeFor[collector.Step](),
 	} {
@@ -120,6 +123,7 @@ func callS3Routes(master caller) {
 	master.call(404, "POST /cluster/s3/explain", `{"action":"ListBucket","bucket":"missing"}`)
 	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
 	master.call(200, "POST /cluster/s3/lifecycle", `{"bucket":"photos"}`)
+	master.call(409, "POST /cluster/s3/rewind", `{"bucket":"photos","at":"1999-01-01T00:00:00Z"}`)
 	master.call(200, "POST /cluster/s3/reset-time", `{}`)
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/cluster/names"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 )
@@ -30,6 +31,11 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 	self := c.Add(1, func(_ int, cfg *config.Config) { cfg.S3.HTTP = config.Listen{Host: cfg.Address} }).Self
 	c.AwaitReady()
 	c.AwaitReported()
+	c.AwaitNames()
+	withVersioning := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "backups"}, CreateBucket: &names.CreateBucket{Lock: true}}
+	if _, err := c.Leader().Names().Do(t.Context(), withVersioning); err != nil { // only a client of S3 can turn that on
+		t.Fatal(err)
+	}
 	page := strings.NewReplacer("localhost:9333", self.MasterHTTP, "localhost:8080", self.VolumeHTTP).Replace(string(b))
 	dir := t.TempDir()
 	script := "curl() { command curl --silent --show-error --fail \"$@\"; }\n"

@@ -1,0 +1,27 @@
+package s3admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/objects"
+	"weedd/cluster/s3/s3request"
+)
+
+// RewindPath is the path of RewindRoute.
+const RewindPath = "/cluster/s3/rewind"
+
+// RewindRoute returns the route that carries out one step of a rewind. now is the masters' time.
+func RewindRoute(store names.Store, blobStore func() blobs.Store, now func() time.Time) Route {
+	explain := func(err error) *s3error.Error { return s3error.New(s3error.InternalError, "%v", err) } // an admin may see every cause
+	return Route{http.MethodPost, RewindPath, func(w http.ResponseWriter, r *http.Request) error {
+		return withBody(func(_ context.Context, ask objects.Rewind) (objects.RewindStep, error) {
+			asAdmin := &s3request.Request{HTTP: r, Bucket: ask.Bucket, Caller: names.Caller{Admin: true}, Explain: explain, Now: now}
+			return objects.New(store, blobStore(), objects.Resizer{}).RewindStep(asAdmin, ask)
+		})(w, r)
+	}}
+}
