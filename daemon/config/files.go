@@ -21,7 +21,7 @@ func (in *input) findCredentials(cfg *Config) {
 		key, file string
 		path      *string
 	}{{"cluster_key", "cluster.key", &cfg.ClusterKey}, {"access.write_key", "jwt-write.key", &cfg.Access.WriteKey}, {"access.read_key", "jwt-read.key", &cfg.Access.ReadKey},
-		{secretFileKey, "s3-secret.key", &cfg.S3.SecretKeyFile}} {
+		{secretFileKey, "s3-secret.key", &cfg.S3.SecretKeyFile}, {encryptionKeyKey, "s3-encryption.key", &cfg.S3.EncryptionKey}} {
 		if _, ok := in.env[c.key]; ok || c.key == secretFileKey && cfg.S3.AccessKey == "" {
 			continue
 		}
@@ -51,6 +51,7 @@ func (in *input) checkSecrets(cfg Config) {
 		}
 		// secretFileKey is left out: containers get their secrets with mode 0444.
 		switch secret := strings.HasSuffix(f.key, "key"); {
+		case err != nil && f.key == encryptionKeyKey: // the master starts and votes without it, and the status says what it lacks
 		case err != nil && f.key == "cluster_key" && errors.Is(err, fs.ErrNotExist):
 			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s: %v; create it with `(umask 077; head -c 32 /dev/urandom | base64 > %s)` and copy it to every node", f.path, err, f.path)})
 		case err != nil:
@@ -114,8 +115,9 @@ func (in *input) checkIndexes(cfg Config) {
 // only names in capitals, because $ may be part of a directory's name.
 var shellVariable = regexp.MustCompile(`^~(?:/|$)|^\$\w+|\$[A-Z][A-Z_]+|\$\{\w+\}|%[A-Z]+%`)
 
-// inlineSecret matches a key written where the path of its file belongs.
-var inlineSecret = regexp.MustCompile(`^[\w+-][\w+/-]{39,}=*$`)
+// inlineSecret matches a key written where the path of its file belongs. One that begins with a slash
+// differs from a path only by the length and the padding of 32 bytes in base64.
+var inlineSecret = regexp.MustCompile(`^[\w+-][\w+/-]{39,}=*$|^/[\w+/]{42}=$`)
 
 // checkPaths rejects paths that only a shell would expand, and invisible characters;
 // otherwise directories with such names would be created. A path that already exists is

@@ -220,6 +220,8 @@ var keys = []key{
 		doc: "Where browsers reach that port. The bucket docs is then also at https://docs.sites.example.net.\nPages there run scripts, so choose a domain that shares no cookies with your applications."},
 	{name: "s3.audit_log", live: true, sample: `"/var/log/weedd/s3-audit.jsonl"`, field: func(c *Config) any { return &c.S3.AuditLog },
 		doc: "A file that gets a line of JSON for each request to this master, and for each change by an admin.\nIts directory must exist. To rotate the log, rename the file."},
+	{name: "s3.encryption_key", live: true, sample: `"/etc/weedd/s3-encryption.key"`, field: func(c *Config) any { return &c.S3.EncryptionKey },
+		doc: "A file with the keys for encryption at rest, one in each line, the same on every master. Changes of\nthe file apply within seconds. \"weedd s3 encryption use\" turns encryption on. Objects are lost with\ntheir key. If systemd provides the credential s3-encryption.key, weedd uses that file instead."},
 	{name: "s3.signature_v2", field: func(c *Config) any { return &c.S3.SignatureV2 },
 		doc: "Accept signatures of version 2, in headers, URLs and forms. The holder of such a URL can edit it\nto do another operation. boto3 makes such URLs by default. Use the same value on every master."},
 	{name: "s3.garbage_after", min: int64(time.Second), max: int64(24 * time.Hour), field: func(c *Config) any { return &c.S3.GarbageAfter },

@@ -448,7 +448,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"s3.http": {"9100", Listen{"", 9100}}, "s3.domains": {"a.example,b", []string{"a.example", "b"}}, "s3.garbage_after": {"1h", time.Hour},
 		"s3.website": {"9080", Listen{"", 9080}}, "s3.website_url": {"https://sites.example", "https://sites.example"},
 		"s3.signature_v2": {"false", false}, "name": {"n1", "n1"}, "access.s3_only": {"true", true},
-		"s3.access_key": {"app", "app"}, "s3.secret_key_file": {"/k", "/k"}, "s3.buckets": {"aaa,bbb:download", []string{"aaa", "bbb:download"}},
+		"s3.access_key": {"app", "app"}, "s3.encryption_key": {"/k", "/k"}, "s3.secret_key_file": {"/k", "/k"}, "s3.buckets": {"aaa,bbb:download", []string{"aaa", "bbb:download"}},
 	}
 	seen := map[string]string{}
 	for _, k := range keys {

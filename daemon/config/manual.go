@@ -66,12 +66,12 @@ The secret of
 in [s3], instead of a file.
 .TP
 .B CREDENTIALS_DIRECTORY
-Set by systemd. The files cluster.key, jwt-write.key, jwt-read.key and s3-secret.key in this directory are used instead of
+Set by systemd. The files cluster.key, jwt-write.key, jwt-read.key, s3-secret.key and s3-encryption.key in this directory are used instead of
 .BR cluster_key ,
 of
 .BR write_key " and " read_key
 in [access], and of
-.B secret_key_file
+.BR secret_key_file " and " encryption_key
 in [s3].
 .SH EXAMPLE
 One of three nodes that have both roles:

@@ -14,7 +14,10 @@ import (
 // DefaultS3Port is the port of a section [s3] that names none.
 const DefaultS3Port = 9000
 
-const s3Section = "s3"
+const (
+	s3Section        = "s3"
+	encryptionKeyKey = "s3.encryption_key"
+)
 
 // S3 is the gateway of a master.
 type S3 struct {
@@ -29,6 +32,7 @@ type S3 struct {
 	SecretKeyFile string        `mapstructure:"secret_key_file"` // has its secret
 	Buckets       []string      `mapstructure:"buckets"`         // are created once
 	SignatureV2   bool          `mapstructure:"signature_v2"`    // accept signatures of version 2
+	EncryptionKey string        `mapstructure:"encryption_key"`  // a file with the keys that seal objects; "" for none
 
 	SecretKey Secret   `mapstructure:"-"` // from a variable, in place of SecretKeyFile; see ReadSecret
 	Ignored   []string `mapstructure:"-"` // the names of MinIO's variables that are set in vain

@@ -196,6 +196,7 @@ func (c Config) credentials() []file {
 		{"cluster_key", c.ClusterKey}, {"pki.ca", c.PKI.CA}, {"pki.cert", c.PKI.Cert}, {"pki.key", c.PKI.Key},
 		{"tls.cert", c.TLS.Cert}, {"tls.key", c.TLS.Key}, {"grpc.ca", c.GRPC.CA}, {"grpc.cert", c.GRPC.Cert}, {"grpc.key", c.GRPC.Key},
 		{"access.write_key", c.Access.WriteKey}, {"access.read_key", c.Access.ReadKey}, {secretFileKey, c.S3.SecretKeyFile},
+		{encryptionKeyKey, c.S3.EncryptionKey},
 	}, c.TLS.authorities()...)
 }
 
