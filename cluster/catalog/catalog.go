@@ -43,6 +43,8 @@ type Catalog struct {
 	restoredFrom []string // sorted; other clusters whose backups were restored here
 	lives        []life   // sorted by volume
 	names        Names
+
+	encryptionKey string // see EncryptionKey
 }
 
 // idRange is the ids From to To, both included.
@@ -613,11 +615,13 @@ type snapshot struct {
 	RestoredFrom []string      `json:"restored_from,omitempty"`
 	Lives        []life        `json:"lives,omitempty"`
 	Names        Names         `json:"names,omitzero"`
+
+	EncryptionKey string `json:"encryption_key,omitempty"`
 }
 
 // Write writes the catalog for Read.
 func (c *Catalog) Write(w io.Writer) error {
-	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited, c.restoredFrom, c.lives, c.names})
+	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited, c.restoredFrom, c.lives, c.names, c.encryptionKey})
 	if err != nil {
 		return fmt.Errorf("write catalog snapshot: %w", err)
 	}
@@ -644,6 +648,7 @@ func Read(r io.Reader) (*Catalog, error) {
 		version: uint8(s.Format), cluster: s.Cluster, ceiling: s.Ceiling, maxVolume: s.MaxVolume,
 		deleted: s.Deleted, forgotten: s.Forgotten, volumes: s.Volumes, drains: s.Drains, waived: s.Waived,
 		replications: s.Replications, inherited: s.Inherited, restoredFrom: s.RestoredFrom, lives: s.Lives, names: s.Names,
+		encryptionKey: s.EncryptionKey,
 	}, nil
 }
 

@@ -49,15 +49,20 @@ func (n Names) MayNeed(collection string) bool {
 // Names returns what the catalog knows of the names of S3.
 func (c *Catalog) Names() Names { return c.names }
 
+// EncryptionKey returns the id of the key with which S3 last began to seal; "" if it never has. The names
+// decide which key is active. This copy outlives them, so that their loss does not turn encryption off.
+func (c *Catalog) EncryptionKey() string { return c.encryptionKey }
+
 // NamesStep is what a NamesChange does.
 type NamesStep string
 
-// The steps. Each but OpenNames begins a founding with a higher number.
+// The steps. Each but OpenNames and EncryptNames begins a founding with a higher number.
 const (
 	FoundNames   NamesStep = "found"   // begins a new store, in place of one that was never opened
 	OpenNames    NamesStep = "open"    // lets the store be served
 	RecoverNames NamesStep = "recover" // continues with the names that the founder has
 	AbandonNames NamesStep = "abandon" // gives up the store, whose names an operator has declared lost
+	EncryptNames NamesStep = "encrypt" // notes the store's active key
 )
 
 // NamesChange is one step in the life of the names.
@@ -71,11 +76,13 @@ type NamesChange struct {
 	// Floor, with OpenNames, is the store's floor. The store refuses lower keys, so the ceiling
 	// jumps above it if a takeover has left it below.
 	Floor volume.Key `json:"floor,omitempty"`
+	// EncryptionKey, with EncryptNames, is the id of the key.
+	EncryptionKey string `json:"encryption_key,omitempty"`
 }
 
 // changeNames changes the catalog's record of the store, the raft group that holds the names of S3's objects.
 // Founding begins an empty store, recovering continues with the names that one master has, abandoning leaves no
-// store, and opening lets the store be served. All steps but opening need a higher founding number than the last. A
+// store, and opening lets the store be served. The first three need a higher founding number than the last. A
 // store that was opened may hold names, so no other takes its place until it is abandoned (rule N10).
 func (c *Catalog) changeNames(cmd NamesChange) Result {
 	have := c.names
@@ -86,6 +93,9 @@ func (c *Catalog) changeNames(cmd NamesChange) Result {
 	switch {
 	case cmd.Step == OpenNames:
 		return c.openNames(cmd)
+	case cmd.Step == EncryptNames && cmd.EncryptionKey != "":
+		c.encryptionKey = cmd.EncryptionKey
+		return Result{}
 	case cmd.Founding <= have.Founding:
 		return refuse(volume.ErrStale, fmt.Sprintf("founding %d does not follow %d", cmd.Founding, have.Founding))
 	case cmd.Step == AbandonNames && cmd.Store != have.Store:

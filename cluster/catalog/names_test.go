@@ -92,3 +92,13 @@ func TestAClusterBeginsWithATakeoverAlsoAfterItsNamesWereRecovered(t *testing.T)
 		t.Errorf("%+v; %+v; keys from %d on are given out", c.Inherited(), e, c.KeyFloor())
 	}
 }
+
+func TestEncryptionKeyOutlivesTheNames(t *testing.T) {
+	t.Parallel()
+	encrypt := catalog.Command{Names: &catalog.NamesChange{Step: catalog.EncryptNames, EncryptionKey: "k"}}
+	c := applyAll(t, namesStep(catalog.FoundNames, storeA, 1), encrypt, namesStep(catalog.AbandonNames, storeA, 2), namesStep(catalog.FoundNames, storeB, 3))
+	read, err := catalog.Read(strings.NewReader(write(c)))
+	if err != nil || read.EncryptionKey() != "k" || read.Version() != 4 {
+		t.Errorf("the snapshot %s: %v", write(c), err)
+	}
+}

@@ -43,6 +43,7 @@ var laterFeatures = []Feature{
 		return c.Restore != nil && slices.ContainsFunc(c.Restore.Volumes, func(v RestoredVolume) bool { return v.Reuse })
 	}},
 	{"use", 4, "repairing and accepting losses of S3", func(c Command) bool { return c.Use != nil }},
+	{"names.encryption_key", 4, "encrypting the objects of S3", func(c Command) bool { return c.Names != nil && c.Names.EncryptionKey != "" }},
 }
 
 // RestoreVersion is the first protocol version whose masters and volume servers know restores.
