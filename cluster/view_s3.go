@@ -36,6 +36,10 @@ type S3Contents struct {
 	Recovered bool `json:"recovered,omitempty"`
 	// Losses describes that, as far as it is known. See ViewS3.Losses.
 	Losses []NamesLoss `json:"losses,omitempty"`
+	// ActiveKey is the id of the key that seals new objects; "" while encryption is off.
+	ActiveKey string `json:"active_key,omitempty"`
+	// NeededKeys are the ids of that key, and of all that blobs or secrets are sealed with.
+	NeededKeys []string `json:"needed_keys,omitempty"`
 	// Usage may be 20 s older than the rest.
 	Usage S3Usage `json:"usage,omitzero"`
 	S3Sweep
@@ -108,6 +112,9 @@ func (s ViewS3) Facts() []ViewFact {
 	facts := []ViewFact{{"S3", at}, {"names", names}}
 	if c := s.Contents; c != nil {
 		facts = append(facts, ViewFact{"objects", fmt.Sprintf("%d in %s, %s; %s of garbage", c.Objects, volume.Count(c.Buckets, "bucket"), Bytes(c.Bytes), Bytes(c.GarbageBytes))})
+		if c.ActiveKey != "" {
+			facts = append(facts, ViewFact{"sealing", "with key " + c.ActiveKey})
+		}
 	}
 	return facts
 }
@@ -188,6 +195,30 @@ type NamesMember struct {
 	Damage string `json:"damage,omitempty"`
 	// AuditTrouble says why its master's audit log drops lines, or has lately.
 	AuditTrouble string `json:"audit_trouble,omitempty"`
+	// EncryptionKeys are the ids of the keys that its master has, in the order of its file.
+	EncryptionKeys []string `json:"encryption_keys,omitempty"`
+	// KeyFileTrouble says why that file cannot be read. The master keeps the keys that it has read before.
+	KeyFileTrouble string `json:"key_file_trouble,omitempty"`
+}
+
+// SplitByKey returns the members that have answered: those with an encryption key, and those without.
+func (s NamesState) SplitByKey(id string) (with, without []NamesMember) {
+	for _, m := range s.Members {
+		if m.Alive && slices.Contains(m.EncryptionKeys, id) {
+			with = append(with, m)
+		} else if m.Alive {
+			without = append(without, m)
+		}
+	}
+	return with, without
+}
+
+// DescribeKeys says which encryption keys the master has, as in "10.0.0.1:9333 has no key".
+func (m NamesMember) DescribeKeys() string {
+	if len(m.EncryptionKeys) == 0 {
+		return m.Address + " has no key"
+	}
+	return m.Address + " has " + strings.Join(m.EncryptionKeys, " and ")
 }
 
 // CanDoWithout reports whether the names keep a majority without the member id. Only voters that are current

@@ -53,6 +53,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	problems = append(problems, namesHostProblems(v)...)
 	if s.Contents != nil {
 		problems = append(problems, s3ContentsProblems(s.Contents)...)
+		problems = append(problems, encryptionProblems(s.NamesState)...)
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
 	}
 	return append(problems, namesLossProblems(v)...)

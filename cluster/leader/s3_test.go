@@ -51,9 +51,30 @@ var s3Cases = []problemCase{
 	})},
 	{is: "bucket-near-quota", says: "2 buckets are near their quota or at it; bucket logs uses 99% of its quota", cause: withS3(nearTheirQuota)},
 	{is: "audit-log-drops", says: "m2:9333: the audit log of S3 is incomplete: no space", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].AuditTrouble = "no space" })},
+	{is: "encryption-key-missing", says: "lack the active encryption key k2: m2:9333 has k1 and k9; copy its line from the key file of m1:9333", cause: withS3(func(s *cluster.ViewS3) {
+		sealWith(s, "k2", "k1", "k2")
+		s.Members[1].EncryptionKeys = []string{"k1", "k9"}
+	})},
+	{is: "encryption-key-missing", when: "everywhere", says: "no master that is up has the encryption key k1", cause: withS3(func(s *cluster.ViewS3) {
+		sealWith(s, "k2", "k2")
+		s.Contents.NeededKeys = []string{"k1", "k2"}
+	})},
+	{is: "encryption-key-file", says: "m2:9333 cannot read its encryption keys: no such file", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].KeyFileTrouble = "no such file" })},
+	{is: "encryption-off", command: "weedd s3 encryption use", cause: endedByCommand(func(s *cluster.ViewS3) {
+		sealWith(s, "", "k1")
+		s.Contents.NeededKeys = nil
+	})},
 	{is: "s3-left-over", command: "weedd collection delete weedd-s3-1111111111111111", cause: endedByCommand(func(s *cluster.ViewS3) {
 		s.Leftovers = []string{"weedd-s3-1111111111111111"}
 	})},
+}
+
+// sealWith gives all masters the keys, which the store needs.
+func sealWith(s *cluster.ViewS3, active string, keys ...string) {
+	s.Contents.ActiveKey, s.Contents.NeededKeys = active, keys
+	for i := range s.Members {
+		s.Members[i].EncryptionKeys = keys
+	}
 }
 
 func nearTheirQuota(s *cluster.ViewS3) {

@@ -1,0 +1,59 @@
+package leader
+
+import (
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+)
+
+// Problems of the keys that seal objects.
+const (
+	encryptionKeyMissing problemType = "encryption-key-missing"
+	encryptionKeyFile    problemType = "encryption-key-file"
+	encryptionOff        problemType = "encryption-off"
+)
+
+// encryptionProblems reports masters that lack a key which the store needs, or cannot read their file of keys.
+// s must have Contents.
+func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
+	for _, id := range s.Contents.NeededKeys {
+		if with, without := s.SplitByKey(id); len(without) > 0 {
+			problems = append(problems, missingKeyProblem(id, id == s.Contents.ActiveKey, with, without))
+		}
+	}
+	for _, m := range s.Members {
+		if m.KeyFileTrouble != "" {
+			p := warnProblem(encryptionKeyFile, "master %s cannot read its encryption keys: %s", m.Address, m.KeyFileTrouble)
+			problems = append(problems, withFirstStep(p, "mend the file in s3.encryption_key before that master restarts; until then it keeps the keys that it has read"))
+		}
+	}
+	// Whoever has given every master a key believes that objects are sealed, above all after a loss of all masters.
+	hasNoKey := func(m cluster.NamesMember) bool { return len(m.EncryptionKeys) == 0 }
+	if s.Contents.ActiveKey == "" && !slices.ContainsFunc(s.Members, hasNoKey) {
+		p := warnProblem(encryptionOff, "encryption is off, although every master has a key: new objects are stored as they are")
+		problems = append(problems, withCommand(withFirstStep(p, "keep a copy of the key file outside the cluster"), "", "weedd s3 encryption use"))
+	}
+	return problems
+}
+
+// missingKeyProblem reports the masters without a key. It is an error while others have it, which holds up their
+// restarts. Once all lack it, a restart risks nothing more.
+func missingKeyProblem(id string, isActive bool, with, without []cluster.NamesMember) cluster.ViewProblem {
+	key := "encryption key " + id
+	if isActive {
+		key = "active " + key
+	}
+	var instead []string
+	for _, m := range without {
+		instead = append(instead, m.DescribeKeys())
+	}
+	const applies = "weedd reads the file within seconds, but a credential of systemd only at its start"
+	if len(with) > 0 {
+		p := errorProblem(encryptionKeyMissing, "requests to S3 fail at masters that lack the %s: %s", key, strings.Join(instead, "; "))
+		return withFirstStep(p, "copy its line from the key file of %s to theirs, which s3.encryption_key names; %s", with[0].Address, applies)
+	}
+	p := warnProblem(encryptionKeyMissing, "no master that is up has the %s, so what it has sealed cannot be read: %s", key, strings.Join(instead, "; "))
+	p = withFirstStep(p, "put its line back into the file in s3.encryption_key of every master; %s; if it is lost for good, see EMERGENCIES.md", applies)
+	return withHeadline(p, "an encryption key is missing")
+}
