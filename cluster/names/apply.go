@@ -112,7 +112,7 @@ func execute(w *writer, c *Command) (Result, error) {
 		}
 		switch {
 		case c.DeclareKey != nil: // the two declarations have a result, which executeInStore cannot return
-			return declareKey(w, *c.DeclareKey, c.Request)
+			return declareKey(w, *c.DeclareKey, c.KeyMark, c.Request)
 		case c.DeclareBucket != nil:
 			return declareBucket(w, who, c.DeclareBucket)
 		}
@@ -184,6 +184,8 @@ func executeInStore(w *writer, c *Command) error {
 		return resetTime(w, c)
 	case c.AcceptLoss != nil:
 		return acceptLoss(w, c.AcceptLoss)
+	case c.ResealSecret != nil:
+		return resealSecret(w, *c.ResealSecret)
 	case c.UseKey != nil:
 		return w.state.useKey(c.UseKey)
 	case c.AddMarks != nil:

@@ -45,7 +45,7 @@ func (d *Changes) Add(at time.Time, entry []byte) {
 			d.Deletions += len(c.DeleteObjects.Objects)
 		case c.DeleteKey != nil:
 			d.addKey(*c.DeleteKey)
-		case c.PutKey != nil && c.PutKey.Replace && (c.PutKey.Key.Secret != "" || c.PutKey.Key.Disabled): // it revokes a secret, as DeleteKey does
+		case c.PutKey != nil && c.PutKey.Replace && (c.PutKey.Key.hasSecret() || c.PutKey.Key.Disabled): // it revokes a secret, as DeleteKey does
 			d.addKey(c.PutKey.Key.Name)
 		case c.Hold != nil || c.Collected != nil || c.NoteCeiling != nil || c.Expire != nil: // housekeeping, whose loss no user notices
 		default:

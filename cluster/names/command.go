@@ -62,6 +62,10 @@ type Command struct {
 	UndoableTo time.Time
 
 	UseKey *UseKey // for admins
+
+	ResealSecret *Key // for admins; only its access key, its serial and its sealed secret count
+	// KeyMark is that of DeclareKey. Apply cannot compute it from a sealed secret.
+	KeyMark Mark
 }
 
 // RequestID makes a repeated command recognisable. It is random.

@@ -1,6 +1,7 @@
 package names
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
@@ -42,8 +43,8 @@ type DeclareBucket struct {
 // declareKey stores a key from the configuration, once: a row called a mark records that this access key and secret
 // were declared, and a later call does nothing. If a stored key has the same access key, or else the same name, that
 // key gets the declared access key and secret, and keeps its other settings.
-func declareKey(w *writer, declared Key, request RequestID) (Result, error) {
-	mark := markKey(KeyMark(declared.AccessKey, declared.Secret))
+func declareKey(w *writer, declared Key, given Mark, request RequestID) (Result, error) {
+	mark := markKey(cmp.Or(given, KeyMark(declared.AccessKey, declared.Secret)))
 	if w.has(mark) {
 		return Result{}, nil
 	}
@@ -57,7 +58,7 @@ func declareKey(w *writer, declared Key, request RequestID) (Result, error) {
 	if !exists {
 		key = declared
 	}
-	key.AccessKey, key.Secret = declared.AccessKey, declared.Secret
+	key.AccessKey, key.Secret, key.Sealed = declared.AccessKey, declared.Secret, declared.Sealed
 	const revised = true
 	if err := putKey(w, &PutKey{Key: key, Replace: true}, request, revised); err != nil {
 		return Result{}, err

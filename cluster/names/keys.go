@@ -16,7 +16,12 @@ import (
 func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 	old, exists := w.keyByName(c.Key.Name)
 	key := c.Key
-	key.AccessKey, key.Secret = cmp.Or(key.AccessKey, old.AccessKey), cmp.Or(key.Secret, old.Secret)
+	key.AccessKey = cmp.Or(key.AccessKey, old.AccessKey)
+	if !key.hasSecret() {
+		key.Secret, key.Sealed = old.Secret, old.Sealed
+	} else if err := w.state.checkSecretSealed(key); err != nil {
+		return err
+	}
 	keepsAccessKey := exists && key.AccessKey == old.AccessKey
 	if err := cmp.Or(checkAccessKey(key, revised || keepsAccessKey), CheckKeySettings(key)); err != nil {
 		return err
@@ -26,6 +31,8 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 		return s3error.New(s3error.EntityAlreadyExists, "A key named %q exists already.", key.Name)
 	case key.AccessKey != old.AccessKey && w.has(textKey(accessKeyTable, key.AccessKey)):
 		return s3error.New(s3error.EntityAlreadyExists, "Another key has the access key %q.", key.AccessKey)
+	case key.Sealed != "" && key.Sealed == old.Sealed && !keepsAccessKey:
+		return s3error.New(s3error.InvalidArgument, "A sealed secret opens only for its access key. Give the secret with the new one.")
 	case !exists && w.state.Keys >= MaxAccessKeys:
 		return s3error.New(s3error.InvalidRequest, "There are %d keys already, which is the limit.", MaxAccessKeys)
 	}
@@ -37,9 +44,11 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 		w.state.Keys++
 	}
 	key.Serial = old.Serial
-	if key.AccessKey != old.AccessKey || key.Secret != old.Secret {
+	if key.AccessKey != old.AccessKey || key.Secret != old.Secret || key.Sealed != old.Sealed {
 		key.Serial = newSerial(request)
 	}
+	w.state.KeysInUse.countSecret(old, -1)
+	w.state.KeysInUse.countSecret(key, 1)
 	carrySessions(&key, old, request)
 	put(w, textKey(keyNameTable, key.Name), key.AccessKey)
 	put(w, textKey(accessKeyTable, key.AccessKey), key)
@@ -82,8 +91,7 @@ func getKey(r *reader, name string) (Answer, error) {
 	if !found {
 		return Answer{}, noSuchEntity(name)
 	}
-	key.Secret = ""
-	return Answer{Key: &key, Rights: maps.Collect(r.rightsOf(name))}, nil
+	return Answer{Key: new(key.withoutSecret()), Rights: maps.Collect(r.rightsOf(name))}, nil
 }
 
 // newSerial derives a serial from the random id of its command. A counter would repeat itself in
@@ -114,6 +122,7 @@ func deleteKey(w *writer, name string) error {
 	w.batch.Delete(textKey(keyNameTable, name))
 	w.batch.Delete(textKey(accessKeyTable, key.AccessKey))
 	w.state.Keys--
+	w.state.KeysInUse.countSecret(key, -1)
 	return nil
 }
 

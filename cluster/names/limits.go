@@ -151,7 +151,7 @@ func checkAccessKey(k Key, revised bool) error {
 		return s3error.New(s3error.InvalidArgument, "An access key must have 1 to %d letters, digits or characters of ._@+-", maxSecretLength)
 	case k.AccessKey == "" || len(k.AccessKey) > maxSecretLength || strings.ContainsFunc(k.AccessKey, endsCredential):
 		return s3error.New(s3error.InvalidArgument, "An access key must have 1 to %d printable ASCII characters, and no space or comma.", maxSecretLength)
-	case k.Secret == "" || len(k.Secret) > maxSecretLength || strings.ContainsFunc(k.Secret, control):
+	case !k.hasSecret() || len(k.Secret) > maxSecretLength || strings.ContainsFunc(k.Secret, control):
 		return s3error.New(s3error.InvalidArgument, "A secret must have 1 to %d printable ASCII characters.", maxSecretLength)
 	}
 	return nil

@@ -159,8 +159,7 @@ func listBuckets(r *reader, who principal, p Page) (a Answer, err error) {
 func listKeys(r *reader) (a Answer) {
 	for row, value := range r.under(keyNameTable) {
 		key := need[Key](r, textKey(accessKeyTable, decode[string](r, row, value)))
-		key.Secret = ""
-		a.Keys = append(a.Keys, key)
+		a.Keys = append(a.Keys, key.withoutSecret())
 	}
 	return a
 }

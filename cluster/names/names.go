@@ -92,6 +92,8 @@ type Key struct {
 
 	Trust      []TrustRule // who else may have a session of it
 	Generation uint64      // Apply draws another when the key is disabled, which ends its sessions for good
+
+	Sealed seal.Secret // in place of Secret once encryption is on; it opens only for AccessKey
 }
 
 // Caller is who sends a command or a query. The zero value is anonymous. The leader refuses a

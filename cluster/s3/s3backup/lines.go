@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -34,6 +35,8 @@ type keyLine struct {
 	Disabled     bool      `json:"disabled,omitempty"`
 	AllBuckets   right     `json:"all_buckets,omitempty"`
 	BucketLimit  int       `json:"bucket_limit,omitempty"`
+
+	Sealed seal.Secret `json:"sealed_secret,omitempty"` // in place of Secret
 }
 
 type bucketLine struct {

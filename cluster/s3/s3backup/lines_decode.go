@@ -57,7 +57,7 @@ func decodeMark(m *markLine) (*names.Item, error) { return &names.Item{Mark: &m.
 func decodeKey(k *keyLine) (*names.Item, error) {
 	return &names.Item{Key: &names.Key{
 		Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created, RequestLimit: k.RequestLimit,
-		Disabled: k.Disabled, AllBuckets: names.Right(k.AllBuckets), BucketLimit: k.BucketLimit,
+		Disabled: k.Disabled, AllBuckets: names.Right(k.AllBuckets), BucketLimit: k.BucketLimit, Sealed: k.Sealed,
 	}}, nil
 }
 

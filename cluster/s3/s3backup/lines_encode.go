@@ -27,7 +27,7 @@ func (e *NamesEncoder) Encode(item names.Item) error {
 		return e.writeLine(markKind, markLine{*item.Mark})
 	case item.Key != nil:
 		k := item.Key
-		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit, k.Disabled, right(k.AllBuckets), k.BucketLimit})
+		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit, k.Disabled, right(k.AllBuckets), k.BucketLimit, k.Sealed})
 	case item.Bucket != nil:
 		e.bucket = item.Bucket.Name
 		return e.writeLine(bucketKind, encodeBucket(item.Bucket))

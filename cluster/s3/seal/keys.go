@@ -54,6 +54,14 @@ func (id *KeyID) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
+// Texts returns the ids as String writes them.
+func Texts(ids []KeyID) (texts []string) {
+	for _, id := range ids {
+		texts = append(texts, id.String())
+	}
+	return texts
+}
+
 // decodeHex fills to with the bytes that text spells.
 func decodeHex(to []byte, text, what string) error {
 	decoded, err := hex.DecodeString(text)
