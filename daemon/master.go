@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/keyring"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/front"
 	"weedd/daemon/masterrole"
@@ -26,6 +27,7 @@ type masterRole struct {
 	names    *namesrole.Role
 	blobs    blobCollector
 	audit    *audit.Log
+	keys     *keyring.File  // of encryption
 	restored *blobs.Cluster // takes the bytes of objects from backups and rewinds, also without the section [s3]
 	listener net.Listener
 	http     *front.HTTP
@@ -61,6 +63,7 @@ func (d *Daemon) openMaster() (err error) {
 // startMaster starts the role and registers its routes.
 func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m := d.master
+	m.keys = keyring.Open(d.cfg.S3.EncryptionKey, d.log)
 	d.startAudit()
 	d.startNames()
 	nodes := d.newBulkNodes()
@@ -78,6 +81,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	backups, routes := d.newBackupServer(store)
 	s.S3 = append(s.S3, routes...)
 	s.S3 = append(s.S3, s3admin.ListRoute(store), s3admin.RewindRoute(store, func() blobs.Store { return m.restored }, d.clock.Now))
+	s.S3 = append(s.S3, s3admin.EncryptionRoutes(store, m.names)...)
 	s.Browser = d.newFileBrowser()
 	m.http = d.newHTTPServer(d.guard(d.catchUp.Before(m.Start(s)), masterGate), false)
 	m.restored = d.newBlobStore(m.names.StoreID)

@@ -15,7 +15,7 @@ func (d *Daemon) startNames() {
 	watcher := new(collector.Watcher)
 	m.names = namesrole.New(namesrole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
-		Port: d.port, Dialer: d.dialer(), Conns: d.pool, RPC: d.rpc, Clock: d.clock, Log: d.log, Lead: d.newNamesLeader(watcher),
+		Port: d.port, Dialer: d.dialer(), Conns: d.pool, RPC: d.rpc, Clock: d.clock, Keys: m.keys, Log: d.log, Lead: d.newNamesLeader(watcher),
 		AuditTrouble: m.audit.Trouble, NearlyFull: d.opts.NamesNearlyFull,
 		Sweep: func() cluster.S3Sweep {
 			s := m.blobs.State()

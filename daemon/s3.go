@@ -67,7 +67,7 @@ func (d *Daemon) startS3() {
 		PublicURL: d.cfg.S3.PublicURL, Stopping: d.stopping, History: d.history, Audit: d.master.audit, Log: d.log,
 		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads},
 
-		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2,
+		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2, CheckKeys: names.CheckKeys,
 	})
 	p.setLimits(d.cfg)
 	p.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(d.refuseOwnBackups(p.gateway)), s3Route), d.log)

@@ -18,7 +18,7 @@ import (
 func (d *Daemon) newBlobStore(storeID func() string) *blobs.Cluster {
 	return blobs.New(blobs.Options{
 		Master: d.master.Master(), Node: d.master.blobs.node, Self: d.dir.Node(), Store: storeID,
-		Replication: d.cfg.Master.DefaultReplication, Uploads: d.uploads, Limits: blobLimits(d.cfg),
+		Replication: d.cfg.Master.DefaultReplication, Uploads: d.uploads, Limits: blobLimits(d.cfg), Keys: d.master.keys.Keys,
 	})
 }
 

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"weedd/cluster/s3/keyring"
 	"weedd/daemon/certs"
 	"weedd/daemon/config"
 	"weedd/volume/base/textfile"
@@ -40,6 +42,7 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		}
 		err = errors.Join(err, e)
 	}
+	notes = append(notes, encryptionKeyNotes(cfg)...)
 	for _, k := range []struct {
 		name string
 		key  []byte
@@ -57,6 +60,28 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		}
 	}
 	return notes, err
+}
+
+// encryptionKeyNotes says what is wrong with the keys for encryption at rest. That is no error, because a
+// master starts without them.
+func encryptionKeyNotes(cfg config.Config) (notes []string) {
+	path := cfg.S3.EncryptionKey
+	if path == "" {
+		return nil
+	}
+	_, err := keyring.ReadFile(path)
+	if errors.Is(err, fs.ErrPermission) {
+		return []string{fmt.Sprintf("not checked: s3.encryption_key: %v", err)}
+	}
+	if err != nil {
+		return []string{fmt.Sprintf("s3.encryption_key cannot be read, so this master could neither seal nor open objects: %v", err)}
+	}
+	for _, dir := range append([]config.Disk{{Path: cfg.Data}}, cfg.Volume.Disks...) {
+		if strings.HasPrefix(filepath.Clean(path), filepath.Clean(dir.Path)+"/") {
+			return []string{fmt.Sprintf("s3.encryption_key lies in %s, so whoever gets that disk gets the key, too; move the file", dir.Path)}
+		}
+	}
+	return nil
 }
 
 func checkPublicPair(files config.TLS) error {

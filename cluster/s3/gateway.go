@@ -42,6 +42,8 @@ type Options struct {
 	Audit        *audit.Log // may be nil
 	Log          *slog.Logger
 	OnlyVersion4 bool // refuse signatures of version 2
+	// CheckKeys returns an error if this master lacks a key of encryption for the store. May be nil.
+	CheckKeys func(*names.Summary) error
 }
 
 // Gateway is the http.Handler of the S3 port. Safe for concurrent use.

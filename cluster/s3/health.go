@@ -34,7 +34,7 @@ func isMinIOCheck(r *http.Request, at address) bool {
 // which MinIO is checked count as health checks, unless this store has a bucket named minio.
 func (g *Gateway) healthCheck(r *http.Request, at address) http.Handler {
 	if at.isHealth() {
-		return health{names: g.opts.Names, stopping: g.opts.Stopping}
+		return health{names: g.opts.Names, checkKeys: g.opts.CheckKeys, stopping: g.opts.Stopping}
 	}
 	if !isMinIOCheck(r, at) {
 		return nil
@@ -45,7 +45,7 @@ func (g *Gateway) healthCheck(r *http.Request, at address) http.Handler {
 	if err == nil {                                                                                             // the bucket exists
 		return nil
 	}
-	return health{names: g.opts.Names, stopping: g.opts.Stopping, unreadable: s3error.CodeOf(err) != s3error.NoSuchBucket}
+	return health{names: g.opts.Names, checkKeys: g.opts.CheckKeys, stopping: g.opts.Stopping, unreadable: s3error.CodeOf(err) != s3error.NoSuchBucket}
 }
 
 // healthWait is how long a check waits for the leader of the names. An election is shorter, so it
@@ -55,6 +55,7 @@ const healthWait = 3 * time.Second
 // health tells a balancer whether to send requests here. It needs no key.
 type health struct {
 	names      names.Store
+	checkKeys  func(*names.Summary) error // may be nil
 	stopping   <-chan struct{}
 	unreadable bool // the names have just failed, so it does not wait for them again
 }
@@ -89,8 +90,12 @@ func (h health) check(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthWait)
 	defer cancel()
-	if _, err := h.names.Ask(ctx, names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}}); err != nil {
+	answer, err := h.names.Ask(ctx, names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
+	if err != nil {
 		return errUnreadable
+	}
+	if h.checkKeys != nil {
+		return h.checkKeys(answer.Summary)
 	}
 	return nil
 }

@@ -82,6 +82,9 @@ func (t *term) open(ctx context.Context, have catalog.Names) error {
 	if err != nil {
 		return fmt.Errorf("read the floor: %w", err)
 	}
+	if err := t.keepEncrypting(ctx, answer.Summary.ActiveKey); err != nil {
+		return fmt.Errorf("keep encryption on: %w", err)
+	}
 	change := catalog.NamesChange{Step: catalog.OpenNames, Store: have.Store, Founding: have.Founding, Spared: have.Spare, Floor: answer.Summary.Floor}
 	if err := t.peers.change(ctx, change); err != nil {
 		return err

@@ -1,6 +1,8 @@
 package namesrole
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster"
@@ -39,6 +41,9 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 			gauge("names_bytes", "Bytes that the rows of the names take on this master's disk.", m.Size)
 			gauge("names_disk_full", "1 while this master's disk is too full for more names.", oneIf(m.Full))
 			gauge("names_damaged", "1 while this master runs on names in which the scrub has found damage.", oneIf(m.Damage != ""))
+			if v.Contents != nil {
+				gauge("s3_missing_encryption_keys", "Keys of encryption that the store needs, and this master lacks.", countMissing(v.Contents.NeededKeys, m.EncryptionKeys))
+			}
 			break
 		}
 	}
@@ -55,6 +60,13 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 			gauge("s3_lost_blobs", "Blobs that objects lack, without those whose loss was accepted.", c.Lost.Blobs)
 		}
 	}
+}
+
+func countMissing(needed, held []string) (n int64) {
+	for _, id := range needed {
+		n += oneIf(!slices.Contains(held, id))
+	}
+	return n
 }
 
 func oneIf(is bool) int64 {

@@ -8,6 +8,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/names/namedb"
+	"weedd/cluster/s3/seal"
 	"weedd/volume/base/pace"
 )
 
@@ -97,6 +98,9 @@ func contentsOf(s names.Summary, now time.Time, garbageAfter time.Duration) clus
 	c := cluster.S3Contents{
 		Buckets: s.Buckets, Keys: s.Keys, Objects: s.Usage.Objects, Uploads: s.Usage.Uploads, Bytes: s.Usage.Bytes, GarbageBytes: s.GarbageBytes,
 		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.IsRecovered(), GarbageHeld: s.Holds > 0,
+	}
+	if !s.ActiveKey.IsZero() {
+		c.ActiveKey, c.NeededKeys = s.ActiveKey.String(), seal.Texts(s.NeededKeys())
 	}
 	for _, l := range s.Losses {
 		c.Losses = append(c.Losses, cluster.NamesLoss{Store: s.Store, At: l.At, Dropped: l.Dropped, Keys: l.Keys})

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/consensus"
+	"weedd/cluster/s3/seal"
 	"weedd/volume/base/peercall"
 )
 
@@ -33,6 +34,8 @@ type reportRequest struct {
 	// Await is a log index. The master first waits for it, at most for maxLag.
 	Await uint64 `json:"await,omitempty"`
 	Terms bool   `json:"terms,omitempty"` // asks for report.Terms
+	// ReadKeys has the master read its key file first.
+	ReadKeys bool `json:"read_keys,omitempty"`
 }
 
 // report is what a master says about its part in the names.
@@ -40,6 +43,9 @@ type report struct {
 	HasDirs      bool   `json:"has_dirs,omitempty"` // it runs no founding, but has directories of some
 	Error        string `json:"error,omitempty"`
 	AuditTrouble string `json:"audit_trouble,omitempty"`
+
+	Keys           []seal.KeyID `json:"keys,omitempty"` // of encryption
+	KeyFileTrouble string       `json:"key_file_trouble,omitempty"`
 
 	// The rest is about its running member, if it has one.
 	Founding uint64  `json:"founding,omitempty"`

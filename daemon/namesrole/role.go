@@ -9,6 +9,7 @@
 //	dirs.go      the directories, one for each founding
 //	recover.go   weedd recover; claim.go completes it at the next start
 //	loss.go      find and report the names that a restored master has cost
+//	encryption.go  which master has which key; the active key outlives the names
 //	monitor.go   a recent state for operators; metrics.go exports it
 //	peers.go     the calls between masters; state.go sums up their reports
 //
@@ -33,6 +34,7 @@ import (
 	"weedd/cluster/consensus"
 	"weedd/cluster/names"
 	"weedd/cluster/names/namegroup"
+	"weedd/cluster/s3/keyring"
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume/base/peercall"
@@ -69,6 +71,7 @@ type Options struct {
 	Conns   peercall.Conns
 	RPC     grpc.ServiceRegistrar
 	Clock   *clock.Clock
+	Keys    *keyring.File
 	Log     *slog.Logger
 	// AuditTrouble says why this master's audit log drops lines. May be nil.
 	AuditTrouble func() string
@@ -125,8 +128,11 @@ func New(o Options) *Role {
 	return r
 }
 
-// Store returns the names, wherever their leader is. While they are not open, its errors say why.
-func (r *Role) Store() names.Store { return store{r.gated(r.client), r.checkServed} }
+// Store returns the names, wherever their leader is. While they are not open, its errors say why. It
+// takes and gives plain secrets, also once those are stored sealed.
+func (r *Role) Store() names.Store {
+	return keyring.SealSecrets(store{r.gated(r.client), r.checkServed}, r.opts.Keys.Keys)
+}
 
 func (r *Role) gated(s names.Store) names.Store {
 	return gate{Store: s, peers: r.peers, hold: r.holdLimit}
@@ -179,6 +185,7 @@ func (r *Role) Run(ctx context.Context) {
 	if !r.awaitUse(ctx) || !r.catchUp(ctx) {
 		return
 	}
+	wg.Go(func() { r.opts.Keys.Run(ctx) })
 	claimer{self: r.opts.Self, dirs: r.dirs, catalog: r.opts.Catalog, peers: r.peers, log: r.opts.Log}.run(ctx)
 	if r.opts.Config.HasS3() {
 		wg.Go(func() { r.founder.run(ctx) })
@@ -338,6 +345,10 @@ func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 	if trouble := r.opts.AuditTrouble; trouble != nil {
 		defer func() { rep.AuditTrouble = trouble() }()
 	}
+	if req.ReadKeys {
+		r.opts.Keys.Read()
+	}
+	defer func() { rep.Keys, rep.KeyFileTrouble = r.opts.Keys.Keys().IDs(), r.opts.Keys.Trouble() }()
 	if run := r.runner.Load(); run != nil {
 		return run.report(ctx, req)
 	}

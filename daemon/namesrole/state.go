@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -73,6 +74,7 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 	}
 	for _, r := range reports {
 		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error, AuditTrouble: r.AuditTrouble, Damage: r.Damage}
+		m.EncryptionKeys, m.KeyFileTrouble = seal.Texts(r.Keys), r.KeyFileTrouble
 		id := namesID(r.node, have.Founding)
 		if r.runs(have) {
 			id = r.RaftID

@@ -269,6 +269,16 @@ groups:
             That master cannot get them anew, because the others need it. It stops when it needs a damaged row.
           command: "weedd status"
 
+      - alert: WeeddEncryptionKeyMissing
+        expr: weedd_s3_missing_encryption_keys > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks an encryption key of S3"
+          description: >-
+            That master cannot read what the key has sealed. Nothing is damaged or deleted. The status names the key.
+          command: "weedd status"
+
       - alert: WeeddS3Waits
         expr: min by (cluster) (weedd_names_waiting) == 1
         for: 2h

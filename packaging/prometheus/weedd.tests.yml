@@ -453,6 +453,8 @@ tests:
     input_series:
       - {series: 'weedd_s3_lost_blobs{cluster="lost"}', values: "3x10"}
       - {series: 'weedd_names_damaged{cluster="damaged"}', values: "1x10"}
+      - {series: 'weedd_s3_missing_encryption_keys{cluster="locked"}', values: "1x10"}
+      - {series: 'weedd_s3_missing_encryption_keys{cluster="well"}', values: "1 0x9"}
       - {series: 'weedd_s3_ports{cluster="closed"}', values: "0x10"}
       - {series: 'weedd_names_served{cluster="closed"}', values: "1x10"}
       - {series: 'weedd_s3_lost_blobs{cluster="well"}', values: "0x10"}
@@ -466,6 +468,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="WeeddObjectsLost",cluster="lost"}', value: 1}
           - {labels: '{alertname="WeeddNamesDamaged",cluster="damaged"}', value: 1}
+          - {labels: '{alertname="WeeddEncryptionKeyMissing",cluster="locked"}', value: 1}
           - {labels: '{alertname="WeeddS3HasNoPort",cluster="closed"}', value: 1}
 
   - name: garbage of S3

@@ -68,6 +68,8 @@ func operationOf(c names.Command) string {
 		return "SwapBlobs"
 	case c.ResumeSweep != nil:
 		return "ResumeSweep"
+	case c.UseKey != nil:
+		return "UseEncryptionKey"
 	case c.ResetTime != nil:
 		return "ResetTime"
 	}

@@ -187,7 +187,7 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 	}
 	if !isNew {
 		a, err := s.ask(ctx, names.Query{Secret: &old.AccessKey})
-		if err != nil {
+		if a.Key == nil { // one whose secret cannot be opened comes with the error, and may be changed
 			return nil, err
 		}
 		sameSecret := c.Secret == "" || c.AccessKey == old.AccessKey && c.Secret == a.Key.Secret

@@ -45,6 +45,8 @@ func describe(c names.Command) string {
 		return fmt.Sprintf("Bucket %q was removed", c.Bucket.Name)
 	case c.ResumeSweep != nil:
 		return "The sweep of S3 may delete all blobs that have no name"
+	case c.UseKey != nil:
+		return fmt.Sprintf("S3 seals new objects and secrets with the encryption key %s", c.UseKey.ID)
 	case c.ResetTime != nil:
 		return "The time of S3's store was reset to the masters' time"
 	}

@@ -46,7 +46,7 @@ var layers = []layer{
 		"cluster/s3/signature", "cluster/s3/filebrowser", "daemon/admintoken", "daemon/internal/failover",
 	}},
 	{name: "listings", closed: true, skips: []string{"engine", "parts of the volume role", "roles"}, packages: []string{"volume/lister", "volume/blobpeer"}},
-	{name: "parts of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector", "cluster/s3/audit", "cluster/s3/declaration"}},
+	{name: "parts of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector", "cluster/s3/audit", "cluster/s3/declaration", "cluster/s3/keyring"}},
 	{name: "operations of S3", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
 		"cluster/s3/buckets", "cluster/s3/objects", "cluster/s3/s3admin", "cluster/s3/s3backup",
 		"cluster/s3/lifecycle",

@@ -1,0 +1,175 @@
+package keyring_test
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namestest"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/keyring"
+	"weedd/cluster/s3/seal"
+)
+
+var lineA, lineB = strings.Repeat("a1", 32) + "\n", strings.Repeat("b2", 32) + "\n"
+
+func write(t *testing.T, path, text string, mode os.FileMode) {
+	t.Helper()
+	if err := errors.Join(os.WriteFile(path, []byte(text), mode), os.Chmod(path, mode)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAFileThatGoesWrongLeavesTheKeysFromBefore(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keys")
+	var log strings.Builder
+	f := keyring.Open(path, slog.New(slog.NewTextHandler(&log, nil)))
+	if f.Keys() != nil || !strings.Contains(f.Trouble(), "no such file") {
+		t.Errorf("without a file: %v, %q", f.Keys().IDs(), f.Trouble())
+	}
+	for _, step := range []struct {
+		text    string
+		mode    os.FileMode
+		keys    int
+		trouble string
+	}{
+		{lineA, 0o644, 0, "mode 0644"},
+		{lineA, 0o640, 1, ""},
+		{lineA + lineB[:40], 0o600, 1, "line 2 is not a key"},
+		{"", 0o600, 1, "has no key"},
+		{lineA + lineB, 0o660, 1, "mode 0660"},
+		{strings.Repeat(lineA, 2000), 0o600, 1, "is no file of keys"},
+		{"\ufeff" + lineA + "# 2031\r\n" + lineB, 0o600, 2, ""},
+		{lineB, 0o600, 1, ""},
+	} {
+		write(t, path, step.text, step.mode)
+		f.Read()
+		if len(f.Keys().IDs()) != step.keys || !strings.Contains(f.Trouble(), step.trouble) || (f.Trouble() == "") != (step.trouble == "") {
+			t.Errorf("%.200q with mode %o: keys %v, trouble %q", step.text, step.mode, f.Keys().IDs(), f.Trouble())
+		}
+	}
+	if strings.Contains(log.String(), lineA[:20]) || strings.Contains(log.String(), lineB[:20]) {
+		t.Errorf("the log has a key:\n%s", &log)
+	}
+}
+
+// lab is a store of names, and a master whose keys a test can change.
+type lab struct {
+	*testing.T
+	rows   *namestest.Store
+	sealed names.Store
+	keys   *seal.Keys
+}
+
+func newLab(t *testing.T) *lab {
+	l := &lab{T: t, rows: namestest.New()}
+	l.sealed = keyring.SealSecrets(l.rows, func() *seal.Keys { return l.keys })
+	t.Cleanup(func() { l.must(names.Verify(l.rows.Snapshot())) })
+	return l
+}
+
+func (l *lab) must(err error) {
+	l.Helper()
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
+func (l *lab) do(store names.Store, c names.Command) error {
+	c.Caller.Admin = true
+	_, err := store.Do(l.Context(), c)
+	return err
+}
+
+// use gives the master the keys of a file, and makes the last one active.
+func (l *lab) use(file string) seal.KeyID {
+	l.Helper()
+	var err error
+	l.keys, err = seal.ParseKeys([]byte(file))
+	l.must(err)
+	ids := l.keys.IDs()
+	l.must(l.do(l.rows, names.Command{UseKey: &names.UseKey{ID: ids[len(ids)-1]}}))
+	return ids[len(ids)-1]
+}
+
+func (l *lab) key(store names.Store, accessKey string) names.Key {
+	l.Helper()
+	answer, err := store.Ask(l.Context(), names.Query{Secret: &accessKey})
+	l.must(err)
+	return *answer.Key
+}
+
+func (l *lab) reseal(want int, wantUnopened ...string) {
+	l.Helper()
+	if sealed, unopened, err := keyring.ResealSecrets(l.Context(), l.sealed); sealed != want || !slices.Equal(unopened, wantUnopened) || err != nil {
+		l.Fatalf("%d secrets were sealed, and %q not opened: %v", sealed, unopened, err)
+	}
+}
+
+func TestResealingAndRepeatingASecretKeepItsSerial(t *testing.T) {
+	l := newLab(t)
+	app, caller := l.rows.AddKey("app")
+	l.reseal(0)
+	for _, file := range []string{lineA, lineA + lineB} {
+		active := l.use(file)
+		l.must(l.do(l.sealed, names.Command{PutKey: &names.PutKey{Key: app, Replace: true}}))
+		l.reseal(1)
+		l.reseal(0)
+		stored, opened := l.key(l.rows, app.AccessKey), l.key(l.sealed, app.AccessKey)
+		if stored.Secret != "" || stored.Sealed.Key() != active || opened.Secret != app.Secret || opened.Serial != caller.Serial {
+			t.Fatalf("stored as %+v, and opened as %+v", stored, opened)
+		}
+	}
+	stale := l.key(l.sealed, app.AccessKey)
+	app.Secret = "another secret"
+	l.must(l.do(l.sealed, names.Command{PutKey: &names.PutKey{Key: app, Replace: true}}))
+	if err := l.do(l.sealed, names.Command{ResealSecret: &stale}); s3error.CodeOf(err) != s3error.InvalidAccessKeyID {
+		t.Errorf("resealing a secret that was revoked meanwhile: %v", err)
+	}
+	if now := l.key(l.sealed, app.AccessKey); now.Secret != app.Secret || now.Serial == caller.Serial {
+		t.Errorf("after a new secret: %+v", now)
+	}
+	l.must(l.do(l.sealed, names.Command{DeleteKey: &app.Name}))
+}
+
+func TestResealingGoesOnPastALostKey(t *testing.T) {
+	l := newLab(t)
+	l.rows.AddKey("plain")
+	l.use(lineA)
+	l.must(l.do(l.sealed, names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "lost", AccessKey: "AKlost", Secret: "secret"}}}))
+	l.use(lineB)
+	l.reseal(1, "lost")
+}
+
+func TestTheNamesTakeOnlySecretsThatTheActiveKeyOpens(t *testing.T) {
+	l := newLab(t)
+	l.use(lineA)
+	app := names.Key{Name: "app", AccessKey: "AKapp", Secret: "secret"}
+	l.must(l.do(l.sealed, names.Command{PutKey: &names.PutKey{Key: app}}))
+	older := l.key(l.rows, app.AccessKey)
+	l.use(lineA + lineB)
+	for what, c := range map[string]names.Command{
+		"a plain secret":                    {PutKey: &names.PutKey{Key: app, Replace: true}},
+		"a plain declaration":               {DeclareKey: &app},
+		"a secret with the older key":       {PutKey: &names.PutKey{Key: older, Replace: true}},
+		"resealing with the older key":      {ResealSecret: &older},
+		"another access key for the secret": {PutKey: &names.PutKey{Key: names.Key{Name: app.Name, AccessKey: "AKother"}, Replace: true}},
+	} {
+		if l.do(l.rows, c) == nil {
+			t.Errorf("%s is accepted", what)
+		}
+	}
+	app.Secret = "two\nlines"
+	if err := l.do(l.sealed, names.Command{PutKey: &names.PutKey{Key: app, Replace: true}}); s3error.CodeOf(err) != s3error.InvalidArgument {
+		t.Errorf("a malformed secret: %v", err)
+	}
+	list, err := l.sealed.Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, ListKeys: new(struct{})})
+	if err != nil || list.Keys[0].Sealed != "" {
+		t.Errorf("the listing: %+v, %v", list.Keys, err)
+	}
+}

@@ -1,0 +1,129 @@
+package keyring
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/seal"
+)
+
+var admin = names.Caller{Admin: true}
+
+// SealSecrets returns a store whose callers deal in plain secrets, while the names get only sealed ones
+// once encryption is on (rule N17).
+func SealSecrets(store names.Store, keys func() *seal.Keys) names.Store { return secrets{store, keys} }
+
+type secrets struct {
+	store names.Store
+	keys  func() *seal.Keys
+}
+
+// Ask implements names.Store. If a secret cannot be opened, the error comes with the rest of its key, so
+// that an admin can still disable that key, or give it a new secret.
+func (s secrets) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	answer, err := s.store.Ask(ctx, q)
+	if err != nil || q.Secret == nil || answer.Key.Sealed == "" {
+		return answer, err
+	}
+	key := *answer.Key
+	answer.Key = &key
+	if key.Secret, err = s.keys().OpenSecret(key.Sealed, key.AccessKey); err != nil {
+		return answer, fmt.Errorf("open the secret of S3 key %q: %w", key.Name, err)
+	}
+	return answer, nil
+}
+
+// Do implements names.Store. It does not change what c points to.
+func (s secrets) Do(ctx context.Context, c names.Command) (names.Result, error) {
+	var err error
+	switch {
+	case c.PutKey != nil && c.PutKey.Key.Secret != "":
+		c.PutKey = new(*c.PutKey)
+		err = s.sealPut(ctx, c.PutKey)
+	case c.DeclareKey != nil:
+		c.KeyMark = names.KeyMark(c.DeclareKey.AccessKey, c.DeclareKey.Secret)
+		c.DeclareKey = new(*c.DeclareKey)
+		err = s.seal(ctx, c.DeclareKey)
+	case c.ResealSecret != nil:
+		c.ResealSecret = new(*c.ResealSecret)
+		err = s.seal(ctx, c.ResealSecret)
+	}
+	if err != nil {
+		return names.Result{}, err
+	}
+	return s.store.Do(ctx, c)
+}
+
+// sealPut seals the secret of a PutKey, or leaves it out if the key has it already. The names cannot compare
+// sealed secrets, and would end the key's sessions as for a new one.
+func (s secrets) sealPut(ctx context.Context, put *names.PutKey) error {
+	key, secret := &put.Key, put.Key.Secret
+	if err := s.seal(ctx, key); err != nil || key.Sealed == "" || !put.Replace {
+		return err
+	}
+	stored, err := s.Ask(ctx, names.Query{Secret: &key.AccessKey})
+	if err == nil && stored.Key.Name == key.Name && stored.Key.Secret == secret {
+		key.Sealed = ""
+	}
+	return nil
+}
+
+// seal replaces the secret of key by one that is sealed with the active key, if there is one.
+func (s secrets) seal(ctx context.Context, key *names.Key) error {
+	key.Sealed = ""
+	active, err := activeKey(ctx, s.store)
+	if err != nil || active.IsZero() {
+		return err
+	}
+	if err := names.CheckAccessKey(*key); err != nil { // the names will not see the secret
+		return err
+	}
+	sealer, err := s.keys().Get(active)
+	if err != nil {
+		return fmt.Errorf("seal the secret of S3 key %q: %w", key.Name, err)
+	}
+	key.Secret, key.Sealed = "", sealer.SealSecret(key.Secret, key.AccessKey)
+	return nil
+}
+
+func activeKey(ctx context.Context, store names.Store) (seal.KeyID, error) {
+	answer, err := store.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	if err != nil {
+		return seal.KeyID{}, err
+	}
+	return answer.Summary.ActiveKey, nil
+}
+
+// ResealSecrets seals all secrets with the active key, in a store that SealSecrets has made. No serial
+// changes, so clients and sessions notice nothing. It returns how many it has sealed, and the names of the
+// keys whose secrets cannot be opened, which stay as they are.
+func ResealSecrets(ctx context.Context, store names.Store) (sealed int, unopened []string, err error) {
+	active, err := activeKey(ctx, store)
+	if err != nil {
+		return 0, nil, err
+	}
+	list, err := store.Ask(ctx, names.Query{Caller: admin, ListKeys: new(struct{})})
+	if err != nil {
+		return 0, nil, err
+	}
+	for _, listed := range list.Keys {
+		answer, err := store.Ask(ctx, names.Query{Secret: &listed.AccessKey})
+		if err == nil && answer.Key.Sealed.Key() == active {
+			continue
+		}
+		if err == nil {
+			_, err = store.Do(ctx, names.Command{Caller: admin, ResealSecret: answer.Key})
+		} else if answer.Key != nil {
+			unopened = append(unopened, listed.Name)
+			continue
+		}
+		if err == nil {
+			sealed++
+		} else if s3error.CodeOf(err) != s3error.InvalidAccessKeyID { // a key that was removed or changed meanwhile needs nothing
+			return sealed, unopened, err
+		}
+	}
+	return sealed, unopened, nil
+}

@@ -1,0 +1,138 @@
+package s3admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
+	"weedd/volume"
+)
+
+// EncryptionPath is the path of EncryptionRoutes.
+const EncryptionPath = "/cluster/s3/encryption"
+
+// Encryption is the response to a GET or a POST of EncryptionPath.
+type Encryption struct {
+	ActiveKey  seal.KeyID   `json:"active_key,omitzero"`   // zero while encryption is off
+	NeededKeys []seal.KeyID `json:"needed_keys,omitempty"` // that one, and all that blobs or secrets are sealed with
+	Masters    []MasterKeys `json:"masters"`
+	Changed    bool         `json:"changed,omitempty"` // by this POST
+}
+
+// MasterKeys is the keys that one master has.
+type MasterKeys struct {
+	Address string       `json:"address"`
+	Keys    []seal.KeyID `json:"keys,omitempty"`    // in the order of its file
+	Trouble string       `json:"trouble,omitempty"` // why its file may have others, as in "does not answer"
+}
+
+// KeyChoice is the body of a POST to EncryptionPath.
+type KeyChoice struct {
+	Key seal.KeyID `json:"key,omitzero"` // zero for the last one in the masters' files
+}
+
+// Masters is the masters as the holders of the keys.
+type Masters interface {
+	// AskForKeys has each master read its file. It also returns those that do not answer.
+	AskForKeys(ctx context.Context) []MasterKeys
+	// RememberKey records the active key where a loss of the names does not reach.
+	RememberKey(ctx context.Context, id seal.KeyID) error
+}
+
+// EncryptionRoutes returns the routes that show the keys of encryption, and choose the active one.
+func EncryptionRoutes(store names.Store, masters Masters) []Route {
+	e := encryption{admin{store}, masters}
+	return []Route{{http.MethodGet, EncryptionPath, withoutBody(e.state)}, {http.MethodPost, EncryptionPath, withBody(e.use)}}
+}
+
+type encryption struct {
+	admin
+	masters Masters
+}
+
+func (e encryption) state(ctx context.Context) (Encryption, error) {
+	a, err := e.ask(ctx, names.Query{Summary: new(struct{})})
+	if err != nil {
+		return Encryption{}, err
+	}
+	return Encryption{ActiveKey: a.Summary.ActiveKey, NeededKeys: a.Summary.NeededKeys(), Masters: e.masters.AskForKeys(ctx)}, nil
+}
+
+// use makes a key the active one, once every master has it (rule N17). It needs none of the keys
+// before, so it also works after their loss.
+func (e encryption) use(ctx context.Context, choice KeyChoice) (Encryption, error) {
+	before, err := e.state(ctx)
+	if err != nil {
+		return Encryption{}, err
+	}
+	id := choice.Key
+	if id.IsZero() {
+		if id, err = lastKey(before.Masters); err != nil {
+			return Encryption{}, err
+		}
+	}
+	if id != before.ActiveKey {
+		if err := checkAllHave(id, before.Masters); err != nil {
+			return Encryption{}, err
+		}
+		if err := e.do(ctx, names.Command{UseKey: &names.UseKey{ID: id}}); err != nil {
+			return Encryption{}, err
+		}
+	}
+	if err := e.masters.RememberKey(ctx, id); err != nil {
+		return Encryption{}, fmt.Errorf("%w: key %s is active, but the masters have yet to record that; repeat the command: %v", volume.ErrUnavailable, id, err)
+	}
+	after, err := e.state(ctx)
+	after.Changed = id != before.ActiveKey
+	return after, err
+}
+
+// lastKey returns the key with which the masters' files end.
+func lastKey(masters []MasterKeys) (last seal.KeyID, _ error) {
+	for _, m := range masters {
+		if len(m.Keys) == 0 {
+			continue
+		}
+		own := m.Keys[len(m.Keys)-1]
+		if !last.IsZero() && own != last {
+			return last, refuseKey("the masters' files end with different keys; make them equal, or name an id", masters)
+		}
+		last = own
+	}
+	if last.IsZero() {
+		return last, refuseKey("no master has a key; put the same file on all, and name it in s3.encryption_key", masters)
+	}
+	return last, nil
+}
+
+func checkAllHave(id seal.KeyID, masters []MasterKeys) error {
+	has := func(m MasterKeys) bool { return m.Trouble == "" && slices.Contains(m.Keys, id) }
+	lacking := slices.DeleteFunc(slices.Clone(masters), has)
+	if len(lacking) > 0 || len(masters) == 0 {
+		return refuseKey(fmt.Sprintf("key %s is not used until every master has it in the file of s3.encryption_key", id), lacking)
+	}
+	return nil
+}
+
+// refuseKey returns the reason as an error, with a line for each of the masters.
+func refuseKey(reason string, masters []MasterKeys) error {
+	lines := []string{reason}
+	for _, m := range masters {
+		lines = append(lines, "  "+m.String())
+	}
+	return fmt.Errorf("%w: %s", volume.ErrBadRequest, strings.Join(lines, "\n"))
+}
+
+func (m MasterKeys) String() string {
+	switch {
+	case m.Trouble != "":
+		return fmt.Sprintf("master %s %s", m.Address, m.Trouble)
+	case len(m.Keys) == 0:
+		return fmt.Sprintf("master %s has no key", m.Address)
+	}
+	return fmt.Sprintf("master %s has %s", m.Address, strings.Join(seal.Texts(m.Keys), ", "))
+}

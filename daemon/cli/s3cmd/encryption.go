@@ -1,0 +1,97 @@
+package s3cmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/s3/s3admin"
+	"weedd/cluster/s3/seal"
+	"weedd/daemon/cli/command"
+)
+
+func newEncryptionCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "encryption",
+		Short: "Turn on encryption at rest, and rotate its keys",
+		Long: `Encryption at rest seals new objects and the secrets of access keys. Every master needs
+the same file of keys, which s3.encryption_key names. weedd never makes a key: add a line
+from "openssl rand -hex 32" to the file. Objects and their backups are lost with their key.`,
+		Example: `  weedd s3 encryption use
+  weedd s3 encryption status`,
+	}
+	cmd.AddCommand(newEncryptionStatusCommand(), newEncryptionUseCommand())
+	return cmd
+}
+
+func newEncryptionStatusCommand() *cobra.Command {
+	var o common
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the active key, and which keys each master has",
+		Long:  `Show the active key, and which keys each master has. Keys are named by their ids, which are no secret.` + adminHelp,
+		Example: `  weedd s3 encryption status
+  weedd s3 encryption status --json`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var e s3admin.Encryption
+			if err := o.get(cmd, s3admin.EncryptionPath, &e); err != nil {
+				return err
+			}
+			return o.print(cmd, e, describeEncryption(e))
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+func describeEncryption(e s3admin.Encryption) string {
+	lines := []string{"encryption is off"}
+	if !e.ActiveKey.IsZero() {
+		lines = []string{"new objects are sealed with key " + e.ActiveKey.String(), "the store needs " + strings.Join(seal.Texts(e.NeededKeys), ", ")}
+	}
+	for _, m := range e.Masters {
+		lines = append(lines, m.String())
+	}
+	return strings.Join(lines, "\n") + "\n"
+}
+
+func newEncryptionUseCommand() *cobra.Command {
+	var o common
+	cmd := &cobra.Command{
+		Use:   "use [ID]",
+		Short: "Seal all new objects with a key",
+		Long: `Seal all new objects and secrets with the key of this id, or with the last one in the
+masters' files. The first use turns encryption on, and nothing turns it off again.
+The command is refused until every master has the key, also one that is down.
+
+Keep the older keys in the file: older objects need them, and so do backups.` + adminHelp,
+		Example: `  weedd s3 encryption use
+  weedd s3 encryption use 3f9c0a7be2d14c55`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var choice s3admin.KeyChoice
+			if len(args) == 1 {
+				if err := choice.Key.UnmarshalText([]byte(args[0])); err != nil {
+					return command.UsageError("%v; weedd s3 encryption status shows the ids", err)
+				}
+			}
+			var e s3admin.Encryption
+			if err := o.post(cmd, s3admin.EncryptionPath, choice, &e); err != nil {
+				return err
+			}
+			if !e.Changed {
+				return o.print(cmd, e, fmt.Sprintf("key %s is active already\n", e.ActiveKey))
+			}
+			return o.print(cmd, e, fmt.Sprintf(afterUse, e.ActiveKey))
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+const afterUse = `new objects and secrets are sealed with key %s
+  keep a copy of the key file outside the cluster: objects and backups are lost without it
+  to seal what is stored already: weedd s3 encryption reseal
+  secrets from before encryption stay readable in the masters' files and in older backups;
+  give each such key a new one: weedd s3 key set NAME --rotate
+`
