@@ -43,6 +43,11 @@ tls:
   # needs no restart.
   secretName: ""
 
+encryption:
+  # The name of a Secret with the entry s3-encryption.key, a key file. Keep a copy outside Kubernetes.
+  # "weedd s3 encryption use" then turns encryption at rest on. A key that you add needs no restart.
+  secretName: ""
+
 # An Ingress for S3. Its controller must pass on the Host header, and bodies of any size.
 ingress:
   enabled: false

@@ -56,5 +56,8 @@ grpc = 0
 
 [s3]
 secret_key_file = "/etc/weedd/s3-secret.key"
+{{- if .Values.encryption.secretName }}
+encryption_key = "/etc/weedd/s3-encryption.key"
+{{- end }}
 buckets = {{ .Values.buckets | default list | toJson }}
 {{- end -}}

@@ -144,6 +144,13 @@ spec:
                   items:
                     - {key: cluster-key, path: cluster.key}
                     - {key: secret-key, path: s3-secret.key}
+              {{- with .Values.encryption.secretName }}
+              - secret:
+                  name: {{ quote . }}
+                  optional: true # without it a pod still starts and votes, and the status says what it lacks
+                  items:
+                    - {key: s3-encryption.key, path: s3-encryption.key}
+              {{- end }}
               {{- with .Values.tls.secretName }}
               - secret:
                   name: {{ quote . }}
