@@ -14,6 +14,7 @@ import weedd_s3  # noqa: E402
 
 SECRET = "{{ 0123 }} $HOME"
 DECLARE = "Declare the keys and buckets"
+ADD_KEYS, USE_KEY = "Add the keys for encryption", "Seal new objects with the last key"
 
 
 class Playbooks(unittest.TestCase):
@@ -32,13 +33,30 @@ class Playbooks(unittest.TestCase):
         self.assertEqual(run.did("Wait until the master serves S3")[0]["url"], "http://10.0.0.3:9001/_health")
         self.assertEqual([task["name"] for task in run.tasks if SECRET in json.dumps(task)], [DECLARE])
         self.assertEqual(run.did(DECLARE)[0]["secrets"], [SECRET])
+        self.assertNotIn("encryption_key", run.did("Write the configuration")[0]["content"])
+        self.assertFalse(run.did(ADD_KEYS) or run.did(USE_KEY))
+
+    def test_keys_for_encryption_are_added_and_then_used(self):
+        keys = ["0a" * 32, "/" * 43 + "="]
+        pathlib.Path(self.on["weedd_key_file"]).with_name("s3-encryption.key").write_text("%s # 2029\n\n%s\r\n" % tuple(keys))
+        run = Run("-vv", "--diff", parts=["check", "node", "s3"], variables=self.on)
+        self.assertTrue(run.ok, run.output)
+        self.assertEqual([task["line"] for task in run.did(ADD_KEYS)], keys)
+        self.assertIn('\nencryption_key = "/etc/weedd/s3-encryption.key"\n', run.did("Write the configuration")[0]["content"])
+        self.assertEqual([task["name"] for task in run.tasks if task["name"] in (USE_KEY, DECLARE)], [USE_KEY, DECLARE])
+        self.assertFalse([key for key in keys if key in run.output])
+
+    def test_a_host_keeps_its_keys_for_encryption_if_the_inventory_has_none(self):
+        run = Run(parts=["check"], variables=self.on, results={"Inspect the host": {"stdout": "active\n1\nused\naddress \ns3-encryption.key"}})
+        self.assertIn("\nencryption_key = ", run.did("Write the configuration to check")[0]["content"], run.output)
 
     def test_a_run_without_all_masters_does_not_wait_for_it(self):
         run = Run(parts=["s3"], hosts="ab", variables=self.on)
         self.assertTrue(run.ok and not run.tasks, run.output)
 
     def test_mistakes_are_refused_before_any_host_is_touched(self):
-        for change, says in ({"weedd_s3": False}, "set weedd_s3 to true"), ({"weedd_s3_keys": [{"name": "other"}]}, "s3-other.key is missing"):
+        for change, says in [({"weedd_s3": False}, "set weedd_s3 to true"), ({"weedd_s3_keys": [{"name": "other"}]}, "s3-other.key is missing"),
+                             ({"weedd_s3_encryption_key": "a password"}, "must be a key")]:
             run = Run(parts=["check"], variables={**self.on, **change})
             self.assertFalse(run.ok or run.tasks)
             self.assertIn(says, run.output)

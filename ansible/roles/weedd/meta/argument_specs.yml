@@ -133,6 +133,13 @@ argument_specs:
           quota_objects:
             description: How many objects it may have. 0 is no limit. Without this the limit stays as it is.
             type: int
+      weedd_s3_encryption_key:
+        description:
+          - The keys for encryption at rest, one in each line. New objects are sealed with the last one.
+          - The default is the text of s3-encryption.key next to weedd_key_file, if that exists. No playbook makes a key.
+          - A key that a master has stays there, even if it is missing here.
+        type: str
+        no_log: true
       weedd_s3_abandon:
         description: Whether migrate_back.yml goes on although the objects of S3 are then out of reach.
         type: bool

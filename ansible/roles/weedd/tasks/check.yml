@@ -63,7 +63,7 @@
       echo "address $(sed -n 's/^address = "\(.*\)"$/\1/p' /etc/weedd/weedd.toml 2>/dev/null)"
       command -v nft && nft list table inet weedd >/dev/null 2>&1 && echo 'rules loaded'
       grep -qsx '\[s3\]' /etc/weedd/weedd.toml && systemctl --quiet is-active weedd.service && echo 'serves s3'
-      cd /etc/weedd 2>/dev/null && ls jwt-write.key jwt-read.key 2>/dev/null || true
+      cd /etc/weedd 2>/dev/null && ls jwt-write.key jwt-read.key s3-encryption.key 2>/dev/null || true
   register: weedd_host
   changed_when: false
   check_mode: false

@@ -14,6 +14,21 @@
   register: weedd_key
   when: not (ansible_check_mode and weedd_key_made | default(false))
 
+# Lines are only added, because a key that the inventory lacks may be needed, and have no other copy. weedd reads
+# this file itself, so a new key needs no restart.
+- name: Add the keys for encryption
+  ansible.builtin.lineinfile:
+    path: /etc/weedd/s3-encryption.key
+    line: "{{ item }}"
+    create: true
+    owner: root
+    group: weedd
+    mode: "0640"
+  loop: "{{ weedd_encryption_keys }}"
+  no_log: true
+  diff: false
+  when: weedd_s3 | bool and 'master' in weedd_roles and not (ansible_check_mode and weedd_install)
+
 - name: Install the certificates of weedd_tls
   ansible.builtin.include_tasks: tls.yml
   when: weedd_tls | bool
@@ -92,6 +107,7 @@
 - name: Read when weedd started and when its files changed # noqa: command-instead-of-module
   ansible.builtin.shell:
     cmd: |
+      GLOBIGNORE=/etc/weedd/s3-encryption.key
       systemctl show --timestamp=unix --property ActiveState,ExecMainStartTimestamp weedd.service
       stat --format 'changed=%Z' /usr/bin/weedd /usr/lib/systemd/system/weedd.service{,.d/10-common.conf} \
         /etc/systemd/system/weedd.service.d/*.conf /etc/weedd/weedd.toml /etc/weedd/*.key 2>/dev/null || true

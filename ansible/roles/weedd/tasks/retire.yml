@@ -16,7 +16,8 @@
   ansible.builtin.file:
     path: /etc/weedd/{{ item }}
     state: absent
-  loop: "{{ ['cluster.key', 'tls'] + weedd_token_keys | map('basename') }}"
+  loop: "{{ ['cluster.key', 'tls'] + weedd_token_keys | map('basename')
+    + (['s3-encryption.key'] if weedd_encryption_keys else []) }}"
 
 - name: Remove the firewall rules
   ansible.builtin.include_tasks: firewall_off.yml

@@ -9,6 +9,20 @@
   when: not weedd_s3_due | bool
   run_once: true
 
+# It comes before the keys, so that their secrets are sealed. The exit code is 2 while S3 is not served yet.
+- name: Seal new objects with the last key
+  ansible.builtin.command:
+    argv: [weedd, s3, encryption, use, --json, --master, "{{ weedd_here }}"]
+  environment: "{{ weedd_here_env }}"
+  register: weedd_sealing
+  until: weedd_sealing.rc != 2
+  retries: "{{ weedd_tries }}"
+  delay: 1
+  changed_when: (weedd_sealing.stdout | default('{}', true) | from_json).changed | default(false)
+  when:
+    - weedd_s3_due | bool and weedd_encryption_keys | length > 0 and not ansible_check_mode
+    - inventory_hostname == weedd_master_hosts | first
+
 - name: Wait until the master serves S3
   ansible.builtin.uri:
     url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ weedd_s3_port }}/_health"

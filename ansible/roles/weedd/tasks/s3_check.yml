@@ -18,3 +18,10 @@
     quiet: true
   loop: "{{ weedd_s3_secret_files }}"
   run_once: true
+
+- name: Check the keys for encryption
+  ansible.builtin.assert:
+    that: weedd_encryption_keys | reject('match', '([0-9a-fA-F]{64}|[A-Za-z0-9+/]{43}=)$') | list | length == 0
+    fail_msg: >-
+      Each line of s3-encryption.key, or of weedd_s3_encryption_key, must be a key as "openssl rand -hex 32" prints it.
+    quiet: true

@@ -62,6 +62,11 @@ weedd_all_settings: "{{ weedd_settings
 
 # The files on the controller with the secrets of weedd_s3_keys, in the same order.
 weedd_s3_secret_files: "{{ weedd_s3_keys | secret_files(weedd_key_file | dirname) }}"
+# The keys for encryption at rest. Those that a host already has stay in effect without any here (after check.yml).
+weedd_encryption_keys: "{{ (weedd_s3_encryption_key | string).splitlines() | map('regex_replace', '#.*', '')
+  | map('trim') | select | list }}"
+weedd_encrypts: "{{ weedd_encryption_keys | length > 0
+  or 's3-encryption.key' in weedd_host.stdout_lines | default([]) }}"
 # Whether S3 must be served at the end of this run (after check.yml).
 weedd_s3_due: "{{ weedd_whole | bool and weedd_master_hosts | reject('in', ansible_play_hosts) | length == 0
   and (not ansible_check_mode or weedd_master_hosts | map('extract', hostvars, 'weedd_host')
