@@ -24,7 +24,7 @@ func (k key) decode(v any) (any, error) {
 	text, ok := v.(string)
 	if !ok {
 		switch k.field(new(Config)).(type) {
-		case *string, *[]string, *cluster.Role, *[]Disk:
+		case *string, *[]string, *cluster.Role, *[]Disk, *[]Issuer:
 			return nil, fmt.Errorf("%s is not a string; write it in quotes, as in %s", formatValue(v), k.example())
 		}
 		text = formatValue(v)
@@ -39,7 +39,7 @@ func (k key) decode(v any) (any, error) {
 func (k key) decodeText(text, shown string) (any, error) {
 	value, err := k.read(text)
 	switch value.(type) {
-	case []string, cluster.Role, []Disk: // their errors already name the bad word
+	case []string, cluster.Role, []Disk, []Issuer: // their errors already name the bad word
 		return value, err
 	}
 	if err != nil {
@@ -51,7 +51,7 @@ func (k key) decodeText(text, shown string) (any, error) {
 // decodeList is decode for a list, whose items must be strings.
 func (k key) decodeList(list []any) (any, error) {
 	switch k.field(new(Config)).(type) {
-	case *[]string, *cluster.Role:
+	case *[]string, *cluster.Role, *[]Issuer:
 	case *[]Disk:
 		if slices.ContainsFunc(list, func(v any) bool { _, ok := v.(string); return !ok }) || len(list) == 0 {
 			return nil, errDisks
@@ -79,6 +79,8 @@ func (k key) read(s string) (any, error) {
 		return k.choose(s), nil
 	case *[]Disk:
 		return parseDisks(s)
+	case *[]Issuer:
+		return parseIssuers(s)
 	}
 	s = cleanText(s)
 	switch k.field(new(Config)).(type) {

@@ -306,7 +306,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 				"weedd.toml:3: log: is a section; write [log] and its keys below",
 				"weedd.toml:4: master: is a section, not a list; write [master]",
 				"weedd.toml:7: volume.http: is a key, not a section; write http = … below [volume]",
-				"weedd.toml:9: disks: unknown list; the only list of tables is [[volume.disks]]",
+				"weedd.toml:9: disks: unknown list; the lists of tables are [[volume.disks]] and [[s3.issuers]]",
 			},
 		},
 		"a syntax error is reported alone": {
@@ -447,6 +447,8 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 
 		"s3.http": {"9100", Listen{"", 9100}}, "s3.domains": {"a.example,b", []string{"a.example", "b"}}, "s3.garbage_after": {"1h", time.Hour},
 		"s3.website": {"9080", Listen{"", 9080}}, "s3.website_url": {"https://sites.example", "https://sites.example"},
+		"s3.issuers": {`[{ url = "https://a.example", name = "A, B" }]`, []Issuer{{URL: "https://a.example", Name: "A, B"}}},
+
 		"s3.signature_v2": {"false", false}, "name": {"n1", "n1"}, "access.s3_only": {"true", true},
 		"s3.access_key": {"app", "app"}, "s3.encryption_key": {"/k", "/k"}, "s3.secret_key_file": {"/k", "/k"}, "s3.buckets": {"aaa,bbb:download", []string{"aaa", "bbb:download"}},
 	}

@@ -33,6 +33,7 @@ type S3 struct {
 	Buckets       []string      `mapstructure:"buckets"`         // are created once
 	SignatureV2   bool          `mapstructure:"signature_v2"`    // accept signatures of version 2
 	EncryptionKey string        `mapstructure:"encryption_key"`  // a file with the keys that seal objects; "" for none
+	Issuers       []Issuer      `mapstructure:"issuers"`         // whose tokens can get sessions
 
 	SecretKey Secret   `mapstructure:"-"` // from a variable, in place of SecretKeyFile; see ReadSecret
 	Ignored   []string `mapstructure:"-"` // the names of MinIO's variables that are set in vain
@@ -83,6 +84,7 @@ func isOriginByName(text string) bool {
 
 func (c *check) s3() {
 	c.declaration()
+	c.issuers()
 	if text := c.S3.PublicURL; text != "" && !isOrigin(text) {
 		c.complain("s3.public_url", "%q is not an address of S3; write it with a scheme and without a path, as in https://s3.example.org", shorten(text))
 	}

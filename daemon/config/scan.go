@@ -183,6 +183,8 @@ func (s *scan) table(path []string, line int) func([]string, int, *unstable.Node
 			return s.ignore
 		}
 		return s.disk(path, line)
+	case name == issuersKey: // and a single issuer
+		return s.issuer(path, line)
 	}
 	if _, ok := findKey(name); ok {
 		s.complain(line, name, "is a key, not a section; write %s = … below [%s]", path[len(path)-1], strings.Join(path[:len(path)-1], "."))
@@ -218,11 +220,13 @@ func (s *scan) arrayTable(path []string, line int) func([]string, int, *unstable
 			return s.ignore
 		}
 		return s.disk(path, line)
+	case name == issuersKey:
+		return s.issuer(path, line)
 	case isSection(name):
 		s.complain(line, name, "is a section, not a list; write [%s]", name)
 		return s.redirectSection(name, path, line)
 	}
-	s.complain(line, name, "unknown list%s", cmp.Or(didYouMean(name, []string{disksKey}), "; the only list of tables is [["+disksKey+"]]"))
+	s.complain(line, name, "unknown list%s", cmp.Or(didYouMean(name, []string{disksKey, issuersKey}), "; the lists of tables are [["+disksKey+"]] and [["+issuersKey+"]]"))
 	return s.ignore
 }
 
@@ -249,6 +253,10 @@ func (s *scan) putKnown(k key, line int, v *unstable.Node) {
 	}
 	if k.name == disksKey && isListOfTables(v) {
 		s.putDisks(v)
+		return
+	}
+	if k.name == issuersKey && isListOfTables(v) {
+		s.putIssuers(line, v)
 		return
 	}
 	s.set(k, line, literal(v))

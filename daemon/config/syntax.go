@@ -78,6 +78,9 @@ func (s *scan) explainSyntax(text string) (name, hint string) {
 	if name == disksKey && strings.Contains(value, "{") {
 		return name, errDisks.Error()
 	}
+	if name == issuersKey {
+		return name, `write a list of tables, each on one line, as in [{ url = "https://id.example.org" }]`
+	}
 	corrected, err := correctValue(name, value)
 	if err != nil {
 		return name, err.Error()

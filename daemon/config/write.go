@@ -156,6 +156,8 @@ func literalOf(v any) string {
 			words[i] = d.String()
 		}
 		return list(words)
+	case []Issuer:
+		return formatIssuers(v)
 	case string:
 		return quote(v)
 	case fmt.Stringer: // Size, Placement

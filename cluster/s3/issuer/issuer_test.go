@@ -1,0 +1,229 @@
+package issuer_test
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/issuer"
+	"weedd/cluster/s3/issuer/issuertest"
+	"weedd/volume/base/vnet/faultnet"
+)
+
+// lab is a provider on a network in memory, and a master's view of it.
+type lab struct {
+	t        *testing.T
+	provider *issuertest.Provider
+	set      *issuer.Set
+	log      strings.Builder
+
+	requests atomic.Int64
+	fault    atomic.Pointer[http.HandlerFunc] // answers in place of the provider
+}
+
+func inLab(t *testing.T, test func(*lab)) {
+	synctest.Test(t, func(t *testing.T) {
+		const address = "127.0.0.1:80"
+		l := &lab{t: t, provider: issuertest.New("http://127.0.0.1")}
+		host := faultnet.New(1).Host(netip.MustParseAddr("10.0.0.1"))
+		listener, err := host.Listen("10.0.0.1:80", net.KeepAliveConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			l.requests.Add(1)
+			if fault := l.fault.Load(); fault != nil {
+				(*fault)(w, r)
+				return
+			}
+			l.provider.ServeHTTP(w, r)
+		})}
+		go server.Serve(listener)
+		defer server.Close()
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr != address {
+				t.Errorf("%s was dialed", addr)
+			}
+			return host.DialContext(ctx, network, listener.Addr().String())
+		}
+		l.set = issuer.NewSet(issuer.Options{Issuers: []issuer.Config{{URL: l.provider.URL}}, Now: time.Now, Dial: dial, Log: slog.New(slog.NewTextHandler(&l.log, nil))})
+		test(l)
+	})
+}
+
+// expect verifies a token, and wants the code; "" stands for success.
+func (l *lab) expect(token string, code s3error.Code, text string) {
+	l.t.Helper()
+	_, err := l.set.Verify(l.t.Context(), token)
+	if got := fmt.Sprint(err); s3error.CodeOf(err) != code || code == "" && err != nil || !strings.Contains(got, text) || strings.Contains(got, token) {
+		l.t.Errorf("got %q (%v), want %q with %q", s3error.CodeOf(err), err, code, text)
+	}
+}
+
+func (l *lab) token() string { return l.provider.Token("ci", nil) }
+
+// withHeader returns the claims of a token under another header, signed with HS256 if there is a secret.
+func withHeader(token, header, secret string) string {
+	text := base64.RawURLEncoding.EncodeToString([]byte(header)) + "." + strings.Split(token, ".")[1]
+	if secret == "" {
+		return text + "."
+	}
+	mac := hmac.New(sha256.New, []byte(secret))
+	mac.Write([]byte(text))
+	return text + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
+}
+
+func TestOnlyATokenThatItsIssuerHasSignedForNowIsValid(t *testing.T) {
+	inLab(t, func(l *lab) {
+		with := func(name string, value any) string { return l.provider.Token("ci", issuertest.Claims{name: value}) }
+		in := func(d time.Duration) int64 { return time.Now().Add(d).Unix() }
+		const invalid = s3error.InvalidIdentityToken
+		l.expect(with("iss", "http://127.0.0.1:81"), invalid, "not in s3.issuers")
+		l.expect(with("iss", l.provider.URL+"/"), invalid, "not in s3.issuers")
+		l.expect(with("nbf", in(6*time.Minute)), invalid, "it begins at")
+		l.expect(with("iat", in(6*time.Minute)), invalid, "it begins at")
+		l.expect(with("exp", nil), invalid, "needs the claim exp")
+		l.expect(with("sub", nil), invalid, "a claim sub")
+		l.expect(with("padding", strings.Repeat("x", issuer.MaxTokenSize)), invalid, "more than 20000")
+		l.expect(withHeader(l.token(), `{"alg":"none"}`, ""), invalid, "no JWT that is signed")
+		l.expect(withHeader(l.token(), `{"alg":"HS256"}`, "the public key"), invalid, "no JWT that is signed")
+		if n := l.requests.Load(); n != 0 {
+			t.Errorf("these tokens have caused %d requests", n)
+		}
+
+		l.expect(l.token(), "", "")
+		l.expect(with("nbf", in(4*time.Minute)), "", "")
+		l.expect(with("exp", in(-time.Second)), s3error.ExpiredTokenException, "has expired at")
+		l.expect(issuertest.New(l.provider.URL).Token("ci", nil), invalid, "none of the keys")
+		l.expect(withHeader(l.token(), `{"alg":"ES256","jku":"http://127.0.0.1:81/keys"}`, "x"), invalid, "none of the keys")
+		theirs, ours := strings.Split(l.provider.Token("admin", nil), "."), strings.Split(l.token(), ".")
+		l.expect(ours[0]+"."+theirs[1]+"."+ours[2], invalid, "none of the keys")
+	})
+}
+
+func TestClaimsAreReadAsTexts(t *testing.T) {
+	inLab(t, func(l *lab) {
+		id, err := l.set.Verify(t.Context(), l.provider.Token("ci", issuertest.Claims{
+			"exp": 4102444800, "aud": []string{"a", "b"}, "realm": map[string]any{"roles": []string{"staff"}}, "repository_id": 123456789012,
+			"email": "boss@example.org", "email_verified": false,
+		}))
+		want := map[string][]string{
+			"iss": {l.provider.URL}, "sub": {"ci"}, "exp": {"4102444800"}, "aud": {"a", "b"}, "realm.roles": {"staff"},
+			"repository_id": {"123456789012"}, "email_verified": {"false"},
+		}
+		if err != nil || !reflect.DeepEqual(id.Claims, want) {
+			t.Errorf("got %v, %v", id, err)
+		}
+	})
+}
+
+func TestForgedTokensCauseOneFetchInTenSeconds(t *testing.T) {
+	inLab(t, func(l *lab) {
+		forged := issuertest.New(l.provider.URL).Token("ci", nil)
+		for range 30 {
+			var all sync.WaitGroup
+			for range 3 {
+				all.Go(func() { l.expect(forged, s3error.InvalidIdentityToken, "") })
+			}
+			all.Wait()
+			time.Sleep(time.Second)
+		}
+		if n := l.requests.Load(); n != 3*2 { // a fetch is the discovery and the keys
+			t.Errorf("%d requests in 30 s", n)
+		}
+	})
+}
+
+func TestChangedKeysAreLearnedAndWithdrawnOnesForgotten(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.expect(l.token(), "", "")
+		time.Sleep(10 * time.Second)
+		l.provider.Rotate()
+		second := l.token()
+		l.expect(second, "", "")
+
+		l.provider.Rotate()
+		time.Sleep(15 * time.Minute)
+		l.expect(second, s3error.InvalidIdentityToken, "none of the keys")
+	})
+}
+
+func TestKnownKeysServeForADayWhileTheProviderFails(t *testing.T) {
+	for name, fault := range map[string]http.HandlerFunc{
+		"503 Service Unavailable": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
+		"discovery: Get":          func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+		"too large":               func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 1<<20+1)) },
+		"302 Found": func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, "http://127.0.0.1:81", http.StatusFound)
+		},
+		"without TLS": func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `{"issuer": "http://127.0.0.1", "jwks_uri": "http://keys.example.org"}`)
+		},
+	} {
+		inLab(t, func(l *lab) {
+			l.expect(l.token(), "", "")
+			l.fault.Store(&fault)
+			time.Sleep(23 * time.Hour)
+			began := time.Now()
+			l.expect(l.token(), "", "")
+			l.expect(l.token(), "", "")
+			if waited := time.Since(began); waited > 5*time.Second {
+				t.Errorf("%s: waited %v", name, waited)
+			}
+			time.Sleep(time.Hour)
+			l.expect(l.token(), s3error.IDPCommunicationError, name)
+			if n := strings.Count(l.log.String(), "cannot fetch"); n != 1 {
+				t.Errorf("%s: %d warnings", name, n)
+			}
+			l.fault.Store(nil)
+			time.Sleep(10 * time.Second)
+			l.expect(l.token(), "", "")
+		})
+	}
+}
+
+// Kubernetes has an authority of its own, wants a token, and names an issuer that only its pods reach.
+func TestKeysAreFetchedWithAnAuthorityAndAToken(t *testing.T) {
+	provider := issuertest.New("https://kubernetes.invalid")
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer hush" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		provider.ServeHTTP(w, r)
+	}))
+	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	server.StartTLS()
+	defer server.Close()
+	ca, token := filepath.Join(t.TempDir(), "ca"), filepath.Join(t.TempDir(), "token")
+	for path, text := range map[string][]byte{ca: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), token: []byte("\ufeffhush\r\n")} {
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for want, c := range map[string]issuer.Config{"<nil>": {CA: ca, TokenFile: token}, "403 Forbidden": {CA: ca}, "unknown authority": {TokenFile: token}} {
+		c.URL, c.KeysURL = provider.URL, server.URL+"/keys"
+		set := issuer.NewSet(issuer.Options{Issuers: []issuer.Config{c}, Now: time.Now, Dial: new(net.Dialer).DialContext, Log: slog.New(slog.DiscardHandler)})
+		if _, err := set.Verify(t.Context(), provider.Token("ci", nil)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
