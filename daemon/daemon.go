@@ -34,6 +34,7 @@ import (
 	"weedd/cluster/clock"
 	"weedd/cluster/gossip"
 	"weedd/cluster/masterpeer"
+	"weedd/cluster/s3/issuer"
 	"weedd/daemon/certs"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
@@ -113,6 +114,7 @@ type Daemon struct {
 	master  *masterRole // nil without the role
 	volume  *volumeRole // nil without the role
 	s3      *s3Port     // nil without the section
+	issuers *issuer.Set // nil without the master role
 
 	stopLimit atomic.Int64       // Limits.Stop in effect, in nanoseconds
 	uploads   *membudget.Uploads // shared memory budget of all uploads

@@ -13,12 +13,14 @@ import (
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/issuer"
 	"weedd/cluster/s3/keyring"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/front"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/namesrole"
 	"weedd/volume"
+	"weedd/volume/base/vnet"
 )
 
 // masterRole is the master role of one daemon, with its ports.
@@ -64,6 +66,7 @@ func (d *Daemon) openMaster() (err error) {
 func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m := d.master
 	m.keys = keyring.Open(d.cfg.S3.EncryptionKey, d.log)
+	d.issuers = issuer.NewSet(issuer.Options{Issuers: d.cfg.S3.Issuers, Now: d.access.Now, Dial: vnet.DialFunc(d.opts.Net), Log: d.log})
 	d.startAudit()
 	d.startNames()
 	nodes := d.newBulkNodes()
@@ -82,6 +85,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	s.S3 = append(s.S3, routes...)
 	s.S3 = append(s.S3, s3admin.ListRoute(store), s3admin.RewindRoute(store, func() blobs.Store { return m.restored }, d.clock.Now))
 	s.S3 = append(s.S3, s3admin.EncryptionRoutes(store, m.names)...)
+	s.S3 = append(s.S3, s3admin.ExplainTokenRoute(store, d.issuers))
 	s.Browser = d.newFileBrowser()
 	m.http = d.newHTTPServer(d.guard(d.catchUp.Before(m.Start(s)), masterGate), false)
 	m.restored = d.newBlobStore(m.names.StoreID)

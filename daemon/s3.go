@@ -65,7 +65,7 @@ func (d *Daemon) startS3() {
 	p.gateway = s3.New(s3.Options{
 		Names: p.names, Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
 		PublicURL: d.cfg.S3.PublicURL, Stopping: d.stopping, History: d.history, Audit: d.master.audit, Log: d.log,
-		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads},
+		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads}, Issuers: d.issuers,
 
 		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2, CheckKeys: names.CheckKeys,
 	})

@@ -20,6 +20,7 @@ import (
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/names/namestest"
+	"weedd/cluster/s3/issuer"
 	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/s3/s3backup"
 	"weedd/volume"
@@ -128,7 +129,7 @@ func newWalk(t *testing.T) *walk {
 func s3Routes() []s3admin.Route {
 	store := namestest.New()
 	backups := new(s3backup.Server).Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)})
-	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.ListRoute(store), s3admin.CheckRoute(store, nil), s3admin.LifecycleRoute(store, time.Now), s3admin.ResetTimeRoute(store)}, backups)
+	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.ListRoute(store), s3admin.ExplainTokenRoute(store, &issuer.Set{}), s3admin.CheckRoute(store, nil), s3admin.LifecycleRoute(store, time.Now), s3admin.ResetTimeRoute(store)}, backups)
 }
 
 type scrubber struct{}

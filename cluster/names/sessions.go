@@ -21,7 +21,7 @@ type Session struct {
 // TrustRule says whose tokens of OpenID Connect get a session of a key.
 type TrustRule struct {
 	Issuer, Audience string
-	Claims           []Pair // the token must have each; a value that ends with * is a prefix
+	Claims           []Pair // the token must have each; a subject that ends with * is a prefix
 	ID               uint64 // Apply draws it, so a rule that is removed and added again has another
 }
 

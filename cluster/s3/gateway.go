@@ -18,9 +18,11 @@ import (
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/issuer"
 	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
+	"weedd/cluster/s3/sts"
 	"weedd/volume/base/membudget"
 	"weedd/volume/web"
 	"weedd/volume/web/access"
@@ -34,6 +36,7 @@ type Options struct {
 	Domains   []string // a host BUCKET.DOMAIN names a bucket
 	PublicURL string   // where clients reach S3; may be ""
 	Websites  Websites
+	Issuers   *issuer.Set  // nil for none
 	Access    access.Rules // for its lists of addresses, and its clock
 	// AuthorityKey is the configuration key that makes clients need a certificate; "" if they need none.
 	AuthorityKey string
@@ -54,6 +57,7 @@ type Gateway struct {
 	router  *router
 	keys    *keyCache
 	signing signature.SigningKeys
+	sts     sts.Service
 	pauses  pauses
 	memory  *membudget.Gate
 	frame   web.Frame
@@ -71,6 +75,7 @@ func New(o Options) *Gateway {
 		domains: newDomains(o.Domains),
 		router:  newRouter(operations(store, o.Blobs, o.Pictures)),
 		keys:    newKeyCache(store),
+		sts:     sts.Service{Names: store, Issuers: cmp.Or(o.Issuers, &issuer.Set{}), Now: o.Access.Now},
 		memory:  membudget.NewGate(0, 0, nil),
 		frame:   web.Frame{Log: o.Log, History: o.History, Metrics: web.NewMetrics("s3", web.Read, web.Write, web.Delete)},
 		metrics: newMetrics(),
@@ -108,6 +113,10 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 		return
 	}
 	continueEmptyBody(rw, hr)
+	if at.bucket == "" && sts.IsCall(hr) {
+		g.run(newResponse(hr.Context(), rw), hr, at, g.serveSTS, sendSTSError)
+		return
+	}
 	g.run(newResponse(hr.Context(), rw), hr, at, g.serve, sendError)
 }
 
@@ -120,6 +129,7 @@ func (g *Gateway) run(w *response, hr *http.Request, at address, serve func(*res
 		w.failure = string(refusal.Code)
 		return refusal
 	}
+	r.Authenticate = func(claim *signature.Claim) error { return g.authenticateLate(w, r, claim) }
 	began := time.Now()
 	defer g.metrics.count(w, r, began)
 	defer g.audit(w, r, began)
@@ -150,11 +160,27 @@ func (g *Gateway) noteError(w *response, r *s3request.Request, err error) {
 
 // checkPause refuses a request whose key is paused for exceeding its request limit. It checks the
 // signature against the cached secret, so it needs no call to the leader.
-func (g *Gateway) checkPause(w *response, r *s3request.Request, accessKey string, verify func(string) error) error {
-	w.claimedKey = accessKey
-	if refusal := g.pauses.refusal(accessKey); refusal != nil && g.keys.authenticateHere(r, accessKey, verify) {
+func (g *Gateway) checkPause(w *response, r *s3request.Request, who claimant) error {
+	w.claimedKey = who.accessKey()
+	if refusal := g.pauses.refusal(w.claimedKey); refusal != nil && g.keys.authenticateHere(r, who) {
 		return refusal
 	}
+	return nil
+}
+
+// authenticateLate is Request.Authenticate. The body cannot be read twice, so it never relies on the cache.
+func (g *Gateway) authenticateLate(w *response, r *s3request.Request, claim *signature.Claim) error {
+	who, err := newClaimant(claim, r.Now())
+	if err != nil {
+		return err
+	}
+	if err := g.checkPause(w, r, who); err != nil {
+		return err
+	}
+	if err := g.keys.authenticateAtLeader(r, who); err != nil {
+		return err
+	}
+	r.ChargeCaller()
 	return nil
 }
 
@@ -186,8 +212,12 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	if err := g.admit(w, r.HTTP); err != nil {
 		return err
 	}
+	who, err := newClaimant(r.Claim, r.Now())
+	if err != nil {
+		return cmp.Or(allowOrigin(w, r, g.names), err) // a page must learn that its session has expired
+	}
 	// The pause comes before the CORS rules, because reading those is a call to the leader.
-	if err := g.checkPause(w, r, r.Claim.AccessKey, r.Claim.Verify); err != nil {
+	if err := g.checkPause(w, r, who); err != nil {
 		return err
 	}
 	if err := allowOrigin(w, r, g.names); err != nil {
@@ -199,7 +229,7 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	if op.name == "HeadBucket" && r.Claim.AccessKey != "" {
 		g.opts.Websites.announce(w.Header(), r.Bucket)
 	}
-	if err := g.runAsCaller(w, r, op); err != nil {
+	if err := g.runAsCaller(w, r, op, who); err != nil {
 		return err
 	}
 	g.warnOfOrigins(r, w.calls.corsRules)
@@ -254,21 +284,9 @@ func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address)
 // runAsCaller verifies the signature of r, and calls the operation's handler. The secret may come from this gateway's
 // cache. If the leader then says that the key has changed, the cached key is dropped. A request that can still be
 // repeated then runs once more, with the leader's secret.
-func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route) error {
-	// Only the handler of a form upload calls r.Authenticate, once it has read the signature from the body. The
-	// body cannot be read twice, so a form never relies on the cache.
-	r.Authenticate = func(accessKey string, verify func(string) error) error {
-		if err := g.checkPause(w, r, accessKey, verify); err != nil {
-			return err
-		}
-		if err := g.keys.authenticateAtLeader(r, accessKey, verify); err != nil {
-			return err
-		}
-		r.ChargeCaller()
-		return nil
-	}
-	run := func(authenticate func(*s3request.Request, string, func(string) error) error) error {
-		if err := authenticate(r, r.Claim.AccessKey, r.Claim.Verify); err != nil {
+func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route, who claimant) error {
+	run := func(authenticate func(*s3request.Request, claimant) error) error {
+		if err := authenticate(r, who); err != nil {
 			return err
 		}
 		r.ChargeCaller()

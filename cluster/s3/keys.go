@@ -23,23 +23,19 @@ func newKeyCache(store names.Store) *keyCache {
 	return &keyCache{names: store, keys: map[string]*names.Key{}}
 }
 
-// authenticate sets the caller of r if verify accepts the secret of accessKey. An empty access key leaves r anonymous.
-// It tries the cached secret first, but that may be stale, so only the leader's secret can refuse a signature.
-func (c *keyCache) authenticate(r *s3request.Request, accessKey string, verify func(secret string) error) error {
-	if c.authenticateHere(r, accessKey, verify) {
+// authenticate makes who the caller of r, if its signature is right. It tries the cached secret first, but that may
+// be stale, so only the leader's secret can refuse a signature.
+func (c *keyCache) authenticate(r *s3request.Request, who claimant) error {
+	if c.authenticateHere(r, who) {
 		return nil
 	}
-	return c.authenticateAtLeader(r, accessKey, verify)
+	return c.authenticateAtLeader(r, who)
 }
 
-// authenticateHere sets the caller of r if verify accepts the cached secret, and reports whether it has.
-func (c *keyCache) authenticateHere(r *s3request.Request, accessKey string, verify func(secret string) error) bool {
-	key := c.cached(accessKey)
-	if key == nil || verify(key.Secret) != nil {
-		return false
-	}
-	setCaller(r, key)
-	return true
+// authenticateHere makes who the caller of r if the cached secret fits, and reports whether it has.
+func (c *keyCache) authenticateHere(r *s3request.Request, who claimant) bool {
+	key := c.cached(who.accessKey())
+	return key != nil && who.prove(r, key) == nil
 }
 
 func (c *keyCache) cached(accessKey string) *names.Key {
@@ -48,9 +44,10 @@ func (c *keyCache) cached(accessKey string) *names.Key {
 	return c.keys[accessKey]
 }
 
-// authenticateAtLeader fetches the secret of accessKey from the leader, caches it, and sets the caller
-// of r if verify accepts it. An empty access key leaves r anonymous.
-func (c *keyCache) authenticateAtLeader(r *s3request.Request, accessKey string, verify func(secret string) error) error {
+// authenticateAtLeader fetches the key of who from the leader, caches it, and makes who the caller of r if
+// its secret fits. An anonymous claimant leaves r as it is.
+func (c *keyCache) authenticateAtLeader(r *s3request.Request, who claimant) error {
+	accessKey := who.accessKey()
 	if accessKey == "" {
 		return nil
 	}
@@ -59,15 +56,7 @@ func (c *keyCache) authenticateAtLeader(r *s3request.Request, accessKey string, 
 		return err
 	}
 	c.remember(answer.Key)
-	if err := verify(answer.Key.Secret); err != nil {
-		return err
-	}
-	setCaller(r, answer.Key)
-	return nil
-}
-
-func setCaller(r *s3request.Request, key *names.Key) {
-	r.Caller.AccessKey, r.Caller.Serial, r.CallerName = key.AccessKey, key.Serial, key.Name
+	return who.prove(r, answer.Key)
 }
 
 // remember caches a key. If the cache is full, it drops another key at random.

@@ -23,13 +23,16 @@ const (
 )
 
 // Line is one line of the log. daemon/docs/reference/S3.md describes its fields, which programs read.
-// None of them may get a secret, an access key, a signature or a query.
+// None of them may get a secret, an access key, a token, a signature or a query.
 type Line struct {
 	Time        time.Time `json:"time"` // Add sets it
 	RequestID   string    `json:"request_id,omitempty"`
 	Actor       Actor     `json:"actor"`
 	KeyName     string    `json:"key_name,omitempty"`
 	ClaimedName string    `json:"claimed_key_name,omitempty"`
+	Session     string    `json:"session,omitempty"`
+	Issuer      string    `json:"issuer,omitempty"`
+	Subject     string    `json:"subject,omitempty"`
 	Address     string    `json:"address,omitempty"`
 	Operation   string    `json:"operation"`
 	Bucket      string    `json:"bucket,omitempty"`

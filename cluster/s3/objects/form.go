@@ -17,7 +17,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	form.Claim.OnlyVersion4 = r.Claim.OnlyVersion4
-	if err := r.Authenticate(form.Claim.AccessKey, form.Claim.Verify); err != nil {
+	if err := r.Authenticate(form.Claim); err != nil {
 		return err
 	}
 	body, err := form.Open(r.Now())

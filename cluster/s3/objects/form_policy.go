@@ -13,6 +13,7 @@ import (
 
 	"weedd/cluster/names/checksum"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/signature"
 )
 
 // formPolicy is what the signer of a form allows.
@@ -122,7 +123,11 @@ func (p *formPolicy) check(fields http.Header, now time.Time) error {
 	}
 	covered := map[string]bool{}
 	for _, c := range p.conditions {
-		if value := fields.Get(c.field); !c.allows(value) {
+		switch value := fields.Get(c.field); {
+		case c.allows(value):
+		case c.field == signature.TokenHeader: // no error quotes a token
+			return deniedByForm("its condition for the session token does not hold")
+		default:
 			return deniedByForm("the condition [%q, %.64q, %.200q] does not hold for %.200q", c.operator, "$"+strings.ToLower(c.field), c.value, value)
 		}
 		covered[c.field] = true

@@ -109,7 +109,6 @@ func TestThePolicyDecidesInBothVersions(t *testing.T) {
 		"unknown operator":          {conditions: `, ["ends-with", "$key", "a"]`, code: s3error.InvalidPolicyDocument},
 		"right checksum":            {fields: []string{"x-amz-checksum-crc32", "rfPzYw=="}},
 		"wrong checksum":            {fields: []string{"x-amz-checksum-crc32", "AAAAAA=="}, code: s3error.BadDigest},
-		"session token":             {fields: []string{"x-amz-security-token", "t"}, code: s3error.InvalidToken},
 	} {
 		for _, signature := range [][]string{signed2(document(c.conditions)), signed4(c.conditions)} {
 			form, file, err := upload(encode(slices.Concat(signature, c.fields, []string{"key", cmp.Or(c.key, "up/a"), "file", "data", "submit", "Send"})...))

@@ -25,6 +25,7 @@ type Key struct {
 	BucketLimit   int              `json:"bucket_limit"`  // 0 for none
 	AllBuckets    Right            `json:"all_buckets"`   // the least right that it has on each bucket
 	Disabled      bool             `json:"disabled"`
+	Trust         []TrustRule      `json:"trust,omitempty"`
 }
 
 // keyOf returns k without its rights on single buckets.
@@ -32,6 +33,7 @@ func keyOf(k *names.Key) Key {
 	return Key{
 		Name: k.Name, AccessKey: k.AccessKey, CreateBuckets: k.MayCreate, Rights: map[string]Right{}, Created: k.Created.UTC(),
 		RequestLimit: k.RequestLimit, BucketLimit: k.BucketLimit, AllBuckets: rights[k.AllBuckets], Disabled: k.Disabled,
+		Trust: rulesOf(k.Trust),
 	}
 }
 
@@ -53,13 +55,19 @@ type KeyChange struct {
 	BucketLimit   *int             `json:"bucket_limit,omitempty"`   // 0 for none
 	AllBuckets    Right            `json:"all_buckets,omitempty"`
 	Disabled      *bool            `json:"disabled,omitempty"`
+	Trust         []TrustRule      `json:"trust,omitempty"`   // are added to its rules
+	Untrust       []TrustRule      `json:"untrust,omitempty"` // are removed from them
 }
 
 // appliedTo returns old with the settings that c names. Its access key and its secret are those of c.
 func (c KeyChange) appliedTo(old Key) (names.Key, error) {
 	all, err := cmp.Or(c.AllBuckets, old.AllBuckets, None).parse()
+	if err != nil {
+		return names.Key{}, err
+	}
+	trust, err := c.changedRules(old.Trust)
 	return names.Key{
-		Name: c.Name, AccessKey: c.AccessKey, Secret: c.Secret, AllBuckets: all,
+		Name: c.Name, AccessKey: c.AccessKey, Secret: c.Secret, AllBuckets: all, Trust: trust,
 		MayCreate:    *cmp.Or(c.CreateBuckets, &old.CreateBuckets),
 		RequestLimit: *cmp.Or(c.RequestLimit, &old.RequestLimit),
 		BucketLimit:  *cmp.Or(c.BucketLimit, &old.BucketLimit),
@@ -203,7 +211,7 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 
 func hasSameSettings(a, b *names.Key) bool {
 	return a.MayCreate == b.MayCreate && a.RequestLimit == b.RequestLimit && a.BucketLimit == b.BucketLimit &&
-		a.AllBuckets == b.AllBuckets && a.Disabled == b.Disabled
+		a.AllBuckets == b.AllBuckets && a.Disabled == b.Disabled && slices.EqualFunc(a.Trust, b.Trust, names.TrustRule.Equal)
 }
 
 // planGrants returns the commands that give the key the rights which c names and it lacks. It reads

@@ -73,6 +73,9 @@ func describeKey(c *names.PutKey) string {
 	if c.Key.AllBuckets != names.NoRight {
 		what += fmt.Sprintf("; it has the right %s on all buckets", c.Key.AllBuckets)
 	}
+	for _, rule := range rulesOf(c.Key.Trust) {
+		what += "; it trusts " + rule.String()
+	}
 	if c.Key.Disabled {
 		what += "; it is disabled"
 	}

@@ -37,6 +37,13 @@ type keyLine struct {
 	BucketLimit  int       `json:"bucket_limit,omitempty"`
 
 	Sealed seal.Secret `json:"sealed_secret,omitempty"` // in place of Secret
+	Trust  []trustRule `json:"trust,omitempty"`
+}
+
+type trustRule struct {
+	Issuer   string `json:"issuer"`
+	Audience string `json:"audience"`
+	Claims   []pair `json:"claims"`
 }
 
 type bucketLine struct {

@@ -57,7 +57,7 @@ func decodeMark(m *markLine) (*names.Item, error) { return &names.Item{Mark: &m.
 func decodeKey(k *keyLine) (*names.Item, error) {
 	return &names.Item{Key: &names.Key{
 		Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created, RequestLimit: k.RequestLimit,
-		Disabled: k.Disabled, AllBuckets: names.Right(k.AllBuckets), BucketLimit: k.BucketLimit, Sealed: k.Sealed,
+		Disabled: k.Disabled, AllBuckets: names.Right(k.AllBuckets), BucketLimit: k.BucketLimit, Sealed: k.Sealed, Trust: convert(k.Trust, decodeTrustRule),
 	}}, nil
 }
 
@@ -121,6 +121,10 @@ func (d *NamesDecoder) addPart(line *partLine) (*names.Item, error) {
 func appendPart(item *names.Item, p *partLine) {
 	item.Object.Parts = append(item.Object.Parts, names.Part{Number: p.Number, Size: p.Size, MD5: p.MD5, Checksum: names.Checksum(p.Checksum)})
 	item.Blobs = append(item.Blobs, convert(p.Blobs, func(b blob) names.Blob { return names.Blob{ID: volume.FileID(b.ID), Size: b.Size} }))
+}
+
+func decodeTrustRule(r trustRule) names.TrustRule {
+	return names.TrustRule{Issuer: r.Issuer, Audience: r.Audience, Claims: decodePairs(r.Claims)}
 }
 
 func decodeCORSRule(r corsRule) names.CORSRule {

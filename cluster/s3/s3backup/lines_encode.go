@@ -27,7 +27,7 @@ func (e *NamesEncoder) Encode(item names.Item) error {
 		return e.writeLine(markKind, markLine{*item.Mark})
 	case item.Key != nil:
 		k := item.Key
-		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit, k.Disabled, right(k.AllBuckets), k.BucketLimit, k.Sealed})
+		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit, k.Disabled, right(k.AllBuckets), k.BucketLimit, k.Sealed, convert(k.Trust, encodeTrustRule)})
 	case item.Bucket != nil:
 		e.bucket = item.Bucket.Name
 		return e.writeLine(bucketKind, encodeBucket(item.Bucket))
@@ -65,6 +65,10 @@ func (e *NamesEncoder) writeObject(o *names.Object, blobs [][]names.Blob) error 
 		}
 	}
 	return nil
+}
+
+func encodeTrustRule(r names.TrustRule) trustRule {
+	return trustRule{r.Issuer, r.Audience, encodePairs(r.Claims)}
 }
 
 func encodeBucket(b *names.Bucket) bucketLine {

@@ -33,12 +33,12 @@ type Request struct {
 	Query       url.Values
 	Caller      names.Caller
 	CallerName  string // of its access key; "" if it is anonymous
+	Holder      Holder // of its session; zero without one
 
 	// Claim is what the request says about its signature.
 	Claim *signature.Claim
-	// Authenticate sets Caller for a form, which has its signature in its body. verify checks
-	// that signature against a secret.
-	Authenticate func(accessKey string, verify func(secret string) error) error
+	// Authenticate verifies a claim that is known only once the body is read, as that of a form is, and sets Caller.
+	Authenticate func(*signature.Claim) error
 	// Explain returns what the client is told of an error, and logs what it is not told. It is
 	// for a handler that must send the error itself, inside a 200.
 	Explain func(error) *s3error.Error
@@ -50,6 +50,12 @@ type Request struct {
 
 	streamed bool
 	document []byte // nil until it is read
+}
+
+// Holder says whose a session is, for the audit log. Tokens have it in the encoding of package positional.
+type Holder struct {
+	Session         string // the name that the holder has chosen
+	Issuer, Subject string // of the token that was exchanged for it; "" if its key has asked for it
 }
 
 // Context ends when the client has gone.

@@ -59,9 +59,6 @@ func Parse(r *http.Request, hostBucket string, now time.Time) (*Claim, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseSessionToken(header); err != nil {
-		return nil, err
-	}
 	c, err := request{r, query, header, hostBucket, now}.claim()
 	if err != nil {
 		return nil, err
@@ -102,7 +99,7 @@ func (r request) claim() (*Claim, error) {
 	if err := checkAlgorithm(scheme, s3error.InvalidArgument); err != nil {
 		return nil, err
 	}
-	return r.headerClaim4(rest)
+	return r.headerClaim4(rest, serviceS3, r.merged.Get(payloadHeader))
 }
 
 // Verify checks that the holder of secret has signed one of the texts that the request may stand for.
@@ -132,6 +129,12 @@ func (c *Claim) Verify(secret string) error {
 	}
 	return c.mismatch()
 }
+
+// TokenHeader has the token of a session. It may also be a parameter of a signed URL, or a field of a form.
+const TokenHeader = "X-Amz-Security-Token"
+
+// SessionToken returns "" unless the claim is that of a session.
+func (c *Claim) SessionToken() string { return c.Header.Get(TokenHeader) }
 
 func (c *Claim) isVersion4() bool { return c.scope != nil }
 
@@ -203,13 +206,6 @@ func ValidHeader(name, value string) bool {
 	badInName := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }
 	badInValue := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
 	return name != "" && !strings.ContainsFunc(name, badInName) && !strings.ContainsFunc(value, badInValue)
-}
-
-func refuseSessionToken(header http.Header) error {
-	if header.Get("X-Amz-Security-Token") != "" {
-		return s3error.New(s3error.InvalidToken, "Session tokens are not supported. Sign with an access key and its secret alone, and unset AWS_SESSION_TOKEN.")
-	}
-	return nil
 }
 
 // signingTime returns the time in the headers of r, which must be near the server's.

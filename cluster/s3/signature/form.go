@@ -11,9 +11,6 @@ import (
 // ParseForm returns the claim in the fields of a browser's form. The signature covers only the
 // policy, so the caller must check the other fields against that.
 func ParseForm(fields http.Header) (*Claim, error) {
-	if err := refuseSessionToken(fields); err != nil {
-		return nil, err
-	}
 	switch {
 	case fields.Get("X-Amz-Algorithm")+fields.Get("X-Amz-Credential")+fields.Get("X-Amz-Signature") != "":
 		return formClaim4(fields)
@@ -37,7 +34,7 @@ func formClaim4(fields http.Header) (*Claim, error) {
 	if err != nil {
 		return nil, s3error.New(s3error.InvalidArgument, "The field x-amz-date must have the form YYYYMMDDTHHMMSSZ.")
 	}
-	c, err := newClaim4(fields, fields.Get("X-Amz-Credential"), fields.Get("X-Amz-Signature"), signed, s3error.InvalidArgument)
+	c, err := newClaim4(fields, serviceS3, fields.Get("X-Amz-Credential"), fields.Get("X-Amz-Signature"), signed, s3error.InvalidArgument)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"weedd/cluster/names/s3error"
 )
@@ -15,11 +16,19 @@ func (c *Claim) mismatch() error {
 		advice = "If the secret key is right, a proxy has probably " + change + "."
 	}
 	err := s3error.New(s3error.SignatureDoesNotMatch, "The signature does not match the one that the server computed. %s", advice).
-		With("AWSAccessKeyId", c.AccessKey).With("StringToSign", c.texts[0]).With("SignatureProvided", c.signature)
+		With("AWSAccessKeyId", c.AccessKey).With("StringToSign", c.withoutToken(c.texts[0])).With("SignatureProvided", c.signature)
 	if c.canonical != "" {
-		return err.With("CanonicalRequest", c.canonical)
+		return err.With("CanonicalRequest", c.withoutToken(c.canonical))
 	}
 	return err
+}
+
+// withoutToken hides the token of a session in a text that was signed. Clients log errors.
+func (c *Claim) withoutToken(text string) string {
+	if token := c.SessionToken(); token != "" {
+		return strings.ReplaceAll(text, token, "(hidden)")
+	}
+	return text
 }
 
 // probableChange says what a proxy seems to have done to the signed headers of r; "" if nothing

@@ -13,6 +13,7 @@ import (
 // Signer signs a client's requests with version 4.
 type Signer struct {
 	AccessKey, Secret string
+	Token             string // of a session; "" for a key
 	Region            string // "" for us-east-1
 }
 
@@ -21,6 +22,9 @@ type Signer struct {
 func (s Signer) Sign(r *http.Request, now time.Time) {
 	scope := s.scope(now)
 	r.Header.Set("X-Amz-Date", scope.timestamp)
+	if s.Token != "" {
+		r.Header.Set(TokenHeader, s.Token)
+	}
 	r.Header.Set(payloadHeader, cmp.Or(r.Header.Get(payloadHeader), unsignedPayload))
 	r.Header.Set("Authorization", fmt.Sprintf("%s Credential=%s/%s, SignedHeaders=%s, Signature=%s",
 		algorithm4, s.AccessKey, scope, strings.Join(headersToSign(r.Header), ";"), s.signature(r, scope)))
@@ -31,6 +35,9 @@ func (s Signer) Sign(r *http.Request, now time.Time) {
 func (s Signer) Presign(r *http.Request, now time.Time, lifetime time.Duration) {
 	scope := s.scope(now)
 	query := r.URL.Query()
+	if s.Token != "" {
+		query.Set(TokenHeader, s.Token)
+	}
 	query.Set("X-Amz-Algorithm", algorithm4)
 	query.Set("X-Amz-Credential", s.AccessKey+"/"+scope.String())
 	query.Set("X-Amz-Date", scope.timestamp)
@@ -40,7 +47,9 @@ func (s Signer) Presign(r *http.Request, now time.Time, lifetime time.Duration) 
 	r.URL.RawQuery += "&X-Amz-Signature=" + s.signature(r, scope)
 }
 
-func (s Signer) scope(now time.Time) scope { return newScope(now, cmp.Or(s.Region, "us-east-1")) }
+func (s Signer) scope(now time.Time) scope {
+	return newScope(now, cmp.Or(s.Region, "us-east-1"), serviceS3)
+}
 
 func (s Signer) signature(r *http.Request, scope scope) string {
 	payload := cmp.Or(r.Header.Get(payloadHeader), unsignedPayload)

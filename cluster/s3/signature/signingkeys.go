@@ -20,13 +20,13 @@ type SigningKeys struct {
 }
 
 // keyOrigin is all that a signing key is derived from.
-type keyOrigin struct{ secret, day, region string }
+type keyOrigin struct{ secret, day, region, service string }
 
 // keyFor returns the signing key of a secret, and whether it was remembered.
 func (k *SigningKeys) keyFor(secret string, s scope) (key []byte, known bool) {
 	if k != nil {
 		k.mu.RLock()
-		key, known = k.keys[keyOrigin{secret, s.day(), s.region}]
+		key, known = k.keys[keyOrigin{secret, s.day(), s.region, s.service}]
 		k.mu.RUnlock()
 	}
 	if !known {
@@ -45,5 +45,5 @@ func (k *SigningKeys) remember(secret string, s scope, key []byte) {
 	if k.keys == nil || len(k.keys) == maxSigningKeys {
 		k.keys = map[keyOrigin][]byte{}
 	}
-	k.keys[keyOrigin{secret, s.day(), strings.Clone(s.region)}] = key // the clone does not keep the request's header alive
+	k.keys[keyOrigin{secret, s.day(), strings.Clone(s.region), s.service}] = key // the clone does not keep the request's header alive
 }

@@ -28,14 +28,14 @@ func TestARememberedKeyServesOnlyItsSecretDayAndRegion(t *testing.T) {
 		for _, region := range []string{"a", "b", strings.Repeat("r", maxCachedRegion+1)} {
 			for _, signed := range []string{"old", "new", "unknown"} {
 				for _, secret := range []string{"old", "new"} {
-					if err := verifyWith(&keys, Signer{"key", signed, region}, now, secret); (err == nil) != (signed == secret) {
+					if err := verifyWith(&keys, Signer{AccessKey: "key", Secret: signed, Region: region}, now, secret); (err == nil) != (signed == secret) {
 						t.Errorf("%v in %s, signed with %s, checked with %s: %v", now, region, signed, secret, err)
 					}
 				}
 			}
 		}
 	}
-	if _, known := keys.keyFor("old", newScope(day, "a")); !known || len(keys.keys) != 8 {
+	if _, known := keys.keyFor("old", newScope(day, "a", serviceS3)); !known || len(keys.keys) != 8 {
 		t.Errorf("%d keys are remembered", len(keys.keys))
 	}
 }
@@ -43,11 +43,11 @@ func TestARememberedKeyServesOnlyItsSecretDayAndRegion(t *testing.T) {
 func TestSigningKeysAreBounded(t *testing.T) {
 	t.Parallel()
 	var keys SigningKeys
-	if err := verifyWith(&keys, Signer{"key", "wrong", ""}, time.Unix(1e9, 0), "secret"); err == nil || len(keys.keys) != 0 {
+	if err := verifyWith(&keys, Signer{AccessKey: "key", Secret: "wrong", Region: ""}, time.Unix(1e9, 0), "secret"); err == nil || len(keys.keys) != 0 {
 		t.Errorf("a stranger has left %d keys: %v", len(keys.keys), err)
 	}
 	for i := range maxSigningKeys + 1 {
-		keys.remember("secret", newScope(time.Unix(1e9, 0), fmt.Sprint(i)), nil)
+		keys.remember("secret", newScope(time.Unix(1e9, 0), fmt.Sprint(i), serviceS3), nil)
 	}
 	if len(keys.keys) > maxSigningKeys {
 		t.Errorf("%d keys are remembered", len(keys.keys))

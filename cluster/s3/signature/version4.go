@@ -19,7 +19,9 @@ const (
 	algorithm4A = "AWS4-ECDSA-P256-SHA256"
 	timeLayout  = "20060102T150405Z"
 	dayLayout   = "20060102"
-	scopeEnd    = "/s3/aws4_request"
+	scopeEnd    = "aws4_request"
+	serviceS3   = "s3"
+	serviceSTS  = "sts"
 	maxLifetime = 7 * 24 * 60 * 60 // of a URL, in seconds
 )
 
@@ -27,26 +29,27 @@ const (
 type scope struct {
 	timestamp string // in timeLayout
 	region    string
+	service   string
 }
 
-func newScope(signed time.Time, region string) scope {
-	return scope{signed.UTC().Format(timeLayout), region}
+func newScope(signed time.Time, region, service string) scope {
+	return scope{signed.UTC().Format(timeLayout), region, service}
 }
 
 func (s scope) day() string { return s.timestamp[:len(dayLayout)] }
 
-func (s scope) String() string { return s.day() + "/" + s.region + scopeEnd }
+func (s scope) String() string { return s.day() + "/" + s.region + "/" + s.service + "/" + scopeEnd }
 
 func (s scope) signingKey(secret string) []byte {
 	key := []byte("AWS4" + secret)
-	for _, step := range []string{s.day(), s.region, "s3", "aws4_request"} {
+	for _, step := range []string{s.day(), s.region, s.service, scopeEnd} {
 		key = hmacSHA256(key, step)
 	}
 	return key
 }
 
 func (s scope) stringToSign(algorithm string, lines ...string) string {
-	return algorithm + "\n" + s.timestamp + "\n" + s.day() + "/" + s.region + scopeEnd + "\n" + strings.Join(lines, "\n")
+	return algorithm + "\n" + s.timestamp + "\n" + s.day() + "/" + s.region + "/" + s.service + "/" + scopeEnd + "\n" + strings.Join(lines, "\n")
 }
 
 func hmacSHA256(key []byte, text string) []byte {
@@ -75,16 +78,16 @@ func checkAlgorithm(name string, malformed s3error.Code) error {
 
 // newClaim4 parses the credential of version 4, and returns a claim to which the caller must still add the texts
 // that may have been signed. Its errors have the code malformed, which differs between headers, URLs and forms.
-func newClaim4(header http.Header, credential, signature string, signed time.Time, malformed s3error.Code) (*Claim, error) {
+func newClaim4(header http.Header, service, credential, signature string, signed time.Time, malformed s3error.Code) (*Claim, error) {
 	fields := strings.Split(credential, "/")
 	if extra := len(fields) - 5; extra > 0 { // the access key has slashes, so its pieces are joined again
 		fields[extra] = strings.Join(fields[:extra+1], "/")
 		fields = fields[extra:]
 	}
-	if len(fields) != 5 || fields[0] == "" || fields[3] != "s3" || fields[4] != "aws4_request" {
-		return nil, s3error.New(malformed, "The credential must have the form ACCESS-KEY/YYYYMMDD/REGION/s3/aws4_request.")
+	if len(fields) != 5 || fields[0] == "" || fields[3] != service || fields[4] != scopeEnd {
+		return nil, s3error.New(malformed, "The credential must have the form ACCESS-KEY/YYYYMMDD/REGION/%s/%s.", service, scopeEnd)
 	}
-	s := new(newScope(signed, fields[2]))
+	s := new(newScope(signed, fields[2], service))
 	if fields[1] != s.day() {
 		return nil, s3error.New(malformed, "The credential is for the day %.16q, but the request was signed on %s.", fields[1], s.day())
 	}
@@ -92,8 +95,8 @@ func newClaim4(header http.Header, credential, signature string, signed time.Tim
 }
 
 // headerClaim4 parses what follows the algorithm in an Authorization header of version 4. Its three
-// fields may be separated by commas, spaces or both.
-func (r request) headerClaim4(authorization string) (*Claim, error) {
+// fields may be separated by commas, spaces or both. payload is what stands for the body in the signature.
+func (r request) headerClaim4(authorization, service, payload string) (*Claim, error) {
 	var credential, headers, signature string
 	count := 0
 	for part := range strings.SplitSeq(authorization, ",") {
@@ -118,11 +121,10 @@ func (r request) headerClaim4(authorization string) (*Claim, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := newClaim4(r.merged, credential, signature, signed, s3error.AuthorizationHeaderMalformed)
+	c, err := newClaim4(r.merged, service, credential, signature, signed, s3error.AuthorizationHeaderMalformed)
 	if err != nil {
 		return nil, err
 	}
-	payload := r.merged.Get(payloadHeader)
 	if payload == "" {
 		return nil, s3error.New(s3error.InvalidRequest, "The header x-amz-content-sha256 is missing. It is the SHA-256 of the body in hex, or %s.", unsignedPayload)
 	}
@@ -144,7 +146,7 @@ func (r request) urlClaim4() (*Claim, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := newClaim4(r.merged, r.query.Get("X-Amz-Credential"), r.query.Get("X-Amz-Signature"), signed, malformed)
+	c, err := newClaim4(r.merged, serviceS3, r.query.Get("X-Amz-Credential"), r.query.Get("X-Amz-Signature"), signed, malformed)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ func newExplainCommand() *cobra.Command {
 	var o common
 	var q s3admin.Question
 	var anonymous bool
+	var tokenFile string
 	cmd := &cobra.Command{
 		Use:   "explain ACTION BUCKET[/OBJECT]",
 		Short: "Say why a key may or may not do something",
@@ -26,14 +27,30 @@ ACTION is one of a policy, such as GetObject, PutObject, DeleteObject or ListBuc
 Some requests need several: an upload with tags also needs PutObjectTagging.
 The request has no address and no TLS, unless --source-ip and --tls say so.
 
+With --oidc-token and no arguments, say whether a token of OpenID Connect is valid, and
+why each rule of weedd s3 key trust admits it or not. --key then selects one key.
+
 Run this command on a master's host, or on a host listed in access.admin.
 
 Exit codes: 0 if the action is allowed, 1 if it is denied or the question was refused,
 2 if no master could answer or the command line is wrong.`,
 		Example: `  weedd s3 explain GetObject photos/2026/cat.jpg --key app
   weedd s3 explain ListBucket photos --anonymous --prefix public/
-  weedd s3 explain PutObject photos/new.jpg --key app --source-ip 192.0.2.7 --tls --json`,
+  weedd s3 explain PutObject photos/new.jpg --key app --source-ip 192.0.2.7 --tls --json
+  weedd s3 explain --oidc-token token.jwt`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case tokenFile == "":
+				return command.CheckOperandCount(cmd, args)
+			case len(args) > 0 || anonymous:
+				return errors.New("--oidc-token asks only whether a token is admitted; ask about an action with --key alone")
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if tokenFile != "" {
+				return explainToken(cmd, &o, tokenFile, q.Key)
+			}
 			if anonymous == (q.Key != "") {
 				return command.UsageError("say who asks: give either --key NAME or --anonymous")
 			}
@@ -51,6 +68,7 @@ Exit codes: 0 if the action is allowed, 1 if it is denied or the question was re
 	}
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&anonymous, "anonymous", false, "the request has no signature")
+	cmd.Flags().StringVar(&tokenFile, "oidc-token", "", "`file` with a token of OpenID Connect")
 	addQuestionFlags(cmd, &q)
 	return cmd
 }

@@ -59,7 +59,7 @@ the key from creating a bucket while it owns as many.` + rightsHelp + adminHelp,
 			Use:   "disable NAME",
 			Short: "Refuse all requests of an access key, until it is enabled",
 			Long: `Disable an access key. Its next request is refused at every master, as are the URLs that
-it has signed. It keeps its secret, its rights and its buckets.` + adminHelp,
+it has signed. Its sessions end for good. It keeps its secret, its rights and its buckets.` + adminHelp,
 			Example: `  weedd s3 key disable app`,
 		}),
 		switchingKey(false, &cobra.Command{
@@ -70,6 +70,8 @@ has signed. If its secret may be known to others, first run weedd s3 key set --r
 			Example: `  weedd s3 key enable app`,
 		}),
 		newKeyImportCommand(),
+		newTrustCommand(),
+		newUntrustCommand(),
 		changingKey(s3admin.Remove, &cobra.Command{
 			Use:   "remove NAME",
 			Short: "Remove an access key",
@@ -86,7 +88,7 @@ func newKeyListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the access keys",
-		Long:  `List all access keys with their rights. Secrets are not shown.` + adminHelp,
+		Long:  `List all access keys with their rights and their trust rules. Secrets are not shown.` + adminHelp,
 		Example: `  weedd s3 key list
   weedd s3 key list --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -112,7 +114,7 @@ func keyTable(keys []s3admin.Key) string {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", k.Name, k.AccessKey, describeState(k), countOrDash(int64(k.RequestLimit)), describeCreation(k), describeBuckets(k))
 	}
 	table.Flush()
-	return b.String()
+	return b.String() + trustLines(keys)
 }
 
 func describeState(k s3admin.Key) string {

@@ -3,6 +3,7 @@ package s3cmd_test
 import (
 	"encoding/json"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -11,9 +12,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
+	"weedd/cluster/s3/issuer"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/cli/clitest"
 	"weedd/daemon/cli/s3cmd"
@@ -28,10 +31,14 @@ type master struct {
 	lose  atomic.Bool // the response to the next request is lost
 }
 
-func startMaster(t *testing.T) *master {
+func startMaster(t *testing.T, issuers ...string) *master {
 	m := &master{t: t, store: namestest.New()}
 	mux := http.NewServeMux()
-	for _, route := range s3admin.Routes(m.store) {
+	o := issuer.Options{Now: time.Now, Dial: new(net.Dialer).DialContext, Log: slog.New(slog.DiscardHandler)}
+	for _, url := range issuers {
+		o.Issuers = append(o.Issuers, issuer.Config{URL: url})
+	}
+	for _, route := range append(s3admin.Routes(m.store), s3admin.ExplainTokenRoute(m.store, issuer.NewSet(o))) {
 		mux.HandleFunc(route.Method+" "+route.Path, func(w http.ResponseWriter, r *http.Request) {
 			if m.lose.Swap(false) {
 				defer w.WriteHeader(http.StatusServiceUnavailable)

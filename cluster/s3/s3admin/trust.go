@@ -1,0 +1,126 @@
+package s3admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/issuer"
+	"weedd/cluster/s3/sts"
+	"weedd/volume"
+)
+
+// TrustRule says whose tokens get a session of a key.
+type TrustRule struct {
+	Issuer   string            `json:"issuer"`
+	Audience string            `json:"audience"`
+	Claims   map[string]string `json:"claims"` // the token must have each; the subject is "sub"
+}
+
+func rulesOf(stored []names.TrustRule) (rules []TrustRule) {
+	for _, rule := range stored {
+		claims := map[string]string{}
+		for _, claim := range rule.Claims {
+			claims[claim.Name] = claim.Value
+		}
+		rules = append(rules, TrustRule{rule.Issuer, rule.Audience, claims})
+	}
+	return rules
+}
+
+func (t TrustRule) stored() names.TrustRule {
+	rule := names.TrustRule{Issuer: t.Issuer, Audience: t.Audience}
+	for _, name := range slices.Sorted(maps.Keys(t.Claims)) {
+		rule.Claims = append(rule.Claims, names.Pair{Name: name, Value: t.Claims[name]})
+	}
+	return rule
+}
+
+// String returns the rule in one line.
+func (t TrustRule) String() string {
+	text := fmt.Sprintf("tokens of %s for %q", t.Issuer, t.Audience)
+	for _, claim := range t.stored().Claims {
+		text += fmt.Sprintf(", %s %q", claim.Name, claim.Value)
+	}
+	return text
+}
+
+// changedRules returns the rules of a key after c, each once.
+func (c KeyChange) changedRules(old []TrustRule) (rules []names.TrustRule, _ error) {
+	for _, rule := range c.Trust {
+		if err := sts.CheckRule(rule.stored()); err != nil {
+			return nil, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
+		}
+	}
+	for _, given := range slices.Concat(old, c.Trust) {
+		rule := given.stored()
+		isRemoved := slices.ContainsFunc(c.Untrust, func(other TrustRule) bool { return rule.Equal(other.stored()) })
+		if !isRemoved && !slices.ContainsFunc(rules, rule.Equal) {
+			rules = append(rules, rule)
+		}
+	}
+	return rules, nil
+}
+
+// ExplainTokenPath is the path of the route that says why a token is admitted or not.
+const ExplainTokenPath = "/cluster/s3/explain-token"
+
+// TokenQuestion is the body of a POST to ExplainTokenPath.
+type TokenQuestion struct {
+	Token string `json:"token"`
+	Key   string `json:"key,omitempty"` // its name; "" for all keys
+}
+
+// TokenExplanation is the response to a TokenQuestion.
+type TokenExplanation struct {
+	Admitted bool          `json:"admitted"`
+	Invalid  string        `json:"invalid,omitempty"` // why no rule could admit it; the rest is then empty
+	Issuer   string        `json:"issuer,omitempty"`
+	Subject  string        `json:"subject,omitempty"`
+	Rules    []RuleVerdict `json:"rules,omitempty"`
+}
+
+// RuleVerdict says what one rule makes of a token.
+type RuleVerdict struct {
+	Key     string    `json:"key"`
+	Rule    TrustRule `json:"rule"`
+	Refusal string    `json:"refusal,omitempty"` // "" if it admits the token
+}
+
+// ExplainTokenRoute returns the route that judges a token with the functions that judge those of real requests.
+func ExplainTokenRoute(store names.Store, issuers *issuer.Set) Route {
+	explain := func(ctx context.Context, q TokenQuestion) (TokenExplanation, error) {
+		id, err := issuers.Verify(ctx, q.Token)
+		if err != nil {
+			return TokenExplanation{Invalid: err.Error()}, nil
+		}
+		return admin{store}.explainRules(ctx, id, q.Key)
+	}
+	return Route{http.MethodPost, ExplainTokenPath, withBody(explain)}
+}
+
+func (s admin) explainRules(ctx context.Context, id *issuer.Identity, keyName string) (TokenExplanation, error) {
+	e := TokenExplanation{Issuer: id.Issuer, Subject: id.Subject}
+	answer, err := s.ask(ctx, names.Query{ListKeys: &struct{}{}})
+	if err != nil {
+		return e, err
+	}
+	keys := slices.DeleteFunc(answer.Keys, func(k names.Key) bool { return keyName != "" && k.Name != keyName })
+	if len(keys) == 0 && keyName != "" {
+		return e, noSuchKey(keyName)
+	}
+	for _, key := range keys {
+		for i, rule := range rulesOf(key.Trust) {
+			refusal := sts.Mismatch(key.Trust[i], id)
+			if refusal == "" && key.Disabled {
+				refusal = fmt.Sprintf("the key is disabled; weedd s3 key enable %s enables it", key.Name)
+			}
+			e.Admitted = e.Admitted || refusal == ""
+			e.Rules = append(e.Rules, RuleVerdict{key.Name, rule, refusal})
+		}
+	}
+	return e, nil
+}

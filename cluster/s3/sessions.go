@@ -1,0 +1,77 @@
+package s3
+
+import (
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/signature"
+	"weedd/cluster/s3/sts"
+)
+
+// claimant is who a request says that it comes from: a key, a session of a key, or nobody.
+type claimant struct {
+	claim *signature.Claim
+	token *sts.Token // nil unless it is a session
+}
+
+// newClaimant refuses a session that has expired. That is checked only here, when a request begins, so that a
+// long upload can finish.
+func newClaimant(claim *signature.Claim, now time.Time) (claimant, error) {
+	text := claim.SessionToken()
+	switch {
+	case text == "":
+		return claimant{claim: claim}, nil
+	case claim.AccessKey == "":
+		return claimant{}, s3error.New(s3error.InvalidToken, "The request has a session token, but no signature.")
+	}
+	token, err := sts.ParseToken(text, now)
+	return claimant{claim, token}, err
+}
+
+// accessKey returns that of the stored key, also for a session. It is "" for an anonymous request.
+func (c claimant) accessKey() string {
+	if c.token != nil {
+		return c.token.AccessKey
+	}
+	return c.claim.AccessKey
+}
+
+// prove makes the claimant the caller of r, if the request is signed by key or by a session that key has made.
+func (c claimant) prove(r *s3request.Request, key *names.Key) (err error) {
+	secret := key.Secret
+	if c.token != nil {
+		if secret, err = c.token.Secret(key, c.claim.AccessKey); err != nil {
+			return err
+		}
+	}
+	if err := c.claim.Verify(secret); err != nil {
+		return err
+	}
+	r.Caller.AccessKey, r.Caller.Serial, r.CallerName = key.AccessKey, key.Serial, key.Name
+	r.Caller.Session, r.Holder = nil, s3request.Holder{} // a form may have another signer than its request
+	if c.token != nil {
+		r.Caller.Session, r.Holder = &c.token.Session, c.token.Holder
+	}
+	return nil
+}
+
+// serveSTS answers a request to STS. Its signature covers its body, so it is verified as late as that of a form.
+func (g *Gateway) serveSTS(w *response, r *s3request.Request, _ address) error {
+	if err := g.admit(w, r.HTTP); err != nil {
+		return err
+	}
+	call, err := sts.ReadCall(r.HTTP)
+	if err != nil {
+		return err
+	}
+	w.operation = call.Action
+	r.HTTP = r.HTTP.WithContext(&w.calls)
+	return g.sts.Answer(w, r, call)
+}
+
+func sendSTSError(w *response, r *s3request.Request, err error) {
+	refusal, status := prepareError(w, r, err)
+	_ = sts.ErrorDocument(refusal, r.ID).Send(w, status) // if that fails, nobody is left to tell
+}

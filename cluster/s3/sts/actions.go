@@ -1,0 +1,134 @@
+package sts
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/issuer"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/signature"
+)
+
+// account stands in ARNs where Amazon has that of a customer. Clients want twelve digits.
+const account = "000000000000"
+
+// Answer answers a call. It sets the caller and the holder of r as it learns them, for the audit log.
+func (s Service) Answer(w http.ResponseWriter, r *s3request.Request, c *Call) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	switch c.Action {
+	case assumeRole:
+		return s.assumeRole(w, r, c)
+	case assumeRoleWithWebIdentity:
+		return s.assumeRoleWithWebIdentity(w, r, c)
+	}
+	return s.getCallerIdentity(w, r, c)
+}
+
+// authenticate sets the caller of r from its signature, and returns that caller's key.
+func (s Service) authenticate(r *s3request.Request, c *Call) (*names.Key, error) {
+	claim, err := signature.ParseSTS(r.HTTP, c.body, s.Now())
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Authenticate(claim); err != nil {
+		return nil, err
+	}
+	return s.confirm(r.Context(), r.Caller)
+}
+
+func (s Service) getCallerIdentity(w http.ResponseWriter, r *s3request.Request, c *Call) error {
+	key, err := s.authenticate(r, c)
+	if err != nil {
+		return err
+	}
+	id, arn := key.Name, "arn:aws:iam::"+account+":user/"+key.Name
+	if r.Caller.Session != nil {
+		id, arn = sessionIdentity(key.Name, r.Holder.Session)
+	}
+	return send(w, r, c.result().Text("UserId", id).Text("Account", account).Text("Arn", arn))
+}
+
+func sessionIdentity(key, session string) (id, arn string) {
+	return key + ":" + session, "arn:aws:sts::" + account + ":assumed-role/" + key + "/" + session
+}
+
+// assumeRole gives a key a session of itself.
+func (s Service) assumeRole(w http.ResponseWriter, r *s3request.Request, c *Call) error {
+	key, err := s.authenticate(r, c)
+	if err != nil {
+		return err
+	}
+	wish, err := c.wish()
+	switch {
+	case err != nil:
+		return err
+	case r.Caller.Session != nil: // it would never end, and could drop its policy
+		return s3error.New(s3error.AccessDenied, "Access denied: a session cannot begin another.")
+	case wish.Key != "" && wish.Key != key.Name:
+		return s3error.New(s3error.AccessDenied, "Access denied: a key can only assume itself, which is arn:aws:iam:::role/%s.", key.Name)
+	}
+	r.Caller.Session = &names.Session{Generation: key.Generation}
+	result, err := s.beginFor(r, c, wish)
+	if err != nil {
+		return err
+	}
+	return send(w, r, result)
+}
+
+func (s Service) assumeRoleWithWebIdentity(w http.ResponseWriter, r *s3request.Request, c *Call) error {
+	wish, err := c.wish()
+	if err != nil {
+		return err
+	}
+	id, err := s.Issuers.Verify(r.Context(), c.values.Get("WebIdentityToken"))
+	if err != nil {
+		return err
+	}
+	r.Holder = s3request.Holder{Issuer: id.Issuer, Subject: id.Subject}
+	if wish.Key == "" {
+		if wish.Key, err = s.onlyKeyFor(r.Context(), id); err != nil {
+			return err
+		}
+	}
+	if r.Caller, err = s.admit(r.Context(), id, wish.Key); err != nil {
+		return err
+	}
+	r.CallerName = wish.Key
+	result, err := s.beginFor(r, c, wish)
+	if err != nil {
+		return err
+	}
+	return send(w, r, result.Text("SubjectFromWebIdentityToken", id.Subject).Text("Provider", id.Issuer).Text("Audience", strings.Join(id.Claims["aud"], ",")))
+}
+
+// onlyKeyFor returns the key for a client that names no role, as minio-go may.
+func (s Service) onlyKeyFor(ctx context.Context, id *issuer.Identity) (string, error) {
+	keys, err := s.KeysFor(ctx, id)
+	switch {
+	case err != nil:
+		return "", err
+	case len(keys) == 0:
+		return "", s3error.New(s3error.AccessDenied, "Access denied: no enabled key has a rule that admits this token of %q. %s", id.Subject, askExplain)
+	case len(keys) > 1:
+		return "", s3error.New(s3error.ValidationError, "Several keys admit this token. Name one in RoleArn, as in arn:aws:iam:::role/%s.", keys[0])
+	}
+	return keys[0], nil
+}
+
+// beginFor begins the session of r's caller, and returns the result that has its credentials.
+func (s Service) beginFor(r *s3request.Request, c *Call, wish Wish) (*s3request.Document, error) {
+	session, err := s.begin(r.Context(), r.Caller, r.Holder, wish)
+	if err != nil {
+		return nil, err
+	}
+	r.Holder.Session = wish.name()
+	id, arn := sessionIdentity(session.KeyName, wish.name())
+	d := c.result().Open("Credentials")
+	d.Text("AccessKeyId", session.AccessKey).Text("SecretAccessKey", session.Secret).Text("SessionToken", session.Token).Time("Expiration", session.Expires).Close()
+	return d.Open("AssumedRoleUser").Text("AssumedRoleId", id).Text("Arn", arn).Close(), nil
+}
