@@ -110,7 +110,7 @@ type Caller struct {
 	Referer   string // the request's header, for policies
 
 	Session *Session // nil if the key itself has signed
-	// Encryption is the request's x-amz-server-side-encryption, for policies. Only commands have it.
+	// Encryption is the request's x-amz-server-side-encryption, for policies.
 	Encryption string
 }
 

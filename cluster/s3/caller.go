@@ -41,6 +41,7 @@ var writeActions = map[string]policy.Action{
 
 	"DeleteBucket": policy.DeleteBucket, "PutBucketAcl": policy.PutBucketACL,
 	"PutBucketTagging": policy.PutBucketTagging, "DeleteBucketTagging": policy.PutBucketTagging,
+	"PutBucketEncryption": policy.PutEncryptionConfiguration, "DeleteBucketEncryption": policy.PutEncryptionConfiguration,
 	"PutBucketCors": policy.PutBucketCORS, "DeleteBucketCors": policy.PutBucketCORS,
 	"PutBucketVersioning": policy.PutBucketVersioning, "PutObjectLockConfiguration": policy.PutBucketObjectLockConfiguration,
 	"PutBucketLifecycleConfiguration": policy.PutLifecycleConfiguration, "DeleteBucketLifecycle": policy.PutLifecycleConfiguration,

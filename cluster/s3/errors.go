@@ -9,6 +9,7 @@ import (
 
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/web"
 )
@@ -36,6 +37,9 @@ var translations = []struct {
 func (g *Gateway) explain(r *s3request.Request, err error) *s3error.Error {
 	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
 		return refusal
+	}
+	if missing, ok := errors.AsType[*seal.MissingKeyError](err); ok { // an id is no secret, so anybody may learn it
+		return s3error.New(s3error.ServiceUnavailable, `This node lacks the encryption key %s. Nothing is lost; "weedd status" says what to do.`, missing.ID)
 	}
 	for _, t := range translations {
 		if !volume.IsAny(err, t.errs...) {

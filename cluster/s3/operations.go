@@ -17,7 +17,8 @@ import (
 // taken for another. daemon/docs/reference/S3-OPERATIONS.md lists the same operations.
 func operations(store names.Store, blobStore blobs.Store, resizer objects.Resizer) []operation {
 	b, o := buckets.New(store), objects.New(store, blobStore, resizer)
-	onWrite := []string{"If-Match", "If-None-Match"}
+	onPart := s3request.EncryptionHeaders()
+	onWrite := slices.Concat(onPart, []string{"If-Match", "If-None-Match"})
 	onPut := slices.Concat(onWrite, s3request.LockHeaders())
 	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
 	l := lifecycle.New(store)
@@ -42,6 +43,9 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "GetBucketWebsite", request: "GET /bucket?website", handle: b.GetWebsite},
 		{name: "PutBucketWebsite", request: "PUT /bucket?website", handle: b.PutWebsite},
 		{name: "DeleteBucketWebsite", request: "DELETE /bucket?website", handle: b.DeleteWebsite},
+		{name: "GetBucketEncryption", request: "GET /bucket?encryption", handle: b.GetEncryption},
+		{name: "PutBucketEncryption", request: "PUT /bucket?encryption", handle: b.PutEncryption},
+		{name: "DeleteBucketEncryption", request: "DELETE /bucket?encryption", handle: b.DeleteEncryption},
 
 		// Objects.
 		{name: "PutObject", request: "PUT /bucket/key", handle: o.Put, kind: web.Write, obeys: onPut},
@@ -84,9 +88,9 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: l.Delete},
 
 		// Multipart uploads.
-		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload, obeys: s3request.LockHeaders()},
-		{name: "UploadPart", request: "PUT /bucket/key?uploadId&partNumber", handle: o.PutPart, kind: web.Write},
-		{name: "UploadPartCopy", request: "PUT /bucket/key?uploadId&partNumber x-amz-copy-source", handle: o.CopyPart, kind: web.Write},
+		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload, obeys: slices.Concat(onPart, s3request.LockHeaders())},
+		{name: "UploadPart", request: "PUT /bucket/key?uploadId&partNumber", handle: o.PutPart, kind: web.Write, obeys: onPart},
+		{name: "UploadPartCopy", request: "PUT /bucket/key?uploadId&partNumber x-amz-copy-source", handle: o.CopyPart, kind: web.Write, obeys: onPart},
 		{name: "CompleteMultipartUpload", request: "POST /bucket/key?uploadId", handle: o.CompleteUpload, kind: web.Write, obeys: onWrite},
 		{name: "AbortMultipartUpload", request: "DELETE /bucket/key?uploadId", handle: o.AbortUpload},
 		{name: "ListParts", request: "GET /bucket/key?uploadId", handle: o.ListParts},
@@ -101,8 +105,6 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "GetBucketLogging", request: "GET /bucket?logging", handle: b.GetDefault("BucketLoggingStatus")},
 		{name: "GetBucketNotificationConfiguration", request: "GET /bucket?notification", handle: b.GetDefault("NotificationConfiguration")},
 		{name: "GetBucketRequestPayment", request: "GET /bucket?requestPayment", handle: b.GetDefault("RequestPaymentConfiguration", names.Pair{Name: "Payer", Value: "BucketOwner"})},
-		{name: "GetBucketEncryption", request: "GET /bucket?encryption", handle: b.GetMissing(s3error.ServerSideEncryptionConfigurationNotFoundError, "encryption configuration")},
-		{name: "DeleteBucketEncryption", request: "DELETE /bucket?encryption", handle: b.DeleteMissing},
 		{name: "GetBucketReplication", request: "GET /bucket?replication", handle: b.GetMissing(s3error.ReplicationConfigurationNotFoundError, "replication configuration")},
 		{name: "DeleteBucketReplication", request: "DELETE /bucket?replication", handle: b.DeleteMissing},
 
@@ -111,7 +113,6 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "PutBucketLogging", request: "PUT /bucket?logging"},
 		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification"},
 		{name: "PutBucketRequestPayment", request: "PUT /bucket?requestPayment"},
-		{name: "PutBucketEncryption", request: "PUT /bucket?encryption"},
 		{name: "PutBucketReplication", request: "PUT /bucket?replication"},
 		{name: "ListBucketAnalyticsConfigurations", request: "GET /bucket?analytics"},
 		{name: "GetBucketAnalyticsConfiguration", request: "GET /bucket?analytics&id"},

@@ -310,6 +310,7 @@ type modelLab struct {
 func newModelLab(t *testing.T) *modelLab {
 	l := &modelLab{lab: newLab(t)}
 	l.ann.send("PUT /empty", "").is(200)
+	l.encrypt()
 	l.ann.send("PUT /bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>").is(200)
 	l.ann.send("PUT /bucket?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>").is(200)
 	put := func(key string, headers ...string) http.Header {
@@ -396,7 +397,7 @@ func (l *modelLab) readAll() string {
 	var all strings.Builder
 	for path := range strings.FieldsSeq(`/ /empty?versioning /new?location /new?acl /new?tagging /new?object-lock /new?ownershipControls
 		/bucket?versions /bucket?uploads /bucket?acl /bucket?tagging /bucket?cors /bucket?object-lock /bucket?policy /bucket?publicAccessBlock
-		/bucket?ownershipControls /bucket?lifecycle /bucket?website /bucket/k /bucket/k?acl /bucket/k?tagging /bucket/k?uploadId=` + l.upload) {
+		/bucket?ownershipControls /bucket?lifecycle /bucket?website /bucket?encryption /bucket/k /bucket/k?acl /bucket/k?tagging /bucket/k?uploadId=` + l.upload) {
 		all.WriteString(describe(l.ann.send("GET "+path, "")))
 	}
 	return all.String()

@@ -18,6 +18,7 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/base/membudget"
 	"weedd/volume/base/vfs"
@@ -80,7 +81,8 @@ type fakeNode struct {
 	getErr    error
 	upAt      time.Time
 	delay     time.Duration
-	afterSome func() error // is called in the middle of each blob
+	afterSome func() error        // is called in the middle of each blob
+	change    func([]byte) []byte // makes what this node has of a blob, with a right checksum
 }
 
 func (f *fakeNode) Get(ctx context.Context, id volume.FileID, _ bool) (*needle.Needle, error) {
@@ -97,6 +99,9 @@ func (f *fakeNode) Get(ctx context.Context, id volume.FileID, _ bool) (*needle.N
 	n, ok := f.master.files[id.Key]
 	if !ok {
 		return nil, volume.ErrNotFound
+	}
+	if f.change != nil {
+		n.Data = f.change(bytes.Clone(n.Data))
 	}
 	if f.afterSome != nil {
 		n.Data, n.Long = nil, halting{n.Data, f.afterSome}
@@ -136,6 +141,9 @@ type lab struct {
 	master  *fakeMaster
 	nodes   map[volume.NodeID]*fakeNode
 	uploads *membudget.Uploads
+
+	keys     *seal.Keys
+	sealWith seal.KeyID // for write
 }
 
 func newLab(t *testing.T, blobSize int64, holders ...volume.NodeID) *lab {
@@ -172,7 +180,7 @@ func newLab(t *testing.T, blobSize int64, holders ...volume.NodeID) *lab {
 	l.store.Store(storeID)
 	l.Cluster = blobs.New(blobs.Options{
 		Master: l.master, Self: "a", Store: func() string { return l.store.Load().(string) }, Replication: 1, Uploads: l.uploads,
-		Limits: blobs.Limits{FileSize: blobSize, Hold: 10 * time.Second},
+		Limits: blobs.Limits{FileSize: blobSize, Hold: 10 * time.Second}, Keys: func() *seal.Keys { return l.keys },
 		Node: func(id volume.NodeID) blobpeer.Node {
 			if id == "a" {
 				return locals[id]
@@ -191,7 +199,7 @@ func randomBytes(n int) []byte {
 
 func (l *lab) write(data []byte) []names.Blob {
 	l.t.Helper()
-	list, err := l.Write(l.t.Context(), blobs.Origin{Bucket: "photos", Key: "a"}, bytes.NewReader(data), int64(len(data)))
+	list, err := l.Write(l.t.Context(), blobs.Origin{Bucket: "photos", Key: "a", SealWith: l.sealWith}, bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		l.t.Fatal(err)
 	}

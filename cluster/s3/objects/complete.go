@@ -9,7 +9,6 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/checksum"
-	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
@@ -21,7 +20,7 @@ const maxCompletionSize = 4 << 20
 // CompleteUpload answers CompleteMultipartUpload. No bytes move, so it needs no slowResponse.
 func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) error {
 	// The bucket is not looked up with the upload, because that is gone if the client repeats its completion.
-	bucket, err := h.writableBucket(r, policy.PutObject, r.Key)
+	bucket, err := h.bucketToUpload(r)
 	if err != nil {
 		return err
 	}
@@ -42,6 +41,7 @@ func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) e
 		return err
 	}
 	setNewVersion(w.Header(), result.Object)
+	setEncryption(w.Header(), bucket, result.Object)
 	d := s3request.NewDocument("CompleteMultipartUploadResult").Text("Location", location(r, r.HTTP.URL.Path))
 	d.Text("Bucket", r.Bucket).Text("Key", r.Key).ETag(result.Object.ETag)
 	return addObjectChecksum(d, result.Object).Send(w, http.StatusOK)

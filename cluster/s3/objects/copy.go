@@ -9,7 +9,6 @@ import (
 	"weedd/cluster/names/checksum"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/s3request"
 )
 
@@ -52,7 +51,7 @@ type copyRequest struct {
 	source                   copySource
 	replaceMeta, replaceTags bool
 	ontoItself               bool // the source is a version of the target
-	changes                  bool // more than tags, ACL and lock
+	changes                  bool // more than tags, ACL and lock, which allows a copy onto itself
 }
 
 // parseCopy reads the headers of CopyObject: those of an ordinary upload, the source, and whether the metadata and the
@@ -71,7 +70,7 @@ func parseCopy(r *s3request.Request) (c copyRequest, err error) {
 		return c, err
 	}
 	c.ontoItself = c.source.bucket == r.Bucket && c.source.key == r.Key
-	c.changes = c.replaceMeta || c.algorithm != "" || header.Get(storageClassHeader) != "" || header.Get(redirectHeader) != "" // what allows a copy onto itself
+	c.changes = c.replaceMeta || cmp.Or(string(c.algorithm), header.Get(storageClassHeader), header.Get(redirectHeader), s3request.EncryptionAskedBy(header)) != ""
 	return c, nil
 }
 
@@ -105,11 +104,17 @@ func (c copyRequest) meta(source names.Meta) names.Meta {
 }
 
 // keepsBytes reports whether the copy can change the object's row in place, without copying its bytes.
-// That holds for a copy onto itself that needs no new checksum, in a bucket without versioning. A new
-// version would need blobs of its own (rule N5).
-func (c copyRequest) keepsBytes(source names.Answer) bool {
+// That holds for a copy onto itself that needs neither a new checksum nor another key, in a bucket without
+// versioning. A new version would need blobs of its own (rule N5).
+func (c copyRequest) keepsBytes(target *names.Bucket, source names.Answer) bool {
+	if !c.ontoItself || source.Bucket.Versioning != names.Unversioned {
+		return false
+	}
 	sum := source.Object.Checksum
-	return c.ontoItself && source.Bucket.Versioning == names.Unversioned && (c.algorithm == "" || string(c.algorithm) == sum.Algorithm && !sum.Composite)
+	keepsChecksum := c.algorithm == "" || string(c.algorithm) == sum.Algorithm && !sum.Composite
+	// An object that is too large to be copied keeps its key, rather than have metadata that cannot change.
+	mayKeepKey := source.Object.Size > names.MaxPutSize && (source.Object.Sealed || s3request.EncryptionAskedBy(c.header) == "")
+	return keepsChecksum && (mayKeepKey || !needsSealing(target, source))
 }
 
 // copyObject makes one attempt at a copy, and returns the new object. Where a copy onto itself can keep its bytes, only
@@ -133,11 +138,14 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 		return nil, err
 	}
 	setSourceVersion(response.w.Header(), source.Object)
-	bucket, put := exactBucket(target), c.PutObject
+	put := c.putRequest
 	put.Meta = c.meta(source.Object.Meta)
-	if c.keepsBytes(source) {
+	if c.keepsBytes(target, source) {
 		update := names.UpdateObject{Key: put.Key, Meta: &put.Meta, IfContent: source.Object.Parts[0].Content, Condition: put.Condition}
-		result, err := h.do(r, bucket, names.Command{UpdateObject: &update})
+		result, err := h.do(r, exactBucket(target), names.Command{UpdateObject: &update})
+		if err == nil {
+			setEncryption(response.w.Header(), target, result.Object)
+		}
 		return result.Object, err
 	}
 	whole, err := rangeToCopy(allBytes, source.Object.Size)
@@ -151,13 +159,14 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 	if target.Versioning == names.VersioningEnabled {
 		response.lateHeader = s3request.VersionHeader // the version's id is known only after the copy, when the response may have begun
 	}
-	response.keepAlive(func() {
-		put.Content, err = h.storeCopy(r.Context(), blobs.Origin{Bucket: bucket.Name, Key: put.Key}, source, whole, algorithm)
-	})
+	promiseEncryption(response.w.Header(), target)
+	var content names.Content
+	origin := originIn(target, put.Key)
+	response.keepAlive(func() { content, err = h.storeCopy(r.Context(), origin, source, whole, algorithm) })
 	if err != nil {
 		return nil, err
 	}
-	result, err := h.commit(r, bucket, put.Content, names.Command{PutObject: &put})
+	result, err := h.commit(r, target, origin, content, put.command)
 	return result.Object, err
 }
 
@@ -184,13 +193,14 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	setSourceVersion(w.Header(), source.Object)
+	promiseEncryption(w.Header(), target.bucket)
 	var content names.Content
 	response := &slowResponse{w: w, r: r}
 	response.keepAlive(func() {
 		content, err = h.storeCopy(r.Context(), target.origin(), source, want, cmp.Or(target.algorithm, defaultAlgorithm))
 	})
 	if err == nil {
-		_, err = h.commit(r, exactBucket(target.bucket), content, target.command(content))
+		_, err = h.commit(r, target.bucket, target.origin(), content, target.command)
 	}
 	if err != nil {
 		return response.fail(err)

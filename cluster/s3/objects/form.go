@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"weedd/cluster/names"
@@ -43,7 +44,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 // parseFormPut is parsePut for the fields of a form, which name the ACL and the tags in their own way.
 func parseFormPut(fields http.Header) (putRequest, error) {
 	key := fields.Get("Key")
-	if err := cmp.Or(names.CheckKey(key), s3request.CheckHeaders(fields, s3request.LockHeaders())); err != nil {
+	if err := cmp.Or(names.CheckKey(key), s3request.CheckHeaders(fields, slices.Concat(s3request.LockHeaders(), s3request.EncryptionHeaders()))); err != nil {
 		return putRequest{}, err
 	}
 	header := fields.Clone()

@@ -30,6 +30,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	lifecycle.SetExpiration(w.Header(), answer.Object.Expires)
+	setEncryption(w.Header(), answer.Bucket, answer.Object)
 	object, copyTo := answer.Object, h.newReader(answer).copyTo
 	if resized {
 		small, err := h.pictures.Resize(r.Context(), r.Query, object, copyTo)
@@ -71,6 +72,9 @@ type getRequest struct {
 // parseGet reads the part number of a GetObject or HeadObject, and the response headers that its query overrides.
 func parseGet(r *s3request.Request) (get getRequest, err error) {
 	get = getRequest{selector: selector{header: r.HTTP.Header}, signed: r.Caller.AccessKey != "" || r.Caller.Admin}
+	if kind := s3request.EncryptionAskedBy(r.HTTP.Header); kind != "" {
+		return get, s3request.InvalidArgument(s3request.EncryptionHeader, kind, "has no meaning in a read")
+	}
 	if r.Query.Has(partNumberParameter) {
 		if get.partNumber, err = parsePartNumber(r); err != nil {
 			return get, err

@@ -3,6 +3,7 @@
 package objects
 
 import (
+	"cmp"
 	"net/http"
 
 	"weedd/cluster/names"
@@ -43,14 +44,14 @@ func (h *Handlers) writableBucket(r *s3request.Request, act policy.Action, key s
 	return answer.Bucket, err
 }
 
-// bucketFor returns the bucket of r, if its caller may put the object there, and if the bucket can
-// keep the lock that the object asks for.
+// bucketFor returns the bucket of r, if its caller may put the object there, and if the object would get
+// the encryption and the lock that it asks for.
 func (h *Handlers) bucketFor(r *s3request.Request, put putRequest) (*names.Bucket, error) {
 	b, err := h.writableBucket(r, policy.PutObject, put.Key)
 	if err != nil {
 		return nil, err
 	}
-	return b, s3request.CheckLock(b, put.Meta.Lock)
+	return b, cmp.Or(h.admitEncryption(r, b, put.Key, put.header), s3request.CheckLock(b, put.Meta.Lock))
 }
 
 // exactBucket names b, and no later bucket of the same name.

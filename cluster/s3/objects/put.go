@@ -38,29 +38,37 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 type putRequest struct {
 	names.PutObject                    // without its content
 	algorithm       checksum.Algorithm // to compute; "" if the client leaves that open
+	header          http.Header        // or the fields of a form
 }
 
 func parsePut(key string, header http.Header) (putRequest, error) {
 	meta, metaErr := parseMeta(header)
 	condition, conditionErr := parseWriteCondition(header)
 	algorithm, algorithmErr := parseAlgorithm(header)
-	return putRequest{names.PutObject{Key: key, Meta: meta, Condition: condition}, algorithm}, cmp.Or(metaErr, conditionErr, algorithmErr)
+	return putRequest{names.PutObject{Key: key, Meta: meta, Condition: condition}, algorithm, header}, cmp.Or(metaErr, conditionErr, algorithmErr)
+}
+
+func (p putRequest) command(content names.Content) names.Command {
+	p.Content = content
+	return names.Command{PutObject: &p.PutObject}
 }
 
 // putBody stores a body as blobs, commits them as an object, and sets the headers that describe that object.
-func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket *names.Bucket, put putRequest, body *signature.Body) (object *names.Object, err error) {
-	origin := blobs.Origin{Bucket: bucket.Name, Key: put.Key}
-	if put.Content, err = h.storeBody(r, bucket, origin, body, cmp.Or(put.algorithm, defaultAlgorithm)); err != nil {
+func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket *names.Bucket, put putRequest, body *signature.Body) (*names.Object, error) {
+	origin := originIn(bucket, put.Key)
+	content, err := h.storeBody(r, bucket, origin, body, cmp.Or(put.algorithm, defaultAlgorithm))
+	if err != nil {
 		return nil, err
 	}
-	result, err := h.commit(r, exactBucket(bucket), put.Content, names.Command{PutObject: &put.PutObject})
+	result, err := h.commit(r, bucket, origin, content, put.command)
 	if err != nil {
 		return nil, err
 	}
 	setETag(w.Header(), result.Object.ETag)
 	setNewVersion(w.Header(), result.Object)
-	setChecksumHeader(w.Header(), put.Content.Checksum, 0)
-	setChecksumType(w.Header(), put.Content.Checksum)
+	setEncryption(w.Header(), bucket, result.Object)
+	setChecksumHeader(w.Header(), content.Checksum, 0)
+	setChecksumType(w.Header(), content.Checksum)
 	return result.Object, nil
 }
 
@@ -95,12 +103,27 @@ func (h *Handlers) storeBody(r *s3request.Request, bucket *names.Bucket, origin 
 // commit sends the command that hands the blobs of a content to the names. If the client has gone
 // before that, it discards them instead. Once the command is sent they are never discarded here,
 // because even an attempt that seems to have failed may have made an object of them (rule N4).
-func (h *Handlers) commit(r *s3request.Request, bucket names.BucketRef, content names.Content, c names.Command) (names.Result, error) {
-	if err := r.Context().Err(); err != nil {
-		h.blobs.Discard(content.Blobs)
-		return names.Result{}, err
+//
+// If encryption was turned on or rotated during the upload, the names refuse the blobs. commit then notes the
+// new key in bucket and seals the bytes with it, so that the client need not send them again.
+func (h *Handlers) commit(r *s3request.Request, bucket *names.Bucket, origin blobs.Origin, content names.Content, command func(names.Content) names.Command) (names.Result, error) {
+	for {
+		if err := r.Context().Err(); err != nil {
+			h.blobs.Discard(content.Blobs)
+			return names.Result{}, err
+		}
+		result, refusal := h.do(r, exactBucket(bucket), command(content))
+		active, keyHasChanged := names.KeyDemandedBy(refusal)
+		if !keyHasChanged {
+			return result, refusal
+		}
+		bucket.ActiveKey, origin.SealWith = active, active
+		sealed, err := h.sealAgain(r.Context(), origin, content)
+		if err != nil { // the old blobs may be gone already; the refusal makes the client try again
+			return result, refusal
+		}
+		content.Blobs = sealed
 	}
-	return h.do(r, bucket, c)
 }
 
 // limitedBody ends a body that has not told its size when it passes S3's limit.

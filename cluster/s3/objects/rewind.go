@@ -264,8 +264,12 @@ func (h *Handlers) Rewind(w http.ResponseWriter, r *s3request.Request) error {
 		needs = append(needs, policy.PutObject) // before any bytes are copied; the names decide each key
 	}
 	for _, act := range needs {
-		if _, err := h.writableBucket(r, act, ""); err != nil {
+		bucket, err := h.writableBucket(r, act, "")
+		if err != nil {
 			return err
+		}
+		if !bucket.ActiveKey.IsZero() { // its copies are sealed, which a policy may demand
+			r.Caller.Encryption = names.AES256
 		}
 	}
 	ask, err := parseRewind(r)

@@ -52,15 +52,25 @@ func (k keyHistory) whileUnchanged() names.Condition {
 	return names.Condition{IfMatch: k.latest.ETag}
 }
 
-// send sends a command, with the blobs of a content if it has one.
-func (w *rewinder) send(c names.Command, content names.Content) (names.Result, error) {
+// send sends a command that has no blobs.
+func (w *rewinder) send(c names.Command) (names.Result, error) {
 	c.UndoableTo = w.began
-	return w.commit(w.r, exactBucket(w.bucket), content, c)
+	return w.do(w.r, exactBucket(w.bucket), c)
+}
+
+// sendContent sends the command that hands over the blobs of a content.
+func (w *rewinder) sendContent(bucket *names.Bucket, origin blobs.Origin, content names.Content, command func(names.Content) names.Command) error {
+	_, err := w.commit(w.r, bucket, origin, content, func(content names.Content) names.Command {
+		c := command(content)
+		c.UndoableTo = w.began
+		return c
+	})
+	return err
 }
 
 func (w *rewinder) addMarker(k keyHistory) error {
 	deletion := names.Deletion{Key: k.latest.Key, Condition: k.whileUnchanged()}
-	result, err := w.send(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{deletion}}}, names.Content{})
+	result, err := w.send(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{deletion}}})
 	if len(result.Refused) > 0 {
 		return s3error.New(s3error.Code(result.Refused[0].Code), "%s", result.Refused[0].Message)
 	}
@@ -78,15 +88,20 @@ func (w *rewinder) bringBack(k keyHistory) error {
 	if err := w.checkRoom(w.r, source.Bucket, names.Room{Key: old.Key, Size: old.Size}); err != nil {
 		return err
 	}
-	if old.PartCount > 0 {
-		return w.copyInParts(source, k.whileUnchanged())
-	}
-	content, err := w.copyRange(source, blobs.Origin{Bucket: w.bucket.Name, Key: old.Key}, web.Range{Length: old.Size})
+	bucket, err := w.writableBucket(w.r, policy.PutObject, old.Key) // unlike w.bucket, it has the active key
 	if err != nil {
 		return err
 	}
-	_, err = w.send(names.Command{PutObject: &names.PutObject{Key: old.Key, Meta: w.metaOf(old), Content: content, Condition: k.whileUnchanged()}}, content)
-	return err
+	if old.PartCount > 0 {
+		return w.copyInParts(bucket, source, k.whileUnchanged())
+	}
+	origin := originIn(bucket, old.Key)
+	content, err := w.copyRange(source, origin, web.Range{Length: old.Size})
+	if err != nil {
+		return err
+	}
+	put := putRequest{PutObject: names.PutObject{Key: old.Key, Meta: w.metaOf(old), Condition: k.whileUnchanged()}}
+	return w.sendContent(bucket, origin, content, put.command)
 }
 
 func (w *rewinder) copyRange(source names.Answer, origin blobs.Origin, want web.Range) (names.Content, error) {
@@ -94,10 +109,10 @@ func (w *rewinder) copyRange(source names.Answer, origin blobs.Origin, want web.
 }
 
 // copyInParts copies a version as an upload with the same parts. So it may have any size, and keeps its ETag.
-func (w *rewinder) copyInParts(source names.Answer, condition names.Condition) (err error) {
+func (w *rewinder) copyInParts(bucket *names.Bucket, source names.Answer, condition names.Condition) (err error) {
 	old := source.Object
 	kind := names.Checksum{Algorithm: old.Checksum.Algorithm, Composite: old.Checksum.Composite}
-	created, err := w.send(names.Command{CreateUpload: &names.CreateUpload{Key: old.Key, Meta: w.metaOf(old), Checksum: kind}}, names.Content{})
+	created, err := w.send(names.Command{CreateUpload: &names.CreateUpload{Key: old.Key, Meta: w.metaOf(old), Checksum: kind}})
 	if err != nil {
 		return err
 	}
@@ -110,18 +125,18 @@ func (w *rewinder) copyInParts(source names.Answer, condition names.Condition) (
 	}()
 	var offset int64
 	for _, part := range old.Parts {
-		target := partTarget{bucket: w.bucket, upload: complete.Upload, number: part.Number}
+		target := partTarget{bucket: bucket, upload: complete.Upload, number: part.Number}
 		content, err := w.copyRange(source, target.origin(), web.Range{Start: offset, Length: part.Size})
 		if err != nil {
 			return err
 		}
-		if _, err := w.send(target.command(content), content); err != nil {
+		if err := w.sendContent(bucket, target.origin(), content, target.command); err != nil {
 			return err
 		}
 		// The completion names the MD5 that was stored, so it fails if the bytes have changed.
 		complete.Parts = append(complete.Parts, names.ChosenPart{Number: part.Number, ETag: hex.EncodeToString(part.MD5[:]), Checksum: content.Checksum})
 		offset += part.Size
 	}
-	_, err = w.send(names.Command{CompleteUpload: &complete}, names.Content{})
+	_, err = w.send(names.Command{CompleteUpload: &complete})
 	return err
 }

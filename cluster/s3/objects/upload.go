@@ -7,6 +7,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/checksum"
+	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/lifecycle"
@@ -18,6 +19,16 @@ func uploadOf(r *s3request.Request) names.UploadRef {
 	return names.UploadRef{Key: r.Key, ID: r.Query.Get("uploadId")}
 }
 
+// bucketToUpload returns the bucket in which r begins or completes an upload, if its caller may do that,
+// and if it asks for no encryption that the store lacks.
+func (h *Handlers) bucketToUpload(r *s3request.Request) (*names.Bucket, error) {
+	b, err := h.writableBucket(r, policy.PutObject, r.Key)
+	if err != nil {
+		return nil, err
+	}
+	return b, h.admitEncryption(r, b, r.Key, r.HTTP.Header)
+}
+
 // CreateUpload answers CreateMultipartUpload.
 func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) error {
 	meta, metaErr := parseMeta(r.HTTP.Header)
@@ -25,11 +36,16 @@ func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) err
 	if err := cmp.Or(metaErr, checksumErr); err != nil {
 		return err
 	}
-	result, err := h.do(r, r.BucketRef(), names.Command{CreateUpload: &names.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum}})
+	bucket, err := h.bucketToUpload(r)
+	if err != nil {
+		return err
+	}
+	result, err := h.do(r, exactBucket(bucket), names.Command{CreateUpload: &names.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum}})
 	if err != nil {
 		return err
 	}
 	lifecycle.SetAbortDate(w.Header(), result.Aborts)
+	promiseEncryption(w.Header(), bucket)
 	if sum.Algorithm != "" {
 		w.Header().Set(algorithmHeader, sum.Algorithm)
 		setChecksumType(w.Header(), sum)
@@ -51,10 +67,11 @@ func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := h.commit(r, exactBucket(target.bucket), content, target.command(content)); err != nil {
+	if _, err := h.commit(r, target.bucket, target.origin(), content, target.command); err != nil {
 		return err
 	}
 	setETag(w.Header(), hex.EncodeToString(content.MD5[:]))
+	promiseEncryption(w.Header(), target.bucket)
 	setChecksumHeader(w.Header(), content.Checksum, 0)
 	w.WriteHeader(http.StatusOK)
 	return nil
@@ -78,6 +95,9 @@ func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
 	upload := uploadOf(r)
 	answer, err := h.ask(r, names.Query{GetUpload: &upload})
 	if err != nil {
+		return partTarget{}, err
+	}
+	if err := h.admitEncryption(r, answer.Bucket, r.Key, r.HTTP.Header); err != nil {
 		return partTarget{}, err
 	}
 	if err := checkAgreement(r.HTTP.Header, answer.Upload); err != nil {
@@ -115,7 +135,7 @@ func checkAgreement(header http.Header, upload *names.Upload) error {
 }
 
 func (t partTarget) origin() blobs.Origin {
-	return blobs.Origin{Bucket: t.bucket.Name, Key: t.upload.Key, Upload: t.upload.ID, Part: t.number}
+	return blobs.Origin{Bucket: t.bucket.Name, Key: t.upload.Key, Upload: t.upload.ID, Part: t.number, SealWith: t.bucket.ActiveKey}
 }
 
 func (t partTarget) command(content names.Content) names.Command {

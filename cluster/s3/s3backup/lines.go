@@ -70,6 +70,13 @@ type bucketLine struct {
 	Policy        text               `json:"policy,omitempty"`
 	Lifecycle     []lifecycleRule    `json:"lifecycle,omitempty"`
 	Website       website            `json:"website,omitzero"`
+	Encryption    bucketEncryption   `json:"encryption,omitzero"`
+}
+
+type bucketEncryption struct {
+	Algorithm string `json:"algorithm,omitempty"`
+	BucketKey bool   `json:"bucket_key,omitempty"`
+	Blocked   string `json:"blocked,omitempty"`
 }
 
 type website struct {

@@ -41,6 +41,7 @@ func golden() []names.Item {
 			Lock: &names.BucketLock{Mode: names.Governance, Days: 1, Years: 2}, Quota: names.Quota{Bytes: 3, Objects: 4}, Policy: "{ }", Ownership: names.BucketOwnerEnforced,
 			PublicAccess: &names.PublicAccessBlock{BlockPublicACLs: true, IgnorePublicACLs: true, BlockPublicPolicy: true, RestrictPublicBuckets: true},
 			Website:      names.Website{Index: "index.html", Error: "404.html"},
+			Encryption:   names.BucketEncryption{Algorithm: names.AES256, BucketKey: true, Blocked: "SSE-C"},
 			Lifecycle: []names.LifecycleRule{{
 				ID: "all", Disabled: true, Prefix: "a", Tags: pairs("a", "b"), LargerThan: new(int64(0)), SmallerThan: new(int64(9)), WithoutFilter: true,
 				ExpireDays: 1, ExpireDate: at, ExpireMarkers: true, OldVersionDays: 2, KeptOldVersions: 3, AbortUploadsAfter: 4,
@@ -102,8 +103,8 @@ func TestTheLinesStayAsTheyAre(t *testing.T) {
 // A field that the names get must reach the backup, or be listed as one that a restore makes anew.
 func TestTheFormatKnowsEveryFieldOfTheNames(t *testing.T) {
 	for value, want := range map[any]int{
-		(*names.Item)(nil): 5, (*names.Key)(nil): 10, (*names.Bucket)(nil): 19, (*names.CORSRule)(nil): 6,
-		(*names.Object)(nil): 14, (*names.Meta)(nil): 5, (*names.Part)(nil): 6, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 14,
+		(*names.Item)(nil): 5, (*names.Key)(nil): 10, (*names.Bucket)(nil): 21, (*names.CORSRule)(nil): 6,
+		(*names.Object)(nil): 15, (*names.Meta)(nil): 5, (*names.Part)(nil): 7, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {
 			t.Errorf("%v has %d fields, and the format knows %d; add the new ones to it, and to the restore", kind, kind.NumField(), want)

@@ -162,7 +162,7 @@ func keepIrreversible(b, present *names.Bucket) {
 func addLackingSettings(b, saved *names.Bucket) {
 	b.CORS, b.Tags, b.Lifecycle = orList(b.CORS, saved.CORS), orList(b.Tags, saved.Tags), orList(b.Lifecycle, saved.Lifecycle)
 	b.Quota, b.Policy, b.PublicAccess = cmp.Or(b.Quota, saved.Quota), cmp.Or(b.Policy, saved.Policy), cmp.Or(b.PublicAccess, saved.PublicAccess)
-	b.Website = cmp.Or(b.Website, saved.Website)
+	b.Website, b.Encryption = cmp.Or(b.Website, saved.Website), cmp.Or(b.Encryption, saved.Encryption)
 	if b.ACL == names.Private || saved.Ownership != names.BucketOwnerEnforced { // which allows no other ACL
 		b.Ownership = cmp.Or(b.Ownership, saved.Ownership)
 	}
@@ -252,7 +252,7 @@ func policyWithout(b *names.Bucket, gone func(key string) bool) (document string
 func hasSameSettings(a, b *names.Bucket) bool {
 	return a.Owner == b.Owner && a.ACL == b.ACL && maps.Equal(a.Grants, b.Grants) && slices.Equal(a.Tags, b.Tags) && reflect.DeepEqual(a.CORS, b.CORS) &&
 		a.Versioning == b.Versioning && reflect.DeepEqual(a.Lock, b.Lock) && a.Quota == b.Quota && a.Policy == b.Policy && a.Ownership == b.Ownership &&
-		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle) && a.Website == b.Website
+		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle) && a.Website == b.Website && a.Encryption == b.Encryption
 }
 
 // changeSettings sends what differs between the present settings and the chosen ones.
@@ -273,6 +273,9 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 	if err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: update}); err != nil {
 		return err
 	}
+	if err := r.changeEncryption(ctx, ref, present.Encryption, chosen.Encryption); err != nil {
+		return err
+	}
 	for _, key := range slices.Sorted(maps.Keys(r.keys)) {
 		if right := chosen.Grants[key]; right != present.Grants[key] && key != chosen.Owner {
 			if err := r.do(ctx, names.Command{Bucket: ref, Grant: &names.Grant{Key: key, Right: right}}); err != nil {
@@ -280,5 +283,19 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 			}
 		}
 	}
+	return nil
+}
+
+// changeEncryption sets a bucket's encryption. A store without a key refuses that, which must not keep the
+// objects and the other settings from returning.
+func (r *settingsRestore) changeEncryption(ctx context.Context, ref names.BucketRef, present, chosen names.BucketEncryption) error {
+	if chosen == present {
+		return nil
+	}
+	err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: &names.UpdateBucket{Encryption: &chosen}})
+	if s3error.CodeOf(err) != s3error.NotImplemented {
+		return err
+	}
+	r.report.Problems = append(r.report.Problems, fmt.Sprintf("bucket %s lacks the backup's encryption setting, because encryption is off in this store", ref.Name))
 	return nil
 }

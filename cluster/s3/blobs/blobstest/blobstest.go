@@ -12,6 +12,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -19,7 +20,7 @@ import (
 const Volume volume.ID = 1
 
 // Store is a blobs.Store in memory. The zero value is ready, and safe for concurrent use.
-// Discard deletes at once.
+// Discard deletes at once. A blob gets the id of the key that its origin names, but its bytes stay plain.
 type Store struct {
 	// BlobSize is the size of a full blob; 0 means names.MaxBlobSize. Set it before the first use.
 	BlobSize int64
@@ -35,6 +36,10 @@ var _ blobs.Store = (*Store)(nil)
 type storedBlob struct {
 	origin blobs.Origin
 	data   []byte
+}
+
+func (b storedBlob) named(id volume.FileID) names.Blob {
+	return names.Blob{ID: id, Size: int64(len(b.data)), Seal: seal.Stamp{Key: b.origin.SealWith}}
 }
 
 // fault lets some blobs pass, and fails all later ones.
@@ -71,7 +76,7 @@ func (s *Store) List() []names.Blob {
 	defer s.mu.Unlock()
 	var list []names.Blob
 	for _, id := range slices.SortedFunc(maps.Keys(s.stored), func(a, b volume.FileID) int { return cmp.Compare(a.Key, b.Key) }) {
-		list = append(list, names.Blob{ID: id, Size: int64(len(s.stored[id].data))})
+		list = append(list, s.stored[id].named(id))
 	}
 	return list
 }
@@ -130,7 +135,7 @@ func (s *Store) put(origin blobs.Origin, data []byte) (names.Blob, error) {
 	s.lastKey++
 	id := volume.FileID{Volume: Volume, Key: s.lastKey, Cookie: 0x5eed}
 	s.stored[id] = storedBlob{origin, data}
-	return names.Blob{ID: id, Size: int64(len(data))}, nil
+	return s.stored[id].named(id), nil
 }
 
 // Discard implements blobs.Store. A test can also lose blobs with it.
