@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/seal"
 )
 
 // Rewind asks for one step of bringing a folder back as it was at a time. A rewind only adds versions and
@@ -76,9 +77,10 @@ const (
 type rewinder struct {
 	*Handlers
 	Rewind
-	r      *s3request.Request
-	bucket *names.Bucket
-	began  time.Time // by the store's time
+	r         *s3request.Request
+	bucket    *names.Bucket
+	began     time.Time  // by the store's time
+	activeKey seal.KeyID // when it began
 }
 
 // RewindStep carries out one step with the rights of r's caller. A key that fails does not stop the others.
@@ -112,14 +114,14 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 	return step, r.Context().Err()
 }
 
-// readTime notes the store's time, and checks the time to return to. All that the step finds is dated
+// readTime notes the store's time and key, and checks the time to return to. All that the step finds is dated
 // no later than the former, and names.Command.UndoableTo has all that it writes dated later.
 func (w *rewinder) readTime() error {
 	answer, err := w.names.Ask(w.r.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
 	if err != nil {
 		return err
 	}
-	w.began = answer.Summary.Now
+	w.began, w.activeKey = answer.Summary.Now, answer.Summary.ActiveKey
 	if w.began.Nanosecond() == 0 { // it must not come back as an At that covers its whole second
 		w.began = w.began.Add(time.Nanosecond)
 	}

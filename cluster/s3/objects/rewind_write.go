@@ -88,10 +88,8 @@ func (w *rewinder) bringBack(k keyHistory) error {
 	if err := w.checkRoom(w.r, source.Bucket, names.Room{Key: old.Key, Size: old.Size}); err != nil {
 		return err
 	}
-	bucket, err := w.writableBucket(w.r, policy.PutObject, old.Key) // unlike w.bucket, it has the active key
-	if err != nil {
-		return err
-	}
+	bucket := new(*w.bucket) // a copy for each key, since commit may change it
+	bucket.ActiveKey = w.activeKey
 	if old.PartCount > 0 {
 		return w.copyInParts(bucket, source, k.whileUnchanged())
 	}
