@@ -43,6 +43,13 @@ func (g *Gateway) audit(w *response, r *s3request.Request, began time.Time) {
 	}
 }
 
+// auditRead writes the line for one of the objects that a request reads.
+func (g *Gateway) auditRead(w *response, r *s3request.Request, key string, version names.VersionID) {
+	line := describeRequest(w, r)
+	line.Object, line.Version = key, string(version)
+	g.opts.Audit.Add(line)
+}
+
 func describeRequest(w *response, r *s3request.Request) audit.Line {
 	address, _, _ := net.SplitHostPort(r.HTTP.RemoteAddr)
 	line := audit.Line{

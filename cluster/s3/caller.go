@@ -45,6 +45,7 @@ var writeActions = map[string]policy.Action{
 	"PutBucketCors": policy.PutBucketCORS, "DeleteBucketCors": policy.PutBucketCORS,
 	"PutBucketVersioning": policy.PutBucketVersioning, "PutObjectLockConfiguration": policy.PutBucketObjectLockConfiguration,
 	"PutBucketLifecycleConfiguration": policy.PutLifecycleConfiguration, "DeleteBucketLifecycle": policy.PutLifecycleConfiguration,
+	"DryRunLifecycle": policy.PutLifecycleConfiguration,
 	"PutBucketPolicy": policy.PutBucketPolicy, "DeleteBucketPolicy": policy.DeleteBucketPolicy,
 	"PutPublicAccessBlock": policy.PutBucketPublicAccessBlock, "DeletePublicAccessBlock": policy.PutBucketPublicAccessBlock,
 	"PutBucketOwnershipControls": policy.PutBucketOwnershipControls, "DeleteBucketOwnershipControls": policy.PutBucketOwnershipControls,

@@ -130,6 +130,9 @@ func (g *Gateway) run(w *response, hr *http.Request, at address, serve func(*res
 		return refusal
 	}
 	r.Authenticate = func(claim *signature.Claim) error { return g.authenticateLate(w, r, claim) }
+	if g.opts.Audit.IsOn() {
+		r.AuditRead = func(key string, version names.VersionID) { g.auditRead(w, r, key, version) }
+	}
 	began := time.Now()
 	defer g.metrics.count(w, r, began)
 	defer g.audit(w, r, began)

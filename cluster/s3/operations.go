@@ -97,6 +97,8 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "ListMultipartUploads", request: "GET /bucket?uploads", handle: o.ListUploads},
 
 		// Operations that only weedd has.
+		{name: "DownloadArchive", request: "GET /bucket?weedd-archive", handle: o.Archive, reads: []string{"prefix", "names"}},
+		{name: "DryRunLifecycle", request: "POST /bucket?weedd-dry-run", handle: l.DryRun, reads: []string{"at", "from"}},
 		{name: "PreviewRewind", request: "GET /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
 		{name: "Rewind", request: "POST /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
 

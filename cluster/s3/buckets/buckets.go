@@ -179,7 +179,11 @@ func (h *Handlers) List(w http.ResponseWriter, r *s3request.Request) error {
 	}
 	d := s3request.NewDocument("ListAllMyBucketsResult").Owner("Owner", r.CallerName).Open("Buckets")
 	for _, b := range buckets {
-		d.Open("Bucket").Text("Name", b.Name).Time("CreationDate", b.Created).Text("BucketRegion", regionOf(&b)).Close()
+		d.Open("Bucket").Text("Name", b.Name).Time("CreationDate", b.Created).Text("BucketRegion", regionOf(&b))
+		if r.Query.Has("x-weedd-public-by") { // only the console asks, so other clients get no element that Amazon lacks
+			d.Optional("PublicBy", b.PublicBy())
+		}
+		d.Close()
 	}
 	d.Close()
 	if more {

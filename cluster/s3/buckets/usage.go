@@ -7,13 +7,16 @@ import (
 	"weedd/cluster/names"
 )
 
-// setUsageHeaders tells what a bucket stores, and its quota. Amazon has no such headers. The file
-// browser reads them.
+// setUsageHeaders tells what a bucket stores, its quota, and what makes it public. Amazon has no such
+// headers. The console reads them.
 func setUsageHeaders(h http.Header, b *names.Bucket) {
 	for name, n := range map[string]int64{
 		"Objects": b.Usage.Objects, "Old-Versions": b.Usage.OldVersions, "Uploads": b.Usage.Uploads, "Bytes": b.Usage.Bytes,
 		"Quota-Bytes": b.Quota.Bytes, "Quota-Objects": b.Quota.Objects,
 	} {
 		h.Set("X-Weedd-"+name, strconv.FormatInt(n, 10))
+	}
+	if by := b.PublicBy(); by != "" {
+		h.Set("X-Weedd-Public-By", by)
 	}
 }

@@ -34,11 +34,11 @@ type PreviewItem struct {
 
 // PreviewStep does one step of a dry run, and returns where the next one begins; nil after the last.
 // It changes nothing.
-func PreviewStep(ctx context.Context, store names.Store, bucket string, scan names.Scan) (Preview, *names.ScanCursor, error) {
+func PreviewStep(ctx context.Context, store names.Store, bucket names.BucketRef, scan names.Scan) (Preview, *names.ScanCursor, error) {
 	p, next := Preview{At: scan.At}, &scan.From
 	for i := 0; i < previewPages && next != nil; i++ {
 		scan.From = *next
-		a, err := store.Ask(ctx, names.Query{Caller: admin, Bucket: names.BucketRef{Name: bucket}, Scan: &scan})
+		a, err := store.Ask(ctx, names.Query{Caller: admin, Bucket: bucket, Scan: &scan})
 		if err != nil {
 			return Preview{}, nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/s3request"
+	"weedd/volume/base/membudget"
 )
 
 // Handlers has one s3request.Handler for each operation. It is safe for concurrent use.
@@ -18,11 +19,12 @@ type Handlers struct {
 	names    names.Store
 	blobs    blobs.Store
 	pictures Resizer
+	archives *membudget.Gate
 }
 
 // New returns the handlers for these stores.
 func New(nameStore names.Store, blobStore blobs.Store, resizer Resizer) *Handlers {
-	return &Handlers{names: nameStore, blobs: blobStore, pictures: resizer}
+	return &Handlers{names: nameStore, blobs: blobStore, pictures: resizer, archives: membudget.NewGate(archiveMemory, 0, nil)}
 }
 
 // ask sends a query about the bucket of r, for its caller.

@@ -43,7 +43,7 @@ func LifecycleRoute(store names.Store, now func() time.Time) Route {
 			}
 		}
 		var next *names.ScanCursor
-		step.Preview, next, err = lifecycle.PreviewStep(ctx, store, run.Bucket, scan)
+		step.Preview, next, err = lifecycle.PreviewStep(ctx, store, names.BucketRef{Name: run.Bucket}, scan)
 		if next != nil {
 			step.Next = positional.Append(nil, next)
 		}

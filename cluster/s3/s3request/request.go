@@ -44,6 +44,8 @@ type Request struct {
 	Explain func(error) *s3error.Error
 	// Now returns the masters' time, by which signatures expire.
 	Now func() time.Time
+	// AuditRead gives an object a line of its own in the audit log, if a request reads many. It is nil without that log.
+	AuditRead func(key string, version names.VersionID)
 
 	// Memory is charged for large documents until the request ends; nil is no limit.
 	Memory *membudget.GateCharge

@@ -1,0 +1,58 @@
+package lifecycle
+
+import (
+	"encoding/base64"
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/policy"
+	"weedd/cluster/names/positional"
+	"weedd/cluster/s3/s3request"
+	"weedd/cluster/s3/signature"
+)
+
+// DryRun answers one step of a dry run for the owner of a bucket. The body may have rules to try instead
+// of the bucket's. The parameter at is the time, and from is the Next of the step before.
+func (h *Handlers) DryRun(w http.ResponseWriter, r *s3request.Request) error {
+	// The scan runs with an admin's rights, and its answer names versions and uploads of the whole bucket.
+	bucket := r.BucketRef()
+	for _, act := range []policy.Action{policy.PutLifecycleConfiguration, policy.ListBucketVersions, policy.ListBucketMultipartUploads} {
+		a, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: bucket, GetBucket: &act})
+		if err != nil {
+			return err
+		}
+		bucket.ID = a.Bucket.ID
+	}
+	scan, err := readScan(r)
+	if err != nil {
+		return err
+	}
+	found, next, err := PreviewStep(r.Context(), h.names, bucket, scan)
+	if err != nil {
+		return err
+	}
+	d := s3request.NewDocument("DryRunResult").Int("Examined", found.Examined).Int("Stored", found.Stored)
+	for _, item := range found.Due {
+		d.Open("Due").Text("Key", s3request.KeyEncoding("url").Encode(item.Key)).Text("Rule", item.Rule).Text("Kind", string(item.Kind))
+		d.Int("Size", item.Bytes).Bool("Locked", item.Locked).Close()
+	}
+	if next != nil {
+		d.Text("Next", base64.RawURLEncoding.EncodeToString(positional.Append(nil, next)))
+	}
+	return d.Send(w, http.StatusOK)
+}
+
+func readScan(r *s3request.Request) (scan names.Scan, err error) {
+	if scan.At, err = ParseTime(r.Query.Get("at")); err != nil {
+		return scan, s3request.InvalidArgument("at", r.Query.Get("at"), "must be a date or a time, such as 2030-01-31")
+	}
+	from, err := base64.RawURLEncoding.DecodeString(r.Query.Get("from"))
+	if err != nil || len(from) > 0 && positional.Decode(from, &scan.From) != nil {
+		return scan, s3request.InvalidArgument("from", r.Query.Get("from"), "must be the Next of an earlier step")
+	}
+	document, err := r.Document(maxDocumentSize, signature.BodyOptions{})
+	if err == nil && len(document) > 0 {
+		scan.Rules, err = ParseFile(document)
+	}
+	return scan, err
+}
