@@ -19,8 +19,9 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-// fileBrowser runs testdata/files/scenario.js against one cluster. The first node has plain HTTP, the
+// fileBrowser runs scenario.js and console.js of testdata/files against one cluster. The first node has plain HTTP, the
 // second is behind HAProxy, and the last has TLS. E2E_SCREENSHOTS may name a directory for pictures of the views.
+// With E2E_EVERY_VIEW set, Firefox does all steps too, and each view is audited in both sizes.
 func fileBrowser(t *testing.T, binary string) {
 	chromium := requireChromium(t)
 	t.Parallel()
@@ -35,6 +36,15 @@ func fileBrowser(t *testing.T, binary string) {
 		testkit.Await(t, "HAProxy serves the page", func() error { return getOK("http://" + setup["balancer"] + ":9001/ui/files") })
 	}
 	runScript(t, "testdata/files/scenario.js", setup)
+	runScript(t, "testdata/files/console.js", setup)
+	t.Run("Firefox", func(t *testing.T) {
+		firefox, err := exec.LookPath("firefox-esr")
+		if err != nil {
+			notChecked(t, "the console in Firefox: firefox-esr is not installed")
+		}
+		setup["firefox"] = firefox
+		runScript(t, "testdata/files/console.js", setup)
+	})
 	stop(t, c.nodes[:]...)
 }
 

@@ -5,18 +5,18 @@ import { time } from './format.js';
 import { pagedTable } from './pagedtable.js';
 import { href } from './route.js';
 import { Slots } from './slots.js';
-import { bytesUsed, objectsUsed } from './usage.js';
+import { bytesUsed, objectsUsed, publicBadge } from './usage.js';
 
 export function bucketsView(client) {
   const usageRequests = new Slots(3);
 
-  function row({ name, created }) {
+  function row({ name, created, publicBy }) {
     const objects = el('td', { class: 'number' }), size = el('td', { class: 'number' });
     usageRequests.run(() => client.usage(name)).then(usage => {
       fill(objects, objectsUsed(usage));
       fill(size, bytesUsed(usage));
     }, error => fill(size, el('span', { class: 'soft', title: errorText(error) }, 'not known')));
-    return el('tr', {}, el('th', { scope: 'row' }, el('a', { class: 'entry', href: href({ bucket: name }) }, icon('bucket'), name)),
+    return el('tr', {}, el('th', { scope: 'row' }, el('a', { class: 'entry', href: href({ bucket: name }) }, icon('bucket'), name, publicBadge(publicBy))),
       objects, size, el('td', { class: 'number rest soft' }, time(created)));
   }
 

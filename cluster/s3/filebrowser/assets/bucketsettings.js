@@ -1,9 +1,9 @@
-// The dialogs that create, change and delete a bucket.
+// The dialogs that create and delete a bucket.
 import { ask } from './dialog.js';
-import { button, checkbox, el, field, option, textInput } from './dom.js';
+import { checkbox, el, field, option, textInput } from './dom.js';
 import { go } from './route.js';
 
-const aboutVersions = 'A replaced or deleted object can be brought back. Old versions use space until they are deleted.';
+export const aboutVersions = 'A replaced or deleted object can be brought back. Old versions use space until they are deleted.';
 
 export function createBucket(client) {
   const name = textInput({ required: true, pattern: '[^\\/]+' }), versions = checkbox(), lock = checkbox();
@@ -23,16 +23,7 @@ export function createBucket(client) {
   });
 }
 
-export function editBucket(client, bucket, versioning) {
-  const wasEnabled = versioning === 'Enabled', versions = checkbox({ checked: wasEnabled });
-  return ask({
-    title: `Settings of ${bucket}`, action: 'Save',
-    body: [option('Keep old versions', versions, aboutVersions), el('p', {}, button('Delete bucket…', () => deleteBucket(client, bucket), { class: 'error' }))],
-    run: () => versions.checked === wasEnabled || client.setVersioning(bucket, versions.checked ? 'Enabled' : 'Suspended'),
-  });
-}
-
-function deleteBucket(client, bucket) {
+export function deleteBucket(client, bucket) {
   return ask({
     title: `Delete the bucket ${bucket}?`, action: 'Delete bucket', isDangerous: true,
     body: el('p', {}, 'It must be empty, also of old versions. Its settings and the rights on it are deleted with it.'),

@@ -21,7 +21,7 @@ export function deleteEntries(client, bucket, entries, versioning) {
     const stoppable = client.until(signal);
     let deleted = 0, refused = 0, first;
     for await (const batch of batches(stoppable, bucket, keys, folders)) {
-      const refusals = await stoppable.deleteMany(bucket, batch);
+      const refusals = await stoppable.deleteMany(bucket, batch.map(key => ({ key })));
       first ??= refusals[0];
       refused += refusals.length;
       deleted += batch.length - refusals.length;

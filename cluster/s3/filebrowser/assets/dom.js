@@ -39,6 +39,9 @@ const outlines = {
   lock: 'M5 11h14v9H5ZM8 11V8a4 4 0 0 1 8 0v3',
   trash: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13',
   refresh: 'M19.5 14a8 8 0 1 1-1-6.5M19 3v5h-5',
+  rewind: 'M4.5 14a8 8 0 1 0 1-6.5M5 3v5h5M12.5 8.5V12l2.5 2',
+  edit: 'M4 20l1-4L16 5l3 3L8 19ZM14 7l3 3',
+  arrow: 'M12 18V6M7 11l5-5 5 5',
   close: 'M6 6l12 12M18 6 6 18',
 };
 

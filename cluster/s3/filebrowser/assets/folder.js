@@ -1,32 +1,30 @@
 // The view of a folder: its path, its tools, its listing, and the object that is open.
-import { editBucket } from './bucketsettings.js';
-import { deleteEntries } from './delete.js';
+import { downloadPrefix } from './archive.js';
 import { ask } from './dialog.js';
 import { button, checkbox, el, errorBox, field, fill, heading, icon, iconButton, option, textInput } from './dom.js';
 import { acceptDrops, chooseFiles } from './files.js';
-import { count, number, visible } from './format.js';
+import { count, visible } from './format.js';
 import { Listing } from './listing.js';
 import { objectPanel } from './object.js';
+import { rewind } from './rewind.js';
 import { go, href } from './route.js';
-import { usageText } from './usage.js';
+import { selectionBar } from './selection.js';
+import { publicBadge, usageText } from './usage.js';
 
 export function folderView(client, uploads, place, signal) {
   const { bucket, prefix } = place;
   const versioning = () => client.versioning(bucket).catch(() => undefined); // not every key may ask
   const facts = el('p', { class: 'facts small soft' }), problem = el('div', {}), panel = el('div', { id: 'panel' });
-  const deleteSelected = button('', async () => {
-    await deleteEntries(client, bucket, listing.selected, await versioning());
-    card.querySelector('h1').focus({ preventScroll: true }); // this button may go
-    refreshAll();
-  }, { class: 'error', hidden: true });
-  const listing = new Listing(client, selected => fill(Object.assign(deleteSelected, { hidden: !selected }), icon('trash'), `Delete ${number(selected)} selected`));
-  const filter = textInput({ type: 'search', value: place.filter, placeholder: 'Filter by prefix', 'aria-label': 'Filter by prefix', oninput: throttle(filterChanged, 200, signal) });
-  const showDeleted = checkbox({ checked: place.deleted, onchange: filterChanged });
+  const selection = selectionBar({ client, place: () => place, versioning, onChange: refreshAll, onClose: () => card.querySelector('h1').focus({ preventScroll: true }) });
+  const listing = new Listing(client, { onSelect: count => selection.update(listing, count), onSort: sort => showPlace({ sort }) });
+  const filterChanged = () => showPlace({ filter: filter.value, deleted: showDeleted.checked, deep: deep.checked });
+  const filter = textInput({ type: 'search', value: place.filter, placeholder: 'Search by prefix', 'aria-label': 'Search by prefix', oninput: throttle(filterChanged, 200, signal) });
+  const showDeleted = checkbox({ checked: place.deleted, onchange: filterChanged }), deep = checkbox({ checked: place.deep, onchange: filterChanged });
   const upload = files => uploads.add(bucket, prefix, files);
   let closingPanel, newestFacts;
 
-  function filterChanged() {
-    place = { ...place, filter: filter.value, deleted: showDeleted.checked };
+  function showPlace(change) {
+    place = { ...place, ...change };
     history.replaceState(null, '', href(place));
     listing.show(place);
   }
@@ -57,9 +55,9 @@ export function folderView(client, uploads, place, signal) {
   }
 
   function move(next) {
-    if (next.bucket !== bucket || next.prefix !== prefix) return false;
-    if (next.filter !== place.filter || next.deleted !== place.deleted) listing.show(next);
-    [place, filter.value, showDeleted.checked] = [next, next.filter, next.deleted];
+    if (next.bucket !== bucket || next.prefix !== prefix || next.settings) return false;
+    if (['filter', 'deleted', 'deep', 'sort'].some(name => next[name] !== place[name])) listing.show(next);
+    [place, filter.value, showDeleted.checked, deep.checked] = [next, next.filter, next.deleted, next.deep];
     showPanel();
     if (place.key === undefined) listing.focusOpen();
     else panel.querySelector('h2').focus();
@@ -69,11 +67,13 @@ export function folderView(client, uploads, place, signal) {
 
   const card = el('section', { id: 'folder' },
     el('header', {}, breadcrumbs(place), el('div', { class: 'actions' },
-      button('Settings', async () => editBucket(client, bucket, await versioning()).then(refreshListing)),
+      button('Settings', () => go({ bucket, settings: true })),
       button('New folder', () => createFolder(client, place)),
       button('Upload folder', () => chooseFiles(true, upload), { class: 'rest' }),
       button([icon('upload'), 'Upload'], () => chooseFiles(false, upload), { class: 'primary' })), facts),
-    el('div', { class: 'tools' }, filter, option('Show deleted', showDeleted), el('div', { class: 'actions' }, deleteSelected, iconButton('refresh', 'Refresh', refreshAll))),
+    el('div', { class: 'toolbar' }, selection.node, el('div', { class: 'tools' }, filter, option('Subfolders', deep), option('Show deleted', showDeleted), el('div', { class: 'actions' },
+      tool('download', 'Download folder', () => downloadPrefix(client, bucket, prefix)),
+      tool('rewind', 'Rewind', () => rewind({ client, bucket, prefix, onChange: refreshAll })), iconButton('refresh', 'Refresh', refreshAll)))),
     problem, listing.node);
   const node = el('div', { id: 'browser' }, card, panel);
 
@@ -93,6 +93,9 @@ export function folderView(client, uploads, place, signal) {
   showPanel();
   return { node, move, title: visible(`${bucket}/${prefix}`) };
 }
+
+// tool is a button whose label gives way to its icon where room is short.
+const tool = (name, label, onclick) => button([icon(name), el('span', {}, label)], onclick, { class: 'plain tool', title: label, 'aria-label': label });
 
 // throttle returns a function that calls f after a delay, once for all calls meanwhile.
 function throttle(f, millis, signal) {
@@ -118,7 +121,8 @@ async function bucketFacts(client, bucket) {
   const [usage, versioning, lock] = results.map(result => result.value), badge = (...content) => el('span', { class: 'badge' }, content);
   const period = lock?.years ? count(Number(lock.years), 'year') : count(Number(lock?.days), 'day');
   return [
-    usage && el('span', {}, `In the bucket: ${usageText(usage)}`), versioning && badge(versioning === 'Enabled' ? 'keeps versions' : 'versions suspended'),
+    usage && el('span', {}, `In the bucket: ${usageText(usage)}`), publicBadge(usage?.publicBy),
+    versioning && badge(versioning === 'Enabled' ? 'keeps versions' : 'versions suspended'),
     lock && badge(icon('lock'), lock.mode ? `${lock.mode.toLowerCase()}, ${period}` : 'object lock'),
   ];
 }

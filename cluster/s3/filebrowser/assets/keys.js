@@ -2,9 +2,10 @@
 import { adminView, callAdmin } from './admin.js';
 import { ask, copyField } from './dialog.js';
 import { button, checkbox, el, empty, field, option, select, textInput, unseen } from './dom.js';
-import { number } from './format.js';
+import { number, visible } from './format.js';
 import { pagedTable } from './pagedtable.js';
 import { address } from './s3.js';
+import { publicBadge } from './usage.js';
 
 const rightsShown = 4;
 const rights = [['none', 'no right'], ['read', 'read'], ['write', 'read and write'], ['own', 'own']];
@@ -18,8 +19,9 @@ export function keysView(signIn) {
       await reload();
       if (body.secret) showSecret(body, signIn);
     }
+    const open = new Set(buckets.filter(bucket => bucket.public_by).map(bucket => bucket.name));
     const row = key => el('tr', {},
-      el('th', { scope: 'row' }, key.name, el('code', { class: 'soft below' }, key.access_key)), el('td', {}, rightsOf(key)),
+      el('th', { scope: 'row' }, key.name, el('code', { class: 'soft below' }, key.access_key)), el('td', {}, rightsOf(key, open), key.trust?.map(trustRule)),
       el('td', { class: 'number rest' }, key.request_limit ? `${number(key.request_limit)}/s` : el('span', { class: 'soft' }, 'none')),
       el('td', { class: 'number' }, button('Edit', () => editKey(key, buckets, change), { 'aria-label': `Edit ${key.name}` })));
     return {
@@ -31,14 +33,17 @@ export function keysView(signIn) {
   });
 }
 
-function rightsOf(key) {
-  const all = Object.entries(key.rights ?? {}), texts = all.slice(0, rightsShown).map(([bucket, right]) => `${bucket}: ${right}`);
+function rightsOf(key, publicBuckets) {
+  const all = Object.entries(key.rights ?? {}), texts = all.slice(0, rightsShown).map(([bucket, right]) => `${bucket}${publicBuckets.has(bucket) ? ' (public)' : ''}: ${right}`);
   if (all.length > rightsShown) texts.push(`${number(all.length - rightsShown)} more`);
   if (key.all_buckets && key.all_buckets !== 'none') texts.unshift(`all buckets: ${key.all_buckets}`);
   if (key.disabled) texts.unshift('disabled');
   if (key.create_buckets) texts.push(key.bucket_limit ? `creates buckets, up to ${number(key.bucket_limit)}` : 'creates buckets');
   return texts.length ? el('div', { class: 'facts' }, texts.map(text => el('span', { class: 'badge' }, text))) : el('span', { class: 'soft' }, 'none');
 }
+
+const trustRule = ({ issuer, audience, claims }) => el('p', { class: 'small soft' },
+  visible(`Trusts ${Object.entries(claims).map(pair => pair.join('=')).join(' and ')} at ${issuer}, for ${audience}`));
 
 // editKey adds a key if key is null.
 function editKey(key, buckets, change) {
@@ -47,7 +52,7 @@ function editKey(key, buckets, change) {
   const credentials = key ? {} : newCredentials(); // a second attempt repeats them, as the master requires
   const granted = new Map(Object.entries(key?.rights ?? {})), changed = {};
 
-  const row = bucket => el('tr', {}, el('th', { scope: 'row' }, bucket.name), el('td', { class: 'number' }, key && bucket.owner === key.name ? 'owner'
+  const row = bucket => el('tr', {}, el('th', { scope: 'row' }, bucket.name, ' ', publicBadge(bucket.public_by)), el('td', { class: 'number' }, key && bucket.owner === key.name ? 'owner'
     : select(rights, granted.get(bucket.name) ?? 'none', { 'aria-label': `Right on ${bucket.name}`, onchange: event => { changed[bucket.name] = event.target.value; } })));
   const items = [...buckets].sort((a, b) => granted.has(b.name) - granted.has(a.name));
 

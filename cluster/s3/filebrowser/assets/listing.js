@@ -1,42 +1,65 @@
 // The table of a folder's entries, with the user's selection.
 import { arrange, button, checkbox, el, empty, errorBox, fill, icon, iconButton, table, unseen } from './dom.js';
-import { bytes, time, visible } from './format.js';
+import { Entries } from './entries.js';
+import { bytes, number, time, visible } from './format.js';
 import { mediaType } from './mediatype.js';
 import { href } from './route.js';
 import { download } from './share.js';
 
-const pageSize = 100;
+// The table grows by pageSize rows. Sorting, or selecting all, loads up to manyEntries more without showing them.
+const pageSize = 100, manyEntries = 200_000;
 
 export class Listing {
   #client;
   #onSelect;
+  #onSort;
   #place;
   #loading;
+  #entries;
+  #shown = pageSize;
   #rows = []; // {entry, id, node, link, box}
-  #next;
+  #selected = new Set(); // of keys
+  #lastClicked;
   #openKey;
   #body = el('tbody', {});
-  #all = checkbox({ 'aria-label': 'Select all', onchange: () => this.#selectAll() });
-  #table = table([[[this.#all, unseen('Selection')], 'select'], ['Name'], ['Size', 'number'], ['Modified', 'number rest'], [unseen('Download'), 'select rest']], this.#body);
+  #all = checkbox({ 'aria-label': 'Select all', onchange: () => this.#all.checked ? this.#select(this.#rows.map(row => row.entry), true) : this.deselect() });
+  #headings = { name: this.#heading('Name', '', '-name'), size: this.#heading('Size', '-size', 'size'), modified: this.#heading('Modified', '-modified', 'modified') };
+  #table = table([
+    [[this.#all, unseen('Selection')], 'select'], [this.#headings.name], [this.#headings.size, 'number'], [this.#headings.modified, 'number rest'], [unseen('Download'), 'select rest'],
+  ], this.#body);
+  #extent = el('div', { role: 'status' });
   #note = el('div', {}, el('p', { class: 'soft loading' }, 'Loading…'));
-  #more = button('Show more', () => this.#load(this.#rows, this.#next, 1), { class: 'more', hidden: true });
-  node = el('div', { id: 'listing' }, this.#table, this.#note, this.#more);
+  #more = button('Show more', () => this.#load(this.#entries, this.#shown = this.#rows.length + pageSize), { class: 'more', hidden: true });
+  node = el('div', { id: 'listing' }, this.#extent, this.#table, this.#note, this.#more);
 
-  constructor(client, onSelect) {
+  constructor(client, { onSelect, onSort }) {
     this.#client = client;
     this.#onSelect = onSelect;
+    this.#onSort = onSort;
     this.#table.hidden = true;
   }
 
-  get selected() { return this.#rows.filter(row => row.box?.checked).map(row => row.entry); }
+  get selected() { return this.#entries.all.filter(entry => this.#selected.has(entry.key)); }
+
+  get isAllSelected() { return this.#entries.isComplete && this.#entries.all.every(entry => entry.isDeleted || this.#selected.has(entry.key)); }
 
   show(place) {
     this.#place = { ...place, key: undefined, version: undefined };
-    return this.#load([], null, 1);
+    this.#shown = pageSize;
+    return this.#load(this.#entries?.answers(place) ? this.#entries : new Entries(place), place.sort ? manyEntries : pageSize);
   }
 
-  // refresh loads as many entries as are shown.
-  refresh() { return this.#load([], null, Math.ceil(this.#rows.length / pageSize)); }
+  // refresh loads as many entries as are shown, sorted or selected.
+  refresh() {
+    return this.#load(new Entries(this.#place), Math.max(this.#place.sort ? manyEntries : this.#shown, this.#selected.size && this.#entries.all.length));
+  }
+
+  // selectAll selects also what is not shown, unless the loading is stopped or fails.
+  async selectAll() {
+    if (await this.#loadMany()) this.#select(this.#entries.all, true);
+  }
+
+  deselect() { this.#select(this.#entries.all, false); }
 
   // markOpen marks the row of the object that is shown beside the table.
   markOpen(key) {
@@ -48,58 +71,73 @@ export class Listing {
 
   stop() { this.#loading?.abort(); }
 
-  async #load(kept, next, pages) {
+  #heading(label, first, second) {
+    return button([label, icon('arrow')], () => this.#onSort(this.#place.sort === first ? second : first), { class: 'sort' });
+  }
+
+  #loadMany() { return this.#load(this.#entries, this.#entries.all.length + manyEntries); }
+
+  // #load resolves to whether it has got what is wanted. Of a long load it draws only the first page and the end, so that rows do not jump.
+  async #load(entries, wanted) {
     this.stop();
     this.#loading = new AbortController();
-    const client = this.#client.until(this.#loading.signal), entries = [];
+    const client = this.#client.until(this.#loading.signal), lacks = () => !entries.isComplete && entries.all.length < wanted;
+    const progress = el('span', {}), stop = button('Stop', () => this.#load(entries, 0), { class: 'link' });
     try {
-      do {
-        const page = await this.#fetchPage(client, next);
-        entries.push(...page.entries);
-        next = page.next;
-      } while (next && --pages > 0);
-      this.#draw(kept, entries, next);
+      for (let isFirst = true; lacks(); isFirst = false) {
+        await entries.loadPage(client, wanted);
+        if (wanted < manyEntries || !lacks()) continue;
+        if (isFirst) this.#draw(entries, [progress, stop]);
+        progress.textContent = `Loading the whole folder: ${number(entries.all.length)} so far. `;
+      }
+      this.#draw(entries);
+      return true;
     } catch (error) {
-      if (error.name === 'AbortError') return;
-      this.#draw(kept, [], kept.length && this.#next);
+      if (error.name === 'AbortError') return false;
+      this.#draw(entries);
       fill(this.#note, errorBox(error));
+      return false;
     }
   }
 
-  async #fetchPage(client, next) {
-    const { bucket, prefix, filter, deleted } = this.#place;
-    const query = { prefix: prefix + filter, delimiter: '/', 'max-keys': pageSize, ...next };
-    if (!deleted) return client.listObjects(bucket, query);
-    // Without the marker of the version, the next page skips the other old versions of the last key.
-    const page = await client.listVersions(bucket, { ...query, 'version-id-marker': null });
-    return { entries: page.entries.filter(entry => entry.isFolder || entry.isLatest), next: page.next };
-  }
-
-  #draw(kept, entries, next) {
-    const { prefix, filter } = this.#place, selected = new Set(this.selected.map(entry => entry.key));
+  #draw(entries, progress) {
+    const { prefix, filter, sort } = this.#place;
     const focused = this.#rows.find(row => row.node.contains(document.activeElement))?.entry.key;
-    const isOwnMarker = entry => entry.key === prefix && !entry.size; // it only makes the folder exist
     const unchanged = new Map(this.#rows.map(row => [row.id, row]));
-    this.#rows = [...kept, ...entries.filter(entry => !isOwnMarker(entry)).map(entry => {
+    this.#entries = entries;
+    this.#rows = entries.sorted(sort).slice(0, this.#shown).map(entry => {
       const id = JSON.stringify([entry, this.#place]);
-      return unchanged.get(id) ?? { id, ...this.#row(entry, selected.has(entry.key)) };
-    })];
-    this.#next = next;
+      return unchanged.get(id) ?? { id, ...this.#row(entry) };
+    });
     arrange(this.#body, this.#rows.map(row => row.node));
     if (!this.#body.contains(document.activeElement)) this.#rows.find(row => row.entry.key === focused)?.link.focus({ preventScroll: true });
     this.#table.hidden = !this.#rows.length;
-    this.#more.hidden = !next;
-    fill(this.#note, !this.#rows.length && !next && (filter
-      ? empty(`No name here begins with “${filter}”.`, 'The filter tells capital letters from small ones.')
+    this.#more.hidden = entries.isComplete && entries.all.length === this.#rows.length || !entries.all.length;
+    fill(this.#note, !this.#rows.length && entries.isComplete && (filter
+      ? empty(`No name here begins with “${filter}”.`, 'The search tells capital letters from small ones.')
       : empty(`This ${prefix ? 'folder' : 'bucket'} is empty.`, 'Drop files or folders here, or use the button to upload them.')));
+    this.#drawOrder(progress);
     this.markOpen(this.#openKey);
+    if (!progress) this.#selected = new Set(this.selected.filter(entry => !entry.isDeleted).map(entry => entry.key));
     this.#selectionChanged();
   }
 
-  #row(entry, checked) {
+  // #drawOrder marks the sorted column, and says so if the order is not that of the whole folder.
+  #drawOrder(progress) {
+    const { sort } = this.#place, { all, isComplete } = this.#entries;
+    for (const [column, heading] of Object.entries(this.#headings)) {
+      const direction = sort.startsWith('-') ? 'descending' : 'ascending';
+      heading.parentNode.setAttribute('aria-sort', column === (sort.replace('-', '') || 'name') ? direction : 'none');
+    }
+    const partial = sort && !isComplete && all.length && `Only the first ${number(all.length)} by name are sorted. `;
+    const parts = [partial, progress ?? (partial && button('Load the rest', () => this.#loadMany(), { class: 'link' }))].filter(Boolean);
+    fill(this.#extent, parts.length && el('p', { class: 'note' }, parts));
+  }
+
+  #row(entry) {
     const place = this.#place, { key, isFolder, isDeleted } = entry, isObject = !isFolder && !isDeleted;
     const name = visible(key.slice(place.prefix.length, isFolder ? -1 : undefined));
-    const box = isDeleted ? null : checkbox({ 'aria-label': `Select ${name}`, checked, onchange: () => this.#selectionChanged() });
+    const box = isDeleted ? null : checkbox({ 'aria-label': `Select ${name}`, onclick: event => this.#clicked(key, event) });
     const link = el('a', { class: 'entry', href: href(isFolder ? { ...place, prefix: key, filter: '' } : { ...place, key }) },
       icon(isFolder ? 'folder' : mediaType(key)?.split('/')[0] ?? 'file'), el('span', { class: 'name' }, name), isFolder && unseen(' (folder)'));
     const node = el('tr', { class: isDeleted && 'deleted' }, el('td', { class: 'select' }, box), el('th', { scope: 'row' }, link),
@@ -109,14 +147,26 @@ export class Listing {
     return { entry, node, link, box };
   }
 
-  #selectAll() {
-    for (const { box } of this.#rows) if (box) box.checked = this.#all.checked;
+  // #clicked selects one row or, with Shift, all rows from the one that was clicked before.
+  #clicked(key, { shiftKey, target }) {
+    const [to, before] = [key, this.#lastClicked].map(wanted => this.#rows.findIndex(row => row.entry.key === wanted));
+    const from = shiftKey && before >= 0 ? before : to;
+    this.#lastClicked = key;
+    this.#select(this.#rows.slice(Math.min(from, to), Math.max(from, to) + 1).map(row => row.entry), target.checked);
+  }
+
+  #select(entries, isSelected) {
+    for (const { key, isDeleted } of entries) {
+      if (isSelected && !isDeleted) this.#selected.add(key);
+      else this.#selected.delete(key);
+    }
     this.#selectionChanged();
   }
 
   #selectionChanged() {
-    const count = this.selected.length;
-    this.#all.checked = count > 0 && count === this.#rows.filter(row => row.box).length;
+    const rows = this.#rows.filter(row => row.box), count = this.#selected.size;
+    for (const { box, entry } of rows) box.checked = this.#selected.has(entry.key);
+    this.#all.checked = count > 0 && rows.every(row => row.box.checked);
     this.#all.indeterminate = count > 0 && !this.#all.checked;
     this.#onSelect(count);
   }

@@ -1,10 +1,11 @@
-// The file browser. This module shows the view that the address names.
+// The console. This module shows the view that the address names.
 //
 //   the client of S3   s3.js, relay.js, signer.js, sha256.js, xml.js, upload.js
-//   views              signin.js, buckets.js, folder.js with listing.js, object.js with preview.js and versions.js
+//   views              signin.js, buckets.js, folder.js with listing.js, entries.js and selection.js, object.js with preview.js and versions.js
+//   a bucket's view    settings.js with general.js, access.js, policy.js, lifecycle.js, cors.js, rules.js, documents.js, inputs.js
 //   views for admins   admin.js, keys.js, quotas.js
-//   dialogs            bucketsettings.js, delete.js, share.js
-//   parts              dom.js, dialog.js, files.js, format.js, mediatype.js, pagedtable.js, route.js, slots.js, uploads.js, usage.js
+//   dialogs            archive.js, bucketsettings.js, delete.js, rewind.js, share.js
+//   parts              dom.js, dialog.js, files.js, format.js, mediatype.js, pagedtable.js, route.js, slots.js, tally.js, uploads.js, usage.js
 //
 // A view is {node, title}, with move(place) if it can show another place without being made anew.
 import { bucketsView } from './buckets.js';
@@ -15,6 +16,7 @@ import { keysView } from './keys.js';
 import { quotasView } from './quotas.js';
 import { currentPlace } from './route.js';
 import { Client } from './s3.js';
+import { settingsView } from './settings.js';
 import { Signer } from './signer.js';
 import { signInView } from './signin.js';
 import { Uploads } from './uploads.js';
@@ -29,6 +31,7 @@ async function signIn(accessKey, secret) {
   session = { client, uploads: new Uploads(client) };
   document.body.append(session.uploads.node);
   fill(document.querySelector('#account'), el('span', {}, 'Key ', el('b', {}, keyName)), button('Sign out', () => location.reload()));
+  if (!client.expires) document.querySelector('#cluster').target = '_blank'; // in this tab it would sign a key out
   if (currentPlace().page) location.hash = '#/';
   else show();
 }
@@ -38,7 +41,8 @@ function makeView(place, signal) {
   if (place.page === 'quotas') return quotasView();
   if (!session) return signInView(signIn);
   const client = session.client.until(signal);
-  return place.bucket ? folderView(client, session.uploads, place, signal) : bucketsView(client);
+  if (!place.bucket) return bucketsView(client);
+  return place.settings ? settingsView(client, place.bucket) : folderView(client, session.uploads, place, signal);
 }
 
 function show() {

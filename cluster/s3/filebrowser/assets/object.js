@@ -46,7 +46,7 @@ function properties(headers) {
   return [
     ['Size', size < 1000 ? bytes(size) : `${bytes(size)} (${number(size)} bytes)`], ['Modified', time(new Date(headers.get('last-modified')), true)],
     ['Type', headers.get('content-type')], ['Encoding', headers.get('content-encoding')], ['ETag', headers.get('etag')?.replaceAll('"', '')],
-    ['Expires', headers.get('x-amz-expiration')?.match(/expiry-date="([^"]*)"/)?.[1]],
+    ['Encryption', headers.get('x-amz-server-side-encryption')], ['Expires', headers.get('x-amz-expiration')?.match(/expiry-date="([^"]*)"/)?.[1]],
     ...[...headers].filter(([name]) => name.startsWith(metaPrefix)).map(([name, value]) => [name.slice(metaPrefix.length), decodeWords(value)]),
   ];
 }

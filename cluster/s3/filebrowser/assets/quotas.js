@@ -3,7 +3,7 @@ import { adminView, callAdmin } from './admin.js';
 import { ask } from './dialog.js';
 import { button, el, empty, field, select, unseen } from './dom.js';
 import { pagedTable } from './pagedtable.js';
-import { bytesUsed, objectsUsed } from './usage.js';
+import { bytesUsed, objectsUsed, publicBadge } from './usage.js';
 
 const units = [[1, 'B'], [2 ** 20, 'MiB'], [2 ** 30, 'GiB'], [2 ** 40, 'TiB']];
 
@@ -12,7 +12,7 @@ export function quotasView() {
     function row(bucket) {
       const { objects, uploads, bytes, old_versions: oldVersions, quota_bytes: quotaBytes, quota_objects: quotaObjects } = bucket;
       const usage = { objects, oldVersions, uploads, bytes, quotaBytes, quotaObjects };
-      return el('tr', {}, el('th', { scope: 'row' }, bucket.name), el('td', { class: 'rest' }, bucket.owner ?? el('span', { class: 'soft' }, 'none')),
+      return el('tr', {}, el('th', { scope: 'row' }, bucket.name, ' ', publicBadge(bucket.public_by)), el('td', { class: 'rest' }, bucket.owner ?? el('span', { class: 'soft' }, 'none')),
         el('td', { class: 'number' }, objectsUsed(usage)), el('td', { class: 'number' }, bytesUsed(usage)),
         el('td', { class: 'number' }, button('Edit', () => editQuota(bucket, keys, reload), { 'aria-label': `Edit ${bucket.name}` })));
     }

@@ -37,8 +37,9 @@ export class Client {
   async #get(target, query) { return (await this.send('GET', target, { query })).xml; }
 
   async listBuckets() {
-    const xml = await this.#get({});
-    const buckets = xml.all('Buckets').flatMap(e => e.all('Bucket')).map(e => ({ name: e.text('Name'), created: new Date(e.text('CreationDate')) }));
+    const xml = await this.#get({}, { 'x-weedd-public-by': '' });
+    const buckets = xml.all('Buckets').flatMap(e => e.all('Bucket'))
+      .map(e => ({ name: e.text('Name'), created: new Date(e.text('CreationDate')), publicBy: e.text('PublicBy') }));
     return { keyName: xml.text('Owner', 'DisplayName'), buckets };
   }
 
@@ -48,6 +49,7 @@ export class Client {
     return {
       objects: number('objects'), oldVersions: number('old-versions'), uploads: number('uploads'), bytes: number('bytes'),
       quotaBytes: number('quota-bytes'), quotaObjects: number('quota-objects'),
+      publicBy: headers.get('x-weedd-public-by'), websiteURL: headers.get('x-weedd-website-url'),
     };
   }
 
@@ -99,15 +101,15 @@ export class Client {
   // delete deletes a bucket, an object or a version.
   delete(target) { return this.send('DELETE', target); }
 
-  // deleteMany deletes up to 1,000 objects, and returns {key, error} for each that stays.
-  async deleteMany(bucket, keys) {
-    const refused = [], objects = keys.filter(fitsXML).map(key => tag('Object', [tag('Key', key)]));
+  // deleteMany deletes up to 1,000 {key, version}, and returns {key, error} for each that stays.
+  async deleteMany(bucket, all) {
+    const refused = [], objects = all.filter(({ key }) => fitsXML(key)).map(({ key, version }) => tag('Object', [tag('Key', key), version ? tag('VersionId', version) : '']));
     if (objects.length) {
       const { xml } = await this.send('POST', { bucket }, { query: { delete: '' }, body: tag('Delete', [tag('Quiet', true), ...objects]) });
       refused.push(...xml.all('Error').map(e => ({ key: e.text('Key'), error: new Refusal(e.text('Message'), 200, e.text('Code')) })));
     }
-    for (const key of keys.filter(key => !fitsXML(key))) {
-      await this.delete({ bucket, key }).catch(error => refused.push({ key, error }));
+    for (const { key, version } of all.filter(({ key }) => !fitsXML(key))) {
+      await this.delete({ bucket, key, version }).catch(error => refused.push({ key, error }));
     }
     return refused;
   }

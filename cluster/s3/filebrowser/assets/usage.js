@@ -14,5 +14,8 @@ export function objectsUsed(u) {
   return against(all, u.quotaObjects, u.quotaObjects ? `${number(all)} of ${number(u.quotaObjects)}` : number(u.objects), 'Share of the quota of objects');
 }
 
+// publicBadge marks a bucket that its "policy" or its "acl" opens to others.
+export const publicBadge = by => by && el('span', { class: 'badge public', title: `Its ${by === 'acl' ? 'ACL' : by} makes this bucket public.` }, 'public');
+
 export const usageText = u =>
   [count(u.objects, 'object'), u.oldVersions && count(u.oldVersions, 'old version'), bytesUsed(u)[0]].filter(Boolean).join(', ');

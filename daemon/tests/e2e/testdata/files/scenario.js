@@ -93,9 +93,9 @@ const steps = {
     await tab.until(() => tab.page.evaluate(() => [document.activeElement.textContent, !document.querySelector('#object')]), ['leaf.png', true]);
     for (let i = 0; i < 4; i++) await tab.page.goBack();
     await tab.lists('day 1', 'empty.txt', 'notes.txt');
-    await tab.input('Filter by prefix').fill('no');
+    await tab.input('Search by prefix').fill('no');
     await tab.lists('notes.txt');
-    await tab.input('Filter by prefix').fill('');
+    await tab.input('Search by prefix').fill('');
   },
 
   async 'replace an object, and restore its old version'() {

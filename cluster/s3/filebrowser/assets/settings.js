@@ -1,0 +1,92 @@
+// The view of a bucket's settings. Each has a row that says how it is, and dialogs that change it.
+/** @import { Client } from './s3.js' */
+import { acl, ownership, publicAccessBlock, website } from './access.js';
+import { cors } from './cors.js';
+import { ask } from './dialog.js';
+import { el, errorBox, fill, heading, showWhenReady } from './dom.js';
+import { lock, removal, tags, usage, versioning } from './general.js';
+import { lifecycle } from './lifecycle.js';
+import { policy } from './policy.js';
+import { href } from './route.js';
+import { publicBadge } from './usage.js';
+
+/** @typedef {{title: string, body: unknown, action?: string, isDangerous?: boolean, run: (signal: AbortSignal) => Promise<unknown>}} Dialog */
+
+/**
+ * A Page is what a setting gets to draw its row.
+ * @typedef {object} Page
+ * @property {Client} client
+ * @property {string} bucket
+ * @property {Promise<Record<string, any>>} facts is the result of Client.usage
+ * @property {(dialog: Dialog) => Promise<void>} edit shows a dialog, and then draws all rows again
+ */
+
+/** @typedef {{title: string, about: string, draw: (page: Page) => Promise<{state: unknown, actions?: unknown}>}} Setting */
+
+/** @type {[string, Setting[]][]} */
+const groups = [
+  ['Data', [usage, versioning, lock, lifecycle, tags]],
+  ['Access', [policy, website, cors, acl, ownership, publicAccessBlock]],
+  ['Removal', [removal]],
+];
+
+/**
+ * @param {Client} client
+ * @param {string} bucket
+ */
+export function settingsView(client, bucket) {
+  const mark = el('span', {}), bodies = new Map(groups.flatMap(([, settings]) => settings).map(setting => [setting, el('div', { class: 'value' })]));
+
+  /** @param {(body: HTMLElement, content: Promise<unknown>) => unknown} show */
+  function drawAll(show) {
+    const facts = client.usage(bucket);
+    facts.then(({ publicBy }) => fill(mark, publicBadge(publicBy)), () => {}); // the row of the usage shows the error
+    return Promise.all([...bodies].map(([setting, body]) => show(body, drawRow(setting, { client, bucket, facts, edit: dialog => edit(body, dialog) }))));
+  }
+
+  const redraw = () => drawAll(async (body, content) => fill(body, await content.catch(errorBox)));
+
+  /**
+   * @param {HTMLElement} body
+   * @param {Dialog} dialog
+   */
+  async function edit(body, { title, body: fields, action = 'Save', isDangerous = false, run }) {
+    let isStale = false;
+    await ask({
+      title, body: fields, action, isDangerous,
+      /** @param {AbortSignal} signal */
+      async run(signal) {
+        isStale = true; // also if it fails
+        await run(signal);
+        await redraw();
+        isStale = false;
+      },
+    });
+    if (isStale) await redraw();
+    if (document.activeElement === document.body) /** @type {HTMLElement | null} */ (body.querySelector('.actions button'))?.focus({ preventScroll: true });
+  }
+
+  const slash = () => el('span', { 'aria-hidden': 'true' }, '/');
+  const path = el('nav', { class: 'path', 'aria-label': 'Path' },
+    el('a', { href: href({ bucket: '' }) }, 'Buckets'), slash(), el('a', { href: href({ bucket }) }, bucket), slash(), heading('Settings'), mark);
+  /** @param {Setting} setting */
+  const row = setting => el('div', { class: 'setting', role: 'group', 'aria-label': setting.title },
+    el('div', {}, el('h3', {}, setting.title), el('p', { class: 'small soft' }, setting.about)), bodies.get(setting));
+  drawAll(showWhenReady);
+  const node = el('section', { id: 'settings' }, el('header', {}, path), groups.map(([title, settings]) => [el('h2', {}, title), settings.map(row)]));
+  return { node, title: `Settings of ${bucket}` };
+}
+
+/**
+ * @param {Setting} setting
+ * @param {Page} page
+ */
+async function drawRow(setting, page) {
+  try {
+    const { state, actions } = await setting.draw(page);
+    return [el('div', { class: 'state' }, state), actions && el('div', { class: 'actions' }, actions)];
+  } catch (/** @type {any} */ error) {
+    if (error.code !== 'AccessDenied') throw error;
+    return el('p', { class: 'soft' }, 'This key may not see it.');
+  }
+}
