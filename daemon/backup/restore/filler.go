@@ -162,7 +162,7 @@ func (f filler) fillAll(ctx context.Context, pending []*filling) error {
 		total += v.target.End
 	}
 	f.opt.Progress.Start(total)
-	retry, noticed := newStallWatch(), false
+	retry, noticed := new(stallWatch), false
 	for {
 		if err := f.runRound(ctx, pending); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 func (f filler) freeNumbers(ctx context.Context, volumes []*filling) (err error) {
 	var closed []cluster.RestoreOutcome // made read-only, and not deleted yet
 	defer func() { err = cmp.Or(err, f.setReadOnly(ctx, closed, false)) }()
-	for retry := newStallWatch(); ; {
+	for retry := new(stallWatch); ; {
 		outcomes, err := requestVolumes(ctx, f.cluster, f.requestFor(volumes, true))
 		if err != nil {
 			return err

@@ -182,7 +182,8 @@ func (r *objectRestore) restoreBuckets(ctx context.Context, settings *settingsRe
 		},
 		Object: func(o *backup.Object) error { return queue.add(ctx, o) },
 	})
-	return cmp.Or(writes.Wait(), err)
+	flushed := queue.flush(ctx) // also if the rest of the names is lost
+	return cmp.Or(writes.Wait(), flushed, err)
 }
 
 // count notes the result for an object. It returns an error that ends the restore.

@@ -61,16 +61,10 @@ func (s patientStore) write(ctx context.Context, c names.Command, size int64, pr
 // repeat calls call until it succeeds, fails in a way that will not pass, or has failed for the
 // patience.
 func repeat(ctx context.Context, call func() error) error {
-	var retry *stallWatch // it starts at the first failure, since an attempt may work for long before that
+	var retry stallWatch
 	for {
 		err := call()
-		if !isPassing(err) {
-			return err
-		}
-		if retry == nil {
-			retry = newStallWatch()
-		}
-		if !retry.wait(ctx) {
+		if !isPassing(err) || !retry.wait(ctx) {
 			return err
 		}
 	}

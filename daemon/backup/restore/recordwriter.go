@@ -48,7 +48,7 @@ type recordWriter struct {
 // the whole restore.
 func (r *recordWriter) writeAll(ctx context.Context, writes []*write, opt bulk.PutOptions) error {
 	pending := slices.Clone(writes)
-	for retry := newStallWatch(); len(pending) > 0; {
+	for retry := new(stallWatch); len(pending) > 0; {
 		if err := r.runRound(ctx, pending, opt); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,17 +44,20 @@ type Progress interface {
 // a leader, a failover and the restart of a host.
 const patience = 3 * time.Minute
 
-// stallWatch knows for how long a restore has not advanced. It spaces the attempts by that time, and
-// ends them when it exceeds the patience.
+// stallWatch knows for how long a restore has been failing without an advance. It spaces the attempts by
+// that time, and ends them when it exceeds the patience. The attempt that fails first does not count: it may
+// have worked for long, or have waited for the backup's bucket.
 type stallWatch struct {
-	advanced time.Time // when something last advanced
+	since time.Time // the first failure after the last advance; zero if there was none
 }
 
-func newStallWatch() *stallWatch { return &stallWatch{advanced: time.Now()} }
+func (w *stallWatch) reset() { *w = stallWatch{} }
 
-func (w *stallWatch) reset() { w.advanced = time.Now() }
-
-func (w *stallWatch) stalled() time.Duration { return time.Since(w.advanced) }
+// stalled must be called only after a failure.
+func (w *stallWatch) stalled() time.Duration {
+	w.since = cmp.Or(w.since, time.Now())
+	return time.Since(w.since)
+}
 
 // wait sleeps before the next attempt. It reports false if there shall be none.
 func (w *stallWatch) wait(ctx context.Context) bool {
