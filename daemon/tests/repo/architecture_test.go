@@ -76,7 +76,7 @@ var layers = []layer{
 		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest", "daemon/tests/disasters",
 		"daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi", "daemon/tests/helm", "daemon/tests/interop",
 		"daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings", "cluster/names/namestest",
-		"cluster/s3/blobs/blobstest", "cluster/s3/issuer/issuertest", "daemon/tests/scale",
+		"cluster/s3/blobs/blobstest", "daemon/backup/bucket/buckettest", "cluster/s3/issuer/issuertest", "daemon/tests/scale",
 	}},
 }
 

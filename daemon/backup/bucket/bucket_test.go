@@ -1,0 +1,222 @@
+package bucket
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"log"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weedd/daemon/backup/bucket/buckettest"
+	"weedd/volume"
+	"weedd/volume/base/vfs/faultfs"
+)
+
+func TestTheOperatorIsToldWhatToMend(t *testing.T) {
+	expiry := func(filter, action string) func(*host) {
+		return func(h *host) {
+			h.server.Lifecycle = "<Rule><ID>old</ID><Status>Enabled</Status><Filter>" + filter + "</Filter>" + action + "</Rule>"
+		}
+	}
+	const current = "<Expiration><Days>30</Days></Expiration>"
+	for _, c := range []struct {
+		name          string
+		change        func(*host)
+		fails, notice string
+	}{
+		{"access key", func(h *host) { h.opts.AccessKey = "other" }, "s3.test does not know the access key", ""},
+		{"secret", func(h *host) { h.opts.SecretKey = "other" }, "the secret key is wrong", ""},
+		{"read-only", func(h *host) { h.opts.AccessKey = buckettest.Reader }, "lack a right in the bucket backups", ""},
+		{"no token", func(h *host) { h.server.Token = "a+b/c=" }, "the session token is wrong", ""},
+		{"token", func(h *host) { h.server.Token, h.opts.SessionToken = "a+b/c=", "a+b/c=" }, "", ""},
+		{"bucket", func(h *host) { h.opts.Bucket = "other" }, "s3.test has no bucket other", ""},
+		{"virtual host", func(h *host) { h.opts.VirtualHost = true }, "", ""},
+		{"whole bucket", func(h *host) { h.opts.Prefix = "" }, "", ""},
+		{"no region", func(h *host) { h.server.Region = "garage" }, "", ""},
+		{"wrong region", func(h *host) { h.server.Region, h.opts.Region = "garage", "eu" }, `in the region "garage", not in "eu"`, ""},
+		{"clock", func(h *host) { h.server.Ahead = -time.Hour }, "", "the clocks of this host and of s3.test differ by 1h0m"},
+		{"other objects", func(h *host) { h.server.Put("a b+c/photos/cat", []byte("cat")) }, place + ` is not a backup directory and not empty: it holds "photos"`, ""},
+		{"folder of a console", func(h *host) { h.server.Put("a b+c/", []byte{}) }, "", ""},
+		{"no spool", func(h *host) { h.opts.Spool = "/no/spool" }, "its spool in /no/spool", ""},
+		{"full spool", func(h *host) {
+			h.disk.SetFault(func(op faultfs.Op) error {
+				if op.Kind == faultfs.Write {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+		}, "its spool in /spool", ""},
+		{"expiry", expiry("", current), "", `lifecycle rule "old" deletes current objects`},
+		{"expiry within", expiry("<And><Prefix>a b+c/volumes/</Prefix></And>", current), "", `lifecycle rule "old"`},
+		{"expiry elsewhere", expiry("<Prefix>logs/</Prefix>", current), "", ""},
+		{"expiry by tag", expiry("<Tag><Key>a</Key></Tag>", current), "", ""},
+		{"expiry of old versions", expiry("", "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"+
+			"<NoncurrentVersionExpiration><NoncurrentDays>30</NoncurrentDays></NoncurrentVersionExpiration>"), "", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			inLab(t, func(l *lab) {
+				h, began := l.newHost(), time.Now()
+				c.change(h)
+				wantText(l.T, h.backUp(before...), cmp.Or(c.fails, "<nil>"))
+				wantText(l.T, h.notices, cmp.Or(c.notice, "[]"))
+				if waited := time.Since(began); waited > time.Second {
+					l.Errorf("it has taken %v", waited)
+				}
+				if c.fails == "" {
+					must(l.T, h.compare(before...))
+				}
+			})
+		})
+	}
+}
+
+func TestSchemesAndAuthorities(t *testing.T) {
+	plain, secure := httptest.NewServer(new(buckettest.Server)), httptest.NewUnstartedServer(new(buckettest.Server))
+	defer plain.Close()
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	defer secure.Close()
+	own := x509.NewCertPool()
+	own.AddCert(secure.Certificate())
+	for _, c := range []struct {
+		endpoint string
+		roots    *x509.CertPool
+		want     string
+	}{
+		{secure.URL, own, "<nil>"},
+		{secure.URL, x509.NewCertPool(), "is not trusted"},
+		{strings.Replace(secure.URL, "https", "http", 1), own, "speaks https, not http"},
+		{strings.Replace(plain.URL, "http", "https", 1), own, "speaks http, not https"},
+	} {
+		fs, err := Open(t.Context(), Options{
+			Endpoint: c.endpoint, RootCAs: c.roots, Bucket: buckettest.Bucket, AccessKey: buckettest.Reader, SecretKey: buckettest.Secret,
+			Notice: func(line string) { t.Log(line) },
+		})
+		wantText(t, err, c.want)
+		if err == nil {
+			fs.Close()
+		}
+	}
+}
+
+func TestUploadsOverlapAndTheSpoolIsBounded(t *testing.T) {
+	inLab(t, func(l *lab) {
+		h, gate := l.newHost(), make(chan struct{})
+		h.proxy.Inject(func(_ int, r *http.Request) buckettest.Fault {
+			if !strings.HasSuffix(r.URL.Path, ".seg") {
+				return nil
+			}
+			return func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+				<-gate
+				server.ServeHTTP(w, r)
+			}
+		})
+		var logs []testLog
+		for id := range volume.ID(20) {
+			logs = append(logs, logOf(id+1, 1))
+		}
+		done := make(chan error)
+		go func() { done <- h.backUp(logs...) }()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		const others = 3 // the segment that waits, the run file and the lease
+		if got := h.spooled(); got != parallelUploads+others {
+			l.Errorf("the spool has %d files", got)
+		}
+		close(gate)
+		must(l.T, <-done)
+		must(l.T, h.compare(logs...))
+	})
+}
+
+// withObject calls do with a file of random bytes, and returns how many requests that has cost.
+func (h *host) withObject(name string, size int, do func(read func(off, n int))) (requests int) {
+	content := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(content)
+	h.server.Put(h.opts.Prefix+"/"+name, content)
+	must(h.T, h.with(func(fs *FS) error {
+		f, err := fs.OpenFile(place+"/"+name, os.O_RDONLY)
+		must(h.T, err)
+		requests = -h.proxy.Requests()
+		do(func(off, n int) {
+			got, want := make([]byte, n), content[off:min(off+n, size)]
+			read, err := f.ReadAt(got, int64(off))
+			if !bytes.Equal(got[:read], want) || (err == io.EOF) != (read < n) || err != nil && err != io.EOF {
+				h.Errorf("%d bytes at %d: got %d, %v", n, off, read, err)
+			}
+		})
+		return nil
+	}))
+	return requests + h.proxy.Requests()
+}
+
+func TestReadsNeedFewRequests(t *testing.T) {
+	const size = 12<<20 + 5
+	for _, c := range []struct {
+		name, file       string
+		from, step, each int
+		requests         int
+	}{
+		{"names", "names/n", 0, 64 << 10, 64 << 10, 1},
+		{"an index", "volumes/1/s", size - 3<<20, 804, 804, 1},
+		{"a log", "volumes/1/s", 0, 1 << 20, 1 << 20, 3},
+		{"every hundredth small file", "volumes/1/s", 0, 100_000, 1000, 4},
+	} {
+		inLab(t, func(l *lab) {
+			got := l.newHost().withObject(c.file, size, func(read func(off, n int)) {
+				for off := c.from; off < size; off += c.step {
+					read(off, c.each)
+				}
+			})
+			if got != c.requests {
+				l.Errorf("%s: %d requests, want %d", c.name, got, c.requests)
+			}
+		})
+	}
+}
+
+func TestConcurrentReadsGetTheirBytesThroughFaults(t *testing.T) {
+	const size = (cachedPages+maxDownloads)*pageSize + 7
+	inLab(t, func(l *lab) {
+		h := l.newHost()
+		h.proxy.Inject(func(n int, _ *http.Request) buckettest.Fault {
+			return []buckettest.Fault{3: buckettest.Faults["broken body"], 6: buckettest.Faults["short body"]}[n%7]
+		})
+		h.withObject("volumes/1/s", size, func(read func(off, n int)) {
+			var readers sync.WaitGroup
+			for seed := range uint64(8) {
+				readers.Go(func() {
+					rng := rand.New(rand.NewPCG(seed, 0))
+					for range 40 {
+						read(rng.IntN(size), 1+rng.IntN(1<<rng.IntN(20)))
+					}
+				})
+			}
+			readers.Wait()
+			read(0, size+1) // the cache overflows
+			read(0, 1)
+		})
+	})
+}
+
+func TestABucketFullOfOtherObjectsIsRefusedEarly(t *testing.T) {
+	inLab(t, func(l *lab) {
+		h := l.newHost()
+		h.proxy.Server = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>%d</NextContinuationToken>%s</ListBucketResult>",
+				h.proxy.Requests(), strings.Repeat("<Contents/>", 1000))
+		})
+		wantText(l.T, h.backUp(), "holds thousands of other objects")
+	})
+}
