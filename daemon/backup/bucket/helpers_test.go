@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,12 @@ import (
 )
 
 const place = "s3+http://s3.test/backups/a b+c"
+
+// With the small heap of these tests, garbage collections would take half of their time.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(1000)
+	m.Run()
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -71,6 +78,7 @@ type host struct {
 func (l *lab) newHost() *host {
 	l.hosts++
 	h := &host{lab: l, disk: faultfs.New(1), proxy: &buckettest.Proxy{Server: l.server}}
+	h.disk.SetSize(1 << 30) // which gives it the name of a device
 	machine := l.network.Host(netip.AddrFrom4([4]byte{10, 0, 0, l.hosts}))
 	address := machine.IP().String() + ":80"
 	listener, err := machine.Listen(address, net.KeepAliveConfig{})

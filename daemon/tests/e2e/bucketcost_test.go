@@ -1,0 +1,113 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"weedd/volume/base/testkit"
+)
+
+const gnuTime = "/usr/bin/time"
+
+// cost is what one command has taken.
+type cost struct {
+	wall, processor time.Duration
+	memory, spool   int64 // the most
+}
+
+func (c cost) String() string {
+	return fmt.Sprintf("%.2f s, %.2f s of processor, %d MiB, spool %d MiB", c.wall.Seconds(), c.processor.Seconds(), c.memory>>20, c.spool>>20)
+}
+
+// measure runs a command against the node.
+func (s s3Server) measure(args ...string) (c cost) {
+	syscall.Sync() // the command before must not leave its writes to this one
+	cmd, done := s.command(append(args, "--master", s.node.master())...), make(chan struct{})
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for tick := time.Tick(50 * time.Millisecond); ; {
+			select {
+			case <-tick:
+				c.spool = max(c.spool, s.spooled())
+			case <-done:
+				return
+			}
+		}
+	})
+	defer watching.Wait()
+	defer close(done)
+	report := filepath.Join(s.TempDir(), "memory") // a child's own figure begins at the peak of this process
+	cmd.Path, cmd.Args = gnuTime, append([]string{"time", "-f", "%M", "-o", report}, cmd.Args...)
+	began := time.Now()
+	s.run(0, cmd)
+	c.wall, c.processor = time.Since(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	must(fmt.Sscan(string(must(os.ReadFile(report))(s.T)), &c.memory))(s.T)
+	if c.memory <<= 10; c.memory > 256<<20 {
+		s.Errorf("weedd %v has taken %d MiB", args, c.memory>>20)
+	}
+	return c
+}
+
+// TestBucketCosts is run by hand. It counts requests, and prints the speeds of a directory and of a bucket, which
+// take turns. E2E_BUCKET_SERVER is weedd, MinIO or Garage.
+func TestBucketCosts(t *testing.T) {
+	if _, err := os.Stat(gnuTime); err != nil {
+		notChecked(t, "the costs of a backup in a bucket: GNU time is not installed")
+	}
+	binary := testkit.Build(t, "weedd/daemon/weedd")
+	for _, c := range []struct {
+		name   string
+		set    objectSet
+		rounds int
+	}{
+		{"few", objectSet{0, 100, 4 << 10}, 1},
+		{"small", objectSet{0, 100_000, 4 << 10}, 1},
+		{"large", objectSet{0, 64, 16 << 20}, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			target := bucketServers[cmp.Or(os.Getenv("E2E_BUCKET_SERVER"), "weedd")](t, binary)
+			old := startWeedd(t, binary, true)
+			must(old.request("PUT", "/photos", nil))(t)
+			old.store(c.set)
+			counted, proxy := target.behindProxy()
+			for round := range c.rounds {
+				dir, path := filepath.Join(t.TempDir(), "backup"), fmt.Sprint("/backups/", round)
+				compare := func(what string, inDir, inBucket cost) {
+					t.Logf("%s: %.2f of the speed\n\tdirectory %v\n\tbucket    %v", what, inDir.wall.Seconds()/inBucket.wall.Seconds(), inDir, inBucket)
+				}
+				compare("backup", old.measure("backup", dir), old.measure("backup", target.url+path))
+
+				proxy.Inject(nil)
+				compare("no changes", old.measure("backup", dir), old.measure("backup", counted.url+path))
+				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20 {
+					t.Error("that is too many")
+				}
+
+				restore := func(place string) cost {
+					fresh := startWeedd(t, binary, false)
+					defer os.RemoveAll(fresh.node.data)
+					defer stop(t, fresh.node)
+					defer fresh.compare(objectSet{0, c.set.count / 50, c.set.size})
+					return fresh.measure("restore", place)
+				}
+				if c.set.size > 1<<20 { // the proxy would slow it down
+					compare("restore", restore(dir), restore(target.url+path))
+					continue
+				}
+				proxy.Inject(nil)
+				compare("restore", restore(dir), restore(counted.url+path))
+				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20+c.set.count/50 {
+					t.Error("that is too many")
+				}
+			}
+		})
+	}
+}
