@@ -57,6 +57,31 @@ ingress:
   # The name of a Secret with the certificate for host.
   tlsSecretName: ""
 
+# Backups into a bucket of another S3, by a CronJob.
+backup:
+  # As in https://s3.example.org/backups. Empty means no backups.
+  target: ""
+  # The name of a Secret with the entries credentials, a file like ~/.aws/credentials, and age-key, as
+  # age-keygen writes it. Keep a copy of that key elsewhere: without it the backups are lost.
+  secretName: ""
+  # With false the Secret needs no age-key. A target is encrypted from its first backup on, or never.
+  encrypt: true
+  # The Secret also has ca.crt, the authority of the target's certificate.
+  ownAuthority: false
+  schedule: "0 0 * * *"
+  # Each is a flag --keep-NAME of "weedd backup". If all are 0, all backups are kept.
+  keep: {last: 3, daily: 7, weekly: 4, monthly: 0, yearly: 0}
+  # The status warns if the last good backup is older.
+  overdue: 36h
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+    limits:
+      memory: 1Gi
+  # As in {name: HTTPS_PROXY, value: "http://proxy:3128"}.
+  extraEnv: []
+
 # For the Prometheus Operator. It needs access.monitor.
 serviceMonitor:
   enabled: false

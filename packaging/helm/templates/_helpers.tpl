@@ -50,6 +50,9 @@ proxies = {{ .Values.access.proxies | default list | toJson }}
 grpc = 0
 expect = {{ include "weedd.founders" . }}
 default_replication = "{{ if gt (int .Values.replicas) 1 }}001{{ else }}000{{ end }}"
+{{- if .Values.backup.target }}
+backup_overdue = {{ quote .Values.backup.overdue }}
+{{- end }}
 
 [volume]
 grpc = 0

@@ -26,9 +26,12 @@ weedd_wait: 600
 weedd_whole: true
 weedd_drain_wait: 86400
 weedd_backup: ""
+weedd_backup_credentials: ""
+weedd_backup_age_key: ""
 weedd_backup_host: ""
 weedd_backup_schedule: ""
 weedd_backup_keep: {last: 3, daily: 7, weekly: 4}
+weedd_backup_prune: false
 weedd_backup_overdue: 36h
 weedd_restore_at: ""
 weedd_restore_only: ""

@@ -201,6 +201,15 @@ argument_specs:
         description:
           - The directory for backups on weedd_backup_host, such as one on a mount of your backup storage.
           - The timer, backup.yml and restore.yml use it. It is created if it does not exist, and given to weedd.
+          - It may also be a bucket of another S3, as https://HOST/BUCKET or https://HOST/BUCKET/PREFIX.
+        type: str
+      weedd_backup_credentials:
+        description: For a bucket, a file like ~/.aws/credentials on the controller. It may be encrypted with ansible-vault.
+        type: str
+      weedd_backup_age_key:
+        description:
+          - A file on the controller, as age-keygen writes it, which encrypts a new directory or bucket. Empty means none.
+          - The playbooks never make one. Without it the backups are lost. It may be encrypted with ansible-vault.
         type: str
       weedd_backup_host:
         description:
@@ -217,6 +226,9 @@ argument_specs:
           - Which backups the timer keeps. Each key NAME is the flag --keep-NAME of "weedd backup prune".
           - Empty means all.
         type: dict
+      weedd_backup_prune:
+        description: Whether backup.yml also removes the backups that weedd_backup_keep does not keep.
+        type: bool
       weedd_backup_overdue:
         description:
           - The value of master.backup_overdue while there is a timer, unless weedd_settings has that key.

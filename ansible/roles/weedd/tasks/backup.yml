@@ -8,12 +8,13 @@
 - name: Back up on that host
   when: inventory_hostname == weedd_backup_node
   block:
-    - name: Create the directory if it is missing
-      ansible.builtin.import_tasks: backup_dir.yml
+    - name: Prepare the place of the backups
+      ansible.builtin.import_tasks: backup_place.yml
 
     - name: Run weedd backup
       ansible.builtin.command:
-        argv: "{{ weedd_as_user + ['weedd', 'backup', weedd_backup, '--master', weedd_backup_masters] }}"
+        argv: "{{ weedd_as_user + ['weedd', 'backup', weedd_backup, '--master', weedd_backup_masters] + weedd_backup_flags
+          + (weedd_backup_keep_flags.split() if weedd_backup_prune | bool else []) }}"
       environment: "{{ weedd_backup_env }}"
       register: weedd_saved
       changed_when: true

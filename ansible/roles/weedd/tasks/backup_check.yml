@@ -1,8 +1,10 @@
 ---
 - name: Check that a backup directory is set
   ansible.builtin.assert:
-    that: weedd_backup is match('/')
-    fail_msg: Set weedd_backup to the absolute path of the backup directory, as in -e weedd_backup=/mnt/backup/weedd.
+    that: weedd_backup is match('https?://[^/@?#]+/[^@?#]+$' if weedd_backup_credentials else '/')
+    fail_msg: >-
+      Set weedd_backup to the absolute path of the backup directory, as in -e weedd_backup=/mnt/backup/weedd.
+      Or set it to a bucket as https://HOST/BUCKET, and weedd_backup_credentials to a file like ~/.aws/credentials.
     quiet: true
   run_once: true
 

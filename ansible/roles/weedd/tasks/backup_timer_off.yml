@@ -1,5 +1,5 @@
 ---
-# A timer that somebody has set up by hand stays. So do the backups, and one that is running goes on.
+# A timer that somebody has set up by hand stays. So do the backups and their key, and one that is running goes on.
 
 - name: Look for a timer for backups that Ansible has set up
   ansible.builtin.stat:
@@ -13,7 +13,7 @@
       set -eu
       if systemctl is-active --quiet weedd-backup.timer; then systemctl stop weedd-backup.timer; fi
       cd /etc/systemd/system
-      rm -f timers.target.wants/weedd-backup.timer /etc/weedd/backup.env weedd-backup.service.d/ansible.conf
+      rm -f timers.target.wants/weedd-backup.timer /etc/weedd/backup.env /etc/weedd/backup.credentials weedd-backup.service.d/ansible.conf
       rm weedd-backup.timer.d/ansible.conf
       systemctl daemon-reload
   changed_when: true

@@ -1,6 +1,6 @@
 ---
-- name: Create the directory if it is missing
-  ansible.builtin.include_tasks: backup_dir.yml
+- name: Prepare the place of the backups
+  ansible.builtin.include_tasks: backup_place.yml
 
 - name: Create the directories for the drop-ins of backups
   ansible.builtin.file:

@@ -8,6 +8,9 @@
 - name: Restore from that host
   when: inventory_hostname == weedd_backup_node
   block:
+    - name: Copy the files that open the backups
+      ansible.builtin.import_tasks: backup_files.yml
+
     # By itself weedd restores access keys only into a store that has none, but site.yml has added the declared ones.
     # A store with objects is in use, and must not get revoked keys back.
     - name: Find out whether S3 has objects
@@ -20,7 +23,7 @@
 
     - name: Run weedd restore
       ansible.builtin.command:
-        argv: "{{ weedd_as_user + ['weedd', 'restore', weedd_backup, '--master', weedd_backup_masters]
+        argv: "{{ weedd_as_user + ['weedd', 'restore', weedd_backup, '--master', weedd_backup_masters] + weedd_backup_flags
           + ([weedd_restore_only] if weedd_restore_only else [])
           + (['--at', weedd_restore_at | string] if weedd_restore_at else [])
           + (['--keys'] if weedd_listed.stdout is defined
