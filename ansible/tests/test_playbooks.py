@@ -152,8 +152,24 @@ class Backups(Case):
         for task in save, restore:
             self.assertEqual(task["env"], {"WEED_HTTPS_CLIENT_CA": "", "WEED_HTTPS_CLIENT_CERT": "/c.pem", "WEED_HTTPS_CLIENT_KEY": "/k%.pem"})
 
+    def test_a_bucket_with_a_key(self):
+        bucket = {**self.TIMER, "weedd_backup": "https://s3.example.org/b", "weedd_backup_credentials": "c.ini", "weedd_backup_age_key": "a.txt",
+                  "weedd_backup_keep": {"last": 2}, "weedd_backup_prune": True}
+        run = self.play(parts=["backup_timer", "backup", "restore"], variables=bucket)
+        self.assertEqual(run.did("Prepare the backup directory"), [])
+        self.assertEqual([(task["src"], task["dest"], task["mode"]) for task in run.did("Copy the key and the credentials for backups")],
+                         3 * [("a.txt", "/etc/weedd/backup-age.key", "0600"), ("c.ini", "/etc/weedd/backup.credentials", "0600")])
+        self.assertEqual(self.lines(run, "Write the drop-in for the backup service")[2:], [
+            "[Unit]", "", "[Service]", "LoadCredential=backup-age.key:/etc/weedd/backup-age.key", "LoadCredential=backup.credentials:/etc/weedd/backup.credentials"])
+        self.assertEqual(self.lines(run, "Write the settings for backups")[-2:], [
+            "BACKUP_AGE_KEY=/run/credentials/weedd-backup.service/backup-age.key", "BACKUP_CREDENTIALS=/run/credentials/weedd-backup.service/backup.credentials"])
+        flags = ["--age-key=/etc/weedd/backup-age.key", "--credentials=/etc/weedd/backup.credentials"]
+        self.assertEqual(run.did("Run weedd backup")[0]["argv"][-4:], [*flags, "--keep-last", "2"])
+        self.assertEqual(run.did("Run weedd restore")[0]["argv"][-2:], flags)
+
     def test_a_run_that_would_save_nothing_fails(self):
-        for args, says in ("-e weedd_backup_host=c", "that is not leaving"), ("--limit b", "--limit leaves out a"):
+        for args, says in (("-e weedd_backup_host=c", "that is not leaving"), ("--limit b", "--limit leaves out a"),
+                           ("-e weedd_backup=s3://b", "https://HOST/BUCKET")):
             run = Run(*args.split(), "backup.yml", hosts="abc", leaving="c", variables={"weedd_backup": "/b"})
             self.assertFalse(run.ok)
             self.assertIn(says, run.output)

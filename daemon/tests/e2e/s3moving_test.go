@@ -40,12 +40,7 @@ func movingScript(t *testing.T, c *s3Cluster) string {
 func startOldServer(t *testing.T, binary string) (host, provider string) {
 	n := loneNode(t, binary)
 	if program := os.Getenv("E2E_MINIO"); program != "" {
-		minio := &testkit.Process{
-			Command: []string{program, "server", t.TempDir(), "--address", n.addr + ":9000"}, LogFile: filepath.Join(t.TempDir(), "minio.log"),
-			Env: []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + oldAccessKey, "MINIO_ROOT_PASSWORD=" + oldSecret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off"},
-		}
-		minio.Start(t)
-		testkit.Await(t, "MinIO is ready", func() error { return getOK("http://" + n.addr + ":9000/minio/health/cluster") })
+		startMinIO(t, program, n.addr, oldAccessKey, oldSecret)
 		return n.addr, "Minio"
 	}
 	n.env = []string{"WEEDD_S3_HTTP=" + n.addr + ":9000"}
@@ -60,4 +55,14 @@ func startOldServer(t *testing.T, binary string) (host, provider string) {
 		t.Fatalf("s3 key add: exit code %d\n%s%s", code, out, errOut)
 	}
 	return n.addr, "Other"
+}
+
+// startMinIO starts a MinIO at port 9000 of a host. It runs until the test ends.
+func startMinIO(t *testing.T, program, host, accessKey, secret string) {
+	minio := &testkit.Process{
+		Command: []string{program, "server", t.TempDir(), "--address", host + ":9000"}, LogFile: filepath.Join(t.TempDir(), "minio.log"),
+		Env: []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off"},
+	}
+	minio.Start(t)
+	testkit.Await(t, "MinIO is ready", func() error { return getOK("http://" + host + ":9000/minio/health/cluster") })
 }

@@ -172,6 +172,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 			if objects != nil {
 				succeeds(t, binary, "backup", objects.backups, "--master", nodes[0].master())
 				objects.restoreWith(t, released)
+				refusesEncryptedBackup(t, released, binary, nodes[0])
 			}
 			if oldest := awaitWhole(t, nodes[0]).Oldest; oldest.Protocol == 0 || oldest.Protocol > release.Protocol {
 				t.Fatalf("nothing new was used, but the oldest release is %s", oldest)

@@ -5,9 +5,12 @@ package e2e
 import (
 	"bytes"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"filippo.io/age"
 
 	"weedd/cluster/s3/signature"
 	"weedd/daemon/probe"
@@ -54,6 +57,20 @@ func (o *releasedObjects) check(t *testing.T, n *node) {
 			t.Errorf("%s at %s: %d bytes and the legal hold %q; want %d other bytes, and the hold", path, n.addr, len(got), hold, len(want))
 		}
 	}
+}
+
+// refusesEncryptedBackup checks that a release changes nothing in a backup that this build has encrypted.
+func refusesEncryptedBackup(t *testing.T, released, binary string, n *node) {
+	t.Helper()
+	dir, key := filepath.Join(t.TempDir(), "backups"), filepath.Join(t.TempDir(), "key")
+	check(t, os.WriteFile(key, []byte(must(age.GenerateX25519Identity())(t).String()), 0o600))
+	succeeds(t, binary, "backup", dir, "--age-key", key, "--master", n.master())
+	for _, args := range [][]string{{"backup", dir, "--master", n.master()}, {"backup", "prune", dir, "--keep-last", "1"}, {"restore", dir, "--master", n.master()}} {
+		if code, _, said := tool(t, released, args...); code != exitError || !strings.Contains(said, "newer weedd") {
+			t.Errorf("the release's %v: exit code %d, %s", args, code, said)
+		}
+	}
+	succeeds(t, binary, "backup", "check", dir, "--age-key", key)
 }
 
 // restoreWith restores the newest backup into a new node of a build, and reads every version there.

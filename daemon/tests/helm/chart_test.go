@@ -37,6 +37,7 @@ var allOptions = []string{
 	"--set", "serviceMonitor.enabled=true,serviceMonitor.labels.release=prometheus,access.monitor={" + gateway + "},access.proxies={10.9.0.0/16}",
 	"--set", "image.repository=registry.example.org/weedd,image.tag=mine,image.pullSecrets={registry},storage.className=local",
 	"--set", "antiAffinity=preferred,nodeSelector.disk=ssd,tolerations[0].operator=Exists,podAnnotations.a=b,service.annotations.a=b",
+	"--set", "backup.target=https://s3.example.org/b,backup.secretName=backup,backup.ownAuthority=true,backup.extraEnv[0].name=A,backup.extraEnv[0].value=b",
 }
 
 func TestChartPassesLint(t *testing.T) {
@@ -50,20 +51,24 @@ func TestChartPassesLint(t *testing.T) {
 
 func TestChartRefusesWrongValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"secretName=":                 "set secretName",
-		"replicas=0":                  "/replicas",
-		"replicas=2":                  "/replicas",
-		"replicas=4":                  "install with replicas=3, and then upgrade to 4",
-		"replicas=9":                  "install with replicas=7, and then upgrade to 9",
-		"replica=3":                   "'replica' not allowed",
-		"storage.size=100GB":          "/storage/size",
-		"buckets={Photos}":            "/buckets/0",
-		"buckets={photos:everybody}":  "/buckets/0",
-		"antiAffinity=none":           "/antiAffinity",
-		"access.monitor={prometheus}": "/access/monitor/0",
-		"ingress.enabled=true":        "/ingress/host",
-		"serviceMonitor.enabled=true": "needs access.monitor",
-		"stopDelaySeconds=0":          "/stopDelaySeconds",
+		"secretName=":                          "set secretName",
+		"replicas=0":                           "/replicas",
+		"replicas=2":                           "/replicas",
+		"replicas=4":                           "install with replicas=3, and then upgrade to 4",
+		"replicas=9":                           "install with replicas=7, and then upgrade to 9",
+		"replica=3":                            "'replica' not allowed",
+		"storage.size=100GB":                   "/storage/size",
+		"buckets={Photos}":                     "/buckets/0",
+		"buckets={photos:everybody}":           "/buckets/0",
+		"antiAffinity=none":                    "/antiAffinity",
+		"access.monitor={prometheus}":          "/access/monitor/0",
+		"ingress.enabled=true":                 "/ingress/host",
+		"serviceMonitor.enabled=true":          "needs access.monitor",
+		"backup.target=s3://b":                 "/backup/target",
+		"backup.target=https://key:secret@h/b": "/backup/target",
+		"backup.target=https://h/b":            "set backup.secretName",
+		"backup.keep.hourly=1":                 "hourly",
+		"stopDelaySeconds=0":                   "/stopDelaySeconds",
 	} {
 		out, err := offline(t, "template", "weedd", chart, "--set", "secretName=keys", "--set", values)
 		if err == nil || !strings.Contains(out, want) {

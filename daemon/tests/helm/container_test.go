@@ -49,6 +49,7 @@ type probe struct {
 type volumeSpec struct {
 	Name                  string
 	PersistentVolumeClaim struct{ ClaimName string }
+	EmptyDir              *struct{}
 	Projected             struct {
 		DefaultMode os.FileMode
 		Sources     []struct{ ConfigMap, Secret projection }
@@ -113,6 +114,9 @@ func (c *container) mount(v volumeSpec, at string) error {
 	}
 	if claim := v.PersistentVolumeClaim.ClaimName; claim != "" {
 		return c.mountClaim(claim, at)
+	}
+	if v.EmptyDir != nil {
+		return sh("", `chgrp "$2" "$1"; chmod 2777 "$1"`, at, strconv.Itoa(c.Spec.SecurityContext.FSGroup))
 	}
 	return c.project(v, at)
 }
