@@ -57,6 +57,12 @@ ingress:
   # The name of a Secret with the certificate for host.
   tlsSecretName: ""
 
+# Buckets as web sites, on port 9080 of the Service. With url, as in https://sites.example.net, the bucket
+# "docs" is at https://docs.sites.example.net, and the Ingress also takes those hosts.
+website:
+  enabled: false
+  url: ""
+
 # Backups into a bucket of another S3, by a CronJob.
 backup:
   # As in https://s3.example.org/backups. Empty means no backups.

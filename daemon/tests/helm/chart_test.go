@@ -36,6 +36,7 @@ var allOptions = []string{
 	"--set", "ingress.enabled=true,ingress.host=s3.example.org,ingress.className=nginx,ingress.tlsSecretName=public,ingress.annotations.a=b",
 	"--set", "serviceMonitor.enabled=true,serviceMonitor.labels.release=prometheus,access.monitor={" + gateway + "},access.proxies={10.9.0.0/16}",
 	"--set", "image.repository=registry.example.org/weedd,image.tag=mine,image.pullSecrets={registry},storage.className=local",
+	"--set", "website.enabled=true,website.url=https://sites.example.net",
 	"--set", "antiAffinity=preferred,nodeSelector.disk=ssd,tolerations[0].operator=Exists,podAnnotations.a=b,service.annotations.a=b",
 	"--set", "backup.target=https://s3.example.org/b,backup.secretName=backup,backup.ownAuthority=true,backup.extraEnv[0].name=A,backup.extraEnv[0].value=b",
 }
@@ -68,6 +69,7 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		"backup.target=https://key:secret@h/b": "/backup/target",
 		"backup.target=https://h/b":            "set backup.secretName",
 		"backup.keep.hourly=1":                 "hourly",
+		"website.url=example.net":              "/website/url",
 		"stopDelaySeconds=0":                   "/stopDelaySeconds",
 	} {
 		out, err := offline(t, "template", "weedd", chart, "--set", "secretName=keys", "--set", values)

@@ -304,6 +304,10 @@ func oneNode(t *testing.T, s store) {
 	})...)
 	s.awaitServing(t, 0)
 	must(t, s.photos.round())
+	site, err := http.NewRequest(http.MethodGet, "https://"+s.worker(s.pod(0)).ip()+":9080/_health", nil)
+	must(t, err)
+	_, err = fetch(s.probes, site)
+	must(t, err)
 	scrape, err := http.NewRequest(http.MethodGet, "https://small-weedd-nodes/metrics", nil)
 	must(t, err)
 	if metrics, err := fetch(s.photos.http, scrape); err != nil || !strings.Contains(string(metrics), "weedd_ready 1") {

@@ -62,5 +62,9 @@ secret_key_file = "/etc/weedd/s3-secret.key"
 {{- if .Values.encryption.secretName }}
 encryption_key = "/etc/weedd/s3-encryption.key"
 {{- end }}
+{{- if .Values.website.enabled }}
+website = 9080
+website_url = {{ .Values.website.url | default "" | toJson }}
+{{- end }}
 buckets = {{ .Values.buckets | default list | toJson }}
 {{- end -}}

@@ -1,4 +1,8 @@
 {{- if .Values.ingress.enabled }}
+{{- $hosts := dict "s3" .Values.ingress.host }}
+{{- if and .Values.website.enabled .Values.website.url }}
+{{- $_ := set $hosts "website" (print "*." (urlParse .Values.website.url).hostname) }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -16,18 +20,20 @@ spec:
   {{- end }}
   {{- if .Values.ingress.tlsSecretName }}
   tls:
-    - hosts: [{{ quote .Values.ingress.host }}]
+    - hosts: {{ values $hosts | sortAlpha | toJson }}
       secretName: {{ quote .Values.ingress.tlsSecretName }}
   {{- end }}
   rules:
-    - host: {{ quote .Values.ingress.host }}
+    {{- range $port, $host := $hosts }}
+    - host: {{ quote $host }}
       http:
         paths:
           - path: /
             pathType: Prefix
             backend:
               service:
-                name: {{ include "weedd.name" . }}
+                name: {{ include "weedd.name" $ }}
                 port:
-                  name: s3
+                  name: {{ $port }}
+    {{- end }}
 {{- end }}

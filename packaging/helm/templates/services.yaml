@@ -19,6 +19,12 @@ spec:
       port: {{ .Values.service.port }}
       targetPort: s3
       appProtocol: {{ include "weedd.scheme" . }}
+    {{- if .Values.website.enabled }}
+    - name: website
+      port: 9080
+      targetPort: website
+      appProtocol: {{ include "weedd.scheme" . }}
+    {{- end }}
 ---
 # The names by which the nodes find one another. They must do so before any of them is ready.
 apiVersion: v1

@@ -92,6 +92,10 @@ spec:
           ports:
             - name: s3
               containerPort: 9000
+            {{- if .Values.website.enabled }}
+            - name: website
+              containerPort: 9080
+            {{- end }}
             - name: master
               containerPort: 9333
           startupProbe: # after a crash, a node checks its volumes before it answers

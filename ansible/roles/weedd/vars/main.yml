@@ -42,9 +42,11 @@ weedd_grpc_volume: "{{ (weedd_settings.volume.grpc
 weedd_grpc_ports: "{{ {'master': weedd_grpc_master, 'volume': weedd_grpc_volume} | dict2items
   | selectattr('key', 'in', weedd_roles) | map(attribute='value') | reject('equalto', '0') | list }}"
 weedd_s3_port: "{{ (weedd_settings.s3.http | default(9000) | string).split(':') | last }}"
+weedd_s3_ports: "{{ [weedd_s3_port, (weedd_settings.s3.website | default(0) | string).split(':') | last]
+  | reject('equalto', '0') | list }}"
 # The ports that are open to weedd_clients alone.
 weedd_client_ports: "{{ weedd_public_ports + weedd_grpc_ports
-  + ([weedd_s3_port] if weedd_s3 | bool and 'master' in weedd_roles else []) }}"
+  + (weedd_s3_ports if weedd_s3 | bool and 'master' in weedd_roles else []) }}"
 
 # Where the controller keeps the certificates of weedd_tls.
 weedd_tls_dir: "{{ weedd_key_file | dirname | realpath }}/tls"
