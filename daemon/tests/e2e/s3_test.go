@@ -27,6 +27,9 @@ import (
 // s3Domain is the domain under which a host names a bucket. No name server knows it.
 const s3Domain = "s3.weedd.test"
 
+// sitePort is that of web sites, which are under s3Domain too.
+const sitePort = "9088"
+
 // s3Cluster is three nodes with S3, and one access key. The last node has TLS.
 type s3Cluster struct {
 	nodes             [3]*node
@@ -69,7 +72,7 @@ func startS3(t *testing.T, binary string) *s3Cluster {
 func (c *s3Cluster) start(t *testing.T) {
 	key := c.certify(t)
 	for i, n := range c.nodes {
-		sections := fmt.Sprintf("\n[s3]\ndomains = [%q]\n", s3Domain)
+		sections := fmt.Sprintf("\n[s3]\ndomains = [%q]\nwebsite = %s\nwebsite_url = \"https://%[1]s:%[2]s\"\n", s3Domain, sitePort)
 		if i == withTLS {
 			sections += fmt.Sprintf("\n[tls]\ncert = %q\nkey = %q\n", c.certificate, key)
 		}

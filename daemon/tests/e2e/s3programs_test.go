@@ -21,7 +21,7 @@ import (
 //
 // Its script runs in bash, in an empty home directory, and exits with 0 only if everything worked.
 // ONE, TWO and SECURE are the URLs of the nodes, CERTIFICATE is the file that SECURE is trusted by,
-// and TREE is a directory to store.
+// SITES is that node's port of web sites, and TREE is a directory to store.
 type s3Program struct {
 	name      string
 	needs     string // the program, in the words of "is not installed"
@@ -90,6 +90,7 @@ func (c *s3Cluster) environment(t *testing.T) []string {
 	}
 	return []string{
 		"PATH=" + path, "LC_ALL=C.UTF-8", "ONE=" + c.url(0), "TWO=" + c.url(1), "SECURE=" + c.url(withTLS), "CERTIFICATE=" + c.certificate,
+		"SITES=" + c.nodes[withTLS].addr + ":" + sitePort,
 		"AWS_ACCESS_KEY_ID=" + c.accessKey, "AWS_SECRET_ACCESS_KEY=" + c.secret, "AWS_EC2_METADATA_DISABLED=true",
 		"NODE_PATH=" + os.Getenv("NODE_PATH"), "CHECKPOINT_DISABLE=1", "MC_UPDATE=off", "MINIO_UPDATE=off",
 		"http_proxy=" + proxy.URL, "https_proxy=" + proxy.URL, "no_proxy=" + strings.Join([]string{c.nodes[0].addr, c.nodes[1].addr, c.nodes[2].addr}, ","),

@@ -22,3 +22,8 @@ aws --endpoint-url "$ONE" s3api put-bucket-lifecycle-configuration --bucket aws-
 	'{"Rules": [{"ID": "logs", "Status": "Enabled", "Filter": {"Prefix": "logs/"}, "Expiration": {"Days": 30}}]}'
 aws --endpoint-url "$ONE" s3api put-object --bucket aws-rules --key logs/a | grep expiry-date
 aws --endpoint-url "$ONE" s3 rb --force s3://aws-rules
+
+aws s3 mb s3://aws-site
+aws s3 website s3://aws-site --index-document small --error-document empty
+aws s3 cp "$TREE/small" s3://aws-site/docs/ --acl public-read
+curl -fsSL --noproxy '*' --cacert "$CERTIFICATE" --connect-to "::$SITES" https://aws-site.s3.weedd.test/docs | cmp - "$TREE/small"

@@ -62,6 +62,16 @@ resource "aws_s3_bucket_policy" "site" {
   })
 }
 
+resource "aws_s3_bucket_website_configuration" "site" {
+  bucket = aws_s3_bucket.site.id
+  index_document {
+    suffix = "small"
+  }
+  error_document {
+    key = "${var.team}.html"
+  }
+}
+
 resource "aws_s3_bucket_cors_configuration" "site" {
   bucket = aws_s3_bucket.site.id
   cors_rule {
