@@ -18,7 +18,7 @@ type gate struct{ open, monitored access.Routes }
 
 var (
 	masterGate = gate{
-		open: access.Routes{"/healthz", "/readyz", "/cluster/healthz", "/cluster/gossip", "/favicon.ico", "/ui/files", "/ui/files/*", "/ui/files/s3"},
+		open: access.Routes{"/healthz", "/readyz", "/cluster/healthz", "/cluster/gossip", "/favicon.ico", "/ui/files", "/ui/files/*", "/ui/files/s3", "/ui/files/signin"},
 		monitored: access.Routes{
 			"/", "/ui", "/ui/", "/ui/index.html", "/metrics", "/raft/stats", "/cluster/status", "/cluster/view", "/cluster/known", "/cluster/events", "/cluster/traffic",
 			"/cluster/operation", // its handler lets monitors only ask

@@ -200,6 +200,7 @@ func (a *API) route() {
 	a.handle("/ui/files/", a.opts.Browser.ServePage, read)
 	a.handle("/ui/files/:asset", a.opts.Browser.ServeAsset, read)
 	a.fixed.POST("/ui/files/s3", a.handleRelay)
+	a.fixed.POST("/ui/files/signin", a.wrap(web.Other, a.requireAllowed(a.opts.Browser.SignIn)))
 	a.handle("/healthz", a.handleHealthz, read)
 	a.handle("/readyz", a.handleReadyz, read)
 	for _, method := range read {

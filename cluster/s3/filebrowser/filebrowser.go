@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"embed"
+	"encoding/json"
 	"html/template"
 	"net/http"
 	"path"
@@ -24,6 +25,9 @@ type Options struct {
 	Port      int              // of S3, for links
 	PublicURL string           // replaces the page's host and Port in links; may be ""
 	Now       func() time.Time // the gateway's clock
+
+	Providers map[string]string                              // the names of those at which people sign in, by their URLs
+	SignIn    func(http.ResponseWriter, *http.Request) error // nil without the section [s3]
 }
 
 // Browser has the handlers of the file browser's routes. The zero value is that of a master without
@@ -49,16 +53,21 @@ func contentPolicy(nonce string) string {
 		"require-trusted-types-for 'script'; trusted-types 'none'"
 }
 
-// ServePage sends the page. It has nothing about the cluster but the address of S3.
+// ServePage sends the page. It has nothing about the cluster but the addresses of S3 and of the providers.
 func (b Browser) ServePage(w http.ResponseWriter, r *http.Request) error {
 	data := struct {
 		Options
-		Nonce  string
-		Style  template.CSS
-		Millis int64
+		Nonce        string
+		Style        template.CSS
+		Millis       int64
+		ProviderList string
 	}{Options: b.opts, Nonce: rand.Text(), Style: web.PageStyle()}
 	if b.opts.Gateway != nil {
 		data.Millis = b.opts.Now().UnixMilli()
+	}
+	if len(b.opts.Providers) > 0 {
+		list, _ := json.Marshal(b.opts.Providers) // texts cannot fail
+		data.ProviderList = string(list)
 	}
 	var page bytes.Buffer
 	if err := pageTemplate.Execute(&page, data); err != nil {
@@ -68,6 +77,14 @@ func (b Browser) ServePage(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Referrer-Policy", "same-origin")
 	send(w, r, "text/html", page.Bytes())
 	return nil
+}
+
+// SignIn answers the page's calls for a sign-in at a provider.
+func (b Browser) SignIn(w http.ResponseWriter, r *http.Request) error {
+	if b.opts.SignIn == nil {
+		return errNoS3
+	}
+	return b.opts.SignIn(w, r)
 }
 
 // ServeAsset sends the script or the style sheet that the path ends with.

@@ -25,6 +25,8 @@ const (
 	signedHost = "file-browser"
 )
 
+var errNoS3 = fmt.Errorf("%w: this master does not serve S3: its configuration has no section [s3]", volume.ErrBadRequest)
+
 var methods = []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete}
 
 // movedHeaders are those of a response that a browser acts on. The writer of an object chooses most.
@@ -34,7 +36,7 @@ var movedHeaders = []string{"Content-Type", "Content-Disposition", "Content-Enco
 // connection. If it returns an error, it has sent nothing.
 func (b Browser) Relay(w http.ResponseWriter, r *http.Request) error {
 	if b.opts.Gateway == nil {
-		return fmt.Errorf("%w: this master does not serve S3: its configuration has no section [s3]", volume.ErrBadRequest)
+		return errNoS3
 	}
 	inner, err := unwrap(r)
 	if err != nil {

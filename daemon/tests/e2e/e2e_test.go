@@ -128,6 +128,7 @@ func TestE2E(t *testing.T) {
 	run("commands of SeaweedFS work as typed", typing)
 	run("the page, in a browser", pages)
 	run("the file browser", fileBrowser)
+	run("people sign in at a provider, and a web site cannot act for them", signingIn)
 }
 
 // The networks are numbered from a random start, which keeps two runs on one machine apart.

@@ -1,6 +1,6 @@
 // The console. This module shows the view that the address names.
 //
-//   the client of S3   s3.js, relay.js, signer.js, sha256.js, xml.js, upload.js
+//   the client of S3   s3.js, relay.js, session.js, signer.js, sha256.js, xml.js, upload.js
 //   views              signin.js, buckets.js, folder.js with listing.js, entries.js and selection.js, object.js with preview.js and versions.js
 //   a bucket's view    settings.js with general.js, access.js, policy.js, lifecycle.js, cors.js, rules.js, documents.js, inputs.js
 //   views for admins   admin.js, keys.js, quotas.js
@@ -16,6 +16,7 @@ import { keysView } from './keys.js';
 import { quotasView } from './quotas.js';
 import { currentPlace } from './route.js';
 import { Client } from './s3.js';
+import { signOut } from './session.js';
 import { settingsView } from './settings.js';
 import { Signer } from './signer.js';
 import { signInView } from './signin.js';
@@ -25,12 +26,12 @@ import { Uploads } from './uploads.js';
 let session;
 let view, leaving;
 
-async function signIn(accessKey, secret) {
-  const client = new Client(new Signer(accessKey, secret));
+async function signIn(accessKey, secret, temporary) {
+  const client = new Client(new Signer(accessKey, secret, temporary));
   const { keyName } = await client.listBuckets();
   session = { client, uploads: new Uploads(client) };
   document.body.append(session.uploads.node);
-  fill(document.querySelector('#account'), el('span', {}, 'Key ', el('b', {}, keyName)), button('Sign out', () => location.reload()));
+  fill(document.querySelector('#account'), el('span', {}, temporary ? `${temporary.person} as ` : 'Key ', el('b', {}, keyName)), button('Sign out', signOut));
   if (!client.expires) document.querySelector('#cluster').target = '_blank'; // in this tab it would sign a key out
   if (currentPlace().page) location.hash = '#/';
   else show();

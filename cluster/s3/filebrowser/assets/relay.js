@@ -4,6 +4,7 @@ import { parse } from './xml.js';
 
 const maxAttempts = 7, patience = 15000; // milliseconds after the first failure
 const retriedStatuses = [0, 500, 502, 503, 504];
+const codesOfEndedSessions = ['ExpiredToken', 'InvalidToken', 'InvalidAccessKeyId'];
 
 // clockOffset is how far the gateway's clock is ahead of the browser's. Each response renews it.
 let clockOffset = Number(document.body.dataset.time) - Date.now();
@@ -80,6 +81,7 @@ export async function send(signer, request) {
     try {
       return await sendOnce(signer, request, body, payloadHash);
     } catch (error) {
+      if (codesOfEndedSessions.includes(error.code)) dispatchEvent(new Event('credentialsrefused'));
       const mayPass = retriedStatuses.includes(error.status) || error.code === 'RequestTimeTooSkewed';
       deadline ??= performance.now() + patience;
       if (!mayPass || attempt === maxAttempts || performance.now() > deadline) throw error;

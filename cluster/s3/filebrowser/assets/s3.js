@@ -27,6 +27,9 @@ export class Client {
     this.#signal = signal;
   }
 
+  // expires is when the session ends, in milliseconds; undefined for a key.
+  get expires() { return this.#signer.expires; }
+
   // until returns a client whose requests end with a signal; without one, they never do.
   until(signal) { return new Client(this.#signer, signal); }
 

@@ -21,9 +21,10 @@ export function share(client, object) {
   const lifetime = select(lifetimes, day, { onchange: sign }), link = copyField('Link'), validity = el('p', { class: 'small soft' });
 
   function sign() {
-    const seconds = Number(lifetime.value);
+    const seconds = Number(lifetime.value), end = now() + 1000 * seconds;
     link.set(client.link(object, seconds));
-    validity.textContent = `Anybody with the link can read this ${object.version ? 'version' : 'object'} until ${time(new Date(now() + 1000 * seconds))}, or until this key loses its right to it.`;
+    validity.textContent = `Anybody with the link can read this ${object.version ? 'version' : 'object'} until ${time(new Date(Math.min(end, client.expires ?? end)))}, or until this key loses its right to it.`;
+    if (client.expires < end) validity.append(' The link ends with your session. A longer one needs a key.');
   }
 
   sign();

@@ -17,16 +17,20 @@ const scope = time => [time.slice(0, 8), 'us-east-1', 's3', 'aws4_request'];
 export class Signer {
   #accessKey;
   #secret;
+  #token;
 
-  constructor(accessKey, secret) {
+  // A temporary session has a token, and the time at which it expires.
+  constructor(accessKey, secret, { token, expires } = {}) {
     this.#accessKey = accessKey;
     this.#secret = secret;
+    this.#token = token;
+    this.expires = expires;
   }
 
   // sign returns the target and the headers to send. The names of headers must be in lower case.
   sign(request, payloadHash, millis) {
     const time = timestamp(millis);
-    const headers = Object.fromEntries(sorted({ ...request.headers, 'x-amz-date': time, 'x-amz-content-sha256': payloadHash }));
+    const headers = Object.fromEntries(sorted({ ...request.headers, 'x-amz-date': time, 'x-amz-content-sha256': payloadHash, 'x-amz-security-token': this.#token }));
     const signed = sorted({ ...headers, host: request.host });
     const signature = this.#signature(request, signed, payloadHash, time);
     headers.authorization = `${algorithm} Credential=${this.#credential(time)}, SignedHeaders=${signed.map(([name]) => name).join(';')}, Signature=${signature}`;
@@ -39,7 +43,7 @@ export class Signer {
     const time = timestamp(millis);
     const query = {
       ...request.query, 'X-Amz-Algorithm': algorithm, 'X-Amz-Credential': this.#credential(time),
-      'X-Amz-Date': time, 'X-Amz-Expires': seconds, 'X-Amz-SignedHeaders': 'host',
+      'X-Amz-Date': time, 'X-Amz-Expires': seconds, 'X-Amz-SignedHeaders': 'host', 'X-Amz-Security-Token': this.#token,
     };
     const signature = this.#signature({ ...request, query }, [['host', request.host]], 'UNSIGNED-PAYLOAD', time);
     // A browser would resolve the segments "." and "..". With escaped slashes the path is one segment.
