@@ -129,6 +129,9 @@ func destroy(t *testing.T, c *minio.Client) {
 	for _, key := range keys {
 		version := must(c.StatObject(ctx, "backups", key, minio.StatObjectOptions{}))(t).VersionID
 		forbidden["delete a version of "+key] = c.RemoveObject(ctx, "backups", key, minio.RemoveObjectOptions{VersionID: version})
+		forbidden["hold the space of "+key] = c.PutObjectRetention(ctx, "backups", key, minio.PutObjectRetentionOptions{
+			Mode: new(minio.Compliance), RetainUntilDate: new(time.Now().AddDate(99, 0, 0)),
+		})
 		batch := make(chan minio.ObjectInfo, 1)
 		batch <- minio.ObjectInfo{Key: key, VersionID: version}
 		close(batch)
