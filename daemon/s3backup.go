@@ -21,6 +21,9 @@ func (d *Daemon) newBackupServer(store names.Store) (*s3backup.Server, []s3admin
 	role := d.master.names
 	s := &s3backup.Server{Names: store, Snapshot: func(ctx context.Context) (s3backup.Snapshot, error) { return role.Snapshot(ctx) }}
 	s.Disclosed = d.noteDisclosure
+	s.Compact = func(ctx context.Context, collection string) error {
+		return d.master.Master().Compact(ctx, cluster.Compact{Collection: collection})
+	}
 	return s, s.Routes(bulkhttp.Handler{Log: d.log, Stopping: d.stopping})
 }
 

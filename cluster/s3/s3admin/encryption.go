@@ -21,6 +21,24 @@ type Encryption struct {
 	NeededKeys []seal.KeyID `json:"needed_keys,omitempty"` // that one, and all that blobs or secrets are sealed with
 	Masters    []MasterKeys `json:"masters"`
 	Changed    bool         `json:"changed,omitempty"` // by this POST
+
+	// Sealed and Plain count garbage too, until it is collected.
+	Sealed []KeyUse `json:"sealed,omitempty"`
+	Plain  PlainUse `json:"plain"`
+}
+
+// KeyUse is a names.KeyUse in JSON.
+type KeyUse struct {
+	ID      seal.KeyID `json:"key"`
+	Blobs   int64      `json:"blobs"`
+	Bytes   int64      `json:"bytes"`
+	Secrets int64      `json:"secrets"`
+}
+
+// PlainUse counts what no key has sealed. The number of those blobs is not known.
+type PlainUse struct {
+	Bytes   int64 `json:"bytes"`
+	Secrets int64 `json:"secrets"`
 }
 
 // MasterKeys is the keys that one master has.
@@ -59,7 +77,13 @@ func (e encryption) state(ctx context.Context) (Encryption, error) {
 	if err != nil {
 		return Encryption{}, err
 	}
-	return Encryption{ActiveKey: a.Summary.ActiveKey, NeededKeys: a.Summary.NeededKeys(), Masters: e.masters.AskForKeys(ctx)}, nil
+	state := Encryption{ActiveKey: a.Summary.ActiveKey, NeededKeys: a.Summary.NeededKeys(), Masters: e.masters.AskForKeys(ctx)}
+	state.Plain = PlainUse{Bytes: a.Summary.PlainBytes(), Secrets: a.Summary.Keys}
+	for _, use := range a.Summary.KeysInUse {
+		state.Sealed = append(state.Sealed, KeyUse(use))
+		state.Plain.Secrets -= use.Secrets
+	}
+	return state, nil
 }
 
 // use makes a key the active one, once every master has it (rule N17). It needs none of the keys

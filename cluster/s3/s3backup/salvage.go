@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/base/progress"
 )
@@ -24,7 +25,8 @@ var ErrUnreadable = errors.New("its bytes cannot be read")
 // salvageReply is the result of both calls. A blob that cannot be read is no error of the call, since another
 // master would do no better.
 type salvageReply struct {
-	Unreadable string `json:"unreadable,omitempty"` // the cause
+	Unreadable string     `json:"unreadable,omitempty"` // the cause
+	MissingKey seal.KeyID `json:"missing_key,omitzero"` // if that is the cause
 	reply
 }
 
@@ -46,6 +48,8 @@ func (send Client) salvage(ctx context.Context, call Call) error {
 	switch err := send(ctx, call); {
 	case err != nil:
 		return err
+	case !r.MissingKey.IsZero():
+		return fmt.Errorf("%w: %w", ErrUnreadable, &seal.MissingKeyError{ID: r.MissingKey})
 	case r.Unreadable != "":
 		return fmt.Errorf("%w: %s", ErrUnreadable, r.Unreadable)
 	case r.Refusal != nil:
@@ -90,7 +94,7 @@ func (s *Server) copy(ctx context.Context, in io.Reader, _ io.Writer) (any, erro
 		read <- err
 	}()
 	sum := md5.New()
-	content.Blobs, err = s.Blobs.Write(ctx, origin, io.TeeReader(r, sum), size)
+	content.Blobs, err = s.write(ctx, origin, io.TeeReader(r, sum), size)
 	r.Close() // ends the reading, with ErrClosedPipe, if the writing has failed
 	if readErr := <-read; readErr != nil && !errors.Is(readErr, io.ErrClosedPipe) {
 		return unreadable(ctx, readErr)
@@ -120,7 +124,11 @@ func unreadable(ctx context.Context, err error) (any, error) {
 	if ctx.Err() != nil || volume.IsAny(err, volume.ErrBusy, volume.ErrClosed) { // this master has failed, and not the blob
 		return nil, fmt.Errorf("%w: %v", volume.ErrUnavailable, err)
 	}
-	return salvageReply{Unreadable: err.Error()}, nil
+	r := salvageReply{Unreadable: err.Error()}
+	if missing, ok := errors.AsType[*seal.MissingKeyError](err); ok {
+		r.MissingKey = missing.ID
+	}
+	return r, nil
 }
 
 func sizeOf(blobs []names.Blob) (size int64) {

@@ -1,4 +1,4 @@
-// Package s3backup carries the calls that save, restore or salvage the objects of S3, and defines the
+// Package s3backup carries the calls that save, restore, salvage or reseal the objects of S3, and defines the
 // lines in which a backup holds their names.
 //
 // They are calls of package bulkhttp on the master's port, which checks who is an admin. A request's
@@ -50,6 +50,8 @@ type Server struct {
 	Blobs    blobs.Store
 	// Disclosed gets a sentence before secrets are sent.
 	Disclosed func(ctx context.Context, what string)
+	// Compact compacts the volumes of a collection that have any garbage.
+	Compact func(ctx context.Context, collection string) error
 }
 
 // Routes returns the routes of the calls.
@@ -64,6 +66,7 @@ func (s *Server) Routes(h bulkhttp.Handler) []s3admin.Route {
 		route(exportCall, s.export), route(queryCall, s.query), route(commandCall, s.command), route(contentCall, s.content),
 		route(readCall, s.read), route(copyCall, s.copy),
 		route(verifyCall, s.verify), route(vacateCall, s.vacate),
+		route(resealCall, s.reseal), route(compactCall, s.compact),
 	}
 }
 
@@ -77,13 +80,17 @@ type Exported struct {
 	Uploads int64  `json:"uploads"` // that it leaves out
 	// Versions are the old versions and the delete markers. Objects lacks them, and Bytes has theirs.
 	Versions int64 `json:"versions,omitempty"`
+	// EncryptionKeys are those that its blobs and secrets are sealed with.
+	EncryptionKeys KeySet `json:"encryption_keys,omitempty"`
 }
 
 func (e *Exported) count(item names.Item) {
+	e.EncryptionKeys.AddBlobs(item.Blobs...)
 	switch {
 	case item.Mark != nil:
 	case item.Key != nil:
 		e.Keys++
+		e.EncryptionKeys.Add(item.Key.Sealed.Key())
 	case item.Bucket != nil:
 		e.Buckets++
 		e.Uploads += item.Bucket.Usage.Uploads
@@ -219,7 +226,7 @@ func (s *Server) content(ctx context.Context, in io.Reader, _ io.Writer) (any, e
 		return nil, errNotForRestores
 	}
 	sum := md5.New()
-	if content.Blobs, err = s.Blobs.Write(ctx, origin, io.TeeReader(in, sum), size); err != nil {
+	if content.Blobs, err = s.write(ctx, origin, io.TeeReader(in, sum), size); err != nil {
 		return nil, err
 	}
 	if [md5.Size]byte(sum.Sum(nil)) != content.MD5 {

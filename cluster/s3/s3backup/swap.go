@@ -14,6 +14,7 @@ import (
 	"weedd/cluster/names/checksum"
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/base/progress"
 )
@@ -29,6 +30,12 @@ type Reading struct {
 // isLost reports whether a read has failed for good.
 func isLost(err error) bool {
 	return volume.IsAny(err, volume.ErrNoVolume, volume.ErrNotFound, volume.ErrCorrupt)
+}
+
+// isKeyMissing reports whether this master lacks an encryption key. That says nothing about a blob or its volume.
+func isKeyMissing(err error) bool {
+	_, missing := errors.AsType[*seal.MissingKeyError](err)
+	return missing
 }
 
 // readBlob copies a whole blob to w.
@@ -59,7 +66,7 @@ func (s *Server) verify(ctx context.Context, in io.Reader, _ io.Writer) (any, er
 		switch err := s.readBlob(ctx, io.Discard, b); {
 		case isLost(err):
 			found.Lost = true
-		case errors.Is(err, volume.ErrUnavailable):
+		case errors.Is(err, volume.ErrUnavailable) && !isKeyMissing(err):
 			return Reading{Silent: b.ID.Volume}, ctx.Err() // an error only if the silence is due to this request's end
 		case err != nil:
 			return nil, err
@@ -90,7 +97,7 @@ func (s *Server) namedContent(ctx context.Context, id names.ContentID) (*names.N
 // ones, if they prove to be the same bytes (rule N12).
 func (s *Server) swap(ctx context.Context, old *names.NamedContent, r io.Reader) error {
 	origin := blobs.Origin{Bucket: old.Bucket, Key: old.Key, Upload: old.Upload, Part: old.Part.Number}
-	written, err := s.Blobs.Write(ctx, origin, r, old.Part.Size)
+	written, err := s.write(ctx, origin, r, old.Part.Size)
 	if err != nil {
 		return err
 	}

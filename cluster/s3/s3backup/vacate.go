@@ -2,12 +2,16 @@ package s3backup
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -50,28 +54,55 @@ func (s *Server) moveAll(ctx context.Context, rows []names.BlobRow, id volume.ID
 		}
 		begun[row.Content] = true
 		moves.Go(func() error {
-			switch err := s.move(ctx, row.Content); {
-			case s3error.CodeOf(err) == s3error.PreconditionFailed: // it has lost its name meanwhile
-				return nil
-			case isLost(err):
-				return s3error.New(s3error.InvalidRequest, "Object %q of bucket %q has lost bytes. Delete it.", row.Key, row.Bucket)
-			default:
-				return err
-			}
+			_, err := s.move(ctx, row.Content)
+			return err
 		})
 	}
 	return moves.Wait()
 }
 
-// move swaps the blobs of a content for a copy of them.
-func (s *Server) move(ctx context.Context, id names.ContentID) error {
+// move swaps the blobs of a content for a copy of them, and returns their size. That is 0 if the content has lost its
+// name meanwhile. If its bytes cannot be read for good, the refusal names its object.
+func (s *Server) move(ctx context.Context, id names.ContentID) (size int64, _ error) {
 	old, err := s.namedContent(ctx, id)
 	if err != nil {
-		return err
+		return 0, unlessGarbage(err)
 	}
+	err = s.swapForCopy(ctx, old)
+	if err == nil {
+		return old.Part.Size, nil
+	}
+	if _, gone := s.namedContent(ctx, id); gone != nil { // its blobs may have been collected, which is no loss
+		return 0, unlessGarbage(gone)
+	}
+	object := fmt.Sprintf("Object %q of bucket %q", old.Key, old.Bucket)
+	if old.Version != "" {
+		object += ", version " + string(old.Version) + ","
+	}
+	missing, _ := errors.AsType[*seal.MissingKeyError](err)
+	switch {
+	case missing != nil && slices.ContainsFunc(old.Blobs, func(b names.Blob) bool { return b.Seal.Key == missing.ID }):
+		return 0, s3error.New(s3error.InvalidRequest, "%s needs the encryption key %s, which this master lacks.", object, missing.ID)
+	case isLost(err), s3error.CodeOf(err) == s3error.BadDigest:
+		return 0, s3error.New(s3error.InvalidRequest, "%s has lost bytes. Repair or delete it.", object)
+	}
+	return 0, err
+}
+
+// unlessGarbage returns the error of a query for a content, or nil if that says that it has no name.
+func unlessGarbage(err error) error {
+	if s3error.CodeOf(err) == s3error.PreconditionFailed {
+		return nil
+	}
+	return err
+}
+
+func (s *Server) swapForCopy(ctx context.Context, old *names.NamedContent) error {
 	r, w := io.Pipe()
 	var reading errgroup.Group
-	reading.Go(func() error { return w.CloseWithError(s.Blobs.Read(ctx, w, old.Blobs, 0, old.Part.Size)) })
+	reading.Go(func() error {
+		return w.CloseWithError(s.Blobs.Read(ctx, progressWriter{ctx, w}, old.Blobs, 0, old.Part.Size))
+	})
 	defer reading.Wait()
 	defer r.Close()
 	return s.swap(ctx, old, r)

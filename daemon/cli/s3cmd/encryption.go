@@ -21,7 +21,7 @@ from "openssl rand -hex 32" to the file. Objects and their backups are lost with
 		Example: `  weedd s3 encryption use
   weedd s3 encryption status`,
 	}
-	cmd.AddCommand(newEncryptionStatusCommand(), newEncryptionUseCommand())
+	cmd.AddCommand(newEncryptionStatusCommand(), newEncryptionUseCommand(), newResealCommand())
 	return cmd
 }
 
@@ -29,8 +29,12 @@ func newEncryptionStatusCommand() *cobra.Command {
 	var o common
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the active key, and which keys each master has",
-		Long:  `Show the active key, and which keys each master has. Keys are named by their ids, which are no secret.` + adminHelp,
+		Short: "Show which keys the store uses, and which each master has",
+		Long: `Show the active key, what each key has sealed, and which keys each master has. Keys are
+named by their ids, which are no secret. The figures are counters, so this reads no object.
+They include deleted and resealed objects until s3.garbage_after has passed.
+
+Backups may need keys that the store no longer uses: weedd backup list names them.` + adminHelp,
 		Example: `  weedd s3 encryption status
   weedd s3 encryption status --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,7 +57,21 @@ func describeEncryption(e s3admin.Encryption) string {
 	for _, m := range e.Masters {
 		lines = append(lines, m.String())
 	}
-	return strings.Join(lines, "\n") + "\n"
+	return strings.Join(lines, "\n") + "\n\n" + describeKeyUse(e)
+}
+
+func describeKeyUse(e s3admin.Encryption) string {
+	var b strings.Builder
+	table := command.NewTable(&b)
+	fmt.Fprintln(table, "KEY\tSIZE\tBLOBS\tSECRETS")
+	for _, use := range e.Sealed {
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\n", use.ID, command.FormatBytes(use.Bytes), use.Blobs, use.Secrets)
+	}
+	if e.Plain != (s3admin.PlainUse{}) {
+		fmt.Fprintf(table, "plain\t%s\t-\t%d\n", command.FormatBytes(e.Plain.Bytes), e.Plain.Secrets)
+	}
+	table.Flush()
+	return b.String()
 }
 
 func newEncryptionUseCommand() *cobra.Command {

@@ -25,7 +25,8 @@ Objects are stored and fetched with any S3 client.`,
 		Example: `  weedd s3 key add app
   weedd s3 bucket list`,
 	}
-	cmd.AddCommand(newKeyCommand(), newBucketCommand(), newExplainCommand(), newCheckCommand(), newSalvageCommand(), newLifecycleCommand(), newRewindCommand(), newResetTimeCommand(), newEncryptionCommand())
+	cmd.AddCommand(newKeyCommand(), newBucketCommand(), newExplainCommand(), newCheckCommand(), newSalvageCommand(), newCompactCommand(),
+		newLifecycleCommand(), newRewindCommand(), newResetTimeCommand(), newEncryptionCommand())
 	return cmd
 }
 
