@@ -32,6 +32,8 @@ const (
 	// namesFormat is that of a run with names. A build that would restore it without them, or without
 	// their versions, locks and policies, refuses it. Format 2 had names without those.
 	namesFormat = 3
+	// sealedFormat is that of a run with sealed blobs or secrets, which an older build would take for damage.
+	sealedFormat = 4
 )
 
 // The names in a backup directory.

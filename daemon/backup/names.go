@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )
@@ -33,6 +34,16 @@ type Names struct {
 	Versions int64 `json:"versions,omitempty"`
 	// Missing are the objects whose blobs the run lacks, as s3://BUCKET/KEY.
 	Missing bulk.Missing `json:"missing,omitzero"`
+	// EncryptionKeys are those that its blobs and secrets are sealed with.
+	EncryptionKeys []seal.KeyID `json:"encryption_keys,omitempty"`
+}
+
+// format returns the lowest format of a run that can have these names.
+func (n *Names) format() int {
+	if len(n.EncryptionKeys) > 0 {
+		return sealedFormat
+	}
+	return namesFormat
 }
 
 // namesFile is the name of a file of names. Files with the same sum are twins.

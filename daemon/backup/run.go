@@ -201,7 +201,7 @@ func (d *Dir) openRun(file string) (f vfs.File, size int64, err error) {
 	}
 	size, err = f.Size()
 	if err == nil {
-		err = checkFirstLine(f, file, runFileKind, namesFormat)
+		err = checkFirstLine(f, file, runFileKind, sealedFormat)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -314,7 +314,7 @@ func (s *Session) BeginRunWith(names *Names) (*RunWriter, error) {
 	}
 	format := Format
 	if names != nil {
-		format = namesFormat
+		format = names.format()
 	}
 	return &RunWriter{session: s, names: names, file: t, err: t.write(firstLine(runFileKind, format))}, nil
 }

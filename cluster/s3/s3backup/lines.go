@@ -180,8 +180,10 @@ type checksumField struct {
 }
 
 type blob struct {
-	ID   fileID `json:"fid"`
-	Size int64  `json:"size"`
+	ID   fileID     `json:"fid"`
+	Size int64      `json:"size"`
+	Key  seal.KeyID `json:"seal_key,omitzero"`
+	Salt seal.Salt  `json:"salt,omitzero"`
 }
 
 type fileID volume.FileID

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -120,7 +121,11 @@ func (d *NamesDecoder) addPart(line *partLine) (*names.Item, error) {
 
 func appendPart(item *names.Item, p *partLine) {
 	item.Object.Parts = append(item.Object.Parts, names.Part{Number: p.Number, Size: p.Size, MD5: p.MD5, Checksum: names.Checksum(p.Checksum)})
-	item.Blobs = append(item.Blobs, convert(p.Blobs, func(b blob) names.Blob { return names.Blob{ID: volume.FileID(b.ID), Size: b.Size} }))
+	item.Blobs = append(item.Blobs, convert(p.Blobs, decodeBlob))
+}
+
+func decodeBlob(b blob) names.Blob {
+	return names.Blob{ID: volume.FileID(b.ID), Size: b.Size, Seal: seal.Stamp{Key: b.Key, Salt: b.Salt}}
 }
 
 func decodeTrustRule(r trustRule) names.TrustRule {

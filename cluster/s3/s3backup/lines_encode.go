@@ -99,5 +99,5 @@ func encodePairs(pairs []names.Pair) []pair {
 }
 
 func encodeBlobs(blobs []names.Blob) []blob {
-	return convert(blobs, func(b names.Blob) blob { return blob{fileID(b.ID), b.Size} })
+	return convert(blobs, func(b names.Blob) blob { return blob{fileID(b.ID), b.Size, b.Seal.Key, b.Seal.Salt} })
 }

@@ -105,7 +105,10 @@ func exportNames(ctx context.Context, store s3backup.Client, dir *backup.Session
 			return err
 		})
 		if err == nil {
-			return &backup.Names{Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads, Versions: e.Versions}, nil
+			return &backup.Names{
+				Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads, Versions: e.Versions,
+				EncryptionKeys: e.EncryptionKeys,
+			}, nil
 		}
 		if !errors.Is(err, admin.ErrNoMaster) || lines.written == 0 || attempt == exportAttempts {
 			return nil, err

@@ -64,7 +64,7 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summar
 func (r *settingsRestore) savedKeys(ctx context.Context) (saved []names.Key, err error) {
 	err = r.selection.Read(ctx, backup.Visitor{
 		Mark: func(m names.Mark) { r.marks.saved = append(r.marks.saved, m) },
-		Key:  func(k *names.Key) error { saved = append(saved, *k); return nil },
+		Key:  func(k *names.Key) error { saved = append(saved, r.selection.openSecret(*k)); return nil },
 	})
 	for _, name := range r.opt.ReplaceKeys {
 		if err == nil && !slices.ContainsFunc(saved, func(k names.Key) bool { return k.Name == name }) {
@@ -102,9 +102,10 @@ func (r *settingsRestore) compareKey(ctx context.Context, saved, present names.K
 	return nil
 }
 
-// hasSecretOf reports whether a listed key has the access key and the secret of a saved one.
+// hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If the saved
+// secret is still sealed, the access key alone decides.
 func (r *settingsRestore) hasSecretOf(ctx context.Context, listed, saved names.Key) (bool, error) {
-	if listed.AccessKey != saved.AccessKey || listed.Serial == saved.Serial {
+	if listed.AccessKey != saved.AccessKey || listed.Serial == saved.Serial || saved.Sealed != "" {
 		return listed.AccessKey == saved.AccessKey, nil
 	}
 	answer, err := r.store.Ask(ctx, names.Query{Secret: &listed.AccessKey})
@@ -115,6 +116,11 @@ func (r *settingsRestore) hasSecretOf(ctx context.Context, listed, saved names.K
 // return with it, unless only its secret had changed.
 func (r *settingsRestore) putKey(ctx context.Context, put names.PutKey, present names.Key) error {
 	k := put.Key
+	if k.Sealed != "" {
+		r.namesakes[k.Name] = r.keys[k.Name]
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is left out: its secret was sealed with the encryption key %s, and cannot be opened", k.Name, k.Sealed.Key()))
+		return nil
+	}
 	err := r.do(ctx, names.Command{PutKey: &put})
 	if s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
 		if answer, failed := r.store.Ask(ctx, names.Query{Secret: &k.AccessKey}); failed == nil && answer.Key.Name == k.Name && answer.Key.Secret == k.Secret {

@@ -9,6 +9,8 @@ import (
 	"io"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/s3backup"
+	"weedd/cluster/s3/seal"
 	"weedd/daemon/backup"
 	"weedd/volume"
 )
@@ -20,6 +22,10 @@ type ObjectSelection struct {
 	Buckets        int
 	Objects, Bytes int64
 	Versions       int64 // old ones and delete markers; Bytes includes theirs
+	// EncryptionKeys are those that its objects and the run's secrets are sealed with. The caller sets Keys. What
+	// needs a key that is not among them is left out, and reported.
+	EncryptionKeys s3backup.KeySet
+	Keys           *seal.Keys
 
 	dir     *backup.Dir
 	run     backup.Run
@@ -90,19 +96,26 @@ func (s *Source) EarlierNames() (RunID, bool) {
 func hasObjects(n *backup.Names) bool { return n.Objects+n.Versions > 0 }
 
 func (s *Source) allOf(run backup.Run) *ObjectSelection {
-	n := run.Names
-	return &ObjectSelection{Backup: idOf(run), Buckets: n.Buckets, Objects: n.Objects, Versions: n.Versions, Bytes: n.Bytes, dir: s.dir, run: run, logs: &logPool{dir: s.dir, unproven: true}}
+	n, selection := run.Names, s.noneOf(run)
+	selection.Buckets, selection.Objects, selection.Versions, selection.Bytes, selection.EncryptionKeys = n.Buckets, n.Objects, n.Versions, n.Bytes, n.EncryptionKeys
+	return selection
+}
+
+// noneOf returns a selection that has counted nothing yet.
+func (s *Source) noneOf(run backup.Run) *ObjectSelection {
+	return &ObjectSelection{Backup: idOf(run), dir: s.dir, run: run, logs: &logPool{dir: s.dir, unproven: true}}
 }
 
 // countObjects returns the selection of a scope in one run, with its counts. Damaged names are an
 // error only before the first object; after it the counts go as far as the names can be read.
 func (s *Source) countObjects(ctx context.Context, run backup.Run, scope backup.Scope) (*ObjectSelection, error) {
-	selection := s.allOf(run)
 	if scope.Bucket == "" {
-		return selection, nil
+		return s.allOf(run), nil
 	}
-	selection.Scope, selection.Buckets, selection.Objects, selection.Versions, selection.Bytes = scope, 0, 0, 0, 0
+	selection := s.noneOf(run)
+	selection.Scope = scope
 	err := selection.Read(ctx, backup.Visitor{
+		Key:    func(k *names.Key) error { selection.EncryptionKeys.Add(k.Sealed.Key()); return nil },
 		Bucket: func(*names.Bucket) error { selection.Buckets++; return nil },
 		Object: func(o *backup.Object) error {
 			if o.IsCurrent() {
@@ -111,6 +124,7 @@ func (s *Source) countObjects(ctx context.Context, run backup.Run, scope backup.
 				selection.Versions++
 			}
 			selection.Bytes += o.Size
+			selection.EncryptionKeys.AddBlobs(o.Blobs...)
 			return nil
 		},
 	})
@@ -159,6 +173,9 @@ func (s *ObjectSelection) WriteObject(ctx context.Context, w io.Writer, o *backu
 // blobs that precede a lost piece of their volume's log: a blob never changes, and its name proves
 // that it was not deleted.
 func (s *ObjectSelection) writePart(ctx context.Context, w io.Writer, o *backup.Object, i int) error {
+	if err := s.checkKeysOf(o.Blobs[i]); err != nil {
+		return err
+	}
 	sum := md5.New()
 	for _, b := range o.Blobs[i] {
 		if ctx.Err() != nil {

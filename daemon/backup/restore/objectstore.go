@@ -79,7 +79,7 @@ func isPassing(err error) bool {
 // concernsOneObject reports whether other objects may still be restored after err.
 func concernsOneObject(err error) bool {
 	if _, ofBackup := errors.AsType[*sourceError](err); ofBackup {
-		return volume.IsAny(err, backup.ErrDamaged, ErrNotInBackup)
+		return volume.IsAny(err, backup.ErrDamaged, ErrNotInBackup, errSkippedKey)
 	}
 	if _, silent := errors.AsType[*silentError](err); silent {
 		return true

@@ -70,10 +70,10 @@ func isLacking(err error) bool {
 func (s *ObjectSelection) writeBlob(w io.Writer, b names.Blob) error {
 	writeFrom := func(v *backup.Volume) error {
 		return s.logs.withFile(v, b.ID, func(f *backup.File) error {
-			if f.Size != b.Size {
+			if f.Size != b.StoredSize() {
 				return volume.ErrNotFound
 			}
-			return f.WriteData(w)
+			return s.writeFile(w, b, f)
 		})
 	}
 	lack := volume.ErrNotFound
@@ -102,7 +102,8 @@ func (s *ObjectSelection) FindWhole(ctx context.Context, o *backup.Object) (RunI
 			continue
 		}
 		searched[run.Names.Sum] = true
-		earlier := source.allOf(run)
+		earlier := source.noneOf(run)
+		earlier.Keys = s.Keys
 		earlier.Scope = backup.Scope{Bucket: o.Bucket, Prefix: o.Key, Exact: true}
 		err := earlier.Read(ctx, backup.Visitor{Object: func(saved *backup.Object) error {
 			hasOtherBlobs := isSameObject(&saved.Object, &o.Object) && !slices.EqualFunc(saved.Blobs, o.Blobs, slices.Equal)

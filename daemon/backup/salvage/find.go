@@ -16,6 +16,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/seal"
 	"weedd/daemon/admin"
 	"weedd/volume"
 	"weedd/volume/bulk"
@@ -120,6 +121,9 @@ func (f *search) add(p piece, fault bulk.Fault, pairs bulk.Pairs) {
 		f.problems = append(f.problems, fmt.Sprintf("blob %s has a damaged label, so its object is not known", p.blob.ID))
 	default:
 		p.appended = pairs.AppendedAt
+		if !p.SealKey.IsZero() {
+			p.blob.Size, p.blob.Seal = seal.PlainSize(p.blob.Size), seal.Stamp{Key: p.SealKey, Salt: p.Salt}
+		}
 		f.pieces = append(f.pieces, p)
 	}
 }

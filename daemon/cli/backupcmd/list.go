@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/s3/seal"
 	"weedd/daemon/backup"
 	"weedd/daemon/cli/command"
 	"weedd/volume"
@@ -20,7 +21,8 @@ func newListCommand() *cobra.Command {
 		Short: "List the backups in a directory or a bucket",
 		Long: `List the backups in DIR, oldest first. No cluster is needed. "weedd restore --at" takes
 a time from this list. ADDED is the space that a backup took when it was written.
-OBJECTS are those of S3; their blobs count among FILES.
+OBJECTS are those of S3; their blobs count among FILES. KEYS are the ids of the encryption
+keys that a restore of its objects and secrets needs.
 
 A backup is complete if it had all files then. If the newest is not, the list ends with
 what it lacks; --json says that of all. "weedd backup check" tells whether they are intact.
@@ -107,6 +109,13 @@ func objectsCell(r backup.Run) string {
 	return fmt.Sprint(r.Names.Objects, "\t")
 }
 
+func keysCell(r backup.Run) string {
+	if r.Names == nil {
+		return "-\t"
+	}
+	return command.OrDash(strings.Join(seal.Texts(r.Names.EncryptionKeys), ",")) + "\t"
+}
+
 func (l runList) text() string {
 	var b strings.Builder
 	if len(l.Backups) == 0 {
@@ -117,10 +126,14 @@ func (l runList) text() string {
 		if slices.ContainsFunc(l.Backups, func(r listedRun) bool { return r.Names != nil }) {
 			heading, objects = "OBJECTS\t", objectsCell
 		}
-		fmt.Fprintf(table, "BACKUP\tTIME\tVOLUMES\tFILES\t%sSIZE\tADDED\tSTATE\n", heading)
+		keysHeading, keys := "", func(backup.Run) string { return "" }
+		if slices.ContainsFunc(l.Backups, func(r listedRun) bool { return r.Names != nil && len(r.Names.EncryptionKeys) > 0 }) {
+			keysHeading, keys = "KEYS\t", keysCell
+		}
+		fmt.Fprintf(table, "BACKUP\tTIME\tVOLUMES\tFILES\t%sSIZE\tADDED\t%sSTATE\n", heading, keysHeading)
 		for _, r := range l.Backups {
-			fmt.Fprintf(table, "%d\t%s\t%d\t%d\t%s%s\t%s\t%s\n", r.Number, formatTime(r.Began), r.Volumes, r.Files, objects(r.Run),
-				command.FormatBytes(r.Bytes), command.FormatBytes(r.Added), runState(r.Run))
+			fmt.Fprintf(table, "%d\t%s\t%d\t%d\t%s%s\t%s\t%s%s\n", r.Number, formatTime(r.Began), r.Volumes, r.Files, objects(r.Run),
+				command.FormatBytes(r.Bytes), command.FormatBytes(r.Added), keys(r.Run), runState(r.Run))
 		}
 		table.Flush()
 		for _, r := range l.Backups {

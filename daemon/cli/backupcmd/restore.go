@@ -18,6 +18,7 @@ import (
 
 type restoreOptions struct {
 	command.AdminFlags
+	sealedOptions
 	place       command.BackupFlags
 	dir         string
 	at          string
@@ -32,7 +33,7 @@ type restoreOptions struct {
 // CommandLine is that of AdminFlags. A restore also gets the flags that open the backup.
 func (o restoreOptions) CommandLine(cmd *cobra.Command, words ...string) string {
 	if words[0] == "restore" {
-		words = append(words, o.place.Words()...)
+		words = slices.Concat(words, o.place.Words(), o.sealedOptions.words())
 	}
 	return o.AdminFlags.CommandLine(cmd, words...)
 }
@@ -66,6 +67,10 @@ Lifecycle rules return last, and then delete what is due, unless --no-lifecycle 
 
 An object that the cluster has is read, and gets back the bytes that it has lost, even if
 it is locked. --repair does only that: nothing that was deleted or changed returns.
+
+Sealed objects and secrets need the file with the keys that weedd backup list names. The
+cluster seals them anew with its own key. One without encryption is refused, unless
+--decrypt is given.
 
 With ids, it puts those files back into volumes that are in use, with their chunks. The
 id - reads a list from standard input: ids, the output of weedd ls, or a manifest. A
@@ -126,6 +131,7 @@ a wrong command line.`,
 	}
 	opt.Add(cmd)
 	opt.place.Add(cmd)
+	opt.sealedOptions.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&opt.at, "at", "", "use the backup with this number, or the last by this time, date, or duration ago")
 	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "" is the unnamed one`)

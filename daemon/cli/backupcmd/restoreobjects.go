@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/restore"
@@ -69,7 +70,7 @@ func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt r
 	if object == nil {
 		err = cmp.Or(err, errors.New("the backup has only delete markers of it"))
 	} else {
-		err = writeOutput(opt.output, opt.force, cmd.OutOrStdout(), func(w io.Writer) error { return s.WriteObject(cmd.Context(), w, object) })
+		err = writeObject(cmd, s, object, opt)
 	}
 	if object != nil && volume.IsAny(err, restore.ErrNotInBackup, backup.ErrDamaged) {
 		if earlier, found := s.FindWhole(cmd.Context(), object); found {
@@ -82,6 +83,16 @@ func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt r
 	linePrinter{cmd.ErrOrStderr()}.linef("%s is from %s", object.URL(), s.Backup)
 	printOtherBackups(linePrinter{cmd.ErrOrStderr()}, s.OtherRunsUsed())
 	return nil
+}
+
+// writeObject writes an object to opt.output. It needs only the encryption keys of that version.
+func writeObject(cmd *cobra.Command, s *restore.ObjectSelection, o *backup.Object, opt restoreOptions) (err error) {
+	var needed s3backup.KeySet
+	needed.AddBlobs(o.Blobs...)
+	if s.Keys, err = opt.readKeys(cmd, needed); err != nil {
+		return err
+	}
+	return writeOutput(opt.output, opt.force, cmd.OutOrStdout(), func(w io.Writer) error { return s.WriteObject(cmd.Context(), w, o) })
 }
 
 // selectBeforeLosses chooses the backups from which to restore a URL. newest is the selection from
@@ -132,12 +143,18 @@ func restoreObjects(cmd *cobra.Command, source *restore.Source, urls []string, o
 		return err
 	}
 	defer c.Close()
+	objects := objectsCommand{cmd, opt, c, progress}
+	for _, s := range selections {
+		if err := objects.unlock(s); err != nil {
+			return err
+		}
+	}
 	var verdict error
 	for _, s := range selections {
 		if !opt.json {
 			linePrinter{cmd.OutOrStdout()}.linef("%s from %s", s.Scope, s.Backup)
 		}
-		report, err := objectsCommand{cmd, opt, c, progress}.restore(s, nil)
+		report, err := objects.restore(s, nil)
 		if err == nil && opt.json {
 			err = json.NewEncoder(cmd.OutOrStdout()).Encode(struct {
 				DryRun bool `json:"dry_run,omitempty"`
@@ -181,14 +198,26 @@ func (c objectsCommand) adviseS3Alone(source *restore.Source) {
 	}
 }
 
-// restoreAll restores all of S3, after the volumes of the same run. It returns nil if that has no names.
-func (c objectsCommand) restoreAll(source *restore.Source, replication *volume.Placement) (*restore.ObjectReport, error) {
-	if earlier, ok := source.EarlierNames(); ok {
-		c.printer().linef("%s has S3; to restore it: %s", earlier, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(earlier.Number)))
+// selectAll returns all of S3, ready to be restored. It returns nil if the run has no names, or if only some
+// collections are asked for.
+func (c objectsCommand) selectAll(source *restore.Source) (*restore.ObjectSelection, error) {
+	if len(c.opt.collections) > 0 {
+		return nil, nil
 	}
 	s, err := source.AllObjects()
 	if s == nil || err != nil {
 		return nil, err
+	}
+	return s, c.unlock(s)
+}
+
+// restoreAll restores what selectAll has returned, after the volumes of the same run. It returns nil if that is nothing.
+func (c objectsCommand) restoreAll(source *restore.Source, s *restore.ObjectSelection, replication *volume.Placement) (*restore.ObjectReport, error) {
+	if earlier, ok := source.EarlierNames(); ok {
+		c.printer().linef("%s has S3; to restore it: %s", earlier, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(earlier.Number)))
+	}
+	if s == nil {
+		return nil, nil
 	}
 	report, err := c.restore(s, replication)
 	if !errors.Is(err, restore.ErrNoS3) {

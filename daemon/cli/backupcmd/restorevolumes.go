@@ -45,6 +45,11 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 		return err
 	}
 	defer c.Close()
+	objects := objectsCommand{cmd, opt, c, progress}
+	allObjects, err := objects.selectAll(source) // before the volumes, since a missing key refuses the whole restore
+	if err != nil {
+		return err
+	}
 	choices := restore.VolumeOptions{Unproven: opt.unproven, DryRun: opt.dryRun, Progress: progress, Vacate: c.S3().Vacate}
 	if opt.replication != "" {
 		placement, _ := volume.ParsePlacement(opt.replication) // check has accepted it
@@ -59,7 +64,6 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	if len(opt.collections) > 0 || len(report.inState(restore.VolumeInUse)) == len(report.Volumes) {
 		report.Earlier = source.FindEarlier(selection, opt.collections)
 	}
-	objects := objectsCommand{cmd, opt, c, progress}
 	if !opt.json {
 		report.print(linePrinter{cmd.OutOrStdout()}, opt, objects.advise)
 	}
@@ -68,7 +72,7 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	case report.isRefused():
 		objects.adviseS3Alone(source)
 	default:
-		if report.S3, err = objects.restoreAll(source, choices.Replication); err != nil {
+		if report.S3, err = objects.restoreAll(source, allObjects, choices.Replication); err != nil {
 			return err
 		}
 	}

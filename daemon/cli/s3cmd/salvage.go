@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"weedd/cluster/names"
 	"weedd/cluster/s3/s3backup"
+	"weedd/cluster/s3/seal"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup/salvage"
 	"weedd/daemon/cli/command"
@@ -30,8 +32,8 @@ const parallelCopies = 8
 
 type salvageOptions struct {
 	common
-	bucket, dir string
-	dryRun      bool
+	bucket, dir             string
+	dryRun, skipMissingKeys bool
 }
 
 func newSalvageCommand() *cobra.Command {
@@ -48,6 +50,8 @@ If a backup has them, restore that first: it brings back more.
 The latest upload of a key becomes BUCKET/KEY. Earlier ones, and keys that cannot be
 names there, get the ending .salvaged-ID. One that lacks bytes gets .incomplete-ID.
 The command deletes and replaces nothing. Repeat it after an interruption.
+Sealed objects need their keys on the master. A bucket seals them anew, and a directory
+gets them plain.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
@@ -62,6 +66,7 @@ written, 2 if no master could answer or the command line is wrong.`,
 	cmd.Flags().StringVar(&o.bucket, "bucket", "", "copy into a new bucket of this `name`, which no access key may use yet")
 	cmd.Flags().StringVar(&o.dir, "dir", "", "copy into this `directory`")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the objects, and copy nothing")
+	cmd.Flags().BoolVar(&o.skipMissingKeys, "skip-missing-keys", false, "go on without encryption keys that the master lacks, and leave out what they have sealed")
 	return cmd
 }
 
@@ -133,11 +138,31 @@ func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salv
 	progress := command.NewProgress(cmd.ErrOrStderr(), "searching volumes", int64(len(source.Volumes())), false)
 	defer progress.Done()
 	found, err := source.Find(ctx, func() { progress.Add(1) })
+	if err == nil && !o.dryRun {
+		err = o.checkKeys(ctx, c.S3(), found.Objects)
+	}
 	result = salvageResult{make([]salvagedObject, len(found.Objects)), append([]string{}, found.Problems...)}
 	for i := range found.Objects {
 		result.Objects[i] = salvagedObject{Object: &found.Objects[i], State: salvageFound}
 	}
 	return result, err
+}
+
+// checkKeys refuses to begin if an encryption key is missing, or if a bucket would keep as plain bytes what was sealed.
+func (o *salvageOptions) checkKeys(ctx context.Context, store s3backup.Client, objects []salvage.Object) error {
+	present, missing, err := salvage.CheckKeys(ctx, store, objects)
+	if len(missing) > 0 && !o.skipMissingKeys {
+		return fmt.Errorf("nothing was copied: the master lacks the %s %s; add what is missing to the file of s3.encryption_key, or leave out what is sealed so with --skip-missing-keys",
+			volume.Agree(len(missing), "encryption key", "encryption keys"), strings.Join(seal.Texts(missing), ", "))
+	}
+	if err != nil || len(present) == 0 || o.bucket == "" {
+		return err
+	}
+	answer, err := store.Ask(ctx, names.Query{Summary: new(struct{})})
+	if err == nil && answer.Summary.ActiveKey.IsZero() {
+		return errors.New("nothing was copied: the objects are sealed, and this store has no encryption; run weedd s3 encryption use first")
+	}
+	return err
 }
 
 func (o *salvageOptions) openTarget(ctx context.Context, c *admin.Cluster) (salvage.Target, error) {

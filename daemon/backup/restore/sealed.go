@@ -1,0 +1,54 @@
+package restore
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
+	"weedd/daemon/backup"
+)
+
+// errSkippedKey concerns one object, and is no damage: the backup may have all its bytes (rule N16).
+var errSkippedKey = errors.New("it needs the encryption key")
+
+// writeFile writes the plain bytes of a blob from the file that holds it, and nothing unless all are authentic.
+func (s *ObjectSelection) writeFile(w io.Writer, b names.Blob, f *backup.File) error {
+	if !b.IsSealed() {
+		return f.WriteData(w)
+	}
+	plain := bytes.NewBuffer(make([]byte, 0, b.Size))
+	opener, err := s.Keys.NewOpener(plain, b.Seal, b.Size, 0, b.Size)
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(f.WriteData(opener), opener.Close())
+	if errors.Is(err, seal.ErrNotAuthentic) {
+		return fmt.Errorf("%w: blob %s: %v", backup.ErrDamaged, b.ID, err)
+	}
+	if err == nil {
+		_, err = plain.WriteTo(w)
+	}
+	return err
+}
+
+// checkKeysOf refuses the blobs of a part if one of their keys is missing.
+func (s *ObjectSelection) checkKeysOf(blobs []names.Blob) error {
+	for _, b := range blobs {
+		if b.IsSealed() && !s.Keys.Has(b.Seal.Key) {
+			return fmt.Errorf("%w %s", errSkippedKey, b.Seal.Key)
+		}
+	}
+	return nil
+}
+
+// openSecret returns k with its plain secret, which the store seals anew. A secret that cannot be opened stays sealed.
+func (s *ObjectSelection) openSecret(k names.Key) names.Key {
+	if secret, err := s.Keys.OpenSecret(k.Sealed, k.AccessKey); err == nil {
+		k.Secret, k.Sealed = secret, ""
+	}
+	return k
+}

@@ -1,0 +1,103 @@
+package backupcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/keyring"
+	"weedd/cluster/s3/seal"
+	"weedd/daemon/admin"
+	"weedd/daemon/backup/restore"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/config"
+	"weedd/volume"
+)
+
+// usualEncryptionKey is the file of keys on a master that gets it as a credential of systemd, and so has no setting.
+const usualEncryptionKey = "/etc/weedd/s3-encryption.key"
+
+// sealedOptions are the flags of a restore for sealed objects and secrets.
+type sealedOptions struct {
+	encryptionKey            string
+	skipMissingKeys, decrypt bool
+}
+
+func (o *sealedOptions) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.encryptionKey, "encryption-key", "", "`file` with the keys of sealed objects (default: this host's s3.encryption_key, or "+usualEncryptionKey+")")
+	f.BoolVar(&o.skipMissingKeys, "skip-missing-keys", false, "go on without encryption keys that the file lacks, and leave out what they have sealed")
+	f.BoolVar(&o.decrypt, "decrypt", false, "restore sealed objects and secrets as plain ones into a store without encryption")
+}
+
+// words returns the flags that were given, for a command line that is advised.
+func (o sealedOptions) words() (words []string) {
+	if o.encryptionKey != "" {
+		words = append(words, "--encryption-key", o.encryptionKey)
+	}
+	if o.skipMissingKeys {
+		words = append(words, "--skip-missing-keys")
+	}
+	if o.decrypt {
+		words = append(words, "--decrypt")
+	}
+	return words
+}
+
+// readKeys reads the file of keys if any are needed, and refuses one that lacks some.
+func (o sealedOptions) readKeys(cmd *cobra.Command, needed []seal.KeyID) (*seal.Keys, error) {
+	if len(needed) == 0 {
+		return nil, nil
+	}
+	path := o.encryptionKey
+	if path == "" {
+		path = encryptionKeyOfHost(command.EnvOf(cmd.Context()).Environ)
+	}
+	keys, err := keyring.ReadFile(path)
+	found := path + " has only " + strings.Join(seal.Texts(keys.IDs()), ", ")
+	if o.encryptionKey == "" && errors.Is(err, fs.ErrNotExist) {
+		found, err = "there is no "+path, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the backup needs the %s: %w", nameKeys(needed), err)
+	}
+	missing := slices.DeleteFunc(slices.Clone(needed), keys.Has)
+	if len(missing) > 0 && !o.skipMissingKeys {
+		return nil, fmt.Errorf("nothing was restored: the backup needs the %s, and %s; name the store's file with --encryption-key, "+
+			"or leave out what is sealed so with --skip-missing-keys", nameKeys(missing), found)
+	}
+	return keys, nil
+}
+
+// encryptionKeyOfHost returns the file of a master on this host, so that the restores which the status advises need no flag.
+func encryptionKeyOfHost(environ []string) string {
+	cfg, _ := config.Load(config.Locate("", config.DefaultPath, environ), environ) // this host need not be a master's
+	return cmp.Or(cfg.S3.EncryptionKey, usualEncryptionKey)
+}
+
+func nameKeys(ids []seal.KeyID) string {
+	return volume.Agree(len(ids), "encryption key ", "encryption keys ") + strings.Join(seal.Texts(ids), ", ")
+}
+
+// unlock gives a selection its keys. It refuses a store that would keep as plain bytes what was sealed.
+func (c objectsCommand) unlock(s *restore.ObjectSelection) (err error) {
+	s.Keys, err = c.opt.readKeys(c.cmd, s.EncryptionKeys)
+	if err != nil || c.opt.decrypt || !slices.ContainsFunc(s.EncryptionKeys, s.Keys.Has) {
+		return err
+	}
+	answer, err := c.cluster.S3().Ask(c.cmd.Context(), names.Query{Summary: new(struct{})})
+	if err == nil && !answer.Summary.ActiveKey.IsZero() {
+		return nil
+	}
+	if err != nil && !volume.IsAny(err, volume.ErrBadRequest, admin.ErrUpgrade) { // these say that the cluster has no S3
+		return err
+	}
+	return fmt.Errorf("nothing was restored: the backup has sealed objects or secrets, and the cluster has no encryption; "+
+		"give its masters a key in s3.encryption_key and run %s, or add --decrypt to store them plain", c.advise("s3", "encryption", "use"))
+}
