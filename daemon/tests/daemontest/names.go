@@ -41,3 +41,20 @@ func (c *Cluster) AwaitNames() (s cluster.NamesState) {
 	}
 	return s
 }
+
+// NamesRows returns the keys and values of all rows of this master's names, one after the other.
+func (n *Node) NamesRows() (all []byte, _ error) {
+	rows, err := n.process.Daemon().Names().Snapshot(context.Background())
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	cursor, err := rows.Scan([]byte{0}, []byte{0xff})
+	if err != nil {
+		return nil, err
+	}
+	for ok := cursor.Seek([]byte{0}); ok; ok = cursor.Next() {
+		all = append(append(all, cursor.Key()...), cursor.Value()...)
+	}
+	return all, cursor.Close()
+}

@@ -119,7 +119,7 @@ func (h *s3BackupHost) state() string {
 	lines := json.NewEncoder(&b)
 	for _, listed := range h.ask(names.Query{ListKeys: &struct{}{}}).Keys {
 		key := h.ask(names.Query{Secret: &listed.AccessKey}).Key
-		key.Serial = 0
+		key.Serial, key.Sealed = 0, ""
 		lines.Encode(key)
 	}
 	for _, listed := range h.ask(names.Query{ListBuckets: &names.Page{}}).Buckets {
@@ -133,8 +133,9 @@ func (h *s3BackupHost) state() string {
 				o = *h.ask(names.Query{Bucket: ref, GetObject: &names.GetObject{Key: o.Key, Version: o.Version}}).Object
 				_, data = h.s3("GET", versionPath(ref.Name, o), "")
 			}
+			o.Sealed = false
 			for i := range o.Parts {
-				o.Parts[i].Content, o.Parts[i].Modified = 0, time.Time{}
+				o.Parts[i].Content, o.Parts[i].Modified, o.Parts[i].Sealed = 0, time.Time{}, false
 			}
 			fmt.Fprintf(&b, "%x ", md5.Sum([]byte(data)))
 			lines.Encode(o)

@@ -24,13 +24,15 @@ func (h *s3BackupHost) blobsOf(bucket, key string) [][]names.Blob {
 	return h.ask(names.Query{Bucket: names.BucketRef{Name: bucket}, GetObject: &names.GetObject{Key: key, Blobs: true}}).Blobs
 }
 
-// loseBlobs removes the files of all volumes of a single host, and has the volumes forgotten.
+// loseBlobs removes the files of all volumes of S3 on a single host, and has the volumes forgotten.
 func (h *s3BackupHost) loseBlobs() {
 	h.t.Helper()
 	h.c.Expect("copy is missing on this node")
 	var ids []volume.ID
 	for _, v := range h.c.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory.Volumes {
-		ids = append(ids, v.Entry.Volume)
+		if volume.IsReserved(v.Entry.Spec.Collection) {
+			ids = append(ids, v.Entry.Volume)
+		}
 	}
 	n := h.node()
 	n.Stop()
