@@ -38,9 +38,10 @@ var bucketKey = signature.Signer{AccessKey: "GK" + strings.Repeat("0a", 12), Sec
 // s3Server is a running server of S3.
 type s3Server struct {
 	*testing.T
-	url  string
-	key  signature.Signer
-	node *node // nil unless it is a weedd
+	url     string
+	key     signature.Signer
+	node    *node // nil unless it is a weedd
+	process *testkit.Process
 }
 
 // request sends a request that must succeed. header is names and values.
@@ -64,7 +65,7 @@ func startWeedd(t *testing.T, binary string, withKey bool, env ...string) s3Serv
 	n := loneNode(t, binary)
 	n.env = append(env, "WEEDD_S3_HTTP="+n.addr+":9000")
 	n.start()
-	s := s3Server{t, "http://" + n.addr + ":9000", bucketKey, n}
+	s := s3Server{t, "http://" + n.addr + ":9000", bucketKey, n, &n.Process}
 	testkit.Await(t, "S3 is ready", func() error { return getOK(s.url + "/_health") })
 	if withKey {
 		s.weedd(0, "s3", "key", "add", "app", "--access-key", bucketKey.AccessKey, "--secret-file", tempFile(t, bucketKey.Secret), "--master", n.master())
@@ -101,7 +102,7 @@ var bucketServers = map[string]func(t *testing.T, binary string) s3Server{
 		}
 		minio.Start(t)
 		testkit.Await(t, "MinIO is ready", func() error { return getOK("http://" + address + "/minio/health/cluster") })
-		return s3Server{T: t, url: "http://" + address, key: bucketKey}.withLockedBucket()
+		return s3Server{T: t, url: "http://" + address, key: bucketKey, process: minio}.withLockedBucket()
 	},
 	"Garage": func(t *testing.T, _ string) s3Server {
 		const script = `set -e
@@ -127,7 +128,7 @@ var bucketServers = map[string]func(t *testing.T, binary string) s3Server{
 			},
 		}
 		garage.Start(t)
-		s := s3Server{T: t, url: "http://" + host + ":3900", key: bucketKey}
+		s := s3Server{T: t, url: "http://" + host + ":3900", key: bucketKey, process: garage}
 		s.key.Region = "garage"
 		return s.withBucket()
 	},

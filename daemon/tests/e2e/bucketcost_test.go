@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,20 +16,24 @@ import (
 	"weedd/volume/base/testkit"
 )
 
+var bucketRounds = flag.Int("bucket.rounds", 3, "how often TestBucketCosts measures large objects")
+
 const gnuTime = "/usr/bin/time"
 
 // cost is what one command has taken.
 type cost struct {
-	wall, processor time.Duration
-	memory, spool   int64 // the most
+	wall                  time.Duration
+	command, node, server time.Duration // of processor
+	memory, spool         int64         // the most
 }
 
 func (c cost) String() string {
-	return fmt.Sprintf("%.2f s, %.2f s of processor, %d MiB, spool %d MiB", c.wall.Seconds(), c.processor.Seconds(), c.memory>>20, c.spool>>20)
+	return fmt.Sprintf("%.2f s; processor: command %.2f s, node %.2f s, server %.2f s; %d MiB, spool %d MiB",
+		c.wall.Seconds(), c.command.Seconds(), c.node.Seconds(), c.server.Seconds(), c.memory>>20, c.spool>>20)
 }
 
 // measure runs a command against the node.
-func (s s3Server) measure(args ...string) (c cost) {
+func (s s3Server) measure(server s3Server, args ...string) (c cost) {
 	syscall.Sync() // the command before must not leave its writes to this one
 	cmd, done := s.command(append(args, "--master", s.node.master())...), make(chan struct{})
 	var watching sync.WaitGroup
@@ -46,9 +51,10 @@ func (s s3Server) measure(args ...string) (c cost) {
 	defer close(done)
 	report := filepath.Join(s.TempDir(), "memory") // a child's own figure begins at the peak of this process
 	cmd.Path, cmd.Args = gnuTime, append([]string{"time", "-f", "%M", "-o", report}, cmd.Args...)
-	began := time.Now()
+	began, nodeBefore, serverBefore := time.Now(), must(s.process.CPU())(s.T), must(server.process.CPU())(s.T)
 	s.run(0, cmd)
-	c.wall, c.processor = time.Since(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	c.node, c.server = must(s.process.CPU())(s.T)-nodeBefore, must(server.process.CPU())(s.T)-serverBefore
+	c.wall, c.command = time.Since(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
 	must(fmt.Sscan(string(must(os.ReadFile(report))(s.T)), &c.memory))(s.T)
 	if c.memory <<= 10; c.memory > 256<<20 {
 		s.Errorf("weedd %v has taken %d MiB", args, c.memory>>20)
@@ -70,11 +76,11 @@ func TestBucketCosts(t *testing.T) {
 	}{
 		{"few", objectSet{0, 100, 4 << 10}, 1},
 		{"small", objectSet{0, 100_000, 4 << 10}, 1},
-		{"large", objectSet{0, 64, 16 << 20}, 2},
+		{"large", objectSet{0, 32, 16 << 20}, *bucketRounds},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			target := bucketServers[cmp.Or(os.Getenv("E2E_BUCKET_SERVER"), "weedd")](t, binary)
-			old := startWeedd(t, binary, true)
+			old := startWeedd(t, binary, true, "WEEDD_VOLUME_REPAIR_RATE=0B")
 			must(old.request("PUT", "/photos", nil))(t)
 			old.store(c.set)
 			counted, proxy := target.behindProxy()
@@ -83,10 +89,10 @@ func TestBucketCosts(t *testing.T) {
 				compare := func(what string, inDir, inBucket cost) {
 					t.Logf("%s: %.2f of the speed\n\tdirectory %v\n\tbucket    %v", what, inDir.wall.Seconds()/inBucket.wall.Seconds(), inDir, inBucket)
 				}
-				compare("backup", old.measure("backup", dir), old.measure("backup", target.url+path))
+				compare("backup", old.measure(target, "backup", dir), old.measure(target, "backup", target.url+path))
 
 				proxy.Inject(nil)
-				compare("no changes", old.measure("backup", dir), old.measure("backup", counted.url+path))
+				compare("no changes", old.measure(target, "backup", dir), old.measure(target, "backup", counted.url+path))
 				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20 {
 					t.Error("that is too many")
 				}
@@ -95,8 +101,8 @@ func TestBucketCosts(t *testing.T) {
 					fresh := startWeedd(t, binary, false)
 					defer os.RemoveAll(fresh.node.data)
 					defer stop(t, fresh.node)
-					defer fresh.compare(objectSet{0, c.set.count / 50, c.set.size})
-					return fresh.measure("restore", place)
+					defer fresh.compare(objectSet{0, 1 + c.set.count/50, c.set.size})
+					return fresh.measure(target, "restore", place)
 				}
 				if c.set.size > 1<<20 { // the proxy would slow it down
 					compare("restore", restore(dir), restore(target.url+path))
