@@ -1,7 +1,6 @@
 package bucket
 
 import (
-	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/tls"
@@ -135,8 +134,9 @@ func (c *client) remove(ctx context.Context, key string, under *lock) error {
 // retry calls attempt until it succeeds, fails for good, or has failed for the patience. Its error never
 // wraps one of the network, which a reader of the backup could take for the end of a file.
 func (c *client) retry(ctx context.Context, attempt func() error) error {
-	var failedAt time.Time
+	var waited time.Duration
 	for pause := time.Duration(0); ; pause = pace.NextPause(pause, firstPause, maxPause) {
+		began := time.Now()
 		err := attempt()
 		switch {
 		case err == nil:
@@ -147,11 +147,13 @@ func (c *client) retry(ctx context.Context, attempt func() error) error {
 		if final := c.final(err); final != nil {
 			return final
 		}
-		failedAt = cmp.Or(failedAt, time.Now())
-		if time.Since(failedAt) >= patience {
+		if pause > 0 { // a slow upload that breaks has been at work for most of its time
+			waited += pause + min(time.Since(began), stallLimit)
+		}
+		if waited >= patience {
 			return fmt.Errorf("%s has failed for %v: %v", c.base.Host, patience, err)
 		}
-		if time.Since(failedAt) >= quietFor || err == errStalled {
+		if waited >= quietFor || err == errStalled {
 			c.noticeOutage(err)
 		}
 		if !pace.Sleep(ctx, pause) {
