@@ -66,6 +66,14 @@ func (f *encryptedFile) readHeader(key *Key) error {
 
 func (f *encryptedFile) Size() (int64, error) { return f.size, nil }
 
+// Announce implements announcer. The header and the tag of each chunk shift the stored bytes.
+func (f *encryptedFile) Announce(off, n int64) {
+	const storedChunk = chunkSize + 16
+	if stored, ok := f.File.(announcer); ok {
+		stored.Announce(off/chunkSize*storedChunk, n+3*storedChunk)
+	}
+}
+
 func (f *encryptedFile) ReadAt(p []byte, off int64) (n int, err error) {
 	within := p[:max(0, min(int64(len(p)), f.size-off))]
 	if len(within) >= chunkSize {

@@ -75,6 +75,7 @@ func (l *Log) matchFile(p *part, r row, id volume.FileID, now time.Time) (*File,
 		return nil, fmt.Errorf("%s: %w", id, volume.ErrCookie)
 	}
 	f := l.newFile(p, r)
+	p.announce(r)
 	if err := l.load(f); err != nil {
 		return nil, err
 	}

@@ -99,6 +99,20 @@ func (p *part) eachTwin(try func(segmentReader) error) (first error) {
 	return first
 }
 
+// announcer is a file for which each jump costs a request, unless it is told what will be read.
+type announcer interface{ Announce(off, n int64) }
+
+// announce says that a whole record will be read: its head, its tail, and then the data between them.
+func (p *part) announce(r row) {
+	if len(p.twins) == 0 {
+		return
+	}
+	f, _ := p.files.get(p.twins[0]) // the read gets the error
+	if f, ok := f.(announcer); ok {
+		f.Announce(int64(r.offset), r.length())
+	}
+}
+
 func gapError(id volume.ID, gap Span) error {
 	return damaged(volumeFolder(id), "lacks the segments for the bytes from %d to %d", gap.From.End, gap.To.End)
 }

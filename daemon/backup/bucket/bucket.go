@@ -312,10 +312,13 @@ type spoolFile struct {
 func (s spoolFile) Sync() error          { return nil }
 func (s spoolFile) DropCache(_, _ int64) {}
 
-func (s spoolFile) WriteAt(p []byte, off int64) (int, error) {
-	n, err := s.File.WriteAt(p, off)
-	if err != nil {
-		err = s.fs.spoolError(err)
+// WriteAt writes in short pieces, because vfs would send a long one to the disk at once.
+func (s spoolFile) WriteAt(p []byte, off int64) (n int, _ error) {
+	for piece := range slices.Chunk(p, 512<<10) {
+		if _, err := s.File.WriteAt(piece, off+int64(n)); err != nil {
+			return n, s.fs.spoolError(err)
+		}
+		n += len(piece)
 	}
-	return n, err
+	return n, nil
 }

@@ -18,9 +18,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weedd/daemon/backup"
 	"weedd/daemon/backup/bucket/buckettest"
 	"weedd/volume"
 	"weedd/volume/base/vfs/faultfs"
+	"weedd/volume/needle"
 )
 
 func TestTheOperatorIsToldWhatToMend(t *testing.T) {
@@ -169,7 +171,7 @@ func TestReadsNeedFewRequests(t *testing.T) {
 		requests         int
 	}{
 		{"names", "names/n", 0, 64 << 10, 64 << 10, 1},
-		{"an index", "volumes/1/s", size - 3<<20, 804, 804, 1},
+		{"an index", "volumes/1/s", size - 3<<20, 1 << 20, 804, 1},
 		{"a log", "volumes/1/s", 0, 1 << 20, 1 << 20, 3},
 		{"every hundredth small file", "volumes/1/s", 0, 100_000, 1000, 4},
 	} {
@@ -184,6 +186,44 @@ func TestReadsNeedFewRequests(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALargeFileCostsOneRequest(t *testing.T) {
+	inLab(t, func(l *lab) {
+		h, log := l.newHost(), logOf(1, 0)
+		for key := range volume.Key(5) {
+			log.bytes, _ = needle.Append(log.bytes, &needle.Needle{Key: key + 1, AppendedAt: uint64(key + 1), Data: make([]byte, 2<<20)})
+		}
+		must(l.T, h.backUp(log))
+		must(l.T, h.read(func(d *backup.Dir) error {
+			opened, err := d.OpenLog(log.volume())
+			must(l.T, err)
+			defer opened.Close()
+			h.proxy.Inject(nil)
+			f, err := opened.Find(volume.FileID{Volume: 1, Key: 2}, time.Time{})
+			must(l.T, err)
+			return f.WriteData(io.Discard)
+		}))
+		if got := h.proxy.Requests(); got != 2 {
+			l.Errorf("the index and the file have cost %d requests", got)
+		}
+	})
+}
+
+func TestABackupWithoutChangesDoesNotReadAllRuns(t *testing.T) {
+	inLab(t, func(l *lab) {
+		h, requests := l.newHost(), map[int]bool{}
+		l.server.Page = 0
+		must(l.T, h.backUp(before...))
+		for range 3 {
+			h.proxy.Inject(nil)
+			must(l.T, cmp.Or(h.compare(before...), h.backUp(before...)))
+			requests[h.proxy.Requests()] = true
+		}
+		if len(requests) > 1 {
+			l.Errorf("the numbers of requests are %v", requests)
+		}
+	})
 }
 
 func TestConcurrentReadsGetTheirBytesThroughFaults(t *testing.T) {

@@ -21,8 +21,8 @@ const (
 	firstRange  = 128 << 10 / pageSize
 	// maxSkip is the gap that is cheaper to download than to send another request.
 	maxSkip = 512 << 10 / pageSize
-	// tailRange is above the size of an index, which is at the end of its segment.
-	tailRange = 4 << 20 / pageSize
+	// shortRange is above the size of a blob of S3, and of an index, which is at the end of its segment.
+	shortRange = 4 << 20 / pageSize
 	// rangeGrowth is how much longer each range is than the one that it continues.
 	rangeGrowth  = 8
 	maxDownloads = 64
@@ -65,6 +65,20 @@ func (o *object) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
+// Announce says that all of n bytes at off are about to be read, in any order. It sends no request yet.
+func (o *object) Announce(off, n int64) {
+	r := &o.fs.reader
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	id, last := pageID{o, off / pageSize}, (min(off+n, o.size)-1)/pageSize
+	for id.number < last && r.pages.Contains(id) {
+		id.number++
+	}
+	if length := last - id.number; length > maxSkip && length < shortRange {
+		r.beginLocked(id, id.number, last+1).wanted = last
+	}
+}
+
 type pageID struct {
 	*object
 	number int64
@@ -82,7 +96,7 @@ type reader struct {
 type download struct {
 	*object
 	first  int64
-	wanted int64 // the last page that was asked for; under reader.mu
+	wanted int64 // the last page that is known to be needed; under reader.mu
 
 	mu        iolock.Mutex
 	next, end int64         // a change needs reader.mu, too
@@ -128,10 +142,13 @@ func (r *reader) find(id pageID, last int64) ([]byte, *download) {
 // no segments are read from end to end, so their download has no other end.
 func (r *reader) beginLocked(id pageID, first, end int64) *download {
 	pages := (id.size + pageSize - 1) / pageSize
-	if end > pages || pages-first <= tailRange || topOf(id.name) != volumesFolder {
+	d := &download{object: id.object, first: first, wanted: id.number, next: first, end: id.number + 1}
+	switch {
+	case pages-first <= shortRange: // the search in an index jumps
+		end, d.wanted = pages, pages
+	case end > pages || topOf(id.name) != volumesFolder:
 		end = pages
 	}
-	d := &download{object: id.object, first: first, wanted: id.number, next: first, end: id.number + 1}
 	for d.end < end && !r.pages.Contains(pageID{id.object, d.end}) {
 		d.end++
 	}
