@@ -349,6 +349,37 @@ func outliveAllHosts(direct s3Server, binary string) {
 	}
 }
 
+// TestBucketOutage is run by hand. The bucket is away for five minutes in the middle of a backup, with a full
+// spool and streams from the node that stand still, and again in the middle of a restore.
+func TestBucketOutage(t *testing.T) {
+	t.Parallel()
+	binary, set := testkit.Build(t, "weedd/daemon/weedd"), objectSet{0, 80, 16 << 20}
+	target, proxy := bucketServers["weedd"](t, binary).behindProxy()
+	old, fresh := startWeedd(t, binary, true, "WEEDD_VOLUME_REPAIR_RATE=0B"), startWeedd(t, binary, false)
+	must(old.request("PUT", "/photos", nil))(t)
+	old.store(set)
+	for i, s := range []s3Server{old, fresh} {
+		var ends time.Time
+		segments := 0
+		proxy.Inject(func(_ int, r *http.Request) buckettest.Fault {
+			if strings.HasSuffix(r.URL.Path, ".seg") {
+				if segments++; segments == 1+100*i {
+					ends = time.Now().Add(5 * time.Minute)
+				}
+			}
+			if time.Now().Before(ends) {
+				return buckettest.Faults["503"]
+			}
+			return nil
+		})
+		cost := s.measure(target, []string{"backup", "restore"}[i], target.url+"/backups")
+		if t.Log(cost); cost.wall < 5*time.Minute || cost.spool > 1100<<20 {
+			t.Error("there was no outage, or the spool was too large")
+		}
+	}
+	fresh.compare(set)
+}
+
 // checkRefusesLateWrites checks what the lock relies on against a holder that was frozen.
 func (s s3Server) checkRefusesLateWrites() {
 	for _, method := range []string{"PUT", "DELETE"} {

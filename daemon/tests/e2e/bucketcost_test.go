@@ -34,6 +34,9 @@ func (c cost) String() string {
 
 // measure runs a command against the node.
 func (s s3Server) measure(server s3Server, args ...string) (c cost) {
+	if _, err := os.Stat(gnuTime); err != nil {
+		notChecked(s.T, "the costs of a backup in a bucket: GNU time is not installed")
+	}
 	syscall.Sync() // the command before must not leave its writes to this one
 	cmd, done := s.command(append(args, "--master", s.node.master())...), make(chan struct{})
 	var watching sync.WaitGroup
@@ -65,9 +68,6 @@ func (s s3Server) measure(server s3Server, args ...string) (c cost) {
 // TestBucketCosts is run by hand. It counts requests, and prints the speeds of a directory and of a bucket, which
 // take turns. E2E_BUCKET_SERVER is weedd, MinIO or Garage.
 func TestBucketCosts(t *testing.T) {
-	if _, err := os.Stat(gnuTime); err != nil {
-		notChecked(t, "the costs of a backup in a bucket: GNU time is not installed")
-	}
 	binary := testkit.Build(t, "weedd/daemon/weedd")
 	for _, c := range []struct {
 		name   string
