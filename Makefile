@@ -51,7 +51,7 @@ PLAIN_TESTS = $(shell grep -hoP '^func \K(Test|Fuzz|Example)\w*' $(PLAIN_FILES) 
 PLAIN_PACKAGES = ./daemon/tests/daemontest $(addprefix ./,$(sort $(dir $(PLAIN_FILES))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e e2e-helm drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load many-copies soak bench scale fuzz protections clean
+.PHONY: help run build test check generate packages image check-packages e2e e2e-helm buckets drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load many-copies soak bench scale fuzz protections clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -130,6 +130,9 @@ e2e: ## test the built program: three processes, kill -9, all of Go's source as 
 
 e2e-helm: ## the Helm chart on a real control plane of Kubernetes, its pods in namespaces; needs root
 	$(GO) test -tags e2e -v -timeout 20m -count 1 ./daemon/tests/helm/
+
+buckets: ## backups in the buckets of weedd, E2E_MINIO and E2E_GARAGE: faults, outages, requests and speed
+	$(GO) test -tags e2e -v -timeout 1h -count 1 -parallel 4 -run TestBucket ./daemon/tests/e2e/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
 	$(GO) test -tags e2e -count 1 -timeout 20m ./daemon/tests/drill
