@@ -26,9 +26,10 @@ class Playbooks(unittest.TestCase):
                    "weedd_s3_keys": [{"name": "former", "state": "absent"}, {"name": "app"}]}
 
     def test_site_turns_it_on(self):
-        run = Run("site.yml", "--diff", variables={**self.on, "weedd_clients": ["10.1.0.0/16"], "weedd_settings": {"s3": {"http": 9001}}})
+        run = Run("site.yml", "--diff", variables={**self.on, "weedd_clients": ["10.1.0.0/16"], "weedd_settings": {"s3": {
+            "http": 9001, "issuers": [{"url": "https://id.example.org", "client_id": "weedd"}]}}})
         self.assertTrue(run.ok, run.output)
-        self.assertIn("\n[s3]\nhttp = 9001\n", run.did("Write the configuration")[0]["content"])
+        self.assertIn('\n[s3]\nhttp = 9001\nissuers = [\n  { url = "https://id.example.org", client_id = "weedd" },\n]\n', run.did("Write the configuration")[0]["content"])
         self.assertEqual(run.did("Write the firewall rules")[0]["content"].count(", 9001 }"), 2)
         self.assertEqual(run.did("Wait until the master serves S3")[0]["url"], "http://10.0.0.3:9001/_health")
         self.assertEqual([task["name"] for task in run.tasks if SECRET in json.dumps(task)], [DECLARE])

@@ -9,6 +9,13 @@ secretName: ""
 # Buckets to create, as in s3.buckets. "site:download" lets anybody read the objects of "site".
 buckets: []
 
+# With the issuer of this cluster's service accounts, pods can get sessions by "weedd s3 key trust".
+# "kubectl get --raw /.well-known/openid-configuration" shows it.
+serviceAccountIssuer: ""
+# Other providers of OpenID Connect, as in s3.issuers: [{url: "https://token.actions.githubusercontent.com"}].
+# Mount their files with extraVolumes.
+issuers: []
+
 image:
   # No registry has this image. Build it with "make image", and push it to yours.
   repository: weedd

@@ -37,6 +37,7 @@ var allOptions = []string{
 	"--set", "serviceMonitor.enabled=true,serviceMonitor.labels.release=prometheus,access.monitor={" + gateway + "},access.proxies={10.9.0.0/16}",
 	"--set", "image.repository=registry.example.org/weedd,image.tag=mine,image.pullSecrets={registry},storage.className=local",
 	"--set", "website.enabled=true,website.url=https://sites.example.net",
+	"--set", "issuers[0].url=https://id.example.org,issuers[0].name=Example & Co,issuers[0].client_id=weedd",
 	"--set", "antiAffinity=preferred,nodeSelector.disk=ssd,tolerations[0].operator=Exists,podAnnotations.a=b,service.annotations.a=b",
 	"--set", "backup.target=https://s3.example.org/b,backup.secretName=backup,backup.ownAuthority=true,backup.extraEnv[0].name=A,backup.extraEnv[0].value=b",
 }
@@ -61,6 +62,7 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		"storage.size=100GB":                   "/storage/size",
 		"buckets={Photos}":                     "/buckets/0",
 		"buckets={photos:everybody}":           "/buckets/0",
+		"issuers[0].uri=https://a":             "/issuers/0",
 		"antiAffinity=none":                    "/antiAffinity",
 		"access.monitor={prometheus}":          "/access/monitor/0",
 		"ingress.enabled=true":                 "/ingress/host",

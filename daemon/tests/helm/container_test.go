@@ -52,7 +52,10 @@ type volumeSpec struct {
 	EmptyDir              *struct{}
 	Projected             struct {
 		DefaultMode os.FileMode
-		Sources     []struct{ ConfigMap, Secret projection }
+		Sources     []struct {
+			ConfigMap, Secret   projection
+			ServiceAccountToken struct{ Path string }
+		}
 	}
 }
 
@@ -142,6 +145,11 @@ func (c *container) project(v volumeSpec, at string) error {
 		var err error
 		for _, item := range source.Secret.Items {
 			if files[item.Path], err = c.secret(source.Secret.Name, item.Key); err != nil {
+				return err
+			}
+		}
+		if path := source.ServiceAccountToken.Path; path != "" {
+			if files[path], err = c.control.accountToken("default", ""); err != nil {
 				return err
 			}
 		}

@@ -75,7 +75,7 @@ func must(t *testing.T, err error) {
 // controlPlane is Kubernetes without nodes. Its namespace default enforces the Pod Security level
 // "restricted".
 type controlPlane struct {
-	dir  string // has tls.crt and tls.key, for the name s3.example.org
+	dir  string // has tls.crt and tls.key, for the name s3.example.org and for the API server
 	http *http.Client
 }
 
@@ -98,15 +98,16 @@ func startControlPlane(t *testing.T) *controlPlane {
 		echo "$2,test,1,system:masters" >tokens
 		echo "$3" >kubeconfig
 		openssl req -x509 -newkey rsa:2048 -nodes -days 365 -keyout tls.key -out tls.crt \
-			-subj /CN=s3.example.org -addext subjectAltName=DNS:s3.example.org`, gateway, apiToken, kubeconfig))
+			-subj /CN=s3.example.org -addext "subjectAltName=DNS:s3.example.org,DNS:$4"`, gateway, apiToken, kubeconfig, apiService))
 
 	c.start(t, "etcd", "--data-dir=/run/etcd")
 	c.start(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=127.0.0.1", "--advertise-address="+gateway,
 		"--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key", "--token-auth-file=tokens", "--service-cluster-ip-range=10.96.0.0/24",
-		"--service-account-issuer=test", "--service-account-key-file=tls.key", "--service-account-signing-key-file=tls.key")
+		"--service-account-issuer="+accountIssuer, "--service-account-key-file=tls.key", "--service-account-signing-key-file=tls.key")
 	await(t, "the API server is ready", func() error {
 		return errors.Join(c.get("/readyz", nil), c.get("/api/v1/namespaces/default", nil))
 	})
+	c.openToPods(t)
 	c.start(t, "kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0",
 		"--controllers=statefulset,endpoint,disruption,serviceaccount,pvc-protection")
 	must(t, c.send(http.MethodPatch, "/api/v1/namespaces/default", `{"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`))

@@ -104,7 +104,7 @@ func (k *kubelet) syncServices() error {
 	k.routes.Lock()
 	k.services = services
 	k.routes.Unlock()
-	hosts := "127.0.0.1 localhost\n"
+	hosts := "127.0.0.1 localhost\n" + gateway + " " + apiService + "\n"
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		for _, e := range services[name] {
 			if e.Hostname != "" {

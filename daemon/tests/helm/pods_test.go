@@ -151,6 +151,7 @@ func TestPods(t *testing.T) {
 	}{
 		{"three nodes are founded", founding},
 		{"only S3 is open", onlyS3},
+		{"a service account gets a session", serviceAccounts},
 		{"the jobs back up and restore", backupJobs},
 		{"no request fails in a rolling update", rollingUpdate},
 		{"two pods swap their addresses", swappedAddresses},
@@ -166,7 +167,7 @@ func TestPods(t *testing.T) {
 
 func founding(t *testing.T, s store) {
 	slowMachine := "extraEnv[0].name=WEEDD_LIMITS_HOLD,extraEnv[0].value=1m"
-	s.control.helm(t, "install", s.name, chart, "--set", "secretName=keys,buckets={photos},"+slowMachine, "--set", backupValues, "--wait", "--timeout", patience.String())
+	s.control.helm(t, "install", s.name, chart, "--set", "secretName=keys,buckets={photos},serviceAccountIssuer="+accountIssuer+","+slowMachine, "--set", backupValues, "--wait", "--timeout", patience.String())
 	s.awaitServing(t, 0, 1, 2)
 	must(t, s.photos.round())
 	await(t, "a pod may be evicted", func() error { return s.mayEvict(0) })

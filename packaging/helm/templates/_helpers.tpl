@@ -67,4 +67,19 @@ website = 9080
 website_url = {{ .Values.website.url | default "" | toJson }}
 {{- end }}
 buckets = {{ .Values.buckets | default list | toJson }}
+{{- with .Values.serviceAccountIssuer }}
+
+[[s3.issuers]]
+url = {{ toJson . }}
+keys_url = "https://kubernetes.default.svc/openid/v1/jwks"
+ca = "/etc/weedd/kubernetes.crt"
+token_file = "/etc/weedd/kubernetes.token"
+{{- end }}
+{{- range .Values.issuers }}
+
+[[s3.issuers]]
+{{- range $key, $value := . }}
+{{ $key }} = {{ toJson $value }}
+{{- end }}
+{{- end }}
 {{- end -}}

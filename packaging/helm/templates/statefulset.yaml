@@ -155,6 +155,14 @@ spec:
                   items:
                     - {key: s3-encryption.key, path: s3-encryption.key}
               {{- end }}
+              {{- if .Values.serviceAccountIssuer }}
+              - serviceAccountToken: # the API server shows its keys only to service accounts
+                  path: kubernetes.token
+              - configMap:
+                  name: kube-root-ca.crt
+                  items:
+                    - {key: ca.crt, path: kubernetes.crt}
+              {{- end }}
               {{- with .Values.tls.secretName }}
               - secret:
                   name: {{ quote . }}
