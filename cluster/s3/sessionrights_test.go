@@ -74,6 +74,9 @@ var samples = map[string]sample{
 	"PutBucketEncryption": {action: "PutEncryptionConfiguration", body: "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>" +
 		"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"},
 
+	"PreviewRewind": {line: "GET /bucket?weedd-rewind&at=2000-01-01T00:00:00Z"},
+	"Rewind":        {line: "POST /bucket?weedd-rewind&at=2000-01-01T00:00:00Z&remove-newer=true"},
+
 	"CreateMultipartUpload": {action: "PutObject"}, "UploadPart": {action: "PutObject"}, "UploadPartCopy": {action: "PutObject"},
 	"CompleteMultipartUpload": {action: "PutObject", body: "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + md5OfPart + "</ETag></Part></CompleteMultipartUpload>"},
 	"ListParts":               {action: "ListMultipartUploadParts"},

@@ -135,3 +135,15 @@ func TestTheGateAsksForTheRevisionOnlyWhereItMattersAndAllKnowIt(t *testing.T) {
 		}
 	}
 }
+
+func TestNoSessionBeginsWhileAMasterIsTooOld(t *testing.T) {
+	store := namestest.New()
+	key, caller := store.AddKey("app")
+	caller.Session = &names.Session{}
+	mixed := leaderless{now: catalogAfter(t, catalog.FoundNames, catalog.OpenNames), masters: []cluster.Node{{Version: names.FirstVersion}}}
+	g := gate{Store: store, peers: &peers{catalog: mixed}, hold: func() time.Duration { return time.Minute }}
+	_, err := g.Ask(t.Context(), names.Query{Caller: caller, Secret: &key.AccessKey})
+	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); !tooOld {
+		t.Errorf("got %v", err)
+	}
+}

@@ -35,7 +35,9 @@ func golden() []names.Item {
 			PartCount: 2, Parts: []names.Part{{Number: 2, Size: 6, MD5: sum, Checksum: crc}, {Number: 7, Size: 3, MD5: sum}},
 		}},
 		// Format 3 has added the fields below.
-		{Key: &names.Key{Name: "limited", Created: at, RequestLimit: 5, Disabled: true, AllBuckets: names.Read, BucketLimit: 6}},
+		{Key: &names.Key{Name: "limited", Created: at, RequestLimit: 5, Disabled: true, AllBuckets: names.Read, BucketLimit: 6, Trust: []names.TrustRule{
+			{Issuer: "https://id.example.org", Audience: "weedd", Claims: []names.Pair{{Name: "sub", Value: "ci"}}},
+		}}},
 		{Bucket: &names.Bucket{
 			Name: "vault", ID: 4, Created: at, Usage: names.Usage{Bytes: 3, OldVersions: 1, DeleteMarkers: 2}, Versioning: names.VersioningEnabled,
 			Lock: &names.BucketLock{Mode: names.Governance, Days: 1, Years: 2}, Quota: names.Quota{Bytes: 3, Objects: 4}, Policy: "{ }", Ownership: names.BucketOwnerEnforced,
@@ -103,7 +105,7 @@ func TestTheLinesStayAsTheyAre(t *testing.T) {
 // A field that the names get must reach the backup, or be listed as one that a restore makes anew.
 func TestTheFormatKnowsEveryFieldOfTheNames(t *testing.T) {
 	for value, want := range map[any]int{
-		(*names.Item)(nil): 5, (*names.Key)(nil): 10, (*names.Bucket)(nil): 21, (*names.CORSRule)(nil): 6,
+		(*names.Item)(nil): 5, (*names.Key)(nil): 13, (*names.Bucket)(nil): 21, (*names.CORSRule)(nil): 6,
 		(*names.Object)(nil): 15, (*names.Meta)(nil): 5, (*names.Part)(nil): 7, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {

@@ -119,7 +119,7 @@ func (h *s3BackupHost) state() string {
 	lines := json.NewEncoder(&b)
 	for _, listed := range h.ask(names.Query{ListKeys: &struct{}{}}).Keys {
 		key := h.ask(names.Query{Secret: &listed.AccessKey}).Key
-		key.Serial, key.Sealed = 0, ""
+		key.Serial, key.Generation, key.Sealed = 0, 0, ""
 		lines.Encode(key)
 	}
 	for _, listed := range h.ask(names.Query{ListBuckets: &names.Page{}}).Buckets {

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster/s3/issuer/issuertest"
 	"weedd/volume/base/testkit"
 )
 
@@ -36,6 +37,7 @@ type s3Cluster struct {
 	certificate       string // the file with that of the last node, which has signed it itself
 	roots             *x509.CertPool
 	accessKey, secret string
+	provider          *issuertest.Provider // whose tokens the nodes verify; nil for none
 }
 
 // s3Clients runs other people's clients against one cluster. Each writes and reads at different nodes.
@@ -64,7 +66,7 @@ func s3Clients(t *testing.T, binary string) {
 }
 
 func startS3(t *testing.T, binary string) *s3Cluster {
-	c := &s3Cluster{nodes: threeHosts(t, binary)}
+	c := &s3Cluster{nodes: threeHosts(t, binary), provider: issuertest.Start(t)}
 	c.start(t)
 	return c
 }
@@ -73,6 +75,9 @@ func (c *s3Cluster) start(t *testing.T) {
 	key := c.certify(t)
 	for i, n := range c.nodes {
 		sections := fmt.Sprintf("\n[s3]\ndomains = [%q]\nwebsite = %s\nwebsite_url = \"https://%[1]s:%[2]s\"\n", s3Domain, sitePort)
+		if c.provider != nil {
+			sections += fmt.Sprintf("\n[[s3.issuers]]\nurl = %q\n", c.provider.URL)
+		}
 		if i == withTLS {
 			sections += fmt.Sprintf("\n[tls]\ncert = %q\nkey = %q\n", c.certificate, key)
 		}
