@@ -55,6 +55,27 @@ func TestSecretsAreReadBeforeAStart(t *testing.T) {
 	}
 }
 
+func TestTheKeysOfEncryptionAreCheckedButStopNoStart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, text := range map[string]string{"good": internalnet.NewKey().Text(), "words": "correct horse battery staple"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ file, data, note string }{
+		{"good", "/var/lib/weedd", ""},
+		{"good", dir + "/", "whoever gets that disk"},
+		{"words", "/var/lib/weedd", "line 1 is not a key"},
+		{"missing", "/var/lib/weedd", "no such file"},
+	} {
+		notes, err := CheckSecrets(config.Config{Data: c.data, S3: config.S3{EncryptionKey: filepath.Join(dir, c.file)}})
+		if all := strings.Join(notes, "\n"); (all == "") != (c.note == "") || !strings.Contains(all, c.note) || err != nil {
+			t.Errorf("%+v: notes %q, %v", c, notes, err)
+		}
+	}
+}
+
 // Tokens were signed with these bytes, so only the line end is removed.
 func TestASigningKeyKeepsWhatAnEditorHasAdded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")

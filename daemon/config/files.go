@@ -59,7 +59,11 @@ func (in *input) checkSecrets(cfg Config) {
 		case info.IsDir():
 			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s is a directory; name the file", f.path)})
 		case secret && info.Mode().Perm()&0o027 != 0:
-			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s has mode %04o, which gives other users access; run `chmod 600 %s`", f.path, info.Mode().Perm(), f.path)})
+			mode := "600"
+			if f.key == encryptionKeyKey { // the daemon reads it by its group
+				mode = "640"
+			}
+			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s has mode %04o, which gives other users access; run `chmod %s %[1]s`", f.path, info.Mode().Perm(), mode)})
 		}
 	}
 }

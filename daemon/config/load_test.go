@@ -24,7 +24,7 @@ func onHost(addresses ...string) Loader {
 		"etc/weedd/cluster.key": {Mode: 0o640}, "creds/cluster.key": {Mode: 0o400},
 		"etc/weedd/ca.pem": {Mode: 0o644}, "etc/weedd/node.pem": {Mode: 0o644}, "etc/weedd/node.key": {Mode: 0o600},
 		"etc/weedd/grpc-ca.pem": {Mode: 0o644}, "etc/weedd/grpc.pem": {Mode: 0o644}, "etc/weedd/grpc.key": {Mode: 0o600}, "etc/weedd/public.pem": {Mode: 0o644}, "etc/weedd/public.key": {Mode: 0o600}, "etc/weedd/jwt-write.key": {Mode: 0o600}, "etc/weedd/jwt-read.key": {Mode: 0o600},
-		"creds/jwt-read.key": {Mode: 0o400}, "etc/weedd/s3-secret.key": {Mode: 0o600},
+		"creds/jwt-read.key": {Mode: 0o400}, "creds/s3-encryption.key": {Mode: 0o400}, "etc/weedd/s3-secret.key": {Mode: 0o600},
 		"etc/weedd/tls/cert.pem": {Mode: 0o644}, "etc/weedd/tls/key.pem": {Mode: 0o600}, "etc/weedd/clients.pem": {Mode: 0o644},
 	}
 	return Loader{
@@ -245,6 +245,14 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 				"weedd.toml:5: pki.ca: /dir is a directory; name the file",
 				"weedd.toml:7: pki.key: /open has mode 0644, which gives other users access; run `chmod 600 /open`",
 			},
+		},
+		"keys of encryption that others can read": {
+			text: both + "[s3]\nencryption_key = \"/open\"\n",
+			want: []string{"weedd.toml:6: s3.encryption_key: /open has mode 0644, which gives other users access; run `chmod 640 /open`"},
+		},
+		"a key of encryption in place of its file": {
+			text: both + "[s3]\nencryption_key = \"/1L0cZ8mT3vY6xR9bN2dF5hJ8kM1pS4uW7yA0cE3gIk=\"\n",
+			want: []string{"weedd.toml:6: s3.encryption_key: " + secretItself},
 		},
 		"public ports open to nobody in particular": {
 			text: both + "[tls]\nkey = \"/open\"\n[access]\nwrite_key = \"/open\"\nallow = [\"10.0.0.0/33\", \"::1\"]\nadmin = [\"host\"]\nread_life = \"-1s\"\nmonitor = [\"x\"]\nnames = [\"http://a.example\", \".b.example\"]\n",
@@ -519,6 +527,18 @@ func TestTheAddressIsFound(t *testing.T) {
 				t.Errorf("found %s, want %s", got.Address, tc.want)
 			}
 		})
+	}
+}
+
+func TestAMasterStartsWithoutItsKeysOfEncryption(t *testing.T) {
+	t.Parallel()
+	for dir, want := range map[string]string{"/creds": "/creds/s3-encryption.key", "/empty": "/nowhere"} {
+		l := onHost("10.0.0.1")
+		l.Env = []string{"CREDENTIALS_DIRECTORY=" + dir}
+		got, err := l.Parse("weedd.toml", []byte("cluster_key = \"/k\"\nroles = [\"master\"]\n[master]\n[s3]\nencryption_key = \"/nowhere\"\n"))
+		if err != nil || got.S3.EncryptionKey != want {
+			t.Errorf("the file is %q, want %q; %v", got.S3.EncryptionKey, want, err)
+		}
 	}
 }
 
