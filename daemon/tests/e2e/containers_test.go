@@ -219,10 +219,13 @@ func imageWithoutKey(t *testing.T) {
 	startContainer(t, ports+"weedd")
 	file := must(submit("127.0.0.1:9333", "a.txt", []byte("a file")))(t)
 
-	startContainer(t, ports+"--env WEEDD_S3_HTTP=9000 --env MINIO_ROOT_USER=root --env MINIO_ROOT_PASSWORD="+rootKey.Secret+" weedd")
+	podman(t, "secret create keys "+writeIn(t, t.TempDir(), "keys", strings.Repeat("5e", 32)))
+	const keys = "--secret keys,uid=9333,mode=0400 --env WEEDD_S3_ENCRYPTION_KEY=/run/secrets/keys "
+	startContainer(t, ports+keys+"--env WEEDD_S3_HTTP=9000 --env MINIO_ROOT_USER=root --env MINIO_ROOT_PASSWORD="+rootKey.Secret+" weedd")
 	published(t, stranger, "GET 8080/"+file, "", http.StatusOK)
 	testkit.Await(t, "S3 begins", func() error { return getOK("http://127.0.0.1:9000/_health") })
 	published(t, rootKey, "GET 9000/", "", http.StatusForbidden)
+	podman(t, "exec store /weedd s3 encryption use")
 	published(t, addKey(t, "store"), "PUT 9000/mine", "", http.StatusOK)
 }
 

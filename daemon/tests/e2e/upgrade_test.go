@@ -161,6 +161,12 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 			if objects != nil {
 				objects.check(t, n)
 			}
+			if objects != nil && to.binary == binary && i == 0 && release.Protocol < 4 { // the refusal must also leave the way back open
+				code, _, said := tool(t, binary, "s3", "encryption", "use", "--master", n.master())
+				if code != 1 || !strings.Contains(said, nodes[2].master()+" runs a release without encryption") {
+					t.Errorf("weedd s3 encryption use among older masters: exit code %d\n%s", code, said)
+				}
+			}
 			for fid, want := range files {
 				status, b, err := request(http.MethodGet, "http://"+n.volume()+"/"+fid)
 				if err != nil || !bytes.Equal(b, want) {

@@ -83,7 +83,7 @@ func TestChartRefusesWrongValues(t *testing.T) {
 
 // A secret that helm generates changes at every sync of tools that only render the chart.
 func TestChartGeneratesNothing(t *testing.T) {
-	args := append([]string{"template", "weedd", chart, "--set", "secretName=keys,tls.secretName=tls"}, allOptions...)
+	args := append([]string{"template", "weedd", chart, "--set", "secretName=keys,tls.secretName=tls,encryption.secretName=encryption"}, allOptions...)
 	first, err := offline(t, args...)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, first)

@@ -290,6 +290,7 @@ func oneNode(t *testing.T, s store) {
 	private, err := os.ReadFile(filepath.Join(s.control.dir, "tls.key"))
 	must(t, err)
 	s.control.addSecret(t, "tls", map[string]string{"tls.crt": string(certificate), "tls.key": string(private)})
+	s.control.addSecret(t, "encryption", map[string]string{"s3-encryption.key": strings.Repeat("5e", 32)})
 	trust := &tls.Config{ServerName: "s3.example.org", RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AppendCertsFromPEM(certificate)
 	must(t, s.control.send(http.MethodPost, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", serviceMonitors))
@@ -300,10 +301,12 @@ func oneNode(t *testing.T, s store) {
 	s.name, s.photos = "small-weedd", s.bucket("https://small-weedd/photos", trust)
 	s.control.helm(t, slices.Concat([]string{"install", s.name, chart, "--wait", "--timeout", patience.String()}, allOptions, []string{
 		"--set", "replicas=1,secretName=keys,tls.secretName=tls,buckets={photos},extraEnv[0].name=WEEDD_LOG_FORMAT,extraEnv[0].value=json",
+		"--set", "encryption.secretName=encryption",
 		"--set", "extraVolumes[0].name=backup,extraVolumes[0].persistentVolumeClaim.claimName=backup",
 		"--set", "extraVolumeMounts[0].name=backup,extraVolumeMounts[0].mountPath=/backup",
 	})...)
 	s.awaitServing(t, 0)
+	s.run(t, "s3", "encryption", "use")
 	must(t, s.photos.round())
 	site, err := http.NewRequest(http.MethodGet, "https://"+s.worker(s.pod(0)).ip()+":9080/_health", nil)
 	must(t, err)
