@@ -54,8 +54,9 @@ AWS_SECRET_ACCESS_KEY, or else from ~/.aws/credentials. AWS_PROFILE, AWS_REGION,
 AWS_SESSION_TOKEN, AWS_SHARED_CREDENTIALS_FILE and AWS_CA_BUNDLE work as for aws. Files
 wait for their upload in TMPDIR, or else in /var/tmp.
 
-DIR holds all files with their ids, and the secrets of S3's keys. With --age-key, a new
-DIR is encrypted, and every later command needs that key. Keep a copy of it elsewhere.
+DIR shows all files with their ids, and all objects and secrets of S3 that are not sealed.
+With --age-key, a new DIR is encrypted, and every later command needs that key. Keep a
+copy of it elsewhere.
 
 With --keep-last and the like, old backups are then removed, as by "weedd backup prune".
 

@@ -136,7 +136,7 @@ argument_specs:
       weedd_s3_encryption_key:
         description:
           - The keys for encryption at rest, one in each line. New objects are sealed with the last one.
-          - The default is the text of s3-encryption.key next to weedd_key_file, if that exists. No playbook makes a key.
+          - The default is the text of s3-encryption.key next to weedd_key_file, if any. No playbook makes a key.
           - A key that a master has stays there, even if it is missing here.
         type: str
         no_log: true
