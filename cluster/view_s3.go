@@ -113,7 +113,7 @@ func (s ViewS3) Facts() []ViewFact {
 	if c := s.Contents; c != nil {
 		facts = append(facts, ViewFact{"objects", fmt.Sprintf("%d in %s, %s; %s of garbage", c.Objects, volume.Count(c.Buckets, "bucket"), Bytes(c.Bytes), Bytes(c.GarbageBytes))})
 		if c.ActiveKey != "" {
-			facts = append(facts, ViewFact{"sealing", "with key " + c.ActiveKey})
+			facts = append(facts, ViewFact{"sealed", "new objects, with key " + c.ActiveKey})
 		}
 	}
 	return facts
@@ -195,9 +195,11 @@ type NamesMember struct {
 	Damage string `json:"damage,omitempty"`
 	// AuditTrouble says why its master's audit log drops lines, or has lately.
 	AuditTrouble string `json:"audit_trouble,omitempty"`
-	// EncryptionKeys are the ids of the keys that its master has, in the order of its file.
+	// EncryptionKeys are the ids of the keys that its master has.
 	EncryptionKeys []string `json:"encryption_keys,omitempty"`
-	// KeyFileTrouble says why that file cannot be read. The master keeps the keys that it has read before.
+	// UnsavedKeys are those of them that have vanished from its file. It loses them when it stops.
+	UnsavedKeys []string `json:"unsaved_keys,omitempty"`
+	// KeyFileTrouble says why that file cannot be read.
 	KeyFileTrouble string `json:"key_file_trouble,omitempty"`
 }
 

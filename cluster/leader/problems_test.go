@@ -156,6 +156,7 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"weedd recover", func([]string) (none cluster.Operation) { l.recoverWithout(); return none }},
 		{"weedd s3 check --sweep", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 check --accept-loss", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
+		{"weedd s3 encryption use", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 reset-time", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd collection delete", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},

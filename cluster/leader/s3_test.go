@@ -59,6 +59,11 @@ var s3Cases = []problemCase{
 		sealWith(s, "k2", "k2")
 		s.Contents.NeededKeys = []string{"k1", "k2"}
 	})},
+	{is: "encryption-key-unsaved", says: "k1 has vanished from the key file of m2:9333, and is lost", cause: withS3(func(s *cluster.ViewS3) {
+		sealWith(s, "k1", "k1")
+		s.Members[1].UnsavedKeys = []string{"k1"}
+		s.Members[2].EncryptionKeys, s.Members[2].UnsavedKeys = []string{"k1", "k0"}, []string{"k0"} // which nothing needs
+	})},
 	{is: "encryption-key-file", says: "m2:9333 cannot read its encryption keys: no such file", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].KeyFileTrouble = "no such file" })},
 	{is: "encryption-off", command: "weedd s3 encryption use", cause: endedByCommand(func(s *cluster.ViewS3) {
 		sealWith(s, "", "k1")

@@ -10,22 +10,27 @@ import (
 // Problems of the keys that seal objects.
 const (
 	encryptionKeyMissing problemType = "encryption-key-missing"
+	encryptionKeyUnsaved problemType = "encryption-key-unsaved"
 	encryptionKeyFile    problemType = "encryption-key-file"
 	encryptionOff        problemType = "encryption-off"
 )
+
+const lostKeyAdvice = `follow "A lost encryption key" in EMERGENCIES.md`
 
 // encryptionProblems reports masters that lack a key which the store needs, or cannot read their file of keys.
 // s must have Contents.
 func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 	for _, id := range s.Contents.NeededKeys {
-		if with, without := s.SplitByKey(id); len(without) > 0 {
+		with, without := s.SplitByKey(id)
+		if len(without) > 0 {
 			problems = append(problems, missingKeyProblem(id, id == s.Contents.ActiveKey, with, without))
 		}
+		problems = append(problems, unsavedKeyProblems(id, with)...)
 	}
 	for _, m := range s.Members {
 		if m.KeyFileTrouble != "" {
 			p := warnProblem(encryptionKeyFile, "master %s cannot read its encryption keys: %s", m.Address, m.KeyFileTrouble)
-			problems = append(problems, withFirstStep(p, "mend the file in s3.encryption_key before that master restarts; until then it keeps the keys that it has read"))
+			problems = append(problems, withFirstStep(p, "mend the file in s3.encryption_key; the user weedd must be able to read it"))
 		}
 	}
 	// Whoever has given every master a key believes that objects are sealed, above all after a loss of all masters.
@@ -54,6 +59,22 @@ func missingKeyProblem(id string, isActive bool, with, without []cluster.NamesMe
 		return withFirstStep(p, "copy its line from the key file of %s to theirs, which s3.encryption_key names; %s", with[0].Address, applies)
 	}
 	p := warnProblem(encryptionKeyMissing, "no master that is up has the %s, so what it has sealed cannot be read: %s", key, strings.Join(instead, "; "))
-	p = withFirstStep(p, "put its line back into the file in s3.encryption_key of every master; %s; if it is lost for good, see EMERGENCIES.md", applies)
+	p = withFirstStep(p, "put its line back into the file in s3.encryption_key of every master; %s; if no copy is left, %s", applies, lostKeyAdvice)
 	return withHeadline(p, "an encryption key is missing")
+}
+
+// unsavedKeyProblems reports the masters that have a needed key only in memory. It is an error, so that
+// nothing restarts them.
+func unsavedKeyProblems(id string, holders []cluster.NamesMember) []cluster.ViewProblem {
+	var addresses []string
+	for _, m := range holders {
+		if slices.Contains(m.UnsavedKeys, id) {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	if len(addresses) == 0 {
+		return nil
+	}
+	p := errorProblem(encryptionKeyUnsaved, "the encryption key %s has vanished from the key file of %s, and is lost there with the next restart", id, strings.Join(addresses, ", "))
+	return []cluster.ViewProblem{withFirstStep(p, "put its line back into the file in s3.encryption_key; if no copy is left, restart no master, and %s", lostKeyAdvice)}
 }

@@ -42,7 +42,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 			gauge("names_disk_full", "1 while this master's disk is too full for more names.", oneIf(m.Full))
 			gauge("names_damaged", "1 while this master runs on names in which the scrub has found damage.", oneIf(m.Damage != ""))
 			if v.Contents != nil {
-				gauge("s3_missing_encryption_keys", "Keys of encryption that the store needs, and this master lacks.", countMissing(v.Contents.NeededKeys, m.EncryptionKeys))
+				gauge("s3_missing_encryption_keys", "Keys of encryption that the store needs, and this master's file lacks.", countMissing(v.Contents.NeededKeys, m))
 			}
 			break
 		}
@@ -62,9 +62,9 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func countMissing(needed, held []string) (n int64) {
+func countMissing(needed []string, m cluster.NamesMember) (n int64) {
 	for _, id := range needed {
-		n += oneIf(!slices.Contains(held, id))
+		n += oneIf(!slices.Contains(m.EncryptionKeys, id) || slices.Contains(m.UnsavedKeys, id))
 	}
 	return n
 }

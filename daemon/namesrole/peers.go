@@ -44,7 +44,8 @@ type report struct {
 	Error        string `json:"error,omitempty"`
 	AuditTrouble string `json:"audit_trouble,omitempty"`
 
-	Keys           []seal.KeyID `json:"keys,omitempty"` // of encryption
+	Keys           []seal.KeyID `json:"keys,omitempty"` // of encryption; see keyring.Reading
+	UnsavedKeys    []seal.KeyID `json:"unsaved_keys,omitempty"`
 	KeyFileTrouble string       `json:"key_file_trouble,omitempty"`
 
 	// The rest is about its running member, if it has one.

@@ -348,7 +348,8 @@ func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 	if req.ReadKeys {
 		r.opts.Keys.Read()
 	}
-	defer func() { rep.Keys, rep.KeyFileTrouble = r.opts.Keys.Keys().IDs(), r.opts.Keys.Trouble() }()
+	keys := r.opts.Keys.Latest()
+	defer func() { rep.Keys, rep.UnsavedKeys, rep.KeyFileTrouble = keys.Saved, keys.Unsaved, keys.Trouble }()
 	if run := r.runner.Load(); run != nil {
 		return run.report(ctx, req)
 	}

@@ -276,7 +276,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lacks an encryption key of S3"
           description: >-
-            That master cannot read what the key has sealed. Nothing is damaged or deleted. The status names the key.
+            The status names the key. Do not restart that master, because it may still have the key in memory.
           command: "weedd status"
 
       - alert: WeeddS3Waits

@@ -29,7 +29,7 @@ func ReadFile(path string) (*seal.Keys, error) {
 	case !info.Mode().IsRegular() || info.Size() > maxFileSize:
 		return nil, fmt.Errorf("%s is no file of keys", path)
 	case info.Mode().Perm()&0o027 != 0:
-		return nil, fmt.Errorf("%s has mode %04o, which gives other users access; run `chmod g-w,o= %[1]s`", path, info.Mode().Perm())
+		return nil, fmt.Errorf("%s has mode %04o, which gives other users access; run `chmod 640 %[1]s`", path, info.Mode().Perm())
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -45,26 +45,32 @@ func ReadFile(path string) (*seal.Keys, error) {
 // checkInterval is how often the file is read. Kubernetes changes it without a signal.
 const checkInterval = 5 * time.Second
 
-// File has the keys of a file that may change. While that cannot be read, as in the middle of an edit,
-// the keys from before stay in effect. Safe for concurrent use.
+// File has the keys of a file that may change. A key that vanishes from the file stays in effect until the
+// process ends. If somebody has overwritten the file, that may be its last copy, with which the objects
+// can still be resealed. Safe for concurrent use.
 type File struct {
 	log    *slog.Logger
-	latest atomic.Pointer[reading]
+	latest atomic.Pointer[Reading]
 
 	mu   iolock.Mutex // keeps an older reading from replacing a newer one
 	path string
 }
 
-type reading struct {
-	keys    *seal.Keys
-	trouble string
+// Reading is what a File has found last.
+type Reading struct {
+	Saved   []seal.KeyID // in the file, in its order
+	Unsaved []seal.KeyID // only in memory
+	Trouble string       // why the file cannot be read
+
+	keys *seal.Keys // of both kinds
+	from string     // the last path that could be read
 }
 
 // Open reads the file at path; "" stands for none. A file that cannot be read is no error, because the
 // master's vote and its file ids do not depend on it (rule N11).
 func Open(path string, log *slog.Logger) *File {
 	f := &File{log: log}
-	f.latest.Store(new(reading))
+	f.latest.Store(new(Reading))
 	f.SetPath(path)
 	return f
 }
@@ -72,10 +78,11 @@ func Open(path string, log *slog.Logger) *File {
 // Keys returns the keys that are in effect; nil if there are none. It never waits.
 func (f *File) Keys() *seal.Keys { return f.latest.Load().keys }
 
-// Trouble says why the file cannot be read; "" if it can.
-func (f *File) Trouble() string { return f.latest.Load().trouble }
+// Latest returns the last reading. It never waits.
+func (f *File) Latest() Reading { return *f.latest.Load() }
 
-// SetPath reads another file from now on.
+// SetPath reads the file at path from now on. The keys of another file replace all, because the one before
+// is still there.
 func (f *File) SetPath(path string) {
 	f.mu.Lock()
 	f.path = path
@@ -87,21 +94,30 @@ func (f *File) SetPath(path string) {
 func (f *File) Read() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	last := f.latest.Load()
-	var next reading
-	if f.path != "" {
-		var err error
-		if next.keys, err = ReadFile(f.path); err != nil {
-			next = reading{keys: last.keys, trouble: err.Error()}
-		}
-	}
+	last := f.Latest()
+	next := last.followedBy(f.path)
 	f.latest.Store(&next)
-	if next.trouble != "" && next.trouble != last.trouble {
-		f.log.Warn("the keys in s3.encryption_key cannot be read", "err", next.trouble)
+	if next.Trouble != "" && next.Trouble != last.Trouble {
+		f.log.Warn("the keys in s3.encryption_key cannot be read", "err", next.Trouble)
 	}
-	if ids := next.keys.IDs(); !slices.Equal(ids, last.keys.IDs()) {
-		f.log.Info("the keys of encryption have changed", "ids", ids)
+	if !slices.Equal(next.Saved, last.Saved) {
+		f.log.Info("the keys of encryption have changed", "in_file", next.Saved, "only_in_memory", next.Unsaved)
 	}
+}
+
+// followedBy reads the file at path, and adds the keys of r that stay.
+func (r Reading) followedBy(path string) Reading {
+	if path == "" {
+		return Reading{}
+	}
+	saved, err := ReadFile(path)
+	switch {
+	case err != nil:
+		return Reading{Unsaved: r.keys.IDs(), Trouble: err.Error(), keys: r.keys, from: r.from}
+	case path != r.from:
+		return Reading{Saved: saved.IDs(), keys: saved, from: path}
+	}
+	return Reading{Saved: saved.IDs(), Unsaved: slices.DeleteFunc(r.keys.IDs(), saved.Has), keys: saved.With(r.keys), from: path}
 }
 
 // Run follows the file until ctx ends.

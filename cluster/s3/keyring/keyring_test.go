@@ -29,30 +29,39 @@ func TestAFileThatGoesWrongLeavesTheKeysFromBefore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
 	var log strings.Builder
 	f := keyring.Open(path, slog.New(slog.NewTextHandler(&log, nil)))
-	if f.Keys() != nil || !strings.Contains(f.Trouble(), "no such file") {
-		t.Errorf("without a file: %v, %q", f.Keys().IDs(), f.Trouble())
+	want := func(when string, saved, unsaved int, trouble string) {
+		t.Helper()
+		r := f.Latest()
+		hasAll := slices.Equal(f.Keys().IDs(), slices.Concat(r.Saved, r.Unsaved))
+		if len(r.Saved) != saved || len(r.Unsaved) != unsaved || !hasAll || !strings.Contains(r.Trouble, trouble) || (r.Trouble == "") != (trouble == "") {
+			t.Errorf("%.200q: %+v", when, r)
+		}
 	}
+	want("without a file", 0, 0, "no such file")
 	for _, step := range []struct {
-		text    string
-		mode    os.FileMode
-		keys    int
-		trouble string
+		text           string
+		mode           os.FileMode
+		saved, unsaved int
+		trouble        string
 	}{
-		{lineA, 0o644, 0, "mode 0644"},
-		{lineA, 0o640, 1, ""},
-		{lineA + lineB[:40], 0o600, 1, "line 2 is not a key"},
-		{"", 0o600, 1, "has no key"},
-		{lineA + lineB, 0o660, 1, "mode 0660"},
-		{strings.Repeat(lineA, 2000), 0o600, 1, "is no file of keys"},
-		{"\ufeff" + lineA + "# 2031\r\n" + lineB, 0o600, 2, ""},
-		{lineB, 0o600, 1, ""},
+		{lineA, 0o644, 0, 0, "mode 0644"},
+		{lineA, 0o640, 1, 0, ""},
+		{lineA + lineB[:40], 0o600, 0, 1, "line 2 is not a key"},
+		{"", 0o600, 0, 1, "has no key"},
+		{lineA + lineB, 0o660, 0, 1, "mode 0660"},
+		{strings.Repeat(lineA, 2000), 0o600, 0, 1, "is no file of keys"},
+		{lineB, 0o600, 1, 1, ""},
+		{"\ufeff" + lineA + "# 2031\r\n" + lineB, 0o600, 2, 0, ""},
 	} {
 		write(t, path, step.text, step.mode)
 		f.Read()
-		if len(f.Keys().IDs()) != step.keys || !strings.Contains(f.Trouble(), step.trouble) || (f.Trouble() == "") != (step.trouble == "") {
-			t.Errorf("%.200q with mode %o: keys %v, trouble %q", step.text, step.mode, f.Keys().IDs(), f.Trouble())
-		}
+		want(step.text, step.saved, step.unsaved, step.trouble)
 	}
+	f.SetPath(path + "2")
+	want("another path", 0, 2, "no such file")
+	write(t, path+"2", lineB, 0o600)
+	f.Read()
+	want("another file", 1, 0, "")
 	if strings.Contains(log.String(), lineA[:20]) || strings.Contains(log.String(), lineB[:20]) {
 		t.Errorf("the log has a key:\n%s", &log)
 	}

@@ -183,6 +183,15 @@ func (ks *Keys) Get(id KeyID) (*Key, error) {
 	return nil, &MissingKeyError{id}
 }
 
+// With returns the keys of ks, followed by those that only more has.
+func (ks *Keys) With(more *Keys) *Keys {
+	others := slices.DeleteFunc(slices.Clone(more.all()), func(k *Key) bool { return ks.Has(k.id) })
+	if len(others) == 0 {
+		return ks
+	}
+	return &Keys{list: slices.Concat(ks.all(), others)}
+}
+
 func (ks *Keys) all() []*Key {
 	if ks == nil {
 		return nil

@@ -1,6 +1,7 @@
 package daemontest
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -30,21 +31,31 @@ func (k EncryptionKey) ID() seal.KeyID {
 }
 
 // WithEncryptionKeys gives a master a key file of its own, beside its data directory. Without keys it
-// takes the setting away. Encryption stays off until Cluster.Encrypt.
+// takes the setting away. Encryption stays off until Cluster.Encrypt. The file is named after its keys,
+// because a running master forgets none that has been in the same file.
 func WithEncryptionKeys(keys ...EncryptionKey) func(int, *config.Config) {
 	return func(_ int, cfg *config.Config) {
 		cfg.S3.EncryptionKey = ""
 		if len(keys) == 0 {
 			return
 		}
-		var text strings.Builder
+		name := "s3-encryption"
 		for _, k := range keys {
-			text.WriteString(string(k) + "\n")
+			name += "-" + k.ID().String()[:8]
 		}
-		cfg.S3.EncryptionKey = filepath.Join(filepath.Dir(cfg.Data), "s3-encryption.key")
-		if err := os.WriteFile(cfg.S3.EncryptionKey, []byte(text.String()), 0o600); err != nil {
-			panic(err)
-		}
+		cfg.S3.EncryptionKey = filepath.Join(filepath.Dir(cfg.Data), name+".key")
+		WriteEncryptionKeys(cfg.S3.EncryptionKey, keys...)
+	}
+}
+
+// WriteEncryptionKeys replaces a key file at once, so that no master reads half of it.
+func WriteEncryptionKeys(path string, keys ...EncryptionKey) {
+	var text strings.Builder
+	for _, k := range keys {
+		text.WriteString(string(k) + "\n")
+	}
+	if err := errors.Join(os.WriteFile(path+".new", []byte(text.String()), 0o600), os.Rename(path+".new", path)); err != nil {
+		panic(err)
 	}
 }
 

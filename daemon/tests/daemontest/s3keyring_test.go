@@ -9,13 +9,18 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"weedd/cluster/s3/keyring"
 	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/s3/signature"
 	"weedd/daemon"
+	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )
@@ -141,7 +146,7 @@ func TestAKeyIsUsedOnlyOnceEveryMasterHasIt(t *testing.T) {
 func TestTheBadDaysOfAKey(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		d := s3Desk{daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)}
+		d := s3Desk{daemontest.Start(t, 3, daemontest.WithS3, fewVolumes, twoCopies)}
 		d.Encrypt(daemontest.KeyA)
 		a, b := daemontest.KeyA.ID().String(), daemontest.KeyB.ID().String()
 		good, away, wrong := d.Nodes[0], d.Nodes[1], d.Nodes[2]
@@ -162,21 +167,21 @@ func TestTheBadDaysOfAKey(t *testing.T) {
 
 		// The advice is to edit the file, which needs no signal. The new key comes with it.
 		for _, n := range d.Nodes {
-			daemontest.WithEncryptionKeys(daemontest.KeyA, daemontest.KeyB)(0, &n.Config)
+			daemontest.WriteEncryptionKeys(n.Config.S3.EncryptionKey, daemontest.KeyA, daemontest.KeyB)
 		}
 		d.await("weedd status", 0, isHealthy)
 		wantObjectStatus(t, wrong, app, http.MethodGet, "old", http.StatusOK)
 		d.want("weedd s3 encryption use", 0, "sealed with key "+b)
 		wantObjectStatus(t, wrong, app, http.MethodPut, "new", http.StatusOK)
 
-		late := d.Add(3, daemontest.WithS3, daemontest.WithEncryptionKeys(daemontest.KeyB))
+		late := d.Add(3, daemontest.WithS3, twoCopies, daemontest.WithEncryptionKeys(daemontest.KeyB))
 		d.AwaitNames()
 		d.await("weedd status", 1, "lack the encryption key "+a+": "+late.Self.MasterHTTP+" has "+b)
 		awaitBalancer(d.Cluster, late, http.StatusServiceUnavailable, 1)
 		wantS3Status(t, late, app, "GET /photos/new", http.StatusServiceUnavailable) // the secret is sealed with the older key
 
 		for _, n := range d.Nodes {
-			n.SetEncryptionKeys(daemontest.KeyB)
+			n.SetEncryptionKeys(daemontest.KeyC, daemontest.KeyB)
 		}
 		d.await("weedd status", 0, "an encryption key is missing", "no master that is up has the encryption key "+a)
 		awaitBalancer(d.Cluster, late, http.StatusOK, 1)
@@ -189,6 +194,29 @@ func TestTheBadDaysOfAKey(t *testing.T) {
 
 		late.SetEncryptionKeys(daemontest.KeyA, daemontest.KeyB) // a copy has turned up, and nothing was deleted meanwhile
 		wantObjectStatus(t, late, app, http.MethodGet, "old", http.StatusOK)
+	})
+}
+
+// An operator rotates with > in place of >>, and has no copy.
+func TestObjectsOutliveAKeyFileThatWasOverwritten(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := s3Desk{daemontest.Start(t, 1, daemontest.WithS3, fewVolumes, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter = time.Second })}
+		n, file, app := d.Nodes[0], d.Encrypt(daemontest.KeyA), d.AddS3Key("app")
+		wantS3Status(t, n, app, "PUT /photos", http.StatusOK)
+		wantObjectStatus(t, n, app, http.MethodPut, "old", http.StatusOK)
+
+		daemontest.WriteEncryptionKeys(file, daemontest.KeyB)
+		n.Reload(func(*config.Config) {})
+		d.await(wholeLine, 1, "key "+daemontest.KeyA.ID().String()+" has vanished", "restart no master")
+		awaitBalancer(d.Cluster, n, http.StatusOK, 1)
+		d.want("weedd s3 encryption use", 0)
+		d.want("weedd s3 encryption reseal", 0)
+		d.await(wholeLine, 0, isHealthy)
+		n.Stop()
+		n.Start()
+		d.AwaitReady()
+		wantObjectStatus(t, n, app, http.MethodGet, "old", http.StatusOK)
 	})
 }
 
@@ -259,5 +287,45 @@ func TestNoRecoveryTurnsEncryptionOff(t *testing.T) {
 		d.Encrypt(daemontest.KeyB)
 		awaitBalancer(d.Cluster, n, http.StatusOK, 0)
 		wantS3Status(t, n, d.newSecret("weedd s3 key add app"), "PUT /photos", http.StatusOK)
+	})
+}
+
+// It types the commands of the guide, with one file for all masters. The user weedd does not exist here.
+func TestTheGuideToEncryptionWorksAsPrinted(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/guide/ENCRYPTION.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "s3-encryption.key")
+	var script string
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, -1) {
+		script += strings.NewReplacer("/etc/weedd/s3-encryption.key", file, "chgrp weedd", "chgrp $(id -g)").Replace(string(block[1]))
+	}
+	daemontest.Run(t, func(t *testing.T) {
+		d := s3Desk{daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)}
+		n, app := d.Nodes[0], d.AddS3Key("app")
+		wantS3Status(t, n, app, "PUT /photos", http.StatusOK)
+		wantObjectStatus(t, n, app, http.MethodPut, "old", http.StatusOK)
+		for line := range strings.Lines(script) {
+			if strings.Contains(line, "--rotate") {
+				app = d.newSecret(line)
+			} else if strings.HasPrefix(line, "weedd ") {
+				d.want(line, 0)
+			} else if out, err := exec.Command("sh", "-c", line).CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v\n%s", line, err, out)
+			} else if n.Config.S3.EncryptionKey == "" {
+				n.Reload(func(cfg *config.Config) { cfg.S3.EncryptionKey = file })
+			}
+		}
+		keys, err := keyring.ReadFile(file)
+		if err != nil || len(keys.IDs()) != 2 {
+			t.Fatalf("the file has the keys %v: %v", keys.IDs(), err)
+		}
+		last := keys.IDs()[1]
+		if use := namesSummary(t, n).KeysInUse.Of(last); use.Blobs != 1 || use.Secrets != 1 {
+			t.Errorf("the last key has sealed %+v", use)
+		}
+		wantObjectStatus(t, n, app, http.MethodGet, "old", http.StatusOK)
 	})
 }
