@@ -11,8 +11,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -164,6 +166,27 @@ func TestAReaderFromThePageOpensBlobsAndSecrets(t *testing.T) {
 	}
 }
 
+// Another implementation of HKDF and GCM has made these.
+func TestTheExamplesOnThePageOpen(t *testing.T) {
+	const (
+		id     = "932af54e1571565c"
+		blob   = "7e44b277bf8cffdd89e0dc7a5a9d7da0bbcd870a00"
+		secret = id + ":qqqqqqqqqqqqqqqqqqqqqsfv7mS3zXZpGsXTWmd/s8FyMzzubQ=="
+	)
+	page := string(must(os.ReadFile("../../../daemon/docs/internals/FORMATS.md")))
+	if !strings.Contains(page, id) || !strings.Contains(page, blob) {
+		t.Error("the page has another example")
+	}
+	keys, _ := parse(hexKey)
+	stamp := seal.Stamp{Key: must(seal.ParseKeyID(id)), Salt: seal.Salt(bytes.Repeat([]byte{0xaa}, 16))}
+	if got, err := open(keys, stamp, must(hex.DecodeString(blob)), 5, 0, 5, 100); string(got) != "hello" || err != nil {
+		t.Errorf("the blob is %q, %v", got, err)
+	}
+	if got, err := keys.OpenSecret(secret, "AKIA1"); got != "hello" || err != nil {
+		t.Errorf("the secret is %q, %v", got, err)
+	}
+}
+
 func TestEveryRangeAtTheBoundariesOfFramesOpens(t *testing.T) {
 	keys, key := parse(hexKey)
 	for _, size := range []int64{1, frame, 2*frame + 1} {
@@ -268,4 +291,20 @@ func FuzzOpener(f *testing.F) {
 			t.Errorf("%d bytes of %d came, with %v", len(got), len(want), err)
 		}
 	})
+}
+
+func BenchmarkOpen(b *testing.B) {
+	keys, key := parse(hexKey)
+	for _, size := range []int64{4 << 10, 2 << 20} {
+		stamp, sealed := key.Seal(make([]byte, size))
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			b.SetBytes(size)
+			b.ReportAllocs()
+			for b.Loop() {
+				o := must(keys.NewOpener(io.Discard, stamp, size, 0, size))
+				must(o.Write(sealed))
+				must(0, o.Close())
+			}
+		})
+	}
 }

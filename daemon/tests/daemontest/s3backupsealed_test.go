@@ -93,6 +93,7 @@ func TestSealedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 		h.restore(3, "--skip-missing-keys"+onlyB, "restored 2 objects", "s3://older/a: it needs the encryption key "+a, "key first is left out")
 		h.restore(0, "--keys"+both, "restored 1 object", "1 access key")
 		h.wantState(want)
+		h.s3("GET", "/photos?encryption", "")
 		h.awaitOnlyKey(daemontest.KeyC)
 		h.expectAsServed(fid)
 

@@ -38,11 +38,13 @@ type s3Cluster struct {
 	roots             *x509.CertPool
 	accessKey, secret string
 	provider          *issuertest.Provider // whose tokens the nodes verify; nil for none
+	encryptionKey     string               // the key file of all nodes; "" for none
 }
 
 // s3Clients runs other people's clients against one cluster. Each writes and reads at different nodes.
+// Encryption is on, and some clients ask for it.
 func s3Clients(t *testing.T, binary string) {
-	c := startS3(t, binary)
+	c := startEncryptedS3(t, binary)
 	tests := map[string]func(*testing.T){"aws-sdk-go-v2": c.amazonsSDK, "minio-go": c.miniosSDK, "browser": c.browser}
 	tree := writeTree(t)
 	for _, p := range s3Programs {
@@ -71,10 +73,28 @@ func startS3(t *testing.T, binary string) *s3Cluster {
 	return c
 }
 
+func startEncryptedS3(t *testing.T, binary string) *s3Cluster {
+	c := &s3Cluster{nodes: threeHosts(t, binary), provider: issuertest.Start(t), encryptionKey: filepath.Join(t.TempDir(), "s3-encryption.key")}
+	if err := os.WriteFile(c.encryptionKey, fmt.Appendf(nil, "%x\n", randomBytes(32)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.start(t)
+	testkit.Await(t, "encryption is on", func() error {
+		if code, out, errOut := tool(t, binary, "s3", "encryption", "use", "--master", c.nodes[0].master()); code != 0 {
+			return fmt.Errorf("exit code %d\n%s%s", code, out, errOut)
+		}
+		return nil
+	})
+	return c
+}
+
 func (c *s3Cluster) start(t *testing.T) {
 	key := c.certify(t)
 	for i, n := range c.nodes {
 		sections := fmt.Sprintf("\n[s3]\ndomains = [%q]\nwebsite = %s\nwebsite_url = \"https://%[1]s:%[2]s\"\n", s3Domain, sitePort)
+		if c.encryptionKey != "" {
+			sections += fmt.Sprintf("encryption_key = %q\n", c.encryptionKey)
+		}
 		if c.provider != nil {
 			sections += fmt.Sprintf("\n[[s3.issuers]]\nurl = %q\n", c.provider.URL)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
 // recorder notes what a client sends, so that a test cannot miss the encoding that it is about.
@@ -97,6 +98,9 @@ func (c *s3Cluster) amazonsSDK(t *testing.T) {
 	must(clients[1].CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: bucket, Key: new("large"), UploadId: id, MultipartUpload: &parts}))(t)
 	across := must(clients[withTLS].GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: new("large"), Range: new("bytes=5000000-5999999")}))(t)
 	wantBytes(t, "a range across two parts", across.Body, large[5_000_000:6_000_000])
+	if across.ServerSideEncryption != types.ServerSideEncryptionAes256 {
+		t.Errorf("the object has the encryption %q", across.ServerSideEncryption)
+	}
 	link := must(s3.NewPresignClient(clients[0]).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: new("large")}))(t)
 	wantBytes(t, "a presigned URL", must((&http.Client{Transport: &sent[0]}).Get(link.URL))(t).Body, large)
 
@@ -153,7 +157,7 @@ func (c *s3Cluster) miniosSDK(t *testing.T) {
 	}
 	for i, writer := range clients {
 		for _, data := range [][]byte{nil, randomBytes(200_000), large} {
-			must(writer.PutObject(ctx, bucket, awkwardKey, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{PartSize: 5 << 20}))(t)
+			must(writer.PutObject(ctx, bucket, awkwardKey, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{PartSize: 5 << 20, ServerSideEncryption: encrypt.NewSSE()}))(t)
 			wantBytes(t, "from "+c.url(i), must(clients[(i+1)%3].GetObject(ctx, bucket, awkwardKey, minio.GetObjectOptions{Checksum: true}))(t), data)
 		}
 	}

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-export RCLONE_CONFIG=$HOME/rclone.conf RCLONE_CA_CERT=$CERTIFICATE RCLONE_S3_UPLOAD_CUTOFF=5M RCLONE_RETRIES=1
+export RCLONE_CONFIG=$HOME/rclone.conf RCLONE_CA_CERT=$CERTIFICATE RCLONE_S3_UPLOAD_CUTOFF=5M RCLONE_RETRIES=1 RCLONE_S3_SERVER_SIDE_ENCRYPTION=AES256
 for node in ONE TWO SECURE; do
   printf '[%s]\ntype = s3\nprovider = Other\nenv_auth = true\nendpoint = %s\n' $node "${!node}"
 done >"$RCLONE_CONFIG"

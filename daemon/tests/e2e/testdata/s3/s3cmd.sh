@@ -3,7 +3,7 @@ printf '[default]\naccess_key = %s\nsecret_key = %s\nuse_https = False\nmultipar
 at() { s3cmd --host "${1#*//}" --host-bucket "${1#*//}" "${@:2}"; }
 
 at "$ONE" mb s3://s3cmd
-at "$SECURE" --ssl --ca-certs "$CERTIFICATE" sync "$TREE/" s3://s3cmd/tree/
+at "$SECURE" --ssl --ca-certs "$CERTIFICATE" --server-side-encryption sync "$TREE/" s3://s3cmd/tree/
 at "$TWO" cp --recursive s3://s3cmd/tree/ s3://s3cmd/copy/
 mkdir back
 at "$ONE" sync s3://s3cmd/copy/ back/

@@ -14,6 +14,7 @@ terraform {
     endpoints                   = { s3 = "${!node}" }
     use_path_style              = true
     use_lockfile                = true
+    encrypt                     = true
     skip_credentials_validation = true
     skip_requesting_account_id  = true
     skip_metadata_api_check     = true

@@ -1,0 +1,80 @@
+//go:build e2e
+
+package main
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	sealedRounds = flag.Int("sealed-rounds", 9, "rounds of BenchmarkEncryption")
+	sealedTurn   = flag.Duration("sealed-turn", time.Second, "how long each store works in a round of BenchmarkEncryption")
+)
+
+// BenchmarkEncryption compares a store that has encryption on with a plain one. They take turns within each round.
+func BenchmarkEncryption(b *testing.B) {
+	plain := newBenchNode(b, scratchDir(b, b.TempDir()), s3StoreAt("127.0.24.7"), nil)
+	plain.createBucket()
+	sealed := newSealedNode(b, "127.0.24.8")
+	for _, w := range s3Works {
+		b.Run(w.name, func(b *testing.B) {
+			sides := []*side{newSide(b, plain, w), newSide(b, sealed, w)}
+			for round := range *sealedRounds {
+				sides[round%2].work(b, w)
+				sides[1-round%2].work(b, w)
+			}
+			rates, costs := ratiosOf(sides[1].rates, sides[0].rates), ratiosOf(sides[1].costs, sides[0].costs)
+			fmt.Printf("%s: %.2f of the plain store's %.0f a second (%.2f to %.2f), in %.2f of its %.0f µs of processor time\n  plain:  %s\n  sealed: %s\n",
+				w.name, median(rates), median(sides[0].rates), slices.Min(rates), slices.Max(rates), median(costs), median(sides[0].costs), plain.usage(), sealed.usage())
+		})
+	}
+}
+
+// newSealedNode starts a store with a bucket, and turns its encryption on.
+func newSealedNode(b *testing.B, host string) *benchNode {
+	dir := scratchDir(b, b.TempDir())
+	keyFile := filepath.Join(dir, "s3-encryption.key")
+	must(b, os.WriteFile(keyFile, []byte(strings.Repeat("5e", 32)), 0o600))
+	n := newBenchNode(b, dir, s3StoreAt(host), nil, fmt.Sprintf("s3.encryption_key = %q", keyFile))
+	n.createBucket()
+	if out, err := n.command(b.Context(), "s3", "encryption", "use").CombinedOutput(); err != nil {
+		b.Fatalf("weedd s3 encryption use: %v: %s", err, out)
+	}
+	return n
+}
+
+// side is one store's part in a comparison.
+type side struct {
+	node         *benchNode
+	lanes        []*lane
+	rates, costs []float64 // for each round: requests a second, and the node's microseconds for each
+}
+
+func newSide(b *testing.B, n *benchNode, w s3Work) *side {
+	lanes, err := cluster{&n.process}.objectLanes(b.Context(), options{files: 1000, progress: b.Logf}, w, map[int]int{})
+	must(b, err)
+	return &side{node: n, lanes: lanes}
+}
+
+func (s *side) work(b *testing.B, w s3Work) {
+	before := s.node.cpu()
+	res, err := drive(b.Context(), s.lanes, w.connections[0], http.StatusOK, *sealedTurn, 0)
+	must(b, err)
+	s.rates = append(s.rates, res.PerSecond())
+	s.costs = append(s.costs, float64((s.node.cpu()-before).Microseconds())/float64(res.Count()))
+}
+
+func ratiosOf(values, bases []float64) (ratios []float64) {
+	for i, v := range values {
+		ratios = append(ratios, v/bases[i])
+	}
+	return ratios
+}
