@@ -1,4 +1,4 @@
-// Package filebrowser is the file browser on a master's port.
+// Package filebrowser is the console on a master's port: a file browser with the settings of buckets.
 //
 // The browser is an ordinary client of S3 that runs in a page, and signs its requests there. This
 // package serves that page, and relays its requests to the gateway. It decides no rights.

@@ -16,7 +16,7 @@ export function bucketsView(client) {
       fill(objects, objectsUsed(usage));
       fill(size, bytesUsed(usage));
     }, error => fill(size, el('span', { class: 'soft', title: errorText(error) }, 'not known')));
-    return el('tr', {}, el('th', { scope: 'row' }, el('a', { class: 'entry', href: href({ bucket: name }) }, icon('bucket'), name, publicBadge(publicBy))),
+    return el('tr', {}, el('th', { scope: 'row' }, el('a', { class: 'entry', href: href({ bucket: name }) }, icon('bucket'), el('span', {}, name, publicBy && [' ', publicBadge(publicBy)]))),
       objects, size, el('td', { class: 'number rest soft' }, time(created)));
   }
 

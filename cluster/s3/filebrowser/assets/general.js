@@ -22,7 +22,7 @@ export const usage = {
 
 /** @type {Setting} */
 export const versioning = {
-  title: 'Versioning', about: 'Whether replaced and deleted objects are kept.',
+  title: 'Versioning', about: 'Keeps what is replaced or deleted.',
   async draw({ client, bucket, edit }) {
     const status = await client.versioning(bucket), wasEnabled = status === 'Enabled';
 

@@ -70,7 +70,7 @@ function form(rule = { Status: 'Enabled', Filter: {} }) {
     fields: [
       el('div', { class: 'pairs' }, field('Name', id), field('Prefix', prefix)),
       fieldSet('Days until it deletes', el('div', { class: 'pairs' },
-        field('Objects', days), field('Unfinished uploads', uploadDays), field('Old versions', oldDays), field('Newest to keep of those', kept))),
+        field('Objects', days), field('Unfinished uploads', uploadDays), field('Old versions', oldDays), field('Versions to keep', kept))),
       option('Remove needless delete markers', markers, 'A rule that deletes objects does that anyway.'), option('Enabled', enabled),
     ],
     read: () => [{
@@ -129,5 +129,10 @@ function dryRun({ client, bucket }, draft) {
     if (run === newest) fill(result, content);
   }
 
+  day.addEventListener('keydown', (/** @type {KeyboardEvent} */ event) => {
+    if (event.key !== 'Enter') return;
+    event.preventDefault(); // it would save the rules that the user wants to try
+    start();
+  });
   return el('div', { class: 'trial stack' }, el('div', { class: 'joined' }, field('What would be deleted by', day), button('Try it', start)), result);
 }

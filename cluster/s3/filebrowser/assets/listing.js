@@ -15,7 +15,8 @@ export class Listing {
   #onSort;
   #place;
   #loading;
-  #entries;
+  #entries; // those that are drawn
+  #newest; // those that were last asked for
   #shown = pageSize;
   #rows = []; // {entry, id, node, link, box}
   #selected = new Set(); // of keys
@@ -29,7 +30,7 @@ export class Listing {
   ], this.#body);
   #extent = el('div', { role: 'status' });
   #note = el('div', {}, el('p', { class: 'soft loading' }, 'Loading…'));
-  #more = button('Show more', () => this.#load(this.#entries, this.#shown = this.#rows.length + pageSize), { class: 'more', hidden: true });
+  #more = button('Show more', () => this.#load(this.#newest, this.#shown = this.#rows.length + pageSize), { class: 'more', hidden: true });
   node = el('div', { id: 'listing' }, this.#extent, this.#table, this.#note, this.#more);
 
   constructor(client, { onSelect, onSort }) {
@@ -46,7 +47,7 @@ export class Listing {
   show(place) {
     this.#place = { ...place, key: undefined, version: undefined };
     this.#shown = pageSize;
-    return this.#load(this.#entries?.answers(place) ? this.#entries : new Entries(place), place.sort ? manyEntries : pageSize);
+    return this.#load(this.#newest?.answers(place) ? this.#newest : new Entries(place), place.sort ? manyEntries : pageSize);
   }
 
   // refresh loads as many entries as are shown, sorted or selected.
@@ -75,14 +76,15 @@ export class Listing {
     return button([label, icon('arrow')], () => this.#onSort(this.#place.sort === first ? second : first), { class: 'sort' });
   }
 
-  #loadMany() { return this.#load(this.#entries, this.#entries.all.length + manyEntries); }
+  #loadMany() { return this.#load(this.#newest, this.#newest.all.length + manyEntries); }
 
   // #load resolves to whether it has got what is wanted. Of a long load it draws only the first page and the end, so that rows do not jump.
   async #load(entries, wanted) {
     this.stop();
+    this.#newest = entries;
     this.#loading = new AbortController();
     const client = this.#client.until(this.#loading.signal), lacks = () => !entries.isComplete && entries.all.length < wanted;
-    const progress = el('span', {}), stop = button('Stop', () => this.#load(entries, 0), { class: 'link' });
+    const progress = el('span', { 'aria-live': 'off' }), stop = button('Stop', () => this.#load(entries, 0), { class: 'link' });
     try {
       for (let isFirst = true; lacks(); isFirst = false) {
         await entries.loadPage(client, wanted);

@@ -54,7 +54,7 @@ function describe(statement) {
  * @param {Json} [statement]
  * @returns {Form}
  */
-function form(bucket, statement = { Principal: { AWS: '' }, Action: [...reading, ...listing] }) {
+function form(bucket, statement = { Principal: { AWS: '' }, Action: reading }) {
   const actions = listOf(statement.Action), [pattern = ''] = listOf(statement.Condition?.StringLike?.['s3:prefix'] ?? statement.Resource);
   const [principal = ''] = listOf(statement.Principal?.AWS ?? statement.Principal);
   const who = select([['key', 'one key'], ['*', 'everybody, without a key']], principal === '*' ? '*' : 'key');

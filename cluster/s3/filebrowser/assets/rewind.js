@@ -62,6 +62,9 @@ async function walk(folder, method, query, progress, signal) {
  */
 const showGroups = (groups, kinds, tense) => kinds.map(kind => groups.get(kind)?.show(`${actions[kind][tense]}: ${count(groups.get(kind)?.count, 'object')}`));
 
+/** @param {string} before */
+const undoAdvice = before => `To undo it later, rewind to ${time(new Date(before), true)}.`;
+
 const progressLine = () => el('p', { role: 'status', class: 'soft' });
 
 /** @param {Folder} folder */
@@ -91,29 +94,41 @@ export function rewind(folder) {
  */
 async function preview(folder, at, searching, signal) {
   const { groups, began } = await walk(folder, 'GET', { at }, searching, signal);
-  const removeNewer = checkbox(), progress = progressLine(), size = [...groups].reduce((sum, [kind, group]) => kind === 'newer' ? sum : sum + group.size, 0);
-  /** @type {string | undefined} */
-  let before;
+  const removeNewer = checkbox(), progress = progressLine(), undoing = soft('');
+  const size = [...groups].reduce((sum, [kind, group]) => kind === 'newer' ? sum : sum + group.size, 0);
+  let before = '';
 
   /** @param {AbortSignal} stop */
   async function run(stop) {
-    before ??= (await step(folder, 'GET', { at })).text('Now'); // a second attempt must not hide the first one from the undoing
+    before ||= await endOfSecond(folder, at); // a second attempt must not hide the first one from the undoing
+    undoing.textContent = undoAdvice(before); // in case it fails or is cancelled half way
     const query = { at, 'unchanged-since': began, 'remove-newer': removeNewer.checked || undefined };
     const done = await walk(folder, 'POST', query, progress, stop).finally(folder.onChange);
-    outcome(folder, done.groups, String(before));
+    outcome(folder, done.groups, before);
   }
 
   ask({
-    title: `Rewind ${nameOf(folder)} to ${time(new Date(at), true)}?`, action: groups.size ? 'Rewind' : '', isDangerous: false, run,
+    title: `Rewind ${nameOf(folder)}?`, action: groups.size ? 'Rewind' : '', isDangerous: false, run,
     body: [
-      !groups.size && el('p', {}, 'The folder is as it was at that time.'),
+      el('p', {}, groups.size ? 'This differs from ' : 'The folder is as it was at ', el('b', {}, time(new Date(at), true)), groups.size ? ':' : '.'),
       el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'failed'], 0)),
       size > 0 && soft(`The new versions take ${bytes(size)}.`),
       groups.has('newer') && el('div', { class: 'trial stack' }, showGroups(groups, ['newer'], 0),
         option('Delete these too', removeNewer, 'They were added later, or their version of that time has expired. They stay unless you say so.')),
-      progress,
+      progress, undoing,
     ],
   });
+}
+
+/**
+ * endOfSecond waits until the gateway's present second has passed, and returns the time before. So that second, which a user can type, undoes what follows.
+ * @param {Folder} folder
+ * @param {string} at
+ */
+async function endOfSecond(folder, at) {
+  const present = (await step(folder, 'GET', { at })).text('Now');
+  await new Promise(resolve => setTimeout(resolve, 1000 - new Date(present).getMilliseconds()));
+  return present;
 }
 
 /**
@@ -132,7 +147,7 @@ function outcome(folder, groups, before) {
     title: failed ? 'The folder is partly rewound' : 'The folder is rewound', action: '', isDangerous: false, run: null,
     body: [
       failed && warning(`${number(failed)} could not be changed. Remove the cause, and rewind to the same time again.`), el('div', {}, showGroups(groups, Object.keys(actions), 1)),
-      el('p', { class: 'soft' }, `To undo it later, rewind to ${time(new Date(Date.parse(before) - 1000), true)}. `, button('Undo now…', undo, { class: 'link' })),
+      el('p', { class: 'soft' }, undoAdvice(before), ' ', button('Undo now…', undo, { class: 'link' })),
     ],
   });
 }
