@@ -51,7 +51,7 @@ PLAIN_TESTS = $(shell grep -hoP '^func \K(Test|Fuzz|Example)\w*' $(PLAIN_FILES) 
 PLAIN_PACKAGES = ./daemon/tests/daemontest $(addprefix ./,$(sort $(dir $(PLAIN_FILES))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e e2e-helm buckets drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load many-copies soak bench scale fuzz protections clean
+.PHONY: help run build test check generate packages image check-packages e2e e2e-helm buckets drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies soak bench scale fuzz protections clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -191,6 +191,9 @@ chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/tests/e2e/
 	$(GO) test -tags e2e -v -timeout 30m -count 1 -run TestFaults ./daemon/tests/disasters/
+
+console: ## every view of the console in Chromium and Firefox, and its times with a folder of 100,000 objects
+	E2E_EVERY_VIEW=1 $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/the_file_browser ./daemon/tests/e2e/
 
 many-copies: ## what a volume server with 10,000 copies and 4,096 descriptors costs; MANY='-servers 2' replicates them
 	$(GO) test -tags e2e -v -timeout 1h -run - -bench ManyCopies -benchtime 1x ./daemon/tests/bench $(MANY)

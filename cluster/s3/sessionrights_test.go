@@ -79,6 +79,8 @@ var samples = map[string]sample{
 
 	"CreateMultipartUpload": {action: "PutObject"}, "UploadPart": {action: "PutObject"}, "UploadPartCopy": {action: "PutObject"},
 	"CompleteMultipartUpload": {action: "PutObject", body: "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + md5OfPart + "</ETag></Part></CompleteMultipartUpload>"},
+	"DownloadArchive":         {action: "GetObject"},
+	"DryRunLifecycle":         {action: "PutLifecycleConfiguration", line: "POST /bucket?weedd-dry-run&at=2030-01-01"},
 	"ListParts":               {action: "ListMultipartUploadParts"},
 }
 

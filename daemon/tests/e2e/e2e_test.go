@@ -116,6 +116,7 @@ func TestE2E(t *testing.T) {
 	run("a node that joins takes its share", sharing)
 	run("an upload outlives the leader", uploadOutlivesLeader)
 	run("clients of S3 are served", s3Clients)
+	run("the file browser, with a large folder", largeFolder)
 
 	// These call t.Parallel, and run last.
 	run("volumes go into shards, and outlive a host there", coding)

@@ -9,11 +9,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"weedd/cluster/s3/signature"
 	"weedd/volume/base/testkit"
@@ -36,16 +39,62 @@ func fileBrowser(t *testing.T, binary string) {
 		testkit.Await(t, "HAProxy serves the page", func() error { return getOK("http://" + setup["balancer"] + ":9001/ui/files") })
 	}
 	runScript(t, "testdata/files/scenario.js", setup)
+	behind.logs.Expect("response interrupted") // an archive breaks off at an object that a policy denies
 	runScript(t, "testdata/files/console.js", setup)
 	t.Run("Firefox", func(t *testing.T) {
 		firefox, err := exec.LookPath("firefox-esr")
-		if err != nil {
-			notChecked(t, "the console in Firefox: firefox-esr is not installed")
+		if err != nil || exec.Command("node", "-e", "require.resolve('playwright-for-esr')").Run() != nil {
+			notChecked(t, "the console in Firefox: firefox-esr, or the library playwright-for-esr of .ci/run, is not installed")
 		}
 		setup["firefox"] = firefox
 		runScript(t, "testdata/files/console.js", setup)
 	})
 	stop(t, c.nodes[:]...)
+}
+
+// largeFolder measures the console with 100,000 objects in one folder, at one node.
+func largeFolder(t *testing.T, binary string) {
+	if os.Getenv("E2E_EVERY_VIEW") == "" {
+		t.Skip("make console runs it")
+	}
+	const objects = 100_000
+	chromium, n := requireChromium(t), loneNode(t, binary)
+	n.start()
+	endpoint := "http://" + n.addr + ":9000"
+	testkit.Await(t, "S3 is ready", func() error { return getOK(endpoint + "/_health") })
+	var signer signature.Signer
+	_, out, errOut := tool(t, binary, "s3", "key", "add", "owner", "--master", n.master())
+	if _, err := fmt.Sscanf(out, "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n", &signer.AccessKey, &signer.Secret); err != nil {
+		t.Fatalf("s3 key add: %v\n%s", err, errOut)
+	}
+	var puts errgroup.Group
+	puts.SetLimit(64)
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
+	put := func(path string, size int) error {
+		r := must(http.NewRequest(http.MethodPut, endpoint+path, bytes.NewReader(make([]byte, size))))(t)
+		r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
+		signer.Sign(r, time.Now())
+		response, err := client.Do(r)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			return fmt.Errorf("PUT %s: %s", path, response.Status)
+		}
+		return nil
+	}
+	if err := put("/large", 0); err != nil {
+		t.Fatal(err)
+	}
+	for i := range objects {
+		puts.Go(func() error { return put(fmt.Sprintf("/large/photo-%06d.jpg", i), i%100) })
+	}
+	if err := puts.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	runScript(t, "testdata/files/large.js", map[string]any{"chromium": chromium, "plain": n.addr, "accessKey": signer.AccessKey, "secret": signer.Secret, "objects": objects})
+	stop(t, n)
 }
 
 // runScript gives node a script, and an input in JSON.

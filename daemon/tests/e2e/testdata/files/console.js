@@ -5,13 +5,14 @@ const assert = require('node:assert/strict');
 const { execFileSync } = require('node:child_process');
 const fs = require('node:fs');
 const path = require('node:path');
-const { chromium, firefox } = require('playwright-core');
 const { Tab, clientOf, desktop, phone, request, troubles } = require('./tools.js');
 
 const setup = JSON.parse(fs.readFileSync(0));
+const { chromium, firefox } = require(setup.firefox ? 'playwright-for-esr' : 'playwright-core');
 const bucket = setup.firefox ? 'fox' : 'team', everyView = Boolean(process.env.E2E_EVERY_VIEW);
 const master = `http://${setup.plain}:9333`, port = `http://${setup.plain}:9000`, downloads = path.join(setup.directory, `downloads-${bucket}`);
 const markup = '<img src=x onerror="window.ran=1">';
+const screenshotStyle = 'sha256-YjaKGiklmzC6wjXA513HAMmzus8VE61XCOT+SmwNZWA='; // playwright adds it in Firefox, and the page's policy refuses it
 let tab, s3;
 
 const put = (key, body = key, headers) => s3('PUT', `/${bucket}/${key}`, { body, headers });
@@ -27,16 +28,22 @@ const refuses = async (action, text) => {
 // audit checks a view in the given sizes. That takes long, so CI leaves the others out.
 const audit = (view, ...sizes) => tab.audit(`${bucket}-${view}`, ...everyView ? [phone, desktop] : sizes);
 
-// archive presses a button, and returns the name and the files of the ZIP file that the browser has saved.
-async function archive(button) {
-  fs.rmSync(downloads, { recursive: true, force: true });
-  fs.mkdirSync(downloads);
-  const saved = new Promise(resolve => {
+// download presses a button, and returns the browser's download once that has begun.
+async function download(button) {
+  const begun = new Promise(resolve => {
     tab.page.once('download', resolve);
     tab.context.once('page', opened => opened.once('download', resolve));
   });
   await tab.button(button).click();
-  if (!setup.firefox) await saved.then(file => file.saveAs(path.join(downloads, file.suggestedFilename())));
+  return begun;
+}
+
+// archive presses a button, and returns the name and the files of the ZIP file that the browser has saved.
+async function archive(button) {
+  fs.rmSync(downloads, { recursive: true, force: true });
+  fs.mkdirSync(downloads);
+  if (setup.firefox) await tab.button(button).click(); // it does not report a download in a new tab
+  else await download(button).then(file => file.saveAs(path.join(downloads, file.suggestedFilename())));
   const isWhole = name => name.endsWith('.zip') && fs.statSync(path.join(downloads, name), { throwIfNoEntry: false })?.size > 0;
   await tab.until(() => fs.readdirSync(downloads).map(isWhole), [true]);
   const [name] = fs.readdirSync(downloads);
@@ -62,8 +69,9 @@ const firstSteps = {
   async 'open a folder to everybody'() {
     await tab.button('Add a statement').click();
     await tab.input(/^Allow/).selectOption('*');
+    await tab.input('List their names').check();
     await tab.input(/^Prefix/).fill('docs/');
-    await audit('statement', phone);
+    await audit('statement');
     await tab.confirm('Save');
     await tab.shows('public', '.path .badge');
     const listing = prefix => anonymous(`?list-type=2&prefix=${prefix}`);
@@ -93,6 +101,17 @@ const otherSteps = {
     await tab.go(`#/${bucket}/odd/`);
     await tab.lists('..', markup);
     assert.deepEqual(await archive('Download folder'), ['odd.zip', { '._/._/up': 'up', '_img src=x onerror=_window.ran=1__': 'markup' }]);
+  },
+
+  async 'a download that breaks off has failed'() {
+    if (setup.firefox) return;
+    const deny = { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::broken/2' };
+    await s3('PUT', '/broken');
+    await Promise.all([s3('PUT', '/broken/1', { body: Buffer.alloc(1 << 20) }), s3('PUT', '/broken/2')]);
+    await s3('PUT', '/broken', { query: { policy: '' }, body: JSON.stringify({ Version: '2012-10-17', Statement: [deny] }) });
+    await tab.go('#/broken/');
+    await tab.lists('1', '2');
+    assert.ok(await (await download('Download folder')).failure());
   },
 
   async 'an order says what it covers, and a selection goes beyond the rows'() {
@@ -176,7 +195,8 @@ const otherSteps = {
     const tagged = '<Rule><ID>tagged</ID><Filter><And><Prefix>tmp/</Prefix><Tag><Key>a</Key><Value>b</Value></Tag><ObjectSizeLessThan>9223372036854775807</ObjectSizeLessThan></And></Filter>' +
       '<Status>Disabled</Status><Expiration><Date>2040-01-01T00:00:00.000Z</Date></Expiration></Rule>';
     await tab.go('#/');
-    await tab.shows(`${bucket}public`, 'tr');
+    await tab.shows(`${bucket} public`, 'tr');
+    await audit('buckets');
     await setSetting('lifecycle', `<LifecycleConfiguration>${tagged}</LifecycleConfiguration>`, { [minimum]: 'varies_by_storage_class' });
     await tab.go(`#/${bucket}/?settings=1`);
     await tab.button('Add a lifecycle rule').click();
@@ -186,7 +206,7 @@ const otherSteps = {
     await tab.button('Try it').click();
     await tab.shows('would delete nothing', 'dialog');
     await tab.input('What would be deleted by').fill('2099-01-01');
-    await tab.button('Try it').click();
+    await tab.page.keyboard.press('Enter');
     await tab.page.getByText(/^tidy would delete 4 objects, 7/).click();
     await audit('lifecycle', phone);
     assert.ok(!(await setting('lifecycle')).includes('tidy'));
@@ -271,7 +291,10 @@ const otherSteps = {
 
 function launch() {
   if (!setup.firefox) return chromium.launch({ executablePath: setup.chromium, args: ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*'] });
-  const firefoxUserPrefs = { 'network.dns.disabled': true, 'network.proxy.type': 0, 'browser.download.folderList': 2, 'browser.download.dir': downloads };
+  const firefoxUserPrefs = {
+    'network.dns.disabled': true, 'network.proxy.type': 0, 'layout.css.prefers-color-scheme.content-override': 0, // which is dark
+    'browser.download.folderList': 2, 'browser.download.dir': downloads,
+  };
   return firefox.launch({ channel: 'moz-firefox', executablePath: setup.firefox, firefoxUserPrefs, downloadsPath: downloads });
 }
 
@@ -290,6 +313,7 @@ function launch() {
     console.log(`${name}: ${Date.now() - began} ms`);
   }
   await browser.close();
-  for (const trouble of troubles) console.error(trouble);
-  process.exit(troubles.length ? 1 : 0);
+  const ours = troubles.filter(trouble => !trouble.includes(screenshotStyle));
+  for (const trouble of ours) console.error(trouble);
+  process.exit(ours.length ? 1 : 0);
 })();
