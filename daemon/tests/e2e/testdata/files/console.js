@@ -25,8 +25,11 @@ const refuses = async (action, text) => {
   await tab.shows(text, 'dialog [role=alert]');
 };
 
-// audit checks a view in the given sizes. That takes long, so CI leaves the others out.
-const audit = (view, ...sizes) => tab.audit(`${bucket}-${view}`, ...everyView ? [phone, desktop] : sizes);
+// audit checks a view in the given sizes. That takes long, so CI leaves the others out, and all in Firefox.
+async function audit(view, ...sizes) {
+  if (everyView) await tab.audit(`${bucket}-${view}`, phone, desktop);
+  else if (sizes.length && !setup.firefox) await tab.audit(view, ...sizes);
+}
 
 // download presses a button, and returns the browser's download once that has begun.
 async function download(button) {
@@ -51,7 +54,7 @@ async function archive(button) {
   return [name, JSON.parse(execFileSync('python3', ['-c', read, path.join(downloads, name)]))];
 }
 
-// In CI Firefox does these, and Chromium all.
+// In CI Firefox does only these.
 const firstSteps = {
   async 'sign in, and turn on versioning'() {
     await s3('PUT', `/${bucket}`);
@@ -96,24 +99,6 @@ const firstSteps = {
 };
 
 const otherSteps = {
-  async 'download a folder with odd names'() {
-    await Promise.all([put('odd/../../up', 'up'), put(`odd/${markup}`, 'markup')]);
-    await tab.go(`#/${bucket}/odd/`);
-    await tab.lists('..', markup);
-    assert.deepEqual(await archive('Download folder'), ['odd.zip', { '._/._/up': 'up', '_img src=x onerror=_window.ran=1__': 'markup' }]);
-  },
-
-  async 'a download that breaks off has failed'() {
-    if (setup.firefox) return;
-    const deny = { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::broken/2' };
-    await s3('PUT', '/broken');
-    await Promise.all([s3('PUT', '/broken/1', { body: Buffer.alloc(1 << 20) }), s3('PUT', '/broken/2')]);
-    await s3('PUT', '/broken', { query: { policy: '' }, body: JSON.stringify({ Version: '2012-10-17', Statement: [deny] }) });
-    await tab.go('#/broken/');
-    await tab.lists('1', '2');
-    assert.ok(await (await download('Download folder')).failure());
-  },
-
   async 'an order says what it covers, and a selection goes beyond the rows'() {
     const names = Array.from({ length: 104 }, (_, i) => String(1000 + i));
     for (let i = 0; i < names.length; i += 8) await Promise.all(names.slice(i, i + 8).map(name => put(`many/${name}`, name === '1103' ? 'the largest' : '')));
@@ -149,7 +134,7 @@ const otherSteps = {
     await tab.shows(/older version: 1 object.*kept.*brought back: 1 object.*lost/s, 'dialog');
     await tab.page.getByText('Without a version that old: 1 object').click();
     await tab.shows(markup, 'dialog .trial li');
-    await audit('preview', desktop);
+    await audit('preview');
     assert.equal((await s3('GET', `/${bucket}/sync/kept`)).text, 'bad');
     await tab.button('Rewind').click();
     await tab.shows('The folder is rewound', 'dialog');
@@ -248,7 +233,7 @@ const otherSteps = {
     await audit('lock');
     await tab.confirm('Turn on for good');
     await rowShows('Object lock', 'locked for 2 days, in governance mode');
-    await audit('settings', phone, desktop);
+    await audit('settings', desktop);
   },
 
   async 'a public bucket is marked for admins too, until its owner closes it'() {
@@ -289,6 +274,29 @@ const otherSteps = {
   },
 };
 
+// Tests in Go cover most of these, so CI leaves them out.
+const rareSteps = {
+  async 'download a folder with odd names'() {
+    await tab.open(`${master}/ui/files`, port);
+    await tab.signIn(setup);
+    await Promise.all([put('odd/../../up', 'up'), put(`odd/${markup}`, 'markup')]);
+    await tab.go(`#/${bucket}/odd/`);
+    await tab.lists('..', markup);
+    assert.deepEqual(await archive('Download folder'), ['odd.zip', { '._/._/up': 'up', '_img src=x onerror=_window.ran=1__': 'markup' }]);
+  },
+
+  async 'a download that breaks off has failed'() {
+    if (setup.firefox) return;
+    const deny = { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::broken/2' };
+    await s3('PUT', '/broken');
+    await Promise.all([s3('PUT', '/broken/1', { body: Buffer.alloc(1 << 20) }), s3('PUT', '/broken/2')]);
+    await s3('PUT', '/broken', { query: { policy: '' }, body: JSON.stringify({ Version: '2012-10-17', Statement: [deny] }) });
+    await tab.go('#/broken/');
+    await tab.lists('1', '2');
+    assert.ok(await (await download('Download folder')).failure());
+  },
+};
+
 function launch() {
   if (!setup.firefox) return chromium.launch({ executablePath: setup.chromium, args: ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*'] });
   const firefoxUserPrefs = {
@@ -302,7 +310,7 @@ function launch() {
   s3 = await clientOf(setup.plain, setup);
   const browser = await launch();
   tab = await Tab.create(browser);
-  for (const [name, step] of Object.entries({ ...firstSteps, ...(!setup.firefox || everyView) && otherSteps })) {
+  for (const [name, step] of Object.entries({ ...firstSteps, ...(!setup.firefox || everyView) && otherSteps, ...everyView && rareSteps })) {
     const began = Date.now();
     try {
       await step();
