@@ -26,7 +26,8 @@ func (f *fixture) wantKeys(key string, want ...byte) {
 	for _, blob := range slices.Concat(answer.Blobs...) {
 		got = append(got, blob.Seal.Key[0])
 	}
-	if got = slices.Compact(got); err != nil || !slices.Equal(got, want) {
+	got = slices.Compact(got)
+	if err != nil || !slices.Equal(got, want) {
 		f.t.Errorf("%s has the keys %v, %v; want %v", key, got, err, want)
 	}
 }

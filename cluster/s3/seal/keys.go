@@ -1,5 +1,5 @@
-// Package seal encrypts the bytes of objects and the secrets of access keys, with AES-256-GCM under keys
-// that HKDF-SHA256 derives from those of the store. It reads no file and makes no key of a store.
+// Package seal encrypts what S3 stores: the bytes of objects, and the secrets of access keys. It uses AES-256-GCM
+// under keys that HKDF-SHA256 derives from those of the store. It reads no file and makes no key of a store.
 // daemon/docs/internals/FORMATS.md specifies what it writes.
 package seal
 
