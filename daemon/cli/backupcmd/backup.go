@@ -51,8 +51,9 @@ reads all that it builds on, and copies damaged segments again.
 DIR may also be a bucket of another S3, as https://HOST/BUCKET or https://HOST/BUCKET/PREFIX.
 Its credentials come from --credentials, or else from AWS_ACCESS_KEY_ID and
 AWS_SECRET_ACCESS_KEY, or else from ~/.aws/credentials. AWS_PROFILE, AWS_REGION,
-AWS_SESSION_TOKEN, AWS_SHARED_CREDENTIALS_FILE and AWS_CA_BUNDLE work as for aws. Files
-wait for their upload in TMPDIR, or else in /var/tmp.
+AWS_SESSION_TOKEN, AWS_SHARED_CREDENTIALS_FILE and AWS_CA_BUNDLE work as for aws. A profile
+may also set region, and addressing_style = virtual for a server that needs the bucket in
+the host's name. Files wait for their upload in TMPDIR, or else in /var/tmp.
 
 DIR shows all files with their ids, and all objects and secrets of S3 that are not sealed.
 With --age-key, a new DIR is encrypted, and every later command needs that key. Keep a

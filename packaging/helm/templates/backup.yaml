@@ -71,7 +71,7 @@ spec:
                 {{- if eq $command "backup" }}
                 {{- range $rule, $count := $backup.keep }}
                 {{- if $count }}
-                - --keep-{{ $rule }}={{ $count }}
+                - --keep-{{ $rule }}={{ int $count }}
                 {{- end }}
                 {{- end }}
                 {{- end }}
@@ -118,5 +118,11 @@ spec:
                         {{- if $backup.ownAuthority }}
                         - {key: ca.crt, path: backup-ca.crt}
                         {{- end }}
+                  {{- if and (eq $command "restore") $.Values.encryption.secretName }}
+                  - secret: # a backup copies sealed objects as they are, and only a restore opens them
+                      name: {{ quote $.Values.encryption.secretName }}
+                      items:
+                        - {key: s3-encryption.key, path: s3-encryption.key}
+                  {{- end }}
 {{- end }}
 {{- end }}

@@ -204,12 +204,12 @@ argument_specs:
           - It may also be a bucket of another S3, as https://HOST/BUCKET or https://HOST/BUCKET/PREFIX.
         type: str
       weedd_backup_credentials:
-        description: For a bucket, a file like ~/.aws/credentials on the controller. It may be encrypted with ansible-vault.
+        description: For a bucket, a file like ~/.aws/credentials on the controller. ansible-vault may protect it.
         type: str
       weedd_backup_age_key:
         description:
-          - A file on the controller, as age-keygen writes it, which encrypts a new directory or bucket. Empty means none.
-          - The playbooks never make one. Without it the backups are lost. It may be encrypted with ansible-vault.
+          - A file on the controller, as age-keygen writes it, which encrypts a new directory or bucket.
+          - The playbooks never make one. If it is lost, so are the backups. ansible-vault may protect it.
         type: str
       weedd_backup_host:
         description:

@@ -13,7 +13,8 @@
       set -eu
       if systemctl is-active --quiet weedd-backup.timer; then systemctl stop weedd-backup.timer; fi
       cd /etc/systemd/system
-      rm -f timers.target.wants/weedd-backup.timer /etc/weedd/backup.env /etc/weedd/backup.credentials weedd-backup.service.d/ansible.conf
+      rm -f timers.target.wants/weedd-backup.timer weedd-backup.service.d/ansible.conf
+      rm -f /etc/weedd/backup.env /etc/weedd/backup.credentials
       rm weedd-backup.timer.d/ansible.conf
       systemctl daemon-reload
   changed_when: true

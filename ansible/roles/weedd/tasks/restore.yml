@@ -23,7 +23,8 @@
 
     - name: Run weedd restore
       ansible.builtin.command:
-        argv: "{{ weedd_as_user + ['weedd', 'restore', weedd_backup, '--master', weedd_backup_masters] + weedd_backup_flags
+        argv: "{{ weedd_as_user + ['weedd', 'restore', weedd_backup, '--master', weedd_backup_masters]
+          + weedd_backup_flags
           + ([weedd_restore_only] if weedd_restore_only else [])
           + (['--at', weedd_restore_at | string] if weedd_restore_at else [])
           + (['--keys'] if weedd_listed.stdout is defined

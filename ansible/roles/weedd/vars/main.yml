@@ -102,12 +102,19 @@ weedd_backup_masters: "{{ [weedd_scheme ~ '://'] | product(weedd_masters) | map(
   if weedd_backup_anywhere | bool else weedd_here }}"
 weedd_backup_env: "{{ weedd_env if weedd_backup_anywhere | bool or weedd_scheme == 'http' else weedd_here_env }}"
 weedd_backup_in_bucket: "{{ weedd_backup is match('https?://') }}"
-weedd_backup_keep_flags: "{{ weedd_backup_keep | dictsort | map('join', ' ') | map('regex_replace', '^', '--keep-') | join(' ') }}"
-# The files that open the backup, with their names in /etc/weedd.
-weedd_backup_files: "{{ [
-  {'source': weedd_backup_age_key, 'name': 'backup-age.key', 'variable': 'BACKUP_AGE_KEY', 'flag': '--age-key=/etc/weedd/backup-age.key'},
-  {'source': weedd_backup_credentials, 'name': 'backup.credentials', 'variable': 'BACKUP_CREDENTIALS',
-  'flag': '--credentials=/etc/weedd/backup.credentials'}] | selectattr('source') | list }}"
+weedd_backup_keep_flags: "{{ weedd_backup_keep | dictsort | map('join', ' ') | map('regex_replace', '^', '--keep-')
+  | join(' ') }}"
+# The files that open a backup, with their names in /etc/weedd, and those of them that the inventory has.
+weedd_backup_known_files:
+  - source: "{{ weedd_backup_age_key }}"
+    name: backup-age.key
+    variable: BACKUP_AGE_KEY
+    flag: --age-key=/etc/weedd/backup-age.key
+  - source: "{{ weedd_backup_credentials }}"
+    name: backup.credentials
+    variable: BACKUP_CREDENTIALS
+    flag: --credentials=/etc/weedd/backup.credentials
+weedd_backup_files: "{{ weedd_backup_known_files | selectattr('source') | list }}"
 weedd_backup_flags: "{{ weedd_backup_files | map(attribute='flag') | list }}"
 # The names under which systemd gives the files for TLS to the backup service. Only root may be able to read them.
 weedd_tls_files:
