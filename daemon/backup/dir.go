@@ -85,7 +85,8 @@ func Open(fs vfs.FS, path string, keys ...*Key) (*Dir, error) {
 	case err == nil:
 		d.key, err = d.keyWithID(keyID, keys)
 	case errors.Is(err, ErrDamaged):
-		if err = d.checkUnmarked(); err == nil {
+		err = d.checkUnmarked()
+		if err == nil {
 			d.key, err = d.keyOfFiles(keys)
 		}
 	}
