@@ -69,11 +69,10 @@ type Dir struct {
 }
 
 func newDir(fs vfs.FS, path string) *Dir {
-	chunks, _ := lru.New(cachedChunks)  // the size is valid
 	if !strings.Contains(path, "://") { // messages name a bucket as the operator does
 		path = filepath.Clean(path)
 	}
-	return &Dir{fs: vfs.Private(fs), path: path, chunks: chunks}
+	return &Dir{fs: vfs.Private(fs), path: path, chunks: newChunkCache()}
 }
 
 // Open opens a backup directory for reading. It accepts one whose marker is missing or damaged, if

@@ -33,7 +33,7 @@ func (d *Dir) openFile(file string) (vfs.File, error) {
 	if err != nil || d.key == nil {
 		return stored, err
 	}
-	f := &encryptedFile{File: stored, source: &watchedFile{file: stored}, chunks: d.chunks}
+	f := &encryptedFile{File: stored, name: file, source: &watchedFile{file: stored}, chunks: d.chunks}
 	if err := f.readHeader(d.key); err != nil {
 		_ = stored.Close() // it was only read
 		return nil, err
@@ -44,14 +44,20 @@ func (d *Dir) openFile(file string) (vfs.File, error) {
 // encryptedFile reads the plain content of a file. It returns no byte that age has not authenticated.
 type encryptedFile struct {
 	vfs.File
+	name   string
 	source *watchedFile
 	plain  io.ReaderAt
 	size   int64
-	chunks *lru.Cache // of the Dir, from chunkKey to []byte
+	chunks *lru.Cache // from chunkKey to []byte. The logs of a restore read the same files, and share it
+}
+
+func newChunkCache() *lru.Cache {
+	chunks, _ := lru.New(cachedChunks) // the size is valid
+	return chunks
 }
 
 type chunkKey struct {
-	file   *encryptedFile
+	file   string
 	offset int64
 }
 
@@ -72,6 +78,12 @@ func (f *encryptedFile) Announce(off, n int64) {
 	if stored, ok := f.File.(announcer); ok {
 		stored.Announce(off/chunkSize*storedChunk, n+3*storedChunk)
 	}
+}
+
+// DropCache also leaves the shared chunks, so that a check sees what is stored now.
+func (f *encryptedFile) DropCache(off, n int64) {
+	f.chunks = newChunkCache()
+	f.File.DropCache(off, n)
 }
 
 func (f *encryptedFile) ReadAt(p []byte, off int64) (n int, err error) {
@@ -100,7 +112,7 @@ func (f *encryptedFile) decrypt(p []byte, off int64) (int, error) {
 func (f *encryptedFile) readCached(p []byte, off int64) (n int, _ error) {
 	for n < len(p) {
 		at := off + int64(n)
-		key := chunkKey{f, at - at%chunkSize}
+		key := chunkKey{f.name, at - at%chunkSize}
 		chunk, cached := f.chunks.Get(key)
 		if !cached {
 			plain := make([]byte, min(chunkSize, f.size-key.offset))

@@ -17,6 +17,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
+	"weedd/volume/needle"
 )
 
 // keyedFS makes the helpers of the tests give keys.
@@ -275,7 +276,7 @@ func TestAnEncryptedFileReadsLikeAPlainOne(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	near := func() int { return max(0, rng.IntN(4)*chunkSize+rng.IntN(3)-1) }
 	s := create(t, keyed(faultfs.New(1), newKey(t)))
-	for range 20 {
+	for i := range 20 {
 		content := make([]byte, near())
 		_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 		temp, err := s.newTemp()
@@ -283,9 +284,9 @@ func TestAnEncryptedFileReadsLikeAPlainOne(t *testing.T) {
 		must(t, temp.write(content))
 		content = content[:min(len(content), near())]
 		must(t, temp.truncate(int64(len(content))))
-		must(t, s.publish(temp, "file"))
+		must(t, s.publish(temp, fmt.Sprint(i)))
 		temp.discard()
-		f, err := s.openFile("file")
+		f, err := s.openFile(fmt.Sprint(i))
 		must(t, err)
 		for range 50 {
 			off, got := int64(near()), make([]byte, max(1, near()))
@@ -297,6 +298,28 @@ func TestAnEncryptedFileReadsLikeAPlainOne(t *testing.T) {
 			}
 		}
 		must(t, f.Close())
+	}
+}
+
+func TestACheckDoesNotTrustWhatWasDecryptedBefore(t *testing.T) {
+	t.Parallel()
+	disk := faultfs.New(1)
+	fs := keyed(disk, newKey(t))
+	log := newTestLog(7, 0)
+	for key := range volume.Key(2 * chunkSize / rowSize) { // so the index has a chunk that is not the last
+		log.bytes, _ = needle.Append(log.bytes, &needle.Needle{Key: key + 1})
+	}
+	mustBackUp(t, fs, maxRows, log)
+	d := open(t, fs)
+	l, err := d.OpenLog(log.volume())
+	must(t, err)
+	defer l.Close()
+	for _, err := range l.Files(t.Context(), epoch) {
+		must(t, err)
+	}
+	disk.Flip(filesIn(disk, volumesFolder)[0], int64(len(log.bytes))+chunkSize)
+	if r, err := d.Check(t.Context(), nil); r.Damaged != 1 || err != nil {
+		t.Errorf("%+v, %v", r, err)
 	}
 }
 
