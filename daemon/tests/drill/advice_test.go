@@ -237,6 +237,10 @@ func (a advice) follow() bool {
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
 	case strings.Contains(a.What, "stop all but"):
 		return a.pauseAddedMasters()
+	case a.Type == "encryption-key-missing":
+		return a.mendKeys()
+	case a.Type == "encryption-off":
+		return a.turnOn()
 	case a.Type == "objects-lost":
 		return a.sure() && a.repairObjects()
 	case isBlockingBlob(a.ViewProblem):

@@ -21,6 +21,7 @@ const (
 func (w *world) writeKeys() {
 	w.must(os.WriteFile(filepath.Join(w.dir, "cluster.key"), []byte(strings.Repeat("drill", 8)+"key=\n"), 0o600))
 	w.must(os.WriteFile(filepath.Join(w.dir, "token.key"), []byte(tokenKey), 0o600))
+	w.must(os.WriteFile(w.operatorKeyFile(), []byte(allKeyLines), 0o600))
 }
 
 // reload writes the host's configuration file, and sends SIGHUP.
@@ -72,6 +73,9 @@ func (h *host) configure() config.Config {
 	}
 	if h.master && w.hasS3 && !w.lacksPorts {
 		add("[s3]")
+		if path := h.writeKeyFile(); path != "" {
+			add("encryption_key = %q", path)
+		}
 		if !s.small {
 			add("garbage_after = %q", garbageAfter)
 		}

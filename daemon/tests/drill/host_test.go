@@ -42,6 +42,7 @@ type host struct {
 	doomedUploads  int       // acknowledged ones behind a damaged entry of its log of the names
 
 	namesNearlyFull atomic.Bool
+	wrongKeys       []string // in place of the lines that all masters should have
 
 	process *daemontest.Process   // nil while weedd does not run
 	ended   []*daemontest.Process // whose goroutines may not have returned yet

@@ -21,6 +21,9 @@ type objects struct {
 	bodies  map[string][]byte // of all that was ever sent, by ETag
 	revoked []credentials
 
+	isSealing    bool             // encryption is on
+	mustBeSealed map[content]bool // by the first blob of each body
+
 	// forgetful says that a fault of this chapter allows the names to lose changes, but none that was
 	// acknowledged before keptUntil.
 	forgetful  bool
@@ -47,7 +50,7 @@ type survey struct {
 }
 
 func newObjects() *objects {
-	return &objects{bodies: map[string][]byte{}, unsafe: map[blobID]bool{}, broken: map[volume.ID]bool{}}
+	return &objects{bodies: map[string][]byte{}, mustBeSealed: map[content]bool{}, unsafe: map[blobID]bool{}, broken: map[volume.ID]bool{}}
 }
 
 func etagOf(data []byte) string { return fmt.Sprintf("%x", md5.Sum(data)) }
@@ -67,6 +70,7 @@ func (m *objects) remember(etag string, data []byte) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.bodies[etag] = data
+	m.noteFirstBlobLocked(etag, data)
 	return etag
 }
 

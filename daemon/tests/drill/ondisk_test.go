@@ -48,10 +48,11 @@ func holdsRecords(name string) bool { return recordFile.MatchString(name) }
 
 // A record is an intact write or deletion in a log.
 type record struct {
-	key     volume.Key
-	content content
-	dataAt  int64
-	end     int64
+	key      volume.Key
+	content  content // of a sealed blob, the plain one
+	isSealed bool
+	dataAt   int64
+	end      int64
 }
 
 // parseLog returns the intact records of a .dat. It finds its way back after damage and holes.
@@ -73,6 +74,8 @@ func parseLog(log []byte) (records []record) {
 			r.content = contentOf(b[header+4:][:length])
 			if r.content.sum != binary.BigEndian.Uint32(b[header+size:]) {
 				r.content = damagedContent
+			} else {
+				r.content, r.isSealed = openRecord(r.content, b[header+4:][:length], b[header+4+length:header+size])
 			}
 			records = append(records, r)
 		}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -48,6 +49,9 @@ func (o *operator) exec(fs vfs.FS, args ...string) (stdout []byte, stderr string
 
 // execUntil runs weedd with the disk and the network of env.
 func (o *operator) execUntil(ctx context.Context, env cli.Env, args ...string) (stdout []byte, stderr string, code int) {
+	if args[0] == "restore" {
+		args = append(slices.Clone(args), "--encryption-key", o.w.operatorKeyFile())
+	}
 	out := daemontest.Command(ctx, env, args...)
 	return []byte(out.Stdout), out.Stderr, out.Exit
 }

@@ -84,7 +84,7 @@ func (w *world) blameStep(v *verb, h *host) {
 	before, isFirst := c.service, c.service.victim == "" && !c.service.operated
 	c.mu.Unlock()
 	w.blame(v.cause)
-	if isFirst && slices.Contains(singleFaults, v.name) && w.canLose(h) {
+	if isSingle := slices.Contains(singleFaults, v.name) || v.cause == lacksKey && h.master; isFirst && isSingle && w.canLose(h) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.service = service{level: before.level, victim: h.gatewayAddr()}
@@ -113,7 +113,7 @@ func awaitWhole(w *world, _ *host, _ step) {
 	w.endFaults()
 	w.startForgotten()
 	w.followAdvice()
-	if !w.chapter.has(^(stopped | died | partitioned | powerLost)) {
+	if !w.chapter.has(^(stopped | died | partitioned | powerLost | lacksKey)) {
 		w.promiseService()
 	}
 }

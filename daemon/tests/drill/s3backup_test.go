@@ -88,8 +88,7 @@ func (w *world) compareItems(run *savedRun, restored []names.Item) {
 // keptItems returns what a restore keeps of the keys, the buckets, and the objects that are unchanged since a time.
 func (w *world) keptItems(items []names.Item, since time.Time) (kept []names.Item) {
 	for _, item := range items {
-		item.Blobs = nil
-		switch {
+		switch item = w.unseal(item); {
 		case item.Key != nil:
 			item.Key.Serial = 0
 			if w.shape.tried && item.Key.Name == appKey.name { // the key of the trial has got its secret
@@ -102,7 +101,7 @@ func (w *world) keptItems(items []names.Item, since time.Time) (kept []names.Ite
 			continue
 		default:
 			for i := range item.Object.Parts {
-				item.Object.Parts[i].Content, item.Object.Parts[i].Modified = 0, time.Time{}
+				item.Object.Parts[i].Modified = time.Time{}
 			}
 		}
 		kept = append(kept, item)

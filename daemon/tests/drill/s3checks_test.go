@@ -44,6 +44,7 @@ func (w *world) checkS3(view cluster.View) {
 	w.deleteLostObjects()
 	w.readAllObjects(w.addresses.Load().gateways)
 	w.checkBlobRedundancy(view)
+	w.checkNothingIsPlain()
 	for _, key := range w.objects.revoked {
 		w.s3.checkRevoked(key)
 	}
@@ -228,9 +229,9 @@ func (w *world) checkLoss(m collector.Missing, o *names.Object) {
 	if f, key := w.objects.findKey(m.Key); o != nil && m.Bucket != bucketName {
 		sent = w.team.firstSent(o.ETag)
 	} else if o != nil {
-		// A name that returns may find its bytes collected, if another write had replaced it.
+		// A name that returns may find its bytes collected, if another write had replaced it, or resealing its blobs.
 		sent = f.firstSent(key, o.ETag)
-		mayBeCollected = mayBeCollected && f.wasContested(key, sent)
+		mayBeCollected = mayBeCollected && (f.wasContested(key, sent) || w.encryption.hasResealed.Load())
 	}
 	if !mayBeCollected && !w.objects.wasDestroyed(blob, sent) {
 		w.fail(checkObjects, "%s lacks the blob %s, though a disk had it after every fault", m.Key, m.Blob)
@@ -351,6 +352,7 @@ func (w *world) checkS3Rest() {
 	for _, name := range state.Leftovers {
 		w.operator.run("collection", "delete", "--yes", name)
 	}
+	isResealed := w.resealAll()
 	w.abortUploads("")
 	if report, _ := w.runS3Check(); w.objects.everForgot && (report.Spared.Blobs > 0 || w.shape.team) { // lifecycle waits for it too
 		w.runS3Check("--sweep")
@@ -360,6 +362,9 @@ func (w *world) checkS3Rest() {
 	w.await("after two days, blobs have no name", func() error { return w.findUnnamedBlobs(collection) })
 	if report, passed := w.runS3Check(); !passed || report.Young.Blobs+report.Spared.Blobs+report.Orphans.Blobs > 0 {
 		w.fail(checkObjects, "each blob has a name, and weedd s3 check says: %+v", report)
+	}
+	if isResealed {
+		w.retireKeys()
 	}
 	w.readAllObjects(w.addresses.Load().gateways)
 	w.team.checkLater()

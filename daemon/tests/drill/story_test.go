@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,11 @@ import (
 type story struct {
 	shape shape
 	steps []step
+}
+
+// usesS3 reports whether the masters have S3 from the start, or from a step on.
+func (s story) usesS3() bool {
+	return s.shape.s3 || slices.ContainsFunc(s.steps, func(s step) bool { return s.verb == "enable-s3" })
 }
 
 // shape is the cluster that a story starts with.
@@ -41,6 +47,7 @@ type shape struct {
 	nightly     bool   // a backup and a prune come between a loss of S3 and the advice
 	names       bool   // each host has the key name
 	tried       bool   // the cluster for the last backup is tried out before the restore
+	sealed      bool   // encryption is on from the start
 }
 
 func (s *shape) flags() *flag.FlagSet {
@@ -66,6 +73,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f.BoolVar(&s.nightly, "nightly", false, "")
 	f.BoolVar(&s.names, "names", false, "")
 	f.BoolVar(&s.tried, "tried", false, "")
+	f.BoolVar(&s.sealed, "sealed", false, "")
 	return f
 }
 

@@ -29,6 +29,7 @@ const (
 	namesLost // a master's names of S3 were lost or damaged
 	powerLost // a record that was never acknowledged may be torn where no checksum shows it
 	moved     // a host has got another address, perhaps that of another host
+	lacksKey  // a master lacks a key of encryption
 )
 
 var verbs = []verb{
@@ -107,6 +108,10 @@ var verbs = []verb{
 	{"close-s3", 0, stopped, closeS3},
 	{"pass-day", 0, 0, passDay},
 	{"await-whole", 0, 0, awaitWhole},
+
+	{"rotate-key", 0, 0, rotateKey},
+	{"reseal", 0, 0, reseal},
+	{"wrong-key", 0, lacksKey, wrongKey},
 
 	{"swap-addresses", 0, moved, swapAddresses},
 	{"rotate-addresses", 0, moved, rotateAddresses},

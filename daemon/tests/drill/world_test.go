@@ -20,19 +20,20 @@ import (
 // A world is one run of a story. One goroutine carries out the steps, and only it changes the
 // hosts. Clients and the operator's commands run beside it.
 type world struct {
-	shape    shape
-	dir      string // on the real file system: configuration files and raft's directories
-	net      *faultnet.Network
-	hosts    []*host // also those that are lost
-	journal  *journal
-	files    *files
-	clients  *clients
-	objects  *objects
-	s3       *s3Clients
-	team     *team
-	operator *operator
-	backups  *backups
-	prefix   string // of the hosts' names, in a cluster that a backup is restored into
+	shape      shape
+	dir        string // on the real file system: configuration files and raft's directories
+	net        *faultnet.Network
+	hosts      []*host // also those that are lost
+	journal    *journal
+	files      *files
+	clients    *clients
+	objects    *objects
+	s3         *s3Clients
+	team       *team
+	operator   *operator
+	backups    *backups
+	encryption encryption
+	prefix     string // of the hosts' names, in a cluster that a backup is restored into
 
 	addresses atomic.Pointer[addresses]
 	lastIP    byte
@@ -121,7 +122,7 @@ func play(t *testing.T, s story, dir string) {
 	if s.shape.small { // garbage stays until the disks are full
 		w.journal.log.Expect("data directory is full", "could not create a volume")
 	}
-	w.mayUseS3 = s.shape.s3 || slices.ContainsFunc(s.steps, func(s step) bool { return s.verb == "enable-s3" })
+	w.mayUseS3 = s.usesS3()
 	w.found()
 	empty := w.measure()
 	w.promiseService()
@@ -166,6 +167,9 @@ func (w *world) found() {
 			return p.Type == "names-on-one-host" || p.Type == "masters-on-one-host"
 		})
 		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 && (!w.hasS3 || w.namesState().Phase == cluster.NamesOpen) {
+			if w.hasS3 && w.shape.sealed {
+				w.beginSealed()
+			}
 			return
 		}
 	}
