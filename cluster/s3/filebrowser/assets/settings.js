@@ -51,18 +51,19 @@ export function settingsView(client, bucket) {
    * @param {Dialog} dialog
    */
   async function edit(body, { title, body: fields, action = 'Save', isDangerous = false, run }) {
-    let isStale = false;
     await ask({
       title, body: fields, action, isDangerous,
       /** @param {AbortSignal} signal */
       async run(signal) {
-        isStale = true; // also if it fails
-        await run(signal);
+        try {
+          await run(signal);
+        } catch (/** @type {any} */ error) {
+          if (error.status !== 0) await redraw(); // the setting may have changed all the same, but a master that is away would only delay the error
+          throw error;
+        }
         await redraw();
-        isStale = false;
       },
     });
-    if (isStale) await redraw();
     if (document.activeElement === document.body) /** @type {HTMLElement | null} */ (body.querySelector('.actions button'))?.focus({ preventScroll: true });
   }
 

@@ -20,18 +20,24 @@ const name = n => `photo-${String(n).padStart(6, '0')}.jpg`;
     window.longest = Math.max(window.longest, ...tasks.getEntries().map(task => task.duration));
   }).observe({ type: 'longtask' }));
 
+  const devTools = await tab.context.newCDPSession(page);
+  await devTools.send('Performance.enable');
+  const processorMillis = async () => 1000 * (await devTools.send('Performance.getMetrics')).metrics.find(metric => metric.name === 'ThreadTime').value;
+
   // The page itself acts and waits, since the locators of playwright take longer than most steps.
   async function measure(what, act, isDone) {
+    const before = await processorMillis();
     const [millis, longest, heap] = await page.evaluate(`(async () => {
       const $ = selector => document.querySelector(selector), rows = () => [...document.querySelectorAll('#listing .name')].map(node => node.textContent);
       const began = performance.now();
       window.longest = 0;
       ${act};
-      while (!(${isDone})) await new Promise(requestAnimationFrame);
+      while (!(${isDone})) await new Promise(resolve => setTimeout(resolve, 10));
       await new Promise(resolve => requestAnimationFrame(() => setTimeout(resolve)));
       return [performance.now() - began, window.longest, performance.memory.usedJSHeapSize];
     })()`);
-    console.log(`${what}: ${Math.round(millis)} ms; longest task ${longest || 'under 50'} ms; heap ${Math.round(heap / 2 ** 20)} MiB`);
+    const busy = Math.round(await processorMillis() - before);
+    console.log(`${what}: ${Math.round(millis)} ms, ${busy} ms of the page's thread; longest task ${longest || 'under 50'} ms; heap ${Math.round(heap / 2 ** 20)} MiB`);
   }
 
   const search = text => `$('.tools input').value = '${text}'; $('.tools input').dispatchEvent(new Event('input'))`;
