@@ -248,6 +248,21 @@ func TestATokenGetsASessionOnlyByARuleOfItsRole(t *testing.T) {
 	l.exchange(token, "RoleArn=arn:aws:iam:::role/bob").fails(s3error.AccessDenied)
 }
 
+func TestWhatASessionMakesCountsForItsKey(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.setKey(names.Key{Name: "bob", MayCreate: true, BucketLimit: 1})
+	session := l.bob.assume()
+	session.send("PUT /bobs", "").is(200)
+	l.bob.send("PUT /more", "").fails(s3error.TooManyBuckets)
+	session.send("PUT /more", "").fails(s3error.TooManyBuckets)
+
+	l.command(names.Command{Bucket: names.BucketRef{Name: "bobs"}, UpdateBucket: &names.UpdateBucket{Quota: &names.Quota{Bytes: 8}}})
+	session.send("PUT /bobs/first", "bytes").is(200)
+	session.send("PUT /bobs/second", "bytes").fails(s3error.QuotaExceeded)
+	l.bob.send("GET /bobs", "").is(200, "<ID>bob<")
+}
+
 func TestSTSIgnoresNothingThatCouldNarrowASession(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

@@ -17,7 +17,7 @@ import (
 type TrustRule struct {
 	Issuer   string            `json:"issuer"`
 	Audience string            `json:"audience"`
-	Claims   map[string]string `json:"claims"` // the token must have each; the subject is "sub"
+	Claims   map[string]string `json:"claims,omitempty"` // the token must have each; the subject is "sub"
 }
 
 func rulesOf(stored []names.TrustRule) (rules []TrustRule) {
