@@ -212,7 +212,7 @@ func TestSessionsEndWithTheirKeyOrTheirRule(t *testing.T) {
 			session := l.sessionOf(l.exchange(provider.Token("ci", nil), annsRole))
 			session.send("GET /", "").is(200)
 			c.change(l, names.Key{Name: "ann", AccessKey: l.ann.signer.AccessKey, Secret: l.ann.signer.Secret, Trust: trustIn(provider, "ci")})
-			session.send("GET /", "").fails(c.code)
+			session.send("GET /", "").fails(c.code).lacks("another access key") // its MAC must refuse it first
 			session.send("PUT /bucket/key", "bytes").fails(c.code)
 			session.call("GetCallerIdentity").fails(c.code)
 			if name != "removed" {
