@@ -312,6 +312,9 @@ func TestARewindHasOnlyItsCallersRights(t *testing.T) {
 		l.bob.send("GET"+request, "").is(200)
 		l.bob.send("POST"+request, "").fails(s3error.AccessDenied)
 
+		session := l.ann.assume(sessionPolicy("Allow ListBucketVersions bucket", "Allow Get* bucket/*", "Allow PutObject bucket/other/*"))
+		session.rewind("POST", at+"&prefix=free").is(t, "free failed Access denied")
+
 		l.ann.send("PUT /bucket?policy", policyOf("Deny GetObjectVersion /unreadable", "Deny PutObject /unwritable", "Deny DeleteObject /undeletable")).is(204)
 		l.ann.rewind("POST", at+"&remove-newer=true").is(t, "free replace", "unreadable failed Access denied", "unwritable failed Access denied", "undeletable failed Access denied")
 		l.ann.send("GET /bucket/unreadable", "").is(200, "bad")

@@ -96,6 +96,7 @@ const steps = {
     await signInAs('ann', `${page}#/photos/`);
     await tab.shows('ann@example.org as staff', '#account');
     await tab.lists('cat.txt');
+    await tab.audit('signed-in', phone);
     assert.equal(tab.page.url(), `${page}#/photos/`);
     const kept = await session();
     secrets.push(kept.secret, kept.token);
