@@ -19,7 +19,7 @@ const (
 	// chunkSize is how much age decrypts to read a single byte.
 	chunkSize = 64 << 10
 	// cachedChunks is how many of them a Dir keeps. A search in an index makes many short reads in few chunks.
-	cachedChunks = 128
+	cachedChunks = 64
 )
 
 // errNotAuthentic is damage, as readError sees it, because the key has been proven before. age's own error
