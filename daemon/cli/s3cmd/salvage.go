@@ -51,7 +51,7 @@ The latest upload of a key becomes BUCKET/KEY. Earlier ones, and keys that canno
 names there, get the ending .salvaged-ID. One that lacks bytes gets .incomplete-ID.
 The command deletes and replaces nothing. Repeat it after an interruption.
 Sealed objects need their keys on the master. A bucket seals them anew, and a directory
-gets them plain.
+gets them plain. A version that was resealed counts as uploaded at that time.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
