@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -54,6 +55,9 @@ func golden() []names.Item {
 		{Blobs: [][]names.Blob{{b}}, Object: &names.Object{
 			Key: "a", Size: 3, ETag: "01000000000000000000000000000000", Modified: at, Parts: []names.Part{{Size: 3, MD5: sum}}, Version: names.NullVersion, Place: "01", Replaced: at.Add(1),
 			Meta: names.Meta{Lock: names.Lock{Retention: names.Retention{Mode: names.Compliance, Until: at.Add(2)}, LegalHold: new(false)}},
+		}},
+		{Blobs: [][]names.Blob{{{ID: b.ID, Size: 3, Seal: seal.Stamp{Key: seal.KeyID{1}, Salt: seal.Salt{2}}}}}, Object: &names.Object{
+			Key: "sealed", Size: 3, ETag: "01000000000000000000000000000000", Modified: at, Parts: []names.Part{{Size: 3, MD5: sum}},
 		}},
 		{Bucket: &names.Bucket{Name: "without-defaults", Created: at, Lock: &names.BucketLock{}, PublicAccess: &names.PublicAccessBlock{}}},
 		{Mark: new(names.BucketMark("photos"))},

@@ -4,13 +4,16 @@ package daemontest_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 )
 
 // keyFile returns the flag that names a file with these keys.
@@ -107,6 +110,24 @@ func TestSealedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 	})
 }
 
+// loseMasters loses all that a single master knows, also that encryption was on, and takes its volumes over.
+func (h *s3BackupHost) loseMasters() {
+	h.c.Expect(warnings.StateLost...)
+	n := h.node()
+	n.Stop()
+	loseDirs(h.t, n, "raft", "names")
+	n.Start()
+	h.c.Await("the volumes are taken over", func() error {
+		out, err := h.c.TryOperate(cluster.Operation{TakeOver: &cluster.TakeOver{}})
+		if err == nil && !out.TakeOver.Done {
+			err = fmt.Errorf("%+v", *out.TakeOver)
+		}
+		return err
+	})
+	h.c.AwaitNames()
+	h.c.AwaitWhole()
+}
+
 func TestSealedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1)
@@ -116,7 +137,7 @@ func TestSealedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
 		h.s3("PUT", "/photos/older", want["photos/older"])
 		h.c.Encrypt(daemontest.KeyB)
 		h.s3("PUT", "/photos/large", want["photos/large"])
-		h.giveUpNames()
+		h.loseMasters()
 
 		dir := filepath.Join(t.TempDir(), "salvaged")
 		h.salvage(0, "--dry-run", "3 objects without a name", "0 of them incomplete")
@@ -128,6 +149,9 @@ func TestSealedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
 		h.node().SetEncryptionKeys(daemontest.KeyA, daemontest.KeyB)
 		h.salvage(0, "--dir "+dir, "1 copied, 2 present")
 		wantCopies(t, filesBelow(t, dir), want)
+		h.salvage(1, "--bucket salvaged", "nothing was copied", "weedd s3 encryption use")
+		h.admin(0, "encryption use")
+		h.key = h.c.AddS3Key("app")
 		h.salvage(0, "--bucket salvaged", "3 copied")
 		wantCopies(t, h.objectsIn("salvaged"), want)
 		h.awaitOnlyKey(daemontest.KeyB)
