@@ -237,7 +237,7 @@ func (a advice) follow() bool {
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
 	case strings.Contains(a.What, "stop all but"):
 		return a.pauseAddedMasters()
-	case a.Type == "encryption-key-missing":
+	case a.Type == "encryption-key-missing", a.Type == "encryption-key-unsaved":
 		return a.mendKeys()
 	case a.Type == "encryption-off":
 		return a.turnOn()

@@ -84,7 +84,7 @@ func (w *world) blameStep(v *verb, h *host) {
 	before, isFirst := c.service, c.service.victim == "" && !c.service.operated
 	c.mu.Unlock()
 	w.blame(v.cause)
-	if isSingle := slices.Contains(singleFaults, v.name) || v.cause == lacksKey && h.master; isFirst && isSingle && w.canLose(h) {
+	if isSingle := slices.Contains(singleFaults, v.name) || v.cause&lacksKey != 0 && h.master; isFirst && isSingle && w.canLose(h) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.service = service{level: before.level, victim: h.gatewayAddr()}

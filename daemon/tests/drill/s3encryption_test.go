@@ -147,11 +147,16 @@ func (w *world) reseal() (stderr string, succeeded bool) {
 }
 
 // wrongKey gives a master a strange key in place of all, or of the oldest. That stays so until the status complains.
+// A master keeps its keys while it runs, so in three of four cases it is restarted.
 func wrongKey(w *world, h *host, s step) {
 	if lines := w.encryption.lines; len(lines) > 0 {
 		h = w.master(h)
 		h.wrongKeys = append([]string{keyLine(strangeKey)}, choose(s.pick, nil, lines[1:])...)
 		h.reload()
+		if h.responsive() && s.pick/2%4 != 3 {
+			h.stop()
+			h.start()
+		}
 	}
 }
 
@@ -299,7 +304,7 @@ func (w *world) versions() map[string]any {
 	return all
 }
 
-// retireKeys takes all but the last key from the masters, after resealAll. The store must need no other.
+// retireKeys takes all but the last key from the masters' files, after resealAll. The store must need no other.
 func (w *world) retireKeys() {
 	last := len(w.encryption.lines) - 1
 	w.await("the store was resealed, and has plain bytes or needs older keys", func() (err error) {

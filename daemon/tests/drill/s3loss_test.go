@@ -266,6 +266,10 @@ func (a advice) salvage() bool {
 	owed, bucket := a.salvageable(), advised[1]
 	stdout, stderr, code := a.operator.exec(nil, a.operator.withMasters(strings.Fields(advised[0])[1:]...)...)
 	a.journal.note("$ %s\n%s%sexit code %d", advised[0], stdout, stderr, code)
+	if strings.Contains(stderr, "lacks the encryption key") { // the status knows only the keys of blobs with a name
+		a.handOutKeys(a.encryption.lines...)
+		return false
+	}
 	succeeded := code == 0
 	if !succeeded && strings.Contains(stderr, "with --dir") {
 		succeeded = a.salvageIntoDirectory(owed)

@@ -111,7 +111,7 @@ var verbs = []verb{
 
 	{"rotate-key", 0, 0, rotateKey},
 	{"reseal", 0, 0, reseal},
-	{"wrong-key", 0, lacksKey, wrongKey},
+	{"wrong-key", 0, stopped | lacksKey, wrongKey},
 
 	{"swap-addresses", 0, moved, swapAddresses},
 	{"rotate-addresses", 0, moved, rotateAddresses},
