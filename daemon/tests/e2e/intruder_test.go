@@ -166,6 +166,7 @@ weedd backup check .`, secret, printed(x.t, "internals/BACKUP-FORMAT.md", "## En
 func (x *intrusion) start(n *node) {
 	n.env = []string{"WEEDD_S3_HTTP=" + n.addr + ":9000"}
 	n.start()
+	awaitReady(x.t, n)
 	testkit.Await(x.t, "S3 is ready", func() error { return getOK("http://" + n.addr + ":9000/_health") })
 }
 
