@@ -319,6 +319,8 @@ func outliveAllHosts(direct s3Server, binary string) {
 	old.run(0, old.command("backup", "check", place, "--age-key", ageKey), "intact")
 
 	t.Run("rclone sync", func(t *testing.T) {
+		old := old
+		old.T = t
 		dir, copied := filepath.Join(t.TempDir(), "backup"), direct.url+"/backups/copy"
 		direct.sync(t, "server:backups/a b+c", dir)
 		old.run(0, backUp(dir), "backup 3 ")
