@@ -17,7 +17,7 @@ import (
 // Objects are read in pages. These limits count pages, unless they say otherwise.
 const (
 	pageSize    = 32 << 10 // bytes
-	cachedPages = 32 << 20 / pageSize
+	cachedPages = 24 << 20 / pageSize
 	firstRange  = 128 << 10 / pageSize
 	// maxSkip is the gap that is cheaper to download than to send another request.
 	maxSkip = 512 << 10 / pageSize

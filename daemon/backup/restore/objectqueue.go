@@ -13,8 +13,8 @@ import (
 	"weedd/volume"
 )
 
-// window is how many small objects are sorted together, in about a KiB of memory each.
-const window = 1 << 15
+// window is how many small objects are sorted together, in up to 2 KiB of memory each.
+const window = 1 << 14
 
 // objectQueue starts the writes of objects, which it gets in the order of their keys. It starts them a window
 // at a time in the order of their blobs, so that a disk does not seek for each, and a bucket gets no request for each.

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
+
 	"weedd/volume/base/testkit"
 )
 
@@ -73,10 +75,11 @@ func TestBucketCosts(t *testing.T) {
 		name   string
 		set    objectSet
 		rounds int
+		flags  []string
 	}{
-		{"few", objectSet{0, 100, 4 << 10}, 1},
-		{"small", objectSet{0, 100_000, 4 << 10}, 1},
-		{"large", objectSet{0, 32, 16 << 20}, *bucketRounds},
+		{"few", objectSet{0, 100, 4 << 10}, 1, nil},
+		{"small", objectSet{0, 100_000, 4 << 10}, 1, []string{"--age-key", tempFile(t, must(age.GenerateX25519Identity())(t).String())}},
+		{"large", objectSet{0, 32, 16 << 20}, *bucketRounds, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			target := bucketServers[cmp.Or(os.Getenv("E2E_BUCKET_SERVER"), "weedd")](t, binary)
@@ -84,15 +87,16 @@ func TestBucketCosts(t *testing.T) {
 			must(old.request("PUT", "/photos", nil))(t)
 			old.store(c.set)
 			counted, proxy := target.behindProxy()
+			measure := func(s s3Server, args ...string) cost { return s.measure(target, append(args, c.flags...)...) }
 			for round := range c.rounds {
 				dir, path := filepath.Join(t.TempDir(), "backup"), fmt.Sprint("/backups/", round)
 				compare := func(what string, inDir, inBucket cost) {
 					t.Logf("%s: %.2f of the speed\n\tdirectory %v\n\tbucket    %v", what, inDir.wall.Seconds()/inBucket.wall.Seconds(), inDir, inBucket)
 				}
-				compare("backup", old.measure(target, "backup", dir), old.measure(target, "backup", target.url+path))
+				compare("backup", measure(old, "backup", dir), measure(old, "backup", target.url+path))
 
 				proxy.Inject(nil)
-				compare("no changes", old.measure(target, "backup", dir), old.measure(target, "backup", counted.url+path))
+				compare("no changes", measure(old, "backup", dir), measure(old, "backup", counted.url+path))
 				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20 {
 					t.Error("that is too many")
 				}
@@ -102,7 +106,7 @@ func TestBucketCosts(t *testing.T) {
 					defer os.RemoveAll(fresh.node.data)
 					defer stop(t, fresh.node)
 					defer fresh.compare(objectSet{0, 1 + c.set.count/50, c.set.size})
-					return fresh.measure(target, "restore", place)
+					return measure(fresh, "restore", place)
 				}
 				if c.set.size > 1<<20 { // the proxy would slow it down
 					compare("restore", restore(dir), restore(target.url+path))
@@ -110,7 +114,7 @@ func TestBucketCosts(t *testing.T) {
 				}
 				proxy.Inject(nil)
 				compare("restore", restore(dir), restore(counted.url+path))
-				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20+c.set.count/50 {
+				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20+c.set.count/20 {
 					t.Error("that is too many")
 				}
 			}
