@@ -54,6 +54,7 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3DueItem":          reflect.TypeFor[lifecycle.PreviewItem](),
 		"S3Rewind":           reflect.TypeFor[objects.Rewind](),
 		"S3RewindStep":       reflect.TypeFor[objects.RewindStep](),
+		"S3Encryption":       reflect.TypeFor[s3admin.Encryption](),
 		"S3Explanation":      reflect.TypeFor[s3admin.Explanation](),
 		"S3TokenQuestion":    reflect.TypeFor[s3admin.TokenQuestion](),
 		"S3TokenExplanation": reflect.TypeFor[s3admin.TokenExplanation](),
@@ -302,6 +303,8 @@ func fill(v reflect.Value, depth int) {
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0), depth-1)
+	case kind == reflect.Array:
+		fill(v.Index(0), depth)
 	case kind == reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(reflect.Zero(v.Type().Key()), reflect.Zero(v.Type().Elem()))
