@@ -9,9 +9,10 @@
 //	dirs.go      the directories, one for each founding
 //	recover.go   weedd recover; claim.go completes it at the next start
 //	loss.go      find and report the names that a restored master has cost
-//	encryption.go  which master has which key; the active key outlives the names
 //	monitor.go   a recent state for operators; metrics.go exports it
 //	peers.go     the calls between masters; state.go sums up their reports
+//
+// encryption.go finds which master has which key, and lets the active one outlive the names.
 //
 // No error of the names leaves this package other than through Store, State and the log (rule N11).
 package namesrole

@@ -110,20 +110,22 @@ func ResealSecrets(ctx context.Context, store names.Store) (sealed int, unopened
 	}
 	for _, listed := range list.Keys {
 		answer, err := store.Ask(ctx, names.Query{Secret: &listed.AccessKey})
-		if err == nil && answer.Key.Sealed.Key() == active {
-			continue
-		}
-		if err == nil {
-			_, err = store.Do(ctx, names.Command{Caller: admin, ResealSecret: answer.Key})
-		} else if answer.Key != nil {
+		switch {
+		case err != nil && answer.Key != nil:
 			unopened = append(unopened, listed.Name)
 			continue
+		case err == nil && answer.Key.Sealed.Key() == active:
+			continue
+		case err == nil:
+			_, err = store.Do(ctx, names.Command{Caller: admin, ResealSecret: answer.Key})
 		}
-		if err == nil {
-			sealed++
-		} else if s3error.CodeOf(err) != s3error.InvalidAccessKeyID { // a key that was removed or changed meanwhile needs nothing
+		if s3error.CodeOf(err) == s3error.InvalidAccessKeyID { // a key that was removed or changed meanwhile needs nothing
+			continue
+		}
+		if err != nil {
 			return sealed, unopened, err
 		}
+		sealed++
 	}
 	return sealed, unopened, nil
 }
