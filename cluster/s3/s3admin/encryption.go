@@ -19,7 +19,7 @@ const EncryptionPath = "/cluster/s3/encryption"
 type Encryption struct {
 	ActiveKey  seal.KeyID   `json:"active_key,omitzero"`   // zero while encryption is off
 	NeededKeys []seal.KeyID `json:"needed_keys,omitempty"` // that one, and all that blobs or secrets are sealed with
-	Masters    []MasterKeys `json:"masters"`
+	Masters    []MasterKeys `json:"masters,omitempty"`
 	Changed    bool         `json:"changed,omitempty"` // by this POST
 
 	// Sealed and Plain count garbage too, until it is collected.
