@@ -346,7 +346,8 @@ func outliveAllHosts(direct s3Server, binary string) {
 		t.Errorf("the file is %q", got)
 	}
 	proxy.Inject(nil)
-	if t.Log("faults:", injected); len(injected) < len(buckettest.Faults) {
+	t.Log("faults:", injected)
+	if len(injected) < len(buckettest.Faults) {
 		t.Error("not all faults were injected")
 	}
 }
@@ -365,7 +366,8 @@ func TestBucketOutage(t *testing.T) {
 		segments := 0
 		proxy.Inject(func(_ int, r *http.Request) buckettest.Fault {
 			if strings.HasSuffix(r.URL.Path, ".seg") {
-				if segments++; segments == 1+100*i {
+				segments++
+				if segments == 1+100*i {
 					ends = time.Now().Add(5 * time.Minute)
 				}
 			}
@@ -375,7 +377,8 @@ func TestBucketOutage(t *testing.T) {
 			return nil
 		})
 		cost := s.measure(target, []string{"backup", "restore"}[i], target.url+"/backups")
-		if t.Log(cost); cost.wall < 5*time.Minute || cost.spool > 1100<<20 {
+		t.Log(cost)
+		if cost.wall < 5*time.Minute || cost.spool > 1100<<20 {
 			t.Error("there was no outage, or the spool was too large")
 		}
 	}

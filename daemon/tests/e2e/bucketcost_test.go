@@ -61,7 +61,8 @@ func (s s3Server) measure(server s3Server, args ...string) (c cost) {
 	c.node, c.server = must(s.process.CPU())(s.T)-nodeBefore, must(server.process.CPU())(s.T)-serverBefore
 	c.wall, c.command = time.Since(began), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
 	must(fmt.Sscan(string(must(os.ReadFile(report))(s.T)), &c.memory))(s.T)
-	if c.memory <<= 10; c.memory > 256<<20 {
+	c.memory <<= 10
+	if c.memory > 256<<20 {
 		s.Errorf("weedd %v has taken %d MiB", args, c.memory>>20)
 	}
 	return c
@@ -97,7 +98,8 @@ func TestBucketCosts(t *testing.T) {
 
 				proxy.Inject(nil)
 				compare("no changes", measure(old, "backup", dir), measure(old, "backup", counted.url+path))
-				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20 {
+				t.Log(proxy.Requests(), "requests")
+				if proxy.Requests() > 20 {
 					t.Error("that is too many")
 				}
 
@@ -114,7 +116,8 @@ func TestBucketCosts(t *testing.T) {
 				}
 				proxy.Inject(nil)
 				compare("restore", restore(dir), restore(counted.url+path))
-				if t.Log(proxy.Requests(), "requests"); proxy.Requests() > 20+c.set.count/20 {
+				t.Log(proxy.Requests(), "requests")
+				if proxy.Requests() > 20+c.set.count/20 {
 					t.Error("that is too many")
 				}
 			}

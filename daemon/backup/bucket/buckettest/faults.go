@@ -1,4 +1,4 @@
-// Package buckettest has a small server of S3, and the faults of a server or of a proxy before it.
+// Package buckettest plays a server of S3 with faults. Its proxy also gives them to a real one.
 package buckettest
 
 import (
