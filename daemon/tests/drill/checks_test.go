@@ -40,6 +40,7 @@ const noticeTime = 10 * time.Second
 // recoverAndCheck ends the faults, follows the advice, and checks all that must hold then.
 func (w *world) recoverAndCheck(pick int) {
 	w.journal.note("the faults end")
+	w.checkNothingIsPlain() // before the wait for a healthy cluster, in which compactions remove the traces
 	w.endFaults()
 	w.operator.running.Wait()
 	if pick%2 == 0 {

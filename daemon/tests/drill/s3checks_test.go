@@ -44,7 +44,6 @@ func (w *world) checkS3(view cluster.View) {
 	w.deleteLostObjects()
 	w.readAllObjects(w.addresses.Load().gateways)
 	w.checkBlobRedundancy(view)
-	w.checkNothingIsPlain()
 	for _, key := range w.objects.revoked {
 		w.s3.checkRevoked(key)
 	}

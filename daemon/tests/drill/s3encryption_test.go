@@ -184,12 +184,12 @@ var openedContents sync.Map
 
 // openRecord returns the plain content of an intact record, if what follows its data has the label of a sealed blob.
 func openRecord(stored content, data, rest []byte) (_ content, isSealed bool) {
+	if plain, ok := openedContents.Load(stored); ok {
+		return plain.(content), true
+	}
 	label := stampPattern.FindSubmatch(rest)
 	if label == nil {
 		return stored, false
-	}
-	if plain, ok := openedContents.Load(stored); ok {
-		return plain.(content), true
 	}
 	var stamp seal.Stamp
 	var plain bytes.Buffer
