@@ -107,7 +107,7 @@
 - name: Read when weedd started and when its files changed # noqa: command-instead-of-module
   ansible.builtin.shell:
     cmd: |
-      GLOBIGNORE=/etc/weedd/s3-encryption.key
+      GLOBIGNORE=/etc/weedd/s3-encryption.key:/etc/weedd/backup-age.key
       systemctl show --timestamp=unix --property ActiveState,ExecMainStartTimestamp weedd.service
       stat --format 'changed=%Z' /usr/bin/weedd /usr/lib/systemd/system/weedd.service{,.d/10-common.conf} \
         /etc/systemd/system/weedd.service.d/*.conf /etc/weedd/weedd.toml /etc/weedd/*.key 2>/dev/null || true
