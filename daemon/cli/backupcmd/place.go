@@ -140,7 +140,7 @@ func readKeys(path string) ([]*backup.Key, error) {
 	if path == "" {
 		return nil, nil
 	}
-	if strings.HasPrefix(path, "AGE-SECRET-KEY-") { // the error of opening it would print it
+	if strings.Contains(path, "AGE-SECRET-KEY-") { // the error of opening it would print it
 		return nil, errors.New("give the name of the key's file, not the key")
 	}
 	text, err := command.ReadSecret(path)

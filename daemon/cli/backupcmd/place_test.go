@@ -141,6 +141,8 @@ func TestCommandsOnAnEncryptedBackup(t *testing.T) {
 	}
 	run(2, "backup /b --age-key "+public, "as age-keygen -o FILE writes it")
 	run(2, "backup /b --age-key "+secret, "not the key")
+	run(2, "backup /b --age-key #comment"+secret, "not the key")
+	run(2, "restore /b --encryption-key "+strings.Repeat("ab", 32), "not the key")
 	run(2, "backup /b --age-key=", "is empty")
 	run(2, "backup /b --credentials "+right, "names a directory")
 	run(2, "backup /b --keep-last 0", "no rule says")

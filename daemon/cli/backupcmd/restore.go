@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/s3/seal"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
@@ -153,7 +154,10 @@ a wrong command line.`,
 func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 	given := cmd.Flags().Changed
 	withoutS3 := given("collection") || given("output") || len(ids) > 0 && !backup.IsURL(ids[0])
+	_, notAKey := seal.ParseKeys([]byte(o.encryptionKey))
 	switch {
+	case notAKey == nil: // errors and advice would print it
+		return errors.New("--encryption-key: give the name of the key's file, not the key")
 	case slices.ContainsFunc(ids, func(id string) bool { return addressPattern.MatchString(id) && !backup.IsURL(id) }):
 		return errors.New("the backup comes first, and then what to restore; example: weedd restore https://s3.example.org/backups s3://photos")
 	case len(ids) == 0 && o.overwrite:
