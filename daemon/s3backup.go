@@ -20,7 +20,7 @@ import (
 func (d *Daemon) newBackupServer(store names.Store) (*s3backup.Server, []s3admin.Route) {
 	role := d.master.names
 	s := &s3backup.Server{Names: store, Snapshot: func(ctx context.Context) (s3backup.Snapshot, error) { return role.Snapshot(ctx) }}
-	s.Disclosed = d.noteDisclosure
+	s.Disclosed, s.IsHeldElsewhere = d.noteDisclosure, role.IsHeldElsewhere
 	s.Compact = func(ctx context.Context, collection string) error {
 		return d.master.Master().Compact(ctx, cluster.Compact{Collection: collection})
 	}

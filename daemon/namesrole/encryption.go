@@ -60,14 +60,15 @@ func (t *term) keepEncrypting(ctx context.Context, active seal.KeyID) error {
 // nothing new counts only while another master has it: its loss must not take all masters out of service.
 func (r *Role) CheckKeys(s *names.Summary) error {
 	for _, id := range slices.DeleteFunc(s.NeededKeys(), r.opts.Keys.Keys().Has) {
-		if id == s.ActiveKey || r.isHeldElsewhere(id) {
+		if id == s.ActiveKey || r.IsHeldElsewhere(id) {
 			return fmt.Errorf("this master lacks the encryption key %s", id)
 		}
 	}
 	return nil
 }
 
-func (r *Role) isHeldElsewhere(id seal.KeyID) bool {
+// IsHeldElsewhere reports whether a master that is up has a key which this one lacks.
+func (r *Role) IsHeldElsewhere(id seal.KeyID) bool {
 	v := r.View()
 	if v == nil {
 		return false

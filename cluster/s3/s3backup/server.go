@@ -19,6 +19,7 @@ import (
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/s3admin"
+	"weedd/cluster/s3/seal"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
 )
@@ -52,6 +53,8 @@ type Server struct {
 	Disclosed func(ctx context.Context, what string)
 	// Compact compacts the volumes of a collection that have any garbage.
 	Compact func(ctx context.Context, collection string) error
+	// IsHeldElsewhere reports whether another master has an encryption key that this one lacks.
+	IsHeldElsewhere func(seal.KeyID) bool
 }
 
 // Routes returns the routes of the calls.
@@ -181,6 +184,9 @@ func (s *Server) query(ctx context.Context, in io.Reader, _ io.Writer) (any, err
 	}
 	q.Caller = admin
 	answer, err := s.Names.Ask(ctx, q)
+	if !s.lostKey(err).IsZero() { // the access key comes without its secret, since a restore may be the way back
+		err = nil
+	}
 	if answer.Key != nil && answer.Key.Secret != "" {
 		s.Disclosed(ctx, fmt.Sprintf("The secret of S3 key %q was exported, as for a restore", answer.Key.Name))
 	}

@@ -25,6 +25,8 @@ type Reading struct {
 	Lost bool `json:"lost,omitempty"` // a blob is missing or damaged on every copy
 	// Silent is a volume of which no copy has answered. Whether its blobs are lost is not known.
 	Silent volume.ID `json:"silent,omitempty"`
+	// LostKey is an encryption key that they need, and that no master has. So nothing is known of them.
+	LostKey seal.KeyID `json:"lost_key,omitzero"`
 }
 
 // isLost reports whether a read has failed for good.
@@ -36,6 +38,15 @@ func isLost(err error) bool {
 func isKeyMissing(err error) bool {
 	_, missing := errors.AsType[*seal.MissingKeyError](err)
 	return missing
+}
+
+// lostKey returns the key whose lack has caused err, if no other master would do better, and otherwise zero.
+func (s *Server) lostKey(err error) seal.KeyID {
+	missing, ok := errors.AsType[*seal.MissingKeyError](err)
+	if !ok || s.IsHeldElsewhere(missing.ID) {
+		return seal.KeyID{}
+	}
+	return missing.ID
 }
 
 // readBlob copies a whole blob to w.
@@ -63,7 +74,10 @@ func (s *Server) verify(ctx context.Context, in io.Reader, _ io.Writer) (any, er
 	}
 	var found Reading
 	for _, b := range answer.Blobs[0] {
-		switch err := s.readBlob(ctx, io.Discard, b); {
+		err := s.readBlob(ctx, io.Discard, b)
+		switch lostKey := s.lostKey(err); {
+		case !lostKey.IsZero():
+			return Reading{LostKey: lostKey}, nil
 		case isLost(err):
 			found.Lost = true
 		case errors.Is(err, volume.ErrUnavailable) && !isKeyMissing(err):

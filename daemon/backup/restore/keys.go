@@ -102,14 +102,14 @@ func (r *settingsRestore) compareKey(ctx context.Context, saved, present names.K
 	return nil
 }
 
-// hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If the saved
-// secret is still sealed, the access key alone decides.
+// hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If either
+// secret cannot be opened, the access key alone decides.
 func (r *settingsRestore) hasSecretOf(ctx context.Context, listed, saved names.Key) (bool, error) {
 	if listed.AccessKey != saved.AccessKey || listed.Serial == saved.Serial || saved.Sealed != "" {
 		return listed.AccessKey == saved.AccessKey, nil
 	}
 	answer, err := r.store.Ask(ctx, names.Query{Secret: &listed.AccessKey})
-	return err == nil && answer.Key.Secret == saved.Secret, err
+	return err == nil && (answer.Key.Secret == saved.Secret || answer.Key.Secret == ""), err
 }
 
 // putKey stores a key of the backup; present is zero if the store has none of its name. The key's rights

@@ -85,5 +85,5 @@ func concernsOneObject(err error) bool {
 		return true
 	}
 	code := s3error.CodeOf(err)
-	return errors.Is(err, volume.ErrTooLarge) || code != "" && code != s3error.NoSuchBucket && code.Status() < http.StatusInternalServerError
+	return volume.IsAny(err, volume.ErrTooLarge, errLostKey) || code != "" && code != s3error.NoSuchBucket && code.Status() < http.StatusInternalServerError
 }

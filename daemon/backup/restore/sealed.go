@@ -15,6 +15,9 @@ import (
 // errSkippedKey concerns one object, and is no damage: the backup may have all its bytes (rule N16).
 var errSkippedKey = errors.New("it needs the encryption key")
 
+// errLostKey concerns one object of the store. It causes no repair, because the key may turn up (rule N16).
+var errLostKey = errors.New("which no master has; put that key back, or delete this version and repeat the restore")
+
 // writeFile writes the plain bytes of a blob from the file that holds it, and nothing unless all are authentic.
 func (s *ObjectSelection) writeFile(w io.Writer, b names.Blob, f *backup.File) error {
 	if !b.IsSealed() {

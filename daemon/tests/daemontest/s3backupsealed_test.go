@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"weedd/cluster"
+	"weedd/cluster/names"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
@@ -155,5 +156,31 @@ func TestSealedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
 		h.salvage(0, "--bucket salvaged", "3 copied")
 		wantCopies(t, h.objectsIn("salvaged"), want)
 		h.awaitOnlyKey(daemontest.KeyB)
+	})
+}
+
+// The backup is older than the key, so it is the way back.
+func TestARestoreGoesOnAfterWhatALostKeyHasSealed(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1, declaring(rootWith("declared-before-encryption")))
+		h.s3("PUT", "/photos/deleted", "deleted")
+		h.s3("PUT", "/photos/locked-out", "locked out")
+		h.backUp()
+		h.s3("DELETE", "/photos/deleted", "")
+		h.c.Encrypt(daemontest.KeyA)
+		h.admin(0, "encryption reseal", "2 secrets")
+		h.c.Encrypt(daemontest.KeyB)
+		h.c.AwaitProblemOfType("encryption-key-missing")
+
+		lockedOut := "s3://photos/locked-out: the cluster has it, sealed with the encryption key " + daemontest.KeyA.ID().String()
+		before := h.blobsOf("photos", "locked-out")
+		h.restore(3, "s3://", "restored 1 object", lockedOut)
+		h.restore(3, "s3:// --repair", lockedOut)
+		if after := h.blobsOf("photos", "locked-out"); after[0][0] != before[0][0] {
+			t.Error("an object without its key has got other blobs")
+		}
+		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: "locked-out"}}}})
+		h.restore(0, "s3:// --replace-key app", "restored 1 object")
+		h.wantObject("/photos/locked-out", "locked out")
 	})
 }
