@@ -144,8 +144,12 @@ func (r *resealing) pass(ctx context.Context, summary *names.Summary) error {
 	r.progress.Start(left)
 	for page, more := new(names.BlobRows), left > 0; more; {
 		answer, err := r.store.Ask(ctx, names.Query{BlobRows: page})
-		if err != nil || answer.Summary.ActiveKey != r.result.Key {
+		if err != nil {
 			return err
+		}
+		if answer.Summary.ActiveKey != r.result.Key {
+			r.result.Key = seal.KeyID{} // another pass follows, even if the key is changed back
+			return nil
 		}
 		if err := r.resealPage(ctx, answer.BlobRows); err != nil {
 			return err
