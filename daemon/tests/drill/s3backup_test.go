@@ -88,7 +88,8 @@ func (w *world) compareItems(run *savedRun, restored []names.Item) {
 // keptItems returns what a restore keeps of the keys, the buckets, and the objects that are unchanged since a time.
 func (w *world) keptItems(items []names.Item, since time.Time) (kept []names.Item) {
 	for _, item := range items {
-		switch item = w.unseal(item); {
+		item = w.unseal(item)
+		switch {
 		case item.Key != nil:
 			item.Key.Serial = 0
 			if w.shape.tried && item.Key.Name == appKey.name { // the key of the trial has got its secret

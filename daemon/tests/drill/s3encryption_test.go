@@ -291,7 +291,8 @@ func (w *world) resealAll() bool {
 func (w *world) versions() map[string]any {
 	all, bucket := map[string]any{}, ""
 	for _, item := range w.exportAll() {
-		switch item = w.unseal(item); {
+		item = w.unseal(item)
+		switch {
 		case item.Key != nil:
 			all["key "+item.Key.Name] = *item.Key
 		case item.Bucket != nil:
