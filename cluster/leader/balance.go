@@ -125,7 +125,10 @@ func (t *term) startMoves(view placement.View, now time.Time) {
 	}
 	t.balancer.startCooldown(begun, now)
 	t.proposeSteps(steps)
-	t.moves.countStarted(begun)
+	for _, m := range begun {
+		t.moves.started.Add(1)
+		t.moves.startedBytes.Add(m.Bytes)
+	}
 }
 
 // mayMove reports whether m may begin now. A move off a nearly full disk always may. Others wait while a

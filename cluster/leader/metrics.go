@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/summary"
+	"weedd/volume"
 	"weedd/volume/base/iolock"
 )
 
@@ -15,14 +16,6 @@ import (
 type metrics struct {
 	leader  *Leader
 	summary scrapedSummary
-
-	copies, bytes, seconds           *prometheus.Desc
-	drainCopies, drainBytes, drained *prometheus.Desc
-	full, toMove, toMoveBytes        *prometheus.Desc
-	moved, movedBytes                *prometheus.Desc
-
-	problems, nodes, clocks, repairs              *prometheus.Desc
-	volumes, open, degraded, unavailable, missing *prometheus.Desc
 }
 
 // scrapedSummary keeps the summary of a scrape for fifty times as long as it took. So scrapes take a
@@ -47,42 +40,11 @@ func (s *scrapedSummary) of(t *term) cluster.View {
 
 // Collectors returns what the process registers with Prometheus.
 func (l *Leader) Collectors() []prometheus.Collector {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("weedd_master_"+name, help, labels, nil)
-	}
-	return []prometheus.Collector{newCodingMetrics(l), &metrics{
-		leader:      l,
-		copies:      desc("repair_copies", "Copies that are missing, catching up, or due to be replaced."),
-		bytes:       desc("repair_bytes", "Bytes left to copy for repairs."),
-		seconds:     desc("repair_seconds", "Estimated seconds until repairs finish at the current rate; -1 while unknown."),
-		drainCopies: desc("drain_copies", "Copies that have yet to leave a node or directory that is being drained.", "node", "dir"),
-		drainBytes:  desc("drain_bytes", "Bytes of the copies that have yet to leave a node or directory that is being drained.", "node", "dir"),
-		drained:     desc("drain_done", "1 when nothing is left on a node or directory that is being drained.", "node", "dir"),
-		full:        desc("balance_full", "How full the emptiest and the fullest node are, from 0 to 1, by type of disk.", "disk", "node"),
-		toMove:      desc("balance_copies", "Copies that are moving, or planned to move, to balance the disks."),
-		toMoveBytes: desc("balance_bytes", "Bytes left to copy to balance the disks."),
-		moved:       desc("balance_moves_total", "Moves started since this master became the leader."),
-		movedBytes:  desc("balance_moved_bytes_total", "Bytes of the moves started since this master became the leader."),
-
-		problems:    desc("problems", "Problems of the cluster, as weedd status counts them.", "severity"),
-		nodes:       desc("nodes", "Volume servers by state.", "state"),
-		clocks:      desc("clock_offset_seconds", "Seconds by which a volume server's clock is ahead of this master's.", "address"),
-		repairs:     desc("repairs_total", "Copies that were rebuilt or caught up (done), or failed before they were in sync (failed), since this master became the leader.", "result"),
-		volumes:     desc("volumes", "Volumes of the cluster."),
-		open:        desc("volumes_writable", "Volumes that the masters have opened for new files."),
-		degraded:    desc("volumes_degraded", "Volumes with fewer copies available than their replication asks for."),
-		unavailable: desc("volumes_unavailable", "Volumes without any copy available: their files cannot be read."),
-		missing:     desc("copies_missing", "Missing copies, summed over all volumes."),
-	}}
+	return []prometheus.Collector{&metrics{leader: l}}
 }
 
-// Describe implements prometheus.Collector.
-func (m *metrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.copies, m.bytes, m.seconds, m.drainCopies, m.drainBytes, m.drained, m.full, m.toMove, m.toMoveBytes, m.moved, m.movedBytes,
-		m.problems, m.nodes, m.clocks, m.repairs, m.volumes, m.open, m.degraded, m.unavailable, m.missing} {
-		out <- d
-	}
-}
+// Describe implements prometheus.Collector. It describes nothing, because the metrics come and go.
+func (m *metrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
@@ -90,54 +52,89 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	if t == nil {
 		return
 	}
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
-	repair, drains := t.progress.status()
-	gauge(m.copies, float64(repair.Copies))
-	gauge(m.bytes, float64(repair.Bytes))
-	gauge(m.seconds, float64(repair.Seconds))
-	balance := t.moves.status()
-	for _, s := range balance.Spread {
-		disk := cmp.Or(string(s.Disk), "hdd")
-		gauge(m.full, s.Nodes.Least.Full, disk, "emptiest")
-		gauge(m.full, s.Nodes.Most.Full, disk, "fullest")
-	}
-	gauge(m.toMove, float64(balance.Work.Copies))
-	gauge(m.toMoveBytes, float64(balance.Work.Bytes))
-	count, bytes := t.moves.totals()
-	out <- prometheus.MustNewConstMetric(m.moved, prometheus.CounterValue, float64(count))
-	out <- prometheus.MustNewConstMetric(m.movedBytes, prometheus.CounterValue, float64(bytes))
-	for result, n := range map[string]int64{"done": t.repairs.done.Load(), "failed": t.repairs.failed.Load()} {
-		out <- prometheus.MustNewConstMetric(m.repairs, prometheus.CounterValue, float64(n), result)
-	}
+	s := scrape(out)
+	s.addRepairs(t)
+	s.addBalance(t)
+	s.addCoding(t)
 	select {
 	case <-t.ready: // before that, the catalog may be outdated
-		m.collectSummary(m.summary.of(t), gauge)
+		s.addSummary(m.summary.of(t))
 	default:
-	}
-	for _, d := range drains {
-		done := 0.0
-		if d.Done {
-			done = 1
-		}
-		gauge(m.drainCopies, float64(d.Work.Copies), string(d.Node), d.Dir)
-		gauge(m.drainBytes, float64(d.Work.Bytes), string(d.Node), d.Dir)
-		gauge(m.drained, done, string(d.Node), d.Dir)
 	}
 }
 
-// collectSummary exports the counts of problems, nodes and volumes, and the offsets of clocks. It
+// scrape receives the values of one scrape.
+type scrape chan<- prometheus.Metric
+
+func (s scrape) gauge(name, help string, value float64, labels prometheus.Labels) {
+	s <- prometheus.MustNewConstMetric(prometheus.NewDesc("weedd_master_"+name, help, nil, labels), prometheus.GaugeValue, value)
+}
+
+func (s scrape) counter(name, help string, value int64, labels prometheus.Labels) {
+	s <- prometheus.MustNewConstMetric(prometheus.NewDesc("weedd_master_"+name, help, nil, labels), prometheus.CounterValue, float64(value))
+}
+
+func (s scrape) addRepairs(t *term) {
+	repair, drains := t.progress.status()
+	s.gauge("repair_copies", "Copies that are missing, catching up, or due to be replaced.", float64(repair.Copies), nil)
+	s.gauge("repair_bytes", "Bytes left to copy for repairs.", float64(repair.Bytes), nil)
+	s.gauge("repair_seconds", "Estimated seconds until repairs finish at the current rate; -1 while unknown.", float64(repair.Seconds), nil)
+	for result, n := range map[string]int64{"done": t.repairs.done.Load(), "failed": t.repairs.failed.Load()} {
+		s.counter("repairs_total", "Copies that were rebuilt or caught up (done), or failed before they were in sync (failed), since this master became the leader.",
+			n, prometheus.Labels{"result": result})
+	}
+	for _, d := range drains {
+		place, done := prometheus.Labels{"node": string(d.Node), "dir": d.Dir}, 0.0
+		if d.Done {
+			done = 1
+		}
+		s.gauge("drain_copies", "Copies that have yet to leave a node or directory that is being drained.", float64(d.Work.Copies), place)
+		s.gauge("drain_bytes", "Bytes of the copies that have yet to leave a node or directory that is being drained.", float64(d.Work.Bytes), place)
+		s.gauge("drain_done", "1 when nothing is left on a node or directory that is being drained.", done, place)
+	}
+}
+
+func (s scrape) addBalance(t *term) {
+	balance := t.moves.status()
+	for _, spread := range balance.Spread {
+		for node, full := range map[string]float64{"emptiest": spread.Nodes.Least.Full, "fullest": spread.Nodes.Most.Full} {
+			s.gauge("balance_full", "How full the emptiest and the fullest node are, from 0 to 1, by type of disk.",
+				full, prometheus.Labels{"disk": cmp.Or(string(spread.Disk), "hdd"), "node": node})
+		}
+	}
+	s.gauge("balance_copies", "Copies that are moving, or planned to move, to balance the disks.", float64(balance.Work.Copies), nil)
+	s.gauge("balance_bytes", "Bytes left to copy to balance the disks.", float64(balance.Work.Bytes), nil)
+	s.counter("balance_moves_total", "Moves started since this master became the leader.", t.moves.started.Load(), nil)
+	s.counter("balance_moved_bytes_total", "Bytes of the moves started since this master became the leader.", t.moves.startedBytes.Load(), nil)
+}
+
+// addCoding exports how much data is kept as copies and how much in shards.
+func (s scrape) addCoding(t *term) {
+	add := func(form string, kept cluster.ViewKept, changingTo []volume.ID) {
+		labels := prometheus.Labels{"kept": form}
+		s.gauge("coding_volumes", "Volumes by how they are kept: copies or shards.", float64(kept.Volumes), labels)
+		s.gauge("coding_bytes", "Size of the volumes in bytes, counting one copy of each.", float64(kept.Bytes), labels)
+		s.gauge("coding_disk_bytes", "Disk space in bytes used by all copies or shards of the volumes.", float64(kept.Disk), labels)
+		s.gauge("coding_changing", "Volumes being converted to shards, or back to copies.", float64(len(changingTo)), prometheus.Labels{"to": form})
+	}
+	seen, _ := t.conversions.status()
+	add("copies", seen.Plain, seen.Out)
+	add("shards", seen.Coded, seen.Into)
+	s.gauge("coding_short", "Volumes kept as copies because too few nodes can take their shards.", float64(seen.Short), nil)
+}
+
+// addSummary exports the counts of problems, nodes and volumes, and the offsets of clocks. It
 // counts as weedd status does: a copy that the leader has not heard of yet is not missing, and
 // a volume that is being created lacks none.
-func (m *metrics) collectSummary(v cluster.View, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
+func (s scrape) addSummary(v cluster.View) {
 	problems := map[string]int{cluster.SeverityError: 0, cluster.SeverityWarn: 0, cluster.SeverityInfo: 0}
 	for _, p := range v.Problems {
 		problems[p.Severity]++
 	}
 	for severity, count := range problems {
-		gauge(m.problems, float64(count), severity)
+		s.gauge("problems", "Problems of the cluster, as weedd status counts them.", float64(count), prometheus.Labels{"severity": severity})
 	}
+
 	nodes, clocks := map[string]int{"ready": 0, "not ready": 0, "not heard yet": 0, "away": 0}, map[string]time.Duration{}
 	for _, n := range v.Nodes {
 		nodes[n.State()]++
@@ -146,15 +143,16 @@ func (m *metrics) collectSummary(v cluster.View, gauge func(d *prometheus.Desc, 
 		}
 	}
 	for state, count := range nodes {
-		gauge(m.nodes, float64(count), state)
+		s.gauge("nodes", "Volume servers by state.", float64(count), prometheus.Labels{"state": state})
 	}
 	for address, ahead := range clocks {
-		gauge(m.clocks, ahead.Seconds(), address)
+		s.gauge("clock_offset_seconds", "Seconds by which a volume server's clock is ahead of this master's.", ahead.Seconds(), prometheus.Labels{"address": address})
 	}
+
 	total, degraded := summary.Total(summary.Adopted(v.Summary.Groups)), v.Summary.Degraded
-	gauge(m.volumes, float64(total.Volumes))
-	gauge(m.open, float64(total.Open))
-	gauge(m.degraded, float64(degraded.Volumes))
-	gauge(m.unavailable, float64(degraded.Unavailable))
-	gauge(m.missing, float64(degraded.Copies))
+	s.gauge("volumes", "Volumes of the cluster.", float64(total.Volumes), nil)
+	s.gauge("volumes_writable", "Volumes that the masters have opened for new files.", float64(total.Open), nil)
+	s.gauge("volumes_degraded", "Volumes with fewer copies available than their replication asks for.", float64(degraded.Volumes), nil)
+	s.gauge("volumes_unavailable", "Volumes without any copy available: their files cannot be read.", float64(degraded.Unavailable), nil)
+	s.gauge("copies_missing", "Missing copies, summed over all volumes.", float64(degraded.Copies), nil)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -13,13 +14,13 @@ import (
 
 // moveTracker holds the state of balancing that operators see, and their requests in this term.
 type moveTracker struct {
-	whyOff      func() string // Options.WhyBalancePaused; may be nil
+	whyOff                func() string // Options.WhyBalancePaused
+	started, startedBytes atomic.Int64  // of the moves begun
+
 	mu          sync.Mutex
 	manual      bool      // an operator started balancing: master.balance is ignored until the disks are even
 	waitsFor    string    // what comes before moves now; "" for nothing
 	pausedUntil time.Time // no move begins before that, because an operator said so
-	count       int64     // moves begun
-	bytes       int64
 
 	checkedAt time.Time
 	list      []cluster.ViewMove // those under way, then those to come
@@ -73,21 +74,6 @@ func (m *moveTracker) noteWaitsFor(repair, drain bool) {
 	case drain:
 		m.waitsFor = "drains come first"
 	}
-}
-
-func (m *moveTracker) countStarted(all []cluster.ViewMove) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, move := range all {
-		m.count++
-		m.bytes += move.Bytes
-	}
-}
-
-func (m *moveTracker) totals() (count, bytes int64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.count, m.bytes
 }
 
 // whyPaused says why no volume may begin to move now; "" if volumes may. An operator's pause comes first. If an
