@@ -8,18 +8,9 @@ import (
 	"weedd/cluster"
 )
 
-// mastersTime returns the time that the masters' clocks agree on. The leader's own clock
-// serves only to measure durations.
-func (t *term) mastersTime() time.Time {
-	if t.opt.Now == nil {
-		return time.Now()
-	}
-	return t.opt.Now()
-}
-
 // noteClock tells the topology how far the leader's clock is from the masters' time.
 func (t *term) noteClock() {
-	t.topo.SetClockAhead(time.Now().Round(0).Sub(t.mastersTime()).Round(time.Millisecond))
+	t.topo.SetClockAhead(time.Now().Round(0).Sub(t.opt.Now()).Round(time.Millisecond))
 }
 
 // maxClockOffset is by how much the clock of a node may differ from the masters' time.

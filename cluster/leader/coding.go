@@ -41,10 +41,7 @@ type conversionState struct {
 }
 
 func (t *term) codeSettings() placement.CodeSettings {
-	var code placement.CodeSettings
-	if t.opt.Coding != nil {
-		code = t.opt.Coding()
-	}
+	code := t.opt.Coding()
 	code.GarbageThreshold, code.CanRewrite = t.opt.GarbageThreshold, t.checkRewriteSupported() == nil
 	return code
 }

@@ -32,7 +32,7 @@ func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 	var unreported []string
 	if !certain {
 		unreported = append(t.awaitReports(ctx, id), t.copiesAwaitingTakeover(id)...)
-		if err := t.confirmLeadership(ctx); err != nil {
+		if err := t.opt.ConfirmLeadership(ctx); err != nil {
 			return volume.Entry{}, err
 		}
 		e, certain = t.lookupEntry(id)
@@ -83,5 +83,5 @@ func (t *term) lookupEntry(id volume.ID) (e volume.Entry, certain bool) {
 		return volume.Entry{}, true
 	}
 	e, ok := t.topo.Foreign(id)
-	return e, ok && (t.opt.LastLedAt == nil || time.Since(t.opt.LastLedAt()) < leaseValidity)
+	return e, ok && time.Since(t.opt.LastLedAt()) < leaseValidity
 }

@@ -31,7 +31,7 @@ func (t *term) freeSlotsFor(view placement.View, req GrowRequest, err error) err
 	cat, _ := t.opt.Log.Catalog()
 	now := time.Now()
 	// The view is made anew, because an earlier request of this round may have begun to free slots.
-	steps, helps := placement.FreeSlots(t.topo.View(cat, now), req, t.mastersTime())
+	steps, helps := placement.FreeSlots(t.topo.View(cat, now), req, t.opt.Now())
 	if !helps {
 		return err
 	}

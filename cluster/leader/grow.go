@@ -110,7 +110,7 @@ func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, erro
 			return nil, err
 		}
 		// This commits one more raft entry. With it, the master that asked learns that the volume is open.
-		_ = t.confirmLeadership(ctx)
+		_ = t.opt.ConfirmLeadership(ctx)
 		if len(es) > 0 { // otherwise all were abandoned, and it tries again
 			return es, nil
 		}
@@ -280,7 +280,7 @@ func (t *term) createVolumes(view placement.View, req GrowRequest, n int, place 
 	if err := t.newCollections.admit(cat, req.Spec.Collection, t.opt.Collections, time.Now()); err != nil {
 		return nil, err
 	}
-	cmd := catalog.Grow{Above: t.topo.HighestID(maxForeignID), Born: t.mastersTime().Unix()}
+	cmd := catalog.Grow{Above: t.topo.HighestID(maxForeignID), Born: t.opt.Now().Unix()}
 	for i, nodes := range sets {
 		v := catalog.NewVolume{Spec: req.Spec, Primary: nodes[0]}
 		for _, node := range nodes {

@@ -19,9 +19,9 @@ func (t *term) handleInventory(ctx context.Context, q cluster.InventoryQuery) (c
 	if len(q.Volumes) > cluster.InventoryPage {
 		return cluster.Outcome{}, fmt.Errorf("%w: %d volumes in one request; the limit is %d", volume.ErrBadRequest, len(q.Volumes), cluster.InventoryPage)
 	}
-	began := t.mastersTime()
+	began := t.opt.Now()
 	t.awaitAllReports(ctx)
-	if err := t.confirmLeadership(ctx); err != nil {
+	if err := t.opt.ConfirmLeadership(ctx); err != nil {
 		return cluster.Outcome{}, err
 	}
 	// A volume that is adopted while a page is made may be neither in cat nor reported as foreign. So the page
@@ -59,12 +59,10 @@ func (t *term) awaitAllReports(ctx context.Context) {
 // masterAddresses returns the public addresses of the masters, as far as they are known; never nil.
 func (t *term) masterAddresses() []string {
 	addresses := []string{}
-	if t.opt.Masters != nil {
-		masters, _ := t.opt.Masters()
-		for _, m := range masters {
-			if m.ID != "" { // else its public address is not known
-				addresses = append(addresses, m.Address)
-			}
+	masters, _ := t.opt.Masters()
+	for _, m := range masters {
+		if m.ID != "" { // else its public address is not known
+			addresses = append(addresses, m.Address)
 		}
 	}
 	return addresses

@@ -100,7 +100,7 @@ func (t *term) skipUngrantedKeys(r volume.Report) {
 // reported or startupGrace is over. That master may have been restored from a snapshot. Volume servers that
 // ran meanwhile still accept uploads, and it does not know their keys yet.
 func (t *term) awaitFirstReports(ctx context.Context) error {
-	if t.opt.Masters == nil || time.Since(t.began) >= startupGrace {
+	if time.Since(t.began) >= startupGrace {
 		return nil
 	}
 	if masters, _ := t.opt.Masters(); len(masters) > 1 {

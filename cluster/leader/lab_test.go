@@ -165,12 +165,8 @@ func (l *lab) setMasters(masters ...cluster.ViewMaster) {
 	l.masters = masters
 }
 
-// elect ends the present term, if any, and begins the next one with another leader.
-func (l *lab) elect() {
-	if l.end != nil {
-		l.end()
-	}
-	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters, DefaultReplication: l.replication,
+func (l *lab) options() leader.Options {
+	return leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters, DefaultReplication: l.replication,
 		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
 		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); l.clockReads++; return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },
@@ -180,9 +176,21 @@ func (l *lab) elect() {
 			next, _ := l.successors.LoadOrStore(id, volume.NodeID(""))
 			return next.(volume.NodeID)
 		},
-		Remove:    func(context.Context, string) error { return nil },
-		Coding:    func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
-		Placement: placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, WhyBalancePaused: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+		LastLedAt:  time.Now,
+		Foreign:    func() []volume.NodeID { return nil },
+		Remembered: func(volume.NodeID) cluster.Node { return cluster.Node{} },
+		IsVacant:   func(context.Context, volume.Entry) (bool, error) { return false, nil },
+		Remove:     func(context.Context, string) error { return nil },
+		Coding:     func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
+		Placement:  placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, WhyBalancePaused: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+}
+
+// elect ends the present term, if any, and begins the next one with another leader.
+func (l *lab) elect() {
+	if l.end != nil {
+		l.end()
+	}
+	led := leader.New(l.options())
 	ctx, cancel := context.WithCancel(context.Background())
 	l.mu.Lock()
 	l.leader, l.end = led, cancel

@@ -51,35 +51,33 @@ type Gossip interface {
 	Watch() (members []cluster.Node, changed <-chan struct{})
 }
 
-// Options configure a Leader. Log, Gossip and Logger are required.
+// Options configure a Leader. All interfaces and functions are required.
 type Options struct {
 	Self   volume.NodeID
 	Log    Log
 	Gossip Gossip
 	// Probe dials the internal port of a node. The error syscall.ECONNREFUSED means that nobody
 	// listens there: the process is gone. Any other error counts as a probe without a response.
-	// If Probe is nil, only silence shows that a node is gone.
 	Probe func(ctx context.Context, node cluster.Node) error
 	// ConfirmLeadership returns nil once it is certain that this node still led after the call began.
-	// If ConfirmLeadership is nil, that is always certain.
 	ConfirmLeadership func(ctx context.Context) error
-	// LastLedAt returns the last time at which this node certainly led; nil: it always does.
+	// LastLedAt returns the last time at which this node certainly led.
 	LastLedAt func() time.Time
 	// NotifyMasters returns once the other masters in sight, except those on the nodes in but, have
 	// applied the command with the number decided, or when ctx ends. It returns those that
-	// have not confirmed that. nil: there are no other masters.
+	// have not confirmed that.
 	NotifyMasters func(ctx context.Context, decided uint64, but []volume.NodeID) (away []string)
-	// Masters fills in that part of View, and raft's term; nil leaves it empty.
+	// Masters fills in that part of View, and raft's term.
 	Masters func() (masters []cluster.ViewMaster, term uint64)
-	// WrongKeyHosts lists the hosts that this node hears with another cluster key; may be nil.
+	// WrongKeyHosts lists the hosts that this node hears with another cluster key.
 	WrongKeyHosts func() []string
-	// Remove takes a master out of the group; nil refuses.
+	// Remove takes a master out of the group.
 	Remove func(ctx context.Context, master string) error
 	// Foreign returns the volume servers that are known to have foreign volumes, whether
-	// gossip has met them yet or not; nil: there are none.
+	// gossip has met them yet or not.
 	Foreign func() []volume.NodeID
 	// Remembered returns what this master remembers of a node, also from before its own start; the
-	// zero Node for nothing. nil: it remembers nothing.
+	// zero Node for nothing.
 	Remembered func(volume.NodeID) cluster.Node
 	// Successor is topology.Settings.Successor.
 	Successor func(volume.NodeID) volume.NodeID
@@ -88,28 +86,27 @@ type Options struct {
 	// nodes cannot meet it.
 	DefaultReplication volume.Placement
 	// WhyBalancePaused says why volumes must not move automatically to emptier disks now; "" if
-	// they may. nil: they always may.
+	// they may.
 	WhyBalancePaused func() string
 	// GarbageThreshold is the share of a volume's bytes, from 0 to 1, that replaced and
 	// deleted files may take before the volume is compacted; 0 is never.
 	GarbageThreshold float64
-	// Coding returns which volumes go into shards automatically; nil: none. The result may
-	// change.
+	// Coding returns which volumes go into shards automatically. The result may change.
 	Coding func() placement.CodeSettings
 	// Collections is the maximum number of collections. A tenth of that may be created in
 	// one minute. 0 is no limit.
 	Collections int
-	// Backup fills in that part of View; nil leaves it out.
+	// Backup fills in that part of View.
 	Backup func() *cluster.ViewBackup
-	// S3 fills in that part of View, and must not wait; nil leaves it out.
+	// S3 fills in that part of View, and must not wait.
 	S3 func() *cluster.ViewS3
-	// IsVacant reports whether a volume has no file, or only garbage of S3. If it is nil, no restore reuses a
-	// number.
+	// IsVacant reports whether a volume has no file, or only garbage of S3.
 	IsVacant func(context.Context, volume.Entry) (bool, error)
 	// Warmup is how long after an election a volume server that gossip has not
 	// met has to appear before it can count as down; default 1.5 s.
 	Warmup time.Duration
-	// Now returns the masters' time; nil is time.Now.
+	// Now returns the time that the masters' clocks agree on. The leader's own clock serves only to measure
+	// durations.
 	Now    func() time.Time
 	Logger *slog.Logger
 }
@@ -210,9 +207,7 @@ func (l *Leader) Decided(ctx context.Context) (decided uint64, ago time.Duration
 	if err != nil {
 		return 0, 0, err
 	}
-	if t.opt.LastLedAt != nil {
-		ago = time.Since(t.opt.LastLedAt())
-	}
+	ago = time.Since(t.opt.LastLedAt())
 	return t.opt.Log.Applied(), ago, nil
 }
 

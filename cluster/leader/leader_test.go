@@ -624,7 +624,9 @@ func TestAPanicInARoundIsNotHeldUp(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := newLab(t)
 		var broken atomic.Bool
-		led := leader.New(leader.Options{Self: "m2", Log: brokenLog{newFakeLog(), &broken}, Gossip: l, Logger: slog.New(slog.DiscardHandler)})
+		o := l.options()
+		o.Self, o.Log, o.Logger = "m2", brokenLog{newFakeLog(), &broken}, slog.New(slog.DiscardHandler)
+		led := leader.New(o)
 		panicked := make(chan any, 1)
 		go func() {
 			defer func() { panicked <- recover() }()

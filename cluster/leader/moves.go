@@ -84,7 +84,7 @@ func (m *moveTracker) whyPaused() string {
 	if time.Now().Before(m.pausedUntil) {
 		return "paused until " + m.pausedUntil.Format(time.TimeOnly)
 	}
-	if m.manual || m.whyOff == nil {
+	if m.manual {
 		return ""
 	}
 	return m.whyOff()

@@ -138,7 +138,7 @@ func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (clu
 		return cluster.Outcome{}, t.handlePrepareRestore(ctx, *op.PrepareRestore)
 	case op.Restore != nil:
 		return t.handleRestore(ctx, *op.Restore)
-	case op.Remove != nil && t.opt.Remove != nil:
+	case op.Remove != nil:
 		return cluster.Outcome{}, t.removeMaster(ctx, op.Remove.Master)
 	}
 	return cluster.Outcome{}, fmt.Errorf("%w: unknown operation, from a newer version; upgrade the masters", volume.ErrBadRequest)

@@ -47,7 +47,7 @@ func (p *prober) probeSilent(cat *catalog.Catalog) {
 // it is under way. The channel is closed when the outcome is noted; it is nil if the node
 // cannot be probed.
 func (p *prober) probe(n cluster.Node) (done chan struct{}) {
-	if p.opt.Probe == nil || n.Internal == "" {
+	if n.Internal == "" {
 		return nil
 	}
 	p.mu.Lock()

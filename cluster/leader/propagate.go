@@ -48,12 +48,11 @@ func (t *term) propagateRemoval(ctx context.Context, before, after *volume.Entry
 // except. It returns the nodes that are down or have not confirmed.
 func (t *term) propagateWithin(ctx context.Context, limit time.Duration, except ...volume.NodeID) (away []string) {
 	decided := t.opt.Log.Applied()
-	if t.opt.NotifyMasters != nil {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		away = t.opt.NotifyMasters(ctx, decided, except)
-		cancel()
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	notifying, cancel := context.WithTimeout(ctx, limit)
+	away = t.opt.NotifyMasters(notifying, decided, except)
+	cancel()
+
+	ctx, cancel = context.WithTimeout(ctx, limit)
 	defer cancel()
 	t.toConfirm.raise(decided)
 	for {

@@ -56,7 +56,7 @@ func (t *term) handlePrepareRestore(ctx context.Context, p cluster.PrepareRestor
 // the report of one.
 func (t *term) withRestoreView(ctx context.Context, f func(*catalog.Catalog, placement.View) error) error {
 	t.awaitAllReports(ctx)
-	if err := t.confirmLeadership(ctx); err != nil { // f may respond without a proposal
+	if err := t.opt.ConfirmLeadership(ctx); err != nil { // f may respond without a proposal
 		return err
 	}
 	select {
@@ -83,12 +83,12 @@ func (t *term) withRestoreView(ctx context.Context, f func(*catalog.Catalog, pla
 // each volume. A dry run changes nothing. The bytes arrive later, and the round loop ends each restore.
 //
 // With r.Reuse, the backup may have volume numbers that this cluster has used itself. Vacant volumes with those
-// numbers are then deleted first. Reuse is ignored if vacancy cannot be checked, or a master is too old for it.
+// numbers are then deleted first. Reuse is ignored if a master is too old for it.
 func (t *term) handleRestore(ctx context.Context, r cluster.Restore) (out cluster.Outcome, err error) {
 	if err := checkRestore(r); err != nil {
 		return out, err
 	}
-	r.Reuse = r.Reuse && t.opt.IsVacant != nil && t.opt.Log.Allows(catalog.ReuseVersion) == nil
+	r.Reuse = r.Reuse && t.opt.Log.Allows(catalog.ReuseVersion) == nil
 	request := placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication}
 	if r.Reuse {
 		if request.Yielding, err = t.freeNumbers(ctx, r); err != nil {
@@ -108,7 +108,7 @@ func (t *term) handleRestore(ctx context.Context, r cluster.Restore) (out cluste
 		if r.DryRun {
 			return nil
 		}
-		return t.proposeRestore(ctx, cat, catalog.Restore{Cluster: r.Cluster, Volumes: plan.Volumes, Born: t.mastersTime().Unix()})
+		return t.proposeRestore(ctx, cat, catalog.Restore{Cluster: r.Cluster, Volumes: plan.Volumes, Born: t.opt.Now().Unix()})
 	})
 	if err != nil {
 		return cluster.Outcome{}, fmt.Errorf("restore: %w", err)

@@ -70,7 +70,7 @@ func (t *term) causesOfFullDisks(observed placement.View, v *cluster.View) (caus
 
 func (t *term) isRoomComing(shortages []placement.Shortage) bool {
 	var s3 *cluster.ViewS3
-	if len(shortages) > 0 && t.opt.S3 != nil {
+	if len(shortages) > 0 {
 		s3 = t.opt.S3()
 	}
 	return slices.ContainsFunc(shortages, func(s placement.Shortage) bool {

@@ -13,7 +13,7 @@ import (
 func (t *term) sharedNameProblems(members []cluster.Node) (out []cluster.ViewProblem) {
 	hosts := map[string][]string{}
 	for _, n := range members {
-		succeeded := t.opt.Successor != nil && t.opt.Successor(n.ID) != ""
+		succeeded := t.opt.Successor(n.ID) != ""
 		if n.Alive && n.Name != "" && !succeeded {
 			hosts[n.Name] = append(hosts[n.Name], hostOf(n.Internal))
 		}

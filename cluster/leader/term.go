@@ -93,7 +93,7 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		growLock:    make(chan struct{}, 1),
 	}
 	t.agenda = topology.NewAgenda(t.topo, opt.Placement)
-	t.keys = keyBlocks{log: opt.Log, now: t.mastersTime}
+	t.keys = keyBlocks{log: opt.Log, now: t.opt.Now}
 	t.prober = prober{opt: opt, ctx: ctx, topo: t.topo, observed: &t.observed, probing: map[volume.NodeID]chan struct{}{}}
 	t.adopter = adopter{opt: opt, ctx: ctx, log: t.log, topo: t.topo, rebuilds: &t.rebuilds,
 		foreignSeenAt: map[volume.ID]time.Time{}, shardsMissingSince: map[volume.ID]time.Time{}}
@@ -118,13 +118,9 @@ func (t *term) run() {
 func (t *term) begin() {
 	members, _ := t.opt.Gossip.Watch()
 	t.topo.SetMembers(members) // requests for volumes wait for the reports of these nodes
-	if t.opt.Remembered != nil {
-		cat, _ := t.opt.Log.Catalog()
-		t.topo.RecallAddresses(cat, t.opt.Remembered)
-	}
-	if t.opt.Foreign != nil {
-		t.topo.ExpectForeign(t.opt.Foreign())
-	}
+	cat, _ := t.opt.Log.Catalog()
+	t.topo.RecallAddresses(cat, t.opt.Remembered)
+	t.topo.ExpectForeign(t.opt.Foreign())
 	t.noteClock()
 	close(t.ready)
 }
@@ -142,14 +138,6 @@ func (t *term) commitBarrier() bool {
 			return false
 		}
 	}
-}
-
-// confirmLeadership returns nil once it is certain that this master still led after the call began.
-func (t *term) confirmLeadership(ctx context.Context) error {
-	if t.opt.ConfirmLeadership == nil {
-		return nil
-	}
-	return t.opt.ConfirmLeadership(ctx)
 }
 
 // runRounds runs a round whenever the catalog, gossip or a report has changed, or the cadence calls

@@ -86,15 +86,13 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	coding, stuckConversions := t.conversions.status()
 	v.Balance, v.Coding, v.Oldest = t.moves.status(), coding, cluster.FirstRelease(cat.Version())
 	v.Adopting, v.LeftOvers = t.adopter.pendingAdoptions(observed), viewLeftOvers(observed, t.opt.Placement)
-	if t.opt.Backup != nil {
-		v.Backup = t.opt.Backup()
-	}
+	v.Backup = t.opt.Backup()
 
 	var noRoom error
 	const defaultCollection = ""
 	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
 	if now.Sub(t.began) >= startupGrace { // until then uploads wait for volume servers
-		noRoom = placement.WhyNoRoom(observed, func() placement.View { return t.topo.View(cat, now) }, usual, t.mastersTime())
+		noRoom = placement.WhyNoRoom(observed, func() placement.View { return t.topo.View(cat, now) }, usual, t.opt.Now())
 	}
 
 	names := v.Names()
@@ -146,12 +144,8 @@ func hasDiskTrouble(n cluster.ViewNode) bool {
 // viewServers returns the part of a view that is about masters, volume servers and S3.
 func (t *term) viewServers(cat *catalog.Catalog, now time.Time) cluster.View {
 	v := cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(now)}
-	if t.opt.Masters != nil {
-		v.Masters, v.Term = t.opt.Masters()
-	}
-	if t.opt.S3 != nil {
-		v.S3 = t.opt.S3()
-	}
+	v.Masters, v.Term = t.opt.Masters()
+	v.S3 = t.opt.S3()
 	for _, m := range v.Masters {
 		if m.ID == t.opt.Self {
 			v.Leader.Address = m.Address
@@ -201,10 +195,7 @@ func (t *term) unreportedProblems(cat *catalog.Catalog, now time.Time) []cluster
 
 // clusterProblems reports on backups, S3, compaction, a recovery and upgrades.
 func (t *term) clusterProblems(troubled placement.View, adv *adviser) (out []cluster.ViewProblem) {
-	if t.opt.Backup != nil {
-		out = backupProblems(*adv.view.Backup)
-	}
-	out = slices.Concat(out, s3Problems(adv.view), soleRoleProblems(adv.view))
+	out = slices.Concat(backupProblems(*adv.view.Backup), s3Problems(adv.view), soleRoleProblems(adv.view))
 	if t.volatile.compactionOff() {
 		out = append(out, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}

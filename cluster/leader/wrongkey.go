@@ -14,10 +14,8 @@ type wrongKeyHosts map[string]cluster.NodeID
 // each member announces by gossip.
 func (t *term) findWrongKeyHosts(members []cluster.Node) wrongKeyHosts {
 	heardBy := wrongKeyHosts{}
-	if t.opt.WrongKeyHosts != nil {
-		for _, host := range t.opt.WrongKeyHosts() {
-			heardBy[host] = t.opt.Self
-		}
+	for _, host := range t.opt.WrongKeyHosts() {
+		heardBy[host] = t.opt.Self
 	}
 	for _, n := range members {
 		if n.Alive && n.Stranger != "" && heardBy[n.Stranger] == "" {

@@ -251,7 +251,17 @@ func (w *world) start(h *host, quiet time.Duration) {
 		return
 	}
 	r.leader = leader.New(leader.Options{Self: volume.NodeID(h.id), Log: r, Gossip: r, Probe: r.probe, ConfirmLeadership: r.group.Confirm, LastLedAt: r.group.LastLedAt, NotifyMasters: r.tell, Logger: log,
-		Placement: placement.Settings{VolumeLimit: 1 << 30, RepairAfter: 20 * time.Second, Grow: [4]int{2, 2, 2, 2}}})
+		Now:              time.Now,
+		Masters:          func() ([]cluster.ViewMaster, uint64) { return make([]cluster.ViewMaster, 3), 0 }, // a single one would delay its first keys
+		Foreign:          func() []volume.NodeID { return nil },
+		Remembered:       func(volume.NodeID) cluster.Node { return cluster.Node{} },
+		Successor:        func(volume.NodeID) volume.NodeID { return "" },
+		WhyBalancePaused: func() string { return "" },
+		Coding:           func() placement.CodeSettings { return placement.CodeSettings{} },
+		WrongKeyHosts:    func() []string { return nil },
+		Backup:           func() *cluster.ViewBackup { return &cluster.ViewBackup{} },
+		S3:               func() *cluster.ViewS3 { return nil },
+		Placement:        placement.Settings{VolumeLimit: 1 << 30, RepairAfter: 20 * time.Second, Grow: [4]int{2, 2, 2, 2}}})
 	r.master = master.New(master.Options{Log: r, Gossip: r, Leader: caller{r}, Decisions: r, Logger: log, Hold: 5 * time.Second})
 	w.mu.Lock()
 	h.run, h.off, h.starts = r, false, false
