@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -155,8 +154,7 @@ func (a *adopter) proposeAdopt(ctx context.Context, cmd *catalog.Adopt) error {
 	if placement.NeedsCopyID(cmd.Holder) {
 		cmd.Holder.Copy = volume.NewCopyID()
 	}
-	res, err := a.opt.Log.Propose(ctx, catalog.Command{Adopt: cmd})
-	if err := cmp.Or(err, res.Err); err != nil {
+	if err := decide(ctx, a.opt.Log, catalog.Command{Adopt: cmd}); err != nil {
 		return err
 	}
 	a.log.Info("adopting SeaweedFS's files", "volume", cmd.Volume, "collection", cmd.Spec.Collection, "primary", cmd.Holder.Node, "sources", len(cmd.Sources))

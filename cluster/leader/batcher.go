@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
@@ -16,12 +15,9 @@ import (
 // batcher gathers changes while the previous proposal is under way, so that a thousand
 // simultaneous requests of copies cost a few raft entries.
 type batcher struct {
-	ctx    context.Context // of the term
-	log    Log
-	wakeup chan struct{} // buffered, 1
-
-	mu     sync.Mutex
-	queued []queuedChange
+	ctx   context.Context // of the term
+	log   Log
+	queue *pace.Worklist[*queuedChange]
 }
 
 type queuedChange struct {
@@ -38,10 +34,7 @@ type changeResult struct {
 // proposeChange proposes one change, batched with others, and returns the new entry.
 func (b *batcher) proposeChange(ctx context.Context, ch catalog.Change) (*volume.Entry, error) {
 	done := make(chan changeResult, 1)
-	b.mu.Lock()
-	b.queued = append(b.queued, queuedChange{change: ch, cause: cluster.CausesFrom(ctx)[cluster.AnyVolume], done: done})
-	b.mu.Unlock()
-	pace.Wake(b.wakeup)
+	b.queue.Add(&queuedChange{change: ch, cause: cluster.CausesFrom(ctx)[cluster.AnyVolume], done: done})
 	select {
 	case c := <-done:
 		return c.entry, c.err
@@ -58,13 +51,9 @@ func (b *batcher) run() {
 		select {
 		case <-b.ctx.Done():
 			return
-		case <-b.wakeup:
+		case <-b.queue.Added():
 		}
-		b.mu.Lock()
-		queued := b.queued
-		b.queued = nil
-		b.mu.Unlock()
-		for batch := range slices.Chunk(queued, maxChangesPerCommand) {
+		for batch := range slices.Chunk(b.queue.Pop(), maxChangesPerCommand) {
 			b.proposeBatch(batch)
 		}
 	}
@@ -72,7 +61,7 @@ func (b *batcher) run() {
 
 // proposeBatch proposes the queued changes as one command, and sends each waiter its new entry
 // or its error.
-func (b *batcher) proposeBatch(queued []queuedChange) {
+func (b *batcher) proposeBatch(queued []*queuedChange) {
 	batch, causes := catalog.Batch{}, cluster.Causes{}
 	for _, q := range queued {
 		batch.Changes = append(batch.Changes, q.change)

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -28,10 +29,9 @@ const startupGrace = 3 * time.Second
 // growQueue are the requests for volumes that the round loop has not seen yet. Only
 // that loop makes volumes, so that two requests do not make twice as many.
 type growQueue struct {
-	wakeup chan struct{} // buffered, 1
+	*pace.Worklist[*queuedGrow]
 
 	mu        sync.Mutex
-	queued    []queuedGrow
 	deletions map[string]int // how often each collection was deleted in this term
 }
 
@@ -63,35 +63,14 @@ func (w *growQueue) collectionDeletedSince(g pendingGrow) bool {
 var errCollectionDeleted = errors.New("the collection was deleted meanwhile")
 
 type queuedGrow struct {
-	req  pendingGrow
-	done chan<- growResult // buffered, 1
+	req       pendingGrow
+	done      chan growResult // buffered, 1
+	withdrawn atomic.Bool     // it has no effect once the round loop has taken the request
 }
 
 type growResult struct {
 	ids []volume.ID
 	err error
-}
-
-func (w *growQueue) popAll() []queuedGrow {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	list := w.queued
-	w.queued = nil
-	return list
-}
-
-// withdraw removes a request, unless the round loop has taken it.
-func (w *growQueue) withdraw(done chan<- growResult) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.queued = slices.DeleteFunc(w.queued, func(o queuedGrow) bool { return o.done == done })
-}
-
-func (w *growQueue) push(req pendingGrow, done chan<- growResult) {
-	w.mu.Lock()
-	w.queued = append(w.queued, queuedGrow{req, done})
-	w.mu.Unlock()
-	pace.Wake(w.wakeup)
 }
 
 // grow has the round loop create the volumes of req, and waits until they are open. Without a
@@ -193,19 +172,17 @@ func (t *term) worthRetrying(err error, began time.Time) bool {
 // submitGrow queues a request for volumes, and waits for the ids of the volumes that serve it. The leader's planning
 // loop takes it from the queue: only that loop creates volumes, so that two requests do not create twice as many.
 func (t *term) submitGrow(ctx context.Context, req pendingGrow) ([]volume.ID, error) {
-	done := make(chan growResult, 1)
-	t.growQueue.push(req, done)
+	queued := &queuedGrow{req: req, done: make(chan growResult, 1)}
+	t.growQueue.Add(queued)
 	select {
-	case result := <-done:
+	case result := <-queued.done:
 		return result.ids, result.err
 	case <-t.ctx.Done(): // this leader's term has ended
 		return nil, &cluster.NotLeaderError{}
 	case <-ctx.Done():
 		// An explicit request for Count volumes ends with its caller. One without a Count comes from an upload that
 		// found no writable volume. It stays queued, because the next upload will need that volume too.
-		if req.Count > 0 {
-			t.growQueue.withdraw(done)
-		}
+		queued.withdrawn.Store(req.Count > 0)
 		return nil, fmt.Errorf("grow volumes: %w: %w", volume.ErrUnavailable, ctx.Err())
 	}
 }

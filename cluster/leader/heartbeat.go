@@ -36,7 +36,7 @@ func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, e
 	done := make(chan struct{})
 	defer close(done)
 	reports, broken := receiveReports(recv, done)
-	s := &heartbeatStream{t: t, send: send, dropSentAt: map[dropKey]time.Time{}, compactSentAt: map[volume.ID]time.Time{}}
+	s := &heartbeatStream{t: t, send: send, dropSentAt: sentDrops{}, compactSentAt: map[volume.ID]time.Time{}}
 	defer s.detach()
 	keepAlive, overdue := time.NewTimer(maxKeepAliveInterval), time.NewTimer(overdueAfter)
 	defer keepAlive.Stop()
@@ -111,7 +111,7 @@ type heartbeatStream struct {
 	sentAt          time.Time        // when the last orders were sent
 	keepAliveDue    bool             // a sign of life is due
 	straysCheckedAt time.Time        // when its strays were checked
-	dropSentAt      map[dropKey]time.Time
+	dropSentAt      sentDrops
 	compactSentAt   map[volume.ID]time.Time // when it was last sent the order to compact a volume
 }
 
@@ -120,6 +120,21 @@ type dropKey struct {
 	volume volume.ID
 	copy   volume.CopyID
 	epoch  volume.Epoch
+}
+
+// sentDrops has when a node last got each order to drop.
+type sentDrops map[dropKey]time.Time
+
+// takeDue returns the drops except those that the node got within dropRetryInterval, and notes them as sent.
+func (sentAt sentDrops) takeDue(drops []volume.Drop, now time.Time) (due []volume.Drop) {
+	for _, d := range drops {
+		key := dropKey{d.Volume, d.Copy, d.Epoch}
+		if last, ok := sentAt[key]; !ok || now.Sub(last) >= dropRetryInterval {
+			sentAt[key] = now
+			due = append(due, d)
+		}
+	}
+	return due
 }
 
 // handleReport records one report in the topology, and wakes the round loop if it has news. The first report names
@@ -175,7 +190,7 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 		o.Drop = s.dropOrders(cat, now)
 		s.straysCheckedAt, s.hasNewReport = now, false
 	}
-	o.Drop = append(o.Drop, s.t.leftOvers.ordersFor(s.node, now, s.dropSentAt)...)
+	o.Drop = append(o.Drop, s.dropSentAt.takeDue(s.t.leftOvers.ordersFor(s.node), now)...)
 	o.Compact = s.t.compactions.ordersFor(s.node, now, s.compactSentAt)
 	o.Yield = s.t.primaries.ordersFor(s.node)
 	o.Unmark = s.t.unmark.ordersFor(s.t.topo, s.node, now)
@@ -198,15 +213,9 @@ func hasNews(o *volume.Orders) bool {
 // dropOrders lists the orders to delete the copies on this stream's node that no entry names. An order is repeated only
 // after dropRetryInterval.
 func (s *heartbeatStream) dropOrders(cat *catalog.Catalog, now time.Time) []volume.Drop {
-	var out []volume.Drop
-	for _, d := range placement.PlanDrops(s.t.topo.Strays(cat, s.node), cat.Volume) {
-		key := dropKey{d.Volume, d.Copy, d.Epoch}
-		if last, ok := s.dropSentAt[key]; ok && now.Sub(last) < dropRetryInterval {
-			continue
-		}
-		s.dropSentAt[key] = now
+	out := s.dropSentAt.takeDue(placement.PlanDrops(s.t.topo.Strays(cat, s.node), cat.Volume), now)
+	for _, d := range out {
 		s.t.log.Info("drop ordered", "peer", s.node, "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "deleted", d.Deleted, "forgotten", d.Forgotten)
-		out = append(out, d)
 	}
 	maps.DeleteFunc(s.dropSentAt, func(_ dropKey, last time.Time) bool { return now.Sub(last) >= 2*dropRetryInterval })
 	return out

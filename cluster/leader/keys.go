@@ -65,8 +65,7 @@ func (k *keyBlocks) hasGrantedLocked() bool { return k.first != 0 }
 
 // jump raises the ceiling far above key. Masters then discard the blocks that they have.
 func (k *keyBlocks) jump(ctx context.Context, key volume.Key) error {
-	res, err := k.log.Propose(ctx, catalog.Command{Keys: &catalog.Keys{Count: 1, Above: key}})
-	if err := cmp.Or(err, res.Err); err != nil {
+	if err := decide(ctx, k.log, catalog.Command{Keys: &catalog.Keys{Count: 1, Above: key}}); err != nil {
 		return err
 	}
 	k.noteJump()

@@ -3,7 +3,6 @@ package leader
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"weedd/cluster"
 	"weedd/cluster/placement"
@@ -13,7 +12,7 @@ import (
 // leftOverDrops are SeaweedFS's files that may be set aside, by node.
 type leftOverDrops struct {
 	mu    sync.Mutex
-	drops map[volume.NodeID][]volume.Drop
+	drops map[volume.NodeID][]volume.Drop // its lists never change
 }
 
 // update replaces the orders to drop left-over copies by those that v calls for.
@@ -29,19 +28,10 @@ func (l *leftOverDrops) update(v placement.View, settings placement.Settings) {
 	l.drops = drops
 }
 
-// ordersFor returns the drops for a node, except those that it got a moment ago. It notes in sentAt when each
-// was sent.
-func (l *leftOverDrops) ordersFor(node volume.NodeID, now time.Time, sentAt map[dropKey]time.Time) []volume.Drop {
+func (l *leftOverDrops) ordersFor(node volume.NodeID) []volume.Drop {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(l.drops[node]), func(d volume.Drop) bool {
-		key := dropKey{d.Volume, d.Copy, d.Epoch}
-		if last, ok := sentAt[key]; ok && now.Sub(last) < dropRetryInterval {
-			return true
-		}
-		sentAt[key] = now
-		return false
-	})
+	return l.drops[node]
 }
 
 func viewLeftOvers(v placement.View, settings placement.Settings) (out []cluster.ViewLeftOver) {

@@ -165,8 +165,7 @@ func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcom
 		return cluster.Outcome{}, err
 	}
 	cmd := catalog.Drain{Node: node.ID, Dir: d.Dir, Undo: d.Undo}
-	res, err := t.opt.Log.Propose(ctx, catalog.Command{Drain: &cmd})
-	if err := cmp.Or(err, res.Err); err != nil {
+	if err := decide(ctx, t.opt.Log, catalog.Command{Drain: &cmd}); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("drain: %w", err)
 	}
 	t.log.Info("drain", "peer", node.ID, "dir", d.Dir, "undo", d.Undo)

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -98,8 +97,7 @@ func (t *term) proposeReplication(ctx context.Context, cmd catalog.Replicate) (*
 		return nil, ctx.Err()
 	}
 	defer func() { <-t.growLock }()
-	res, err := t.opt.Log.Propose(ctx, catalog.Command{Replicate: &cmd})
-	if err := cmp.Or(err, res.Err); err != nil {
+	if err := decide(ctx, t.opt.Log, catalog.Command{Replicate: &cmd}); err != nil {
 		return nil, err
 	}
 	t.log.Info("operator changed the replication", "collection", cmd.Collection, "volumes", cmd.Volumes, "replication", cmd.Placement, "undo", cmd.Undo)

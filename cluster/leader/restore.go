@@ -35,8 +35,7 @@ func (t *term) handlePrepareRestore(ctx context.Context, p cluster.PrepareRestor
 		if _, res := cat.Apply(catalog.Command{PrepareRestore: &cmd}); res.Err != nil {
 			return res.Err
 		}
-		res, err := t.opt.Log.Propose(ctx, catalog.Command{PrepareRestore: &cmd})
-		if err := cmp.Or(err, res.Err); err != nil {
+		if err := decide(ctx, t.opt.Log, catalog.Command{PrepareRestore: &cmd}); err != nil {
 			return fmt.Errorf("prepare the restore: %w", err)
 		}
 		// If the lowest valid key is now past the old ceiling, all blocks of keys granted so far are void. t.keys

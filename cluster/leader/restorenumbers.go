@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -46,8 +45,7 @@ func (t *term) freeNumbers(ctx context.Context, r cluster.Restore) (yielding map
 			yielding[e.Volume] = true
 		case t.isStillReadOnly(e): // checked again, so that no file can have come since it was found vacant
 			t.log.Info("deleting a vacant volume, because a restore needs its number", "volume", e.Volume)
-			res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &catalog.Delete{Volumes: []volume.ID{e.Volume}}})
-			if err := cmp.Or(err, res.Err); err != nil {
+			if err := decide(ctx, t.opt.Log, catalog.Command{Delete: &catalog.Delete{Volumes: []volume.ID{e.Volume}}}); err != nil {
 				return nil, fmt.Errorf("delete volume %d: %w", e.Volume, err)
 			}
 			t.propagateDecisions(ctx) // a node that is not told would set its copy aside

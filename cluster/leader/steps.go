@@ -2,6 +2,7 @@ package leader
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -62,8 +63,7 @@ func (t *term) proposeDeletion(d catalog.Delete, why string) error {
 		level = slog.LevelWarn
 	}
 	t.log.Log(t.ctx, level, "deleting volumes", "volumes", d.Volumes, "reason", why)
-	res, err := t.opt.Log.Propose(cluster.WithReason(t.ctx, why), catalog.Command{Delete: &d})
-	return cmp.Or(err, res.Err)
+	return decide(cluster.WithReason(t.ctx, why), t.opt.Log, catalog.Command{Delete: &d})
 }
 
 // maxLoggedSteps is up to how many steps of one command get a line each in the ordinary log.
@@ -117,4 +117,10 @@ func commandVersion(steps []placement.Step) uint8 {
 		batch.Changes = append(batch.Changes, *s.Change)
 	}
 	return catalog.Command{Change: &batch}.Version()
+}
+
+// decide proposes cmd. It fails if the proposal does, or the catalog refuses the command.
+func decide(ctx context.Context, log Log, cmd catalog.Command) error {
+	res, err := log.Propose(ctx, cmd)
+	return cmp.Or(err, res.Err)
 }

@@ -191,8 +191,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	if op.DryRun || out.Nothing() || len(out.Waits) > 0 {
 		return cluster.Outcome{TakeOver: out}, nil
 	}
-	res, err := t.opt.Log.Propose(ctx, cmd)
-	if err := cmp.Or(err, res.Err); err != nil {
+	if err := decide(ctx, t.opt.Log, cmd); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("take over: %w", err)
 	}
 	t.log.Warn("volumes taken over at an operator's request", "volumes", out.Volumes, "short", out.Short, "left", len(plan.Left), "clusters", leftBehind.clusters, "without", op.Without)

@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -80,8 +81,8 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		opt: opt, ctx: ctx, log: opt.Logger, began: now,
 		topo:        topology.New(topology.Settings{Warmup: opt.Warmup, Successor: opt.Successor}, now),
 		ready:       make(chan struct{}),
-		batcher:     batcher{ctx: ctx, log: opt.Log, wakeup: make(chan struct{}, 1)},
-		growQueue:   growQueue{wakeup: make(chan struct{}, 1), deletions: map[string]int{}},
+		batcher:     batcher{ctx: ctx, log: opt.Log, queue: pace.NewWorklist[*queuedChange]()},
+		growQueue:   growQueue{Worklist: pace.NewWorklist[*queuedGrow](), deletions: map[string]int{}},
 		rebuilds:    rebuildPacer{log: opt.Log, backoffs: map[volume.ID]backoff{}},
 		absences:    absences{lastAliveAt: map[volume.NodeID]time.Time{}},
 		unmark:      unmarkRequests{sentAt: map[volume.ID]map[volume.NodeID]time.Time{}},
@@ -179,7 +180,7 @@ func (t *term) awaitRound(due time.Time, catalogChanged, gossipChanged, observed
 		case <-catalogChanged:
 		case <-gossipChanged:
 		case <-observed:
-		case <-t.growQueue.wakeup:
+		case <-t.growQueue.Added():
 		}
 		t.cadence.changedAt = time.Now()
 		timer.Reset(t.cadence.roundDelay())
@@ -213,7 +214,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 		cat, _ = t.opt.Log.Catalog()
 		view = t.agenda.View(cat, now)
 	}
-	queued := t.growQueue.popAll()
+	queued := slices.DeleteFunc(t.growQueue.Pop(), func(q *queuedGrow) bool { return q.withdrawn.Load() })
 	if len(steps) > 0 {
 		t.noteAbandonedVolumes(steps, cat, now)
 		t.conversions.noteOutcomes(steps, now)
