@@ -73,9 +73,15 @@ type growResult struct {
 	err error
 }
 
-// grow has the round loop create the volumes of req, and waits until they are open. Without a
-// Count it returns once one suitable volume is open.
-func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
+// Grow creates volumes and returns once they are open. If req names a Count, it begins only if
+// that many fit, and stops when a holder fails or ctx ends. Otherwise it waits for one, which
+// may have been there already, and returns none if the collection is deleted meanwhile. Errors are
+// volume.ErrUnsatisfiable and volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
+func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
+	t, err := l.readyTerm(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if req.Count > 0 {
 		return t.growCount(ctx, req)
 	}

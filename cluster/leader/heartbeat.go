@@ -30,9 +30,17 @@ const (
 	dropRetryInterval = 10 * time.Second
 )
 
-// serveHeartbeat receives the reports of one volume server, and sends it orders whenever the
-// catalog changes or a sign of life is due. It returns when the stream, ctx or the term ends.
-func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
+// ServeHeartbeat receives the reports of one volume server, and sends it orders whenever the catalog changes or a
+// sign of life is due. It returns when the stream, ctx or the term ends, or the node opens a newer stream.
+//
+// The first report must be full. Reports must come at least once a second, if need be empty ones. recv is called on
+// a goroutine that outlives ServeHeartbeat, so it must fail once ServeHeartbeat has returned. send is called by one
+// goroutine at a time. Empty orders are signs of life.
+func (l *Leader) ServeHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
+	t, err := l.readyTerm(ctx)
+	if err != nil {
+		return err
+	}
 	done := make(chan struct{})
 	defer close(done)
 	reports, broken := receiveReports(recv, done)

@@ -16,7 +16,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -113,10 +113,8 @@ type Options struct {
 
 // Leader does the leader's work while Run runs.
 type Leader struct {
-	opt Options
-
-	mu   sync.Mutex
-	term *term // nil while not leading
+	opt  Options
+	term atomic.Pointer[term] // nil while not leading; it may not be ready yet, see readyTerm
 }
 
 // New makes a Leader that does not lead yet.
@@ -129,28 +127,15 @@ func New(opt Options) *Leader {
 // Run leads until ctx ends. Nothing of the term goes on after it has returned.
 func (l *Leader) Run(ctx context.Context) {
 	t := newTerm(ctx, &l.opt)
-	l.setTerm(t)
-	defer l.setTerm(nil)
+	l.term.Store(t)
+	defer l.term.Store(nil)
 	t.run()
-}
-
-func (l *Leader) setTerm(t *term) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.term = t
-}
-
-// currentTerm returns the term, which may not be ready yet. It is nil while this master does not lead.
-func (l *Leader) currentTerm() *term {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.term
 }
 
 // readyTerm returns the state of this node's present term as the leader. A new leader may lack its predecessor's last
 // decisions, so it first waits until those are applied.
 func (l *Leader) readyTerm(ctx context.Context) (*term, error) {
-	t := l.currentTerm()
+	t := l.term.Load()
 	if t == nil {
 		return nil, &cluster.NotLeaderError{}
 	}
@@ -164,18 +149,6 @@ func (l *Leader) readyTerm(ctx context.Context) (*term, error) {
 	}
 }
 
-// HandleRequest handles the request of a copy. It returns the entry in effect now, also with an error:
-// volume.ErrStale if the request was planned on another entry, and volume.ErrUnavailable if
-// it cannot be granted at the moment. The entry is zero if this node does not lead or there
-// is no such volume (volume.ErrNoVolume).
-func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.Entry, error) {
-	t, err := l.readyTerm(ctx)
-	if err != nil {
-		return volume.Entry{}, err
-	}
-	return t.handleRequest(ctx, req)
-}
-
 // ReserveKeys reserves a block of count keys (rule R1).
 func (l *Leader) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error) {
 	t, err := l.readyTerm(ctx)
@@ -186,18 +159,6 @@ func (l *Leader) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, 
 		return catalog.Block{}, err
 	}
 	return t.keys.grant(ctx, count)
-}
-
-// Grow creates volumes and returns once they are open. If req names a Count, it begins only if
-// that many fit, and stops when a holder fails or ctx ends. Otherwise it waits for one, which
-// may have been there already, and returns none if the collection is deleted meanwhile. Errors are
-// volume.ErrUnsatisfiable and volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
-func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
-	t, err := l.readyTerm(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return t.grow(ctx, req)
 }
 
 // Decided returns the number of the last command applied here, and how long ago this master certainly led. A
@@ -234,33 +195,14 @@ func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []stri
 	return away, nil
 }
 
-// ServeHeartbeat serves one volume server's heartbeat stream until it breaks, ctx or the term ends,
-// or the node opens a newer one. The first report must be full. Reports must come at least
-// once a second, if need be empty ones. recv is called on a goroutine that outlives ServeHeartbeat,
-// so it must fail once ServeHeartbeat has returned. send is called by one goroutine at a time. Empty
-// orders are signs of life.
-func (l *Leader) ServeHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
-	t, err := l.readyTerm(ctx)
-	if err != nil {
-		return err
-	}
-	return t.serveHeartbeat(ctx, recv, send)
-}
-
-// View returns what the leader knows about the cluster.
-func (l *Leader) View() (cluster.View, error) { return l.viewWith((*term).view) }
-
 // Nodes returns the part of View about volume servers.
 func (l *Leader) Nodes() ([]cluster.ViewNode, error) {
 	v, err := l.viewWith(func(t *term) cluster.View { return cluster.View{Nodes: t.topo.Nodes(time.Now())} })
 	return v.Nodes, err
 }
 
-// Outline is View without volumes, work and problems.
-func (l *Leader) Outline() (cluster.View, error) { return l.viewWith((*term).outline) }
-
 func (l *Leader) viewWith(view func(*term) cluster.View) (cluster.View, error) {
-	t := l.currentTerm()
+	t := l.term.Load()
 	if t == nil {
 		return cluster.View{}, &cluster.NotLeaderError{}
 	}

@@ -22,7 +22,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 		return out, fmt.Errorf("%w: merge: name at least one volume", volume.ErrBadRequest)
 	}
 	cat, _ := t.opt.Log.Catalog()
-	var keep namedNode
+	var keep cluster.ViewNode
 	if m.Keep != "" {
 		const undoesDrain = false
 		if keep, err = t.findNode(m.Keep, undoesDrain, cat); err != nil {

@@ -48,7 +48,7 @@ func (m *metrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	t := m.leader.currentTerm()
+	t := m.leader.term.Load()
 	if t == nil {
 		return
 	}

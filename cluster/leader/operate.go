@@ -33,8 +33,7 @@ func (l *Leader) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
-	out, err := t.operateAndPropagate(ctx, op)
-	return t.withNodeNames(out, err)
+	return t.withNodeNames(t.operateAndPropagate(ctx, op))
 }
 
 // withNodeNames replaces node ids in the texts of an outcome or error with the names that people
@@ -161,7 +160,7 @@ func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcom
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
-	if err := node.checkDir(d, cat); err != nil {
+	if err := checkDrainDir(node, d, cat); err != nil {
 		return cluster.Outcome{}, err
 	}
 	cmd := catalog.Drain{Node: node.ID, Dir: d.Dir, Undo: d.Undo}
@@ -177,13 +176,10 @@ func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcom
 	return cluster.Outcome{Drain: &progress[0]}, nil
 }
 
-// namedNode is a volume server that an operator named.
-type namedNode struct{ cluster.ViewNode }
-
-// checkDir refuses a drain of a directory that the node does not have. Without this check, a mistyped drain
+// checkDrainDir refuses a drain of a directory that the node does not have. Without this check, a mistyped drain
 // would look finished at once, and a mistyped undo would leave the drain running. An existing drain may be
 // undone even if its directory is gone.
-func (n namedNode) checkDir(d cluster.Drain, cat *catalog.Catalog) error {
+func checkDrainDir(n cluster.ViewNode, d cluster.Drain, cat *catalog.Catalog) error {
 	if d.Dir == "" || d.Undo && slices.Contains(cat.Drains(), catalog.Drain{Node: n.ID, Dir: d.Dir}) {
 		return nil
 	}
@@ -200,19 +196,19 @@ func (n namedNode) checkDir(d cluster.Drain, cat *catalog.Catalog) error {
 // findNode finds the one volume server that an operator means by name. An id fits best, then a server's name or URL,
 // and last its public URL or its host. No match, or several equally good ones, are ErrNotFound. undo is set when a
 // drain is to be undone: the id of a drained node is then accepted even if that node is no longer known.
-func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (namedNode, error) {
-	var byNameOrURL, byPublicURLOrHost []namedNode
+func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (cluster.ViewNode, error) {
+	var byNameOrURL, byPublicURLOrHost []cluster.ViewNode
 	nodes := t.topo.Nodes(time.Now())
 	for _, n := range nodes {
 		host, _, _ := net.SplitHostPort(n.URL)
 		switch {
 		case name == "":
 		case string(n.ID) == name:
-			return namedNode{n}, nil
+			return n, nil
 		case n.URL == name || n.Name == name:
-			byNameOrURL = append(byNameOrURL, namedNode{n})
+			byNameOrURL = append(byNameOrURL, n)
 		case n.PublicURL == name || host == name:
-			byPublicURLOrHost = append(byPublicURLOrHost, namedNode{n})
+			byPublicURLOrHost = append(byPublicURLOrHost, n)
 		}
 	}
 	matches := byPublicURLOrHost
@@ -223,23 +219,23 @@ func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (namedNode
 		return matches[0], nil
 	}
 	if undo && slices.ContainsFunc(cat.Drains(), func(d catalog.Drain) bool { return string(d.Node) == name }) {
-		return namedNode{cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(name)}}}, nil
+		return cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(name)}}, nil
 	}
 	known := slices.Sorted(maps.Values(cluster.View{Nodes: nodes}.Names()))
 	what := "no volume server"
 	if len(matches) > 1 {
 		what = "more than one volume server"
 	}
-	return namedNode{}, fmt.Errorf("%w: %s is named %q; known servers: %s", volume.ErrNotFound, what, name, strings.Join(known, ", "))
+	return cluster.ViewNode{}, fmt.Errorf("%w: %s is named %q; known servers: %s", volume.ErrNotFound, what, name, strings.Join(known, ", "))
 }
 
 // presentOwner narrows the nodes that have had one name or address to the one that has it now: the only one that
 // is alive, or else the only one that was not replaced. If there is no such node, it returns them all.
-func presentOwner(nodes []namedNode) []namedNode {
-	if alive := slices.DeleteFunc(slices.Clone(nodes), func(n namedNode) bool { return !n.Alive }); len(alive) == 1 {
+func presentOwner(nodes []cluster.ViewNode) []cluster.ViewNode {
+	if alive := slices.DeleteFunc(slices.Clone(nodes), func(n cluster.ViewNode) bool { return !n.Alive }); len(alive) == 1 {
 		return alive
 	}
-	if last := slices.DeleteFunc(slices.Clone(nodes), func(n namedNode) bool { return n.ReplacedBy != "" }); len(last) == 1 {
+	if last := slices.DeleteFunc(slices.Clone(nodes), func(n cluster.ViewNode) bool { return n.ReplacedBy != "" }); len(last) == 1 {
 		return last
 	}
 	return nodes

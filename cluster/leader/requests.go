@@ -11,11 +11,17 @@ import (
 	"weedd/volume"
 )
 
-// handleRequest grants or refuses a request of a copy to change its volume's entry, such as the primary or the
-// copies in sync. It returns the entry in effect afterwards, also beside the error of a refusal, so that the copy
-// learns what holds. The entry is zero if the volume is gone, or a proposal fails because the term is over. If
-// another change of the volume is committed first, the request is judged again by the new entry.
-func (t *term) handleRequest(ctx context.Context, req volume.Request) (volume.Entry, error) {
+// HandleRequest grants or refuses a request of a copy to change its volume's entry, such as the primary or the
+// copies in sync. If another change of the volume is committed first, the request is judged again by the new entry.
+//
+// It returns the entry in effect afterwards, also beside the error of a refusal, so that the copy learns what holds:
+// volume.ErrStale if the request was planned on another entry, and volume.ErrUnavailable if it cannot be granted at
+// the moment. The entry is zero if this node does not lead, or there is no such volume (volume.ErrNoVolume).
+func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.Entry, error) {
+	t, err := l.readyTerm(ctx)
+	if err != nil {
+		return volume.Entry{}, err
+	}
 	t.topo.NoteMessage(req.From.Node, time.Now())
 	if req.Kind == volume.RequestRemove && !t.prober.canReach(ctx, req.From.Node) {
 		// The requester could become the only copy in sync, and never hear of that decision.

@@ -28,28 +28,30 @@ func (l *Leader) Findings() (cluster.View, error) { return l.viewWith((*term).fi
 // Observed returns a channel that is closed when a volume server next reports something new, or is
 // found to be down. It is nil while this master does not lead.
 func (l *Leader) Observed() <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.term == nil {
+	t := l.term.Load()
+	if t == nil {
 		return nil
 	}
-	return l.term.observed.Wait()
+	return t.observed.Wait()
 }
 
-// outline is the part of view that does not grow with the number of the cluster's volumes.
+// Outline is View without volumes, work and problems.
+func (l *Leader) Outline() (cluster.View, error) { return l.viewWith((*term).outline) }
+
+// outline is the part of View that does not grow with the number of the cluster's volumes.
 func (t *term) outline() cluster.View {
 	cat, _ := t.opt.Log.Catalog()
 	return cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(time.Now()), Foreign: viewForeign(t.adopter.foreignVolumes(cat))}
 }
 
-// view renders all that the leader knows, for GET /cluster/view.
-func (t *term) view() cluster.View {
-	v := t.summary(cluster.ViewQuery{Limit: cluster.NoLimit})
+// View returns all that the leader knows about the cluster.
+func (l *Leader) View() (cluster.View, error) {
+	v, err := l.Summary(cluster.ViewQuery{Limit: cluster.NoLimit})
 	v.Summary = nil
 	if len(v.Volumes) == 0 {
 		v.Volumes = nil
 	}
-	return v
+	return v, err
 }
 
 func (t *term) summary(q cluster.ViewQuery) cluster.View {
