@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,11 +24,7 @@ type growResponse struct {
 }
 
 // handleGrow serves /vol/grow: it creates count volumes, and returns when they are open.
-func (a *API) handleGrow(w http.ResponseWriter, r *http.Request) error {
-	q, err := parseParams(w, r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleGrow(w http.ResponseWriter, r *http.Request, q url.Values) error {
 	count, err := strconv.Atoi(q.Get("count"))
 	if err != nil || count < 0 {
 		return fmt.Errorf("%w: can not parse parameter count %s", volume.ErrBadSpec, shorten(q.Get("count")))
@@ -48,18 +45,14 @@ func (a *API) handleGrow(w http.ResponseWriter, r *http.Request) error {
 			out.Volumes = append(out.Volumes, e.Volume)
 		}
 	}
-	web.WriteJSON(w, r, http.StatusOK, out)
-	return nil
+	return writeOK(w, r, out)
 }
 
 // handleVacuum has volumes compacted, and answers like /dir/status when that is done.
-func (a *API) handleVacuum(w http.ResponseWriter, r *http.Request) error {
-	q, err := parseParams(w, r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleVacuum(w http.ResponseWriter, r *http.Request, q url.Values) error {
 	share := a.opts.GarbageThreshold
 	if s := q.Get("garbageThreshold"); s != "" {
+		var err error
 		share, err = strconv.ParseFloat(s, 64)
 		if err != nil || math.IsNaN(share) {
 			return fmt.Errorf("%w: garbageThreshold %s is not a valid float number", volume.ErrBadSpec, shorten(s))
@@ -72,11 +65,7 @@ func (a *API) handleVacuum(w http.ResponseWriter, r *http.Request) error {
 }
 
 // handleDeleteCollection serves /col/delete. A collection that does not exist is a bad request.
-func (a *API) handleDeleteCollection(w http.ResponseWriter, r *http.Request) error {
-	q, err := parseParams(w, r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleDeleteCollection(w http.ResponseWriter, r *http.Request, q url.Values) error {
 	if err := a.opts.Access.CheckAdmin(r); err != nil {
 		return err
 	}
@@ -115,11 +104,7 @@ type collectionInfo struct {
 
 // handleCollectionInfo serves /collection/info: the totals of a collection, or with "detail" those of each
 // kind of volume in it.
-func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request) error {
-	q, err := parseParams(w, r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request, q url.Values) error {
 	name := q.Get("collection")
 	if name == "" {
 		return fmt.Errorf("%w: collection is required", volume.ErrBadRequest)
@@ -133,23 +118,19 @@ func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request) error
 		return collectionInfo{Collection: name, FileCount: sum.Files, TotalSize: int64(sum.Copies) * a.opts.VolumeLimit, UsedSize: sum.Disk, Version: a.version, VolumeCount: sum.Volumes}
 	}
 	groups := summary.ByCollection(v.Summary.Groups)[name]
-	all := describe(groups)
+	if len(groups) == 0 {
+		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, shorten(name))
+	}
+	if !web.IsYes(q.Get("detail")) {
+		return writeOK(w, r, describe(groups))
+	}
 	var kinds []collectionInfo
 	for _, same := range groupBySpec(groups) {
-		kinds = append(kinds, describe(same))
+		kind := describe(same)
+		kind.VolumeCount = 0
+		kinds = append(kinds, kind)
 	}
-	switch {
-	case len(kinds) == 0:
-		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, shorten(name))
-	case web.IsYes(q.Get("detail")):
-		for i := range kinds {
-			kinds[i].VolumeCount = 0
-		}
-		web.WriteJSON(w, r, http.StatusOK, kinds)
-	default:
-		web.WriteJSON(w, r, http.StatusOK, all)
-	}
-	return nil
+	return writeOK(w, r, kinds)
 }
 
 // groupBySpec joins the foreign groups with the adopted ones of the same Spec. It keeps their order.
@@ -223,12 +204,11 @@ func (a *API) handleDirStatus(w http.ResponseWriter, r *http.Request) error {
 		rk.DataNodes = append(rk.DataNodes, dn)
 	}
 	t.Layouts = layouts(v)
-	web.WriteJSON(w, r, http.StatusOK, struct {
+	return writeOK(w, r, struct {
 		Topology   topology
 		TopologyId string //nolint:stylecheck // the name is part of the API
 		Version    string
 	}{t, v.ClusterID, a.version})
-	return nil
 }
 
 func volumesByNode(v cluster.View) map[volume.NodeID][]volume.ID {

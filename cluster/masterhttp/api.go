@@ -169,6 +169,12 @@ func (a *API) Collectors() []prometheus.Collector { return a.frame.Metrics.Colle
 
 type handler func(w http.ResponseWriter, r *http.Request) error
 
+// writeOK ends a handler with v as JSON.
+func writeOK(w http.ResponseWriter, r *http.Request, v any) error {
+	web.WriteJSON(w, r, http.StatusOK, v)
+	return nil
+}
+
 // route builds the two routers. httprouter does not allow a fixed word and a parameter at the same
 // place. So the paths of files, which begin with a digit, have a router of their own.
 func (a *API) route() {
@@ -187,7 +193,7 @@ func (a *API) route() {
 	a.handle("/cluster/operation", withRequester(a.handleOperation), []string{"POST"})
 	a.handle("/cluster/self", withCheck(a.opts.Access.CheckAdmin, a.handleSelf), read)
 	a.fixed.POST("/cluster/nodes/:node/volumes/:volume/:call", a.handleBulk)
-	a.handle("/cluster/files", withCheck(a.opts.Access.CheckAdmin, a.handleListing), []string{"GET", "POST"})
+	a.handle("/cluster/files", withCheck(a.opts.Access.CheckAdmin, withParams(a.handleListing)), []string{"GET", "POST"})
 	a.handle("/cluster/thumbnail", withCheck(a.opts.Access.CheckAdmin, a.handleThumbnail), []string{"GET", "POST"})
 	a.handle("/cluster/collection", withCheck(a.opts.Access.CheckAdmin, withRequester(a.handleRemoveCollection)), []string{"DELETE"})
 	for _, route := range a.opts.S3 {
@@ -215,14 +221,14 @@ func (a *API) route() {
 func (a *API) routeFiles() {
 	any := []string{"GET", "HEAD", "POST", "PUT"}
 	read := []string{"GET", "HEAD"}
-	a.handle("/dir/assign", a.requireAllowed(a.requireOrigin(a.handleAssign)), any)
-	a.handle("/dir/lookup", a.requireAllowed(a.handleLookup), any)
+	a.handle("/dir/assign", a.requireAllowed(a.requireOrigin(withParams(a.handleAssign))), any)
+	a.handle("/dir/lookup", a.requireAllowed(withParams(a.handleLookup)), any)
 	a.handle("/dir/status", a.requireAllowed(a.handleDirStatus), read)
-	a.handle("/vol/grow", a.requireAllowed(a.requireMaintainer(withRequester(a.handleGrow))), []string{"GET", "POST", "PUT"})
-	a.handle("/vol/vacuum", a.requireAllowed(a.requireMaintainer(withRequester(a.handleVacuum))), []string{"GET", "POST", "PUT"})
+	a.handle("/vol/grow", a.requireAllowed(a.requireMaintainer(withRequester(withParams(a.handleGrow)))), []string{"GET", "POST", "PUT"})
+	a.handle("/vol/vacuum", a.requireAllowed(a.requireMaintainer(withRequester(withParams(a.handleVacuum)))), []string{"GET", "POST", "PUT"})
 	a.handle("/vol/status", a.requireAllowed(a.handleVolStatus), read)
-	a.handle("/col/delete", a.requireAllowed(withRequester(a.handleDeleteCollection)), []string{"GET", "POST", "PUT", "DELETE"})
-	a.handle("/collection/info", a.requireAllowed(a.handleCollectionInfo), read)
+	a.handle("/col/delete", a.requireAllowed(withRequester(withParams(a.handleDeleteCollection))), []string{"GET", "POST", "PUT", "DELETE"})
+	a.handle("/collection/info", a.requireAllowed(withParams(a.handleCollectionInfo)), read)
 	a.handle("/submit", a.requireAllowed(a.requireOrigin(a.handleSubmit)), []string{"GET", "HEAD", "POST", "PUT", "DELETE"})
 	for _, m := range []string{"GET", "HEAD", "POST", "PUT", "DELETE"} {
 		a.files.Handle(m, "/:fid", a.wrap(web.Lookup, a.requireMonitor(a.handleRedirect)))
@@ -334,6 +340,17 @@ func (a *API) handleNoRoute(w http.ResponseWriter, r *http.Request) error {
 
 // maxForm is the most bytes of a body that are read for its parameters.
 const maxForm = 64 << 10
+
+// withParams makes a handler of h, which gets the parameters of the request.
+func withParams(h func(w http.ResponseWriter, r *http.Request, params url.Values) error) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		params, err := parseParams(w, r)
+		if err != nil {
+			return err
+		}
+		return h(w, r, params)
+	}
+}
 
 // parseParams returns the parameters of a request, from its query and from a form.
 func parseParams(w http.ResponseWriter, r *http.Request) (url.Values, error) {

@@ -25,18 +25,13 @@ type assignResponse struct {
 
 // handleAssign serves /dir/assign: it returns a file id, the server to upload it to, and a token if writes
 // need one.
-func (a *API) handleAssign(w http.ResponseWriter, r *http.Request) error {
-	q, err := parseParams(w, r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleAssign(w http.ResponseWriter, r *http.Request, q url.Values) error {
 	req, err := a.parsePlacementParams(q)
 	if err != nil {
 		return err
 	}
 	if r.Method == http.MethodHead { // a HEAD response has no body, so it must not use up an id
-		web.WriteJSON(w, r, http.StatusOK, assignResponse{})
-		return nil
+		return writeOK(w, r, assignResponse{})
 	}
 	if err := a.hold(); err != nil {
 		return err
@@ -48,8 +43,7 @@ func (a *API) handleAssign(w http.ResponseWriter, r *http.Request) error {
 	}
 	fid := as.ID.String()
 	putToken(w, a.opts.Access.AssignedToken(fid, as.Count))
-	web.WriteJSON(w, r, http.StatusOK, assignResponse{fid, as.Node.URL, as.Node.PublicURL, as.Count})
-	return nil
+	return writeOK(w, r, assignResponse{fid, as.Node.URL, as.Node.PublicURL, as.Count})
 }
 
 func putToken(w http.ResponseWriter, token string) {
@@ -108,11 +102,7 @@ type lookupResponse struct {
 
 // handleLookup serves /dir/lookup: the servers that have a volume. If the request names a file, the response
 // also has a token for it.
-func (a *API) handleLookup(w http.ResponseWriter, r *http.Request) error {
-	q, err := parseParams(w, r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleLookup(w http.ResponseWriter, r *http.Request, q url.Values) error {
 	asked, fid := q.Get("volumeId"), q.Get("fileId")
 	isFile := strings.Contains(fid, ",")
 	if isFile {
@@ -134,8 +124,7 @@ func (a *API) handleLookup(w http.ResponseWriter, r *http.Request) error {
 	for _, n := range nodes {
 		out.Locations = append(out.Locations, location{n.URL, n.PublicURL, n.DataCenter})
 	}
-	web.WriteJSON(w, r, http.StatusOK, out)
-	return nil
+	return writeOK(w, r, out)
 }
 
 // lookupVolume returns the nodes of the volume whose number is text. A text that is no number counts as a

@@ -25,9 +25,8 @@ func (a *API) handleBulk(w http.ResponseWriter, r *http.Request, p httprouter.Pa
 // it has learned with that, and finds the master on a node.
 func (a *API) handleSelf(w http.ResponseWriter, r *http.Request) error {
 	self := a.opts.Self()
-	web.WriteJSON(w, r, http.StatusOK, struct {
+	return writeOK(w, r, struct {
 		Node    cluster.NodeID `json:"node"`
 		Cluster string         `json:"cluster"`
 	}{self.ID, self.ClusterID})
-	return nil
 }

@@ -9,7 +9,6 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/web"
 )
 
 // defaultEvents is the number of events in a response if the request sets no limit.
@@ -25,10 +24,9 @@ func (a *API) handleEvents(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Events != nil {
 		list = append(list, a.opts.Events(q)...)
 	}
-	web.WriteJSON(w, r, http.StatusOK, struct {
+	return writeOK(w, r, struct {
 		Events []cluster.Event `json:"events"`
 	}{list})
-	return nil
 }
 
 // withRequester wraps handlers that change the cluster, so that the events show who asked for the change.

@@ -36,11 +36,7 @@ func (c listedCluster) Inventory(ctx context.Context, q cluster.InventoryQuery) 
 
 // handleListing sends a page of the files of a collection. The route also accepts POST for the status page:
 // over plain HTTP, a browser says which page is calling only with POST.
-func (a *API) handleListing(w http.ResponseWriter, r *http.Request) error {
-	params, err := parseParams(w, r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleListing(w http.ResponseWriter, r *http.Request, params url.Values) error {
 	q, err := parseListingQuery(params)
 	if err != nil {
 		return err
@@ -49,8 +45,7 @@ func (a *API) handleListing(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	web.WriteJSON(w, r, http.StatusOK, page)
-	return nil
+	return writeOK(w, r, page)
 }
 
 // parseListingQuery reads the parameters of /cluster/files. Its errors are volume.ErrBadRequest.
@@ -89,8 +84,7 @@ func (a *API) handleRemoveCollection(w http.ResponseWriter, r *http.Request) err
 	} else if err != nil {
 		return err
 	}
-	web.WriteJSON(w, r, http.StatusOK, struct {
+	return writeOK(w, r, struct {
 		Away []string `json:"away"`
 	}{append([]string{}, away...)})
-	return nil
 }

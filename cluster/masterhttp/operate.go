@@ -9,7 +9,6 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/web"
 )
 
 // maxAdminOperation is the most bytes of an admin's operation. That of a restore has the settings of
@@ -50,6 +49,5 @@ func (a *API) handleOperation(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	web.WriteJSON(w, r, http.StatusOK, out)
-	return nil
+	return writeOK(w, r, out)
 }

@@ -11,13 +11,12 @@ import (
 // works with and without a leader.
 func (a *API) handleClusterStatus(w http.ResponseWriter, r *http.Request) error {
 	leader, self, peers, maxVolume := a.opts.Group.Status()
-	web.WriteJSON(w, r, http.StatusOK, struct {
+	return writeOK(w, r, struct {
 		IsLeader    bool      `json:",omitempty"`
 		Leader      string    `json:",omitempty"`
 		Peers       []string  `json:",omitempty"`
 		MaxVolumeId volume.ID `json:",omitempty"` //nolint:stylecheck // the name is part of the API
 	}{self, leader, peers, maxVolume})
-	return nil
 }
 
 func (a *API) handleClusterHealthz(w http.ResponseWriter, _ *http.Request) error {
@@ -53,8 +52,7 @@ func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *API) handleRaftStats(w http.ResponseWriter, r *http.Request) error {
-	web.WriteJSON(w, r, http.StatusOK, a.opts.Group.Stats())
-	return nil
+	return writeOK(w, r, a.opts.Group.Stats())
 }
 
 // handleKnown returns what this master itself knows, for `weedd status` while no master leads.
@@ -62,6 +60,5 @@ func (a *API) handleKnown(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Known == nil {
 		return volume.ErrNotFound
 	}
-	web.WriteJSON(w, r, http.StatusOK, a.opts.Known())
-	return nil
+	return writeOK(w, r, a.opts.Known())
 }

@@ -27,6 +27,5 @@ func (a *API) handleTraffic(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Traffic != nil {
 		t = a.opts.Traffic(r.Context(), last)
 	}
-	web.WriteJSON(w, r, http.StatusOK, t)
-	return nil
+	return writeOK(w, r, t)
 }
