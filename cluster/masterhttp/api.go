@@ -7,6 +7,7 @@
 package masterhttp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,15 +79,15 @@ type Options struct {
 	Keys          Keys                                       // nil: idempotency keys are remembered only at this master
 	Self          func() cluster.Node                        // as this node announces itself
 	Ready         func() (reasons []string)                  // why this node should get no requests; empty if it should
-	Disks         func() []volume.DiskReport                 // of this node, for the notes of /readyz; may be nil
-	WrongKeyHosts func() []string                            // hosts with another cluster key, also for those notes; may be nil
-	Events        func(q cluster.EventQuery) []cluster.Event // what the cluster did, newest last; may be nil
-	Known         func() cluster.View                        // the nodes that this master knows without a leader; may be nil
+	Disks         func() []volume.DiskReport                 // of this node, for the notes of /readyz
+	WrongKeyHosts func() []string                            // hosts with another cluster key, also for those notes
+	Events        func(q cluster.EventQuery) []cluster.Event // what the cluster did, newest last; never nil
+	Known         func() cluster.View                        // the nodes that this master knows without a leader
 	Log           *slog.Logger
 	Version       string
 	Metrics       http.Handler        // serves /metrics; nil for none
 	History       *web.TrafficHistory // records the requests of clients; may be nil
-	// Traffic returns the recent requests of clients to all nodes, within 200 ms. May be nil.
+	// Traffic returns the recent requests of clients to all nodes, within 200 ms.
 	Traffic func(ctx context.Context, last time.Duration) cluster.Traffic
 	// DialFiles connects to volume.Node.Internal for HTTP, to ask for the metadata of a file. If
 	// nil, volume.Node.URL is asked.
@@ -128,21 +129,13 @@ type API struct {
 
 // New makes an API. It starts no goroutines.
 func New(o Options) *API {
-	if o.FileLimit == 0 {
-		o.FileLimit = 256 << 20
-	}
-	if o.HeldRequests == 0 {
-		o.HeldRequests = 1024
-	}
+	o.FileLimit = cmp.Or(o.FileLimit, 256<<20)
+	o.HeldRequests = cmp.Or(o.HeldRequests, 1024)
 	if o.Uploads == nil {
 		o.Uploads = membudget.NewUploads(0, 0)
 	}
-	if o.GarbageThreshold == 0 {
-		o.GarbageThreshold = 0.3
-	}
-	if o.VolumeLimit == 0 {
-		o.VolumeLimit = 30 << 30
-	}
+	o.GarbageThreshold = cmp.Or(o.GarbageThreshold, 0.3)
+	o.VolumeLimit = cmp.Or(o.VolumeLimit, 30<<30)
 	a := &API{
 		opts: o, version: "weedd " + o.Version, frame: web.Frame{Log: o.Log, Metrics: web.NewMetrics("master", web.Submit, web.Assign, web.Lookup), History: o.History},
 	}

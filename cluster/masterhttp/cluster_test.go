@@ -67,7 +67,17 @@ func options(t testing.TB, c *mastertest.Cluster, g *group) masterhttp.Options {
 			t.Errorf("close: %v", err)
 		}
 	})
-	return masterhttp.Options{Master: m, Group: g, Self: self, Ready: func() []string { return nil }, Log: log, Version: "1.2.3", VolumeLimit: 64 << 20, Bulk: noCopies}
+	return uneventful(masterhttp.Options{Master: m, Group: g, Self: self, Ready: func() []string { return nil }, Log: log, Version: "1.2.3", VolumeLimit: 64 << 20, Bulk: noCopies})
+}
+
+// uneventful completes o for a master that has no disks, events or traffic.
+func uneventful(o masterhttp.Options) masterhttp.Options {
+	o.Disks = func() []volume.DiskReport { return nil }
+	o.WrongKeyHosts = func() []string { return nil }
+	o.Events = func(cluster.EventQuery) []cluster.Event { return []cluster.Event{} }
+	o.Known = func() cluster.View { return cluster.View{} }
+	o.Traffic = func(context.Context, time.Duration) cluster.Traffic { return cluster.Traffic{} }
+	return o
 }
 
 // single is one API over a cluster of three volume servers, called without a

@@ -20,13 +20,9 @@ func (a *API) handleEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	list := []cluster.Event{}
-	if a.opts.Events != nil {
-		list = append(list, a.opts.Events(q)...)
-	}
 	return writeOK(w, r, struct {
 		Events []cluster.Event `json:"events"`
-	}{list})
+	}{a.opts.Events(q)})
 }
 
 // withRequester wraps handlers that change the cluster, so that the events show who asked for the change.

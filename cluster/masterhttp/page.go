@@ -94,9 +94,7 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), pageWait)
 	defer cancel()
 	var queries sync.WaitGroup
-	if a.opts.Traffic != nil {
-		queries.Go(func() { d.Traffic = drawGraphs(a.opts.Traffic(ctx, pageHour), d.Now) })
-	}
+	queries.Go(func() { d.Traffic = drawGraphs(a.opts.Traffic(ctx, pageHour), d.Now) })
 	if fid := q.Get("fid"); fid != "" && !d.NoFiles {
 		queries.Go(func() {
 			d.File = a.findFile(ctx, fid)
@@ -108,14 +106,10 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		v = summary.Of(cluster.View{}, cluster.ViewQuery{})
 		d.ViewErr = err.Error()
-		if a.opts.Known != nil {
-			v.S3 = a.opts.Known().S3 // the names may be served all the same
-		}
+		v.S3 = a.opts.Known().S3 // the names may be served all the same
 	}
-	if a.opts.Events != nil {
-		for _, e := range slices.Backward(a.opts.Events(cluster.EventQuery{Limit: pageEvents})) {
-			d.Events = append(d.Events, pageEvent{e, formatAge(e.Time, d.Now)})
-		}
+	for _, e := range slices.Backward(a.opts.Events(cluster.EventQuery{Limit: pageEvents})) {
+		d.Events = append(d.Events, pageEvent{e, formatAge(e.Time, d.Now)})
 	}
 	queries.Wait()
 	v.Nodes = cluster.SortByLocation(v.Nodes)

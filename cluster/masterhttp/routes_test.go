@@ -110,8 +110,8 @@ func self() cluster.Node { return cluster.Node{ID: "m", Gossip: "10.0.0.1:7946"}
 
 func serve(t *testing.T, f *fake) http.Handler {
 	t.Helper()
-	return masterhttp.New(masterhttp.Options{Master: f, Group: f, Self: self, Ready: func() []string { return []string{"no master leads"} },
-		Log: slog.New(slog.DiscardHandler), Version: "1", DefaultReplication: 1}).Handler()
+	return masterhttp.New(uneventful(masterhttp.Options{Master: f, Group: f, Self: self, Ready: func() []string { return []string{"no master leads"} },
+		Log: slog.New(slog.DiscardHandler), Version: "1", DefaultReplication: 1})).Handler()
 }
 
 func do(h http.Handler, method, path, from, body string, header ...string) *httptest.ResponseRecorder {

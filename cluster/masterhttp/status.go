@@ -37,15 +37,7 @@ func (a *API) handleHealthz(w http.ResponseWriter, _ *http.Request) error {
 // handleReadyz serves /readyz: whether this node should get requests, with notes on its disks and on hosts
 // with another cluster key.
 func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
-	var disks []volume.DiskReport
-	if a.opts.Disks != nil {
-		disks = a.opts.Disks()
-	}
-	var wrongKeyHosts []string
-	if a.opts.WrongKeyHosts != nil {
-		wrongKeyHosts = a.opts.WrongKeyHosts()
-	}
-	status, resp := web.Readiness(a.opts.Ready(), disks, wrongKeyHosts)
+	status, resp := web.Readiness(a.opts.Ready(), a.opts.Disks(), a.opts.WrongKeyHosts())
 	web.RetryLater(w.Header(), status)
 	web.WriteJSON(w, r, status, resp)
 	return nil
@@ -57,8 +49,5 @@ func (a *API) handleRaftStats(w http.ResponseWriter, r *http.Request) error {
 
 // handleKnown returns what this master itself knows, for `weedd status` while no master leads.
 func (a *API) handleKnown(w http.ResponseWriter, r *http.Request) error {
-	if a.opts.Known == nil {
-		return volume.ErrNotFound
-	}
 	return writeOK(w, r, a.opts.Known())
 }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"time"
 
-	"weedd/cluster"
 	"weedd/volume"
 	"weedd/volume/web"
 )
@@ -23,9 +22,5 @@ func (a *API) handleTraffic(w http.ResponseWriter, r *http.Request) error {
 			return fmt.Errorf("%w: last=%q is not a positive duration, such as 10m or 12h", volume.ErrBadRequest, shorten(s))
 		}
 	}
-	t := cluster.Traffic{Points: []cluster.TrafficPoint{}, Nodes: []cluster.TrafficNode{}}
-	if a.opts.Traffic != nil {
-		t = a.opts.Traffic(r.Context(), last)
-	}
-	return writeOK(w, r, t)
+	return writeOK(w, r, a.opts.Traffic(r.Context(), last))
 }

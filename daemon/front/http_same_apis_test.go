@@ -1,6 +1,7 @@
 package front
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"regexp"
@@ -57,7 +58,11 @@ func masterAPI(t *testing.T) http.Handler {
 		}
 	})
 	return masterhttp.New(masterhttp.Options{Master: m, Group: masters{c}, Self: func() cluster.Node { return cluster.Node{ID: "m"} },
-		Ready: func() []string { return nil }, Log: slog.New(slog.DiscardHandler)}).Handler()
+		Ready: func() []string { return nil }, Disks: func() []volume.DiskReport { return nil }, WrongKeyHosts: func() []string { return nil },
+		Traffic: func(context.Context, time.Duration) cluster.Traffic { return cluster.Traffic{} },
+		Events:  func(cluster.EventQuery) []cluster.Event { return []cluster.Event{} },
+		Known:   func() cluster.View { return cluster.View{} },
+		Log:     slog.New(slog.DiscardHandler)}).Handler()
 }
 
 // random matches what both servers choose at random: the ends of request ids, cookies of
