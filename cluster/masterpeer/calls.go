@@ -32,19 +32,13 @@ func (c *Client) SendRequest(ctx context.Context, req volume.Request) (volume.En
 		}
 		return nil
 	})
-	if err != nil {
-		return e, fmt.Errorf("ask the leader (%s) about volume %d: %w", req.Kind, req.Volume, err)
-	}
-	return e, nil
+	return e, describe(err, "ask the leader (%s) about volume %d", req.Kind, req.Volume)
 }
 
 // ReserveKeys reserves a block of count keys. If the response is lost, so is the block.
 func (c *Client) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error) {
 	block, err := askLeader(ctx, c, attemptTimeout, retryAlways, methodKeys, keysRequest{count})
-	if err != nil {
-		return block, fmt.Errorf("reserve %d keys: %w", count, err)
-	}
-	return block, nil
+	return block, describe(err, "reserve %d keys", count)
 }
 
 // Grow makes volumes and returns once they are open. With a Count and no Token it is not repeated
@@ -58,10 +52,7 @@ func (c *Client) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume
 	if resp.Refusal != "" {
 		err = volume.FromCode(volume.Code(volume.ErrUnavailable), resp.Refusal)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("grow volumes: %w", err)
-	}
-	return resp.Entries, nil
+	return resp.Entries, describe(err, "grow volumes")
 }
 
 // DeleteCollection deletes all volumes of a collection, and returns the nodes that may not know
@@ -82,19 +73,14 @@ func (c *Client) DeleteCollection(ctx context.Context, name string) (away []stri
 	if mayHaveDeleted && errors.Is(err, volume.ErrNotFound) {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("delete collection %q: %w", name, err)
-	}
-	return resp.Away, nil
+	return resp.Away, describe(err, "delete collection %q", name)
 }
 
 // Compact has volumes compacted, and returns when that is done. It is not repeated if the outcome
 // is unknown.
 func (c *Client) Compact(ctx context.Context, what cluster.Compact) error {
-	if _, err := askLeader(ctx, c, noTimeout, retryIfNotSent, methodCompact, what); err != nil {
-		return fmt.Errorf("compact volumes: %w", err)
-	}
-	return nil
+	_, err := askLeader(ctx, c, noTimeout, retryIfNotSent, methodCompact, what)
+	return describe(err, "compact volumes")
 }
 
 // Operate has the leader do what an operator asks. All operations are idempotent.
@@ -115,19 +101,13 @@ func (c *Client) Memo(ctx context.Context, req cluster.MemoryRequest) (cluster.M
 // volume, volume.ErrUnavailable that no leader answered.
 func (c *Client) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
 	e, err := askLeader(ctx, c, attemptTimeout, retryAlways, methodEntry, locateRequest{id})
-	if err != nil {
-		return e, fmt.Errorf("ask the leader for volume %d: %w", id, err)
-	}
-	return e, nil
+	return e, describe(err, "ask the leader for volume %d", id)
 }
 
 // Clients asks the leader for the connected clients of a type and group.
 func (c *Client) Clients(ctx context.Context, kind, group string) ([]ring.Client, error) {
 	resp, err := askLeader(ctx, c, attemptTimeout, retryAlways, methodClients, clientsRequest{kind, group})
-	if err != nil {
-		return nil, fmt.Errorf("ask the leader who is connected: %w", err)
-	}
-	return resp.Clients, nil
+	return resp.Clients, describe(err, "ask the leader who is connected")
 }
 
 // Decided asks the leader for its newest decision. That one includes everything decided up to ago
@@ -153,28 +133,20 @@ func (c *Client) AwaitDecision(ctx context.Context, m cluster.Node, decided uint
 // HoldRing tells a master what the leader holds, and returns what that master holds now.
 func (c *Client) HoldRing(ctx context.Context, m cluster.Node, held ring.Held) (ring.Held, error) {
 	reply, err := askMaster(ctx, c, leaderInfoOf(m), noTimeout, methodHoldRing, held)
-	if err != nil {
-		return reply, fmt.Errorf("send the lock rings to master %s: %w", m.ID, err)
-	}
-	return reply, nil
+	return reply, describe(err, "send the lock rings to master %s", m.ID)
 }
 
 // Notes asks another master for its notes about events in the cluster. The error is
 // peercall.ErrUnknownCall if its build has none.
 func (c *Client) Notes(ctx context.Context, m cluster.Node, req cluster.NotesRequest) (cluster.Notes, error) {
 	notes, err := askMaster(ctx, c, leaderInfoOf(m), attemptTimeout, methodNotes, req)
-	if err != nil {
-		return notes, fmt.Errorf("ask master %s for its events: %w", m.ID, err)
-	}
-	return notes, nil
+	return notes, describe(err, "ask master %s for its events", m.ID)
 }
 
 // Promise asks one master for its promise to a genesis proposal.
 func (c *Client) Promise(ctx context.Context, m cluster.Node, proposal json.RawMessage) error {
-	if _, err := askMaster(ctx, c, leaderInfoOf(m), attemptTimeout, methodPromise, promiseRequest{proposal}); err != nil {
-		return fmt.Errorf("ask master %s for its promise: %w", m.ID, err)
-	}
-	return nil
+	_, err := askMaster(ctx, c, leaderInfoOf(m), attemptTimeout, methodPromise, promiseRequest{proposal})
+	return describe(err, "ask master %s for its promise", m.ID)
 }
 
 // WhoLeads asks one master who leads. The result is the zero value if that master knows no leader.
@@ -184,8 +156,13 @@ func (c *Client) WhoLeads(ctx context.Context, m cluster.Node) (LeaderInfo, erro
 
 func (c *Client) whoLeads(ctx context.Context, m LeaderInfo) (LeaderInfo, error) {
 	info, err := askMaster(ctx, c, m, whoLeadsTimeout, methodWhoLeads, empty{})
-	if err != nil {
-		return info, fmt.Errorf("ask master %s who leads: %w", m.ID, err)
+	return info, describe(err, "ask master %s who leads", m.ID)
+}
+
+// describe puts what was attempted before the text of err. It returns nil if err is nil.
+func describe(err error, format string, args ...any) error {
+	if err == nil {
+		return nil
 	}
-	return info, nil
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
 }
