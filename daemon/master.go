@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/cluster"
+	"weedd/cluster/masterhttp"
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
@@ -73,20 +74,22 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	d.closers.push(nodes.Close)
 	store := s3admin.Noted(s3admin.Audited(m.names.Store(), m.audit), masterrole.SeatOf(m.Role).NoteRequest)
 	s := masterrole.Services{
-		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc,
-		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
-		Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, Ping: d.nodes.Ping, DialFiles: d.dialHTTP,
-		IsVacant: d.isVacant, Bulk: nodes.Node, S3: append(s3admin.Routes(store), s3admin.CheckRoute(store, d.reservedVolumes), s3admin.LifecycleRoute(store, d.clock.Now), s3admin.ResetTimeRoute(store)), ViewS3: m.names.View, Stopping: d.stopping,
+		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc, Ping: d.nodes.Ping, IsVacant: d.isVacant, ViewS3: m.names.View,
+		API: masterhttp.Options{
+			Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
+			Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, DialFiles: d.dialHTTP, Stopping: d.stopping,
+			Bulk: nodes.Node, S3: append(s3admin.Routes(store), s3admin.CheckRoute(store, d.reservedVolumes), s3admin.LifecycleRoute(store, d.clock.Now), s3admin.ResetTimeRoute(store)),
+		},
 	}
 	if m.grpc != nil {
 		s.GRPC = m.grpc
 	}
 	backups, routes := d.newBackupServer(store)
-	s.S3 = append(s.S3, routes...)
-	s.S3 = append(s.S3, s3admin.ListRoute(store), s3admin.RewindRoute(store, func() blobs.Store { return m.restored }, d.clock.Now))
-	s.S3 = append(s.S3, s3admin.EncryptionRoutes(store, m.names)...)
-	s.S3 = append(s.S3, s3admin.ExplainTokenRoute(store, d.issuers))
-	s.Browser = d.newFileBrowser()
+	s.API.S3 = append(s.API.S3, routes...)
+	s.API.S3 = append(s.API.S3, s3admin.ListRoute(store), s3admin.RewindRoute(store, func() blobs.Store { return m.restored }, d.clock.Now))
+	s.API.S3 = append(s.API.S3, s3admin.EncryptionRoutes(store, m.names)...)
+	s.API.S3 = append(s.API.S3, s3admin.ExplainTokenRoute(store, d.issuers))
+	s.API.Browser = d.newFileBrowser()
 	m.http = d.newHTTPServer(d.guard(d.catchUp.Before(m.Start(s)), masterGate), false)
 	m.restored = d.newBlobStore(m.names.StoreID)
 	backups.Blobs = m.restored

@@ -46,17 +46,11 @@ import (
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
-	"weedd/cluster/s3/filebrowser"
-	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
-	"weedd/volume/base/membudget"
 	"weedd/volume/base/vfs"
-	"weedd/volume/bulk/bulkhttp"
-	"weedd/volume/web"
-	"weedd/volume/web/access"
 )
 
 // Options are the parts of a node that exist before its master role.
@@ -84,23 +78,12 @@ type Services struct {
 	RPC     *grpc.Server          // for the calls of other nodes
 	GRPC    grpc.ServiceRegistrar // for SeaweedFS's programs; nil without that port
 
-	Version   string
-	Access    access.Rules
-	Uploads   *membudget.Uploads
-	History   *web.TrafficHistory
-	Metrics   http.Handler
-	Self      func() cluster.Node
-	Ready     func() []string // why the node should get no requests
-	Disks     func() []volume.DiskReport
-	Traffic   func(ctx context.Context, last time.Duration) cluster.Traffic
-	Ping      func(ctx context.Context, kind, target string) (int64, error)
-	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
-	Bulk      func(cluster.NodeID) bulkhttp.Node
-	S3        []s3admin.Route
-	Browser   filebrowser.Browser
-	ViewS3    func() *cluster.ViewS3 // never waits
-	IsVacant  func(context.Context, volume.Entry) (bool, error)
-	Stopping  <-chan struct{} // closed when a planned stop begins
+	// API has what the node gives to the HTTP API. Start adds the parts of the role, and its configuration.
+	API masterhttp.Options
+
+	Ping     func(ctx context.Context, kind, target string) (int64, error)
+	ViewS3   func() *cluster.ViewS3 // never waits
+	IsVacant func(context.Context, volume.Entry) (bool, error)
 }
 
 // Role is the master role of one node. Call Open, Start, Run and Close, in this order.
@@ -120,14 +103,13 @@ type Role struct {
 	genesis atomic.Pointer[consensus.Genesis] // nil until genesis is open, but raft may ask earlier
 
 	// These are set by Start.
-	client  *masterpeer.Client
-	viewS3  func() *cluster.ViewS3
-	leader  *leader.Leader
-	master  *master.Master
-	ring    *ring.Coordinator
-	api     *masterhttp.API
-	balance atomic.Pointer[config.Hours] // master.balance, which changes live
-	coding  codeSettings
+	client *masterpeer.Client
+	viewS3 func() *cluster.ViewS3
+	leader *leader.Leader
+	master *master.Master
+	ring   *ring.Coordinator
+	api    *masterhttp.API
+	live   atomic.Pointer[config.Master] // for the keys that change while running
 }
 
 // quietAfterStuck is how long a master does not stand for election after a run
@@ -223,44 +205,41 @@ func (m *Role) openGenesis() error {
 func (m *Role) Start(s Services) http.Handler {
 	cfg := m.opts.Config
 	m.client, m.viewS3 = s.Client, s.ViewS3
-	m.coding.set(cfg.Master)
-	m.balance.Store(&cfg.Master.Balance)
+	m.live.Store(&cfg.Master)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
+	writable := cfg.Master.WritableVolumes // whatever their number of copies
 	m.leader = leader.New(leader.Options{
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Successor: m.seen.successor, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication,
-		WhyBalancePaused: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, IsVacant: s.IsVacant,
+		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, IsVacant: s.IsVacant,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
-			Grow: writableTargets(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},
+			Grow: [4]int{writable, writable, writable, writable}, NoAdopt: !cfg.Master.Adopt},
 	})
 	m.master = master.New(master.Options{
 		Log: m.data, Gossip: m.mesh, Leader: takeoverLeader{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
 		Decisions: decisions{m}, Now: m.clock.Now,
 	})
 	m.ring = m.newRing()
-	m.api = masterhttp.New(masterhttp.Options{
-		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, WrongKeyHosts: m.mesh.WrongKeyHosts, Events: m.events.Events, Known: m.viewWithoutLeader, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
-		DefaultReplication: cfg.Master.DefaultReplication, GarbageThreshold: float64(cfg.Master.GarbageThreshold), VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
-		Access: s.Access, Origins: cfg.Access.Origins, TLS: cfg.TLS.Cert != "", NoFiles: !cfg.Master.Files,
-		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles, Bulk: s.Bulk, S3: s.S3, Browser: s.Browser, Stopping: s.Stopping,
-	})
+	m.api = m.newAPI(s.API)
 	masterpeer.Register(s.RPC, service{m.leader, m})
 	if s.GRPC != nil {
 		mastergrpc.New(mastergrpc.Options{
-			Master: m.master, Masters: m.masters, Clients: ringClients{m}, Ping: s.Ping, Log: m.opts.Log, Version: s.Version, Access: s.Access,
+			Master: m.master, Masters: m.masters, Clients: ringClients{m}, Ping: s.Ping, Log: m.opts.Log, Version: s.API.Version, Access: s.API.Access,
 			DefaultReplication: cfg.Master.DefaultReplication, VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		}).Register(s.GRPC)
 	}
 	return m.api.Handler()
 }
 
-// writableTargets returns how many writable volumes to keep for each number of copies: always n.
-func writableTargets(n int) (g [4]int) {
-	for i := range g {
-		g[i] = n
-	}
-	return g
+func (m *Role) newAPI(o masterhttp.Options) *masterhttp.API {
+	cfg := m.opts.Config
+	o.Master, o.Group, o.Keys, o.Log = m.master, m, m, m.opts.Log
+	o.WrongKeyHosts, o.Events, o.Known = m.mesh.WrongKeyHosts, m.events.Events, m.viewWithoutLeader
+	o.DefaultReplication, o.GarbageThreshold, o.VolumeLimit = cfg.Master.DefaultReplication, float64(cfg.Master.GarbageThreshold), int64(cfg.Master.VolumeSizeLimit)
+	o.Origins, o.TLS, o.NoFiles = cfg.Access.Origins, cfg.TLS.Cert != "", !cfg.Master.Files
+	o.FileLimit, o.HeldRequests = int64(cfg.Limits.FileSize), cfg.Limits.HeldRequests
+	return masterhttp.New(o)
 }
 
 // Run runs the role until ctx ends.
@@ -274,23 +253,14 @@ func (m *Role) Run(ctx context.Context) error {
 			return nil
 		})
 	}
-	g.Go(func() error {
-		m.group.Lead(ctx, m.lead)
-		return nil
-	})
 	g.Go(func() error { return m.learnCluster(ctx) })
-	g.Go(func() error {
-		m.learnEvents(ctx)
-		return nil
-	})
-	g.Go(func() error {
-		m.rememberForeign(ctx)
-		return nil
-	})
-	g.Go(func() error {
-		m.seen.follow(ctx, m.mesh)
-		return nil
-	})
+
+	var loops sync.WaitGroup
+	loops.Go(func() { m.group.Lead(ctx, m.lead) })
+	loops.Go(func() { m.learnEvents(ctx) })
+	loops.Go(func() { m.rememberForeign(ctx) })
+	loops.Go(func() { m.seen.follow(ctx, m.mesh) })
+	loops.Wait()
 	return g.Wait()
 }
 
@@ -357,15 +327,27 @@ func (m *Role) Reasons() []string {
 func (m *Role) Reload(cfg config.Config) {
 	m.api.SetLimits(int64(cfg.Limits.FileSize), cfg.Limits.HeldRequests)
 	m.master.SetHold(cfg.Limits.Hold)
-	m.coding.set(cfg.Master)
-	m.balance.Store(&cfg.Master.Balance)
+	m.live.Store(&cfg.Master)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
+}
+
+// codeSettings says which volumes are erasure coded automatically.
+func (m *Role) codeSettings() placement.CodeSettings {
+	cfg := m.live.Load()
+	s := placement.CodeSettings{IdleAfter: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity}
+	for _, name := range cfg.CodeCollections {
+		if name == config.DefaultCollection {
+			name = ""
+		}
+		s.Collections = append(s.Collections, name)
+	}
+	return s
 }
 
 // whyBalancePaused says why volumes must not be moved automatically at this time of day; ""
 // if they may.
 func (m *Role) whyBalancePaused() string {
-	if hours := *m.balance.Load(); !hours.Has(time.Now()) {
+	if hours := m.live.Load().Balance; !hours.Has(time.Now()) {
 		return fmt.Sprintf("master.balance is %s", hours)
 	}
 	return ""
@@ -388,3 +370,6 @@ func (m *Role) Waiting() int64 { return m.master.Waiting() }
 
 // HasRaftState reports whether this master is, or was, a member of a group.
 func (m *Role) HasRaftState() bool { return m.group.HasState() }
+
+// Master returns the part that stores and finds files. It is nil before Start.
+func (m *Role) Master() *master.Master { return m.master }
