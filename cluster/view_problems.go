@@ -118,34 +118,29 @@ func (v View) Health() string {
 	for _, p := range v.Problems {
 		count[p.Severity]++
 	}
-	number := func(severity, word string) string {
-		if count[severity] == 1 {
-			return "1 " + word
-		}
-		return fmt.Sprintf("%d %ss", count[severity], word)
-	}
+	warnings := volume.Count(count[SeverityWarn], "warning")
 	headlined := slices.IndexFunc(v.Problems, func(p ViewProblem) bool { return p.Headline != "" })
 	switch {
 	case count[SeverityError] > 0:
-		return number(SeverityError, "error")
+		return volume.Count(count[SeverityError], "error")
 	case slices.ContainsFunc(v.Nodes, ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
 	case v.S3.IsPending():
 		return "not known yet: S3 is starting, or electing a leader"
 	case v.S3 != nil && !v.S3.IsServed():
-		return "S3 is not served, " + number(SeverityWarn, "warning")
+		return "S3 is not served, " + warnings
 	case headlined >= 0:
-		return v.Problems[headlined].Headline + ", " + number(SeverityWarn, "warning")
+		return v.Problems[headlined].Headline + ", " + warnings
 	case v.RefusesUploads():
-		return "uploads are refused, " + number(SeverityWarn, "warning")
+		return "uploads are refused, " + warnings
 	case count[SeverityWarn] > 0 && v.S3 != nil && !v.S3.IsWhole():
-		return "degraded, " + number(SeverityWarn, "warning")
+		return "degraded, " + warnings
 	case count[SeverityWarn] > 0 && v.hasDegraded():
-		return "degraded, " + number(SeverityWarn, "warning")
+		return "degraded, " + warnings
 	case v.S3.IsUnchecked():
 		return "not known yet: the objects of S3 are being checked"
 	case count[SeverityWarn] > 0:
-		return "healthy, " + number(SeverityWarn, "warning")
+		return "healthy, " + warnings
 	}
 	return "healthy"
 }

@@ -201,10 +201,7 @@ func (b ViewBalance) Even() string {
 
 // String says what waits, and for how long.
 func (w ViewWait) String() string {
-	copies := fmt.Sprintf("%d copies are", w.Copies)
-	if w.Copies == 1 {
-		copies = "1 copy is"
-	}
+	copies := volume.Count(w.Copies, "copy") + " " + volume.Agree(w.Copies, "is", "are")
 	return fmt.Sprintf("%s on servers that are down; repair waits %v for them", copies, time.Duration(w.Seconds)*time.Second)
 }
 

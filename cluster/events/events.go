@@ -8,12 +8,11 @@ package events
 
 import (
 	"cmp"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -76,7 +75,7 @@ type Log struct {
 // memory.
 func Open(opt Options) *Log {
 	opt.MaxBytes = cmp.Or(opt.MaxBytes, 2<<20)
-	l := &Log{opt: opt, run: random(), at: map[string]int{}, topics: map[string]topic{}, nodes: map[volume.NodeID]string{}, causes: map[string]cluster.Causes{}}
+	l := &Log{opt: opt, run: rand.Uint64(), at: map[string]int{}, topics: map[string]topic{}, nodes: map[volume.NodeID]string{}, causes: map[string]cluster.Causes{}}
 	_, oldErr := load(opt.FS, opt.Path+oldSuffix, l.loadLine)
 	l.older = len(l.notes)
 	end, newErr := load(opt.FS, opt.Path, l.loadLine)
@@ -90,12 +89,6 @@ func Open(opt Options) *Log {
 
 // Close writes the remaining notes, unless the disk hangs.
 func (l *Log) Close() error { return l.file.close() }
-
-func random() uint64 {
-	var b [8]byte
-	rand.Read(b[:]) // never fails
-	return binary.BigEndian.Uint64(b[:])
-}
 
 // idOf makes an id. Later events have higher ids; index and n tell events of the same moment
 // apart.
@@ -159,7 +152,7 @@ func (l *Log) Note(n cluster.Note) {
 // command's note can have.
 func (l *Log) noteLocked(n cluster.Note) {
 	now := time.Now()
-	n.ID, n.Time = idOf(now, firstObservedIndex|random()%firstObservedIndex, 0), now.UTC().Truncate(time.Millisecond)
+	n.ID, n.Time = idOf(now, firstObservedIndex|rand.Uint64N(firstObservedIndex), 0), now.UTC().Truncate(time.Millisecond)
 	l.addLocked(note{Note: n})
 }
 

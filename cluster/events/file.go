@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/pace"
 	"weedd/volume/base/vfs"
 )
 
@@ -78,10 +79,7 @@ func (f *file) write(ln line) {
 		return
 	}
 	f.queue = append(f.queue, text...)
-	select {
-	case f.wake <- struct{}{}:
-	default: // it is awake already
-	}
+	pace.Wake(f.wake)
 }
 
 func encode(ln line) []byte {

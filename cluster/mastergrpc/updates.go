@@ -12,6 +12,7 @@ import (
 	"weedd/cluster/masterpb"
 	"weedd/cluster/ring"
 	"weedd/volume"
+	"weedd/volume/base/pace"
 )
 
 // member identifies another client that this one knows of.
@@ -62,10 +63,8 @@ func (t *updateSender) run(ctx context.Context, leader string) {
 		case <-places.Seen:
 		case <-changed:
 		}
-		select {
-		case <-ctx.Done():
+		if !pace.Sleep(ctx, minUpdateInterval-time.Since(checkedAt)) {
 			return
-		case <-time.After(minUpdateInterval - time.Since(checkedAt)):
 		}
 	}
 }

@@ -176,15 +176,8 @@ func (k *Coordinator) sendOnce(ctx context.Context, master cluster.Node) (known 
 	case exited:
 		k.term.RecordExit(master.ID)
 	}
-	k.wake()
+	pace.Wake(k.wakeup)
 	return err == nil || exited
-}
-
-func (k *Coordinator) wake() {
-	select {
-	case k.wakeup <- struct{}{}:
-	default: // it is about to
-	}
 }
 
 // lockTerm returns the term, with k locked, once this node works as the leader. If known is set, it
@@ -253,7 +246,7 @@ func (k *Coordinator) Join(ctx context.Context, c Client) (*Connection, error) {
 	k.bytes += s.bytes
 	term.Join(c, time.Now())
 	k.publish()
-	k.wake()
+	pace.Wake(k.wakeup)
 	return s, nil
 }
 
@@ -268,7 +261,7 @@ func (s *Connection) Leave() {
 	k.bytes -= s.bytes
 	k.term.Leave(s.client, time.Now())
 	k.publish()
-	k.wake()
+	pace.Wake(k.wakeup)
 }
 
 // Snapshot returns the clients of this client's group, and the group's newest ring. Ignore both if

@@ -22,12 +22,12 @@ type catalogMachine struct {
 
 	mu      sync.Mutex
 	current *catalog.Catalog
-	changed chan struct{}
+	changed cluster.Signal
 	stopped error // the reason; from then on nothing is applied or saved
 }
 
 func newCatalogMachine(fatal func(error), events *events.Log) *catalogMachine {
-	return &catalogMachine{fatal: fatal, events: events, current: catalog.New(), changed: make(chan struct{})}
+	return &catalogMachine{fatal: fatal, events: events, current: catalog.New()}
 }
 
 // Catalog returns the newest catalog, and a channel that is closed when there is a
@@ -35,7 +35,7 @@ func newCatalogMachine(fatal func(error), events *events.Log) *catalogMachine {
 func (r *catalogMachine) Catalog() (*catalog.Catalog, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.current, r.changed
+	return r.current, r.changed.Wait()
 }
 
 func (r *catalogMachine) set(c *catalog.Catalog) {
@@ -45,8 +45,7 @@ func (r *catalogMachine) set(c *catalog.Catalog) {
 		return
 	}
 	r.current = c
-	close(r.changed)
-	r.changed = make(chan struct{})
+	r.changed.Raise()
 }
 
 // Apply implements consensus.Machine.

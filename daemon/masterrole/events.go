@@ -33,10 +33,8 @@ const (
 // checks often for nodesWatchTime after any change in gossip, the catalog or the reports, and
 // seldom otherwise.
 func (m *Role) watchServers(ctx context.Context) {
-	select { // a new leader has not met the others yet
-	case <-ctx.Done():
+	if !pace.Sleep(ctx, nodesInterval) { // a new leader has not met the others yet
 		return
-	case <-time.After(nodesInterval):
 	}
 	for changedAt := time.Now(); ; {
 		_, gossiped := m.mesh.Watch()

@@ -15,6 +15,7 @@ import (
 	"weedd/cluster/gossip"
 	"weedd/daemon/datadir"
 	"weedd/volume"
+	"weedd/volume/base/pace"
 )
 
 const (
@@ -146,10 +147,7 @@ func (s *seenNodes) change(edit func([]seenNode) []seenNode) {
 		return
 	}
 	s.nodes.Store(&nodes)
-	select {
-	case s.unsaved <- struct{}{}:
-	default:
-	}
+	pace.Wake(s.unsaved)
 }
 
 // learn records what gossip shows now.
