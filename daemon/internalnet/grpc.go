@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/peer"
 
 	"weedd/volume"
 )
@@ -32,25 +31,10 @@ const (
 	window       = 4 << 20 // flow control window: a bulk copy must not wait for round trips
 )
 
-// AuthInfo is the credentials.AuthInfo of internal connections.
-type AuthInfo struct {
-	credentials.CommonAuthInfo
-	Node volume.NodeID // from the certificate; "" if it names none
-}
+// authenticated is the credentials.AuthInfo of internal connections.
+type authenticated struct{ credentials.CommonAuthInfo }
 
-// AuthType is "weedd".
-func (AuthInfo) AuthType() string { return "weedd" }
-
-// peerNode returns the node that made the call of ctx, according to its certificate; ""
-// if that names none.
-func peerNode(ctx context.Context) volume.NodeID {
-	p, ok := peer.FromContext(ctx)
-	if !ok {
-		return ""
-	}
-	info, _ := p.AuthInfo.(AuthInfo)
-	return info.Node
-}
+func (authenticated) AuthType() string { return "weedd" }
 
 // creds are gRPC credentials for connections whose TLS handshake is already complete.
 type creds struct{}
@@ -64,16 +48,11 @@ func (creds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, err
 }
 
 func authInfo(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	info := AuthInfo{CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
-	switch c := conn.(type) {
-	case *Conn:
-		info.Node = c.PeerNode()
-	case *tls.Conn:
-		info.Node = certNode(c.ConnectionState())
-	default:
-		return nil, nil, fmt.Errorf("%w: a %T is not an internal connection", ErrPeer, conn)
+	switch conn.(type) {
+	case *Conn, *tls.Conn:
+		return conn, authenticated{credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
 	}
-	return conn, info, nil
+	return nil, nil, fmt.Errorf("%w: a %T is not an internal connection", ErrPeer, conn)
 }
 
 func (creds) Info() credentials.ProtocolInfo {

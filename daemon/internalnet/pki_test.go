@@ -61,7 +61,7 @@ func TestPKI(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := testPort(t, server)
-	peers := accepted(t, p.GRPC())
+	accepted(t, p.GRPC())
 	conn, err := onHost(client).Dial(testContext(t), ProtoGRPC, p.Addr().String(), nodeA)
 	if err != nil {
 		t.Fatal(err)
@@ -69,9 +69,6 @@ func TestPKI(t *testing.T) {
 	defer conn.Close()
 	if err := echo(conn); err != nil {
 		t.Fatal(err)
-	}
-	if got := <-peers; got != "" {
-		t.Errorf("a host name is taken for node %q", got)
 	}
 
 	wrong, err := onHost(client).Dial(testContext(t), ProtoRaft, p.Addr().String(), "00000000000000cc")

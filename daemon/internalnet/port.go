@@ -17,7 +17,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weedd/volume"
 	"weedd/volume/base/vnet"
 )
 
@@ -31,16 +30,11 @@ const (
 	maxConns          = 4096 // established, per protocol
 )
 
-// Conn is an authenticated incoming connection with the peer's node id, "" if its
-// certificate names none.
+// Conn is an authenticated incoming connection.
 type Conn struct {
 	*tls.Conn
-	node    volume.NodeID
 	release func()
 }
-
-// PeerNode returns the node at the other end, according to its certificate.
-func (c *Conn) PeerNode() volume.NodeID { return c.node }
 
 // Close closes the connection. It may be called twice.
 func (c *Conn) Close() error {
@@ -213,24 +207,9 @@ func (p *Port) handshake(conn *tls.Conn) {
 		conn.Close()
 		return
 	}
-	node := certNode(cs)
-	if !p.trust.named && !looksLikeNode(node) {
-		node = ""
-	}
-	if err := to.deliver(ctx, conn, node); err != nil && p.ctx.Err() == nil && !errors.Is(err, net.ErrClosed) { // a closed listener is stopping, and says so itself
+	if err := to.deliver(ctx, conn); err != nil && p.ctx.Err() == nil && !errors.Is(err, net.ErrClosed) { // a closed listener is stopping, and says so itself
 		p.log.Warn("internal port: connection refused", "proto", cs.NegotiatedProtocol, "peer", conn.RemoteAddr().String(), "err", err)
 	}
-}
-
-// looksLikeNode reports whether id has the form of a node id. It keeps a common name such as
-// "host1.example" in an operator's certificate from being taken for one.
-func looksLikeNode(id volume.NodeID) bool {
-	for _, r := range id {
-		if !(r >= '0' && r <= '9' || r >= 'a' && r <= 'f') {
-			return false
-		}
-	}
-	return len(id) == len(volume.NewNodeID())
 }
 
 // protoListener is a net.Listener for connections that the Port delivers.
@@ -249,15 +228,14 @@ func newProtoListener(addr net.Addr) *protoListener {
 var errTooMany = errors.New("too many connections")
 
 // deliver hands conn to the next Accept or closes it.
-func (l *protoListener) deliver(ctx context.Context, conn *tls.Conn, node volume.NodeID) error {
+func (l *protoListener) deliver(ctx context.Context, conn *tls.Conn) error {
 	select {
 	case l.slots <- struct{}{}:
 	default:
 		conn.Close()
 		return errTooMany
 	}
-	var once sync.Once
-	c := &Conn{Conn: conn, node: node, release: func() { once.Do(func() { <-l.slots }) }}
+	c := &Conn{Conn: conn, release: sync.OnceFunc(func() { <-l.slots })}
 	select {
 	case l.conns <- c:
 		return nil

@@ -39,7 +39,7 @@ var ErrPeer = errors.New("untrusted peer")
 
 // PKI names the files of an operator's own certificate authority. The certificate must be
 // valid for client and server use, and for the host in the node's internal address. It
-// need not contain the node id; if its common name is one, services see it.
+// need not contain the node id.
 type PKI struct {
 	CA   string // PEM, one or more authorities
 	Cert string // PEM, the chain of this node
