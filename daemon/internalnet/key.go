@@ -9,7 +9,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"strings"
 
@@ -112,22 +111,6 @@ func LoadKey(path string) (Key, error) {
 		err = fmt.Errorf("%w; %v", err, cause)
 	}
 	return Key{}, fmt.Errorf("%s: %w", path, err)
-}
-
-// WriteKey writes a key to a new file that only its owner can read.
-func WriteKey(path string, key Key) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: %s already exists and was not overwritten", errKey, path)
-	}
-	if err != nil {
-		return fmt.Errorf("write cluster key: %w", err)
-	}
-	_, err = f.WriteString(key.Text())
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write cluster key %s: %w", path, err)
-	}
-	return nil
 }
 
 // Text returns the key in the format of a key file.

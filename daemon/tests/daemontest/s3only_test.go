@@ -40,7 +40,7 @@ import (
 // onlyS3 returns the settings of a store with S3 alone, and a new cluster key.
 func onlyS3(t *testing.T) func(int, *config.Config) {
 	key := filepath.Join(t.TempDir(), "cluster.key")
-	if err := internalnet.WriteKey(key, internalnet.NewKey()); err != nil {
+	if err := os.WriteFile(key, []byte(internalnet.NewKey().Text()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return func(i int, c *config.Config) {

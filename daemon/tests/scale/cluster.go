@@ -141,7 +141,7 @@ func (c *testbed) prepare(key internalnet.Key) (err error) {
 		m := newMaster(c.program, filepath.Join(c.dir, fmt.Sprint("master", i)), fmt.Sprintf("%s.%d", c.subnet, maxHosts+i))
 		c.masters = append(c.masters, m)
 	}
-	return internalnet.WriteKey(c.keyFile(), key)
+	return os.WriteFile(c.keyFile(), []byte(key.Text()), 0o600)
 }
 
 // found has the first master found a cluster alone, stops it, and fills its catalog.
