@@ -67,8 +67,7 @@ func DeclaresKey(env []string) bool {
 
 // text returns the value of a variable, "" if it is not set. Files of variables may have CRLF.
 func (in *input) text(variable string) string {
-	value, _ := in.getenv(variable)
-	return strings.TrimRight(value, "\r\n")
+	return strings.TrimRight(Getenv(in.Env, variable), "\r\n")
 }
 
 // readDeclaration reads the variables for S3's declared key and buckets that are not named after a key of

@@ -17,16 +17,16 @@ import (
 // there takes precedence over the one that the configuration names: that is only where
 // the credential comes from, and only root may read it.
 func (in *input) findCredentials(cfg *Config) {
+	dir := Getenv(in.Env, "CREDENTIALS_DIRECTORY")
+	if dir == "" {
+		return
+	}
 	for _, c := range []struct {
 		key, file string
 		path      *string
 	}{{"cluster_key", "cluster.key", &cfg.ClusterKey}, {"access.write_key", "jwt-write.key", &cfg.Access.WriteKey}, {"access.read_key", "jwt-read.key", &cfg.Access.ReadKey},
 		{secretFileKey, "s3-secret.key", &cfg.S3.SecretKeyFile}, {encryptionKeyKey, "s3-encryption.key", &cfg.S3.EncryptionKey}} {
 		if _, ok := in.env[c.key]; ok || c.key == secretFileKey && cfg.S3.AccessKey == "" {
-			continue
-		}
-		dir, _ := in.getenv("CREDENTIALS_DIRECTORY")
-		if dir == "" {
 			continue
 		}
 		path := filepath.Join(dir, c.file)
@@ -159,8 +159,8 @@ const secretItself = "looks like the secret itself; put the secret in a file, an
 func (in *input) whyNotAPath(path string) string {
 	if at := shellVariable.FindStringIndex(path); at != nil {
 		name := strings.TrimSuffix(path[at[0]:at[1]], "/")
-		value, ok := in.getenv(strings.Trim(strings.Replace(name, "~", "HOME", 1), "${}%"))
-		if !ok || value == "" {
+		value := Getenv(in.Env, strings.Trim(strings.Replace(name, "~", "HOME", 1), "${}%"))
+		if value == "" {
 			return fmt.Sprintf("contains %s, which is not expanded; write an absolute path", name)
 		}
 		return fmt.Sprintf("contains %s, which is not expanded; write an absolute path, such as %q", name, strings.Replace(path, name, value, 1))
@@ -181,12 +181,12 @@ func isQuoteOrSpace(r rune) bool {
 	return r == invisible || strings.ContainsRune(" \t\r\n\"'", r)
 }
 
-// getenv returns the last value of a variable, as commands do.
-func (in *input) getenv(name string) (string, bool) {
-	for _, pair := range slices.Backward(in.Env) {
+// Getenv returns the value of a variable in env, "" if it is not set. Of several, the last counts.
+func Getenv(env []string, name string) string {
+	for _, pair := range slices.Backward(env) {
 		if value, ok := strings.CutPrefix(pair, name+"="); ok {
-			return value, true
+			return value
 		}
 	}
-	return "", false
+	return ""
 }

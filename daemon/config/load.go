@@ -35,8 +35,7 @@ const variables = "the environment"
 // does not exist and env sets the roles, it returns Variables.
 func Locate(named, fallback string, env []string) string {
 	in := input{Loader: Loader{Env: env}}
-	variable, _ := in.getenv(PathVariable)
-	if path := cmp.Or(named, variable); path != "" {
+	if path := cmp.Or(named, Getenv(env, PathVariable)); path != "" {
 		return path
 	}
 	if _, err := os.Lstat(fallback); errors.Is(err, fs.ErrNotExist) && in.text(rolesVariable) != "" {

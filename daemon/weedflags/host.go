@@ -113,14 +113,7 @@ func withoutSyscall(err error) error {
 }
 
 // variable returns an environment variable.
-func (h host) variable(name string) string {
-	for _, pair := range h.env {
-		if value, ok := strings.CutPrefix(pair, name+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
+func (h host) variable(name string) string { return config.Getenv(h.env, name) }
 
 // absolute resolves a path as the shell would.
 func (h host) absolute(path string) string {

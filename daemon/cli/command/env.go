@@ -10,10 +10,10 @@ import (
 	"io"
 	"net"
 	"os"
-	"slices"
 	"strings"
 
 	"weedd/daemon/client"
+	"weedd/daemon/config"
 	"weedd/volume/base/vfs"
 )
 
@@ -68,14 +68,7 @@ func EnvOf(ctx context.Context) Env {
 }
 
 // Getenv returns the value of a variable, "" if it is not set. Of several, the last counts.
-func (e Env) Getenv(name string) string {
-	for _, pair := range slices.Backward(e.Environ) {
-		if value, ok := strings.CutPrefix(pair, name+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
+func (e Env) Getenv(name string) string { return config.Getenv(e.Environ, name) }
 
 // NewClient returns a client with the network and the certificates of the running command.
 func NewClient(ctx context.Context, opt client.Options) (*client.Client, error) {
