@@ -94,24 +94,30 @@ func (in *input) checkIndexes(cfg Config) {
 		if d.Index == "" || !cfg.Has(cluster.RoleVolume) {
 			continue
 		}
-		answer := make(chan string, 1)
-		go func() {
-			switch info, err := in.Stat(filepath.Clean(d.Index)); {
-			case errors.Is(err, fs.ErrNotExist):
-				answer <- "does not exist; is its disk mounted? Omit index if SeaweedFS had no -dir.idx"
-			case err == nil && !info.IsDir():
-				answer <- "is not a directory; name the directory that was given to -dir.idx"
-			default:
-				answer <- ""
-			}
-		}()
-		select {
-		case text := <-answer:
-			if text != "" {
-				in.add(Complaint{Key: diskName(i), Text: fmt.Sprintf("index: %s %s", d.Index, text)})
-			}
-		case <-time.After(2 * time.Second):
+		switch info, err := StatInTime(in.Stat, filepath.Clean(d.Index)); {
+		case errors.Is(err, fs.ErrNotExist):
+			in.add(Complaint{Key: diskName(i), Text: fmt.Sprintf("index: %s does not exist; is its disk mounted? Omit index if SeaweedFS had no -dir.idx", d.Index)})
+		case err == nil && !info.IsDir():
+			in.add(Complaint{Key: diskName(i), Text: fmt.Sprintf("index: %s is not a directory; name the directory that was given to -dir.idx", d.Index)})
 		}
+	}
+}
+
+// diskTimeout is how long a disk may take to answer. The daemon runs without a disk that hangs.
+const diskTimeout = 2 * time.Second
+
+// StatInTime calls stat, and gives up after diskTimeout.
+func StatInTime(stat func(string) (fs.FileInfo, error), path string) (fs.FileInfo, error) {
+	answer := make(chan func() (fs.FileInfo, error), 1)
+	go func() {
+		info, err := stat(path)
+		answer <- func() (fs.FileInfo, error) { return info, err }
+	}()
+	select {
+	case a := <-answer:
+		return a()
+	case <-time.After(diskTimeout):
+		return nil, fmt.Errorf("%s does not answer", path)
 	}
 }
 

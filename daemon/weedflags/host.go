@@ -84,24 +84,7 @@ func read(path string) ([]byte, error) {
 	return data, withoutSyscall(err)
 }
 
-// diskTimeout is how long a disk may take to answer. The daemon runs without a disk that
-// hangs.
-const diskTimeout = 2 * time.Second
-
-// stat is os.Stat that gives up after diskTimeout.
-func stat(path string) (fs.FileInfo, error) {
-	answer := make(chan func() (fs.FileInfo, error), 1)
-	go func() {
-		info, err := os.Stat(path)
-		answer <- func() (fs.FileInfo, error) { return info, err }
-	}()
-	select {
-	case a := <-answer:
-		return a()
-	case <-time.After(diskTimeout):
-		return nil, fmt.Errorf("%s does not answer", path)
-	}
-}
+func stat(path string) (fs.FileInfo, error) { return config.StatInTime(os.Stat, path) }
 
 // withoutSyscall removes the name of the system call from an error.
 func withoutSyscall(err error) error {
