@@ -76,19 +76,10 @@ func isListOfTables(v *unstable.Node) bool {
 	return true
 }
 
-// putDisks reads disks = [{ path = … }, …].
-func (s *scan) putDisks(v *unstable.Node) {
-	line := s.lines[disksKey]
-	for it := v.Children(); it.Next(); {
-		s.disks = append(s.disks, diskTable{line: line, seen: map[string]int{}})
-		s.inline(it.Node(), func(p []string, line int, v *unstable.Node) { s.putDisk(strings.Join(p, "."), line, v) })
-	}
-}
-
 // disk begins a new disk and returns the function that reads the keys below its header.
-func (s *scan) disk(path []string, line int) func([]string, int, *unstable.Node) {
+func (s *scan) disk(header []string, line int) keyReader {
 	s.disks = append(s.disks, diskTable{line: line, seen: map[string]int{}})
-	return func(p []string, line int, v *unstable.Node) { s.putDisk(strings.Join(p[len(path):], "."), line, v) }
+	return func(p []string, line int, v *unstable.Node) { s.putDisk(strings.Join(p[len(header):], "."), line, v) }
 }
 
 // putDisk reads a key of the disk begun last.

@@ -42,15 +42,8 @@ func parseIssuers(text string) (issuers []Issuer, _ error) {
 	return issuers, nil
 }
 
-// putIssuers reads issuers = [{ url = … }, …].
-func (s *scan) putIssuers(line int, v *unstable.Node) {
-	for it := v.Children(); it.Next(); {
-		s.inline(it.Node(), s.issuer(nil, line))
-	}
-}
-
 // issuer begins a new issuer, and returns the function that reads the keys below its header.
-func (s *scan) issuer(header []string, line int) func([]string, int, *unstable.Node) {
+func (s *scan) issuer(header []string, line int) keyReader {
 	issuers, _ := s.values[issuersKey].([]Issuer)
 	n := len(issuers)
 	issuers = append(issuers, Issuer{})

@@ -27,10 +27,13 @@ type scan struct {
 	invalid    bool // the file has a syntax error, which is the only complaint
 
 	parser  unstable.Parser
-	onKey   func(path []string, line int, v *unstable.Node) // handles the keys of the current section
+	onKey   keyReader // handles the keys of the current section
 	section []string
 	lineAt  func(offset int) int // line of an offset in the file
 }
+
+// A keyReader reads a key of the file, with its value.
+type keyReader func(path []string, line int, v *unstable.Node)
 
 // A guess is an unknown key with its value, and the key that was probably meant.
 type guess struct {
@@ -172,7 +175,7 @@ func (s *scan) ignore([]string, int, *unstable.Node) {}
 
 // table handles a header such as [master] and returns the function that reads the keys
 // below it.
-func (s *scan) table(path []string, line int) func([]string, int, *unstable.Node) {
+func (s *scan) table(path []string, line int) keyReader {
 	name := strings.Join(path, ".")
 	switch {
 	case isSection(name):
@@ -200,7 +203,7 @@ func (s *scan) table(path []string, line int) func([]string, int, *unstable.Node
 }
 
 // redirectSection returns the function for keys below a header that was meant to be another section's.
-func (s *scan) redirectSection(section string, path []string, line int) func([]string, int, *unstable.Node) {
+func (s *scan) redirectSection(section string, path []string, line int) keyReader {
 	if _, ok := s.lines[section]; ok {
 		return s.ignore
 	}
@@ -211,7 +214,7 @@ func (s *scan) redirectSection(section string, path []string, line int) func([]s
 }
 
 // arrayTable does the same for headers such as [[volume.disks]].
-func (s *scan) arrayTable(path []string, line int) func([]string, int, *unstable.Node) {
+func (s *scan) arrayTable(path []string, line int) keyReader {
 	name := strings.Join(path, ".")
 	switch {
 	case name == disksKey:
@@ -251,12 +254,11 @@ func (s *scan) putKnown(k key, line int, v *unstable.Node) {
 	if !s.checkOnce(k.name, line) {
 		return
 	}
-	if k.name == disksKey && isListOfTables(v) {
-		s.putDisks(v)
-		return
-	}
-	if k.name == issuersKey && isListOfTables(v) {
-		s.putIssuers(line, v)
+	lists := map[string]func([]string, int) keyReader{disksKey: s.disk, issuersKey: s.issuer}
+	if begin := lists[k.name]; begin != nil && isListOfTables(v) { // disks = [{ path = … }, …]
+		for it := v.Children(); it.Next(); {
+			s.inline(it.Node(), begin(nil, line))
+		}
 		return
 	}
 	s.set(k, line, literal(v))
@@ -294,7 +296,7 @@ func (s *scan) markSection(k key, line int) {
 }
 
 // inline calls put for each key of an inline table, as in { level = "warn" }.
-func (s *scan) inline(v *unstable.Node, put func([]string, int, *unstable.Node)) {
+func (s *scan) inline(v *unstable.Node, put keyReader) {
 	for it := v.Children(); it.Next(); {
 		path, line := s.path(it.Node().Key())
 		put(path, line, it.Node().Value())

@@ -125,27 +125,14 @@ func (k key) example() string {
 // literalOf returns a value of any key in TOML.
 func literalOf(v any) string {
 	switch v := v.(type) {
-	case bool:
-		return strconv.FormatBool(v)
-	case int:
-		return strconv.Itoa(v)
-	case Share:
-		return v.String()
+	case bool, int, Share:
+		return fmt.Sprint(v)
 	case time.Duration:
 		return quote(duration(v))
-	case Listen:
-		if v.Host == "" {
-			return strconv.Itoa(v.Port)
+	case Listen, GRPC:
+		if port, err := strconv.Atoi(fmt.Sprint(v)); err == nil {
+			return strconv.Itoa(port)
 		}
-		return quote(v.String())
-	case GRPC:
-		if v.Off {
-			return "0"
-		}
-		if v.Host == "" && !v.Auto() {
-			return strconv.Itoa(v.Port)
-		}
-		return quote(v.String())
 	case cluster.Role:
 		return list(strings.FieldsFunc(v.String(), func(r rune) bool { return r == '+' }))
 	case []string:
@@ -158,10 +145,6 @@ func literalOf(v any) string {
 		return list(words)
 	case []Issuer:
 		return formatIssuers(v)
-	case string:
-		return quote(v)
-	case fmt.Stringer: // Size, Placement
-		return quote(v.String())
 	}
 	return quote(fmt.Sprint(v))
 }
