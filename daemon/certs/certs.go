@@ -80,7 +80,7 @@ func (s *Set) GRPC(role cluster.Role) *tls.Config {
 	if s.grpc == nil {
 		return nil
 	}
-	return (&roleTrust{s.grpc, role}).config()
+	return s.grpc.config(role)
 }
 
 // OnExpiry has f called with each warning that certificates expire soon. Call it before Run.

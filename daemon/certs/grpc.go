@@ -30,25 +30,20 @@ func (t *grpcTrust) read() (from, until time.Time, err error) {
 	return f.From, f.Until, nil
 }
 
-// roleTrust accepts only the names that one role allows.
-type roleTrust struct {
-	*grpcTrust
-	role cluster.Role
-}
-
-// config returns a server configuration that always uses the newest files.
-func (t *roleTrust) config() *tls.Config {
+// config returns a server configuration that always uses the newest files, and accepts only the names
+// that the role allows.
+func (t *grpcTrust) config(role cluster.Role) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS12,
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &t.current.Load().Cert, nil },
 		ClientAuth:             tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true, // a resumed session would skip verify
-		VerifyConnection:       t.verify,
+		VerifyConnection:       func(cs tls.ConnectionState) error { return t.verify(cs, role) },
 	}
 }
 
 // verify checks the certificate of a client.
-func (t *roleTrust) verify(cs tls.ConnectionState) error {
+func (t *grpcTrust) verify(cs tls.ConnectionState, role cluster.Role) error {
 	if len(cs.PeerCertificates) == 0 {
 		return errors.New("the client presented no certificate")
 	}
@@ -60,7 +55,7 @@ func (t *roleTrust) verify(cs tls.ConnectionState) error {
 		return err
 	}
 	name := leaf.Subject.CommonName
-	names, key := t.files.NamesOf(t.role)
+	names, key := t.files.NamesOf(role)
 	if len(names) > 0 && !slices.ContainsFunc(names, func(n string) bool { return n == name || strings.HasPrefix(n, ".") && strings.HasSuffix(name, n) }) {
 		return fmt.Errorf("common name %q is not in %s", name, key)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/certs"
 )
 
 const (
@@ -40,7 +41,7 @@ func fit() Facts {
 	limits := Limits{Files: 100, MaxFiles: 1 << 20, Memory: 4 * gib}
 	return Facts{
 		Address: "10.0.0.1", Expect: 3, FileSize: 256 << 20, Coding: true, Release: "2", Runs: true, Ran: true, Start: "weedd run", ClusterID: "c",
-		Certificates: []Certificate{{"tls", time.Now().Add(99 * 24 * time.Hour), false}},
+		Certificates: []certs.Expiry{{Section: "tls", Until: time.Now().Add(99 * 24 * time.Hour)}},
 		Joins:        []Join{{Addr: "10.0.0.1:7946", Own: true}, {Addr: "10.0.0.2:7946"}},
 		Dirs:         []Dir{disk("/srv/1", "sdb", 2), disk("/srv/2", "sdc", 3), home},
 		Limits:       limits, NTP: NTP{true, true}, Unit: Unit{"weedd", true, "active", 0, 1 << 20},

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net"
 	"time"
+
+	"weedd/daemon/certs"
 )
 
 // Facts is everything gathered about a node. A missing fact could not be determined, or
@@ -18,7 +20,7 @@ type Facts struct {
 	Coding   bool   // volumes are erasure coded
 	S3       bool   // the node serves S3
 
-	Certificates []Certificate
+	Certificates []certs.Expiry
 	PortsInUse   []Port // ports that this node needs but other programs use
 	Joins        []Join
 	Dirs         []Dir
@@ -40,13 +42,6 @@ type Facts struct {
 	OtherKey   bool   // the running daemon has another cluster key than the configuration
 	Self       *State // from the local daemon; nil if it was not asked
 	Others     []Other
-}
-
-// A Certificate is a certificate in the configuration.
-type Certificate struct {
-	Section string // of the configuration
-	Until   time.Time
-	Soon    bool // it expires soon
 }
 
 // A Port is a port that this node needs and another program uses.

@@ -112,8 +112,7 @@ func btrfsDisks(sys, source string) (disks []string) {
 			disks = append(disks, disksBelow(filepath.Join(filepath.Dir(device), p.Name()))...)
 		}
 	}
-	slices.Sort(disks)
-	return slices.Compact(disks)
+	return distinct(disks)
 }
 
 // disksBelow returns the physical disks below a device in /sys/dev/block; none if
@@ -133,8 +132,7 @@ func disksBelow(block string) (disks []string) {
 	if len(parts) == 0 {
 		disks = []string{filepath.Base(at)}
 	}
-	slices.Sort(disks)
-	return slices.Compact(disks)
+	return distinct(disks)
 }
 
 // probeWrites tries on a small file what weedd needs of a file system: it times some fsyncs,

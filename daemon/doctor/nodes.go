@@ -45,12 +45,7 @@ func checkOutgoing(f Facts, found *findings) {
 // checkIncoming judges whether the others reach this node. Identical results become one
 // finding.
 func checkIncoming(f Facts, found *findings) {
-	type group struct {
-		refused bool // and not dropped
-		ports   string
-		hosts   []string
-	}
-	groups := map[string]*group{}
+	hostsRefusedAt, hostsDroppedAt := map[string][]string{}, map[string][]string{} // by the text of the ports
 	if !f.Runs && len(f.Others) > 0 && !slices.ContainsFunc(f.Others, func(o Other) bool { return o.To != nil }) {
 		found.unchecked("whether other nodes reach this host: they probe only members of the cluster", "once weedd runs here: weedd doctor")
 	}
@@ -66,30 +61,25 @@ func checkIncoming(f Facts, found *findings) {
 		if f.Runs && f.Firewall.mayRefuse() { // some firewalls answer like a closed port
 			refused, dropped = nil, append(refused, dropped...)
 		}
-		for text, ways := range map[string][]Way{"dropped": dropped, "refused": refused} {
-			if len(ways) == 0 || text == "refused" && !f.Runs {
-				continue
-			}
-			key := text + portsText(ways)
-			if groups[key] == nil {
-				groups[key] = &group{refused: text == "refused", ports: portsText(ways)}
-			}
-			if host := o.Host(); !slices.Contains(groups[key].hosts, host) {
-				groups[key].hosts = append(groups[key].hosts, host)
-			}
+		if ports := portsText(refused); ports != "" && f.Runs {
+			hostsRefusedAt[ports] = append(hostsRefusedAt[ports], o.Host())
+		}
+		if ports := portsText(dropped); ports != "" {
+			hostsDroppedAt[ports] = append(hostsDroppedAt[ports], o.Host())
 		}
 	}
-	for _, g := range groups {
-		slices.Sort(g.hosts)
-		from := strings.Join(g.hosts, ", ")
-		if g.refused {
-			found.fail(fmt.Sprintf("connections from %s to this host are refused on %s", from, g.ports), "check that address in the configuration is the IP address at which other nodes reach this host")
-			continue
-		}
-		found.fail(fmt.Sprintf("a firewall blocks traffic from %s to this host: %s", from, g.ports), f.Firewall.allowCommand(g.hosts...))
+	for ports, hosts := range hostsRefusedAt {
+		found.fail(fmt.Sprintf("connections from %s to this host are refused on %s", strings.Join(distinct(hosts), ", "), ports), "check that address in the configuration is the IP address at which other nodes reach this host")
+	}
+	for ports, hosts := range hostsDroppedAt {
+		hosts = distinct(hosts)
+		found.fail(fmt.Sprintf("a firewall blocks traffic from %s to this host: %s", strings.Join(hosts, ", "), ports), f.Firewall.allowCommand(hosts...))
 	}
 	slices.SortFunc(found.all, func(a, b Finding) int { return cmp.Compare(a.What, b.What) })
 }
+
+// distinct returns the names in order, each once.
+func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 // isUDPBlocked reports whether gossip by UDP is blocked. Answers come back to the port that
 // was asked from, so a firewall at one end blocks both directions. It is reported only

@@ -198,10 +198,7 @@ func InspectJoins(ctx context.Context, cfg config.Config) []Join {
 // process may use.
 func AboutNode(cfg config.Config, memory int64) Facts {
 	f := Facts{Address: cfg.Address, Loopback: cfg.Loopback(), FileSize: int64(cfg.Limits.FileSize), Coding: cfg.Master.CodeAfter > 0, KeyFile: cfg.ClusterKey,
-		Limits: OwnLimits(memory)}
-	for _, e := range certs.Expiries(cfg) {
-		f.Certificates = append(f.Certificates, Certificate(e))
-	}
+		Limits: OwnLimits(memory), Certificates: certs.Expiries(cfg)}
 	if cfg.Has(cluster.RoleMaster) {
 		f.Expect = cfg.Master.Expect
 	}
