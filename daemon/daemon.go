@@ -337,7 +337,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	g, inner := errgroup.WithContext(inner)
-	g.Go(func() error { return ignoreClosed(d.rpc.Serve(d.port.GRPC())) })
+	g.Go(func() error { return front.NilIfClosed(d.rpc.Serve(d.port.GRPC())) })
 	changed := d.setClock(inner) // before any file is stamped or found expired
 	g.Go(func() error { d.syncClock(inner, changed); return nil })
 	if d.master != nil {

@@ -2,12 +2,9 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
-
-	"google.golang.org/grpc"
 
 	"weedd/cluster"
 	"weedd/daemon/config"
@@ -21,18 +18,11 @@ func (d *Daemon) listen(addr, what string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	d.closers.push(func() error { return ignoreClosed(l.Close()) })
+	d.closers.push(func() error { return front.NilIfClosed(l.Close()) })
 	return d.conns.ForClients(l), nil
 }
 
 func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
-
-func ignoreClosed(err error) error {
-	if errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
-}
 
 // clientPort is a port for clients.
 type clientPort interface {

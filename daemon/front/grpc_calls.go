@@ -2,7 +2,6 @@ package front
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
@@ -29,23 +28,18 @@ import (
 	"weedd/volume/base/membudget"
 	"weedd/volume/volumepb"
 	"weedd/volume/web"
-	"weedd/volume/web/access"
 )
 
 // interceptor wraps each call on the gRPC port of a role: access check, memory, request id,
 // metrics, a log line at debug level, and recovery from panics. Safe for concurrent
 // use.
 type interceptor struct {
-	role     string
-	log      *slog.Logger
-	access   access.Rules
-	memory   *membudget.Calls
+	GRPCOptions
 	calls    *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 	running  atomic.Int64
 	warnings oncePerMinute // of refused calls
 
-	denied    func(host string)   // a delete was refused
 	onRefusal func(method string) // an admin has called a method that is not offered
 
 	stopping context.Context // ends when endless streams should
@@ -55,7 +49,7 @@ type interceptor struct {
 func newInterceptor(o GRPCOptions) *interceptor {
 	labels := prometheus.Labels{"api": o.Role}
 	c := &interceptor{
-		role: o.Role, log: o.Log, access: o.Access, memory: o.Memory, denied: o.Denied, onRefusal: func(string) {},
+		GRPCOptions: o, onRefusal: func(string) {},
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "weedd_grpc_calls_total", ConstLabels: labels,
 			Help: "gRPC calls answered, by method and code.",
@@ -72,7 +66,7 @@ func newInterceptor(o GRPCOptions) *interceptor {
 
 func (c *interceptor) collectors() []prometheus.Collector {
 	return []prometheus.Collector{c.calls, c.seconds, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "weedd_grpc_calls_running", ConstLabels: prometheus.Labels{"api": c.role}, Help: "gRPC calls in flight.",
+		Name: "weedd_grpc_calls_running", ConstLabels: prometheus.Labels{"api": c.Role}, Help: "gRPC calls in flight.",
 	}, func() float64 { return float64(c.running.Load()) })}
 }
 
@@ -92,7 +86,7 @@ func (c *interceptor) admit(ctx context.Context, info *tap.Info) (context.Contex
 	if err != nil {
 		return ctx, c.noteRefused(info.FullMethodName, err)
 	}
-	if err := c.memory.Admit(); err != nil {
+	if err := c.Memory.Admit(); err != nil {
 		return ctx, c.noteRefused(info.FullMethodName, memoryStatus(err))
 	}
 	return ctx, nil
@@ -102,7 +96,7 @@ func (c *interceptor) admit(ctx context.Context, info *tap.Info) (context.Contex
 func (c *interceptor) noteRefused(method string, err error) error {
 	c.count(method, err)
 	if c.warnings.isDue() {
-		c.log.Warn("gRPC call refused", "method", method, "err", err)
+		c.Log.Warn("gRPC call refused", "method", method, "err", err)
 	}
 	return err
 }
@@ -113,22 +107,22 @@ func (c *interceptor) checkAccess(ctx context.Context, method string) error {
 	if !ok {
 		return grpcstatus.Error(codes.PermissionDenied, "the caller's address is unknown")
 	}
-	if info, ok := from.AuthInfo.(credentials.TLSInfo); ok && hasCertificate(info.State) {
+	if info, ok := from.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 { // TLS has verified it
 		return nil
 	}
-	if c.access.S3Only {
+	if c.Access.S3Only {
 		return grpcstatus.Error(codes.PermissionDenied, "this store serves only S3 (access.s3_only), so its gRPC ports are closed")
 	}
 	addr := netip.Addr{}
 	if tcp, ok := from.Addr.(*net.TCPAddr); ok {
 		addr = tcp.AddrPort().Addr().Unmap().WithZone("")
 	}
-	lists := rightFor(method).missingLists(&c.access, addr)
+	lists := rightFor(method).missingLists(&c.Access, addr)
 	if len(lists) == 0 {
 		return nil
 	}
 	if deleteMethods[method] && addr.IsValid() && lists[0] == "admin" { // outside allow it cannot store files either
-		c.denied(addr.String())
+		c.Denied(addr.String())
 	}
 	var lines, variables []string
 	for _, key := range lists {
@@ -139,10 +133,6 @@ func (c *interceptor) checkAccess(ctx context.Context, method string) error {
 	return grpcstatus.Errorf(codes.PermissionDenied, `%s may not call %s here: add %s under [access] in the configuration of every node (or set %s there), restart them one at a time, and try again`,
 		addr, path.Base(method), strings.Join(lines, " and "), strings.Join(variables, " and "))
 }
-
-// hasCertificate reports whether the client has shown a certificate, which TLS has then
-// verified.
-func hasCertificate(s tls.ConnectionState) bool { return len(s.PeerCertificates) > 0 }
 
 // unary runs a unary call with a request id, and measures its time. A call that changes the cluster
 // gets its caller's host, for the events.
@@ -188,14 +178,14 @@ func (c *interceptor) run(ctx context.Context, method, id string, handle func() 
 	c.running.Add(1)
 	defer func() {
 		if v := recover(); v != nil {
-			c.log.Error("gRPC call panicked", "method", method, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
+			c.Log.Error("gRPC call panicked", "method", method, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
 			err = grpcstatus.Error(codes.Unknown, "internal error; see the log of this node")
 		}
 		c.running.Add(-1)
 		c.count(method, err)
-		if c.log.Enabled(ctx, slog.LevelDebug) {
+		if c.Log.Enabled(ctx, slog.LevelDebug) {
 			from, _ := peer.FromContext(ctx)
-			c.log.DebugContext(ctx, "gRPC call", "method", method, "code", grpcstatus.Code(err), "err", err, "took", time.Since(began), "peer", from, "id", id)
+			c.Log.DebugContext(ctx, "gRPC call", "method", method, "code", grpcstatus.Code(err), "err", err, "took", time.Since(began), "peer", from, "id", id)
 		}
 	}()
 	return handle()

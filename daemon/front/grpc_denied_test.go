@@ -22,7 +22,7 @@ func TestRefusedDeletesAreAnnouncedForAnHour(t *testing.T) {
 		denied := &DeniedDeleter{announce: func(host string) { told <- host }}
 		defer denied.Close()
 		calls := newInterceptor(testOptions("volume", access.Rules{}))
-		calls.denied = denied.Record
+		calls.Denied = denied.Record
 		call := func(from, method string) {
 			_, _ = calls.admit(peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(from)}}), &tap.Info{FullMethodName: method})
 		}

@@ -102,7 +102,7 @@ type chargedCall struct {
 }
 
 func (c *interceptor) begin(ctx context.Context) chargedCall {
-	ctx, charge := c.memory.Begin(ctx)
+	ctx, charge := c.Memory.Begin(ctx)
 	return chargedCall{ctx, charge}
 }
 

@@ -3,7 +3,6 @@ package front
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"time"
@@ -80,11 +79,7 @@ func (s *GRPC) Collectors() []prometheus.Collector { return s.calls.collectors()
 
 // Serve serves clients until the server or l is closed.
 func (s *GRPC) Serve(l net.Listener) error {
-	err := s.std.Serve(handshakeListener{l, &s.newcomers})
-	if errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
+	return NilIfClosed(s.std.Serve(handshakeListener{l, &s.newcomers}))
 }
 
 // handshakeListener notes each accepted connection as a newcomer until its handshakes are over. A

@@ -8,22 +8,11 @@ import (
 	"weedd/volume/base/progress"
 )
 
-// halfClosing lets reads go on when their client closes its sending side, as netcat and
+// This file lets reads go on when their client closes its sending side, as netcat and
 // some proxies do after a request. Over HTTP/1 that looks like hanging up until something is
 // sent, so a read whose client has really gone ends only at its first write, or after
 // limits.hold. Requests that change something still end at once: their client may be about
 // to repeat them elsewhere.
-type halfClosing struct {
-	life      context.Context // ends when the server is closed
-	close     context.CancelFunc
-	fromNodes bool // the clients are other nodes, which close only to give up
-}
-
-func newHalfClosing() *halfClosing {
-	h := &halfClosing{}
-	h.life, h.close = context.WithCancel(context.Background())
-	return h
-}
 
 // onlyReads reports whether r changes nothing that its client could regret.
 func onlyReads(r *http.Request) bool {
@@ -34,19 +23,19 @@ func onlyReads(r *http.Request) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead
 }
 
-// allow returns the request to serve instead of r. For a read over HTTP/1, that one has a context
-// which outlives the client's half-close. The caller calls done at the end of the request.
-func (h *halfClosing) allow(w http.ResponseWriter, r *http.Request) (_ *http.Request, done func()) {
-	if h.fromNodes || r.ProtoMajor != 1 || !onlyReads(r) || lane.AllowHalfClose(w) {
+// allowHalfClose returns the request to serve instead of r. For a read over HTTP/1, that one has a
+// context which outlives the client's half-close. The caller calls done at the end of the request.
+func (s *HTTP) allowHalfClose(w http.ResponseWriter, r *http.Request) (_ *http.Request, done func()) {
+	if s.fromNodes || r.ProtoMajor != 1 || !onlyReads(r) || lane.AllowHalfClose(w) {
 		return r, func() {}
 	}
-	ctx, done := progress.LazyContext(context.WithoutCancel(r.Context()), h.derive)
+	ctx, done := progress.LazyContext(context.WithoutCancel(r.Context()), s.derive)
 	return r.WithContext(ctx), done
 }
 
 // derive returns a child of values that also ends when the server is closed.
-func (h *halfClosing) derive(values context.Context) (context.Context, context.CancelFunc) {
+func (s *HTTP) derive(values context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(values)
-	stop := context.AfterFunc(h.life, cancel)
+	stop := context.AfterFunc(s.life, cancel)
 	return ctx, func() { stop(); cancel() }
 }

@@ -7,14 +7,16 @@ package front
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"weedd/daemon/lane"
+	"weedd/volume"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/progress"
 )
@@ -28,8 +30,11 @@ type HTTP struct {
 	stall     time.Duration // a client that neither sends nor receives for this long is dropped
 	secure    bool          // it serves with TLS
 	leaving   atomic.Bool
-	halfClose *halfClosing
 	newcomers newcomers
+	fromNodes bool // the clients are other nodes, which close only to give up
+
+	life context.Context // ends when the server is closed
+	end  context.CancelFunc
 
 	running iolock.RWMutex // held for reading by each handler
 	closed  bool           // guarded by running
@@ -37,7 +42,8 @@ type HTTP struct {
 
 // NewHTTP returns a server for h. It serves nothing before Serve or ServeNodes.
 func NewHTTP(h http.Handler, log *slog.Logger) *HTTP {
-	s := &HTTP{handler: progress.Handler(h), stall: time.Minute, halfClose: newHalfClosing()}
+	s := &HTTP{handler: progress.Handler(h), stall: time.Minute}
+	s.life, s.end = context.WithCancel(context.Background())
 	s.std = &http.Server{
 		Handler: s, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
@@ -59,21 +65,22 @@ func NewHTTP(h http.Handler, log *slog.Logger) *HTTP {
 func (s *HTTP) Serve(l net.Listener) error {
 	l = slowListener{l, s.stall}
 	if !s.secure {
-		return nilIfClosed(s.std.Serve(s.lane.Listener(l)))
+		return NilIfClosed(s.std.Serve(s.lane.Listener(l)))
 	}
-	return nilIfClosed(s.std.ServeTLS(l, "", ""))
+	return NilIfClosed(s.std.ServeTLS(l, "", ""))
 }
 
 // ServeNodes is Serve for other nodes. It sets no deadline for slow clients: the node that
 // passes the response on does. (It could not be done here anyway: on a TLS connection, no write
 // can follow one that ran into its deadline.)
 func (s *HTTP) ServeNodes(l net.Listener) error {
-	s.halfClose.fromNodes = true
-	return nilIfClosed(s.std.Serve(slowListener{l, 0}))
+	s.fromNodes = true
+	return NilIfClosed(s.std.Serve(slowListener{l, 0}))
 }
 
-func nilIfClosed(err error) error {
-	if errors.Is(err, http.ErrServerClosed) || errors.Is(err, net.ErrClosed) {
+// NilIfClosed returns err, unless it only says that a server or its listener is closed.
+func NilIfClosed(err error) error {
+	if volume.IsAny(err, http.ErrServerClosed, grpc.ErrServerStopped, net.ErrClosed) {
 		return nil
 	}
 	return err
@@ -99,7 +106,7 @@ func (s *HTTP) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.leaving.Load() {
 		w.Header().Set("Connection", "close")
 	}
-	r, done := s.halfClose.allow(w, r)
+	r, done := s.allowHalfClose(w, r)
 	defer done()
 	if r.ProtoMajor == 2 {
 		response := &slowResponse{ResponseWriter: w, stream: http.NewResponseController(w), stall: s.stall}
@@ -134,7 +141,7 @@ const firstRequestWait = time.Second
 // and waits for the handlers.
 func (s *HTTP) Close() error {
 	err := s.lane.Close()
-	s.halfClose.close()
+	s.end()
 	s.running.Lock()
 	defer s.running.Unlock()
 	s.closed = true
