@@ -13,6 +13,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -122,7 +122,6 @@ type Daemon struct {
 
 	fatal    chan error // errors that the process cannot survive
 	stopping chan struct{}
-	stopOnce sync.Once
 }
 
 // closeStack holds the close functions of what was opened. Close calls them last to first.
@@ -154,12 +153,8 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		return nil, err
 	}
 	d.stopLimit.Store(int64(cfg.Limits.Stop))
-	if d.opts.Net == nil {
-		d.opts.Net = vnet.OS{}
-	}
-	if d.opts.FS == nil {
-		d.opts.FS = vfs.OS{}
-	}
+	d.opts.Net = cmp.Or[vnet.Net](o.Net, vnet.OS{})
+	d.opts.FS = cmp.Or[vfs.FS](o.FS, vfs.OS{})
 	if d.opts.Boot == "" {
 		d.opts.Boot = vfs.BootID()
 	}

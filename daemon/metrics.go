@@ -30,7 +30,11 @@ func (d *Daemon) registerMetrics() {
 	for _, state := range []string{"alive", "stopped", "away"} {
 		d.registerGauge("weedd_gossip_members", "Nodes that this one knows by gossip, itself included.", prometheus.Labels{"state": state}, func() float64 {
 			nodes, _ := d.mesh.Watch()
-			return count(nodes, func(n cluster.Node) bool { return memberState(n) == state })
+			members := 0.0
+			for _, n := range nodes {
+				members += oneIf(memberState(n) == state)
+			}
+			return members
 		})
 	}
 	d.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
@@ -71,13 +75,6 @@ func (d *Daemon) registerWaiting(what string, now func() int64) {
 // registerGauge registers a metric that is computed when it is read.
 func (d *Daemon) registerGauge(name, help string, labels prometheus.Labels, now func() float64) {
 	d.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, now))
-}
-
-func count[T any](all []T, is func(T) bool) (n float64) {
-	for _, v := range all {
-		n += oneIf(is(v))
-	}
-	return n
 }
 
 func oneIf(is bool) float64 {

@@ -22,7 +22,7 @@ func (d *Daemon) stop() error {
 	defer cancel()
 	watch.Go(func() { d.abandonWithoutLeader(ctx, abandon) })
 	d.notifyStopping(limit)
-	d.stopOnce.Do(func() { close(d.stopping) })
+	close(d.stopping)
 	if !d.isAlone() { // a node alone stays ready: its uploads would wait in vain for another one
 		d.mesh.SetSelf(func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
 	}

@@ -130,7 +130,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
 		Blobs: volumeBlobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server, d},
-		Access: d.access, TLS: d.cfg.TLS.Cert != "", WrongKeyHosts: d.hostsWithOtherKey, Place: d.pagePlace, About: v.store.About,
+		Access: d.access, TLS: d.cfg.TLS.Cert != "", WrongKeyHosts: d.mesh.WrongKeyHosts, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
 		Images: d.images, ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
@@ -203,9 +203,6 @@ func (b scrubber) ScrubProgress() any { return b.ScrubStatus() }
 // Status implements volumehttp.Blobs.
 func (b volumeBlobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
 
-// hostsWithOtherKey lists hosts with another cluster key.
-func (d *Daemon) hostsWithOtherKey() []string { return d.mesh.WrongKeyHosts() }
-
 // disks reports the state of this node's disks; none without the volume role.
 func (d *Daemon) disks() []volume.DiskReport {
 	if d.volume == nil {
@@ -236,11 +233,7 @@ func (v *volumeRole) startGRPC(d *Daemon) {
 	}
 	service := volumegrpc.New(volumegrpc.Options{
 		Blobs: v.server, Files: v.server, Log: d.log, Version: d.opts.Version, Memory: d.opts.Memory, ReadOnly: d.setReadOnly,
-		Self: func() volume.Node {
-			n, _ := d.mesh.Node(d.dir.Node())
-			return n.Volume()
-		},
-		Ping: d.nodes.Ping,
+		Self: func() volume.Node { return d.Self().Volume() }, Ping: d.nodes.Ping,
 	})
 	v.grpc.OnRefusal(service.NoteRefusal)
 	service.Register(v.grpc)
@@ -263,10 +256,8 @@ func (d *Daemon) setReadOnly(ctx context.Context, id volume.ID, undo bool) error
 
 // pagePlace tells the volume server's page which node this is, and which masters are up.
 func (d *Daemon) pagePlace() (p volumehttp.Place) {
+	p.Node = d.Self().Volume()
 	for _, n := range d.mesh.Members() {
-		if n.ID == d.dir.Node() {
-			p.Node = n.Volume()
-		}
 		if n.Alive && n.Roles&cluster.RoleMaster != 0 && n.MasterHTTP != "" {
 			p.Masters = append(p.Masters, n.MasterHTTP)
 		}
