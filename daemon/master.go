@@ -113,8 +113,7 @@ func (m *masterRole) serve(ctx context.Context) error {
 // clusterClient creates the client for the leading master, wherever it is.
 func (d *Daemon) clusterClient() *masterpeer.Client {
 	o := masterpeer.ClientOptions{Conns: d.pool, Masters: func() []cluster.Node {
-		members, _ := d.mesh.Watch()
-		return mastersByNearness(members, d.dir.Node())
+		return mastersByNearness(d.mesh.Members(), d.dir.Node())
 	}}
 	if d.master != nil {
 		o.Hint, o.HintChanged = d.master.LeaderHint, d.master.LeaderChanged

@@ -29,9 +29,8 @@ func (d *Daemon) registerMetrics() {
 	d.registerGauge("weedd_clock_seconds", "The clock of this host at the time of the scrape, in seconds since 1970.", nil, func() float64 { return float64(time.Now().UnixMilli()) / 1000 })
 	for _, state := range []string{"alive", "stopped", "away"} {
 		d.registerGauge("weedd_gossip_members", "Nodes that this one knows by gossip, itself included.", prometheus.Labels{"state": state}, func() float64 {
-			nodes, _ := d.mesh.Watch()
 			members := 0.0
-			for _, n := range nodes {
+			for _, n := range d.mesh.Members() {
 				members += oneIf(memberState(n) == state)
 			}
 			return members

@@ -56,8 +56,7 @@ func (d *Daemon) stop() error {
 
 // isAlone reports whether no other node is alive.
 func (d *Daemon) isAlone() bool {
-	nodes, _ := d.mesh.Watch()
-	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && n.ID != d.dir.Node() })
+	return !slices.ContainsFunc(d.mesh.Members(), func(n cluster.Node) bool { return n.Alive && n.ID != d.dir.Node() })
 }
 
 // leaveTime is how long clients have to leave: every response now closes its connection.
