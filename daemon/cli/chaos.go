@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,19 +121,13 @@ The exit code is 1 if a request failed or WRONG is not 0.`,
 }
 
 func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) error {
-	fault := probe.Fault{Name: opt.name, Inject: shellStep(opt.fault, stderr), Heal: shellStep(opt.heal, stderr)}
-	if fault.Name == "" {
-		fault.Name = opt.fault
-	}
+	fault := probe.Fault{Name: cmp.Or(opt.name, opt.fault), Inject: shellStep(opt.fault, stderr), Heal: shellStep(opt.heal, stderr)}
 	env := command.EnvOf(ctx)
-	security, err := client.ReadSecurity(env.Getenv)
+	security, asAdmin, err := command.Credentials(env)
 	if err != nil {
 		return err
 	}
-	opt.TLS, opt.Dial = security.Config, env.Dial
-	if opt.Wrap, err = command.AsAdmin(env); err != nil {
-		return err
-	}
+	opt.TLS, opt.Dial, opt.Wrap = security.Config, env.Dial, asAdmin
 	for i, m := range opt.Masters {
 		opt.Masters[i] = security.Address(m)
 	}

@@ -53,11 +53,14 @@ func (f AdminFlags) connect(ctx context.Context, patience time.Duration, notice 
 	return admin.New(o)
 }
 
-// AsAdmin returns a function that wraps a transport, so that it sends the admin's token: the one
-// that the user has named, or else one that it finds on this host.
-func AsAdmin(env Env) (func(*http.Transport) http.RoundTripper, error) {
+// Credentials returns the settings for TLS that the environment gives. asAdmin wraps a transport, so
+// that it sends the admin's token: the one that the user has named, or else one that it finds on this host.
+func Credentials(env Env) (security client.Security, asAdmin func(*http.Transport) http.RoundTripper, err error) {
+	if security, err = client.ReadSecurity(env.Getenv); err != nil {
+		return security, nil, err
+	}
 	tokens, err := readTokens(env, "")
-	return func(t *http.Transport) http.RoundTripper { return admintoken.NewTransport(t, tokens) }, err
+	return security, func(t *http.Transport) http.RoundTripper { return admintoken.NewTransport(t, tokens) }, err
 }
 
 // readTokens returns the token that the user has named, and the one that follows from a cluster key.

@@ -51,18 +51,9 @@ func WithEnv(ctx context.Context, env Env) context.Context {
 // EnvOf returns the Env of the running command, with its defaults filled in.
 func EnvOf(ctx context.Context) Env {
 	e, _ := ctx.Value(envKey{}).(Env)
-	if e.Stdin == nil {
-		e.Stdin = strings.NewReader("")
-	}
-	if e.Stdout == nil {
-		e.Stdout = io.Discard
-	}
-	if e.Stderr == nil {
-		e.Stderr = io.Discard
-	}
-	if e.FS == nil {
-		e.FS = vfs.OS{}
-	}
+	e.Stdin = cmp.Or[io.Reader](e.Stdin, strings.NewReader(""))
+	e.Stdout, e.Stderr = cmp.Or(e.Stdout, io.Discard), cmp.Or(e.Stderr, io.Discard)
+	e.FS = cmp.Or[vfs.FS](e.FS, vfs.OS{})
 	e.Program = cmp.Or(e.Program, "weedd")
 	return e
 }
@@ -73,14 +64,11 @@ func (e Env) Getenv(name string) string { return config.Getenv(e.Environ, name) 
 // NewClient returns a client with the network and the certificates of the running command.
 func NewClient(ctx context.Context, opt client.Options) (*client.Client, error) {
 	env := EnvOf(ctx)
-	security, err := client.ReadSecurity(env.Getenv)
+	security, asAdmin, err := Credentials(env)
 	if err != nil {
 		return nil, err
 	}
-	opt.Security, opt.Dial = &security, env.Dial
-	if opt.Wrap, err = AsAdmin(env); err != nil {
-		return nil, err
-	}
+	opt.Security, opt.Dial, opt.Wrap = &security, env.Dial, asAdmin
 	return client.New(opt)
 }
 

@@ -39,17 +39,13 @@ type batchDeleter struct {
 
 func newBatchDeleter(ctx context.Context, c *client.Client) (*batchDeleter, error) {
 	env := command.EnvOf(ctx)
-	security, err := client.ReadSecurity(env.Getenv)
+	security, asAdmin, err := command.Credentials(env)
 	if err != nil {
 		return nil, err
 	}
 	t := &http.Transport{TLSClientConfig: security.Config, DialContext: env.Dial, MaxIdleConnsPerHost: batchJobs}
 	if env.Dial == nil {
 		t.DialContext, t.Proxy = (&net.Dialer{Timeout: 3 * time.Second}).DialContext, http.ProxyFromEnvironment
-	}
-	asAdmin, err := command.AsAdmin(env)
-	if err != nil {
-		return nil, err
 	}
 	scheme, _, _ := strings.Cut(c.Masters()[0], "://")
 	return &batchDeleter{client: c, http: &http.Client{Transport: asAdmin(t), Timeout: batchTimeout}, scheme: scheme, failedAt: map[string]time.Time{}}, nil

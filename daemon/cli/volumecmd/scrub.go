@@ -25,17 +25,13 @@ const scrubPoll = 200 * time.Millisecond
 // finished.
 func checkServer(ctx context.Context, addr string, only command.VolumeIDFlag, asJSON bool, out, errOut io.Writer) error {
 	env := command.EnvOf(ctx)
-	security, err := client.ReadSecurity(env.Getenv)
+	security, asAdmin, err := command.Credentials(env)
 	if err != nil {
 		return cannotWork(err)
 	}
 	transport := &http.Transport{DialContext: env.Dial, TLSClientConfig: security.Config}
 	if env.Dial == nil {
 		transport.Proxy = http.ProxyFromEnvironment
-	}
-	asAdmin, err := command.AsAdmin(env)
-	if err != nil {
-		return cannotWork(err)
 	}
 	c := &http.Client{Transport: asAdmin(transport)}
 	defer c.CloseIdleConnections()
@@ -53,8 +49,7 @@ func checkServer(ctx context.Context, addr string, only command.VolumeIDFlag, as
 	}
 	bar := command.NewProgress(errOut, "checking", 0, true)
 	defer bar.Done()
-	tick := time.NewTicker(scrubPoll)
-	defer tick.Stop()
+	tick := time.Tick(scrubPoll)
 	for {
 		var list []scrub.Report
 		if err := callScrub(ctx, c, http.MethodGet, where, &list); err != nil {
@@ -72,7 +67,7 @@ func checkServer(ctx context.Context, addr string, only command.VolumeIDFlag, as
 		select {
 		case <-ctx.Done():
 			return cannotWork(ctx.Err())
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }
