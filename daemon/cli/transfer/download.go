@@ -150,10 +150,6 @@ func (d *downloader) recordFailure(file string, err error) {
 
 // downloadFile fetches a file to a temporary name, verifies it, and moves it into place.
 func (d *downloader) downloadFile(ctx context.Context, e filelist.Entry) error {
-	id, err := volume.ParseFileID(e.FID)
-	if err != nil {
-		return err
-	}
 	path := filepath.FromSlash(e.Path)
 	if d.isPresent(ctx, path, e) {
 		d.progress.Add(max(0, e.Size))
@@ -171,9 +167,9 @@ func (d *downloader) downloadFile(ctx context.Context, e filelist.Entry) error {
 		return err
 	}
 	if e.SHA256 != "" {
-		err = d.client.Get(ctx, id, func(o client.Object) error { return d.fetch(f, o.Body, &e) })
+		err = d.client.Get(ctx, e.ID(), func(o client.Object) error { return d.fetch(f, o.Body, &e) })
 	} else {
-		err = d.client.GetWithDigest(ctx, id, func(o client.Object) error {
+		err = d.client.GetWithDigest(ctx, e.ID(), func(o client.Object) error {
 			e = withStoredDigest(e, o)
 			return d.fetch(f, o.Body, &e)
 		})

@@ -16,6 +16,7 @@ import (
 
 	"weedd/daemon/cli/command"
 	"weedd/daemon/client"
+	"weedd/daemon/internal/failover"
 	"weedd/volume"
 )
 
@@ -32,9 +33,7 @@ type batchDeleter struct {
 	client *client.Client
 	http   *http.Client
 	scheme string
-
-	mu       sync.Mutex
-	failedAt map[string]time.Time // by server
+	health failover.Health
 }
 
 func newBatchDeleter(ctx context.Context, c *client.Client) (*batchDeleter, error) {
@@ -48,7 +47,7 @@ func newBatchDeleter(ctx context.Context, c *client.Client) (*batchDeleter, erro
 		t.DialContext, t.Proxy = (&net.Dialer{Timeout: 3 * time.Second}).DialContext, http.ProxyFromEnvironment
 	}
 	scheme, _, _ := strings.Cut(c.Masters()[0], "://")
-	return &batchDeleter{client: c, http: &http.Client{Transport: asAdmin(t), Timeout: batchTimeout}, scheme: scheme, failedAt: map[string]time.Time{}}, nil
+	return &batchDeleter{client: c, http: &http.Client{Transport: asAdmin(t), Timeout: batchTimeout}, scheme: scheme, health: failover.Health{AvoidFor: batchRest}}, nil
 }
 
 // Close closes the idle connections.
@@ -95,12 +94,12 @@ func (b *batchDeleter) deleteBatch(ctx context.Context, ids []volume.FileID) []i
 		servers = append(servers, h.PublicURL, h.URL) // the public port may only serve reads
 	}
 	for _, server := range slices.Compact(servers) {
-		if b.hasFailed(server) {
+		if b.health.IsAvoided(server) {
 			continue
 		}
 		statuses := b.post(ctx, server, ids)
 		if statuses == nil || statuses[0] == http.StatusUnauthorized { // each file needs a token of its own
-			b.recordFailure(server)
+			b.health.Record(server, true)
 			continue
 		}
 		return statuses
@@ -136,16 +135,4 @@ func (b *batchDeleter) post(ctx context.Context, server string, ids []volume.Fil
 		statuses = append(statuses, r.Status)
 	}
 	return statuses
-}
-
-func (b *batchDeleter) hasFailed(server string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return time.Since(b.failedAt[server]) < batchRest
-}
-
-func (b *batchDeleter) recordFailure(server string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.failedAt[server] = time.Now()
 }

@@ -203,12 +203,8 @@ func (u *uploader) openDraft(ctx context.Context, args []string) error {
 // a few of them, and reports false only if the cluster says of each that it does not exist.
 func (u *uploader) areInThisCluster(ctx context.Context, entries []filelist.Entry) bool {
 	for i := 0; i < len(entries); i += max(1, len(entries)/3) {
-		id, err := volume.ParseFileID(entries[i].FID)
-		if err != nil {
-			continue
-		}
 		ctx, stop := context.WithTimeout(ctx, 3*time.Second)
-		err = u.client.Get(ctx, id, func(client.Object) error { return nil })
+		err := u.client.Get(ctx, entries[i].ID(), func(client.Object) error { return nil })
 		sure := ctx.Err() == nil
 		stop()
 		if !sure || !errors.Is(err, volume.ErrNotFound) {
