@@ -110,28 +110,20 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 	}
 	bar := command.NewProgress(stderr, "exporting", 2*sizeOf(fsys, []offline.Found{f}), true)
 	defer bar.Done()
-	report := exportReport{Volume: f.ID, Out: opt.out, Problems: []offline.Finding{}, Incomplete: []incompleteFile{}}
-	o := tarExport{Deleted: opt.deleted, NewerThan: since, Progress: bar.Add, Each: func(e tarEntry) {
-		if e.Joined {
-			report.Joined++
-			return
-		}
-		report.Files++
-		report.Bytes += e.Size
-	}}
+	o := tarExport{Deleted: opt.deleted, NewerThan: since, Progress: bar.Add}
 	if !opt.lists {
 		o.Volume = volumesIn(fsys, dirs)
-		o.Incomplete = func(i incompleteFile) { report.Incomplete = append(report.Incomplete, i) }
 	}
-	err = createAtomically(opt.out, stdout, func(w io.Writer) error {
-		bad, err := writeTar(ctx, w, fsys, f, o)
-		report.Problems = append(report.Problems, bad...)
+	var report exportReport
+	err = createAtomically(opt.out, stdout, func(w io.Writer) (err error) {
+		report, err = writeTar(ctx, w, fsys, f, o)
 		return err
 	})
 	bar.Done()
 	if err != nil {
 		return cannotWork(fmt.Errorf("export volume %d: %w", f.ID, command.EscapeError(err)))
 	}
+	report.Out = opt.out
 	return report.print(opt, stdout, stderr)
 }
 
@@ -297,10 +289,8 @@ func importVolume(ctx context.Context, opt importOptions, o tarImport, dir, name
 	}
 	bar := command.NewProgress(cmd.ErrOrStderr(), "importing", total, true)
 	defer bar.Done()
-	report := importReport{Volume: volume.ID(opt.only), Files: []tarEntry{}}
-	o.Each = func(e tarEntry) { report.Files = append(report.Files, e) }
 	o.Skip = func(name, why string) { bar.Linef("left out: %s: %s", name, why) }
-	report.Path, err = readTar(ctx, bar.Track(io.NopCloser(in)), fsys, dir, report.Volume, o)
+	report, err := readTar(ctx, bar.Track(io.NopCloser(in)), fsys, dir, volume.ID(opt.only), o)
 	bar.Done()
 	if err != nil {
 		return fmt.Errorf("import volume %d: %w", opt.only, command.EscapeError(err))

@@ -72,8 +72,8 @@ type joiner struct {
 }
 
 // joinChunks puts each file in chunks together and appends it to out. It opens every volume with chunks
-// once. A file that cannot be read whole is passed to o.Incomplete instead.
-func joinChunks(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunkedFile, o tarExport) (err error) {
+// once. A file that cannot be read whole is noted in r.Incomplete instead.
+func joinChunks(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunkedFile, o tarExport, r *exportReport) (err error) {
 	j := joiner{map[volume.ID]*offline.Picked{}, map[volume.ID]error{}}
 	defer func() {
 		for _, p := range j.open {
@@ -101,7 +101,7 @@ func joinChunks(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunked
 		}
 		if lacks != nil {
 			lacks.FID, lacks.Name = fid, c.Name
-			o.Incomplete(*lacks)
+			r.Incomplete = append(r.Incomplete, *lacks)
 			continue
 		}
 		h := &tar.Header{Typeflag: tar.TypeReg, Name: entryName(fid, c.Name), Size: size, Mode: c.list.Mode, ModTime: c.list.ModTime,
@@ -113,9 +113,7 @@ func joinChunks(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunked
 		if err != nil {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
-		if o.Each != nil {
-			o.Each(tarEntry{Name: h.Name, FID: fid, Size: size, Deleted: c.list.PAXRecords[recDeleted] != "", Joined: true})
-		}
+		r.Joined++
 	}
 	return nil
 }

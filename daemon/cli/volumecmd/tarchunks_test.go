@@ -58,7 +58,7 @@ func inChunks(t *testing.T, sum [sha256.Size]byte) (dir string) {
 // exportJoined exports volume 1, and returns the content of the file in chunks; nil without it.
 func exportJoined(t *testing.T, dir string) (tarred, whole []byte, lacks []incompleteFile) {
 	t.Helper()
-	tarred = tarOf(t, find(t, dir, 1), tarExport{Incomplete: func(i incompleteFile) { lacks = append(lacks, i) }, Volume: func(id volume.ID) (offline.Found, error) {
+	tarred, report := tarWithReport(t, find(t, dir, 1), tarExport{Volume: func(id volume.ID) (offline.Found, error) {
 		list, err := offline.Find(vfs.OS{}, dir)
 		if i := slices.IndexFunc(list, func(f offline.Found) bool { return f.ID == id }); i >= 0 {
 			return list[i], err
@@ -71,7 +71,7 @@ func exportJoined(t *testing.T, dir string) (tarred, whole []byte, lacks []incom
 			whole, err = io.ReadAll(r)
 		}
 		if errors.Is(err, io.EOF) {
-			return tarred, whole, lacks
+			return tarred, whole, report.Incomplete
 		} else if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestAFileInChunksComesBackWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	tarred, whole, lacks := exportJoined(t, dir)
-	if string(whole) != content || lacks != nil {
+	if string(whole) != content || len(lacks) > 0 {
 		t.Fatalf("%q, %+v", whole, lacks)
 	}
 	if _, err := readTar(t.Context(), bytes.NewReader(tarred), vfs.OS{}, to, 1, tarImport{}); err != nil {

@@ -49,41 +49,38 @@ const (
 	recReplication = "WEEDD.replication"
 )
 
-// tarEntry is one file that was written or read.
+// tarEntry is one file that was imported.
 type tarEntry struct {
 	Name    string `json:"path"` // in the tar file
 	FID     string `json:"fid"`
 	Size    int64  `json:"size"`
 	Deleted bool   `json:"deleted,omitempty"`
-	New     bool   `json:"new,omitempty"`    // the import gave it a new id
-	Joined  bool   `json:"joined,omitempty"` // the export put it together from its chunks
+	New     bool   `json:"new,omitempty"` // the import gave it a new id
 }
 
 // tarExport says what is exported.
 type tarExport struct {
-	Deleted   bool           // also files that were deleted and are still in .dat
-	NewerThan time.Time      // files appended after that; zero: all
-	Each      func(tarEntry) // called for each file, if not nil
-	Progress  func(int64)    // called with the bytes read of .dat, which is read twice; may be nil
+	Deleted   bool        // also files that were deleted and are still in .dat
+	NewerThan time.Time   // files appended after that; zero: all
+	Progress  func(int64) // called with the bytes read of .dat, which is read twice; may be nil
 
 	// Volume finds a volume that has chunks, or returns volume.ErrNoVolume. If it is nil, only
-	// the lists of chunks are exported. Otherwise Incomplete is called for each file in chunks
-	// that cannot be put together.
-	Volume     func(volume.ID) (offline.Found, error)
-	Incomplete func(incompleteFile)
+	// the lists of chunks are exported.
+	Volume func(volume.ID) (offline.Found, error)
 }
 
 // writeTar writes the files of a volume to w. Files whose records are damaged are
-// left out; the findings say what is wrong with the volume. An export does not
+// left out; the report says what is wrong with the volume. An export does not
 // change it.
-func writeTar(ctx context.Context, w io.Writer, fs vfs.FS, f offline.Found, o tarExport) ([]offline.Finding, error) {
+func writeTar(ctx context.Context, w io.Writer, fs vfs.FS, f offline.Found, o tarExport) (r exportReport, err error) {
+	r = exportReport{Volume: f.ID, Problems: []offline.Finding{}, Incomplete: []incompleteFile{}}
 	out := tar.NewWriter(w)
 	spec := offline.Inspect(fs, f).Spec
-	err := out.WriteHeader(&tar.Header{Typeflag: tar.TypeXGlobalHeader, Name: "volume", PAXRecords: map[string]string{
+	err = out.WriteHeader(&tar.Header{Typeflag: tar.TypeXGlobalHeader, Name: "volume", PAXRecords: map[string]string{
 		recCollection: spec.Collection + "/", recReplication: spec.Placement.String(), recTTL: spec.TTL.String() + "/", // an empty value would delete the record
 	}})
 	if err != nil {
-		return nil, err
+		return r, err
 	}
 	var inChunks []chunkedFile
 	bad, err := offline.ReadFiles(ctx, fs, f, o.Deleted, func(n *needle.Needle, deleted bool) error {
@@ -97,21 +94,21 @@ func writeTar(ctx context.Context, w io.Writer, fs vfs.FS, f offline.Found, o ta
 		if _, err := out.Write(n.Data); err != nil {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
-		if o.Each != nil {
-			o.Each(tarEntry{Name: h.Name, FID: h.PAXRecords[recFID], Size: h.Size, Deleted: deleted})
-		}
+		r.Files++
+		r.Bytes += h.Size
 		if n.Has(needle.FlagManifest) && o.Volume != nil {
 			inChunks = append(inChunks, newChunked(h, n))
 		}
 		return nil
 	}, o.Progress)
-	if err == nil {
-		err = joinChunks(ctx, out, fs, inChunks, o)
-	}
 	if err != nil {
-		return bad, err
+		return r, err
 	}
-	return bad, out.Close()
+	r.Problems = append(r.Problems, bad...)
+	if err := joinChunks(ctx, out, fs, inChunks, o, &r); err != nil {
+		return r, err
+	}
+	return r, out.Close()
 }
 
 // appendTime returns when a record was written. Versions 1 and 2 have only the
@@ -185,38 +182,36 @@ type tarImport struct {
 	Placement  *volume.Placement
 	TTL        *volume.TTL
 	Now        time.Time
-	Each       func(tarEntry)         // called for each file, if not nil
 	Skip       func(name, why string) // called for what is left out, if not nil
 }
 
 // readTar makes a new volume from a tar file, in a directory that no daemon uses,
-// and returns the path of its data file. Files without an id get a random cookie
+// and reports its path and its files. Files without an id get a random cookie
 // and a key above those before them, from 1 on. An existing volume is not touched:
 // the error is volume.ErrExists.
-func readTar(ctx context.Context, r io.Reader, fs vfs.FS, dir string, id volume.ID, o tarImport) (dat string, err error) {
-	in := tar.NewReader(r)
-	x := &importer{o: o, id: id, in: in}
+func readTar(ctx context.Context, r io.Reader, fs vfs.FS, dir string, id volume.ID, o tarImport) (_ importReport, err error) {
+	x := &importer{o: o, id: id, in: tar.NewReader(r), files: []tarEntry{}}
 	h, err := x.nextFile(ctx) // on its way it reads the global header, which describes the volume
 	if err != nil {
-		return "", err
+		return importReport{}, err
 	}
 	spec, err := x.spec()
 	if err != nil {
-		return "", err
+		return importReport{}, err
 	}
 	if x.b, err = offline.Build(fs, dir, id, spec, o.Now); err != nil {
-		return "", err
+		return importReport{}, err
 	}
 	defer func() { err = errors.Join(err, x.b.Close()) }()
 	for h != nil {
 		if err := x.add(h); err != nil {
-			return "", fmt.Errorf("%s: %w", h.Name, err)
+			return importReport{}, fmt.Errorf("%s: %w", h.Name, err)
 		}
 		if h, err = x.nextFile(ctx); err != nil {
-			return "", err
+			return importReport{}, err
 		}
 	}
-	return x.b.Path(), x.b.Finish()
+	return importReport{Volume: id, Path: x.b.Path(), Files: x.files}, x.b.Finish()
 }
 
 type importer struct {
@@ -225,6 +220,7 @@ type importer struct {
 	in             *tar.Reader
 	global         map[string]string
 	b              *offline.Builder
+	files          []tarEntry
 	maxKey         volume.Key // highest so far
 	lastAppendTime uint64     // last append time used
 }
@@ -311,10 +307,8 @@ func (x *importer) add(h *tar.Header) error {
 			return err
 		}
 	}
-	if x.o.Each != nil {
-		id := volume.FileID{Volume: x.id, Key: n.Key, Cookie: n.Cookie}
-		x.o.Each(tarEntry{Name: h.Name, FID: id.String(), Size: h.Size, Deleted: deleted, New: h.PAXRecords[recFID] == ""})
-	}
+	id := volume.FileID{Volume: x.id, Key: n.Key, Cookie: n.Cookie}
+	x.files = append(x.files, tarEntry{Name: h.Name, FID: id.String(), Size: h.Size, Deleted: deleted, New: h.PAXRecords[recFID] == ""})
 	return nil
 }
 

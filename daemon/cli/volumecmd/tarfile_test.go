@@ -71,11 +71,18 @@ func files(t *testing.T, f offline.Found, deleted bool) (list []file) {
 
 func tarOf(t *testing.T, f offline.Found, o tarExport) []byte {
 	t.Helper()
+	tarred, _ := tarWithReport(t, f, o)
+	return tarred
+}
+
+func tarWithReport(t *testing.T, f offline.Found, o tarExport) ([]byte, exportReport) {
+	t.Helper()
 	var out bytes.Buffer
-	if bad, err := writeTar(t.Context(), &out, vfs.OS{}, f, o); err != nil || len(bad) > 0 {
-		t.Fatal(bad, err)
+	r, err := writeTar(t.Context(), &out, vfs.OS{}, f, o)
+	if err != nil || len(r.Problems) > 0 {
+		t.Fatal(r.Problems, err)
 	}
-	return out.Bytes()
+	return out.Bytes(), r
 }
 
 // A volume that is exported and imported holds the same files with everything
@@ -92,13 +99,13 @@ func TestAVolumeComesBackFromItsTarFile(t *testing.T) {
 			from := find(t, unpack(t, c.vector, ""), c.id)
 			tarred := tarOf(t, from, tarExport{Deleted: true})
 			dir := t.TempDir()
-			at, err := readTar(t.Context(), bytes.NewReader(tarred), vfs.OS{}, dir, c.id, tarImport{Now: time.Now()})
+			made, err := readTar(t.Context(), bytes.NewReader(tarred), vfs.OS{}, dir, c.id, tarImport{Now: time.Now()})
 			if err != nil {
 				t.Fatal(err)
 			}
 			to := find(t, dir, c.id)
-			if to.Path() != at || filepath.Base(to.Base) != filepath.Base(from.Base) {
-				t.Errorf("made %s, of %s", at, from.Path())
+			if to.Path() != made.Path || filepath.Base(to.Base) != filepath.Base(from.Base) {
+				t.Errorf("made %s, of %s", made.Path, from.Path())
 			}
 			if r, err := offline.Check(t.Context(), vfs.OS{}, to, nil); err != nil || !r.Good || len(r.Findings) > 0 {
 				t.Errorf("%+v, %v", r, err)
@@ -202,7 +209,8 @@ func TestADamagedFileIsLeftOut(t *testing.T) {
 	t.Parallel()
 	f := find(t, unpack(t, "damage", "flip-data/in/"), 40)
 	var out bytes.Buffer
-	bad, err := writeTar(t.Context(), &out, vfs.OS{}, f, tarExport{})
+	r, err := writeTar(t.Context(), &out, vfs.OS{}, f, tarExport{})
+	bad := r.Problems
 	if err != nil || len(bad) != 1 || bad[0].Key != "1" || bad[0].Offset != 8 {
 		t.Fatal(bad, err)
 	}
@@ -240,11 +248,10 @@ func plain(t *testing.T, cut int) []byte {
 func TestATarFileOfAnotherProgram(t *testing.T) {
 	t.Parallel()
 	dir, pics := t.TempDir(), "pics"
-	var made []tarEntry
 	var skipped []string
-	_, err := readTar(t.Context(), bytes.NewReader(plain(t, 0)), vfs.OS{}, dir, 7, tarImport{
+	r, err := readTar(t.Context(), bytes.NewReader(plain(t, 0)), vfs.OS{}, dir, 7, tarImport{
 		Collection: &pics, Now: time.Unix(1.8e9, 0),
-		Each: func(e tarEntry) { made = append(made, e) }, Skip: func(name, _ string) { skipped = append(skipped, name) },
+		Skip: func(name, _ string) { skipped = append(skipped, name) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -256,8 +263,8 @@ func TestATarFileOfAnotherProgram(t *testing.T) {
 	var keys []volume.Key
 	for i, f := range list {
 		keys = append(keys, f.key)
-		if id := (volume.FileID{Volume: 7, Key: f.key, Cookie: f.cookie}).String(); made[i].FID != id || made[i].New == (f.key == 5) {
-			t.Errorf("%+v, is %s", made[i], id)
+		if id := (volume.FileID{Volume: 7, Key: f.key, Cookie: f.cookie}).String(); r.Files[i].FID != id || r.Files[i].New == (f.key == 5) {
+			t.Errorf("%+v, is %s", r.Files[i], id)
 		}
 	}
 	if !reflect.DeepEqual(keys, []volume.Key{1, 2, 5, 6}) || list[0].name != "a.jpg" || list[0].modified != 1.7e9 || list[0].data != "abc" || list[2].cookie != 7 {
@@ -272,8 +279,8 @@ func TestAnImportThatFailsLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
 	twice := bytes.Join([][]byte{plain(t, 1024), plain(t, 0)}, nil) // key 5 twice
 	for name, in := range map[string][]byte{"cut": plain(t, 1024+512), "no tar file": []byte(strings.Repeat("x", 2000)), "twice": twice} {
-		if at, err := readTar(t.Context(), bytes.NewReader(in), vfs.OS{}, dir, 7, tarImport{Now: time.Now()}); err == nil {
-			t.Errorf("%s: made %s", name, at)
+		if made, err := readTar(t.Context(), bytes.NewReader(in), vfs.OS{}, dir, 7, tarImport{Now: time.Now()}); err == nil {
+			t.Errorf("%s: made %s", name, made.Path)
 		}
 		if list, err := os.ReadDir(dir); err != nil || len(list) > 0 {
 			t.Errorf("%s: left %v, %v", name, list, err)
