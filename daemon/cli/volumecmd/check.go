@@ -46,11 +46,7 @@ the directories have no volumes. An empty disk of a daemon has no problems.`,
 			if server != "" {
 				return checkServer(cmd.Context(), server, only, asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
 			}
-			fsys := command.EnvOf(cmd.Context()).FS
-			found, err := findVolumes(fsys, dirs, only, cmd.ErrOrStderr())
-			if err == nil {
-				err = checkHasVolumes(fsys, found, dirs)
-			}
+			found, err := findSomeVolumes(command.EnvOf(cmd.Context()).FS, dirs, only, cmd.ErrOrStderr())
 			if err != nil {
 				return cannotWork(err)
 			}
@@ -192,10 +188,7 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 		return cannotWork(err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	found, err := findVolumes(fsys, []string{opt.directory}, opt.only, io.Discard) // we hold the lock
-	if err == nil {
-		err = checkHasVolumes(fsys, found, []string{opt.directory})
-	}
+	found, err := findSomeVolumes(fsys, []string{opt.directory}, opt.only, io.Discard) // we hold the lock
 	if err != nil {
 		return cannotWork(err)
 	}

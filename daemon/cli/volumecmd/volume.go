@@ -78,17 +78,18 @@ func hasVolumes(fsys vfs.FS, dir string) bool {
 	return len(list) > 0
 }
 
-// checkHasVolumes refuses directories without any volume, because success would be taken for a
-// check of the data. A daemon's disk that is still empty is the right place, and passes.
-func checkHasVolumes(fsys vfs.FS, found []offline.Found, dirs []string) error {
+// findSomeVolumes is findVolumes that refuses directories without any volume, because success would be
+// taken for a check of the data. A daemon's disk that is still empty is the right place, and passes.
+func findSomeVolumes(fsys vfs.FS, dirs []string, only command.VolumeIDFlag, warn io.Writer) ([]offline.Found, error) {
 	isDisk := func(dir string) bool {
 		_, marked, _ := offline.HasMarker(fsys, dir) // findVolumes has reported errors
 		return marked
 	}
-	if len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
-		return nil
+	found, err := findVolumes(fsys, dirs, only, warn)
+	if err != nil || len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
+		return found, err
 	}
-	return fmt.Errorf("there are no volumes in %s; name a directory that has .dat files", strings.Join(dirs, ", "))
+	return nil, fmt.Errorf("there are no volumes in %s; name a directory that has .dat files", strings.Join(dirs, ", "))
 }
 
 func warnIfInUse(fsys vfs.FS, dir string, warn io.Writer) error {
