@@ -14,7 +14,7 @@ func TestWhatToTypeNextIsPrintedWhenReady(t *testing.T) {
 	if s := r.hints.String(); s != "" {
 		t.Errorf("printed before: %s", s)
 	}
-	r.hooks.ready()
+	r.options.Ready()
 	if s := r.hints.String(); !strings.Contains(s, "curl -F file=@- http://localhost:9333/submit") {
 		t.Errorf("printed: %s", s)
 	}

@@ -26,17 +26,9 @@ import (
 	"weedd/daemon/datadir"
 )
 
-// hooks connect the running daemon with this package.
-type hooks struct {
-	reload  <-chan func() config.Config // each function reloads the configuration and returns it; only keys that need no restart may differ
-	opened  func() error                // to be called once, when the daemon has bound its ports; may be nil
-	ready   func()                      // to be called once, when requests are served
-	failing func(error)                 // to be called when the daemon has failed and is about to end
-	version string
-}
-
-// A daemonFunc runs a daemon until the context ends, and then stops it gracefully.
-type daemonFunc func(ctx context.Context, cfg config.Config, log *slog.Logger, h hooks) error
+// A daemonFunc runs a daemon until the context ends, and then stops it gracefully. It calls opened,
+// which may be nil, once the daemon has bound its ports.
+type daemonFunc func(ctx context.Context, cfg config.Config, o daemon.Options, opened func() error) error
 
 // heapFloor is unused memory that the garbage collector counts as live. The live heap of
 // a daemon is small, so the collector would run after every few MiB of requests; that
@@ -58,16 +50,17 @@ func limitMemory(env Env) int64 {
 }
 
 // runDaemon runs the real daemon.
-func runDaemon(ctx context.Context, cfg config.Config, log *slog.Logger, h hooks) error {
+func runDaemon(ctx context.Context, cfg config.Config, o daemon.Options, opened func() error) error {
 	floor := make([]byte, heapFloor)
 	defer runtime.KeepAlive(floor)
 	env := command.EnvOf(ctx)
-	d, err := daemon.Open(cfg, daemon.Options{FS: env.FS, Memory: limitMemory(env), Log: log, Version: h.version, Reload: h.reload, Ready: h.ready, Failing: h.failing})
+	o.FS, o.Memory = env.FS, limitMemory(env)
+	d, err := daemon.Open(cfg, o)
 	if err != nil {
 		return err
 	}
-	if h.opened != nil {
-		if err := h.opened(); err != nil {
+	if opened != nil {
+		if err := opened(); err != nil {
 			return errors.Join(err, d.Close())
 		}
 	}
@@ -141,7 +134,7 @@ type process struct {
 	path    string
 	load    func() (config.Config, error)
 	name    func(key string) string // returns the name by which the user sets a key, for messages
-	opened  func() error            // see hooks
+	opened  func() error            // see daemonFunc
 	signals <-chan os.Signal
 	stderr  io.Writer
 	hints   io.Writer // nil for none
@@ -198,10 +191,10 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	if len(cfg.S3.Ignored) > 0 {
 		p.log.Warn("variables of MinIO have no effect here; a key and buckets are declared with WEEDD_S3_ACCESS_KEY, WEEDD_S3_SECRET_KEY and WEEDD_S3_BUCKETS", "variables", cfg.S3.Ignored)
 	}
+	o := daemon.Options{Log: p.log, Version: version, Reload: reload, Failing: func(err error) { failing <- err }}
+	o.Ready = func() { p.announceReady(guide{cfg, command.EnvOf(ctx).Program}) }
 	done := make(chan error, 1)
-	go func() {
-		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.announceReady(guide{cfg, command.EnvOf(ctx).Program}) }, failing: func(err error) { failing <- err }, version: version})
-	}()
+	go func() { done <- serve(ctx, cfg, o, p.opened) }()
 	var limit time.Duration // time limit of the stop; 0 for none
 	var late <-chan time.Time
 	for {

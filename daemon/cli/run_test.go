@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,7 +27,7 @@ type running struct {
 	t       *testing.T
 	path    string
 	signals chan os.Signal
-	hooks   hooks
+	options daemon.Options
 	ctx     context.Context // of the daemon
 	end     chan error      // makes the daemon return this
 	ended   chan error      // what run has returned
@@ -71,8 +70,8 @@ func startWith(t *testing.T, configText string) *running {
 	}
 	started := make(chan struct{})
 	go func() {
-		r.ended <- p.run(context.Background(), func(ctx context.Context, _ config.Config, _ *slog.Logger, h hooks) error {
-			r.hooks, r.ctx = h, ctx
+		r.ended <- p.run(context.Background(), func(ctx context.Context, _ config.Config, o daemon.Options, _ func() error) error {
+			r.options, r.ctx = o, ctx
 			close(started)
 			select {
 			case err := <-r.end:
@@ -106,7 +105,7 @@ func (r *running) signal(s os.Signal) {
 func (r *running) reload() config.Config {
 	r.t.Helper()
 	select {
-	case again := <-r.hooks.reload:
+	case again := <-r.options.Reload:
 		return again()
 	case <-time.After(10 * time.Second):
 		r.t.Fatal("the daemon does not hear of SIGHUP")
@@ -146,7 +145,7 @@ func TestADaemonThatDoesNotStopIsLeft(t *testing.T) {
 		p := &process{name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, nil) }, signals: signals, stderr: &stderr}
 		began := time.Now()
 		signals <- syscall.SIGTERM
-		err := p.run(t.Context(), func(context.Context, config.Config, *slog.Logger, hooks) error {
+		err := p.run(t.Context(), func(context.Context, config.Config, daemon.Options, func() error) error {
 			<-stuck
 			return nil
 		})
@@ -168,8 +167,8 @@ func TestADaemonThatFailsAndDoesNotEndIsLeftBehind(t *testing.T) {
 		defer close(stuck)
 		p := &process{name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, nil) }, stderr: &stderr}
 		began := time.Now()
-		err := p.run(t.Context(), func(_ context.Context, _ config.Config, _ *slog.Logger, h hooks) error {
-			h.failing(errors.New("raft is stuck"))
+		err := p.run(t.Context(), func(_ context.Context, _ config.Config, o daemon.Options, _ func() error) error {
+			o.Failing(errors.New("raft is stuck"))
 			<-stuck
 			return nil
 		})
@@ -270,7 +269,7 @@ func TestADaemonThatIsSlowToReloadGetsTheNewest(t *testing.T) {
 	if cfg := r.reload(); cfg.Limits.Hold != 3*time.Second {
 		t.Errorf("reloaded with hold %s", cfg.Limits.Hold)
 	}
-	if len(r.hooks.reload) > 0 { // the last signal may have arrived a moment later
+	if len(r.options.Reload) > 0 { // the last signal may have arrived a moment later
 		r.reload()
 	}
 	if n := strings.Count(r.stop(), "configuration reloaded"); n < 1 || n > 2 {

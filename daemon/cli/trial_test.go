@@ -3,12 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"weedd/daemon"
 	"weedd/daemon/config"
 )
 
@@ -18,9 +18,9 @@ func runs(t *testing.T, h host, args ...string) (cfg config.Config, started bool
 	root := Commands()
 	run, _, _ := root.Find([]string{"run"})
 	root.RemoveCommand(run)
-	root.AddCommand(newRunCommand(func(_ context.Context, c config.Config, _ *slog.Logger, h hooks) error {
+	root.AddCommand(newRunCommand(func(_ context.Context, c config.Config, o daemon.Options, _ func() error) error {
 		cfg, started = c, true
-		h.ready()
+		o.Ready()
 		return nil
 	}, h))
 	var out strings.Builder

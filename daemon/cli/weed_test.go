@@ -2,11 +2,11 @@ package cli
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 
+	"weedd/daemon"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 )
@@ -14,12 +14,12 @@ import (
 // typed runs a SeaweedFS command line, with a daemon that is ready at once and exits.
 func typed(t *testing.T, args ...string) (cfg *config.Config, stdout, stderr string, err error) {
 	t.Helper()
-	cmd := newWeedCommand(func(_ context.Context, c config.Config, _ *slog.Logger, h hooks) error {
+	cmd := newWeedCommand(func(_ context.Context, c config.Config, o daemon.Options, opened func() error) error {
 		cfg = &c
-		if err := h.opened(); err != nil {
+		if err := opened(); err != nil {
 			return err
 		}
-		h.ready()
+		o.Ready()
 		return nil
 	})
 	var out, said strings.Builder
