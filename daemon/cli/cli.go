@@ -79,19 +79,14 @@ func (c exitWith) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 // before that are cobra's complaints about flags and arguments.
 func trackStart(root *cobra.Command) *bool {
 	began := new(bool)
-	var visit func(*cobra.Command)
-	visit = func(c *cobra.Command) {
+	for _, c := range commandsBelow(root) {
 		if run := c.RunE; run != nil {
 			c.RunE = func(c *cobra.Command, args []string) error {
 				*began = true
 				return run(c, args)
 			}
 		}
-		for _, sub := range c.Commands() {
-			visit(sub)
-		}
 	}
-	visit(root)
 	return began
 }
 

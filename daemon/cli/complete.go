@@ -38,12 +38,8 @@ var operandCompleters = map[string]completer{
 
 var flagCompleters = map[string]completer{"collection": completeCollections, "replication": completeReplications}
 
-// addCompletion adds completion of names in the cluster to all commands with the flag
-// --master.
+// addCompletion adds completion of names in the cluster to a command with the flag --master.
 func addCompletion(cmd *cobra.Command) {
-	for _, sub := range cmd.Commands() {
-		addCompletion(sub)
-	}
 	if cmd.Flags().Lookup("master") == nil {
 		return
 	}

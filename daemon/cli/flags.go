@@ -41,7 +41,7 @@ func withTwoDashes(root *cobra.Command, args []string) []string {
 	return args
 }
 
-// acceptDayUnits makes the flags of all commands read durations as the configuration does, with
+// acceptDayUnits makes the flags of a command read durations as the configuration does, with
 // days and weeks.
 func acceptDayUnits(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -53,9 +53,6 @@ func acceptDayUnits(cmd *cobra.Command) {
 			f.DefValue = "0" // which the help does not show
 		}
 	})
-	for _, sub := range cmd.Commands() {
-		acceptDayUnits(sub)
-	}
 }
 
 type durationFlag struct{ pflag.Value }

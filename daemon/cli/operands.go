@@ -10,18 +10,15 @@ import (
 	"weedd/daemon/cli/command"
 )
 
-// checkOperands adds an argument check to every command that has none.
+// checkOperands adds an argument check to a command that has none.
 func checkOperands(cmd *cobra.Command) {
-	for _, sub := range cmd.Commands() {
-		checkOperands(sub)
-		switch {
-		case sub.Args != nil:
-		case sub.HasSubCommands():
-			sub.Args = checkSubcommand
-			sub.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-		default:
-			sub.Args = command.CheckOperandCount
-		}
+	switch {
+	case cmd.Args != nil:
+	case cmd.HasSubCommands():
+		cmd.Args = checkSubcommand
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	default:
+		cmd.Args = command.CheckOperandCount
 	}
 }
 

@@ -51,10 +51,21 @@ on volume files.`,
 	s3 := s3cmd.Command()
 	s3.AddCommand(operator.NewS3ReplicationCommand())
 	root.AddCommand(s3)
-	addCompletion(root)
-	checkOperands(root)
-	acceptDayUnits(root)
+	for _, cmd := range commandsBelow(root) {
+		addCompletion(cmd)
+		checkOperands(cmd)
+		acceptDayUnits(cmd)
+	}
 	return root
+}
+
+// commandsBelow returns the subcommands of parent, with theirs.
+func commandsBelow(parent *cobra.Command) (all []*cobra.Command) {
+	for _, sub := range parent.Commands() {
+		all = append(all, commandsBelow(sub)...)
+		all = append(all, sub)
+	}
+	return all
 }
 
 // explainFlagError names the mistake behind a flag that c does not know.
