@@ -68,10 +68,10 @@ const avoidFor = time.Second
 func New(opt Options) (*Client, error) {
 	c := &Client{opt: opt, http: opt.HTTP, probing: make(chan struct{}, 1), reported: map[string]bool{}, lookups: map[volume.ID]cachedLookup{}}
 	c.health.AvoidFor = avoidFor
-	setDefault(&c.opt.Attempts, 20)
-	setDefault(&c.opt.Patience, time.Minute)
-	setDefault(&c.opt.Stall, 20*time.Second)
-	setDefault(&c.opt.Remember, 10*time.Second)
+	c.opt.Attempts = cmp.Or(opt.Attempts, 20)
+	c.opt.Patience = cmp.Or(opt.Patience, time.Minute)
+	c.opt.Stall = cmp.Or(opt.Stall, 20*time.Second)
+	c.opt.Remember = cmp.Or(opt.Remember, 10*time.Second)
 	if opt.Security == nil {
 		s, err := ReadSecurity(os.Getenv)
 		if err != nil {
@@ -92,13 +92,6 @@ func New(opt Options) (*Client, error) {
 	}
 	c.scheme, _, _ = strings.Cut(c.masters[0], "://")
 	return c, nil
-}
-
-func setDefault[T comparable](v *T, def T) {
-	var zero T
-	if *v == zero {
-		*v = def
-	}
 }
 
 // newTransport differs from the default transport in two ways: it keeps enough

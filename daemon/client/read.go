@@ -11,6 +11,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -302,10 +303,5 @@ func (e *holdersError) Unwrap() []error { return e.errs }
 
 // temporary reports whether some holder may have the file but could not respond.
 func (e *holdersError) temporary() bool {
-	for _, err := range e.errs {
-		if Temporary(err) && !errors.Is(err, volume.ErrCorrupt) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.errs, func(err error) bool { return Temporary(err) && !errors.Is(err, volume.ErrCorrupt) })
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -55,9 +56,7 @@ func (c *Client) do(ctx context.Context, r request, read func(*http.Response) er
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", r.method, r.url, err)
 	}
-	for k, v := range r.header {
-		req.Header[k] = v
-	}
+	maps.Copy(req.Header, r.header)
 	inquiry := progress.Inquire(req, c.http.Do, c.opt.Stall/4, func() { stall.Reset(c.opt.Stall) })
 	defer inquiry.Stop()
 	bytesMoved := func() {
@@ -78,7 +77,7 @@ func (c *Client) do(ctx context.Context, r request, read func(*http.Response) er
 	defer resp.Body.Close()
 	c.health.Record(failed.baseURL(), false)
 	bytesMoved()
-	in := &responseBody{r: resp.Body, onProgress: bytesMoved}
+	in := &responseBody{ReadCloser: resp.Body, onProgress: bytesMoved}
 	resp.Body = in
 	failed.Status = resp.StatusCode
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
@@ -106,8 +105,7 @@ func (c *Client) noResponseError(ctx context.Context, r request, failed *Request
 			return sourceErr
 		}
 	}
-	var ue *url.Error // url.Error would repeat the method and URL
-	if errors.As(err, &ue) {
+	if ue, ok := errors.AsType[*url.Error](err); ok { // it would repeat the method and URL
 		err = ue.Err
 	}
 	failed.Err = contextCauseOr(ctx, cmp.Or(CheckTLS(r.url, "", err), err))
@@ -126,13 +124,13 @@ func contextCauseOr(ctx context.Context, err error) error {
 
 // responseBody records read errors, to tell them from processing errors.
 type responseBody struct {
-	r          io.ReadCloser
+	io.ReadCloser
 	onProgress func()
 	err        error
 }
 
 func (a *responseBody) Read(p []byte) (int, error) {
-	n, err := a.r.Read(p)
+	n, err := a.ReadCloser.Read(p)
 	if n > 0 {
 		a.onProgress()
 	}
@@ -141,8 +139,6 @@ func (a *responseBody) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
-
-func (a *responseBody) Close() error { return a.r.Close() }
 
 // errorText extracts the error message of a response, from JSON or plain text.
 func errorText(resp *http.Response) string {
