@@ -45,8 +45,7 @@ func (in *input) checkSecrets(cfg Config) {
 			continue
 		}
 		info, err := in.Stat(f.path)
-		var pe *fs.PathError
-		if errors.As(err, &pe) {
+		if pe, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pe.Err
 		}
 		// secretFileKey is left out: containers get their secrets with mode 0444.

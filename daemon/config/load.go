@@ -75,8 +75,7 @@ func (l Loader) Load(path string) (Loaded, error) {
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {
-		var pe *fs.PathError
-		if errors.As(err, &pe) {
+		if pe, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pe.Err
 		}
 		return Loaded{}, asError([]Complaint{{path, "", fmt.Sprintf("cannot be read: %v; name a file with --config or %s, or create one with `weedd config default`", err, PathVariable), 0}})

@@ -113,8 +113,7 @@ func (s *scan) checkWhole(data []byte) {
 	}
 	s.broken = true
 	line := 0
-	var de *toml.DecodeError
-	if errors.As(err, &de) {
+	if de, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, _ = de.Position()
 	}
 	if slices.ContainsFunc(s.complaints, func(c Complaint) bool { return c.line == line && line > 0 }) {

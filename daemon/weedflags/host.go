@@ -88,8 +88,7 @@ func stat(path string) (fs.FileInfo, error) { return config.StatInTime(os.Stat, 
 
 // withoutSyscall removes the name of the system call from an error.
 func withoutSyscall(err error) error {
-	var pe *fs.PathError
-	if errors.As(err, &pe) {
+	if pe, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("%s: %w", pe.Path, pe.Err)
 	}
 	return err

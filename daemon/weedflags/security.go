@@ -43,8 +43,7 @@ func (t *translation) findSettings() settings {
 		if err == nil {
 			table, err = parseSettings(data)
 		}
-		var wrong *toml.DecodeError
-		if errors.As(err, &wrong) {
+		if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
 			line, _ := wrong.Position()
 			err = fmt.Errorf("line %d: %s", line, strings.TrimPrefix(err.Error(), "toml: ")) // without the text of the line, which may be a key
 		}

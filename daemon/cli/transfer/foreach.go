@@ -58,8 +58,7 @@ func forEachFile[T any](ctx context.Context, jobs int, verb string, items []T, o
 			if ctx.Err() != nil && err != nil {
 				return nil // reported once, below
 			}
-			var nobody *client.NoMasterError
-			if errors.As(err, &nobody) {
+			if nobody, ok := errors.AsType[*client.NoMasterError](err); ok {
 				stop(nobody)
 				return nil
 			}
