@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os/exec"
 	"strconv"
@@ -127,7 +128,8 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 	if err != nil {
 		return err
 	}
-	opt.TLS, opt.Dial, opt.Wrap = security.Config, env.Dial, asAdmin
+	transport := asAdmin(probe.NewTransport(security.Config, env.Dial))
+	opt.Client = func() *http.Client { return &http.Client{Transport: transport} }
 	for i, m := range opt.Masters {
 		opt.Masters[i] = security.Address(m)
 	}

@@ -100,7 +100,8 @@ func (o op) isWrong() bool {
 
 func (p *prober) now() time.Duration { return time.Since(p.began) }
 
-func newTransport(secure *tls.Config, dial func(context.Context, string, string) (net.Conn, error)) *http.Transport {
+// NewTransport returns a transport that suits a probe. secure may be nil; a nil dial is the host's network.
+func NewTransport(secure *tls.Config, dial func(context.Context, string, string) (net.Conn, error)) *http.Transport {
 	if dial == nil {
 		dial = (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 5 * time.Second}).DialContext
 	}

@@ -17,10 +17,8 @@ package probe
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -45,13 +43,7 @@ type Options struct {
 	S3          *S3Options          // nil for no requests to S3
 	Seed        uint64              // for the random choice of requests
 	Progress    func(string)        // called with each step; may be nil
-	TLS         *tls.Config         // of the default client; may be nil
-	Client      func() *http.Client // makes the client; nil for the default
-
-	// Dial makes the connections of the default client; nil is the host's network.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Wrap is as in client.Options; may be nil.
-	Wrap func(*http.Transport) http.RoundTripper
+	Client      func() *http.Client // makes the client; nil for one with NewTransport(nil, nil)
 }
 
 // Fault is what happens to the cluster. Inject and Heal return when they are done. During
@@ -83,11 +75,8 @@ func (o *Options) setDefaults() error {
 	if o.Progress == nil {
 		o.Progress = func(string) {}
 	}
-	if o.Wrap == nil {
-		o.Wrap = func(t *http.Transport) http.RoundTripper { return t }
-	}
 	if o.Client == nil {
-		o.Client = func() *http.Client { return &http.Client{Transport: o.Wrap(newTransport(o.TLS, o.Dial))} }
+		o.Client = func() *http.Client { return &http.Client{Transport: NewTransport(nil, nil)} }
 	}
 	switch {
 	case len(o.Masters) == 0:
