@@ -10,11 +10,9 @@ import (
 // channel is a gRPC connection of a Pool. It implements peercall.Path with the kernel's counters.
 type channel struct {
 	*grpc.ClientConn
-	tcp atomic.Pointer[liveConn] // the one dialed last; nil before the first
+	addr string
+	tcp  atomic.Pointer[liveConn] // the one dialed last; nil before the first
 }
-
-// dialed notes the connection that the channel uses from now on.
-func (c *channel) dialed(conn *liveConn) { c.tcp.Store(conn) }
 
 // Received implements peercall.Path. A new connection counts as something received.
 func (c *channel) Received() time.Time {

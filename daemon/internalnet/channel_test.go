@@ -14,7 +14,7 @@ func TestAChannelSeesItsBytesMove(t *testing.T) {
 		t.Error("bytes move without a connection")
 	}
 	dialed, accepted := ends(t)
-	c.dialed(dialed.(*tls.Conn).NetConn().(*liveConn))
+	c.tcp.Store(dialed.(*tls.Conn).NetConn().(*liveConn))
 	go func() { _, _ = dialed.Write(make([]byte, more)) }()
 	stuck(t, dialed)
 	stats, ok := c.tcp.Load().stats()

@@ -81,7 +81,7 @@ type Pool struct {
 	more   []grpc.DialOption
 
 	mu     sync.Mutex
-	conns  map[poolKey]pooled
+	conns  map[poolKey]*channel
 	closed bool
 }
 
@@ -91,14 +91,9 @@ type poolKey struct {
 	use  string
 }
 
-type pooled struct {
-	addr string
-	conn *channel
-}
-
 // NewPool returns a Pool that connects with dialer.
 func NewPool(dialer Dialer, more ...grpc.DialOption) *Pool {
-	return &Pool{dialer: dialer, more: more, conns: make(map[poolKey]pooled)}
+	return &Pool{dialer: dialer, more: more, conns: make(map[poolKey]*channel)}
 }
 
 // Conn returns the *Channel to node at its internal address. It accepts no other node
@@ -124,21 +119,21 @@ func (p *Pool) Conn(addr string, node volume.NodeID, use string) (grpc.ClientCon
 	}
 	old, ok := p.conns[key]
 	if ok && old.addr == addr {
-		return old.conn, nil
+		return old, nil
 	}
-	conn := new(channel)
+	conn := &channel{addr: addr}
 	var err error
 	if conn.ClientConn, err = grpc.NewClient("passthrough:///"+addr, p.options(node, conn)...); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	replaced = old.conn
-	p.conns[key] = pooled{addr, conn}
+	replaced = old
+	p.conns[key] = conn
 	return conn, nil
 }
 
 func (p *Pool) options(node volume.NodeID, c *channel) []grpc.DialOption {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		return p.dialer.dialTLS(ctx, ProtoGRPC, addr, node, c.dialed)
+		return p.dialer.dialTLS(ctx, ProtoGRPC, addr, node, c.tcp.Store)
 	}
 	return append([]grpc.DialOption{
 		grpc.WithContextDialer(dial),
@@ -164,7 +159,7 @@ func (p *Pool) Close() error {
 	p.mu.Unlock()
 	var err error
 	for _, c := range conns {
-		err = errors.Join(err, c.conn.Close())
+		err = errors.Join(err, c.Close())
 	}
 	return err
 }
