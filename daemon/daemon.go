@@ -116,6 +116,7 @@ type Daemon struct {
 	s3      *s3Port     // nil without the section
 	issuers *issuer.Set // nil without the master role
 
+	grpcPorts []*grpcPort        // of both roles, as far as they are open
 	stopLimit atomic.Int64       // Limits.Stop in effect, in nanoseconds
 	uploads   *membudget.Uploads // shared memory budget of all uploads
 	images    *picture.Editor    // for files and objects; nil if volume.images is 0

@@ -34,7 +34,7 @@ func (d *Daemon) servers() (s []clientPort) {
 	for _, h := range d.httpServers() {
 		s = append(s, h)
 	}
-	for _, g := range d.grpcServers() {
+	for _, g := range d.grpcPorts {
 		s = append(s, g)
 	}
 	return s
@@ -133,19 +133,9 @@ func (d *Daemon) listenGRPC(role cluster.Role, addr string, port config.GRPC, o 
 		return nil, err
 	}
 	p := &grpcPort{front.NewGRPC(o), l}
+	d.grpcPorts = append(d.grpcPorts, p)
 	d.metrics.MustRegister(p.Collectors()...)
 	return p, nil
-}
-
-// grpcServers returns the gRPC ports that are open.
-func (d *Daemon) grpcServers() (s []*grpcPort) {
-	if d.master != nil && d.master.grpc != nil {
-		s = append(s, d.master.grpc)
-	}
-	if d.volume != nil && d.volume.grpc != nil {
-		s = append(s, d.volume.grpc)
-	}
-	return s
 }
 
 // number returns the port really bound; 0 if there is none.
