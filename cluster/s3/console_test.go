@@ -147,6 +147,13 @@ func TestTooLargeAnArchiveIsRefusedBeforeItBegins(t *testing.T) {
 	l.ann.send("GET /bucket?weedd-archive", "").fails(s3error.InvalidRequest, "at most 200000 objects")
 }
 
+// Each name costs a query, also one that finds nothing.
+func TestAnArchiveTakesFewNames(t *testing.T) {
+	t.Parallel()
+	selected := "[" + strings.Repeat(`"none/",`, 1000) + `"none/"]`
+	newLab(t).ann.send("GET /bucket?weedd-archive&names="+url.QueryEscape(selected), "").fails(s3error.InvalidArgument, "at most 1000")
+}
+
 func TestTheAuditLogHasEachObjectOfAnArchive(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)

@@ -28,6 +28,9 @@ const (
 	archiveMemory     = 128 << 20 // for all archives of a master. They last too long to share that of listings.
 )
 
+// maxArchiveNames bounds the queries that one request can cause without finding an object.
+const maxArchiveNames = 1000
+
 // zipEndSearch is more than the distance from a file's end at which programs look for the directory of a ZIP file.
 const zipEndSearch = 128 << 10
 
@@ -70,8 +73,8 @@ func (h *Handlers) Archive(w http.ResponseWriter, r *s3request.Request) error {
 // listForArchive adds all that r selects to a list. That happens before anything is sent, so too much gets a refusal.
 func (h *Handlers) listForArchive(r *s3request.Request, list *archiveList) error {
 	var selected []string
-	if json.Unmarshal([]byte(cmp.Or(r.Query.Get("names"), `[""]`)), &selected) != nil {
-		return s3request.InvalidArgument("names", r.Query.Get("names"), "must be a list of texts in JSON")
+	if json.Unmarshal([]byte(cmp.Or(r.Query.Get("names"), `[""]`)), &selected) != nil || len(selected) > maxArchiveNames {
+		return s3request.InvalidArgument("names", r.Query.Get("names"), fmt.Sprintf("must be a list in JSON of at most %d texts", maxArchiveNames))
 	}
 	for _, name := range selected {
 		key := r.Query.Get("prefix") + name
