@@ -201,7 +201,7 @@ func checkRewind(t *testing.T, l *rewindLab, random *rand.Rand) {
 	query := fmt.Sprintf("%s&prefix=dir/&remove-newer=%t", at, removeNewer)
 	preview := l.ann.rewind("GET", query)
 	for key := range before {
-		if action := preview.actions[key]; (action != "" && action != "newer") != (want[key] != before[key]) {
+		if action := preview.actions[key]; writes(action) != (want[key] != before[key]) {
 			t.Errorf("the preview has %q for %q, which is to change from %s to %s", action, key, before[key], want[key])
 		}
 	}
@@ -224,7 +224,7 @@ func checkRewind(t *testing.T, l *rewindLab, random *rand.Rand) {
 	if got := state(); !maps.Equal(got, want) {
 		t.Errorf("after the rewind:\n%q\nwant\n%q", got, want)
 	}
-	maps.DeleteFunc(preview.actions, func(_, action string) bool { return action == "newer" })
+	maps.DeleteFunc(preview.actions, func(_, action string) bool { return !writes(action) })
 	kept := slices.DeleteFunc(l.versions(), func(o names.Object) bool { return o.Modified.After(parseTime(t, preview.now)) })
 	if added := len(l.versions()) - len(kept); len(kept) != len(oldVersions) || added != len(preview.actions) {
 		t.Errorf("%d of %d versions were kept, and %d added for %q", len(kept), len(oldVersions), added, preview.actions)
@@ -234,6 +234,10 @@ func checkRewind(t *testing.T, l *rewindLab, random *rand.Rand) {
 	if got := state(); !maps.Equal(got, before) {
 		t.Errorf("after the undo:\n%q\nwant\n%q", got, before)
 	}
+}
+
+func writes(action string) bool {
+	return action != "" && action != "newer" && action != "stays-deleted"
 }
 
 func parseTime(t *testing.T, text string) time.Time {
@@ -335,7 +339,7 @@ func TestARewindRespectsLocksQuotasAndTheBlock(t *testing.T) {
 		l.ann.rewind("POST", at+"&remove-newer=true").is(t, "locked replace", "new remove-newer", `large failed Bucket "bucket" has a quota`)
 		l.ann.send("GET /bucket/locked", "").is(200, "good").has("X-Amz-Object-Lock-Mode: ")
 		l.anonymous.send("GET /bucket/locked", "").fails(s3error.AccessDenied)
-		l.ann.rewind("GET", at).is(t, "large undelete")
+		l.ann.rewind("GET", at).is(t, "large undelete", "new stays-deleted")
 	})
 }
 
@@ -347,6 +351,19 @@ func TestARewindDoesNotTakeAnOlderVersionForOneThatIsGone(t *testing.T) {
 		l.put("k", "bad")
 		l.ann.send("DELETE /bucket/k?versionId="+gone, "").is(204)
 		l.ann.rewind("POST", at+"&remove-newer=true").is(t, "k failed Its version of that time was deleted")
+	})
+}
+
+func TestARewindNamesADeletedKeyWhoseVersionIsGone(t *testing.T) {
+	inRewindLab(t, func(t *testing.T, l *rewindLab) {
+		gone, at := l.put("k", "good"), mark()
+		l.remove("k")
+		l.ann.send("DELETE /bucket/k?versionId="+gone, "").is(204)
+		l.ann.rewind("GET", at).is(t, "k stays-deleted")
+		l.ann.rewind("POST", at+"&remove-newer=true").is(t, "k stays-deleted")
+		if versions := l.versions(); len(versions) != 1 {
+			t.Errorf("the key has the versions %v", versions)
+		}
 	})
 }
 

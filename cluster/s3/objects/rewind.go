@@ -58,13 +58,14 @@ type RewindAction string
 
 // The actions.
 const (
-	Replace     RewindAction = "replace"      // an older version becomes current
-	Undelete    RewindAction = "undelete"     // likewise, for a key that is deleted now
-	Remove      RewindAction = "remove"       // it was deleted at that time
-	KeepNewer   RewindAction = "newer"        // it has no version that old, but one may have expired
-	RemoveNewer RewindAction = "remove-newer" // likewise, with Rewind.RemoveNewer
-	Changed     RewindAction = "changed"      // after Rewind.UnchangedSince, or during the step
-	Failed      RewindAction = "failed"
+	Replace      RewindAction = "replace"       // an older version becomes current
+	Undelete     RewindAction = "undelete"      // likewise, for a key that is deleted now
+	Remove       RewindAction = "remove"        // it was deleted at that time
+	KeepNewer    RewindAction = "newer"         // it has no version that old, but one may have expired
+	RemoveNewer  RewindAction = "remove-newer"  // likewise, with Rewind.RemoveNewer
+	StaysDeleted RewindAction = "stays-deleted" // likewise, for a key that is deleted now
+	Changed      RewindAction = "changed"       // after Rewind.UnchangedSince, or during the step
+	Failed       RewindAction = "failed"
 )
 
 // A step works on so many keys at once, and begins no further one after rewindStepTime.
@@ -214,7 +215,7 @@ func (w *rewinder) rewindKeys(keys []keyHistory) []RewindChange {
 func (w *rewinder) rewindKey(k keyHistory) RewindChange {
 	c := RewindChange{Key: k.latest.Key}
 	c.Action, c.err = w.decide(k)
-	if c.err != nil || c.Action == "" || c.Action == KeepNewer {
+	if c.err != nil || c.Action == "" || c.Action == KeepNewer || c.Action == StaysDeleted {
 		return c
 	}
 	if !w.UnchangedSince.IsZero() && k.latest.Modified.After(w.UnchangedSince) {
@@ -237,8 +238,10 @@ func (w *rewinder) rewindKey(k keyHistory) RewindChange {
 // decide returns the action that makes a key what it was; "" if it needs none.
 func (w *rewinder) decide(k keyHistory) (RewindAction, error) {
 	switch {
-	case k.then == k.latest, k.then == nil && k.latest.DeleteMarker:
+	case k.then == k.latest:
 		return "", nil
+	case k.then == nil && k.latest.DeleteMarker:
+		return StaysDeleted, nil
 	case k.then == nil && w.RemoveNewer:
 		return RemoveNewer, nil
 	case k.then == nil:

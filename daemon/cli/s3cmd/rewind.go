@@ -208,6 +208,7 @@ var rewindHeadings = []struct {
 	{objects.Remove, "deleted, as at that time"},
 	{objects.RemoveNewer, "deleted, without a version that old"},
 	{objects.KeepNewer, "kept, without a version that old, which may have expired (--remove-newer deletes them)"},
+	{objects.StaysDeleted, "still deleted, without a version that old, which may have expired"},
 	{objects.Changed, "kept, because written after the preview"},
 	{objects.Failed, "failed"},
 }

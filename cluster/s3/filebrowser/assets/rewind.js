@@ -17,6 +17,7 @@ const actions = {
   remove: ['Deleted at that time, to be deleted again', 'Deleted again'],
   newer: ['Without a version that old', 'Left, without a version that old'],
   'remove-newer': ['', 'Deleted, without a version that old'],
+  'stays-deleted': ['Deleted, and any version that old is gone', 'Still deleted, and any version that old is gone'],
   changed: ['', 'Left, since written after the preview'],
   failed: ['Cannot be brought back', 'Failed'],
 };
@@ -111,7 +112,7 @@ async function preview(folder, at, searching, signal) {
     title: `Rewind ${nameOf(folder)}?`, action: groups.size ? 'Rewind' : '', isDangerous: false, run,
     body: [
       el('p', {}, groups.size ? 'This differs from ' : 'The folder is as it was at ', el('b', {}, time(new Date(at), true)), groups.size ? ':' : '.'),
-      el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'failed'], 0)),
+      el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'stays-deleted', 'failed'], 0)),
       size > 0 && soft(`The new versions take ${bytes(size)}.`),
       groups.has('newer') && el('div', { class: 'trial stack' }, showGroups(groups, ['newer'], 0),
         option('Delete these too', removeNewer, 'They were added later, or their version of that time has expired. They stay unless you say so.')),
