@@ -161,8 +161,8 @@ func (i *Issuer) client(tokenFile string) (*http.Client, error) {
 		}
 	}
 	t := &transport{
-		next:       &http.Transport{DialContext: i.opts.Dial, Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true},
-		allowsHTTP: strings.HasPrefix(cmp.Or(i.KeysURL, i.URL), "http:"),
+		next:   &http.Transport{DialContext: i.opts.Dial, Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true},
+		issuer: i.Config,
 	}
 	if tokenFile != "" {
 		text, err := textfile.Read(tokenFile)
@@ -177,14 +177,16 @@ func (i *Issuer) client(tokenFile string) (*http.Client, error) {
 
 // transport holds the addresses that an issuer names to the rules for those of the configuration.
 type transport struct {
-	next       http.RoundTripper
-	allowsHTTP bool // only an issuer on this host may name a port of it, where weedd would be an admin
-	bearer     string
+	next   http.RoundTripper
+	issuer Config
+	bearer string
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if CheckURL(r.URL.String()) != nil || r.URL.Scheme != "https" && !t.allowsHTTP {
+	// Only an issuer on this host may name a port of it, where weedd would be an admin.
+	allowsHTTP := strings.HasPrefix(t.issuer.URL, "http:") || r.URL.String() == t.issuer.KeysURL
+	if CheckURL(r.URL.String()) != nil || r.URL.Scheme != "https" && !allowsHTTP {
 		return nil, errors.New("the issuer names an address without TLS")
 	}
 	if t.bearer != "" {

@@ -227,3 +227,30 @@ func TestKeysAreFetchedWithAnAuthorityAndAToken(t *testing.T) {
 		}
 	}
 }
+
+// On a port of its own host a master may be an admin.
+func TestOnlyTheConfigurationOrALocalIssuerNamesAPlainPort(t *testing.T) {
+	const keys, other = "http://127.0.0.1:81/keys", "http://127.0.0.1:81/token"
+	for _, c := range []struct {
+		url, keysURL, asked string
+		dials               bool
+	}{
+		{"https://id.invalid", keys, keys, true},
+		{"https://id.invalid", keys, other, false},
+		{"https://id.invalid", "", other, false},
+		{"http://127.0.0.1:81", "https://id.invalid/keys", other, true},
+	} {
+		var dialed atomic.Bool
+		dial := func(context.Context, string, string) (net.Conn, error) {
+			dialed.Store(true)
+			return nil, net.ErrClosed
+		}
+		client, err := issuer.NewSet(issuer.Options{Issuers: []issuer.Config{{URL: c.url, KeysURL: c.keysURL}}, Dial: dial}).All()[0].Client()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.Get(c.asked); dialed.Load() != c.dials {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
