@@ -129,7 +129,7 @@ type manualCompaction struct {
 }
 
 // Compact compacts volumes, and returns when each has been compacted or tried without
-// success. If another such call is being served, it returns at once. The error is
+// success. If another such call is being served, it returns at once, and fails only for the collection of S3. The error is
 // volume.ErrNoSpace if the new files of a volume did not fit.
 func (l *Leader) Compact(ctx context.Context, what cluster.Compact) error {
 	t, err := l.readyTerm(ctx)
@@ -145,6 +145,9 @@ func (c *compactions) runManual(ctx, term context.Context, what cluster.Compact,
 	c.mu.Lock()
 	if c.manual != nil {
 		c.mu.Unlock()
+		if volume.IsReserved(what.Collection) { // a success would say that the bytes of deleted objects are gone
+			return fmt.Errorf("%w: another compaction by hand is under way", volume.ErrUnavailable)
+		}
 		return nil
 	}
 	m := &manualCompaction{request: what, notDoneBefore: time.Now().Add(maxReportLag), tried: map[volume.ID]bool{}, done: make(chan struct{})}

@@ -2,6 +2,7 @@ package leader_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -218,6 +219,9 @@ func TestCompactionByHandReturnsWhenAllWereTried(t *testing.T) {
 		began := time.Now()
 		if err := l.current().Compact(context.Background(), cluster.Compact{Share: 0.2}); err != nil || time.Since(began) > 0 || l.compacted() == all {
 			t.Errorf("a second one, beside the first, took %v: %v", time.Since(began), err)
+		}
+		if err := l.current().Compact(context.Background(), cluster.Compact{Collection: volume.ReservedCollection("0123456789abcdef")}); !errors.Is(err, volume.ErrUnavailable) {
+			t.Errorf("one for S3, beside the first, has returned %v", err)
 		}
 		wg.Wait()
 
