@@ -153,7 +153,7 @@ func (c *client) retry(ctx context.Context, attempt func() error) error {
 		if waited >= patience {
 			return fmt.Errorf("%s has failed for %v: %v", c.base.Host, patience, err)
 		}
-		if waited >= quietFor || err == errStalled {
+		if waited >= quietFor || err == errStalled && time.Since(began) >= quietFor { // a download that nobody reads stalls, too
 			c.noticeOutage(err)
 		}
 		if !pace.Sleep(ctx, pause) {

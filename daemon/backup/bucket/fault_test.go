@@ -3,6 +3,7 @@ package bucket
 import (
 	"errors"
 	"net/http"
+	"os"
 	"testing"
 	"time"
 
@@ -141,6 +142,26 @@ func TestNoRunNamesASegmentThatHasVanished(t *testing.T) {
 		}
 		if err := h.check(); !errors.Is(err, backup.ErrDamaged) {
 			l.Fatalf("the check has overlooked the loss: %v", err)
+		}
+	})
+}
+
+func TestAReaderThatPausesIsToldOfNoOutage(t *testing.T) {
+	inLab(t, func(l *lab) {
+		const size = 2 << 20
+		h := l.newHost()
+		l.server.Put(h.opts.Prefix+"/large", make([]byte, size))
+		must(l.T, h.with(func(fs *FS) error {
+			f, err := fs.OpenFile(place+"/large", os.O_RDONLY)
+			must(l.T, err)
+			_, err = f.ReadAt(make([]byte, 1), 0)
+			must(l.T, err)
+			time.Sleep(3 * stallLimit)
+			_, err = f.ReadAt(make([]byte, size), 0)
+			return err
+		}))
+		if len(h.notices) > 0 {
+			l.Error(h.notices)
 		}
 	})
 }
