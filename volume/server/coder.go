@@ -19,11 +19,7 @@ import (
 // coder takes the steps that bring the shards of each copy in line with its entry.
 type coder struct {
 	*env
-	volumes  servedCopies
-	scrubber damageTracker
-	// requestShards sends a request to another holder. deleteFiles deletes at the primary.
-	requestShards func(context.Context, volume.Holder, holders.ShardRequest) (holders.ShardResponse, error)
-	deleteFiles   func(context.Context, volume.Deletions) []volume.Deleted
+	deleteFiles func(context.Context, volume.Deletions) []volume.Deleted // at the primary
 
 	light, heavy *pace.Worklist[volume.ID] // there may be something to do
 	written      *pace.Worklist[volume.ID] // they may have got the marks of lost files; this wakes nothing
@@ -32,12 +28,6 @@ type coder struct {
 	mu       sync.Mutex
 	jobs     map[volume.ID]codingJob
 	shedding volume.ID // the volume whose prefix is being released; 0 for none
-}
-
-// damageTracker is what the coder needs of the scrubber.
-type damageTracker interface {
-	RepairLater(id volume.ID, err error)
-	HasBadShard(rep volume.CopyReport) bool
 }
 
 // codingJob is the progress of the steps that one entry calls for.
@@ -309,7 +299,7 @@ func (cd *coder) shed(ctx context.Context, r *replica.Replica, v *store.Volume) 
 		if !cd.opts.Peers.Alive(h.Node) {
 			return fmt.Errorf("%w: node %s is down and may have lost its shards", volume.ErrUnavailable, h.Node)
 		}
-		if responses[h], err = cd.requestShards(ctx, h, holders.NewShardRequest(e, holders.RequestState)); err != nil {
+		if responses[h], err = cd.holders.RequestShards(ctx, h, holders.NewShardRequest(e, holders.RequestState)); err != nil {
 			return fmt.Errorf("%w: node %s did not confirm that it has its shards: %w", volume.ErrUnavailable, h.Node, err)
 		}
 	}

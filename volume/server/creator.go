@@ -23,10 +23,8 @@ const (
 // creator creates the copies that entries order. The caller holds the lock of the volume.
 type creator struct {
 	*env
-	volumes  *volumeTable
 	runner   *runner
 	remover  *remover
-	holders  *holders.Client
 	reporter *reporter
 }
 

@@ -26,8 +26,7 @@ const parallelHandOvers = 256
 // drainer hands over the volumes that this node should not lead any more.
 type drainer struct {
 	*env
-	volumes *volumeTable
-	due     *pace.Worklist[volume.ID] // their primaries may have to hand over
+	due *pace.Worklist[volume.ID] // their primaries may have to hand over
 
 	mu       sync.Mutex
 	draining volume.DrainOrder // which part of this node is being drained

@@ -16,7 +16,6 @@ import (
 // dropper carries out the leader's orders to drop copies. The orders wait in the table.
 type dropper struct {
 	*env
-	volumes *volumeTable
 	runner  *runner
 	remover *remover
 	wakeup  signal // there are drops to carry out

@@ -10,6 +10,8 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/replica"
+	"weedd/volume/server/holders"
+	"weedd/volume/server/scrub"
 	"weedd/volume/store"
 )
 
@@ -23,6 +25,12 @@ type env struct {
 	startedAt  time.Time
 	fullOrders chan struct{} // closed after the first full orders of a leader
 	sweepSize  int           // how many volumes a loop examines in each round, although nothing says that they have changed
+
+	volumes       *volumeTable
+	router        *holders.Router
+	holders       *holders.Client
+	foreignShards *holders.ForeignShards
+	scrubber      *scrub.Scrubber
 }
 
 // hasFullOrders reports whether a leader has sent full orders since this process started.

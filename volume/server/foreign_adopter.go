@@ -11,7 +11,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/pace"
-	"weedd/volume/server/holders"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 )
@@ -25,12 +24,8 @@ const (
 // adopter creates copies of ours out of foreign files. The orders wait in the table.
 type adopter struct {
 	*env
-	volumes       *volumeTable
-	router        *holders.Router
-	holders       *holders.Client
-	runner        *runner
-	foreignShards *holders.ForeignShards
-	wakeup        signal // there are volumes to adopt
+	runner *runner
+	wakeup signal // there are volumes to adopt
 }
 
 // order takes the leader's order to adopt a volume, and queues it for run. The entry e names the copy h,

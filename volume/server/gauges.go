@@ -1,26 +1,21 @@
 package server
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-
-	"weedd/volume/server/scrub"
-)
+import "github.com/prometheus/client_golang/prometheus"
 
 // gauges computes the state of this node when it is scraped.
 type gauges struct {
 	*env
 	reporter *reporter
-	scrubber *scrub.Scrubber
 
 	copies, bytes, shards, disk, fenced, aside, bad, used, oldest *prometheus.Desc
 }
 
-func newGauges(ev *env, reporter *reporter, scrubber *scrub.Scrubber) *gauges {
+func newGauges(ev *env, reporter *reporter) *gauges {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("weedd_volume_"+name, help, labels, nil)
 	}
 	return &gauges{
-		env: ev, reporter: reporter, scrubber: scrubber,
+		env: ev, reporter: reporter,
 
 		copies: desc("copies", "Copies on this node, by role.", "role"),
 		bytes:  desc("bytes", "Bytes of all .dat files served."),

@@ -21,7 +21,6 @@ const (
 // heartbeat keeps up the stream to the leader: reports go out, and orders come in.
 type heartbeat struct {
 	*env
-	volumes  *volumeTable
 	reporter *reporter
 	obey     func(volume.Orders)
 	restart  signal // there are copies here that the leader's orders did not consider

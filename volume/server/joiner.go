@@ -9,7 +9,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/pace"
-	"weedd/volume/server/holders"
 	"weedd/volume/store"
 )
 
@@ -24,10 +23,8 @@ const (
 // joiner builds copies from the shards of other copies, each in a goroutine of its own.
 type joiner struct {
 	*env
-	volumes   *volumeTable
 	runner    *runner
 	creator   *creator
-	holders   *holders.Client
 	heavySlot chan struct{} // see coder.heavySlot
 	spared    sync.Map      // the ids of old copies for which an order was refused
 }

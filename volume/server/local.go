@@ -10,7 +10,6 @@ import (
 	"weedd/volume"
 	"weedd/volume/replica"
 	"weedd/volume/server/holders"
-	"weedd/volume/server/scrub"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 )
@@ -18,10 +17,7 @@ import (
 // localCopies finds the copy on this node for requests that are not forwarded.
 type localCopies struct {
 	*env
-	volumes  *volumeTable
-	router   *holders.Router
-	adopter  *adopter
-	scrubber *scrub.Scrubber
+	adopter *adopter
 }
 
 // find returns the files of a volume on this node, for reading. A copy of ours needs a running replica that is not

@@ -14,7 +14,6 @@ import (
 	"weedd/volume/base/progress"
 	"weedd/volume/bulk"
 	"weedd/volume/replica"
-	"weedd/volume/server/holders"
 	"weedd/volume/server/scrub"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
@@ -33,8 +32,8 @@ func (s *Server) Logs() bulk.Logs {
 		*logReader
 		*logWriter
 	}{
-		&logReader{env: s.env, local: s.local, router: s.router, holders: s.holders, foreign: &foreignReader{env: s.env, router: s.router, holders: s.holders, shards: s.foreignShards}},
-		&logWriter{env: s.env, volumes: s.volumes, router: s.router, local: s.local, put: s.Put},
+		&logReader{env: s.env, local: s.local, foreign: &foreignReader{env: s.env}},
+		&logWriter{env: s.env, local: s.local, put: s.Put},
 	}
 }
 
@@ -42,8 +41,6 @@ func (s *Server) Logs() bulk.Logs {
 type logReader struct {
 	*env
 	local   *localCopies
-	router  *holders.Router
-	holders *holders.Client
 	foreign *foreignReader
 }
 
@@ -206,7 +203,7 @@ func (lr *logReader) DeletedKeys(ctx context.Context, id volume.ID) ([]volume.Ke
 	if v == nil {
 		return nil, fmt.Errorf("%w: volume %d is not in SeaweedFS's shards", volume.ErrStale, id)
 	}
-	keys, err := lr.foreign.shards.DeletedKeys(ctx, v)
+	keys, err := lr.foreignShards.DeletedKeys(ctx, v)
 	return keys, bulkError(err)
 }
 

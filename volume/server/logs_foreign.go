@@ -26,9 +26,6 @@ import (
 // foreignReader reads foreign volumes for backups, together with the other nodes that have files of them.
 type foreignReader struct {
 	*env
-	router  *holders.Router
-	holders *holders.Client
-	shards  *holders.ForeignShards
 }
 
 // foreignCopies are the copies of a foreign volume that is not in shards.
@@ -63,7 +60,7 @@ func (c *foreignCopies) fingerprint() uint64 {
 // that had to be left out.
 func (fr *foreignReader) describe(ctx context.Context, v *foreign.Volume) (d bulk.Description, err error) {
 	if v.IsErasureCoded() {
-		deleted, err := fr.shards.DeletedKeys(ctx, v)
+		deleted, err := fr.foreignShards.DeletedKeys(ctx, v)
 		if err != nil {
 			return d, err
 		}
@@ -165,10 +162,10 @@ func (fr *foreignReader) writeFiles(ctx context.Context, v *foreign.Volume, w io
 
 // listShards lists the files of a volume in SeaweedFS's shards, and sets how src reads them.
 func (fr *foreignReader) listShards(ctx context.Context, v *foreign.Volume, src *logstream.Source) (picks []foreign.Pick, why []string, err error) {
-	if _, err := fr.shards.DeletedKeys(ctx, v); err != nil { // this fetches the other holders' deletions
+	if _, err := fr.foreignShards.DeletedKeys(ctx, v); err != nil { // this fetches the other holders' deletions
 		return nil, nil, err
 	}
-	d := fr.shards.Decoding(v, func(ctx context.Context, _ int64) { progress.Made(ctx) }) // what is written is throttled
+	d := fr.foreignShards.Decoding(v, func(ctx context.Context, _ int64) { progress.Made(ctx) }) // what is written is throttled
 	src.Read = d.Record
 	src.Cookie = func(p foreign.Pick) (volume.Cookie, bool) {
 		return logstream.ReadCookie(p, func(b []byte, offset int64) error { return d.ReadAt(ctx, b, offset) })

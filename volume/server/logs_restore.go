@@ -14,7 +14,6 @@ import (
 	"weedd/volume/bulk"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
-	"weedd/volume/server/holders"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
@@ -24,10 +23,8 @@ import (
 // logWriter is the half of bulk.Logs that restores use.
 type logWriter struct {
 	*env
-	volumes *volumeTable
-	router  *holders.Router
-	local   *localCopies
-	put     func(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error)
+	local *localCopies
+	put   func(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error)
 }
 
 // AppendLog implements bulk.Logs. It appends the records in in, a part of a backup's log, to a volume that is being

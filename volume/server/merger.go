@@ -28,10 +28,7 @@ const (
 // is interrupted can be repeated by any primary, and the other copies are only read.
 type merger struct {
 	*env
-	volumes servedCopies
-	router  *holders.Router
-	holders *holders.Client
-	wakeup  signal // there may be something to merge
+	wakeup signal // there may be something to merge
 
 	mu       sync.Mutex
 	failures map[volume.ID]string // why the last attempt failed
@@ -78,7 +75,8 @@ func (m *merger) run(ctx context.Context) {
 // whether there were none.
 func (m *merger) mergeAll(ctx context.Context) bool {
 	failures := map[volume.ID]string{}
-	for _, r := range m.volumes.copies() {
+	copies, _ := m.volumes.running()
+	for _, r := range copies {
 		e := r.Entry()
 		if !m.shouldMerge(e) {
 			continue

@@ -23,8 +23,8 @@ func New(o Options) *Server {
 		o.HostNow = o.Now
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{}), sweepSize: 32}
-	s := &Server{env: ev, cancel: cancel, volumes: newVolumeTable(ev), surveying: make(chan struct{}, 1)}
+	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{}), sweepSize: 32, volumes: newVolumeTable(o)}
+	s := &Server{env: ev, cancel: cancel, surveying: make(chan struct{}, 1)}
 	s.createParts()
 	s.SetRepair(o.Repair)
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
@@ -44,40 +44,39 @@ func New(o Options) *Server {
 // createParts creates the parts from the bottom up. A part points only to those before it;
 // what it needs of a later one, it gets as a function or a small interface.
 func (s *Server) createParts() {
-	ev, volumes := s.env, s.volumes
-	o := s.opts
+	ev, o := s.env, s.opts
 	s.router = holders.NewRouter(s.ctx, holders.Options{
-		Node: o.Node, Store: o.Store, Volumes: volumes, Master: o.Master, Peers: o.Peers, Remote: o.Remote, Throttle: s.throttle,
+		Node: o.Node, Store: o.Store, Volumes: s.volumes, Master: o.Master, Peers: o.Peers, Remote: o.Remote, Throttle: s.throttle,
 		Logger: s.log, Now: o.Now, Forwards: s.metrics.forwards, RemoteReads: s.metrics.remoteReads,
 	})
 	s.holders = holders.NewClient(s.router, s)
 	s.foreignShards = holders.NewForeignShards(s.router)
 
 	s.scrubber = scrub.New(scrub.Options{
-		Node: o.Node, Store: o.Store, Ledger: o.Ledger, Volumes: volumes, Holders: s.holders, Period: o.Scrub,
+		Node: o.Node, Store: o.Store, Ledger: o.Ledger, Volumes: s.volumes, Holders: s.holders, Period: o.Scrub,
 		Logger: s.log, Now: o.Now, Scrubbed: s.metrics.scrubbed, Damaged: s.metrics.damaged, Repaired: s.metrics.repaired,
 	})
-	s.coder = &coder{env: ev, volumes: volumes, scrubber: s.scrubber, requestShards: s.holders.RequestShards, deleteFiles: s.deleteInVolume,
+	s.coder = &coder{env: ev, deleteFiles: s.deleteInVolume,
 		light: pace.NewWorklist[volume.ID](), heavy: pace.NewWorklist[volume.ID](), written: pace.NewWorklist[volume.ID](),
 		heavySlot: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
-	s.merger = &merger{env: ev, volumes: volumes, router: s.router, holders: s.holders, wakeup: newSignal()}
-	s.replication = &replicationWriter{env: ev, volumes: volumes, due: pace.NewWorklist[volume.ID]()}
+	s.merger = &merger{env: ev, wakeup: newSignal()}
+	s.replication = &replicationWriter{env: ev, due: pace.NewWorklist[volume.ID]()}
 	s.flusher = newFlusher(ev)
-	s.drainer = &drainer{env: ev, volumes: volumes, due: pace.NewWorklist[volume.ID]()}
+	s.drainer = &drainer{env: ev, due: pace.NewWorklist[volume.ID]()}
 
-	s.reporter = &reporter{env: ev, volumes: volumes, scrubber: s.scrubber, coder: s.coder, merger: s.merger}
-	s.gauges = newGauges(ev, s.reporter, s.scrubber)
-	s.heartbeat = &heartbeat{env: ev, volumes: volumes, reporter: s.reporter, obey: s.obey, restart: newSignal()}
+	s.reporter = &reporter{env: ev, coder: s.coder, merger: s.merger}
+	s.gauges = newGauges(ev, s.reporter)
+	s.heartbeat = &heartbeat{env: ev, reporter: s.reporter, obey: s.obey, restart: newSignal()}
 
-	s.runner = &runner{env: ev, volumes: volumes, open: s.openReplica, onGone: s.coder.forget, reconcile: func(e volume.Entry) { s.reconciler.reconcile(e) }}
-	s.reviver = &reviver{env: ev, volumes: volumes, runner: s.runner}
-	remover := &remover{env: ev, volumes: volumes, holders: s.holders}
-	s.dropper = &dropper{env: ev, volumes: volumes, runner: s.runner, remover: remover, wakeup: newSignal()}
-	s.adopter = &adopter{env: ev, volumes: volumes, router: s.router, holders: s.holders, runner: s.runner, foreignShards: s.foreignShards, wakeup: newSignal()}
-	s.local = &localCopies{env: ev, volumes: volumes, router: s.router, adopter: s.adopter, scrubber: s.scrubber}
-	creator := &creator{env: ev, volumes: volumes, runner: s.runner, remover: remover, holders: s.holders, reporter: s.reporter}
-	joiner := &joiner{env: ev, volumes: volumes, runner: s.runner, creator: creator, holders: s.holders, heavySlot: s.coder.heavySlot}
-	s.reconciler = &reconciler{env: ev, volumes: volumes, router: s.router, runner: s.runner, creator: creator, joiner: joiner, adopter: s.adopter,
+	s.runner = &runner{env: ev, open: s.openReplica, onGone: s.coder.forget, reconcile: func(e volume.Entry) { s.reconciler.reconcile(e) }}
+	s.reviver = &reviver{env: ev, runner: s.runner}
+	remover := &remover{env: ev}
+	s.dropper = &dropper{env: ev, runner: s.runner, remover: remover, wakeup: newSignal()}
+	s.adopter = &adopter{env: ev, runner: s.runner, wakeup: newSignal()}
+	s.local = &localCopies{env: ev, adopter: s.adopter}
+	creator := &creator{env: ev, runner: s.runner, remover: remover, reporter: s.reporter}
+	joiner := &joiner{env: ev, runner: s.runner, creator: creator, heavySlot: s.coder.heavySlot}
+	s.reconciler = &reconciler{env: ev, runner: s.runner, creator: creator, joiner: joiner, adopter: s.adopter,
 		creating: make(chan struct{}, parallelCreations)}
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/replica"
-	"weedd/volume/server/holders"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 )
@@ -17,8 +16,6 @@ const parallelCreations = 8
 // reconciler brings the copies on this node in line with the entries of their volumes.
 type reconciler struct {
 	*env
-	volumes  *volumeTable
-	router   *holders.Router
 	runner   *runner
 	creator  *creator
 	joiner   *joiner

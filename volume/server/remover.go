@@ -22,8 +22,6 @@ var errForgotten = errors.New("the volume was declared lost (weedd forget) befor
 // remover decides whether a copy may go, and deletes its files or sets them aside (rule R14).
 type remover struct {
 	*env
-	volumes servedCopies
-	holders *holders.Client
 }
 
 // finalEntry returns the final entry of a volume that was deleted: it names no copy, and no

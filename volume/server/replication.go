@@ -17,8 +17,7 @@ const replicationRetryEvery = 5 * time.Second
 // The cluster itself does not read that: it is for a SeaweedFS that gets the files.
 type replicationWriter struct {
 	*env
-	volumes servedCopies
-	due     *pace.Worklist[volume.ID] // their entries have come
+	due *pace.Worklist[volume.ID] // their entries have come
 }
 
 // run writes each volume's replication setting from its entry into its volume info (.vif), until ctx ends. It checks a

@@ -8,7 +8,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/replica"
-	"weedd/volume/server/scrub"
 	"weedd/volume/store"
 )
 
@@ -18,10 +17,8 @@ const frozenReason = "its disk is read-only; it serves reads, and a last copy co
 // reporter describes the volumes on this node, for the leader, status pages and metrics.
 type reporter struct {
 	*env
-	volumes  *volumeTable
-	scrubber *scrub.Scrubber
-	coder    *coder
-	merger   *merger
+	coder  *coder
+	merger *merger
 
 	lastSums   atomic.Pointer[copySums]
 	changes    atomic.Uint64             // counts the reports to the leader with news

@@ -22,9 +22,8 @@ const (
 // disks work (rule R5).
 type reviver struct {
 	*env
-	volumes servedCopies
-	runner  *runner
-	due     map[*store.Volume]revival
+	runner *runner
+	due    map[*store.Volume]revival
 }
 
 // revival says since when a copy could be revived, and when that is tried next.

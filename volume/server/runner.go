@@ -12,7 +12,6 @@ import (
 // removes files, holds the lock of the volume. Methods that need it end in Locked.
 type runner struct {
 	*env
-	volumes   *volumeTable
 	open      func(*store.Volume) *replica.Replica // starts the runtime of a copy
 	reconcile func(volume.Entry)                   // obeys an entry; if the volume is locked, after its unlock
 	onGone    func(volume.ID)                      // nothing of the volume is here any more

@@ -9,7 +9,7 @@
 // before a planned stop, and Close ends the rest. The caller opens and closes the store.
 //
 // A Server answers requests itself, and leaves all else to its parts. Each part uses only those
-// above it in this list, and new.go connects them:
+// above it in this list. All find the first three in env, and new.go connects the others:
 //
 //	volumeTable        the state of each volume; begin with state.go
 //	package holders    finds the other nodes of a volume, holds requests, and reads from other copies
@@ -50,22 +50,16 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/volume"
-	"weedd/volume/server/holders"
-	"weedd/volume/server/scrub"
 )
 
 // Server is the volume role. Safe for concurrent use.
 type Server struct {
 	*env
-	cancel  context.CancelFunc // ends env.ctx
-	volumes *volumeTable
+	cancel context.CancelFunc // ends env.ctx
 
 	// These answer requests.
-	router        *holders.Router
-	holders       *holders.Client
-	local         *localCopies
-	foreignShards *holders.ForeignShards
-	surveying     chan struct{} // holds a token while a survey runs for another node
+	local     *localCopies
+	surveying chan struct{} // holds a token while a survey runs for another node
 
 	// These talk to the leader, and carry out its orders.
 	heartbeat      *heartbeat
@@ -78,7 +72,6 @@ type Server struct {
 	fullOrdersOnce sync.Once // closes env.fullOrders
 
 	// These look after the copies.
-	scrubber    *scrub.Scrubber
 	coder       *coder
 	merger      *merger
 	reviver     *reviver

@@ -13,7 +13,7 @@ import (
 
 // volumeTable holds the state of all volumes, and which of it the leader has yet to hear.
 type volumeTable struct {
-	*env
+	opts    Options
 	changed signal                    // there may be something to report
 	active  *pace.Worklist[volume.ID] // volumes whose reports are compared at the next heartbeat
 
@@ -34,16 +34,8 @@ type unsentChanges struct {
 	confirmed uint64 // see volume.Report.ConfirmedDecision
 }
 
-// servedCopies is the table for the parts that change no state in it.
-type servedCopies interface {
-	Copy(id volume.ID) *replica.Replica
-	copies() []*replica.Replica
-	MarkChanged(id volume.ID)
-	MarkActive(id volume.ID)
-}
-
-func newVolumeTable(ev *env) *volumeTable {
-	return &volumeTable{env: ev, changed: newSignal(), active: pace.NewWorklist[volume.ID](), states: map[volume.ID]*volumeState{}, unsent: unsentChanges{volumes: map[volume.ID]bool{}}}
+func newVolumeTable(o Options) *volumeTable {
+	return &volumeTable{opts: o, changed: newSignal(), active: pace.NewWorklist[volume.ID](), states: map[volume.ID]*volumeState{}, unsent: unsentChanges{volumes: map[volume.ID]bool{}}}
 }
 
 // state returns the present state of a volume; the zero value if nothing is known of it.
@@ -112,12 +104,6 @@ func (t *volumeTable) requireCopy(id volume.ID) (*replica.Replica, error) {
 
 // successor returns the copy that will replace the copy being served, or nil.
 func (t *volumeTable) successor(id volume.ID) *replica.Replica { return t.state(id).successor }
-
-// copies lists the copies that are served, without their successors.
-func (t *volumeTable) copies() []*replica.Replica {
-	served, _ := t.running()
-	return served
-}
 
 // running lists the copies that are served, and their successors.
 func (t *volumeTable) running() (served, successors []*replica.Replica) {
@@ -223,7 +209,7 @@ func (t *volumeTable) switchCopy(next *replica.Replica, e volume.Entry) (served 
 		st.copy, st.lost, st.successor, st.lostSuccessor = next, nil, nil, nil
 		t.unsent.volumes[id] = true
 		served = true
-		t.log.Info("switched to another copy of the volume on this node", "volume", id, "copy", next.Self().Copy, "epoch", e.Epoch)
+		t.opts.Logger.Info("switched to another copy of the volume on this node", "volume", id, "copy", next.Self().Copy, "epoch", e.Epoch)
 	})
 	return served
 }
@@ -235,7 +221,7 @@ func (t *volumeTable) markLost(e volume.Entry, h volume.Holder, now volume.CopyR
 	var was *volume.CopyReport
 	t.update(e.Volume, func(st *volumeState) { was, st.lost = st.lost, &now })
 	if was == nil || was.Copy != h.Copy || was.Reason != now.Reason {
-		t.log.Error("copy is missing on this node", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", errors.New(now.Reason))
+		t.opts.Logger.Error("copy is missing on this node", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", errors.New(now.Reason))
 	}
 	t.MarkChanged(e.Volume)
 }
@@ -246,7 +232,7 @@ func (t *volumeTable) markSuccessorLost(e volume.Entry, h volume.Holder, state v
 	var was *volume.CopyReport
 	t.update(e.Volume, func(st *volumeState) { was, st.successor, st.lostSuccessor = st.lostSuccessor, nil, now })
 	if was == nil || was.Copy != h.Copy {
-		t.log.Error("copy is missing on this node", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", why)
+		t.opts.Logger.Error("copy is missing on this node", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", why)
 	}
 	t.MarkChanged(e.Volume)
 }
