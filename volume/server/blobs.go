@@ -71,7 +71,7 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 			return s.Get(ctx, id, readDeleted)
 		}
 	case *foreign.Volume:
-		if s.local.isLeftover(ctx, id.Volume) { // the cluster has the volume elsewhere, so these files may be outdated
+		if s.isLeftover(ctx, id.Volume) { // the cluster has the volume elsewhere, so these files may be outdated
 			break
 		}
 		if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil { // the memory that the read will take

@@ -12,19 +12,6 @@ import (
 // and to tools that compare copies. Only a node with a copy can respond. Requests are not
 // forwarded, because offsets differ from node to node.
 
-// LocalVolume returns the copy of a volume on this node, if it may be read. The error is
-// volume.ErrNoVolume without a copy, and volume.ErrUnavailable if it may lack acknowledged
-// writes or is being restored.
-func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (store.Served, error) {
-	return s.local.findReadable(ctx, id)
-}
-
-// CaughtUpVolume is LocalVolume, once the copy has committed everything that was acknowledged before the
-// call. The request waits while no primary can say what that is.
-func (s *Server) CaughtUpVolume(ctx context.Context, id volume.ID) (store.Served, error) {
-	return s.local.findCaughtUp(ctx, id)
-}
-
 // Newest reads the newest file of a key, whatever its cookie, and leaves long data out. The caller calls
 // Release on it. If there is no file the error is volume.ErrNotFound, and the row says whether one was deleted.
 // Before it reports that, or uses a record that is not committed, it lets the copy catch up.
@@ -59,6 +46,3 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 // Throttle waits until a backup may read n more bytes. Backups and copies that catch up share
 // one limit.
 func (s *Server) Throttle(ctx context.Context, n int64) { s.throttle.Wait(ctx, n) }
-
-// RepairIfCorrupt logs the error of reading a volume's files and starts a repair, if it means damage.
-func (s *Server) RepairIfCorrupt(id volume.ID, err error) { s.local.repairIfCorrupt(id, err) }

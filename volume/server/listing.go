@@ -15,7 +15,7 @@ import (
 // before the call. dat is usually nil. It is set for a volume in SeaweedFS's shards of which this node has too
 // few: records must then be read through dat, which fetches from other nodes.
 func (s *Server) CaughtUp(ctx context.Context, id volume.ID) (_ *reader.Reader, dat vfs.File, _ error) {
-	served, restoring, err := s.local.findCommitted(ctx, id)
+	served, restoring, err := s.findCommitted(ctx, id)
 	switch {
 	case err != nil:
 		return nil, nil, bulkError(err)

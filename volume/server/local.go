@@ -14,46 +14,40 @@ import (
 	"weedd/volume/store/foreign"
 )
 
-// localCopies finds the copy on this node for requests that are not forwarded.
-type localCopies struct {
-	*env
-	adopter *adopter
-}
-
-// find returns the files of a volume on this node, for reading. A copy of ours needs a running replica that is not
+// findLocal returns the files of a volume on this node, for reading. A copy of ours needs a running replica that is not
 // known to be behind. Foreign files have no replica, and are served unless the cluster has replaced or deleted their
 // volume. The error is volume.ErrNoVolume if nothing is served here, and volume.ErrUnavailable if the files cannot be
 // read or may lack acknowledged writes. A volume that is being restored is returned like any other.
-func (lc *localCopies) find(ctx context.Context, id volume.ID) (store.Served, error) {
-	if err := lc.router.CheckNotDeleted(ctx, id); err != nil {
+func (s *Server) findLocal(ctx context.Context, id volume.ID) (store.Served, error) {
+	if err := s.router.CheckNotDeleted(ctx, id); err != nil {
 		return nil, err
 	}
-	v, err := lc.opts.Store.Served(id)
+	v, err := s.opts.Store.Served(id)
 	if err != nil {
 		return nil, err
 	}
 	if health := v.Health(); health.Unreadable {
 		return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, health.Fenced)
 	}
-	r := lc.volumes.Copy(id)
+	r := s.volumes.Copy(id)
 	if r == nil {
 		switch v.(type) {
 		case *store.Volume: // the files are ours, but no replica runs; they may have just been adopted
-			if lc.adopter.awaitCopy(ctx, id) {
-				return lc.find(ctx, id)
+			if s.adopter.awaitCopy(ctx, id) {
+				return s.findLocal(ctx, id)
 			}
 		case *foreign.Volume:
-			if !lc.isLeftover(ctx, id) {
+			if !s.isLeftover(ctx, id) {
 				return v, nil
 			}
 		}
 		return nil, fmt.Errorf("%w: volume %d is kept by other nodes", volume.ErrNoVolume, id)
 	}
 	if r.SyncState() == replica.SyncUnknown { // only an entry tells whether the copy is in sync
-		lc.router.RefreshEntry(ctx, id)
+		s.router.RefreshEntry(ctx, id)
 	}
-	if now, _ := lc.opts.Store.Served(id); now != v { // another copy on this node took its place
-		return lc.find(ctx, id)
+	if now, _ := s.opts.Store.Served(id); now != v { // another copy on this node took its place
+		return s.findLocal(ctx, id)
 	}
 	if r.SyncState() == replica.SyncBehind {
 		return nil, fmt.Errorf("%w: volume %d: the copy on this node is catching up", volume.ErrUnavailable, id)
@@ -61,33 +55,36 @@ func (lc *localCopies) find(ctx context.Context, id volume.ID) (store.Served, er
 	return v, nil
 }
 
-// findReadable is like find, but refuses a volume that is being restored.
-func (lc *localCopies) findReadable(ctx context.Context, id volume.ID) (store.Served, error) {
-	v, err := lc.find(ctx, id)
+// LocalVolume returns the copy of a volume on this node, if it may be read. The error is
+// volume.ErrNoVolume without a copy, and volume.ErrUnavailable if it may lack acknowledged
+// writes or is being restored.
+func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (store.Served, error) {
+	v, err := s.findLocal(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	if err := lc.router.CheckNotRestoring(ctx, lc.volumes.Copy(id)); err != nil {
+	if err := s.router.CheckNotRestoring(ctx, s.volumes.Copy(id)); err != nil {
 		return nil, err
 	}
 	return v, nil
 }
 
-// findCaughtUp is findReadable, once the copy has committed all that was acknowledged before the call.
-func (lc *localCopies) findCaughtUp(ctx context.Context, id volume.ID) (store.Served, error) {
-	return lc.awaitCopy(ctx, id, lc.findReadable, func(ctx context.Context, r *replica.Replica, _ store.Served) error {
-		return cmp.Or(r.CatchUp(ctx), lc.router.CheckNotRestoring(ctx, r)) // the entry may have come meanwhile
+// CaughtUpVolume is LocalVolume, once the copy has committed everything that was acknowledged before the
+// call. The request waits while no primary can say what that is.
+func (s *Server) CaughtUpVolume(ctx context.Context, id volume.ID) (store.Served, error) {
+	return s.awaitChecked(ctx, id, s.LocalVolume, func(ctx context.Context, r *replica.Replica, _ store.Served) error {
+		return cmp.Or(r.CatchUp(ctx), s.router.CheckNotRestoring(ctx, r)) // the entry may have come meanwhile
 	})
 }
 
 // findCommitted returns the files of a volume for a backup or a restore, once they have committed all that was
 // acknowledged before the call. It accepts a volume that is being restored, and reports that in restoring. For such a
 // volume it waits until all copies exist, and until all records that have arrived are committed.
-func (lc *localCopies) findCommitted(ctx context.Context, id volume.ID) (v store.Served, restoring bool, err error) {
-	ctx, cancel := lc.router.LimitHold(ctx)
+func (s *Server) findCommitted(ctx context.Context, id volume.ID) (v store.Served, restoring bool, err error) {
+	ctx, cancel := s.router.LimitHold(ctx)
 	defer cancel()
-	v, err = lc.awaitCopy(ctx, id, lc.find, func(ctx context.Context, r *replica.Replica, v store.Served) error {
-		restoring = lc.router.CheckNotRestoring(ctx, r) != nil
+	v, err = s.awaitChecked(ctx, id, s.findLocal, func(ctx context.Context, r *replica.Replica, v store.Served) error {
+		restoring = s.router.CheckNotRestoring(ctx, r) != nil
 		e, arrived := r.Entry(), v.End()
 		switch {
 		case restoring && e.State == volume.StateNew:
@@ -112,13 +109,13 @@ func isOnlyCopy(e volume.Entry, r *replica.Replica) bool {
 	return len(e.InSync) == 1 && e.InSync[0] == r.Self() && len(e.Joining) == 0 && e.Restoring == nil && r.Report().Epoch != 0
 }
 
-// awaitCopy calls find to get the files of a volume, and then check with their running copy. It returns the
+// awaitChecked calls find to get the files of a volume, and then check with their running copy. It returns the
 // files once check returns nil. While the error of check is worth a retry, it holds the request and starts
 // over. A foreign volume has no running copy, and is returned unchecked.
-func (lc *localCopies) awaitCopy(ctx context.Context, id volume.ID, find func(context.Context, volume.ID) (store.Served, error),
+func (s *Server) awaitChecked(ctx context.Context, id volume.ID, find func(context.Context, volume.ID) (store.Served, error),
 	check func(context.Context, *replica.Replica, store.Served) error,
 ) (store.Served, error) {
-	holdCtx, cancel := lc.router.LimitHold(ctx)
+	holdCtx, cancel := s.router.LimitHold(ctx)
 	defer cancel()
 	for wait := holders.RetryMin; ; ctx = holdCtx { // the first attempt runs under ctx, and the retries under holdCtx
 		v, err := find(ctx, id)
@@ -126,16 +123,16 @@ func (lc *localCopies) awaitCopy(ctx context.Context, id volume.ID, find func(co
 			return v, err
 		}
 		err = volume.ErrClosed // stays if the replica of these files has stopped
-		if r := lc.volumes.Copy(id); r != nil && r.Self().Copy == v.CopyID() {
+		if r := s.volumes.Copy(id); r != nil && r.Self().Copy == v.CopyID() {
 			err = check(ctx, r, v)
 		}
 		if err == nil {
 			return v, nil
 		}
-		if !holders.IsRetryable(err) || !lc.router.AwaitRetry(holdCtx, id, &wait) {
+		if !holders.IsRetryable(err) || !s.router.AwaitRetry(holdCtx, id, &wait) {
 			return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, err)
 		}
-		lc.router.RefreshEntry(holdCtx, id)
+		s.router.RefreshEntry(holdCtx, id)
 	}
 }
 
@@ -143,23 +140,23 @@ func (lc *localCopies) awaitCopy(ctx context.Context, id volume.ID, find func(co
 // volume elsewhere or has deleted it. Their content may be outdated then. After a start it
 // waits a few seconds for the leader's orders; without them the files are served, which is
 // better than nothing.
-func (lc *localCopies) isLeftover(ctx context.Context, id volume.ID) bool {
-	wait := time.NewTimer(time.Until(lc.startedAt.Add(adoptionGrace)))
+func (s *Server) isLeftover(ctx context.Context, id volume.ID) bool {
+	wait := time.NewTimer(time.Until(s.startedAt.Add(adoptionGrace)))
 	defer wait.Stop()
 	select {
-	case <-lc.fullOrders:
+	case <-s.fullOrders:
 	case <-wait.C:
 	case <-ctx.Done():
 	}
-	return lc.volumes.IsSuperseded(id) || lc.volumes.CheckNotDeleted(id) != nil
+	return s.volumes.IsSuperseded(id) || s.volumes.CheckNotDeleted(id) != nil
 }
 
-// repairIfCorrupt takes the error of reading a volume's files. If it means damage, that is logged and repaired.
-func (lc *localCopies) repairIfCorrupt(id volume.ID, err error) {
+// RepairIfCorrupt takes the error of reading a volume's files. If it means damage, that is logged and repaired.
+func (s *Server) RepairIfCorrupt(id volume.ID, err error) {
 	if !errors.Is(err, volume.ErrCorrupt) {
 		return
 	}
-	lc.metrics.corrupt.Inc()
-	lc.log.Error("cannot read all of the volume's files from this copy", "volume", id, "err", err)
-	lc.scrubber.RepairLater(id, err)
+	s.metrics.corrupt.Inc()
+	s.log.Error("cannot read all of the volume's files from this copy", "volume", id, "err", err)
+	s.scrubber.RepairLater(id, err)
 }

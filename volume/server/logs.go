@@ -27,38 +27,29 @@ import (
 const logStallLimit = 2 * time.Minute
 
 // Logs returns the copies of this node, for backups and restores.
-func (s *Server) Logs() bulk.Logs {
-	return struct {
-		*logReader
-		*logWriter
-	}{
-		&logReader{env: s.env, local: s.local, foreign: &foreignReader{env: s.env}},
-		&logWriter{env: s.env, local: s.local, put: s.Put},
-	}
-}
+func (s *Server) Logs() bulk.Logs { return &logs{s, &foreignReader{s.env}} }
 
-// logReader is the half of bulk.Logs that backups use.
-type logReader struct {
-	*env
-	local   *localCopies
+// logs implements bulk.Logs. This file has the half that backups use, and logs_restore.go that of restores.
+type logs struct {
+	*Server
 	foreign *foreignReader
 }
 
 // Describe implements bulk.Logs. It tells a backup the present state of a volume's log. earlier are the prefixes that
 // earlier backups have saved; d.Has marks the longest with which the log still begins. A foreign volume has no log, so
 // none is marked.
-func (lr *logReader) Describe(ctx context.Context, id volume.ID, earlier []volume.LogPrefix) (d bulk.Description, err error) {
+func (l *logs) Describe(ctx context.Context, id volume.ID, earlier []volume.LogPrefix) (d bulk.Description, err error) {
 	if len(earlier) > bulk.MaxEarlier {
 		return d, fmt.Errorf("%w: %d earlier prefixes, and at most %d are checked", volume.ErrBadRequest, len(earlier), bulk.MaxEarlier)
 	}
-	served, restoring, err := lr.local.findCommitted(ctx, id)
+	served, restoring, err := l.findCommitted(ctx, id)
 	switch v := served.(type) { // after an error served is nil, and no case applies
 	case *foreign.Volume:
-		d, err = lr.foreign.describe(ctx, v)
+		d, err = l.foreign.describe(ctx, v)
 		d.Has = make([]bool, len(earlier))
 	case *store.Volume:
 		d, err = describeCopy(v, earlier, restoring)
-		lr.local.repairIfCorrupt(id, err)
+		l.RepairIfCorrupt(id, err)
 	}
 	return d, bulkError(err)
 }
@@ -109,13 +100,13 @@ func markLongestPrefix(snap *snapshot.Snapshot, earlier []volume.LogPrefix) ([]b
 }
 
 // ReadLog implements bulk.Logs. It writes the bytes of a volume's log between two of its prefixes to w.
-func (lr *logReader) ReadLog(ctx context.Context, id volume.ID, from, to volume.LogPrefix, w io.Writer) error {
+func (l *logs) ReadLog(ctx context.Context, id volume.ID, from, to volume.LogPrefix, w io.Writer) error {
 	if from.End < 0 || from.End > to.End {
 		return fmt.Errorf("%w: a log cannot be read from offset %d to %d", volume.ErrBadRequest, from.End, to.End)
 	}
-	served, err := lr.local.find(ctx, id)
+	served, err := l.findLocal(ctx, id)
 	if err == nil && served.Committed() < to.End { // the backup may have got that end from a copy that is further
-		served, _, err = lr.local.findCommitted(ctx, id)
+		served, _, err = l.findCommitted(ctx, id)
 	}
 	if err != nil {
 		return bulkError(err)
@@ -129,13 +120,13 @@ func (lr *logReader) ReadLog(ctx context.Context, id volume.ID, from, to volume.
 		return bulkError(err)
 	}
 	defer snap.Close() // it was only read
-	out := &backupWriter{env: lr.env, ctx: ctx, w: w, snapshot: snap}
+	out := &backupWriter{env: l.env, ctx: ctx, w: w, snapshot: snap}
 	err = checkPrefixes(id, snap, from, to)
 	if err == nil {
 		err = snap.ReadRange(from.End, to.End, out.write)
 	}
 	if out.err == nil { // the error, if any, is of this copy and not of the backup
-		lr.local.repairIfCorrupt(id, err)
+		l.RepairIfCorrupt(id, err)
 	}
 	return cmp.Or(out.err, bulkError(err))
 }
@@ -152,24 +143,24 @@ func checkPrefixes(id volume.ID, snap *snapshot.Snapshot, prefixes ...volume.Log
 
 // ReadFiles implements bulk.Logs. It writes the live files of a volume to w as a new log, and returns those that could
 // not be read. An error of w takes precedence over others.
-func (lr *logReader) ReadFiles(ctx context.Context, id volume.ID, w io.Writer) (missing bulk.Missing, err error) {
-	out := &backupWriter{env: lr.env, ctx: ctx, w: w}
-	served, restoring, err := lr.local.findCommitted(ctx, id)
+func (l *logs) ReadFiles(ctx context.Context, id volume.ID, w io.Writer) (missing bulk.Missing, err error) {
+	out := &backupWriter{env: l.env, ctx: ctx, w: w}
+	served, restoring, err := l.findCommitted(ctx, id)
 	if restoring {
 		return missing, replica.ErrRestoring(id)
 	}
 	switch v := served.(type) { // after an error served is nil, and no case applies
 	case *foreign.Volume:
-		missing, err = lr.foreign.writeFiles(ctx, v, out)
+		missing, err = l.foreign.writeFiles(ctx, v, out)
 	case *store.Volume:
-		missing, err = lr.writeFiles(ctx, v, out)
+		missing, err = l.writeFiles(ctx, v, out)
 	}
 	return missing, cmp.Or(out.err, bulkError(err))
 }
 
 // writeFiles writes the files of a copy of ours to out, as a new log. A damaged record is fetched from another
 // copy. The result lists the files that could not be read.
-func (lr *logReader) writeFiles(ctx context.Context, v *store.Volume, out *backupWriter) (bulk.Missing, error) {
+func (l *logs) writeFiles(ctx context.Context, v *store.Volume, out *backupWriter) (bulk.Missing, error) {
 	snap, err := v.OpenSnapshot()
 	if err != nil {
 		return bulk.Missing{}, err
@@ -179,23 +170,23 @@ func (lr *logReader) writeFiles(ctx context.Context, v *store.Volume, out *backu
 	id := v.ID()
 	c := logstream.Copy{
 		ID: id, Snapshot: snap, Super: format.SuperBlock{Placement: v.SuperBlockPlacement(), TTL: snap.Spec.TTL, Revision: snap.Revision},
-		Damaged: func(err error) { lr.local.repairIfCorrupt(id, err) },
+		Damaged: func(err error) { l.RepairIfCorrupt(id, err) },
 		Fetch: func(ctx context.Context, offset, length int64) ([]byte, error) {
 			ctx, cancel := progress.Limit(ctx, scrub.RepairTimeout)
 			defer cancel()
-			record, err := lr.holders.FetchRecord(ctx, lr.router.NewestEntry(id), snap.Generation, offset, length)
+			record, err := l.holders.FetchRecord(ctx, l.router.NewestEntry(id), snap.Generation, offset, length)
 			if errors.Is(err, store.ErrOthersDown) { // count the file as lost, rather than fail the whole backup until they return
 				err = fmt.Errorf("%w: %v", volume.ErrCorrupt, err)
 			}
 			return record, err
 		},
 	}
-	return logstream.WriteFiles(ctx, out, c.Source(ctx), lr.reserveMemory)
+	return logstream.WriteFiles(ctx, out, c.Source(ctx), l.reserveMemory)
 }
 
 // DeletedKeys implements bulk.Logs.
-func (lr *logReader) DeletedKeys(ctx context.Context, id volume.ID) ([]volume.Key, error) {
-	served, err := lr.local.find(ctx, id)
+func (l *logs) DeletedKeys(ctx context.Context, id volume.ID) ([]volume.Key, error) {
+	served, err := l.findLocal(ctx, id)
 	if err != nil {
 		return nil, bulkError(err)
 	}
@@ -203,7 +194,7 @@ func (lr *logReader) DeletedKeys(ctx context.Context, id volume.ID) ([]volume.Ke
 	if v == nil {
 		return nil, fmt.Errorf("%w: volume %d is not in SeaweedFS's shards", volume.ErrStale, id)
 	}
-	keys, err := lr.foreignShards.DeletedKeys(ctx, v)
+	keys, err := l.foreignShards.DeletedKeys(ctx, v)
 	return keys, bulkError(err)
 }
 

@@ -20,18 +20,11 @@ import (
 	"weedd/volume/store/logstream"
 )
 
-// logWriter is the half of bulk.Logs that restores use.
-type logWriter struct {
-	*env
-	local *localCopies
-	put   func(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error)
-}
-
 // AppendLog implements bulk.Logs. It appends the records in in, a part of a backup's log, to a volume that is being
 // restored, and waits until they are committed. from is the log that they continue. If from is zero, in begins with the
 // super block, which is only compared, as the copy has one already.
-func (lw *logWriter) AppendLog(ctx context.Context, id volume.ID, from volume.LogPrefix, in io.Reader) error {
-	r, e, err := lw.findRestoring(ctx, id)
+func (l *logs) AppendLog(ctx context.Context, id volume.ID, from volume.LogPrefix, in io.Reader) error {
+	r, e, err := l.findRestoring(ctx, id)
 	if err != nil {
 		return bulkError(err)
 	}
@@ -40,13 +33,13 @@ func (lw *logWriter) AppendLog(ctx context.Context, id volume.ID, from volume.Lo
 			return bulkError(err)
 		}
 	}
-	defer lw.volumes.MarkChanged(id) // the leader ends the restore when it hears that the log is complete
+	defer l.volumes.MarkChanged(id) // the leader ends the restore when it hears that the log is complete
 	restorer := replica.NewRestorer(r, from)
 	err = restorer.Append(ctx, nil) // only a check, so that a refusal comes before any record is read
 	if err == nil {
 		bytesLeft := e.Restoring.Log.End - from.End
-		err = logstream.EachBatch(ctx, in, bytesLeft, lw.reserveMemory, func(records []byte) error {
-			lw.awaitThrottle(ctx, records)
+		err = logstream.EachBatch(ctx, in, bytesLeft, l.reserveMemory, func(records []byte) error {
+			l.awaitThrottle(ctx, records)
 			return restorer.Append(ctx, records)
 		})
 	}
@@ -56,9 +49,9 @@ func (lw *logWriter) AppendLog(ctx context.Context, id volume.ID, from volume.Lo
 
 // awaitThrottle waits until records may be appended, a MiB at a time. A long record charged at once
 // would stop the node's repairs for all its time, and the throttle would take that for a pause.
-func (lw *logWriter) awaitThrottle(ctx context.Context, records []byte) {
+func (l *logs) awaitThrottle(ctx context.Context, records []byte) {
 	for piece := range slices.Chunk(records, format.SumBlock) {
-		lw.throttle.Wait(ctx, int64(len(piece)))
+		l.throttle.Wait(ctx, int64(len(piece)))
 		progress.Made(ctx)
 	}
 }
@@ -66,14 +59,14 @@ func (lw *logWriter) awaitThrottle(ctx context.Context, records []byte) {
 // findRestoring returns this node's copy of a volume that is being restored, and its entry. Unless the copy already
 // knows that it is the primary of a restore, a master is asked first. It fails if there is no copy, no restore, or the
 // disk accepts no writes.
-func (lw *logWriter) findRestoring(ctx context.Context, id volume.ID) (*replica.Replica, volume.Entry, error) {
-	r := lw.volumes.Copy(id)
-	if r == nil || r.Entry().Restoring == nil || r.Entry().Primary != lw.opts.Node {
-		if _, err := lw.router.FindPrimary(ctx, id, true); err != nil { // only to let the copy learn the newest entry
+func (l *logs) findRestoring(ctx context.Context, id volume.ID) (*replica.Replica, volume.Entry, error) {
+	r := l.volumes.Copy(id)
+	if r == nil || r.Entry().Restoring == nil || r.Entry().Primary != l.opts.Node {
+		if _, err := l.router.FindPrimary(ctx, id, true); err != nil { // only to let the copy learn the newest entry
 			return nil, volume.Entry{}, err
 		}
 	}
-	r, err := lw.volumes.requireCopy(id)
+	r, err := l.volumes.requireCopy(id)
 	if err != nil {
 		return nil, volume.Entry{}, err
 	}
@@ -81,7 +74,7 @@ func (lw *logWriter) findRestoring(ctx context.Context, id volume.ID) (*replica.
 	if e.Restoring == nil {
 		return nil, e, fmt.Errorf("%w: volume %d is not being restored", volume.ErrStale, id)
 	}
-	return r, e, lw.health(id).Fenced
+	return r, e, l.health(id).Fenced
 }
 
 // readSuperBlock reads the super block with which a backup's log begins, and checks that the copies of e have
@@ -100,25 +93,25 @@ func readSuperBlock(in io.Reader, e volume.Entry) (volume.LogPrefix, error) {
 
 // PutRecord implements bulk.Logs. It restores one file from its record in a backup, unless the file has expired. A
 // key that is in use with another cookie is volume.ErrExists.
-func (lw *logWriter) PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, o bulk.PutOptions) (res volume.PutResult, err error) {
-	t, err := lw.router.FindPrimary(ctx, id, false)
+func (l *logs) PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, o bulk.PutOptions) (res volume.PutResult, err error) {
+	t, err := l.router.FindPrimary(ctx, id, false)
 	if err != nil {
 		return res, bulkError(err)
 	}
-	n, release, err := logstream.ReadFile(ctx, record, length, lw.reserveMemory)
+	n, release, err := logstream.ReadFile(ctx, record, length, l.reserveMemory)
 	if err != nil {
 		return res, bulkError(err)
 	}
 	defer release()
 	file := volume.FileID{Volume: id, Key: n.Key, Cookie: n.Cookie}
-	if !shortenTTL(n, t.Entry.Spec.TTL, lw.opts.Now()) {
+	if !shortenTTL(n, t.Entry.Spec.TTL, l.opts.Now()) {
 		return res, fmt.Errorf("%w: file %s has expired", volume.ErrNotFound, file)
 	}
 	n.Restored = true
 	if o.DryRun {
-		res, err = lw.previewPut(ctx, id, n, o.Overwrite)
+		res, err = l.previewPut(ctx, id, n, o.Overwrite)
 	} else {
-		res, err = lw.put(ctx, file, n, !o.Overwrite)
+		res, err = l.Put(ctx, file, n, !o.Overwrite)
 	}
 	if errors.Is(err, volume.ErrCookie) {
 		err = fmt.Errorf("%w: %v", volume.ErrExists, err)
@@ -139,8 +132,8 @@ func shortenTTL(n *needle.Needle, ofVolume volume.TTL, now time.Time) bool {
 
 // previewPut is the dry run of restoring the record n. It compares n with the file of the same key in this
 // node's copy of the volume, and returns the result or the refusal that a real put would get. It writes nothing.
-func (lw *logWriter) previewPut(ctx context.Context, id volume.ID, n *needle.Needle, overwrite bool) (res volume.PutResult, err error) {
-	served, err := lw.local.findCaughtUp(ctx, id)
+func (l *logs) previewPut(ctx context.Context, id volume.ID, n *needle.Needle, overwrite bool) (res volume.PutResult, err error) {
+	served, err := l.CaughtUpVolume(ctx, id)
 	if err != nil {
 		return res, err
 	}
@@ -148,14 +141,14 @@ func (lw *logWriter) previewPut(ctx context.Context, id volume.ID, n *needle.Nee
 	if !ours {
 		return res, foreign.ReadOnlyError(id)
 	}
-	if r := lw.volumes.Copy(id); r != nil {
+	if r := l.volumes.Copy(id); r != nil {
 		if err := checkWritable(r); err != nil {
 			return res, err
 		}
 	}
 	res = volume.PutResult{Checksum: n.Checksum, Size: n.Len()}
 	if row, ok := v.Lookup(n.Key); ok {
-		res.Unchanged, err = replica.CompareRestored(v, row, n, overwrite, lw.opts.Now())
+		res.Unchanged, err = replica.CompareRestored(v, row, n, overwrite, l.opts.Now())
 	}
 	return res, err
 }

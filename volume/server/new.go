@@ -73,7 +73,6 @@ func (s *Server) createParts() {
 	remover := &remover{env: ev}
 	s.dropper = &dropper{env: ev, runner: s.runner, remover: remover, wakeup: newSignal()}
 	s.adopter = &adopter{env: ev, runner: s.runner, wakeup: newSignal()}
-	s.local = &localCopies{env: ev, adopter: s.adopter}
 	creator := &creator{env: ev, runner: s.runner, remover: remover, reporter: s.reporter}
 	joiner := &joiner{env: ev, runner: s.runner, creator: creator, heavySlot: s.coder.heavySlot}
 	s.reconciler = &reconciler{env: ev, runner: s.runner, creator: creator, joiner: joiner, adopter: s.adopter,

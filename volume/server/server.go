@@ -27,9 +27,7 @@
 //	adopter            creates copies out of foreign files
 //	creator, joiner    create copies: empty ones, or from shards
 //	reconciler         decides what an entry calls for
-//	localCopies        finds the copy here for requests that are not forwarded
-//	logReader          serves backups, with foreignReader
-//	logWriter          serves restores
+//	logs               serves backups, with foreignReader, and restores
 //
 // An idle copy costs nothing. The loops examine only the volumes that were marked for them, and a few
 // others in turn. Whatever changes a report must call MarkChanged or MarkActive, hold the volume's
@@ -58,7 +56,6 @@ type Server struct {
 	cancel context.CancelFunc // ends env.ctx
 
 	// These answer requests.
-	local     *localCopies
 	surveying chan struct{} // holds a token while a survey runs for another node
 
 	// These talk to the leader, and carry out its orders.
