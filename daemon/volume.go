@@ -129,7 +129,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	d.closers.push(v.server.Close)
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
-		Blobs: volumeBlobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server, d},
+		Blobs: v.server, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server, d},
 		Access: d.access, TLS: d.cfg.TLS.Cert != "", WrongKeyHosts: d.mesh.WrongKeyHosts, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
@@ -180,9 +180,6 @@ func (d *Daemon) volumeLimits(cfg config.Config) volumehttp.Limits {
 	return volumehttp.Limits{File: int64(cfg.Limits.FileSize), Downloads: cfg.Limits.Downloads.Of(d.opts.Memory), Hold: cfg.Limits.Hold}
 }
 
-// volumeBlobs adapts the volume role to its public API.
-type volumeBlobs struct{ *server.Server }
-
 // scrubber lets the public API scrub volumes.
 type scrubber struct {
 	*server.Server
@@ -199,9 +196,6 @@ func (b scrubber) Scrub(ids ...volume.ID) (int, error) {
 
 // ScrubProgress implements volumehttp.Scrubber.
 func (b scrubber) ScrubProgress() any { return b.ScrubStatus() }
-
-// Status implements volumehttp.Blobs.
-func (b volumeBlobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
 
 // disks reports the state of this node's disks; none without the volume role.
 func (d *Daemon) disks() []volume.DiskReport {

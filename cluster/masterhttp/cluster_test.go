@@ -136,7 +136,8 @@ func (b blobs) DeleteMany(ctx context.Context, ids []volume.FileID, rule volume.
 	return b.Blobs.DeleteMany(ctx, ids, rule)
 }
 
-func (b blobs) Status() volumehttp.Status { return volumehttp.Status{} }
+func (b blobs) Disks() []volume.DiskReport  { return nil }
+func (b blobs) Copies() []volume.CopyReport { return nil }
 
 func (b blobs) Ready() []string { return nil }
 

@@ -23,8 +23,9 @@ import (
 // oneStore is the volume role with a store in memory.
 type oneStore struct{ *volumetest.Blobs }
 
-func (oneStore) Status() volumehttp.Status { return volumehttp.Status{} }
-func (oneStore) Ready() []string           { return nil }
+func (oneStore) Disks() []volume.DiskReport  { return nil }
+func (oneStore) Copies() []volume.CopyReport { return nil }
+func (oneStore) Ready() []string             { return nil }
 
 func volumeAPI(t *testing.T) http.Handler {
 	api := volumehttp.New(volumehttp.Options{Blobs: oneStore{volumetest.NewBlobs(1, 2, 3)}, Log: slog.New(slog.DiscardHandler), Images: picture.NewEditor(8 << 20),

@@ -14,7 +14,7 @@ import (
 	"weedd/volume/base/vfs/faultfs"
 )
 
-func (n *node) disk0() volume.DiskReport { return n.Status().Disks[0] }
+func (n *node) disk0() volume.DiskReport { return n.Disks()[0] }
 
 func TestAFullDiskIsReadAndDeletedFromAndWritableWhenThereIsRoom(t *testing.T) {
 	t.Parallel()
@@ -205,7 +205,7 @@ func TestADiskThatHangsHoldsUpNoOtherOrderNorTheStop(t *testing.T) {
 			_, err := n.disk.Served(on["/data"][0])
 			return errors.Is(err, volume.ErrNoVolume)
 		})
-		c.eventually("the disk is reported fenced", func() bool { return strings.Contains(n.Status().Disks[1].Fenced, "not answered") })
+		c.eventually("the disk is reported fenced", func() bool { return strings.Contains(n.Disks()[1].Fenced, "not answered") })
 		id := on["/data"][1]
 		n.mustPut(t, fileID(id, 2), "two")
 

@@ -101,7 +101,7 @@ func serveGolden(t *testing.T, dir string) *goldenNode {
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	work.Go(func() { _ = s.Run(ctx) })
-	api := volumehttp.New(volumehttp.Options{Blobs: httpBlobs{s}, Log: log, Version: "test"})
+	api := volumehttp.New(volumehttp.Options{Blobs: s, Log: log, Version: "test"})
 	public := httptest.NewServer(api.Handler())
 	n.url = public.URL
 	n.close = sync.OnceFunc(func() {

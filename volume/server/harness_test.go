@@ -29,7 +29,6 @@ import (
 	"weedd/volume/server/holders"
 	"weedd/volume/store"
 	"weedd/volume/store/ledger"
-	"weedd/volume/volumehttp"
 	"weedd/volume/volumepeer"
 )
 
@@ -623,11 +622,6 @@ type client struct {
 func (cl client) Get(_ context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	return cl.c.get(cl.id, id, readDeleted)
 }
-
-// httpBlobs is a server as its HTTP API sees it.
-type httpBlobs struct{ *server.Server }
-
-func (b httpBlobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
 
 func fileID(vol volume.ID, key int) volume.FileID {
 	return volume.FileID{Volume: vol, Key: volume.Key(key), Cookie: 0x1234abcd}

@@ -37,7 +37,7 @@ func (c *cluster) wantReported(after string, nodes ...volume.NodeID) {
 	time.Sleep(2 * time.Second)
 	synctest.Wait()
 	for _, n := range nodes {
-		for _, now := range c.node(n).Status().Copies {
+		for _, now := range c.node(n).Copies() {
 			if got := c.master.report(n, now.Volume); !reflect.DeepEqual(got, now) {
 				c.t.Errorf("after %s, node %s has reported\n%+v, and has\n%+v", after, n, got, now)
 			}

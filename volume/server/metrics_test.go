@@ -36,7 +36,7 @@ func BenchmarkScrape(b *testing.B) {
 	for _, c := range []struct {
 		name   string
 		before func()
-	}{{"report", func() { s.Status() }}, {"scrape", func() {}}} {
+	}{{"report", func() { s.Copies() }}, {"scrape", func() {}}} {
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
 				c.before()

@@ -21,7 +21,7 @@ func TestAnOverwriteGetsADateOfItsOwn(t *testing.T) {
 		c.open(1, 2)
 		do := func(at volume.NodeID, want int, method, path, body string, headers ...string) *httptest.ResponseRecorder {
 			t.Helper()
-			api := volumehttp.New(volumehttp.Options{Blobs: httpBlobs{c.node(at).Server}, Log: testLog(t)})
+			api := volumehttp.New(volumehttp.Options{Blobs: c.node(at).Server, Log: testLog(t)})
 			defer api.Close()
 			w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body))
 			for i := 0; i < len(headers); i += 2 {

@@ -739,7 +739,7 @@ func TestAVolumeThatIsReadOnlyTakesNoWrites(t *testing.T) {
 			}
 			c.wantFile(n, id, "old")
 		}
-		if p := c.node("a").Status().Copies; len(p) != 1 || !p[0].ReadOnly {
+		if p := c.node("a").Copies(); len(p) != 1 || !p[0].ReadOnly {
 			t.Errorf("status: %+v", p)
 		}
 		c.master.change(1, func(e *volume.Entry) { e.State = volume.StateOpen })
@@ -778,8 +778,8 @@ func TestAVolumeWithoutOurFilesIsOnlyRead(t *testing.T) {
 		if _, err := n.Delete(context.Background(), id, 0); !errors.Is(err, volume.ErrReadOnly) {
 			t.Errorf("delete: %v", err)
 		}
-		if st := n.Status(); len(st.Copies) != 1 || !st.Copies[0].ReadOnly || st.Copies[0].Reason == "" || st.Copies[0].Copy != 0 {
-			t.Errorf("status: %+v", st.Copies)
+		if st := n.Copies(); len(st) != 1 || !st[0].ReadOnly || st[0].Reason == "" || st[0].Copy != 0 {
+			t.Errorf("status: %+v", st)
 		}
 		c.eventually("the leader hears of it", func() bool { return c.master.report("a", 1).ReadOnly })
 		c.master.grow(1, spec000, "a") // an order for a volume of this number touches nothing

@@ -12,16 +12,8 @@ import (
 	"weedd/volume/server/scrub"
 )
 
-// Status lists what this node has, sorted by volume.
-type Status struct {
-	Disks  []volume.DiskReport
-	Copies []volume.CopyReport
-}
-
-// Status lists what this node has, for its status page.
-func (s *Server) Status() Status {
-	return Status{Disks: s.opts.Store.Disks(), Copies: s.reporter.reportAll()}
-}
+// Copies reports on all that this node has, sorted by volume.
+func (s *Server) Copies() []volume.CopyReport { return s.reporter.reportAll() }
 
 // Copy reports on the copy of a volume on this node; false if there is none.
 func (s *Server) Copy(id volume.ID) (volume.CopyReport, bool) {

@@ -39,8 +39,9 @@ type Blobs interface {
 	Delete(ctx context.Context, id volume.FileID, modified uint64) (size int64, err error)
 	// DeleteMany deletes files of any volumes, and returns the outcomes in the order of ids.
 	DeleteMany(ctx context.Context, ids []volume.FileID, rule volume.DeleteRule) []volume.Deleted
-	// Status lists what this node has.
-	Status() Status
+	// Disks and Copies list what this node has.
+	Disks() []volume.DiskReport
+	Copies() []volume.CopyReport
 	// Ready returns the reasons why this node should get no requests; none when it should.
 	Ready() (reasons []string)
 }
@@ -53,12 +54,6 @@ type Scrubber interface {
 	// ScrubProgress returns how far each volume is scrubbed, as something that can be written as
 	// JSON.
 	ScrubProgress() any
-}
-
-// Status lists a node's directories and copies.
-type Status struct {
-	Disks  []volume.DiskReport
-	Copies []volume.CopyReport
 }
 
 // ReadMode says what to do with reads of volumes that other nodes hold.

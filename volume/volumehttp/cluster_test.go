@@ -63,11 +63,12 @@ func (n *node) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*ne
 	return n.Blobs.Get(ctx, id, readDeleted)
 }
 
-func (n *node) Status() volumehttp.Status {
-	return volumehttp.Status{
-		Disks:  []volume.DiskReport{{Dir: "/data", AllB: 1000, FreeB: 250}},
-		Copies: []volume.CopyReport{{Volume: n.held, State: volume.CopyHealthy, Modified: time.Unix(1_500_000_000, 0)}},
-	}
+func (n *node) Disks() []volume.DiskReport {
+	return []volume.DiskReport{{Dir: "/data", AllB: 1000, FreeB: 250}}
+}
+
+func (n *node) Copies() []volume.CopyReport {
+	return []volume.CopyReport{{Volume: n.held, State: volume.CopyHealthy, Modified: time.Unix(1_500_000_000, 0)}}
 }
 
 func (n *node) Ready() []string { return n.notYet }

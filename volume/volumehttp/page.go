@@ -47,8 +47,7 @@ func (a *API) handlePageIfAny(x *exchange) error {
 // handlePage shows operators the disks and volumes of this node. The state of the cluster is on
 // the page of any master.
 func (a *API) handlePage(x *exchange) error {
-	st := a.blobs.Status()
-	d := pageData{Scheme: a.scheme(), Version: a.opts.Version, Reasons: a.blobs.Ready(), Disks: st.Disks, Volumes: web.VolumeRecords(st.Copies)}
+	d := pageData{Scheme: a.scheme(), Version: a.opts.Version, Reasons: a.blobs.Ready(), Disks: a.blobs.Disks(), Volumes: web.VolumeRecords(a.blobs.Copies())}
 	if a.opts.Place != nil {
 		d.Place = a.opts.Place()
 	}

@@ -14,11 +14,12 @@ import (
 // inTrouble is a node that is not well.
 type inTrouble struct{ *node }
 
-func (inTrouble) Status() volumehttp.Status {
-	return volumehttp.Status{
-		Disks:  []volume.DiskReport{{Dir: "/mnt/<disk>", Disk: "ssd", Max: 9, Used: 2, AllB: 4 << 30, FreeB: 1 << 30, Fenced: "it is slow"}},
-		Copies: []volume.CopyReport{{Volume: 7, State: volume.CopyHealthy, ReadOnly: true, Reason: "by decision", Size: 3 << 20, Files: 12}, {Volume: 8, State: volume.CopyLost}},
-	}
+func (inTrouble) Disks() []volume.DiskReport {
+	return []volume.DiskReport{{Dir: "/mnt/<disk>", Disk: "ssd", Max: 9, Used: 2, AllB: 4 << 30, FreeB: 1 << 30, Fenced: "it is slow"}}
+}
+
+func (inTrouble) Copies() []volume.CopyReport {
+	return []volume.CopyReport{{Volume: 7, State: volume.CopyHealthy, ReadOnly: true, Reason: "by decision", Size: 3 << 20, Files: 12}, {Volume: 8, State: volume.CopyLost}}
 }
 
 func (inTrouble) Ready() []string { return []string{"no master leads"} }

@@ -14,9 +14,8 @@ type statusResponse struct {
 }
 
 func (a *API) handleStatus(x *exchange) error {
-	st := a.blobs.Status()
-	resp := statusResponse{DiskStatuses: []web.DiskRecord{}, Version: a.opts.Version, Volumes: web.VolumeRecords(st.Copies)}
-	for _, d := range st.Disks {
+	resp := statusResponse{DiskStatuses: []web.DiskRecord{}, Version: a.opts.Version, Volumes: web.VolumeRecords(a.blobs.Copies())}
+	for _, d := range a.blobs.Disks() {
 		resp.DiskStatuses = append(resp.DiskStatuses, web.NewDiskRecord(d))
 	}
 	x.sendJSON(http.StatusOK, resp)
@@ -30,7 +29,7 @@ func (a *API) handleHealthz(x *exchange) error {
 }
 
 func (a *API) handleReadyz(x *exchange) error {
-	status, resp := web.Readiness(a.blobs.Ready(), a.blobs.Status().Disks, a.opts.wrongKeyHosts())
+	status, resp := web.Readiness(a.blobs.Ready(), a.blobs.Disks(), a.opts.wrongKeyHosts())
 	web.RetryLater(x.Header(), status)
 	x.sendJSON(status, resp)
 	return nil
