@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/pace"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 )
@@ -18,7 +19,7 @@ type dropper struct {
 	*env
 	runner  *runner
 	remover *remover
-	wakeup  signal // there are drops to carry out
+	wakeup  chan struct{} // there are drops to carry out
 }
 
 // order stores the orders to drop in the table, and wakes run. If a copy that is to be dropped is still being
@@ -41,7 +42,7 @@ func (dr *dropper) order(drops []volume.Drop) {
 		})
 	}
 	if len(drops) > 0 {
-		dr.wakeup.notify()
+		pace.Wake(dr.wakeup)
 	}
 }
 
@@ -104,14 +105,14 @@ func (dr *dropper) dueOrders(now time.Time) (due map[string][]volume.Drop, next 
 		case p == nil:
 		case p.expired(now):
 			st.drop = nil
-		case !p.retryAt.After(now):
+		case p.backoff.IsDue(now):
 			dir := dr.dir(id)
 			if v := dr.besideCopy(id, p.Copy); v != nil {
 				dir = v.Dir()
 			}
 			due[dir] = append(due[dir], p.Drop)
-		case next.IsZero() || p.retryAt.Before(next):
-			next = p.retryAt
+		case next.IsZero() || p.backoff.RetryAt().Before(next):
+			next = p.backoff.RetryAt()
 		}
 	})
 	return due, next

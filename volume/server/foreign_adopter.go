@@ -25,7 +25,7 @@ const (
 type adopter struct {
 	*env
 	runner *runner
-	wakeup signal // there are volumes to adopt
+	wakeup chan struct{} // there are volumes to adopt
 }
 
 // order takes the leader's order to adopt a volume, and queues it for run. The entry e names the copy h,
@@ -50,10 +50,10 @@ func (ad *adopter) order(e volume.Entry, h volume.Holder, found store.Served) {
 	}
 	ad.volumes.update(e.Volume, func(st *volumeState) {
 		if st.adoption == nil || st.adoption.entry.Version < e.Version {
-			st.adoption = &adoption{entry: e, backoff: adoptRetryMin}
+			st.adoption = &adoption{entry: e}
 		}
 	})
-	ad.wakeup.notify()
+	pace.Wake(ad.wakeup)
 }
 
 // run adopts volumes one at a time, as each adoption reads a whole volume and keeps
@@ -107,10 +107,10 @@ func (ad *adopter) nextOrder() (next *adoption, waiting bool) {
 			return
 		}
 		waiting = true
-		if st.adopting || ad.health(id).Unreadable || a.retryAt.After(time.Now()) {
+		if st.adopting || ad.health(id).Unreadable || !a.backoff.IsDue(time.Now()) {
 			return
 		}
-		if next == nil || cmp.Or(a.retryAt.Compare(next.retryAt), cmp.Compare(id, next.entry.Volume)) < 0 {
+		if next == nil || cmp.Or(a.backoff.RetryAt().Compare(next.backoff.RetryAt()), cmp.Compare(id, next.entry.Volume)) < 0 {
 			next = a
 		}
 	})
@@ -139,7 +139,7 @@ func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 		case err == nil && current:
 			st.adoption = nil
 		case err != nil:
-			a.retryAt, a.backoff = time.Now().Add(a.backoff), pace.NextPause(a.backoff, adoptRetryMin, adoptRetryMax)
+			a.backoff = a.backoff.Failed(time.Now(), adoptRetryMin, adoptRetryMax)
 			a.hopeless = hopeless
 		}
 	})

@@ -23,7 +23,7 @@ type heartbeat struct {
 	*env
 	reporter *reporter
 	obey     func(volume.Orders)
-	restart  signal // there are copies here that the leader's orders did not consider
+	restart  chan struct{} // there are copies here that the leader's orders did not consider
 
 	// untaken has the copies of a full report that no stream took, as while no master leads. They
 	// serve the next attempt unless something has changed.

@@ -28,7 +28,7 @@ const (
 // is interrupted can be repeated by any primary, and the other copies are only read.
 type merger struct {
 	*env
-	wakeup signal // there may be something to merge
+	wakeup chan struct{} // there may be something to merge
 
 	mu       sync.Mutex
 	failures map[volume.ID]string // why the last attempt failed
@@ -37,7 +37,7 @@ type merger struct {
 // wakeFor wakes the merger if r is to be merged. It may be called with the lock of r held.
 func (m *merger) wakeFor(r *replica.Replica) {
 	if m.shouldMerge(r.Entry()) {
-		m.wakeup.notify()
+		pace.Wake(m.wakeup)
 	}
 }
 

@@ -59,20 +59,20 @@ func (s *Server) createParts() {
 	s.coder = &coder{env: ev, deleteFiles: s.deleteInVolume,
 		light: pace.NewWorklist[volume.ID](), heavy: pace.NewWorklist[volume.ID](), written: pace.NewWorklist[volume.ID](),
 		heavySlot: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
-	s.merger = &merger{env: ev, wakeup: newSignal()}
+	s.merger = &merger{env: ev, wakeup: make(chan struct{}, 1)}
 	s.replication = &replicationWriter{env: ev, due: pace.NewWorklist[volume.ID]()}
 	s.flusher = newFlusher(ev)
 	s.drainer = &drainer{env: ev, due: pace.NewWorklist[volume.ID]()}
 
 	s.reporter = &reporter{env: ev, coder: s.coder, merger: s.merger}
 	s.gauges = newGauges(ev, s.reporter)
-	s.heartbeat = &heartbeat{env: ev, reporter: s.reporter, obey: s.obey, restart: newSignal()}
+	s.heartbeat = &heartbeat{env: ev, reporter: s.reporter, obey: s.obey, restart: make(chan struct{}, 1)}
 
 	s.runner = &runner{env: ev, open: s.openReplica, onGone: s.coder.forget, reconcile: func(e volume.Entry) { s.reconciler.reconcile(e) }}
 	s.reviver = &reviver{env: ev, runner: s.runner}
 	remover := &remover{env: ev}
-	s.dropper = &dropper{env: ev, runner: s.runner, remover: remover, wakeup: newSignal()}
-	s.adopter = &adopter{env: ev, runner: s.runner, wakeup: newSignal()}
+	s.dropper = &dropper{env: ev, runner: s.runner, remover: remover, wakeup: make(chan struct{}, 1)}
+	s.adopter = &adopter{env: ev, runner: s.runner, wakeup: make(chan struct{}, 1)}
 	creator := &creator{env: ev, runner: s.runner, remover: remover, reporter: s.reporter}
 	joiner := &joiner{env: ev, runner: s.runner, creator: creator, heavySlot: s.coder.heavySlot}
 	s.reconciler = &reconciler{env: ev, runner: s.runner, creator: creator, joiner: joiner, adopter: s.adopter,

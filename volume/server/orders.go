@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"weedd/volume"
+	"weedd/volume/base/pace"
 )
 
 // obey carries out one message of orders from the leader, after checking that they come from this node's cluster. It
@@ -57,7 +58,7 @@ func (s *Server) obey(o volume.Orders) {
 	if o.Decided != 0 {
 		s.router.ExpireRoutes()
 		s.volumes.setConfirmedDecision(o.Decided)
-		s.volumes.changed.notify()
+		pace.Wake(s.volumes.changed)
 	}
 }
 
@@ -92,6 +93,6 @@ func (s *Server) leaveReplacedCluster(o volume.Orders) error {
 	if err := s.opts.LeaveCluster(); err != nil {
 		return fmt.Errorf("leave cluster %s: %w", ours, err)
 	}
-	s.heartbeat.restart.notify()
+	pace.Wake(s.heartbeat.restart)
 	return nil
 }

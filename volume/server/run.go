@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"weedd/volume/base/pace"
 	"weedd/volume/store"
 )
 
@@ -48,6 +49,6 @@ func (s *Server) disksChanged(found []store.Served) {
 	thawed := s.runner.thaw()
 	s.volumes.markDisksChanged()
 	if len(found) > 0 || thawed {
-		s.heartbeat.restart.notify()
+		pace.Wake(s.heartbeat.restart)
 	}
 }

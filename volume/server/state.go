@@ -89,10 +89,9 @@ type shardJoin struct {
 
 // adoption is an order to create a copy of ours out of foreign files.
 type adoption struct {
-	entry    volume.Entry  // never changes
-	retryAt  time.Time     // of the next attempt
-	backoff  time.Duration // after the next failure
-	hopeless bool          // another attempt would fail in the same way
+	entry    volume.Entry // never changes
+	backoff  pace.Backoff
+	hopeless bool // another attempt would fail in the same way
 }
 
 const (
@@ -110,12 +109,11 @@ const (
 // pendingDrop is an order to drop that has not been carried out.
 type pendingDrop struct {
 	volume.Drop
-	orderedAt   time.Time     // when the leader last sent it
-	silentUntil time.Time     // failures before this time are not worth a warning
-	retryAt     time.Time     // of the next attempt
-	backoff     time.Duration // before retryAt
-	restoredIn  uint64        // the version of an entry that has restored the removed volume; 0 for none
-	next        *volume.Drop  // the order for another copy of the removed volume on this node
+	orderedAt   time.Time // when the leader last sent it
+	silentUntil time.Time // failures before this time are not worth a warning
+	backoff     pace.Backoff
+	restoredIn  uint64       // the version of an entry that has restored the removed volume; 0 for none
+	next        *volume.Drop // the order for another copy of the removed volume on this node
 }
 
 // volumeRestored reports whether the removed volume was restored from a backup since the order.
@@ -137,7 +135,7 @@ func (p pendingDrop) order(d volume.Drop, now time.Time) pendingDrop {
 		p.restoredIn = 0 // a restore that followed the old order does not undo the new one
 	}
 	if p.Copy != d.Copy || p.Epoch != d.Epoch || p.VolumeRemoved() != d.VolumeRemoved() {
-		p.retryAt, p.backoff = time.Time{}, 0
+		p.backoff = pace.Backoff{}
 	}
 	p.Drop, p.orderedAt = d, now
 	return p
@@ -155,8 +153,7 @@ func (p pendingDrop) done(now time.Time) *pendingDrop {
 
 // failed returns the state after a failed attempt, and the level at which to log it.
 func (p pendingDrop) failed(now time.Time) (pendingDrop, slog.Level) {
-	p.backoff = pace.NextPause(p.backoff, dropRetryMin, dropRetryMax)
-	p.retryAt = now.Add(p.backoff)
+	p.backoff = p.backoff.Failed(now, dropRetryMin, dropRetryMax)
 	if now.Before(p.silentUntil) {
 		return p, slog.LevelDebug
 	}

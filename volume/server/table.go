@@ -14,7 +14,7 @@ import (
 // volumeTable holds the state of all volumes, and which of it the leader has yet to hear.
 type volumeTable struct {
 	opts    Options
-	changed signal                    // there may be something to report
+	changed chan struct{}             // there may be something to report
 	active  *pace.Worklist[volume.ID] // volumes whose reports are compared at the next heartbeat
 
 	// No method that locks a copy may be called with mu held: copies call MarkChanged with
@@ -35,7 +35,7 @@ type unsentChanges struct {
 }
 
 func newVolumeTable(o Options) *volumeTable {
-	return &volumeTable{opts: o, changed: newSignal(), active: pace.NewWorklist[volume.ID](), states: map[volume.ID]*volumeState{}, unsent: unsentChanges{volumes: map[volume.ID]bool{}}}
+	return &volumeTable{opts: o, changed: make(chan struct{}, 1), active: pace.NewWorklist[volume.ID](), states: map[volume.ID]*volumeState{}, unsent: unsentChanges{volumes: map[volume.ID]bool{}}}
 }
 
 // state returns the present state of a volume; the zero value if nothing is known of it.
@@ -244,7 +244,7 @@ func (t *volumeTable) MarkChanged(id volume.ID) {
 	t.unsent.volumes[id] = true
 	t.mu.Unlock()
 	t.MarkActive(id)
-	t.changed.notify()
+	pace.Wake(t.changed)
 }
 
 // MarkActive notes that the report on a volume may have changed, and can wait for the next heartbeat.
@@ -258,7 +258,7 @@ func (t *volumeTable) markGone(id volume.ID) {
 			t.unsent.gone = append(t.unsent.gone, id)
 		}
 	})
-	t.changed.notify()
+	pace.Wake(t.changed)
 }
 
 // markDisksChanged has the disks and all copies reported.
@@ -266,7 +266,7 @@ func (t *volumeTable) markDisksChanged() {
 	t.mu.Lock()
 	t.unsent.disks = true
 	t.mu.Unlock()
-	t.changed.notify()
+	pace.Wake(t.changed)
 }
 
 // setConfirmedDecision sets volume.Report.ConfirmedDecision for the reports to come.

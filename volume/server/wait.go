@@ -10,14 +10,6 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// signal wakes one loop. It is a level: notifications that arrive together count as one.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-// notify never blocks, so it may be called with any lock held.
-func (s signal) notify() { pace.Wake(s) }
-
 // retryIf returns a channel that delivers the next tick of a period, or nothing if there is no need.
 func retryIf(needed bool, period time.Duration) <-chan time.Time {
 	if !needed {
