@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/bulk"
@@ -44,13 +46,13 @@ const (
 type Lister struct {
 	volumes   Volumes
 	now       func() time.Time
-	large     chan struct{} // has an element for each large record in memory
+	large     *semaphore.Weighted // is taken for each large record in memory
 	manifests manifestIndexes
 }
 
 // New returns a Lister. now is the masters' time, by which files expire.
 func New(volumes Volumes, now func() time.Time) *Lister {
-	return &Lister{volumes: volumes, now: now, large: make(chan struct{}, 2)}
+	return &Lister{volumes: volumes, now: now, large: semaphore.NewWeighted(2)}
 }
 
 // ListFiles implements bulk.Lists.
@@ -90,7 +92,7 @@ type scan struct {
 	id       volume.ID
 	reader   *reader.Reader
 	dat      vfs.File // see Volumes
-	large    chan struct{}
+	large    *semaphore.Weighted
 	now      time.Time // the masters'
 	deadline time.Time
 }
@@ -190,10 +192,10 @@ func (s *scan) read(ctx context.Context, row reader.Row) (record, error) {
 func (s *scan) describe(ctx context.Context, row reader.Row) (r record, err error) {
 	isLarge := row.Size > largeRecord
 	if isLarge {
-		if err := s.awaitMemory(ctx); err != nil {
+		if err := s.large.Acquire(ctx, 1); err != nil {
 			return r, err
 		}
-		defer s.releaseMemory()
+		defer s.large.Release(1)
 	}
 	n, data, err := s.reader.ReadFields(row)
 	if err != nil {
@@ -205,23 +207,12 @@ func (s *scan) describe(ctx context.Context, row reader.Row) (r record, err erro
 	}
 	r.manifest = n.Has(needle.FlagManifest)
 	if r.manifest && n.Has(needle.FlagGzip) && !isLarge { // it may unpack to much more
-		if err := s.awaitMemory(ctx); err != nil {
+		if err := s.large.Acquire(ctx, 1); err != nil {
 			return r, err
 		}
-		defer s.releaseMemory()
+		defer s.large.Release(1)
 	}
 	r.pairs = bulk.Pairs{JSON: string(n.Pairs), AppendedAt: int64(n.AppendedAt)}
 	r.file, r.chunks, err = Describe(s.id, n, data, s.reader.ExpiresAt(n))
 	return r, err
 }
-
-func (s *scan) awaitMemory(ctx context.Context) error {
-	select {
-	case s.large <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (s *scan) releaseMemory() { <-s.large }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/replica"
@@ -23,7 +25,7 @@ type coder struct {
 
 	light, heavy *pace.Worklist[volume.ID] // there may be something to do
 	written      *pace.Worklist[volume.ID] // they may have got the marks of lost files; this wakes nothing
-	heavySlot    chan struct{}             // held while a whole prefix is read or written
+	heavySlot    *semaphore.Weighted       // held while a whole prefix is read or written
 
 	mu       sync.Mutex
 	jobs     map[volume.ID]codingJob
@@ -257,12 +259,10 @@ func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volum
 		return ctx.Err()
 	}
 	if step.isHeavy() {
-		select {
-		case cd.heavySlot <- struct{}{}:
-			defer func() { <-cd.heavySlot }()
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := cd.heavySlot.Acquire(ctx, 1); err != nil {
+			return err
 		}
+		defer cd.heavySlot.Release(1)
 	}
 	switch step {
 	case StepEncode:

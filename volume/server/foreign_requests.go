@@ -56,12 +56,10 @@ func (s *Server) unmark(ids []volume.ID) {
 // left-over files of SeaweedFS with it. Surveys run one at a time, as each reads a whole
 // volume.
 func (s *Server) SurveyHere(ctx context.Context, id volume.ID, fingerprint uint64) ([]foreign.SurveyRow, error) {
-	select {
-	case s.surveying <- struct{}{}:
-		defer func() { <-s.surveying }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: this node is busy surveying other volumes: %w", volume.ErrUnavailable, ctx.Err())
+	if err := s.surveying.Acquire(ctx, 1); err != nil {
+		return nil, fmt.Errorf("%w: this node is busy surveying other volumes: %w", volume.ErrUnavailable, err)
 	}
+	defer s.surveying.Release(1)
 	if fingerprint == holders.OwnCopy {
 		if _, err := s.volumes.requireCopy(id); err != nil {
 			return nil, err

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/store"
@@ -25,8 +27,8 @@ type joiner struct {
 	*env
 	runner    *runner
 	creator   *creator
-	heavySlot chan struct{} // see coder.heavySlot
-	spared    sync.Map      // the ids of old copies for which an order was refused
+	heavySlot *semaphore.Weighted // see coder.heavySlot
+	spared    sync.Map            // the ids of old copies for which an order was refused
 }
 
 // start begins to build the copy h, to which e assigns shards, in a goroutine of its own, and cancels an earlier job
@@ -233,12 +235,10 @@ func (jn *joiner) build(ctx context.Context, j *shardJoin) (*store.Volume, error
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case jn.heavySlot <- struct{}{}:
-		defer func() { <-jn.heavySlot }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := jn.heavySlot.Acquire(ctx, 1); err != nil {
+		return nil, err
 	}
+	defer jn.heavySlot.Release(1)
 	beside := j.isSuccessor || j.oldCopyStays
 	return jn.opts.Store.CreateFromShards(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, beside)
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/replica"
@@ -24,7 +26,7 @@ func New(o Options) *Server {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{}), sweepSize: 32, volumes: newVolumeTable(o)}
-	s := &Server{env: ev, cancel: cancel, surveying: make(chan struct{}, 1)}
+	s := &Server{env: ev, cancel: cancel, surveying: semaphore.NewWeighted(1)}
 	s.createParts()
 	s.SetRepair(o.Repair)
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
@@ -58,7 +60,7 @@ func (s *Server) createParts() {
 	})
 	s.coder = &coder{env: ev, deleteFiles: s.deleteInVolume,
 		light: pace.NewWorklist[volume.ID](), heavy: pace.NewWorklist[volume.ID](), written: pace.NewWorklist[volume.ID](),
-		heavySlot: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
+		heavySlot: semaphore.NewWeighted(1), jobs: map[volume.ID]codingJob{}}
 	s.merger = &merger{env: ev, wakeup: make(chan struct{}, 1)}
 	s.replication = &replicationWriter{env: ev, due: pace.NewWorklist[volume.ID]()}
 	s.flusher = newFlusher(ev)

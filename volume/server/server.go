@@ -46,6 +46,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"weedd/volume"
 )
@@ -56,7 +57,7 @@ type Server struct {
 	cancel context.CancelFunc // ends env.ctx
 
 	// These answer requests.
-	surveying chan struct{} // holds a token while a survey runs for another node
+	surveying *semaphore.Weighted // held while a survey runs for another node
 
 	// These talk to the leader, and carry out its orders.
 	heartbeat      *heartbeat
