@@ -85,15 +85,14 @@ func (ad *adopter) run(ctx context.Context) {
 
 // awaitAttempt waits until ended is closed, or the disk of the volume hangs.
 func (ad *adopter) awaitAttempt(ctx context.Context, id volume.ID, ended <-chan struct{}) {
-	tick := time.NewTicker(adoptRetryMin)
-	defer tick.Stop()
+	tick := time.Tick(adoptRetryMin)
 	for !ad.health(id).Unreadable {
 		select {
 		case <-ended:
 			return
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }

@@ -141,11 +141,9 @@ func (s *Server) awaitChecked(ctx context.Context, id volume.ID, find func(conte
 // waits a few seconds for the leader's orders; without them the files are served, which is
 // better than nothing.
 func (s *Server) isLeftover(ctx context.Context, id volume.ID) bool {
-	wait := time.NewTimer(time.Until(s.startedAt.Add(adoptionGrace)))
-	defer wait.Stop()
 	select {
 	case <-s.fullOrders:
-	case <-wait.C:
+	case <-time.After(time.Until(s.startedAt.Add(adoptionGrace))):
 	case <-ctx.Done():
 	}
 	return s.volumes.IsSuperseded(id) || s.volumes.CheckNotDeleted(id) != nil

@@ -56,14 +56,13 @@ func (s *Server) Scrub(ctx context.Context, ids ...volume.ID) ([]scrub.Report, e
 	if _, err := s.ScrubNow(ids...); err != nil {
 		return nil, err
 	}
-	tick := time.NewTicker(scrubPoll)
-	defer tick.Stop()
+	tick := time.Tick(scrubPoll)
 	for s.scrubber.IsPending(ids) {
 		if s.isStopping() {
 			return nil, fmt.Errorf("%w: this node is about to stop", volume.ErrUnavailable)
 		}
 		select {
-		case <-tick.C:
+		case <-tick:
 		case <-ctx.Done():
 			return nil, fmt.Errorf("the scrub is still running: %w", ctx.Err())
 		}

@@ -26,12 +26,10 @@ const diskTimeout = 4 * time.Second
 func withDiskTimeout(f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
-	limit := time.NewTimer(diskTimeout)
-	defer limit.Stop()
 	select {
 	case err := <-done:
 		return err
-	case <-limit.C:
+	case <-time.After(diskTimeout):
 		return fmt.Errorf("%w: a disk has not answered for %v", volume.ErrUnavailable, diskTimeout)
 	}
 }

@@ -43,8 +43,7 @@ type tail struct {
 }
 
 func (t *tail) run(ctx context.Context, idleRounds uint32) error {
-	tick := time.NewTicker(tailPollEvery)
-	defer tick.Stop()
+	tick := time.Tick(tailPollEvery)
 	for idle := uint32(0); ; {
 		sent, err := t.sendNew(ctx)
 		if err != nil {
@@ -62,7 +61,7 @@ func (t *tail) run(ctx context.Context, idleRounds uint32) error {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-tick:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

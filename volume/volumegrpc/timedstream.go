@@ -23,12 +23,10 @@ type timedStream[T any] struct {
 func (p timedStream[T]) Send(m *T) error {
 	sent := make(chan error, 1)
 	go func() { sent <- p.ServerStreamingServer.Send(m) }()
-	late := time.NewTimer(p.limit)
-	defer late.Stop()
 	select {
 	case err := <-sent:
 		return err
-	case <-late.C:
+	case <-time.After(p.limit):
 		return status.Errorf(codes.DeadlineExceeded, "the client has read nothing for %v", p.limit)
 	}
 }

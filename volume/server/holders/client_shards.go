@@ -178,13 +178,12 @@ func (hc *Client) avoidSlowNode(n volume.Node, req ShardRequest) {
 	hc.log.Debug("node is slow to serve shards; computing their data from other shards instead", "node", n.ID, "volume", req.Volume)
 	req.Length = min(req.Length, slowProbeSize)
 	started := hc.volumes.Background(func() {
-		tick := time.NewTicker(slowProbeEvery)
-		defer tick.Stop()
+		tick := time.Tick(slowProbeEvery)
 		for quick := false; !quick; {
 			select {
 			case <-hc.ctx.Done():
 				return
-			case <-tick.C:
+			case <-tick:
 			}
 			if !hc.opts.Peers.Alive(n.ID) {
 				break // gossip knows now that the node is away, and will notice when it is back

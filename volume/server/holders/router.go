@@ -418,15 +418,14 @@ func (rt *Router) attemptAt(ctx context.Context, t Target, after volume.Epoch, d
 
 // awaitNewPrimary returns when another node leads the volume, or ctx has ended.
 func (rt *Router) awaitNewPrimary(ctx context.Context, t Target) {
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
+	tick := time.Tick(watchEvery)
 	for {
 		now, err := rt.FindPrimary(ctx, t.Entry.Volume, true)
 		if err == nil && now.Entry.Epoch > t.Entry.Epoch && now.Entry.Primary != t.Entry.Primary {
 			return
 		}
 		select {
-		case <-tick.C:
+		case <-tick:
 		case <-ctx.Done():
 			return
 		}
