@@ -43,6 +43,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -77,9 +78,10 @@ type Server struct {
 	flusher     *flusher
 	gauges      *gauges
 
+	stopping atomic.Bool
+
 	mu           sync.Mutex
-	heardLeader  bool // the leader has answered at least once
-	stopping     bool
+	heardLeader  bool   // the leader has answered at least once
 	otherCluster string // the cluster whose orders were refused last
 }
 
@@ -102,7 +104,7 @@ func (s *Server) Ready() (reasons []string) {
 	disks := s.opts.Store.Disks() // it may wait for a disk
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopping {
+	if s.stopping.Load() {
 		reasons = append(reasons, "the volume server is stopping")
 	}
 	if !s.heardLeader {
@@ -118,23 +120,11 @@ func (s *Server) Ready() (reasons []string) {
 	return reasons
 }
 
-func (s *Server) isStopping() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stopping
-}
-
-func (s *Server) markStopping() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.stopping = true
-}
-
 // HandOver prepares a planned stop, for as long as ctx allows. Ready reports the stop from
 // now on, and every volume whose primary is here is handed over if another copy is in sync.
 // Requests are still answered. Run must go on, so that the leader hears of it.
 func (s *Server) HandOver(ctx context.Context) error {
-	s.markStopping()
+	s.stopping.Store(true)
 	copies, next := s.volumes.running()
 	var g errgroup.Group
 	g.SetLimit(parallelHandOvers)
@@ -162,7 +152,7 @@ func (s *Server) HandOver(ctx context.Context) error {
 // store stays open. If a disk hangs, Close gives up after a few seconds and returns
 // volume.ErrUnavailable. It may be called twice.
 func (s *Server) Close() error {
-	s.markStopping()
+	s.stopping.Store(true)
 	copies := s.volumes.close()
 	s.cancel()
 	closers := []func() error{s.volumes.awaitBackground}

@@ -58,7 +58,7 @@ func (s *Server) Scrub(ctx context.Context, ids ...volume.ID) ([]scrub.Report, e
 	}
 	tick := time.Tick(scrubPoll)
 	for s.scrubber.IsPending(ids) {
-		if s.isStopping() {
+		if s.stopping.Load() {
 			return nil, fmt.Errorf("%w: this node is about to stop", volume.ErrUnavailable)
 		}
 		select {

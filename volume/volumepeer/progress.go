@@ -182,12 +182,6 @@ func (q *progressPoller) request(id volume.ID) {
 	}
 }
 
-// arrivals are the streams that this node serves and may be asked about.
-type arrivals struct {
-	mu    sync.Mutex
-	calls map[uint64]*arrival
-}
-
 // arrival is how far the messages of one stream have arrived.
 type arrival struct {
 	received atomic.Int64
@@ -217,8 +211,8 @@ func withProgress[Up, Down any](s *Service, serve func(grpc.BidiStreamingServer[
 			return serve(stream)
 		}
 		c := &countingStream[Up, Down]{BidiStreamingServer: stream}
-		s.arrivals.add(number, &c.arrival)
-		defer s.arrivals.remove(number)
+		s.arrivals.Store(number, &c.arrival)
+		defer s.arrivals.Delete(number)
 		return serve(c)
 	}
 }
@@ -231,27 +225,11 @@ func header(stream grpc.ServerStream, name string) string {
 	return ""
 }
 
-func (l *arrivals) add(number uint64, a *arrival) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.calls == nil {
-		l.calls = map[uint64]*arrival{}
-	}
-	l.calls[number] = a
-}
-
-func (l *arrivals) remove(number uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.calls, number)
-}
-
 // isArriving reports whether a stream is being read, and has received fewer messages than were sent.
-func (l *arrivals) isArriving(number uint64, sent int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	a := l.calls[number]
-	return a != nil && a.reading.Load() && a.received.Load() < sent
+func (s *Service) isArriving(number uint64, sent int64) bool {
+	stream, _ := s.arrivals.Load(number)
+	a, ok := stream.(*arrival)
+	return ok && a.reading.Load() && a.received.Load() < sent
 }
 
 // handleProgress tells a waiting caller whether the messages of its stream are still arriving, and how
@@ -263,7 +241,7 @@ func (s *Service) handleProgress(stream grpc.BidiStreamingServer[struct{}, progr
 	if _, err := fmt.Sscanf(header(stream, progressHeader), "%d %d %d", &number, &sent, &id); err != nil {
 		return fmt.Errorf("%w: malformed question about progress: %w", volume.ErrBadRequest, err)
 	}
-	a := &progressResponse{Arriving: s.arrivals.isArriving(number, sent)}
+	a := &progressResponse{Arriving: s.isArriving(number, sent)}
 	if at := s.node.AdvancedHere(volume.ID(id)); !at.IsZero() {
 		ago := time.Since(at)
 		a.Ago = &ago

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +65,7 @@ type Service struct {
 	node      Node
 	fileLimit atomic.Int64 // Limits.File
 	uploads   *membudget.Uploads
-	arrivals  arrivals
+	arrivals  sync.Map // by number, the *arrival of each stream that is served and may be asked about
 }
 
 // SetFileLimit changes Limits.File.

@@ -22,7 +22,7 @@ type Client struct {
 	*env
 	router *Router
 	local  LocalHolder
-	slow   slowNodes
+	slow   sync.Map // its keys are the ids of the nodes that took too long to return a piece of a shard
 }
 
 // NewClient returns a Client that finds the other nodes with rt.
@@ -125,32 +125,4 @@ func (hc *Client) fetchFrom(ctx context.Context, id volume.ID, node volume.NodeI
 		return nil, err
 	}
 	return hc.opts.Remote.Fetch(ctx, n, id, ref)
-}
-
-// slowNodes are the nodes that took too long to return a piece of a shard.
-type slowNodes struct {
-	mu    sync.Mutex
-	nodes map[volume.NodeID]bool
-}
-
-func (l *slowNodes) has(n volume.NodeID) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.nodes[n]
-}
-
-// set marks n as slow or not, and reports whether that is a change.
-func (l *slowNodes) set(n volume.NodeID, slow bool) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	was := l.nodes[n]
-	if l.nodes == nil {
-		l.nodes = map[volume.NodeID]bool{}
-	}
-	if slow {
-		l.nodes[n] = true
-	} else {
-		delete(l.nodes, n)
-	}
-	return was != slow
 }

@@ -47,7 +47,8 @@ func (hc *Client) readRemoteShard(ctx context.Context, id volume.ID, p []byte, s
 
 // isResponsive reports whether a node is expected to answer quickly.
 func (hc *Client) isResponsive(n volume.NodeID) bool {
-	return hc.opts.Peers.Alive(n) && !hc.slow.has(n)
+	_, slow := hc.slow.Load(n)
+	return hc.opts.Peers.Alive(n) && !slow
 }
 
 // ShouldRequestShard reports whether to ask another node for a shard, instead of computing its data from other
@@ -172,7 +173,7 @@ func (hc *Client) RequestShards(ctx context.Context, h volume.Holder, req ShardR
 
 // avoidSlowNode makes readers avoid a node until it has responded to the same request quickly.
 func (hc *Client) avoidSlowNode(n volume.Node, req ShardRequest) {
-	if changed := hc.slow.set(n.ID, true); !changed {
+	if _, known := hc.slow.LoadOrStore(n.ID, true); known {
 		return // it is being probed already
 	}
 	hc.log.Debug("node is slow to serve shards; computing their data from other shards instead", "node", n.ID, "volume", req.Volume)
@@ -193,10 +194,10 @@ func (hc *Client) avoidSlowNode(n volume.Node, req ShardRequest) {
 			quick = ctx.Err() == nil && !errors.Is(err, volume.ErrUnavailable)
 			cancel()
 		}
-		hc.slow.set(n.ID, false)
+		hc.slow.Delete(n.ID)
 	})
 	if !started {
-		hc.slow.set(n.ID, false)
+		hc.slow.Delete(n.ID)
 	}
 }
 
