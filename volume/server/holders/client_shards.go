@@ -29,22 +29,6 @@ const (
 	slowProbeSize = 4 << 10
 )
 
-// hasRemoteShard reports whether a reader should ask another node for this shard of a volume.
-func (hc *Client) hasRemoteShard(id volume.ID, shard int) bool {
-	e := hc.router.NewestEntry(id)
-	return e.Coding != nil && hc.ShouldRequestShard(e, shard, hc.LocalShards(id))
-}
-
-// readRemoteShard fills p from a shard on another node, by the newest entry known.
-func (hc *Client) readRemoteShard(ctx context.Context, id volume.ID, p []byte, shard int, at int64, check bool) error {
-	e := hc.router.NewestEntry(id)
-	if e.Coding == nil {
-		return fmt.Errorf("%w: volume %d: the holders of its shards are not known", volume.ErrUnavailable, id)
-	}
-	hc.opts.RemoteReads.Inc()
-	return hc.ReadShard(ctx, e, p, shard, at, check)
-}
-
 // isResponsive reports whether a node is expected to answer quickly.
 func (hc *Client) isResponsive(n volume.NodeID) bool {
 	_, slow := hc.slow.Load(n)

@@ -41,13 +41,17 @@ type remoteShards struct {
 	id        volume.ID
 }
 
-// Has implements erasure.Remote.
+// Has implements erasure.Remote. It reports whether a reader should ask another node for this shard.
 func (f *remoteShards) Has(shard int) bool {
 	reader := f.elsewhere.reader.Load()
-	return reader != nil && reader.hasRemoteShard(f.id, shard)
+	if reader == nil {
+		return false
+	}
+	e := reader.router.NewestEntry(f.id)
+	return e.Coding != nil && reader.ShouldRequestShard(e, shard, reader.LocalShards(f.id))
 }
 
-// ReadShard implements erasure.Remote.
+// ReadShard implements erasure.Remote. It goes by the newest entry known.
 func (f *remoteShards) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	reader := f.elsewhere.reader.Load()
 	if reader == nil {
@@ -58,5 +62,10 @@ func (f *remoteShards) ReadShard(ctx context.Context, p []byte, shard int, at in
 			f.elsewhere.progressAt.Store(&at)
 		}
 	})
-	return reader.readRemoteShard(ctx, f.id, p, shard, at, check)
+	e := reader.router.NewestEntry(f.id)
+	if e.Coding == nil {
+		return fmt.Errorf("%w: volume %d: the holders of its shards are not known", volume.ErrUnavailable, f.id)
+	}
+	reader.opts.RemoteReads.Inc()
+	return reader.ReadShard(ctx, e, p, shard, at, check)
 }

@@ -17,11 +17,9 @@ import (
 // RepairLater queues the record that a read found damaged. If the queue is full, the next
 // read or pass will find it again.
 func (sc *Scrubber) RepairLater(id volume.ID, err error) {
-	var bad *volume.CorruptError
-	if !errors.As(err, &bad) {
-		return
+	if bad, ok := errors.AsType[*volume.CorruptError](err); ok {
+		sc.queueRepair(store.BadPlace{Volume: id, Place: store.Place{Offset: bad.Offset}})
 	}
-	sc.queueRepair(store.BadPlace{Volume: id, Place: store.Place{Offset: bad.Offset}})
 }
 
 // queueRepair queues a repair, unless it is queued already or the queue is full.
@@ -52,7 +50,11 @@ func (sc *Scrubber) RunRepairs(ctx context.Context) {
 			backoff = repairRetryMin
 			retry.Reset(backoff)
 		case <-retry.C:
-			if sc.retryRepairs() > 0 {
+			failed := sc.failedRepairs() // the node with good bytes may have been away
+			for _, q := range failed {
+				sc.queueRepair(q)
+			}
+			if len(failed) > 0 {
 				backoff = pace.NextPause(backoff, repairRetryMin, repairRetryMax)
 				retry.Reset(backoff)
 			}
@@ -65,16 +67,6 @@ func (sc *Scrubber) RunRepairs(ctx context.Context) {
 			sc.mu.Unlock()
 		}
 	}
-}
-
-// retryRepairs queues the failed repairs again, as the node with good bytes may have been
-// away. It returns how many they are.
-func (sc *Scrubber) retryRepairs() int {
-	failed := sc.failedRepairs()
-	for _, q := range failed {
-		sc.queueRepair(q)
-	}
-	return len(failed)
 }
 
 // failedRepairs lists the damaged records and blocks of shards whose repair has failed and can be retried. It skips
