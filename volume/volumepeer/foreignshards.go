@@ -26,12 +26,12 @@ func (a *foreignShardResponse) Unframe(b []byte) (err error) {
 	return err
 }
 
-// jsonHeader returns the header of a response that is followed by data: the length of its
+// jsonHeader returns the header of a message that is followed by data: the length of its
 // JSON (4 bytes, big endian), and the JSON.
-func jsonHeader(response any) []byte {
-	b, err := json.Marshal(response)
+func jsonHeader(message any) []byte {
+	b, err := json.Marshal(message)
 	if err != nil {
-		panic(fmt.Sprintf("volumepeer: cannot encode a response: %v", err))
+		panic(fmt.Sprintf("volumepeer: cannot encode a header: %v", err))
 	}
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
 }

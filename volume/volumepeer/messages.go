@@ -92,16 +92,10 @@ type writeResponse struct {
 
 // Frame implements peercall.Framed.
 func (f *writeFrame) Frame() (header, payload []byte) {
-	header = make([]byte, 4)
-	if f.Header != nil {
-		b, err := json.Marshal(f.Header)
-		if err != nil {
-			panic(fmt.Sprintf("volumepeer: cannot encode a header: %v", err))
-		}
-		binary.BigEndian.PutUint32(header, uint32(len(b)))
-		header = append(header, b...)
+	if f.Header == nil {
+		return make([]byte, 4), f.Data
 	}
-	return header, f.Data
+	return jsonHeader(f.Header), f.Data
 }
 
 // Unframe implements peercall.Framed.
