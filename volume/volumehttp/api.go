@@ -153,9 +153,6 @@ func (a *API) SetLimits(l Limits) {
 // Handler is the whole API.
 func (a *API) Handler() http.Handler { return a.routes(false) }
 
-// PublicHandler is the handler for untrusted clients: it only reads files.
-func (a *API) PublicHandler() http.Handler { return a.publicRoutes() }
-
 // PeerHandler is the whole API for other nodes, who may do everything: it must not be
 // reachable by anybody else.
 func (a *API) PeerHandler() http.Handler { return a.routes(true) }

@@ -69,15 +69,6 @@ func (c *content) chooseEncoding(r *http.Request, sum uint32) {
 	}
 }
 
-// gunzipIfChosen decompresses content that must be sent uncompressed. It is called when it is
-// certain that the content will be sent.
-func (c *content) gunzipIfChosen(ctx context.Context) error {
-	if c.mustGunzip {
-		return c.gunzipIfCompressed(ctx)
-	}
-	return nil
-}
-
 // gunzipIfCompressed decompresses c if it is compressed.
 func (c *content) gunzipIfCompressed(ctx context.Context) error {
 	if !c.isGzip {

@@ -143,8 +143,10 @@ func (a *API) respondWithBody(x *exchange, n *needle.Needle, t target, q url.Val
 		x.sendEmpty(status)
 		return nil
 	}
-	if err := body.gunzipIfChosen(x.r.Context()); err != nil {
-		return err
+	if body.mustGunzip { // only now is it certain that the content will be sent
+		if err := body.gunzipIfCompressed(x.r.Context()); err != nil {
+			return err
+		}
 	}
 	ranges, err := web.RequestedRanges(x.r, v, body.size)
 	if err != nil {

@@ -57,8 +57,8 @@ func (a *API) routes(fromPeer bool) routes {
 	return t
 }
 
-// publicRoutes builds the routes of the public port.
-func (a *API) publicRoutes() routes {
+// PublicHandler is the handler for untrusted clients: it only reads files.
+func (a *API) PublicHandler() http.Handler {
 	p := port{api: a, public: true}
 	t := routes{p.newRouter(a.handleNoPublicRoute), p.newRouter(a.handleNoPublicRoute)}
 	p.handleFiles(t.files, web.Read, a.handleRead, "GET", "HEAD")

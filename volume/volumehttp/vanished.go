@@ -14,19 +14,12 @@ import (
 
 // A file may be deleted, replaced or expire while it is being sent. That is no damage.
 var (
-	errDeleted      = fmt.Errorf("%w: the file was deleted while it was being sent", volume.ErrNotFound)
-	errReplaced     = fmt.Errorf("%w: the file was replaced while it was being sent", volume.ErrUnavailable)
-	errChunkMissing = chunkMissingError{}
+	errDeleted  = fmt.Errorf("%w: the file was deleted while it was being sent", volume.ErrNotFound)
+	errReplaced = fmt.Errorf("%w: the file was replaced while it was being sent", volume.ErrUnavailable)
 )
 
-// chunkMissingError says that a chunk does not exist. Clients get the status of damage.
-type chunkMissingError struct{}
-
-func (chunkMissingError) Error() string {
-	return "it is missing; it was deleted, has expired, or its volume is gone"
-}
-
-func (chunkMissingError) Is(target error) bool { return target == volume.ErrCorrupt }
+// errChunkMissing says that a chunk does not exist. Clients get the status of damage.
+var errChunkMissing = volume.FromCode(volume.Code(volume.ErrCorrupt), "it is missing; it was deleted, has expired, or its volume is gone")
 
 // manifestDeleteWait is how long a reader that misses a chunk waits for the manifest to go,
 // too. A delete removes the manifest last.
