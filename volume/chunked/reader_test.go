@@ -29,7 +29,7 @@ func (s *source) Open(c chunked.Chunk, off, n int64) (chunked.Piece, error) {
 		body = io.LimitReader(body, s.breakAfter)
 	}
 	s.open++
-	return chunked.NewStream(io.NopCloser(body), func() { s.open-- }, off, n), nil
+	return chunked.NewStream(closing{body, func() { s.open-- }}, off, n), nil
 }
 
 func TestReader(t *testing.T) {
@@ -69,4 +69,15 @@ func TestReader(t *testing.T) {
 			t.Errorf("%s: read %q from %s; %d pieces are still open", c.name, got.String(), opened, s.open)
 		}
 	}
+}
+
+// closing is a body that calls a function when it is closed.
+type closing struct {
+	io.Reader
+	closed func()
+}
+
+func (c closing) Close() error {
+	c.closed()
+	return nil
 }

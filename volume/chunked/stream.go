@@ -1,7 +1,6 @@
 package chunked
 
 import (
-	"context"
 	"fmt"
 	"io"
 
@@ -11,14 +10,13 @@ import (
 // stream is a piece on its way from another node. It can only be read in order.
 type stream struct {
 	body   io.ReadCloser
-	cancel context.CancelFunc
 	off, n int64 // the range of the chunk that is left to read
 }
 
 // NewStream returns the piece that is the body of another node's response: n bytes of a chunk
-// from off on. Closing the piece closes body and calls cancel.
-func NewStream(body io.ReadCloser, cancel context.CancelFunc, off, n int64) Piece {
-	return &stream{body: body, cancel: cancel, off: off, n: n}
+// from off on. Closing the piece closes body.
+func NewStream(body io.ReadCloser, off, n int64) Piece {
+	return &stream{body: body, off: off, n: n}
 }
 
 func (s *stream) Has(off, n int64) bool { return off >= s.off && off+n <= s.off+s.n }
@@ -40,7 +38,4 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (s *stream) Close() {
-	s.body.Close()
-	s.cancel()
-}
+func (s *stream) Close() { s.body.Close() }

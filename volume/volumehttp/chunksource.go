@@ -74,15 +74,13 @@ func (s *chunkSource) openOnce(c chunked.Chunk, off, length int64) (chunked.Piec
 	}
 	n, err := s.api.blobs.Get(s.slot, id, false)
 	if e, ok := errors.AsType[*volume.ElsewhereError](err); ok {
-		ctx, cancel := context.WithCancel(s.slot)
 		var resp *http.Response
-		n, resp, err = s.api.fetchFromHolders(ctx, id, false, e, func(host string) (*http.Request, error) {
-			return s.newPieceRequest(ctx, host, id, off, length)
+		n, resp, err = s.api.fetchFromHolders(s.slot, id, false, e, func(host string) (*http.Request, error) {
+			return s.newPieceRequest(s.slot, host, id, off, length)
 		})
 		if resp != nil {
-			return s.remotePiece(c, resp, cancel, off, length)
+			return s.remotePiece(c, resp, off, length)
 		}
-		cancel()
 	}
 	if err != nil {
 		return nil, err
@@ -137,18 +135,16 @@ func (s *chunkSource) newPieceRequest(ctx context.Context, host string, id volum
 	return req, nil
 }
 
-// remotePiece turns the response to newPieceRequest into a piece, once it is checked. Closing the piece calls
-// cancel.
-func (s *chunkSource) remotePiece(c chunked.Chunk, resp *http.Response, cancel context.CancelFunc, off, n int64) (chunked.Piece, error) {
+// remotePiece turns the response to newPieceRequest into a piece, once it is checked.
+func (s *chunkSource) remotePiece(c chunked.Chunk, resp *http.Response, off, n int64) (chunked.Piece, error) {
 	if resp.StatusCode == http.StatusOK { // the whole chunk
 		off, n = 0, resp.ContentLength
 	}
-	p := chunked.NewStream(resp.Body, cancel, off, n)
 	if err := s.checkResponse(c, resp); err != nil {
-		p.Close()
+		resp.Body.Close()
 		return nil, err
 	}
-	return p, nil
+	return chunked.NewStream(resp.Body, off, n), nil
 }
 
 // checkResponse checks that another node sends what newPieceRequest wants of the chunk c.

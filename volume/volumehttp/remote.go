@@ -74,31 +74,24 @@ const (
 // proxyRead fetches the response to a read from a holder of the volume, and relays it to the client. If this node
 // turns out to have the file after all, it serves that instead.
 func (a *API) proxyRead(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
-	fetch := func() (*needle.Needle, *peerResponse, error) {
-		ctx, cancel := context.WithCancel(&x.fileSlot)
-		n, resp, err := a.fetchFromHolders(ctx, t.id, wantsDeleted(q), e,
-			func(host string) (*http.Request, error) { return newProxiedRequest(x.r, host) })
-		if resp == nil {
-			cancel()
-			return n, nil, err
-		}
-		return nil, &peerResponse{resp, cancel}, nil
+	fetch := func() (*needle.Needle, *http.Response, error) {
+		return a.fetchFromHolders(&x.fileSlot, t.id, wantsDeleted(q), e, func(host string) (*http.Request, error) { return newProxiedRequest(x.r, host) })
 	}
-	n, p, err := fetch()
+	n, resp, err := fetch()
 	if err != nil {
 		return err
 	}
-	if p == nil {
+	if resp == nil {
 		defer n.Release()
 		return a.serveNeedle(x, n, t, q)
 	}
-	return a.relayResponse(x, p, func() (*peerResponse, error) {
-		n, p, err := fetch()
+	return a.relayResponse(x, resp, func() (*http.Response, error) {
+		n, resp, err := fetch()
 		if n != nil { // the headers are those of another node's response
 			n.Release()
 			err = errDifferentResponse
 		}
-		return p, err
+		return resp, err
 	})
 }
 
@@ -150,6 +143,11 @@ func (a *API) queryHolders(ctx context.Context, holders []volume.Node, request f
 		hedge   = time.NewTicker(hedgeAfter)
 	)
 	defer hedge.Stop()
+	defer func() {
+		for _, cancel := range cancels {
+			cancel()
+		}
+	}()
 	for running := 0; ; {
 		if by := len(cancels); by < len(order) { // each round asks one more holder
 			ctx, cancel := context.WithCancel(ctx)
@@ -176,10 +174,8 @@ func (a *API) queryHolders(ctx context.Context, holders []volume.Node, request f
 			running--
 			err = got.err
 			if err == nil && isAboutFile(got.resp.StatusCode) {
+				got.resp.Body = cancelingBody{got.resp.Body, cancels[got.by]}
 				cancels[got.by] = func() {} // its body is still to be read
-				for _, cancel := range cancels {
-					cancel()
-				}
 				return got.resp, nil
 			}
 			if err == nil {
@@ -230,22 +226,22 @@ func newProxiedRequest(r *http.Request, host string) (*http.Request, error) {
 	return req, nil
 }
 
-// peerResponse is a response of another node.
-type peerResponse struct {
-	*http.Response
-	cancel context.CancelFunc // ends it
+// cancelingBody is the body of a response of another node. Closing it ends the request.
+type cancelingBody struct {
+	io.ReadCloser
+	cancel context.CancelFunc
 }
 
-func (p *peerResponse) close() {
-	p.Body.Close()
-	p.cancel()
+func (b cancelingBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
 }
 
 var errDifferentResponse = errors.New("the next holder sent a different response")
 
-// equals reports whether p has the same body as the response before, judging by its status, entity tag and other
+// hasSameBody reports whether p has the same body as the response before, judging by its status, entity tag and other
 // headers.
-func (p *peerResponse) equals(before *peerResponse) bool {
+func hasSameBody(p, before *http.Response) bool {
 	for _, name := range [...]string{"Etag", "Content-Length", "Content-Range", "Content-Encoding", "Content-Type"} {
 		if p.Header.Get(name) != before.Header.Get(name) {
 			return false
@@ -259,8 +255,8 @@ const forwardTries = 3
 
 // relayResponse forwards the response of another node. If it is interrupted, refetch asks another
 // node, which sends everything once more; what the client has already is skipped.
-func (a *API) relayResponse(x *exchange, first *peerResponse, refetch func() (*peerResponse, error)) error {
-	defer first.close()
+func (a *API) relayResponse(x *exchange, first *http.Response, refetch func() (*http.Response, error)) error {
+	defer first.Body.Close()
 	resp, h := first, x.Header()
 	for _, own := range [...]string{"Server", "Date", web.HeaderRequestID} {
 		delete(resp.Header, own)
@@ -284,11 +280,11 @@ func (a *API) relayResponse(x *exchange, first *peerResponse, refetch func() (*p
 		if refetchErr != nil {
 			return errors.Join(err, refetchErr)
 		}
-		defer next.close()
+		defer next.Body.Close()
 		if next.StatusCode == http.StatusNotFound {
 			return errDeleted
 		}
-		if !next.equals(first) {
+		if !hasSameBody(next, first) {
 			return errors.Join(err, errDifferentResponse)
 		}
 		resp = next
