@@ -1,10 +1,11 @@
 package picture
 
 import (
-	"container/list"
 	"context"
+	"math"
 	"sync"
 
+	"github.com/hashicorp/golang-lru/simplelru"
 	"golang.org/x/sync/semaphore"
 )
 
@@ -16,15 +17,8 @@ type Editor struct {
 	fetchMemory *semaphore.Weighted // for files that are fetched or decompressed to be edited
 
 	mu          sync.Mutex
-	cache       map[string]*list.Element
-	lru         *list.List // of *result, most recently used first
+	cache       *simplelru.LRU // from a key to the edited image, which is nil if the image is served as it is
 	cachedBytes int64
-}
-
-// result is an edited image; data is nil if the image is served as it is.
-type result struct {
-	key  string
-	data []byte
 }
 
 // cacheEntryOverhead is what a result takes in addition to its bytes.
@@ -36,10 +30,8 @@ func NewEditor(memory int64) *Editor {
 	if memory == 0 {
 		return nil
 	}
-	return &Editor{
-		memory: memory, editMemory: semaphore.NewWeighted(memory), fetchMemory: semaphore.NewWeighted(memory / 8),
-		cache: map[string]*list.Element{}, lru: list.New(),
-	}
+	cache, _ := simplelru.NewLRU(math.MaxInt, nil) // the size is valid; addToCache limits the bytes
+	return &Editor{memory: memory, editMemory: semaphore.NewWeighted(memory), fetchMemory: semaphore.NewWeighted(memory / 8), cache: cache}
 }
 
 // Original is a file that may be an image. The zero value is one that is known to be none.
@@ -53,8 +45,8 @@ type Original struct {
 // not change it. version differs for different originals. open is called unless the result is cached.
 func (m *Editor) Edit(ctx context.Context, version string, e Edit, f Format, open func() (Original, error)) ([]byte, error) {
 	key := version + " " + e.String() + string(f)
-	if r := m.lookup(key); r != nil {
-		return r.data, nil
+	if out, ok := m.lookup(key); ok {
+		return out, nil
 	}
 	from, err := open()
 	if err != nil || from.Size == 0 || from.Size > m.memory/8 {
@@ -65,8 +57,8 @@ func (m *Editor) Edit(ctx context.Context, version string, e Edit, f Format, ope
 			return nil, err
 		}
 		defer m.fetchMemory.Release(from.Size)
-		if r := m.lookup(key); r != nil { // of a request that came just before
-			return r.data, nil
+		if out, ok := m.lookup(key); ok { // of a request that came just before
+			return out, nil
 		}
 	}
 	data, err := from.ReadAll()
@@ -77,7 +69,7 @@ func (m *Editor) Edit(ctx context.Context, version string, e Edit, f Format, ope
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	m.addToCache(&result{key, out})
+	m.addToCache(key, out)
 	return out, nil
 }
 
@@ -98,31 +90,27 @@ func (m *Editor) apply(ctx context.Context, data []byte, e Edit, f Format) []byt
 	return out
 }
 
-func (m *Editor) lookup(key string) *result {
+func (m *Editor) lookup(key string) (data []byte, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	e := m.cache[key]
-	if e == nil {
-		return nil
-	}
-	m.lru.MoveToFront(e)
-	return e.Value.(*result)
+	cached, ok := m.cache.Get(key)
+	data, _ = cached.([]byte)
+	return data, ok
 }
 
 // addToCache caches a result, and drops the least recently used ones if the cache is full.
-func (m *Editor) addToCache(r *result) {
+func (m *Editor) addToCache(key string, data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.cache[r.key] != nil || r.cost() > m.memory/4 {
+	if m.cache.Contains(key) || cacheCost(data) > m.memory/4 {
 		return
 	}
-	m.cache[r.key] = m.lru.PushFront(r)
-	m.cachedBytes += r.cost()
+	m.cache.Add(key, data)
+	m.cachedBytes += cacheCost(data)
 	for m.cachedBytes > m.memory/4 {
-		last := m.lru.Remove(m.lru.Back()).(*result)
-		delete(m.cache, last.key)
-		m.cachedBytes -= last.cost()
+		_, oldest, _ := m.cache.RemoveOldest()
+		m.cachedBytes -= cacheCost(oldest.([]byte))
 	}
 }
 
-func (r *result) cost() int64 { return int64(len(r.data)) + cacheEntryOverhead }
+func cacheCost(data []byte) int64 { return int64(len(data)) + cacheEntryOverhead }
