@@ -57,23 +57,23 @@ var gzipWriters = sync.Pool{New: func() any {
 // memory.
 var compressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 
-// compress gzips data if its type is worth it, or if it looks like text and has no
-// type. It returns nil unless the result is shorter than nine tenths of data. The result
-// overwrites data, so that the upload holds no more than it was charged for.
-func compress(data []byte, mime string, charge *membudget.UploadCharge) []byte {
-	maxSize := len(data) * 9 / 10
+// compress gzips the data of n if its type is worth it, or if it looks like text and has no
+// type. It leaves n as it is unless the result is shorter than nine tenths of the data. The result
+// overwrites the data, so that the upload holds no more than it was charged for.
+func compress(n *needle.Needle, mime string, charge *membudget.UploadCharge) {
+	maxSize := len(n.Data) * 9 / 10
 	if maxSize < 24 { // no gzip stream of anything is shorter
-		return nil
+		return
 	}
 	if mime == "" {
-		mime = http.DetectContentType(data)
+		mime = http.DetectContentType(n.Data)
 	}
 	if !isCompressible(mime) {
-		return nil
+		return
 	}
 	done, err := charge.Borrow(int64(maxSize))
 	if err != nil {
-		return nil // the upload has ended
+		return // the upload has ended
 	}
 	defer done()
 	compressionSlots <- struct{}{}
@@ -83,17 +83,17 @@ func compress(data []byte, mime string, charge *membudget.UploadCharge) []byte {
 	zw := gzipWriters.Get().(*gzip.Writer)
 	defer gzipWriters.Put(zw)
 	zw.Reset(out)
-	if _, err := zw.Write(data); err != nil {
-		return nil
+	if _, err := zw.Write(n.Data); err != nil {
+		return
 	}
 	if err := zw.Close(); err != nil {
-		return nil
+		return
 	}
-	data = data[:0]
+	n.Data = n.Data[:0]
 	for _, piece := range out.pieces {
-		data = append(data, piece.Data...)
+		n.Data = append(n.Data, piece.Data...)
 	}
-	return data
+	n.Flags |= needle.FlagGzip
 }
 
 // isCompressible reports whether content of a type is worth compressing: text in one

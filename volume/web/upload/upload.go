@@ -238,10 +238,7 @@ func (in *Incoming) ChunkNeedle(data []byte) *needle.Needle {
 	}
 	in.f.plainChecks.Write(data)
 	n := &needle.Needle{Data: data, Frame: in.frame, Modified: in.template.Modified, TTL: in.template.TTL, Flags: in.template.Flags &^ needle.FlagPairs}
-	if compressed := compress(data, in.f.compressionType(), in.o.Charge); compressed != nil {
-		n.Data = compressed
-		n.Flags |= needle.FlagGzip
-	}
+	compress(n, in.f.compressionType(), in.o.Charge)
 	return n
 }
 
@@ -267,10 +264,7 @@ func (in *Incoming) FinishChunked(chunks []chunked.Chunk) (*File, error) {
 	n.Data = data
 	n.Flags |= needle.FlagManifest
 	n.Name, n.Mime = labelBytes(n, needle.FlagName, in.f.name), labelBytes(n, needle.FlagMime, "")
-	if compressed := compress(data, "", in.o.Charge); compressed != nil {
-		n.Data = compressed
-		n.Flags |= needle.FlagGzip
-	}
+	compress(n, "", in.o.Charge)
 	if in.wantedDigest != "" {
 		up.Digest = in.wantedDigest.Format(in.wantedHash.Sum(nil))
 	}
@@ -336,10 +330,7 @@ func (u *File) verifyAndCompress(f bodyFile, limit int64, charge *membudget.Uplo
 	if err := f.plainChecks.Verify(); err != nil {
 		return err
 	}
-	if compressed := compress(f.data, f.compressionType(), charge); compressed != nil {
-		n.Data = compressed
-		n.Flags |= needle.FlagGzip
-	}
+	compress(n, f.compressionType(), charge)
 	return nil
 }
 
