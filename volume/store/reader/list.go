@@ -37,10 +37,12 @@ const fieldsAbove = 4 << 10
 // The caller must call Release on n when it is done with data. The error is volume.ErrStale if a
 // compaction has replaced the files since r was looked up.
 func (rd *Reader) ReadFields(r Row) (n *needle.Needle, data *io.SectionReader, err error) {
-	if rd.opts.Version == needle.V3 && r.Size > fieldsAbove {
-		n, data, err = rd.readAroundData(r)
+	var at, size int64 // of data that stays on the disk
+	onDisk := rd.opts.Version == needle.V3 && r.Size > fieldsAbove
+	if onDisk {
+		n, at, size, err = rd.readMetadata(r)
 	} else {
-		n, data, err = rd.readWithData(r)
+		n, err = rd.readUncached(r)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -49,25 +51,10 @@ func (rd *Reader) ReadFields(r Row) (n *needle.Needle, data *io.SectionReader, e
 		n.Release()
 		return nil, nil, rd.corrupt(r.Offset, "key does not match the index")
 	}
-	return n, data, nil
-}
-
-// readWithData reads a whole record, and returns its data from memory.
-func (rd *Reader) readWithData(r Row) (*needle.Needle, *io.SectionReader, error) {
-	n, err := rd.readUncached(r)
-	if err != nil {
-		return nil, nil, err
+	if onDisk {
+		return n, io.NewSectionReader(datReader{rd, r.in}, at, size), nil
 	}
 	return n, io.NewSectionReader(bytes.NewReader(n.Data), 0, int64(len(n.Data))), nil
-}
-
-// readAroundData reads the fields of a record of version 3, and leaves its data on the disk.
-func (rd *Reader) readAroundData(r Row) (*needle.Needle, *io.SectionReader, error) {
-	n, at, size, err := rd.readMetadata(r)
-	if err != nil {
-		return nil, nil, err
-	}
-	return n, io.NewSectionReader(datReader{rd, r.in}, at, size), nil
 }
 
 // datReader reads a .dat with the errors of ReadFull.
