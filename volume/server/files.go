@@ -8,7 +8,7 @@ import (
 	"weedd/volume/store"
 )
 
-// The methods in this file serve a volume's files, or records by their offset, to backups
+// The methods in this file and in local.go serve a volume's files, or records by their offset, to backups
 // and to tools that compare copies. Only a node with a copy can respond. Requests are not
 // forwarded, because offsets differ from node to node.
 

@@ -55,9 +55,7 @@ import (
 // Server is the volume role. Safe for concurrent use.
 type Server struct {
 	*env
-	cancel context.CancelFunc // ends env.ctx
-
-	// These answer requests.
+	cancel    context.CancelFunc  // ends env.ctx
 	surveying *semaphore.Weighted // held while a survey runs for another node
 
 	// These talk to the leader, and carry out its orders.
