@@ -94,7 +94,7 @@ func (s *Server) getFromCopy(ctx context.Context, r *replica.Replica, id volume.
 		}
 		return nil, err
 	}
-	if r.Entry().Coding != nil && s.opts.Elsewhere != nil { // the read may need shards of other nodes, and goes on while these arrive
+	if r.Entry().Coding != nil { // the read may need shards of other nodes, and goes on while these arrive
 		defer progress.Watch(ctx, s.opts.Elsewhere.LastProgress)()
 	}
 	n, err := r.Get(ctx, id.Key, id.Cookie, readDeleted)

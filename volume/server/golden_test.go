@@ -33,6 +33,7 @@ import (
 	"weedd/volume/base/testkit"
 	"weedd/volume/base/vfs"
 	"weedd/volume/server"
+	"weedd/volume/server/holders"
 	"weedd/volume/store"
 	"weedd/volume/store/ledger"
 	"weedd/volume/volumehttp"
@@ -95,7 +96,7 @@ func serveGolden(t *testing.T, dir string) *goldenNode {
 	s := server.New(server.Options{
 		Node: "n1", Store: disk, Ledger: ledger, Master: masterOf{newFakeMaster([]volume.NodeID{"n1"}), "n1"}, Peers: nobody{},
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
-		Logger: log, Now: now, Run: 1, ReportEvery: 20 * time.Millisecond,
+		Logger: log, Now: now, HostNow: now, Elsewhere: new(holders.Elsewhere), Uploads: unlimited(), Run: 1, ReportEvery: 20 * time.Millisecond,
 	})
 	n.server = s
 	ctx, cancel := context.WithCancel(context.Background())

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,11 +150,11 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	n.Server = server.New(server.Options{
 		Node: id, Store: watchedStore{disk, &c.asked}, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
-		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), ReportEvery: 200 * time.Millisecond, Scrub: c.scrub, Uploads: c.uploads,
+		Logger: log, Now: time.Now, HostNow: time.Now, Run: uint64(time.Now().UnixNano()), ReportEvery: 200 * time.Millisecond, Scrub: c.scrub, Uploads: cmp.Or(c.uploads, unlimited()),
 	})
 	n.SetSweepSize(c.sweep)
 	n.rpc = grpc.NewServer(grpc.MaxRecvMsgSize(16 << 20))
-	volumepeer.Register(n.rpc, n.Server, volumepeer.Limits{})
+	volumepeer.Register(n.rpc, n.Server, volumepeer.Limits{File: 256 << 20, Uploads: unlimited()})
 	var work sync.WaitGroup
 	work.Go(func() { _ = n.rpc.Serve(n.listen) })
 	ctx, cancel := context.WithCancel(context.Background())
@@ -622,6 +623,9 @@ type client struct {
 func (cl client) Get(_ context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	return cl.c.get(cl.id, id, readDeleted)
 }
+
+// unlimited returns a budget that admits every upload.
+func unlimited() *membudget.Uploads { return membudget.NewUploads(0, 0) }
 
 func fileID(vol volume.ID, key int) volume.FileID {
 	return volume.FileID{Volume: vol, Key: volume.Key(key), Cookie: 0x1234abcd}

@@ -252,9 +252,6 @@ func bulkError(err error) error {
 // reserveMemory waits until the budget of uploads has n bytes for a backup or restore, and returns the function
 // that gives them back. It is a logstream.Memory.
 func (ev *env) reserveMemory(ctx context.Context, n int64) (release func(), err error) {
-	if ev.opts.Uploads == nil {
-		return func() {}, nil
-	}
 	charge, err := ev.opts.Uploads.AdmitBackground(ctx, n)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/vfs/faultfs"
 	"weedd/volume/server"
+	"weedd/volume/server/holders"
 	"weedd/volume/store"
 )
 
@@ -29,7 +30,7 @@ func BenchmarkScrape(b *testing.B) {
 		}
 	}
 	ids := []volume.NodeID{"a"}
-	s := server.New(server.Options{Node: "a", Store: disk, Master: masterOf{newFakeMaster(ids), "a"}, Peers: &cluster{}, Logger: log, Now: time.Now, ReportEvery: time.Second})
+	s := server.New(server.Options{Node: "a", Store: disk, Master: masterOf{newFakeMaster(ids), "a"}, Peers: &cluster{}, Logger: log, Now: time.Now, Elsewhere: new(holders.Elsewhere), ReportEvery: time.Second})
 	defer s.Close()
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(s.Collectors()...)

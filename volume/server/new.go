@@ -21,9 +21,6 @@ import (
 // writes before an entry is known. Close must be called.
 func New(o Options) *Server {
 	o.ReportEvery = cmp.Or(o.ReportEvery, time.Second)
-	if o.HostNow == nil {
-		o.HostNow = o.Now
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{}), sweepSize: 32, volumes: newVolumeTable(o)}
 	s := &Server{env: ev, cancel: cancel, surveying: semaphore.NewWeighted(1)}
@@ -37,9 +34,7 @@ func New(o Options) *Server {
 		r := s.openReplica(v)
 		s.volumes.update(v.ID(), func(st *volumeState) { st.copy = r })
 	}
-	if o.Elsewhere != nil {
-		o.Elsewhere.Connect(s.holders)
-	}
+	o.Elsewhere.Connect(s.holders)
 	return s
 }
 
@@ -119,7 +114,7 @@ func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 				s.entryArrived(id)
 			}
 		},
-		SlowSync: s.opts.SlowSync, Throttle: s.throttle, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
+		Throttle: s.throttle, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
 	})
 	return r
 }

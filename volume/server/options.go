@@ -83,9 +83,9 @@ type Options struct {
 	Master Master
 	Peers  holders.Peers
 	Remote holders.Remote
-	// Elsewhere lets Store read shards on other nodes; nil if there are none.
+	// Elsewhere lets Store read shards on other nodes.
 	Elsewhere *holders.Elsewhere
-	// Uploads is charged for the long records of backups and restores; nil is no limit.
+	// Uploads is charged for the long records of backups and restores.
 	Uploads *membudget.Uploads
 	// ClusterID is the cluster that the data directory belongs to, "" for none yet.
 	// SetClusterID records it durably. Orders of another cluster are refused.
@@ -95,13 +95,12 @@ type Options struct {
 	Logger       *slog.Logger
 	Tracer       *trace.Tracer    // nil: no traces
 	Now          func() time.Time // the masters' time, by which files are stamped and expire
-	HostNow      func() time.Time // this host's clock, for reports; nil: Now
+	HostNow      func() time.Time // this host's clock, for reports
 	Run          uint64           // differs for every run of the process
 	Version      string           // of the program, for display
 
 	Hold        time.Duration // how long a request is held for a primary; 0 is 10 s
 	ReportEvery time.Duration // between reports of sizes; 0 is 1 s
-	SlowSync    time.Duration // see replica.Options
 	Scrub       time.Duration // each volume is scrubbed once in this time; 0: only on request
 	Repair      int64         // bytes a second, in all, sent to copies on other nodes that catch up; 0: no limit
 }

@@ -56,8 +56,8 @@ type Node interface {
 
 // Limits bound how much memory the requests of other nodes may take here.
 type Limits struct {
-	File    int64              // bytes of one file; 0 is 256 MiB
-	Uploads *membudget.Uploads // for the memory of writes that are passed on to this node; nil is no limit
+	File    int64              // bytes of one file
+	Uploads *membudget.Uploads // for the memory of writes that are passed on to this node
 }
 
 // A Service serves other daemons.
@@ -74,12 +74,6 @@ func (s *Service) SetFileLimit(n int64) { s.fileLimit.Store(n) }
 // Register adds the service to a gRPC server. The server's own limit on the size
 // of a message must be above 2 MiB.
 func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
-	if l.File == 0 {
-		l.File = 256 << 20
-	}
-	if l.Uploads == nil {
-		l.Uploads = membudget.NewUploads(0, 0)
-	}
 	s := &Service{node: n, uploads: l.Uploads}
 	s.SetFileLimit(l.File)
 	methods := []grpc.MethodDesc{

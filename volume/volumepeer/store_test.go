@@ -57,7 +57,7 @@ func isOpen(s *storeStream) bool { return s.stream != nil }
 func TestSmallNewFilesShareAStream(t *testing.T) {
 	t.Parallel()
 	errs := map[volume.Key]error{404: volume.ErrNoSpace, 405: &volume.NotPrimaryError{Volume: 3}, 406: errOdd}
-	c, _ := dial(t, putter(func(_ context.Context, key volume.Key) error { return errs[key] }).node(), Limits{File: 500}, 0)
+	c, _ := dial(t, putter(func(_ context.Context, key volume.Key) error { return errs[key] }).node(), limits(500), 0)
 	state(t, c, isOpen)
 	wants := map[volume.Key]error{404: volume.ErrNoSpace, 405: volume.ErrNotPrimary, 406: volume.ErrOutcomeUnknown, 501: volume.ErrTooLarge}
 	var work sync.WaitGroup
@@ -90,7 +90,7 @@ func TestANewFileWithoutAnAnswerIsUnknown(t *testing.T) {
 			taken <- struct{}{}
 			<-ctx.Done()
 			return ctx.Err()
-		}).node(), Limits{}, first)
+		}).node(), limits(256<<20), first)
 		state(t, c, isOpen)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*first)
 		defer cancel()
@@ -112,7 +112,7 @@ func TestANewFileWithoutAnAnswerIsUnknown(t *testing.T) {
 func TestNewFilesGoToOlderBuilds(t *testing.T) {
 	t.Parallel()
 	c, _ := serve(t, func(srv *grpc.Server) {
-		Register(without{srv, "Store"}, putter(func(context.Context, volume.Key) error { return nil }).node(), Limits{})
+		Register(without{srv, "Store"}, putter(func(context.Context, volume.Key) error { return nil }).node(), limits(256<<20))
 	}, 0)
 	state(t, c, func(s *storeStream) bool { return time.Until(s.retryAt) > upgradeAfter/2 })
 }

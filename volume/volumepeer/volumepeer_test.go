@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"weedd/volume"
+	"weedd/volume/base/membudget"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
@@ -108,7 +109,7 @@ func (f fakeNode) RecordHere(_ volume.ID, _ uint64, row foreign.SurveyRow) ([]by
 // A survey and a record arrive unchanged, however many frames they take.
 func TestForeignCopiesAreRead(t *testing.T) {
 	t.Parallel()
-	c, _ := dial(t, fakeNode{}, Limits{}, 0)
+	c, _ := dial(t, fakeNode{}, limits(256<<20), 0)
 	for _, n := range []int{0, 1, maxFrame/rowSize + 2} {
 		rows, err := c.Survey(context.Background(), peer, volume.ID(n), 5)
 		if err != nil || len(rows) != n || n > 0 && rows[n-1] != surveyRow(n-1) {
@@ -148,7 +149,7 @@ func (fakeNode) ShardsHere(ask holders.ShardRequest) (a holders.ShardResponse, e
 
 func TestShardsAreAskedFor(t *testing.T) {
 	t.Parallel()
-	c, _ := dial(t, fakeNode{}, Limits{}, 0)
+	c, _ := dial(t, fakeNode{}, limits(256<<20), 0)
 	ask := holders.ForeignShardRequest{Volume: 1, Shards: volume.Shards{Here: 5, Run: 9}, Delete: []volume.Key{7, 8}}
 	for _, n := range []int{0, 1, erasure.MaxPiece} {
 		ask.Read = &holders.ShardRange{Shard: 3, Length: n}
@@ -240,7 +241,7 @@ func TestPutCarriesTheWholeNeedle(t *testing.T) {
 		got, onlyNew, from = n, createOnly, after
 		_, hasDeadline = ctx.Deadline()
 		return volume.PutResult{Unchanged: true, Checksum: 5, Size: int64(len(n.Data))}, nil
-	}}, Limits{}, 0)
+	}}, limits(256<<20), 0)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for _, size := range []int{0, 1, maxFrame - 1, maxFrame, maxFrame + 1, 5*maxFrame + 3} {
@@ -266,7 +267,7 @@ func TestErrorsKeepTheirIdentity(t *testing.T) {
 	t.Parallel()
 	c, _ := dial(t, fakeNode{put: func(context.Context, volume.FileID, *needle.Needle, bool, volume.Epoch) (volume.PutResult, error) {
 		return volume.PutResult{}, &volume.NotPrimaryError{Volume: 1, Primary: "x"}
-	}}, Limits{File: 10}, 0)
+	}}, limits(10), 0)
 	ctx := context.Background()
 	if _, err := c.Put(ctx, peer, volume.FileID{Volume: 1}, &needle.Needle{}, false, 0); !errors.Is(err, volume.ErrNotPrimary) {
 		t.Errorf("put: %v", err)
@@ -284,7 +285,7 @@ func TestErrorsKeepTheirIdentity(t *testing.T) {
 
 func TestQuestionsAreAnswered(t *testing.T) {
 	t.Parallel()
-	c, _ := dial(t, fakeNode{}, Limits{}, 0)
+	c, _ := dial(t, fakeNode{}, limits(256<<20), 0)
 	ctx := context.Background()
 	if size, err := c.Delete(ctx, peer, volume.FileID{Volume: 1, Key: 12}, 0); err != nil || size != 12 {
 		t.Errorf("delete: %d, %v", size, err)
@@ -301,8 +302,8 @@ func TestQuestionsAreAnswered(t *testing.T) {
 // A node of an older release, without the call, gets the deletions one by one.
 func TestDeletionsAreSentTogetherOrOneByOne(t *testing.T) {
 	t.Parallel()
-	now, _ := dial(t, fakeNode{}, Limits{}, 0)
-	before, _ := serve(t, func(srv *grpc.Server) { Register(older{srv}, fakeNode{}, Limits{}) }, 0)
+	now, _ := dial(t, fakeNode{}, limits(256<<20), 0)
+	before, _ := serve(t, func(srv *grpc.Server) { Register(older{srv}, fakeNode{}, limits(256<<20)) }, 0)
 	d := volume.Deletions{Volume: 1, After: 3, Files: []volume.Deletion{{Key: 12, Cookie: 7}, {Key: 404, Cookie: 7}, {Key: 1 << 20, Cookie: 8}}}
 	for _, c := range []struct {
 		client *Client
@@ -331,7 +332,7 @@ func TestDeletionsAreSentTogetherOrOneByOne(t *testing.T) {
 
 func TestARecordIsFetchedWhole(t *testing.T) {
 	t.Parallel()
-	c, _ := dial(t, fakeNode{}, Limits{File: 4 * maxFrame}, 0)
+	c, _ := dial(t, fakeNode{}, limits(4*maxFrame), 0)
 	for _, n := range []int64{1, maxFrame, 3*maxFrame + 5} {
 		b, err := c.Fetch(t.Context(), peer, 1, holders.RecordRef{Copy: 2, Generation: 9, Length: n})
 		if err != nil || int64(len(b)) != n || b[n-1] != 9 {
@@ -381,7 +382,7 @@ func TestAWriteThatWasTakenAndNotAnsweredIsUnknown(t *testing.T) {
 		taken <- struct{}{}
 		<-ctx.Done()
 		return volume.PutResult{}, ctx.Err()
-	}}, Limits{}, 0)
+	}}, limits(256<<20), 0)
 	put := func(ctx context.Context) error {
 		_, err := c.Put(ctx, peer, volume.FileID{Volume: 1}, &needle.Needle{Data: []byte("x")}, false, 0)
 		return err
@@ -417,7 +418,7 @@ func TestAStreamCarriesMessagesBothWaysUntilEitherSideCloses(t *testing.T) {
 				return err
 			}
 		}
-	}}, Limits{}, 0)
+	}}, limits(256<<20), 0)
 	open := func() replica.Link {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		link, err := c.Dial(ctx, peer)
@@ -478,3 +479,6 @@ func FuzzWriteFrame(f *testing.F) {
 		}
 	})
 }
+
+// limits allows files of so many bytes, and any number of them.
+func limits(file int64) Limits { return Limits{File: file, Uploads: membudget.NewUploads(0, 0)} }
