@@ -29,7 +29,7 @@ func LockDir(fs vfs.FS, dir string) (io.Closer, error) {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	if !marked {
-		return noLock{}, nil
+		return io.NopCloser(nil), nil
 	}
 	lock, err := fs.Lock(marker)
 	if errors.Is(err, vfs.ErrLocked) {
@@ -40,7 +40,3 @@ func LockDir(fs vfs.FS, dir string) (io.Closer, error) {
 	}
 	return lock, nil
 }
-
-type noLock struct{}
-
-func (noLock) Close() error { return nil }
