@@ -60,11 +60,8 @@ func applyOrientation(img image.Image, orientation int) image.Image {
 	w, h := r.Dx(), r.Dy()
 	from := image.NewNRGBA(image.Rect(0, 0, w, h))
 	draw.Draw(from, from.Bounds(), img, r.Min, draw.Src)
-	size := image.Rect(0, 0, w, h)
-	if orientation > 4 {
-		size = image.Rect(0, 0, h, w)
-	}
-	to := image.NewNRGBA(size)
+	width, height := displayedSize(w, h, orientation)
+	to := image.NewNRGBA(image.Rect(0, 0, width, height))
 	for y := range h {
 		for x := range w {
 			tx, ty := displayedPoint(orientation, x, y, w, h)
