@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"weedd/cluster"
+	"weedd/volume/base/pace"
 )
 
 // delegate receives memberlist's calls for the Mesh. memberlist mostly holds its own lock then, so
@@ -119,7 +120,7 @@ func (m *Mesh) resolveConflict(t duplicate) error {
 		m.mu.Lock()
 		m.announceUntil = time.Now().Add(announceAddressFor)
 		m.mu.Unlock()
-		wake(m.retry)
+		pace.Wake(m.retry)
 		return nil
 	}
 	now := time.Now()

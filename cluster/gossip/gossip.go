@@ -77,7 +77,7 @@ type Mesh struct {
 	meta           []byte
 	nodes          map[cluster.NodeID]cluster.Node // all ever seen by this process
 	sorted         []cluster.Node                  // the same, by id; nil until Watch needs them
-	changed        chan struct{}
+	changed        cluster.Signal
 	join           []string
 	trying         map[string]bool   // addresses to join that are being tried
 	own            map[string]bool   // addresses in join that are this node's own
@@ -113,7 +113,7 @@ func Open(o Options) (_ *Mesh, err error) {
 	m := &Mesh{opts: o, opened: time.Now(), duplicates: make(chan duplicate, 1), fatal: make(chan error, 1),
 		update: make(chan struct{}, 1), retry: make(chan struct{}, 1), slots: make(chan struct{}, maxConcurrentJoins),
 		trying: make(map[string]bool), own: make(map[string]bool), gossipByURL: make(map[string]string), loggedByURL: make(map[string]string),
-		nodes: make(map[cluster.NodeID]cluster.Node), changed: make(chan struct{}), self: o.Self, join: o.Join,
+		nodes: make(map[cluster.NodeID]cluster.Node), self: o.Self, join: o.Join,
 		wrongKey: &wrongKeyHosts{log: o.Log, seen: make(map[string]*wrongKeyHost)}}
 	cfg, err := m.config()
 	if err != nil {
@@ -242,7 +242,7 @@ func (m *Mesh) Watch() (members []cluster.Node, changed <-chan struct{}) {
 	if m.sorted == nil {
 		m.sorted = slices.SortedFunc(maps.Values(m.nodes), func(a, b cluster.Node) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	}
-	return slices.Clone(m.sorted), m.changed
+	return slices.Clone(m.sorted), m.changed.Wait()
 }
 
 // Node returns the node with that id.
@@ -276,7 +276,7 @@ func (m *Mesh) SetSelf(change func(*cluster.Node)) {
 	}
 	m.self, m.meta = next, meta
 	m.setLocked(next)
-	wake(m.update)
+	pace.Wake(m.update)
 }
 
 // SetJoin changes Options.Join.
@@ -284,7 +284,7 @@ func (m *Mesh) SetJoin(join []string) {
 	m.mu.Lock()
 	m.join = slices.Clone(join)
 	m.mu.Unlock()
-	wake(m.retry)
+	pace.Wake(m.retry)
 }
 
 // Leave announces that this node leaves, so that the others need not find out. It takes at most a
@@ -322,13 +322,6 @@ func (m *Mesh) Close() error {
 	return nil
 }
 
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // setLocked stores what is known of a node, and wakes the watchers if that has changed. It logs when another
 // node appears, goes down or comes back.
 func (m *Mesh) setLocked(n cluster.Node) {
@@ -340,8 +333,7 @@ func (m *Mesh) setLocked(n cluster.Node) {
 		m.opts.Log.Info("member", "peer", n.ID, "addr", n.Gossip, "roles", n.Roles.String(), "alive", n.Alive)
 	}
 	m.nodes[n.ID], m.sorted = n, nil
-	close(m.changed)
-	m.changed = make(chan struct{})
+	m.changed.Raise()
 }
 
 // announce spreads this node's metadata after each change, and repeats that. Gossip picks its

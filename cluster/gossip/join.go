@@ -41,20 +41,17 @@ func (m *Mesh) rejoin(ctx context.Context, first chan struct{}) {
 		}
 		m.savePeers()
 		m.announceWrongKeyHost()
-		t := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():
-			t.Stop()
 			return
 		case <-m.retry:
 			wait = minRejoinDelay
 		case <-changed:
 			wait = minRejoinDelay
 			pace.Sleep(ctx, minRejoinDelay) // changes come in bunches
-		case <-t.C:
+		case <-time.After(wait):
 			wait = pace.NextPause(wait, minRejoinDelay, m.maxJoinDelay())
 		}
-		t.Stop()
 	}
 }
 
@@ -174,8 +171,7 @@ func (m *Mesh) setOwnLocked(addr string, own bool) {
 		return
 	}
 	m.own[addr] = own
-	close(m.changed)
-	m.changed = make(chan struct{})
+	m.changed.Raise()
 }
 
 // JoinsOthers reports whether the addresses to join name a node other than this one. Addresses not

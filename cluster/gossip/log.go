@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"context"
 	"log"
 	"log/slog"
 	"strings"
@@ -28,8 +27,6 @@ func (w *logWriter) Write(p []byte) (int, error) {
 			return len(p), nil
 		}
 	}
-	if w.log.Enabled(context.Background(), slog.LevelDebug) {
-		w.log.Debug(line)
-	}
+	w.log.Debug(line)
 	return len(p), nil
 }
