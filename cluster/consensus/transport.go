@@ -130,7 +130,7 @@ func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	last := args.PrevLogEntry + uint64(len(args.Entries)) // 0 for a heartbeat, which says nothing about the log
 	if err != nil {
 		t.idleAppends.forget(id)
-		t.progress.noteReached(string(id), false)
+		t.progress.noteUnreached(string(id))
 		if last > 0 {
 			t.awaitResponse(string(id), began)
 		}
@@ -141,12 +141,8 @@ func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	} else {
 		t.idleAppends.forget(id)
 	}
-	if back := t.progress.noteReached(string(id), true); back {
+	if back := t.progress.noteResponse(string(id), began, last, resp.Success); back {
 		t.commandDue.Store(true) // it may have restarted from a snapshot, and only a new command raises its Applied
-	}
-	t.progress.note(string(id), last, resp.Success)
-	if resp.Success { // a refusal does not restart the member's election timer
-		t.progress.noteFollows(string(id), began)
 	}
 	if resp.Term == args.Term && ticket > 0 { // even a refusal of the entries accepts the term
 		leadership.noteAccepted(string(id), ticket)
@@ -253,43 +249,35 @@ type memberProgress struct {
 	unreached   bool      // the last call got no response
 }
 
-// noteReached records whether a call got a response, and reports whether the member is back.
-func (p *progress) noteReached(raftID string, reached bool) (back bool) {
+// noteUnreached records that a call got no response.
+func (p *progress) noteUnreached(raftID string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.members[raftID]
-	back = reached && m.unreached
-	m.unreached = !reached
+	m.unreached = true
 	p.members[raftID] = m
-	return back
 }
 
-// note records a response: if ok, the member has entries up to match; else it refused them.
-func (p *progress) note(raftID string, match uint64, ok bool) {
+// noteResponse records the response to a call that began at that time, and reports whether the member is back. If it
+// has accepted the call, it has entries up to match, and follows this node.
+func (p *progress) noteResponse(raftID string, began time.Time, match uint64, accepted bool) (back bool) {
 	p.mu.Lock()
 	m, now := p.members[raftID], time.Now()
+	back = m.unreached
 	news := p.waiting > 0 // awaitResponse waits for any response; the others only for more entries
-	m.respondedAt = now
-	if ok {
+	m.respondedAt, m.unreached = now, false
+	if accepted { // a refusal does not restart the member's election timer
 		news = news || match > m.match
 		m.match = max(m.match, match)
 		m.contact = now
+		m.followedAt = began // the time of arrival would not do: a process that was frozen finds old responses
 	}
 	p.members[raftID] = m
 	p.mu.Unlock()
 	if news {
 		p.changed.Raise()
 	}
-}
-
-// noteFollows records that a member accepted this node as the leader, in a call that began at that
-// time. The time of arrival would not do: a process that was frozen finds old responses.
-func (p *progress) noteFollows(raftID string, began time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	m := p.members[raftID]
-	m.followedAt = began
-	p.members[raftID] = m
+	return back
 }
 
 func (p *progress) forget(raftID string) {
