@@ -66,9 +66,8 @@ type Member struct {
 	running  sync.WaitGroup
 	closeErr error // set before running is done
 
-	failOnce sync.Once
-	failed   chan struct{}
-	err      error // set before failed is closed
+	failure context.Context // ends with the first failure, which is its cause
+	fail    context.CancelCauseFunc
 }
 
 // leader is who leads, as far as a member knows. Its fields never change.
@@ -89,7 +88,8 @@ func (l *leader) isKnown() bool { return l.peer.Internal != "" }
 // Open starts the member whose state is in o.Dir. A member without state does nothing until it is
 // bootstrapped or admitted; see Group.
 func Open(o Options) (_ *Member, err error) {
-	m := &Member{opt: o, failed: make(chan struct{})}
+	m := &Member{opt: o}
+	m.failure, m.fail = context.WithCancelCause(context.Background())
 	m.leader.Store(&noLeader)
 	raft := o.Raft
 	raft.Dir, raft.Log, raft.OnStuck = o.Dir, o.Log, m.fail
@@ -120,31 +120,17 @@ func (m *Member) NearlyFull() bool { return m.opt.NearlyFull() }
 // Failed returns a channel that is closed when the member stops by itself, because its disk fails
 // or hangs, or because it cannot apply an entry. Nothing else stops with it (rule N11). The caller
 // closes it, and may open it again.
-func (m *Member) Failed() <-chan struct{} { return m.failed }
+func (m *Member) Failed() <-chan struct{} { return m.failure.Done() }
 
 // Err says why the member has failed. It is nil if it has not.
-func (m *Member) Err() error {
-	select {
-	case <-m.failed:
-		return m.err
-	default:
-		return nil
-	}
-}
-
-func (m *Member) fail(err error) {
-	m.failOnce.Do(func() {
-		m.err = err
-		close(m.failed)
-	})
-}
+func (m *Member) Err() error { return context.Cause(m.failure) }
 
 // closeGroup waits for Close or for a failure, and then stops the member.
 func (m *Member) closeGroup() {
 	select {
 	case <-m.db.Failed():
 		m.fail(m.db.Err())
-	case <-m.failed:
+	case <-m.Failed():
 	case <-m.ctx.Done():
 	}
 	m.cancel()
