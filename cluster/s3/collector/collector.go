@@ -18,6 +18,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/volume"
+	"weedd/volume/base/pace"
 	"weedd/volume/blobpeer"
 )
 
@@ -80,7 +81,9 @@ type Options struct {
 type Collector struct {
 	opts    Options
 	metrics metrics
-	state   stateBox
+
+	stateMu sync.Mutex
+	state   State
 }
 
 // New returns a Collector. It starts nothing.
@@ -95,11 +98,11 @@ const pollEvery = time.Minute
 
 // Run works on a store until ctx ends. Calls must not overlap.
 func (c *Collector) Run(ctx context.Context, store Store) {
-	c.state.update(func(s *State) { *s = State{Running: true} })
-	defer c.state.update(func(s *State) { *s = State{} })
-	garbage := &garbageLoop{store: store, opts: c.opts, metrics: c.metrics, state: &c.state}
+	c.updateState(func(s *State) { *s = State{Running: true} })
+	defer c.updateState(func(s *State) { *s = State{} })
+	garbage := &garbageLoop{Collector: c, store: store}
 	floor := &floorLoop{store: store, now: c.opts.Now}
-	sweep := &sweepLoop{store: store, opts: c.opts, metrics: c.metrics, state: &c.state}
+	sweep := &sweepLoop{Collector: c, store: store}
 	var wg sync.WaitGroup
 	wg.Go(func() { c.repeat(ctx, "collect garbage", garbage.step) })
 	wg.Go(func() { garbage.makeRoom(ctx) })
@@ -111,19 +114,10 @@ func (c *Collector) Run(ctx context.Context, store Store) {
 // repeat runs step again and again, with a pause before each call, until ctx ends. It logs errors only
 // for debugging, since they come from the names or the catalog, which report their own trouble.
 func (c *Collector) repeat(ctx context.Context, what string, step func(context.Context) error) {
-	pause := min(pollEvery, c.opts.GarbageAfter)
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for pace.Sleep(ctx, min(pollEvery, c.opts.GarbageAfter)) {
 		if err := step(ctx); err != nil && ctx.Err() == nil {
 			c.opts.Log.Debug("cannot "+what+" now", "err", err)
 		}
-		timer.Reset(pause)
 	}
 }
 

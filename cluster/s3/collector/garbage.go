@@ -33,10 +33,8 @@ const (
 // that volume alone until it starts over. So such a volume delays no other, and is not asked again for
 // every page.
 type garbageLoop struct {
-	store   Store
-	opts    Options
-	metrics metrics
-	state   *stateBox
+	*Collector
+	store Store
 
 	mu      iolock.Mutex        // held while garbage is deleted; guards the fields below
 	failed  map[volume.ID]error // since the loop last started over
@@ -55,12 +53,7 @@ func (l *garbageLoop) makeRoom(ctx context.Context) {
 		oldest := l.oldest(s)
 		return min(max(oldest/2, leastAge), l.opts.GarbageAfter), s.Garbage > 0 && oldest >= leastAge
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-pace.AfterTick(time.Second):
-		}
+	for pace.Sleep(ctx, pace.UntilTick(time.Second)) {
 		if !l.store.Volumes.LacksOpenVolume() || !l.store.Volumes.HasFullDisk(ctx) {
 			continue
 		}
@@ -174,7 +167,7 @@ func (l *garbageLoop) report() {
 	for _, id := range slices.Sorted(maps.Keys(l.failed)) {
 		f.add(id, l.failed[id])
 	}
-	l.state.update(func(s *State) { s.Undeletable = f })
+	l.updateState(func(s *State) { s.Undeletable = f })
 }
 
 // deleteFiles deletes files of one volume, and returns how many it has deleted. If it returns no

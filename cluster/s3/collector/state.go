@@ -3,7 +3,6 @@ package collector
 import (
 	"cmp"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,21 +38,15 @@ func (f *Failures) add(id volume.ID, err error) {
 
 // State returns what c has to report.
 func (c *Collector) State() State {
-	c.state.mu.Lock()
-	defer c.state.mu.Unlock()
-	return c.state.now
+	c.stateMu.Lock()
+	defer c.stateMu.Unlock()
+	return c.state
 }
 
-// stateBox is the State that the loops share.
-type stateBox struct {
-	mu  sync.Mutex
-	now State
-}
-
-func (b *stateBox) update(change func(*State)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	change(&b.now)
+func (c *Collector) updateState(change func(*State)) {
+	c.stateMu.Lock()
+	defer c.stateMu.Unlock()
+	change(&c.state)
 }
 
 type metrics struct {

@@ -26,10 +26,8 @@ type bounds struct{ spared, floor volume.Key }
 // sweepLoop sweeps once in each term, and whenever the bounds have changed. It counts the orphans of
 // all volumes before it deletes any (rule N6).
 type sweepLoop struct {
-	store   Store
-	opts    Options
-	metrics metrics
-	state   *stateBox
+	*Collector
+	store Store
 
 	swept   bounds        // of the last sweep that has finished or stopped
 	witness volume.FileID // an orphan of the sweep that has stopped; zero for none
@@ -44,7 +42,7 @@ func (l *sweepLoop) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.state.update(func(s *State) { s.Spares = summary.IsRecovered() }) // for the status: after a recovery, old files are spared
+	l.updateState(func(s *State) { s.Spares = summary.IsRecovered() }) // for the status: after a recovery, old files are spared
 	current := bounds{spared: summary.Spared, floor: summary.Floor}
 	if current.floor <= current.spared { // no key can be that of an orphan
 		return nil
@@ -100,7 +98,7 @@ func (l *sweepLoop) sweep(ctx context.Context) (complete bool, err error) {
 		l.opts.Log.Info("deleted blobs of S3 that never got a name", "blobs", total)
 	}
 	l.witness = volume.FileID{} // no orphans wait for the operator any more
-	l.state.update(func(s *State) {
+	l.updateState(func(s *State) {
 		s.Unswept, s.StoppedAt = c.failures, 0
 		if c.failures.Volumes == 0 {
 			s.SweptAt = l.opts.Now()
@@ -113,7 +111,7 @@ func (l *sweepLoop) sweep(ctx context.Context) (complete bool, err error) {
 func (l *sweepLoop) stop(c census) {
 	id := slices.Max(slices.Collect(maps.Keys(c.orphans))) // the operator's sweep comes to it last
 	l.witness = volume.FileID{Volume: id, Key: c.orphans[id][len(c.orphans[id])-1].Key}
-	l.state.update(func(s *State) { s.Unswept, s.StoppedAt = c.failures, c.count })
+	l.updateState(func(s *State) { s.Unswept, s.StoppedAt = c.failures, c.count })
 	l.opts.Log.Warn("the sweep of S3 has stopped, because unusually many blobs have no name; see weedd s3 check", "orphans", c.count, "blobs", c.files)
 }
 
