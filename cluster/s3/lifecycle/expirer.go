@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster/names"
+	"weedd/volume/base/pace"
 )
 
 const (
@@ -49,14 +50,7 @@ func (e *Expirer) Run(ctx context.Context, store names.Store) {
 	defer e.metrics.pending.Set(0)
 	s := &schedule{store: store, now: e.opts.Now}
 	nextPoll := time.Now().Add(pollEvery)
-	timer := time.NewTimer(pollEvery)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for pause := pollEvery; pace.Sleep(ctx, pause); {
 		if !time.Now().Before(nextPoll) {
 			nextPoll = time.Now().Add(pollEvery)
 			if err := s.refresh(ctx); err != nil { // the names report their own trouble
@@ -66,9 +60,9 @@ func (e *Expirer) Run(ctx context.Context, store names.Store) {
 		if p := s.next(); p != nil {
 			began := time.Now()
 			e.step(ctx, s, p)
-			timer.Reset(max(restFactor*time.Since(began), minRest))
+			pause = max(restFactor*time.Since(began), minRest)
 		} else {
-			timer.Reset(time.Until(nextPoll))
+			pause = time.Until(nextPoll)
 		}
 		e.metrics.pending.Set(float64(s.pending()))
 	}
