@@ -72,11 +72,7 @@ func (send Client) Reseal(ctx context.Context, id names.ContentID) (size int64, 
 }
 
 // reseal reseals the content that a query names, or else the secrets.
-func (s *Server) reseal(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
-	q, err := readMessage[names.Query](in)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) reseal(ctx context.Context, q names.Query, _ io.Reader, _ io.Writer) (any, error) {
 	if q.GetContent == nil {
 		return s.resealSecrets(ctx)
 	}

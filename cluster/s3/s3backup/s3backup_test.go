@@ -20,7 +20,7 @@ import (
 
 // clientOf calls s without HTTP.
 func clientOf(s *Server) Client {
-	calls := map[string]bulkhttp.Func{queryCall: s.query, commandCall: s.command, contentCall: s.content, verifyCall: s.verify}
+	calls := map[string]bulkhttp.Func{queryCall: withMessage(s.query), commandCall: withMessage(s.command), contentCall: withMessage(s.content), verifyCall: withMessage(s.verify)}
 	return func(ctx context.Context, c Call) error {
 		in := io.Reader(bytes.NewReader(c.Head))
 		if c.In != nil {

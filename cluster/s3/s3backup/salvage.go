@@ -59,11 +59,7 @@ func (send Client) salvage(ctx context.Context, call Call) error {
 }
 
 // read writes the bytes of the blobs that a command's content names to out. It does not send the command.
-func (s *Server) read(ctx context.Context, in io.Reader, out io.Writer) (any, error) {
-	c, err := readMessage[names.Command](in)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) read(ctx context.Context, c names.Command, _ io.Reader, out io.Writer) (any, error) {
 	content, _ := contentOf(&c)
 	if content == nil {
 		return nil, errNotForRestores
@@ -76,11 +72,7 @@ func (s *Server) read(ctx context.Context, in io.Reader, out io.Writer) (any, er
 
 // copy reads the blobs that a command's content names, stores their bytes as new blobs, and sends the
 // command with those and their MD5.
-func (s *Server) copy(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
-	c, err := readMessage[names.Command](in)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) copy(ctx context.Context, c names.Command, _ io.Reader, _ io.Writer) (any, error) {
 	content, origin := contentOf(&c)
 	if content == nil {
 		return nil, errNotForRestores
@@ -94,6 +86,7 @@ func (s *Server) copy(ctx context.Context, in io.Reader, _ io.Writer) (any, erro
 		read <- err
 	}()
 	sum := md5.New()
+	var err error
 	content.Blobs, err = s.write(ctx, origin, io.TeeReader(r, sum), size)
 	r.Close() // ends the reading, with ErrClosedPipe, if the writing has failed
 	if readErr := <-read; readErr != nil && !errors.Is(readErr, io.ErrClosedPipe) {

@@ -66,10 +66,11 @@ func (s *Server) Routes(h bulkhttp.Handler) []s3admin.Route {
 		}}
 	}
 	return []s3admin.Route{
-		route(exportCall, s.export), route(queryCall, s.query), route(commandCall, s.command), route(contentCall, s.content),
-		route(readCall, s.read), route(copyCall, s.copy),
-		route(verifyCall, s.verify), route(vacateCall, s.vacate),
-		route(resealCall, s.reseal), route(compactCall, s.compact),
+		route(exportCall, s.export), route(queryCall, withMessage(s.query)),
+		route(commandCall, withMessage(s.command)), route(contentCall, withMessage(s.content)),
+		route(readCall, withMessage(s.read)), route(copyCall, withMessage(s.copy)),
+		route(verifyCall, withMessage(s.verify)), route(vacateCall, withMessage(s.vacate)),
+		route(resealCall, withMessage(s.reseal)), route(compactCall, s.compact),
 	}
 }
 
@@ -151,13 +152,19 @@ func replyWith[M names.Message](m M, err error) (any, error) {
 	return reply{Message: names.Encode(m)}, err
 }
 
-// readMessage reads the message at the start of a request's body. Any fault in it is a bad request.
-func readMessage[M names.Message](in io.Reader) (M, error) {
-	m, err := decodeWithLength[M](in)
-	if err != nil && !errors.Is(err, volume.ErrUnavailable) {
-		return m, fmt.Errorf("%w: this master cannot read the message; run the same build of weedd as it does: %v", volume.ErrBadRequest, err)
+// withMessage makes a call of serve, which gets the message at the start of the request's body, and the rest of that
+// body. Any fault in the message is a bad request.
+func withMessage[M names.Message](serve func(context.Context, M, io.Reader, io.Writer) (any, error)) bulkhttp.Func {
+	return func(ctx context.Context, in io.Reader, out io.Writer) (any, error) {
+		m, err := decodeWithLength[M](in)
+		switch {
+		case errors.Is(err, volume.ErrUnavailable):
+			return nil, err
+		case err != nil:
+			return nil, fmt.Errorf("%w: this master cannot read the message; run the same build of weedd as it does: %v", volume.ErrBadRequest, err)
+		}
+		return serve(ctx, m, in, out)
 	}
-	return m, err
 }
 
 func decodeWithLength[M names.Message](in io.Reader) (none M, _ error) {
@@ -177,11 +184,7 @@ func decodeWithLength[M names.Message](in io.Reader) (none M, _ error) {
 
 var errNotForRestores = fmt.Errorf("%w: neither a backup nor a restore sends this message", volume.ErrBadRequest)
 
-func (s *Server) query(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
-	q, err := readMessage[names.Query](in)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) query(ctx context.Context, q names.Query, _ io.Reader, _ io.Writer) (any, error) {
 	q.Caller = admin
 	answer, err := s.Names.Ask(ctx, q)
 	if !s.lostKey(err).IsZero() { // the access key comes without its secret, since a restore may be the way back
@@ -195,11 +198,8 @@ func (s *Server) query(ctx context.Context, in io.Reader, _ io.Writer) (any, err
 
 // command sends a command of a backup or a restore to the names, as an admin. It refuses all other
 // kinds, and any command that names blobs: those could belong to another object.
-func (s *Server) command(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
-	c, err := readMessage[names.Command](in)
+func (s *Server) command(ctx context.Context, c names.Command, _ io.Reader, _ io.Writer) (any, error) {
 	switch {
-	case err != nil:
-		return nil, err
 	case c.Hold != nil, c.PutKey != nil, c.CreateBucket != nil, c.UpdateBucket != nil, c.Grant != nil:
 	case c.AddMarks != nil, c.DeleteKey != nil, c.DeleteBucket != nil: // a restore may remove what the configuration has declared
 	case c.RestoreObject != nil, c.UpdateObject != nil, c.CreateUpload != nil, c.AbortUpload != nil:
@@ -213,13 +213,9 @@ func (s *Server) command(ctx context.Context, in io.Reader, _ io.Writer) (any, e
 	return replyWith(s.Names.Do(ctx, c))
 }
 
-// content reads a command and the bytes that follow it. It stores the bytes as new blobs, and sends the command with
-// them, if they have the MD5 that it states (rule N1). For a SwapBlobs it repairs that content with the bytes instead.
-func (s *Server) content(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
-	c, err := readMessage[names.Command](in)
-	if err != nil {
-		return nil, err
-	}
+// content stores the bytes that follow a command as new blobs, and sends the command with them, if they have the MD5
+// that it states (rule N1). For a SwapBlobs it repairs that content with the bytes instead.
+func (s *Server) content(ctx context.Context, c names.Command, in io.Reader, _ io.Writer) (any, error) {
 	var size int64
 	if binary.Read(in, binary.BigEndian, &size) != nil || size < 0 || size > names.MaxPutSize {
 		return nil, errNotForRestores
@@ -232,9 +228,11 @@ func (s *Server) content(ctx context.Context, in io.Reader, _ io.Writer) (any, e
 		return nil, errNotForRestores
 	}
 	sum := md5.New()
-	if content.Blobs, err = s.write(ctx, origin, io.TeeReader(in, sum), size); err != nil {
+	written, err := s.write(ctx, origin, io.TeeReader(in, sum), size)
+	if err != nil {
 		return nil, err
 	}
+	content.Blobs = written
 	if [md5.Size]byte(sum.Sum(nil)) != content.MD5 {
 		s.Blobs.Discard(content.Blobs)
 		return reply{Refusal: s3error.New(s3error.BadDigest, "The bytes that have arrived do not have the MD5 of the object.")}, nil

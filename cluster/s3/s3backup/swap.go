@@ -57,11 +57,7 @@ func (s *Server) readBlob(ctx context.Context, w io.Writer, b names.Blob) error 
 
 // verify reads all blobs of the one content that a query names, as a client's download would. The Reading says whether
 // any bytes are lost, or names the first volume of which no copy has answered.
-func (s *Server) verify(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
-	q, err := readMessage[names.Query](in)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) verify(ctx context.Context, q names.Query, _ io.Reader, _ io.Writer) (any, error) {
 	if q.GetBlobs == nil || len(q.GetBlobs.Contents) != 1 {
 		return nil, errNotForRestores
 	}

@@ -21,11 +21,7 @@ const parallelMoves = 8
 // vacate empties a volume of the blobs that are in use: each content that has a blob there gets new ones. The request
 // is a query for the rows of the blob table, which are sorted by volume, from the start of that volume. The volume must
 // be read-only, so that the new blobs go to others.
-func (s *Server) vacate(ctx context.Context, in io.Reader, _ io.Writer) (any, error) {
-	q, err := readMessage[names.Query](in)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) vacate(ctx context.Context, q names.Query, _ io.Reader, _ io.Writer) (any, error) {
 	if q.BlobRows == nil {
 		return nil, errNotForRestores
 	}
