@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"weedd/cluster"
@@ -56,13 +57,16 @@ type Files struct {
 	cluster Cluster
 	finder  *Finder
 	opt     FileOptions
-	writer  *recordWriter
+	givenUp map[volume.ID]error // volumes that have used up the patience, which is not spent twice
+
+	mu sync.Mutex
+	// failing are the volumes that are left out for the rest of this round of writes, so a dead host costs few timeouts.
+	failing map[volume.ID]error
 }
 
 // NewFiles returns a restore of the files that finder finds.
 func NewFiles(c Cluster, finder *Finder, opt FileOptions) *Files {
-	writer := &recordWriter{cluster: c, logs: finder.logs, progress: opt.Progress, givenUp: map[volume.ID]error{}}
-	return &Files{cluster: c, finder: finder, opt: opt, writer: writer}
+	return &Files{cluster: c, finder: finder, opt: opt, givenUp: map[volume.ID]error{}}
 }
 
 // Restore returns a result for each id. It needs memory for all of them. An error has ended the
@@ -174,7 +178,7 @@ func (r *Files) putFiles(ctx context.Context, files []*File) (changed map[*File]
 	}
 	r.opt.Progress.Start(total)
 	put := bulk.PutOptions{Overwrite: r.opt.Overwrite, DryRun: r.opt.DryRun}
-	if err := r.writer.writeAll(ctx, trials, bulk.PutOptions{Overwrite: put.Overwrite, DryRun: true}); err != nil {
+	if err := r.writeAll(ctx, trials, bulk.PutOptions{Overwrite: put.Overwrite, DryRun: true}); err != nil {
 		return nil, err
 	}
 	var chunks, heads []*write
@@ -183,13 +187,13 @@ func (r *Files) putFiles(ctx context.Context, files []*File) (changed map[*File]
 			chunks = append(chunks, &write{file: f, part: c})
 		}
 	}
-	if err := r.writer.writeAll(ctx, chunks, put); err != nil {
+	if err := r.writeAll(ctx, chunks, put); err != nil {
 		return nil, err
 	}
 	for _, f := range found(files) {
 		heads = append(heads, &write{file: f, part: f})
 	}
-	err = r.writer.writeAll(ctx, heads, put)
+	err = r.writeAll(ctx, heads, put)
 	changed = map[*File]bool{}
 	for _, w := range slices.Concat(chunks, heads) {
 		changed[w.file] = changed[w.file] || !w.unchanged

@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -31,22 +30,10 @@ type write struct {
 	err       error
 }
 
-// recordWriter writes records in rounds. A volume that fails is left out for the rest of the round,
-// so a dead host costs few timeouts.
-type recordWriter struct {
-	cluster  Cluster
-	logs     *logPool
-	progress Progress
-	givenUp  map[volume.ID]error // volumes that have used up the patience, which is not spent twice
-
-	mu      sync.Mutex
-	failing map[volume.ID]error // in this round
-}
-
 // writeAll carries out writes, in rounds, until each has ended or its volume has used up the
 // patience. It sets the Err of each file of which a write has failed. An error that it returns ends
 // the whole restore.
-func (r *recordWriter) writeAll(ctx context.Context, writes []*write, opt bulk.PutOptions) error {
+func (r *Files) writeAll(ctx context.Context, writes []*write, opt bulk.PutOptions) error {
 	pending := slices.Clone(writes)
 	for retry := new(stallWatch); len(pending) > 0; {
 		if err := r.runRound(ctx, pending, opt); err != nil {
@@ -74,7 +61,7 @@ func (r *recordWriter) writeAll(ctx context.Context, writes []*write, opt bulk.P
 
 // runRound tries each pending write once, but skips those of a volume that has failed in this
 // round.
-func (r *recordWriter) runRound(ctx context.Context, pending []*write, opt bulk.PutOptions) error {
+func (r *Files) runRound(ctx context.Context, pending []*write, opt bulk.PutOptions) error {
 	ids := map[volume.ID]bool{}
 	for _, w := range pending {
 		ids[w.part.ID.Volume] = true
@@ -103,7 +90,7 @@ func (r *recordWriter) runRound(ctx context.Context, pending []*write, opt bulk.
 	return g.Wait()
 }
 
-func (r *recordWriter) isFailing(id volume.ID) bool {
+func (r *Files) isFailing(id volume.ID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.failing[id] != nil
@@ -111,7 +98,7 @@ func (r *recordWriter) isFailing(id volume.ID) bool {
 
 // put sends one record to a node of its volume. now is the volume's present entry, or zero if it
 // has none.
-func (r *recordWriter) put(ctx context.Context, w *write, now cluster.InventoryVolume, opt bulk.PutOptions) error {
+func (r *Files) put(ctx context.Context, w *write, now cluster.InventoryVolume, opt bulk.PutOptions) error {
 	id := w.part.ID.Volume
 	if now.Entry.Volume != id {
 		return notInUse(w.part.volume)
@@ -119,9 +106,9 @@ func (r *recordWriter) put(ctx context.Context, w *write, now cluster.InventoryV
 	if len(now.Readers) == 0 {
 		return fmt.Errorf("%w: volume %d has no copy in sync that is up", volume.ErrUnavailable, id)
 	}
-	counted, err := stream(r.progress,
+	counted, err := stream(r.opt.Progress,
 		func(to io.Writer) error {
-			return r.logs.withFile(w.part.volume, w.part.ID, func(f *backup.File) error { return f.WriteRecord(to) })
+			return r.finder.logs.withFile(w.part.volume, w.part.ID, func(f *backup.File) error { return f.WriteRecord(to) })
 		},
 		func(record io.Reader) error {
 			result, err := r.cluster.Logs(now.Readers[0]).PutRecord(ctx, id, record, w.part.length, opt)
@@ -129,14 +116,14 @@ func (r *recordWriter) put(ctx context.Context, w *write, now cluster.InventoryV
 			return err
 		})
 	if err != nil {
-		r.progress.Add(-counted)
+		r.opt.Progress.Add(-counted)
 	}
 	return err
 }
 
 // noteOutcome ends a write with its result. If the failure may pass, it leaves the write pending
 // instead, and marks its volume as failing in this round.
-func (r *recordWriter) noteOutcome(w *write, err error) {
+func (r *Files) noteOutcome(w *write, err error) {
 	var source *sourceError
 	var unfit *volumeError
 	switch {
