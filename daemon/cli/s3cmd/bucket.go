@@ -28,7 +28,16 @@ func newBucketCommand() *cobra.Command {
   weedd s3 bucket list`,
 	}
 	cmd.AddCommand(
-		newBucketListCommand(),
+		listing(s3admin.BucketsPath, bucketTable, &cobra.Command{
+			Use:   "list",
+			Short: "List the buckets",
+			Long: `List all buckets, with their usage, their quotas and the keys that have a right on them.
+SIZE includes old versions, and the parts of open uploads. PUBLIC says whether the
+bucket's policy or its ACL allows something to everybody. An object may also be public by
+its own ACL.` + adminHelp,
+			Example: `  weedd s3 bucket list
+  weedd s3 bucket list --json`,
+		}),
 		changingBucket(s3admin.Add, &cobra.Command{
 			Use:   "add BUCKET",
 			Short: "Add a bucket",
@@ -56,37 +65,14 @@ object without a key, the object needs public-read.` + quotaHelp + adminHelp,
 	return cmd
 }
 
-func newBucketListCommand() *cobra.Command {
-	var o common
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the buckets",
-		Long: `List all buckets, with their usage, their quotas and the keys that have a right on them.
-SIZE includes old versions, and the parts of open uploads. PUBLIC says whether the
-bucket's policy or its ACL allows something to everybody. An object may also be public by
-its own ACL.` + adminHelp,
-		Example: `  weedd s3 bucket list
-  weedd s3 bucket list --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var list s3admin.BucketList
-			if err := o.get(cmd, s3admin.BucketsPath, &list); err != nil {
-				return err
-			}
-			return o.print(cmd, list, bucketTable(list.Buckets))
-		},
-	}
-	o.addFlags(cmd)
-	return cmd
-}
-
-func bucketTable(buckets []s3admin.Bucket) string {
-	if len(buckets) == 0 {
+func bucketTable(list s3admin.BucketList) string {
+	if len(list.Buckets) == 0 {
 		return "there are no buckets\n"
 	}
 	var b strings.Builder
 	table := command.NewTable(&b)
 	fmt.Fprintln(table, "BUCKET\tOBJECTS\tOLD VERSIONS\tMARKERS\tSIZE\tQUOTA\tVERSIONING\tOPEN UPLOADS\tPUBLIC\tACL\tOWNER\tOTHER KEYS")
-	for _, k := range buckets {
+	for _, k := range list.Buckets {
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", k.Name, k.Objects, k.OldVersions, k.DeleteMarkers, command.FormatBytes(k.Bytes),
 			describeQuota(k), describeVersioning(k), k.Uploads, describePublic(k), k.ACL, command.OrDash(k.Owner), describeRights(k.Rights))
 	}

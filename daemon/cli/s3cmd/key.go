@@ -28,7 +28,13 @@ func newKeyCommand() *cobra.Command {
   weedd s3 key list`,
 	}
 	cmd.AddCommand(
-		newKeyListCommand(),
+		listing(s3admin.KeysPath, keyTable, &cobra.Command{
+			Use:   "list",
+			Short: "List the access keys",
+			Long:  `List all access keys with their rights and their trust rules. Secrets are not shown.` + adminHelp,
+			Example: `  weedd s3 key list
+  weedd s3 key list --json`,
+		}),
 		changingKey(s3admin.Add, &cobra.Command{
 			Use:   "add NAME",
 			Short: "Add an access key",
@@ -83,38 +89,18 @@ without an owner.` + adminHelp,
 	return cmd
 }
 
-func newKeyListCommand() *cobra.Command {
-	var o common
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the access keys",
-		Long:  `List all access keys with their rights and their trust rules. Secrets are not shown.` + adminHelp,
-		Example: `  weedd s3 key list
-  weedd s3 key list --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var list s3admin.KeyList
-			if err := o.get(cmd, s3admin.KeysPath, &list); err != nil {
-				return err
-			}
-			return o.print(cmd, list, keyTable(list.Keys))
-		},
-	}
-	o.addFlags(cmd)
-	return cmd
-}
-
-func keyTable(keys []s3admin.Key) string {
-	if len(keys) == 0 {
+func keyTable(list s3admin.KeyList) string {
+	if len(list.Keys) == 0 {
 		return "there are no keys; weedd s3 key add NAME adds one\n"
 	}
 	var b strings.Builder
 	table := command.NewTable(&b)
 	fmt.Fprintln(table, "KEY\tACCESS KEY\tSTATE\tREQUESTS/S\tCREATES BUCKETS\tBUCKETS")
-	for _, k := range keys {
+	for _, k := range list.Keys {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", k.Name, k.AccessKey, describeState(k), countOrDash(int64(k.RequestLimit)), describeCreation(k), describeBuckets(k))
 	}
 	table.Flush()
-	return b.String() + trustLines(keys)
+	return b.String() + trustLines(list.Keys)
 }
 
 func describeState(k s3admin.Key) string {

@@ -71,6 +71,20 @@ func (o *common) print(cmd *cobra.Command, v any, text string) error {
 	return command.Print(cmd.OutOrStdout(), o.json, v, func() string { return text })
 }
 
+// listing gives cmd the flags and the work of printing the list at path.
+func listing[List any](path string, table func(List) string, cmd *cobra.Command) *cobra.Command {
+	var o common
+	o.addFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		var list List
+		if err := o.get(cmd, path, &list); err != nil {
+			return err
+		}
+		return o.print(cmd, list, table(list))
+	}
+	return cmd
+}
+
 // outcome says what a change has done, as in "key app was added".
 func outcome(kind, name string, action s3admin.Action, changed bool) string {
 	what := map[s3admin.Action]string{s3admin.Add: "was added", s3admin.Set: "was changed", s3admin.Remove: "was removed"}[action]
