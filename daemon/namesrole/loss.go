@@ -112,7 +112,7 @@ func (r *runner) compareTerms(ctx context.Context, group *consensus.Group) {
 // comparedWithLeader asks the leader for the terms of its log, and compares this member's log with them. It
 // reports false if that must be tried again. A leader of an older release tells no terms, which counts as done.
 func (r *runner) comparedWithLeader(ctx context.Context, group *consensus.Group) bool {
-	for _, rep := range r.peers.ask(ctx, r.catalog.Masters(), reportRequest{Terms: true}) {
+	for _, rep := range r.role.peers.ask(ctx, r.role.opts.Catalog.Masters(), reportRequest{Terms: true}) {
 		if rep.Leads && rep.Founding == r.founding.Number && (rep.Terms == nil || group.CompareTerms(rep.Terms)) {
 			return true
 		}

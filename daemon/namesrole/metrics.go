@@ -9,22 +9,22 @@ import (
 )
 
 // exporter exports the metrics of the names, and none while S3 is not in use.
-type exporter struct {
-	self  cluster.NodeID
-	view  func() *cluster.ViewS3
-	parts func() []prometheus.Collector // they change when the member is reopened
-}
+type exporter struct{ role *Role }
 
 // Describe implements prometheus.Collector. It describes nothing, because the metrics come and go.
 func (exporter) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (e exporter) Collect(out chan<- prometheus.Metric) {
-	v := e.view()
+	v, self := e.role.View(), e.role.opts.Self
 	if v == nil {
 		return
 	}
-	for _, part := range e.parts() {
+	parts := e.role.metrics.Collectors()
+	if m := e.role.member(); m != nil {
+		parts = append(parts, m.Group().Collectors()...)
+	}
+	for _, part := range parts {
 		part.Collect(out)
 	}
 	gauge := func(name, help string, value int64) {
@@ -32,12 +32,12 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge("names_served", "1 while this master finds that the names of S3 are open and have a leader.", oneIf(v.IsServed()))
 	gauge("names_waiting", "1 while S3 is wanted, and its first store has yet to be founded.", oneIf(v.Phase == cluster.NamesWaiting && len(v.Leftovers) == 0))
-	gauge("names_leading", "1 while this master leads the names.", oneIf(v.Leader == e.self))
+	gauge("names_leading", "1 while this master leads the names.", oneIf(v.Leader == self))
 	gauge("names_members", "Members that the names should have.", int64(len(v.Members)))
 	gauge("names_members_current", "Members of the names that vote and are up to date.", int64(v.CountCurrent()))
 	gauge("s3_ports", "Masters that are up and serve S3.", int64(len(v.Addresses())))
 	for _, m := range v.Members {
-		if m.ID == e.self {
+		if m.ID == self {
 			gauge("names_bytes", "Bytes that the rows of the names take on this master's disk.", m.Size)
 			gauge("names_disk_full", "1 while this master's disk is too full for more names.", oneIf(m.Full))
 			gauge("names_damaged", "1 while this master runs on names in which the scrub has found damage.", oneIf(m.Damage != ""))
@@ -47,7 +47,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 			break
 		}
 	}
-	if c := v.Contents; c != nil && v.Leader == e.self {
+	if c := v.Contents; c != nil && v.Leader == self {
 		gauge("names_time_ahead_seconds", "Seconds by which the store's time is ahead of the masters' time.", c.AheadSeconds)
 		gauge("s3_buckets", "Buckets.", c.Buckets)
 		gauge("s3_objects", "Objects in all buckets.", c.Objects)
@@ -77,14 +77,4 @@ func oneIf(is bool) int64 {
 }
 
 // Collectors returns the metrics of the names.
-func (r *Role) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{exporter{self: r.opts.Self, view: r.View, parts: func() []prometheus.Collector {
-		parts := r.metrics.Collectors()
-		if run := r.runner.Load(); run != nil {
-			if m := run.member.Load(); m != nil {
-				parts = append(parts, m.Group().Collectors()...)
-			}
-		}
-		return parts
-	}}}
-}
+func (r *Role) Collectors() []prometheus.Collector { return []prometheus.Collector{exporter{r}} }

@@ -2,7 +2,6 @@ package namesrole
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -12,45 +11,35 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// How long a monitor pauses while the names are whole, and while they are not. It also asks at once
+// How long the monitor pauses while the names are whole, and while they are not. It also asks at once
 // when gossip changes.
 const (
 	wholeInterval    = 2 * time.Second
 	troubledInterval = 500 * time.Millisecond
 )
 
-// monitor keeps a recent state of the names, so that no view, page or scrape waits for a master.
-type monitor struct {
-	state     func(context.Context) (_ cluster.NamesState, needsOperator bool)
-	isOff     func() bool
-	gossip    Gossip
-	catalog   Catalog
-	obstacles *obstacles
-
-	latest atomic.Pointer[cluster.ViewS3] // nil before the first state
-}
-
-// run keeps m.latest up to date by asking the masters, more often while the names are not whole, until ctx
-// ends. It also notes what they wait for as the present obstacle. It has no timer while S3 is not in use.
-func (m *monitor) run(ctx context.Context) {
+// monitor keeps a recent state of the names in r.latest, so that no view, page or scrape waits for a master. It asks the
+// masters until ctx ends, more often while the names are not whole. It also notes what they wait for as the present
+// obstacle. It has no timer while S3 is not in use.
+func (r *Role) monitor(ctx context.Context) {
 	for servedAt := time.Now(); ctx.Err() == nil; {
-		_, moved := m.gossip.Watch()
-		_, decided := m.catalog.Catalog()
-		if m.isOff() {
-			m.latest.Store(nil)
-			m.obstacles.note("", false)
+		_, moved := r.opts.Gossip.Watch()
+		_, decided := r.opts.Catalog.Catalog()
+		if r.isOff() {
+			r.latest.Store(nil)
+			r.obstacles.note("", false)
 			await(ctx, noLimit, moved, decided)
 			servedAt = time.Now()
 			continue
 		}
-		state, needsOperator := m.state(ctx)
-		m.obstacles.note(state.WaitsFor, needsOperator)
+		state, needsOperator := r.state(ctx)
+		r.obstacles.note(state.WaitsFor, needsOperator)
 		v := &cluster.ViewS3{NamesState: state}
-		if last := m.latest.Load(); v.IsServed() || last != nil && last.Phase != v.Phase {
+		if last := r.latest.Load(); v.IsServed() || last != nil && last.Phase != v.Phase {
 			servedAt = time.Now() // each phase gets its own time
 		}
 		v.UnservedSeconds = int64(time.Since(servedAt) / time.Second)
-		m.latest.Store(v)
+		r.latest.Store(v)
 		if v.IsWhole() && !v.IsUnchecked() {
 			await(ctx, pace.UntilTick(wholeInterval), moved, nil)
 		} else {
@@ -59,20 +48,17 @@ func (m *monitor) run(ctx context.Context) {
 	}
 }
 
-// view returns nil while S3 is not in use. The caller must not change the result.
-func (m *monitor) view() *cluster.ViewS3 {
-	if m.isOff() {
+// View returns the state of S3 as it was a few seconds ago at most; nil while S3 is not in use. It
+// never waits (rule N11). The caller must not change the result.
+func (r *Role) View() *cluster.ViewS3 {
+	if r.isOff() {
 		return nil
 	}
-	if v := m.latest.Load(); v != nil && v.Phase != cluster.NamesOff {
+	if v := r.latest.Load(); v != nil && v.Phase != cluster.NamesOff {
 		return v
 	}
 	return &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesUnknown, WaitsFor: "the masters have not been asked yet"}}
 }
-
-// View returns the state of S3 as it was a few seconds ago at most; nil while S3 is not in use. It
-// never waits (rule N11). The caller must not change the result.
-func (r *Role) View() *cluster.ViewS3 { return r.monitor.view() }
 
 // readContents sums up what the store holds, from the leader's rows. It returns nil if they cannot be
 // read; that failure also stops the member.

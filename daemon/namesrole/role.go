@@ -98,15 +98,16 @@ type Role struct {
 	dirs     dirs
 	peers    *peers
 	founder  *founder
-	monitor  *monitor
+	losses   lossReporter
 	scrubber *scrubber
 	metrics  *namegroup.Metrics
 	calls    *namegroup.PeerClient
 	client   *namegroup.Client
 
-	hold      atomic.Int64           // limits.hold
-	caughtUp  atomic.Bool            // the catalog here has been current since the start
-	runner    atomic.Pointer[runner] // nil while no founding runs here
+	hold      atomic.Int64                   // limits.hold
+	caughtUp  atomic.Bool                    // the catalog here has been current since the start
+	runner    atomic.Pointer[runner]         // nil while no founding runs here
+	latest    atomic.Pointer[cluster.ViewS3] // what monitor has found; nil before the first state
 	obstacles obstacles
 	changed   cluster.Signal // the runner has opened or closed its member
 }
@@ -116,8 +117,8 @@ func New(o Options) *Role {
 	r := &Role{opts: o, dirs: dirsOf(o.Config), peers: &peers{o.Conns, o.Catalog}, metrics: namegroup.NewMetrics(), calls: namegroup.NewPeerClient(o.Conns)}
 	r.scrubber = &scrubber{self: o.Self, period: o.Config.Volume.Scrub, view: r.View, log: o.Log}
 	r.founder = &founder{self: o.Self, catalog: o.Catalog, gossip: o.Gossip, peers: r.peers, log: o.Log, patience: foundingPatience}
-	r.monitor = &monitor{state: r.state, obstacles: &r.obstacles, isOff: r.isOff, gossip: o.Gossip, catalog: o.Catalog}
 	r.client = namegroup.NewClient(namegroup.ClientOptions{Self: o.Self, Peers: r.calls, Masters: o.Catalog.Masters, Metrics: r.metrics, Hold: r.holdLimit})
+	r.losses = lossReporter{dirs: r.dirs, store: r.gated(r.client), catalog: o.Catalog, log: o.Log}
 	r.Reload(o.Config)
 	if o.Config.HasS3() {
 		r.client.Use(namegroup.State{NotOpen: errStarting})
@@ -182,7 +183,7 @@ func (r *Role) StoreID() string {
 func (r *Role) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { r.monitor.run(ctx) })
+	wg.Go(func() { r.monitor(ctx) })
 	if !r.awaitUse(ctx) || !r.catchUp(ctx) {
 		return
 	}
@@ -297,12 +298,7 @@ func (r *Role) switchTo(ctx context.Context, f namegroup.Founding) {
 	if f == (namegroup.Founding{}) {
 		return
 	}
-	buckets := new(surveyor)
-	next := &runner{founding: f, dirs: r.dirs, gossip: r.opts.Gossip, catalog: r.opts.Catalog, peers: r.peers, changed: &r.changed, scrubber: r.scrubber, log: r.opts.Log,
-		losses:   lossReporter{dirs: r.dirs, store: r.gated(r.client), catalog: r.opts.Catalog, log: r.opts.Log},
-		contents: func(m *namegroup.Member) *cluster.S3Contents { return readContents(m.DB(), buckets, r.opts) },
-		open:     func(onDamage func()) (*namegroup.Member, error) { return r.openMember(f, onDamage) }, mayBootstrap: r.founder.mayBootstrap,
-		lead: func(ctx context.Context, m *namegroup.Member) { m.Lead(ctx, r.termOf(f, m)) }, addr: r.opts.Port.Addr().String()}
+	next := &runner{role: r, founding: f}
 	r.runner.Store(next)
 	next.start(ctx)
 }
@@ -363,10 +359,16 @@ func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 
 // HandOver transfers the leadership of the names.
 func (r *Role) HandOver(ctx context.Context) error {
+	if m := r.member(); m != nil {
+		return m.HandOver(ctx)
+	}
+	return nil
+}
+
+// member returns this master's member; nil while none is open.
+func (r *Role) member() *namegroup.Member {
 	if run := r.runner.Load(); run != nil {
-		if m := run.member.Load(); m != nil {
-			return m.HandOver(ctx)
-		}
+		return run.member.Load()
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package namesrole
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,20 +23,9 @@ const (
 
 // runner keeps this master's member of one founding open.
 type runner struct {
-	founding     namegroup.Founding
-	addr         string // internal
-	dirs         dirs
-	gossip       Gossip
-	catalog      Catalog
-	peers        *peers
-	losses       lossReporter
-	open         func(onDamage func()) (*namegroup.Member, error)
-	lead         func(context.Context, *namegroup.Member)
-	contents     func(*namegroup.Member) *cluster.S3Contents
-	mayBootstrap func(store string) bool
-	changed      *cluster.Signal // raised when member changes
-	scrubber     *scrubber
-	log          *slog.Logger
+	role     *Role
+	founding namegroup.Founding
+	buckets  surveyor
 
 	member      atomic.Pointer[namegroup.Member]  // nil while it is closed
 	failure     atomic.Pointer[string]            // why it is closed
@@ -65,7 +53,7 @@ func (r *runner) run(ctx context.Context) {
 			pause = minReopenPause
 		}
 		if last := r.failure.Swap(new(err.Error())); last == nil || *last != err.Error() {
-			r.log.Error("this master's names of S3 have stopped, and will be reopened", "err", err, "in", pause)
+			r.role.opts.Log.Error("this master's names of S3 have stopped, and will be reopened", "err", err, "in", pause)
 		}
 		await(ctx, pause, nil, nil)
 	}
@@ -74,38 +62,38 @@ func (r *runner) run(ctx context.Context) {
 // runMember opens the member, bootstraps it if this process has founded the store, and announces it by
 // gossip. It then runs the member's background work, until the member fails or ctx ends, and closes it.
 func (r *runner) runMember(ctx context.Context) error {
-	if err := r.dirs.create(dirOf(r.founding)); err != nil {
+	if err := r.role.dirs.create(dirOf(r.founding)); err != nil {
 		return err
 	}
-	if err := r.dirs.noteFork(dirOf(r.founding)); err != nil {
+	if err := r.role.dirs.noteFork(dirOf(r.founding)); err != nil {
 		return err
 	}
 	r.lossPending.Store(true)
-	m, err := r.open(r.findRemains)
+	m, err := r.role.openMember(r.founding, r.findRemains)
 	if err != nil {
 		return err
 	}
 	defer r.close(m)
 	group := m.Group()
-	if r.mayBootstrap(r.founding.Store) {
-		if err := group.Bootstrap([]consensus.Member{{RaftID: group.RaftID(), Addr: r.addr, Voter: true}}); err != nil {
+	if r.role.founder.mayBootstrap(r.founding.Store) {
+		if err := group.Bootstrap([]consensus.Member{{RaftID: group.RaftID(), Addr: r.role.opts.Port.Addr().String(), Voter: true}}); err != nil {
 			return err
 		}
 	}
-	r.gossip.SetSelf(func(n *cluster.Node) { n.NamesID, n.Founding = group.RaftID(), r.founding.Number })
+	r.role.opts.Gossip.SetSelf(func(n *cluster.Node) { n.NamesID, n.Founding = group.RaftID(), r.founding.Number })
 	r.failure.Store(nil)
 	r.member.Store(m)
-	r.changed.Raise()
+	r.role.changed.Raise()
 
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	wg.Go(func() { r.lead(ctx, m) })
-	wg.Go(func() { r.scrubber.run(ctx, m.DB()) })
+	wg.Go(func() { m.Lead(ctx, r.role.termOf(r.founding, m)) })
+	wg.Go(func() { r.role.scrubber.run(ctx, m.DB()) })
 	wg.Go(func() { r.compareTerms(ctx, group) })
 	wg.Go(func() {
-		r.losses.run(ctx, r.founding.Store)
+		r.role.losses.run(ctx, r.founding.Store)
 		if ctx.Err() == nil {
 			r.lossPending.Store(false)
 			r.setOthersAside(ctx, group)
@@ -118,7 +106,7 @@ func (r *runner) runMember(ctx context.Context) error {
 // findRemains is called when the member's files are damaged. It notes how much weedd recover could
 // keep of them, so that the status can advise where to run that.
 func (r *runner) findRemains() {
-	remains, err := namedb.FindRemains(r.dirs.memberDir(dirOf(r.founding)))
+	remains, err := namedb.FindRemains(r.role.dirs.memberDir(dirOf(r.founding)))
 	if err == nil {
 		r.remains.Store(&remains.Remains)
 	}
@@ -126,16 +114,16 @@ func (r *runner) findRemains() {
 
 func (r *runner) close(m *namegroup.Member) {
 	r.member.Store(nil)
-	r.changed.Raise()
+	r.role.changed.Raise()
 	if err := m.Close(); err != nil {
-		r.log.Warn("this master's names of S3 were not closed in order", "err", err)
+		r.role.opts.Log.Warn("this master's names of S3 were not closed in order", "err", err)
 	}
 }
 
 // setOthersAside sets the directories of other foundings aside, once this member votes in an open
 // store. Until then weedd recover may need them.
 func (r *runner) setOthersAside(ctx context.Context, group *consensus.Group) {
-	found, err := r.dirs.list()
+	found, err := r.role.dirs.list()
 	others := slices.DeleteFunc(found, func(d dir) bool { return d == dirOf(r.founding) })
 	if err != nil || len(others) == 0 {
 		return
@@ -147,19 +135,19 @@ func (r *runner) setOthersAside(ctx context.Context, group *consensus.Group) {
 		}
 	}
 	for _, d := range others {
-		switch aside, err := r.dirs.setAside(d); {
+		switch aside, err := r.role.dirs.setAside(d); {
 		case err != nil:
-			r.log.Warn("names of S3 that are no longer in use could not be set aside", "err", err)
+			r.role.opts.Log.Warn("names of S3 that are no longer in use could not be set aside", "err", err)
 		case d.founding > r.founding.Number && d.suffix == "":
-			r.log.Warn("names of S3 that the masters do not know were set aside; they may be newer than those in use", "aside", aside)
+			r.role.opts.Log.Warn("names of S3 that the masters do not know were set aside; they may be newer than those in use", "aside", aside)
 		default:
-			r.log.Info("names of S3 that are no longer in use were set aside, and may be deleted", "aside", aside)
+			r.role.opts.Log.Info("names of S3 that are no longer in use were set aside, and may be deleted", "aside", aside)
 		}
 	}
 }
 
 func (r *runner) votesInOpenStore(group *consensus.Group) bool {
-	cat, _ := r.catalog.Catalog()
+	cat, _ := r.role.opts.Catalog.Catalog()
 	return cat.Names().IsOpen() && isVoter(group)
 }
 
@@ -184,9 +172,9 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 		_ = group.AwaitApplied(ctx, req.Await) // the report's Applied shows whether it has
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
-		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.NearlyFull(), Damage: r.scrubber.found()}
+		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.NearlyFull(), Damage: r.role.scrubber.found()}
 	if rep.Leads {
-		rep.Contents = r.contents(m)
+		rep.Contents = readContents(m.DB(), &r.buckets, r.role.opts)
 	}
 	if rep.Leads && req.Terms {
 		rep.Terms = group.Terms()
