@@ -42,7 +42,7 @@ func TestTheLockRefusesOthersAndEndsWithItsProcess(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	fs.SetSize(1 << 30) // so the mount has a name
-	_, err := create(t, fs).BeginRun()
+	_, err := create(t, fs).BeginRun(nil)
 	must(t, err)
 	_, err = Create(fs, dirPath)
 	wantError(t, err, errLocked)
@@ -61,7 +61,7 @@ func TestFilesArePrivateAndHavePlainNames(t *testing.T) {
 	s, err := Create(vfs.OS{}, path)
 	must(t, err)
 	must(t, saveLog(s, newTestLog(7, 0).put(1, "a")))
-	w, err := s.BeginRun()
+	w, err := s.BeginRun(nil)
 	must(t, err)
 	_, err = w.Commit(Run{Began: epoch})
 	must(t, errors.Join(err, s.Close()))
@@ -150,7 +150,7 @@ func TestRunsAreOrderedByNumberAndMayBeLong(t *testing.T) {
 	s := create(t, faultfs.New(1))
 	var want []Run
 	for i := range 3 {
-		w, err := s.BeginRun()
+		w, err := s.BeginRun(nil)
 		must(t, err)
 		r, err := w.Commit(Run{Began: epoch.AddDate(-i, 0, 0), Missing: []string{strings.Repeat("a\n", 20000*i)}})
 		must(t, err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
@@ -26,7 +27,7 @@ func golden() (logs []testLog, r Run, other Volume) {
 	second := first.put(10, "again").with(needle.Needle{Key: 5, Data: []byte("{}"), Flags: needle.FlagManifest}).with(lost).delete(11)
 	r = Run{
 		Cluster: "c2", Began: epoch.AddDate(0, 0, 2), Ended: epoch.AddDate(0, 0, 2).Add(time.Minute), Ceiling: 1 << 60, MaxVolume: 9,
-		Replications: []Replication{{"photos", 10}}, Missing: []string{"a node has not reported"},
+		Replications: []cluster.CollectionReplication{{Collection: "photos", Placement: 10}}, Missing: []string{"a node has not reported"},
 	}
 	other = Volume{
 		ID: 9, Origin: "c1", Spec: volume.Spec{Collection: "photos", Placement: 10, TTL: volume.TTL{Count: 3, Unit: 3}, Disk: "ssd"},
@@ -43,7 +44,7 @@ func writeGolden(t *testing.T) (*faultfs.FS, Run) {
 	mustBackUp(t, fs, maxRows, logs[0])
 	s := create(t, fs)
 	must(t, saveLog(s, logs[1]))
-	w, err := s.BeginRun()
+	w, err := s.BeginRun(nil)
 	must(t, err)
 	must(t, w.Add(logs[1].volume()))
 	must(t, w.Add(other))

@@ -141,7 +141,7 @@ func backUp(fs vfs.FS, rows int, logs ...testLog) (r Run, err error) {
 	}
 	defer func() { err = cmp.Or(err, s.Close()) }()
 	s.limits.rows = rows
-	w, err := s.BeginRun()
+	w, err := s.BeginRun(nil)
 	if err != nil {
 		return r, err
 	}

@@ -47,7 +47,7 @@ func withEachMount(t *testing.T, test func(t *testing.T, disk *faultfs.FS, first
 func TestSessionsExcludeEachOtherWithoutFlock(t *testing.T) {
 	withEachMount(t, func(t *testing.T, disk *faultfs.FS, first, second vfs.FS) {
 		s := create(t, first)
-		w, err := s.BeginRun()
+		w, err := s.BeginRun(nil)
 		must(t, err)
 		time.Sleep(time.Hour + time.Millisecond)
 		began := time.Now()
@@ -91,7 +91,7 @@ func TestASessionThatStoodStillHarmsNoLaterOne(t *testing.T) {
 		stopped := create(t, first)
 		stopped.lease.renewal.Stop()
 		later := create(t, second)
-		w, err := stopped.BeginRun()
+		w, err := stopped.BeginRun(nil)
 		must(t, err)
 		_, err = w.Commit(Run{Began: epoch})
 		wantError(t, err, errLeaseLost)
@@ -115,7 +115,7 @@ func TestARunIsNotCommittedAfterASessionThatKnowsNoLeases(t *testing.T) {
 			must(t, disk.Remove(path))
 		}
 	}
-	w, err := s.BeginRun()
+	w, err := s.BeginRun(nil)
 	must(t, err)
 	_, err = w.Commit(Run{Began: epoch})
 	wantError(t, err, errLeaseLost)

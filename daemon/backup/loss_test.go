@@ -45,7 +45,7 @@ func TestNoPolicyPushesOutTheLastRunBeforeAnOpenLoss(t *testing.T) {
 					must(t, err)
 					r.Names = &names
 				}
-				w, err := s.BeginRunWith(r.Names)
+				w, err := s.BeginRun(r.Names)
 				must(t, err)
 				r.Began = epoch.AddDate(0, 0, i+1)
 				_, err = w.Commit(r)

@@ -34,7 +34,7 @@ func backUpStore(t *testing.T, fs vfs.FS, names Names, lines string) Run {
 	})
 	must(t, err)
 	names.Sum = sum
-	w, err := s.BeginRunWith(&names)
+	w, err := s.BeginRun(&names)
 	must(t, err)
 	r, err := w.Commit(Run{Began: epoch})
 	must(t, errors.Join(err, s.Close()))

@@ -67,5 +67,5 @@ func findLost(ctx context.Context, dir *Dir, run Run, damage []Damage) (bulk.Mis
 			}
 		}
 	}
-	return FindMissing(ctx, dir, run.Names, volumes, lost)
+	return FindMissing(ctx, dir, run.Names, volumes, lost, nil)
 }

@@ -15,15 +15,9 @@ import (
 const batchBlobs = 2 << 20
 
 // FindMissing returns the objects that lack a blob in volumes, or that have a blob among lost. It
-// reads only indexes.
-func FindMissing(ctx context.Context, dir *Dir, n *Names, volumes map[volume.ID]Volume, lost map[volume.FileID]bool) (bulk.Missing, error) {
-	return findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, lost: lost}, batchBlobs)
-}
-
-// EachMissingBlob calls each for the blobs for which FindMissing returns an object, volume by volume.
-func EachMissingBlob(ctx context.Context, dir *Dir, n *Names, volumes map[volume.ID]Volume, lost map[volume.FileID]bool, each func(volume.FileID)) error {
-	_, err := findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, lost: lost, each: each}, batchBlobs)
-	return err
+// reads only indexes. each, if not nil, is called for those blobs, volume by volume.
+func FindMissing(ctx context.Context, dir *Dir, n *Names, volumes map[volume.ID]Volume, lost map[volume.FileID]bool, each func(volume.FileID)) (bulk.Missing, error) {
+	return findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, lost: lost, each: each}, batchBlobs)
 }
 
 // blobCheck looks up the blobs of objects, which it knows by their places in the names.

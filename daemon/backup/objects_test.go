@@ -99,7 +99,7 @@ func BenchmarkNames(b *testing.B) {
 	for b.Loop() {
 		fs := faultfs.New(1)
 		dir, n := store(b, fs, "/b", objects)
-		if _, err := FindMissing(b.Context(), dir, n, nil, nil); err != nil {
+		if _, err := FindMissing(b.Context(), dir, n, nil, nil, nil); err != nil {
 			b.Fatal(err)
 		}
 		size := 0

@@ -85,7 +85,7 @@ func TestPruneKeepsTheLastGoodRun(t *testing.T) {
 		fs, runs := history(t)
 		spoil(fs, filesIn(fs, volumesFolder)[2])
 		s := create(t, fs)
-		w, err := s.BeginRun()
+		w, err := s.BeginRun(nil)
 		must(t, err)
 		must(t, w.Add(Volume{ID: 9, Missing: bulk.Missing{Why: "its host is down"}}))
 		_, err = w.Commit(Run{Began: epoch})

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/cluster"
 	"weedd/volume"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/vfs"
@@ -23,12 +24,12 @@ import (
 
 // Run is one backup, without its volumes. Its JSON is part of the format.
 type Run struct {
-	Cluster      string        `json:"cluster"`
-	Began        time.Time     `json:"began"` // by the masters' clock
-	Ended        time.Time     `json:"ended"`
-	Ceiling      volume.Key    `json:"ceiling"` // keys below it may have been given out
-	MaxVolume    volume.ID     `json:"max_volume"`
-	Replications []Replication `json:"replications,omitempty"`
+	Cluster      string                          `json:"cluster"`
+	Began        time.Time                       `json:"began"` // by the masters' clock
+	Ended        time.Time                       `json:"ended"`
+	Ceiling      volume.Key                      `json:"ceiling"` // keys below it may have been given out
+	MaxVolume    volume.ID                       `json:"max_volume"`
+	Replications []cluster.CollectionReplication `json:"replications,omitempty"`
 	// Missing says in sentences what the run lacks, apart from what its volumes say.
 	Missing []string `json:"missing,omitempty"`
 	// NamesUnread says that the cluster had S3, but that its names could not be read. Missing says why.
@@ -66,12 +67,6 @@ func (t *Totals) add(v Volume) {
 	if !v.Complete() {
 		t.IncompleteVolumes++
 	}
-}
-
-// Replication is the placement that new volumes of a collection get.
-type Replication struct {
-	Collection string           `json:"collection"`
-	Placement  volume.Placement `json:"placement"`
 }
 
 // Volume is one volume of a run. Its JSON is part of the format.
@@ -302,12 +297,9 @@ type RunWriter struct {
 	err    error // the first one; it ends the run
 }
 
-// BeginRun starts a run file. The caller must call Commit or Abort.
-func (s *Session) BeginRun() (*RunWriter, error) { return s.BeginRunWith(nil) }
-
-// BeginRunWith starts the file of a run that has the names of S3, whose Sum is from AddNames. names
-// may be nil. The caller must call Commit or Abort.
-func (s *Session) BeginRunWith(names *Names) (*RunWriter, error) {
+// BeginRun starts a run file. names is nil for a run without S3; otherwise its Sum is from
+// AddNames. The caller must call Commit or Abort.
+func (s *Session) BeginRun(names *Names) (*RunWriter, error) {
 	t, err := s.newTemp()
 	if err != nil {
 		return nil, err

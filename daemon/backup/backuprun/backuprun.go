@@ -245,7 +245,7 @@ func (r *run) refresh(ctx context.Context, apply func(cluster.Inventory) error) 
 
 // commit writes the run file.
 func (r *run) commit(ctx context.Context, dir *backup.Session, saved pass) (result Result, err error) {
-	w, err := dir.BeginRunWith(r.s3.names)
+	w, err := dir.BeginRun(r.s3.names)
 	if err != nil {
 		return result, err
 	}
@@ -303,10 +303,7 @@ func (r *run) summary(ctx context.Context) backup.Run {
 	summary := backup.Run{
 		Cluster: first.Cluster, Began: first.Now, Ended: first.Now.Add(time.Since(r.began)),
 		Ceiling: max(first.Ceiling, latest.Ceiling), MaxVolume: max(first.MaxVolume, latest.MaxVolume),
-		Losses: r.s3.losses, Accepted: r.s3.accepted,
-	}
-	for _, c := range first.Replications {
-		summary.Replications = append(summary.Replications, backup.Replication(c))
+		Replications: first.Replications, Losses: r.s3.losses, Accepted: r.s3.accepted,
 	}
 	if unheard := r.plan.unheard; len(unheard) > 0 {
 		summary.Missing = []string{"any volumes that the masters do not know: " + strings.Join(unheard, ", ")}

@@ -25,7 +25,7 @@ func (s *savedNames) judgeGaps(ctx context.Context, store s3backup.Client, dir *
 		return nil
 	}
 	rows, anyNamed, allAccepted := &acceptedBlobs{store: store}, false, true
-	err := backup.EachMissingBlob(ctx, dir, s.names, saved, lost, func(id volume.FileID) {
+	_, err := backup.FindMissing(ctx, dir, s.names, saved, lost, func(id volume.FileID) {
 		anyNamed = true
 		allAccepted = allAccepted && rows.has(ctx, id)
 	})

@@ -160,7 +160,7 @@ func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, ear
 	if all := s.names.Objects + s.names.Versions; all >= manyObjects {
 		progress.Notice("looking up the blobs of " + volume.Count(all, "object"))
 	}
-	if s.names.Missing, err = backup.FindMissing(ctx, dir, s.names, saved, nil); err != nil {
+	if s.names.Missing, err = backup.FindMissing(ctx, dir, s.names, saved, nil, nil); err != nil {
 		return directoryError(err)
 	}
 	return nil

@@ -171,7 +171,7 @@ func (h *host) backUp(logs ...testLog) error {
 		if err != nil {
 			return err
 		}
-		w, err := s.BeginRunWith(&backup.Names{Sum: sum})
+		w, err := s.BeginRun(&backup.Names{Sum: sum})
 		if err != nil {
 			return err
 		}

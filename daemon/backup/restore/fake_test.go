@@ -84,7 +84,7 @@ func (a *archive) put(id volume.ID, key volume.Key, data string, flags needle.Fl
 
 // commit writes a run, with a segment for each volume that has grown, and lets an hour pass.
 func (a *archive) commit() {
-	run, err := a.session.BeginRun()
+	run, err := a.session.BeginRun(nil)
 	a.must(err)
 	for id, v := range a.volumes {
 		w, err := a.session.NewWriter(id, v.Log)

@@ -185,7 +185,7 @@ func (s *Selection) add(run backup.Run, names []string, volumes []backup.Volume,
 	to.MaxVolume = max(to.MaxVolume, run.MaxVolume)
 	for _, r := range run.Replications {
 		if !volume.IsReserved(r.Collection) && (len(names) == 0 || slices.Contains(names, r.Collection)) {
-			to.Replications = append(to.Replications, cluster.CollectionReplication(r))
+			to.Replications = append(to.Replications, r)
 		}
 	}
 }

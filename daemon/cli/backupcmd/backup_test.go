@@ -72,7 +72,7 @@ func TestTheAdviceForADamagedRunFileWorks(t *testing.T) {
 	run(1, "backup check /it's", "no backup yet")
 	var last backup.Run
 	for range 2 {
-		w, err := session.BeginRun()
+		w, err := session.BeginRun(nil)
 		if err == nil {
 			last, err = w.Commit(backup.Run{Cluster: "c", Began: time.Now()})
 		}

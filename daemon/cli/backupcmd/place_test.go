@@ -115,7 +115,7 @@ func TestCommandsOnAnEncryptedBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := session.BeginRun()
+	w, err := session.BeginRun(nil)
 	if err == nil {
 		_, err = w.Commit(backup.Run{Cluster: "c", Began: time.Now()})
 	}
