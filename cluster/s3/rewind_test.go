@@ -283,7 +283,7 @@ func TestAnObjectInPartsComesBackWithItsETagAndChecksum(t *testing.T) {
 		completion := "<CompleteMultipartUpload>"
 		for i, text := range []string{strings.Repeat("a", names.MinPartSize+1), "tail"} {
 			header := l.ann.send(fmt.Sprintf("PUT /bucket/k?partNumber=%d&uploadId=%s", 3+4*i, upload.UploadId), text).is(200).Header()
-			completion += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><ChecksumCRC32>%s</ChecksumCRC32></Part>", 3+4*i, header["ETag"][0], header.Get("X-Amz-Checksum-Crc32"))
+			completion += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><ChecksumCRC32>%s</ChecksumCRC32></Part>", 3+4*i, etagIn(header), header.Get("X-Amz-Checksum-Crc32"))
 		}
 		l.ann.send("POST /bucket/k?uploadId="+upload.UploadId, completion+"</CompleteMultipartUpload>").is(200, "-2")
 		want, at := l.describe("k"), mark()

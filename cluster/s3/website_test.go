@@ -81,7 +81,7 @@ func TestASiteServesItsPagesWithoutASandbox(t *testing.T) {
 	if l.anonymous.send("GET /bucket/index.html", "").is(200).Header().Get("Content-Security-Policy") == "" {
 		t.Error("the port of S3 has lost its sandbox")
 	}
-	etag := l.anonymous.browse("HEAD /").is(200).has("Content-Length: 12").Header()["ETag"][0]
+	etag := etagIn(l.anonymous.browse("HEAD /").is(200).has("Content-Length: 12").Header())
 	l.anonymous.browse("GET /", "If-None-Match: "+etag).is(304)
 	l.anonymous.browse("GET /", "Range: bytes=1-5").is(206, "index").has("Content-Range: bytes 1-5/12")
 	l.anonymous.browse("GET /", "Range: bytes=99-").is(416).lacks("[404.html]")
@@ -161,3 +161,6 @@ func TestAFaultOfTheClusterIsNoMissingPage(t *testing.T) {
 		l.anonymous.browse("GET /missing").is(http.StatusServiceUnavailable).lacks("[404.html]")
 	}
 }
+
+// etagIn returns the ETag of a recorded response. Its name is spelled as at Amazon, so Header.Get does not find it.
+func etagIn(header map[string][]string) string { return header["ETag"][0] }
