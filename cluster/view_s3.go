@@ -195,18 +195,31 @@ type NamesMember struct {
 	Damage string `json:"damage,omitempty"`
 	// AuditTrouble says why its master's audit log drops lines, or has lately.
 	AuditTrouble string `json:"audit_trouble,omitempty"`
-	// EncryptionKeys are the ids of the keys that its master has.
-	EncryptionKeys []string `json:"encryption_keys,omitempty"`
-	// UnsavedKeys are those of them that have vanished from its file. It loses them when it stops.
-	UnsavedKeys []string `json:"unsaved_keys,omitempty"`
-	// KeyFileTrouble says why that file cannot be read.
+	// KeyFileTrouble says why its master cannot read the file of its encryption keys.
 	KeyFileTrouble string `json:"key_file_trouble,omitempty"`
+	// Keys is nil if its master has none. The pointer keeps a NamesMember comparable, as it was released.
+	Keys *EncryptionKeys `json:"encryption_keys,omitempty"`
+}
+
+// EncryptionKeys are the ids of the keys that a master has. nil has none.
+type EncryptionKeys struct {
+	IDs []string `json:"ids"`
+	// Unsaved are those of them that have vanished from its file. It loses them when it stops.
+	Unsaved []string `json:"unsaved,omitempty"`
+}
+
+// Has reports whether the master has the key with this id.
+func (k *EncryptionKeys) Has(id string) bool { return k != nil && slices.Contains(k.IDs, id) }
+
+// HasSaved reports whether it would also have it after a restart.
+func (k *EncryptionKeys) HasSaved(id string) bool {
+	return k.Has(id) && !slices.Contains(k.Unsaved, id)
 }
 
 // SplitByKey returns the members that have answered: those with an encryption key, and those without.
 func (s NamesState) SplitByKey(id string) (with, without []NamesMember) {
 	for _, m := range s.Members {
-		if m.Alive && slices.Contains(m.EncryptionKeys, id) {
+		if m.Alive && m.Keys.Has(id) {
 			with = append(with, m)
 		} else if m.Alive {
 			without = append(without, m)
@@ -217,10 +230,10 @@ func (s NamesState) SplitByKey(id string) (with, without []NamesMember) {
 
 // DescribeKeys says which encryption keys the master has, as in "10.0.0.1:9333 has no key".
 func (m NamesMember) DescribeKeys() string {
-	if len(m.EncryptionKeys) == 0 {
+	if m.Keys == nil {
 		return m.Address + " has no key"
 	}
-	return m.Address + " has " + strings.Join(m.EncryptionKeys, " and ")
+	return m.Address + " has " + strings.Join(m.Keys.IDs, " and ")
 }
 
 // CanDoWithout reports whether the names keep a majority without the member id. Only voters that are current

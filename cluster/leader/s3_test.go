@@ -53,7 +53,7 @@ var s3Cases = []problemCase{
 	{is: "audit-log-drops", says: "m2:9333: the audit log of S3 is incomplete: no space", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].AuditTrouble = "no space" })},
 	{is: "encryption-key-missing", says: "lack the active encryption key k2: m2:9333 has k1 and k9; copy its line from the key file of m1:9333", cause: withS3(func(s *cluster.ViewS3) {
 		sealWith(s, "k2", "k1", "k2")
-		s.Members[1].EncryptionKeys = []string{"k1", "k9"}
+		s.Members[1].Keys.IDs = []string{"k1", "k9"}
 	})},
 	{is: "encryption-key-missing", when: "everywhere", says: "no master that is up has the encryption key k1", cause: withS3(func(s *cluster.ViewS3) {
 		sealWith(s, "k2", "k2")
@@ -61,8 +61,8 @@ var s3Cases = []problemCase{
 	})},
 	{is: "encryption-key-unsaved", says: "k1 has vanished from the key file of m2:9333, and is lost", cause: withS3(func(s *cluster.ViewS3) {
 		sealWith(s, "k1", "k1")
-		s.Members[1].UnsavedKeys = []string{"k1"}
-		s.Members[2].EncryptionKeys, s.Members[2].UnsavedKeys = []string{"k1", "k0"}, []string{"k0"} // which nothing needs
+		s.Members[1].Keys.Unsaved = []string{"k1"}
+		s.Members[2].Keys.IDs, s.Members[2].Keys.Unsaved = []string{"k1", "k0"}, []string{"k0"} // which nothing needs
 	})},
 	{is: "encryption-key-file", says: "m2:9333 cannot read its encryption keys: no such file", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].KeyFileTrouble = "no such file" })},
 	{is: "encryption-off", command: "weedd s3 encryption use", cause: endedByCommand(func(s *cluster.ViewS3) {
@@ -78,7 +78,7 @@ var s3Cases = []problemCase{
 func sealWith(s *cluster.ViewS3, active string, keys ...string) {
 	s.Contents.ActiveKey, s.Contents.NeededKeys = active, keys
 	for i := range s.Members {
-		s.Members[i].EncryptionKeys = keys
+		s.Members[i].Keys = &cluster.EncryptionKeys{IDs: keys}
 	}
 }
 

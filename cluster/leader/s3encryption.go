@@ -34,7 +34,7 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 		}
 	}
 	// Whoever has given every master a key believes that objects are sealed, above all after a loss of all masters.
-	hasNoKey := func(m cluster.NamesMember) bool { return len(m.EncryptionKeys) == 0 }
+	hasNoKey := func(m cluster.NamesMember) bool { return m.Keys == nil }
 	if s.Contents.ActiveKey == "" && !slices.ContainsFunc(s.Members, hasNoKey) {
 		p := warnProblem(encryptionOff, "encryption is off, although every master has a key: new objects are stored as they are")
 		problems = append(problems, withCommand(withFirstStep(p, "keep a copy of the key file outside the cluster"), "", "weedd s3 encryption use"))
@@ -68,7 +68,7 @@ func missingKeyProblem(id string, isActive bool, with, without []cluster.NamesMe
 func unsavedKeyProblems(id string, holders []cluster.NamesMember) []cluster.ViewProblem {
 	var addresses []string
 	for _, m := range holders {
-		if slices.Contains(m.UnsavedKeys, id) {
+		if !m.Keys.HasSaved(id) {
 			addresses = append(addresses, m.Address)
 		}
 	}

@@ -1,8 +1,6 @@
 package namesrole
 
 import (
-	"slices"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster"
@@ -64,7 +62,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 
 func countMissing(needed []string, m cluster.NamesMember) (n int64) {
 	for _, id := range needed {
-		n += oneIf(!slices.Contains(m.EncryptionKeys, id) || slices.Contains(m.UnsavedKeys, id))
+		n += oneIf(!m.Keys.HasSaved(id))
 	}
 	return n
 }

@@ -74,7 +74,9 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 	}
 	for _, r := range reports {
 		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error, AuditTrouble: r.AuditTrouble, Damage: r.Damage}
-		m.EncryptionKeys, m.UnsavedKeys = seal.Texts(slices.Concat(r.Keys, r.UnsavedKeys)), seal.Texts(r.UnsavedKeys)
+		if keys := slices.Concat(r.Keys, r.UnsavedKeys); len(keys) > 0 {
+			m.Keys = &cluster.EncryptionKeys{IDs: seal.Texts(keys), Unsaved: seal.Texts(r.UnsavedKeys)}
+		}
 		m.KeyFileTrouble = r.KeyFileTrouble
 		id := namesID(r.node, have.Founding)
 		if r.runs(have) {
