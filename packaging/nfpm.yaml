@@ -139,7 +139,10 @@ contents:
   - {src: docs/reference, dst: /usr/share/doc/weedd/daemon/reference, type: symlink}
   - {src: docs/seaweedfs, dst: /usr/share/doc/weedd/daemon/seaweedfs, type: symlink}
   - {src: guide/BUCKETS.md, dst: /usr/share/doc/weedd/daemon/docs/BUCKETS.md, type: symlink}
+  - {src: guide/ENCRYPTION.md, dst: /usr/share/doc/weedd/daemon/docs/ENCRYPTION.md, type: symlink}
   - {src: guide/INSTALL-BY-HAND.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL-BY-HAND.md, type: symlink}
   - {src: guide/INSTALL.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL.md, type: symlink}
   - {src: guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/OPERATE.md, type: symlink}
+  - {src: guide/SESSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/SESSIONS.md, type: symlink}
   - {src: guide/VERSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/VERSIONS.md, type: symlink}
+  - {src: guide/WEBSITES.md, dst: /usr/share/doc/weedd/daemon/docs/WEBSITES.md, type: symlink}
