@@ -202,7 +202,7 @@ func TestManyVersionsSlowNothing(t *testing.T) { equal(t, costsBeside(t, 1000), 
 
 func TestASmallObjectIsReadFromOneRow(t *testing.T) {
 	l := newLab(t)
-	for blobs, want := range []int{1, 1, 1, 2} {
+	for blobs, want := range []int{2, 1, 1, 2} { // for an empty one, the state says whether it counts as sealed
 		content := l.content(slices.Repeat([]int64{1}, blobs)...)
 		l.must(l.put("k", content))
 		m := &meter{Batch: l.table}
