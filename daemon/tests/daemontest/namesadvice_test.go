@@ -166,7 +166,7 @@ func TestTheAdviceForLostNamesBringsTheObjectsBack(t *testing.T) {
 				typeRecover(t, n, flags, 2, "nothing was changed", c.drops)
 				typeRecover(t, n, flags+" --yes", 0, c.drops)
 				n.Start()
-				h.followLossAdvice(c.problem, "names are lost", "with the backup of")
+				h.followLossAdvice(c.problem, "names are lost", "DIR has the backup of")
 				h.wantObject("/photos/saved", "saved")
 				h.wantSalvaged("/photos/newer", "newer")
 			})
