@@ -524,19 +524,19 @@ func (fs *ForeignShards) Run(ctx context.Context) {
 }
 
 // syncDeletions records here the deletions that the other holders of v know. If this node cannot decode the shards yet,
-// it also fetches the volume's super block. Failures are only logged. It reports whether the masters could be asked for
-// the holders; if not, it has used the holders known from before.
+// it also fetches the volume's super block. Failures are only logged, unless the node is stopping. It reports whether the
+// masters could be asked for the holders; if not, it has used the holders known from before.
 func (fs *ForeignShards) syncDeletions(ctx context.Context, v *foreign.Volume) (located bool) {
 	r := fs.newShardSet(v, noKey)
 	known, err := fs.router.Locate(ctx, v.ID(), false)
 	fs.queryHolders(ctx, r, fs.router.OtherHolders(known.Entry, known.Nodes), untilAll)
 	for _, h := range r.others() {
-		if err := fs.fetchDeletions(ctx, r, h); err != nil {
+		if err := fs.fetchDeletions(ctx, r, h); err != nil && ctx.Err() == nil {
 			fs.log.Warn("cannot fetch the deletions of a volume in shards from another node yet", "volume", v.ID(), "node", h.ID, "err", err)
 		}
 	}
 	if r.own.Enough(r.reachable()) && !r.own.Decodes {
-		if err := v.FetchSuperBlock(ctx, r); err != nil {
+		if err := v.FetchSuperBlock(ctx, r); err != nil && ctx.Err() == nil {
 			fs.log.Warn("cannot read the super block of a volume in shards yet", "volume", v.ID(), "err", err)
 		}
 		fs.volumes.MarkChanged(v.ID()) // the next report tells the leader
