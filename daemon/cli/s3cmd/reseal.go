@@ -125,6 +125,9 @@ func (r *resealing) run(ctx context.Context, store s3backup.Client) error {
 		}
 		r.result.Key, r.result.Failed, r.refused = summary.ActiveKey, bulk.Missing{}, map[names.ContentID]bool{}
 		if err := r.pass(ctx, summary); err != nil {
+			if ctx.Err() != nil {
+				err = errors.New("interrupted")
+			}
 			return fmt.Errorf("resealing has stopped after %s: %w; repeat the command to go on", command.FormatBytes(r.result.Bytes), command.EscapeError(err))
 		}
 	}
