@@ -203,7 +203,7 @@ type NamesMember struct {
 
 // EncryptionKeys are the ids of the keys that a master has. nil has none.
 type EncryptionKeys struct {
-	IDs []string `json:"ids"`
+	IDs []string `json:"ids,omitempty"`
 	// Unsaved are those of them that have vanished from its file. It loses them when it stops.
 	Unsaved []string `json:"unsaved,omitempty"`
 }
