@@ -1,6 +1,7 @@
 package masterhttp_test
 
 import (
+	"context"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -20,6 +21,7 @@ import (
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/names/namestest"
+	s3blobs "weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/issuer"
 	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/s3/s3backup"
@@ -129,8 +131,13 @@ func newWalk(t *testing.T) *walk {
 func s3Routes() []s3admin.Route {
 	store := namestest.New()
 	backups := new(s3backup.Server).Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)})
-	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.ListRoute(store), s3admin.ExplainTokenRoute(store, &issuer.Set{}), s3admin.CheckRoute(store, nil), s3admin.LifecycleRoute(store, time.Now), s3admin.ResetTimeRoute(store)}, backups)
+	return slices.Concat(s3admin.Routes(store), []s3admin.Route{s3admin.ListRoute(store), s3admin.ExplainTokenRoute(store, &issuer.Set{}), s3admin.CheckRoute(store, nil), s3admin.LifecycleRoute(store, time.Now), s3admin.ResetTimeRoute(store), s3admin.RewindRoute(store, func() s3blobs.Store { return nil }, time.Now)}, s3admin.EncryptionRoutes(store, noMasters{}), backups)
 }
+
+// noMasters is asked for encryption keys, and has none.
+type noMasters struct{ s3admin.Masters }
+
+func (noMasters) AskForKeys(context.Context) []s3admin.MasterKeys { return nil }
 
 type scrubber struct{}
 
