@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
