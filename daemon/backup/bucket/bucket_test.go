@@ -13,6 +13,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -77,6 +78,35 @@ func TestTheOperatorIsToldWhatToMend(t *testing.T) {
 				}
 				if c.fails == "" {
 					must(l.T, h.compare(before...))
+				}
+			})
+		})
+	}
+}
+
+func TestEachUploadHasAChecksumThatTheServerKnows(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		ignores, refuses bool
+	}{{"CRC", false, false}, {"CRC ignored", true, false}, {"CRC refused", false, true}} {
+		t.Run(c.name, func(t *testing.T) {
+			inLab(t, func(l *lab) {
+				l.server.IgnoresCRC, l.server.RefusesCRC = c.ignores, c.refuses
+				h := l.newHost()
+				var withMD5, without atomic.Int32
+				h.proxy.Inject(func(_ int, r *http.Request) buckettest.Fault {
+					switch {
+					case r.Header.Get("Content-MD5") != "":
+						withMD5.Add(1)
+					case r.Method == http.MethodPut:
+						without.Add(1)
+					}
+					return nil
+				})
+				must(l.T, h.backUp(before...))
+				must(l.T, h.compare(before...))
+				if old := c.ignores || c.refuses; old && without.Load() != 1 || !old && withMD5.Load() != 0 {
+					l.Errorf("%d uploads have an MD5, and %d have none", withMD5.Load(), without.Load())
 				}
 			})
 		})

@@ -5,7 +5,10 @@ import (
 	"crypto/md5"
 	"crypto/tls"
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"hash"
+	"hash/crc32"
 	"io"
 	"maps"
 	"net"
@@ -13,6 +16,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -28,6 +32,8 @@ const (
 	patience               = 6 * time.Minute
 	firstPause, maxPause   = 100 * time.Millisecond, 10 * time.Second
 	quietFor, noticesEvery = 2 * time.Second, time.Minute
+
+	crcHeader = "X-Amz-Checksum-Crc32c"
 )
 
 // client sends the requests. It signs them by the server's clock, and follows no redirect. Safe for
@@ -40,7 +46,8 @@ type client struct {
 	base      url.URL // of the bucket, with a slash at its end
 	transport *http.Transport
 	signer    signature.Signer
-	opened    bool // the server has shown that it speaks S3
+	opened    bool        // the server has shown that it speaks S3
+	needsMD5  atomic.Bool // it does not check a CRC
 
 	mu        sync.Mutex
 	date      time.Time // by the server's clock, of its latest answer
@@ -87,14 +94,29 @@ type request struct {
 	lock *lock
 }
 
-// put stores an object, and returns when the attempt began that has succeeded, by the server's clock. It
-// sends the MD5, without which a bucket with object lock takes nothing.
-func (c *client) put(ctx context.Context, key string, content *io.SectionReader, under *lock) (sent time.Time, err error) {
-	sum := md5.New()
-	if _, err := io.Copy(sum, io.NewSectionReader(content, 0, content.Size())); err != nil {
-		return sent, fmt.Errorf("read the spool: %v", err)
+// put stores an object, and returns when the attempt began that has succeeded, by the server's clock. It sends
+// a checksum, without which a bucket with object lock takes nothing. A CRC costs a twentieth of an MD5, but older
+// servers refuse or ignore it. The first object, which is the small lock, finds that out.
+func (c *client) put(ctx context.Context, key string, content *io.SectionReader, under *lock) (time.Time, error) {
+	if !c.needsMD5.Load() {
+		sent, answer, err := c.putWithSum(ctx, key, content, under, crcHeader, crc32.New(crc32.MakeTable(crc32.Castagnoli)))
+		_, refused := errors.AsType[*refusal](err)
+		ignored := err == nil && answer.Get(crcHeader) == ""
+		if !refused && !ignored || hasCode(err, "AccessDenied") {
+			return sent, err
+		}
+		c.needsMD5.Store(true)
 	}
-	header := http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum.Sum(nil))}}
+	sent, _, err := c.putWithSum(ctx, key, content, under, "Content-Md5", md5.New())
+	return sent, err
+}
+
+// putWithSum sends the sum of content in the named header. It also returns the headers of the answer.
+func (c *client) putWithSum(ctx context.Context, key string, content *io.SectionReader, under *lock, name string, sum hash.Hash) (sent time.Time, answer http.Header, err error) {
+	if _, err := io.Copy(sum, io.NewSectionReader(content, 0, content.Size())); err != nil {
+		return sent, nil, fmt.Errorf("read the spool: %v", err)
+	}
+	header := http.Header{name: {base64.StdEncoding.EncodeToString(sum.Sum(nil))}}
 	if content.Size() > 1<<20 {
 		header.Set("Expect", "100-continue") // a refusal would otherwise look like a broken connection
 	}
@@ -105,12 +127,12 @@ func (c *client) put(ctx context.Context, key string, content *io.SectionReader,
 			return err
 		}
 		defer resp.Body.Close()
-		if resp.Header.Get("ETag") == "" {
+		if answer = resp.Header; answer.Get("ETag") == "" {
 			return errNotS3
 		}
 		return nil
 	})
-	return sent, err
+	return sent, answer, err
 }
 
 // remove deletes an object, if it exists.

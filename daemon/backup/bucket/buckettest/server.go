@@ -24,7 +24,7 @@ const (
 	Secret         = "secret-of-both"
 )
 
-// Server is one bucket in memory. It checks signatures and their times as weedd does, demands Content-MD5,
+// Server is one bucket in memory. It checks signatures and their times as weedd does, demands a checksum,
 // and ignores conditions. Safe for concurrent use, once its fields are set.
 type Server struct {
 	Ahead     time.Duration // of its clock
@@ -32,6 +32,8 @@ type Server struct {
 	Token     string        // the session token that it demands
 	Page      int           // keys in a listing; 0 for 1,000
 	Lifecycle string
+
+	IgnoresCRC, RefusesCRC bool // as servers do that know only Content-MD5
 
 	mu      sync.Mutex
 	objects map[string]object
@@ -140,8 +142,10 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, key string) s3error
 }
 
 func (s *Server) put(w http.ResponseWriter, r *http.Request, claim *signature.Claim, key string) s3error.Code {
-	body, err := claim.Body(r, signature.BodyOptions{})
-	if err != nil || r.Header.Get("Content-MD5") == "" {
+	const crcHeader = "X-Amz-Checksum-Crc32c"
+	crc := r.Header.Get(crcHeader)
+	body, err := claim.Body(r, signature.BodyOptions{IgnoreChecksum: s.IgnoresCRC})
+	if err != nil || crc+r.Header.Get("Content-MD5") == "" || crc != "" && s.RefusesCRC {
 		return s3error.InvalidRequest
 	}
 	data, err := io.ReadAll(body)
@@ -149,6 +153,9 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request, claim *signature.Cl
 		return s3error.CodeOf(err)
 	}
 	s.Put(key, data)
+	if crc != "" && !s.IgnoresCRC {
+		w.Header().Set(crcHeader, crc)
+	}
 	w.Header().Set("ETag", `"1"`)
 	return ""
 }
