@@ -94,7 +94,9 @@ func (s ViewS3) CountCurrent() (n int) {
 type ViewFact struct{ Label, Text string }
 
 // Facts returns the lines about S3 for weedd status and the page.
-func (s ViewS3) Facts() []ViewFact {
+func (s ViewS3) Facts() []ViewFact { return append(s.storeFacts(), s.targetFacts()...) }
+
+func (s ViewS3) storeFacts() []ViewFact {
 	if s.IsPending() {
 		return []ViewFact{{"S3", "requests wait: " + s.whyUnserved()}}
 	}
@@ -173,6 +175,8 @@ type NamesState struct {
 	Leftovers []string `json:"leftovers,omitempty"`
 	// Contents is nil while the names have no leader.
 	Contents *S3Contents `json:"contents,omitempty"`
+	// Targets are sorted by name. While the names have no leader, a ViewS3 has them as they last were.
+	Targets []S3Target `json:"targets,omitempty"`
 }
 
 // NamesMember is one master's part in the names.

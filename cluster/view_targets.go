@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"weedd/volume"
+)
+
+// S3Target is how far a target has got with its feed. It has no URL, since not only admins see the view.
+type S3Target struct {
+	Name   string `json:"name"`
+	Kind   string `json:"kind"`             // webhook, mirror or replica
+	Bucket string `json:"bucket,omitempty"` // that a mirror or replica copies
+	// BucketGone says that this bucket was deleted. A new one of its name is not copied.
+	BucketGone bool `json:"bucket_gone,omitempty"`
+	// Paused is PausedByOperator, or another cause such as "after a restore"; "" while it gets its changes.
+	Paused        string `json:"paused,omitempty"`
+	Backlog       int64  `json:"backlog"`           // changes that it has yet to get
+	OldestSeconds int64  `json:"oldest_seconds"`    // the age of the oldest of them
+	Dropped       int64  `json:"dropped,omitempty"` // events that a webhook will never get
+	// Incomplete says that a first copy or a comparison has not finished. It may then lack more than the backlog.
+	Incomplete bool `json:"incomplete,omitempty"`
+	S3Delivery
+}
+
+// PausedByOperator is the cause of a pause that somebody has asked for.
+const PausedByOperator = "by an operator"
+
+// S3Delivery is what the present leader of the names has met with at a target.
+type S3Delivery struct {
+	LastError      string `json:"last_error,omitempty"`
+	FailingSeconds int64  `json:"failing_seconds,omitempty"` // for how long it has taken no change; 0 while it does
+	Rejected       int64  `json:"rejected,omitempty"`        // keys whose changes it refuses, while it takes others
+	SecretUnopened bool   `json:"secret_unopened,omitempty"` // the leader lacks the encryption key of its secret
+	Promoted       bool   `json:"promoted,omitempty"`        // the replica takes no changes of this cluster any more
+}
+
+// Title names the target, as in "mirror offsite of bucket photos".
+func (t S3Target) Title() string {
+	if t.Bucket == "" {
+		return t.Kind + " " + t.Name
+	}
+	return t.Kind + " " + t.Name + " of bucket " + t.Bucket
+}
+
+// Describe says what the target lacks, and why.
+func (t S3Target) Describe() string {
+	parts := []string{"no backlog"}
+	if t.Backlog > 0 {
+		parts[0] = fmt.Sprintf("lacks %s, the oldest for %v", volume.Count(t.Backlog, "change"), time.Duration(t.OldestSeconds)*time.Second)
+	}
+	if t.Incomplete {
+		parts = append(parts, "a failover may lose more, until its first copy or comparison has finished")
+	}
+	if t.Dropped > 0 {
+		parts = append(parts, volume.Count(t.Dropped, "event")+" dropped")
+	}
+	if t.Paused != "" {
+		parts = append(parts, "paused "+t.Paused)
+	}
+	if t.LastError != "" {
+		parts = append(parts, "last error: "+t.LastError)
+	}
+	return strings.Join(parts, "; ")
+}
+
+func (s ViewS3) targetFacts() (facts []ViewFact) {
+	for _, t := range s.Targets {
+		title := t.Title()
+		if !s.IsServed() {
+			title += ", when S3 was last served"
+		}
+		facts = append(facts, ViewFact{"target", title + ": " + t.Describe()})
+	}
+	return facts
+}
