@@ -43,7 +43,7 @@ var layers = []layer{
 	{name: "parts of protocols", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
 		"volume/web/access", "volume/web", "volume/web/upload", "volume/chunked", "volume/picture",
 		"volume/base/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp", "cluster/s3/s3request",
-		"cluster/s3/signature", "cluster/s3/issuer", "cluster/s3/filebrowser", "daemon/admintoken", "daemon/internal/failover",
+		"cluster/s3/signature", "cluster/s3/s3client", "cluster/s3/issuer", "cluster/s3/filebrowser", "daemon/admintoken", "daemon/internal/failover",
 	}},
 	{name: "listings", closed: true, skips: []string{"engine", "parts of the volume role", "roles"}, packages: []string{"volume/lister", "volume/blobpeer"}},
 	{name: "parts of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector", "cluster/s3/audit", "cluster/s3/declaration", "cluster/s3/keyring"}},

@@ -1,0 +1,239 @@
+// Package s3client sends requests to a bucket of any S3. It signs them by the server's clock, and follows
+// no redirect. Its callers decide what to repeat.
+//
+// The clients of minio-go and of Amazon do not fit: they sign by this host's clock, and the first
+// takes a proxy's 404 for NoSuchKey.
+package s3client
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"weedd/cluster/s3/signature"
+	"weedd/volume/base/progress"
+)
+
+const (
+	// StallLimit ends an attempt in which no byte has moved for so long.
+	StallLimit = time.Minute
+
+	maxIdleConnections = 64
+	maxDocument        = 16 << 20
+)
+
+// Options say where a bucket is.
+type Options struct {
+	Endpoint    string // such as https://s3.example.com:9000
+	Bucket      string
+	VirtualHost bool             // the bucket is a part of the host's name, and not of the path
+	Signer      signature.Signer // without a region, for the one that the server names
+	Header      http.Header      // of every request
+
+	RootCAs *x509.CertPool // nil for those of the system
+	// Dial connects to the server. nil is the host's network, with the proxy of the environment.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// Client is the client of one bucket. Safe for concurrent use.
+type Client struct {
+	opts      Options
+	base      url.URL
+	transport *http.Transport
+
+	mu     sync.Mutex
+	signer signature.Signer
+	date   time.Time // by the server's clock, of its latest answer
+	dateAt time.Time // when that came
+}
+
+// New sends no request yet. The caller must call Close.
+func New(o Options) (*Client, error) {
+	base, err := url.Parse(o.Endpoint)
+	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
+		return nil, fmt.Errorf("%q is not the address of a server, such as https://s3.example.com", o.Endpoint)
+	}
+	base.Path = "/" + o.Bucket + "/"
+	if o.VirtualHost {
+		base.Host, base.Path = o.Bucket+"."+base.Host, "/"
+	}
+	transport := &http.Transport{
+		DialContext: o.Dial, TLSClientConfig: &tls.Config{RootCAs: o.RootCAs}, DisableCompression: true,
+		MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: StallLimit, ExpectContinueTimeout: time.Second,
+	}
+	if o.Dial == nil {
+		transport.DialContext, transport.Proxy = new(net.Dialer).DialContext, http.ProxyFromEnvironment
+	}
+	return &Client{opts: o, base: *base, transport: transport, signer: o.Signer, date: time.Now(), dateAt: time.Now()}, nil
+}
+
+// Close closes the connections that are idle.
+func (c *Client) Close() { c.transport.CloseIdleConnections() }
+
+// URL returns the address of the bucket, with a slash at its end.
+func (c *Client) URL() *url.URL { return new(c.base) }
+
+// Now returns the server's time. It may lag, but is never ahead, since an answer is older than its arrival.
+func (c *Client) Now() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.date.Add(time.Since(c.dateAt))
+}
+
+func (c *Client) currentSigner() signature.Signer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.signer
+}
+
+// Request is one request of S3.
+type Request struct {
+	Method string
+	Key    string // "" for the bucket
+	Query  url.Values
+	Header http.Header
+	Body   func() io.ReadCloser // opens the Size bytes of the body, each time from their start
+	Size   int64
+
+	// With ValidFor the signature ends that long after ValidFrom, so that the server refuses a request which is late.
+	ValidFrom time.Time
+	ValidFor  time.Duration
+}
+
+// Send makes one attempt, and a second one if the first has only shown the server's clock or region. An answer
+// that is no success is a *Refusal. The caller closes the body.
+func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
+	began, region := time.Now(), c.currentSigner().Region
+	resp, err := c.attempt(ctx, r)
+	e, refused := errors.AsType[*Refusal](err)
+	switch {
+	case !refused || r.ValidFor > 0:
+	case region == "" && e.namesOtherRegion(""):
+		c.mu.Lock()
+		c.signer.Region = e.Region
+		c.mu.Unlock()
+		return c.Send(ctx, r)
+	case e.skewed && time.Since(began) < StallLimit:
+		return c.attempt(ctx, r)
+	}
+	return resp, err
+}
+
+// Do is Send for an answer that is a document of XML. With a nil document it ignores the body.
+func (c *Client) Do(ctx context.Context, r Request, document any) (http.Header, error) {
+	resp, err := c.Send(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
+	if err != nil || document == nil {
+		return resp.Header, err
+	}
+	if e := parseRefusal(r, resp, body); e.Code != "" { // work that takes long may fail after its status was sent
+		return nil, e
+	}
+	err = xml.NewDecoder(bytes.NewReader(body)).Decode(document)
+	if _, other := errors.AsType[xml.UnmarshalError](err); other || err == io.EOF {
+		return nil, ErrNotS3
+	}
+	return resp.Header, err
+}
+
+func (c *Client) attempt(ctx context.Context, r Request) (*http.Response, error) {
+	ctx, cancel := progress.Limit(ctx, StallLimit)
+	signedAt := c.Now()
+	resp, err := c.transport.RoundTrip(c.sign(ctx, r, signedAt))
+	if err != nil {
+		defer cancel()
+		return nil, orStalled(ctx, err)
+	}
+	resp.Body = &watchedBody{ctx, resp.Body, cancel}
+	c.noteDate(resp)
+	if resp.StatusCode/100 == 2 {
+		return resp, nil
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	if err != nil {
+		return nil, err
+	}
+	e := parseRefusal(r, resp, body)
+	e.skewed = c.Now().Sub(signedAt).Abs() > StallLimit
+	return nil, e
+}
+
+func (c *Client) sign(ctx context.Context, r Request, now time.Time) *http.Request {
+	u := c.base
+	u.Path += r.Key
+	u.RawPath = signature.EscapePath(u.Path)
+	u.RawQuery = strings.ReplaceAll(r.Query.Encode(), "+", "%20")
+	req := (&http.Request{Method: r.Method, URL: &u, Host: u.Host, Header: http.Header{}}).WithContext(ctx)
+	maps.Copy(req.Header, c.opts.Header)
+	maps.Copy(req.Header, r.Header)
+	if r.Size > 0 { // net/http would send an empty body in chunks
+		req.ContentLength = r.Size
+		req.Body = &watchedBody{ctx, r.Body(), func() {}}
+	}
+	if r.Size > 1<<20 {
+		req.Header.Set("Expect", "100-continue") // a refusal would otherwise look like a broken connection
+	}
+	if r.ValidFor > 0 {
+		c.currentSigner().Presign(req, r.ValidFrom, r.ValidFor)
+	} else {
+		c.currentSigner().Sign(req, now)
+	}
+	return req
+}
+
+// noteDate notes the server's time. An error of the class 5xx may be a proxy's.
+func (c *Client) noteDate(resp *http.Response) {
+	date, err := http.ParseTime(resp.Header.Get("Date"))
+	if err != nil || resp.StatusCode >= http.StatusInternalServerError {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.date, c.dateAt = date, time.Now()
+}
+
+// watchedBody reports each read as progress.
+type watchedBody struct {
+	ctx context.Context
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+func (b *watchedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	progress.Made(b.ctx)
+	if err != nil && err != io.EOF {
+		err = orStalled(b.ctx, err)
+	}
+	return n, err
+}
+
+func (b *watchedBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}
+
+// orStalled returns ErrStalled in place of the error of an attempt that was ended for standing still.
+func orStalled(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ErrStalled
+	}
+	return err
+}
