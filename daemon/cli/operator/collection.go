@@ -116,8 +116,8 @@ func (o *collectionDeleteOptions) confirm(cmd *cobra.Command, d collectionDeleti
 	switch {
 	case o.yes:
 		return nil
-	case isInteractive(cmd):
-		return confirm(cmd, d.text()+"Delete it? [y/N] ")
+	case command.IsInteractive(cmd):
+		return command.Confirm(cmd, d.text()+"Delete it? [y/N] ")
 	}
 	fmt.Fprint(cmd.ErrOrStderr(), d.text())
 	return command.UsageError("nothing was deleted, as there is no terminal to ask at; add --yes to delete it")

@@ -168,7 +168,7 @@ func (o *replicationOptions) refuseBucket(cmd *cobra.Command, r cluster.Replicat
 // run shows or changes the replication that r names.
 func (o *replicationOptions) run(cmd *cobra.Command, r cluster.Replication) error {
 	r.Undo, r.DryRun = o.undo, o.dryRun
-	if r.Placement != nil && !o.undo && !o.dryRun && !o.yes && isInteractive(cmd) {
+	if r.Placement != nil && !o.undo && !o.dryRun && !o.yes && command.IsInteractive(cmd) {
 		if err := o.confirmRemoval(cmd, r); err != nil {
 			return err
 		}
@@ -206,7 +206,7 @@ func (o *requester) confirmRemoval(cmd *cobra.Command, r cluster.Replication) er
 	if copies == 1 {
 		b.WriteString("With a single copy, files are lost when their disk fails.\n")
 	}
-	return confirm(cmd, b.String()+"Remove the other copies? [y/N] ")
+	return command.Confirm(cmd, b.String()+"Remove the other copies? [y/N] ")
 }
 
 // parseReplicationArgs parses the arguments of the command.

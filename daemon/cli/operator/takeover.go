@@ -137,7 +137,7 @@ func (t *takeover) confirm(cmd *cobra.Command, found cluster.TakenOver) error {
 		_, err := io.WriteString(cmd.ErrOrStderr(), takeoverWarning)
 		return err
 	}
-	return confirm(cmd, takeoverText(found)+"\n"+takeoverWarning+takeoverQuestion)
+	return command.Confirm(cmd, takeoverText(found)+"\n"+takeoverWarning+takeoverQuestion)
 }
 
 func takeoverText(t cluster.TakenOver) string {

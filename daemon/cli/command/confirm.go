@@ -1,4 +1,4 @@
-package operator
+package command
 
 import (
 	"bufio"
@@ -7,18 +7,16 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"weedd/daemon/cli/command"
 )
 
-// isInteractive reports whether a person can see a question and answer it.
-func isInteractive(cmd *cobra.Command) bool {
+// IsInteractive reports whether a person can see a question and answer it.
+func IsInteractive(cmd *cobra.Command) bool {
 	in, ok := cmd.InOrStdin().(*os.File)
-	return ok && command.IsTerminal(in) && command.IsTerminal(cmd.ErrOrStderr())
+	return ok && IsTerminal(in) && IsTerminal(cmd.ErrOrStderr())
 }
 
-// confirm asks a question, and returns nil if the answer is yes.
-func confirm(cmd *cobra.Command, question string) error {
+// Confirm asks a question, and returns nil if the answer is yes.
+func Confirm(cmd *cobra.Command, question string) error {
 	fmt.Fprint(cmd.ErrOrStderr(), question)
 	answers := make(chan string, 1)
 	go func() { // Ctrl-C does not end the read
@@ -33,5 +31,5 @@ func confirm(cmd *cobra.Command, question string) error {
 	case <-cmd.Context().Done():
 		fmt.Fprintln(cmd.ErrOrStderr())
 	}
-	return command.UsageError("not confirmed, so nothing was changed")
+	return UsageError("not confirmed, so nothing was changed")
 }

@@ -1,0 +1,101 @@
+package command
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"weedd/volume/base/textfile"
+)
+
+// Profile is what the clients of Amazon take from the environment, for a bucket of another S3.
+type Profile struct {
+	AccessKey, Secret, SessionToken string
+	Region                          string
+	VirtualHost                     bool
+	CA                              string // in PEM; "" for those of the system
+}
+
+// ReadProfile returns the profile. file is the value of --credentials, and may be "".
+func ReadProfile(env Env, file string) (Profile, error) {
+	settings, err := findProfile(env, file)
+	if err != nil {
+		return Profile{}, err
+	}
+	p := Profile{AccessKey: settings[accessKey], Secret: settings[secretKey], SessionToken: settings[sessionToken]}
+	p.Region = cmp.Or(env.Getenv("AWS_REGION"), env.Getenv("AWS_DEFAULT_REGION"), settings["region"])
+	p.VirtualHost = settings["addressing_style"] == "virtual"
+	p.CA, err = ReadCA("AWS_CA_BUNDLE", env.Getenv("AWS_CA_BUNDLE"))
+	return p, err
+}
+
+// ReadCA returns the certificates in the file that a flag or a variable names; "" if it names none.
+func ReadCA(source, path string) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	pem, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", source, err)
+	}
+	pem = textfile.Normalize(pem)
+	if !x509.NewCertPool().AppendCertsFromPEM(pem) {
+		return "", fmt.Errorf("%s: %s has no certificate in PEM", source, path)
+	}
+	return string(pem), nil
+}
+
+// The credentials in a profile. In upper case they are the names of variables.
+const (
+	accessKey    = "aws_access_key_id"
+	secretKey    = "aws_secret_access_key"
+	sessionToken = "aws_session_token"
+)
+
+// findProfile returns settings with credentials: from the file of --credentials, or else from the variables,
+// or else from the shared file of Amazon's clients. It asks no service of a cloud, and runs no program.
+func findProfile(env Env, file string) (map[string]string, error) {
+	profile := map[string]string{}
+	for _, name := range []string{accessKey, secretKey, sessionToken} {
+		profile[name] = strings.TrimSpace(env.Getenv(strings.ToUpper(name)))
+	}
+	switch {
+	case file != "":
+	case profile[accessKey] != "" && profile[secretKey] != "":
+		return profile, nil
+	case profile[accessKey] != "" || profile[secretKey] != "":
+		return nil, errors.New("set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither")
+	default:
+		file = cmp.Or(env.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join("/", env.Getenv("HOME"), ".aws/credentials"))
+	}
+	text, err := ReadSecret(file)
+	if err != nil {
+		return nil, fmt.Errorf("the bucket needs credentials, from --credentials FILE or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", err)
+	}
+	name := cmp.Or(env.Getenv("AWS_PROFILE"), "default")
+	profile = readSection(text, name)
+	if profile[accessKey] == "" || profile[secretKey] == "" {
+		return nil, fmt.Errorf("%s needs a line [%s], and below it %s = KEY and %s = SECRET; AWS_PROFILE selects another profile", file, name, accessKey, secretKey)
+	}
+	return profile, nil
+}
+
+// readSection returns the settings of one section of a credentials file. A value is the rest of its line,
+// because a secret may have any punctuation.
+func readSection(text, name string) map[string]string {
+	settings, section := map[string]string{}, ""
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		key, value, _ := strings.Cut(line, "=")
+		if strings.HasPrefix(line, "[") {
+			section, _, _ = strings.Cut(line[1:], "]")
+		} else if section == name {
+			settings[strings.ToLower(strings.TrimSpace(key))] = strings.TrimSpace(value)
+		}
+	}
+	return settings
+}
