@@ -20,13 +20,14 @@ func ReadReasons(t *testing.T, roles ...string) map[string]string {
 		t.Fatal(err)
 	}
 	reasons, listed := map[string]string{}, map[[2]string]bool{}
+	role := ""
 	for line := range strings.Lines(string(b)) {
-		cells := strings.SplitN(strings.Trim(line, "|\n"), "|", 3)
-		if !strings.HasPrefix(line, "|") || len(cells) != 3 {
-			continue
+		if heading, ok := strings.CutPrefix(line, "## The "); ok {
+			role = strings.TrimSuffix(heading, " role\n")
 		}
-		role := strings.TrimSpace(cells[1])
-		if !slices.Contains(roles, role) {
+		cells := strings.SplitN(strings.Trim(line, "|\n"), "|", 2)
+		isRow := strings.HasPrefix(line, "| ") && len(cells) == 2 && cells[0] != " id "
+		if !isRow || !slices.Contains(roles, role) {
 			continue
 		}
 		for id := range strings.SplitSeq(cells[0], ",") {
@@ -34,7 +35,7 @@ func ReadReasons(t *testing.T, roles ...string) map[string]string {
 			if listed[[2]string{id, role}] {
 				t.Errorf("%s lists %q twice for the %s role", page, id, role)
 			}
-			listed[[2]string{id, role}], reasons[id] = true, strings.TrimSpace(cells[2])
+			listed[[2]string{id, role}], reasons[id] = true, strings.TrimSpace(cells[1])
 		}
 	}
 	if len(reasons) == 0 {
