@@ -25,9 +25,11 @@ func Apply(b Batch, index uint64, e Entry) ([]Outcome, error) {
 		return nil, err
 	}
 	forgetRequests(w, len(e.Commands))
+	endLapsedWatches(w)
 	outcomes := make([]Outcome, len(e.Commands))
 	for i := range e.Commands {
 		outcomes[i] = applyOnce(w, &e.Commands[i])
+		outcomes[i].Woken, w.woken = w.woken, nil
 	}
 	if w.err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, w.err)
@@ -103,6 +105,7 @@ func execute(w *writer, c *Command) (Result, error) {
 	}
 	// A command without Revised is decided by the rules of older builds, so that all members reach the same outcome.
 	who.unrevised = !c.Revised
+	w.who, w.via = who, c.Via
 	if c.CreateBucket != nil { // createBucket checks the caller's rights itself
 		return createBucket(w, who, c.Bucket.Name, c.CreateBucket)
 	}
@@ -148,7 +151,11 @@ func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
 	case c.DeleteObjects != nil:
 		return deleteObjects(w, a, c.DeleteObjects)
 	case c.RestoreObject != nil:
-		return restoreObject(w, a.bucket, c.RestoreObject)
+		result, err := restoreObject(w, a.bucket, c.RestoreObject)
+		if err == nil {
+			pauseCopies(w, w.copiesOf(a.bucket), PausedAfterRestore)
+		}
+		return result, err
 	case c.SwapBlobs != nil:
 		return Result{}, swapBlobs(w, a.bucket, c.SwapBlobs)
 	case c.CreateUpload != nil:
@@ -188,14 +195,30 @@ func executeInStore(w *writer, c *Command) error {
 		return resealSecret(w, *c.ResealSecret)
 	case c.UseKey != nil:
 		return w.state.useKey(c.UseKey)
+	case c.PutTarget != nil:
+		return putTarget(w, c.PutTarget)
+	case c.DeleteTarget != nil:
+		return deleteTarget(w, c.DeleteTarget)
+	case c.SteerTarget != nil:
+		return steerTarget(w, c.SteerTarget)
+	case c.Delivered != nil:
+		return delivered(w, c.Delivered)
+	case c.Requeue != nil:
+		return requeue(w, c.Requeue)
+	case c.ResealTarget != nil:
+		return resealTarget(w, c.ResealTarget)
 	case c.AddMarks != nil:
 		addMarks(w, *c.AddMarks)
 	case c.NoteCeiling != nil:
 		w.state.noteCeiling(c.NoteCeiling)
 	case c.Recovered != nil:
 		w.state.recovered(c.Recovered)
+		pauseCopies(w, w.feeds(), PausedAfterRecovery)
 	case c.NoteLoss != nil:
 		w.state.noteLoss(c.NoteLoss)
+		if c.NoteLoss.Ceiling != 0 { // else it only describes a loss that has paused them already
+			pauseCopies(w, w.feeds(), PausedAfterRecovery)
+		}
 	case c.ResumeSweep != nil:
 		w.state.resumeSweep()
 	}

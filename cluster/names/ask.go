@@ -30,7 +30,7 @@ func answer(r *reader, q *Query) (Answer, error) {
 		return Answer{}, err
 	}
 	who, err := identify(r, q.Caller)
-	if err != nil {
+	if err := cmp.Or(err, checkUnpaused(r, q.ForTarget)); err != nil {
 		return Answer{}, err
 	}
 	if !q.inBucket() {
@@ -74,6 +74,12 @@ func answerInStore(r *reader, who principal, q *Query) (Answer, error) {
 		return Answer{Content: content}, err
 	case q.GetKey != nil:
 		return getKey(r, *q.GetKey)
+	case q.Targets != nil:
+		return listTargets(r), nil
+	case q.TargetSecret != nil:
+		return getTargetSecret(r, *q.TargetSecret)
+	case q.Changes != nil:
+		return listChanges(r, q.Changes)
 	case q.Marks != nil:
 		return Answer{Marks: listMarks(r)}, nil
 	case q.ListKeys != nil:
@@ -130,6 +136,9 @@ func describeBucket(r *reader, b *bucket, q *Query) *Bucket {
 	}
 	if wantsSettings && (q.Caller.Admin || *q.GetBucket == policy.GetLifecycleConfiguration) { // they may be large
 		described.Lifecycle = lifecycleRules(r, b)
+	}
+	if wantsSettings && (q.Caller.Admin || *q.GetBucket == policy.GetBucketNotification) {
+		described.Notifications = r.notificationsOf(b)
 	}
 	if wantsSettings || q.CORS != nil {
 		addBrowserSettings(r, described)

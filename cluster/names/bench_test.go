@@ -10,8 +10,9 @@ import (
 // discarding is a batch that stores nothing, so that the table's cost is not measured.
 type discarding struct{ names.Reader }
 
-func (discarding) Set(key, value []byte) {}
-func (discarding) Delete(key []byte)     {}
+func (discarding) Set(key, value []byte)   {}
+func (discarding) DeleteRange(_, _ []byte) {}
+func (discarding) Delete(key []byte)       {}
 
 func BenchmarkPut(b *testing.B) {
 	l := newLab(b)

@@ -96,7 +96,8 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
 	err := cmp.Or(checkACL(orZero(c.ACL)), checkCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)),
 		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle)),
-		w.state.checkEncryption(orZero(c.Encryption)), checkWebsite(c.Website))
+		w.state.checkEncryption(orZero(c.Encryption)), checkWebsite(c.Website),
+		checkReplicated(w.reader, b, versioning), checkNotifications(w, b, orZero(c.Notifications)))
 	if err != nil {
 		return err
 	}
@@ -123,6 +124,9 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	}
 	if c.Lifecycle != nil {
 		setLifecycle(w, b, *c.Lifecycle)
+	}
+	if c.Notifications != nil {
+		setNotifications(w, b, *c.Notifications)
 	}
 	if c.CORS != nil {
 		put(w, idKey(corsTable, b.ID), *c.CORS)
@@ -163,6 +167,8 @@ func deleteBucket(w *writer, b *bucket) error {
 	}
 	deletePolicy(w, b)
 	setLifecycle(w, b, nil)
+	setNotifications(w, b, nil)
+	unbindTargets(w, b)
 	w.batch.Delete(rightKey(b.Owner, b.name))
 	w.batch.Delete(idKey(settingsTable, b.ID))
 	w.batch.Delete(idKey(corsTable, b.ID))

@@ -48,6 +48,7 @@ func (d *Changes) Add(at time.Time, entry []byte) {
 		case c.PutKey != nil && c.PutKey.Replace && (c.PutKey.Key.hasSecret() || c.PutKey.Key.Disabled): // it revokes a secret, as DeleteKey does
 			d.addKey(c.PutKey.Key.Name)
 		case c.Hold != nil || c.Collected != nil || c.NoteCeiling != nil || c.Expire != nil: // housekeeping, whose loss no user notices
+		case c.Delivered != nil || c.Requeue != nil: // what they have removed is delivered again, and a comparison follows
 		default:
 			d.Others++
 		}

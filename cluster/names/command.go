@@ -66,6 +66,16 @@ type Command struct {
 	ResealSecret *Key // for admins; only its access key, its serial and its sealed secret count
 	// KeyMark is that of DeclareKey. Apply cannot compute it from a sealed secret.
 	KeyMark Mark
+
+	// Only admins send these.
+	PutTarget    *PutTarget
+	DeleteTarget *DeleteTarget
+	SteerTarget  *SteerTarget
+	Delivered    *Delivered
+	Requeue      *Requeue
+	ResealTarget *Target // only its name, its revision and its sealed secret count
+
+	Via Via // counts only with Revised, which every command has once there is a target
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -124,6 +134,8 @@ type UpdateBucket struct {
 	Ownership    *Ownership        // "" deletes it
 	Website      *Website          // the zero value deletes it
 	Encryption   *BucketEncryption // the zero value deletes it
+
+	Notifications *[]NotificationRule
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.

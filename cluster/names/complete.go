@@ -50,6 +50,7 @@ func completeUpload(w *writer, a *access, c *CompleteUpload) (Result, error) {
 	}
 	handOverParts(w, b, u, chosen)
 	o.objectHead = versions.newVersion(o.objectHead)
+	w.announce(b, CreatedByUpload, key, o)
 	return versions.add(o), nil
 }
 

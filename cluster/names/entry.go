@@ -24,6 +24,8 @@ type Outcome struct {
 	// Unknown means that the command is older than the results that the store remembers. This
 	// attempt has changed nothing, but an earlier one may have (rule N3).
 	Unknown bool
+
+	Woken []string // for Bell.Ring, which clears it
 }
 
 // Err returns the error that Store.Do gives for o, or nil.

@@ -9,6 +9,7 @@ type Item struct {
 	Object *Object  // a version or a delete marker of the latest Bucket, with its metadata and its parts
 	Blobs  [][]Blob // for each part of Object
 	Mark   *Mark
+	Target *Target // with its secret, and without its feed
 }
 
 // Export passes all marks and keys to visit, and then each bucket followed by its objects, all in the

@@ -41,6 +41,14 @@ var laterFeatures = []feature{
 	{"Object.Sealed", 4, func(c *Command) bool { return c.RestoreObject != nil && c.RestoreObject.Object.Sealed }},
 	{"Caller.Encryption", 4, func(c *Command) bool { return c.Caller.Encryption != "" }},
 	{"UpdateBucket.Encryption", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Encryption != nil }},
+	{"Command.PutTarget", 4, func(c *Command) bool { return c.PutTarget != nil }},
+	{"Command.DeleteTarget", 4, func(c *Command) bool { return c.DeleteTarget != nil }},
+	{"Command.SteerTarget", 4, func(c *Command) bool { return c.SteerTarget != nil }},
+	{"Command.Delivered", 4, func(c *Command) bool { return c.Delivered != nil }},
+	{"Command.Requeue", 4, func(c *Command) bool { return c.Requeue != nil }},
+	{"Command.ResealTarget", 4, func(c *Command) bool { return c.ResealTarget != nil }},
+	{"Command.Via", 4, func(c *Command) bool { return c.Via != 0 }},
+	{"UpdateBucket.Notifications", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Notifications != nil }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -33,7 +33,7 @@ func TestEncodedStructsGrowOnlyAtTheirEnds(t *testing.T) {
 	lines := map[string]bool{}
 	for _, v := range []any{
 		Entry{}, Outcome{}, Query{}, Answer{}, Item{},
-		state{}, bucketRow{}, settingsRow{}, ruleGroup{}, objectHead{}, objectTail{}, uploadRow{}, contentOwner{}, blobRow{}, garbageRow{}, run{}, rank{},
+		state{}, bucketRow{}, settingsRow{}, ruleGroup{}, objectHead{}, objectTail{}, uploadRow{}, contentOwner{}, blobRow{}, garbageRow{}, run{}, rank{}, feedRow{},
 	} {
 		layout(reflect.TypeOf(v), lines)
 	}

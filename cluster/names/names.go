@@ -153,6 +153,8 @@ type Bucket struct {
 	// ActiveKey is the store's. It is set only in the answers to Precheck, to GetUpload, and to
 	// GetObject for an empty object.
 	ActiveKey seal.KeyID
+
+	Notifications []NotificationRule // only for GetBucket with policy.GetBucketNotification, and for admins
 }
 
 // Usage counts what is stored. Objects are the current versions that are no delete markers. Bytes

@@ -23,6 +23,7 @@ func putObject(w *writer, a *access, c *PutObject) (Result, error) {
 	o := objectOf(w, b, c.Key, head, c.Content)
 	o.Meta = c.Meta
 	o.Meta.Lock = b.Lock.withDefault(c.Meta.Lock, now)
+	w.announce(b, w.via.creation(), c.Key, o)
 	return s.add(o), nil
 }
 
@@ -107,6 +108,7 @@ func updateObject(w *writer, a *access, c *UpdateObject) (Result, error) {
 		o.Meta.ACL = *c.ACL
 	}
 	o.Meta.Lock = lock // last, so that c.Meta cannot replace the lock
+	w.announceUpdate(a.bucket, c, o)
 	return s.rewrite(o), nil
 }
 
@@ -131,6 +133,7 @@ func deleteObjects(w *writer, a *access, c *DeleteObjects) (Result, error) {
 	for i, d := range c.Objects {
 		s := w.stack(a.bucket, d.Key)
 		deleted, err := deleteObject(s, a, d, c.BypassGovernance && a.mayBypassGovernance(d.Key))
+		s.announceDeletion(Removed, RemovedByMarker)
 		change.add(s.save())
 		if err != nil {
 			result.Refused = append(result.Refused, RefusedKey{Index: i, Code: string(s3error.CodeOf(err)), Message: err.Error()})

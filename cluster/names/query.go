@@ -45,6 +45,15 @@ type Query struct {
 	GetContent *ContentID
 	GetKey     *string // by its name, without its secret
 	Marks      *struct{}
+
+	// Only admins ask these, too.
+	Targets      *struct{}  // by name, with their feeds and a summary; without secrets and watches
+	TargetSecret *TargetRef // one target with its feed and its secret
+	Changes      *ChangePage
+
+	// ForTarget makes any query fail with ServiceUnavailable while that target is paused. With it, a mirror or
+	// replica never reads what a restore has brought back (rule N21).
+	ForTarget TargetRef
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -79,6 +88,11 @@ type Answer struct {
 
 	Rights map[string]Right // of GetKey, by bucket; without Key.AllBuckets
 	Marks  []Mark           // of Marks, sorted
+
+	Targets []Target // of Targets
+	Target  *Target  // of TargetSecret
+	Changes []Change // of Changes
+	Feed    *Feed    // of Changes
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.
@@ -150,6 +164,8 @@ type Summary struct {
 
 	ActiveKey seal.KeyID // that seals all new blobs; zero while encryption is off
 	KeysInUse KeyUses
+
+	Targets int64 // without watches
 }
 
 // IsRecovered reports whether the names were recovered or have lost entries, and the operator has not yet

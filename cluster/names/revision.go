@@ -69,7 +69,7 @@ func (c *Command) hasDeletion(is func(Deletion) bool) bool {
 
 // Unrevised returns a copy of c without Command.Revised, and without the fields that only the revised decisions read.
 func (c Command) Unrevised() Command {
-	c.Revised, c.Caller.Referer = false, ""
+	c.Revised, c.Caller.Referer, c.Via = false, "", 0
 	if c.UpdateObject != nil {
 		update := *c.UpdateObject
 		update.PutsNoTags = false

@@ -147,6 +147,7 @@ func (a *access) requireSettings(c *UpdateBucket) error {
 		a.requireIf(orZero(c.Policy) != "", policy.PutBucketPolicy, attempt{}),
 		a.requireIf(c.Policy != nil && *c.Policy == "", policy.DeleteBucketPolicy, attempt{}),
 		a.requireIf(c.Encryption != nil, policy.PutEncryptionConfiguration, attempt{}),
+		a.requireIf(c.Notifications != nil, policy.PutBucketNotification, attempt{}),
 		a.requireIf(c.Ownership != nil, policy.PutBucketOwnershipControls, attempt{}),
 		a.requireIf(c.Website != nil && *c.Website != Website{}, policy.PutBucketWebsite, attempt{}),
 		a.requireIf(c.Website != nil && *c.Website == Website{}, policy.DeleteBucketWebsite, attempt{}),

@@ -41,6 +41,11 @@ const (
 	policyTable     = 'y' // bucket id: policy.Policy
 	policyTextTable = 'Y' // bucket id: the policy's JSON
 	principalTable  = 'z' // name of a key, 0, name of a bucket whose policy names it: true
+
+	targetTable       = 't' // name: Target, without its Feed
+	feedTable         = 'F' // name of a target: feedRow
+	changeTable       = 'w' // target id, sequencer: Change
+	notificationTable = 'N' // bucket id: []NotificationRule
 )
 
 // state is the one row that describes the whole store. Each entry writes it.
@@ -66,6 +71,27 @@ type state struct {
 
 	ActiveKey seal.KeyID // zero while encryption is off
 	KeysInUse KeyUses
+
+	Targets   int64 // without watches
+	Watches   []lease
+	Sequenced uint64 // the time in the last sequencer
+}
+
+// lease keeps a watch for WatchLease.
+type lease struct {
+	Target  string
+	Renewed time.Time
+}
+
+// feedRow is what each change needs of a target. Each change writes it, so it is small.
+type feedRow struct {
+	ID     TargetID
+	Kind   TargetKind
+	Form   MessageForm
+	Prefix string
+	Limit  int64     // of the backlog
+	First  Sequencer // of the oldest change. No scan crosses the tombstones before it.
+	Feed
 }
 
 // bucketRow is what each request needs of its bucket. Each write changes it, so it is small.
@@ -84,6 +110,9 @@ type bucketRow struct {
 
 	HasLifecycle bool
 	Encryption   BucketEncryption
+
+	Bound    []string // the names of its mirrors, replicas and watches
+	Webhooks []string // that its notification rules name, sorted
 }
 
 type settingsRow struct {
@@ -290,6 +319,8 @@ func timeOfGarbage(row []byte) time.Time {
 	return time.Unix(int64(binary.BigEndian.Uint64(row[1:])^1<<63), int64(binary.BigEndian.Uint32(row[9:]))).UTC()
 }
 
+func changeKey(target TargetID, s Sequencer) []byte { return append(idKey(changeTable, target), s...) }
+
 func requestKey(after uint64, id RequestID) []byte {
 	return append(idKey(requestTable, after), id[:]...)
 }
@@ -297,7 +328,7 @@ func requestKey(after uint64, id RequestID) []byte {
 // validKeyLength reports whether a row's key is long enough for the functions that parse it.
 func validKeyLength(key []byte) bool {
 	switch key[0] {
-	case contentTable, runTable, settingsTable, corsTable, policyTable, policyTextTable:
+	case contentTable, runTable, settingsTable, corsTable, policyTable, policyTextTable, notificationTable:
 		return len(key) == 1+8 // table, id
 	case blobTable:
 		return len(key) == 1+4+8 // table, volume, file key

@@ -21,6 +21,15 @@ func (c PutKey) Format(f fmt.State, verb rune) {
 	fmt.Fprintf(f, fmt.FormatString(f, verb), plain(c))
 }
 
+// Format prints t without its secret and its URL, which may hold a token.
+func (t Target) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "%s %q", t.Kind, t.Name) }
+
+// Format prints c as its target; see PutKey.Format.
+func (c PutTarget) Format(f fmt.State, verb rune) { c.Target.Format(f, verb) }
+
+// LogValue hides the secret.
+func (t Target) LogValue() slog.Value { return logText(t) }
+
 // logText makes v a text for the log. A handler that logs JSON does not call Format, and would show
 // the secret. So each type that holds a key logs as text.
 func logText(v any) slog.Value { return slog.StringValue(fmt.Sprintf("%+v", v)) }

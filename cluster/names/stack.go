@@ -12,6 +12,8 @@ type stack struct {
 	stored *object // the latest version as the rows have it, or nil
 	latest *object // nil if there is none, or if it was removed and no other has moved up yet
 	change Usage   // counts each version as an old one, until save
+
+	removed, marker *object // what remove has taken away, and what deleteCurrent has added
 }
 
 func (w *writer) stack(b *bucket, key string) *stack {
@@ -74,6 +76,7 @@ func (s *stack) remove(o *object, bypassGovernance bool) error {
 			s.w.batch.Delete(idKey(completedTable, o.Upload))
 		}
 	}
+	s.removed = o
 	s.change.subtract(o.usage(asOld)) // save corrects this for the latest version
 	if o == s.latest {
 		s.latest = nil // save deletes or replaces its row
@@ -149,7 +152,8 @@ func (s *stack) deleteCurrent(owner string) (*Object, error) {
 	if err := s.remove(s.overwritten(), false); err != nil || s.bucket.Versioning == Unversioned {
 		return nil, err
 	}
-	return s.insert(&object{objectHead: s.newVersion(objectHead{Marker: true, Modified: s.w.state.Now, Owner: owner})}), nil
+	s.marker = &object{objectHead: s.newVersion(objectHead{Marker: true, Modified: s.w.state.Now, Owner: owner})}
+	return s.insert(s.marker), nil
 }
 
 // save ends the use of s. If the key's latest version is no longer the one that the rows have (s.stored), it writes or
@@ -216,6 +220,7 @@ func (h *objectHead) usage(latest bool) Usage {
 func (w *writer) expireCurrent(b *bucket, key string) error {
 	s := w.stack(b, key)
 	_, err := s.deleteCurrent(b.Owner)
+	s.announceDeletion(Lapsed, LapsedByMarker)
 	w.addUsage(b, s.save())
 	return err
 }
@@ -227,6 +232,7 @@ func (w *writer) expireVersion(b *bucket, key string, id VersionID) error {
 	if err == nil {
 		err = s.remove(o, false)
 	}
+	s.announceDeletion(Lapsed, LapsedByMarker)
 	w.addUsage(b, s.save())
 	return err
 }

@@ -26,4 +26,6 @@ type Batch interface {
 	Reader
 	Set(key, value []byte)
 	Delete(key []byte)
+	// DeleteRange deletes the rows from lower up to, but without, upper. It costs the same however many they are.
+	DeleteRange(lower, upper []byte)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"slices"
+	"time"
 
 	"weedd/volume"
 )
@@ -15,6 +16,7 @@ func Verify(table Reader) error {
 	v := &verifier{reader: &reader{table: table}, seed: maphash.MakeSeed()}
 	v.stored = v.state()
 	v.keys()
+	v.targets()
 	v.buckets()
 	v.garbage()
 	v.expect(slices.Equal(v.keysInUse, v.stored.KeysInUse), "the encryption keys in use are %v, but the store counts %v", v.keysInUse, v.stored.KeysInUse)
@@ -71,6 +73,42 @@ func (v *verifier) keys() {
 	v.expect(count == v.stored.Keys, "there are %d keys, but the store counts %d", count, v.stored.Keys)
 }
 
+// targets checks each target against its feed, and each feed against its changes.
+func (v *verifier) targets() {
+	for _, f := range v.feeds() {
+		v.reach(textKey(feedTable, f.name))
+		v.reach(textKey(targetTable, f.name))
+		t := v.target(f)
+		v.keysInUse.countSecret(t.secret(), 1)
+		want := *f
+		want.follow(t)
+		want.Backlog, want.BacklogBytes, want.First, want.Oldest = 0, 0, "", time.Time{}
+		for row, value := range v.under(changeKey(f.ID, "")...) {
+			c := decode[Change](v.reader, row, value)
+			v.reach(changeKey(f.ID, c.Sequencer))
+			want.count(c, len(value))
+		}
+		v.expect(want == *f, "the feed of target %q is %+v, but counts as %+v", f.name, want.feedRow, f.feedRow)
+		b, _ := v.bucket(t.Bucket.Name)
+		v.expect(slices.Contains(b.Bound, f.name) == (t.Kind != Webhook && !f.BucketGone), "target %q and its bucket disagree", f.name)
+	}
+	v.expect(v.reached[feedTable].count == v.stored.Targets+int64(len(v.stored.Watches)), "the store miscounts its targets")
+}
+
+// targetsOf checks that the targets which a bucket feeds exist, and are meant for it.
+func (v *verifier) targetsOf(b *bucket) {
+	for _, name := range b.Bound {
+		v.expect(v.target(v.feed(name)).Bucket == BucketRef{b.name, b.ID}, "bucket %q feeds target %q, which has another source", b.name, name)
+	}
+	for _, name := range b.Webhooks {
+		v.expect(v.feed(name).Kind == Webhook, "a rule of bucket %q names target %q, which is no webhook", b.name, name)
+	}
+	if len(b.Webhooks) > 0 {
+		v.reach(idKey(notificationTable, b.ID))
+	}
+	v.expect(slices.Equal(b.Webhooks, webhooksOf(v.notificationsOf(b))), "bucket %q and its notification rules disagree", b.name)
+}
+
 // buckets checks each bucket with all its rows, and compares the counts of the store with their sums.
 func (v *verifier) buckets() {
 	var total Usage
@@ -80,6 +118,7 @@ func (v *verifier) buckets() {
 		v.settingsOf(b)
 		v.policyOf(b)
 		verifyLifecycle(v, b)
+		v.targetsOf(b)
 		usage := v.objects(b)
 		usage.add(v.uploads(b))
 		v.expect(usage == b.Usage, "bucket %q holds %+v, but counts %+v", b.name, usage, b.Usage)

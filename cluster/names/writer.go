@@ -13,6 +13,12 @@ type writer struct {
 	state state
 
 	entryTime time.Time // it is before state.Now if the masters' clocks once were ahead
+
+	who principal // of the command that is being carried out
+	via Via       // likewise
+
+	woken         []string // for the next Outcome
+	notifications map[BucketID][]NotificationRule
 }
 
 func put[T any](w *writer, key []byte, row T) {

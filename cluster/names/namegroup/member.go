@@ -59,6 +59,7 @@ type Member struct {
 	leader atomic.Pointer[leader]
 
 	term        atomic.Pointer[term] // nil unless this member leads, and has passed its barrier
+	bell        names.Bell
 	termChanged cluster.Signal
 
 	ctx      context.Context // ends with Close, or with a failure
@@ -113,6 +114,9 @@ func (m *Member) Group() *consensus.Group { return m.group }
 
 // DB is for status. Its rows may be out of date; see Client.Snapshot.
 func (m *Member) DB() *namedb.DB { return m.db }
+
+// FeedChanged is names.Bell.Changed for the entries that this member commits as the leader.
+func (m *Member) FeedChanged(target string) <-chan struct{} { return m.bell.Changed(target) }
 
 // NearlyFull reports whether this member's disk should take no more names.
 func (m *Member) NearlyFull() bool { return m.opt.NearlyFull() }
@@ -232,7 +236,7 @@ func (m *Member) health(ctx context.Context) (Health, error) {
 
 // runTerm does the leader's work for one term, and offers that term to requests until it ends.
 func (m *Member) runTerm(ctx context.Context, lead *consensus.Leadership) {
-	t := &term{ctx: ctx, founding: m.opt.Founding, lead: lead, log: m.group, db: m.db, clock: m.opt.Clock, metrics: m.opt.Metrics, hosts: newHosts(m.voters)}
+	t := &term{ctx: ctx, founding: m.opt.Founding, lead: lead, log: m.group, db: m.db, clock: m.opt.Clock, metrics: m.opt.Metrics, hosts: newHosts(m.voters), bell: &m.bell}
 	t.limiter = names.NewRequestLimiter(t.ask)
 	m.setTerm(t)
 	defer m.setTerm(nil)

@@ -32,6 +32,7 @@ type term struct {
 	queue    queue
 	limiter  *names.RequestLimiter
 	wait     progress.SharedTimer
+	bell     *names.Bell
 }
 
 // run commits commands and watches the voters' hosts until the term ends.
@@ -196,6 +197,7 @@ func (t *term) commit(ctx context.Context, now time.Time, commands [][]byte) ([]
 	if !ok || len(outcomes) != len(commands) {
 		return nil, fmt.Errorf("%w: the leader could not apply it: %v", volume.ErrOutcomeUnknown, result)
 	}
+	t.bell.Ring(outcomes)
 	t.metrics.commit.Observe(time.Since(began).Seconds())
 	t.metrics.entrySize.Observe(float64(len(commands)))
 	return outcomes, nil

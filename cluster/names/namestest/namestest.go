@@ -23,6 +23,7 @@ type Store struct {
 	table Table
 	index uint64
 	fixed time.Time // zero while the time follows the clock
+	names.Bell
 }
 
 // New returns an empty store.
@@ -68,7 +69,9 @@ func (s *Store) apply(now time.Time, commands ...[]byte) ([]names.Outcome, error
 		return nil, err
 	}
 	s.index++
-	return names.Apply(&s.table, s.index, entry)
+	outcomes, err := names.Apply(&s.table, s.index, entry)
+	s.Ring(outcomes)
+	return outcomes, err
 }
 
 // Do implements names.Store.

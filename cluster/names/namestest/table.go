@@ -51,6 +51,13 @@ func (t *Table) Delete(key []byte) {
 	}
 }
 
+// DeleteRange implements names.Batch.
+func (t *Table) DeleteRange(lower, upper []byte) {
+	from, _ := search(t.rows, lower)
+	to, _ := search(t.rows, upper)
+	t.rows = slices.Delete(t.rows, from, to)
+}
+
 // Scan implements names.Reader.
 func (t *Table) Scan(lower, upper []byte) (names.Cursor, error) {
 	from, _ := search(t.rows, lower)

@@ -70,6 +70,8 @@ const (
 	GetBucketWebsite                 Action = "s3:GetBucketWebsite"
 	PutBucketWebsite                 Action = "s3:PutBucketWebsite"
 	DeleteBucketWebsite              Action = "s3:DeleteBucketWebsite"
+	GetBucketNotification            Action = "s3:GetBucketNotification"
+	PutBucketNotification            Action = "s3:PutBucketNotification"
 )
 
 // ActionClass is a set of actions that the same right and the same ACL allow.
@@ -104,12 +106,15 @@ var classes = classify(map[ActionClass][]Action{
 		PutBucketVersioning, PutBucketObjectLockConfiguration, PutLifecycleConfiguration,
 		GetBucketPolicy, PutBucketPolicy, DeleteBucketPolicy, GetBucketPolicyStatus,
 		GetBucketPublicAccessBlock, PutBucketPublicAccessBlock, GetBucketOwnershipControls, PutBucketOwnershipControls,
-		PutBucketWebsite, DeleteBucketWebsite, PutEncryptionConfiguration,
+		PutBucketWebsite, DeleteBucketWebsite, PutEncryptionConfiguration, GetBucketNotification, PutBucketNotification,
 	},
 })
 
 // laterActions are those that protocol version 3 lacked.
-var laterActions = []Action{GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite, GetEncryptionConfiguration, PutEncryptionConfiguration}
+var laterActions = []Action{
+	GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite, GetEncryptionConfiguration, PutEncryptionConfiguration,
+	GetBucketNotification, PutBucketNotification,
+}
 
 func classify(members map[ActionClass][]Action) map[Action]ActionClass {
 	classes := map[Action]ActionClass{}
