@@ -1,0 +1,270 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/seal"
+	"weedd/volume"
+	"weedd/volume/base/pace"
+)
+
+const (
+	// removeEvery is how long delivered rows gather before one command removes them. A new leader repeats these.
+	removeEvery = 250 * time.Millisecond
+	// lastRemovalLimit bounds the removal with which a delivery ends.
+	lastRemovalLimit = time.Second
+	// doubtTime is how long after a request was given up it is taken to have had its effect, if any.
+	doubtTime          = time.Minute
+	maxComparisonPause = 30 * time.Second
+)
+
+var errUnopened = errors.New("its secret cannot be opened")
+
+// delivery serves one target, until that is changed or paused, or the term ends. Its goroutines read rows, dispatch
+// them, send one each, remove them, and compare.
+type delivery struct {
+	target names.Target // as it was at the start
+	store  Names
+	health *health
+
+	delivered, failures prometheus.Counter
+
+	removable      *pace.Worklist[names.Sequencer]
+	owed, doubtful chan struct{} // a comparison is needed; a request may still take effect
+
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+}
+
+func (c *Courier) start(ctx context.Context, store Names, t names.Target) *delivery {
+	d := &delivery{
+		target: t, store: store, health: &health{log: c.opts.Log.With("target", t.Name)},
+		delivered: c.delivered.WithLabelValues(t.Name), failures: c.failures.WithLabelValues(t.Name),
+		removable: pace.NewWorklist[names.Sequencer](), owed: make(chan struct{}, 1), doubtful: make(chan struct{}, 1),
+	}
+	c.healths.Store(t.ID, d.health)
+	ctx, d.cancel = context.WithCancel(ctx)
+	d.done.Go(func() {
+		for ctx.Err() == nil {
+			if err := d.run(ctx, c.opts.Open); err != nil && ctx.Err() == nil {
+				d.health.noteFailure(err, 0, true)
+				pace.Sleep(ctx, maxProbePause)
+			}
+		}
+	})
+	return d
+}
+
+// run delivers until ctx ends. It returns an error if it cannot begin.
+func (d *delivery) run(ctx context.Context, open func(names.Target) (Sender, error)) error {
+	t, err := d.readTarget(ctx)
+	if err != nil {
+		return err
+	}
+	sender, err := open(t)
+	if err != nil {
+		return err
+	}
+	defer sender.Close()
+	d.health.noteSuccess(0)
+	if t.Feed.Backlog > 0 { // the delivery before this one may have left requests on their way
+		pace.Wake(d.doubtful)
+	}
+
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	pages := make(chan []names.Change)
+	wg.Go(func() { d.read(ctx, pages) })
+	wg.Go(func() { d.remove(ctx) })
+	if comparer, ok := sender.(Comparer); ok {
+		wg.Go(func() { d.compare(ctx, comparer) })
+	}
+	d.dispatch(ctx, sender, pages)
+	return nil
+}
+
+// readTarget returns the target as it is now, with its secret.
+func (d *delivery) readTarget(ctx context.Context) (names.Target, error) {
+	answer, err := d.store.Ask(ctx, names.Query{Caller: admin, TargetSecret: new(d.target.Ref())})
+	if _, missing := errors.AsType[*seal.MissingKeyError](err); missing || errors.Is(err, seal.ErrNotAuthentic) {
+		err = fmt.Errorf("%w: %w", errUnopened, err)
+	}
+	if err != nil {
+		return names.Target{}, err
+	}
+	return *answer.Target, nil
+}
+
+// readPage fails while the target is paused, so that no row seems gone because of that.
+func (d *delivery) readPage(ctx context.Context, page names.ChangePage) (names.Answer, error) {
+	page.Target = d.target.Ref()
+	return d.store.Ask(ctx, names.Query{Caller: admin, Changes: &page, ForTarget: page.Target})
+}
+
+// read passes each row of the feed on once, in order.
+func (d *delivery) read(ctx context.Context, pages chan<- []names.Change) {
+	var last names.Sequencer
+	follow(ctx, d.store, d.target.Name, func() (bool, error) {
+		answer, err := d.readPage(ctx, names.ChangePage{After: last})
+		if err != nil {
+			return false, err
+		}
+		if answer.Feed.NeedsComparison() {
+			pace.Wake(d.owed)
+		}
+		if len(answer.Changes) > 0 {
+			last = answer.Changes[len(answer.Changes)-1].Sequencer
+			select {
+			case pages <- answer.Changes:
+			case <-ctx.Done():
+			}
+		}
+		return answer.More, nil
+	})
+}
+
+// attempt is the outcome of sending the first row of a lane.
+type attempt struct {
+	lane *lane
+	err  error
+}
+
+// dispatch sends rows as the schedule says, until ctx ends.
+func (d *delivery) dispatch(ctx context.Context, sender Sender, pages <-chan []names.Change) {
+	var sends sync.WaitGroup
+	defer sends.Wait()
+	s := newSchedule(d.target.Kind)
+	attempts := make(chan attempt, maxSlots)
+	for ctx.Err() == nil {
+		now := time.Now()
+		for l := s.next(now); l != nil; l = s.next(now) {
+			row, change, started := l.rows[0], l.first, l
+			sends.Go(func() { attempts <- attempt{started, d.send(ctx, sender, row, change)} })
+		}
+		var wanted <-chan []names.Change
+		if s.hasRoom() {
+			wanted = pages
+		}
+		select {
+		case page := <-wanted:
+			for _, c := range page {
+				s.add(c)
+			}
+		case a := <-attempts:
+			if ctx.Err() == nil {
+				d.note(s, a)
+			}
+		case <-s.pauseEnd(now):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// send delivers a row, which it reads first if c is nil. A row that is gone was delivered by an earlier leader.
+func (d *delivery) send(ctx context.Context, sender Sender, row names.Sequencer, c *names.Change) error {
+	if c == nil {
+		answer, err := d.readPage(ctx, names.ChangePage{From: row, Limit: 1})
+		if err != nil || len(answer.Changes) == 0 || answer.Changes[0].Sequencer != row {
+			return err
+		}
+		c = &answer.Changes[0]
+	}
+	if err := sender.Send(ctx, *c); err != nil {
+		return fmt.Errorf("%w (key %.200q of bucket %s)", err, c.Key, c.Bucket)
+	}
+	return nil
+}
+
+// note takes the outcome of an attempt into account.
+func (d *delivery) note(s *schedule, a attempt) {
+	if a.err == nil {
+		d.removable.Add(a.lane.rows[0])
+		d.delivered.Inc()
+		s.succeed(a.lane)
+		d.health.noteSuccess(s.failing)
+		return
+	}
+	if errors.Is(a.err, volume.ErrOutcomeUnknown) {
+		pace.Wake(d.doubtful)
+	}
+	d.failures.Inc()
+	s.fail(a.lane, IsRejection(a.err), time.Now())
+	d.health.noteFailure(a.err, s.failing, s.streak > 0)
+}
+
+// remove deletes the delivered rows in batches. When ctx ends it tries once more, so that a pause or a planned stop
+// causes few repeats.
+func (d *delivery) remove(ctx context.Context) {
+	var rows []names.Sequencer
+	for ctx.Err() == nil {
+		select {
+		case <-d.removable.Added():
+		case <-ctx.Done():
+		}
+		for pace.Sleep(ctx, removeEvery) {
+			if rows = d.removeRows(ctx, rows); len(rows) == 0 {
+				break
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRemovalLimit)
+	defer cancel()
+	d.removeRows(ctx, rows)
+}
+
+// removeRows deletes these rows, and then those that were delivered since. It returns those that are left.
+func (d *delivery) removeRows(ctx context.Context, rows []names.Sequencer) []names.Sequencer {
+	rows = append(rows, d.removable.Pop()...)
+	for batch := range slices.Chunk(rows, names.MaxPage) {
+		if _, err := d.store.Do(ctx, names.Command{Caller: admin, Delivered: &names.Delivered{Target: d.target.Ref(), Changes: batch}}); err != nil {
+			break
+		}
+		rows = rows[len(batch):]
+	}
+	return rows
+}
+
+// compare runs the comparisons that the target needs. A request that was given up may overtake a later one for its
+// key, so some time after that it asks for a comparison itself.
+func (d *delivery) compare(ctx context.Context, comparer Comparer) {
+	var settled <-chan time.Time
+	doubtful := d.doubtful
+	for ctx.Err() == nil {
+		select {
+		case <-doubtful:
+			doubtful, settled = nil, time.After(doubtTime)
+		case <-settled:
+			doubtful, settled = d.doubtful, nil
+			if _, err := d.store.Do(ctx, names.Command{Caller: admin, SteerTarget: &names.SteerTarget{Target: d.target.Ref(), Compare: true}}); err != nil {
+				pace.Wake(d.doubtful)
+			}
+		case <-d.owed:
+			d.compareWhileNeeded(ctx, comparer)
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (d *delivery) compareWhileNeeded(ctx context.Context, comparer Comparer) {
+	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = pace.NextPause(pause, failurePause, maxComparisonPause) {
+		t, err := d.readTarget(ctx)
+		if err == nil && (!t.Feed.NeedsComparison() || t.Feed.BucketGone) {
+			d.health.noteComparison(nil)
+			return
+		}
+		if err == nil {
+			err = comparer.Compare(ctx, t)
+		}
+		if ctx.Err() == nil {
+			d.health.noteComparison(err)
+		}
+	}
+}

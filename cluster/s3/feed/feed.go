@@ -1,0 +1,152 @@
+// Package feed delivers the changes in the feeds of S3's targets. The leader of the names runs a Courier. It
+// hands each row to the target's Sender, and deletes the row afterwards. So a change arrives at least once,
+// and after the earlier ones of its key.
+package feed
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/volume/base/pace"
+)
+
+// Sender speaks to one target. Its errors are shown to operators, so they hold no secret.
+type Sender interface {
+	// Send makes one attempt to deliver a change, and limits how long that may hang. Calls overlap, but not for
+	// one key, or at a replica for one version. An error means that the target is away, unless Reject has made it.
+	// It matches volume.ErrOutcomeUnknown if the attempt may still take effect.
+	Send(ctx context.Context, c names.Change) error
+	// Test returns an error unless the target would take changes.
+	Test(ctx context.Context) error
+	Close()
+}
+
+// Comparer is a Sender whose target holds a copy.
+type Comparer interface {
+	// Compare carries out or continues the comparison that t needs, and notes its end in the names.
+	Compare(ctx context.Context, t names.Target) error
+}
+
+// Reject marks an error of Send that concerns only the change's key.
+func Reject(err error) error { return rejection{err} }
+
+type rejection struct{ error }
+
+func (r rejection) Unwrap() error { return r.error }
+
+// IsRejection reports whether Reject has made err.
+func IsRejection(err error) bool { return errors.As(err, new(rejection)) }
+
+// ErrPromoted is matched by the errors of a replica that takes no changes of this cluster any more.
+var ErrPromoted = errors.New("the replica was promoted")
+
+const (
+	// gatherTime lies between two readings of the names, so that under load each serves many changes.
+	gatherTime = 20 * time.Millisecond
+	// failurePause follows a call to the names that has failed. They report their own trouble.
+	failurePause = time.Second
+)
+
+var admin = names.Caller{Admin: true}
+
+// Names is the names as their leader sees them.
+type Names struct {
+	names.Store                                     // it gives plain secrets
+	Changed     func(target string) <-chan struct{} // see names.Bell.Changed
+}
+
+// Options configure a Courier.
+type Options struct {
+	// Open returns the Sender of a target, which has its plain secret.
+	Open func(names.Target) (Sender, error)
+	Log  *slog.Logger
+}
+
+// Courier delivers the feeds of all targets. It outlives terms.
+type Courier struct {
+	opts                Options
+	delivered, failures *prometheus.CounterVec
+	healths             sync.Map // of names.TargetID to *health
+}
+
+// New returns a Courier. It starts nothing.
+func New(o Options) *Courier {
+	counter := func(name, help string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"target"})
+	}
+	return &Courier{
+		opts:      o,
+		delivered: counter("weedd_s3_target_delivered_total", "Changes that this master has delivered to a target, as the leader of the names."),
+		failures:  counter("weedd_s3_target_failures_total", "Attempts of this master to deliver a change that failed. Each is repeated."),
+	}
+}
+
+// Collectors is what the process registers with Prometheus.
+func (c *Courier) Collectors() []prometheus.Collector {
+	return []prometheus.Collector{c.delivered, c.failures}
+}
+
+// Delivery says what this master has met with at a target, in its present term as the leader.
+func (c *Courier) Delivery(id names.TargetID) cluster.S3Delivery {
+	if h, ok := c.healths.Load(id); ok {
+		return h.(*health).describe()
+	}
+	return cluster.S3Delivery{}
+}
+
+// Run delivers until ctx ends. Calls must not overlap.
+func (c *Courier) Run(ctx context.Context, store Names) {
+	running := map[names.TargetID]*delivery{}
+	defer c.stopAllBut(running, nil)
+	follow(ctx, store, names.AllTargets, func() (bool, error) {
+		answer, err := store.Ask(ctx, names.Query{Caller: admin, Targets: new(struct{})})
+		if err != nil {
+			return false, err
+		}
+		active := slices.DeleteFunc(answer.Targets, func(t names.Target) bool { return t.Feed.Paused != names.NotPaused })
+		c.stopAllBut(running, active)
+		for _, t := range active {
+			if running[t.ID] == nil {
+				running[t.ID] = c.start(ctx, store, t)
+			}
+		}
+		return false, nil
+	})
+}
+
+// stopAllBut ends the deliveries whose targets are not in the list as they were at their start.
+func (c *Courier) stopAllBut(running map[names.TargetID]*delivery, targets []names.Target) {
+	for id, d := range running {
+		if !slices.ContainsFunc(targets, func(t names.Target) bool { return t.ID == id && t.Revision == d.target.Revision }) {
+			d.cancel()
+			defer d.done.Wait() // all end at the same time
+			delete(running, id)
+			c.healths.Delete(id)
+		}
+	}
+}
+
+// follow calls read now and after each change of a target, until ctx ends. If read fails or reports that there
+// is more, it is called again without a change.
+func follow(ctx context.Context, store Names, target string, read func() (more bool, err error)) {
+	for ctx.Err() == nil {
+		changed := store.Changed(target)
+		switch more, err := read(); {
+		case err != nil:
+			pace.Sleep(ctx, failurePause)
+		case !more && pace.Sleep(ctx, gatherTime):
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+}

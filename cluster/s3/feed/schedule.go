@@ -1,0 +1,209 @@
+package feed
+
+import (
+	"hash/maphash"
+	"slices"
+	"sort"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/volume/base/pace"
+)
+
+const (
+	// These bound the memory of a delivery. No more rows are read while so many keys wait for their turn, or
+	// while so many have rows at all. Of the rows that wait behind another, only the sequencer is kept.
+	maxReady = 10_000
+	maxLanes = 100_000
+
+	// largeSize is the size above which the copy of an object takes long, and much memory.
+	largeSize = 1 << 20
+
+	// A key that fails pauses between minPause and maxKeyPause. Once it has failed for a while, each other
+	// failing key adds retrySpacing, so that all together cost the target 50 attempts a second at most.
+	minPause     = 250 * time.Millisecond
+	maxKeyPause  = 5 * time.Second
+	retrySpacing = 20 * time.Millisecond
+
+	// After awayAfter keys in a row have failed, the target gets only probes, up to maxProbePause apart.
+	awayAfter     = 3
+	maxProbePause = 2 * time.Second
+)
+
+// lane is the rows of one key that were read and not delivered. It is in one queue, or its first row is being sent.
+type lane struct {
+	key     uint64 // a hash; two keys that share it only wait for each other
+	rows    []names.Sequencer
+	first   *names.Change // nil if it must be read again
+	large   bool
+	backoff pace.Backoff // zero unless the first row has failed
+	from    queue        // while it is being sent
+}
+
+// queue is where the next lane comes from. Each has slots of its own, so that no kind of slow key holds up the others.
+type queue int
+
+const (
+	oldest  queue = iota // of the lanes that are ready
+	newest               // of the same: the way past a run of keys that hang, or that fail as if the target were away
+	large                // the lanes with a large object
+	retries              // the lanes that have failed
+	queues
+)
+
+// The slots of the queues. Many a receiver of webhooks takes few connections. A copy at 50 ms gets 960 objects a second.
+var (
+	webhookSlots = [queues]int{oldest: 8, newest: 4, retries: 4}
+	copySlots    = [queues]int{oldest: 36, newest: 12, large: 4, retries: 12}
+)
+
+const maxSlots = 64 // of all queues together
+
+// schedule decides which row of a feed is sent next. It does no I/O, and is not safe for concurrent use.
+type schedule struct {
+	kind  names.TargetKind
+	seed  maphash.Seed
+	lanes map[uint64]*lane
+
+	ready, large []*lane
+	failed       []*lane // by the time of the next attempt
+	failing      int     // lanes with a backoff, also those being sent
+
+	slots, busy [queues]int
+	turn        queue        // whose probe is next
+	streak      int          // keys that have begun to fail since the target last took or rejected one
+	probe       pace.Backoff // zero unless the target is away
+}
+
+func newSchedule(kind names.TargetKind) *schedule {
+	s := &schedule{kind: kind, seed: maphash.MakeSeed(), lanes: map[uint64]*lane{}, slots: copySlots}
+	if kind == names.Webhook {
+		s.slots = webhookSlots
+	}
+	return s
+}
+
+func (s *schedule) hasRoom() bool { return len(s.ready) < maxReady && len(s.lanes) < maxLanes }
+
+func (s *schedule) isAway() bool { return s.streak >= awayAfter }
+
+// add takes the next row of the feed.
+func (s *schedule) add(c names.Change) {
+	subject := [3]string{c.Bucket, c.Key}
+	if s.kind == names.Replica { // it takes versions in any order, so one that it refuses holds up no other
+		subject[2] = string(c.Version)
+	}
+	key := maphash.Comparable(s.seed, subject)
+	isLarge := c.Size > largeSize && s.kind.IsCopy()
+	if l := s.lanes[key]; l != nil {
+		l.rows = append(l.rows, c.Sequencer)
+		l.large = l.large || isLarge
+		return
+	}
+	l := &lane{key: key, rows: []names.Sequencer{c.Sequencer}, large: isLarge}
+	if !isLarge {
+		l.first = &c
+	}
+	s.lanes[key] = l
+	s.enqueue(l)
+}
+
+func (s *schedule) enqueue(l *lane) {
+	if l.large {
+		s.large = append(s.large, l)
+	} else {
+		s.ready = append(s.ready, l)
+	}
+}
+
+// next returns a lane whose first row may be sent now, or nil. The caller passes the outcome to finish.
+func (s *schedule) next(now time.Time) *lane {
+	if !s.probe.IsDue(now) {
+		return nil
+	}
+	for i := range queues {
+		q := (s.turn + i) % queues
+		if l := s.take(q, now); l != nil {
+			l.from = q
+			s.busy[q]++
+			if s.isAway() {
+				s.turn, s.probe = q+1, s.probe.Failed(now, minPause, maxProbePause)
+			}
+			return l
+		}
+	}
+	return nil
+}
+
+// take removes the next lane from a queue, if that has one and a free slot.
+func (s *schedule) take(q queue, now time.Time) *lane {
+	switch {
+	case s.busy[q] == s.slots[q]:
+	case q == oldest && len(s.ready) > 0:
+		return shift(&s.ready)
+	case q == newest && len(s.ready) > 0:
+		l := s.ready[len(s.ready)-1]
+		s.ready = s.ready[:len(s.ready)-1]
+		return l
+	case q == large && len(s.large) > 0:
+		return shift(&s.large)
+	case q == retries && len(s.failed) > 0 && s.failed[0].backoff.IsDue(now):
+		return shift(&s.failed)
+	}
+	return nil
+}
+
+func shift(lanes *[]*lane) *lane {
+	l := (*lanes)[0]
+	*lanes = (*lanes)[1:]
+	return l
+}
+
+// pauseEnd returns a channel that receives when next may have a lane only because time has passed; nil for never.
+func (s *schedule) pauseEnd(now time.Time) <-chan time.Time {
+	switch {
+	case !s.probe.IsDue(now):
+		return time.After(s.probe.RetryAt().Sub(now))
+	case len(s.failed) > 0 && !s.failed[0].backoff.IsDue(now):
+		return time.After(s.failed[0].backoff.RetryAt().Sub(now))
+	}
+	return nil
+}
+
+// succeed notes that the first row of l was delivered.
+func (s *schedule) succeed(l *lane) {
+	s.busy[l.from]--
+	s.noteAnswer()
+	if l.from == retries {
+		s.failing--
+		if len(s.failed) > 0 { // what has held this key up may have held up the others
+			s.failed[0].backoff.FailedAt = time.Time{}
+		}
+	}
+	l.rows, l.first, l.backoff = l.rows[1:], nil, pace.Backoff{}
+	if len(l.rows) > 0 {
+		s.enqueue(l)
+	} else {
+		delete(s.lanes, l.key)
+	}
+}
+
+func (s *schedule) noteAnswer() { s.streak, s.probe, s.turn = 0, pace.Backoff{}, oldest }
+
+// fail notes that the first row of l was not delivered. A key that fails again says nothing new about the target.
+func (s *schedule) fail(l *lane, rejected bool, now time.Time) {
+	s.busy[l.from]--
+	if l.from != retries {
+		s.failing++
+		s.streak++
+		if rejected {
+			s.noteAnswer()
+		}
+	}
+	l.first, l.backoff = nil, l.backoff.Failed(now, minPause, maxKeyPause)
+	if l.backoff.Pause > time.Second {
+		l.backoff.Pause += time.Duration(len(s.failed)) * retrySpacing
+	}
+	place := sort.Search(len(s.failed), func(i int) bool { return s.failed[i].backoff.RetryAt().After(l.backoff.RetryAt()) })
+	s.failed = slices.Insert(s.failed, place, l)
+}
