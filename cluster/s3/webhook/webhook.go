@@ -1,0 +1,164 @@
+// Package webhook posts the events of S3 to a receiver. Messages have Amazon's form or MinIO's. They carry a
+// bearer token, or the signature that https://www.standardwebhooks.com/ defines.
+package webhook
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/feed"
+)
+
+const (
+	timeout     = 15 * time.Second // of one attempt
+	maxResponse = 64 << 10         // bytes that are read of its head, and of its body
+	// idleTime is short, because a receiver with one thread serves no other connection while one is open.
+	idleTime = 2 * time.Second
+	maxIdle  = 16
+)
+
+var errTimeout = fmt.Errorf("the receiver has not answered within %v", timeout)
+
+// Sender is the feed.Sender of a webhook.
+type Sender struct {
+	target    names.Target
+	key       []byte // that signs; nil for none
+	transport *http.Transport
+}
+
+// New returns the Sender of a target that has its plain secret.
+func New(t names.Target, dial func(ctx context.Context, network, addr string) (net.Conn, error)) (*Sender, error) {
+	if _, err := url.Parse(t.URL); err != nil {
+		return nil, errors.New("the URL of the webhook is not valid") // err would quote its query, which may hold a token
+	}
+	key, err := signingKey(t.Secret, t.Bearer)
+	if err != nil {
+		return nil, err
+	}
+	config := new(tls.Config)
+	if t.CA != "" {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
+			return nil, errors.New("the authority of the webhook has no certificate in PEM")
+		}
+	}
+	return &Sender{target: t, key: key, transport: &http.Transport{
+		DialContext: dial, Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: timeout,
+		MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTime, MaxResponseHeaderBytes: maxResponse, DisableCompression: true,
+	}}, nil
+}
+
+// CheckSecret returns an error unless a webhook can use the secret.
+func CheckSecret(secret string, bearer bool) error {
+	_, err := signingKey(secret, bearer)
+	return err
+}
+
+// signingKey decodes a secret in the standard's form. Any other text is its own key.
+func signingKey(secret string, bearer bool) ([]byte, error) {
+	encoded, isStandard := strings.CutPrefix(secret, "whsec_")
+	switch {
+	case bearer || secret == "":
+		return nil, nil
+	case !isStandard:
+		return []byte(secret), nil
+	}
+	key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
+	if err != nil || len(key) == 0 {
+		return nil, errors.New("a secret that begins with whsec_ must go on in base64")
+	}
+	return key, nil
+}
+
+// Send implements feed.Sender. A repeat has the same id. Two webhooks with one receiver have different ones.
+func (s *Sender) Send(ctx context.Context, c names.Change) error {
+	id := "msg_" + string(c.Sequencer) + "_" + strconv.FormatUint(uint64(s.target.ID), 16)
+	return s.post(ctx, id, eventMessage(s.target.Form, c))
+}
+
+// Test implements feed.Sender. It sends an s3:TestEvent.
+func (s *Sender) Test(ctx context.Context) error {
+	return s.post(ctx, "msg_"+rand.Text(), testMessage(s.target.Form, time.Now()))
+}
+
+// Close implements feed.Sender.
+func (s *Sender) Close() { s.transport.CloseIdleConnections() }
+
+// post makes one attempt. It uses no http.Client, which would follow redirects and put the URL into errors.
+func (s *Sender) post(ctx context.Context, id string, m message) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
+	defer cancel()
+	body, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.target.URL, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header = s.header(id, body)
+	response, err := s.transport.RoundTrip(request)
+	if errors.Is(err, io.EOF) {
+		return errors.New("the receiver has closed the connection without an answer")
+	} else if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, maxResponse) // only so that the connection is used again
+	return statusError(response.StatusCode)
+}
+
+func (s *Sender) header(id string, body []byte) http.Header {
+	timestamp := strconv.FormatInt(time.Now().Unix(), 10)
+	h := http.Header{
+		"Content-Type": {"application/json"}, "User-Agent": {"weedd"}, "Webhook-Id": {id}, "Webhook-Timestamp": {timestamp},
+		"Idempotency-Key": nil, // is not sent; it lets the transport try again if an idle connection was closed
+	}
+	if s.target.Bearer {
+		h.Set("Authorization", "Bearer "+s.target.Secret)
+	} else if s.key != nil {
+		h.Set("Webhook-Signature", sign(s.key, id, timestamp, body))
+	}
+	return h
+}
+
+func sign(key []byte, id, timestamp string, body []byte) string {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(id + "." + timestamp + "."))
+	mac.Write(body)
+	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+}
+
+// statusError returns the outcome of an attempt. It quotes nothing of the answer, which may repeat the token.
+func statusError(status int) error {
+	if status/100 == 2 {
+		return nil
+	}
+	err := fmt.Errorf("the receiver answers %d %s", status, http.StatusText(status))
+	switch status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusGone,
+		http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return err // these are seldom about one event
+	}
+	if status/100 == 3 {
+		return fmt.Errorf("%w; redirects are not followed, so give the target the final URL", err)
+	}
+	return feed.Reject(err)
+}
