@@ -14,6 +14,7 @@ import (
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/feed"
 	"weedd/cluster/s3/issuer"
 	"weedd/cluster/s3/keyring"
 	"weedd/cluster/s3/s3admin"
@@ -29,6 +30,7 @@ type masterRole struct {
 	*masterrole.Role
 	names    *namesrole.Role
 	blobs    blobCollector
+	courier  *feed.Courier
 	audit    *audit.Log
 	keys     *keyring.File  // of encryption
 	restored *blobs.Cluster // takes the bytes of objects from backups and rewinds, also without the section [s3]

@@ -12,6 +12,7 @@ import (
 func (d *Daemon) startNames() {
 	m := d.master
 	d.startCollector()
+	d.startCourier()
 	watcher := new(collector.Watcher)
 	m.names = namesrole.New(namesrole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,

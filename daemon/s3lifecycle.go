@@ -11,7 +11,7 @@ import (
 )
 
 // newNamesLeader returns the function that runs while this master leads the names. It applies the
-// lifecycle rules, watches for lost blobs, and collects the garbage.
+// lifecycle rules, watches for lost blobs, delivers the feeds, and collects the garbage.
 func (d *Daemon) newNamesLeader(watcher *collector.Watcher) func(ctx context.Context, storeID string) {
 	rules := lifecycle.NewExpirer(lifecycle.ExpirerOptions{Now: d.clock.Now, Log: d.log})
 	d.metrics.MustRegister(rules.Collectors()...)
@@ -23,6 +23,7 @@ func (d *Daemon) newNamesLeader(watcher *collector.Watcher) func(ctx context.Con
 		var wg sync.WaitGroup
 		wg.Go(func() { rules.Run(ctx, audit.Expiries(d.master.names.Store(), d.master.audit)) })
 		wg.Go(func() { watcher.Run(ctx, d.master.names.Store(), d.watchedVolumes(storeID), decided, d.log) })
+		wg.Go(func() { d.deliverFeeds(ctx) })
 		d.collectBlobs(ctx, storeID)
 		wg.Wait()
 	}

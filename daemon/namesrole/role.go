@@ -365,6 +365,14 @@ func (r *Role) HandOver(ctx context.Context) error {
 	return nil
 }
 
+// FeedChanged is names.Bell.Changed, for the work of the leader. Without a member, nothing ever changes.
+func (r *Role) FeedChanged(target string) <-chan struct{} {
+	if m := r.member(); m != nil {
+		return m.FeedChanged(target)
+	}
+	return nil
+}
+
 // member returns this master's member; nil while none is open.
 func (r *Role) member() *namegroup.Member {
 	if run := r.runner.Load(); run != nil {

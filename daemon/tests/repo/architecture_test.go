@@ -43,13 +43,13 @@ var layers = []layer{
 	{name: "parts of protocols", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
 		"volume/web/access", "volume/web", "volume/web/upload", "volume/chunked", "volume/picture",
 		"volume/base/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp", "cluster/s3/s3request",
-		"cluster/s3/signature", "cluster/s3/s3client", "cluster/s3/issuer", "cluster/s3/filebrowser", "daemon/admintoken", "daemon/internal/failover",
+		"cluster/s3/feed", "cluster/s3/signature", "cluster/s3/s3client", "cluster/s3/issuer", "cluster/s3/filebrowser", "daemon/admintoken", "daemon/internal/failover",
 	}},
 	{name: "listings", closed: true, skips: []string{"engine", "parts of the volume role", "roles"}, packages: []string{"volume/lister", "volume/blobpeer"}},
 	{name: "parts of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector", "cluster/s3/audit", "cluster/s3/declaration", "cluster/s3/keyring"}},
 	{name: "operations of S3", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
 		"cluster/s3/buckets", "cluster/s3/objects", "cluster/s3/s3admin", "cluster/s3/s3backup",
-		"cluster/s3/sts", "cluster/s3/lifecycle", "cluster/s3/signin",
+		"cluster/s3/sts", "cluster/s3/webhook", "cluster/s3/lifecycle", "cluster/s3/signin",
 	}},
 	{name: "edges", closed: true, packages: []string{
 		"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "cluster/masterhttp", "cluster/mastergrpc",

@@ -1,0 +1,42 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/webhook"
+	"weedd/volume/base/vnet"
+)
+
+// startCourier makes this master's part in the feeds of S3. Every master has one, since any may lead the names.
+func (d *Daemon) startCourier() {
+	d.master.courier = feed.New(feed.Options{Open: d.openTarget, Log: d.log})
+	d.metrics.MustRegister(d.master.courier.Collectors()...)
+}
+
+// deliverFeeds serves the targets until ctx ends. It runs while this master leads the names.
+func (d *Daemon) deliverFeeds(ctx context.Context) {
+	m := d.master
+	m.courier.Run(ctx, feed.Names{Store: m.names.Store(), Changed: m.names.FeedChanged})
+}
+
+// openTarget returns the Sender of a target that has its plain secret.
+func (d *Daemon) openTarget(t names.Target) (feed.Sender, error) {
+	switch t.Kind {
+	case names.Webhook:
+		return webhook.New(t, vnet.DialFunc(d.opts.Net))
+	}
+	return nil, fmt.Errorf("this master cannot deliver to a %s", t.Kind)
+}
+
+// testTarget returns an error unless a target would take changes from this master. It need not be stored.
+func (d *Daemon) testTarget(ctx context.Context, t names.Target) error {
+	sender, err := d.openTarget(t)
+	if err != nil {
+		return err
+	}
+	defer sender.Close()
+	return sender.Test(ctx)
+}
