@@ -125,7 +125,7 @@ func execute(w *writer, c *Command) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := a.authorizeCommand(c); err != nil {
+	if err := cmp.Or(a.authorizeCommand(c), a.checkAdminInReplica(c)); err != nil {
 		return Result{}, err
 	}
 	if err := checkTime(a.bucket, c); err != nil { // no retention or lifecycle period begins while clocks disagree
@@ -156,6 +156,8 @@ func executeInBucket(w *writer, a *access, c *Command) (Result, error) {
 			pauseCopies(w, w.copiesOf(a.bucket), PausedAfterRestore)
 		}
 		return result, err
+	case c.Replicate != nil:
+		return replicate(w, a, c.Replicate)
 	case c.SwapBlobs != nil:
 		return Result{}, swapBlobs(w, a.bucket, c.SwapBlobs)
 	case c.CreateUpload != nil:
@@ -228,7 +230,7 @@ func executeInStore(w *writer, c *Command) error {
 // inBucket reports whether c is about a bucket that exists.
 func (c *Command) inBucket() bool {
 	return c.UpdateBucket != nil || c.DeleteBucket != nil || c.Grant != nil || c.RestoreObject != nil || c.Expire != nil ||
-		c.PutObject != nil || c.UpdateObject != nil || c.DeleteObjects != nil || c.SwapBlobs != nil ||
+		c.PutObject != nil || c.UpdateObject != nil || c.DeleteObjects != nil || c.SwapBlobs != nil || c.Replicate != nil ||
 		c.CreateUpload != nil || c.PutPart != nil || c.CompleteUpload != nil || c.AbortUpload != nil
 }
 
@@ -243,6 +245,8 @@ func (c *Command) blobs() []Blob {
 		return c.RestoreObject.Content.Blobs
 	case c.SwapBlobs != nil:
 		return c.SwapBlobs.New.Blobs
+	case c.Replicate != nil:
+		return c.Replicate.Content.Blobs
 	}
 	return nil
 }

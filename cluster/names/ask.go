@@ -98,7 +98,7 @@ func answerInStore(r *reader, who principal, q *Query) (Answer, error) {
 
 // inBucket reports whether q is about a bucket.
 func (q *Query) inBucket() bool {
-	return q.GetBucket != nil || q.Precheck != nil || q.Explain != nil || q.Scan != nil || q.CORS != nil || q.GetObject != nil ||
+	return q.GetBucket != nil || q.Precheck != nil || q.Explain != nil || q.Scan != nil || q.CORS != nil || q.GetObject != nil || q.FindVersions != nil ||
 		q.ListObjects != nil || q.ListVersions != nil || q.ListUploads != nil || q.GetUpload != nil || q.ListParts != nil
 }
 
@@ -112,6 +112,8 @@ func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
 		return listObjects(r, a.bucket, *q.ListObjects), nil
 	case q.ListVersions != nil:
 		return listVersions(r, a.bucket, q.ListVersions)
+	case q.FindVersions != nil:
+		return findVersions(r, a.bucket, *q.FindVersions)
 	case q.Scan != nil:
 		return scan(r, a.bucket, q.Scan)
 	case q.ListUploads != nil:

@@ -96,7 +96,7 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
 	err := cmp.Or(checkACL(orZero(c.ACL)), checkCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)),
 		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle)),
-		w.state.checkEncryption(orZero(c.Encryption)), checkWebsite(c.Website),
+		w.state.checkEncryption(orZero(c.Encryption)), checkWebsite(c.Website), cmp.Or(c.Replica, &b.Replica).checkVersioning(b.name, versioning),
 		checkReplicated(w.reader, b, versioning), checkNotifications(w, b, orZero(c.Notifications)))
 	if err != nil {
 		return err
@@ -120,6 +120,10 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	}
 	if c.Encryption != nil {
 		b.Encryption = *c.Encryption
+		w.putBucket(b)
+	}
+	if c.Replica != nil {
+		b.Replica = *c.Replica
 		w.putBucket(b)
 	}
 	if c.Lifecycle != nil {
@@ -180,7 +184,7 @@ func deleteBucket(w *writer, b *bucket) error {
 // brief returns the bucket without its grants, tags and CORS rules.
 func (b *bucket) brief() *Bucket {
 	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage,
-		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota, Encryption: b.Encryption,
+		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota, Encryption: b.Encryption, Replica: b.Replica,
 		PublicAccess: b.Access.Block, PublicPolicy: b.Access.PublicPolicy, Ownership: b.Access.Ownership}
 }
 

@@ -41,6 +41,8 @@ func (d *Changes) Add(at time.Time, entry []byte) {
 			d.addUpload(c.Bucket, c.CompleteUpload.Upload.Key)
 		case c.RestoreObject != nil:
 			d.addUpload(c.Bucket, c.RestoreObject.Object.Key)
+		case c.Replicate != nil && c.Replicate.Step == AddVersion:
+			d.addUpload(c.Bucket, c.Replicate.Object.Key)
 		case c.DeleteObjects != nil:
 			d.Deletions += len(c.DeleteObjects.Objects)
 		case c.DeleteKey != nil:

@@ -76,6 +76,8 @@ type Command struct {
 	ResealTarget *Target // only its name, its revision and its sealed secret count
 
 	Via Via // counts only with Revised, which every command has once there is a target
+
+	Replicate *Replicate // for the source of a replica
 }
 
 // RequestID makes a repeated command recognisable. It is random.
@@ -136,6 +138,8 @@ type UpdateBucket struct {
 	Encryption   *BucketEncryption // the zero value deletes it
 
 	Notifications *[]NotificationRule
+
+	Replica *ReplicaRole // for admins; the zero value ends the role
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.

@@ -49,6 +49,8 @@ var laterFeatures = []feature{
 	{"Command.ResealTarget", 4, func(c *Command) bool { return c.ResealTarget != nil }},
 	{"Command.Via", 4, func(c *Command) bool { return c.Via != 0 }},
 	{"UpdateBucket.Notifications", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Notifications != nil }},
+	{"Command.Replicate", 4, func(c *Command) bool { return c.Replicate != nil }},
+	{"UpdateBucket.Replica", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Replica != nil }},
 }
 
 // Version returns the lowest protocol version that knows all of c.

@@ -155,6 +155,8 @@ type Bucket struct {
 	ActiveKey seal.KeyID
 
 	Notifications []NotificationRule // only for GetBucket with policy.GetBucketNotification, and for admins
+
+	Replica ReplicaRole
 }
 
 // Usage counts what is stored. Objects are the current versions that are no delete markers. Bytes

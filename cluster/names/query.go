@@ -54,6 +54,8 @@ type Query struct {
 	// ForTarget makes any query fail with ServiceUnavailable while that target is paused. With it, a mirror or
 	// replica never reads what a restore has brought back (rule N21).
 	ForTarget TargetRef
+
+	FindVersions *[]VersionRef // for admins; Answer.Objects has one for each
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds

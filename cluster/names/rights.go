@@ -127,6 +127,8 @@ const (
 	ignoredACL
 	deniedBySession
 	outsideSession
+	readOnlyReplica
+	notTheSource
 
 	// These allow.
 	byAdmin
@@ -134,6 +136,7 @@ const (
 	byRight
 	byPolicy
 	byACL
+	bySource
 )
 
 // verdict is the decision of an attempt.
@@ -193,7 +196,7 @@ func (a *access) decide(try attempt) (v verdict) {
 	case aclAllows:
 		v.reason = ignoredACL
 	}
-	return a.narrow(v, try)
+	return a.narrow(a.inReplica(v), try)
 }
 
 // gives returns the right that an ACL gives to who.
@@ -281,6 +284,10 @@ func (a *access) require(try attempt) error {
 		return s3error.New(s3error.AccessDenied, "Access denied: the policy of bucket %q denies %s to this request.", a.bucket.name, v.action)
 	case v.reason == deniedBySession, v.reason == outsideSession:
 		return refusedBySession(v.action)
+	case v.reason == readOnlyReplica:
+		return ErrReadOnlyReplica(a.bucket.name)
+	case v.reason == notTheSource:
+		return s3error.New(s3error.AccessDenied, "Access denied: bucket %q is no replica for this key. Its admin runs: weedd s3 replica accept %[1]s --key %s", a.bucket.name, cmp.Or(a.who.name, "NAME"))
 	case v.reason == blockedACL:
 		return s3error.New(s3error.AccessDenied, "Access denied: the ACL is public, and bucket %q has BlockPublicAcls.", a.bucket.name)
 	case !a.who.hasKey():

@@ -32,6 +32,8 @@ func (a *access) authorizeCommand(c *Command) error {
 		return err
 	case c.UpdateObject != nil: // requireUpdate decides it
 		return nil
+	case c.Replicate != nil:
+		return a.require(attempt{action: policy.ReplicateObject, key: c.Replicate.Object.Key})
 	case c.UpdateBucket != nil:
 		return a.requireSettings(c.UpdateBucket)
 	case c.DeleteBucket != nil:
@@ -131,9 +133,9 @@ func (a *access) mayBypassGovernance(key string) bool {
 	return a.allows(policy.BypassGovernanceRetention, attempt{key: key})
 }
 
-// requireSettings checks the action of each setting that c changes. Only an admin may change the owner or the quota.
+// requireSettings checks the action of each setting that c changes. Only an admin may change the owner, the quota or the role.
 func (a *access) requireSettings(c *UpdateBucket) error {
-	if !a.who.admin && (c.Owner != nil || c.Quota != nil || *c == UpdateBucket{}) {
+	if !a.who.admin && (c.Owner != nil || c.Quota != nil || c.Replica != nil || *c == UpdateBucket{}) {
 		return adminsOnly()
 	}
 	return cmp.Or(

@@ -105,6 +105,10 @@ func (a *access) describe(v verdict) string {
 		return list + " allows it"
 	case deniedByPolicy:
 		return statement + " denies it, whatever else allows it"
+	case bySource, notTheSource:
+		return "only the key that weedd s3 replica accept has named may do it"
+	case readOnlyReplica:
+		return "the bucket is a read-only replica, and the key of its source manages nothing in it"
 	case blockedACL:
 		return "the request sets a public ACL, and the bucket has BlockPublicAcls"
 	case restrictedPolicy:

@@ -113,6 +113,8 @@ type bucketRow struct {
 
 	Bound    []string // the names of its mirrors, replicas and watches
 	Webhooks []string // that its notification rules name, sorted
+
+	Replica ReplicaRole
 }
 
 type settingsRow struct {

@@ -12,7 +12,7 @@ import (
 func checkTime(b *bucket, c *Command) error {
 	writesMeta := c.UpdateObject != nil && c.UpdateObject.Meta != nil
 	writes := c.PutObject != nil || c.CompleteUpload != nil || c.CreateUpload != nil || writesMeta
-	replaces := c.DeleteObjects != nil && b.Versioning != Unversioned || c.Expire != nil // a version may become an old one
+	replaces := c.DeleteObjects != nil && b.Versioning != Unversioned || c.Expire != nil || c.Replicate != nil // a version may become an old one
 	beginsRetention := writes && b.Lock != nil && b.Lock.Mode != ""
 	beginsLifecycle := (writes || replaces) && b.HasLifecycle
 	if c.TimeInDoubt && (beginsRetention || beginsLifecycle) {

@@ -33,11 +33,15 @@ func createUpload(w *writer, a *access, c *CreateUpload) (Result, error) {
 	if err := cmp.Or(CheckKey(c.Key), CheckMeta(c.Meta), c.Meta.Lock.checkNew(a.bucket, w.state.Now), c.Checksum.checkKind(), checkGrowth(a, Usage{Uploads: 1})); err != nil {
 		return Result{}, err
 	}
-	id := uploadID(w.newID())
 	kind := Checksum{Algorithm: c.Checksum.Algorithm, Composite: c.Checksum.Composite && c.Checksum.Algorithm != ""}
-	put(w, uploadKey(a.bucket.ID, c.Key, id), uploadRow{Started: w.state.Now, Owner: a.ownerOfNew(), Meta: c.Meta, Checksum: kind})
-	w.addUsage(a.bucket, Usage{Uploads: 1})
-	return Result{UploadID: id.String()}, nil
+	return w.openUpload(a.bucket, c.Key, uploadRow{Started: w.state.Now, Owner: a.ownerOfNew(), Meta: c.Meta, Checksum: kind}), nil
+}
+
+func (w *writer) openUpload(b *bucket, key string, row uploadRow) Result {
+	id := uploadID(w.newID())
+	put(w, uploadKey(b.ID, key, id), row)
+	w.addUsage(b, Usage{Uploads: 1})
+	return Result{UploadID: id.String()}
 }
 
 // putPart stores a part of an open upload. A part of the same number is replaced, and becomes garbage.

@@ -35,6 +35,7 @@ const (
 	PutObjectRetention         Action = "s3:PutObjectRetention"
 	PutObjectLegalHold         Action = "s3:PutObjectLegalHold"
 	BypassGovernanceRetention  Action = "s3:BypassGovernanceRetention"
+	ReplicateObject            Action = "s3:ReplicateObject" // no right gives it; see names.ReplicaRole
 )
 
 // The actions on buckets. As at Amazon, the action that puts a setting also deletes it, except for
@@ -93,7 +94,7 @@ const (
 var classes = classify(map[ActionClass][]Action{
 	ReadsObject:    {GetObject, GetObjectVersion, GetObjectAttributes, GetObjectVersionAttributes},
 	InspectsObject: {GetObjectACL, GetObjectVersionACL, GetObjectTagging, GetObjectVersionTagging, GetObjectRetention, GetObjectLegalHold},
-	WritesObject:   {PutObject, DeleteObject, AbortMultipartUpload, ListMultipartUploadParts},
+	WritesObject:   {PutObject, DeleteObject, AbortMultipartUpload, ListMultipartUploadParts, ReplicateObject},
 	ChangesObject: {
 		DeleteObjectVersion, PutObjectACL, PutObjectVersionACL, PutObjectTagging, PutObjectVersionTagging,
 		DeleteObjectTagging, DeleteObjectVersionTagging, PutObjectRetention,
@@ -113,7 +114,7 @@ var classes = classify(map[ActionClass][]Action{
 // laterActions are those that protocol version 3 lacked.
 var laterActions = []Action{
 	GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite, GetEncryptionConfiguration, PutEncryptionConfiguration,
-	GetBucketNotification, PutBucketNotification,
+	GetBucketNotification, PutBucketNotification, ReplicateObject,
 }
 
 func classify(members map[ActionClass][]Action) map[Action]ActionClass {

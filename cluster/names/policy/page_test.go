@@ -27,7 +27,7 @@ func TestTheExampleOfTheGuideIsValid(t *testing.T) {
 func TestThePageHasAllActionsAndKeys(t *testing.T) {
 	page := readPage(t, "reference/S3-ACCESS.md")
 	listed := map[Action]bool{}
-	for _, cell := range regexp.MustCompile(`(?m)^\| (?:read|write|own) \| .* \| (.*) \|$`).FindAllStringSubmatch(page, -1) {
+	for _, cell := range regexp.MustCompile(`(?m)^\| (?:read|write|own|none suffices) \| .* \| (.*) \|$`).FindAllStringSubmatch(page, -1) {
 		for name := range strings.SplitSeq(cell[1], ", ") {
 			name, versioned := strings.CutSuffix(name, `\*`)
 			a := Action("s3:" + name)

@@ -69,6 +69,8 @@ const (
 	OwnershipControlsNotFoundError                 Code = "OwnershipControlsNotFoundError"
 	PreconditionFailed                             Code = "PreconditionFailed"
 	QuotaExceeded                                  Code = "QuotaExceeded"
+	ReplicaConflict                                Code = "ReplicaConflict"
+	ReplicaPromoted                                Code = "ReplicaPromoted"
 	ReplicationConfigurationNotFoundError          Code = "ReplicationConfigurationNotFoundError"
 	RequestTimeTooSkewed                           Code = "RequestTimeTooSkewed"
 	RequestTimeout                                 Code = "RequestTimeout"
@@ -103,7 +105,8 @@ func (c Code) Status() int {
 		return 404
 	case MethodNotAllowed:
 		return 405
-	case BucketAlreadyExists, BucketAlreadyOwnedByYou, BucketNotEmpty, ConditionalRequestConflict, EntityAlreadyExists, InvalidBucketState:
+	case BucketAlreadyExists, BucketAlreadyOwnedByYou, BucketNotEmpty, ConditionalRequestConflict, EntityAlreadyExists, InvalidBucketState,
+		ReplicaConflict, ReplicaPromoted:
 		return 409
 	case MissingContentLength:
 		return 411

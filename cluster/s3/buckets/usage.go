@@ -16,6 +16,9 @@ func setUsageHeaders(h http.Header, b *names.Bucket) {
 	} {
 		h.Set("X-Weedd-"+name, strconv.FormatInt(n, 10))
 	}
+	if b.Replica.IsReadOnly() {
+		h.Set("X-Weedd-Replica", "true")
+	}
 	if by := b.PublicBy(); by != "" {
 		h.Set("X-Weedd-Public-By", by)
 	}

@@ -153,6 +153,9 @@ func (w *rewinder) listKeys() (keys []keyHistory, more bool, err error) {
 		return nil, false, err
 	}
 	w.bucket = page.Bucket
+	if w.Apply && w.bucket.Replica.IsReadOnly() {
+		return nil, false, names.ErrReadOnlyReplica(w.bucket.Name)
+	}
 	if w.bucket.Versioning != names.VersioningEnabled {
 		return nil, false, s3error.New(s3error.InvalidBucketState, "Versioning is not enabled in bucket %q, and a rewind needs it.", w.bucket.Name)
 	}

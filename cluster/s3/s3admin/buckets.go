@@ -29,6 +29,8 @@ type Bucket struct {
 	Versioning    string `json:"versioning"`    // off, enabled or suspended
 	ObjectLock    bool   `json:"object_lock"`
 	PublicBy      string `json:"public_by,omitempty"` // policy or acl
+
+	Replica Replica `json:"replica,omitzero"`
 }
 
 // BucketList is the response to a GET of BucketsPath.
@@ -69,7 +71,7 @@ func bucketOf(b names.Bucket) Bucket {
 		Name: b.Name, Owner: b.Owner, Rights: map[string]Right{}, ACL: cmp.Or(string(b.ACL), private), Created: b.Created.UTC(),
 		Objects: b.Usage.Objects, Uploads: b.Usage.Uploads, Bytes: b.Usage.Bytes, OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers,
 		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Versioning: cmp.Or(strings.ToLower(string(b.Versioning)), "off"), ObjectLock: b.Lock != nil,
-		PublicBy: b.PublicBy(),
+		PublicBy: b.PublicBy(), Replica: Replica(b.Replica),
 	}
 	for key, right := range b.Grants {
 		out.Rights[key] = rights[right]

@@ -99,5 +99,10 @@ func describeSettings(c *names.UpdateBucket) string {
 	} else if c.Quota != nil {
 		parts = append(parts, "a quota of "+c.Quota.String())
 	}
+	if c.Replica != nil && c.Replica.IsReadOnly() {
+		parts = append(parts, fmt.Sprintf("the role of a replica for key %q", c.Replica.Key))
+	} else if c.Replica != nil {
+		parts = append(parts, "the role of a promoted replica")
+	}
 	return cmp.Or(strings.Join(parts, " and "), "other settings")
 }

@@ -40,6 +40,7 @@ func Routes(store names.Store) []Route {
 		{http.MethodGet, BucketsPath, withoutBody(s.listBuckets)},
 		{http.MethodPost, BucketsPath, withBody(s.changeBucket)},
 		{http.MethodPost, ExplainPath, withBody(s.explain)},
+		{http.MethodPost, ReplicaPath, withBody(s.changeReplica)},
 	}
 }
 

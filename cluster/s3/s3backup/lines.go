@@ -71,6 +71,13 @@ type bucketLine struct {
 	Lifecycle     []lifecycleRule    `json:"lifecycle,omitempty"`
 	Website       website            `json:"website,omitzero"`
 	Encryption    bucketEncryption   `json:"encryption,omitzero"`
+	Replica       replica            `json:"replica,omitzero"`
+}
+
+type replica struct {
+	Key      string    `json:"key"`
+	Source   string    `json:"source,omitempty"`
+	Promoted time.Time `json:"promoted,omitzero"`
 }
 
 type bucketEncryption struct {

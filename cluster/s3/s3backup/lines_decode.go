@@ -70,7 +70,7 @@ func (d *NamesDecoder) beginBucket(b *bucketLine) (*names.Item, error) {
 		Usage:      names.Usage{Objects: b.Objects, Bytes: b.Bytes, Uploads: b.Uploads, OldVersions: b.OldVersions, DeleteMarkers: b.DeleteMarkers},
 		Versioning: b.Versioning, Lock: (*names.BucketLock)(b.Lock), Quota: names.Quota(b.Quota),
 		PublicAccess: (*names.PublicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: string(b.Policy), Lifecycle: convert(b.Lifecycle, decodeLifecycleRule),
-		Website: names.Website(b.Website), Encryption: names.BucketEncryption(b.Encryption),
+		Website: names.Website(b.Website), Encryption: names.BucketEncryption(b.Encryption), Replica: names.ReplicaRole(b.Replica),
 	}}, nil
 }
 

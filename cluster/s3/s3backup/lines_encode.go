@@ -77,7 +77,7 @@ func encodeBucket(b *names.Bucket) bucketLine {
 		CORS: convert(b.CORS, encodeCORSRule), Tags: encodePairs(b.Tags), Objects: b.Usage.Objects, Bytes: b.Usage.Bytes, Uploads: b.Usage.Uploads,
 		OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers, Versioning: b.Versioning, Lock: (*bucketLock)(b.Lock), Quota: quota(b.Quota),
 		PublicAccess: (*publicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: text(b.Policy), Lifecycle: convert(b.Lifecycle, encodeLifecycleRule),
-		Website: website(b.Website), Encryption: bucketEncryption(b.Encryption),
+		Website: website(b.Website), Encryption: bucketEncryption(b.Encryption), Replica: replica(b.Replica),
 	}
 }
 

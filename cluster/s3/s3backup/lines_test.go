@@ -45,6 +45,7 @@ func golden() []names.Item {
 			PublicAccess: &names.PublicAccessBlock{BlockPublicACLs: true, IgnorePublicACLs: true, BlockPublicPolicy: true, RestrictPublicBuckets: true},
 			Website:      names.Website{Index: "index.html", Error: "404.html"},
 			Encryption:   names.BucketEncryption{Algorithm: names.AES256, BucketKey: true, Blocked: "SSE-C"},
+			Replica:      names.ReplicaRole{Key: "first-site", Source: "store", Promoted: time.Unix(1700000000, 0).UTC()},
 			Lifecycle: []names.LifecycleRule{{
 				ID: "all", Disabled: true, Prefix: "a", Tags: pairs("a", "b"), LargerThan: new(int64(0)), SmallerThan: new(int64(9)), WithoutFilter: true,
 				ExpireDays: 1, ExpireDate: at, ExpireMarkers: true, OldVersionDays: 2, KeptOldVersions: 3, AbortUploadsAfter: 4,

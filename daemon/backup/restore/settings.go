@@ -119,6 +119,9 @@ func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Buc
 	r.reportGoneKeys(saved, gone, whole || isNew)
 	backedUp := withoutKeys(saved, gone)
 	keepIrreversible(&backedUp, present)
+	if !isNew || present.Replica.Key != "" { // only an operator accepts or promotes a bucket that is in use
+		backedUp.Replica = present.Replica
+	}
 	if r.opt.Overwrite && whole || r.isOnlyDeclared(present) {
 		return backedUp
 	}
@@ -153,7 +156,7 @@ func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Buc
 // keepIrreversible gives b what the present bucket can never lose: versioning and object lock.
 func keepIrreversible(b, present *names.Bucket) {
 	b.Versioning, b.Lock = cmp.Or(b.Versioning, present.Versioning), cmp.Or(b.Lock, present.Lock)
-	if b.Lock != nil {
+	if b.Lock != nil || present.Replica.IsReadOnly() {
 		b.Versioning = names.VersioningEnabled
 	}
 }
@@ -163,6 +166,7 @@ func addLackingSettings(b, saved *names.Bucket) {
 	b.CORS, b.Tags, b.Lifecycle = orList(b.CORS, saved.CORS), orList(b.Tags, saved.Tags), orList(b.Lifecycle, saved.Lifecycle)
 	b.Quota, b.Policy, b.PublicAccess = cmp.Or(b.Quota, saved.Quota), cmp.Or(b.Policy, saved.Policy), cmp.Or(b.PublicAccess, saved.PublicAccess)
 	b.Website, b.Encryption = cmp.Or(b.Website, saved.Website), cmp.Or(b.Encryption, saved.Encryption)
+	b.Replica = saved.Replica
 	if b.ACL == names.Private || saved.Ownership != names.BucketOwnerEnforced { // which allows no other ACL
 		b.Ownership = cmp.Or(b.Ownership, saved.Ownership)
 	}
@@ -252,7 +256,8 @@ func policyWithout(b *names.Bucket, gone func(key string) bool) (document string
 func hasSameSettings(a, b *names.Bucket) bool {
 	return a.Owner == b.Owner && a.ACL == b.ACL && maps.Equal(a.Grants, b.Grants) && slices.Equal(a.Tags, b.Tags) && reflect.DeepEqual(a.CORS, b.CORS) &&
 		a.Versioning == b.Versioning && reflect.DeepEqual(a.Lock, b.Lock) && a.Quota == b.Quota && a.Policy == b.Policy && a.Ownership == b.Ownership &&
-		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle) && a.Website == b.Website && a.Encryption == b.Encryption
+		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle) && a.Website == b.Website && a.Encryption == b.Encryption &&
+		a.Replica == b.Replica
 }
 
 // changeSettings sends what differs between the present settings and the chosen ones.
@@ -269,6 +274,9 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 	}
 	if chosen.Website != present.Website { // older masters do not know it
 		update.Website = &chosen.Website
+	}
+	if chosen.Replica != present.Replica {
+		update.Replica = &chosen.Replica
 	}
 	if err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: update}); err != nil {
 		return err

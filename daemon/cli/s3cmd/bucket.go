@@ -91,10 +91,16 @@ func describeQuota(b s3admin.Bucket) string {
 }
 
 func describeVersioning(b s3admin.Bucket) string {
+	text := b.Versioning
 	if b.ObjectLock {
-		return b.Versioning + ", object lock"
+		text += ", object lock"
 	}
-	return b.Versioning
+	if names.ReplicaRole(b.Replica).IsReadOnly() {
+		text += ", read-only replica"
+	} else if b.Replica.Key != "" {
+		text += ", promoted"
+	}
+	return text
 }
 
 func describePublic(b s3admin.Bucket) string {
