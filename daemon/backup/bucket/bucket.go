@@ -95,21 +95,17 @@ func Open(ctx context.Context, o Options) (*FS, error) {
 	if prefix := strings.Trim(o.Prefix, "/"); prefix != "" {
 		f.prefix = prefix + "/"
 	}
-	f.spool = filepath.Join(o.Spool, fmt.Sprintf("%.8x", sha256.Sum256([]byte(client.base.String()+f.prefix))))
+	f.spool = filepath.Join(o.Spool, fmt.Sprintf("%.8x", sha256.Sum256([]byte(client.URL().String()+f.prefix))))
 	f.reader.pages, _ = simplelru.NewLRU(cachedPages, nil) // the size is valid
 	f.ctx, f.cancel = context.WithCancelCause(ctx)
 	f.trees["."], err = f.listTree(".")
-	if e, ok := errors.AsType[*refusal](err); ok && o.Region == "" && e.namesOtherRegion("") {
-		client.signer.Region = e.Region
-		f.trees["."], err = f.listTree(".")
-	}
 	if err != nil {
 		f.Close()
 		return nil, err
 	}
 	client.opened = true
-	if skew := client.now().Sub(time.Now().Round(0)).Abs(); skew > 5*time.Minute {
-		o.Notice(fmt.Sprintf("warning: the clocks of this host and of %s differ by %v; going by the server's", client.base.Host, skew.Round(time.Minute)))
+	if skew := client.Now().Sub(time.Now().Round(0)).Abs(); skew > 5*time.Minute {
+		o.Notice(fmt.Sprintf("warning: the clocks of this host and of %s differ by %v; going by the server's", client.URL().Host, skew.Round(time.Minute)))
 	}
 	return f, nil
 }
@@ -117,7 +113,7 @@ func Open(ctx context.Context, o Options) (*FS, error) {
 // Close ends all requests. A lock must have been released.
 func (f *FS) Close() {
 	f.cancel(os.ErrClosed)
-	f.client.transport.CloseIdleConnections()
+	f.client.Close()
 }
 
 // fail makes all further requests fail, and returns the first cause.

@@ -3,31 +3,24 @@ package bucket
 import (
 	"context"
 	"crypto/md5"
-	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"hash"
 	"hash/crc32"
 	"io"
-	"maps"
-	"net"
 	"net/http"
-	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/s3/s3client"
 	"weedd/cluster/s3/signature"
 	"weedd/volume/base/pace"
-	"weedd/volume/base/progress"
 )
 
 const (
-	// stallLimit ends an attempt in which no byte has moved for so long.
-	stallLimit = time.Minute
 	// patience is how long a request is repeated. It outlasts an outage of five minutes.
 	patience               = 6 * time.Minute
 	firstPause, maxPause   = 100 * time.Millisecond, 10 * time.Second
@@ -36,62 +29,32 @@ const (
 	crcHeader = "X-Amz-Checksum-Crc32c"
 )
 
-// client sends the requests. It signs them by the server's clock, and follows no redirect. Safe for
-// concurrent use.
-//
-// The clients of minio-go and of Amazon do not fit: they sign by this host's clock, and the first
-// takes a proxy's 404 for NoSuchKey.
+var (
+	errSameCluster = errors.New("the bucket is served by the cluster that is to be backed up, and would be lost with it; name a bucket elsewhere")
+	errLockLost    = fmt.Errorf("the lock in the bucket could not be renewed for %v, so this backup or prune has stopped; run it again", lockLasts)
+)
+
+// client repeats requests through an outage. Safe for concurrent use.
 type client struct {
-	opts      Options
-	base      url.URL // of the bucket, with a slash at its end
-	transport *http.Transport
-	signer    signature.Signer
-	opened    bool        // the server has shown that it speaks S3
-	needsMD5  atomic.Bool // it does not check a CRC
+	*s3client.Client
+	opts     Options
+	opened   bool        // the server has shown that it speaks S3
+	needsMD5 atomic.Bool // it does not check a CRC
 
 	mu        sync.Mutex
-	date      time.Time // by the server's clock, of its latest answer
-	dateAt    time.Time // when that came
 	noticedAt time.Time
 }
 
 func newClient(o Options) (*client, error) {
-	base, err := url.Parse(o.Endpoint)
-	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
-		return nil, fmt.Errorf("%q is not the address of a server, such as https://s3.example.com", o.Endpoint)
+	header := http.Header{}
+	if o.Cluster != "" {
+		header.Set(cluster.HeaderBackupOf, o.Cluster)
 	}
-	base.Path = "/" + o.Bucket + "/"
-	if o.VirtualHost {
-		base.Host, base.Path = o.Bucket+"."+base.Host, "/"
-	}
-	transport := &http.Transport{
-		DialContext: o.Dial, TLSClientConfig: &tls.Config{RootCAs: o.RootCAs}, DisableCompression: true,
-		MaxIdleConnsPerHost: maxDownloads, IdleConnTimeout: stallLimit, ExpectContinueTimeout: time.Second,
-	}
-	if o.Dial == nil {
-		transport.DialContext, transport.Proxy = new(net.Dialer).DialContext, http.ProxyFromEnvironment
-	}
-	signer := signature.Signer{AccessKey: o.AccessKey, Secret: o.SecretKey, Region: o.Region}
-	return &client{opts: o, base: *base, transport: transport, signer: signer, date: time.Now(), dateAt: time.Now()}, nil
-}
-
-// now returns the server's time. It may lag, but is never ahead, since an answer is older than its arrival.
-func (c *client) now() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.date.Add(time.Since(c.dateAt))
-}
-
-// request is one request of S3.
-type request struct {
-	method string
-	key    string // "" for the bucket
-	query  url.Values
-	header http.Header
-	body   *io.SectionReader // may be nil
-	// lock makes the signature end with that lock, so that the server refuses a request which is
-	// late. It may be nil.
-	lock *lock
+	c, err := s3client.New(s3client.Options{
+		Endpoint: o.Endpoint, Bucket: o.Bucket, VirtualHost: o.VirtualHost, Header: header, RootCAs: o.RootCAs, Dial: o.Dial,
+		Signer: signature.Signer{AccessKey: o.AccessKey, Secret: o.SecretKey, Token: o.SessionToken, Region: o.Region},
+	})
+	return &client{Client: c, opts: o}, err
 }
 
 // put stores an object, and returns when the attempt began that has succeeded, by the server's clock. It sends
@@ -100,9 +63,9 @@ type request struct {
 func (c *client) put(ctx context.Context, key string, content *io.SectionReader, under *lock) (time.Time, error) {
 	if !c.needsMD5.Load() {
 		sent, answer, err := c.putWithSum(ctx, key, content, under, crcHeader, crc32.New(crc32.MakeTable(crc32.Castagnoli)))
-		_, refused := errors.AsType[*refusal](err)
+		_, refused := errors.AsType[*s3client.Refusal](err)
 		ignored := err == nil && answer.Get(crcHeader) == ""
-		if !refused && !ignored || hasCode(err, "AccessDenied") {
+		if !refused && !ignored || s3client.HasCode(err, "AccessDenied") {
 			return sent, err
 		}
 		c.needsMD5.Store(true)
@@ -116,19 +79,19 @@ func (c *client) putWithSum(ctx context.Context, key string, content *io.Section
 	if _, err := io.Copy(sum, io.NewSectionReader(content, 0, content.Size())); err != nil {
 		return sent, nil, fmt.Errorf("read the spool: %v", err)
 	}
-	header := http.Header{name: {base64.StdEncoding.EncodeToString(sum.Sum(nil))}}
-	if content.Size() > 1<<20 {
-		header.Set("Expect", "100-continue") // a refusal would otherwise look like a broken connection
+	put := s3client.Request{
+		Method: http.MethodPut, Key: key, Header: http.Header{name: {base64.StdEncoding.EncodeToString(sum.Sum(nil))}}, Size: content.Size(),
+		Body: func() io.ReadCloser { return io.NopCloser(io.NewSectionReader(content, 0, content.Size())) },
 	}
 	err = c.retry(ctx, func() error {
-		sent = c.now()
-		resp, err := c.send(ctx, request{method: http.MethodPut, key: key, header: header, body: content, lock: under})
+		sent = c.Now()
+		resp, err := c.send(ctx, put, under)
 		if err != nil {
 			return err
 		}
 		defer resp.Body.Close()
 		if answer = resp.Header; answer.Get("ETag") == "" {
-			return errNotS3
+			return s3client.ErrNotS3
 		}
 		return nil
 	})
@@ -138,16 +101,16 @@ func (c *client) putWithSum(ctx context.Context, key string, content *io.Section
 // remove deletes an object, if it exists.
 func (c *client) remove(ctx context.Context, key string, under *lock) error {
 	return c.retry(ctx, func() error {
-		resp, err := c.send(ctx, request{method: http.MethodDelete, key: key, lock: under})
+		resp, err := c.send(ctx, s3client.Request{Method: http.MethodDelete, Key: key}, under)
 		switch {
-		case hasCode(err, "NoSuchKey"):
+		case s3client.HasCode(err, "NoSuchKey"):
 			return nil
 		case err != nil:
 			return err
 		}
 		defer resp.Body.Close()
 		if resp.ContentLength != 0 {
-			return errNotS3
+			return s3client.ErrNotS3
 		}
 		return nil
 	})
@@ -170,12 +133,12 @@ func (c *client) retry(ctx context.Context, attempt func() error) error {
 			return final
 		}
 		if pause > 0 { // a slow upload that breaks has been at work for most of its time
-			waited += pause + min(time.Since(began), stallLimit)
+			waited += pause + min(time.Since(began), s3client.StallLimit)
 		}
 		if waited >= patience {
-			return fmt.Errorf("%s has failed for %v: %v", c.base.Host, patience, err)
+			return fmt.Errorf("%s has failed for %v: %v", c.URL().Host, patience, err)
 		}
-		if waited >= quietFor || err == errStalled && time.Since(began) >= quietFor { // a download that nobody reads stalls, too
+		if waited >= quietFor || err == s3client.ErrStalled && time.Since(began) >= quietFor { // a download that nobody reads stalls, too
 			c.noticeOutage(err)
 		}
 		if !pace.Sleep(ctx, pause) {
@@ -190,108 +153,40 @@ func (c *client) noticeOutage(err error) {
 	defer c.mu.Unlock()
 	if time.Since(c.noticedAt) >= noticesEvery {
 		c.noticedAt = time.Now()
-		c.opts.Notice(fmt.Sprintf("waiting up to %v for %s: %v", patience, c.base.Host, err))
+		c.opts.Notice(fmt.Sprintf("waiting up to %v for %s: %v", patience, c.URL().Host, err))
 	}
 }
 
-// send makes one attempt. An answer that is no success is a *refusal. The caller closes the body.
-func (c *client) send(ctx context.Context, r request) (*http.Response, error) {
-	ctx, cancel := progress.Limit(ctx, stallLimit)
-	signedAt := c.now()
-	req, err := c.sign(ctx, r, signedAt)
-	if err != nil {
-		cancel()
-		return nil, err
+// send makes one attempt. Under a lock, the signature ends with that lock, so that the server refuses a request
+// which is late. The caller closes the body.
+func (c *client) send(ctx context.Context, r s3client.Request, under *lock) (*http.Response, error) {
+	if under != nil {
+		if under.hasEnded() {
+			return nil, errLockLost
+		}
+		r.ValidFrom, r.ValidFor = *under.renewed.Load(), lockLasts
 	}
-	resp, err := c.transport.RoundTrip(req)
-	if err != nil {
-		defer cancel()
-		return nil, orStalled(ctx, err)
-	}
-	resp.Body = &watchedBody{ctx, resp.Body, cancel}
-	c.noteDate(resp)
-	if resp.StatusCode/100 == 2 {
-		return resp, nil
-	}
-	defer resp.Body.Close()
-	switch {
-	case resp.Header.Get(cluster.HeaderBackupOf) != "":
-		return nil, errSameCluster
-	case r.lock != nil && r.lock.hasEnded():
+	resp, err := c.Send(ctx, r)
+	if _, refused := errors.AsType[*s3client.Refusal](err); refused && under != nil && under.hasEnded() {
 		return nil, errLockLost
 	}
-	return nil, readRefusal(r, resp, c.now().Sub(signedAt).Abs() > stallLimit)
+	return resp, err
 }
 
-func (c *client) sign(ctx context.Context, r request, now time.Time) (*http.Request, error) {
-	u, query := c.base, url.Values{}
-	u.Path += r.key
-	u.RawPath = signature.EscapePath(u.Path)
-	req := (&http.Request{Method: r.method, URL: &u, Host: u.Host, Header: http.Header{}}).WithContext(ctx)
-	maps.Copy(req.Header, r.header)
-	maps.Copy(query, r.query)
-	if c.opts.Cluster != "" {
-		req.Header.Set(cluster.HeaderBackupOf, c.opts.Cluster)
-	}
-	if r.body != nil {
-		req.ContentLength = r.body.Size()
-		req.Body = &watchedBody{ctx, io.NopCloser(io.NewSectionReader(r.body, 0, r.body.Size())), func() {}}
-	}
-	switch token := c.opts.SessionToken; {
-	case token == "":
-	case r.lock == nil:
-		req.Header.Set("X-Amz-Security-Token", token)
-	default:
-		query.Set("X-Amz-Security-Token", token)
-	}
-	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
+// final returns the error for the operator if no repetition can overcome err, and otherwise nil. What
+// looks like a wrong address is an outage once the server has answered properly.
+func (c *client) final(err error) error {
+	e, refused := errors.AsType[*s3client.Refusal](err)
+	explained := c.Explain(err)
 	switch {
-	case r.lock == nil:
-		c.signer.Sign(req, now)
-	case r.lock.hasEnded():
-		return nil, errLockLost
-	default:
-		c.signer.Presign(req, *r.lock.renewed.Load(), lockLasts)
+	case err == errLockLost:
+		return err
+	case refused && e.Header.Get(cluster.HeaderBackupOf) != "":
+		return errSameCluster
+	case explained == err:
+		return nil
+	case refused && e.Code != "", !c.opened:
+		return explained
 	}
-	return req, nil
-}
-
-// noteDate notes the server's time. An error of the class 5xx may be a proxy's.
-func (c *client) noteDate(resp *http.Response) {
-	date, err := http.ParseTime(resp.Header.Get("Date"))
-	if err != nil || resp.StatusCode >= http.StatusInternalServerError {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.date, c.dateAt = date, time.Now()
-}
-
-// watchedBody reports each read as progress.
-type watchedBody struct {
-	ctx context.Context
-	io.ReadCloser
-	cancel context.CancelFunc
-}
-
-func (b *watchedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	progress.Made(b.ctx)
-	if err != nil && err != io.EOF {
-		err = orStalled(b.ctx, err)
-	}
-	return n, err
-}
-
-func (b *watchedBody) Close() error {
-	defer b.cancel()
-	return b.ReadCloser.Close()
-}
-
-// orStalled returns errStalled in place of the error of an attempt that was ended for standing still.
-func orStalled(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return errStalled
-	}
-	return err
+	return nil
 }

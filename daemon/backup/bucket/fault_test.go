@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster/s3/s3client"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/bucket/buckettest"
 )
@@ -156,7 +157,7 @@ func TestAReaderThatPausesIsToldOfNoOutage(t *testing.T) {
 			must(l.T, err)
 			_, err = f.ReadAt(make([]byte, 1), 0)
 			must(l.T, err)
-			time.Sleep(3 * stallLimit)
+			time.Sleep(3 * s3client.StallLimit)
 			_, err = f.ReadAt(make([]byte, size), 0)
 			return err
 		}))

@@ -2,10 +2,7 @@ package bucket
 
 import (
 	"context"
-	"encoding/xml"
-	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"net/http"
@@ -13,50 +10,32 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"weedd/cluster/s3/s3client"
 )
 
 // maxForeign is how many objects and folders beside a backup are listed.
 const maxForeign = 10_000
 
-// listed is an object in a listing. A folder has only a Key, which ends with a slash.
-type listed struct {
-	Key          string
-	Size         int64
-	LastModified time.Time
-}
-
-type page struct {
-	XMLName               xml.Name `xml:"ListBucketResult"`
-	Contents              []listed
-	Folders               []string `xml:"CommonPrefixes>Prefix"`
-	IsTruncated           bool
-	NextContinuationToken string
-}
-
 // list returns all that begins with prefix, or an error. With flat it returns folders in place of their objects.
-func (c *client) list(ctx context.Context, prefix string, flat bool) (all []listed, err error) {
-	query := url.Values{"list-type": {"2"}, "prefix": {prefix}}
+// A folder has only a Key, which ends with a slash.
+func (c *client) list(ctx context.Context, prefix string, flat bool) (all []s3client.Listed, err error) {
+	query := url.Values{"prefix": {prefix}}
 	if flat {
 		query.Set("delimiter", "/")
 	}
-	for {
-		var p page
-		err := c.retry(ctx, func() error {
-			p = page{}
-			if err := c.getXML(ctx, query, &p); err != nil {
-				return err
-			}
-			if next := p.NextContinuationToken; p.IsTruncated && (next == "" || next == query.Get("continuation-token")) {
-				return errNotS3
-			}
-			return nil
+	for token := ""; ; {
+		var p s3client.Page
+		err := c.retry(ctx, func() (err error) {
+			p, err = c.List(ctx, query, token)
+			return err
 		})
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, p.Contents...)
 		for _, folder := range p.Folders {
-			all = append(all, listed{Key: folder})
+			all = append(all, s3client.Listed{Key: folder})
 		}
 		switch {
 		case !p.IsTruncated:
@@ -64,22 +43,8 @@ func (c *client) list(ctx context.Context, prefix string, flat bool) (all []list
 		case flat && len(all) >= maxForeign:
 			return nil, fmt.Errorf("%s holds thousands of other objects; name a folder of the bucket that is only for backups", c.opts.Name)
 		}
-		query.Set("continuation-token", p.NextContinuationToken)
+		token = p.NextContinuationToken
 	}
-}
-
-// getXML makes one attempt to read a whole document of the bucket.
-func (c *client) getXML(ctx context.Context, query url.Values, document any) error {
-	resp, err := c.send(ctx, request{method: http.MethodGet, query: query})
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	err = xml.NewDecoder(io.LimitReader(resp.Body, 16<<20)).Decode(document)
-	if _, other := errors.AsType[xml.UnmarshalError](err); other || err == io.EOF {
-		return errNotS3
-	}
-	return err
 }
 
 // tree is the listing of one folder at the top of a backup with all below it, or of the top alone. It has
@@ -194,7 +159,7 @@ func (f *FS) warnOfExpiry() {
 			Date               time.Time `xml:"Expiration>Date"`
 		}
 	}
-	_ = f.client.getXML(f.ctx, url.Values{"lifecycle": {""}}, &rules)
+	_, _ = f.client.Do(f.ctx, s3client.Request{Method: http.MethodGet, Query: url.Values{"lifecycle": {""}}}, &rules)
 	for _, r := range rules.Rule {
 		prefix := r.Prefix + r.FilterPrefix + r.AndPrefix // a rule has one of them
 		applies := strings.HasPrefix(f.prefix, prefix) || strings.HasPrefix(prefix, f.prefix) && !strings.HasPrefix(prefix, f.prefix+tempFolder)

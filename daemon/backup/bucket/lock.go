@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/cluster/s3/s3client"
 	"weedd/volume/base/pace"
 	"weedd/volume/base/vfs"
 )
@@ -119,12 +120,12 @@ func (l *lock) acquire() error {
 
 // others returns the other locks whose holders may still write, and removes the rest. It compares only
 // times that the server has given to objects.
-func (l *lock) others() (live []listed, err error) {
+func (l *lock) others() (live []s3client.Listed, err error) {
 	all, err := l.fs.client.list(l.fs.ctx, l.fs.prefix+tempFolder+"/", false)
 	if err != nil {
 		return nil, err
 	}
-	own := slices.IndexFunc(all, func(o listed) bool { return o.Key == l.key })
+	own := slices.IndexFunc(all, func(o s3client.Listed) bool { return o.Key == l.key })
 	if own < 0 {
 		return nil, errors.New("the server does not list an object that it has just stored, so no lock can keep two backups apart")
 	}
@@ -159,7 +160,7 @@ func (l *lock) keepRenewing(ctx context.Context) {
 	}
 }
 
-func (l *lock) hasEnded() bool { return l.fs.client.now().Sub(*l.renewed.Load()) >= lockLasts }
+func (l *lock) hasEnded() bool { return l.fs.client.Now().Sub(*l.renewed.Load()) >= lockLasts }
 
 // remove deletes a lock, also after a failure or an interruption. One that stays becomes stale.
 func (l *lock) remove(key string) {

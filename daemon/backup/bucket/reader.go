@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/golang-lru/simplelru"
 
+	"weedd/cluster/s3/s3client"
 	"weedd/volume/base/iolock"
 )
 
@@ -52,7 +53,7 @@ func (o *object) ReadAt(p []byte, off int64) (n int, err error) {
 			return n, io.EOF
 		}
 		page, err := o.fs.reader.page(pageID{o, at / pageSize}, (off+int64(len(p))-1)/pageSize)
-		if hasCode(err, "NoSuchKey") {
+		if s3client.HasCode(err, "NoSuchKey") {
 			if o.fs.lock.Load() == nil { // a prune is at work
 				o.fs.forgetListings()
 			}
@@ -197,7 +198,7 @@ func (d *download) receive(page []byte) error {
 	if d.body == nil {
 		from, to := d.next*pageSize, min(d.end*pageSize, d.size)-1
 		header := http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", from, to)}}
-		resp, err := d.fs.client.send(d.fs.ctx, request{method: http.MethodGet, key: d.fs.prefix + d.name, header: header})
+		resp, err := d.fs.client.Send(d.fs.ctx, s3client.Request{Method: http.MethodGet, Key: d.fs.prefix + d.name, Header: header})
 		if err != nil {
 			return err
 		}
