@@ -139,7 +139,7 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 	}
 	setSourceVersion(response.w.Header(), source.Object)
 	put := c.putRequest
-	put.Meta = c.meta(source.Object.Meta)
+	put.Meta, put.via = c.meta(source.Object.Meta), names.ViaCopy
 	if c.keepsBytes(target, source) {
 		update := names.UpdateObject{Key: put.Key, Meta: &put.Meta, IfContent: source.Object.Parts[0].Content, Condition: put.Condition}
 		result, err := h.do(r, exactBucket(target), names.Command{UpdateObject: &update})

@@ -50,6 +50,7 @@ func parseFormPut(fields http.Header) (putRequest, error) {
 	header := fields.Clone()
 	header.Set("X-Amz-Acl", formACL(fields))
 	put, err := parsePut(key, header)
+	put.via = names.ViaForm
 	if err != nil || fields.Get("Tagging") == "" {
 		return put, err
 	}

@@ -39,18 +39,20 @@ type putRequest struct {
 	names.PutObject                    // without its content
 	algorithm       checksum.Algorithm // to compute; "" if the client leaves that open
 	header          http.Header        // or the fields of a form
+	via             names.Via
 }
 
 func parsePut(key string, header http.Header) (putRequest, error) {
 	meta, metaErr := parseMeta(header)
 	condition, conditionErr := parseWriteCondition(header)
 	algorithm, algorithmErr := parseAlgorithm(header)
-	return putRequest{names.PutObject{Key: key, Meta: meta, Condition: condition}, algorithm, header}, cmp.Or(metaErr, conditionErr, algorithmErr)
+	put := putRequest{PutObject: names.PutObject{Key: key, Meta: meta, Condition: condition}, algorithm: algorithm, header: header}
+	return put, cmp.Or(metaErr, conditionErr, algorithmErr)
 }
 
 func (p putRequest) command(content names.Content) names.Command {
 	p.Content = content
-	return names.Command{PutObject: &p.PutObject}
+	return names.Command{PutObject: &p.PutObject, Via: p.via}
 }
 
 // putBody stores a body as blobs, commits them as an object, and sets the headers that describe that object.

@@ -98,7 +98,7 @@ func (w *rewinder) bringBack(k keyHistory) error {
 	if err != nil {
 		return err
 	}
-	put := putRequest{PutObject: names.PutObject{Key: old.Key, Meta: w.metaOf(old), Condition: k.whileUnchanged()}}
+	put := putRequest{PutObject: names.PutObject{Key: old.Key, Meta: w.metaOf(old), Condition: k.whileUnchanged()}, via: names.ViaCopy}
 	return w.sendContent(bucket, origin, content, put.command)
 }
 
