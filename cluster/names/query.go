@@ -167,7 +167,8 @@ type Summary struct {
 	ActiveKey seal.KeyID // that seals all new blobs; zero while encryption is off
 	KeysInUse KeyUses
 
-	Targets int64 // without watches
+	Targets       int64 // without watches
+	TargetSecrets int64 // how many of them have one
 }
 
 // IsRecovered reports whether the names were recovered or have lost entries, and the operator has not yet

@@ -72,9 +72,10 @@ type state struct {
 	ActiveKey seal.KeyID // zero while encryption is off
 	KeysInUse KeyUses
 
-	Targets   int64 // without watches
-	Watches   []lease
-	Sequenced uint64 // the time in the last sequencer
+	Targets       int64 // without watches
+	Watches       []lease
+	Sequenced     uint64 // the time in the last sequencer
+	TargetSecrets int64
 }
 
 // lease keeps a watch for WatchLease.

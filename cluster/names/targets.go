@@ -61,6 +61,14 @@ func isTargetURL(text string) bool {
 // secret returns the secret of t as that of a key, which is sealed and counted alike.
 func (t *Target) secret() Key { return Key{Secret: t.Secret, Sealed: t.Sealed} }
 
+// countTargetSecret counts the secret of a target that gets its row, with n = 1, or that loses it, with n = -1.
+func (s *state) countTargetSecret(t *Target, n int64) {
+	if t.secret().hasSecret() {
+		s.TargetSecrets += n
+		s.KeysInUse.countSecret(t.secret(), n)
+	}
+}
+
 // putTarget adds a target, or replaces the definition of one. The feed of that one stays.
 func putTarget(w *writer, c *PutTarget) error {
 	t := c.Target
@@ -95,8 +103,8 @@ func putTarget(w *writer, c *PutTarget) error {
 		f.Paused = PausedAfterRestore
 	}
 	t.Revision, t.Feed = w.newID(), Feed{}
-	w.state.KeysInUse.countSecret(old.secret(), -1)
-	w.state.KeysInUse.countSecret(t.secret(), 1)
+	w.state.countTargetSecret(&old, -1)
+	w.state.countTargetSecret(&t, 1)
 	put(w, textKey(targetTable, t.Name), t)
 	w.state.renewWatch(t.Name)
 	w.putSteered(f)
@@ -187,7 +195,7 @@ func deleteTarget(w *writer, c *DeleteTarget) error {
 	if f.Backlog > 0 {
 		w.batch.DeleteRange(changeKey(f.ID, f.First), prefixEnd(changeKey(f.ID, "")))
 	}
-	w.state.KeysInUse.countSecret(t.secret(), -1)
+	w.state.countTargetSecret(t, -1)
 	w.batch.Delete(textKey(targetTable, t.Name))
 	w.batch.Delete(textKey(feedTable, t.Name))
 	w.wake(t.Name)
@@ -281,9 +289,9 @@ func resealTarget(w *writer, resealed *Target) error {
 	if err := w.state.checkSecretSealed(resealed.secret()); err != nil {
 		return err
 	}
-	w.state.KeysInUse.countSecret(t.secret(), -1)
+	w.state.countTargetSecret(&t, -1)
 	t.Secret, t.Sealed = "", resealed.Sealed
-	w.state.KeysInUse.countSecret(t.secret(), 1)
+	w.state.countTargetSecret(&t, 1)
 	put(w, row, t)
 	return nil
 }

@@ -15,8 +15,8 @@ import (
 func Verify(table Reader) error {
 	v := &verifier{reader: &reader{table: table}, seed: maphash.MakeSeed()}
 	v.stored = v.state()
-	v.keys()
 	v.targets()
+	v.keys()
 	v.buckets()
 	v.garbage()
 	v.expect(slices.Equal(v.keysInUse, v.stored.KeysInUse), "the encryption keys in use are %v, but the store counts %v", v.keysInUse, v.stored.KeysInUse)
@@ -73,13 +73,14 @@ func (v *verifier) keys() {
 	v.expect(count == v.stored.Keys, "there are %d keys, but the store counts %d", count, v.stored.Keys)
 }
 
-// targets checks each target against its feed, and each feed against its changes.
+// targets checks each target against its feed, and each feed against its changes. It begins the count of keysInUse.
 func (v *verifier) targets() {
+	var counted state
 	for _, f := range v.feeds() {
 		v.reach(textKey(feedTable, f.name))
 		v.reach(textKey(targetTable, f.name))
 		t := v.target(f)
-		v.keysInUse.countSecret(t.secret(), 1)
+		counted.countTargetSecret(t, 1)
 		want := *f
 		want.follow(t)
 		want.Backlog, want.BacklogBytes, want.First, want.Oldest = 0, 0, "", time.Time{}
@@ -93,6 +94,8 @@ func (v *verifier) targets() {
 		v.expect(slices.Contains(b.Bound, f.name) == (t.Kind != Webhook && !f.BucketGone), "target %q and its bucket disagree", f.name)
 	}
 	v.expect(v.reached[feedTable].count == v.stored.Targets+int64(len(v.stored.Watches)), "the store miscounts its targets")
+	v.expect(counted.TargetSecrets == v.stored.TargetSecrets, "the store miscounts the secrets of its targets")
+	v.keysInUse = counted.KeysInUse
 }
 
 // targetsOf checks that the targets which a bucket feeds exist, and are meant for it.

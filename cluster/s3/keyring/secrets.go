@@ -20,10 +20,14 @@ type secrets struct {
 	keys  func() *seal.Keys
 }
 
-// Ask implements names.Store. If a secret cannot be opened, the error comes with the rest of its key, so
-// that an admin can still disable that key, or give it a new secret.
+// Ask implements names.Store. If a secret cannot be opened, the error comes with the rest of its key or
+// target, so that an admin can still disable that, or give it a new secret.
 func (s secrets) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	answer, err := s.store.Ask(ctx, q)
+	if err == nil && answer.Target != nil {
+		answer.Target = new(*answer.Target)
+		return answer, s.openTarget(answer.Target)
+	}
 	if err != nil || q.Secret == nil || answer.Key.Sealed == "" {
 		return answer, err
 	}
@@ -49,6 +53,12 @@ func (s secrets) Do(ctx context.Context, c names.Command) (names.Result, error) 
 	case c.ResealSecret != nil:
 		c.ResealSecret = new(*c.ResealSecret)
 		err = s.seal(ctx, c.ResealSecret)
+	case c.PutTarget != nil:
+		c.PutTarget = new(*c.PutTarget)
+		err = s.sealTarget(ctx, &c.PutTarget.Target)
+	case c.ResealTarget != nil:
+		c.ResealTarget = new(*c.ResealTarget)
+		err = s.sealTarget(ctx, c.ResealTarget)
 	}
 	if err != nil {
 		return names.Result{}, err
@@ -98,15 +108,21 @@ func activeKey(ctx context.Context, store names.Store) (seal.KeyID, error) {
 
 // ResealSecrets seals all secrets with the active key, in a store that SealSecrets has made. No serial
 // changes, so clients and sessions notice nothing. It returns how many it has sealed, and the names of the
-// keys whose secrets cannot be opened, which stay as they are.
+// keys whose secrets cannot be opened, which stay as they are. A target among them is named by
+// names.Target.SealOwner.
 func ResealSecrets(ctx context.Context, store names.Store) (sealed int, unopened []string, err error) {
 	active, err := activeKey(ctx, store)
 	if err != nil {
 		return 0, nil, err
 	}
+	if !active.IsZero() { // else the masters may know no targets
+		if sealed, unopened, err = resealTargets(ctx, store, active); err != nil {
+			return sealed, unopened, err
+		}
+	}
 	list, err := store.Ask(ctx, names.Query{Caller: admin, ListKeys: new(struct{})})
 	if err != nil {
-		return 0, nil, err
+		return sealed, unopened, err
 	}
 	for _, listed := range list.Keys {
 		answer, err := store.Ask(ctx, names.Query{Secret: &listed.AccessKey})

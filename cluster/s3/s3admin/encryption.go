@@ -78,7 +78,7 @@ func (e encryption) state(ctx context.Context) (Encryption, error) {
 		return Encryption{}, err
 	}
 	state := Encryption{ActiveKey: a.Summary.ActiveKey, NeededKeys: a.Summary.NeededKeys(), Masters: e.masters.AskForKeys(ctx)}
-	state.Plain = PlainUse{Bytes: a.Summary.PlainBytes(), Secrets: a.Summary.Keys}
+	state.Plain = PlainUse{Bytes: a.Summary.PlainBytes(), Secrets: a.Summary.Keys + a.Summary.TargetSecrets}
 	for _, use := range a.Summary.KeysInUse {
 		state.Sealed = append(state.Sealed, KeyUse(use))
 		state.Plain.Secrets -= use.Secrets

@@ -1,0 +1,68 @@
+package keyring
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/seal"
+)
+
+// openTarget gives t its plain secret, if that is sealed.
+func (s secrets) openTarget(t *names.Target) (err error) {
+	if t.Sealed == "" {
+		return nil
+	}
+	if t.Secret, err = s.keys().OpenSecret(t.Sealed, t.SealOwner()); err != nil {
+		return fmt.Errorf("open the secret of target %q: %w", t.Name, err)
+	}
+	return nil
+}
+
+// sealTarget replaces the secret of t by one that is sealed with the active key, if there are both.
+func (s secrets) sealTarget(ctx context.Context, t *names.Target) error {
+	t.Sealed = ""
+	if t.Secret == "" {
+		return nil
+	}
+	active, err := activeKey(ctx, s.store)
+	if err != nil || active.IsZero() {
+		return err
+	}
+	if err := names.CheckTarget(*t); err != nil { // the names will not see the secret
+		return err
+	}
+	sealer, err := s.keys().Get(active)
+	if err != nil {
+		return fmt.Errorf("seal the secret of target %q: %w", t.Name, err)
+	}
+	t.Secret, t.Sealed = "", sealer.SealSecret(t.Secret, t.SealOwner())
+	return nil
+}
+
+// resealTargets is ResealSecrets for targets.
+func resealTargets(ctx context.Context, store names.Store, active seal.KeyID) (sealed int, unopened []string, err error) {
+	list, err := store.Ask(ctx, names.Query{Caller: admin, Targets: new(struct{})})
+	if err != nil {
+		return 0, nil, err
+	}
+	for _, listed := range list.Targets {
+		answer, err := store.Ask(ctx, names.Query{Caller: admin, TargetSecret: new(listed.Ref())})
+		switch {
+		case err != nil && answer.Target != nil:
+			unopened = append(unopened, listed.SealOwner())
+			continue
+		case err == nil && (answer.Target.Secret == "" || answer.Target.Sealed.Key() == active):
+			continue
+		case err == nil:
+			_, err = store.Do(ctx, names.Command{Caller: admin, ResealTarget: answer.Target})
+		}
+		if err == nil {
+			sealed++
+		} else if s3error.CodeOf(err) != s3error.NoSuchEntity { // it was removed or changed meanwhile
+			return sealed, unopened, err
+		}
+	}
+	return sealed, unopened, nil
+}
