@@ -12,7 +12,7 @@ type Item struct {
 	Target *Target // with its secret, and without its feed
 }
 
-// Export passes all marks and keys to visit, and then each bucket followed by its objects, all in the
+// Export passes all marks, keys and targets to visit, and then each bucket followed by its objects, all in the
 // order of their names. The versions of a key come newest first. It leaves out open uploads, and holds
 // one item at a time. It ends at the first error, and passes no item that a failed read has touched.
 func Export(table Reader, visit func(Item) error) error {
@@ -41,12 +41,17 @@ func items(r *reader) iter.Seq[Item] {
 				return
 			}
 		}
+		for _, f := range r.feeds() {
+			if f.Kind != Watch && !f.BucketGone && !yield(Item{Target: new(need[Target](r, textKey(targetTable, f.name)))}) {
+				return
+			}
+		}
 		for row, value := range r.under(bucketTable) {
 			stored := &bucket{string(row[1:]), decode[bucketRow](r, row, value)}
 			b := stored.brief()
 			addSettings(r, b)
 			addBrowserSettings(r, b)
-			b.Lifecycle = lifecycleRules(r, stored)
+			b.Lifecycle, b.Notifications = lifecycleRules(r, stored), r.notificationsOf(stored)
 			if !yield(Item{Bucket: b}) {
 				return
 			}

@@ -49,6 +49,7 @@ func (s Scope) String() string { return URL(s.Bucket, s.Prefix) }
 type Visitor struct {
 	Mark   func(names.Mark)
 	Key    func(*names.Key) error
+	Target func(*names.Target) error
 	Bucket func(*names.Bucket) error
 	Object func(*Object) error
 }
@@ -73,7 +74,7 @@ func (o *Object) URL() string {
 
 var errPastScope = errors.New("the rest is outside the scope")
 
-// VisitNames visits all marks and keys, and then each bucket in the scope followed by its objects in the scope, in
+// VisitNames visits all marks, keys and targets, and then each bucket in the scope followed by its objects in the scope, in
 // the order of their names. The versions of a key come newest first. It holds one of them at a time.
 // ErrDamaged says that the rest is lost.
 func VisitNames(ctx context.Context, dir *Dir, n *Names, scope Scope, visit Visitor) error {
@@ -100,6 +101,8 @@ func (r *namesVisit) readLine(kind string, value []byte) error {
 		r.visit.Mark(*item.Mark)
 	case item.Key != nil && r.visit.Key != nil:
 		return r.visit.Key(item.Key)
+	case item.Target != nil && r.visit.Target != nil:
+		return r.visit.Target(item.Target)
 	case item.Bucket != nil:
 		return r.beginBucket(item.Bucket)
 	case item.Object != nil:

@@ -16,6 +16,7 @@ import (
 const (
 	markKind   = "mark"
 	keyKind    = "key"
+	targetKind = "target"
 	bucketKind = "bucket"
 	objectKind = "object"
 	partKind   = "part"
@@ -46,6 +47,34 @@ type trustRule struct {
 	Claims   []pair `json:"claims"`
 }
 
+type targetLine struct {
+	Name         string            `json:"name"`
+	Kind         names.TargetKind  `json:"kind"`
+	URL          text              `json:"url"`
+	CA           text              `json:"ca,omitempty"`
+	AccessKey    string            `json:"access_key,omitempty"`
+	Secret       string            `json:"secret,omitempty"`
+	Sealed       seal.Secret       `json:"sealed_secret,omitempty"` // in place of Secret
+	Form         names.MessageForm `json:"form,omitempty"`
+	Bearer       bool              `json:"bearer,omitempty"`
+	Bucket       string            `json:"bucket,omitempty"`
+	RemoteBucket text              `json:"remote_bucket,omitempty"`
+	Region       text              `json:"region,omitempty"`
+	VirtualHost  bool              `json:"virtual_host,omitempty"`
+	Deletes      bool              `json:"deletes,omitempty"`
+	BacklogLimit int64             `json:"backlog_limit,omitempty"`
+}
+
+type notificationRule struct {
+	ID      text   `json:"id,omitempty"`
+	Target  string `json:"target"`
+	Events  []text `json:"events"`
+	Prefix  text   `json:"prefix,omitempty"`
+	Suffix  text   `json:"suffix,omitempty"`
+	Element text   `json:"element,omitempty"`
+	ARN     text   `json:"arn,omitempty"`
+}
+
 type bucketLine struct {
 	Name    string           `json:"name"`
 	ID      names.BucketID   `json:"id"`
@@ -71,6 +100,7 @@ type bucketLine struct {
 	Lifecycle     []lifecycleRule    `json:"lifecycle,omitempty"`
 	Website       website            `json:"website,omitzero"`
 	Encryption    bucketEncryption   `json:"encryption,omitzero"`
+	Notifications []notificationRule `json:"notifications,omitempty"`
 	Replica       replica            `json:"replica,omitzero"`
 }
 

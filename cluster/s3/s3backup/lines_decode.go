@@ -10,7 +10,7 @@ import (
 	"weedd/volume"
 )
 
-// NamesDecoder turns the lines of a NamesEncoder into items again. Those lack the serials of keys,
+// NamesDecoder turns the lines of a NamesEncoder into items again. Those lack the serials of keys, the ids of targets,
 // whether a policy is public, and the content ids and times of parts. The zero value is ready to use.
 type NamesDecoder struct {
 	bucket   string
@@ -36,6 +36,8 @@ func (d *NamesDecoder) Decode(kind string, value []byte) (item *names.Item, err 
 		item, err = decodeLine(value, d.beginBucket)
 	case kind == keyKind:
 		item, err = decodeLine(value, decodeKey)
+	case kind == targetKind:
+		item, err = decodeLine(value, decodeTarget)
 	case kind == markKind:
 		item, err = decodeLine(value, decodeMark)
 	}
@@ -62,6 +64,21 @@ func decodeKey(k *keyLine) (*names.Item, error) {
 	}}, nil
 }
 
+func decodeTarget(t *targetLine) (*names.Item, error) {
+	return &names.Item{Target: &names.Target{
+		Name: t.Name, Kind: t.Kind, URL: string(t.URL), CA: string(t.CA), AccessKey: t.AccessKey, Secret: t.Secret, Sealed: t.Sealed, Form: t.Form, Bearer: t.Bearer,
+		Bucket: names.BucketRef{Name: t.Bucket}, RemoteBucket: string(t.RemoteBucket), Region: string(t.Region), VirtualHost: t.VirtualHost, Deletes: t.Deletes,
+		BacklogLimit: t.BacklogLimit,
+	}}, nil
+}
+
+func decodeNotificationRule(r notificationRule) names.NotificationRule {
+	return names.NotificationRule{
+		ID: string(r.ID), Target: r.Target, Events: convertTexts[string](r.Events), Prefix: string(r.Prefix), Suffix: string(r.Suffix),
+		Element: string(r.Element), ARN: string(r.ARN),
+	}
+}
+
 func (d *NamesDecoder) beginBucket(b *bucketLine) (*names.Item, error) {
 	d.bucket, d.skipping = b.Name, false
 	return &names.Item{Bucket: &names.Bucket{
@@ -71,6 +88,7 @@ func (d *NamesDecoder) beginBucket(b *bucketLine) (*names.Item, error) {
 		Versioning: b.Versioning, Lock: (*names.BucketLock)(b.Lock), Quota: names.Quota(b.Quota),
 		PublicAccess: (*names.PublicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: string(b.Policy), Lifecycle: convert(b.Lifecycle, decodeLifecycleRule),
 		Website: names.Website(b.Website), Encryption: names.BucketEncryption(b.Encryption), Replica: names.ReplicaRole(b.Replica),
+		Notifications: convert(b.Notifications, decodeNotificationRule),
 	}}, nil
 }
 

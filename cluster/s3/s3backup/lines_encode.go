@@ -28,6 +28,8 @@ func (e *NamesEncoder) Encode(item names.Item) error {
 	case item.Key != nil:
 		k := item.Key
 		return e.writeLine(keyKind, keyLine{k.Name, k.AccessKey, k.Secret, k.MayCreate, k.Created, k.RequestLimit, k.Disabled, right(k.AllBuckets), k.BucketLimit, k.Sealed, convert(k.Trust, encodeTrustRule)})
+	case item.Target != nil:
+		return e.writeLine(targetKind, encodeTarget(item.Target))
 	case item.Bucket != nil:
 		e.bucket = item.Bucket.Name
 		return e.writeLine(bucketKind, encodeBucket(item.Bucket))
@@ -71,6 +73,17 @@ func encodeTrustRule(r names.TrustRule) trustRule {
 	return trustRule{r.Issuer, r.Audience, encodePairs(r.Claims)}
 }
 
+func encodeTarget(t *names.Target) targetLine {
+	return targetLine{
+		Name: t.Name, Kind: t.Kind, URL: text(t.URL), CA: text(t.CA), AccessKey: t.AccessKey, Secret: t.Secret, Sealed: t.Sealed, Form: t.Form, Bearer: t.Bearer,
+		Bucket: t.Bucket.Name, RemoteBucket: text(t.RemoteBucket), Region: text(t.Region), VirtualHost: t.VirtualHost, Deletes: t.Deletes, BacklogLimit: t.BacklogLimit,
+	}
+}
+
+func encodeNotificationRule(r names.NotificationRule) notificationRule {
+	return notificationRule{text(r.ID), r.Target, convertTexts[text](r.Events), text(r.Prefix), text(r.Suffix), text(r.Element), text(r.ARN)}
+}
+
 func encodeBucket(b *names.Bucket) bucketLine {
 	return bucketLine{
 		Name: b.Name, ID: b.ID, Owner: b.Owner, Grants: convertGrants[right](b.Grants), Created: b.Created, Region: text(b.Region), ACL: b.ACL,
@@ -78,6 +91,7 @@ func encodeBucket(b *names.Bucket) bucketLine {
 		OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers, Versioning: b.Versioning, Lock: (*bucketLock)(b.Lock), Quota: quota(b.Quota),
 		PublicAccess: (*publicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: text(b.Policy), Lifecycle: convert(b.Lifecycle, encodeLifecycleRule),
 		Website: website(b.Website), Encryption: bucketEncryption(b.Encryption), Replica: replica(b.Replica),
+		Notifications: convert(b.Notifications, encodeNotificationRule),
 	}
 }
 

@@ -95,6 +95,8 @@ func (e *Exported) count(item names.Item) {
 	case item.Key != nil:
 		e.Keys++
 		e.EncryptionKeys.Add(item.Key.Sealed.Key())
+	case item.Target != nil:
+		e.EncryptionKeys.Add(item.Target.Sealed.Key())
 	case item.Bucket != nil:
 		e.Buckets++
 		e.Uploads += item.Bucket.Usage.Uploads
@@ -116,7 +118,7 @@ func (s *Server) export(ctx context.Context, _ io.Reader, out io.Writer) (any, e
 		return nil, err
 	}
 	defer rows.Close()
-	s.Disclosed(ctx, "The names of S3 were exported, as for a backup, with the secrets of all keys")
+	s.Disclosed(ctx, "The names of S3 were exported, as for a backup, with the secrets of all keys and targets")
 	exported, err := writeNames(rows, out)
 	if err != nil {
 		return nil, fmt.Errorf("%w: export the names: %v", volume.ErrUnavailable, err) // another master may do better
@@ -185,6 +187,9 @@ func decodeWithLength[M names.Message](in io.Reader) (none M, _ error) {
 var errNotForRestores = fmt.Errorf("%w: neither a backup nor a restore sends this message", volume.ErrBadRequest)
 
 func (s *Server) query(ctx context.Context, q names.Query, _ io.Reader, _ io.Writer) (any, error) {
+	if q.TargetSecret != nil {
+		return nil, errNotForRestores
+	}
 	q.Caller = admin
 	answer, err := s.Names.Ask(ctx, q)
 	if !s.lostKey(err).IsZero() { // the access key comes without its secret, since a restore may be the way back
@@ -200,7 +205,7 @@ func (s *Server) query(ctx context.Context, q names.Query, _ io.Reader, _ io.Wri
 // kinds, and any command that names blobs: those could belong to another object.
 func (s *Server) command(ctx context.Context, c names.Command, _ io.Reader, _ io.Writer) (any, error) {
 	switch {
-	case c.Hold != nil, c.PutKey != nil, c.CreateBucket != nil, c.UpdateBucket != nil, c.Grant != nil:
+	case c.Hold != nil, c.PutKey != nil, c.PutTarget != nil, c.CreateBucket != nil, c.UpdateBucket != nil, c.Grant != nil:
 	case c.AddMarks != nil, c.DeleteKey != nil, c.DeleteBucket != nil: // a restore may remove what the configuration has declared
 	case c.RestoreObject != nil, c.UpdateObject != nil, c.CreateUpload != nil, c.AbortUpload != nil:
 	default:
@@ -210,6 +215,9 @@ func (s *Server) command(ctx context.Context, c names.Command, _ io.Reader, _ io
 		return nil, errNotForRestores
 	}
 	c.Caller = admin
+	if c.UpdateObject != nil {
+		c.Via = names.ViaRestore
+	}
 	return replyWith(s.Names.Do(ctx, c))
 }
 

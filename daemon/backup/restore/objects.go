@@ -23,7 +23,7 @@ type ObjectOptions struct {
 	Replication *volume.Placement // of the store's collection, if the backup has a setting for it
 	// Overwrite replaces objects that are newer than the backup's, and the settings of whole buckets.
 	Overwrite bool
-	// Keys adds the keys that the store lacks, with their rights, also if it has others.
+	// Keys adds the keys that the store lacks, with their rights, also if it has others. So it does with targets.
 	Keys bool
 	// ReplaceKeys names keys that get the access key and the secret of the backup, and their rights.
 	ReplaceKeys []string
@@ -77,6 +77,10 @@ type ObjectReport struct {
 	OtherSettings []string `json:"other_settings,omitempty"`
 	// Expiring are the buckets whose lifecycle rules may delete what was restored.
 	Expiring []string `json:"expiring,omitempty"`
+	// TargetsLeftOut are the targets of the backup that the store lacks. So it lacks their notification rules, too.
+	TargetsLeftOut []string `json:"targets_left_out,omitempty"`
+	// PausedTargets were restored, or copy a bucket that objects were restored into. They wait for the operator.
+	PausedTargets []string `json:"paused_targets,omitempty"`
 	// Uploads counts the multipart uploads that were open at the time of the backup. None is restored.
 	Uploads int64 `json:"uploads,omitempty"`
 }
@@ -152,11 +156,14 @@ type objectRestore struct {
 	lacking *backup.Object // the first whose bytes the backup lacks
 }
 
-// restoreAll restores the keys, then the buckets with their objects, and last the lifecycle rules
+// restoreAll restores the keys and webhooks, then the buckets with their objects, and last the lifecycle rules
 // and the marks. It takes these last steps also if the rest of the backup's names is damaged.
 func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary, writer *objectWriter) error {
 	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Names.Store}
 	if err := settings.restoreKeys(ctx, summary); err != nil {
+		return err
+	}
+	if err := settings.restoreWebhooks(ctx); err != nil {
 		return err
 	}
 	err := r.restoreBuckets(ctx, settings, writer)
@@ -164,7 +171,7 @@ func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary, 
 		err = settings.withdrawBuckets(ctx)
 	}
 	if err == nil || errors.Is(err, backup.ErrDamaged) {
-		err = cmp.Or(settings.finishLifecycles(ctx), settings.finishMarks(ctx), err)
+		err = cmp.Or(settings.finishLifecycles(ctx), settings.finishMarks(ctx), settings.reportPaused(ctx), err)
 	}
 	return err
 }

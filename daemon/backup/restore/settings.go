@@ -27,6 +27,7 @@ type settingsRestore struct {
 	namesakes  map[string]bool // have only their name in common with a key of the backup
 	unfinished []pendingRules
 	marks      marks
+	targets    targets
 }
 
 // do sends a command to the store. In a dry run it does nothing.
@@ -70,7 +71,7 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *names.Bucket
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it lacks the backup's %s; "+
 			"turn that on, or restore the whole bucket with --overwrite", saved.Name, lacking))
 	}
-	return target, nil
+	return target, r.restoreCopies(ctx, saved.Name)
 }
 
 func isEmpty(b *names.Bucket) bool {
@@ -118,6 +119,7 @@ func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Buc
 	isNew := isEmpty(present) && (!r.sameStore || present.ID != saved.ID)
 	r.reportGoneKeys(saved, gone, whole || isNew)
 	backedUp := withoutKeys(saved, gone)
+	backedUp.Notifications = r.targets.withWebhooks(saved.Notifications)
 	keepIrreversible(&backedUp, present)
 	if !isNew || present.Replica.Key != "" { // only an operator accepts or promotes a bucket that is in use
 		backedUp.Replica = present.Replica
@@ -129,6 +131,7 @@ func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Buc
 	if isNew {
 		addLackingSettings(&chosen, &backedUp)
 	}
+	chosen.Notifications = r.targets.chooseNotifications(present.Notifications, backedUp.Notifications, isNew)
 	// A policy that lacks only the keys which have now returned gets them back.
 	if before, _ := policyWithout(saved, func(key string) bool { return gone(key) || r.added[key] }); chosen.Policy == before {
 		chosen.Policy = backedUp.Policy
@@ -257,7 +260,7 @@ func hasSameSettings(a, b *names.Bucket) bool {
 	return a.Owner == b.Owner && a.ACL == b.ACL && maps.Equal(a.Grants, b.Grants) && slices.Equal(a.Tags, b.Tags) && reflect.DeepEqual(a.CORS, b.CORS) &&
 		a.Versioning == b.Versioning && reflect.DeepEqual(a.Lock, b.Lock) && a.Quota == b.Quota && a.Policy == b.Policy && a.Ownership == b.Ownership &&
 		reflect.DeepEqual(a.PublicAccess, b.PublicAccess) && reflect.DeepEqual(a.Lifecycle, b.Lifecycle) && a.Website == b.Website && a.Encryption == b.Encryption &&
-		a.Replica == b.Replica
+		a.Replica == b.Replica && reflect.DeepEqual(a.Notifications, b.Notifications)
 }
 
 // changeSettings sends what differs between the present settings and the chosen ones.
@@ -282,6 +285,9 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 		return err
 	}
 	if err := r.changeEncryption(ctx, ref, present.Encryption, chosen.Encryption); err != nil {
+		return err
+	}
+	if err := r.changeNotifications(ctx, ref, present.Notifications, chosen.Notifications); err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.keys)) {

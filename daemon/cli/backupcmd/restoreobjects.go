@@ -264,6 +264,14 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 		p.linef("  to replace them: %s", again("--overwrite"))
 	}
 	printKeys(p, r, again)
+	if len(r.TargetsLeftOut) > 0 {
+		p.linef("targets that were left out, with their notification rules: %s", nameSome(r.TargetsLeftOut, len(r.TargetsLeftOut)))
+		p.linef("  to restore them, paused, and all keys that the cluster lacks: %s", again("--keys"))
+	}
+	if len(r.PausedTargets) > 0 {
+		p.linef("paused targets: %s", nameSome(r.PausedTargets, len(r.PausedTargets)))
+		p.linef("  a mirror may have newer objects than the backup, which it loses when you run: weedd s3 target resume NAME")
+	}
 	if len(r.Expiring) > 0 {
 		p.linef("warning: lifecycle rules delete restored objects that are old enough, within minutes, in: %s", nameSome(r.Expiring, len(r.Expiring)))
 		p.linef("  to keep them, delete the bucket's rules if it has them, and run: %s", again("--no-lifecycle"))

@@ -1,0 +1,139 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/daemon/backup"
+)
+
+// targets is what a restore knows of the targets of feeds.
+type targets struct {
+	wanted  bool                        // those that the store lacks return
+	present map[string]names.TargetKind // in the store, by name
+	added   map[string]bool             // by this restore
+	copies  []names.Target              // the backup's mirrors and replicas, which wait for their buckets
+}
+
+// storedTargets lists the targets of a store. Masters that know no targets are not asked for them.
+func storedTargets(ctx context.Context, store names.Store) ([]names.Target, error) {
+	answer, err := store.Ask(ctx, names.Query{Summary: &struct{}{}})
+	if err == nil && answer.Summary.Targets > 0 {
+		answer, err = store.Ask(ctx, names.Query{Targets: &struct{}{}})
+	}
+	return answer.Targets, err
+}
+
+// restoreWebhooks adds the backup's webhooks that the store lacks, since buckets' rules need them. Targets return
+// if the operator asks for keys, or if all of S3 is restored into another store.
+func (r *settingsRestore) restoreWebhooks(ctx context.Context) error {
+	stored, err := storedTargets(ctx, r.store)
+	if err != nil {
+		return err
+	}
+	r.targets.wanted = r.opt.Keys || r.selection.Scope.Bucket == "" && !r.sameStore
+	r.targets.present, r.targets.added = map[string]names.TargetKind{}, map[string]bool{}
+	for _, t := range stored {
+		r.targets.present[t.Name] = t.Kind
+	}
+	return r.selection.Read(ctx, backup.Visitor{Target: func(t *names.Target) error {
+		if t.Kind == names.Webhook {
+			return r.addTarget(ctx, *t)
+		}
+		r.targets.copies = append(r.targets.copies, *t)
+		return nil
+	}})
+}
+
+// restoreCopies adds the mirrors and replicas of a bucket that the store lacks.
+func (r *settingsRestore) restoreCopies(ctx context.Context, bucket string) error {
+	for _, t := range r.targets.copies {
+		if t.Bucket.Name != bucket {
+			continue
+		}
+		if err := r.addTarget(ctx, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addTarget adds a target of the backup, paused (rule N21), unless the store has one of its name.
+func (r *settingsRestore) addTarget(ctx context.Context, t names.Target) (err error) {
+	switch {
+	case r.targets.present[t.Name] != "":
+		return nil
+	case !r.targets.wanted && r.selection.Scope.Prefix != "":
+		return nil
+	case !r.targets.wanted:
+		r.report.TargetsLeftOut = withName(r.report.TargetsLeftOut, t.Name)
+		return nil
+	case t.Sealed != "":
+		if t.Secret, err = r.selection.Keys.OpenSecret(t.Sealed, t.SealOwner()); err != nil {
+			r.report.Problems = append(r.report.Problems, fmt.Sprintf("target %s is left out: its secret was sealed with the encryption key %s, and cannot be opened", t.Name, t.Sealed.Key()))
+			return nil
+		}
+		t.Sealed = ""
+	}
+	err = r.do(ctx, names.Command{PutTarget: &names.PutTarget{Target: t, Restored: true}})
+	if err == nil || s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
+		r.targets.present[t.Name], r.targets.added[t.Name] = t.Kind, true
+		r.report.PausedTargets = withName(r.report.PausedTargets, t.Name)
+		return nil
+	}
+	return r.reportRefusal("target "+t.Name, err)
+}
+
+// reportRefusal notes that the store has refused something, and returns an error that ends the restore.
+func (r *settingsRestore) reportRefusal(what string, err error) error {
+	if err == nil || !concernsOneObject(err) {
+		return err
+	}
+	r.report.Problems = append(r.report.Problems, fmt.Sprintf("%s was refused: %v", what, err))
+	return nil
+}
+
+// withWebhooks returns those notification rules whose webhooks the store has.
+func (t *targets) withWebhooks(rules []names.NotificationRule) (kept []names.NotificationRule) {
+	for _, rule := range rules {
+		if t.present[rule.Target] == names.Webhook {
+			kept = append(kept, rule)
+		}
+	}
+	return kept
+}
+
+// chooseNotifications returns the present rules of a bucket, and the saved ones of the webhooks that have returned. A
+// new bucket without rules gets all.
+func (t *targets) chooseNotifications(present, saved []names.NotificationRule, isNew bool) []names.NotificationRule {
+	chosen := slices.Clone(present)
+	for _, rule := range saved {
+		if isNew && len(present) == 0 || t.added[rule.Target] {
+			chosen = append(chosen, rule)
+		}
+	}
+	return chosen
+}
+
+func (r *settingsRestore) changeNotifications(ctx context.Context, ref names.BucketRef, present, chosen []names.NotificationRule) error {
+	if reflect.DeepEqual(chosen, present) { // older masters do not know them
+		return nil
+	}
+	err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: &names.UpdateBucket{Notifications: &chosen}})
+	return r.reportRefusal("a notification rule of bucket "+ref.Name, err)
+}
+
+// reportPaused adds the mirrors and replicas that the restored objects have paused.
+func (r *settingsRestore) reportPaused(ctx context.Context) error {
+	stored, err := storedTargets(ctx, r.store)
+	for _, t := range stored {
+		if t.Feed.Paused == names.PausedAfterRestore {
+			r.report.PausedTargets = withName(r.report.PausedTargets, t.Name)
+		}
+	}
+	return err
+}
