@@ -6,6 +6,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/mirror"
 	"weedd/cluster/s3/webhook"
 	"weedd/volume/base/vnet"
 )
@@ -27,8 +28,15 @@ func (d *Daemon) openTarget(t names.Target) (feed.Sender, error) {
 	switch t.Kind {
 	case names.Webhook:
 		return webhook.New(t, vnet.DialFunc(d.opts.Net))
+	case names.Mirror:
+		return mirror.New(d.copySource(), t)
 	}
 	return nil, fmt.Errorf("this master cannot deliver to a %s", t.Kind)
+}
+
+// copySource returns this cluster as the source of mirrors and replicas.
+func (d *Daemon) copySource() mirror.Source {
+	return mirror.Source{Names: d.master.names.Store(), Blobs: d.master.restored, Dial: vnet.DialFunc(d.opts.Net)}
 }
 
 // testTarget returns an error unless a target would take changes from this master. It need not be stored.

@@ -82,10 +82,10 @@ type VersionRef struct {
 	Version VersionID // "" for the latest
 }
 
-// MaxFoundVersions is the most versions of one Query.FindVersions. It bounds the size of their tags.
+// MaxFoundVersions is the most versions of one Query.FindVersions. It bounds the size of their metadata.
 const MaxFoundVersions = 250
 
-// findVersions returns one object for each of refs, as listings show it, with its tags and its lock. That of
+// findVersions returns one object for each of refs, as listings show it, with its metadata. That of
 // a missing version has no key.
 func findVersions(r *reader, b *bucket, refs []VersionRef) (a Answer, _ error) {
 	if len(refs) > MaxFoundVersions {
@@ -95,7 +95,7 @@ func findVersions(r *reader, b *bucket, refs []VersionRef) (a Answer, _ error) {
 	for i, ref := range refs {
 		if o, _ := r.version(b, ref.Key, ref.Version); o != nil {
 			a.Objects[i] = o.listed(b, ref.Key)
-			a.Objects[i].Meta = Meta{Tags: o.Meta.Tags, Lock: o.Meta.Lock}
+			a.Objects[i].Meta = o.Meta
 		}
 	}
 	return a, nil

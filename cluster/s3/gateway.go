@@ -19,6 +19,7 @@ import (
 	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
 	"weedd/cluster/s3/issuer"
+	"weedd/cluster/s3/mirror"
 	"weedd/cluster/s3/objects"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
@@ -297,6 +298,9 @@ func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route, who 
 			return err
 		}
 		if err := checkAnonymousWrite(r, op, g.names); err != nil {
+			return err
+		}
+		if err := mirror.RefuseLoop(r, g.names); err != nil {
 			return err
 		}
 		return op.handle(w, r)

@@ -131,7 +131,7 @@ func (g getRequest) setHeaders(header http.Header, object *names.Object, selecte
 func (g getRequest) setDescription(header http.Header, object *names.Object) {
 	setETag(header, object.ETag)
 	header.Set("Last-Modified", httpTime(object.Modified))
-	setMetaHeaders(header, object.Meta)
+	SetMetaHeaders(header, object.Meta)
 	s3request.SetVersion(header, object.Version)
 	for _, override := range g.overrides {
 		header.Set(override.Name, override.Value)

@@ -112,10 +112,15 @@ func asUTF8(value string) string {
 	return string(runes)
 }
 
-// setMetaHeaders sets the headers that the writer of an object has given it. User metadata has its
+// IsMetaHeader reports whether an object keeps a header of its upload. The name is canonical.
+func IsMetaHeader(name string) bool {
+	return slices.Contains(storedHeaders, name) || name == redirectHeader || strings.HasPrefix(strings.ToLower(name), userPrefix)
+}
+
+// SetMetaHeaders sets the headers that the writer of an object has given it. User metadata has its
 // names in lower case, because clients pass them on as they are. Values that are not ASCII are
 // encoded by RFC 2047, as at Amazon.
-func setMetaHeaders(header http.Header, meta names.Meta) {
+func SetMetaHeaders(header http.Header, meta names.Meta) {
 	header.Set("Content-Type", defaultContentType)
 	for _, stored := range meta.Headers {
 		header.Set(stored.Name, stored.Value)

@@ -1,0 +1,219 @@
+package mirror
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/volume/base/pace"
+)
+
+// pageSize bounds the objects of a page, which are held with their metadata.
+const pageSize = names.MaxFoundVersions
+
+// Verdict says how the target's copy of an object or version relates to the source.
+type Verdict string
+
+// The verdicts.
+const (
+	Same       Verdict = ""
+	Missing    Verdict = "missing"
+	OtherBytes Verdict = "other_bytes"
+	OtherMeta  Verdict = "other_metadata" // headers, tags or lock
+	Unreadable Verdict = "unreadable"     // the target refuses to describe it
+	Conflict   Verdict = "conflict"       // a replica has other bytes, and keeps them
+	Untagged   Verdict = "untagged"       // it lacks only its tags, at a server that keeps none
+	Changed    Verdict = "changed"        // at the source, during the comparison; the feed has that change
+	Extra      Verdict = "extra"          // only the target has it
+)
+
+// CanHeal reports whether sending the object again may end the difference.
+func (v Verdict) CanHeal() bool {
+	return slices.Contains([]Verdict{Missing, OtherBytes, OtherMeta, Unreadable}, v)
+}
+
+// Remote is the target's side of a comparison.
+type Remote interface {
+	// Check returns a verdict for each of the source's objects, which have Meta but no Parts.
+	Check(ctx context.Context, objects []names.Object) ([]Verdict, error)
+	// List returns a page of what the target has, in any order. Only Key, Version and DeleteMarker count. The
+	// cursor of the first page is "", and so is next after the last.
+	List(ctx context.Context, cursor string) (page []names.Object, next string, err error)
+}
+
+// Difference is an object or version whose verdict is not Same.
+type Difference struct {
+	Verdict      Verdict         `json:"verdict"`
+	Key          string          `json:"key"`
+	Version      names.VersionID `json:"version,omitempty"`
+	DeleteMarker bool            `json:"delete_marker,omitempty"`
+	Size         int64           `json:"size,omitempty"`
+}
+
+func differenceOf(o names.Object, v Verdict) Difference {
+	return Difference{v, o.Key, o.Version, o.DeleteMarker, o.Size}
+}
+
+// Change returns the row that ends the difference. That of an Extra removes it.
+func (d Difference) Change() names.Change {
+	c := names.Change{Event: names.Requeued, Key: d.Key, Version: d.Version, DeleteMarker: d.DeleteMarker, Size: d.Size}
+	if d.Verdict == Extra {
+		c.Event = names.Unwanted
+	}
+	return c
+}
+
+// Page is what one step of a comparison has found.
+type Page struct {
+	Checked     int64        `json:"checked"` // of the source's objects
+	Differences []Difference `json:"differences"`
+	Next        string       `json:"next"` // the position of the next step; "" after the last
+}
+
+// Comparison compares a bucket with its mirror or replica, and changes neither. It walks the source and asks
+// the target for each object, and then the other way round. So it relies on no order of the target's listing.
+type Comparison struct {
+	Names  names.Store
+	Target names.Target
+	Remote Remote
+	// Began makes all that was written later count as Changed, if it differs. It may be zero.
+	Began time.Time
+}
+
+// A position in the source is VERSION/KEY. One in the target is this prefix and its cursor.
+const inTarget = ">"
+
+// Step compares the page at a position, or the first for "".
+func (c Comparison) Step(ctx context.Context, position string) (Page, error) {
+	if cursor, found := strings.CutPrefix(position, inTarget); found {
+		return c.findExtras(ctx, cursor)
+	}
+	listed, next, err := c.listSource(ctx, position)
+	if err != nil {
+		return Page{}, err
+	}
+	objects, err := c.find(ctx, listed)
+	if err != nil {
+		return Page{}, err
+	}
+	objects = slices.DeleteFunc(objects, c.isAbsent)
+	verdicts, err := c.Remote.Check(ctx, objects)
+	if err != nil {
+		return Page{}, err
+	}
+	afterwards, err := c.find(ctx, objects)
+	if err != nil {
+		return Page{}, err
+	}
+	page := Page{Checked: int64(len(objects)), Next: next}
+	for i, o := range objects {
+		isNew := o.Modified.After(c.Began) && time.Until(o.Modified) < time.Minute // a wrong clock may have dated it far ahead
+		switch {
+		case verdicts[i] == Same:
+		case !c.Began.IsZero() && (isNew || !reflect.DeepEqual(o, afterwards[i])):
+			page.Differences = append(page.Differences, differenceOf(o, Changed))
+		default:
+			page.Differences = append(page.Differences, differenceOf(o, verdicts[i]))
+		}
+	}
+	return page, nil
+}
+
+// listSource returns the versions that a replica must have, or the current objects for a mirror.
+func (c Comparison) listSource(ctx context.Context, position string) (_ []names.Object, next string, _ error) {
+	version, key, _ := strings.Cut(position, "/")
+	q, page := names.Query{Caller: admin, Bucket: c.Target.Bucket}, names.Page{After: key, Limit: pageSize}
+	if c.Target.Kind == names.Replica {
+		q.ListVersions = &names.ListVersions{Page: page, AfterVersion: names.VersionID(version)}
+	} else {
+		q.ListObjects = &page
+	}
+	answer, err := c.Names.Ask(ctx, q)
+	if err != nil || !answer.More {
+		return answer.Objects, inTarget, err
+	}
+	last := answer.Objects[len(answer.Objects)-1]
+	return answer.Objects, string(last.Version) + "/" + last.Key, nil
+}
+
+// find returns the source's present state of each object.
+func (c Comparison) find(ctx context.Context, objects []names.Object) (found []names.Object, _ error) {
+	for some := range slices.Chunk(objects, pageSize) {
+		refs := make([]names.VersionRef, len(some))
+		for i, o := range some {
+			refs[i].Key = o.Key
+			if c.Target.Kind == names.Replica {
+				refs[i].Version = o.Version
+			}
+		}
+		answer, err := c.Names.Ask(ctx, names.Query{Caller: admin, Bucket: c.Target.Bucket, FindVersions: &refs})
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, answer.Objects...)
+	}
+	return found, nil
+}
+
+func (c Comparison) isAbsent(found names.Object) bool {
+	return found.Key == "" || found.DeleteMarker && c.Target.Kind == names.Mirror
+}
+
+func (c Comparison) findExtras(ctx context.Context, cursor string) (page Page, _ error) {
+	listed, next, err := c.Remote.List(ctx, cursor)
+	if err != nil {
+		return page, err
+	}
+	found, err := c.find(ctx, listed)
+	for i, o := range found {
+		if c.isAbsent(o) {
+			page.Differences = append(page.Differences, differenceOf(listed[i], Extra))
+		}
+	}
+	if next != "" {
+		page.Next = inTarget + next
+	}
+	return page, err
+}
+
+// Heal carries out or continues the comparison that a target needs. It adds what the target lacks to its feed,
+// and only counts what the source lacks. Each page is noted in the same commit, so the next leader goes on there.
+func Heal(ctx context.Context, store names.Store, t names.Target, remote Remote) error {
+	c, run := Comparison{Names: store, Target: t, Remote: remote}, t.Feed.Running
+	if run.Position == "" {
+		run = names.Comparison{Round: t.Feed.Wanted}
+	}
+	for {
+		page, err := c.Step(ctx, run.Position)
+		if err != nil {
+			return err
+		}
+		requeue := names.Requeue{Target: t.Ref(), Revision: t.Revision, Progress: &run, Ends: page.Next == ""}
+		for _, d := range page.Differences {
+			if d.Verdict.CanHeal() {
+				requeue.Changes = append(requeue.Changes, d.Change())
+			} else if d.Verdict == Extra {
+				run.Extra++
+			}
+		}
+		run.Position = page.Next
+		run.Checked += page.Checked
+		run.Lacking += int64(len(requeue.Changes))
+		if err := requeueWhenRoom(ctx, store, &requeue); err != nil || requeue.Ends {
+			return err
+		}
+	}
+}
+
+func requeueWhenRoom(ctx context.Context, store names.Store, requeue *names.Requeue) error {
+	for pause := time.Second; ; pause = pace.NextPause(pause, time.Second, time.Minute) {
+		_, err := store.Do(ctx, names.Command{Caller: admin, Requeue: requeue})
+		if s3error.CodeOf(err) != s3error.SlowDown || !pace.Sleep(ctx, pause) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/policy"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/s3client"
+	"weedd/cluster/s3/s3request"
+	"weedd/volume"
+)
+
+// Mirror is the feed.Sender, the feed.Comparer and the Remote of one mirror. Safe for concurrent use.
+type Mirror struct {
+	source Source
+	target names.Target
+	client *s3client.Client
+	// ownETags is set once the server has given an object another ETag than the source's. See etagHeader.
+	ownETags atomic.Bool
+}
+
+// New returns the mirror of a target, which has its plain secret. It sends nothing yet.
+func New(source Source, t names.Target) (*Mirror, error) {
+	client, err := source.Connect(t)
+	return &Mirror{source: source, target: t, client: client}, err
+}
+
+// Close implements feed.Sender.
+func (m *Mirror) Close() { m.client.Close() }
+
+// Compare implements feed.Comparer.
+func (m *Mirror) Compare(ctx context.Context, t names.Target) error {
+	return Heal(ctx, m.source.Names, t, m)
+}
+
+// Send implements feed.Sender. It gives the target the present state of the key, whatever the change was.
+func (m *Mirror) Send(ctx context.Context, c names.Change) error {
+	get := &names.GetObject{Key: c.Key, Blobs: true}
+	source, err := m.source.Names.Ask(ctx, names.Query{Caller: admin, Bucket: m.target.Bucket, ForTarget: m.target.Ref(), GetObject: get})
+	switch {
+	case err == nil:
+		return m.classify(ctx, m.update(ctx, source))
+	case s3error.CodeOf(err) != s3error.NoSuchKey:
+		return err
+	case c.Event == names.Unwanted, m.target.Deletes && c.Event != names.Requeued:
+		return m.remove(ctx, c.Key)
+	}
+	return nil
+}
+
+// update sends what the target lacks of an object. So a repeat is cheap, and adds no version there.
+func (m *Mirror) update(ctx context.Context, source names.Answer) error {
+	o := source.Object
+	verdict, _, err := m.compareHead(ctx, o)
+	if _, refused := errors.AsType[*s3client.Refusal](err); err != nil && !refused { // HEAD gives no reason, but the upload will
+		return err
+	}
+	if err == nil && verdict == Same {
+		return m.updateTags(ctx, o)
+	}
+	if err := m.checkKey(ctx, o.Key); err != nil {
+		return err
+	}
+	noted := m.ownETags.Load()
+	etag, err := m.upload(ctx, source, headerOf(o, noted))
+	if err != nil || noted || isETagOf(o, etag) {
+		return err
+	}
+	m.ownETags.Store(true)
+	_, err = m.upload(ctx, source, headerOf(o, true))
+	return err
+}
+
+func (m *Mirror) updateTags(ctx context.Context, o *names.Object) error {
+	if verdict, err := m.compareTags(ctx, o); err != nil || verdict != OtherMeta {
+		return err
+	}
+	r := s3client.Request{Method: http.MethodDelete, Key: o.Key, Query: url.Values{"tagging": {""}}}
+	if len(o.Meta.Tags) > 0 {
+		r = withDocument(r, http.MethodPut, s3request.TagsDocument(o.Meta.Tags))
+	}
+	return m.write(ctx, r)
+}
+
+func (m *Mirror) remove(ctx context.Context, key string) error {
+	err := m.checkKey(ctx, key)
+	if err == nil {
+		err = m.write(ctx, s3client.Request{Method: http.MethodDelete, Key: key})
+	}
+	if err == errOtherKey || s3client.HasCode(err, "NoSuchKey") {
+		return nil
+	}
+	if err = m.classify(ctx, err); feed.IsRejection(err) { // a key that the server cannot hold needs no deletion
+		if verdict, _, _ := m.compareHead(ctx, &names.Object{Key: key}); verdict == Missing {
+			return nil
+		}
+	}
+	return err
+}
+
+var errOtherKey = feed.Reject(errors.New("the server would store it under another key, without the slash at its start"))
+
+// checkKey refuses a key that would overwrite or delete another. MinIO takes /a for a, and only the answer
+// that begins an upload tells.
+func (m *Mirror) checkKey(ctx context.Context, key string) error {
+	if !strings.HasPrefix(key, "/") {
+		return nil
+	}
+	return m.tryUpload(ctx, key, nil)
+}
+
+// write sends a request that changes an object, and whose answer has no body.
+func (m *Mirror) write(ctx context.Context, r s3client.Request) error {
+	resp, err := m.client.Send(ctx, r)
+	if err != nil {
+		return withOutcome(err)
+	}
+	defer resp.Body.Close()
+	if n, _ := resp.Body.Read(make([]byte, 1)); n > 0 { // the page of a proxy
+		return s3client.ErrNotS3
+	}
+	return nil
+}
+
+// withOutcome marks the error of a write that the server may still carry out.
+func withOutcome(err error) error {
+	refusal, refused := errors.AsType[*s3client.Refusal](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	if err == nil || refused && refusal.Code != "" || op != nil && op.Op == "dial" || feed.IsRejection(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", volume.ErrOutcomeUnknown, err)
+}
+
+// classify marks a refusal that concerns only its key. Servers share no codes for that, so it is any refusal
+// by a server that lists the bucket, and does not ask for a pause.
+func (m *Mirror) classify(ctx context.Context, err error) error {
+	refusal, refused := errors.AsType[*s3client.Refusal](err)
+	if refused && refusal.Status <= http.StatusNotImplemented && refusal.Status != http.StatusTooManyRequests && m.checkBucket(ctx) == nil {
+		return feed.Reject(err)
+	}
+	return m.client.Explain(err)
+}
+
+// checkBucket says why the bucket cannot be used, which the answer to a HEAD cannot. It also shows the client the region.
+func (m *Mirror) checkBucket(ctx context.Context) error {
+	_, err := m.client.List(ctx, url.Values{"max-keys": {"1"}, "encoding-type": {"url"}}, "")
+	return m.client.Explain(err)
+}
+
+// sourceHeader names the store and the bucket of the source, in the test of a mirror.
+const sourceHeader = "Weedd-Mirror-Of"
+
+// Test implements feed.Sender. It leaves nothing in the bucket.
+func (m *Mirror) Test(ctx context.Context) error {
+	answer, err := m.source.Names.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	if err != nil {
+		return err
+	}
+	if err := m.checkBucket(ctx); err != nil {
+		return err
+	}
+	header := http.Header{sourceHeader: {answer.Summary.Store + "/" + m.target.Bucket.Name}}
+	return m.client.Explain(m.tryUpload(ctx, "weedd-test", header))
+}
+
+// RefuseLoop refuses the test of a mirror into the bucket of r, if changes could come back from there. They
+// would overwrite newer ones. Any address may lead to this cluster, so only it can tell.
+func RefuseLoop(r *s3request.Request, store names.Store) error {
+	source := r.Header(sourceHeader)
+	if source == "" {
+		return nil
+	}
+	mayWrite := &names.Precheck{Action: policy.PutObject, Key: r.Key}
+	_, denial := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: mayWrite})
+	answer, err := store.Ask(r.Context(), names.Query{Caller: admin, Targets: new(struct{})})
+	if err := cmp.Or(denial, err); err != nil {
+		return err
+	}
+	if source == answer.Summary.Store+"/"+r.Bucket {
+		return s3error.New(s3error.InvalidRequest, "A bucket cannot be its own mirror.")
+	}
+	for _, t := range answer.Targets {
+		if t.Kind.IsCopy() && t.Bucket.Name == r.Bucket && !t.Feed.BucketGone {
+			return s3error.New(s3error.InvalidRequest, "This bucket feeds the %s %s, so a mirror into it could form a loop. Remove that target first.", t.Kind, t.Name)
+		}
+	}
+	return nil
+}

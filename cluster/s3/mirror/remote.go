@@ -1,0 +1,154 @@
+package mirror
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"maps"
+	"mime"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/objects"
+	"weedd/cluster/s3/s3client"
+)
+
+// parallelChecks is how many objects a comparison asks the target for at a time.
+const parallelChecks = 32
+
+// etagHeader keeps the source's ETag at a server whose own are no MD5s, as with Amazon's KMS.
+const etagHeader = "X-Amz-Meta-Weedd-Etag"
+
+// headerOf returns the headers that upload an object.
+func headerOf(o *names.Object, withETag bool) http.Header {
+	served, header, tags := http.Header{}, http.Header{}, url.Values{}
+	objects.SetMetaHeaders(served, o.Meta)
+	for name, values := range served {
+		header.Set(name, values[0])
+	}
+	header.Del(etagHeader)
+	if withETag {
+		header.Set(etagHeader, o.ETag)
+	}
+	for _, tag := range o.Meta.Tags {
+		tags.Set(tag.Name, tag.Value)
+	}
+	if len(tags) > 0 {
+		header.Set("X-Amz-Tagging", strings.ReplaceAll(tags.Encode(), "+", "%20"))
+	}
+	return header
+}
+
+// metaOf returns the metadata among some headers, without what servers spell in their own ways.
+func metaOf(header http.Header) map[string]string {
+	meta := map[string]string{}
+	for name, values := range header {
+		if objects.IsMetaHeader(name) && name != etagHeader {
+			meta[name], _ = new(mime.WordDecoder).DecodeHeader(values[0])
+		}
+	}
+	expires, _ := http.ParseTime(meta["Expires"]) // MinIO drops one that is no time
+	meta["Expires"] = expires.String()
+	maps.DeleteFunc(meta, func(_, value string) bool { return value == "" })
+	return meta
+}
+
+func isETagOf(o *names.Object, etag string) bool {
+	return strings.EqualFold(strings.Trim(etag, `"`), o.ETag)
+}
+
+// compareHead compares all but the tags. tagged says whether the server counts any.
+func (m *Mirror) compareHead(ctx context.Context, o *names.Object) (_ Verdict, tagged bool, _ error) {
+	has, err := m.client.Do(ctx, s3client.Request{Method: http.MethodHead, Key: o.Key}, nil)
+	refusal, refused := errors.AsType[*s3client.Refusal](err)
+	switch {
+	case refused && (refusal.Status == http.StatusNotFound || refusal.Status == http.StatusBadRequest): // 400: it can hold no such key
+		return Missing, false, nil
+	case err != nil:
+		return Same, false, err
+	case has.Get("Content-Length") != strconv.FormatInt(o.Size, 10), !isETagOf(o, has.Get("ETag")) && !isETagOf(o, has.Get(etagHeader)):
+		return OtherBytes, false, nil
+	case !maps.Equal(metaOf(has), metaOf(headerOf(o, false))):
+		return OtherMeta, false, nil
+	}
+	return Same, has.Get("X-Amz-Tagging-Count") != "", nil
+}
+
+func (m *Mirror) compareTags(ctx context.Context, o *names.Object) (Verdict, error) {
+	var document struct {
+		XMLName xml.Name                      `xml:"Tagging"`
+		Tags    []struct{ Key, Value string } `xml:"TagSet>Tag"`
+	}
+	_, err := m.client.Do(ctx, s3client.Request{Method: http.MethodGet, Key: o.Key, Query: url.Values{"tagging": {""}}}, &document)
+	keepsNone := s3client.HasCode(err, "NotImplemented")
+	if err != nil && !keepsNone {
+		return Same, err
+	}
+	has, wants := map[string]string{}, map[string]string{}
+	for _, tag := range document.Tags {
+		has[tag.Key] = tag.Value
+	}
+	for _, tag := range o.Meta.Tags {
+		wants[tag.Name] = tag.Value
+	}
+	switch {
+	case maps.Equal(has, wants):
+		return Same, nil
+	case keepsNone:
+		return Untagged, nil
+	}
+	return OtherMeta, nil
+}
+
+// Check implements Remote. A listing would not show metadata and tags, so it asks for each object.
+func (m *Mirror) Check(ctx context.Context, objects []names.Object) ([]Verdict, error) {
+	if err := m.checkBucket(ctx); err != nil {
+		return nil, err
+	}
+	verdicts := make([]Verdict, len(objects))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelChecks)
+	for i := range objects {
+		g.Go(func() (err error) {
+			verdicts[i], err = m.compareObject(ctx, &objects[i])
+			return err
+		})
+	}
+	return verdicts, g.Wait()
+}
+
+func (m *Mirror) compareObject(ctx context.Context, o *names.Object) (Verdict, error) {
+	verdict, tagged, err := m.compareHead(ctx, o)
+	if err == nil && verdict == Same && (tagged || len(o.Meta.Tags) > 0) {
+		verdict, err = m.compareTags(ctx, o)
+	}
+	if feed.IsRejection(m.classify(ctx, err)) { // one key must not stop the comparison; its delivery will say why
+		return Unreadable, nil
+	}
+	return verdict, err
+}
+
+// List implements Remote.
+func (m *Mirror) List(ctx context.Context, cursor string) (objects []names.Object, next string, _ error) {
+	page, err := m.client.List(ctx, url.Values{"encoding-type": {"url"}}, cursor) // XML has no control characters
+	if err != nil {
+		return nil, "", m.client.Explain(err)
+	}
+	for _, listed := range page.Contents {
+		key := listed.Key
+		if page.EncodingType == "url" {
+			if key, err = url.QueryUnescape(key); err != nil {
+				return nil, "", fmt.Errorf("the server lists the key %.100q, which is not encoded as it says", listed.Key)
+			}
+		}
+		objects = append(objects, names.Object{Key: key, Size: listed.Size})
+	}
+	return objects, page.NextContinuationToken, nil
+}

@@ -1,0 +1,76 @@
+// Package mirror keeps a copy of a bucket in any S3. Its comparison serves replicas too.
+package mirror
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/s3client"
+	"weedd/cluster/s3/signature"
+)
+
+var admin = names.Caller{Admin: true}
+
+// Source is the cluster whose buckets are copied.
+type Source struct {
+	Names names.Store
+	Blobs blobs.Store
+	Dial  func(ctx context.Context, network, addr string) (net.Conn, error) // as in s3client.Options
+}
+
+// Connect returns the client of a target's bucket. The target has its plain secret.
+func (s Source) Connect(t names.Target) (*s3client.Client, error) {
+	o := s3client.Options{
+		Endpoint: t.URL, Bucket: t.RemoteBucket, VirtualHost: t.VirtualHost, Dial: s.Dial,
+		Signer: signature.Signer{AccessKey: t.AccessKey, Secret: t.Secret, Region: t.Region},
+	}
+	if t.CA != "" {
+		o.RootCAs = x509.NewCertPool()
+		if !o.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
+			return nil, errors.New("the target's authority has no certificate in PEM")
+		}
+	}
+	return s3client.New(o)
+}
+
+// PartRequest returns a PUT with the plain bytes of a part. source is an answer to GetObject with all parts.
+// The server checks the bytes against the MD5 that they had when they were written. If they cannot be read, the
+// request fails with an error of feed.Reject.
+func (s Source) PartRequest(ctx context.Context, source names.Answer, index int) s3client.Request {
+	part := source.Object.Parts[index]
+	open := func() io.ReadCloser {
+		r, w := io.Pipe()
+		go func() { w.CloseWithError(s.writePart(ctx, w, source, index)) }()
+		return r
+	}
+	return s3client.Request{Method: http.MethodPut, Key: source.Object.Key, Header: withMD5(part.MD5), Body: open, Size: part.Size}
+}
+
+// writePart finds the blobs by their content, so an overwrite cannot make it mix two objects.
+func (s Source) writePart(ctx context.Context, w io.Writer, source names.Answer, index int) (err error) {
+	part := source.Object.Parts[index]
+	if index >= len(source.Blobs) {
+		source, err = s.Names.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{part.Content}}})
+		index = 0
+	}
+	if err == nil {
+		err = s.Blobs.Read(ctx, w, source.Blobs[index], 0, part.Size)
+	}
+	if err != nil {
+		return feed.Reject(fmt.Errorf("its bytes cannot be read here: %v", err))
+	}
+	return nil
+}
+
+func withMD5(sum [16]byte) http.Header {
+	return http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
+}

@@ -1,0 +1,157 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/xml"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/s3client"
+	"weedd/cluster/s3/s3request"
+	"weedd/volume/base/pace"
+)
+
+const (
+	parallelParts = 4
+	// partAttempts keeps one broken connection from costing all the parts that were sent.
+	partAttempts = 3
+	abortTimeout = 5 * time.Second
+)
+
+// upload stores an object, and returns its ETag at the target. It keeps the parts, so that this is the source's.
+func (m *Mirror) upload(ctx context.Context, source names.Answer, header http.Header) (etag string, err error) {
+	o := source.Object
+	if o.PartCount == 0 {
+		r := m.source.PartRequest(ctx, source, 0)
+		maps.Copy(r.Header, header)
+		etag, err = m.put(ctx, r)
+		return etag, withOutcome(err)
+	}
+	m.abortEarlier(ctx, o.Key)
+	u, err := m.beginUpload(ctx, o.Key, header)
+	if err != nil {
+		return "", err
+	}
+	defer func() {
+		if err != nil {
+			_ = m.abort(ctx, o.Key, u.ID) // if it stays, the next attempt aborts it
+		}
+	}()
+	parts, err := m.sendParts(ctx, source, u.ID)
+	if err != nil {
+		return "", err
+	}
+	var completed struct {
+		XMLName xml.Name `xml:"CompleteMultipartUploadResult"`
+		ETag    string
+	}
+	complete := s3client.Request{Key: o.Key, Query: url.Values{"uploadId": {u.ID}}}
+	_, err = m.client.Do(ctx, withDocument(complete, http.MethodPost, parts), &completed)
+	return completed.ETag, withOutcome(err)
+}
+
+// sendParts returns the document that completes the upload.
+func (m *Mirror) sendParts(ctx context.Context, source names.Answer, id string) (*s3request.Document, error) {
+	etags := make([]string, len(source.Object.Parts))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelParts)
+	for i := 0; i < len(etags) && ctx.Err() == nil; i++ {
+		r := m.source.PartRequest(ctx, source, i)
+		r.Query = url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(i + 1)}}
+		g.Go(func() (err error) {
+			etags[i], err = m.sendPart(ctx, r)
+			return err
+		})
+	}
+	err := g.Wait()
+	parts := s3request.NewDocument("CompleteMultipartUpload")
+	for i, etag := range etags {
+		parts.Open("Part").Text("PartNumber", strconv.Itoa(i+1)).Text("ETag", etag).Close()
+	}
+	return parts, err
+}
+
+func (m *Mirror) sendPart(ctx context.Context, r s3client.Request) (etag string, _ error) {
+	for attempt := 1; ; attempt++ {
+		etag, err := m.put(ctx, r)
+		if err == nil || feed.IsRejection(err) || attempt == partAttempts || !pace.Sleep(ctx, time.Second) {
+			return etag, err
+		}
+	}
+}
+
+// put stores an object or a part.
+func (m *Mirror) put(ctx context.Context, r s3client.Request) (etag string, _ error) {
+	header, err := m.client.Do(ctx, r, nil)
+	if err == nil && header.Get("ETag") == "" {
+		err = s3client.ErrNotS3
+	}
+	return header.Get("ETag"), err
+}
+
+// openUpload is an upload as the server names it.
+type openUpload struct {
+	Key string
+	ID  string `xml:"UploadId"`
+}
+
+func (m *Mirror) beginUpload(ctx context.Context, key string, header http.Header) (u openUpload, err error) {
+	_, err = m.client.Do(ctx, s3client.Request{Method: http.MethodPost, Key: key, Query: url.Values{"uploads": {""}}, Header: header}, &u)
+	if err == nil && u.ID == "" {
+		err = s3client.ErrNotS3
+	}
+	return u, err
+}
+
+// tryUpload begins an upload and aborts it. That shows whether the key may be written, and writes nothing.
+func (m *Mirror) tryUpload(ctx context.Context, key string, header http.Header) error {
+	u, err := m.beginUpload(ctx, key, header)
+	if err != nil {
+		return err
+	}
+	if err := m.abort(ctx, key, u.ID); err != nil {
+		return err
+	}
+	if strings.HasPrefix(key, "/") && !strings.HasPrefix(u.Key, "/") {
+		return errOtherKey
+	}
+	return nil
+}
+
+// abort also works after ctx has ended.
+func (m *Mirror) abort(ctx context.Context, key, id string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	_, err := m.client.Do(ctx, s3client.Request{Method: http.MethodDelete, Key: key, Query: url.Values{"uploadId": {id}}}, nil)
+	return err
+}
+
+// abortEarlier aborts the uploads of a key that a killed leader or an outage has left open. The access key may
+// lack the right to list them, so a failure stops nothing.
+func (m *Mirror) abortEarlier(ctx context.Context, key string) {
+	var open struct{ Upload []openUpload }
+	_, _ = m.client.Do(ctx, s3client.Request{Method: http.MethodGet, Query: url.Values{"uploads": {""}, "prefix": {key}, "max-uploads": {"10"}}}, &open)
+	for _, u := range open.Upload {
+		if u.Key == key {
+			_ = m.abort(ctx, key, u.ID)
+		}
+	}
+}
+
+func withDocument(r s3client.Request, method string, d *s3request.Document) s3client.Request {
+	body := d.Bytes()
+	r.Method, r.Header, r.Size = method, withMD5(md5.Sum(body)), int64(len(body))
+	r.Body = func() io.ReadCloser { return io.NopCloser(bytes.NewReader(body)) }
+	return r
+}
