@@ -10,8 +10,8 @@ import (
 // maxNotificationsSize bounds the bytes of text in a bucket's rules, which each entry with a write there decodes.
 const maxNotificationsSize = 32 << 10
 
-// webhookEvents are the events that a rule can choose.
-var webhookEvents = []Event{
+// WebhookEvents are the events that a rule can choose.
+var WebhookEvents = []Event{
 	CreatedByPut, CreatedByPost, CreatedByCopy, CreatedByUpload, Removed, RemovedByMarker, Lapsed, LapsedByMarker, TagsPut, TagsDeleted,
 }
 
@@ -33,8 +33,12 @@ func (n *NotificationRule) overlaps(other *NotificationRule) bool {
 	return n.Target == other.Target &&
 		(strings.HasPrefix(n.Prefix, other.Prefix) || strings.HasPrefix(other.Prefix, n.Prefix)) &&
 		(strings.HasSuffix(n.Suffix, other.Suffix) || strings.HasSuffix(other.Suffix, n.Suffix)) &&
-		slices.ContainsFunc(webhookEvents, func(e Event) bool { return n.chooses(e) && other.chooses(e) })
+		slices.ContainsFunc(WebhookEvents, func(e Event) bool { return n.chooses(e) && other.chooses(e) })
 }
+
+// overlapPhrase is what "mc event add --ignore-existing" looks for in a refusal.
+const overlapPhrase = "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, " +
+	"or overlapping combinations of prefixes and suffixes for the same event types is refused."
 
 func checkNotifications(w *writer, b *bucket, rules []NotificationRule) error {
 	if err := checkNotificationsSize(rules); err != nil {
@@ -49,7 +53,7 @@ func checkNotifications(w *writer, b *bucket, rules []NotificationRule) error {
 				return invalid("Two notification rules have the id %.255q.", rule.ID)
 			}
 			if rule.overlaps(&earlier) {
-				return invalid("The notification rules %d and %d overlap: both would send the same event to webhook %q.", j+1, i+1, rule.Target)
+				return invalid("The notification rules %d and %d overlap: both would send the same event to webhook %q. "+overlapPhrase, j+1, i+1, rule.Target)
 			}
 		}
 	}
@@ -64,6 +68,9 @@ func checkNotificationsSize(rules []NotificationRule) error {
 			return invalid("A notification rule must have 1 to %d events, and an id of at most %d bytes.", maxEvents, maxID)
 		}
 		size += len(n.ID) + len(n.Prefix) + len(n.Suffix) + len(n.Element) + len(n.ARN) + len(strings.Join(n.Events, ""))
+		for _, filter := range n.Filter {
+			size += len(filter.Name) + len(filter.Value)
+		}
 	}
 	if len(rules) > MaxNotifications || size > maxNotificationsSize {
 		return invalid("There are %d notification rules with %d bytes; the limits are %d and %d.", len(rules), size, MaxNotifications, maxNotificationsSize)

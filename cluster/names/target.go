@@ -199,6 +199,7 @@ type NotificationRule struct {
 	Prefix, Suffix string // of the key
 
 	Element, ARN string // as they were put; the names only keep them
+	Filter       []Pair // likewise: the prefix and the suffix, still encoded
 }
 
 // PutTarget adds a target, or with Replace also changes the one of that name, whose kind and bucket must

@@ -46,6 +46,8 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "GetBucketEncryption", request: "GET /bucket?encryption", handle: b.GetEncryption},
 		{name: "PutBucketEncryption", request: "PUT /bucket?encryption", handle: b.PutEncryption},
 		{name: "DeleteBucketEncryption", request: "DELETE /bucket?encryption", handle: b.DeleteEncryption},
+		{name: "GetBucketNotificationConfiguration", request: "GET /bucket?notification", handle: b.GetNotification},
+		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification", handle: b.PutNotification, obeys: []string{"X-Amz-Skip-Destination-Validation"}},
 
 		// Objects.
 		{name: "PutObject", request: "PUT /bucket/key", handle: o.Put, kind: web.Write, obeys: onPut},
@@ -99,13 +101,13 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		// Operations that only weedd has.
 		{name: "DownloadArchive", request: "GET /bucket?weedd-archive", handle: o.Archive, reads: []string{"prefix", "names"}},
 		{name: "DryRunLifecycle", request: "POST /bucket?weedd-dry-run", handle: l.DryRun, reads: []string{"at", "from"}},
+		{name: "ListWebhooks", request: "GET /bucket?weedd-webhooks", handle: b.ListWebhooks},
 		{name: "PreviewRewind", request: "GET /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
 		{name: "Rewind", request: "POST /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
 
 		// Settings that no bucket has.
 		{name: "GetBucketAccelerateConfiguration", request: "GET /bucket?accelerate", handle: b.GetDefault("AccelerateConfiguration")},
 		{name: "GetBucketLogging", request: "GET /bucket?logging", handle: b.GetDefault("BucketLoggingStatus")},
-		{name: "GetBucketNotificationConfiguration", request: "GET /bucket?notification", handle: b.GetDefault("NotificationConfiguration")},
 		{name: "GetBucketRequestPayment", request: "GET /bucket?requestPayment", handle: b.GetDefault("RequestPaymentConfiguration", names.Pair{Name: "Payer", Value: "BucketOwner"})},
 		{name: "GetBucketReplication", request: "GET /bucket?replication", handle: b.GetMissing(s3error.ReplicationConfigurationNotFoundError, "replication configuration")},
 		{name: "DeleteBucketReplication", request: "DELETE /bucket?replication", handle: b.DeleteMissing},
@@ -113,7 +115,6 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		// Not supported.
 		{name: "PutBucketAccelerateConfiguration", request: "PUT /bucket?accelerate"},
 		{name: "PutBucketLogging", request: "PUT /bucket?logging"},
-		{name: "PutBucketNotificationConfiguration", request: "PUT /bucket?notification"},
 		{name: "PutBucketRequestPayment", request: "PUT /bucket?requestPayment"},
 		{name: "PutBucketReplication", request: "PUT /bucket?replication"},
 		{name: "ListBucketAnalyticsConfigurations", request: "GET /bucket?analytics"},
