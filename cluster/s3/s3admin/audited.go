@@ -30,6 +30,9 @@ func (s auditedStore) Do(ctx context.Context, c names.Command) (names.Result, er
 		if c.RestoreObject != nil {
 			line.Object, line.Version = c.RestoreObject.Object.Key, string(c.RestoreObject.Object.Version)
 		}
+		if c.PutTarget != nil {
+			line.Bucket = c.PutTarget.Target.Bucket.Name
+		}
 		if c.SwapBlobs != nil {
 			line.Object, line.Version = c.SwapBlobs.Key, string(c.SwapBlobs.Version)
 		}
@@ -72,6 +75,14 @@ func operationOf(c names.Command) string {
 		return "UseEncryptionKey"
 	case c.ResetTime != nil:
 		return "ResetTime"
+	case c.PutTarget != nil:
+		return "PutTarget"
+	case c.DeleteTarget != nil:
+		return "DeleteTarget"
+	case c.SteerTarget != nil:
+		return "SteerTarget"
+	case c.Requeue != nil:
+		return "Requeue"
 	}
 	return ""
 }

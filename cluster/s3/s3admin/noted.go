@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"strings"
 
 	"weedd/cluster/names"
 )
 
-// Noted returns a store that calls note with a sentence for each change of a key, a bucket or the
-// sweep. No sentence has a secret or an access key.
+// Noted returns a store that calls note with a sentence for each change of a key, a bucket, a target or
+// the sweep. No sentence has a secret or an access key.
 func Noted(store names.Store, note func(ctx context.Context, what string)) names.Store {
 	return notedStore{store, note}
 }
@@ -49,8 +50,33 @@ func describe(c names.Command) string {
 		return fmt.Sprintf("S3 seals new objects and secrets with the encryption key %s", c.UseKey.ID)
 	case c.ResetTime != nil:
 		return "The time of S3's store was reset to the masters' time"
+	case c.PutTarget != nil && !isWatch(c.PutTarget.Target.Name):
+		return describeTarget(c.PutTarget)
+	case c.DeleteTarget != nil && !isWatch(c.DeleteTarget.Target.Name):
+		return fmt.Sprintf("S3 target %q was removed", c.DeleteTarget.Target.Name)
+	case c.SteerTarget != nil && c.SteerTarget.Pause:
+		return fmt.Sprintf("S3 target %q was paused", c.SteerTarget.Target.Name)
+	case c.SteerTarget != nil && c.SteerTarget.Resume:
+		return fmt.Sprintf("S3 target %q was resumed; dropped events that were acknowledged: %d", c.SteerTarget.Target.Name, c.SteerTarget.Acknowledge)
 	}
 	return ""
+}
+
+// describeTarget names only the host of the URL, since its path may hold a token, and monitors read the events.
+func describeTarget(c *names.PutTarget) string {
+	t, verb := c.Target, "was added"
+	if c.Replace {
+		verb = "was changed"
+	}
+	u, _ := url.Parse(t.URL)
+	what := fmt.Sprintf("S3 target %q %s: a %s at %q", t.Name, verb, t.Kind, cmp.Or(u, &url.URL{}).Host)
+	if t.Bucket.Name != "" {
+		what += fmt.Sprintf(", of bucket %q", t.Bucket.Name)
+	}
+	if t.Deletes {
+		what += "; it follows deletions"
+	}
+	return what
 }
 
 func describeKey(c *names.PutKey) string {

@@ -1,0 +1,307 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/webhook"
+	"weedd/volume"
+)
+
+// The paths of TargetRoutes.
+const (
+	TargetsPath = "/cluster/s3/targets"
+	WatchPath   = TargetsPath + "/watch"
+)
+
+// The actions that only targets have.
+const (
+	Test   Action = "test"
+	Pause  Action = "pause"
+	Resume Action = "resume"
+)
+
+// TargetOptions is what the routes of targets need of a master.
+type TargetOptions struct {
+	// Test returns an error unless a target would take changes. The target has its plain secret, and may not be stored yet.
+	Test func(context.Context, names.Target) error
+	View func() *cluster.ViewS3 // has the errors that the leader's deliveries have met; it may return nil
+	Now  func() time.Time
+}
+
+type targets struct {
+	admin
+	TargetOptions
+}
+
+// TargetRoutes returns the routes for targets and watches.
+func TargetRoutes(store names.Store, o TargetOptions) []Route {
+	s := targets{admin{store}, o}
+	return []Route{
+		{http.MethodGet, TargetsPath, withoutBody(s.list)},
+		{http.MethodPost, TargetsPath, withBody(s.change)},
+		{http.MethodPost, WatchPath, withBody(s.watch)},
+	}
+}
+
+// Target is a target as admins see it. No response has its secret, or the query of its URL.
+type Target struct {
+	cluster.S3Target
+	URL        string     `json:"url"`
+	ARN        string     `json:"arn,omitempty"`  // of a webhook
+	Form       string     `json:"form,omitempty"` // likewise
+	Bearer     bool       `json:"bearer,omitempty"`
+	AccessKey  string     `json:"access_key,omitempty"`
+	Deletes    bool       `json:"deletes,omitempty"`
+	Comparing  Comparison `json:"comparing,omitzero"`  // the one that runs
+	Comparison Comparison `json:"comparison,omitzero"` // the last that has ended
+}
+
+// Comparison is what the leader has found at a mirror or replica.
+type Comparison struct {
+	Ended   time.Time `json:"ended,omitzero"`
+	Checked int64     `json:"checked"`
+	Lacking int64     `json:"lacking"` // and were queued
+	Extra   int64     `json:"extra"`   // that only the target has
+}
+
+// TargetList is the response to a GET of TargetsPath.
+type TargetList struct {
+	Targets []Target `json:"targets"`
+}
+
+// TargetChange is the body of a POST to TargetsPath. What is nil or empty stays as it is. Adding a target
+// that exists is refused unless it is as asked for.
+type TargetChange struct {
+	Action Action `json:"action"`
+	Name   string `json:"name"`
+	// Force agrees to the loss for which Remove or Resume was refused with 409.
+	Force bool `json:"force,omitempty"`
+
+	Kind   string  `json:"kind,omitempty"`
+	URL    string  `json:"url,omitempty"` // of a mirror or replica: https://HOST/BUCKET
+	Secret string  `json:"secret,omitempty"`
+	CA     *string `json:"ca,omitempty"` // in PEM; "" for the system's
+
+	Form   string `json:"form,omitempty"` // amazon or minio
+	Bearer *bool  `json:"bearer,omitempty"`
+
+	Bucket      string `json:"bucket,omitempty"` // the source
+	AccessKey   string `json:"access_key,omitempty"`
+	Region      string `json:"region,omitempty"`
+	VirtualHost *bool  `json:"virtual_host,omitempty"`
+	Deletes     *bool  `json:"deletes,omitempty"`
+}
+
+// ChangedTarget is the response to a TargetChange.
+type ChangedTarget struct {
+	Target  Target `json:"target"`
+	Changed bool   `json:"changed"`
+}
+
+const amazonForm = "amazon"
+
+// appliedTo returns t with the settings that c names.
+func (c TargetChange) appliedTo(t names.Target) (names.Target, error) {
+	t.Name, t.Kind, t.Bucket.Name = c.Name, cmp.Or(names.TargetKind(c.Kind), t.Kind), cmp.Or(c.Bucket, t.Bucket.Name)
+	t.URL, t.CA, t.Region = cmp.Or(c.URL, t.URL), *cmp.Or(c.CA, &t.CA), cmp.Or(c.Region, t.Region)
+	t.AccessKey, t.Secret = cmp.Or(c.AccessKey, t.AccessKey), cmp.Or(c.Secret, t.Secret)
+	t.Bearer, t.VirtualHost, t.Deletes = *cmp.Or(c.Bearer, &t.Bearer), *cmp.Or(c.VirtualHost, &t.VirtualHost), *cmp.Or(c.Deletes, &t.Deletes)
+	if t.Form = cmp.Or(names.MessageForm(c.Form), t.Form); t.Form == amazonForm {
+		t.Form = names.AmazonForm
+	}
+	if t.Kind.IsCopy() && c.URL != "" {
+		match := bucketURL.FindStringSubmatch(c.URL)
+		if match == nil {
+			return t, badTarget("write the URL of a %s as https://HOST/BUCKET, with nothing after the bucket, and without a user", t.Kind)
+		}
+		t.URL, t.RemoteBucket = match[1], match[2]
+	}
+	switch {
+	case t.Kind != names.Webhook && !t.Kind.IsCopy():
+		return t, badTarget("the kind %.32q is none of webhook, mirror and replica", t.Kind)
+	case isWatch(t.Name):
+		return t, badTarget("names that begin with %s are those of weedd s3 watch", watchPrefix)
+	case t.Kind != names.Webhook && (t.Bearer || c.Form != ""):
+		return t, badTarget("only a webhook has a form or a bearer token")
+	case t.Kind != names.Mirror && t.Deletes:
+		return t, badTarget("only a mirror follows deletions")
+	case t.Kind == names.Webhook && (t.AccessKey != "" || t.Region != "" || t.VirtualHost):
+		return t, badTarget("a webhook has no access key, region or virtual host")
+	case t.Kind.IsCopy() && (c.AccessKey == "") != (c.Secret == ""):
+		return t, badTarget("give both the access key and the secret of a %s", t.Kind)
+	}
+	return t, names.CheckTarget(t)
+}
+
+var bucketURL = regexp.MustCompile(`^(https?://[^/?#@]+)/([^/?#@]+)/?$`)
+
+func badTarget(format string, args ...any) error {
+	return s3error.New(s3error.InvalidArgument, format, args...)
+}
+
+// stored returns all targets, without their secrets.
+func (s targets) stored(ctx context.Context) ([]names.Target, error) {
+	a, err := s.ask(ctx, names.Query{Summary: new(struct{})})
+	if err != nil || a.Summary.Targets == 0 { // the leader may be too old for the next query
+		return nil, err
+	}
+	a, err = s.ask(ctx, names.Query{Targets: new(struct{})})
+	return a.Targets, err
+}
+
+func (s targets) find(ctx context.Context, name string) (names.Target, error) {
+	all, err := s.stored(ctx)
+	if i := slices.IndexFunc(all, func(t names.Target) bool { return t.Name == name }); i >= 0 {
+		return all[i], nil
+	}
+	return names.Target{}, cmp.Or[error](err, s3error.New(s3error.NoSuchEntity, "there is no target %.64q; weedd s3 target list shows the targets", name))
+}
+
+func (s targets) list(ctx context.Context) (TargetList, error) {
+	all, err := s.stored(ctx)
+	list := TargetList{Targets: []Target{}}
+	for _, t := range all {
+		list.Targets = append(list.Targets, s.describe(t))
+	}
+	return list, err
+}
+
+func (s targets) describe(t names.Target) Target {
+	out := Target{
+		S3Target: t.View(s.Now()), URL: t.URL + "/" + t.RemoteBucket, Bearer: t.Bearer, AccessKey: t.AccessKey, Deletes: t.Deletes,
+		Comparing: comparisonOf(t.Feed.Running), Comparison: comparisonOf(t.Feed.Compared),
+	}
+	if t.Kind == names.Webhook {
+		out.URL, _, _ = strings.Cut(t.URL, "?")
+		out.ARN, out.Form = "arn:aws:sqs:::"+t.Name, cmp.Or(string(t.Form), amazonForm)
+	}
+	for _, seen := range cmp.Or(s.View(), &cluster.ViewS3{}).Targets {
+		if seen.Name == t.Name {
+			out.S3Delivery = seen.S3Delivery
+		}
+	}
+	return out
+}
+
+func comparisonOf(c names.Comparison) Comparison {
+	return Comparison{c.Ended.UTC(), c.Checked, c.Lacking, c.Extra}
+}
+
+func (s targets) change(ctx context.Context, c TargetChange) (out ChangedTarget, err error) {
+	if !slices.Contains([]Action{Add, Set, Remove, Test, Pause, Resume}, c.Action) {
+		return out, badTarget("action %.32q is none of add, set, remove, test, pause and resume", c.Action)
+	}
+	t, err := s.find(ctx, c.Name)
+	if isNew := c.Action == Add && s3error.CodeOf(err) == s3error.NoSuchEntity; err != nil && !isNew {
+		return out, err
+	}
+	switch c.Action {
+	case Add, Set:
+		out.Changed, err = s.put(ctx, c, t)
+	case Remove:
+		return ChangedTarget{s.describe(t), true}, s.remove(ctx, t, c.Force)
+	case Test:
+		err = s.testStored(ctx, t)
+	case Pause:
+		if out.Changed = t.Feed.Paused == names.NotPaused; out.Changed {
+			err = s.do(ctx, names.Command{SteerTarget: &names.SteerTarget{Target: t.Ref(), Pause: true}})
+		}
+	case Resume:
+		if out.Changed = t.Feed.Paused != names.NotPaused || t.Feed.Dropped > 0; out.Changed {
+			err = s.resume(ctx, t, c.Force)
+		}
+	}
+	if err != nil {
+		return out, err
+	}
+	t, err = s.find(ctx, c.Name)
+	out.Target = s.describe(t)
+	return out, err
+}
+
+// put adds a target, or changes old, and reports whether that was still needed.
+func (s targets) put(ctx context.Context, c TargetChange, old names.Target) (bool, error) {
+	exists := old.ID != 0
+	if exists {
+		a, err := s.ask(ctx, names.Query{TargetSecret: new(old.Ref())})
+		if err != nil && (a.Target == nil || c.Secret == "") { // a secret that cannot be opened may be replaced
+			return false, err
+		}
+		old.Secret = a.Target.Secret
+	}
+	next, err := c.appliedTo(old)
+	switch {
+	case err != nil || next == old:
+		return false, err
+	case exists && c.Action == Add:
+		return false, s3error.New(s3error.EntityAlreadyExists, "target %s exists, with other settings or another secret; weedd s3 target set changes it", c.Name)
+	}
+	if err := s.check(ctx, next); err != nil {
+		return false, err
+	}
+	next.Secret = c.Secret // without one, the stored one stays
+	return true, s.do(ctx, names.Command{PutTarget: &names.PutTarget{Target: next, Replace: exists}})
+}
+
+// check refuses a target that would not work. It sends nothing to a webhook, whose receiver may not know the secret yet.
+func (s targets) check(ctx context.Context, t names.Target) error {
+	if t.Kind == names.Webhook {
+		return failure(t, webhook.CheckSecret(t.Secret, t.Bearer))
+	}
+	b, err := s.bucket(ctx, t.Bucket.Name)
+	if err != nil {
+		return err
+	}
+	t.Bucket.ID = cmp.Or(t.Bucket.ID, b.ID)
+	return failure(t, s.Test(ctx, t))
+}
+
+func (s targets) testStored(ctx context.Context, t names.Target) error {
+	a, err := s.ask(ctx, names.Query{TargetSecret: new(t.Ref())})
+	if err != nil {
+		return err
+	}
+	return failure(t, s.Test(ctx, *a.Target))
+}
+
+// failure turns what a target has answered into a refusal, which no command repeats at another master.
+func failure(t names.Target, err error) error {
+	if err == nil {
+		return nil
+	}
+	return badTarget("%s %s does not work: %.1000s", t.Kind, t.Name, err.Error())
+}
+
+// remove needs force if the target has a backlog, or if notification rules name it.
+func (s targets) remove(ctx context.Context, t names.Target, force bool) error {
+	if t.Feed.Backlog == 0 || force {
+		return s.do(ctx, names.Command{DeleteTarget: &names.DeleteTarget{Target: t.Ref(), WithRules: force}})
+	}
+	return s3error.New(s3error.InvalidBucketState, "%s %s lacks %s, which it would never get.", t.Kind, t.Name, volume.Count(t.Feed.Backlog, "change"))
+}
+
+// resume ends a pause, and acknowledges the dropped events. It needs force if the source may have gone back in time.
+func (s targets) resume(ctx context.Context, t names.Target, force bool) error {
+	wentBack := t.Feed.Paused == names.PausedAfterRestore || t.Feed.Paused == names.PausedAfterRecovery
+	if force || !wentBack || !t.Kind.IsCopy() {
+		return s.do(ctx, names.Command{SteerTarget: &names.SteerTarget{Target: t.Ref(), Resume: true, Acknowledge: t.Feed.Dropped}})
+	}
+	effect := "overwrites each object there that differs from this bucket's, even a newer one, and deletes none"
+	switch {
+	case t.Kind == names.Replica:
+		effect = "sends this bucket's versions, delete markers and tags, also outdated ones; the replica loses no version that has bytes"
+	case t.Deletes:
+		effect = "overwrites each object there that differs from this bucket's, even a newer one, and carries out the deletions in its backlog"
+	}
+	view := t.View(s.Now())
+	return s3error.New(s3error.InvalidBucketState, "%s was paused %s, and may have the only copy of newer objects. Resuming %s.", view.Title(), view.Paused, effect)
+}

@@ -1,0 +1,73 @@
+package s3admin
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"weedd/cluster/names"
+)
+
+// watchPrefix begins the name of each watch, so that its route can touch no other target.
+const watchPrefix = "watch."
+
+func isWatch(name string) bool { return strings.HasPrefix(name, watchPrefix) }
+
+// Watch is the body of a POST to WatchPath. Add begins a watch, and Remove ends it. Set deletes the events
+// that were seen, and renews the watch for names.WatchLease. No action only reads.
+type Watch struct {
+	Action Action            `json:"action,omitempty"`
+	ID     string            `json:"id"`               // the caller makes it up
+	Bucket string            `json:"bucket,omitempty"` // for Add
+	Prefix string            `json:"prefix,omitempty"`
+	Seen   []names.Sequencer `json:"seen,omitempty"`
+}
+
+// Watched is the response to a Watch.
+type Watched struct {
+	Events     []Event `json:"events"` // the oldest that were not seen
+	Dropped    int64   `json:"dropped,omitempty"`
+	BucketGone bool    `json:"bucket_gone,omitempty"`
+}
+
+// Event is a change of an object.
+type Event struct {
+	Time      time.Time       `json:"time"`
+	Event     names.Event     `json:"event"`
+	Key       string          `json:"key"`
+	Version   names.VersionID `json:"version,omitempty"`
+	Size      int64           `json:"size"`
+	ETag      string          `json:"etag,omitempty"`
+	Principal string          `json:"principal,omitempty"` // the name of the caller's key
+	Address   string          `json:"address,omitempty"`
+	Sequencer names.Sequencer `json:"sequencer"`
+}
+
+func (s targets) watch(ctx context.Context, w Watch) (out Watched, err error) {
+	ref := names.TargetRef{Name: watchPrefix + w.ID}
+	out.Events = []Event{}
+	switch w.Action {
+	case Add:
+		t := names.Target{Name: ref.Name, Kind: names.Watch, Bucket: names.BucketRef{Name: w.Bucket}, Prefix: w.Prefix}
+		err = s.do(ctx, names.Command{PutTarget: &names.PutTarget{Target: t, Replace: true}})
+	case Set:
+		err = s.do(ctx, names.Command{Delivered: &names.Delivered{Target: ref, Changes: w.Seen}})
+	case Remove:
+		return out, s.do(ctx, names.Command{DeleteTarget: &names.DeleteTarget{Target: ref}})
+	case "":
+	default:
+		err = unknownAction(w.Action)
+	}
+	if err != nil {
+		return out, err
+	}
+	a, err := s.ask(ctx, names.Query{Changes: &names.ChangePage{Target: ref}})
+	if err != nil {
+		return out, err
+	}
+	out.Dropped, out.BucketGone = a.Feed.Dropped, a.Feed.BucketGone
+	for _, c := range a.Changes {
+		out.Events = append(out.Events, Event{c.Time.UTC(), c.Event, c.Key, c.Version, c.Size, c.ETag, c.Principal, c.Address, c.Sequencer})
+	}
+	return out, nil
+}
