@@ -26,7 +26,7 @@ Objects are stored and fetched with any S3 client.`,
   weedd s3 bucket list`,
 	}
 	cmd.AddCommand(newKeyCommand(), newBucketCommand(), newExplainCommand(), newCheckCommand(), newSalvageCommand(), newCompactCommand(),
-		newLifecycleCommand(), newRewindCommand(), newResetTimeCommand(), newReplicaCommand(), newEncryptionCommand())
+		newLifecycleCommand(), newRewindCommand(), newResetTimeCommand(), newReplicaCommand(), newEncryptionCommand(), newTargetCommand(), newWatchCommand())
 	return cmd
 }
 

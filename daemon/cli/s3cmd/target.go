@@ -1,0 +1,301 @@
+package s3cmd
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/cli/command"
+	"weedd/volume"
+)
+
+func newTargetCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "target",
+		Short: "Send changes to webhooks, mirrors and replicas",
+		Long: `Manage the targets that get the changes of objects. A webhook gets the events that
+buckets' notification rules choose. A mirror is a bucket in any S3, and gets the current
+objects of one bucket. A replica is a bucket of another weedd, and gets its versions.`,
+		Example: `  weedd s3 target add thumbs --webhook https://thumbs.example.org/events
+  weedd s3 target list`,
+	}
+	cmd.AddCommand(
+		listing(s3admin.TargetsPath, targetTable, &cobra.Command{
+			Use:     "list",
+			Short:   "List the targets, and what they lack",
+			Long:    `List all targets with their backlogs, last errors and comparisons. Secrets are not shown.` + adminHelp,
+			Example: `  weedd s3 target list --json`,
+		}),
+		definingTarget(s3admin.Add, &cobra.Command{
+			Use:   "add NAME",
+			Short: "Add a webhook, a mirror or a replica",
+			Long: `Add a target. A webhook gets a new secret, which signs its messages, and is shown only once.
+
+A mirror or replica is tested first, and then gets all that the bucket has. Its key comes
+from --credentials, or else from the variables and files of aws, as for weedd backup.` + adminHelp,
+			Example: `  weedd s3 target add thumbs --webhook https://thumbs.example.org/events
+  weedd s3 target add legacy --webhook http://app:8080/minio --form minio --bearer --secret-file app.token
+  weedd s3 target add offsite --mirror https://s3.example.org/photos-copy --bucket photos --credentials offsite.ini
+  weedd s3 target add paris --replica https://paris.example.org:9000/photos --bucket photos --credentials paris.ini`,
+		}),
+		definingTarget(s3admin.Set, &cobra.Command{
+			Use:   "set NAME",
+			Short: "Change the address, the secret or the settings of a target",
+			Long: `Change a target. What you do not name stays as it is, and so does its backlog. A mirror
+or replica gets a new key only from --credentials.` + adminHelp,
+			Example: `  weedd s3 target set thumbs --webhook https://thumbs.example.org/v2/events --rotate
+  weedd s3 target set offsite --deletes --credentials offsite.ini`,
+		}),
+		steeringTarget(s3admin.Test, "works", &cobra.Command{
+			Use:     "test NAME",
+			Short:   "Send a test event, or check the key and the bucket of a mirror or replica",
+			Long:    `Test a target from the master that answers. A webhook gets an s3:TestEvent.` + adminHelp,
+			Example: `  weedd s3 target test thumbs`,
+		}),
+		steeringTarget(s3admin.Pause, "is paused, and its backlog grows", &cobra.Command{
+			Use:     "pause NAME",
+			Short:   "Stop the deliveries to a target",
+			Long:    `Pause a target. Its backlog keeps the changes until you resume it.` + adminHelp,
+			Example: `  weedd s3 target pause thumbs`,
+		}),
+		steeringTarget(s3admin.Resume, "gets its changes", &cobra.Command{
+			Use:   "resume NAME",
+			Short: "End the pause of a target, and acknowledge its dropped events",
+			Long: `Resume a target, and stop counting the events that it has dropped. A mirror or replica is
+then compared with its bucket, and gets what differs. After a restore or a recovery that
+may overwrite newer objects, so the command asks first.` + adminHelp,
+			Example: `  weedd s3 target resume offsite`,
+		}),
+		steeringTarget(s3admin.Remove, "was removed", &cobra.Command{
+			Use:   "remove NAME",
+			Short: "Remove a target",
+			Long: `Remove a target, with its backlog and the notification rules that name it. If there are
+any, the command asks first. A mirror or replica keeps its objects.` + adminHelp,
+			Example: `  weedd s3 target remove thumbs --yes`,
+		}),
+	)
+	return cmd
+}
+
+func targetTable(list s3admin.TargetList) string {
+	if len(list.Targets) == 0 {
+		return "there are no targets; weedd s3 target add adds one\n"
+	}
+	command.EscapeLines(&list)
+	var b strings.Builder
+	table, notes := command.NewTable(&b), ""
+	fmt.Fprintln(table, "TARGET\tKIND\tBUCKET\tBACKLOG\tOLDEST\tDROPPED\tPAUSED\tURL")
+	for _, t := range list.Targets {
+		oldest := "-"
+		if t.Backlog > 0 {
+			oldest = (time.Duration(t.OldestSeconds) * time.Second).String()
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", t.Name, t.Kind, command.OrDash(t.Bucket), t.Backlog, oldest, countOrDash(t.Dropped), command.OrDash(t.Paused), t.URL)
+		for _, note := range notesOn(t) {
+			notes += "\n" + t.Name + ": " + note
+		}
+	}
+	table.Flush()
+	if notes != "" {
+		notes += "\n"
+	}
+	return b.String() + notes
+}
+
+func notesOn(t s3admin.Target) (notes []string) {
+	if t.BucketGone {
+		notes = append(notes, "its bucket was deleted")
+	}
+	if t.Incomplete {
+		notes = append(notes, fmt.Sprintf("may lack more than its backlog, until a comparison has ended; %d checked so far", t.Comparing.Checked))
+	}
+	if c := t.Comparison; !c.Ended.IsZero() {
+		notes = append(notes, fmt.Sprintf("compared at %s: %d checked, %d queued, %d only at the target", c.Ended.Format(time.RFC3339), c.Checked, c.Lacking, c.Extra))
+	}
+	if t.LastError != "" {
+		notes = append(notes, "last error: "+t.LastError)
+	}
+	return notes
+}
+
+// steeringTarget gives cmd the work of an action that needs only a name. If the masters refuse it because
+// of a loss, the command says which, and asks.
+func steeringTarget(action s3admin.Action, result string, cmd *cobra.Command) *cobra.Command {
+	var o common
+	var yes bool
+	o.addFlags(cmd)
+	if action == s3admin.Remove || action == s3admin.Resume {
+		cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		change := s3admin.TargetChange{Action: action, Name: args[0]}
+		var done s3admin.ChangedTarget
+		err := o.post(cmd, s3admin.TargetsPath, change, &done)
+		if errors.Is(err, volume.ErrExists) {
+			fmt.Fprintln(cmd.ErrOrStderr(), err)
+			if err := o.confirm(cmd, change, yes); err != nil {
+				return err
+			}
+			change.Force = true
+			err = o.post(cmd, s3admin.TargetsPath, change, &done)
+		}
+		if err != nil {
+			return err
+		}
+		return o.print(cmd, done, done.Target.Title()+" "+result+"\n")
+	}
+	return cmd
+}
+
+func (o *common) confirm(cmd *cobra.Command, c s3admin.TargetChange, yes bool) error {
+	if c.Action == s3admin.Resume {
+		fmt.Fprintf(cmd.ErrOrStderr(), "This lists what differs, and changes nothing:\n  %s\n", o.cluster.CommandLine(cmd, "s3", "target", "compare", c.Name))
+	}
+	switch {
+	case yes:
+		return nil
+	case command.IsInteractive(cmd):
+		return command.Confirm(cmd, fmt.Sprintf("Do you want to %s it? [y/N] ", c.Action))
+	}
+	return command.UsageError("nothing was changed, as there is no terminal to ask at; add --yes to %s it", c.Action)
+}
+
+type targetOptions struct {
+	common
+	urls                        map[names.TargetKind]*string
+	bucket, form                string
+	secretFile, credentials, ca string
+	bearer, deletes, rotate     bool
+}
+
+// definingTarget gives cmd the flags and the work of adding or changing a target.
+func definingTarget(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
+	o := &targetOptions{}
+	o.addFlags(cmd)
+	f := cmd.Flags()
+	o.urls = map[names.TargetKind]*string{
+		names.Webhook: f.String("webhook", "", "`URL` to which events are posted"),
+		names.Mirror:  f.String("mirror", "", "`URL` of a bucket in any S3, as https://HOST/BUCKET"),
+		names.Replica: f.String("replica", "", "`URL` of a bucket of another weedd, as https://HOST:9000/BUCKET"),
+	}
+	f.StringVar(&o.form, "form", "", "`form` of a webhook's messages: amazon, which is the default, or minio")
+	f.StringVar(&o.secretFile, "secret-file", "", "`file` with the secret of a webhook, instead of a new one")
+	f.BoolVar(&o.bearer, "bearer", false, "send a webhook's secret as a bearer token, instead of signing with it")
+	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with the key of a mirror or replica")
+	f.BoolVar(&o.deletes, "deletes", false, "let a mirror follow deletions")
+	f.StringVar(&o.ca, "ca", "", "`file` with the authorities of the target's certificate, in PEM; empty for the system's")
+	if action == s3admin.Add {
+		f.StringVar(&o.bucket, "bucket", "", "`bucket` of this cluster that a mirror or replica copies")
+	} else {
+		f.BoolVar(&o.rotate, "rotate", false, "replace the secret of a webhook by a new one, and print it")
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		change, err := o.change(cmd, action, args[0])
+		if err != nil {
+			return command.WithExitCode(command.ExitUsage, err)
+		}
+		return o.define(cmd, change)
+	}
+	return cmd
+}
+
+// change returns the request that the flags ask for. The masters check whether it fits the kind of target.
+func (o *targetOptions) change(cmd *cobra.Command, action s3admin.Action, name string) (c s3admin.TargetChange, err error) {
+	c = s3admin.TargetChange{Action: action, Name: name, Bucket: strings.TrimPrefix(o.bucket, "s3://"), Form: o.form}
+	c.Bearer, c.Deletes = ifGiven(cmd, "bearer", o.bearer), ifGiven(cmd, "deletes", o.deletes)
+	kinds := 0
+	for kind, url := range o.urls {
+		if *url != "" {
+			c.Kind, c.URL = string(kind), *url
+			kinds++
+		}
+	}
+	isCopy := names.TargetKind(c.Kind).IsCopy()
+	switch isNew := action == s3admin.Add; {
+	case kinds > 1 || kinds == 0 && isNew:
+		return c, errors.New("give one of --webhook, --mirror and --replica")
+	case isNew && isCopy != (o.bucket != ""):
+		return c, errors.New("a mirror or replica needs --bucket; a webhook has none, since each bucket's notification rules choose it")
+	case o.secretFile != "" && (isCopy || o.rotate || o.credentials != ""):
+		return c, errors.New("--secret-file is for a webhook, and goes with neither --rotate nor --credentials")
+	case cmd.Flags().Changed("credentials") && o.credentials == "": // an unset variable of a script must not choose another key
+		return c, errors.New("--credentials: the name of the file is empty")
+	case o.credentials != "" || isNew && isCopy:
+		err = readCredentials(command.EnvOf(cmd.Context()), o.credentials, &c)
+	case cmd.Flags().Changed("secret-file"):
+		if c.Secret, err = command.ReadSecret(o.secretFile); c.Secret == "" {
+			err = fmt.Errorf("--secret-file: %w", cmp.Or(err, errors.New("the file is empty")))
+		}
+	case isNew || o.rotate:
+		c.Secret = newWebhookSecret()
+	}
+	if err == nil && cmd.Flags().Changed("ca") {
+		c.CA = new(string)
+		*c.CA, err = command.ReadCA("--ca", o.ca)
+	}
+	if err == nil && c == (s3admin.TargetChange{Action: action, Name: name}) {
+		err = errors.New("nothing to change; see weedd s3 target set --help")
+	}
+	return c, err
+}
+
+func readCredentials(env command.Env, file string, c *s3admin.TargetChange) error {
+	p, err := command.ReadProfile(env, file)
+	if p.SessionToken != "" {
+		return errors.New("these credentials are those of a session, which ends; a target needs a lasting key")
+	}
+	c.AccessKey, c.Secret, c.Region, c.VirtualHost = p.AccessKey, p.Secret, p.Region, &p.VirtualHost
+	if p.CA != "" {
+		c.CA = &p.CA
+	}
+	return err
+}
+
+// newWebhookSecret returns a random secret in the form of Standard Webhooks.
+func newWebhookSecret() string {
+	random := make([]byte, 30)
+	rand.Read(random)
+	return "whsec_" + base64.StdEncoding.EncodeToString(random)
+}
+
+// changedTarget is the output of --json.
+type changedTarget struct {
+	s3admin.ChangedTarget
+	Secret string `json:"secret,omitempty"` // if the command has made it up
+}
+
+// define sends the change. A new secret is the only text on the standard output, so that a file can take it.
+func (o *targetOptions) define(cmd *cobra.Command, c s3admin.TargetChange) error {
+	var done changedTarget
+	if err := o.post(cmd, s3admin.TargetsPath, c, &done.ChangedTarget); err != nil {
+		return err
+	}
+	if c.AccessKey == "" && o.secretFile == "" && c.Secret != "" {
+		done.Secret, done.Changed = c.Secret, true // also if a lost attempt has done the work
+	}
+	text := outcome(done.Target.Kind, c.Name, c.Action, done.Changed)
+	if c.Action == s3admin.Add {
+		text += o.nextSteps(cmd, done.Target)
+	}
+	if done.Secret != "" && !o.json {
+		fmt.Fprintln(cmd.ErrOrStderr(), text+"Give the receiver this secret; it is shown only now:")
+		text = done.Secret + "\n"
+	}
+	return o.print(cmd, done, text)
+}
+
+func (o *targetOptions) nextSteps(cmd *cobra.Command, t s3admin.Target) string {
+	if t.ARN == "" {
+		return fmt.Sprintf("It gets all that bucket %s has, and then each change. This shows how far it is:\n  %s\n", t.Bucket, o.cluster.CommandLine(cmd, "s3", "target", "list"))
+	}
+	return fmt.Sprintf("This sends it a test event:\n  %s\nThe owner of a bucket chooses it by its ARN:\n  mc event add ALIAS/BUCKET %s --event put,delete\n",
+		o.cluster.CommandLine(cmd, "s3", "target", "test", t.Name), t.ARN)
+}
