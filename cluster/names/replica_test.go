@@ -1,0 +1,290 @@
+package names_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/policy"
+	"weedd/cluster/names/s3error"
+)
+
+// replicaLab is a lab whose bucket is a replica with object lock. It has the null version of "old" from before.
+type replicaLab struct {
+	*lab
+	source names.Caller
+}
+
+func newReplicaLab(t *testing.T) replicaLab {
+	l := replicaLab{lab: newLab(t)}
+	l.source = l.addKey("source")
+	l.must(l.put("old", l.content(3)))
+	l.must(asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{
+		Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{}, Replica: &names.ReplicaRole{Key: "source"},
+	}}))
+	return l
+}
+
+func asAdmin(c names.Command) names.Command {
+	c.Caller, c.Bucket = admin, photos
+	return c
+}
+
+func idAt(t time.Time) names.VersionID {
+	return names.VersionID(fmt.Sprintf("%016x%016x", t.UnixMicro(), 7))
+}
+
+func (l replicaLab) send(c names.Replicate) names.Command {
+	c.Source = "first"
+	return names.Command{Caller: l.source, Bucket: photos, Replicate: &c}
+}
+
+// version returns a change that adds a version of 5 bytes, which was written at the given time.
+func (l replicaLab) version(key string, at time.Time) names.Replicate {
+	content := l.content(5)
+	return names.Replicate{Step: names.AddVersion, Content: content, Object: names.Object{Key: key, Version: idAt(at), Modified: at, Size: 5, ETag: etagOf(content)}}
+}
+
+// again returns c with new blobs of the same bytes.
+func (l replicaLab) again(c names.Replicate) names.Replicate {
+	c.Content.Blobs = l.content(c.Object.Size).Blobs
+	return c
+}
+
+// offerMarker offers a marker, and returns the change that adds it.
+func (l replicaLab) offerMarker(key string, at time.Time) names.Replicate {
+	c := names.Replicate{Step: names.OfferVersion, Object: names.Object{Key: key, Version: idAt(at), Modified: at, DeleteMarker: true}}
+	c.Step, c.Upload = names.AddVersion, l.must(l.send(c)).UploadID
+	return c
+}
+
+func (l replicaLab) removal(key string, id names.VersionID) names.Command {
+	return l.send(names.Replicate{Step: names.RemoveMarker, Object: names.Object{Key: key, Version: id}})
+}
+
+func (l replicaLab) find(key string, id names.VersionID) names.Object {
+	return l.ask(names.Query{FindVersions: &[]names.VersionRef{{Key: key, Version: id}}}).Objects[0]
+}
+
+func (l replicaLab) bucket() *names.Bucket {
+	return l.ask(names.Query{GetBucket: new(policy.GetBucketACL)}).Bucket
+}
+
+func (l replicaLab) setRole(role names.ReplicaRole) {
+	l.must(asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Replica: &role}}))
+}
+
+func TestAReplicaRefusesOtherWriters(t *testing.T) {
+	l := newReplicaLab(t)
+	writes := func() []names.Command {
+		return []names.Command{
+			l.put("new", l.content(1)), l.delete("old"),
+			l.inPhotos(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: "old", Version: names.NullVersion}}}}),
+			l.complete(&names.CompleteUpload{Upload: names.UploadRef{Key: "old", ID: "1"}}),
+			l.inPhotos(names.Command{CreateUpload: &names.CreateUpload{Key: "new"}, UndoableTo: epoch.Add(-time.Hour)}),
+			l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "old", Tags: &[]names.Pair{{Name: "a"}}}, UndoableTo: epoch.Add(-time.Hour)}),
+		}
+	}
+	l.must(asAdmin(names.Command{Grant: &names.Grant{Key: "source", Right: names.Own}}))
+	for _, caller := range []names.Caller{l.owner, l.source, admin} {
+		for i, c := range writes() {
+			c.Caller = caller
+			if _, err := l.do(c); err == nil || !strings.Contains(err.Error(), "read-only replica") {
+				t.Errorf("write %d of %+v: %v", i, caller, err)
+			}
+		}
+	}
+	l.expect(s3error.InvalidBucketState, asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Versioning: new(names.VersioningSuspended)}}))
+	l.expect(s3error.AccessDenied, l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Replica: &names.ReplicaRole{}}}))
+	equal(t, l.bucket().Usage, names.Usage{Objects: 1, Bytes: 3})
+
+	// A restore goes on, also in parts.
+	upload := l.must(asAdmin(names.Command{CreateUpload: &names.CreateUpload{Key: "saved"}})).UploadID
+	l.must(asAdmin(l.putPart(names.UploadRef{Key: "saved", ID: upload}, 1, l.content(4))))
+	l.must(asAdmin(names.Command{RestoreObject: &names.RestoreObject{Object: names.Object{Key: "saved", Size: 4, Version: idAt(epoch)}, Upload: upload}}))
+
+	l.setRole(names.ReplicaRole{Key: "source", Promoted: l.now})
+	l.must(l.put("new", l.content(1)))
+	l.expect(s3error.ReplicaPromoted, l.send(l.version("late", epoch)))
+}
+
+func TestAReplicaNeedsVersioning(t *testing.T) {
+	l := newLab(t)
+	l.expect(s3error.InvalidBucketState, asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Replica: &names.ReplicaRole{Key: "source"}}}))
+}
+
+func TestTheKeyOfTheSourceManagesNothing(t *testing.T) {
+	l := newReplicaLab(t)
+	l.must(asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Owner: new("source")}}))
+	for i, c := range []names.Command{
+		{DeleteBucket: none},
+		{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "all", OldVersionDays: 1}}}},
+		{UpdateBucket: &names.UpdateBucket{Policy: new("")}},
+		{UpdateBucket: &names.UpdateBucket{Lock: &names.BucketLock{}}},
+		{UpdateBucket: &names.UpdateBucket{ACL: new(names.PublicRead)}},
+		{UpdateObject: &names.UpdateObject{Key: "old", LegalHold: new(false)}},
+		{UpdateObject: &names.UpdateObject{Key: "old", Retention: &names.Retention{}, BypassGovernance: true}},
+		{AbortUpload: &names.UploadRef{Key: "old", ID: "1"}},
+	} {
+		c.Caller, c.Bucket = l.source, photos
+		if _, err := l.do(c); s3error.CodeOf(err) != s3error.AccessDenied {
+			t.Errorf("command %d: %v", i, err)
+		}
+	}
+}
+
+func TestAReplicaTakesOneKeyAndOneStore(t *testing.T) {
+	l := newReplicaLab(t)
+	byOwner := l.send(l.version("a", epoch))
+	byOwner.Caller = l.owner
+	l.expect(s3error.AccessDenied, byOwner)
+	l.must(l.send(l.version("a", epoch)))
+	equal(t, l.bucket().Replica, names.ReplicaRole{Key: "source", Source: "first"})
+
+	fromOther := func() names.Command {
+		c := l.send(l.version("b", epoch))
+		c.Replicate.Source = "other"
+		return c
+	}
+	l.expect(s3error.AccessDenied, fromOther())
+	l.setRole(names.ReplicaRole{Key: "source"})
+	l.must(fromOther())
+
+	narrowed := fromOther()
+	narrowed.Caller.Session = &names.Session{Policy: &policy.Policy{}}
+	l.expect(s3error.AccessDenied, narrowed)
+	deny := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:ReplicateObject","Resource":"arn:aws:s3:::photos/*"}]}`
+	l.must(asAdmin(names.Command{Revised: true, UpdateBucket: &names.UpdateBucket{Policy: &deny}}))
+	l.expect(s3error.AccessDenied, fromOther())
+}
+
+// Rule N22.
+func TestNoChangeOfASourceDestroysAVersion(t *testing.T) {
+	for seed := range uint64(20) {
+		l, random := newReplicaLab(t), rand.New(rand.NewPCG(seed, 0))
+		kept := map[names.VersionID]string{names.NullVersion: l.object("old").ETag}
+		for range 150 {
+			c := l.version("old", epoch.Add(time.Duration(random.IntN(5)-2)*time.Second))
+			if random.IntN(3) == 0 {
+				c.Object.Version, c.Object.Place = names.NullVersion, c.Object.Version
+			}
+			if c.Object.DeleteMarker = random.IntN(2) == 0; c.Object.DeleteMarker {
+				c.Content, c.Object.Size, c.Object.ETag = names.Content{}, 0, ""
+				offer, _ := l.do(l.send(names.Replicate{Object: c.Object}))
+				c.Upload = offer.UploadID
+			}
+			c.Step = names.ReplicaStep(random.IntN(5))
+			if result, _ := l.do(l.send(c)); result.Object != nil && !result.Object.DeleteMarker && kept[c.Object.Version] == "" {
+				kept[c.Object.Version] = c.Object.ETag
+			}
+			for id, etag := range kept {
+				if got := l.find("old", id); got.ETag != etag {
+					t.Fatalf("seed %d: after %+v version %s is %+v", seed, c, id, got)
+				}
+			}
+		}
+	}
+}
+
+func TestARepeatChangesOnlyTagsAndGrowsLocks(t *testing.T) {
+	l := newReplicaLab(t)
+	days := func(mode names.LockMode, n int) names.Retention {
+		return names.Retention{Mode: mode, Until: epoch.AddDate(0, 0, n)}
+	}
+	c := l.version("a", epoch)
+	l.must(l.send(c))
+	for i, step := range []struct{ sent, want names.Lock }{
+		{names.Lock{Retention: days(names.Governance, 5)}, names.Lock{Retention: days(names.Governance, 5)}},
+		{names.Lock{Retention: days(names.Governance, 4), LegalHold: new(true)}, names.Lock{Retention: days(names.Governance, 5), LegalHold: new(true)}},
+		{names.Lock{LegalHold: new(false)}, names.Lock{Retention: days(names.Governance, 5), LegalHold: new(true)}},
+		{names.Lock{Retention: days(names.Compliance, 5)}, names.Lock{Retention: days(names.Compliance, 5), LegalHold: new(true)}},
+		{names.Lock{Retention: days(names.Governance, 9)}, names.Lock{Retention: days(names.Compliance, 5), LegalHold: new(true)}},
+	} {
+		tags := []names.Pair{{Name: "step", Value: fmt.Sprint(i)}}
+		c.Object.Meta = names.Meta{Lock: step.sent, Tags: tags, ACL: names.PublicRead, User: tags}
+		c = l.again(c)
+		l.must(l.send(c))
+		equal(t, l.object("a").Meta, names.Meta{Lock: step.want, Tags: tags})
+		equal(t, slices.Contains(l.garbageBlobs(), c.Content.Blobs[0]), true)
+	}
+	l.must(l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "a", LegalHold: new(false)}}))
+	l.expect(s3error.ReplicaConflict, l.send(l.version("a", epoch)))
+}
+
+func TestASourceCannotPublishOrBackdate(t *testing.T) {
+	l := newReplicaLab(t)
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "old", OldVersionDays: 30}}}}))
+	longAgo := epoch.AddDate(-1, 0, 0)
+	newer, older := l.version("a", longAgo.Add(time.Hour)), l.version("a", longAgo)
+	older.Object.Replaced, newer.Object.Meta.ACL = longAgo, names.PublicRead
+	l.must(l.send(newer))
+	l.must(l.send(older))
+	equal(t, l.object("a").Meta.ACL, names.Private)
+	expire := asAdmin(names.Command{Expire: &names.Expire{Items: []names.Expiry{{Key: "a", Version: older.Object.Version, Modified: longAgo}}}})
+	equal(t, len(l.must(expire).Expired), 0)
+	l.pass(32 * 24 * time.Hour)
+	equal(t, len(l.must(expire).Expired), 1)
+}
+
+func TestAReplicaRefusesMalformedVersions(t *testing.T) {
+	l, tomorrow := newReplicaLab(t), epoch.AddDate(0, 0, 1)
+	for name, change := range map[string]func(*names.Object){
+		"a rank ahead":       func(o *names.Object) { o.Version = idAt(tomorrow) },
+		"a null rank ahead":  func(o *names.Object) { o.Version, o.Place = names.NullVersion, idAt(tomorrow) },
+		"a rank in disguise": func(o *names.Object) { o.Version, o.Place = idAt(tomorrow), idAt(epoch) },
+		"a time ahead":       func(o *names.Object) { o.Modified = tomorrow },
+		"no id":              func(o *names.Object) { o.Version = "" },
+		"null without place": func(o *names.Object) { o.Version = names.NullVersion },
+		"a year below zero":  func(o *names.Object) { o.Modified = epoch.AddDate(-3000, 0, 0) },
+		"a year of 5 digits": func(o *names.Object) {
+			o.Meta.Lock.Retention = names.Retention{Mode: names.Governance, Until: epoch.AddDate(9000, 0, 0)}
+		},
+	} {
+		c := l.version("a", epoch)
+		change(&c.Object)
+		if _, err := l.do(l.send(c)); s3error.CodeOf(err) != s3error.InvalidArgument {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestALateRequestBringsNoMarkerBack(t *testing.T) {
+	l := newReplicaLab(t)
+	marker := l.offerMarker("old", epoch.Add(time.Second))
+	l.must(l.send(marker))
+	equal(t, l.find("old", "").DeleteMarker, true)
+	l.must(l.removal("old", marker.Object.Version))
+	l.expect(s3error.NoSuchUpload, l.send(marker))
+
+	overtaken := l.offerMarker("old", epoch.Add(2*time.Second))
+	l.must(l.removal("old", overtaken.Object.Version))
+	l.expect(s3error.NoSuchUpload, l.send(overtaken))
+	equal(t, l.bucket().Usage, names.Usage{Objects: 1, Bytes: 3})
+}
+
+func TestASourceKeepsToTheQuota(t *testing.T) {
+	l := newReplicaLab(t)
+	l.must(asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Quota: &names.Quota{Bytes: 12}}}))
+	first := l.version("a", epoch)
+	l.must(l.send(first))
+	l.expect(s3error.QuotaExceeded, l.send(l.version("b", epoch)))
+	l.must(l.send(l.again(first)))
+	l.must(l.send(l.offerMarker("a", epoch.Add(time.Second))))
+
+	inParts := names.Replicate{Object: names.Object{Key: "c", Version: idAt(epoch), PartCount: 1, Size: 1}}
+	inParts.Upload = l.must(l.send(inParts)).UploadID
+	inParts.Step, inParts.Part, inParts.Content = names.AddPart, 1, l.content(5)
+	l.expect(s3error.QuotaExceeded, l.send(inParts))
+}
+
+func TestASourceTouchesOnlyItsOwnUploads(t *testing.T) {
+	l := newReplicaLab(t)
+	restoring := l.must(asAdmin(names.Command{CreateUpload: &names.CreateUpload{Key: "a"}})).UploadID
+	part := l.version("a", epoch)
+	part.Step, part.Upload, part.Part, part.Object.PartCount = names.AddPart, restoring, 1, 1
+	l.expect(s3error.NoSuchUpload, l.send(part))
+}
