@@ -50,6 +50,7 @@ var writeActions = map[string]policy.Action{
 	"PutPublicAccessBlock": policy.PutBucketPublicAccessBlock, "DeletePublicAccessBlock": policy.PutBucketPublicAccessBlock,
 	"PutBucketOwnershipControls": policy.PutBucketOwnershipControls, "DeleteBucketOwnershipControls": policy.PutBucketOwnershipControls,
 	"PutBucketWebsite": policy.PutBucketWebsite, "DeleteBucketWebsite": policy.DeleteBucketWebsite, "Rewind": policy.PutObject,
+	"Replicate": policy.ReplicateObject,
 }
 
 // checkAnonymousWrite refuses a write without a signature, unless an ACL or a policy may allow it.

@@ -9,6 +9,7 @@ import (
 	"weedd/cluster/s3/buckets"
 	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/objects"
+	"weedd/cluster/s3/replica"
 	"weedd/cluster/s3/s3request"
 	"weedd/volume/web"
 )
@@ -104,6 +105,7 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "ListWebhooks", request: "GET /bucket?weedd-webhooks", handle: b.ListWebhooks},
 		{name: "PreviewRewind", request: "GET /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
 		{name: "Rewind", request: "POST /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
+		{name: "Replicate", request: "POST /bucket?weedd-replica", handle: replica.Receiver{Names: store, Blobs: blobStore}.Serve, kind: web.Write, reads: []string{replica.KeyParameter}},
 
 		// Settings that no bucket has.
 		{name: "GetBucketAccelerateConfiguration", request: "GET /bucket?accelerate", handle: b.GetDefault("AccelerateConfiguration")},
