@@ -7,6 +7,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/s3/feed"
 	"weedd/cluster/s3/mirror"
+	"weedd/cluster/s3/replica"
 	"weedd/cluster/s3/webhook"
 	"weedd/volume/base/vnet"
 )
@@ -30,6 +31,8 @@ func (d *Daemon) openTarget(t names.Target) (feed.Sender, error) {
 		return webhook.New(t, vnet.DialFunc(d.opts.Net))
 	case names.Mirror:
 		return mirror.New(d.copySource(), t)
+	case names.Replica:
+		return replica.NewSender(d.copySource(), t)
 	}
 	return nil, fmt.Errorf("this master cannot deliver to a %s", t.Kind)
 }

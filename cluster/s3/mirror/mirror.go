@@ -123,7 +123,7 @@ func (m *Mirror) checkKey(ctx context.Context, key string) error {
 func (m *Mirror) write(ctx context.Context, r s3client.Request) error {
 	resp, err := m.client.Send(ctx, r)
 	if err != nil {
-		return withOutcome(err)
+		return WithOutcome(err)
 	}
 	defer resp.Body.Close()
 	if n, _ := resp.Body.Read(make([]byte, 1)); n > 0 { // the page of a proxy
@@ -132,8 +132,8 @@ func (m *Mirror) write(ctx context.Context, r s3client.Request) error {
 	return nil
 }
 
-// withOutcome marks the error of a write that the server may still carry out.
-func withOutcome(err error) error {
+// WithOutcome marks the error of a write that the server may still carry out.
+func WithOutcome(err error) error {
 	refusal, refused := errors.AsType[*s3client.Refusal](err)
 	op, _ := errors.AsType[*net.OpError](err)
 	if err == nil || refused && refusal.Code != "" || op != nil && op.Op == "dial" || feed.IsRejection(err) {

@@ -36,7 +36,7 @@ func (m *Mirror) upload(ctx context.Context, source names.Answer, header http.He
 		r := m.source.PartRequest(ctx, source, 0)
 		maps.Copy(r.Header, header)
 		etag, err = m.put(ctx, r)
-		return etag, withOutcome(err)
+		return etag, WithOutcome(err)
 	}
 	m.abortEarlier(ctx, o.Key)
 	u, err := m.beginUpload(ctx, o.Key, header)
@@ -58,7 +58,7 @@ func (m *Mirror) upload(ctx context.Context, source names.Answer, header http.He
 	}
 	complete := s3client.Request{Key: o.Key, Query: url.Values{"uploadId": {u.ID}}}
 	_, err = m.client.Do(ctx, withDocument(complete, http.MethodPost, parts), &completed)
-	return completed.ETag, withOutcome(err)
+	return completed.ETag, WithOutcome(err)
 }
 
 // sendParts returns the document that completes the upload.

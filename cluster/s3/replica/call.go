@@ -1,0 +1,97 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/positional"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/mirror"
+	"weedd/cluster/s3/s3client"
+)
+
+var errNotWeedd = errors.New("the server is no weedd that has replicas; upgrade it, or use --mirror")
+
+func (s *Sender) call(ctx context.Context, req request) (response, error) {
+	return s.callWith(ctx, req, s3client.Request{})
+}
+
+// callWith sends a request, followed by the body of content.
+func (s *Sender) callWith(ctx context.Context, req request, content s3client.Request) (resp response, err error) {
+	if req.Source, err = s.storeID(ctx); err != nil {
+		return resp, err
+	}
+	head, digest := req.frame()
+	r := s3client.Request{Method: http.MethodPost, Query: url.Values{digestParameter: {digest}}, Size: int64(len(head)) + content.Size}
+	r.Body = func() io.ReadCloser {
+		rest := io.ReadCloser(http.NoBody)
+		if content.Size > 0 {
+			rest = content.Body()
+		}
+		return readCloser{io.MultiReader(bytes.NewReader(head), rest), rest}
+	}
+	if req.Change != nil {
+		r.Query.Set(KeyParameter, req.Change.Object.Key)
+	}
+	answer, err := s.client.Send(ctx, r)
+	if err != nil {
+		return resp, s.explain(err, req.Change != nil)
+	}
+	defer answer.Body.Close()
+	if answer.Header.Get("Content-Type") != contentType {
+		return resp, errNotWeedd
+	}
+	message, err := io.ReadAll(io.LimitReader(answer.Body, maxResponse))
+	if err == nil {
+		err = positional.Decode(message, &resp)
+	}
+	return resp, err
+}
+
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
+func (s *Sender) storeID(ctx context.Context) (string, error) {
+	if known := s.store.Load(); known != nil {
+		return *known, nil
+	}
+	answer, err := s.source.Names.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	if err != nil {
+		return "", err
+	}
+	s.store.Store(&answer.Summary.Store)
+	return answer.Summary.Store, nil
+}
+
+// explain puts the error of a request in the operator's words, and tells the courier what kind it is.
+func (s *Sender) explain(err error, isChange bool) error {
+	var refusal s3client.Refusal
+	if e, refused := errors.AsType[*s3client.Refusal](err); refused {
+		refusal = *e
+	}
+	says := fmt.Errorf("the replica says %.400q", refusal.Message)
+	switch code := s3error.Code(refusal.Code); {
+	case code == "" && isChange:
+		return mirror.WithOutcome(s.client.Explain(err))
+	case code == "":
+	case code == s3error.ReplicaPromoted:
+		return feed.ErrPromoted
+	case code == s3error.AccessDenied:
+		return says
+	case !isChange && slices.Contains([]int{http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented}, refusal.Status):
+		return fmt.Errorf("%w (%v)", errNotWeedd, err)
+	case refusal.Status == http.StatusBadRequest, code == s3error.ReplicaConflict, code == s3error.QuotaExceeded, code == s3error.NoSuchUpload:
+		return feed.Reject(says)
+	}
+	return s.client.Explain(err)
+}

@@ -1,0 +1,131 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/mirror"
+	"weedd/volume"
+)
+
+// Compare implements feed.Comparer.
+func (s *Sender) Compare(ctx context.Context, t names.Target) error {
+	return mirror.Heal(ctx, s.source.Names, t, s)
+}
+
+// Check implements mirror.Remote.
+func (s *Sender) Check(ctx context.Context, versions []names.Object) ([]mirror.Verdict, error) {
+	refs := make([]names.VersionRef, len(versions))
+	for i, o := range versions {
+		refs[i] = names.VersionRef{Key: o.Key, Version: o.Version}
+	}
+	resp, err := s.call(ctx, request{Find: refs})
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Objects) != len(refs) {
+		return nil, errNotWeedd
+	}
+	verdicts := make([]mirror.Verdict, len(refs))
+	for i, has := range resp.Objects {
+		verdicts[i] = s.judge(versions[i], has)
+	}
+	return verdicts, nil
+}
+
+// judge compares a version with what the replica has under its id. A stronger lock there is no difference.
+func (s *Sender) judge(o, has names.Object) mirror.Verdict {
+	switch {
+	case has.Key == "", has.DeleteMarker && (!o.DeleteMarker || has.Place != o.Place):
+		return mirror.Missing
+	case has.DeleteMarker != o.DeleteMarker, has.ETag != o.ETag, has.Size != o.Size:
+		return mirror.OtherBytes
+	case !slices.Equal(has.Meta.Tags, o.Meta.Tags), !has.Meta.Lock.Grown(o.Meta.Lock, s.client.Now()).Equal(has.Meta.Lock):
+		return mirror.OtherMeta
+	}
+	return mirror.Same
+}
+
+// List implements mirror.Remote.
+func (s *Sender) List(ctx context.Context, cursor string) ([]names.Object, string, error) {
+	resp, next, err := s.list(ctx, cursor)
+	return resp.Objects, next, err
+}
+
+// list returns a page of the replica's versions. A cursor is VERSION/KEY.
+func (s *Sender) list(ctx context.Context, cursor string) (resp response, next string, err error) {
+	version, key, _ := strings.Cut(cursor, "/")
+	resp, err = s.call(ctx, request{List: &names.VersionRef{Key: key, Version: names.VersionID(version)}})
+	if n := len(resp.Objects); n > 0 && resp.More {
+		next = string(resp.Objects[n-1].Version) + "/" + resp.Objects[n-1].Key
+	}
+	return resp, next, err
+}
+
+// Conflict is a key of a promoted replica whose latest change at the source has not arrived.
+type Conflict struct {
+	Key  string `json:"key"`
+	Both bool   `json:"both"` // it was also changed after the promotion
+	// These describe the version that is current once both sites have all versions.
+	Current      names.VersionID `json:"current"`
+	DeleteMarker bool            `json:"delete_marker"`
+	IsFromHere   bool            `json:"from_here"`
+}
+
+// ConflictPage is what one step of the search has found.
+type ConflictPage struct {
+	Conflicts []Conflict `json:"conflicts"`
+	Next      string     `json:"next"` // the cursor of the next step; "" after the last
+}
+
+// Conflicts searches a page of a promoted replica's keys, the first for "". It compares the latest versions of both
+// sites, so it must run before the replica sends its own back.
+func (s *Sender) Conflicts(ctx context.Context, cursor string) (page ConflictPage, _ error) {
+	listed, next, err := s.list(ctx, cursor)
+	if err != nil {
+		return page, err
+	}
+	if listed.Promoted.IsZero() {
+		return page, fmt.Errorf("%w: the replica is not promoted, so no client changes it", volume.ErrBadRequest)
+	}
+	theirs := slices.DeleteFunc(listed.Objects, func(o names.Object) bool { return !o.Replaced.IsZero() })
+	refs := make([]names.VersionRef, len(theirs))
+	for i, o := range theirs {
+		refs[i].Key = o.Key
+	}
+	ours, err := s.source.Names.Ask(ctx, names.Query{Caller: admin, Bucket: s.target.Bucket, FindVersions: &refs})
+	if err != nil {
+		return page, err
+	}
+	verdicts, err := s.Check(ctx, ours.Objects)
+	if err != nil {
+		return page, err
+	}
+	page = ConflictPage{Conflicts: []Conflict{}, Next: next}
+	for i, there := range theirs {
+		here, isChangedThere := ours.Objects[i], !there.Modified.Before(listed.Promoted)
+		isUnsent := here.Key != "" && (verdicts[i] == mirror.Missing || verdicts[i] == mirror.OtherBytes)
+		isGoneAtBoth := here.Key == "" && there.DeleteMarker
+		isRemovedHere := !isChangedThere && !isGoneAtBoth && isAbove(there, here)
+		if isUnsent || isRemovedHere {
+			page.Conflicts = append(page.Conflicts, conflictOf(here, there, isChangedThere))
+		}
+	}
+	return page, nil
+}
+
+func conflictOf(here, there names.Object, both bool) Conflict {
+	if isAbove(here, there) {
+		return Conflict{Key: here.Key, Both: both, Current: here.Version, DeleteMarker: here.DeleteMarker, IsFromHere: true}
+	}
+	return Conflict{Key: there.Key, Both: both, Current: there.Version, DeleteMarker: there.DeleteMarker}
+}
+
+// isAbove reports whether a version is newer than another of its key. Ids sort as their versions do.
+func isAbove(o, other names.Object) bool {
+	return cmp.Or(o.Place, o.Version) > cmp.Or(other.Place, other.Version)
+}

@@ -1,0 +1,140 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/mirror"
+	"weedd/cluster/s3/s3client"
+)
+
+// parallelParts of one version are sent at a time.
+const parallelParts = 4
+
+// Sender is the source's end: the feed.Sender and the mirror.Remote of one replica. Safe for concurrent use.
+type Sender struct {
+	source mirror.Source
+	target names.Target
+	client *s3client.Client
+	store  atomic.Pointer[string] // the id of the source's, once it is known
+}
+
+// NewSender returns the sender to a target, which has its plain secret. It sends nothing yet.
+func NewSender(source mirror.Source, t names.Target) (*Sender, error) {
+	client, err := source.Connect(t)
+	return &Sender{source: source, target: t, client: client}, err
+}
+
+// Close implements feed.Sender.
+func (s *Sender) Close() { s.client.Close() }
+
+// Test implements feed.Sender.
+func (s *Sender) Test(ctx context.Context) error {
+	resp, err := s.call(ctx, request{})
+	if err == nil && !resp.Promoted.IsZero() {
+		return feed.ErrPromoted
+	}
+	return err
+}
+
+// Send implements feed.Sender. It gives the replica the present state of a version, whatever the change was.
+func (s *Sender) Send(ctx context.Context, c names.Change) error {
+	ref := names.VersionRef{Key: c.Key, Version: cmp.Or(c.Version, names.NullVersion)}
+	found, err := s.ask(ctx, names.Query{GetObject: &names.GetObject{Key: ref.Key, Version: ref.Version, Blobs: true}})
+	switch {
+	case err == nil:
+		return s.sendVersion(ctx, found)
+	case s3error.CodeOf(err) == s3error.NoSuchVersion, names.MarkerOf(err) != "":
+		return s.sendMarker(ctx, ref, c.Event == names.Unwanted, nil)
+	}
+	return err
+}
+
+// ask asks about the source's bucket. It fails while the target is paused (rule N21).
+func (s *Sender) ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	q.Caller, q.Bucket, q.ForTarget = admin, s.target.Bucket, s.target.Ref()
+	return s.source.Names.Ask(ctx, q)
+}
+
+// sendMarker adds or removes a delete marker. It looks at the source again between the offer and the addition, which is
+// then passed as offered. So the request for any later removal finds that offer, and ends it.
+//
+// A removal follows only if the source has something left of the key. Otherwise it has expired or purged that key,
+// and the marker must go on hiding the versions that the replica keeps.
+func (s *Sender) sendMarker(ctx context.Context, ref names.VersionRef, unwanted bool, offered *names.Replicate) error {
+	found, err := s.ask(ctx, names.Query{FindVersions: &[]names.VersionRef{ref, {Key: ref.Key}}})
+	if err != nil {
+		return err
+	}
+	marker, hasKey := found.Objects[0], found.Objects[1].Key != ""
+	switch {
+	case !marker.DeleteMarker && (hasKey || unwanted):
+		return s.change(ctx, &names.Replicate{Step: names.RemoveMarker, Object: names.Object{Key: ref.Key, Version: ref.Version}})
+	case offered != nil:
+		return s.change(ctx, offered)
+	case !marker.DeleteMarker:
+		return nil
+	}
+	offer, err := s.offer(ctx, marker)
+	if err != nil || offer.Has {
+		return err
+	}
+	return s.sendMarker(ctx, ref, unwanted, &names.Replicate{Step: names.AddVersion, Object: marker, Upload: offer.Upload})
+}
+
+func (s *Sender) sendVersion(ctx context.Context, found names.Answer) (err error) {
+	o := *found.Object
+	o.Parts, o.Expires = nil, nil
+	var offer response
+	if o.Size > maxUnoffered || o.PartCount > 0 {
+		if offer, err = s.offer(ctx, o); err != nil || offer.Has {
+			return err
+		}
+	}
+	add := names.Replicate{Step: names.AddVersion, Object: o, Upload: offer.Upload}
+	if o.PartCount == 0 {
+		return s.sendBytes(ctx, add, found, 0)
+	}
+	if err := s.sendParts(ctx, o, found, offer); err != nil {
+		return err
+	}
+	return s.change(ctx, &add)
+}
+
+// sendParts sends those parts that the replica has not stored in an earlier attempt.
+func (s *Sender) sendParts(ctx context.Context, o names.Object, found names.Answer, offer response) error {
+	g, sending := errgroup.WithContext(ctx)
+	g.SetLimit(parallelParts)
+	for i, part := range found.Object.Parts {
+		if _, has := slices.BinarySearch(offer.Parts, part.Number); !has && sending.Err() == nil {
+			add := names.Replicate{Step: names.AddPart, Object: o, Upload: offer.Upload, Part: part.Number}
+			g.Go(func() error { return s.sendBytes(sending, add, found, i) })
+		}
+	}
+	return cmp.Or(g.Wait(), ctx.Err())
+}
+
+// sendBytes sends a change with the bytes of the part at an index.
+func (s *Sender) sendBytes(ctx context.Context, c names.Replicate, found names.Answer, index int) error {
+	part := found.Object.Parts[index]
+	c.Content = names.Content{MD5: part.MD5, Checksum: part.Checksum}
+	_, err := s.callWith(ctx, request{Change: &c}, s.source.PartRequest(ctx, found, index))
+	return err
+}
+
+func (s *Sender) offer(ctx context.Context, o names.Object) (response, error) {
+	return s.call(ctx, request{Change: &names.Replicate{Step: names.OfferVersion, Object: o}})
+}
+
+// change sends a change without bytes.
+func (s *Sender) change(ctx context.Context, c *names.Replicate) error {
+	_, err := s.call(ctx, request{Change: c})
+	return err
+}
