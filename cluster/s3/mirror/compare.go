@@ -25,7 +25,6 @@ const (
 	OtherBytes Verdict = "other_bytes"
 	OtherMeta  Verdict = "other_metadata" // headers, tags or lock
 	Unreadable Verdict = "unreadable"     // the target refuses to describe it
-	Conflict   Verdict = "conflict"       // a replica has other bytes, and keeps them
 	Untagged   Verdict = "untagged"       // it lacks only its tags, at a server that keeps none
 	Changed    Verdict = "changed"        // at the source, during the comparison; the feed has that change
 	Extra      Verdict = "extra"          // only the target has it

@@ -183,7 +183,10 @@ func RefuseLoop(r *s3request.Request, store names.Store) error {
 	}
 	mayWrite := &names.Precheck{Action: policy.PutObject, Key: r.Key}
 	_, denial := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: mayWrite})
-	answer, err := store.Ask(r.Context(), names.Query{Caller: admin, Targets: new(struct{})})
+	answer, err := store.Ask(r.Context(), names.Query{Caller: admin, Summary: new(struct{})})
+	if err == nil && answer.Summary.Targets > 0 { // else the leader may be too old for this query
+		answer, err = store.Ask(r.Context(), names.Query{Caller: admin, Targets: new(struct{})})
+	}
 	if err := cmp.Or(denial, err); err != nil {
 		return err
 	}

@@ -116,10 +116,11 @@ func (m *Mirror) Check(ctx context.Context, objects []names.Object) ([]Verdict, 
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelChecks)
 	for i := range objects {
-		g.Go(func() (err error) {
+		check := func() (err error) {
 			verdicts[i], err = m.compareObject(ctx, &objects[i])
 			return err
-		})
+		}
+		g.Go(func() error { return persist(ctx, check) })
 	}
 	return verdicts, g.Wait()
 }

@@ -24,9 +24,8 @@ import (
 
 const (
 	parallelParts = 4
-	// partAttempts keeps one broken connection from costing all the parts that were sent.
-	partAttempts = 3
-	abortTimeout = 5 * time.Second
+	attempts      = 3
+	abortTimeout  = 5 * time.Second
 )
 
 // upload stores an object, and returns its ETag at the target. It keeps the parts, so that this is the source's.
@@ -69,10 +68,11 @@ func (m *Mirror) sendParts(ctx context.Context, source names.Answer, id string) 
 	for i := 0; i < len(etags) && ctx.Err() == nil; i++ {
 		r := m.source.PartRequest(ctx, source, i)
 		r.Query = url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(i + 1)}}
-		g.Go(func() (err error) {
-			etags[i], err = m.sendPart(ctx, r)
+		send := func() (err error) {
+			etags[i], err = m.put(ctx, r)
 			return err
-		})
+		}
+		g.Go(func() error { return persist(ctx, send) })
 	}
 	err := g.Wait()
 	parts := s3request.NewDocument("CompleteMultipartUpload")
@@ -82,11 +82,11 @@ func (m *Mirror) sendParts(ctx context.Context, source names.Answer, id string) 
 	return parts, err
 }
 
-func (m *Mirror) sendPart(ctx context.Context, r s3client.Request) (etag string, _ error) {
-	for attempt := 1; ; attempt++ {
-		etag, err := m.put(ctx, r)
-		if err == nil || feed.IsRejection(err) || attempt == partAttempts || !pace.Sleep(ctx, time.Second) {
-			return etag, err
+// persist makes a few attempts at one request of many, so that a broken connection does not undo all the others.
+func persist(ctx context.Context, attempt func() error) error {
+	for n := 1; ; n++ {
+		if err := attempt(); err == nil || feed.IsRejection(err) || n == attempts || !pace.Sleep(ctx, time.Second) {
+			return err
 		}
 	}
 }
