@@ -12,6 +12,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/s3/feed"
 	"weedd/cluster/s3/webhook"
 	"weedd/volume"
 )
@@ -33,7 +34,8 @@ const (
 type TargetOptions struct {
 	// Test returns an error unless a target would take changes. The target has its plain secret, and may not be stored yet.
 	Test func(context.Context, names.Target) error
-	View func() *cluster.ViewS3 // has the errors that the leader's deliveries have met; it may return nil
+	Open func(names.Target) (feed.Sender, error) // that of a mirror or replica is a mirror.Remote too
+	View func() *cluster.ViewS3                  // has the errors that the leader's deliveries have met; it may return nil
 	Now  func() time.Time
 }
 
@@ -49,6 +51,7 @@ func TargetRoutes(store names.Store, o TargetOptions) []Route {
 		{http.MethodGet, TargetsPath, withoutBody(s.list)},
 		{http.MethodPost, TargetsPath, withBody(s.change)},
 		{http.MethodPost, WatchPath, withBody(s.watch)},
+		{http.MethodPost, ComparePath, withBody(s.compare)},
 	}
 }
 

@@ -60,6 +60,7 @@ or replica gets a new key only from --credentials.` + adminHelp,
 			Long:    `Test a target from the master that answers. A webhook gets an s3:TestEvent.` + adminHelp,
 			Example: `  weedd s3 target test thumbs`,
 		}),
+		newCompareCommand(),
 		steeringTarget(s3admin.Pause, "is paused, and its backlog grows", &cobra.Command{
 			Use:     "pause NAME",
 			Short:   "Stop the deliveries to a target",

@@ -1,0 +1,74 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/s3/mirror"
+	"weedd/volume/base/progress"
+)
+
+// ComparePath is the path that compares a bucket with its mirror or replica.
+const ComparePath = TargetsPath + "/compare"
+
+// CompareRequest is the body of a POST to ComparePath. It asks for one step, or else has Heal or Remove.
+type CompareRequest struct {
+	Name     string    `json:"name"`
+	Position string    `json:"position,omitempty"` // the Next of the step before
+	Began    time.Time `json:"began,omitzero"`     // of the step before
+
+	Heal   bool                `json:"heal,omitempty"`   // the leader compares, and sends what the target lacks
+	Remove []mirror.Difference `json:"remove,omitempty"` // extras; the leader spares those that the source has by then
+}
+
+// CompareStep is the response to a CompareRequest.
+type CompareStep struct {
+	mirror.Page
+	Began  time.Time `json:"began"`
+	Stored int64     `json:"stored"` // how many objects or versions all steps will check
+	Target Target    `json:"target"`
+}
+
+func (s targets) compare(ctx context.Context, r CompareRequest) (step CompareStep, _ error) {
+	defer progress.Watch(ctx, time.Now)() // each request to the target has a limit of its own
+	t, err := s.find(ctx, r.Name)
+	if err != nil {
+		return step, err
+	}
+	switch {
+	case !t.Kind.IsCopy():
+		return step, badTarget("%s is a %s; only a mirror or replica can be compared", t.Name, t.Kind)
+	case r.Heal:
+		return step, s.do(ctx, names.Command{SteerTarget: &names.SteerTarget{Target: t.Ref(), Compare: true}})
+	case len(r.Remove) > 0:
+		requeue := &names.Requeue{Target: t.Ref()}
+		for _, d := range r.Remove {
+			requeue.Changes = append(requeue.Changes, d.Change())
+		}
+		return step, s.do(ctx, names.Command{Requeue: requeue})
+	}
+	return s.compareStep(ctx, t, r)
+}
+
+func (s targets) compareStep(ctx context.Context, t names.Target, r CompareRequest) (step CompareStep, _ error) {
+	store, storeErr := s.ask(ctx, names.Query{Summary: new(struct{})})
+	source, sourceErr := s.ask(ctx, names.Query{Bucket: t.Bucket, Precheck: &names.Precheck{}})
+	secret, secretErr := s.ask(ctx, names.Query{TargetSecret: new(t.Ref())})
+	if err := cmp.Or(storeErr, sourceErr, secretErr); err != nil {
+		return step, err
+	}
+	sender, err := s.Open(*secret.Target)
+	if err != nil {
+		return step, failure(t, err)
+	}
+	defer sender.Close()
+	usage := source.Bucket.Usage
+	step = CompareStep{Began: cmp.Or(r.Began, store.Summary.Now), Stored: usage.Objects, Target: s.describe(t)}
+	if t.Kind == names.Replica {
+		step.Stored += usage.OldVersions + usage.DeleteMarkers
+	}
+	step.Page, err = mirror.Comparison{Names: s.store, Target: t, Remote: sender.(mirror.Remote), Began: step.Began}.Step(ctx, r.Position)
+	return step, failure(t, err)
+}
