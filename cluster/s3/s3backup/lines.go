@@ -73,6 +73,7 @@ type notificationRule struct {
 	Suffix  text   `json:"suffix,omitempty"`
 	Element text   `json:"element,omitempty"`
 	ARN     text   `json:"arn,omitempty"`
+	Filter  []pair `json:"filter,omitempty"`
 }
 
 type bucketLine struct {

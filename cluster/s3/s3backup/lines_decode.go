@@ -75,7 +75,7 @@ func decodeTarget(t *targetLine) (*names.Item, error) {
 func decodeNotificationRule(r notificationRule) names.NotificationRule {
 	return names.NotificationRule{
 		ID: string(r.ID), Target: r.Target, Events: convertTexts[string](r.Events), Prefix: string(r.Prefix), Suffix: string(r.Suffix),
-		Element: string(r.Element), ARN: string(r.ARN),
+		Element: string(r.Element), ARN: string(r.ARN), Filter: decodePairs(r.Filter),
 	}
 }
 

@@ -81,7 +81,7 @@ func encodeTarget(t *names.Target) targetLine {
 }
 
 func encodeNotificationRule(r names.NotificationRule) notificationRule {
-	return notificationRule{text(r.ID), r.Target, convertTexts[text](r.Events), text(r.Prefix), text(r.Suffix), text(r.Element), text(r.ARN)}
+	return notificationRule{text(r.ID), r.Target, convertTexts[text](r.Events), text(r.Prefix), text(r.Suffix), text(r.Element), text(r.ARN), encodePairs(r.Filter)}
 }
 
 func encodeBucket(b *names.Bucket) bucketLine {

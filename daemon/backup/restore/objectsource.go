@@ -116,6 +116,7 @@ func (s *Source) countObjects(ctx context.Context, run backup.Run, scope backup.
 	selection.Scope = scope
 	err := selection.Read(ctx, backup.Visitor{
 		Key:    func(k *names.Key) error { selection.EncryptionKeys.Add(k.Sealed.Key()); return nil },
+		Target: func(t *names.Target) error { selection.EncryptionKeys.Add(t.Sealed.Key()); return nil },
 		Bucket: func(*names.Bucket) error { selection.Buckets++; return nil },
 		Object: func(o *backup.Object) error {
 			if o.IsCurrent() {
