@@ -14,8 +14,16 @@ func (discarding) Set(key, value []byte)   {}
 func (discarding) DeleteRange(_, _ []byte) {}
 func (discarding) Delete(key []byte)       {}
 
-func BenchmarkPut(b *testing.B) {
+func BenchmarkPut(b *testing.B) { benchmarkPut(b, newLab(b)) }
+
+func BenchmarkPutWithAWebhook(b *testing.B) {
 	l := newLab(b)
+	l.must(addTarget(target("webhook", names.Webhook)))
+	l.must(l.notify(names.NotificationRule{Target: "webhook", Events: allEvents}))
+	benchmarkPut(b, l)
+}
+
+func benchmarkPut(b *testing.B, l *lab) {
 	c := l.stamp(l.put("2026/01/a-picture-of-a-cat.jpg", l.content(100_000)))
 	c.PutObject.Meta.Headers = []names.Pair{{"Content-Type", "image/jpeg"}}
 	for b.Loop() {

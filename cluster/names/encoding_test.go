@@ -94,7 +94,7 @@ func TestEncodeEntryGivesTheBytesOfEncode(t *testing.T) {
 }
 
 func TestANewerEntryAsksForAnUpgrade(t *testing.T) {
-	for _, b := range [][]byte{{2, 0}, {1, 0x40}, {1, 4, 1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1}} {
+	for _, b := range [][]byte{{2, 0}, {1, 0x40}, {1, 4, 1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1}} {
 		if _, err := names.Decode[names.Entry](b); err == nil || !strings.Contains(err.Error(), "upgrade") {
 			t.Errorf("%x: %v", b, err)
 		}

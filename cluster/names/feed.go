@@ -63,7 +63,8 @@ func (w *writer) wake(target string) {
 
 // follow copies what each change needs of the definition.
 func (f *feed) follow(t *Target) {
-	f.ID, f.Kind, f.Form, f.Prefix, f.Limit = t.ID, t.Kind, t.Form, t.Prefix, cmp.Or(t.BacklogLimit, MaxBacklog)
+	f.ID, f.Kind, f.Form, f.Prefix = t.ID, t.Kind, t.Form, t.Prefix
+	f.Limit = cmp.Or(t.BacklogLimit, MaxBacklog)
 }
 
 // compareAnew makes a mirror or replica want a comparison from its first key.
@@ -194,6 +195,7 @@ func checkChangeCount(count, limit int) error {
 	return nil
 }
 
+// delivered removes changes from a feed, and finds its new first one if that is among them.
 func delivered(w *writer, c *Delivered) error {
 	f, err := w.openFeed(c.Target)
 	if err := cmp.Or(err, checkChangeCount(len(c.Changes), MaxDelivered)); err != nil {
@@ -219,6 +221,7 @@ func delivered(w *writer, c *Delivered) error {
 	return nil
 }
 
+// requeue adds the changes that a comparison has found, and notes its progress. It may exceed half of the limit by one page.
 func requeue(w *writer, c *Requeue) error {
 	f, err := w.openFeed(c.Target)
 	if err := cmp.Or(err, checkChangeCount(len(c.Changes), MaxPage)); err != nil {
@@ -256,7 +259,7 @@ func requeue(w *writer, c *Requeue) error {
 	return nil
 }
 
-// changesFrom returns up to limit changes of a feed, and whether more follow. It crosses no tombstone before the
+// changesFrom returns up to limit changes of a feed from a sequencer on, and whether more follow. It crosses no tombstone before the
 // feed's first change.
 func (r *reader) changesFrom(f *feed, from Sequencer, limit int) (changes []Change, more bool) {
 	if f.Backlog == 0 {
@@ -278,7 +281,8 @@ func listChanges(r *reader, q *ChangePage) (Answer, error) {
 	}
 	a := Answer{Feed: &f.Feed}
 	if f.Paused == NotPaused { // rule N21
-		a.Changes, a.More = r.changesFrom(f, cmp.Or(q.From, q.After+"\x00"), limitOrMax(q.Limit))
+		next := q.After + "\x00" // the least text above it
+		a.Changes, a.More = r.changesFrom(f, cmp.Or(q.From, next), limitOrMax(q.Limit))
 	}
 	return a, nil
 }

@@ -1,7 +1,6 @@
-// Package names holds the names of S3 as rows: buckets, objects and access keys. It decides what a
-// command changes and what a query may see. It knows no HTTP, no raft and no clock, so the same
-// commands give the same rows on every master. The bytes of objects are blobs in ordinary
-// volumes.
+// Package names holds the names of S3 as rows: buckets, objects, access keys and the feeds of targets. It
+// decides what a command changes and what a query may see. It knows no HTTP, no raft and no clock, so the
+// same commands give the same rows on every master. The bytes of objects are blobs in ordinary volumes.
 package names
 
 import (

@@ -295,3 +295,26 @@ func TestASnapshotAtAFollowerHasAllThatWasAcknowledged(t *testing.T) {
 		}
 	})
 }
+
+func TestAFeedOutlastsItsLeaderAndGoesWithItsTarget(t *testing.T) {
+	withMasters(t, func(t *testing.T, leader, second, _ *master) {
+		write := put("k", 1, names.Condition{})
+		mirror := names.Target{Name: "mirror", Kind: names.Mirror, URL: "https://example.org", AccessKey: "AK", Secret: "hush", Bucket: write.Bucket, RemoteBucket: "copy"}
+		admin := names.Caller{Admin: true}
+		must(t, second.do(names.Command{Caller: admin, PutTarget: &names.PutTarget{Target: mirror}}))
+		grown := leader.member().FeedChanged(mirror.Name)
+		must(t, second.do(write))
+		<-grown
+		leader.kill()
+		second.mustPut("k", 2)
+		answer, err := second.client().Ask(t.Context(), names.Query{Caller: admin, Changes: &names.ChangePage{Target: mirror.Ref()}})
+		if must(t, err); len(answer.Changes) != 2 {
+			t.Fatalf("the feed has %+v", answer.Changes)
+		}
+		must(t, second.do(names.Command{Caller: admin, DeleteTarget: &names.DeleteTarget{Target: mirror.Ref()}}))
+		rows, err := second.client().Snapshot(t.Context())
+		must(t, err)
+		defer rows.Close()
+		must(t, names.Verify(rows))
+	})
+}

@@ -182,3 +182,36 @@ func TestTheNamesTakeOnlySecretsThatTheActiveKeyOpens(t *testing.T) {
 		t.Errorf("the listing: %+v, %v", list.Keys, err)
 	}
 }
+
+func TestTheSecretsOfTargetsAreSealedAndOneThatIsLostStopsNoOther(t *testing.T) {
+	l := newLab(t)
+	put := func(store names.Store, name, secret string) error {
+		target := names.Target{Name: name, Kind: names.Webhook, URL: "https://example.org", Secret: secret}
+		return l.do(store, names.Command{PutTarget: &names.PutTarget{Target: target, Replace: true}})
+	}
+	get := func(store names.Store, name string) (*names.Target, error) {
+		answer, err := store.Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, TargetSecret: &names.TargetRef{Name: name}})
+		return answer.Target, err
+	}
+	l.must(errors.Join(put(l.sealed, "plain", "hush"), put(l.sealed, "open", "")))
+	l.use(lineA)
+	if put(l.rows, "lost", "hush") == nil || put(l.sealed, "lost", "two\nlines") == nil {
+		t.Error("a plain or malformed secret is accepted")
+	}
+	l.must(put(l.sealed, "lost", "hush"))
+	active := l.use(lineB)
+	before, _ := get(l.sealed, "plain")
+	l.reseal(1, "target lost")
+	stored, _ := get(l.rows, "plain")
+	if opened, err := get(l.sealed, "plain"); err != nil || opened.Secret != "hush" || stored.Secret != "" || stored.Sealed.Key() != active || stored.Revision != before.Revision {
+		t.Errorf("stored as %q and %q, opened as %q: %v", stored.Secret, stored.Sealed, opened.Secret, err)
+	}
+	if lost, err := get(l.sealed, "lost"); err == nil || lost.URL == "" {
+		t.Errorf("a lost secret gives %v", err)
+	}
+	l.must(errors.Join(put(l.sealed, "lost", ""), put(l.sealed, "lost", "new"), put(l.sealed, "plain", "new")))
+	l.reseal(0)
+	if err := l.do(l.sealed, names.Command{ResealTarget: before}); s3error.CodeOf(err) != s3error.NoSuchEntity {
+		t.Errorf("resealing a secret that was replaced meanwhile: %v", err)
+	}
+}

@@ -68,3 +68,25 @@ func TestMessagesThatNoRestoreSendsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestTagsThatARestoreBringsBackCauseNoEvent(t *testing.T) {
+	store, bucket := namestest.New(), names.BucketRef{Name: "photos"}
+	client := clientOf(&Server{Names: store, Blobs: new(blobstest.Store)})
+	watch := names.Target{Name: "watch", Kind: names.Watch, Bucket: bucket}
+	for _, c := range []names.Command{
+		{Bucket: bucket, CreateBucket: &names.CreateBucket{}},
+		{PutTarget: &names.PutTarget{Target: watch}},
+		{Bucket: bucket, RestoreObject: &names.RestoreObject{Object: names.Object{Key: "a"}}},
+		{Bucket: bucket, UpdateObject: &names.UpdateObject{Key: "a", Tags: &[]names.Pair{{Name: "a"}}}},
+	} {
+		if _, err := client.Do(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if answer, err := client.Ask(t.Context(), names.Query{Changes: &names.ChangePage{Target: watch.Ref()}}); err != nil || len(answer.Changes) > 0 {
+		t.Errorf("%+v, %v", answer.Changes, err)
+	}
+	if _, err := client.Ask(t.Context(), names.Query{TargetSecret: new(watch.Ref())}); !errors.Is(err, volume.ErrBadRequest) {
+		t.Errorf("the secret of a target: %v", err)
+	}
+}
