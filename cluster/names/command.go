@@ -240,6 +240,9 @@ type ChosenPart struct {
 type PutKey struct {
 	Key     Key
 	Replace bool
+	// Was has the settings from which Key was derived. If the key is gone or has others, the command is
+	// refused with PreconditionFailed, so that it undoes no change that came between. May be nil.
+	Was *Key
 }
 
 // Grant sets the right of a key on Command.Bucket.

@@ -25,6 +25,7 @@ var laterFeatures = []feature{
 	{"Caller.Referer", 4, func(c *Command) bool { return c.Caller.Referer != "" }},
 	{"UpdateObject.PutsNoTags", 4, func(c *Command) bool { return c.UpdateObject != nil && c.UpdateObject.PutsNoTags }},
 	{"Key.Disabled", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.Disabled }},
+	{"PutKey.Was", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Was != nil }},
 	{"Key.AllBuckets", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.AllBuckets != NoRight }},
 	{"Key.BucketLimit", 4, func(c *Command) bool { return c.PutKey != nil && c.PutKey.Key.BucketLimit != 0 }},
 	{"UpdateBucket.Website", 4, func(c *Command) bool { return c.UpdateBucket != nil && c.UpdateBucket.Website != nil }},

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"maps"
+	"slices"
 
 	"weedd/cluster/names/s3error"
 )
@@ -15,6 +16,9 @@ import (
 // that older builds allow.
 func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 	old, exists := w.keyByName(c.Key.Name)
+	if c.Was != nil && (!exists || !c.Was.HasSettingsOf(&old)) {
+		return s3error.New(s3error.PreconditionFailed, "The key %q has changed meanwhile.", c.Key.Name)
+	}
 	key := c.Key
 	key.AccessKey = cmp.Or(key.AccessKey, old.AccessKey)
 	if !key.hasSecret() {
@@ -53,6 +57,12 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 	put(w, textKey(keyNameTable, key.Name), key.AccessKey)
 	put(w, textKey(accessKeyTable, key.AccessKey), key)
 	return nil
+}
+
+// HasSettingsOf reports whether two keys have the same rights, limits and trust rules, and are both enabled or not.
+func (k *Key) HasSettingsOf(other *Key) bool {
+	return k.MayCreate == other.MayCreate && k.RequestLimit == other.RequestLimit && k.BucketLimit == other.BucketLimit &&
+		k.AllBuckets == other.AllBuckets && k.Disabled == other.Disabled && slices.EqualFunc(k.Trust, other.Trust, TrustRule.Equal)
 }
 
 // maxRequestLimit is the highest Key.RequestLimit. No cluster serves more.

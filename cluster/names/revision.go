@@ -75,5 +75,8 @@ func (c Command) Unrevised() Command {
 		update.PutsNoTags = false
 		c.UpdateObject = &update
 	}
+	if c.PutKey != nil {
+		c.PutKey = &PutKey{Key: c.PutKey.Key, Replace: c.PutKey.Replace}
+	}
 	return c
 }

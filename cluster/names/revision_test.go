@@ -75,6 +75,9 @@ func TestOnlyARevisedCommandGetsTheCorrectedDecisions(t *testing.T) {
 		"an access key with a colon": {"", func(*lab) names.Command {
 			return names.Command{Caller: admin, PutKey: &names.PutKey{Key: names.Key{Name: "app", AccessKey: "team:app", Secret: "secret"}}}
 		}, s3error.InvalidArgument, ""},
+		"a change of a key that is gone": {"", func(*lab) names.Command {
+			return names.Command{Caller: admin, PutKey: &names.PutKey{Key: names.Key{Name: "app", AccessKey: "team:app", Secret: "secret"}, Was: new(names.Key)}}
+		}, s3error.InvalidArgument, s3error.PreconditionFailed},
 		"a policy with a referer": {"", func(l *lab) names.Command { return l.putPolicy(linked) }, s3error.MalformedPolicy, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -144,9 +144,20 @@ func (s admin) listedKey(ctx context.Context, name string) (Key, error) {
 	return list.Keys[i], nil
 }
 
-// changeKey adds, changes or removes a key, and sets its rights on buckets. It plans all commands
-// before it sends the first, and sends only those that are still needed.
-func (s admin) changeKey(ctx context.Context, c KeyChange) (out ChangedKey, err error) {
+// changeKey adds, changes or removes a key, and sets its rights on buckets. It begins again if somebody else has
+// changed the key meanwhile.
+func (s admin) changeKey(ctx context.Context, c KeyChange) (ChangedKey, error) {
+	const maxAttempts = 20 // each lost one is another admin's success
+	for attempt := 1; ; attempt++ {
+		out, err := s.tryKeyChange(ctx, c)
+		if s3error.CodeOf(err) != s3error.PreconditionFailed || attempt == maxAttempts {
+			return out, err
+		}
+	}
+}
+
+// tryKeyChange plans all commands before it sends the first, and sends only those that are still needed.
+func (s admin) tryKeyChange(ctx context.Context, c KeyChange) (out ChangedKey, err error) {
 	if c.Action != Add && c.Action != Set && c.Action != Remove {
 		return out, unknownAction(c.Action)
 	}
@@ -193,25 +204,22 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 	if err := names.CheckAccessKey(next); err != nil && c.Secret != "" {
 		return nil, err
 	}
-	if !isNew {
-		a, err := s.ask(ctx, names.Query{Secret: &old.AccessKey})
-		if a.Key == nil { // one whose secret cannot be opened comes with the error, and may be changed
-			return nil, err
-		}
-		sameSecret := c.Secret == "" || c.AccessKey == old.AccessKey && c.Secret == a.Key.Secret
-		if !sameSecret && c.Action == Add {
-			return nil, s3error.New(s3error.EntityAlreadyExists, "key %s exists; weedd s3 key set changes it, or gives it a new secret", c.Name)
-		}
-		if sameSecret && hasSameSettings(&next, a.Key) {
-			return nil, nil
-		}
+	if isNew {
+		return []names.Command{{PutKey: &names.PutKey{Key: next}}}, nil
 	}
-	return []names.Command{{PutKey: &names.PutKey{Key: next, Replace: !isNew}}}, nil
-}
-
-func hasSameSettings(a, b *names.Key) bool {
-	return a.MayCreate == b.MayCreate && a.RequestLimit == b.RequestLimit && a.BucketLimit == b.BucketLimit &&
-		a.AllBuckets == b.AllBuckets && a.Disabled == b.Disabled && slices.EqualFunc(a.Trust, b.Trust, names.TrustRule.Equal)
+	a, err := s.ask(ctx, names.Query{Secret: &old.AccessKey})
+	if a.Key == nil { // one whose secret cannot be opened comes with the error, and may be changed
+		return nil, err
+	}
+	sameSecret := c.Secret == "" || c.AccessKey == old.AccessKey && c.Secret == a.Key.Secret
+	if !sameSecret && c.Action == Add {
+		return nil, s3error.New(s3error.EntityAlreadyExists, "key %s exists; weedd s3 key set changes it, or gives it a new secret", c.Name)
+	}
+	was, err := KeyChange{}.appliedTo(old)
+	if err != nil || sameSecret && next.HasSettingsOf(&was) {
+		return nil, err
+	}
+	return []names.Command{{PutKey: &names.PutKey{Key: next, Replace: true, Was: &was}}}, nil
 }
 
 // planGrants returns the commands that give the key the rights which c names and it lacks. It reads

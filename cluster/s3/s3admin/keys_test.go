@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"sync"
 	"testing"
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
+	"weedd/cluster/names/s3error"
 	"weedd/volume"
 )
 
@@ -42,6 +44,44 @@ func TestAChangeListsAllKeysOnlyForAnOlderLeader(t *testing.T) {
 			if out, err := s.changeKey(t.Context(), c); err != nil || out.Changed != wantChanged || !reflect.DeepEqual(out.Key.Rights, c.Rights) {
 				t.Errorf("%s: %+v, %v", name, out, err)
 			}
+		}
+	}
+}
+
+// overtaken is a store in which something happens just before the first command.
+type overtaken struct {
+	names.Store
+	first func()
+}
+
+func (s overtaken) Do(ctx context.Context, c names.Command) (names.Result, error) {
+	s.first()
+	return s.Store.Do(ctx, c)
+}
+
+func TestAChangeOfAKeyUndoesNoOtherChange(t *testing.T) {
+	rules := []TrustRule{{Issuer: "https://id.example.org", Audience: "weedd", Claims: map[string]string{"sub": "ci"}}}
+	for name, c := range map[string]struct {
+		between KeyChange
+		holds   func(Key, error) bool
+	}{
+		"untrust": {KeyChange{Action: Set, Untrust: rules}, func(k Key, err error) bool { return err == nil && k.Trust == nil && k.RequestLimit == 5 }},
+		"disable": {KeyChange{Action: Set, Disabled: new(true)}, func(k Key, err error) bool { return err == nil && k.Disabled && k.RequestLimit == 5 }},
+		"remove":  {KeyChange{Action: Remove}, func(_ Key, err error) bool { return s3error.CodeOf(err) == s3error.NoSuchEntity }},
+	} {
+		direct, added := admin{namestest.New()}, addition("app")
+		change := func(c KeyChange) {
+			c.Name = "app"
+			if _, err := direct.changeKey(t.Context(), c); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+		added.Trust = rules
+		change(added)
+		late := admin{overtaken{direct.store, sync.OnceFunc(func() { change(c.between) })}}
+		out, err := late.changeKey(t.Context(), KeyChange{Action: Set, Name: "app", AccessKey: "AKrotated", Secret: "rotated", RequestLimit: new(5)})
+		if !c.holds(out.Key, err) {
+			t.Errorf("%s: %+v, %v", name, out.Key, err)
 		}
 	}
 }
