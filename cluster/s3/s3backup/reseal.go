@@ -102,8 +102,23 @@ func (send Client) ResealSecrets(ctx context.Context) (r ResealedSecrets, err er
 
 func (s *Server) resealSecrets(ctx context.Context) (r ResealedSecrets, err error) {
 	defer progress.Watch(ctx, time.Now)() // each call to the names has a limit of its own
-	r.Sealed, r.Unopened, err = keyring.ResealSecrets(ctx, s.Names)
+	r.Sealed, r.Unopened, err = keyring.ResealSecrets(ctx, deferring{s.Names, s})
 	return r, err
+}
+
+// deferring is a store that leaves a secret to another master, if only that one can open it.
+type deferring struct {
+	names.Store
+	server *Server
+}
+
+// Ask implements names.Store. Without an answer, the error ends the call, and the client tries the next master.
+func (d deferring) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	answer, err := d.Store.Ask(ctx, q)
+	if isKeyMissing(err) && d.server.lostKey(err).IsZero() {
+		return names.Answer{}, err
+	}
+	return answer, err
 }
 
 // Compact has the leader compact each volume of the store that has deleted blobs, and returns when it has.

@@ -2,7 +2,6 @@ package s3backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
 
@@ -75,10 +73,9 @@ func (s *Server) move(ctx context.Context, id names.ContentID) (size int64, _ er
 	if old.Version != "" {
 		object += ", version " + string(old.Version) + ","
 	}
-	missing, _ := errors.AsType[*seal.MissingKeyError](err)
-	switch {
-	case missing != nil && slices.ContainsFunc(old.Blobs, func(b names.Blob) bool { return b.Seal.Key == missing.ID }):
-		return 0, s3error.New(s3error.InvalidRequest, "%s needs the encryption key %s, which this master lacks.", object, missing.ID)
+	switch lostKey := s.lostKey(err); {
+	case !lostKey.IsZero() && slices.ContainsFunc(old.Blobs, func(b names.Blob) bool { return b.Seal.Key == lostKey }):
+		return 0, s3error.New(s3error.InvalidRequest, "%s needs the encryption key %s, which no master that is up has.", object, lostKey)
 	case isLost(err), s3error.CodeOf(err) == s3error.BadDigest:
 		return 0, s3error.New(s3error.InvalidRequest, "%s has lost bytes. Repair or delete it.", object)
 	}

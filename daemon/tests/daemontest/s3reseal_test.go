@@ -162,6 +162,28 @@ func TestResealingGoesOnAfterWhatItCannotRead(t *testing.T) {
 	})
 }
 
+func TestResealingGoesOnAtAMasterThatHasTheOldKey(t *testing.T) {
+	for what, addSealed := range map[string]func(*s3BackupHost){
+		"1 object or part": func(h *s3BackupHost) { h.s3("PUT", "/photos/cat", "a cat") },
+		"1 secret":         func(h *s3BackupHost) { h.c.AddS3Key("sealed") },
+	} {
+		t.Run(what, func(t *testing.T) {
+			backupTest(t, func(t *testing.T) {
+				h := newS3BackupHost(t, 2, twoCopies)
+				h.c.Encrypt(daemontest.KeyB)
+				h.admin(0, "encryption reseal")
+				h.c.Encrypt(daemontest.KeyB, daemontest.KeyA)
+				addSealed(h)
+				h.c.Encrypt(daemontest.KeyA, daemontest.KeyB)
+				late := h.c.Add(2, s3BackupSettings, twoCopies, daemontest.WithEncryptionKeys(daemontest.KeyB))
+				h.c.AwaitNames()
+				h.c.AwaitProblemOfType("encryption-key-missing")
+				h.run(0, "s3 encryption reseal --master "+late.Self.MasterHTTP, what)
+			})
+		})
+	}
+}
+
 // The disk cannot hold old and new blobs at once, and garbage has its default time.
 func TestResealingOnASmallDiskWaitsForRoom(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
