@@ -9,6 +9,7 @@ import { parse, tag } from './xml.js';
 const repeated = new Set([
   'LifecycleConfiguration/Rule', 'And/Tag', 'TagSet/Tag', 'AccessControlList/Grant',
   'CORSConfiguration/CORSRule', 'CORSRule/AllowedOrigin', 'CORSRule/AllowedMethod', 'CORSRule/AllowedHeader', 'CORSRule/ExposeHeader',
+  ...['Queue', 'Topic', 'CloudFunction'].flatMap(kind => [`NotificationConfiguration/${kind}Configuration`, `${kind}Configuration/Event`]), 'S3Key/FilterRule',
 ]);
 const numbers = /Days|Years|Seconds|ObjectSize|NewerNoncurrentVersions/;
 const flags = /^(Block|Ignore|Restrict)Public|^ExpiredObjectDeleteMarker$/;

@@ -9,7 +9,7 @@ import { objectPanel } from './object.js';
 import { rewind } from './rewind.js';
 import { go, href } from './route.js';
 import { selectionBar } from './selection.js';
-import { publicBadge, usageText } from './usage.js';
+import { publicBadge, replicaBadge, usageText } from './usage.js';
 
 export function folderView(client, uploads, place, signal) {
   const { bucket, prefix } = place;
@@ -68,9 +68,9 @@ export function folderView(client, uploads, place, signal) {
   const card = el('section', { id: 'folder' },
     el('header', {}, breadcrumbs(place), el('div', { class: 'actions' },
       button('Settings', () => go({ bucket, settings: true })),
-      button('New folder', () => createFolder(client, place)),
-      button('Upload folder', () => chooseFiles(true, upload), { class: 'rest' }),
-      button([icon('upload'), 'Upload'], () => chooseFiles(false, upload), { class: 'primary' })), facts),
+      button('New folder', () => createFolder(client, place), { class: 'writes' }),
+      button('Upload folder', () => chooseFiles(true, upload), { class: 'rest writes' }),
+      button([icon('upload'), 'Upload'], () => chooseFiles(false, upload), { class: 'primary writes' })), facts),
     el('div', { class: 'toolbar' }, selection.node, el('div', { class: 'tools' }, filter, option('Subfolders', deep), option('Show deleted', showDeleted), el('div', { class: 'actions' },
       tool('download', 'Download folder', () => downloadPrefix(client, bucket, prefix)),
       tool('rewind', 'Rewind', () => rewind({ client, bucket, prefix, onChange: refreshAll })), iconButton('refresh', 'Refresh', refreshAll)))),
@@ -121,7 +121,7 @@ async function bucketFacts(client, bucket) {
   const [usage, versioning, lock] = results.map(result => result.value), badge = (...content) => el('span', { class: 'badge' }, content);
   const period = lock?.years ? count(Number(lock.years), 'year') : count(Number(lock?.days), 'day');
   return [
-    usage && el('span', {}, `In the bucket: ${usageText(usage)}`), publicBadge(usage?.publicBy),
+    usage && el('span', {}, `In the bucket: ${usageText(usage)}`), publicBadge(usage?.publicBy), replicaBadge(usage?.isReplica),
     versioning && badge(versioning === 'Enabled' ? 'keeps versions' : 'versions suspended'),
     lock && badge(icon('lock'), lock.mode ? `${lock.mode.toLowerCase()}, ${period}` : 'object lock'),
   ];

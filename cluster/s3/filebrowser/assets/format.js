@@ -11,6 +11,11 @@ export function bytes(n) {
 export const number = n => n.toLocaleString('en');
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
 
+export function duration(seconds) {
+  if (seconds < 120) return count(seconds, 'second');
+  return seconds < 7200 ? count(Math.round(seconds / 60), 'minute') : count(Math.round(seconds / 3600), 'hour');
+}
+
 // time returns a time in the browser's zone, to the minute or to the second.
 export function time(date, withSeconds) {
   const local = new Date(date - date.getTimezoneOffset() * 60000).toISOString();

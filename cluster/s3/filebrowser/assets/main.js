@@ -2,7 +2,7 @@
 //
 //   the client of S3   s3.js, relay.js, session.js, signer.js, sha256.js, xml.js, upload.js
 //   views              signin.js, buckets.js, folder.js with listing.js, entries.js and selection.js, object.js with preview.js and versions.js
-//   a bucket's view    settings.js with general.js, access.js, policy.js, lifecycle.js, cors.js, rules.js, documents.js, inputs.js
+//   a bucket's view    settings.js with general.js, access.js, policy.js, lifecycle.js, cors.js, notifications.js, rules.js, documents.js, inputs.js
 //   views for admins   admin.js, keys.js, quotas.js
 //   dialogs            archive.js, bucketsettings.js, delete.js, rewind.js, share.js
 //   parts              dom.js, dialog.js, files.js, format.js, mediatype.js, pagedtable.js, route.js, slots.js, tally.js, uploads.js, usage.js

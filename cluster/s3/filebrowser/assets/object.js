@@ -29,7 +29,7 @@ export function objectPanel(client, { bucket, key, version }, { open, onChange, 
       showWhenReady(el('div', { class: 'preview' }), preview(client, object, headers, signal)),
       el('div', { class: 'actions' },
         button([icon('download'), 'Download'], () => download(client, object), { class: 'primary' }), button('Share', () => share(client, object)),
-        button('Open', () => openInTab(client, object)), !version && button('Delete', remove, { class: 'error' })),
+        button('Open', () => openInTab(client, object)), !version && button('Delete', remove, { class: 'error writes' })),
       locks(headers),
       el('dl', {}, [...properties(headers), ...tags.map(([name, value]) => [`Tag ${name}`, value])]
         .filter(([, value]) => value !== undefined).map(([name, value]) => [el('dt', {}, visible(name)), el('dd', { class: 'name' }, value && visible(value))])),

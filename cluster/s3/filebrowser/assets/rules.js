@@ -1,4 +1,4 @@
-// The row of a setting that is a list of rules: a policy, lifecycle rules or CORS rules.
+// The row of a setting that is a list of rules: a policy, or the rules of lifecycle, CORS or notifications.
 /** @import { Json } from './documents.js' */
 /** @import { Page } from './settings.js' */
 import { formatJSON, parseJSON } from './documents.js';

@@ -52,7 +52,7 @@ export class Client {
     return {
       objects: number('objects'), oldVersions: number('old-versions'), uploads: number('uploads'), bytes: number('bytes'),
       quotaBytes: number('quota-bytes'), quotaObjects: number('quota-objects'),
-      publicBy: headers.get('x-weedd-public-by'), websiteURL: headers.get('x-weedd-website-url'),
+      publicBy: headers.get('x-weedd-public-by'), websiteURL: headers.get('x-weedd-website-url'), isReplica: headers.has('x-weedd-replica'),
     };
   }
 

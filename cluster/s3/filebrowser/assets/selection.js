@@ -37,7 +37,7 @@ export function selectionBar({ client, place, versioning, onChange, onClose }) {
   }
 
   const summary = el('b', { role: 'status' }), selectAll = button('', () => listing.selectAll(), { class: 'link' });
-  const downloadButton = button([icon('download'), 'Download'], download, { class: 'plain' }), deleteButton = button([icon('trash'), 'Delete'], remove, { class: 'plain error' });
+  const downloadButton = button([icon('download'), 'Download'], download, { class: 'plain' }), deleteButton = button([icon('trash'), 'Delete'], remove, { class: 'plain error writes' });
   const node = el('div', { id: 'selection', hidden: true },
     summary, selectAll, el('div', { class: 'actions' }, downloadButton, deleteButton, iconButton('close', 'Clear the selection', close)));
 

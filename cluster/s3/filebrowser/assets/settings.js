@@ -6,9 +6,10 @@ import { ask } from './dialog.js';
 import { el, errorBox, fill, heading, showWhenReady } from './dom.js';
 import { lock, removal, tags, usage, versioning } from './general.js';
 import { lifecycle } from './lifecycle.js';
+import { notifications, targets } from './notifications.js';
 import { policy } from './policy.js';
 import { href } from './route.js';
-import { publicBadge } from './usage.js';
+import { publicBadge, replicaBadge } from './usage.js';
 
 /** @typedef {{title: string, body: unknown, action?: string, isDangerous?: boolean, run: (signal: AbortSignal) => Promise<unknown>}} Dialog */
 
@@ -27,6 +28,7 @@ import { publicBadge } from './usage.js';
 const groups = [
   ['Data', [usage, versioning, lock, lifecycle, tags]],
   ['Access', [policy, website, cors, acl, ownership, publicAccessBlock]],
+  ['Events and copies', [notifications, targets]],
   ['Removal', [removal]],
 ];
 
@@ -40,7 +42,7 @@ export function settingsView(client, bucket) {
   /** @param {(body: HTMLElement, content: Promise<unknown>) => unknown} show */
   function drawAll(show) {
     const facts = client.usage(bucket);
-    facts.then(({ publicBy }) => fill(mark, publicBadge(publicBy)), () => {}); // the row of the usage shows the error
+    facts.then(({ publicBy, isReplica }) => fill(mark, publicBadge(publicBy), replicaBadge(isReplica)), () => {}); // the row of the usage shows the error
     return Promise.all([...bodies].map(([setting, body]) => show(body, drawRow(setting, { client, bucket, facts, edit: dialog => edit(body, dialog) }))));
   }
 

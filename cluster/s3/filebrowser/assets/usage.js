@@ -17,5 +17,8 @@ export function objectsUsed(u) {
 // publicBadge marks a bucket that its "policy" or its "acl" opens to others.
 export const publicBadge = by => by && el('span', { class: 'badge public', title: `Its ${by === 'acl' ? 'ACL' : by} makes this bucket public.` }, 'public');
 
+// replicaBadge also hides all buttons of the class "writes"; see page.css.
+export const replicaBadge = isReplica => isReplica && el('span', { class: 'badge replica', title: 'Only its source cluster writes to it, until an admin promotes it.' }, 'read-only replica');
+
 export const usageText = u =>
   [count(u.objects, 'object'), u.oldVersions && count(u.oldVersions, 'old version'), bytesUsed(u)[0]].filter(Boolean).join(', ');

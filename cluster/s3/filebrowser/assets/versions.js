@@ -53,7 +53,7 @@ export function versionList(client, { bucket, key, version: shown }, { open, onC
     return el('li', {},
       el('div', {}, isDeleted ? when : button(when, () => open({ version: isLatest ? undefined : version }), { class: 'link', 'aria-current': String(isShown) }),
         el('span', { class: 'small soft' }, isDeleted ? 'deleted' : bytes(entry.size))),
-      isLatest ? el('span', { class: 'badge' }, 'current') : !isDeleted && button('Restore', event => restore(entry, event.currentTarget), { 'aria-label': `Restore the version of ${when}` }),
+      isLatest ? el('span', { class: 'badge' }, 'current') : !isDeleted && button('Restore', event => restore(entry, event.currentTarget), { class: 'writes', 'aria-label': `Restore the version of ${when}` }),
       iconButton('trash', `Delete the version of ${when}`, () => remove(entry)));
   }
 

@@ -4,6 +4,7 @@
 const assert = require('node:assert/strict');
 const { execFileSync } = require('node:child_process');
 const fs = require('node:fs');
+const http = require('node:http');
 const path = require('node:path');
 const { Tab, clientOf, desktop, phone, request, troubles } = require('./tools.js');
 
@@ -24,6 +25,11 @@ const refuses = async (action, text) => {
   await tab.button(action).click();
   await tab.shows(text, 'dialog [role=alert]');
 };
+
+async function admin(route, change) {
+  const response = await request(setup.plain, 9333, 'POST', `/cluster/s3/${route}`, {}, JSON.stringify(change));
+  assert.equal(response.status, 200, response.text);
+}
 
 // audit checks a view in the given sizes. That takes long, so CI leaves the others out, and all in Firefox.
 async function audit(view, ...sizes) {
@@ -253,6 +259,52 @@ const otherSteps = {
     await tab.confirm('Save');
     await tab.page.locator('.path .badge').waitFor({ state: 'detached' });
     assert.equal(await anonymous(''), 403);
+  },
+
+  async 'send events to a webhook, and see what it lacks'() {
+    const webhook = `hook-${bucket}`, receiver = http.createServer((_, response) => response.writeHead(503).end(markup));
+    await new Promise(resolve => receiver.listen(0, setup.plain, resolve));
+    const redraw = async () => {
+      await tab.go(`#/${bucket}/`);
+      await tab.button('Settings').click();
+    };
+    await rowShows('Notifications', 'An admin can add a webhook');
+    await admin('targets', { action: 'add', name: webhook, kind: 'webhook', url: `http://${setup.plain}:${receiver.address().port}/` });
+    await redraw();
+    await tab.button('Add a notification rule').click();
+    await tab.input('Prefix').fill('a b+*/');
+    await tab.input('Suffix').fill('.jpg');
+    await audit('notification', phone);
+    await tab.confirm('Save');
+    await rowShows('Notifications', `${webhook}: created, deletedfor names that begin with a b+*/ and end with .jpg`);
+    await tab.button('Edit notification rule 1').click();
+    await tab.input('deleted').uncheck();
+    await tab.confirm('Save');
+    assert.deepEqual((await setting('notification')).match(/<Event>.*?</g), ['<Event>s3:ObjectCreated:*<']);
+
+    await put('a b+*/cat.jpg');
+    await tab.until(async () => JSON.parse((await request(setup.plain, 9333, 'GET', '/cluster/view?limit=0')).text).s3.targets?.some(target => target.last_error), true);
+    await redraw();
+    await rowShows('Targets', /lacks 1 change, the oldest for \d+ seconds?Last error: .*503/);
+    await tab.page.locator('.setting[aria-label="Targets"]').scrollIntoViewIfNeeded();
+    await audit('targets', desktop);
+    await tab.button('Remove notification rule 1').click();
+    await tab.confirm('Remove');
+    assert.doesNotMatch(await setting('notification'), /Queue/);
+    await admin('targets', { action: 'remove', name: webhook, force: true });
+    receiver.close();
+  },
+
+  async 'a replica offers no upload'() {
+    const copy = `copy-${bucket}`;
+    await s3('PUT', `/${copy}`);
+    await admin('keys', { action: 'add', name: copy, access_key: `AK${bucket}`, secret: 'not in use' });
+    await admin('replica', { action: 'accept', bucket: copy, key: copy });
+    await tab.go(`#/${copy}/`);
+    await tab.shows('read-only replica');
+    assert.equal(await tab.button('Upload').count(), 0);
+    await audit('replica', desktop);
+    await tab.go(`#/${bucket}/?settings=1`);
   },
 
   async 'emptying the bucket leaves what is locked'() {
