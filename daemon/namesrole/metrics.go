@@ -54,6 +54,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 		gauge("s3_garbage_overdue_seconds", "Seconds for which the oldest garbage has been due.", c.GarbageOverdueSeconds)
 		gauge("s3_buckets_near_quota", "Buckets that use 90% of their quota or more.", c.Usage.NearQuota)
 		collectUsage(out, c.Usage)
+		collectTargets(out, v.Targets)
 		if c.Lost != nil && (c.Lost.Known || c.Lost.Blobs > 0) {
 			gauge("s3_lost_blobs", "Blobs that objects lack, without those whose loss was accepted.", c.Lost.Blobs)
 		}
@@ -76,3 +77,19 @@ func oneIf(is bool) int64 {
 
 // Collectors returns the metrics of the names.
 func (r *Role) Collectors() []prometheus.Collector { return []prometheus.Collector{exporter{r}} }
+
+// collectTargets exports the state of each target.
+func collectTargets(out chan<- prometheus.Metric, targets []cluster.S3Target) {
+	for _, t := range targets {
+		gauge := func(name, help string, value int64) {
+			desc := prometheus.NewDesc("weedd_s3_target_"+name, help, []string{"target", "kind"}, nil)
+			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), t.Name, t.Kind)
+		}
+		gauge("backlog", "Changes that a target has yet to get.", t.Backlog)
+		gauge("oldest_seconds", "Age of the oldest change that a target has yet to get.", t.OldestSeconds)
+		gauge("incomplete", "1 while a target may lack more than its backlog, until its first copy or a comparison has finished.", oneIf(t.Incomplete))
+		gauge("failing_seconds", "Seconds for which a target has taken no change from this leader.", t.FailingSeconds)
+		gauge("paused", "1 while a target is paused.", oneIf(t.Paused != ""))
+		gauge("dropped_events", "Events that a webhook will never get, without those that were acknowledged.", t.Dropped)
+	}
+}

@@ -353,6 +353,40 @@ groups:
             uploads, or raise the quota.
           command: "weedd s3 bucket list"
 
+      # The age is kept in the names, so it outlasts a change of their leader. It also rises while a target fails,
+      # rejects a key, or is paused.
+      - alert: WeeddTargetBehind
+        expr: max by (cluster, target, kind) (weedd_s3_target_oldest_seconds) > 15 * 60
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.target }} is {{ $value | humanizeDuration }} behind"
+          description: >-
+            Its changes are kept, up to a million. A failover to a mirror or replica would lose them. The status
+            has the backlog and the last error.
+          command: "weedd status; weedd s3 target list"
+
+      # The first copy of a large bucket may take longer. The alert is right even then.
+      - alert: WeeddTargetIncomplete
+        expr: max by (cluster, target, kind) (max_over_time(weedd_s3_target_incomplete[5m])) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.target }} may lack more than its backlog"
+          description: >-
+            Its first copy, or the comparison after an overflow or a pause, has not finished. Do not rely on it for
+            a failover.
+          command: "weedd status; weedd s3 target list"
+
+      - alert: WeeddEventsDropped
+        expr: max by (cluster, target) (weedd_s3_target_dropped_events) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The webhook {{ $labels.target }} will never get {{ $value }} events"
+          description: >-
+            Its backlog was full. Make it take that, let its application catch up by listing the buckets, and then
+            acknowledge the loss as the status says.
+          command: "weedd status"
+
       - alert: WeeddAuditLogDrops
         expr: increase(weedd_s3_audit_lines_total{result="dropped"}[10m]) > 0
         labels: {severity: warning}

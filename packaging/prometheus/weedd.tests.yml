@@ -489,6 +489,29 @@ tests:
           - {labels: '{alertname="WeeddS3KeepsGarbage",cluster="overdue"}', value: 1}
           - {labels: '{alertname="WeeddS3KeepsGarbage",cluster="ahead"}', value: 1}
 
+  # The leader of the names changes after ten minutes, and its successor is scraped two minutes later.
+  - name: targets
+    interval: 1m
+    input_series:
+      - {series: 'weedd_s3_target_oldest_seconds{instance="a",target="away",kind="replica"}', values: "0+60x10 stale"}
+      - {series: 'weedd_s3_target_oldest_seconds{instance="b",target="away",kind="replica"}', values: "_x13 780+60x10"}
+      - {series: 'weedd_s3_target_oldest_seconds{instance="a",target="busy",kind="mirror"}', values: "300x370"}
+      - {series: 'weedd_s3_target_incomplete{instance="a",target="large",kind="mirror"}', values: "1x10 stale"}
+      - {series: 'weedd_s3_target_incomplete{instance="b",target="large",kind="mirror"}', values: "_x13 1x360"}
+      - {series: 'weedd_s3_target_incomplete{instance="a",target="busy",kind="mirror"}', values: "1x60 0x310"}
+      - {series: 'weedd_s3_target_dropped_events{instance="b",target="app",kind="webhook"}', values: "_x13 0x2 7x5 0x5"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 15m, exp_samples: []}
+      - expr: 'count by (alertname, target) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="WeeddTargetBehind",target="away"}', value: 1}
+          - {labels: '{alertname="WeeddEventsDropped",target="app"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5h59m, exp_samples: []}
+      - expr: 'count by (alertname, target) (ALERTS{alertstate="firing"})'
+        eval_time: 6h
+        exp_samples: [{labels: '{alertname="WeeddTargetIncomplete",target="large"}', value: 1}]
+
   - name: clocks
     interval: 1m
     input_series:

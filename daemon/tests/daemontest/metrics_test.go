@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"weedd/cluster/names"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -52,6 +53,7 @@ func TestThePageOfMetricsIsRight(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
 		putPublicObject(t, c, c.Nodes[0], "open")
+		announceTo(t, c.Nodes[0], "open", "http://10.9.9.9/events", 0) // which gets no event
 		fid := c.Nodes[0].MustSubmit("", []byte("hello"))
 		if _, err := c.Nodes[0].Read(fid); err != nil {
 			t.Fatal(err)
@@ -93,4 +95,18 @@ func TestThePageOfMetricsIsRight(t *testing.T) {
 			t.Errorf("%s: %s", p.Metric, p.Text)
 		}
 	})
+}
+
+// announceTo adds the webhook "app", and has it get the creations in a bucket.
+func announceTo(t *testing.T, n *daemontest.Node, bucket, url string, backlogLimit int64) {
+	t.Helper()
+	rules := []names.NotificationRule{{ID: "all", Target: "app", Events: []string{"s3:ObjectCreated:*"}}}
+	for _, c := range []names.Command{
+		{Caller: namesAdmin, PutTarget: &names.PutTarget{Target: names.Target{Name: "app", Kind: names.Webhook, URL: url, BacklogLimit: backlogLimit}}},
+		{Caller: namesAdmin, Bucket: names.BucketRef{Name: bucket}, UpdateBucket: &names.UpdateBucket{Notifications: &rules}},
+	} {
+		if _, err := n.Names().Do(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

@@ -58,6 +58,9 @@ func alerting(t *testing.T, binary string) {
 	if code, _, said := tool(t, binary, "s3", "bucket", "add", "open", "--acl", "public-read-write", "--master", nodes[0].master()); code != 0 {
 		t.Fatalf("s3 bucket add: exit code %d: %s", code, said)
 	}
+	if code, _, said := tool(t, binary, "s3", "target", "add", "idle", "--webhook", "http://"+nodes[0].master()+"/none", "--master", nodes[0].master()); code != 0 {
+		t.Fatalf("s3 target add: exit code %d: %s", code, said)
+	}
 	p := startPrometheus(t, nodes[:])
 	work(t, nodes[0])
 	testkit.Await(t, "all nodes are scraped", func() error { return p.shows(`count(up == 1) == 3 and max(weedd_raft_leading) == 1`) })
