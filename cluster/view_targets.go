@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +24,8 @@ type S3Target struct {
 	Dropped       int64  `json:"dropped,omitempty"` // events that a webhook will never get
 	// Incomplete says that a first copy or a comparison has not finished. It may then lack more than the backlog.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Extra counts the objects that only the target had at its last comparison. It is 0 unless that follows deletions.
+	Extra int64 `json:"extra,omitempty"`
 	S3Delivery
 }
 
@@ -66,8 +70,16 @@ func (t S3Target) Describe() string {
 	return strings.Join(parts, "; ")
 }
 
+// maxTargetFacts is how many targets a summary has room for.
+const maxTargetFacts = 10
+
+// targetFacts describes the targets that are furthest behind.
 func (s ViewS3) targetFacts() (facts []ViewFact) {
-	for _, t := range s.Targets {
+	byAge := func(a, b S3Target) int { return cmp.Compare(b.OldestSeconds, a.OldestSeconds) }
+	for i, t := range slices.SortedStableFunc(slices.Values(s.Targets), byAge) {
+		if i == maxTargetFacts {
+			return append(facts, ViewFact{"targets", fmt.Sprintf("%d more; weedd s3 target list shows each", len(s.Targets)-i)})
+		}
 		title := t.Title()
 		if !s.IsServed() {
 			title += ", when S3 was last served"

@@ -38,7 +38,7 @@ type problemCase struct {
 // Package disasters types such commands into the real program.
 func TestEveryProblemEndsAsItSays(t *testing.T) {
 	t.Parallel()
-	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, backupCases, restoreCases, soleRoleCases, s3Cases, s3LossCases)
+	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, backupCases, restoreCases, soleRoleCases, s3Cases, s3LossCases, targetCases)
 	for _, is := range problemTypes(t) {
 		if !slices.ContainsFunc(cases, func(c problemCase) bool { return c.is == is }) {
 			t.Errorf("no case causes and ends a problem of the type %q", is)
@@ -157,6 +157,7 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"weedd s3 check --sweep", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 check --accept-loss", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 encryption use", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
+		{"weedd s3 target", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 reset-time", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd collection delete", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},

@@ -51,6 +51,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	}
 	problems = append(problems, lostObjectProblems(v)...)
 	problems = append(problems, namesHostProblems(v)...)
+	problems = append(problems, targetProblems(s.Targets)...)
 	if s.Contents != nil {
 		problems = append(problems, s3ContentsProblems(s.Contents)...)
 		problems = append(problems, encryptionProblems(s.NamesState)...)

@@ -20,5 +20,8 @@ func (t *Target) View(now time.Time) cluster.S3Target {
 	if f.Backlog > 0 {
 		v.OldestSeconds = int64(max(now.Sub(f.Oldest), 0) / time.Second)
 	}
+	if t.Deletes {
+		v.Extra = f.Compared.Extra
+	}
 	return v
 }

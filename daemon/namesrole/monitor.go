@@ -35,7 +35,11 @@ func (r *Role) monitor(ctx context.Context) {
 		state, needsOperator := r.state(ctx)
 		r.obstacles.note(state.WaitsFor, needsOperator)
 		v := &cluster.ViewS3{NamesState: state}
-		if last := r.latest.Load(); v.IsServed() || last != nil && last.Phase != v.Phase {
+		last := r.latest.Load()
+		if last != nil && v.Contents == nil {
+			v.Targets = last.Targets // whoever weighs a failover needs them most now
+		}
+		if v.IsServed() || last != nil && last.Phase != v.Phase {
 			servedAt = time.Now() // each phase gets its own time
 		}
 		v.UnservedSeconds = int64(time.Since(servedAt) / time.Second)
@@ -60,24 +64,31 @@ func (r *Role) View() *cluster.ViewS3 {
 	return &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesUnknown, WaitsFor: "the masters have not been asked yet"}}
 }
 
-// readContents sums up what the store holds, from the leader's rows. It returns nil if they cannot be
+// readContents sums up what the store holds, and its targets, from the leader's rows. It returns nil if they cannot be
 // read; that failure also stops the member.
-func readContents(db *namedb.DB, buckets *surveyor, o Options) *cluster.S3Contents {
+func readContents(db *namedb.DB, buckets *surveyor, o Options) (_ *cluster.S3Contents, targets []cluster.S3Target) {
 	rows, err := db.Snapshot()
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	defer rows.Close()
-	answer, err := names.Ask(rows, names.Query{Caller: names.Caller{Admin: true}, Summary: new(struct{})})
+	answer, err := names.Ask(rows, names.Query{Caller: names.Caller{Admin: true}, Targets: new(struct{})})
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	c := contentsOf(*answer.Summary, o.Clock.Now(), o.Config.S3.GarbageAfter)
 	c.Usage = buckets.usage(rows, answer.Summary.Index)
 	if o.Sweep != nil {
 		c.S3Sweep = o.Sweep()
 	}
-	return &c
+	for _, t := range answer.Targets {
+		target := t.View(o.Clock.Now())
+		if o.Delivery != nil {
+			target.S3Delivery = o.Delivery(t.ID)
+		}
+		targets = append(targets, target)
+	}
+	return &c, targets
 }
 
 func contentsOf(s names.Summary, now time.Time, garbageAfter time.Duration) cluster.S3Contents {

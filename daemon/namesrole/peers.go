@@ -62,6 +62,7 @@ type report struct {
 
 	Logged   consensus.Position  `json:"log_end,omitzero"`
 	Contents *cluster.S3Contents `json:"contents,omitempty"` // if it leads
+	Targets  []cluster.S3Target  `json:"targets,omitempty"`  // if it leads
 
 	Terms []consensus.TermStart `json:"terms,omitempty"` // if it leads
 	// Remains is what weedd recover would make of its damaged names; nil if they are intact, or cannot be read.

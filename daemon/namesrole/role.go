@@ -81,6 +81,8 @@ type Options struct {
 	Lead func(ctx context.Context, store string)
 	// Sweep says what holds that work up. May be nil.
 	Sweep func() cluster.S3Sweep
+	// Delivery says what that work has met with at a target. May be nil.
+	Delivery func(names.TargetID) cluster.S3Delivery
 	// NearlyFull replaces the measurement of the disk, for tests. May be nil.
 	NearlyFull func() bool
 }

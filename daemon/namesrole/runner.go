@@ -174,7 +174,7 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag),
 		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.NearlyFull(), Damage: r.role.scrubber.found()}
 	if rep.Leads {
-		rep.Contents = readContents(m.DB(), &r.buckets, r.role.opts)
+		rep.Contents, rep.Targets = readContents(m.DB(), &r.buckets, r.role.opts)
 	}
 	if rep.Leads && req.Terms {
 		rep.Terms = group.Terms()

@@ -64,7 +64,7 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 	lead, led := leaderOf(have, reports)
 	voters := best.Voters
 	if led {
-		s.Leader, s.Contents, voters = lead.node.ID, lead.Contents, lead.Voters
+		s.Leader, s.Contents, s.Targets, voters = lead.node.ID, lead.Contents, lead.Targets, lead.Voters
 	}
 	var applied uint64
 	for _, r := range reports {

@@ -51,7 +51,8 @@ cluster of several hosts a warning says so.
 With S3, every master must also vote in its names and be up to date there. While S3 waits
 for the section [s3] on some masters, --whole succeeds, so that each can be restarted.
 Objects that are lost, and a missing S3 port, end the word "healthy". They are warnings
-and do not fail --whole, because stopping a host risks nothing more.
+and do not fail --whole, because stopping a host risks nothing more. Nor does any trouble
+of a webhook, mirror or replica: with --whole, even dropped events are only a warning.
 --whole also fails if a directory has a leftover copy that is no longer part of its
 volume (left_overs in JSON), because SeaweedFS would serve that copy after a move back.
 
@@ -238,7 +239,7 @@ func fetchStatus(ctx context.Context, opt statusOptions, q cluster.ViewQuery, ti
 	absent := cluster.SeverityWarn // severity of a master that does not answer
 	if opt.whole {
 		absent = cluster.SeverityError
-		view.Problems = append(view.Problems, missingForWhole(view)...)
+		view.Problems = append(forgiveDroppedEvents(view.Problems), missingForWhole(view)...)
 	}
 	view.Problems = append(view.Problems, queryMasters(ctx, c, view, absent)...)
 	if view.Leader == (cluster.ViewLeader{}) && !slices.ContainsFunc(view.Problems, isError) {
@@ -260,6 +261,16 @@ func unreadyReasons(ctx context.Context, c *client.Client) (why []error) {
 		}
 	}
 	return why
+}
+
+// forgiveDroppedEvents makes warnings of those errors, for --whole. A receiver that is away must not hold up restarts.
+func forgiveDroppedEvents(problems []cluster.ViewProblem) []cluster.ViewProblem {
+	for i, p := range problems {
+		if p.Type == "target-dropped" {
+			problems[i].Severity = cluster.SeverityWarn
+		}
+	}
+	return problems
 }
 
 // missingForWhole lists what the cluster lacks for --whole, except what is already an error.
