@@ -311,6 +311,7 @@ func newModelLab(t *testing.T) *modelLab {
 	l := &modelLab{lab: newLab(t)}
 	l.ann.send("PUT /empty", "").is(200)
 	l.encrypt()
+	l.addWebhook("hook")
 	l.ann.send("PUT /bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>").is(200)
 	l.ann.send("PUT /bucket?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>").is(200)
 	put := func(key string, headers ...string) http.Header {
@@ -397,7 +398,7 @@ func (l *modelLab) readAll() string {
 	var all strings.Builder
 	for path := range strings.FieldsSeq(`/ /empty?versioning /new?location /new?acl /new?tagging /new?object-lock /new?ownershipControls
 		/bucket?versions /bucket?uploads /bucket?acl /bucket?tagging /bucket?cors /bucket?object-lock /bucket?policy /bucket?publicAccessBlock
-		/bucket?ownershipControls /bucket?lifecycle /bucket?website /bucket?encryption /bucket/k /bucket/k?acl /bucket/k?tagging /bucket/k?uploadId=` + l.upload) {
+		/bucket?ownershipControls /bucket?lifecycle /bucket?website /bucket?notification /bucket?encryption /bucket/k /bucket/k?acl /bucket/k?tagging /bucket/k?uploadId=` + l.upload) {
 		all.WriteString(describe(l.ann.send("GET "+path, "")))
 	}
 	return all.String()

@@ -74,6 +74,9 @@ var samples = map[string]sample{
 	"PutBucketEncryption": {action: "PutEncryptionConfiguration", body: "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>" +
 		"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"},
 
+	"GetBucketNotificationConfiguration": {action: "GetBucketNotification"}, "ListWebhooks": {action: "PutBucketNotification"},
+	"PutBucketNotificationConfiguration": {action: "PutBucketNotification", body: "<NotificationConfiguration/>"},
+
 	"PreviewRewind": {line: "GET /bucket?weedd-rewind&at=2000-01-01T00:00:00Z"},
 	"Rewind":        {line: "POST /bucket?weedd-rewind&at=2000-01-01T00:00:00Z&remove-newer=true"},
 

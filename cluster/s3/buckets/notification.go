@@ -67,8 +67,11 @@ type notificationElement struct {
 	Queue, Topic, CloudFunction string
 	Event                       []string
 	Filter                      struct {
-		Rules []names.Pair `xml:"S3Key>FilterRule"`
-		Other []xml.Name   `xml:",any"`
+		S3Key struct {
+			FilterRule []names.Pair
+			Other      []xml.Name `xml:",any"`
+		}
+		Other []xml.Name `xml:",any"`
 	}
 	Other []xml.Name `xml:",any"`
 }
@@ -96,7 +99,7 @@ func readNotification(r *s3request.Request) (change names.UpdateBucket, _ error)
 
 func (e notificationElement) rule() (rule names.NotificationRule, err error) {
 	arns := map[string]string{"QueueConfiguration": e.Queue, "TopicConfiguration": e.Topic, "CloudFunctionConfiguration": e.CloudFunction}
-	name, unknown := e.XMLName.Local, slices.Concat(e.Other, e.Filter.Other)
+	name, unknown := e.XMLName.Local, slices.Concat(e.Other, e.Filter.Other, e.Filter.S3Key.Other)
 	arn, isRule := arns[name]
 	switch {
 	case name == "EventBridgeConfiguration":
@@ -115,7 +118,7 @@ func (e notificationElement) rule() (rule names.NotificationRule, err error) {
 	if err := checkEvents(e.Event); err != nil {
 		return rule, err
 	}
-	err = setFilter(&rule, e.Filter.Rules)
+	err = setFilter(&rule, e.Filter.S3Key.FilterRule)
 	return rule, err
 }
 
@@ -135,12 +138,13 @@ func webhookOf(arn string) (string, error) {
 const anyRead = "s3:ObjectAccessed:*"
 
 func checkEvents(events []string) error {
+	hasOthers := slices.ContainsFunc(events, func(name string) bool { return name != anyRead })
 	for _, name := range events {
 		isChosen := func(e names.Event) bool {
 			family, _, _ := strings.Cut(string(e), ":")
 			return name == "s3:"+string(e) || name == "s3:"+family+":*"
 		}
-		if !slices.ContainsFunc(names.WebhookEvents, isChosen) && (name != anyRead || len(events) == 1) {
+		if !slices.ContainsFunc(names.WebhookEvents, isChosen) && (name != anyRead || !hasOthers) {
 			return s3error.New(s3error.InvalidArgument,
 				"weedd has no event %.60q. It has those of s3:ObjectCreated:*, s3:ObjectRemoved:*, s3:ObjectTagging:* and s3:LifecycleExpiration:*.", name)
 		}
