@@ -108,6 +108,8 @@ type TargetChange struct {
 type ChangedTarget struct {
 	Target  Target `json:"target"`
 	Changed bool   `json:"changed"`
+	// Acknowledged counts the dropped events that Resume has taken off the target.
+	Acknowledged int64 `json:"acknowledged,omitempty"`
 }
 
 const amazonForm = "amazon"
@@ -211,7 +213,7 @@ func (s targets) change(ctx context.Context, c TargetChange) (out ChangedTarget,
 	case Add, Set:
 		out.Changed, err = s.put(ctx, c, t)
 	case Remove:
-		return ChangedTarget{s.describe(t), true}, s.remove(ctx, t, c.Force)
+		return ChangedTarget{Target: s.describe(t), Changed: true}, s.remove(ctx, t, c.Force)
 	case Test:
 		err = s.testStored(ctx, t)
 	case Pause:
@@ -220,7 +222,7 @@ func (s targets) change(ctx context.Context, c TargetChange) (out ChangedTarget,
 		}
 	case Resume:
 		if out.Changed = t.Feed.Paused != names.NotPaused || t.Feed.Dropped > 0; out.Changed {
-			err = s.resume(ctx, t, c.Force)
+			out.Acknowledged, err = t.Feed.Dropped, s.resume(ctx, t, c.Force)
 		}
 	}
 	if err != nil {
@@ -258,7 +260,8 @@ func (s targets) put(ctx context.Context, c TargetChange, old names.Target) (boo
 // check refuses a target that would not work. It sends nothing to a webhook, whose receiver may not know the secret yet.
 func (s targets) check(ctx context.Context, t names.Target) error {
 	if t.Kind == names.Webhook {
-		return failure(t, webhook.CheckSecret(t.Secret, t.Bearer))
+		_, err := webhook.New(t, nil)
+		return failure(t, err)
 	}
 	b, err := s.bucket(ctx, t.Bucket.Name)
 	if err != nil {

@@ -1,6 +1,7 @@
 package s3cmd_test
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
 	"weedd/cluster/s3/issuer"
@@ -29,6 +31,7 @@ type master struct {
 	store names.Store
 	addr  string
 	lose  atomic.Bool // the response to the next request is lost
+	notes []string    // of the changes of targets
 }
 
 func startMaster(t *testing.T, issuers ...string) *master {
@@ -38,7 +41,10 @@ func startMaster(t *testing.T, issuers ...string) *master {
 	for _, url := range issuers {
 		o.Issuers = append(o.Issuers, issuer.Config{URL: url})
 	}
-	for _, route := range append(s3admin.Routes(m.store), s3admin.ExplainTokenRoute(m.store, issuer.NewSet(o))) {
+	noted := s3admin.Noted(m.store, func(_ context.Context, what string) { m.notes = append(m.notes, what) })
+	routes := s3admin.TargetRoutes(noted, s3admin.TargetOptions{Test: testTarget, View: func() *cluster.ViewS3 { return nil }, Now: time.Now})
+	routes = append(routes, s3admin.ExplainTokenRoute(m.store, issuer.NewSet(o)))
+	for _, route := range append(routes, s3admin.Routes(m.store)...) {
 		mux.HandleFunc(route.Method+" "+route.Path, func(w http.ResponseWriter, r *http.Request) {
 			if m.lose.Swap(false) {
 				defer w.WriteHeader(http.StatusServiceUnavailable)

@@ -151,7 +151,11 @@ func steeringTarget(action s3admin.Action, result string, cmd *cobra.Command) *c
 		if err != nil {
 			return err
 		}
-		return o.print(cmd, done, done.Target.Title()+" "+result+"\n")
+		text := done.Target.Title() + " " + result + "\n"
+		if done.Acknowledged > 0 {
+			text += fmt.Sprintf("dropped events that are no longer counted: %d\n", done.Acknowledged)
+		}
+		return o.print(cmd, done, text)
 	}
 	return cmd
 }
