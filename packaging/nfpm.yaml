@@ -140,6 +140,7 @@ contents:
   - {src: docs/seaweedfs, dst: /usr/share/doc/weedd/daemon/seaweedfs, type: symlink}
   - {src: guide/BUCKETS.md, dst: /usr/share/doc/weedd/daemon/docs/BUCKETS.md, type: symlink}
   - {src: guide/ENCRYPTION.md, dst: /usr/share/doc/weedd/daemon/docs/ENCRYPTION.md, type: symlink}
+  - {src: guide/EVENTS.md, dst: /usr/share/doc/weedd/daemon/docs/EVENTS.md, type: symlink}
   - {src: guide/INSTALL-BY-HAND.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL-BY-HAND.md, type: symlink}
   - {src: guide/INSTALL.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL.md, type: symlink}
   - {src: guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/OPERATE.md, type: symlink}

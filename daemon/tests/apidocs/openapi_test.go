@@ -48,6 +48,10 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3KeyChange":        reflect.TypeFor[s3admin.KeyChange](),
 		"S3Buckets":          reflect.TypeFor[s3admin.BucketList](),
 		"S3BucketChange":     reflect.TypeFor[s3admin.BucketChange](),
+		"S3TargetChange":     reflect.TypeFor[s3admin.TargetChange](),
+		"S3ChangedTarget":    reflect.TypeFor[s3admin.ChangedTarget](),
+		"S3Watch":            reflect.TypeFor[s3admin.Watch](),
+		"S3Watched":          reflect.TypeFor[s3admin.Watched](),
 		"S3Question":         reflect.TypeFor[s3admin.Question](),
 		"S3DryRun":           reflect.TypeFor[s3admin.DryRun](),
 		"S3DryRunStep":       reflect.TypeFor[s3admin.DryRunStep](),
@@ -121,6 +125,13 @@ func callS3Routes(master caller) {
 	master.call(400, "POST /cluster/s3/buckets", `{}`)
 	master.call(200, "GET /cluster/s3/keys", "")
 	master.call(200, "POST /cluster/s3/list", "")
+	master.call(200, "POST /cluster/s3/targets", `{"action":"add","name":"hook","kind":"webhook","url":"http://receiver.test"}`)
+	master.call(409, "POST /cluster/s3/targets", `{"action":"add","name":"hook","kind":"webhook","url":"http://other.test"}`)
+	master.call(404, "POST /cluster/s3/targets", `{"action":"pause","name":"missing"}`)
+	master.call(400, "POST /cluster/s3/targets", `{}`)
+	master.call(200, "GET /cluster/s3/targets", "")
+	master.call(200, "POST /cluster/s3/targets/watch", `{"action":"add","id":"mine","bucket":"photos"}`)
+	master.call(404, "POST /cluster/s3/targets/watch", `{"id":"other"}`)
 	master.call(200, "GET /cluster/s3/buckets", "")
 	master.call(200, "POST /cluster/s3/explain", `{"action":"GetObject","bucket":"photos","object":"a","key":"app"}`)
 	master.call(404, "POST /cluster/s3/explain", `{"action":"ListBucket","bucket":"missing"}`)
