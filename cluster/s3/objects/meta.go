@@ -24,11 +24,6 @@ const (
 // storedHeaders are the headers that an object keeps from its upload.
 var storedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires"}
 
-// IsStoredHeader reports whether an object may have a header of this canonical name.
-func IsStoredHeader(name string) bool {
-	return name == redirectHeader || slices.Contains(storedHeaders, name)
-}
-
 // parseMeta reads what the headers of an upload say about its object, and checks S3's limits.
 func parseMeta(header http.Header) (meta names.Meta, err error) {
 	if err := checkStorageClass(header.Get(storageClassHeader)); err != nil {

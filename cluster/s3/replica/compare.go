@@ -3,13 +3,12 @@ package replica
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/mirror"
-	"weedd/volume"
 )
 
 // Compare implements feed.Comparer.
@@ -90,7 +89,7 @@ func (s *Sender) Conflicts(ctx context.Context, cursor string) (page ConflictPag
 		return page, err
 	}
 	if listed.Promoted.IsZero() {
-		return page, fmt.Errorf("%w: the replica is not promoted, so no client changes it", volume.ErrBadRequest)
+		return page, errors.New("it is not promoted, so no client changes it")
 	}
 	theirs := slices.DeleteFunc(listed.Objects, func(o names.Object) bool { return !o.Replaced.IsZero() })
 	refs := make([]names.VersionRef, len(theirs))

@@ -86,7 +86,7 @@ func (h Receiver) change(r *s3request.Request, b *names.Bucket, c *names.Replica
 		return resp, err
 	}
 	// A GET sends these headers, so a source must not choose others than an upload can.
-	c.Object.Meta.Headers = slices.DeleteFunc(c.Object.Meta.Headers, func(p names.Pair) bool { return !objects.IsStoredHeader(p.Name) })
+	c.Object.Meta.Headers = slices.DeleteFunc(c.Object.Meta.Headers, func(p names.Pair) bool { return !objects.IsMetaHeader(p.Name) })
 	result, err := h.Names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: names.BucketRef{Name: b.Name, ID: b.ID}, Replicate: c})
 	resp = response{Has: result.Object != nil, Upload: result.UploadID}
 	if resp.Upload != "" && c.Object.PartCount > 0 {

@@ -6,11 +6,15 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/s3/replica"
 	"weedd/volume"
 )
 
-// ReplicaPath is the path of the route that makes a bucket a replica, or promotes it.
-const ReplicaPath = "/cluster/s3/replica"
+// The paths of the routes for replicas.
+const (
+	ReplicaPath   = "/cluster/s3/replica"
+	ConflictsPath = ReplicaPath + "/conflicts"
+)
 
 // The actions on a replica.
 const (
@@ -78,4 +82,28 @@ func (s admin) planPromote(ctx context.Context, b names.Bucket) (*names.UpdateBu
 	}
 	b.Replica.Promoted = a.Summary.Now // no later write has an earlier time
 	return &names.UpdateBucket{Replica: &b.Replica}, nil
+}
+
+// ConflictSearch is the body of a POST to ConflictsPath. The response is a replica.ConflictPage.
+type ConflictSearch struct {
+	Target string `json:"target"`
+	After  string `json:"after,omitempty"`
+}
+
+func (s targets) conflicts(ctx context.Context, c ConflictSearch) (page replica.ConflictPage, _ error) {
+	a, err := s.ask(ctx, names.Query{TargetSecret: &names.TargetRef{Name: c.Target}})
+	if err != nil {
+		return page, err
+	}
+	t := *a.Target
+	if t.Kind != names.Replica {
+		return page, badTarget("%s is a %s, and no replica", t.Name, t.Kind)
+	}
+	sender, err := s.Open(t)
+	if err != nil {
+		return page, failure(t, err)
+	}
+	defer sender.Close()
+	page, err = sender.(*replica.Sender).Conflicts(ctx, c.After)
+	return page, failure(t, err)
 }

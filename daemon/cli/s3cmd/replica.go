@@ -2,10 +2,14 @@ package s3cmd
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/names"
+	"weedd/cluster/s3/replica"
 	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
 )
 
@@ -32,6 +36,7 @@ refused until you accept again.` + adminHelp,
 			Long:    `Make a replica writable, and refuse its source. It lacks what the source has not sent yet.` + adminHelp,
 			Example: `  weedd s3 replica promote photos`,
 		}),
+		newConflictsCommand(),
 	)
 	return cmd
 }
@@ -60,4 +65,69 @@ func changingReplica(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		return o.print(cmd, done, fmt.Sprintf("bucket %s is writable, and refuses its former source\n", change.Bucket))
 	}
 	return cmd
+}
+
+func newConflictsCommand() *cobra.Command {
+	var o common
+	cmd := &cobra.Command{
+		Use:   "conflicts TARGET",
+		Short: "List the keys that both sites have changed",
+		Long: `List the keys whose latest change at this site has not reached a replica that was then
+promoted, and the version that becomes current once the sites have each other's versions.
+Run it at the former source, before the promoted site sends its versions back. It changes
+nothing, and leaves out the keys that only this site has.` + adminHelp,
+		Example: `  weedd s3 replica conflicts paris`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.call(cmd, func(c *admin.Cluster) error {
+				found, err := findConflicts(cmd, c, args[0])
+				if err != nil {
+					return err
+				}
+				return o.print(cmd, map[string]any{"conflicts": found}, conflictTable(found, args[0]))
+			})
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+func findConflicts(cmd *cobra.Command, c *admin.Cluster, target string) ([]replica.Conflict, error) {
+	found, search := []replica.Conflict{}, s3admin.ConflictSearch{Target: target}
+	for pages := 1; ; pages++ {
+		var page replica.ConflictPage
+		if err := c.Post(cmd.Context(), s3admin.ConflictsPath, search, &page); err != nil {
+			return nil, err
+		}
+		found = append(found, page.Conflicts...)
+		if search.After = page.Next; search.After == "" {
+			return found, nil
+		}
+		if pages%100 == 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d versions searched\n", pages*names.MaxFoundVersions)
+		}
+	}
+}
+
+func conflictTable(conflicts []replica.Conflict, target string) string {
+	if len(conflicts) == 0 {
+		return "no key has a conflict\n"
+	}
+	var b strings.Builder
+	table := command.NewTable(&b)
+	fmt.Fprintln(table, "KEY\tCHANGED\tBECOMES CURRENT\tFROM")
+	for _, c := range conflicts {
+		changed, current, from := "here", command.EscapeLine(string(c.Current)), target
+		if c.Both {
+			changed = "at both"
+		}
+		if c.DeleteMarker {
+			current += " (delete marker)"
+		}
+		if c.IsFromHere {
+			from = "here"
+		}
+		fmt.Fprintf(table, "%q\t%s\t%s\t%s\n", c.Key, changed, current, from)
+	}
+	table.Flush()
+	return b.String()
 }
