@@ -50,6 +50,7 @@ func TargetRoutes(store names.Store, o TargetOptions) []Route {
 	return []Route{
 		{http.MethodGet, TargetsPath, withoutBody(s.list)},
 		{http.MethodPost, TargetsPath, withBody(s.change)},
+		{http.MethodPost, ConflictsPath, withBody(s.conflicts)},
 		{http.MethodPost, WatchPath, withBody(s.watch)},
 		{http.MethodPost, ComparePath, withBody(s.compare)},
 	}

@@ -79,6 +79,14 @@ func (p s3Program) run(t *testing.T, c *s3Cluster, tree string) {
 	}
 }
 
+// clientsPath returns the PATH in which the clients of S3 are found.
+func clientsPath() string {
+	if dir := os.Getenv("E2E_S3_CLIENTS"); dir != "" {
+		return dir + ":" + os.Getenv("PATH")
+	}
+	return os.Getenv("PATH")
+}
+
 // environment returns the variables of a program. It inherits only PATH and NODE_PATH, so it finds no keys or
 // endpoints of the user. A request to any other host than the nodes goes to a proxy that fails the test.
 func (c *s3Cluster) environment(t *testing.T) []string {
@@ -87,12 +95,8 @@ func (c *s3Cluster) environment(t *testing.T) []string {
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	t.Cleanup(proxy.Close)
-	path := os.Getenv("PATH")
-	if dir := os.Getenv("E2E_S3_CLIENTS"); dir != "" {
-		path = dir + ":" + path
-	}
 	return []string{
-		"PATH=" + path, "LC_ALL=C.UTF-8", "ONE=" + c.url(0), "TWO=" + c.url(1), "SECURE=" + c.url(withTLS), "CERTIFICATE=" + c.certificate,
+		"PATH=" + clientsPath(), "LC_ALL=C.UTF-8", "ONE=" + c.url(0), "TWO=" + c.url(1), "SECURE=" + c.url(withTLS), "CERTIFICATE=" + c.certificate,
 		"SITES=" + c.nodes[withTLS].addr + ":" + sitePort,
 		"AWS_ACCESS_KEY_ID=" + c.accessKey, "AWS_SECRET_ACCESS_KEY=" + c.secret, "AWS_EC2_METADATA_DISABLED=true",
 		"NODE_PATH=" + os.Getenv("NODE_PATH"), "CHECKPOINT_DISABLE=1", "MC_UPDATE=off", "MINIO_UPDATE=off",

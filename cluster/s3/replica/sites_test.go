@@ -1,0 +1,226 @@
+package replica_test
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/hex"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+	"weedd/cluster/names/namestest"
+	"weedd/cluster/s3"
+	"weedd/cluster/s3/blobs"
+	"weedd/cluster/s3/blobs/blobstest"
+	"weedd/cluster/s3/mirror"
+	"weedd/cluster/s3/replica"
+)
+
+var (
+	admin  = names.Caller{Admin: true}
+	photos = names.BucketRef{Name: "photos"}
+)
+
+// site is a store in memory with the bucket "photos".
+type site struct {
+	t     *testing.T
+	names *namestest.Store
+	blobs *blobstest.Store
+}
+
+func newSite(t *testing.T) site {
+	s := site{t, namestest.New(), &blobstest.Store{}}
+	s.do(names.Command{CreateBucket: &names.CreateBucket{}})
+	t.Cleanup(func() { s.check(names.Verify(s.names.Snapshot())) })
+	return s
+}
+
+func (s site) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s site) do(c names.Command) names.Result {
+	s.t.Helper()
+	c.Caller, c.Bucket = admin, photos
+	result, err := s.names.Do(s.t.Context(), c)
+	s.check(err)
+	return result
+}
+
+func (s site) ask(q names.Query) names.Answer {
+	s.t.Helper()
+	q.Caller, q.Bucket = admin, photos
+	answer, err := s.names.Ask(s.t.Context(), q)
+	s.check(err)
+	return answer
+}
+
+func (s site) update(u names.UpdateBucket) { s.do(names.Command{UpdateBucket: &u}) }
+
+func (s site) content(text string) names.Content {
+	stored, err := s.blobs.Write(s.t.Context(), blobs.Origin{}, strings.NewReader(text), int64(len(text)))
+	s.check(err)
+	sum := md5.Sum([]byte(text))
+	return names.Content{Blobs: stored, MD5: sum, Checksum: names.Checksum{Algorithm: "CRC32", Sum: sum[:4]}}
+}
+
+func (s site) put(key, text string) names.VersionID {
+	return s.do(names.Command{PutObject: &names.PutObject{Key: key, Content: s.content(text)}}).Object.Version
+}
+
+// putInParts stores two parts, with a gap between their numbers.
+func (s site) putInParts(key string) {
+	create := &names.CreateUpload{Key: key, Checksum: names.Checksum{Algorithm: "CRC32", Composite: true}}
+	complete := &names.CompleteUpload{Upload: names.UploadRef{Key: key, ID: s.do(names.Command{CreateUpload: create}).UploadID}}
+	for i, text := range []string{strings.Repeat("p", names.MinPartSize), "the end"} {
+		content, number := s.content(text), 2+5*i
+		s.do(names.Command{PutPart: &names.PutPart{Upload: complete.Upload, Number: number, Content: content}})
+		complete.Parts = append(complete.Parts, names.ChosenPart{Number: number, ETag: hex.EncodeToString(content.MD5[:]), Checksum: content.Checksum})
+	}
+	s.do(names.Command{CompleteUpload: complete})
+}
+
+// delete removes a version, or for "" adds a marker.
+func (s site) delete(key string, id names.VersionID) names.VersionID {
+	return s.do(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: key, Version: id}}}}).Deleted[0].Version
+}
+
+func (s site) latest(key string) names.Object {
+	return s.ask(names.Query{FindVersions: &[]names.VersionRef{{Key: key}}}).Objects[0]
+}
+
+// version is all that must be equal at both sites.
+type version struct {
+	names.Object
+	md5 [md5.Size]byte // of the stored bytes
+}
+
+func (s site) versions() (all []version) {
+	s.check(names.Export(s.names.Snapshot(), func(item names.Item) error {
+		if item.Object == nil {
+			return nil
+		}
+		var stored bytes.Buffer
+		for i := range item.Object.Parts {
+			part := &item.Object.Parts[i]
+			part.Content, part.Modified = 0, time.Time{}
+			s.check(s.blobs.Read(s.t.Context(), &stored, item.Blobs[i], 0, part.Size))
+		}
+		item.Object.Replaced = time.Time{}
+		all = append(all, version{*item.Object, md5.Sum(stored.Bytes())})
+		return nil
+	}))
+	return all
+}
+
+// pair is a source and its replica.
+type pair struct {
+	source, replica site
+	target          names.Target
+	sender          *replica.Sender
+
+	mu       sync.Mutex
+	requests int
+	received int
+	// meddle sees the body of each request, and may change it. The request is refused if it returns false.
+	meddle func(body []byte) bool
+}
+
+// newPair calls before while the source has neither versioning nor a target.
+func newPair(t *testing.T, before ...func(site)) *pair {
+	p := &pair{source: newSite(t), replica: newSite(t)}
+	for _, f := range before {
+		f(p.source)
+	}
+	key, _ := p.replica.names.AddKey("source")
+	p.source.update(names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+	p.replica.update(names.UpdateBucket{Versioning: new(names.VersioningEnabled), Replica: &names.ReplicaRole{Key: "source"}})
+
+	gateway := s3.New(s3.Options{Names: p.replica.names, Blobs: p.replica.blobs, Log: slog.New(slog.DiscardHandler)})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if p.admit(r) {
+			gateway.ServeHTTP(w, r)
+		} else {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+	}))
+	t.Cleanup(server.Close)
+	p.source.do(names.Command{PutTarget: &names.PutTarget{Target: names.Target{
+		Name: "paris", Kind: names.Replica, URL: server.URL, Bucket: photos, RemoteBucket: photos.Name, AccessKey: key.AccessKey, Secret: key.Secret,
+	}}})
+	p.target = *p.source.ask(names.Query{TargetSecret: &names.TargetRef{Name: "paris"}}).Target
+	p.sender = p.connect(p.target)
+	return p
+}
+
+func (p *pair) connect(t names.Target) *replica.Sender {
+	sender, err := replica.NewSender(mirror.Source{Names: p.source.names, Blobs: p.source.blobs, Dial: new(net.Dialer).DialContext}, t)
+	p.source.check(err)
+	p.source.t.Cleanup(sender.Close)
+	return sender
+}
+
+func (p *pair) admit(r *http.Request) bool {
+	body, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	p.mu.Lock()
+	p.requests++
+	p.received += len(body)
+	meddle := p.meddle
+	p.mu.Unlock()
+	return meddle == nil || meddle(body)
+}
+
+// watch sets meddle, and returns how many requests and bytes have arrived since it was last called.
+func (p *pair) watch(meddle func([]byte) bool) (requests, received int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	requests, received = p.requests, p.received
+	p.requests, p.received, p.meddle = 0, 0, meddle
+	return requests, received
+}
+
+// deliver sends the backlog, up to the first change that fails.
+func (p *pair) deliver() error {
+	for _, c := range p.source.ask(names.Query{Changes: &names.ChangePage{Target: p.target.Ref()}}).Changes {
+		if err := p.sender.Send(p.source.t.Context(), c); err != nil {
+			return err
+		}
+		p.source.do(names.Command{Delivered: &names.Delivered{Target: p.target.Ref(), Changes: []names.Sequencer{c.Sequencer}}})
+	}
+	return nil
+}
+
+func (p *pair) mustDeliver() {
+	p.source.t.Helper()
+	p.source.check(p.deliver())
+}
+
+// compare runs a comparison, and returns how many changes it has queued.
+func (p *pair) compare() int64 {
+	p.source.check(p.sender.Compare(p.source.t.Context(), p.target))
+	return p.source.ask(names.Query{Targets: new(struct{})}).Targets[0].Feed.Compared.Lacking
+}
+
+func (p *pair) promote() {
+	now := p.replica.ask(names.Query{Summary: new(struct{})}).Summary.Now
+	p.replica.update(names.UpdateBucket{Replica: &names.ReplicaRole{Key: "source", Promoted: now}})
+}
+
+func equal[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("got  %+v\nwant %+v", got, want)
+	}
+}
