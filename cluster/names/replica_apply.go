@@ -82,7 +82,8 @@ func removeMarker(s *stack, o *object) error {
 func repeatVersion(s *stack, o *object, c *Replicate) (Result, error) {
 	want := &c.Object
 	if o.Marker != want.DeleteMarker || !o.Marker && (o.Size != want.Size || o.etag() != want.ETag) {
-		return Result{}, s3error.New(s3error.ReplicaConflict, "The replica has other bytes as version %s of %.1024q, and never replaces them.", want.Version, want.Key)
+		return Result{}, s3error.New(s3error.ReplicaConflict,
+			"The replica has other bytes as version %s, and never replaces them. Upload the object again at the source, and delete that version there.", want.Version)
 	}
 	discardRefused(s.w, c.Content.Blobs)
 	lock := o.Meta.Lock.Grown(want.Meta.Lock, s.w.state.Now)
