@@ -19,6 +19,7 @@ import (
 	"weedd/cluster/s3/collector"
 	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/objects"
+	"weedd/cluster/s3/replica"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/bulk"
@@ -52,6 +53,9 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3ChangedTarget":    reflect.TypeFor[s3admin.ChangedTarget](),
 		"S3Watch":            reflect.TypeFor[s3admin.Watch](),
 		"S3Watched":          reflect.TypeFor[s3admin.Watched](),
+		"S3ReplicaChange":    reflect.TypeFor[s3admin.ReplicaChange](),
+		"S3ConflictSearch":   reflect.TypeFor[s3admin.ConflictSearch](),
+		"S3ConflictPage":     reflect.TypeFor[replica.ConflictPage](),
 		"S3Question":         reflect.TypeFor[s3admin.Question](),
 		"S3DryRun":           reflect.TypeFor[s3admin.DryRun](),
 		"S3DryRunStep":       reflect.TypeFor[s3admin.DryRunStep](),
@@ -140,6 +144,12 @@ func callS3Routes(master caller) {
 	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
 	master.call(200, "POST /cluster/s3/lifecycle", `{"bucket":"photos"}`)
 	master.call(409, "POST /cluster/s3/rewind", `{"bucket":"photos","at":"1999-01-01T00:00:00Z"}`)
+	master.call(400, "POST /cluster/s3/replica", `{"action":"promote","bucket":"photos"}`)
+	master.call(404, "POST /cluster/s3/replica", `{"action":"accept","bucket":"photos","key":"nobody"}`)
+	master.call(200, "POST /cluster/s3/replica", `{"action":"accept","bucket":"photos","key":"app","lock":true}`)
+	master.call(200, "POST /cluster/s3/replica", `{"action":"promote","bucket":"photos"}`)
+	master.call(400, "POST /cluster/s3/replica/conflicts", `{"target":"hook"}`)
+	master.call(404, "POST /cluster/s3/replica/conflicts", `{"target":"missing"}`)
 	master.call(200, "GET /cluster/s3/encryption", "")
 	master.call(400, "POST /cluster/s3/encryption", `{}`)
 	master.call(200, "POST /cluster/s3/reset-time", `{}`)
