@@ -83,7 +83,7 @@ func applyOnce(w *writer, c *Command) Outcome {
 		outcome.Result = result
 	} else if refusal, ok := errors.AsType[*s3error.Error](err); ok {
 		outcome.Refusal = refusal
-		discardRefused(w, c.blobs())
+		discardRefused(w, c.Blobs())
 	} else {
 		w.fail(err)
 	}
@@ -234,8 +234,8 @@ func (c *Command) inBucket() bool {
 		c.CreateUpload != nil || c.PutPart != nil || c.CompleteUpload != nil || c.AbortUpload != nil
 }
 
-// blobs returns the uploaded blobs that c hands over to the names. They become garbage if c is refused.
-func (c *Command) blobs() []Blob {
+// Blobs returns the uploaded blobs that c hands over to the names. They become garbage if c is refused.
+func (c *Command) Blobs() []Blob {
 	switch {
 	case c.PutObject != nil:
 		return c.PutObject.Content.Blobs

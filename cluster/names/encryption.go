@@ -115,7 +115,7 @@ func (s *state) checkEncryption(e BucketEncryption) error {
 	return nil
 }
 
-func hasSealedBlob(c *Command) bool { return slices.ContainsFunc(c.blobs(), Blob.IsSealed) }
+func hasSealedBlob(c *Command) bool { return slices.ContainsFunc(c.Blobs(), Blob.IsSealed) }
 
 func hasSealedPart(c *Command) bool {
 	return c.RestoreObject != nil && slices.ContainsFunc(c.RestoreObject.Object.Parts, func(p Part) bool { return p.Sealed })

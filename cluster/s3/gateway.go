@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/requestlimit"
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/audit"
 	"weedd/cluster/s3/blobs"
@@ -152,7 +153,7 @@ func (g *Gateway) noteError(w *response, r *s3request.Request, err error) {
 	if err != nil && w.hasBegun() {
 		w.failure = interrupted
 	}
-	if !names.IsOverRequestLimit(err) {
+	if !requestlimit.IsRefusal(err) {
 		return
 	}
 	w.limited = true

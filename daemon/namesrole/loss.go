@@ -12,6 +12,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/consensus"
 	"weedd/cluster/names"
+	"weedd/cluster/names/namedb"
 	"weedd/volume/base/vfs"
 )
 
@@ -32,7 +33,7 @@ func (ds dirs) writeLoss(d dir, note names.NoteLoss) error {
 // noteFork writes a lossFile if the member in d has stopped because its leader lacked entries that it had
 // committed (rule N15). It must be called while the member is closed, because opening it may set its files aside.
 func (ds dirs) noteFork(d dir) error {
-	var lost names.Changes
+	var lost namedb.Changes
 	if err := consensus.ReadFork(ds.memberDir(d), lost.Add); err != nil {
 		return err
 	}

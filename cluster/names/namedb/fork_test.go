@@ -56,7 +56,7 @@ func (m *member) expectFork(uploads int) {
 	m.t.Helper()
 	testkit.AwaitTrue(m.t, "the member stops", func() bool { return errors.Is(m.db.Err(), consensus.ErrDamaged) })
 	must(m.t, m.Close())
-	var lost names.Changes
+	var lost Changes
 	must(m.t, consensus.ReadFork(m.dir, lost.Add))
 	if lost.Uploads != uploads {
 		m.t.Errorf("%+v, want %d uploads", lost, uploads)

@@ -46,7 +46,7 @@ func inspect(dir string) (State, error) {
 // Remains is what Recover would make of a member.
 type Remains struct {
 	consensus.Remains
-	Dropped names.Changes // those that can be read
+	Dropped Changes // those that can be read
 
 	rowsDamaged, checkpointDamaged bool
 }

@@ -22,6 +22,7 @@ import (
 	"weedd/cluster/consensus"
 	"weedd/cluster/names"
 	"weedd/cluster/names/namedb"
+	"weedd/cluster/names/requestlimit"
 	"weedd/volume"
 	"weedd/volume/base/pace"
 )
@@ -237,7 +238,7 @@ func (m *Member) health(ctx context.Context) (Health, error) {
 // runTerm does the leader's work for one term, and offers that term to requests until it ends.
 func (m *Member) runTerm(ctx context.Context, lead *consensus.Leadership) {
 	t := &term{ctx: ctx, founding: m.opt.Founding, lead: lead, log: m.group, db: m.db, clock: m.opt.Clock, metrics: m.opt.Metrics, hosts: newHosts(m.voters), bell: &m.bell}
-	t.limiter = names.NewRequestLimiter(t.ask)
+	t.limiter = requestlimit.New(t.ask)
 	m.setTerm(t)
 	defer m.setTerm(nil)
 	t.run()

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/consensus"
 	"weedd/cluster/names"
 	"weedd/cluster/names/namedb"
+	"weedd/cluster/names/requestlimit"
 	"weedd/cluster/names/s3error"
 	"weedd/volume"
 	"weedd/volume/base/progress"
@@ -30,7 +31,7 @@ type term struct {
 	metrics  *Metrics
 	hosts    *hosts
 	queue    queue
-	limiter  *names.RequestLimiter
+	limiter  *requestlimit.Limiter
 	wait     progress.SharedTimer
 	bell     *names.Bell
 }

@@ -1,4 +1,5 @@
-package names
+// Package requestlimit holds each access key to its limit of requests in a second.
+package requestlimit
 
 import (
 	"context"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
 )
 
@@ -18,24 +20,24 @@ const requestBurst = time.Second
 // limitDetail is the element of a refusal that has the limit. It tells that refusal from other SlowDowns.
 const limitDetail = "RequestLimit"
 
-// RequestLimiter holds each access key to its limit of requests in a second. Every request passes the leader
-// of the names, so it counts there, for all gateways together, during one term. It is safe for concurrent use.
-type RequestLimiter struct {
-	ask func(context.Context, Query) (Answer, error)
+// Limiter counts at the leader of the names, which every request passes: for all gateways together, during
+// one term. It is safe for concurrent use.
+type Limiter struct {
+	ask func(context.Context, names.Query) (names.Answer, error)
 
 	mu      sync.RWMutex
 	keys    map[string]*allowance // by access key; only keys that exist get into it
 	changes uint64                // calls of Forget
 }
 
-// NewRequestLimiter returns a RequestLimiter that reads keys with ask.
-func NewRequestLimiter(ask func(context.Context, Query) (Answer, error)) *RequestLimiter {
-	return &RequestLimiter{ask: ask, keys: map[string]*allowance{}}
+// New returns a Limiter that reads keys with ask.
+func New(ask func(context.Context, names.Query) (names.Answer, error)) *Limiter {
+	return &Limiter{ask: ask, keys: map[string]*allowance{}}
 }
 
 // Admit counts a call if it is the first of its request, and refuses it if its key is over the
 // limit. It passes a caller whose key it cannot confirm, since the names refuse that one.
-func (l *RequestLimiter) Admit(ctx context.Context, c Caller) error {
+func (l *Limiter) Admit(ctx context.Context, c names.Caller) error {
 	if !c.Counted {
 		return nil
 	}
@@ -50,8 +52,8 @@ func (l *RequestLimiter) Admit(ctx context.Context, c Caller) error {
 	return refusal.With(limitDetail, strconv.Itoa(a.limit))
 }
 
-// IsOverRequestLimit reports whether err is a refusal of Admit.
-func IsOverRequestLimit(err error) bool {
+// IsRefusal reports whether err is a refusal of Admit.
+func IsRefusal(err error) bool {
 	if err == nil {
 		return false
 	}
@@ -61,7 +63,7 @@ func IsOverRequestLimit(err error) bool {
 
 // Forget drops what is known of the key with this name. Call it after each change of a key, and
 // before that change is acknowledged.
-func (l *RequestLimiter) Forget(name string) {
+func (l *Limiter) Forget(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.changes++
@@ -70,14 +72,14 @@ func (l *RequestLimiter) Forget(name string) {
 
 // allowanceOf returns the token bucket of an access key, and reads the key's limit on first use. It
 // returns nil if the key cannot be read.
-func (l *RequestLimiter) allowanceOf(ctx context.Context, accessKey string) *allowance {
+func (l *Limiter) allowanceOf(ctx context.Context, accessKey string) *allowance {
 	l.mu.RLock()
 	known, changes := l.keys[accessKey], l.changes
 	l.mu.RUnlock()
 	if known != nil {
 		return known
 	}
-	answer, err := l.ask(ctx, Query{Secret: new(accessKey)})
+	answer, err := l.ask(ctx, names.Query{Secret: new(accessKey)})
 	if err != nil {
 		return nil
 	}

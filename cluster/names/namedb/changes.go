@@ -1,4 +1,4 @@
-package names
+package namedb
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/cluster/names"
 	"weedd/volume"
 )
 
@@ -25,13 +26,13 @@ type Changes struct {
 // that cannot be decoded counts as one change of another kind.
 func (d *Changes) Add(at time.Time, entry []byte) {
 	d.Last = at.UTC()
-	e, err := Decode[Entry](entry)
+	e, err := names.Decode[names.Entry](entry)
 	if err != nil {
 		d.Others++
 		return
 	}
 	for _, c := range e.Commands {
-		for _, b := range c.blobs() {
+		for _, b := range c.Blobs() {
 			d.Ceiling = max(d.Ceiling, b.ID.Key+1) // it stays above the file keys of all lost blobs
 		}
 		switch {
@@ -41,13 +42,13 @@ func (d *Changes) Add(at time.Time, entry []byte) {
 			d.addUpload(c.Bucket, c.CompleteUpload.Upload.Key)
 		case c.RestoreObject != nil:
 			d.addUpload(c.Bucket, c.RestoreObject.Object.Key)
-		case c.Replicate != nil && c.Replicate.Step == AddVersion:
+		case c.Replicate != nil && c.Replicate.Step == names.AddVersion:
 			d.addUpload(c.Bucket, c.Replicate.Object.Key)
 		case c.DeleteObjects != nil:
 			d.Deletions += len(c.DeleteObjects.Objects)
 		case c.DeleteKey != nil:
 			d.addKey(*c.DeleteKey)
-		case c.PutKey != nil && c.PutKey.Replace && (c.PutKey.Key.hasSecret() || c.PutKey.Key.Disabled): // it revokes a secret, as DeleteKey does
+		case c.PutKey != nil && c.PutKey.Replace && (c.PutKey.Key.Secret != "" || c.PutKey.Key.Sealed != "" || c.PutKey.Key.Disabled): // it revokes a secret, as DeleteKey does
 			d.addKey(c.PutKey.Key.Name)
 		case c.Hold != nil || c.Collected != nil || c.NoteCeiling != nil || c.Expire != nil: // housekeeping, whose loss no user notices
 		case c.Delivered != nil || c.Requeue != nil: // what they have removed is delivered again, and a comparison follows
@@ -57,7 +58,7 @@ func (d *Changes) Add(at time.Time, entry []byte) {
 	}
 }
 
-func (d *Changes) addUpload(bucket BucketRef, key string) {
+func (d *Changes) addUpload(bucket names.BucketRef, key string) {
 	if d.Uploads == 0 {
 		d.FirstUpload = bucket.Name + "/" + key
 	}

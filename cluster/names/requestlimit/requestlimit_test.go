@@ -1,4 +1,4 @@
-package names_test
+package requestlimit
 
 import (
 	"context"
@@ -31,13 +31,13 @@ func (k *oneKey) ask(_ context.Context, q names.Query) (names.Answer, error) {
 
 var app = names.Caller{AccessKey: "AK", Serial: 7, Counted: true}
 
-func wantAdmitted(t *testing.T, l *names.RequestLimiter, c names.Caller, want int) {
+func wantAdmitted(t *testing.T, l *Limiter, c names.Caller, want int) {
 	t.Helper()
 	admitted := 0
 	for range 100 {
 		if err := l.Admit(t.Context(), c); err == nil {
 			admitted++
-		} else if !names.IsOverRequestLimit(err) || s3error.CodeOf(err) != s3error.SlowDown {
+		} else if !IsRefusal(err) || s3error.CodeOf(err) != s3error.SlowDown {
 			t.Fatal(err)
 		}
 	}
@@ -49,7 +49,7 @@ func wantAdmitted(t *testing.T, l *names.RequestLimiter, c names.Caller, want in
 func TestAKeySavesUpOneSecondOfItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := &oneKey{limit: 30}
-		l := names.NewRequestLimiter(key.ask)
+		l := New(key.ask)
 		wantAdmitted(t, l, names.Caller{AccessKey: "AK", Serial: 7}, 100)                // later calls of a request
 		wantAdmitted(t, l, names.Caller{AccessKey: "AK", Serial: 6, Counted: true}, 100) // an old secret
 		wantAdmitted(t, l, names.Caller{AccessKey: "gone", Counted: true}, 100)
@@ -71,7 +71,7 @@ func TestAKeySavesUpOneSecondOfItsLimit(t *testing.T) {
 func TestAChangeDuringTheReadOfAKeyIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := &oneKey{}
-		l := names.NewRequestLimiter(key.ask)
+		l := New(key.ask)
 		key.afterRead = func() {
 			key.limit = 1
 			l.Forget("app")

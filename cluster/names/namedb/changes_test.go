@@ -1,0 +1,30 @@
+package namedb
+
+import (
+	"testing"
+	"time"
+
+	"weedd/cluster/names"
+)
+
+func TestChangesCountWhatUsersWouldMiss(t *testing.T) {
+	var d Changes
+	add := func(commands ...names.Command) { d.Add(time.Now(), names.Encode(names.Entry{Commands: commands})) }
+	add(names.Command{Collected: new(names.Collected)}, names.Command{Hold: new(names.Hold)}, names.Command{NoteCeiling: new(names.NoteCeiling)})
+	if d.String() != "" {
+		t.Errorf("the store's own work counts: %s", d)
+	}
+	var blob names.Blob
+	blob.ID.Key = 41
+	bucket := names.BucketRef{Name: "docs"}
+	add(names.Command{Bucket: bucket, PutPart: &names.PutPart{Content: names.Content{Blobs: []names.Blob{blob}}}},
+		names.Command{Bucket: bucket, CompleteUpload: &names.CompleteUpload{Upload: names.UploadRef{Key: "a\nb"}}},
+		names.Command{Bucket: bucket, PutObject: &names.PutObject{Key: "c"}},
+		names.Command{Bucket: bucket, DeleteObjects: &names.DeleteObjects{Objects: make([]names.Deletion, 3)}})
+	add(names.Command{DeleteKey: new("old")}, names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "leaked", Secret: "new"}, Replace: true}},
+		names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "added", Secret: "first"}}})
+	const want = `2 uploaded objects (the first: "docs/a\nb"), 3 deletions, 4 changes of keys, buckets, parts, tags or locks`
+	if d.String() != want || d.Ceiling != 42 || len(d.Keys) != 2 || d.Keys[0] != "old" || d.Keys[1] != "leaked" {
+		t.Errorf("%#v: %s", d, d)
+	}
+}
