@@ -25,7 +25,7 @@ func BenchmarkPutWithAWebhook(b *testing.B) {
 
 func benchmarkPut(b *testing.B, l *lab) {
 	c := l.stamp(l.put("2026/01/a-picture-of-a-cat.jpg", l.content(100_000)))
-	c.PutObject.Meta.Headers = []names.Pair{{"Content-Type", "image/jpeg"}}
+	c.PutObject.Meta.Headers = []names.Pair{{Name: "Content-Type", Value: "image/jpeg"}}
 	for b.Loop() {
 		e, _ := names.Decode[names.Entry](names.EncodeEntry(c.Store, l.now, [][]byte{names.Encode(c)}))
 		outcomes, _ := names.Apply(discarding{l.table}, l.index+1, e)

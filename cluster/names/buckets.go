@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // createBucket creates a bucket that the caller owns, or for an admin c.Owner. It leaves one that
@@ -21,7 +22,7 @@ func createBucket(w *writer, who principal, name string, c *CreateBucket) (Resul
 	if err := cmp.Or(CheckBucketName(name), checkACL(c.ACL), checkName("region", c.Region), checkOwner(w.reader, c.Owner), c.Ownership.check(c.ACL)); err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(CheckTags(c.Tags, MaxBucketTags), who.requireCreationOfSession(name, c)); err != nil {
+	if err := cmp.Or(s3rules.CheckTags(c.Tags, s3rules.MaxBucketTags), who.requireCreationOfSession(name, c)); err != nil {
 		return Result{}, err
 	}
 	if b, exists := w.bucket(name); exists {
@@ -94,8 +95,8 @@ func orZero[T any](p *T) (v T) {
 func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 	b := a.bucket
 	versioning := cmp.Or(orZero(c.Versioning), b.Versioning)
-	err := cmp.Or(checkACL(orZero(c.ACL)), checkCORS(orZero(c.CORS)), CheckTags(orZero(c.Tags), MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)),
-		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), CheckLifecycle(orZero(c.Lifecycle)),
+	err := cmp.Or(checkACL(orZero(c.ACL)), s3rules.CheckCORS(orZero(c.CORS)), s3rules.CheckTags(orZero(c.Tags), s3rules.MaxBucketTags), checkOwner(w.reader, orZero(c.Owner)),
+		checkVersioning(b, c.Versioning), c.Lock.check(versioning), CheckQuota(orZero(c.Quota)), s3rules.CheckLifecycle(orZero(c.Lifecycle)),
 		w.state.checkEncryption(orZero(c.Encryption)), checkWebsite(c.Website), cmp.Or(c.Replica, &b.Replica).checkVersioning(b.name, versioning),
 		checkReplicated(w.reader, b, versioning), checkNotifications(w, b, orZero(c.Notifications)))
 	if err != nil {
@@ -195,6 +196,6 @@ func addSettings(r *reader, b *Bucket) {
 
 // addBrowserSettings adds the settings that say how browsers are served: the CORS rules and the web site.
 func addBrowserSettings(r *reader, b *Bucket) {
-	b.CORS, _ = get[[]CORSRule](r, idKey(corsTable, b.ID))
+	b.CORS, _ = get[[]s3rules.CORSRule](r, idKey(corsTable, b.ID))
 	b.Website = r.settings(b.ID).Website
 }

@@ -6,6 +6,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 func createBucket(who names.Caller, name string, c names.CreateBucket) names.Command {
@@ -30,7 +31,7 @@ func TestANewBucketInheritsNothingFromADeletedOne(t *testing.T) {
 	l := newLab(t)
 	reader := l.addKey("reader")
 	l.must(grant("reader", names.Read))
-	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Tags: &[]names.Pair{{"a", "b"}}, CORS: &[]names.CORSRule{{ID: "r"}}}}))
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Tags: &[]names.Pair{{Name: "a", Value: "b"}}, CORS: &[]s3rules.CORSRule{{ID: "r"}}}}))
 	l.must(l.put("k", l.content()))
 	upload := l.largeUpload("open", 2)
 	l.largeUpload("empty", 0)

@@ -3,6 +3,7 @@ package names
 import (
 	"time"
 
+	"weedd/cluster/names/s3rules"
 	"weedd/volume"
 )
 
@@ -91,7 +92,7 @@ type Result struct {
 	Refused  []RefusedKey // of DeleteObjects
 	Deleted  []Deleted    // of DeleteObjects, if the bucket has or had versioning
 	Expired  []Expired    // of Expire
-	Aborts   *Due         // of CreateUpload, if a lifecycle rule will abort it
+	Aborts   *s3rules.Due // of CreateUpload, if a lifecycle rule will abort it
 	Declared string       // of DeclareKey and DeclareBucket: the name of what they have made or changed, if anything
 }
 
@@ -123,7 +124,7 @@ type CreateBucket struct {
 // UpdateBucket replaces the settings that are not nil.
 type UpdateBucket struct {
 	ACL   *ACL
-	CORS  *[]CORSRule
+	CORS  *[]s3rules.CORSRule
 	Tags  *[]Pair
 	Owner *string // for admins
 
@@ -132,7 +133,7 @@ type UpdateBucket struct {
 	Quota        *Quota // for admins
 	PublicAccess *PublicAccessChange
 	Policy       *string // "" deletes it
-	Lifecycle    *[]LifecycleRule
+	Lifecycle    *[]s3rules.LifecycleRule
 	Ownership    *Ownership        // "" deletes it
 	Website      *Website          // the zero value deletes it
 	Encryption   *BucketEncryption // the zero value deletes it

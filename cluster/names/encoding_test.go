@@ -15,6 +15,7 @@ import (
 	"weedd/cluster/names/namestest"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // fill gives v a random value. It leaves half of all fields empty.
@@ -163,13 +164,13 @@ func history(l *lab) (log []names.Entry) {
 		}
 		return c
 	}
-	tags := []names.Pair{{"t", "v"}}
+	tags := []names.Pair{{Name: "t", Value: "v"}}
 	for _, name := range []string{"reader", "gone"} {
 		asAdmin(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: name, AccessKey: "AK" + name, Secret: "s"}}})
 		asAdmin(names.Command{Grant: &names.Grant{Key: name, Right: names.Read}})
 	}
 	asAdmin(names.Command{DeleteKey: new("gone")})
-	asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Tags: &tags, CORS: &[]names.CORSRule{{Origins: []string{"*"}, MaxAgeSeconds: new(0)}}}})
+	asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Tags: &tags, CORS: &[]s3rules.CORSRule{{Origins: []string{"*"}, MaxAgeSeconds: new(0)}}}})
 	do(names.Command{Caller: l.owner, Bucket: names.BucketRef{Name: "other"}, CreateBucket: &names.CreateBucket{Region: "eu"}})
 	do(names.Command{Caller: l.owner, Bucket: names.BucketRef{Name: "other"}, DeleteBucket: none})
 	do(l.put("deleted", l.content(1)))

@@ -1,5 +1,11 @@
 package names
 
+import (
+	"slices"
+
+	"weedd/cluster/names/s3rules"
+)
+
 // FirstVersion is the protocol version that introduced the names.
 const FirstVersion = 3
 
@@ -63,4 +69,10 @@ func (c *Command) Version() uint8 {
 		}
 	}
 	return version
+}
+
+// hasSpelledRule reports whether c stores a lifecycle rule that has a RuleSpelling.
+func hasSpelledRule(c *Command) bool {
+	isSpelled := func(r s3rules.LifecycleRule) bool { return r.Spelling != s3rules.RuleSpelling{} }
+	return c.UpdateBucket != nil && slices.ContainsFunc(orZero(c.UpdateBucket.Lifecycle), isSpelled)
 }

@@ -25,7 +25,7 @@ func eachField(v reflect.Value, visit func(field string) bool) {
 	case reflect.Struct:
 		for i := 0; i < v.NumField() && v.Type().PkgPath() != "time"; i++ {
 			fill(v.Field(i))
-			enter := visit(strings.TrimPrefix(v.Type().String(), "names.") + "." + v.Type().Field(i).Name)
+			enter := visit(v.Type().Name() + "." + v.Type().Field(i).Name)
 			v.Field(i).SetZero()
 			if enter {
 				eachField(v.Field(i), visit)

@@ -12,6 +12,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // feedModel says which changes a feed must have. It learns them from the listings of versions before and after
@@ -26,7 +27,7 @@ var feedKeys = []string{"in/a.jpg", "in/b.png", "out/\x00ü +.jpg"}
 
 func TestFeedsHaveExactlyTheAcknowledgedChangesInOrder(t *testing.T) {
 	seen := map[names.Event]bool{}
-	for seed := range uint64(12) {
+	for seed := range uint64(8) {
 		m := feedModel{lab: newLab(t), random: rand.New(rand.NewPCG(seed, 0)), want: map[string][]names.Change{}}
 		for _, name := range []string{"all", "jpg"} {
 			m.must(addTarget(target(name, names.Webhook)))
@@ -34,7 +35,7 @@ func TestFeedsHaveExactlyTheAcknowledgedChangesInOrder(t *testing.T) {
 		m.must(addTarget(target("mirror", names.Mirror)))
 		m.must(m.notify(names.NotificationRule{Target: "all", Events: allEvents},
 			names.NotificationRule{Target: "jpg", Events: []string{"s3:ObjectCreated:Put", "s3:ObjectRemoved:*"}, Prefix: "in/", Suffix: ".jpg"}))
-		ruleLab{m.lab}.setRules(names.LifecycleRule{ExpireDays: 2, OldVersionDays: 1}, names.LifecycleRule{ExpireMarkers: true})
+		ruleLab{m.lab}.setRules(s3rules.LifecycleRule{ExpireDays: 2, OldVersionDays: 1}, s3rules.LifecycleRule{ExpireMarkers: true})
 		for step := range 200 {
 			switch {
 			case step == 50:

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"weedd/cluster/names/s3rules"
 )
 
 // layout adds a line for each field of each struct within t. It returns how t is encoded.
@@ -33,7 +35,7 @@ func TestEncodedStructsGrowOnlyAtTheirEnds(t *testing.T) {
 	lines := map[string]bool{}
 	for _, v := range []any{
 		Entry{}, Outcome{}, Query{}, Answer{}, Item{},
-		state{}, bucketRow{}, settingsRow{}, ruleGroup{}, objectHead{}, objectTail{}, uploadRow{}, contentOwner{}, blobRow{}, garbageRow{}, run{}, rank{}, feedRow{},
+		state{}, bucketRow{}, settingsRow{}, s3rules.Group{}, objectHead{}, objectTail{}, uploadRow{}, contentOwner{}, blobRow{}, garbageRow{}, run{}, rank{}, feedRow{},
 	} {
 		layout(reflect.TypeOf(v), lines)
 	}

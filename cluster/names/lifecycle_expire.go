@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // MaxExpiries is the most items of one Expire. It bounds the time for which that delays other writes.
@@ -30,7 +31,7 @@ type Expiry struct {
 type Expired struct {
 	Index int // in Expire.Items
 	Rule  string
-	Kind  ExpiryKind
+	Kind  s3rules.ExpiryKind
 	Size  int64
 }
 
@@ -77,31 +78,31 @@ func expireIfDue(w *writer, b *bucket, item Expiry) (Expired, bool) {
 		return Expired{}, false
 	}
 	due := storedDue(w.reader, b, c)
-	if !due.isReached(w.state.Now) {
+	if !due.IsReached(w.state.Now) {
 		return Expired{}, false
 	}
 	if err := remove(); err != nil { // the version is locked
 		return Expired{}, false
 	}
-	return Expired{Rule: due.Rule, Kind: c.kind, Size: c.size}, true
+	return Expired{Rule: due.Rule, Kind: c.Kind, Size: c.Size}, true
 }
 
 // findExpiry looks up again an upload or a version that a lifecycle scan has found due. It returns the facts by
 // which the rules judge that item now, and the function that expires it. That function is nil if the item is gone or
 // was replaced, or if it is a delete marker that still hides old versions.
-func findExpiry(w *writer, b *bucket, item Expiry) (_ candidate, remove func() error) {
+func findExpiry(w *writer, b *bucket, item Expiry) (_ s3rules.Candidate, remove func() error) {
 	if item.Upload != "" {
 		ref := UploadRef{Key: item.Key, ID: item.Upload}
 		u, err := findUpload(w.reader, b, ref)
 		if err != nil {
-			return candidate{}, nil
+			return s3rules.Candidate{}, nil
 		}
 		return uploadCandidate(item.Key, u.uploadRow), func() error { return abortUpload(w, b, ref) }
 	}
 	latest := w.latest(b, item.Key)
 	o, _ := w.versionWithLatest(b, item.Key, latest, item.Version)
 	if o == nil || !o.Modified.Equal(item.Modified) {
-		return candidate{}, nil
+		return s3rules.Candidate{}, nil
 	}
 	removeVersion := func() error { return w.expireVersion(b, item.Key, o.versionID()) }
 	switch {
@@ -115,15 +116,15 @@ func findExpiry(w *writer, b *bucket, item Expiry) (_ candidate, remove func() e
 	lowestRank, limit := rank{}, 1
 	hasOldVersions := countNewer(w.reader, b, item.Key, lowestRank, limit) > 0
 	if hasOldVersions { // without this delete marker, one of them would be current
-		return candidate{}, nil
+		return s3rules.Candidate{}, nil
 	}
 	return latestCandidate(item.Key, o), removeVersion
 }
 
 // keptVersions returns the greatest number of old versions that any rule for the key asks to keep.
 func keptVersions(r *reader, b *bucket, key string) (kept int) {
-	withStoredRules(r, b, func(rules ruleIndex) {
-		for rule := range rules.matching(key) {
+	withStoredRules(r, b, func(rules s3rules.Index) {
+		for rule := range rules.Matching(key) {
 			kept = max(kept, rule.KeptOldVersions)
 		}
 	})
@@ -148,25 +149,25 @@ func countNewer(r *reader, b *bucket, key string, than rank, limit int) (count i
 	return count
 }
 
-func uploadCandidate(key string, u uploadRow) candidate {
-	return candidate{kind: UploadExpiry, key: key, size: u.Bytes, since: u.Started}
+func uploadCandidate(key string, u uploadRow) s3rules.Candidate {
+	return s3rules.Candidate{Kind: s3rules.UploadExpiry, Key: key, Size: u.Bytes, Since: u.Started}
 }
 
 // latestCandidate describes the latest version of a key to the rules. If that is a delete marker, the
 // caller must make sure that the key has no older version.
-func latestCandidate(key string, o *object) candidate {
+func latestCandidate(key string, o *object) s3rules.Candidate {
 	if o.Marker {
-		return candidate{kind: MarkerExpiry, key: key, since: o.Modified}
+		return s3rules.Candidate{Kind: s3rules.MarkerExpiry, Key: key, Since: o.Modified}
 	}
-	return candidate{kind: CurrentExpiry, key: key, size: o.Size, tags: o.Meta.Tags, since: o.Modified}
+	return s3rules.Candidate{Kind: s3rules.CurrentExpiry, Key: key, Size: o.Size, Tags: o.Meta.Tags, Since: o.Modified}
 }
 
-func oldCandidate(key string, o *object, newer int) candidate {
-	return candidate{kind: OldExpiry, key: key, size: o.Size, tags: o.Meta.Tags, since: o.Replaced, newer: newer}
+func oldCandidate(key string, o *object, newer int) s3rules.Candidate {
+	return s3rules.Candidate{Kind: s3rules.OldExpiry, Key: key, Size: o.Size, Tags: o.Meta.Tags, Since: o.Replaced, Newer: newer}
 }
 
 // expiryOf returns when a lifecycle rule will expire o. It returns nil if none will, or if o is not a current object.
-func expiryOf(r *reader, b *bucket, key string, o *object) *Due {
+func expiryOf(r *reader, b *bucket, key string, o *object) *s3rules.Due {
 	if o.present() == nil || !o.Replaced.IsZero() {
 		return nil
 	}

@@ -3,6 +3,8 @@ package names
 import (
 	"bytes"
 	"time"
+
+	"weedd/cluster/names/s3rules"
 )
 
 // Lifecycle is the state of a bucket that has lifecycle rules.
@@ -30,7 +32,7 @@ func ruleKey(bucket BucketID, prefix string) []byte {
 }
 
 // setLifecycle replaces the rules of a bucket, which have passed CheckLifecycle.
-func setLifecycle(w *writer, b *bucket, rules []LifecycleRule) {
+func setLifecycle(w *writer, b *bucket, rules []s3rules.LifecycleRule) {
 	w.rules = ruleCache{} // it may hold the old rules
 	totals := &w.state.Lifecycle
 	if b.HasLifecycle {
@@ -43,8 +45,8 @@ func setLifecycle(w *writer, b *bucket, rules []LifecycleRule) {
 	}
 	b.HasLifecycle = len(rules) > 0
 	if b.HasLifecycle {
-		for _, g := range groupRules(rules) {
-			put(w, ruleKey(b.ID, g.prefix()), g)
+		for _, g := range s3rules.GroupByPrefix(rules) {
+			put(w, ruleKey(b.ID, g.Prefix()), g)
 		}
 		put(w, textKey(lifecycleTable, b.name), Lifecycle{Bucket: BucketRef{b.name, b.ID}, Changed: w.state.Index})
 		totals.Buckets++
@@ -54,10 +56,10 @@ func setLifecycle(w *writer, b *bucket, rules []LifecycleRule) {
 }
 
 // ruleGroups returns all rules of a bucket, by prefix.
-func ruleGroups(r *reader, bucket BucketID) (groups []ruleGroup) {
+func ruleGroups(r *reader, bucket BucketID) (groups []s3rules.Group) {
 	for key, value := range r.under(ruleKey(bucket, "")...) {
-		g := decode[ruleGroup](r, key, value)
-		if len(g.Rules) == 0 || len(g.Rules) != len(g.Places) || g.prefix() != string(afterID(key)) {
+		g := decode[s3rules.Group](r, key, value)
+		if len(g.Rules) == 0 || len(g.Rules) != len(g.Places) || g.Prefix() != string(afterID(key)) {
 			r.damaged(key, "it has no rules of this prefix")
 			return nil
 		}
@@ -67,11 +69,11 @@ func ruleGroups(r *reader, bucket BucketID) (groups []ruleGroup) {
 }
 
 // lifecycleRules returns the rules of a bucket in the order in which they were put.
-func lifecycleRules(r *reader, b *bucket) (rules []LifecycleRule) {
+func lifecycleRules(r *reader, b *bucket) (rules []s3rules.LifecycleRule) {
 	if !b.HasLifecycle {
 		return nil
 	}
-	byPlace := map[int]LifecycleRule{}
+	byPlace := map[int]s3rules.LifecycleRule{}
 	for _, g := range ruleGroups(r, b.ID) {
 		for i, place := range g.Places {
 			byPlace[place] = g.Rules[i]
@@ -85,14 +87,14 @@ func lifecycleRules(r *reader, b *bucket) (rules []LifecycleRule) {
 
 // withStoredRules calls use with an index of the bucket's lifecycle rules, unless it has none. The index
 // reads through a cursor, so it decodes only the rules that use asks for, and is valid only during the call.
-func withStoredRules(r *reader, b *bucket, use func(ruleIndex)) {
+func withStoredRules(r *reader, b *bucket, use func(s3rules.Index)) {
 	if !b.HasLifecycle {
 		return
 	}
 	lower := ruleKey(b.ID, "")
 	r.cursor(lower, prefixEnd(lower), func(c Cursor) {
-		rules := func() []LifecycleRule { return r.rules.rulesOf(r, c.Key(), c.Value()) }
-		use(func(from string) (string, func() []LifecycleRule, bool) {
+		rules := func() []s3rules.LifecycleRule { return r.rules.rulesOf(r, c.Key(), c.Value()) }
+		use(func(from string) (string, func() []s3rules.LifecycleRule, bool) {
 			if !c.Seek(ruleKey(b.ID, from)) {
 				return "", nil, false
 			}
@@ -102,8 +104,8 @@ func withStoredRules(r *reader, b *bucket, use func(ruleIndex)) {
 }
 
 // storedDue returns when the stored rules of a bucket delete c, or nil if they never do.
-func storedDue(r *reader, b *bucket, c candidate) (first *Due) {
-	withStoredRules(r, b, func(rules ruleIndex) { first = due(rules, c) })
+func storedDue(r *reader, b *bucket, c s3rules.Candidate) (first *s3rules.Due) {
+	withStoredRules(r, b, func(rules s3rules.Index) { first = s3rules.FirstDue(rules, c) })
 	return first
 }
 
@@ -126,8 +128,8 @@ func verifyLifecycle(v *verifier, b *bucket) {
 	}
 	state := need[Lifecycle](v.reader, v.reach(textKey(lifecycleTable, b.name)))
 	for _, g := range ruleGroups(v.reader, b.ID) {
-		v.reach(ruleKey(b.ID, g.prefix()))
+		v.reach(ruleKey(b.ID, g.Prefix()))
 	}
 	rules := lifecycleRules(v.reader, b)
-	v.expect(state.Bucket == BucketRef{b.name, b.ID} && len(rules) > 0 && CheckLifecycle(rules) == nil, "the rows disagree on the lifecycle rules of bucket %q", b.name)
+	v.expect(state.Bucket == BucketRef{b.name, b.ID} && len(rules) > 0 && s3rules.CheckLifecycle(rules) == nil, "the rows disagree on the lifecycle rules of bucket %q", b.name)
 }

@@ -3,12 +3,14 @@ package names
 import (
 	"strings"
 	"time"
+
+	"weedd/cluster/names/s3rules"
 )
 
 // Scan asks what lifecycle rules make due in one page of a bucket. It reads only under their prefixes.
 type Scan struct {
 	At    time.Time
-	Rules []LifecycleRule // for a dry run; none for the bucket's own
+	Rules []s3rules.LifecycleRule // for a dry run; none for the bucket's own
 	From  ScanCursor
 }
 
@@ -33,7 +35,7 @@ type Scanned struct {
 type DueItem struct {
 	Expiry Expiry
 	Rule   string
-	Kind   ExpiryKind
+	Kind   s3rules.ExpiryKind
 	Size   int64
 	Locked bool // so it stays
 }
@@ -45,7 +47,7 @@ func (c ScanCursor) inUploads() bool { return c.Upload != 0 }
 type scanner struct {
 	r      *reader
 	bucket *bucket
-	groups []ruleGroup
+	groups []s3rules.Group
 	at     time.Time
 	last   ScanCursor
 	page   Scanned
@@ -54,10 +56,10 @@ type scanner struct {
 // scan returns one page of what is due in a bucket, by the rules of q or else by the bucket's own. A
 // scan examines all versions first, and then the open uploads.
 func scan(r *reader, b *bucket, q *Scan) (Answer, error) {
-	if err := CheckLifecycle(q.Rules); err != nil {
+	if err := s3rules.CheckLifecycle(q.Rules); err != nil {
 		return Answer{}, err
 	}
-	s := &scanner{r: r, bucket: b, groups: groupRules(q.Rules), at: q.At, last: q.From}
+	s := &scanner{r: r, bucket: b, groups: s3rules.GroupByPrefix(q.Rules), at: q.At, last: q.From}
 	if len(q.Rules) == 0 {
 		s.groups = ruleGroups(r, b.ID)
 	}
@@ -77,9 +79,9 @@ func scan(r *reader, b *bucket, q *Scan) (Answer, error) {
 func (s *scanner) isFull() bool { return s.page.Examined == MaxPage || len(s.page.Due) == MaxExpiries }
 
 // examine adds an item to the page if a rule has made it due.
-func (s *scanner) examine(c candidate, item Expiry, locked bool) {
-	if due := due(indexOf(s.groups), c); due.isReached(s.at) {
-		s.page.Due = append(s.page.Due, DueItem{Expiry: item, Rule: due.Rule, Kind: c.kind, Size: c.size, Locked: locked})
+func (s *scanner) examine(c s3rules.Candidate, item Expiry, locked bool) {
+	if due := s3rules.FirstDue(s3rules.IndexOf(s.groups), c); due.IsReached(s.at) {
+		s.page.Due = append(s.page.Due, DueItem{Expiry: item, Rule: due.Rule, Kind: c.Kind, Size: c.Size, Locked: locked})
 	}
 }
 
@@ -97,10 +99,10 @@ func (s *scanner) versions() {
 			}
 		}
 	}
-	ofVersions := func(r *LifecycleRule) bool {
+	ofVersions := func(r *s3rules.LifecycleRule) bool {
 		return r.ExpireDays > 0 || !r.ExpireDate.IsZero() || r.ExpireMarkers || r.OldVersionDays > 0
 	}
-	for _, prefix := range coveringPrefixes(s.groups, ofVersions) {
+	for _, prefix := range s3rules.CoveringPrefixes(s.groups, ofVersions) {
 		if s.isFull() || isPast(s.last.Key, prefix) {
 			continue
 		}
@@ -135,7 +137,7 @@ func (s *scanner) key(c *versionCursor) {
 
 // expiresOld reports whether an enabled rule expires the old versions of a key.
 func (s *scanner) expiresOld(key string) bool {
-	for rule := range indexOf(s.groups).matching(key) {
+	for rule := range s3rules.IndexOf(s.groups).Matching(key) {
 		if !rule.Disabled && rule.OldVersionDays > 0 {
 			return true
 		}
@@ -167,7 +169,7 @@ func (s *scanner) uploads() {
 	if s.last.inUploads() {
 		after = successor(uploadKey(s.bucket.ID, s.last.Key, s.last.Upload))
 	}
-	for _, prefix := range coveringPrefixes(s.groups, func(r *LifecycleRule) bool { return r.AbortUploadsAfter > 0 }) {
+	for _, prefix := range s3rules.CoveringPrefixes(s.groups, func(r *s3rules.LifecycleRule) bool { return r.AbortUploadsAfter > 0 }) {
 		lower := uploadPrefix(s.bucket.ID, prefix)
 		start := []byte(max(string(lower), string(after))) // it skips what earlier pages have examined
 		for row, value := range s.r.between(start, prefixEnd(lower)) {

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 const oneDay = 24 * time.Hour
@@ -22,7 +23,7 @@ type ruleLab struct{ *lab }
 
 func (l ruleLab) update(c names.UpdateBucket) { l.must(l.inPhotos(names.Command{UpdateBucket: &c})) }
 
-func (l ruleLab) setRules(rules ...names.LifecycleRule) {
+func (l ruleLab) setRules(rules ...s3rules.LifecycleRule) {
 	for i := range rules {
 		rules[i].ID = fmt.Sprint("r", i)
 	}
@@ -68,8 +69,8 @@ func (l ruleLab) expire() string {
 
 func TestDaysEndAtTheNextMidnight(t *testing.T) {
 	l := ruleLab{newLab(t)}
-	l.setRules(names.LifecycleRule{ExpireDays: 30}, names.LifecycleRule{ExpireDays: 2, AbortUploadsAfter: 2}, names.LifecycleRule{ExpireDays: 1, Disabled: true})
-	want := &names.Due{At: time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC), Rule: "r1"}
+	l.setRules(s3rules.LifecycleRule{ExpireDays: 30}, s3rules.LifecycleRule{ExpireDays: 2, AbortUploadsAfter: 2}, s3rules.LifecycleRule{ExpireDays: 1, Disabled: true})
+	want := &s3rules.Due{At: time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC), Rule: "r1"}
 	equal(t, l.write("a", 5, names.Meta{}).Expires, want)
 	equal(t, l.object("a").Expires, want)
 	created := l.must(l.inPhotos(names.Command{CreateUpload: &names.CreateUpload{Key: "u"}}))
@@ -88,7 +89,7 @@ func TestDaysEndAtTheNextMidnight(t *testing.T) {
 }
 
 func TestRulesSelectByPrefixTagsAndSize(t *testing.T) {
-	for want, rule := range map[string]names.LifecycleRule{
+	for want, rule := range map[string]s3rules.LifecycleRule{
 		"current:a/1:1 current:a/2:2": {Prefix: "a/"},
 		"current:a/2:2 current:b:3":   {Tags: temporary},
 		"current:b:3":                 {LargerThan: new(int64(2))},
@@ -114,7 +115,7 @@ func TestAVersionedKeyExpiresStepByStep(t *testing.T) {
 	l.write("k", 2, names.Meta{Lock: names.Lock{Retention: names.Retention{Mode: names.Governance, Until: epoch.Add(10 * oneDay)}}})
 	l.write("k", 3, names.Meta{})
 	l.write("k", 4, names.Meta{})
-	l.setRules(names.LifecycleRule{ExpireDays: 3, OldVersionDays: 1, KeptOldVersions: 1}, names.LifecycleRule{ExpireMarkers: true})
+	l.setRules(s3rules.LifecycleRule{ExpireDays: 3, OldVersionDays: 1, KeptOldVersions: 1}, s3rules.LifecycleRule{ExpireMarkers: true})
 	for _, step := range []struct {
 		days time.Duration
 		want string
@@ -122,11 +123,11 @@ func TestAVersionedKeyExpiresStepByStep(t *testing.T) {
 		l.pass(step.days * oneDay)
 		equal(t, l.expire(), step.want)
 	}
-	l.setRules(names.LifecycleRule{OldVersionDays: 1, ExpireMarkers: true})
+	l.setRules(s3rules.LifecycleRule{OldVersionDays: 1, ExpireMarkers: true})
 	equal(t, l.expire(), "old:k:4")
 	equal(t, l.expire(), "marker:k:0")
 	l.must(l.delete("k"))
-	l.setRules(names.LifecycleRule{ExpireDays: 1})
+	l.setRules(s3rules.LifecycleRule{ExpireDays: 1})
 	equal(t, l.expire(), "")
 	l.pass(2 * oneDay)
 	equal(t, l.expire(), "marker:k:0")
@@ -135,7 +136,7 @@ func TestAVersionedKeyExpiresStepByStep(t *testing.T) {
 
 // Rule N13.
 func TestAnExpiryIsSkippedUnlessItIsStillDue(t *testing.T) {
-	rule := names.LifecycleRule{Tags: temporary, ExpireDays: 1, OldVersionDays: 1, KeptOldVersions: 1}
+	rule := s3rules.LifecycleRule{Tags: temporary, ExpireDays: 1, OldVersionDays: 1, KeptOldVersions: 1}
 	update := func(l ruleLab, c names.UpdateObject) { l.must(l.inPhotos(names.Command{UpdateObject: &c})) }
 	remove := func(l ruleLab, key string, id names.VersionID) {
 		l.must(l.inPhotos(names.Command{DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: key, Version: id}}}}))
@@ -146,7 +147,7 @@ func TestAnExpiryIsSkippedUnlessItIsStillDue(t *testing.T) {
 		change func(l ruleLab, item names.Expiry, versions []*names.Object)
 	}{
 		"the rules were deleted": {current, func(l ruleLab, _ names.Expiry, _ []*names.Object) { l.setRules() }},
-		"the rule has more days": {current, func(l ruleLab, _ names.Expiry, _ []*names.Object) { l.setRules(names.LifecycleRule{ExpireDays: 9}) }},
+		"the rule has more days": {current, func(l ruleLab, _ names.Expiry, _ []*names.Object) { l.setRules(s3rules.LifecycleRule{ExpireDays: 9}) }},
 		"the tag was removed": {current, func(l ruleLab, _ names.Expiry, _ []*names.Object) {
 			update(l, names.UpdateObject{Key: "k", Tags: new([]names.Pair)})
 		}},
@@ -163,7 +164,7 @@ func TestAnExpiryIsSkippedUnlessItIsStillDue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := ruleLab{newLab(t)}
 			l.keepVersions()
-			l.setRules(rule, names.LifecycleRule{ExpireMarkers: true})
+			l.setRules(rule, s3rules.LifecycleRule{ExpireMarkers: true})
 			var versions []*names.Object
 			for size := range int64(3) {
 				versions = append(versions, l.write("k", size+1, names.Meta{Tags: temporary}))
@@ -184,7 +185,7 @@ func TestAnExpiryIsSkippedUnlessItIsStillDue(t *testing.T) {
 func TestOnlyAdminsExpireAndNotBeforeTheyHaveAcceptedARecovery(t *testing.T) {
 	l := ruleLab{newLab(t)}
 	l.write("k", 1, names.Meta{})
-	l.setRules(names.LifecycleRule{ExpireDate: epoch})
+	l.setRules(s3rules.LifecycleRule{ExpireDate: epoch})
 	due, _ := l.scan()
 	l.expect(s3error.AccessDenied, l.inPhotos(expireCommand(due)))
 	l.must(names.Command{Caller: admin, Recovered: &names.Recovered{Ceiling: 100}})
@@ -202,15 +203,15 @@ func TestRulesMatchAsASearchOfAllWould(t *testing.T) {
 		return s
 	}
 	for range 30 {
-		l, rules := ruleLab{newLab(t)}, make([]names.LifecycleRule, 1+random.IntN(12))
+		l, rules := ruleLab{newLab(t)}, make([]s3rules.LifecycleRule, 1+random.IntN(12))
 		for i, days := range random.Perm(len(rules)) {
-			rules[i] = names.LifecycleRule{Prefix: word(4), ExpireDays: 1 + days}
+			rules[i] = s3rules.LifecycleRule{Prefix: word(4), ExpireDays: 1 + days}
 		}
 		l.setRules(rules...)
 		equal(t, l.ask(names.Query{GetBucket: new(policy.GetLifecycleConfiguration)}).Bucket.Lifecycle, rules)
 		want := map[string]string{}
 		for range 30 {
-			key, got, earliest := word(4)+"a", "", names.LifecycleRule{ExpireDays: 99}
+			key, got, earliest := word(4)+"a", "", s3rules.LifecycleRule{ExpireDays: 99}
 			for _, r := range rules {
 				if strings.HasPrefix(key, r.Prefix) && r.ExpireDays < earliest.ExpireDays {
 					earliest, want[key] = r, r.ID
@@ -241,7 +242,7 @@ func TestAScanContinuesWithinAKeyAndAmongUploads(t *testing.T) {
 		l.write("b", 1, names.Meta{})
 		l.must(l.inPhotos(names.Command{CreateUpload: &names.CreateUpload{Key: "a"}}))
 	}
-	l.setRules(names.LifecycleRule{Prefix: "a", OldVersionDays: 1, KeptOldVersions: 3, AbortUploadsAfter: 1}, names.LifecycleRule{Prefix: "b", ExpireDays: 9})
+	l.setRules(s3rules.LifecycleRule{Prefix: "a", OldVersionDays: 1, KeptOldVersions: 3, AbortUploadsAfter: 1}, s3rules.LifecycleRule{Prefix: "b", ExpireDays: 9})
 	l.pass(2 * oneDay)
 	due, examined := l.scan()
 	equal(t, examined, 2*many+1) // no rule is about the old versions of b
@@ -287,9 +288,9 @@ func TestAReadPaysOnlyForTheRulesAlongItsKey(t *testing.T) {
 		return n
 	}
 	equal(t, seeks(), 0)
-	rules := make([]names.LifecycleRule, names.MaxLifecycleRules)
+	rules := make([]s3rules.LifecycleRule, s3rules.MaxLifecycleRules)
 	for i := range rules {
-		rules[i] = names.LifecycleRule{Prefix: fmt.Sprintf("tenant-%03d/", i), ExpireDays: 1}
+		rules[i] = s3rules.LifecycleRule{Prefix: fmt.Sprintf("tenant-%03d/", i), ExpireDays: 1}
 	}
 	l.setRules(rules...)
 	equal(t, l.object("tenant-777/file").Expires.Rule, "r777")
@@ -305,7 +306,7 @@ func TestNoDaysBeginWhileTheTimeIsInDoubt(t *testing.T) {
 	}
 	l.keepVersions()
 	expect("", l.put("k", l.content(1)))
-	l.setRules(names.LifecycleRule{OldVersionDays: 1})
+	l.setRules(s3rules.LifecycleRule{OldVersionDays: 1})
 	expect(s3error.ServiceUnavailable, l.put("k", l.content(1)))
 	expect(s3error.ServiceUnavailable, l.delete("k"))
 	l.setRules()

@@ -9,16 +9,16 @@ import (
 
 	"weedd/cluster/names/checksum"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // The store's own limits. They bound the size of each row, and the work of each command.
 const (
 	MaxBuckets        = 10_000
 	MaxAccessKeys     = 10_000
-	MaxGrants         = 1000     // on one bucket
-	MaxHeadersSize    = 8 << 10  // bytes of the names and values of Meta.Headers
-	MaxCORSSize       = 64 << 10 // bytes of text in a bucket's rules
-	MaxAbortedUploads = 10_000   // that the deletion of a bucket aborts
+	MaxGrants         = 1000    // on one bucket
+	MaxHeadersSize    = 8 << 10 // bytes of the names and values of Meta.Headers
+	MaxAbortedUploads = 10_000  // that the deletion of a bucket aborts
 	MaxHolds          = 32
 	maxUnnamedKeys    = 100_000 // in one query
 )
@@ -26,8 +26,6 @@ const (
 const (
 	maxNameLength   = 64  // of a key's name, a region, a hold's id, and a restored ETag
 	maxSecretLength = 128 // and of an access key
-	maxTagName      = 128 // characters
-	maxTagValue     = 256
 
 	digits  = "0123456789"
 	lower   = "abcdefghijklmnopqrstuvwxyz"
@@ -74,7 +72,7 @@ func CheckMeta(m Meta) error {
 	return cmp.Or(
 		checkPairs("user metadata", m.User, MaxMetadataSize),
 		checkPairs("headers to store", m.Headers, MaxHeadersSize),
-		CheckTags(m.Tags, MaxObjectTags),
+		s3rules.CheckTags(m.Tags, s3rules.MaxObjectTags),
 		checkACL(m.ACL))
 }
 
@@ -88,44 +86,6 @@ func checkPairs(what string, pairs []Pair, limit int) error {
 	}
 	if size > limit {
 		return s3error.New(s3error.MetadataTooLarge, "The size of the %s is %d bytes; the limit is %d.", what, size, limit)
-	}
-	return nil
-}
-
-// CheckTags refuses tags that S3 does not allow. The limit is MaxObjectTags or MaxBucketTags.
-func CheckTags(tags []Pair, limit int) error {
-	if len(tags) > limit {
-		return s3error.New(s3error.InvalidTag, "There are %d tags; the limit is %d.", len(tags), limit)
-	}
-	for i, tag := range tags {
-		switch {
-		case !utf8.ValidString(tag.Name) || !utf8.ValidString(tag.Value):
-			return s3error.New(s3error.InvalidTag, "A tag is not valid UTF-8.")
-		case tag.Name == "" || utf8.RuneCountInString(tag.Name) > maxTagName:
-			return s3error.New(s3error.InvalidTag, "The key of a tag must have 1 to %d characters.", maxTagName)
-		case utf8.RuneCountInString(tag.Value) > maxTagValue:
-			return s3error.New(s3error.InvalidTag, "The value of tag %q has more than %d characters.", tag.Name, maxTagValue)
-		case slices.ContainsFunc(tags[:i], func(p Pair) bool { return p.Name == tag.Name }):
-			return s3error.New(s3error.InvalidTag, "Two tags have the key %q.", tag.Name)
-		}
-	}
-	return nil
-}
-
-// checkCORS refuses rules that are too many or too large.
-func checkCORS(rules []CORSRule) error {
-	if len(rules) > MaxCORSRules {
-		return s3error.New(s3error.InvalidRequest, "There are %d CORS rules; the limit is %d.", len(rules), MaxCORSRules)
-	}
-	size := 0
-	for _, rule := range rules {
-		size += len(rule.ID)
-		for _, text := range slices.Concat(rule.Origins, rule.Methods, rule.Headers, rule.ExposeHeaders) {
-			size += 1 + len(text) // so that empty texts count too
-		}
-	}
-	if size > MaxCORSSize {
-		return s3error.New(s3error.InvalidRequest, "The CORS rules have %d bytes; the limit is %d.", size, MaxCORSSize)
 	}
 	return nil
 }

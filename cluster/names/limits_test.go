@@ -9,6 +9,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 func TestBucketNames(t *testing.T) {
@@ -45,17 +46,21 @@ func TestEachLimitIsReachedButNotPassed(t *testing.T) {
 		{names.MaxPutSize / names.MaxBlobSize, s3error.EntityTooLarge, func(n int) names.Command {
 			return l.put("k", l.content(slices.Repeat([]int64{names.MaxBlobSize}, n)...))
 		}},
-		{names.MaxMetadataSize, s3error.MetadataTooLarge, func(n int) names.Command { return withMeta(names.Meta{User: []names.Pair{{"a", text(n - 1)}}}) }},
+		{names.MaxMetadataSize, s3error.MetadataTooLarge, func(n int) names.Command {
+			return withMeta(names.Meta{User: []names.Pair{{Name: "a", Value: text(n - 1)}}})
+		}},
 		{names.MaxHeadersSize, s3error.MetadataTooLarge, func(n int) names.Command { return withMeta(names.Meta{Headers: []names.Pair{{Name: text(n)}}}) }},
-		{names.MaxObjectTags, s3error.InvalidTag, func(n int) names.Command { return withMeta(names.Meta{Tags: tags(n)}) }},
+		{s3rules.MaxObjectTags, s3error.InvalidTag, func(n int) names.Command { return withMeta(names.Meta{Tags: tags(n)}) }},
 		{128, s3error.InvalidTag, func(n int) names.Command {
 			return withMeta(names.Meta{Tags: []names.Pair{{Name: strings.Repeat("é", n)}}})
 		}},
-		{256, s3error.InvalidTag, func(n int) names.Command { return withMeta(names.Meta{Tags: []names.Pair{{"a", text(n)}}}) }},
+		{256, s3error.InvalidTag, func(n int) names.Command {
+			return withMeta(names.Meta{Tags: []names.Pair{{Name: "a", Value: text(n)}}})
+		}},
 		{1, s3error.InvalidTag, func(n int) names.Command { return withMeta(names.Meta{Tags: slices.Repeat(tags(1), n)}) }},
-		{names.MaxBucketTags, s3error.InvalidTag, func(n int) names.Command { return update(names.UpdateBucket{Tags: new(tags(n))}) }},
-		{names.MaxCORSRules, s3error.InvalidRequest, func(n int) names.Command { return update(names.UpdateBucket{CORS: new(make([]names.CORSRule, n))}) }},
-		{names.MaxCORSSize, s3error.InvalidRequest, func(n int) names.Command { return update(names.UpdateBucket{CORS: &[]names.CORSRule{{ID: text(n)}}}) }},
+		{s3rules.MaxBucketTags, s3error.InvalidTag, func(n int) names.Command { return update(names.UpdateBucket{Tags: new(tags(n))}) }},
+		{s3rules.MaxCORSRules, s3error.InvalidRequest, func(n int) names.Command { return update(names.UpdateBucket{CORS: new(make([]s3rules.CORSRule, n))}) }},
+		{s3rules.MaxCORSSize, s3error.InvalidRequest, func(n int) names.Command { return update(names.UpdateBucket{CORS: &[]s3rules.CORSRule{{ID: text(n)}}}) }},
 		{names.MaxParts, s3error.InvalidArgument, func(n int) names.Command { return l.putPart(upload, n, l.content()) }},
 		{names.MaxPage, s3error.MalformedXML, func(n int) names.Command { return l.delete(slices.Repeat([]string{"k"}, n)...) }},
 		{64, s3error.InvalidArgument, func(n int) names.Command { return createBucket(admin, "new", names.CreateBucket{Region: text(n)}) }},
@@ -144,7 +149,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 	l.expect(s3error.InvalidArgument, l.put("", l.content()))
 	l.expect(s3error.InvalidArgument, l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "k", ACL: new(names.ACL("public"))}}))
 	l.expect(s3error.InvalidArgument, l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "k", Meta: &names.Meta{User: []names.Pair{{}}}}}))
-	l.expect(s3error.InvalidTag, l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "k", Tags: &[]names.Pair{{"a", "\xff"}}}}))
+	l.expect(s3error.InvalidTag, l.inPhotos(names.Command{UpdateObject: &names.UpdateObject{Key: "k", Tags: &[]names.Pair{{Name: "a", Value: "\xff"}}}}))
 	for _, key := range []names.Key{{Name: "a\x00", AccessKey: "a", Secret: "s"}, {Name: "a", AccessKey: "a/b", Secret: "s"}, {Name: "a", AccessKey: "a", Secret: "s\n"}, {Name: "a", AccessKey: "a"}} {
 		l.expect(s3error.InvalidArgument, names.Command{Caller: admin, PutKey: &names.PutKey{Key: key}})
 	}
@@ -154,7 +159,7 @@ func TestAPutCostsTheSameWhateverTheBucketsSettings(t *testing.T) {
 	l := newLab(t)
 	l.must(l.put("k", l.content(1)))
 	plain := l.metered(l.put("a", l.content(1)))
-	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Tags: new(tags(50)), CORS: &[]names.CORSRule{{ID: strings.Repeat("x", 9000)}}}}))
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Tags: new(tags(50)), CORS: &[]s3rules.CORSRule{{ID: strings.Repeat("x", 9000)}}}}))
 	for i := range 20 {
 		l.addKey(fmt.Sprint(i))
 		l.must(grant(fmt.Sprint(i), names.Read))

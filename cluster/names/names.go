@@ -7,6 +7,7 @@ import (
 	"context"
 	"time"
 
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
@@ -24,16 +25,13 @@ type Store interface {
 
 // S3's limits.
 const (
-	MaxKeyLength    = 1024    // bytes of an object's key
-	MaxMetadataSize = 2 << 10 // bytes of the names and values of user metadata
-	MaxPutSize      = 5 << 30 // of one upload, part or copy
-	MinPartSize     = 5 << 20 // of each part but the last
+	MaxKeyLength    = s3rules.MaxKeyLength // bytes of an object's key
+	MaxMetadataSize = 2 << 10              // bytes of the names and values of user metadata
+	MaxPutSize      = 5 << 30              // of one upload, part or copy
+	MinPartSize     = 5 << 20              // of each part but the last
 	MaxParts        = 10_000
 	MaxObjectSize   = 5 << 40
 	MaxPage         = 1000 // rows in a listing, and keys in one deletion
-	MaxObjectTags   = 10
-	MaxBucketTags   = 50
-	MaxCORSRules    = 100
 )
 
 // MaxBlobSize is the plain size of the largest blob.
@@ -114,16 +112,7 @@ type Caller struct {
 }
 
 // Pair is a header, a tag, or an item of user metadata.
-type Pair struct {
-	Name, Value string
-}
-
-// CORSRule says which pages of other origins may use a bucket.
-type CORSRule struct {
-	ID                                       string
-	Origins, Methods, Headers, ExposeHeaders []string
-	MaxAgeSeconds                            *int
-}
+type Pair = s3rules.Pair
 
 // Bucket is a bucket with its settings.
 type Bucket struct {
@@ -134,7 +123,7 @@ type Bucket struct {
 	Created time.Time
 	Region  string // as its creator named it
 	ACL     ACL
-	CORS    []CORSRule
+	CORS    []s3rules.CORSRule
 	Tags    []Pair
 	Usage   Usage
 
@@ -143,7 +132,7 @@ type Bucket struct {
 	Quota        Quota
 	PublicAccess *PublicAccessBlock // nil if none was set
 	Policy       string             // the JSON that was put; "" for none
-	Lifecycle    []LifecycleRule
+	Lifecycle    []s3rules.LifecycleRule
 	PublicPolicy bool // whether Policy allows something to everybody
 	Ownership    Ownership
 	Website      Website
@@ -223,7 +212,7 @@ type Object struct {
 	Replaced     time.Time // when it stopped being the current version; zero while it is
 	Place        VersionID // of a null version: where it is among its key's versions, for a restore
 
-	Expires *Due // of a current version that a lifecycle rule will expire; not in listings
+	Expires *s3rules.Due // of a current version that a lifecycle rule will expire; not in listings
 
 	Sealed bool // it has blobs, and all of them are sealed
 }
@@ -235,6 +224,6 @@ type Upload struct {
 	Started  time.Time
 	Owner    string
 	Meta     Meta
-	Checksum Checksum // without Sum
-	Aborts   *Due     // if a lifecycle rule will abort it; only of ListParts
+	Checksum Checksum     // without Sum
+	Aborts   *s3rules.Due // if a lifecycle rule will abort it; only of ListParts
 }

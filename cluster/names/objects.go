@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // putObject stores a content as the latest version of its key. It checks the request, its condition and the quota first.
@@ -74,7 +75,7 @@ func noSuchKey(key string) error {
 // rights and the condition. c.Meta is set only when an object is copied onto itself. Such a copy also renews the time
 // and the owner, and is refused if the object was replaced, or its bucket got versioning, meanwhile.
 func updateObject(w *writer, a *access, c *UpdateObject) (Result, error) {
-	if err := cmp.Or(CheckMeta(orZero(c.Meta)), CheckTags(orZero(c.Tags), MaxObjectTags), checkACL(orZero(c.ACL))); err != nil {
+	if err := cmp.Or(CheckMeta(orZero(c.Meta)), s3rules.CheckTags(orZero(c.Tags), s3rules.MaxObjectTags), checkACL(orZero(c.ACL))); err != nil {
 		return Result{}, err
 	}
 	s := w.stack(a.bucket, c.Key)

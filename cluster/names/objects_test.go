@@ -13,7 +13,7 @@ func TestAnObjectComesBackAsItWasPut(t *testing.T) {
 	l := newLab(t)
 	content := l.content(names.MaxBlobSize, 3)
 	content.Checksum = names.Checksum{Algorithm: "CRC32", Sum: []byte{1, 2, 3, 4}}
-	meta := names.Meta{Headers: []names.Pair{{"Content-Type", "a/b"}}, User: []names.Pair{{"u", "\xff"}}, Tags: []names.Pair{{"t", ""}}, ACL: names.PublicRead}
+	meta := names.Meta{Headers: []names.Pair{{Name: "Content-Type", Value: "a/b"}}, User: []names.Pair{{Name: "u", Value: "\xff"}}, Tags: []names.Pair{{Name: "t", Value: ""}}, ACL: names.PublicRead}
 	result := l.must(l.inPhotos(names.Command{PutObject: &names.PutObject{Key: "k", Meta: meta, Content: content}}))
 
 	want := names.Object{Key: "k", Size: names.MaxBlobSize + 3, ETag: etagOf(content), Checksum: content.Checksum, Modified: epoch, Owner: "owner"}
@@ -104,12 +104,12 @@ func TestAnUpdateMovesNoBytes(t *testing.T) {
 	for _, key := range []string{"small", "large"} {
 		want := l.object(key)
 		l.pass(time.Second)
-		want.Meta = names.Meta{Tags: []names.Pair{{"a", "b"}}, ACL: names.PublicRead}
+		want.Meta = names.Meta{Tags: []names.Pair{{Name: "a", Value: "b"}}, ACL: names.PublicRead}
 		l.must(update(names.UpdateObject{Key: key, Tags: &want.Meta.Tags}))
 		l.must(update(names.UpdateObject{Key: key, ACL: &want.Meta.ACL}))
 		equal(t, l.object(key), want)
 
-		meta, content := names.Meta{User: []names.Pair{{"mtime", "1"}}}, want.Parts[0].Content
+		meta, content := names.Meta{User: []names.Pair{{Name: "mtime", Value: "1"}}}, want.Parts[0].Content
 		l.expect(s3error.ConditionalRequestConflict, update(names.UpdateObject{Key: key, Meta: &meta, IfContent: content + 1}))
 		l.expect(s3error.PreconditionFailed, update(names.UpdateObject{Key: key, Meta: &meta, IfContent: content, Condition: names.Condition{IfNoneMatch: "*"}}))
 		l.must(update(names.UpdateObject{Key: key, Meta: &meta, IfContent: content}))

@@ -189,7 +189,7 @@ func offerVersion(w *writer, a *access, o *Object, u *upload, crowded bool) (Res
 
 // offerMark is the metadata by which the upload of a version is known.
 func (o *Object) offerMark() []Pair {
-	return []Pair{{"weedd-replica", fmt.Sprintf("%s %d %s", o.Version, o.PartCount, o.ETag)}}
+	return []Pair{{Name: "weedd-replica", Value: fmt.Sprintf("%s %d %s", o.Version, o.PartCount, o.ETag)}}
 }
 
 // findOffer returns the open upload of a version, or nil. It gives up at a key that is crowded with uploads.

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // replicaLab is a lab whose bucket is a replica with object lock. It has the null version of "old" from before.
@@ -122,7 +123,7 @@ func TestTheKeyOfTheSourceManagesNothing(t *testing.T) {
 	l.must(asAdmin(names.Command{UpdateBucket: &names.UpdateBucket{Owner: new("source")}}))
 	for i, c := range []names.Command{
 		{DeleteBucket: none},
-		{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "all", OldVersionDays: 1}}}},
+		{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]s3rules.LifecycleRule{{ID: "all", OldVersionDays: 1}}}},
 		{UpdateBucket: &names.UpdateBucket{Policy: new("")}},
 		{UpdateBucket: &names.UpdateBucket{Lock: &names.BucketLock{}}},
 		{UpdateBucket: &names.UpdateBucket{ACL: new(names.PublicRead)}},
@@ -217,7 +218,7 @@ func TestARepeatChangesOnlyTagsAndGrowsLocks(t *testing.T) {
 
 func TestASourceCannotPublishOrBackdate(t *testing.T) {
 	l := newReplicaLab(t)
-	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "old", OldVersionDays: 30}}}}))
+	l.must(l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]s3rules.LifecycleRule{{ID: "old", OldVersionDays: 30}}}}))
 	longAgo := epoch.AddDate(-1, 0, 0)
 	newer, older := l.version("a", longAgo.Add(time.Hour)), l.version("a", longAgo)
 	older.Object.Replaced, newer.Object.Meta.ACL = longAgo, names.PublicRead

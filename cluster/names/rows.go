@@ -21,7 +21,7 @@ const (
 	bucketTable    = 'b' // name: bucketRow
 	contentTable   = 'c' // content id: contentOwner, then []Blob
 	completedTable = 'd' // upload id: rank; only while the parts are a version that has an id
-	ruleTable      = 'e' // bucket id, prefix: ruleGroup
+	ruleTable      = 'e' // bucket id, prefix: s3rules.Group
 	blobTable      = 'f' // volume, file key: blobRow
 	garbageTable   = 'g' // time, content id or upload id: garbageRow
 	grantTable     = 'h' // bucket id, name of a key: Right

@@ -1,25 +1,27 @@
 package names
 
+import "weedd/cluster/names/s3rules"
+
 // maxCachedRules bounds a ruleCache, in bytes of its rows.
-const maxCachedRules = 16 * maxLifecycleSize
+const maxCachedRules = 16 * s3rules.MaxLifecycleSize
 
 // ruleCache keeps the lifecycle rules that one entry has decoded. A large row takes milliseconds, and
 // each write and each expiry of the entry may need it. The zero value is empty.
 type ruleCache struct {
-	byRow map[string][]LifecycleRule
+	byRow map[string][]s3rules.LifecycleRule
 	size  int
 }
 
 // rulesOf returns the rules in a row of ruleTable, and decodes them only once. A cache that is full starts anew.
-func (c *ruleCache) rulesOf(r *reader, key, value []byte) []LifecycleRule {
+func (c *ruleCache) rulesOf(r *reader, key, value []byte) []s3rules.LifecycleRule {
 	rules, found := c.byRow[string(key)]
 	if found {
 		return rules
 	}
 	if c.byRow == nil || c.size > maxCachedRules {
-		*c = ruleCache{byRow: map[string][]LifecycleRule{}}
+		*c = ruleCache{byRow: map[string][]s3rules.LifecycleRule{}}
 	}
-	rules = decode[ruleGroup](r, key, value).Rules
+	rules = decode[s3rules.Group](r, key, value).Rules
 	c.byRow[string(key)] = rules
 	c.size += len(value)
 	return rules

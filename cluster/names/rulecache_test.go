@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
 func TestAnEntryDecodesTheRulesOnce(t *testing.T) {
 	l := ruleLab{newLab(t)}
-	rules := make([]names.LifecycleRule, names.MaxLifecycleRules)
+	rules := make([]s3rules.LifecycleRule, s3rules.MaxLifecycleRules)
 	for i := range rules {
-		rules[i] = names.LifecycleRule{Tags: temporary, ExpireDays: 1}
+		rules[i] = s3rules.LifecycleRule{Tags: temporary, ExpireDays: 1}
 	}
 	l.setRules(rules...)
 	allocations := func(writes int) float64 {
@@ -35,11 +36,11 @@ func TestAnEntryDecodesTheRulesOnce(t *testing.T) {
 func TestNewRulesHoldForTheRestOfTheirEntry(t *testing.T) {
 	l := ruleLab{newLab(t)}
 	l.write("k", 1, names.Meta{})
-	l.setRules(names.LifecycleRule{ExpireDays: 1})
+	l.setRules(s3rules.LifecycleRule{ExpireDays: 1})
 	l.pass(2 * oneDay)
 	due, _ := l.scan()
 	equal(t, len(due), 1)
-	longer := l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "longer", ExpireDays: 9}}}})
+	longer := l.inPhotos(names.Command{UpdateBucket: &names.UpdateBucket{Lifecycle: &[]s3rules.LifecycleRule{{ID: "longer", ExpireDays: 9}}}})
 	outcomes := l.apply(l.stamp(l.put("other", l.content(1))), l.stamp(longer), l.stamp(expireCommand(due)))
 	equal(t, outcomes[0].Result.Object.Expires.Rule, "r0")
 	equal(t, outcomes[2], names.Outcome{})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"weedd/cluster/names/s3rules"
 	"weedd/volume"
 )
 
@@ -136,7 +137,7 @@ func (v *verifier) buckets() {
 // settingsOf checks the rights on a bucket, and notes the rows of its settings and grants as reached, that is
 // referred to.
 func (v *verifier) settingsOf(b *bucket) {
-	if _, found := get[[]CORSRule](v.reader, idKey(corsTable, b.ID)); found {
+	if _, found := get[[]s3rules.CORSRule](v.reader, idKey(corsTable, b.ID)); found {
 		v.reach(idKey(corsTable, b.ID))
 	}
 	if _, found := get[settingsRow](v.reader, idKey(settingsTable, b.ID)); found {

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 )
 
 // absentVersion is well formed, and older than all that a lab gives out.
@@ -271,7 +272,7 @@ func TestAScanOfDeletedKeysSeeksAmongTheObjectsOnce(t *testing.T) {
 		l.write(key, 1, names.Meta{})
 		l.must(l.delete(key))
 	}
-	l.setRules(names.LifecycleRule{ExpireDays: 1})
+	l.setRules(s3rules.LifecycleRule{ExpireDays: 1})
 	moves := 0
 	answer, err := names.Ask(seekCounter{l.table, &moves}, names.Query{Caller: admin, Bucket: photos, Scan: &names.Scan{At: l.now}})
 	wantCode(t, err, "")

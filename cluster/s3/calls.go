@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/audit"
 )
 
@@ -15,7 +16,7 @@ type callRecord struct {
 	context.Context
 	counted atomic.Bool
 
-	corsRules []names.CORSRule // that it has put
+	corsRules []s3rules.CORSRule // that it has put
 
 	// For the audit log. Only the handler's goroutine sends prechecks, but a rewind sends several commands at once.
 	mu        sync.Mutex

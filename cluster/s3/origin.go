@@ -6,12 +6,13 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/buckets"
 	"weedd/cluster/s3/s3request"
 )
 
 // corsRules returns the rules of the bucket of r. A missing bucket has none.
-func corsRules(r *s3request.Request, store names.Store) ([]names.CORSRule, error) {
+func corsRules(r *s3request.Request, store names.Store) ([]s3rules.CORSRule, error) {
 	if r.Bucket == "" || len(r.Bucket) > maxBucketLength {
 		return nil, nil
 	}
@@ -61,7 +62,7 @@ func preflight(w http.ResponseWriter, r *s3request.Request, store names.Store) e
 const originAdvice = "write a scheme and a host without a path, as in https://app.example.org"
 
 // warnOfOrigins logs a probable mistake in rules that r has put. S3 has no way to warn its client.
-func (g *Gateway) warnOfOrigins(r *s3request.Request, rules []names.CORSRule) {
+func (g *Gateway) warnOfOrigins(r *s3request.Request, rules []s3rules.CORSRule) {
 	if odd := buckets.OddOrigins(rules); len(odd) > 0 {
 		g.opts.Log.Warn("a CORS rule has an origin that no browser sends; "+originAdvice, "bucket", r.Bucket, "origin", fmt.Sprintf("%.100s", odd[0]))
 	}

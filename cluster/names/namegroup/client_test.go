@@ -308,7 +308,8 @@ func TestAFeedOutlastsItsLeaderAndGoesWithItsTarget(t *testing.T) {
 		leader.kill()
 		second.mustPut("k", 2)
 		answer, err := second.client().Ask(t.Context(), names.Query{Caller: admin, Changes: &names.ChangePage{Target: mirror.Ref()}})
-		if must(t, err); len(answer.Changes) != 2 {
+		must(t, err)
+		if len(answer.Changes) != 2 {
 			t.Fatalf("the feed has %+v", answer.Changes)
 		}
 		must(t, second.do(names.Command{Caller: admin, DeleteTarget: &names.DeleteTarget{Target: mirror.Ref()}}))

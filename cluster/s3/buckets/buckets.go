@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
 )
@@ -122,7 +123,7 @@ func readConfiguration(r *s3request.Request) (region string, tags []names.Pair, 
 	for _, tag := range c.Tags {
 		tags = append(tags, names.Pair{Name: tag.Key, Value: tag.Value})
 	}
-	return region, tags, cmp.Or(s3request.CheckTagText(tags), names.CheckTags(tags, names.MaxBucketTags))
+	return region, tags, cmp.Or(s3request.CheckTagText(tags), s3rules.CheckTags(tags, s3rules.MaxBucketTags))
 }
 
 // Head is HeadBucket.

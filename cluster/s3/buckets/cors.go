@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
 // The headers with which a browser asks before it sends a request.
@@ -17,7 +17,7 @@ const (
 
 // AllowOrigin adds to a response what the first rule that matches r allows. It reports whether there is
 // such a rule.
-func AllowOrigin(response http.Header, rules []names.CORSRule, r *http.Request) bool {
+func AllowOrigin(response http.Header, rules []s3rules.CORSRule, r *http.Request) bool {
 	origin, method := r.Header.Get("Origin"), r.Header.Get(RequestMethod)
 	if method == "" { // it is no preflight, which names the method of the request to come
 		method = r.Method
@@ -39,7 +39,7 @@ func AllowOrigin(response http.Header, rules []names.CORSRule, r *http.Request) 
 // maxRequestHeaders bounds the work of one request, which compares each header with each pattern.
 const maxRequestHeaders = 200
 
-func allowsHeaders(rule names.CORSRule, headers []string) bool {
+func allowsHeaders(rule s3rules.CORSRule, headers []string) bool {
 	return !slices.ContainsFunc(headers, func(h string) bool { return !matchesAny(rule.Headers, h) })
 }
 
@@ -57,7 +57,7 @@ func matchesWildcard(pattern, text string) bool {
 	return len(text) >= len(before)+len(after) && strings.EqualFold(text[:len(before)], before) && strings.EqualFold(text[len(text)-len(after):], after)
 }
 
-func setCORSHeaders(h http.Header, rule names.CORSRule, origin string, headers []string) {
+func setCORSHeaders(h http.Header, rule s3rules.CORSRule, origin string, headers []string) {
 	if slices.Contains(rule.Origins, "*") {
 		h.Set("Access-Control-Allow-Origin", "*")
 	} else {

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
 )
 
 // parseCORS reads a document CORSConfiguration. The names check the number and the size of the rules.
-func parseCORS(document []byte) (rules []names.CORSRule, err error) {
+func parseCORS(document []byte) (rules []s3rules.CORSRule, err error) {
 	var configuration struct {
 		XMLName  xml.Name `xml:"CORSConfiguration"`
 		CORSRule []struct {
@@ -29,7 +29,7 @@ func parseCORS(document []byte) (rules []names.CORSRule, err error) {
 		if len(r.Unknown) > 0 {
 			return nil, s3error.New(s3error.MalformedXML, "A CORSRule has no element %.40s.", r.Unknown[0].Local)
 		}
-		rule := names.CORSRule{
+		rule := s3rules.CORSRule{
 			ID: r.ID, Origins: r.AllowedOrigin, Methods: r.AllowedMethod, Headers: r.AllowedHeader, ExposeHeaders: r.ExposeHeader, MaxAgeSeconds: r.MaxAgeSeconds,
 		}
 		if err := checkCORSRule(rule); err != nil {
@@ -44,7 +44,7 @@ func parseCORS(document []byte) (rules []names.CORSRule, err error) {
 }
 
 // checkCORSRule refuses a rule that Amazon refuses, or whose text could not stand in a header.
-func checkCORSRule(rule names.CORSRule) error {
+func checkCORSRule(rule s3rules.CORSRule) error {
 	if len(rule.Origins) == 0 || len(rule.Methods) == 0 || len(rule.ID) > maxCORSRuleID || rule.MaxAgeSeconds != nil && *rule.MaxAgeSeconds < 0 {
 		return s3error.New(s3error.MalformedXML,
 			"A CORSRule needs an AllowedOrigin and an AllowedMethod. Its ID has at most %d bytes, and MaxAgeSeconds is not negative.", maxCORSRuleID)
@@ -70,7 +70,7 @@ func checkCORSRule(rule names.CORSRule) error {
 const maxCORSRuleID = 255
 
 // corsDocument returns the document CORSConfiguration.
-func corsDocument(rules []names.CORSRule) *s3request.Document {
+func corsDocument(rules []s3rules.CORSRule) *s3request.Document {
 	d := s3request.NewDocument("CORSConfiguration")
 	each := func(name string, texts []string) {
 		for _, text := range texts {

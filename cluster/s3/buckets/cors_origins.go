@@ -5,10 +5,10 @@ import (
 	"strings"
 	"unicode"
 
-	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
-func allowsOrigin(rule names.CORSRule, origin string) bool {
+func allowsOrigin(rule s3rules.CORSRule, origin string) bool {
 	return slices.ContainsFunc(rule.Origins, func(pattern string) bool {
 		return matchesWildcard(pattern, origin) || matchesWildcard(meantOrigin(pattern), origin)
 	})
@@ -38,7 +38,7 @@ func meantOrigin(pattern string) string {
 }
 
 // OddOrigins returns the origins in rules that no browser sends as they are written.
-func OddOrigins(rules []names.CORSRule) (odd []string) {
+func OddOrigins(rules []s3rules.CORSRule) (odd []string) {
 	for _, rule := range rules {
 		for _, pattern := range rule.Origins {
 			if meantOrigin(pattern) != pattern || strings.ContainsFunc(strings.Replace(pattern, "://", "", 1), isForeignToHost) {

@@ -3,7 +3,7 @@ package buckets
 import (
 	"testing"
 
-	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
 func TestOriginsMatchTheSiteThatTheyMean(t *testing.T) {
@@ -37,8 +37,8 @@ func TestOriginsMatchTheSiteThatTheyMean(t *testing.T) {
 		{"/*", app, false, true},
 		{"", app, false, true},
 	} {
-		rule := names.CORSRule{Origins: []string{c.pattern}}
-		allowed, odd := allowsOrigin(rule, c.origin), len(OddOrigins([]names.CORSRule{rule})) > 0
+		rule := s3rules.CORSRule{Origins: []string{c.pattern}}
+		allowed, odd := allowsOrigin(rule, c.origin), len(OddOrigins([]s3rules.CORSRule{rule})) > 0
 		if allowed != c.allowed || odd != c.odd {
 			t.Errorf("%+v: allowed %t, odd %t", c, allowed, odd)
 		}

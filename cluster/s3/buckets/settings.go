@@ -6,6 +6,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
 )
@@ -89,7 +90,7 @@ func (h *Handlers) PutCORS(w http.ResponseWriter, r *s3request.Request) error {
 
 // DeleteCORS is DeleteBucketCors.
 func (h *Handlers) DeleteCORS(w http.ResponseWriter, r *s3request.Request) error {
-	return h.remove(w, r, policy.PutBucketCORS, names.UpdateBucket{CORS: new([]names.CORSRule)})
+	return h.remove(w, r, policy.PutBucketCORS, names.UpdateBucket{CORS: new([]s3rules.CORSRule)})
 }
 
 // The handlers below are for settings that weedd lacks. Clients ask for them, so they answer as

@@ -1,12 +1,12 @@
 package lifecycle
 
 import (
-	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/s3request"
 )
 
 // Document returns the document LifecycleConfiguration, which Parse reads as the same rules.
-func Document(rules []names.LifecycleRule) *s3request.Document {
+func Document(rules []s3rules.LifecycleRule) *s3request.Document {
 	d := s3request.NewDocument(root)
 	for _, r := range rules {
 		status := "Enabled"
@@ -22,7 +22,7 @@ func Document(rules []names.LifecycleRule) *s3request.Document {
 
 // writeFilter adds the prefix, tags and sizes that a rule selects by. It follows the rule's Spelling,
 // so that a client reads back the form that it has put.
-func writeFilter(d *s3request.Document, r names.LifecycleRule) {
+func writeFilter(d *s3request.Document, r s3rules.LifecycleRule) {
 	if r.WithoutFilter {
 		d.Text("Prefix", r.Prefix)
 		return
@@ -47,7 +47,7 @@ func writeFilter(d *s3request.Document, r names.LifecycleRule) {
 	}
 }
 
-func countConditions(r names.LifecycleRule) int {
+func countConditions(r s3rules.LifecycleRule) int {
 	conditions := len(r.Tags)
 	for _, has := range []bool{r.Prefix != "", r.LargerThan != nil, r.SmallerThan != nil} {
 		if has {
@@ -58,13 +58,13 @@ func countConditions(r names.LifecycleRule) int {
 }
 
 // deletes reports whether a rule has an action that deletes something.
-func deletes(r names.LifecycleRule) bool {
+func deletes(r s3rules.LifecycleRule) bool {
 	return r.ExpireDays > 0 || !r.ExpireDate.IsZero() || r.ExpireMarkers || r.OldVersionDays > 0 || r.AbortUploadsAfter > 0
 }
 
 // writeExpiration adds the element Expiration, if the rule had one. A rule that deletes nothing had
 // ExpiredObjectDeleteMarker false as its only action.
-func writeExpiration(d *s3request.Document, r names.LifecycleRule) {
+func writeExpiration(d *s3request.Document, r s3rules.LifecycleRule) {
 	namesMarkers := r.ExpireMarkers || r.Spelling.KeepsMarkers || !deletes(r)
 	if r.ExpireDays == 0 && r.ExpireDate.IsZero() && !namesMarkers {
 		return
@@ -80,7 +80,7 @@ func writeExpiration(d *s3request.Document, r names.LifecycleRule) {
 	}
 }
 
-func writeActions(d *s3request.Document, r names.LifecycleRule) {
+func writeActions(d *s3request.Document, r s3rules.LifecycleRule) {
 	writeExpiration(d, r)
 	if r.OldVersionDays > 0 {
 		d.Open("NoncurrentVersionExpiration").Int("NoncurrentDays", int64(r.OldVersionDays))

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/volume/base/pace"
 )
 
@@ -84,8 +85,8 @@ func (e *Expirer) step(ctx context.Context, s *schedule, p *pass) {
 	case !p.isComplete():
 		s.resume(p)
 	case len(p.expired) > 0:
-		e.opts.Log.Info("lifecycle rules were applied", "bucket", p.bucket.Name, "current_versions", p.expired[names.CurrentExpiry],
-			"old_versions", p.expired[names.OldExpiry], "delete_markers", p.expired[names.MarkerExpiry], "uploads", p.expired[names.UploadExpiry], "bytes", p.bytes)
+		e.opts.Log.Info("lifecycle rules were applied", "bucket", p.bucket.Name, "current_versions", p.expired[s3rules.CurrentExpiry],
+			"old_versions", p.expired[s3rules.OldExpiry], "delete_markers", p.expired[s3rules.MarkerExpiry], "uploads", p.expired[s3rules.UploadExpiry], "bytes", p.bytes)
 	}
 }
 
@@ -113,4 +114,4 @@ func newMetrics() metrics {
 	return m
 }
 
-var kinds = []names.ExpiryKind{names.CurrentExpiry, names.OldExpiry, names.MarkerExpiry, names.UploadExpiry}
+var kinds = []s3rules.ExpiryKind{s3rules.CurrentExpiry, s3rules.OldExpiry, s3rules.MarkerExpiry, s3rules.UploadExpiry}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
 // noteEvery is after how many steps a pass notes its progress in the names. The next leader repeats a
@@ -20,7 +21,7 @@ type pass struct {
 
 	steps   int
 	noted   bool // the names have its progress, so they must learn of its end
-	expired map[names.ExpiryKind]int64
+	expired map[s3rules.ExpiryKind]int64
 	bytes   int64
 }
 
@@ -70,7 +71,7 @@ func (p *pass) step(ctx context.Context, store names.Store, at time.Time) ([]nam
 func (p *pass) count(expired []names.Expired) {
 	for _, x := range expired {
 		if p.expired == nil {
-			p.expired = map[names.ExpiryKind]int64{}
+			p.expired = map[s3rules.ExpiryKind]int64{}
 		}
 		p.expired[x.Kind]++
 		p.bytes += x.Size

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
 // previewPages bounds the work of one step of a dry run.
@@ -23,13 +24,13 @@ type Preview struct {
 
 // PreviewItem is one version or upload that is due.
 type PreviewItem struct {
-	Key     string           `json:"key"`
-	Version string           `json:"version,omitempty"`
-	Upload  string           `json:"upload,omitempty"`
-	Rule    string           `json:"rule"`
-	Kind    names.ExpiryKind `json:"kind"`
-	Bytes   int64            `json:"bytes"`
-	Locked  bool             `json:"locked,omitempty"` // so it stays
+	Key     string             `json:"key"`
+	Version string             `json:"version,omitempty"`
+	Upload  string             `json:"upload,omitempty"`
+	Rule    string             `json:"rule"`
+	Kind    s3rules.ExpiryKind `json:"kind"`
+	Bytes   int64              `json:"bytes"`
+	Locked  bool               `json:"locked,omitempty"` // so it stays
 }
 
 // PreviewStep does one step of a dry run, and returns where the next one begins; nil after the last.
@@ -58,11 +59,11 @@ func PreviewStep(ctx context.Context, store names.Store, bucket names.BucketRef,
 
 // Total sums up the items of one rule and kind.
 type Total struct {
-	Rule   string           `json:"rule"`
-	Kind   names.ExpiryKind `json:"kind"`
-	Count  int64            `json:"count"`
-	Bytes  int64            `json:"bytes"`
-	Locked int64            `json:"locked"` // versions that stay, and are in neither sum
+	Rule   string             `json:"rule"`
+	Kind   s3rules.ExpiryKind `json:"kind"`
+	Count  int64              `json:"count"`
+	Bytes  int64              `json:"bytes"`
+	Locked int64              `json:"locked"` // versions that stay, and are in neither sum
 }
 
 // Totals is sorted by rule and kind.

@@ -15,6 +15,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/lifecycle"
 )
 
@@ -69,11 +70,11 @@ func (l *lab) must(bucket string, c names.Command) {
 	}
 }
 
-func (l *lab) setRules(bucket string, rules ...names.LifecycleRule) {
+func (l *lab) setRules(bucket string, rules ...s3rules.LifecycleRule) {
 	l.must(bucket, names.Command{UpdateBucket: &names.UpdateBucket{Lifecycle: &rules}})
 }
 
-func (l *lab) addBucket(name string, objects int, rules ...names.LifecycleRule) {
+func (l *lab) addBucket(name string, objects int, rules ...s3rules.LifecycleRule) {
 	l.must(name, names.Command{CreateBucket: &names.CreateBucket{}})
 	for i := range objects {
 		l.must(name, names.Command{PutObject: &names.PutObject{Key: fmt.Sprintf("%05d", i)}})
@@ -94,8 +95,8 @@ func (l *lab) expectObjects(want int64) {
 }
 
 var (
-	afterADay = names.LifecycleRule{ID: "day", ExpireDays: 1}
-	atOnce    = names.LifecycleRule{ID: "now", ExpireDate: time.Unix(0, 0)}
+	afterADay = s3rules.LifecycleRule{ID: "day", ExpireDays: 1}
+	atOnce    = s3rules.LifecycleRule{ID: "now", ExpireDate: time.Unix(0, 0)}
 )
 
 func TestAnIdleStoreExpiresSoonAfterMidnightForOneEntryADay(t *testing.T) {

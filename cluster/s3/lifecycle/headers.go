@@ -6,18 +6,18 @@ import (
 	"net/url"
 	"strings"
 
-	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
 // SetExpiration says when the current version of an object expires. due may be nil.
-func SetExpiration(h http.Header, due *names.Due) {
+func SetExpiration(h http.Header, due *s3rules.Due) {
 	if due != nil {
 		h.Set("X-Amz-Expiration", fmt.Sprintf(`expiry-date="%s", rule-id="%s"`, due.At.Format(http.TimeFormat), escapeID(due.Rule)))
 	}
 }
 
 // SetAbortDate says when an upload is aborted. due may be nil.
-func SetAbortDate(h http.Header, due *names.Due) {
+func SetAbortDate(h http.Header, due *s3rules.Due) {
 	if due != nil {
 		h.Set("X-Amz-Abort-Date", due.At.Format(http.TimeFormat))
 		h.Set("X-Amz-Abort-Rule-Id", escapeID(due.Rule))

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
 )
@@ -36,11 +37,11 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	return Document(a.Bucket.Lifecycle).Send(w, http.StatusOK)
 }
 
-// Put is PutBucketLifecycleConfiguration. If a master is too old to know names.RuleSpelling, it tries
+// Put is PutBucketLifecycleConfiguration. If a master is too old to know s3rules.RuleSpelling, it tries
 // again with rules that lack it.
 func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
-	put := func(adapt func([]names.LifecycleRule) []names.LifecycleRule) error {
-		return h.replace(w, r, http.StatusOK, func() ([]names.LifecycleRule, error) {
+	put := func(adapt func([]s3rules.LifecycleRule) []s3rules.LifecycleRule) error {
+		return h.replace(w, r, http.StatusOK, func() ([]s3rules.LifecycleRule, error) {
 			rules, err := readRequest(r)
 			if err != nil {
 				return nil, err
@@ -59,7 +60,7 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 
 // readRequest returns the rules in the body, of which there is at least one. The value of
 // TransitionDefaultHeader is stored in the first.
-func readRequest(r *s3request.Request) ([]names.LifecycleRule, error) {
+func readRequest(r *s3request.Request) ([]s3rules.LifecycleRule, error) {
 	document, err := r.Document(maxDocumentSize, signature.BodyOptions{})
 	if err != nil {
 		return nil, err
@@ -74,12 +75,12 @@ func readRequest(r *s3request.Request) ([]names.LifecycleRule, error) {
 
 // Delete is DeleteBucketLifecycle.
 func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
-	return h.replace(w, r, http.StatusNoContent, func() ([]names.LifecycleRule, error) { return nil, nil })
+	return h.replace(w, r, http.StatusNoContent, func() ([]s3rules.LifecycleRule, error) { return nil, nil })
 }
 
 // replace sets the rules, and answers with status. read is called once the caller is known to be
 // allowed that.
-func (h *Handlers) replace(w http.ResponseWriter, r *s3request.Request, status int, read func() ([]names.LifecycleRule, error)) error {
+func (h *Handlers) replace(w http.ResponseWriter, r *s3request.Request, status int, read func() ([]s3rules.LifecycleRule, error)) error {
 	return s3request.UpdateBucket(w, r, h.names, policy.PutLifecycleConfiguration, status, func(*names.Bucket) (names.UpdateBucket, error) {
 		rules, err := read()
 		return names.UpdateBucket{Lifecycle: &rules}, err
@@ -96,7 +97,7 @@ const (
 	minimumByClass = "varies_by_storage_class"
 )
 
-func setTransitionDefault(h http.Header, rules []names.LifecycleRule) {
+func setTransitionDefault(h http.Header, rules []s3rules.LifecycleRule) {
 	minimum := minimumForAll
 	if rules[0].Spelling.MinimumByClass {
 		minimum = minimumByClass

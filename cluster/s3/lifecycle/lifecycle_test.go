@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/lifecycle"
 )
 
@@ -45,7 +46,7 @@ var (
 
 func TestXMLAndJSONGiveTheSameRules(t *testing.T) {
 	tags := []names.Pair{{Name: "k", Value: "v"}}
-	want := []names.LifecycleRule{
+	want := []s3rules.LifecycleRule{
 		{ID: "rule-2", Prefix: " a&b/", Tags: tags, LargerThan: new(int64(0)), SmallerThan: new(int64(9)),
 			ExpireDate: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), OldVersionDays: 2, KeptOldVersions: 3},
 		{ID: "rule-1", Disabled: true, ExpireMarkers: true, AbortUploadsAfter: 7},
@@ -124,7 +125,7 @@ func TestWrongRulesAreRefusedWithTheirCause(t *testing.T) {
 }
 
 func TestTheIDOfARuleStaysTextInHeaders(t *testing.T) {
-	h, due := http.Header{}, &names.Due{At: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), Rule: "a \"b\"\r\n"}
+	h, due := http.Header{}, &s3rules.Due{At: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), Rule: "a \"b\"\r\n"}
 	lifecycle.SetExpiration(h, due)
 	lifecycle.SetAbortDate(h, due)
 	want := http.Header{

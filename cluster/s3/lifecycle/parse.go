@@ -9,6 +9,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/s3error"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/s3request"
 )
 
@@ -18,7 +19,7 @@ const root = "LifecycleConfiguration"
 const maxDocumentSize = 768 << 10
 
 // Parse reads a document LifecycleConfiguration. It gives an id to each rule that has none.
-func Parse(document []byte) ([]names.LifecycleRule, error) {
+func Parse(document []byte) ([]s3rules.LifecycleRule, error) {
 	var top element
 	if err := s3request.DecodeXML(document, &top); err != nil {
 		return nil, err
@@ -28,20 +29,20 @@ func Parse(document []byte) ([]names.LifecycleRule, error) {
 
 // ParseFile is Parse, but also reads the JSON of the aws command and of mc. It is for a dry run, so
 // it leaves out the spelling, which an older leader would refuse.
-func ParseFile(document []byte) ([]names.LifecycleRule, error) {
+func ParseFile(document []byte) ([]s3rules.LifecycleRule, error) {
 	rules, err := parseXMLOrJSON(document)
 	return withoutSpelling(rules), err
 }
 
-func withoutSpelling(rules []names.LifecycleRule) []names.LifecycleRule {
+func withoutSpelling(rules []s3rules.LifecycleRule) []s3rules.LifecycleRule {
 	rules = slices.Clone(rules)
 	for i := range rules {
-		rules[i].Spelling = names.RuleSpelling{}
+		rules[i].Spelling = s3rules.RuleSpelling{}
 	}
 	return rules
 }
 
-func parseXMLOrJSON(document []byte) ([]names.LifecycleRule, error) {
+func parseXMLOrJSON(document []byte) ([]s3rules.LifecycleRule, error) {
 	document = bytes.TrimLeft(document, " \t\r\n\ufeff")
 	if bytes.HasPrefix(document, []byte("<")) {
 		return Parse(document)
@@ -53,7 +54,7 @@ func parseXMLOrJSON(document []byte) ([]names.LifecycleRule, error) {
 	return readRules(top)
 }
 
-func readRules(top *element) (rules []names.LifecycleRule, err error) {
+func readRules(top *element) (rules []s3rules.LifecycleRule, err error) {
 	if top.name() != root || len(top.Children) == 0 {
 		return nil, malformed("The document must be a %s with at least one Rule.", root)
 	}
@@ -71,12 +72,12 @@ func readRules(top *element) (rules []names.LifecycleRule, err error) {
 		rules = append(rules, rule)
 	}
 	addIDs(rules)
-	return rules, names.CheckLifecycle(rules)
+	return rules, s3rules.CheckLifecycle(rules)
 }
 
 // addIDs gives each rule without an id the first of rule-1, rule-2 and so on that is free. The ids are
 // not random, so a dry run names the rules as the bucket will.
-func addIDs(rules []names.LifecycleRule) {
+func addIDs(rules []s3rules.LifecycleRule) {
 	used := map[string]bool{"": true} // so the loop below tries at least one id
 	for _, r := range rules {
 		used[r.ID] = true
@@ -92,7 +93,7 @@ func addIDs(rules []names.LifecycleRule) {
 	}
 }
 
-func readRule(e *element) (r names.LifecycleRule, err error) {
+func readRule(e *element) (r s3rules.LifecycleRule, err error) {
 	status := e.child("Status").text()
 	if status != "Enabled" && status != "Disabled" {
 		return r, malformed("The Status of a rule must be Enabled or Disabled, but is %.40q.", status)
@@ -109,12 +110,12 @@ func readRule(e *element) (r names.LifecycleRule, err error) {
 
 // spellingOf records how the element e of the rule r differs from what Document would write for r. It records
 // nothing else, because a rule with a spelling can be stored only once all masters know protocol version 4.
-func spellingOf(e *element, r names.LifecycleRule) names.RuleSpelling {
+func spellingOf(e *element, r s3rules.LifecycleRule) s3rules.RuleSpelling {
 	filter, conditions := e.child("Filter"), countConditions(r)
 	and := filter.child("And")
 	hasPrefix := cmp.Or(and, filter).child("Prefix") != nil
 	namesMarkers := e.child("Expiration").child("ExpiredObjectDeleteMarker") != nil
-	return names.RuleSpelling{
+	return s3rules.RuleSpelling{
 		EmptyFilter:  filter != nil && conditions == 0 && !hasPrefix,
 		EmptyPrefix:  conditions > 0 && hasPrefix && r.Prefix == "",
 		NeedlessAnd:  and != nil && conditions < 2,
@@ -123,7 +124,7 @@ func spellingOf(e *element, r names.LifecycleRule) names.RuleSpelling {
 }
 
 // readFilter reads into r what a rule selects by: its element Filter, or a Prefix of the old form outside one.
-func readFilter(rule *element, r *names.LifecycleRule) error {
+func readFilter(rule *element, r *s3rules.LifecycleRule) error {
 	filter, prefix := rule.child("Filter"), rule.child("Prefix")
 	switch {
 	case (filter == nil) == (prefix == nil):
@@ -147,7 +148,7 @@ func readFilter(rule *element, r *names.LifecycleRule) error {
 
 // readExpiration reads the element Expiration, which may be nil, into r. It must name exactly one
 // action, but ExpiredObjectDeleteMarker false may stand beside another.
-func readExpiration(e *element, r *names.LifecycleRule) error {
+func readExpiration(e *element, r *s3rules.LifecycleRule) error {
 	if e == nil {
 		return nil
 	}
@@ -171,7 +172,7 @@ func readExpiration(e *element, r *names.LifecycleRule) error {
 	return cmp.Or(errDays, errDate)
 }
 
-func readOldVersions(e *element, r *names.LifecycleRule) error {
+func readOldVersions(e *element, r *s3rules.LifecycleRule) error {
 	if e != nil && e.child("NoncurrentDays") == nil {
 		return malformed("A NoncurrentVersionExpiration needs NoncurrentDays.")
 	}
@@ -181,7 +182,7 @@ func readOldVersions(e *element, r *names.LifecycleRule) error {
 	return cmp.Or(errDays, errKept)
 }
 
-func readAbort(e *element, r *names.LifecycleRule) (err error) {
+func readAbort(e *element, r *s3rules.LifecycleRule) (err error) {
 	if e != nil && len(e.Children) == 0 {
 		return malformed("An AbortIncompleteMultipartUpload needs DaysAfterInitiation.")
 	}

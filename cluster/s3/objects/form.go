@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/s3request"
 )
 
@@ -57,7 +58,7 @@ func parseFormPut(fields http.Header) (putRequest, error) {
 	if put.Meta.Tags, err = s3request.ParseTags([]byte(fields.Get("Tagging"))); err != nil {
 		return putRequest{}, err
 	}
-	return put, names.CheckTags(put.Meta.Tags, names.MaxObjectTags)
+	return put, s3rules.CheckTags(put.Meta.Tags, s3rules.MaxObjectTags)
 }
 
 func formACL(fields http.Header) string { return cmp.Or(fields.Get("Acl"), fields.Get("X-Amz-Acl")) }

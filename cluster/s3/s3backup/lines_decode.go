@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
@@ -150,19 +151,19 @@ func decodeTrustRule(r trustRule) names.TrustRule {
 	return names.TrustRule{Issuer: r.Issuer, Audience: r.Audience, Claims: decodePairs(r.Claims)}
 }
 
-func decodeCORSRule(r corsRule) names.CORSRule {
+func decodeCORSRule(r corsRule) s3rules.CORSRule {
 	strings := convertTexts[string, text]
-	return names.CORSRule{
+	return s3rules.CORSRule{
 		ID: string(r.ID), Origins: strings(r.Origins), Methods: strings(r.Methods), Headers: strings(r.Headers),
 		ExposeHeaders: strings(r.ExposeHeaders), MaxAgeSeconds: r.MaxAgeSeconds,
 	}
 }
 
-func decodeLifecycleRule(r lifecycleRule) names.LifecycleRule {
-	return names.LifecycleRule{
+func decodeLifecycleRule(r lifecycleRule) s3rules.LifecycleRule {
+	return s3rules.LifecycleRule{
 		ID: string(r.ID), Disabled: r.Disabled, Prefix: string(r.Prefix), Tags: decodePairs(r.Tags), LargerThan: r.LargerThan, SmallerThan: r.SmallerThan,
 		WithoutFilter: r.WithoutFilter, ExpireDays: r.ExpireDays, ExpireDate: r.ExpireDate, ExpireMarkers: r.ExpireMarkers,
-		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter, Spelling: names.RuleSpelling(r.Spelling),
+		OldVersionDays: r.OldVersionDays, KeptOldVersions: r.KeptOldVersions, AbortUploadsAfter: r.AbortUploadsAfter, Spelling: s3rules.RuleSpelling(r.Spelling),
 	}
 }
 

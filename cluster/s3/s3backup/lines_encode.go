@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 )
 
 // NamesEncoder writes items, in the order of names.Export, as the lines in which a backup holds the
@@ -95,7 +96,7 @@ func encodeBucket(b *names.Bucket) bucketLine {
 	}
 }
 
-func encodeLifecycleRule(r names.LifecycleRule) lifecycleRule {
+func encodeLifecycleRule(r s3rules.LifecycleRule) lifecycleRule {
 	return lifecycleRule{
 		ID: text(r.ID), Disabled: r.Disabled, Prefix: text(r.Prefix), Tags: encodePairs(r.Tags), LargerThan: r.LargerThan, SmallerThan: r.SmallerThan,
 		WithoutFilter: r.WithoutFilter, ExpireDays: r.ExpireDays, ExpireDate: r.ExpireDate, ExpireMarkers: r.ExpireMarkers,
@@ -103,7 +104,7 @@ func encodeLifecycleRule(r names.LifecycleRule) lifecycleRule {
 	}
 }
 
-func encodeCORSRule(r names.CORSRule) corsRule {
+func encodeCORSRule(r s3rules.CORSRule) corsRule {
 	texts := convertTexts[text, string]
 	return corsRule{text(r.ID), texts(r.Origins), texts(r.Methods), texts(r.Headers), texts(r.ExposeHeaders), r.MaxAgeSeconds}
 }

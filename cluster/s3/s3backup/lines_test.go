@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/seal"
 	"weedd/volume"
 )
@@ -23,7 +24,7 @@ func golden() []names.Item {
 		{Key: &names.Key{Name: "app", AccessKey: "AKapp", Secret: "secret-of-app", MayCreate: true, Created: at}},
 		{Bucket: &names.Bucket{
 			Name: "photos", ID: 3, Owner: "app", Grants: map[string]names.Right{"ann": names.Read, "bob": names.Write, "eve": names.Own}, Created: at, Region: "eu", ACL: names.PublicRead,
-			CORS: []names.CORSRule{{ID: "web", Origins: []string{"*"}, Methods: []string{"GET"}, Headers: []string{"a"}, ExposeHeaders: []string{"ETag"}, MaxAgeSeconds: new(0)}},
+			CORS: []s3rules.CORSRule{{ID: "web", Origins: []string{"*"}, Methods: []string{"GET"}, Headers: []string{"a"}, ExposeHeaders: []string{"ETag"}, MaxAgeSeconds: new(0)}},
 			Tags: pairs("team", "a"), Usage: names.Usage{Objects: 3, Bytes: 12, Uploads: 1},
 		}},
 		{Blobs: [][]names.Blob{{b}}, Object: &names.Object{
@@ -46,10 +47,10 @@ func golden() []names.Item {
 			Website:      names.Website{Index: "index.html", Error: "404.html"},
 			Encryption:   names.BucketEncryption{Algorithm: names.AES256, BucketKey: true, Blocked: "SSE-C"},
 			Replica:      names.ReplicaRole{Key: "first-site", Source: "store", Promoted: time.Unix(1700000000, 0).UTC()},
-			Lifecycle: []names.LifecycleRule{{
+			Lifecycle: []s3rules.LifecycleRule{{
 				ID: "all", Disabled: true, Prefix: "a", Tags: pairs("a", "b"), LargerThan: new(int64(0)), SmallerThan: new(int64(9)), WithoutFilter: true,
 				ExpireDays: 1, ExpireDate: at, ExpireMarkers: true, OldVersionDays: 2, KeptOldVersions: 3, AbortUploadsAfter: 4,
-				Spelling: names.RuleSpelling{EmptyFilter: true, EmptyPrefix: true, NeedlessAnd: true, KeepsMarkers: true, MinimumByClass: true},
+				Spelling: s3rules.RuleSpelling{EmptyFilter: true, EmptyPrefix: true, NeedlessAnd: true, KeepsMarkers: true, MinimumByClass: true},
 			}},
 		}},
 		{Object: &names.Object{Key: "a", Modified: at, Version: "02", DeleteMarker: true}},
@@ -117,8 +118,8 @@ func TestTheLinesStayAsTheyAre(t *testing.T) {
 // A field that the names get must reach the backup, or be listed as one that a restore makes anew.
 func TestTheFormatKnowsEveryFieldOfTheNames(t *testing.T) {
 	for value, want := range map[any]int{
-		(*names.Item)(nil): 6, (*names.Key)(nil): 13, (*names.Bucket)(nil): 23, (*names.CORSRule)(nil): 6, (*names.Target)(nil): 19, (*names.NotificationRule)(nil): 8,
-		(*names.Object)(nil): 15, (*names.Meta)(nil): 5, (*names.Part)(nil): 7, (*names.Lock)(nil): 2, (*names.LifecycleRule)(nil): 14,
+		(*names.Item)(nil): 6, (*names.Key)(nil): 13, (*names.Bucket)(nil): 23, (*s3rules.CORSRule)(nil): 6, (*names.Target)(nil): 19, (*names.NotificationRule)(nil): 8,
+		(*names.Object)(nil): 15, (*names.Meta)(nil): 5, (*names.Part)(nil): 7, (*names.Lock)(nil): 2, (*s3rules.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {
 			t.Errorf("%v has %d fields, and the format knows %d; add the new ones to it, and to the restore", kind, kind.NumField(), want)

@@ -8,25 +8,26 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
+	"weedd/cluster/names/s3rules"
 )
 
 // placeholder stands in for a bucket's lifecycle rules until its objects are restored. The rules could
 // delete a marker whose older versions are still to come, or abort the restore's uploads. The next
 // restore knows by it that the rules are owed, and were not deleted on purpose.
-var placeholder = []names.LifecycleRule{{ID: "weedd-restore-unfinished", Disabled: true, AbortUploadsAfter: 1}}
+var placeholder = []s3rules.LifecycleRule{{ID: "weedd-restore-unfinished", Disabled: true, AbortUploadsAfter: 1}}
 
-func isPlaceholder(rules []names.LifecycleRule) bool { return reflect.DeepEqual(rules, placeholder) }
+func isPlaceholder(rules []s3rules.LifecycleRule) bool { return reflect.DeepEqual(rules, placeholder) }
 
 // pendingRules are the lifecycle rules that a bucket gets after its objects.
 type pendingRules struct {
 	bucket names.BucketRef
-	rules  []names.LifecycleRule
+	rules  []s3rules.LifecycleRule
 }
 
 // postponeLifecycle returns the rules that a bucket has while its objects are restored. If it is to
 // get new rules, that is the placeholder. finishLifecycles later sets the chosen rules, but only
 // after a restore of all the bucket's objects.
-func (r *settingsRestore) postponeLifecycle(bucket names.BucketRef, present, chosen []names.LifecycleRule) []names.LifecycleRule {
+func (r *settingsRestore) postponeLifecycle(bucket names.BucketRef, present, chosen []s3rules.LifecycleRule) []s3rules.LifecycleRule {
 	whole, arePresent := r.selection.Scope.Prefix == "", reflect.DeepEqual(present, chosen)
 	if (whole || arePresent) && slices.ContainsFunc(chosen, expiresObjects) {
 		r.report.Expiring = append(r.report.Expiring, bucket.Name)
@@ -40,7 +41,7 @@ func (r *settingsRestore) postponeLifecycle(bucket names.BucketRef, present, cho
 	return placeholder
 }
 
-func expiresObjects(r names.LifecycleRule) bool {
+func expiresObjects(r s3rules.LifecycleRule) bool {
 	return !r.Disabled && (r.ExpireDays > 0 || !r.ExpireDate.IsZero() || r.OldVersionDays > 0)
 }
 

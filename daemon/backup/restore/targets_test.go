@@ -72,7 +72,8 @@ func TestTargetsReturnPausedAndOnlyWhenWanted(t *testing.T) {
 		}
 		for _, name := range both {
 			answer, err := store.Ask(ctx, names.Query{TargetSecret: &names.TargetRef{Name: name}})
-			if a.must(err); answer.Target.Secret != "hush" || answer.Target.Feed.Paused != names.PausedAfterRestore {
+			a.must(err)
+			if answer.Target.Secret != "hush" || answer.Target.Feed.Paused != names.PausedAfterRestore {
 				t.Errorf("%s has the secret %q, and %+v", name, answer.Target.Secret, answer.Target.Feed)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/admin"
@@ -120,8 +120,8 @@ func (o *lifecycleOptions) walk(cmd *cobra.Command, c *admin.Cluster, run s3admi
 	return nil
 }
 
-var expiryNouns = map[names.ExpiryKind]string{
-	names.CurrentExpiry: "current version", names.OldExpiry: "old version", names.MarkerExpiry: "delete marker", names.UploadExpiry: "upload",
+var expiryNouns = map[s3rules.ExpiryKind]string{
+	s3rules.CurrentExpiry: "current version", s3rules.OldExpiry: "old version", s3rules.MarkerExpiry: "delete marker", s3rules.UploadExpiry: "upload",
 }
 
 func dueLines(due []lifecycle.PreviewItem) string {

@@ -21,6 +21,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
+	"weedd/cluster/names/s3rules"
 	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
@@ -178,7 +179,7 @@ func (h *s3BackupHost) fill() {
 	h.c.AddS3Key("reader")
 	h.do(names.Command{Bucket: photos, Grant: &names.Grant{Key: "reader", Right: names.Read}})
 	h.do(names.Command{Bucket: photos, UpdateBucket: &names.UpdateBucket{
-		Tags: &[]names.Pair{{Name: "team", Value: "a"}}, CORS: &[]names.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}, MaxAgeSeconds: new(0)}},
+		Tags: &[]names.Pair{{Name: "team", Value: "a"}}, CORS: &[]s3rules.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}, MaxAgeSeconds: new(0)}},
 		Website: &names.Website{Index: "index.html", Error: "404.html"},
 	}})
 	h.s3("PUT", "/public", "", "X-Amz-Acl", "public-read")

@@ -9,6 +9,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/policy"
+	"weedd/cluster/names/s3rules"
 )
 
 func (h *s3BackupHost) update(bucket string, c names.UpdateBucket) {
@@ -69,7 +70,7 @@ func (h *s3BackupHost) fillVersions() {
 			`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::vault/public"}]}`),
 	})
 	h.update("vault", names.UpdateBucket{Ownership: new(names.BucketOwnerPreferred), PublicAccess: &names.PublicAccessChange{Block: &names.PublicAccessBlock{BlockPublicACLs: true, BlockPublicPolicy: true}}})
-	h.update("photos", names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "markers", ExpireMarkers: true, Prefix: "deleted"}, {ID: "old", OldVersionDays: 30}}})
+	h.update("photos", names.UpdateBucket{Lifecycle: &[]s3rules.LifecycleRule{{ID: "markers", ExpireMarkers: true, Prefix: "deleted"}, {ID: "old", OldVersionDays: 30}}})
 	h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "app", MayCreate: true, RequestLimit: 10_000}, Replace: true}})
 }
 
@@ -113,7 +114,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 		h.wantState(want)
 
 		// Rules that were deleted on purpose stay deleted.
-		h.update("photos", names.UpdateBucket{Lifecycle: new([]names.LifecycleRule)})
+		h.update("photos", names.UpdateBucket{Lifecycle: new([]s3rules.LifecycleRule)})
 		h.restore(0, "s3://photos", "and stay: photos")
 		h.restore(0, "s3://photos --overwrite --no-lifecycle")
 		if rules := h.bucket("photos").Lifecycle; rules != nil {

@@ -14,6 +14,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/names"
+	"weedd/cluster/names/s3rules"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume"
@@ -55,7 +56,7 @@ func TestNoWayInRemovesALockedVersion(t *testing.T) {
 			}
 		}
 		l.must(n, http.MethodDelete, "/retained", nil)
-		h.update("photos", names.UpdateBucket{Lifecycle: &[]names.LifecycleRule{{ID: "all", ExpireDays: 1, OldVersionDays: 1}}})
+		h.update("photos", names.UpdateBucket{Lifecycle: &[]s3rules.LifecycleRule{{ID: "all", ExpireDays: 1, OldVersionDays: 1}}})
 		if exit, _, said := l.weedd("s3 key remove app"); exit != 0 {
 			t.Fatal(said)
 		}

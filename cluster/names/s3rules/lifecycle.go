@@ -1,8 +1,7 @@
-package names
+package s3rules
 
 import (
 	"cmp"
-	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -12,7 +11,7 @@ import (
 // The limits of a bucket's lifecycle rules.
 const (
 	MaxLifecycleRules  = 1000
-	maxLifecycleSize   = 256 << 10 // bytes of their ids, prefixes and tags
+	MaxLifecycleSize   = 256 << 10 // bytes of their ids, prefixes and tags
 	maxRuleIDLength    = 255       // characters
 	maxKeptOldVersions = 100
 	maxRuleDays        = 1<<31 - 1
@@ -50,12 +49,6 @@ type RuleSpelling struct {
 	MinimumByClass bool // the least size for transitions was varies_by_storage_class
 }
 
-// hasSpelledRule reports whether c stores a lifecycle rule that has a RuleSpelling.
-func hasSpelledRule(c *Command) bool {
-	isSpelled := func(r LifecycleRule) bool { return r.Spelling != RuleSpelling{} }
-	return c.UpdateBucket != nil && slices.ContainsFunc(orZero(c.UpdateBucket.Lifecycle), isSpelled)
-}
-
 // CheckLifecycle refuses rules that S3 does not allow.
 func CheckLifecycle(rules []LifecycleRule) error {
 	if len(rules) > MaxLifecycleRules {
@@ -78,8 +71,8 @@ func CheckLifecycle(rules []LifecycleRule) error {
 			size += len(tag.Name) + len(tag.Value)
 		}
 	}
-	if size > maxLifecycleSize {
-		return s3error.New(s3error.InvalidRequest, "The IDs, prefixes and tags of the rules have %d bytes; the limit is %d.", size, maxLifecycleSize)
+	if size > MaxLifecycleSize {
+		return s3error.New(s3error.InvalidRequest, "The IDs, prefixes and tags of the rules have %d bytes; the limit is %d.", size, MaxLifecycleSize)
 	}
 	return nil
 }
@@ -88,7 +81,7 @@ func (r *LifecycleRule) checkFilter() error {
 	switch {
 	case len(r.Prefix) > MaxKeyLength:
 		return r.refusal(s3error.InvalidRequest, "its prefix is longer than any key")
-	case orZero(r.LargerThan) < 0 || r.SmallerThan != nil && *r.SmallerThan <= 0:
+	case r.LargerThan != nil && *r.LargerThan < 0 || r.SmallerThan != nil && *r.SmallerThan <= 0:
 		return r.refusal(s3error.InvalidArgument, "ObjectSizeGreaterThan must not be negative, and ObjectSizeLessThan must be positive")
 	case r.LargerThan != nil && r.SmallerThan != nil && *r.LargerThan >= *r.SmallerThan:
 		return r.refusal(s3error.InvalidRequest, "ObjectSizeLessThan must be greater than ObjectSizeGreaterThan")
