@@ -146,8 +146,8 @@ func (d *delivery) dispatch(ctx context.Context, sender Sender, pages <-chan []n
 	for ctx.Err() == nil {
 		now := time.Now()
 		for l := s.next(now); l != nil; l = s.next(now) {
-			row, change, started := l.rows[0], l.first, l
-			sends.Go(func() { attempts <- attempt{started, d.send(ctx, sender, row, change)} })
+			row, change := l.rows[0], l.first
+			sends.Go(func() { attempts <- attempt{l, d.send(ctx, sender, row, change)} })
 		}
 		var wanted <-chan []names.Change
 		if s.hasRoom() {
@@ -188,7 +188,7 @@ func (d *delivery) note(s *schedule, a attempt) {
 	if a.err == nil {
 		d.removable.Add(a.lane.rows[0])
 		d.delivered.Inc()
-		s.succeed(a.lane)
+		s.succeed(a.lane, time.Now())
 		d.health.noteSuccess(s.failing)
 		return
 	}
@@ -223,7 +223,7 @@ func (d *delivery) remove(ctx context.Context) {
 // removeRows deletes these rows, and then those that were delivered since. It returns those that are left.
 func (d *delivery) removeRows(ctx context.Context, rows []names.Sequencer) []names.Sequencer {
 	rows = append(rows, d.removable.Pop()...)
-	for batch := range slices.Chunk(rows, names.MaxPage) {
+	for batch := range slices.Chunk(rows, names.MaxDelivered) {
 		if _, err := d.store.Do(ctx, names.Command{Caller: admin, Delivered: &names.Delivered{Target: d.target.Ref(), Changes: batch}}); err != nil {
 			break
 		}

@@ -25,8 +25,11 @@ const (
 	maxKeyPause  = 5 * time.Second
 	retrySpacing = 20 * time.Millisecond
 
-	// After awayAfter keys in a row have failed, the target gets only probes, up to maxProbePause apart.
+	// After awayAfter keys in a row have failed, the target gets only probes. Their pause is a share of the time
+	// since it last answered, so a receiver that fails most keys still gets the others soon.
 	awayAfter     = 3
+	probeShare    = 20
+	minProbePause = 2 * time.Millisecond
 	maxProbePause = 2 * time.Second
 )
 
@@ -71,7 +74,8 @@ type schedule struct {
 
 	slots, busy [queues]int
 	turn        queue        // whose probe is next
-	streak      int          // keys that have begun to fail since the target last took or rejected one
+	answered    time.Time    // when the target last took a change, or first rejected one
+	streak      int          // keys that have begun to fail since then
 	probe       pace.Backoff // zero unless the target is away
 }
 
@@ -127,7 +131,8 @@ func (s *schedule) next(now time.Time) *lane {
 			l.from = q
 			s.busy[q]++
 			if s.isAway() {
-				s.turn, s.probe = q+1, s.probe.Failed(now, minPause, maxProbePause)
+				s.turn = q + 1
+				s.probe = pace.Backoff{FailedAt: now, Pause: min(minProbePause+now.Sub(s.answered)/probeShare, maxProbePause)}
 			}
 			return l
 		}
@@ -171,9 +176,9 @@ func (s *schedule) pauseEnd(now time.Time) <-chan time.Time {
 }
 
 // succeed notes that the first row of l was delivered.
-func (s *schedule) succeed(l *lane) {
+func (s *schedule) succeed(l *lane, now time.Time) {
 	s.busy[l.from]--
-	s.noteAnswer()
+	s.noteAnswer(now)
 	if l.from == retries {
 		s.failing--
 		if len(s.failed) > 0 { // what has held this key up may have held up the others
@@ -188,7 +193,9 @@ func (s *schedule) succeed(l *lane) {
 	}
 }
 
-func (s *schedule) noteAnswer() { s.streak, s.probe, s.turn = 0, pace.Backoff{}, oldest }
+func (s *schedule) noteAnswer(now time.Time) {
+	s.answered, s.streak, s.probe, s.turn = now, 0, pace.Backoff{}, oldest
+}
 
 // fail notes that the first row of l was not delivered. A key that fails again says nothing new about the target.
 func (s *schedule) fail(l *lane, rejected bool, now time.Time) {
@@ -197,7 +204,7 @@ func (s *schedule) fail(l *lane, rejected bool, now time.Time) {
 		s.failing++
 		s.streak++
 		if rejected {
-			s.noteAnswer()
+			s.noteAnswer(now)
 		}
 	}
 	l.first, l.backoff = nil, l.backoff.Failed(now, minPause, maxKeyPause)

@@ -153,8 +153,7 @@ func statusError(status int) error {
 	}
 	err := fmt.Errorf("the receiver answers %d %s", status, http.StatusText(status))
 	switch status {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusGone,
-		http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+	case http.StatusUnauthorized, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return err // these are seldom about one event
 	}
 	if status/100 == 3 {
