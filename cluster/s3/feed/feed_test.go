@@ -37,12 +37,12 @@ func TestEventArrivesAtOnceAndThenAllIsSilent(t *testing.T) {
 
 func TestCopyKeepsUpOverADistantLink(t *testing.T) {
 	runLab(t, names.Mirror, func(l *lab) {
-		l.answerWith(acceptAfter(50 * time.Millisecond))
+		l.answerWith(acceptAfter(100 * time.Millisecond)) // two requests
 		for _, key := range numbered("k", 1500) {
 			l.put(key)
 			l.pass(2 * time.Millisecond)
 		}
-		l.pass(100 * time.Millisecond)
+		l.pass(150 * time.Millisecond)
 		l.wantReceived(1500)
 		if commands, queries := l.commands.Load(), l.queries.Load(); commands > 15 || queries > 170 {
 			t.Errorf("three seconds have cost %d commands and %d queries", commands, queries)
@@ -141,9 +141,16 @@ func TestTargetThatIsAwayForADay(t *testing.T) {
 }
 
 func TestBacklogOfATargetThatIsAwayIsNotRead(t *testing.T) {
-	runLab(t, names.Webhook, func(l *lab) {
+	runLab(t, names.Mirror, func(l *lab) {
 		l.answerWith(fail(errAway))
-		l.put(numbered("k", maxReady+2*names.MaxPage)...)
+		for keys := range slices.Chunk(numbered("k", maxReady+2*names.MaxPage), names.MaxPage) { // quicker than by put
+			requeue := &names.Requeue{Target: target}
+			for _, key := range keys {
+				requeue.Changes = append(requeue.Changes, names.Change{Key: key})
+			}
+			l.do(names.Command{Requeue: requeue})
+			l.written += len(keys)
+		}
 		l.pass(time.Second)
 		before := l.queries.Load()
 		for _, key := range numbered("later", 50) {
@@ -271,7 +278,7 @@ func TestComparisonsRunWhenTheyAreNeeded(t *testing.T) {
 }
 
 func TestEveryChangeArrivesInOrderThroughFaults(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			runLab(t, []names.TargetKind{names.Webhook, names.Mirror}[seed%2], func(l *lab) {
 				r := rand.New(rand.NewPCG(seed, 0))

@@ -54,13 +54,14 @@ const (
 	queues
 )
 
-// The slots of the queues. Many a receiver of webhooks takes few connections. A copy at 50 ms gets 960 objects a second.
+// The slots of the queues. Many a receiver of webhooks takes few connections. A copy that is 50 ms away
+// gets 640 objects a second, even if each takes two requests.
 var (
 	webhookSlots = [queues]int{oldest: 8, newest: 4, retries: 4}
-	copySlots    = [queues]int{oldest: 36, newest: 12, large: 4, retries: 12}
+	copySlots    = [queues]int{oldest: 48, newest: 16, large: 4, retries: 12}
 )
 
-const maxSlots = 64 // of all queues together
+const maxSlots = 80 // of all queues together
 
 // schedule decides which row of a feed is sent next. It does no I/O, and is not safe for concurrent use.
 type schedule struct {
