@@ -156,7 +156,9 @@ func (d *delivery) dispatch(ctx context.Context, sender Sender, pages <-chan []n
 		select {
 		case page := <-wanted:
 			for _, c := range page {
-				s.add(c)
+				if replaced := s.add(c); replaced != "" {
+					d.removable.Add(replaced)
+				}
 			}
 		case a := <-attempts:
 			if ctx.Err() == nil {

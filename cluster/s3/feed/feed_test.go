@@ -50,6 +50,24 @@ func TestCopyKeepsUpOverADistantLink(t *testing.T) {
 	})
 }
 
+func TestMirrorKeepsUpWithAHotKey(t *testing.T) {
+	runLab(t, names.Mirror, func(l *lab) {
+		l.answerWith(acceptAfter(100 * time.Millisecond))
+		for range 200 {
+			l.put("hot")
+			l.pass(5 * time.Millisecond)
+		}
+		page, err := l.store.Ask(t.Context(), names.Query{Caller: admin, Changes: &names.ChangePage{Target: target}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.pass(time.Second)
+		if backlog := l.stored().Feed.Backlog; backlog != 0 || l.latest["hot"] != page.Changes[len(page.Changes)-1].Sequencer {
+			t.Errorf("the backlog is %d, and the last change sent %s", backlog, l.latest["hot"])
+		}
+	})
+}
+
 func TestFailingKeysBlockNoOther(t *testing.T) {
 	const bad = 2000
 	for _, c := range []struct {
@@ -280,7 +298,7 @@ func TestComparisonsRunWhenTheyAreNeeded(t *testing.T) {
 func TestEveryChangeArrivesInOrderThroughFaults(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			runLab(t, []names.TargetKind{names.Webhook, names.Mirror}[seed%2], func(l *lab) {
+			runLab(t, names.Webhook, func(l *lab) {
 				r := rand.New(rand.NewPCG(seed, 0))
 				answers := []answer{accept, accept, acceptAfter(time.Second), hang, fail(errAway), fail(errRefused), onlyFor("k1", fail(errRefused)), flaky(seed)}
 				for range 300 {
@@ -303,7 +321,7 @@ func TestEveryChangeArrivesInOrderThroughFaults(t *testing.T) {
 				l.answerWith(accept)
 				l.namesDown.Store(false)
 				l.do(names.Command{SteerTarget: &names.SteerTarget{Target: target, Resume: true}})
-				l.pass(hangLimit + maxComparisonPause)
+				l.pass(2 * hangLimit)
 				l.wantAllDelivered()
 			})
 		})

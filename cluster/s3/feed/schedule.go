@@ -41,6 +41,8 @@ type lane struct {
 	large   bool
 	backoff pace.Backoff // zero unless the first row has failed
 	from    queue        // while it is being sent
+
+	replaceable bool // its last row; see add
 }
 
 // queue is where the next lane comes from. Each has slots of its own, so that no kind of slow key holds up the others.
@@ -92,29 +94,32 @@ func (s *schedule) hasRoom() bool { return len(s.ready) < maxReady && len(s.lane
 
 func (s *schedule) isAway() bool { return s.streak >= awayAfter }
 
-// add takes the next row of the feed.
-func (s *schedule) add(c names.Change) {
+// add takes the next row of the feed. A mirror gets the present state of a key, so there a row replaces one that
+// waits behind another. add returns that one, which need not be sent.
+func (s *schedule) add(c names.Change) (replaced names.Sequencer) {
 	subject := [3]string{c.Bucket, c.Key}
 	if s.kind == names.Replica { // it takes versions in any order, so one that it refuses holds up no other
 		subject[2] = string(c.Version)
 	}
 	key := maphash.Comparable(s.seed, subject)
-	isLarge := c.Size > largeSize && s.kind.IsCopy()
-	if l := s.lanes[key]; l != nil {
-		l.rows = append(l.rows, c.Sequencer)
-		l.large = l.large || isLarge
-		return
+	l := s.lanes[key]
+	if l == nil {
+		l = &lane{key: key, first: &c}
+		s.lanes[key] = l
+		defer s.enqueue(l)
 	}
-	l := &lane{key: key, rows: []names.Sequencer{c.Sequencer}, large: isLarge}
-	if !isLarge {
-		l.first = &c
+	replaceable := s.kind == names.Mirror && c.Event != names.Requeued && c.Event != names.Unwanted // these have other rules for deleting
+	if last := len(l.rows) - 1; last > 0 && replaceable && l.replaceable {
+		replaced, l.rows = l.rows[last], l.rows[:last]
 	}
-	s.lanes[key] = l
-	s.enqueue(l)
+	l.rows, l.replaceable = append(l.rows, c.Sequencer), replaceable
+	l.large = l.large || c.Size > largeSize && s.kind.IsCopy()
+	return replaced
 }
 
 func (s *schedule) enqueue(l *lane) {
 	if l.large {
+		l.first = nil // maxReady does not count these
 		s.large = append(s.large, l)
 	} else {
 		s.ready = append(s.ready, l)

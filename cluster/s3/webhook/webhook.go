@@ -65,12 +65,6 @@ func New(t names.Target, dial func(ctx context.Context, network, addr string) (n
 	}}, nil
 }
 
-// CheckSecret returns an error unless a webhook can use the secret.
-func CheckSecret(secret string, bearer bool) error {
-	_, err := signingKey(secret, bearer)
-	return err
-}
-
 // signingKey decodes a secret in the standard's form. Any other text is its own key.
 func signingKey(secret string, bearer bool) ([]byte, error) {
 	encoded, isStandard := strings.CutPrefix(secret, "whsec_")
