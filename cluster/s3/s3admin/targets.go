@@ -293,7 +293,11 @@ func (s targets) remove(ctx context.Context, t names.Target, force bool) error {
 	if t.Feed.Backlog == 0 || force {
 		return s.do(ctx, names.Command{DeleteTarget: &names.DeleteTarget{Target: t.Ref(), WithRules: force}})
 	}
-	return s3error.New(s3error.InvalidBucketState, "%s %s lacks %s, which it would never get.", t.Kind, t.Name, volume.Count(t.Feed.Backlog, "change"))
+	loss := "%s %s lacks %s, which it would never get."
+	if t.Kind == names.Webhook {
+		loss += " The notification rules that name it would be removed too."
+	}
+	return s3error.New(s3error.InvalidBucketState, loss, t.Kind, t.Name, volume.Count(t.Feed.Backlog, "change"))
 }
 
 // resume ends a pause, and acknowledges the dropped events. It needs force if the source may have gone back in time.

@@ -196,7 +196,7 @@ func definingTarget(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	f.BoolVar(&o.bearer, "bearer", false, "send a webhook's secret as a bearer token, instead of signing with it")
 	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with the key of a mirror or replica")
 	f.BoolVar(&o.deletes, "deletes", false, "let a mirror follow deletions")
-	f.StringVar(&o.ca, "ca", "", "`file` with the authorities of the target's certificate, in PEM; empty for the system's")
+	f.StringVar(&o.ca, "ca", "", "`file` with the authorities of the target's certificate, in PEM; empty for the masters' own")
 	if action == s3admin.Add {
 		f.StringVar(&o.bucket, "bucket", "", "`bucket` of this cluster that a mirror or replica copies")
 	} else {
@@ -258,7 +258,7 @@ func readCredentials(env command.Env, file string, c *s3admin.TargetChange) erro
 		return errors.New("these credentials are those of a session, which ends; a target needs a lasting key")
 	}
 	c.AccessKey, c.Secret, c.Region, c.VirtualHost = p.AccessKey, p.Secret, p.Region, &p.VirtualHost
-	if p.CA != "" {
+	if p.CA != "" && strings.HasPrefix(c.URL, "https:") {
 		c.CA = &p.CA
 	}
 	return err
@@ -281,6 +281,9 @@ type changedTarget struct {
 func (o *targetOptions) define(cmd *cobra.Command, c s3admin.TargetChange) error {
 	var done changedTarget
 	if err := o.post(cmd, s3admin.TargetsPath, c, &done.ChangedTarget); err != nil {
+		if errors.Is(err, volume.ErrBadRequest) && strings.Contains(err.Error(), "certificate") {
+			err = fmt.Errorf("%w\n--ca FILE names the target's authority, in place of AWS_CA_BUNDLE; --ca '' means those of the masters' hosts", err)
+		}
 		return err
 	}
 	if c.AccessKey == "" && o.secretFile == "" && c.Secret != "" {

@@ -3,8 +3,10 @@ package s3cmd_test
 import (
 	"context"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -58,9 +60,11 @@ type targetStep struct {
 // follow runs the steps, with the files of secrets under DIR. No secret may be printed.
 func (m *master) follow(steps ...targetStep) {
 	m.t.Helper()
-	dir := m.t.TempDir()
+	dir, server := m.t.TempDir(), httptest.NewTLSServer(nil)
+	server.Close()
+	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	for name, text := range map[string]string{
-		"token": "\ufeffhush-token\r\n", "empty": "", "broken": "whsec_hush!",
+		"token": "\ufeffhush-token\r\n", "bundle": strings.Repeat(authority, 100), "empty": "", "broken": "whsec_hush!",
 		"right": "[default]\naws_access_key_id=far\naws_secret_access_key=hush-file", "wrong": "[default]\naws_access_key_id=far\naws_secret_access_key=guess",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -130,7 +134,9 @@ func TestTargetsAreManaged(t *testing.T) {
 		{key + "target add far --mirror https://far:hush@far.test/copy --bucket photos", 1, "https://HOST/BUCKET"},
 		{key + "target add far --replica https://far.test/copy --bucket photos", 1, "versioning"},
 		{"target test far", 1, "no target"},
-		{key + mirror, 0, "mirror far was added"},
+		{key + "AWS_CA_BUNDLE=DIR/bundle " + mirror, 1, "in place of AWS_CA_BUNDLE"},
+		{key + "AWS_CA_BUNDLE=DIR/bundle target add plain --mirror http://far.test/copy --bucket photos", 0, "was added"},
+		{key + "AWS_CA_BUNDLE=DIR/bundle " + mirror + " --ca=", 0, "mirror far was added"},
 		{key + mirror, 0, "is so already"},
 		{"target set far --credentials DIR/wrong", 1, "the secret is wrong"},
 		{"target set far --rotate", 1, "both the access key and the secret"},
