@@ -146,3 +146,10 @@ func (e *ElsewhereError) Error() string {
 
 // Is makes an ElsewhereError an ErrNoVolume.
 func (e *ElsewhereError) Is(target error) bool { return target == ErrNoVolume }
+
+// Wrap says what *err is about, unless it is nil. A function defers it to do so for all its errors.
+func Wrap(err *error, format string, args ...any) {
+	if *err != nil {
+		*err = fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), *err)
+	}
+}

@@ -5,7 +5,11 @@
 // draws every byte. New records are always written in version 3.
 package needle
 
-import "weedd/volume"
+import (
+	"time"
+
+	"weedd/volume"
+)
 
 // Flags say which parts of a record are present and what its data is.
 type Flags byte
@@ -47,3 +51,11 @@ type Needle struct {
 
 // Has reports whether all of f are set.
 func (n *Needle) Has(f Flags) bool { return n.Flags&f == f }
+
+// Lifetime returns how long n lives in a volume with this TTL; 0 is for ever.
+func (n *Needle) Lifetime(ofVolume volume.TTL) time.Duration {
+	if n.Has(FlagTTL) && !n.TTL.IsZero() {
+		return n.TTL.Duration()
+	}
+	return ofVolume.Duration()
+}

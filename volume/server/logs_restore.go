@@ -122,7 +122,7 @@ func (l *logs) PutRecord(ctx context.Context, id volume.ID, record io.Reader, le
 // shortenTTL sets the TTL of n to what is left of its lifetime. A restored file gets a new append time, and
 // would otherwise live longer. ofVolume is the TTL of its volume. It reports false if n has expired.
 func shortenTTL(n *needle.Needle, ofVolume volume.TTL, now time.Time) bool {
-	whole := logstream.Lifetime(n, ofVolume)
+	whole := n.Lifetime(ofVolume)
 	age := max(now.Sub(time.Unix(0, int64(n.AppendedAt))), 0) // the backup's clock may have been ahead
 	if whole == 0 {                                           // it never expires
 		return true

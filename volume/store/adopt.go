@@ -17,18 +17,11 @@ import (
 // Adopt turns a foreign volume into a copy of ours; see foreign.Volume.PrepareAdoption. Reads go
 // on meanwhile, and the foreign volume is closed at the end. Adopt may take long: until ctx ends,
 // and for as long as the disk hangs. Only one call may run at a time for each volume.
-func (s *Store) Adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (*Volume, error) {
-	fresh, err := s.adopt(ctx, id, a)
-	if err != nil {
-		return nil, fmt.Errorf("adopt volume %d: %w", id, err)
-	}
-	return fresh, nil
-}
-
-// adopt does the work of Adopt. It prepares the new files, which takes long, before it begins the
-// operation that keeps others away from the volume. So it then checks that the same files are still
-// served.
-func (s *Store) adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (*Volume, error) {
+//
+// It prepares the new files before it begins the operation that keeps others away from the volume. So it
+// then checks that the same files are still served.
+func (s *Store) Adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (_ *Volume, err error) {
+	defer volume.Wrap(&err, "adopt volume %d", id)
 	served, err := s.Served(id)
 	if err != nil {
 		return nil, err
@@ -86,16 +79,8 @@ func (s *Store) serveAdopted(v *foreign.Volume) (*Volume, error) {
 
 // SetAsideLeftover moves aside SeaweedFS's files once their volume no longer needs them. The
 // rows in only are those that the volume lacks; they are listed in a file in the folder.
-func (s *Store) SetAsideLeftover(id volume.ID, reason string, only []foreign.SurveyRow) error {
-	if err := s.setAsideLeftover(id, reason, only); err != nil {
-		return fmt.Errorf("set aside SeaweedFS's files of volume %d: %w", id, err)
-	}
-	return nil
-}
-
-// setAsideLeftover does the work of SetAsideLeftover. only are the rows that exist nowhere else; a line
-// about each is saved with the files.
-func (s *Store) setAsideLeftover(id volume.ID, reason string, only []foreign.SurveyRow) error {
+func (s *Store) SetAsideLeftover(id volume.ID, reason string, only []foreign.SurveyRow) (err error) {
+	defer volume.Wrap(&err, "set aside SeaweedFS's files of volume %d", id)
 	served, err := s.Served(id)
 	if err != nil {
 		return err

@@ -24,11 +24,10 @@ func isSameCompaction(a, b Compaction) bool {
 }
 
 const (
-	maxTailLeft     = 1 << 20 // bytes that may be left for FinishCompaction
-	tailRounds      = 8       // passes at most, each over what was appended during the one before
-	throttledRounds = 2       // the first passes, which obey Options.CompactRate
-	maxClockAhead   = time.Minute
-	maxExpiryGrace  = time.Hour
+	maxTailLeft    = 1 << 20 // bytes that may be left for FinishCompaction
+	tailRounds     = 8       // passes at most, each over what was appended during the one before
+	maxClockAhead  = time.Minute
+	maxExpiryGrace = time.Hour
 )
 
 // Compactor compacts one copy. Compact builds new files without the garbage, FinishCompaction
@@ -81,16 +80,15 @@ func (cm *Compactor) Compact(ctx context.Context, c Compaction, repair func(offs
 			err = fmt.Errorf("compact volume %d: %w", cm.id, errors.Join(volumedir.Classify(err), cm.discardBuild()))
 		}
 	}()
-	limit := &throttle{rate: cm.opts.CompactRate}
 	if cm.build == nil || !isSameCompaction(cm.build.Compaction, c) { // else an earlier call has copied the live records
 		if err := cm.beginBuild(c); err != nil {
 			return err
 		}
-		if err := cm.build.copyLive(ctx, repair, limit); err != nil {
+		if err := cm.build.copyLive(ctx, repair); err != nil {
 			return err
 		}
 	}
-	return cm.build.copyTail(ctx, repair, limit)
+	return cm.build.copyTail(ctx, repair)
 }
 
 // checkCompactable returns why c cannot be done, or nil.
@@ -141,17 +139,16 @@ func (cm *Compactor) beginBuild(c Compaction) error {
 	cm.build = b
 	cm.building.Store(size)
 	cm.progress.Store(0)
-	const flag = os.O_RDWR | os.O_CREATE | os.O_TRUNC
-	if b.dat.f, err = cm.opts.FS.OpenFile(cm.base+format.ExtNewDat, flag); err != nil {
+	if b.dat.File, err = cm.opts.FS.OpenFile(cm.base+format.ExtNewDat, vfs.Anew); err != nil {
 		return err
 	}
-	if b.idx.f, err = cm.opts.FS.OpenFile(cm.base+format.ExtNewIdx, flag); err != nil {
+	if b.idx.File, err = cm.opts.FS.OpenFile(cm.base+format.ExtNewIdx, vfs.Anew); err != nil {
 		return err
 	}
 	super.Revision = uint16(c.Generation)
 	front := super.Encode()
 	b.sums = b.sums.Extend(front[:])
-	return b.dat.write(front[:])
+	return b.dat.Append(front[:])
 }
 
 // checkSpace returns volume.ErrNoSpace if the new files would not fit next to the old ones. It first
@@ -215,16 +212,16 @@ func (cm *Compactor) finishBuild(end int64) (*format.CompactionMark, error) {
 	if end != logEnd || end != committed {
 		return nil, fmt.Errorf("%w: asked to finish at %d, but the volume ends at %d and %d bytes are committed", volume.ErrStale, end, logEnd, committed)
 	}
-	if err := b.copyUpTo(context.Background(), end, nil, nil); err != nil { // no repairs and no throttle: writes are waiting
+	if err := b.copyUpTo(context.Background(), end, nil); err != nil { // no repairs: writes are waiting
 		return nil, err
 	}
-	if err := errors.Join(b.dat.sync(), b.idx.sync()); err != nil {
+	if err := errors.Join(b.dat.Sync(), b.idx.Sync()); err != nil {
 		return nil, err
 	}
 	super.Revision = uint16(b.Generation)
 	m := &format.CompactionMark{Compaction: b.Compaction, End: end, Checkpoint: format.Checkpoint{
-		Volume: cm.id, Copy: cm.copy, Super: super.Encode(), Durable: b.dat.size, Committed: b.dat.size,
-		Rows: b.idx.size / format.RowSize, Appended: b.lastAppendTime, Sums: b.sums,
+		Volume: cm.id, Copy: cm.copy, Super: super.Encode(), Durable: b.dat.Size, Committed: b.dat.Size,
+		Rows: b.idx.Size / format.RowSize, Appended: b.lastAppendTime, Sums: b.sums,
 	}}
 	return m, cm.Location().Replace(format.ExtReady, m.Encode())
 }
@@ -297,12 +294,7 @@ func (cm *Compactor) discardBuild() error {
 	}
 	cm.build = nil
 	cm.building.Store(nil)
-	var err error
-	for _, o := range []*bufferedFile{&b.dat, &b.idx} {
-		if o.f != nil {
-			err = errors.Join(err, o.f.Close())
-		}
-	}
+	err := errors.Join(b.dat.Close(), b.idx.Close())
 	if cm.ready.Load() != nil {
 		return err
 	}

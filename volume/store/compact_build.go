@@ -22,7 +22,7 @@ type compactionBuild struct {
 	progress *atomic.Int64 // the Compactor's, which follows pos
 	size     *buildSize
 
-	dat, idx       bufferedFile
+	dat, idx       vfs.Output
 	sums           format.Sums // of dat
 	pos            int64       // offset in the old .dat up to which every record was copied or left out
 	lastAppendTime uint64      // append time of the last record copied
@@ -39,7 +39,7 @@ type compactionBuild struct {
 
 // copyLive copies the records below b.At that were the newest of their key at that point, except for
 // deletions.
-func (b *compactionBuild) copyLive(ctx context.Context, repair repairer, limit *throttle) error {
+func (b *compactionBuild) copyLive(ctx context.Context, repair repairer) error {
 	live, err := indexAt(ctx, b.rows, b.At)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (b *compactionBuild) copyLive(ctx context.Context, repair repairer, limit *
 			return err
 		}
 		if !row.Deleted() && live.Get(row.Key) == index.PlaceOf(row.Offset, row.Size) {
-			if err := b.copyRecord(ctx, row, b.At, repair, limit); err != nil {
+			if err := b.copyRecord(ctx, row, b.At, repair); err != nil {
 				return err
 			}
 		}
@@ -63,21 +63,18 @@ func (b *compactionBuild) copyLive(ctx context.Context, repair repairer, limit *
 // copyTail copies the records that were committed after b.At. The writer goes on meanwhile, so it
 // works in rounds, until a round has had little to do. Then it syncs the new files and loads their
 // index, so that FinishCompaction, during which writes wait, has little left.
-func (b *compactionBuild) copyTail(ctx context.Context, repair repairer, limit *throttle) error {
-	for round := range tailRounds {
-		if round == throttledRounds {
-			limit = nil // else it might never catch up
-		}
+func (b *compactionBuild) copyTail(ctx context.Context, repair repairer) error {
+	for range tailRounds {
 		end := b.old.Committed()
 		caughtUp := end-b.pos <= maxTailLeft
-		if err := b.copyUpTo(ctx, end, repair, limit); err != nil {
+		if err := b.copyUpTo(ctx, end, repair); err != nil {
 			return err
 		}
 		if caughtUp {
 			break
 		}
 	}
-	if err := errors.Join(b.dat.sync(), b.idx.sync()); err != nil {
+	if err := errors.Join(b.dat.Sync(), b.idx.Sync()); err != nil {
 		return err
 	}
 	if b.index != nil {
@@ -87,13 +84,13 @@ func (b *compactionBuild) copyTail(ctx context.Context, repair repairer, limit *
 }
 
 // copyUpTo copies all records up to end.
-func (b *compactionBuild) copyUpTo(ctx context.Context, end int64, repair repairer, limit *throttle) error {
+func (b *compactionBuild) copyUpTo(ctx context.Context, end int64, repair repairer) error {
 	for b.pos < end {
 		row, err := b.rows.next(b.pos)
 		if err != nil {
 			return err
 		}
-		if err := b.copyRecord(ctx, row, end, repair, limit); err != nil {
+		if err := b.copyRecord(ctx, row, end, repair); err != nil {
 			return err
 		}
 		b.pos = row.End(needle.V3)
@@ -109,7 +106,7 @@ type repairer = func(offset, length int64) ([]byte, error)
 // file from before b.At, the offset at which the compaction began, if that file has long expired. A damaged record is
 // fetched through repair; if no copy has a good one, it is copied as it is and noted in b.damaged. The old file no
 // longer changes below the offset stable, and may be read ahead up to there.
-func (b *compactionBuild) copyRecord(ctx context.Context, row format.Row, stable int64, repair repairer, limit *throttle) error {
+func (b *compactionBuild) copyRecord(ctx context.Context, row format.Row, stable int64, repair repairer) error {
 	w := &b.walker
 	rec, good, err := b.readRecord(ctx, row, stable, repair) // decodes a good record into w.Needle
 	if err != nil {
@@ -120,7 +117,7 @@ func (b *compactionBuild) copyRecord(ctx context.Context, row format.Row, stable
 		return ctx.Err()
 	}
 	if good && row.Offset < b.At && b.isLongExpired(&w.Needle, b.Clock) {
-		return limit.wait(ctx, length) // the bytes were read, but not written
+		return nil
 	}
 	if good {
 		b.lastAppendTime = w.Needle.AppendedAt
@@ -128,23 +125,23 @@ func (b *compactionBuild) copyRecord(ctx context.Context, row format.Row, stable
 	if good && !row.Deleted() { // rec is shorter than row says if it only marks a file that was lost with its shards
 		row.Size = needle.ParseHeader(rec).Size
 	}
-	row.Offset = b.dat.size
+	row.Offset = b.dat.Size
 	if !good {
 		b.damaged = append(b.damaged, row.Offset)
 	}
 	b.dir.CountWrite(length + format.RowSize)
 	b.size.written.Add(length + format.RowSize)
-	if err := b.dat.write(rec); err != nil {
+	if err := b.dat.Append(rec); err != nil {
 		return err
 	}
 	b.sums = b.sums.Extend(rec)
-	if err := b.idx.write(row.Append(nil)); err != nil {
+	if err := b.idx.Append(row.Append(nil)); err != nil {
 		return err
 	}
 	if b.index != nil { // the new index is in memory already; otherwise loadIndex reads the row later
 		b.counts.Enter(b.index, row)
 	}
-	return limit.wait(ctx, 2*length) // read and written
+	return nil
 }
 
 // readRecord reads the record of row from the old .dat or from its shards, and has it repaired if it
@@ -207,8 +204,8 @@ func (b *compactionBuild) repairRecord(n *needle.Needle, row format.Row, bad []b
 // loadIndex builds the index of the new files from their .idx, which must be
 // flushed.
 func (b *compactionBuild) loadIndex() error {
-	b.index, b.counts = index.New(int(b.idx.size/format.RowSize)), index.Counts{}
-	return format.EachRow(b.idx.f, 0, func(r format.Row, _ []byte) bool {
+	b.index, b.counts = index.New(int(b.idx.Size/format.RowSize)), index.Counts{}
+	return format.EachRow(b.idx.File, 0, func(r format.Row, _ []byte) bool {
 		b.counts.Enter(b.index, r)
 		return true
 	})

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"weedd/volume"
@@ -536,25 +535,6 @@ func TestABuildIsEnded(t *testing.T) {
 			t.Errorf("%s: %v", name, names)
 		}
 	}
-}
-
-// The rate applies to what is below the position, and does not keep a build
-// from catching up.
-func TestCompactionIsPaced(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		_, _, v := newVolume(t, func(o *Options) {
-			o.CompactRate, o.Now = 1<<20, func() time.Time { return clock }
-		})
-		for k := range volume.Key(8) {
-			must(t, write(v, record(t, v, k, make([]byte, 1<<18))))
-		}
-		start := time.Now()
-		must(t, compact(v, 1))
-		if took := time.Since(start); took < 3900*time.Millisecond || took > 4100*time.Millisecond { // 2 MiB read and written
-			t.Errorf("took %s", took)
-		}
-	})
 }
 
 // Without room nothing is begun, and the volume continues to work.

@@ -129,25 +129,16 @@ func (s *Store) awaitDir(ctx context.Context, i int, changed func(found []Served
 		case <-ctx.Done():
 			return nil
 		}
-		type outcome struct {
-			found []Served
-			news  bool
-		}
-		done := make(chan outcome, 1)
-		go func() {
-			found, news := s.retryDir(i, d)
-			done <- outcome{found, news}
-		}()
+		var found []Served
+		var news bool
+		done := volumedir.Start(func() { found, news = s.retryDir(i, d) })
 		select {
-		case o := <-done:
-			if o.news {
-				changed(o.found)
+		case <-done:
+			if news {
+				changed(found)
 			}
 		case <-ctx.Done():
-			select {
-			case <-done:
-			case <-time.After(volumedir.ResponseLimit):
-			}
+			volumedir.ClosesInTime(done)
 			return nil
 		}
 	}

@@ -125,7 +125,7 @@ func TestFormatsOfSeaweedFS(t *testing.T) {
 		must(t, err)
 		row17, err := hex.DecodeString(r.Row17)
 		must(t, err)
-		wide := format.DecodeWideRow(row17)
+		wide := format.DecodeRowOf(row17, true)
 		if fmt.Sprintf("%x", uint64(wide.Key)) != r.Key || wide.Offset != r.ByteOffset || wide.Size != r.Size {
 			t.Errorf("row %s: %+v", r.Row17, wide)
 		}

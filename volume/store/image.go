@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"weedd/volume/base/iolock"
+	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
@@ -85,12 +86,7 @@ func (im *imageWriter) write(d *index.Image, stop func() bool) error {
 		return err
 	}
 	tmp := im.base + format.ExtImage + ".tmp"
-	f, err := im.opts.FS.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
-	if err != nil {
-		return err
-	}
-	err = d.Encode(io.NewOffsetWriter(f, 0), im.id, im.copy, stop)
-	err = errors.Join(err, f.Close())
+	err := vfs.Use(im.opts.FS, tmp, vfs.Anew, func(f vfs.File) error { return d.Encode(io.NewOffsetWriter(f, 0), im.id, im.copy, stop) })
 	if err == nil {
 		err = im.opts.FS.Rename(tmp, im.base+format.ExtImage)
 	}

@@ -76,7 +76,7 @@ func (o opened) asForeign(v *foreign.Volume, err error) opened {
 func foreignOptions(at volumedir.Location, id volume.ID, collection string, opts *Options) foreign.Options {
 	return foreign.Options{
 		ID: id, Collection: collection, Dir: at.Dir, FS: at.Dir.ForeignFS(), Base: at.Base,
-		Small: opts.Small, MinFree: opts.MinFree, Cache: opts.cache, Log: opts.Log, Now: opts.Now, ShardDirs: dirPaths(opts.Dirs),
+		Small: opts.Small, Cache: opts.cache, Log: opts.Log, Now: opts.Now, ShardDirs: dirPaths(opts.Dirs),
 	}
 }
 

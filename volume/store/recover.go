@@ -176,10 +176,11 @@ func (r *recovery) loadRows() error {
 // stops at the first bad record, unless that must be kept: a durable one in the only copy of a volume.
 func (r *recovery) walk() error {
 	v := r.v
-	w, err := format.NewWalker(v.dat(), needle.V3, r.pos)
+	size, err := v.dat().Size()
 	if err != nil {
 		return err
 	}
+	w := &format.Walker{F: v.dat(), Version: needle.V3, Size: size, Pos: r.pos}
 	for {
 		rec, err := w.Next()
 		if err == nil {

@@ -14,23 +14,18 @@ import (
 // nothing is done and the error is volume.ErrStale. The error is
 // volume.ErrNoVolume if there is no copy, and volume.ErrUnavailable if the disk
 // does not respond: the files may then be deleted later.
-func (s *Store) Remove(id volume.ID, copy volume.CopyID) error {
-	if err := s.removeCopy(id, copy, "", nil); err != nil {
-		return fmt.Errorf("remove copy %s of volume %d: %w", copy, id, err)
-	}
-	return nil
+func (s *Store) Remove(id volume.ID, copy volume.CopyID) (err error) {
+	defer volume.Wrap(&err, "remove copy %s of volume %d", copy, id)
+	return s.removeCopy(id, copy, "", nil)
 }
 
 // SetAsideCopy moves the files of one copy, served or set aside, into a folder,
 // so that a new copy of the volume can be made. The folder keeps the reason for
 // an operator. copy is 0 for a foreign volume, or one whose copy id is not
 // known; errors are as for Remove.
-func (s *Store) SetAsideCopy(id volume.ID, copy volume.CopyID, reason string) error {
-	reason = cmp.Or(reason, "set aside on request")
-	if err := s.removeCopy(id, copy, reason, nil); err != nil {
-		return fmt.Errorf("set aside copy %s of volume %d: %w", copy, id, err)
-	}
-	return nil
+func (s *Store) SetAsideCopy(id volume.ID, copy volume.CopyID, reason string) (err error) {
+	defer volume.Wrap(&err, "set aside copy %s of volume %d", copy, id)
+	return s.removeCopy(id, copy, cmp.Or(reason, "set aside on request"), nil)
 }
 
 // removeCopy ends a copy. If reason is empty its files are deleted. Otherwise they are moved aside,

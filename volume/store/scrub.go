@@ -524,10 +524,7 @@ type patch struct {
 // truncated during the pass, the sums may not apply any more, and it reports true.
 func (s *scrubPass) blockMatches(block, end int64, patches ...patch) (bool, error) {
 	from := block * format.SumBlock
-	before := uint32(0)
-	if block > 0 {
-		before = s.sums.Blocks[block-1]
-	}
+	before := s.sums.At(from)
 	if s.prefix != nil && from < s.prefix.End() { // the first part of the MiB is in shards, and is not read
 		sumAtEndOfShards := s.prefix.Checkpoint.Sums.Last
 		from, before = s.prefix.End(), sumAtEndOfShards
@@ -540,12 +537,8 @@ func (s *scrubPass) blockMatches(block, end int64, patches ...patch) (bool, erro
 	for _, p := range patches { // a record may begin before from
 		copy(buf[max(p.row.Offset-from, 0):], p.record[max(from-p.row.Offset, 0):])
 	}
-	want := s.sums.Last // the sum at the end of the pass, if that lies within this MiB
-	if end%format.SumBlock == 0 {
-		want = s.sums.Blocks[block]
-	}
 	s.v.mu.Lock()
 	truncated := s.v.truncations != s.truncations
 	s.v.mu.Unlock()
-	return truncated || needle.UpdateChecksum(before, buf) == want, nil
+	return truncated || needle.UpdateChecksum(before, buf) == s.sums.At(end), nil
 }

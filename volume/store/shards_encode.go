@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
-	"os"
 	"slices"
 	"sync/atomic"
 
@@ -91,26 +90,10 @@ func (v *Volume) isWhole() bool { return v.dat().Prefix() == nil }
 // *volume.CorruptError if .dat is damaged, volume.ErrNoSpace if there is no space, and
 // volume.ErrExists if there are shards of something else. Appends and everything else but a
 // compaction may go on meanwhile.
-func (cd *Coder) EncodeShards(ctx context.Context, c volume.Coding, assigned uint32, throttle func(n int) error) error {
+func (cd *Coder) EncodeShards(ctx context.Context, c volume.Coding, assigned uint32, throttle func(n int) error) (err error) {
 	ctx, done := cd.mu.lockFor(ctx)
 	defer done()
-	if err := cd.adjustShards(ctx, c, assigned, throttle); err != nil {
-		return fmt.Errorf("create shards of volume %d: %w", cd.id, volumedir.Classify(err))
-	}
-	return nil
-}
-
-// close is called when a volume is closed. It ends work on the shards, and closes
-// them.
-func (cd *Coder) close() error {
-	cd.mu.cancelAndLock()
-	defer cd.mu.Unlock()
-	return errors.Join(cd.shards.Load().Close(), cd.v.handback.closeJournal())
-}
-
-// adjustShards does the work of EncodeShards: it makes the assigned shards that are missing, and then
-// removes those that are not assigned. assigned has a bit for each shard. The caller holds mu.
-func (cd *Coder) adjustShards(ctx context.Context, c volume.Coding, assigned uint32, throttle func(n int) error) error {
+	defer cd.explain(&err, "create shards of volume %d")
 	if err := cd.v.checkWritable(); err != nil {
 		return err
 	}
@@ -131,7 +114,6 @@ func (cd *Coder) adjustShards(ctx context.Context, c volume.Coding, assigned uin
 	if set != nil && (set.End() != c.End || set.Data != c.Data || set.Parity != c.Parity) {
 		return fmt.Errorf("%w: %d+%d shards of the first %d bytes are here", volume.ErrExists, set.Data, set.Parity, set.End())
 	}
-	var err error
 	if set == nil {
 		if set, err = cd.beginShards(c); err != nil {
 			return err
@@ -143,6 +125,19 @@ func (cd *Coder) adjustShards(ctx context.Context, c volume.Coding, assigned uin
 		}
 	}
 	return cd.removeSurplusShards(assigned)
+}
+
+// explain is volume.Wrap for work on the shards. It also marks an error that has a passing cause.
+func (cd *Coder) explain(err *error, format string) {
+	*err = volumedir.Classify(*err)
+	volume.Wrap(err, format, cd.id)
+}
+
+// close is called when a volume is closed. It ends work on the shards, and closes them.
+func (cd *Coder) close() error {
+	cd.mu.cancelAndLock()
+	defer cd.mu.Unlock()
+	return errors.Join(cd.shards.Load().Close(), cd.v.handback.closeJournal())
 }
 
 // addShards makes the missing shards, and commits a mark by which they count. After an error it
@@ -279,28 +274,26 @@ func (cd *Coder) makeShards(ctx context.Context, set *reader.Shards, shards uint
 	if err != nil {
 		return m, err
 	}
-	files := make([]bufferedFile, set.Data+set.Parity) // only those of the wanted shards are opened
+	files := make([]vfs.Output, set.Data+set.Parity) // only those of the wanted shards are opened
 	defer func() {
 		for _, o := range files {
-			if o.f != nil {
-				err = errors.Join(err, o.f.Close())
-			}
+			err = errors.Join(err, o.Close())
 		}
 	}()
 	for i := range files {
 		if shards>>i&1 == 1 {
-			if files[i].f, err = cd.opts.FS.OpenFile(cd.base+format.ShardExt(i), os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
+			if files[i].File, err = cd.opts.FS.OpenFile(cd.base+format.ShardExt(i), vfs.Anew); err != nil {
 				return m, err
 			}
 		}
 	}
 	sums, err := e.Encode(func(_ int64, pieces [][]byte) error {
 		for i := range files {
-			if files[i].f == nil {
+			if files[i].File == nil {
 				continue
 			}
 			cd.dir.CountWrite(int64(len(pieces[i])))
-			if err := files[i].write(pieces[i]); err != nil {
+			if err := files[i].Append(pieces[i]); err != nil {
 				return err
 			}
 		}
@@ -310,7 +303,7 @@ func (cd *Coder) makeShards(ctx context.Context, set *reader.Shards, shards uint
 		return m, err
 	}
 	for i := range files {
-		if files[i].f == nil {
+		if files[i].File == nil {
 			continue
 		}
 		if err := syncAndVerifyShard(&files[i], i, sums, throttle); err != nil {
@@ -337,13 +330,13 @@ func (cd *Coder) makeShards(ctx context.Context, set *reader.Shards, shards uint
 
 // syncAndVerifyShard syncs the file of a new shard, reads it back from the disk, and compares it
 // with sums.
-func syncAndVerifyShard(file *bufferedFile, shard int, sums *erasure.Sums, throttle func(n int) error) error {
-	if err := file.sync(); err != nil {
+func syncAndVerifyShard(file *vfs.Output, shard int, sums *erasure.Sums, throttle func(n int) error) error {
+	if err := file.Sync(); err != nil {
 		return err
 	}
-	file.f.DropCache(0, file.size)
+	file.File.DropCache(0, file.Size)
 	for n := range sums.Blocks(shard) {
-		good, err := sums.CheckBlock(file.f, shard, n, throttle)
+		good, err := sums.CheckBlock(file.File, shard, n, throttle)
 		if err != nil {
 			return err
 		}

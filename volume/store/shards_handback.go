@@ -93,11 +93,7 @@ func (hb *handback) writeShardIndex(set *reader.Shards) error {
 		return err
 	}
 	tmp := hb.base + format.ExtShardIndex + ".tmp"
-	f, err := hb.opts.FS.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(writeLiveRows(f, x), f.Close()); err != nil {
+	if err := vfs.Use(hb.opts.FS, tmp, vfs.Anew, func(f vfs.File) error { return writeLiveRows(f, x) }); err != nil {
 		return err
 	}
 	if err := hb.opts.FS.Rename(tmp, hb.base+format.ExtShardIndex); err != nil {
@@ -108,18 +104,18 @@ func (hb *handback) writeShardIndex(set *reader.Shards) error {
 
 // writeLiveRows writes a row for each live file of x to f, by key, and syncs f.
 func writeLiveRows(f vfs.File, x *index.Index) error {
-	out := bufferedFile{f: f}
+	out := vfs.Output{File: f}
 	var row []byte
 	for key, p := range x.All() {
 		if !p.Live() {
 			continue
 		}
 		row = format.Row{Key: key, Offset: p.Offset(), Size: p.Size()}.Append(row[:0])
-		if err := out.write(row); err != nil {
+		if err := out.Append(row); err != nil {
 			return err
 		}
 	}
-	return out.sync()
+	return out.Sync()
 }
 
 // openJournal opens .ecj, SeaweedFS's list of the keys deleted from shards, as hb.journal, unless it is

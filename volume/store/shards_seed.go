@@ -137,7 +137,7 @@ func (g *seededCopy) write(ctx context.Context, spec volume.Spec) error {
 		return err
 	}
 	// All records are in shards, so the data file is one hole. Its last byte gives it its length.
-	if err := writeFile(fs, g.base+format.ExtLog, func(f vfs.File) error {
+	if err := vfs.Change(fs, g.base+format.ExtLog, vfs.Anew, func(f vfs.File) error {
 		if err := checkCanPunch(f); err != nil {
 			return err
 		}
@@ -149,7 +149,7 @@ func (g *seededCopy) write(ctx context.Context, spec volume.Spec) error {
 	if err := g.writeShards(ctx); err != nil {
 		return err
 	}
-	if err := writeFile(fs, g.base+format.ExtIdx, func(f vfs.File) error { return g.copyRows(ctx, f) }); err != nil {
+	if err := vfs.Change(fs, g.base+format.ExtIdx, vfs.Anew, func(f vfs.File) error { return g.copyRows(ctx, f) }); err != nil {
 		return err
 	}
 	if err := vfs.Replace(fs, g.base+format.ExtVif, format.NewVif(spec.TTL, g.s.opts.Now())); err != nil {
@@ -173,7 +173,7 @@ func (g *seededCopy) writeShards(ctx context.Context) (err error) {
 	others := all.With(ctx, g.from)
 	var block []byte
 	for _, i := range format.ShardList(g.mark.Stored) {
-		err := writeFile(g.s.opts.FS, g.base+format.ShardExt(i), func(f vfs.File) error {
+		err := vfs.Change(g.s.opts.FS, g.base+format.ShardExt(i), vfs.Anew, func(f vfs.File) error {
 			for n := range all.Blocks(i) {
 				from, to := all.Span(i, n)
 				fetched := to - from
@@ -204,17 +204,17 @@ func (g *seededCopy) writeShards(ctx context.Context) (err error) {
 // copyRows fetches from another copy the rows of .idx whose records are in shards, and writes them to
 // f. The rows must follow each other without a gap, and have the checksum that the mark records.
 func (g *seededCopy) copyRows(ctx context.Context, f vfs.File) error {
-	o := bufferedFile{f: f}
+	o := vfs.Output{File: f}
 	buf := make([]byte, erasure.MaxPiece/format.RowSize*format.RowSize)
 	pos := int64(format.SuperBlockSize) // where the record of the next row must begin
 	var sum uint32
-	for o.size < g.mark.Checkpoint.Rows*format.RowSize {
-		n, err := g.from.Rows(ctx, buf, o.size)
+	for o.Size < g.mark.Checkpoint.Rows*format.RowSize {
+		n, err := g.from.Rows(ctx, buf, o.Size)
 		if err != nil {
 			return err
 		}
 		if n == 0 || n%format.RowSize != 0 {
-			return fmt.Errorf("%w: the index from another copy ends at %d", volume.ErrCorrupt, o.size)
+			return fmt.Errorf("%w: the index from another copy ends at %d", volume.ErrCorrupt, o.Size)
 		}
 		for b := buf[:n]; len(b) > 0; b = b[format.RowSize:] {
 			r := format.DecodeRow(b)
@@ -224,12 +224,12 @@ func (g *seededCopy) copyRows(ctx context.Context, f vfs.File) error {
 			pos = r.End(needle.V3)
 		}
 		sum = needle.UpdateChecksum(sum, buf[:n])
-		if err := o.write(buf[:n]); err != nil {
+		if err := o.Append(buf[:n]); err != nil {
 			return err
 		}
 	}
 	if pos != g.mark.End() || sum != g.mark.RowsSum {
 		return fmt.Errorf("%w: the index from another copy differs from what was written", volume.ErrCorrupt)
 	}
-	return o.sync()
+	return o.Sync()
 }

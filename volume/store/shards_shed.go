@@ -22,18 +22,10 @@ const restoreSync = 4 << 20
 // Shed frees the space of the part of .dat that is in shards. From then on, reads get
 // that part from the shards, here or on other nodes. All shards that this copy has to
 // store must be here. Called again, it finishes what an error left undone.
-func (cd *Coder) Shed() error {
+func (cd *Coder) Shed() (err error) {
 	_, done := cd.mu.lockFor(context.Background())
 	defer done()
-	if err := cd.shedPrefix(); err != nil {
-		return fmt.Errorf("free the part of volume %d that is in shards: %w", cd.id, volumedir.Classify(err))
-	}
-	return nil
-}
-
-// shedPrefix does the work of Shed: it frees the part of .dat that is in shards. It refuses to give up a
-// whole .dat while one of the copy's shards is lost. The caller holds mu.
-func (cd *Coder) shedPrefix() error {
+	defer cd.explain(&err, "free the part of volume %d that is in shards")
 	if err := cd.v.checkWritable(); err != nil {
 		return err
 	}
@@ -111,20 +103,13 @@ func (cd *Coder) renameDat(from, to string) error {
 // Restore writes back into .dat the part that was shed, and checks each MiB against its
 // checksum. throttle, if it is not nil, is called before each. After an error nothing has
 // changed. The shards stay.
-func (cd *Coder) Restore(ctx context.Context, throttle func(n int) error) error {
+//
+// It then removes the files that let SeaweedFS read the shards, renames the file from .wlog to .dat, and
+// switches reads over to it. If the writing or the removal fails, it frees that part again.
+func (cd *Coder) Restore(ctx context.Context, throttle func(n int) error) (err error) {
 	ctx, done := cd.mu.lockFor(ctx)
 	defer done()
-	if err := cd.restorePrefix(ctx, throttle); err != nil {
-		return fmt.Errorf("restore the beginning of volume %d from shards: %w", cd.id, volumedir.Classify(err))
-	}
-	return nil
-}
-
-// restorePrefix makes the data file whole again. It writes the prefix, the first part that is only in
-// shards, back into the file, removes the files that let SeaweedFS read the shards, renames the file from
-// .wlog to .dat, and switches reads over to it. If the writing or the removal fails, it frees the prefix
-// again. The shards stay. The caller holds mu.
-func (cd *Coder) restorePrefix(ctx context.Context, throttle func(n int) error) error {
+	defer cd.explain(&err, "restore the beginning of volume %d from shards")
 	if err := cd.v.checkWritable(); err != nil {
 		return err
 	}
@@ -139,7 +124,7 @@ func (cd *Coder) restorePrefix(ctx context.Context, throttle func(n int) error) 
 	if err := errors.Join(cd.dir.CheckWritable(), cd.dir.CheckSpace("the whole copy and a compaction", set.End()+cd.dir.Kept())); err != nil {
 		return err
 	}
-	err := cd.writePrefixBack(ctx, d, set, throttle)
+	err = cd.writePrefixBack(ctx, d, set, throttle)
 	if err == nil {
 		err = cd.v.handback.removeFiles()
 	}
@@ -185,18 +170,12 @@ func (cd *Coder) writePrefixBack(ctx context.Context, d *reader.Dat, set *reader
 
 // RemoveShards removes the shards of a copy that has all of .dat, and everything that was
 // made with them. Without shards it does nothing.
-func (cd *Coder) RemoveShards() error {
+// It first makes sure that the data file is durably named .dat, since without shards a start would not
+// find a .wlog.
+func (cd *Coder) RemoveShards() (err error) {
 	_, done := cd.mu.lockFor(context.Background())
 	defer done()
-	if err := cd.removeIfWhole(); err != nil {
-		return fmt.Errorf("remove shards of volume %d: %w", cd.id, volumedir.Classify(err))
-	}
-	return nil
-}
-
-// removeIfWhole does the work of RemoveShards. It first makes sure that the data file is durably
-// named .dat, since without shards a start would not find a .wlog.
-func (cd *Coder) removeIfWhole() error {
+	defer cd.explain(&err, "remove shards of volume %d")
 	set := cd.shards.Load()
 	if set == nil {
 		return nil

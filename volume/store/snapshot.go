@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,35 +55,22 @@ func (v *Volume) ReadVif() ([]byte, time.Time, error) { return format.ReadVifByt
 // volume.ErrStale if the volume was compacted meanwhile.
 func (v *Volume) Contents(ctx context.Context) ([]foreign.SurveyRow, error) {
 	f := v.files.Load()
-	w, err := format.NewWalker(f.Dat, needle.V3, format.SuperBlockSize)
-	if err != nil {
-		return nil, err
-	}
-	w.Size = min(w.Size, v.Committed())
+	w := &format.Walker{F: f.Dat, Version: needle.V3, Size: v.Committed(), Pos: format.SuperBlockSize}
 	newest := map[volume.Key]foreign.SurveyRow{}
-	for n := 0; ; n++ {
-		if n%1024 == 0 && ctx.Err() != nil {
-			return nil, ctx.Err()
+	err := w.Each(ctx, func(pos int64, rec []byte) error {
+		n := &w.Needle
+		if err := n.Decode(rec, needle.V3); err != nil {
+			return err
 		}
-		pos := w.Pos
-		rec, err := w.Next()
-		if err == nil {
-			err = w.Needle.Decode(rec, needle.V3)
-		}
-		if f != v.files.Load() {
-			return nil, fmt.Errorf("%w: volume %d was compacted while it was read", volume.ErrStale, v.id)
-		}
-		if errors.Is(err, format.ErrEnd) {
-			break
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read volume %d at %d: %w", v.id, pos, err)
-		}
-		r := foreign.SurveyRow{Key: w.Needle.Key, Time: w.Needle.AppendedAt, Offset: pos, Size: needle.ParseHeader(rec).Size, Cookie: w.Needle.Cookie, Sum: w.Needle.Checksum}
-		if w.Needle.Tombstone {
-			r.Size = format.DeletionSize
-		}
-		newest[r.Key] = r
+		size := format.RowOf(n, pos, needle.ParseHeader(rec).Size).Size
+		newest[n.Key] = foreign.SurveyRow{Key: n.Key, Time: n.AppendedAt, Offset: pos, Size: size, Cookie: n.Cookie, Sum: n.Checksum}
+		return nil
+	})
+	if f != v.files.Load() {
+		return nil, fmt.Errorf("%w: volume %d was compacted while it was read", volume.ErrStale, v.id)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read volume %d at %d: %w", v.id, w.Pos, err)
 	}
 	rows := slices.AppendSeq(make([]foreign.SurveyRow, 0, len(newest)), maps.Values(newest))
 	slices.SortFunc(rows, func(a, b foreign.SurveyRow) int { return cmp.Compare(a.Key, b.Key) })

@@ -80,9 +80,6 @@ type Options struct {
 	Headroom func(vfs.Space) uint64
 	// MaxOpen is how many files of Dirs are kept open; 0 is no limit. See vfs.Limited.
 	MaxOpen int
-	// CompactRate limits how many bytes a second the compaction of one volume
-	// reads and writes while the volume is written to; 0 is no limit.
-	CompactRate int64
 	// Opened is called for each directory that is taken into use after Open; if it
 	// returns an error, the directory stays unused. May be nil.
 	Opened func(path string) error

@@ -56,9 +56,9 @@ func (cm *Compactor) Switch(e EpochStart) error {
 	cm.build = nil
 	cm.building.Store(nil)
 	cm.ready.Store(nil)
-	before := cm.v.installBuild(b, m, e, len(epochs))
+	oldDat, oldIdx := cm.v.installBuild(b, m, e, len(epochs))
 	cm.log.Info("volume was compacted", "volume", cm.id, "generation", e.Generation, "bytes", m.End, "now", m.Checkpoint.Committed)
-	if err := before.close(); err != nil {
+	if err := errors.Join(oldDat.Close(), oldIdx.Close()); err != nil {
 		cm.log.Warn("could not close the old files after a compaction", "volume", cm.id, "err", err)
 	}
 	cm.v.coder.finishRewrite() // forgets the shards of the old files
@@ -88,21 +88,32 @@ func (cm *Compactor) checkSwitchable(e EpochStart, m *format.CompactionMark) err
 // openReady returns the build of the files that are ready, with its files open and its index loaded.
 // After a restart there is no build, so it makes one from the files on disk.
 func (cm *Compactor) openReady(m *format.CompactionMark) (*compactionBuild, error) {
-	b := cm.build
-	if b == nil {
-		b = &compactionBuild{}
-		cm.build = b
+	if cm.build == nil {
+		cm.build = &compactionBuild{}
 	}
-	if err := errors.Join(b.dat.open(cm.opts.FS, cm.base+format.ExtNewDat), b.idx.open(cm.opts.FS, cm.base+format.ExtNewIdx)); err != nil {
+	b := cm.build
+	if err := errors.Join(cm.reopen(&b.dat, format.ExtNewDat), cm.reopen(&b.idx, format.ExtNewIdx)); err != nil {
 		return nil, err
 	}
-	if b.dat.size != m.Checkpoint.Committed || b.idx.size != m.Checkpoint.Rows*format.RowSize {
-		return nil, fmt.Errorf("the new files have %d and %d bytes, not %d and %d", b.dat.size, b.idx.size, m.Checkpoint.Committed, m.Checkpoint.Rows*format.RowSize)
+	if b.dat.Size != m.Checkpoint.Committed || b.idx.Size != m.Checkpoint.Rows*format.RowSize {
+		return nil, fmt.Errorf("the new files have %d and %d bytes, not %d and %d", b.dat.Size, b.idx.Size, m.Checkpoint.Committed, m.Checkpoint.Rows*format.RowSize)
 	}
 	if b.index != nil {
 		return b, nil
 	}
 	return b, b.loadIndex()
+}
+
+// reopen opens one of the new files and takes its size, unless it is open.
+func (cm *Compactor) reopen(o *vfs.Output, ext string) (err error) {
+	if o.File != nil {
+		return nil
+	}
+	o.File, err = cm.opts.FS.OpenFile(cm.base+ext, os.O_RDWR)
+	if err == nil {
+		o.Size, err = o.File.Size()
+	}
+	return err
 }
 
 // putInPlace makes the new files those of the volume. It first writes epochs, which end with the entry
@@ -154,22 +165,17 @@ func (cm *Compactor) finishSwitch(m *format.CompactionMark) error {
 	return nil
 }
 
-// replacedFiles holds the files from before a switch. When they are closed, reads in progress
-// still finish; later ones fail and look their key up again.
-type replacedFiles struct{ dat, idx vfs.File }
-
-func (r replacedFiles) close() error { return errors.Join(r.dat.Close(), r.idx.Close()) }
-
 // installBuild makes the state in memory describe the new files of b, and returns the old files for
-// the caller to close. e becomes the only epoch; in the copy file, skipped older entries precede it.
+// the caller to close: reads in progress still finish, and later ones fail and look their key up again.
+// e becomes the only epoch; in the copy file, skipped older entries precede it.
 // The caller holds the locks of the compactor, the coder and the checkpointer.
-func (v *Volume) installBuild(b *compactionBuild, m *format.CompactionMark, e EpochStart, skipped int) replacedFiles {
+func (v *Volume) installBuild(b *compactionBuild, m *format.CompactionMark, e EpochStart, skipped int) (oldDat, oldIdx vfs.File) {
 	v.idx.mu.Lock()
 	defer v.idx.mu.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	before := replacedFiles{v.dat(), v.idx.file}
-	v.idx.file, v.idx.size = b.idx.f, b.idx.size
+	oldDat, oldIdx = v.dat(), v.idx.file
+	v.idx.file, v.idx.size = b.idx.File, b.idx.Size
 	if v.coder.shards.Load() != nil { // files may have been lost with shards, so the new log no longer proves that old copies can go
 		v.prefixes = nil
 	}
@@ -186,8 +192,8 @@ func (v *Volume) installBuild(b *compactionBuild, m *format.CompactionMark, e Ep
 	v.epochs, v.skippedEpochs = []EpochStart{e}, skipped
 	v.mayLackWrites = false
 	v.checkpoints.resetLocked(&m.Checkpoint)
-	v.files.Store(reader.NewFiles(reader.WrapDat(b.dat.f, nil), b.index))
-	return before
+	v.files.Store(reader.NewFiles(reader.WrapDat(b.dat.File, nil), b.index))
+	return oldDat, oldIdx
 }
 
 // resume deals with a compaction that the last run has left, before the files are opened. Two files tell
@@ -284,17 +290,14 @@ func hasReadyFiles(fs vfs.FS, base string, m *format.CompactionMark) (bool, erro
 
 // hasSuperBlock reports whether the .dat at base begins with super.
 func hasSuperBlock(fs vfs.FS, base string, super [format.SuperBlockSize]byte) (ok bool, err error) {
-	f, err := fs.OpenFile(base+format.ExtDat, os.O_RDONLY)
+	err = vfs.Use(fs, base+format.ExtDat, os.O_RDONLY, func(f vfs.File) error {
+		var b [format.SuperBlockSize]byte
+		_, readErr := f.ReadAt(b[:], 0) // if it is too short, or unreadable, openFiles says so
+		ok = readErr == nil && b == super
+		return nil
+	})
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
-	if err != nil {
-		return false, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	var b [format.SuperBlockSize]byte
-	if _, err := f.ReadAt(b[:], 0); err != nil {
-		return false, nil // too short, or unreadable: openFiles says so
-	}
-	return b == super, nil
+	return ok, err
 }

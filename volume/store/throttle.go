@@ -7,7 +7,7 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// throttle limits work to a number of bytes per second. A nil throttle sets no limit.
+// throttle limits work to a number of bytes per second.
 type throttle struct {
 	rate int64
 	due  time.Time // when all that was counted should have been done
@@ -15,9 +15,9 @@ type throttle struct {
 
 // wait counts n bytes of work, and sleeps until p.due, the time by which all counted bytes would be done at
 // p.rate bytes a second. A sleep of under 10 ms is skipped; p.due keeps that debt for the next call. The
-// error is that of ctx, if it ends during the sleep. A nil throttle, or one without a rate, never waits.
+// error is that of ctx, if it ends during the sleep. Without a rate it never waits.
 func (p *throttle) wait(ctx context.Context, n int64) error {
-	if p == nil || p.rate <= 0 {
+	if p.rate <= 0 {
 		return nil
 	}
 	now := time.Now()

@@ -140,7 +140,7 @@ func (v *Volume) saveTailFile(from int64) (string, error) {
 // writeTail durably writes a .dat at path that has the super block of v and its records from an offset
 // on.
 func (v *Volume) writeTail(path string, from int64) error {
-	return writeFile(v.opts.FS, path, func(f vfs.File) error {
+	return vfs.Change(v.opts.FS, path, vfs.Anew, func(f vfs.File) error {
 		super := v.super.Encode()
 		log := io.MultiReader(bytes.NewReader(super[:]), io.NewSectionReader(v, from, v.End()-from))
 		_, err := io.Copy(io.NewOffsetWriter(f, 0), log)

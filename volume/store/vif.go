@@ -12,8 +12,9 @@ import (
 
 // SetReplication notes the replication of a volume in the volume info of a copy, in case
 // SeaweedFS gets the files. Errors are as for Remove; the old value stays then.
-func (s *Store) SetReplication(id volume.ID, copy volume.CopyID, p volume.Placement) error {
-	err := s.runOperation(id, func(*operation) error {
+func (s *Store) SetReplication(id volume.ID, copy volume.CopyID, p volume.Placement) (err error) {
+	defer volume.Wrap(&err, "record replication %s of volume %d", p, id)
+	return s.runOperation(id, func(*operation) error {
 		d, _, served, err := s.findCopy(id, copy, false)
 		v, _ := served.(*Volume)
 		switch {
@@ -31,10 +32,6 @@ func (s *Store) SetReplication(id volume.ID, copy volume.CopyID, p volume.Placem
 		v.placement.Store(&p)
 		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("record replication %s of volume %d: %w", p, id, err)
-	}
-	return nil
 }
 
 // changeVif changes fields of the volume info in one step. fields has names and JSON values in turn. A

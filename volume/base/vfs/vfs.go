@@ -116,19 +116,47 @@ func Replace(fs FS, path string, data []byte) error {
 
 // Write makes data the content of path, in place, and syncs it. A crash may leave
 // any part of it.
-func Write(fs FS, path string, data []byte) (err error) {
-	f, err := fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+func Write(fs FS, path string, data []byte) error {
+	return Change(fs, path, Anew, func(f File) error {
+		if _, err := f.WriteAt(data, 0); err != nil {
+			return fmt.Errorf("write %s: %w", path, err)
+		}
+		return nil
+	})
+}
+
+// Anew is the flag that opens an empty file for writing, in place of any that is there.
+const Anew = os.O_RDWR | os.O_CREATE | os.O_TRUNC
+
+// Use opens a file, calls do with it, and closes it.
+func Use(fs FS, path string, flag int, do func(File) error) error {
+	f, err := fs.OpenFile(path, flag)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if _, err := f.WriteAt(data, 0); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
+	return errors.Join(do(f), f.Close())
+}
+
+// Change is Use, and syncs the file once do has succeeded. It does not sync the file's name.
+func Change(fs FS, path string, flag int, do func(File) error) error {
+	return Use(fs, path, flag, func(f File) error {
+		if err := do(f); err != nil {
+			return err
+		}
+		if err := f.Sync(); err != nil {
+			return fmt.Errorf("sync %s: %w", path, err)
+		}
+		return nil
+	})
+}
+
+// Decode reads a whole file, and returns what decode makes of it.
+func Decode[T any](fs FS, path string, decode func([]byte) (*T, error)) (*T, error) {
+	b, err := ReadFile(fs, path)
+	if err != nil {
+		return nil, err
 	}
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("sync %s: %w", path, err)
-	}
-	return nil
+	return decode(b)
 }
 
 // Exists reports whether path is there; errors other than its absence are

@@ -121,11 +121,7 @@ func (v *Volume) loadDeleted() error {
 		if i == 0 {
 			continue // its index was read before
 		}
-		b, err := vfs.ReadFile(v.opts.FS, base+format.ExtShardIndex)
-		if err != nil {
-			return err
-		}
-		rows, _, err := format.ParseSortedRows(b)
+		rows, _, err := format.ReadSortedRows(v.opts.FS, base)
 		if err != nil {
 			return err
 		}

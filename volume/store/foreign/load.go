@@ -2,6 +2,7 @@ package foreign
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,10 +33,7 @@ func (v *Volume) loadIndex() error {
 		return err
 	}
 	x := index.New(len(rows))
-	w, err := format.NewWalker(v.dat(), v.header.Super.Version, format.SuperBlockSize)
-	if err != nil {
-		return err
-	}
+	w := v.walker(v.Version(), size)
 	pos, err := v.enterRows(x, rows, w)
 	if err != nil {
 		return err
@@ -186,36 +184,30 @@ func (v *Volume) findVersion(rows []format.Row, size int64) (needle.Version, err
 	if says == needle.V3 || len(rows) > 0 {
 		return format.ActualVersion(says, rows, size), nil
 	}
-	older, err := v.endOfRecords(says)
+	older, err := v.endOfRecords(says, size)
 	if err != nil {
 		return 0, err
 	}
-	newer, err := v.endOfRecords(needle.V3)
+	newer, err := v.endOfRecords(needle.V3, size)
 	if newer > older {
 		says = needle.V3
 	}
 	return says, err
 }
 
-// endOfRecords returns how far whole records of a version go from the start of .dat.
-func (v *Volume) endOfRecords(version needle.Version) (int64, error) {
-	w, err := format.NewWalker(v.dat(), version, format.SuperBlockSize)
-	if err != nil {
-		return 0, err
+// endOfRecords returns how far whole records of a version go from the start of .dat, which has size bytes.
+func (v *Volume) endOfRecords(version needle.Version, size int64) (int64, error) {
+	w := v.walker(version, size)
+	err := w.Each(context.Background(), func(_ int64, rec []byte) error { return w.Needle.Decode(rec, version) })
+	if format.IsReadError(err) {
+		return 0, fmt.Errorf("read .dat: %w", err)
 	}
-	for {
-		pos := w.Pos
-		rec, err := w.Next()
-		if err == nil {
-			err = w.Needle.Decode(rec, version)
-		}
-		if format.IsReadError(err) {
-			return 0, fmt.Errorf("read .dat: %w", err)
-		}
-		if err != nil {
-			return pos, nil
-		}
-	}
+	return w.Pos, nil
+}
+
+// walker returns a walker over the records in the first size bytes of .dat.
+func (v *Volume) walker(version needle.Version, size int64) *format.Walker {
+	return &format.Walker{F: v.dat(), Version: version, Size: size, Pos: format.SuperBlockSize}
 }
 
 // enterUnindexed enters into x the records between the offsets from and to, which have no rows in .idx, and returns

@@ -1,28 +1,20 @@
 package foreign
 
 import (
-	"fmt"
-
+	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/store/format"
 )
 
 // Unmark removes the mark by which SeaweedFS does not write to a foreign volume. It
 // changes nothing else in the volume info, and does so in one step.
-func (v *Volume) Unmark() error {
+func (v *Volume) Unmark() (err error) {
 	v.vifMu.Lock()
 	defer v.vifMu.Unlock()
 	if !v.MarkedReadOnly() {
 		return nil
 	}
-	if err := v.rewriteVifUnmarked(); err != nil {
-		return fmt.Errorf("volume %d: remove the read-only mark from its volume info: %w", v.opts.ID, err)
-	}
-	v.unmarked.Store(true)
-	return nil
-}
-
-func (v *Volume) rewriteVifUnmarked() error {
+	defer volume.Wrap(&err, "volume %d: remove the read-only mark from its volume info", v.opts.ID)
 	marked, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtVif)
 	if err != nil {
 		return err
@@ -34,7 +26,9 @@ func (v *Volume) rewriteVifUnmarked() error {
 	if err := v.opts.Dir.CheckPresent(); err != nil {
 		return err
 	}
-	return vfs.Replace(v.opts.FS, v.opts.Base+format.ExtVif, unmarked)
+	err = vfs.Replace(v.opts.FS, v.opts.Base+format.ExtVif, unmarked)
+	v.unmarked.Store(err == nil)
+	return err
 }
 
 // MarkedReadOnly reports whether a foreign volume is marked read-only in SeaweedFS.

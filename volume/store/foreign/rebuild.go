@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -23,15 +22,12 @@ type rebuilder struct {
 	super format.SuperBlock
 	base  string // of the new files
 
-	dat  vfs.File
-	buf  []byte // not yet written
-	end  int64  // including buf
-	last uint64 // append time of the last record
-	idx  []byte
-	sums format.Sums
+	dat    vfs.Output
+	record []byte // the one that was added last
+	last   uint64 // append time of the last record
+	idx    []byte
+	sums   format.Sums
 }
-
-const buildBuffer = 1 << 20
 
 // build writes all files of the new copy in the staging folder. It writes the picked records in the
 // order of their times, syncs them and reads them back, and then writes the small files.
@@ -44,12 +40,14 @@ func (b *rebuilder) build(ctx context.Context) (err error) {
 	if err := volumedir.MakeDir(fs, filepath.Dir(b.base)); err != nil {
 		return err
 	}
-	if b.dat, err = fs.OpenFile(b.base+format.ExtDat, os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
+	if b.dat.File, err = fs.OpenFile(b.base+format.ExtDat, vfs.Anew); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.dat.Close()) }()
 	super := b.super.Encode()
-	b.add(super[:])
+	if err := b.add(super[:]); err != nil {
+		return err
+	}
 	for i, p := range picks {
 		if i%64 == 0 && ctx.Err() != nil {
 			return ctx.Err()
@@ -57,9 +55,6 @@ func (b *rebuilder) build(ctx context.Context) (err error) {
 		if err := b.addRecord(ctx, p); err != nil {
 			return fmt.Errorf("key %x: %w", uint64(p.Key), err)
 		}
-	}
-	if err := b.flush(); err != nil {
-		return err
 	}
 	if err := b.dat.Sync(); err != nil {
 		return err
@@ -84,7 +79,7 @@ func (b *rebuilder) addLateDeletions(ctx context.Context, picks []Pick) error {
 	if !b.v.DeletionsPaused() {
 		return fmt.Errorf("%w: files may still be deleted from its shards", volume.ErrStale)
 	}
-	from, idxFrom := b.end, len(b.idx)
+	from, idxFrom := b.dat.Size, len(b.idx)
 	for _, p := range picks {
 		if r, _ := b.v.Lookup(p.Key); !r.Deleted() {
 			continue
@@ -94,10 +89,10 @@ func (b *rebuilder) addLateDeletions(ctx context.Context, picks []Pick) error {
 			return fmt.Errorf("key %x: %w", uint64(p.Key), err)
 		}
 	}
-	if from == b.end {
+	if from == b.dat.Size {
 		return nil
 	}
-	if err := errors.Join(b.flush(), b.dat.Sync()); err != nil {
+	if err := b.dat.Sync(); err != nil {
 		return err
 	}
 	return b.verify(ctx, from, idxFrom)
@@ -131,18 +126,14 @@ func (v *Volume) appendTime(recorded uint64) uint64 {
 
 // checkSpace returns volume.ErrNoSpace unless MinFree stays free once the picks are written.
 func (b *rebuilder) checkSpace(picks []Pick) error {
-	need := uint64(0)
+	need := int64(0)
 	for _, p := range picks {
-		need += uint64(needle.Length(max(p.Size, 0), needle.V3)) + 64 // 64 spare bytes, as a record of version 1 grows when it is rewritten
+		need += needle.Length(max(p.Size, 0), needle.V3) + 64 // 64 spare bytes, as a record of version 1 grows when it is rewritten
 	}
-	space, err := b.v.opts.Dir.FS().Space(b.v.opts.Dir.Path)
-	if err == nil && space.Free < need+b.v.opts.MinFree {
-		err = fmt.Errorf("%w: about %d bytes are needed to rewrite its files next to the old ones", volume.ErrNoSpace, need)
-	}
-	return err
+	return b.v.opts.Dir.CheckSpace("the rewritten files next to the old ones", need)
 }
 
-// addRecord adds a record of version 3 for p to the buffer, with its row: a tombstone if p is a
+// addRecord adds a record of version 3 for p to .dat, with its row: a tombstone if p is a
 // deletion, and otherwise the file, read from its source.
 func (b *rebuilder) addRecord(ctx context.Context, p Pick) error {
 	n := needle.Needle{Key: p.Key, Cookie: p.Cookie, Tombstone: true, Checksum: p.Sum}
@@ -157,24 +148,18 @@ func (b *rebuilder) addRecord(ctx context.Context, p Pick) error {
 		n.Tombstone = false // an empty file may look like one
 	}
 	n.AppendedAt = max(b.v.appendTime(p.Time), b.last+1) // append times must rise
-	row := format.Row{Key: p.Key, Offset: b.end, Size: int32(n.BodySize(needle.V3))}
+	row := format.Row{Key: p.Key, Offset: b.dat.Size, Size: int32(n.BodySize(needle.V3))}
 	if n.Tombstone {
 		row.Size = format.DeletionSize
 	} else if row.Offset >= format.DataLimit {
 		return fmt.Errorf("%w: the volume would be too large in format version 3", volume.ErrNoSpace)
 	}
-	from := len(b.buf)
-	buf, err := needle.Append(b.buf, &n)
-	if err != nil {
+	var err error
+	if b.record, err = needle.Append(b.record[:0], &n); err != nil {
 		return err
 	}
-	b.buf, b.last, b.idx = buf, n.AppendedAt, row.Append(b.idx)
-	b.end += int64(len(buf) - from)
-	b.sums = b.sums.Extend(buf[from:])
-	if len(b.buf) >= buildBuffer {
-		return b.flush()
-	}
-	return nil
+	b.last, b.idx = n.AppendedAt, row.Append(b.idx)
+	return b.add(b.record)
 }
 
 func (b *rebuilder) readRecord(ctx context.Context, p Pick) ([]byte, error) {
@@ -184,50 +169,29 @@ func (b *rebuilder) readRecord(ctx context.Context, p Pick) ([]byte, error) {
 	return b.a.Fetch(ctx, p)
 }
 
-func (b *rebuilder) add(bytes []byte) {
-	b.buf = append(b.buf, bytes...)
-	b.end += int64(len(bytes))
-	b.sums = b.sums.Extend(bytes)
-}
-
-func (b *rebuilder) flush() error {
-	b.v.opts.Dir.CountWrite(int64(len(b.buf)))
-	if _, err := b.dat.WriteAt(b.buf, b.end-int64(len(b.buf))); err != nil {
-		return err
-	}
-	b.buf = b.buf[:0]
-	return nil
+func (b *rebuilder) add(p []byte) error {
+	b.v.opts.Dir.CountWrite(int64(len(p)))
+	b.sums = b.sums.Extend(p)
+	return b.dat.Append(p)
 }
 
 // verify reads the new .dat from an offset to its end, by the rules of recovery. Each record must
 // match the next row of b.idx, from the byte idxFrom on.
 func (b *rebuilder) verify(ctx context.Context, from int64, idxFrom int) error {
-	w, err := format.NewWalker(b.dat, needle.V3, from)
-	if err != nil {
-		return err
-	}
+	w := &format.Walker{F: b.dat.File, Version: needle.V3, Size: b.dat.Size, Pos: from}
 	rows := b.idx[idxFrom:]
-	for n := 0; ; n++ {
-		if n%1024 == 0 && ctx.Err() != nil {
-			return ctx.Err()
+	err := w.Each(ctx, func(pos int64, rec []byte) error {
+		if len(rows) == 0 || format.DecodeRow(rows).Offset != pos {
+			return errors.New("it does not match the index")
 		}
-		pos := w.Pos
-		rec, err := w.Next()
-		if errors.Is(err, format.ErrEnd) && len(rows) == 0 && pos == b.end {
-			return nil
-		}
-		if err == nil {
-			err = w.Needle.DecodeStrict(rec)
-		}
-		matchesRow := len(rows) > 0 && format.DecodeRow(rows).Offset == pos && format.DecodeRow(rows).Key == w.Needle.Key
-		if err == nil && !matchesRow {
-			err = errors.New("it does not match the index")
-		}
-		if err != nil {
-			return fmt.Errorf("record at %d: %w", pos, err)
-		}
+		row := format.DecodeRow(rows)
 		rows = rows[format.RowSize:]
+		return format.DecodeMatching(&w.Needle, row, rec)
+	})
+	if err != nil {
+		return fmt.Errorf("record at %d: %w", w.Pos, err)
 	}
+	return nil
 }
 
 // writeSmallFiles durably writes the index, the volume info, the checkpoint and the copy file of the new
@@ -236,7 +200,7 @@ func (b *rebuilder) writeSmallFiles() error {
 	fs := b.v.opts.Dir.FS()
 	super := b.super.Encode()
 	c := format.Checkpoint{
-		Volume: b.v.opts.ID, Copy: b.a.Copy, Super: super, Durable: b.end, Committed: b.end, Rows: int64(len(b.idx) / format.RowSize),
+		Volume: b.v.opts.ID, Copy: b.a.Copy, Super: super, Durable: b.dat.Size, Committed: b.dat.Size, Rows: int64(len(b.idx) / format.RowSize),
 		Appended: b.last, Sums: b.sums,
 	}
 	for _, f := range []struct {

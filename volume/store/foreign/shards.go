@@ -222,10 +222,7 @@ func (v *Volume) openShardFiles(vi format.VolumeInfo) (err error) {
 	if len(o.Shards) == 0 && !o.Remote {
 		return ErrBareIndex
 	}
-	b, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtShardSums)
-	if err == nil {
-		o.Sums, err = erasure.ParseSums(b)
-	}
+	o.Sums, err = vfs.Decode(v.opts.FS, v.opts.Base+format.ExtShardSums, erasure.ParseSums)
 	if vfs.NoDescriptors(err) { // the checksums may be fine, so do not go on without them
 		return err
 	}
@@ -269,15 +266,11 @@ func (v *Volume) findShardsAt(base string, run int64, n int) (there []bool, hasI
 // deletions made since. It also sets v.end. recordedSize is the length of .dat by the volume info, or 0 if that does
 // not say. The shards may then end with padding, so the volume ends with its last indexed record.
 func (v *Volume) loadShardIndex(recordedSize int64) error {
-	b, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtShardIndex)
+	rows, wide, err := format.ReadSortedRows(v.opts.FS, v.opts.Base)
 	if err != nil {
 		return err
 	}
 	readableSize, err := v.dat().Size() // recordedSize, or without one all data blocks of the shards
-	if err != nil {
-		return err
-	}
-	rows, wide, err := format.ParseSortedRows(b)
 	if err != nil {
 		return err
 	}

@@ -120,34 +120,18 @@ func (s *surveyor) walk(ctx context.Context) error {
 		s.Exact = false
 	}
 	s.sums = s.sums.Extend(super)
-	w, err := format.NewWalker(v.dat(), v.header.Super.Version, format.SuperBlockSize)
-	if err != nil {
-		return err
-	}
-	w.Size = min(w.Size, v.End()) // what follows is no record
-	for n := 0; ; n++ {
-		if n%1024 == 0 && ctx.Err() != nil {
-			return ctx.Err()
-		}
+	w := v.walker(v.Version(), v.End()) // what follows is no record
+	err := w.Each(ctx, func(pos int64, rec []byte) error {
 		progress.Made(ctx)
-		pos := w.Pos
-		rec, err := w.Next()
-		if errors.Is(err, format.ErrEnd) {
-			break
-		}
-		if err == nil {
-			err = s.visitRecord(pos, rec)
-		}
-		switch {
-		case err == nil:
-		case format.IsReadError(err):
-			return err
-		default:
-			return &volume.CorruptError{Volume: v.opts.ID, Offset: pos, Reason: err.Error()}
-		}
-		s.end = w.Pos
+		return s.visitRecord(pos, rec)
+	})
+	if format.IsReadError(err) || ctx.Err() != nil {
+		return cmp.Or(ctx.Err(), err)
 	}
-	s.end = max(s.end, format.SuperBlockSize)
+	if err != nil {
+		return v.corrupt(w.Pos, err.Error())
+	}
+	s.end = w.Pos
 	if s.missing > 0 {
 		return fmt.Errorf("%w: %s %s not where the index says", volume.ErrCorrupt, volume.Count(s.missing, "file"), volume.Agree(s.missing, "is", "are"))
 	}
@@ -235,7 +219,7 @@ func (v *Volume) SurveyedRecord(r SurveyRow) ([]byte, error) {
 		err = errors.New("it is not the record that was surveyed")
 	}
 	if err != nil {
-		return nil, &volume.CorruptError{Volume: v.opts.ID, Offset: r.Offset, Reason: err.Error()}
+		return nil, v.corrupt(r.Offset, err.Error())
 	}
 	return rec, nil
 }

@@ -38,7 +38,6 @@ type Options struct {
 	Base       string         // path without a suffix
 	ShardDirs  []string       // where more of its shards may be
 	Small      int64          // see erasure.Layout
-	MinFree    uint64         // bytes that an adoption leaves free
 	Cache      *reader.Cache  // may be nil
 	Log        *slog.Logger
 	Now        func() time.Time

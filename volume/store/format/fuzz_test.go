@@ -99,11 +99,11 @@ func FuzzDecodeRow(f *testing.F) {
 		if again := DecodeRow(r.Append(nil)); again != r {
 			t.Fatalf("%+v, was %+v", again, r)
 		}
-		wide := DecodeWideRow(b)
+		wide := DecodeRowOf(b, true)
 		if wide.Offset < 0 || wide.Offset >= 1<<43 || wide.Size < -1 || wide.Offset == 0 && wide.Size >= 0 {
 			t.Fatalf("%+v", wide)
 		}
-		if again := DecodeWideRow(wide.AppendWide(nil)); again != wide {
+		if again := DecodeRowOf(wide.AppendWide(nil), true); again != wide {
 			t.Fatalf("%+v, was %+v", again, wide)
 		}
 	})

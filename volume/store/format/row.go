@@ -59,30 +59,19 @@ func (r Row) Append(b []byte) []byte {
 }
 
 // DecodeRow decodes the first row of b.
-func DecodeRow(b []byte) Row {
-	r := Row{
-		Key:    volume.Key(binary.BigEndian.Uint64(b)),
-		Offset: int64(binary.BigEndian.Uint32(b[8:])) * RowUnit,
-		Size:   int32(binary.BigEndian.Uint32(b[12:])),
-	}
-	if r.Offset == 0 || r.Size < 0 { // SeaweedFS marks a deletion in either way
-		r.Size = DeletionSize
-	}
-	return r
-}
+func DecodeRow(b []byte) Row { return DecodeRowOf(b, false) }
 
 // wideRowSize is the size of a row in .idx as SeaweedFS built for large disks
 // writes it: a fifth byte of the offset, the highest, follows the other four.
 const wideRowSize = RowSize + 1
 
-// DecodeWideRow is DecodeRow for an index with 5-byte offsets. The fifth byte is the highest, and
-// follows the other four.
-func DecodeWideRow(b []byte) Row {
-	r := Row{
-		Key:    volume.Key(binary.BigEndian.Uint64(b)),
-		Offset: (int64(b[12])<<32 | int64(binary.BigEndian.Uint32(b[8:]))) * RowUnit,
-		Size:   int32(binary.BigEndian.Uint32(b[13:])),
+// DecodeRowOf is DecodeRow for an index that has 5-byte offsets if wide is set.
+func DecodeRowOf(b []byte, wide bool) Row {
+	offset, size := int64(binary.BigEndian.Uint32(b[8:])), b[12:]
+	if wide {
+		offset, size = offset|int64(b[12])<<32, b[13:]
 	}
+	r := Row{Key: volume.Key(binary.BigEndian.Uint64(b)), Offset: offset * RowUnit, Size: int32(binary.BigEndian.Uint32(size))}
 	if r.Offset == 0 || r.Size < 0 { // SeaweedFS marks a deletion in either way
 		r.Size = DeletionSize
 	}
@@ -137,42 +126,33 @@ func EachRow(f vfs.File, skip int64, do func(row Row, raw []byte) bool) error {
 	return nil
 }
 
-// readWideRows reads an index with 5-byte offsets.
-func readWideRows(f vfs.File) ([]Row, error) {
-	size, err := f.Size()
+// ReadSortedRows reads the .ecx at base; see ParseSortedRows.
+func ReadSortedRows(fs vfs.FS, base string) (rows []Row, wide bool, err error) {
+	b, err := vfs.ReadFile(fs, base+ExtShardIndex)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	rows := make([]Row, 0, size/wideRowSize)
-	err = ReadPieces(f, size-size%wideRowSize, func(p []byte) error {
-		for ; len(p) > 0; p = p[wideRowSize:] {
-			rows = append(rows, DecodeWideRow(p))
-		}
-		return nil
-	})
-	return rows, err
+	return ParseSortedRows(b)
 }
 
 // ParseSortedRows reads the rows of an .ecx file, which has each key once, in rising order. Nothing
 // records whether its offsets have 4 or 5 bytes. So both widths are tried, and the one in which the
 // keys rise is taken.
 func ParseSortedRows(b []byte) (rows []Row, wide bool, err error) {
-	for _, f := range []struct {
-		width  int
-		decode func([]byte) Row
-	}{{RowSize, DecodeRow}, {wideRowSize, DecodeWideRow}} {
-		if len(b)%f.width != 0 {
+	for _, wide := range []bool{false, true} {
+		width := int(RowWidth(wide))
+		if len(b)%width != 0 {
 			continue
 		}
-		rows := make([]Row, 0, len(b)/f.width)
+		rows := make([]Row, 0, len(b)/width)
 		sorted := true
-		for rest := b; len(rest) > 0 && sorted; rest = rest[f.width:] {
-			r := f.decode(rest)
+		for rest := b; len(rest) > 0 && sorted; rest = rest[width:] {
+			r := DecodeRowOf(rest, wide)
 			sorted = len(rows) == 0 || rows[len(rows)-1].Key < r.Key
 			rows = append(rows, r)
 		}
 		if sorted {
-			return rows, f.width == wideRowSize, nil
+			return rows, wide, nil
 		}
 	}
 	return nil, false, fmt.Errorf("shard index: its %d bytes are not rows sorted by key", len(b))
@@ -189,12 +169,17 @@ func ReadRows(fs vfs.FS, path string, wide bool) (rows []Row, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if wide {
-		return readWideRows(f)
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
 	}
-	err = EachRow(f, 0, func(r Row, _ []byte) bool {
-		rows = append(rows, r)
-		return true
+	width := RowWidth(wide)
+	rows = make([]Row, 0, size/width)
+	err = ReadPieces(f, size-size%width, func(p []byte) error {
+		for ; len(p) > 0; p = p[width:] {
+			rows = append(rows, DecodeRowOf(p, wide))
+		}
+		return nil
 	})
 	return rows, err
 }

@@ -125,14 +125,10 @@ func (m *ShardMark) HasCookie(offset int64) bool {
 
 // ReadShardMark reads the mark of the copy at base; it returns nil if there is none.
 func ReadShardMark(fs vfs.FS, base string, id volume.ID, copy volume.CopyID) (*ShardMark, error) {
-	b, err := vfs.ReadFile(fs, base+ExtShardMark)
+	m, err := vfs.Decode(fs, base+ExtShardMark, DecodeShardMark)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	m, err := DecodeShardMark(b)
 	if err == nil && (m.Checkpoint.Volume != id || m.Checkpoint.Copy != copy) {
 		err = fmt.Errorf("shard mark: belongs to copy %s of volume %d", m.Checkpoint.Copy, m.Checkpoint.Volume)
 	}

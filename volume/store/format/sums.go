@@ -63,7 +63,10 @@ func (s Sums) ExtendChecked(record []byte, n *needle.Needle) (Sums, error) {
 // At returns the sum up to end, which must be a whole number of MiB or the end
 // of s.
 func (s Sums) At(end int64) uint32 {
-	if end == s.End {
+	switch end {
+	case 0:
+		return 0
+	case s.End:
 		return s.Last
 	}
 	return s.Blocks[end/SumBlock-1]
@@ -72,11 +75,7 @@ func (s Sums) At(end int64) uint32 {
 // Matches reports whether p has the bytes that the file had at offset from. p must be one whole MiB of
 // the file, or the last part of it.
 func (s Sums) Matches(p []byte, from int64) bool {
-	before := uint32(0)
-	if from > 0 {
-		before = s.At(from)
-	}
-	return needle.UpdateChecksum(before, p) == s.At(from+int64(len(p)))
+	return needle.UpdateChecksum(s.At(from), p) == s.At(from+int64(len(p)))
 }
 
 // UpTo returns the sums of the first end bytes of f, the file that s belongs to. It goes back to the
@@ -87,10 +86,7 @@ func (s Sums) UpTo(f io.ReaderAt, end int64) (Sums, error) {
 	}
 	if end < s.End {
 		n := end / SumBlock
-		s = Sums{Blocks: s.Blocks[:n:n], End: n * SumBlock}
-		if n > 0 {
-			s.Last = s.Blocks[n-1]
-		}
+		s = Sums{Blocks: s.Blocks[:n:n], Last: s.At(n * SumBlock), End: n * SumBlock}
 	}
 	buf := make([]byte, min(SumBlock, end-s.End))
 	for s.End < end {

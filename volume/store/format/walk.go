@@ -1,12 +1,12 @@
 package format
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 
-	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
 )
 
@@ -33,10 +33,24 @@ const WalkBuffer = 256 << 10
 // Reset forgets the bytes that were read ahead.
 func (w *Walker) Reset() { w.buf = nil }
 
-// NewWalker returns a walker over all of f, from pos on.
-func NewWalker(f vfs.File, v needle.Version, pos int64) (*Walker, error) {
-	size, err := f.Size()
-	return &Walker{F: f, Version: v, Size: size, Pos: pos}, err
+// Each calls do with the offset and the bytes of each record from Pos on, until the file or ctx ends. After
+// an error of Next or of do, Pos is at that record.
+func (w *Walker) Each(ctx context.Context, do func(pos int64, rec []byte) error) error {
+	for n := 0; w.Pos < w.Size; n++ {
+		if n%1024 == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		pos := w.Pos
+		rec, err := w.Next()
+		if err == nil {
+			err = do(pos, rec)
+		}
+		if err != nil {
+			w.Pos = pos
+			return err
+		}
+	}
+	return nil
 }
 
 // Next returns the bytes of the record at Pos, and moves past it. They are valid until the next call,
@@ -96,10 +110,7 @@ func (e *ReadError) Error() string { return "read: " + e.Err.Error() }
 func (e *ReadError) Unwrap() error { return e.Err }
 
 // IsReadError reports whether err wraps a *ReadError.
-func IsReadError(err error) bool {
-	var e *ReadError
-	return errors.As(err, &e)
-}
+func IsReadError(err error) bool { return errors.As(err, new(*ReadError)) }
 
 // DecodeMatching returns an error unless rec is the record that row describes, as it was
 // written.

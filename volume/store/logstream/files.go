@@ -172,14 +172,6 @@ func (lw *logWriter) flush() {
 
 var longestTTL = volume.TTL{Count: math.MaxUint8, Unit: 6}
 
-// Lifetime returns how long n lives in a volume with this TTL; 0 is for ever.
-func Lifetime(n *needle.Needle, ofVolume volume.TTL) time.Duration {
-	if n.Has(needle.FlagTTL) && !n.TTL.IsZero() {
-		return n.TTL.Duration()
-	}
-	return ofVolume.Duration()
-}
-
 // SetLifetime gives n a TTL of d, rounded up to what the format can express, unless n lives that long
 // already in a volume with this TTL. It reports false, and changes nothing, if d is not positive.
 func SetLifetime(n *needle.Needle, d time.Duration, ofVolume volume.TTL) bool {
@@ -190,7 +182,7 @@ func SetLifetime(n *needle.Needle, d time.Duration, ofVolume volume.TTL) bool {
 	if err != nil {                                                                // longer than any TTL
 		ttl = longestTTL
 	}
-	if ttl.Duration() != Lifetime(n, ofVolume) {
+	if ttl.Duration() != n.Lifetime(ofVolume) {
 		n.Flags, n.TTL = n.Flags|needle.FlagTTL, ttl
 	}
 	return true

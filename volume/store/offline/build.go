@@ -14,6 +14,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 )
 
 // Builder makes a new volume in the format of SeaweedFS, in a directory that no
@@ -22,19 +23,13 @@ import (
 type Builder struct {
 	fs       vfs.FS
 	base     string
-	dat, idx vfs.File
+	dat, idx vfs.Output
 	index    *index.Index
-	buf      []byte // of .dat, from end on
-	rows     []byte // of .idx, not yet written
-	written  int64  // bytes of .idx
-	end      int64
+	record   []byte // the one that was added last
 	last     uint64
 	vif      []byte
 	done     bool
 }
-
-// buildAt is how many bytes are buffered for a write.
-const buildAt = 1 << 20
 
 // Build begins a volume. The error is volume.ErrExists if the directory has any
 // file of a volume with that id.
@@ -55,15 +50,14 @@ func Build(fs vfs.FS, dir string, id volume.ID, spec volume.Spec, now time.Time)
 			return nil, errors.Join(err, fmt.Errorf("%w: %s", volume.ErrExists, b.base+ext))
 		}
 	}
-	if b.dat, err = fs.OpenFile(b.base+format.ExtDat+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
+	if b.dat.File, err = fs.OpenFile(b.base+format.ExtDat+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
 		return nil, err
 	}
-	if b.idx, err = fs.OpenFile(b.base+format.ExtIdx+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
+	if b.idx.File, err = fs.OpenFile(b.base+format.ExtIdx+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
 	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, TTL: spec.TTL}.Encode()
-	b.buf = append(b.buf, super[:]...)
-	return b, nil
+	return b, b.dat.Append(super[:]) // only into its buffer
 }
 
 // Path returns the path of the data file, once the volume is finished.
@@ -78,48 +72,24 @@ func (b *Builder) Add(n *needle.Needle) error {
 	if b.Has(n.Key) && !n.Tombstone {
 		return fmt.Errorf("%w: key %x was already added", volume.ErrExists, uint64(n.Key))
 	}
-	at := b.end + int64(len(b.buf))
+	at := b.dat.Size
 	if at > format.MaxOffset-format.TombstoneReserve { // the last bytes are kept for deletions
 		return fmt.Errorf("%w: the volume is full at %d bytes", volume.ErrNoSpace, at)
 	}
 	n.AppendedAt = cmp.Or(n.AppendedAt, b.last+1)
-	rec, err := needle.Append(b.buf, n)
-	if err != nil {
+	var err error
+	if b.record, err = needle.Append(b.record[:0], n); err != nil {
 		return err
 	}
-	b.buf, b.last = rec, max(b.last, n.AppendedAt)
+	b.last = max(b.last, n.AppendedAt)
 	row := format.RowOf(n, at, int32(n.BodySize(needle.V3)))
-	b.rows = row.Append(b.rows)
 	b.index.Apply(row)
-	if len(b.buf) >= buildAt {
-		return b.flush()
-	}
-	return nil
-}
-
-// flush writes the buffered records and rows to their files, without a sync.
-func (b *Builder) flush() error {
-	if _, err := b.dat.WriteAt(b.buf, b.end); err != nil {
-		return err
-	}
-	if _, err := b.idx.WriteAt(b.rows, b.written); err != nil {
-		return err
-	}
-	b.end += int64(len(b.buf))
-	b.written += int64(len(b.rows))
-	b.buf, b.rows = b.buf[:0], b.rows[:0]
-	if cap(b.buf) > 8*buildAt { // a large file has grown it
-		b.buf = nil
-	}
-	return nil
+	return errors.Join(b.dat.Append(b.record), b.idx.Append(row.Append(nil)))
 }
 
 // Finish makes the volume durable and gives the files their names. .dat comes
 // first: alone it is a volume whose index can be made from it.
 func (b *Builder) Finish() error {
-	if err := b.flush(); err != nil {
-		return err
-	}
 	if err := errors.Join(b.dat.Sync(), b.idx.Sync()); err != nil {
 		return err
 	}
@@ -138,24 +108,17 @@ func (b *Builder) Finish() error {
 // Close closes the files. Unless Finish has succeeded it removes them, under their temporary and their
 // final names. Closing twice is fine.
 func (b *Builder) Close() error {
-	var err error
-	for _, f := range []struct {
-		ext  string
-		file *vfs.File
-	}{{format.ExtDat, &b.dat}, {format.ExtIdx, &b.idx}} {
-		if *f.file == nil {
-			continue
-		}
-		err = errors.Join(err, (*f.file).Close())
-		*f.file = nil
-		if b.done {
-			continue
-		}
-		for _, path := range []string{b.base + f.ext + ".tmp", b.base + f.ext} {
-			if e := b.fs.Remove(path); e != nil && !errors.Is(e, os.ErrNotExist) {
-				err = errors.Join(err, e)
-			}
-		}
+	return errors.Join(b.closeFile(&b.dat, format.ExtDat), b.closeFile(&b.idx, format.ExtIdx))
+}
+
+func (b *Builder) closeFile(o *vfs.Output, ext string) error {
+	if o.File == nil {
+		return nil
 	}
-	return err
+	err := o.Close()
+	o.File = nil
+	if b.done {
+		return err
+	}
+	return errors.Join(err, volumedir.RemoveAll(b.fs, b.base+ext+".tmp"), volumedir.RemoveAll(b.fs, b.base+ext))
 }

@@ -135,10 +135,8 @@ func (s *checker) readIndexAndCheckpoint() (err error) {
 // readCheckpoint reads the checkpoint of a copy of ours. It reports what contradicts it in .dat, and
 // epochs that do not rise.
 func (s *checker) readCheckpoint() {
-	b, err := vfs.ReadFile(s.fs, s.found.Base+format.ExtCheckpoint)
-	if err == nil {
-		s.ckpt, err = format.DecodeCheckpoint(b)
-	}
+	var err error
+	s.ckpt, err = vfs.Decode(s.fs, s.found.Base+format.ExtCheckpoint, format.DecodeCheckpoint)
 	if s.found.has(format.ExtCommit) && s.found.has(format.ExtReady) { // a compaction is half put in place, and its mark has the newer checkpoint
 		err = s.takeCheckpointOfNewFiles()
 	}
@@ -166,11 +164,7 @@ func (s *checker) readCheckpoint() {
 
 // takeCheckpointOfNewFiles sets s.ckpt from the mark of a compaction whose switch was decided.
 func (s *checker) takeCheckpointOfNewFiles() error {
-	b, err := vfs.ReadFile(s.fs, s.found.Base+format.ExtReady)
-	if err != nil {
-		return err
-	}
-	m, err := format.DecodeCompactionMark(b)
+	m, err := vfs.Decode(s.fs, s.found.Base+format.ExtReady, format.DecodeCompactionMark)
 	if err != nil {
 		return err
 	}
@@ -481,10 +475,7 @@ func (s *checker) addSum(p []byte) {
 		if s.sums.End < end {
 			return
 		}
-		want := c.Sums.Last // of all committed bytes, for a last MiB that is not whole
-		if int(block) < len(c.Sums.Blocks) {
-			want = c.Sums.Blocks[block]
-		}
+		want := c.Sums.At(end)
 		if s.sums.Last == want {
 			continue
 		}

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"weedd/volume"
-	"weedd/volume/base/vfs"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
@@ -30,11 +29,7 @@ func isRemote(err error) bool { return errors.Is(err, volume.ErrUnavailable) }
 // .idx. s.byOffset gets the rows of .ecx that are not deleted. s.rows gets the same rows, followed by a
 // deletion for each key that was deleted from the shards.
 func (s *checker) readShardIndex() error {
-	b, err := vfs.ReadFile(s.fs, s.found.Base+format.ExtShardIndex)
-	if err != nil {
-		return err
-	}
-	rows, _, err := format.ParseSortedRows(b)
+	rows, _, err := format.ReadSortedRows(s.fs, s.found.Base)
 	if err != nil {
 		return err
 	}

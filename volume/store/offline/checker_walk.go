@@ -24,11 +24,7 @@ type span struct {
 // cannot follow the records it goes on at the next one that an index row names,
 // or else at the next one that is proven by its checksum.
 func (s *checker) walk(visit func(*span) error) error {
-	w, err := format.NewWalker(s.v.dat, s.v.Super.Version, format.SuperBlockSize)
-	if err != nil {
-		return err
-	}
-	w.Size = s.size // what a daemon appends meanwhile is left out
+	w := &format.Walker{F: s.v.dat, Version: s.v.Super.Version, Size: s.size, Pos: format.SuperBlockSize} // what a daemon appends meanwhile is left out
 	for {
 		if err := s.ctx.Err(); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -276,11 +277,7 @@ func (x *fixer) fixCopyFile() error {
 
 // checkpointedCopy returns the id of a copy as its checkpoint has it.
 func checkpointedCopy(fs vfs.FS, f Found) (copy volume.CopyID, known bool) {
-	b, err := vfs.ReadFile(fs, f.Base+format.ExtCheckpoint)
-	if err != nil {
-		return 0, false
-	}
-	c, err := format.DecodeCheckpoint(b)
+	c, err := vfs.Decode(fs, f.Base+format.ExtCheckpoint, format.DecodeCheckpoint)
 	if err != nil || c.Volume != f.ID {
 		return 0, false
 	}
@@ -317,47 +314,25 @@ func (x *fixer) fixOurs() error {
 }
 
 // changeFile opens a file of the volume, changes it and syncs it.
-func (x *fixer) changeFile(ext string, do func(vfs.File) error) (err error) {
-	f, err := x.fs.OpenFile(x.path(ext), os.O_RDWR)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := do(f); err != nil {
-		return err
-	}
-	return f.Sync()
+func (x *fixer) changeFile(ext string, do func(vfs.File) error) error {
+	return vfs.Change(x.fs, x.path(ext), os.O_RDWR, do)
 }
 
 // save durably copies the bytes between from and to of the file with the suffix ext into a new file,
 // whose name is made from as.
-func (x *fixer) save(ext string, from, to int64, as string) (err error) {
+func (x *fixer) save(ext string, from, to int64, as string) error {
 	path, err := x.unusedPath(as)
 	if err != nil {
 		return err
 	}
-	src, err := x.fs.OpenFile(x.path(ext), os.O_RDONLY)
+	err = vfs.Use(x.fs, x.path(ext), os.O_RDONLY, func(src vfs.File) error {
+		return vfs.Change(x.fs, path, vfs.Anew, func(dst vfs.File) error {
+			_, err := io.CopyN(io.NewOffsetWriter(dst, 0), io.NewSectionReader(src, from, to-from), to-from)
+			return err
+		})
+	})
 	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, src.Close()) }()
-	dst, err := x.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, dst.Close()) }()
-	buf := make([]byte, min(format.SumBlock, to-from))
-	for off := from; off < to; off += int64(len(buf)) {
-		buf = buf[:min(int64(len(buf)), to-off)]
-		if _, err := src.ReadAt(buf, off); err != nil {
-			return fmt.Errorf("save %s: %w", x.path(ext), err)
-		}
-		if _, err := dst.WriteAt(buf, off-from); err != nil {
-			return fmt.Errorf("save %s as %s: %w", x.path(ext), path, err)
-		}
-	}
-	if err := dst.Sync(); err != nil {
-		return err
+		return fmt.Errorf("save %s as %s: %w", x.path(ext), path, err)
 	}
 	return volumedir.SyncDirOf(x.fs, path)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/store/format"
 )
@@ -17,16 +18,10 @@ import (
 // a copy of ours with shards, the result also names the shard files of every find with the same shard
 // checksums, including files that were copied there by hand.
 func Gather(fs vfs.FS, list []Found) (Found, error) {
-	type candidate struct {
-		Found
-		generation, epoch uint64
-		size              int64
-	}
-	var all []candidate
+	reports := map[string]volume.CopyReport{} // by base
 	var paths []string
 	for _, f := range list {
-		r := Inspect(fs, f)
-		all = append(all, candidate{f, uint64(r.Generation), uint64(r.Epoch), r.Size})
+		reports[f.Base] = Inspect(fs, f)
 		paths = append(paths, f.Path())
 	}
 	inOtherCollection := func(f Found) bool { return f.Collection != list[0].Collection }
@@ -36,9 +31,10 @@ func Gather(fs vfs.FS, list []Found) (Found, error) {
 	if len(list) > 1 && !isOneVolume {
 		return Found{}, fmt.Errorf("there are %d volumes with the number %d: %s", len(list), list[0].ID, strings.Join(paths, ", "))
 	}
-	best := slices.MaxFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.generation, b.generation), cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.size, b.size))
-	}).Found
+	best := slices.MaxFunc(list, func(f, g Found) int {
+		a, b := reports[f.Base], reports[g.Base]
+		return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Size, b.Size))
+	})
 	sums := shardSums(fs, best)
 	if sums == nil { // no shards of ours; SeaweedFS's are found later, through Found.Dirs
 		return best, nil
@@ -63,11 +59,7 @@ func every(list []Found, is func(Found) bool) bool {
 
 // shardSums returns the checksums of the shards that f is made of; nil if it has none.
 func shardSums(fs vfs.FS, f Found) []byte {
-	b, err := vfs.ReadFile(fs, f.Base+format.ExtShardMark)
-	if err != nil {
-		return nil
-	}
-	m, err := format.DecodeShardMark(b)
+	m, err := vfs.Decode(fs, f.Base+format.ExtShardMark, format.DecodeShardMark)
 	if err != nil || m.Sums == nil {
 		return nil
 	}

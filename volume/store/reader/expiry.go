@@ -7,21 +7,13 @@ import (
 )
 
 // TimeToLive returns n's time to live; 0 is forever.
-func (rd *Reader) TimeToLive(n *needle.Needle) time.Duration {
-	if n.Has(needle.FlagTTL) && !n.TTL.IsZero() {
-		return n.TTL.Duration()
-	}
-	return rd.opts.TTL.Duration()
-}
+func (rd *Reader) TimeToLive(n *needle.Needle) time.Duration { return n.Lifetime(rd.opts.TTL) }
 
 // Expired reports whether the time to live of n has passed, counted from when n was appended, or
 // whether the whole volume has expired.
 func (rd *Reader) Expired(n *needle.Needle, now time.Time) bool {
-	if e := rd.opts.ExpiresAt; e != 0 && now.Unix() > e {
-		return true
-	}
-	ttl := rd.TimeToLive(n)
-	return ttl > 0 && !now.Before(time.Unix(0, int64(n.AppendedAt)).Add(ttl))
+	expires := rd.ExpiresAt(n)
+	return !expires.IsZero() && !now.Before(expires)
 }
 
 // ExpiresAt returns the time from which Expired holds for n; zero for never. That is the end of its own

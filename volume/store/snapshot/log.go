@@ -29,12 +29,9 @@ func (s *Snapshot) Has(p volume.LogPrefix) (bool, error) {
 	}
 	n, buf := needle.Get(format.SumBlock)
 	defer n.Release()
-	at, before := format.BlockStart(p.End), uint32(0)
-	if at > 0 {
-		before = s.sums.At(at)
-	}
+	at := format.BlockStart(p.End)
 	block, err := s.readBlock(buf, at)
-	if block != nil && needle.UpdateChecksum(before, block[:p.End-at]) == p.Sum {
+	if block != nil && needle.UpdateChecksum(s.sums.At(at), block[:p.End-at]) == p.Sum {
 		return true, nil // any damage lies behind p
 	}
 	return false, err

@@ -155,13 +155,10 @@ func (s *Snapshot) ExpiresAt(n *needle.Needle) time.Time { return s.src.Reader.E
 
 // eachRow calls do with every row of the snapshot's index, in file order.
 func (s *Snapshot) eachRow(do func(r format.Row) error) error {
-	width, decode := format.RowWidth(s.Wide), format.DecodeRow
-	if s.Wide {
-		decode = format.DecodeWideRow
-	}
+	width := format.RowWidth(s.Wide)
 	return s.ReadIdx(func(p []byte) error {
 		for ; len(p) > 0; p = p[width:] {
-			if err := do(decode(p)); err != nil {
+			if err := do(format.DecodeRowOf(p, s.Wide)); err != nil {
 				return err
 			}
 		}

@@ -92,10 +92,7 @@ func (d *Dir) ListAside() (list []AsideFolder, err error) {
 
 // countOnlyHere counts the lines of OnlyName in a folder; 0 if there is none.
 func countOnlyHere(fs vfs.FS, folder string) int {
-	b, err := vfs.ReadFile(fs, filepath.Join(folder, OnlyName))
-	if err != nil {
-		return 0
-	}
+	b, _ := vfs.ReadFile(fs, filepath.Join(folder, OnlyName))
 	return bytes.Count(b, []byte("\n"))
 }
 

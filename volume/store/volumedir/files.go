@@ -109,13 +109,8 @@ func RemoveAll(fs vfs.FS, path string) error {
 
 func syncExisting(fs vfs.FS, paths ...string) (err error) {
 	for _, path := range paths {
-		f, e := fs.OpenFile(path, os.O_RDWR)
-		switch {
-		case errors.Is(e, os.ErrNotExist):
-		case e != nil:
+		if e := vfs.Use(fs, path, os.O_RDWR, vfs.File.Sync); !errors.Is(e, os.ErrNotExist) {
 			err = errors.Join(err, e)
-		default:
-			err = errors.Join(err, f.Sync(), f.Close())
 		}
 	}
 	return err

@@ -90,7 +90,7 @@ func (d *Dir) Monitor(ctx context.Context, changed func()) {
 	wokenEarly := false         // the free space has changed, and reports may be out of date
 	for {
 		if pending == nil {
-			pending = start(func() { checked = d.check() })
+			pending = Start(func() { checked = d.check() })
 		}
 		var c *condition
 		if d.patience.await(pending) { // false after ResponseLimit without an answer of the disk
@@ -282,5 +282,5 @@ func (d *Dir) logChange(was, c *condition) {
 
 // Responds reports whether the disk of d responds.
 func (d *Dir) Responds() bool {
-	return d.patience.await(start(func() { d.check() })) // what it finds does not matter
+	return d.patience.await(Start(func() { d.check() })) // what it finds does not matter
 }

@@ -42,10 +42,10 @@ func (p patience) await(done <-chan struct{}) bool {
 func ClosesInTime(done <-chan struct{}) bool { return newPatience().await(done) }
 
 // ReturnsInTime reports whether probe returns while this process runs for ResponseLimit.
-func ReturnsInTime(probe func()) bool { return ClosesInTime(start(probe)) }
+func ReturnsInTime(probe func()) bool { return ClosesInTime(Start(probe)) }
 
-// start calls f in a goroutine, and closes the result when f has returned.
-func start(f func()) <-chan struct{} {
+// Start calls f in a goroutine, and closes the result when f has returned.
+func Start(f func()) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

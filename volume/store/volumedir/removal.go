@@ -37,8 +37,5 @@ func (d *Dir) FinishRemoval(base string) error {
 	if err != nil {
 		return err
 	}
-	if err := fs.Remove(base + format.ExtRemoval); err != nil {
-		return err
-	}
-	return SyncDirOf(fs, base)
+	return Location{d, base}.Remove(format.ExtRemoval)
 }

@@ -45,23 +45,10 @@ func (d *Dir) FinishReplacement(base string) error {
 			return err
 		}
 	}
-	staging := filepath.Join(d.Path, stagingName)
-	files, err := FilesOf(fs, filepath.Join(staging, filepath.Base(base)))
-	if err != nil {
+	if err := moveFiles(fs, d.StagingBase(base), d.Path); err != nil {
 		return err
 	}
-	for _, name := range files {
-		if err := fs.Rename(filepath.Join(staging, name), filepath.Join(d.Path, name)); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(fs.SyncDir(d.Path), fs.SyncDir(staging)); err != nil {
-		return err
-	}
-	if err := fs.Remove(base + format.ExtAdoption); err != nil {
-		return err
-	}
-	return SyncDirOf(fs, base)
+	return Location{d, base}.Remove(format.ExtAdoption)
 }
 
 // finishReplacements finishes the adoptions that were decided when the process stopped,
