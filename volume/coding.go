@@ -2,7 +2,6 @@ package volume
 
 import (
 	"fmt"
-	"math/bits"
 	"slices"
 )
 
@@ -99,12 +98,12 @@ func (c *Coding) Keeps(id CopyID) bool {
 	return c == nil || c.Stage == CodingBegun || c.Stage == CodingPlain && slices.Contains(c.Whole, id)
 }
 
-// Lost returns how many shards the copies in lost keep, added up.
-func (c *Coding) Lost(lost ...CopyID) (n int) {
-	for _, id := range lost {
-		n += bits.OnesCount32(c.Shards(id))
+// Assigned returns the shards that some copy keeps, one bit each.
+func (c *Coding) Assigned() (shards uint32) {
+	for _, p := range c.Parts {
+		shards |= p.Shards
 	}
-	return n
+	return shards
 }
 
 // Of returns a new Coding whose Parts and Whole list only the given copies. It returns nil if c is nil.

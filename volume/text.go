@@ -42,7 +42,7 @@ func (f FileID) String() string {
 func ParseFileID(s string) (FileID, error) {
 	vid, rest, ok := strings.Cut(s, ",")
 	if !ok {
-		return FileID{}, fmt.Errorf("%w: file id %q has no comma; a valid one looks like 3,01637037d6", ErrBadRequest, clip(s))
+		return FileID{}, fmt.Errorf("%w: file id %q has no comma; a valid one looks like 3,01637037d6", ErrBadRequest, Clip(s))
 	}
 	id, err := ParseID(vid)
 	if err != nil {
@@ -59,34 +59,34 @@ func ParseKeyCookie(s string) (Key, Cookie, error) {
 		hex, suffix, hasDelta = s[:i], s[i+1:], true
 	}
 	if len(hex) <= 8 {
-		return 0, 0, fmt.Errorf("%w: Invalid fid: %s: needs more than 8 hex digits", ErrBadRequest, clip(s))
+		return 0, 0, fmt.Errorf("%w: Invalid fid: %s: needs more than 8 hex digits", ErrBadRequest, Clip(s))
 	}
 	if len(hex) > 24 {
-		return 0, 0, fmt.Errorf("%w: KeyHash is too long. File id %s has more than 24 hex digits", ErrBadRequest, clip(s))
+		return 0, 0, fmt.Errorf("%w: KeyHash is too long. File id %s has more than 24 hex digits", ErrBadRequest, Clip(s))
 	}
 	key, err := strconv.ParseUint(hex[:len(hex)-8], 16, 64)
 	if err != nil {
-		return 0, 0, fmt.Errorf("%w: Parse needleId error: %s is not hex", ErrBadRequest, clip(s))
+		return 0, 0, fmt.Errorf("%w: Parse needleId error: %s is not hex", ErrBadRequest, Clip(s))
 	}
 	cookie, err := strconv.ParseUint(hex[len(hex)-8:], 16, 32)
 	if err != nil {
-		return 0, 0, fmt.Errorf("%w: Parse cookie error: %s is not hex", ErrBadRequest, clip(s))
+		return 0, 0, fmt.Errorf("%w: Parse cookie error: %s is not hex", ErrBadRequest, Clip(s))
 	}
 	if hasDelta && suffix != "" {
 		delta, err := strconv.ParseUint(suffix, 10, 64)
 		if err != nil {
-			return 0, 0, fmt.Errorf("%w: Invalid fid: %s: _%s is not a number", ErrBadRequest, clip(s), clip(suffix))
+			return 0, 0, fmt.Errorf("%w: Invalid fid: %s: _%s is not a number", ErrBadRequest, Clip(s), Clip(suffix))
 		}
 		if delta > math.MaxUint64-key {
-			return 0, 0, fmt.Errorf("%w: Invalid fid: %s: delta overflows the key", ErrBadRequest, clip(s))
+			return 0, 0, fmt.Errorf("%w: Invalid fid: %s: delta overflows the key", ErrBadRequest, Clip(s))
 		}
 		key += delta
 	}
 	return Key(key), Cookie(cookie), nil
 }
 
-// clip shortens client-sent text so that an error does not repeat a megabyte.
-func clip(s string) string {
+// Clip shortens client-sent text so that an error does not repeat a megabyte.
+func Clip(s string) string {
 	if len(s) > 64 {
 		return strings.ToValidUTF8(s[:64], "?") + "…"
 	}
@@ -103,11 +103,11 @@ func ParsePlacement(s string) (Placement, error) {
 	n := 0
 	for _, r := range s {
 		if r < '0' || r > '9' {
-			return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, clip(s))
+			return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, Clip(s))
 		}
 	}
 	if len(s) > 3 {
-		return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, clip(s))
+		return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, Clip(s))
 	}
 	for _, r := range s {
 		n = n*10 + int(r-'0')
@@ -175,12 +175,12 @@ func ParseTTL(s string) (TTL, error) {
 			}
 		}
 		if unit == 0 {
-			return TTL{}, fmt.Errorf("%w: ttl %q: unknown unit; use m, h, d, w, M or y", ErrBadSpec, clip(s))
+			return TTL{}, fmt.Errorf("%w: ttl %q: unknown unit; use m, h, d, w, M or y", ErrBadSpec, Clip(s))
 		}
 	}
 	n, err := strconv.ParseUint(num, 10, 32)
 	if err != nil {
-		return TTL{}, fmt.Errorf("%w: ttl %q: %q is not a number", ErrBadSpec, clip(s), clip(num))
+		return TTL{}, fmt.Errorf("%w: ttl %q: %q is not a number", ErrBadSpec, Clip(s), Clip(num))
 	}
 	return fitTTL(n*uint64(ttlUnits[unit].length/time.Minute), s)
 }
@@ -202,7 +202,7 @@ func fitTTL(minutes uint64, text string) (TTL, error) {
 			return TTL{byte(n), byte(u)}, nil
 		}
 	}
-	return TTL{}, fmt.Errorf("%w: ttl %q is longer than 255 years", ErrBadSpec, clip(text))
+	return TTL{}, fmt.Errorf("%w: ttl %q is longer than 255 years", ErrBadSpec, Clip(text))
 }
 
 // String returns the text form, "" for none.
@@ -236,7 +236,7 @@ func (t *TTL) UnmarshalText(b []byte) error {
 	}
 	n, err := strconv.ParseUint(string(b[:len(b)-1]), 10, 8)
 	if err != nil {
-		return fmt.Errorf("%w: ttl %q", ErrBadSpec, clip(string(b)))
+		return fmt.Errorf("%w: ttl %q", ErrBadSpec, Clip(string(b)))
 	}
 	for u := 1; u < len(ttlUnits); u++ {
 		if ttlUnits[u].letter == b[len(b)-1] {
@@ -244,7 +244,7 @@ func (t *TTL) UnmarshalText(b []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: ttl %q", ErrBadSpec, clip(string(b)))
+	return fmt.Errorf("%w: ttl %q", ErrBadSpec, Clip(string(b)))
 }
 
 // ParseCollection checks a collection name: letters, digits, _ . and -, not
@@ -252,11 +252,11 @@ func (t *TTL) UnmarshalText(b []byte) error {
 // collection.
 func ParseCollection(s string) (string, error) {
 	if len(s) > 128 || strings.HasPrefix(s, ".") || strings.HasPrefix(s, "_") {
-		return "", fmt.Errorf("%w: collection %q: must have at most 128 characters and not begin with . or _", ErrBadSpec, clip(s))
+		return "", fmt.Errorf("%w: collection %q: must have at most 128 characters and not begin with . or _", ErrBadSpec, Clip(s))
 	}
 	for _, r := range s {
 		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_.-", r)) {
-			return "", fmt.Errorf("%w: collection %q: only letters, digits, _ . and - are allowed", ErrBadSpec, clip(s))
+			return "", fmt.Errorf("%w: collection %q: only letters, digits, _ . and - are allowed", ErrBadSpec, Clip(s))
 		}
 	}
 	return s, nil
@@ -269,7 +269,7 @@ func ParseDiskType(s string) (DiskType, error) {
 		s = ""
 	}
 	if _, err := ParseCollection(s); err != nil {
-		return "", fmt.Errorf("%w: disk type %q: only letters, digits, _ . and - are allowed", ErrBadSpec, clip(s))
+		return "", fmt.Errorf("%w: disk type %q: only letters, digits, _ . and - are allowed", ErrBadSpec, Clip(s))
 	}
 	return DiskType(s), nil
 }

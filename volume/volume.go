@@ -26,7 +26,7 @@ type ID uint32
 func ParseID(s string) (ID, error) {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("%w: volume id %q is not a number from 1 to 4294967295", ErrBadRequest, clip(s))
+		return 0, fmt.Errorf("%w: volume id %q is not a number from 1 to 4294967295", ErrBadRequest, Clip(s))
 	}
 	return ID(n), nil
 }
@@ -61,7 +61,7 @@ func (c CopyID) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 func (c *CopyID) UnmarshalText(b []byte) error {
 	n, err := strconv.ParseUint(string(b), 16, 64)
 	if err != nil {
-		return fmt.Errorf("copy id %q: %w", clip(string(b)), err)
+		return fmt.Errorf("copy id %q: %w", Clip(string(b)), err)
 	}
 	*c = CopyID(n)
 	return nil
@@ -86,6 +86,24 @@ type Epoch uint64
 type Holder struct {
 	Node NodeID `json:"node"`
 	Copy CopyID `json:"copy"`
+}
+
+// Compare orders holders by node and copy.
+func (h Holder) Compare(other Holder) int {
+	return cmp.Or(cmp.Compare(h.Node, other.Node), cmp.Compare(h.Copy, other.Copy))
+}
+
+// HasNode reports whether one of the holders is on node.
+func HasNode(holders []Holder, node NodeID) bool {
+	return slices.ContainsFunc(holders, func(h Holder) bool { return h.Node == node })
+}
+
+// NodesOf returns the nodes of the holders, in their order.
+func NodesOf(holders []Holder) (nodes []NodeID) {
+	for _, h := range holders {
+		nodes = append(nodes, h.Node)
+	}
+	return nodes
 }
 
 // State says what may be done with a volume. The zero value is no state.

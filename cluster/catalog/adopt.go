@@ -103,9 +103,7 @@ func (c *Catalog) checkAdoptable(cmd Adopt) error {
 }
 
 func sortSources(ss []volume.Source) []volume.Source {
-	ss = slices.Clone(ss)
-	slices.SortFunc(ss, func(a, b volume.Source) int {
+	return slices.Compact(slices.SortedFunc(slices.Values(ss), func(a, b volume.Source) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Print, b.Print))
-	})
-	return slices.Compact(ss)
+	}))
 }

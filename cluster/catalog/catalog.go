@@ -495,14 +495,7 @@ func mergeRanges(ranges, more []idRange) []idRange {
 // sortHolders returns a sorted copy of hs. An empty list becomes nil, so that a catalog
 // equals the one read back from its snapshot.
 func sortHolders(hs []volume.Holder) []volume.Holder {
-	if len(hs) == 0 {
-		return nil
-	}
-	hs = slices.Clone(hs)
-	slices.SortFunc(hs, func(a, b volume.Holder) int {
-		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Copy, b.Copy))
-	})
-	return hs
+	return slices.SortedFunc(slices.Values(hs), volume.Holder.Compare)
 }
 
 // checkEntry checks what holds for every entry, whatever the entry before it was.
@@ -521,7 +514,7 @@ func checkEntry(e *volume.Entry) error {
 		}
 		seen[h.Node] = h
 	}
-	if !hasNode(e.InSync, e.Primary) {
+	if !volume.HasNode(e.InSync, e.Primary) {
 		return fmt.Errorf("%w: volume %d: primary %q is not in sync", volume.ErrBadRequest, e.Volume, e.Primary)
 	}
 	switch e.State {
@@ -539,7 +532,7 @@ func checkTransition(old, next *volume.Entry, by volume.Holder) error {
 	refuse := func(rule, why string) error {
 		return fmt.Errorf("%w: volume %d: %s (rule %s)", volume.ErrBadRequest, old.Volume, why, rule)
 	}
-	if !hasNode(old.InSync, next.Primary) {
+	if !volume.HasNode(old.InSync, next.Primary) {
 		return refuse("R7", fmt.Sprintf("node %s was not in sync and cannot become the primary", next.Primary))
 	}
 	addsCopy := false
@@ -590,10 +583,6 @@ func checkCompaction(old, next *volume.Entry, by volume.Holder, refuse func(rule
 	return nil
 }
 
-func hasNode(hs []volume.Holder, node volume.NodeID) bool {
-	return slices.ContainsFunc(hs, func(h volume.Holder) bool { return h.Node == node })
-}
-
 // snapshot is the catalog's form on disk. Format is the catalog's Version, so that a build
 // refuses a snapshot that it could read only in part. A new field here must result from a
 // command, or a command's field, that is listed in laterFeatures, and must be omitted
@@ -629,20 +618,21 @@ func (c *Catalog) Write(w io.Writer) error {
 }
 
 // Read reads what Write wrote. The error is ErrNewer if this build does not know all of it.
-func Read(r io.Reader) (*Catalog, error) {
+func Read(r io.Reader) (_ *Catalog, err error) {
+	defer volume.Wrap(&err, "read catalog snapshot")
 	b, err := io.ReadAll(r)
 	if err != nil {
-		return nil, fmt.Errorf("read catalog snapshot: %w", err)
+		return nil, err
 	}
 	s, err := decodeStrict[snapshot](b)
 	if s.Format > cluster.ProtocolVersion { // checked before err, because it explains an unknown field
 		err = fmt.Errorf("%w: the catalog uses protocol version %d, this build supports up to %d", ErrNewer, s.Format, cluster.ProtocolVersion)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read catalog snapshot: %w", err)
+		return nil, err
 	}
 	if err := s.check(); err != nil {
-		return nil, fmt.Errorf("read catalog snapshot: %w", err)
+		return nil, err
 	}
 	return &Catalog{
 		version: uint8(s.Format), cluster: s.Cluster, ceiling: s.Ceiling, maxVolume: s.MaxVolume,

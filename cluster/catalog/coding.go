@@ -14,11 +14,8 @@ func sortCoding(c *volume.Coding) *volume.Coding {
 		return nil
 	}
 	next := *c
-	next.Parts, next.Whole = slices.Clone(c.Parts), nil
+	next.Parts, next.Whole = slices.Clone(c.Parts), sortedUnion(c.Whole, nil)
 	slices.SortFunc(next.Parts, func(a, b volume.Part) int { return cmp.Compare(a.Copy, b.Copy) })
-	if len(c.Whole) > 0 {
-		next.Whole = slices.Compact(slices.Sorted(slices.Values(c.Whole)))
-	}
 	return &next
 }
 
@@ -81,14 +78,6 @@ func copiesOf(hs []volume.Holder) (ids []volume.CopyID) {
 	return ids
 }
 
-// assignedShards returns the shards that some copy keeps, one bit each.
-func assignedShards(c *volume.Coding) (shards uint32) {
-	for _, p := range c.Parts {
-		shards |= p.Shards
-	}
-	return shards
-}
-
 // checkCodingTransition checks a step of a volume that goes into shards, is in shards, or goes back to copies.
 // While it has shards, their encoding and its generation stay the same, and no shard loses its last holder.
 func checkCodingTransition(old, next *volume.Entry, refuse func(rule, why string) error) error {
@@ -106,8 +95,8 @@ func checkCodingTransition(old, next *volume.Entry, refuse func(rule, why string
 		return checkCodingEnd(old, next, refuse)
 	case is.End != was.End || is.Data != was.Data || is.Parity != was.Parity:
 		return refuse("R17", fmt.Sprintf("its coding (%d+%d shards of the first %d bytes) cannot change", was.Data, was.Parity, was.End))
-	case assignedShards(was)&^assignedShards(is) != 0:
-		return refuse("R19", fmt.Sprintf("no copy would keep the shards %v", volume.ShardNumbers(assignedShards(was)&^assignedShards(is))))
+	case was.Assigned()&^is.Assigned() != 0:
+		return refuse("R19", fmt.Sprintf("no copy would keep the shards %v", volume.ShardNumbers(was.Assigned()&^is.Assigned())))
 	}
 	// Whole lists the copies chosen to get the whole volume back. Losing those that leave the entry is no new choice.
 	remainingWhole := was.Of(next.InSync, next.Joining).Whole
@@ -125,7 +114,7 @@ func checkNewStage(old, next *volume.Entry, refuse func(rule, why string) error)
 	case volume.CodingBegun:
 		return refuse("R19", "coding cannot begin again: copies may have dropped the beginning of the volume")
 	case volume.CodingDone:
-		if len(next.Joining) > 0 || assignedShards(is) != is.All() {
+		if len(next.Joining) > 0 || is.Assigned() != is.All() {
 			return refuse("R19", "not every shard is on a copy in sync")
 		}
 	case volume.CodingPlain:
@@ -151,7 +140,7 @@ func checkCodingStart(old, next *volume.Entry, refuse func(rule, why string) err
 		return refuse("R17", "not all of its copies are in sync")
 	case next.Primary != old.Primary || !slices.Equal(next.InSync, old.InSync):
 		return refuse("R17", "the primary and the copies in sync must not change when coding begins")
-	case assignedShards(next.Coding) != next.Coding.All():
+	case next.Coding.Assigned() != next.Coding.All():
 		return refuse("R17", "a shard has no holder")
 	}
 	return nil

@@ -39,13 +39,14 @@ func (c *Catalog) Recovered(waived []volume.NodeID) (*Catalog, error) {
 		unsure.Version += versionsAhead // volume servers obey the entry with the highest version
 		next.volumes[i] = &unsure
 	}
-	next.waived = slices.Concat(c.stillWaived(), waived)
-	slices.Sort(next.waived)
-	next.waived = slices.Compact(next.waived)
-	if len(next.waived) == 0 {
-		next.waived = nil // as a snapshot reads back
-	}
+	next.waived = sortedUnion(c.stillWaived(), waived)
 	return &next, nil
+}
+
+// sortedUnion returns what is in a or b, sorted and once each. If that is nothing it returns nil, as a snapshot
+// reads back.
+func sortedUnion[T cmp.Ordered](a, b []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 // stillWaived returns the nodes that earlier recoveries declared lost. Once no volume waits for such a recovery

@@ -110,7 +110,7 @@ func withPlacement(e *volume.Entry, p volume.Placement) *volume.Entry {
 	}
 	next.Spec.Placement, next.Super, next.Before = p, &inFiles, &before
 	// Moves to other nodes are called off, so that the leader plans them for p. A move within one node goes on.
-	movesToOtherNode := func(leaving volume.Holder) bool { return !hasNode(e.Joining, leaving.Node) }
+	movesToOtherNode := func(leaving volume.Holder) bool { return !volume.HasNode(e.Joining, leaving.Node) }
 	next.Leaving = sortHolders(slices.DeleteFunc(slices.Clone(e.Leaving), movesToOtherNode))
 	next.Version++
 	return &next

@@ -56,7 +56,7 @@ const (
 
 // Ancestors lists the clusters that this one has taken over or was restored from, sorted.
 func (c *Catalog) Ancestors() []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.restoredFrom, c.inherited.Clusters))))
+	return sortedUnion(c.restoredFrom, c.inherited.Clusters)
 }
 
 // IsPrepared reports whether cmd would change nothing.

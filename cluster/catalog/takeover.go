@@ -70,7 +70,7 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 	}
 	c.skipLostKeys(cmd.Volumes) // first, because it tells from maxVolume whether this cluster has had volumes
 	c.maxVolume = max(c.maxVolume, highest+volumesAhead)
-	c.inherited.Clusters = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.inherited.Clusters, cmd.Clusters))))
+	c.inherited.Clusters = sortedUnion(c.inherited.Clusters, cmd.Clusters)
 	var created []*volume.Entry
 	for i, v := range cmd.Volumes {
 		if i > 0 && v.Entry.Volume <= cmd.Volumes[i-1].Entry.Volume {

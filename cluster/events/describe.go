@@ -18,7 +18,7 @@ func describeCommand(before, after *catalog.Catalog, cmd catalog.Command) []clus
 		s.addNote(cluster.EventLeader, cluster.SeverityInfo, "The masters created cluster %s", after.ClusterID())
 	case cmd.Grow != nil:
 		for _, e := range after.Volumes()[len(before.Volumes()):] {
-			s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "created"+inCollection(e.Spec.Collection)+" on", nodesOf(e.InSync)...)
+			s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "created"+inCollection(e.Spec.Collection)+" on", volume.NodesOf(e.InSync)...)
 		}
 	case cmd.Change != nil:
 		for _, ch := range cmd.Change.Changes {
@@ -32,7 +32,7 @@ func describeCommand(before, after *catalog.Catalog, cmd catalog.Command) []clus
 	case cmd.Adopt != nil:
 		if e, there := after.Volume(cmd.Adopt.Volume); there {
 			if old, _ := before.Volume(e.Volume); old != e {
-				s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "adopted from SeaweedFS's files on", nodesOf(e.InSync)...)
+				s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "adopted from SeaweedFS's files on", volume.NodesOf(e.InSync)...)
 			}
 		}
 	case cmd.Drain != nil && len(before.Drains()) != len(after.Drains()):
@@ -56,7 +56,7 @@ func describeCommand(before, after *catalog.Catalog, cmd catalog.Command) []clus
 		for _, v := range cmd.Restore.Volumes {
 			old, _ := before.Volume(v.Volume)
 			if e, _ := after.Volume(v.Volume); e != old {
-				s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "being restored from a backup"+inCollection(e.Spec.Collection)+" on", nodesOf(e.InSync)...)
+				s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "being restored from a backup"+inCollection(e.Spec.Collection)+" on", volume.NodesOf(e.InSync)...)
 			}
 		}
 	case cmd.Replicate != nil:
@@ -163,15 +163,15 @@ func (s *noteBuilder) describeCopies(old, next *volume.Entry) {
 	switch {
 	case len(created) > 0 && next.Coding != nil && old.Coding == nil: // reported together with the shards
 	case len(created) > 0 && len(leaving) > 0 && leaving[0].Node == created[0].Node:
-		about(cluster.SeverityInfo, "moving to another disk of", nodesOf(created)...)
+		about(cluster.SeverityInfo, "moving to another disk of", volume.NodesOf(created)...)
 	case len(created) > 0 && len(leaving) > 0:
-		about(cluster.SeverityInfo, fmt.Sprintf("moving from node %s to", leaving[0].Node), nodesOf(created)...)
+		about(cluster.SeverityInfo, fmt.Sprintf("moving from node %s to", leaving[0].Node), volume.NodesOf(created)...)
 	case len(created) > 0:
-		about(cluster.SeverityInfo, "creating a copy on", nodesOf(created)...)
+		about(cluster.SeverityInfo, "creating a copy on", volume.NodesOf(created)...)
 	case len(removed) > 0 && len(next.InSync) < next.Copies():
-		about(cluster.SeverityWarn, "lost the copy on", nodesOf(removed)...)
+		about(cluster.SeverityWarn, "lost the copy on", volume.NodesOf(removed)...)
 	}
-	about(cluster.SeverityInfo, "the copy is complete on", nodesOf(without(next.InSync, old.InSync))...)
+	about(cluster.SeverityInfo, "the copy is complete on", volume.NodesOf(without(next.InSync, old.InSync))...)
 	if next.Primary != old.Primary {
 		about(cluster.SeverityInfo, fmt.Sprintf("primary changed from node %s to", old.Primary), next.Primary)
 		return
@@ -182,7 +182,7 @@ func (s *noteBuilder) describeCopies(old, next *volume.Entry) {
 			behind = append(behind, h)
 		}
 	}
-	about(cluster.SeverityInfo, "writes continue without the copy on", nodesOf(behind)...)
+	about(cluster.SeverityInfo, "writes continue without the copy on", volume.NodesOf(behind)...)
 }
 
 // describeCodingChange describes a step into shards, or out of them; "" for none.
@@ -246,13 +246,6 @@ func (s *noteBuilder) describeReplication(before, after *catalog.Catalog, cmd ca
 
 func without(a, b []volume.Holder) []volume.Holder {
 	return slices.DeleteFunc(slices.Clone(a), func(h volume.Holder) bool { return slices.Contains(b, h) })
-}
-
-func nodesOf(hs []volume.Holder) (ids []volume.NodeID) {
-	for _, h := range hs {
-		ids = append(ids, h.Node)
-	}
-	return ids
 }
 
 func describePlace(node volume.NodeID, dir string) string {

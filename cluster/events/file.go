@@ -132,7 +132,7 @@ func (f *file) flush() {
 
 // append writes text at the end of the file. If that would exceed the limit, it first renames
 // the file and begins a new one.
-func (f *file) append(text []byte) (err error) {
+func (f *file) append(text []byte) error {
 	if f.end > 0 && f.end+int64(len(text)) > f.opt.MaxBytes {
 		if err := f.opt.FS.Rename(f.opt.Path, f.opt.Path+oldSuffix); err != nil {
 			return err
@@ -140,19 +140,16 @@ func (f *file) append(text []byte) (err error) {
 		f.end = 0
 		text = append(encode(f.begin()), text...)
 	}
-	to, err := f.opt.FS.OpenFile(f.opt.Path, os.O_RDWR|os.O_CREATE)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, to.Close()) }()
-	if err := to.Truncate(f.end); err != nil { // a failed write may have left a part
-		return err
-	}
-	if _, err := to.WriteAt(text, f.end); err != nil {
-		return err
-	}
-	f.end += int64(len(text))
-	return nil
+	return vfs.Use(f.opt.FS, f.opt.Path, os.O_RDWR|os.O_CREATE, func(to vfs.File) error {
+		if err := to.Truncate(f.end); err != nil { // a failed write may have left a part
+			return err
+		}
+		if _, err := to.WriteAt(text, f.end); err != nil {
+			return err
+		}
+		f.end += int64(len(text))
+		return nil
+	})
 }
 
 // close writes the queue, unless the disk hangs.

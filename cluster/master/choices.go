@@ -11,6 +11,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/volume"
+	"weedd/volume/base/pace"
 )
 
 // choices is the state of catalog and gossip at one moment, prepared for choosing volumes.
@@ -43,7 +44,7 @@ func (m *Master) choices() *choices {
 	}
 	cat, catChanged := m.opt.Log.Catalog()
 	c := m.choice.Load()
-	if c == nil || isClosed(c.membersChanged) {
+	if c == nil || pace.IsClosed(c.membersChanged) {
 		c = newChoices(m.opt.Gossip.Watch())
 	}
 	c = c.withCatalog(cat)
@@ -84,16 +85,7 @@ func (c *choices) degradedRank(e *volume.Entry) int {
 	return 0
 }
 
-func (c *choices) stale() bool { return isClosed(c.catChanged) || isClosed(c.membersChanged) }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
+func (c *choices) stale() bool { return pace.IsClosed(c.catChanged) || pace.IsClosed(c.membersChanged) }
 
 // checkWritable returns nil if there are enough copies of e in sync, all of them are alive, and its primary is
 // ready. The other copies need not be on ready nodes, because a node that is about to stop keeps replicating until

@@ -27,7 +27,7 @@ type growResponse struct {
 func (a *API) handleGrow(w http.ResponseWriter, r *http.Request, q url.Values) error {
 	count, err := strconv.Atoi(q.Get("count"))
 	if err != nil || count < 0 {
-		return fmt.Errorf("%w: can not parse parameter count %s", volume.ErrBadSpec, shorten(q.Get("count")))
+		return fmt.Errorf("%w: can not parse parameter count %s", volume.ErrBadSpec, volume.Clip(q.Get("count")))
 	}
 	req, err := a.parsePlacementParams(q)
 	if err != nil {
@@ -55,7 +55,7 @@ func (a *API) handleVacuum(w http.ResponseWriter, r *http.Request, q url.Values)
 		var err error
 		share, err = strconv.ParseFloat(s, 64)
 		if err != nil || math.IsNaN(share) {
-			return fmt.Errorf("%w: garbageThreshold %s is not a valid float number", volume.ErrBadSpec, shorten(s))
+			return fmt.Errorf("%w: garbageThreshold %s is not a valid float number", volume.ErrBadSpec, volume.Clip(s))
 		}
 	}
 	if err := a.opts.Master.Compact(r.Context(), cluster.Compact{Share: share}); err != nil {
@@ -76,7 +76,7 @@ func (a *API) handleDeleteCollection(w http.ResponseWriter, r *http.Request, q u
 	away, err := a.opts.Master.DeleteCollection(r.Context(), name)
 	if err != nil {
 		if volume.IsAny(err, volume.ErrNotFound, volume.ErrNoVolume) {
-			return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, shorten(name))
+			return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, volume.Clip(name))
 		}
 		return err
 	}
@@ -119,7 +119,7 @@ func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request, q url
 	}
 	groups := summary.ByCollection(v.Summary.Groups)[name]
 	if len(groups) == 0 {
-		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, shorten(name))
+		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, volume.Clip(name))
 	}
 	if !web.IsYes(q.Get("detail")) {
 		return writeOK(w, r, describe(groups))

@@ -109,7 +109,7 @@ func (a *API) handleLookup(w http.ResponseWriter, r *http.Request, q url.Values)
 		asked = fid
 	}
 	vid, _, _ := strings.Cut(asked, ",")
-	text := shorten(vid)
+	text := volume.Clip(vid)
 	nodes, err := a.lookupVolume(r.Context(), text, q.Get("collection"))
 	if err != nil {
 		status, _ := web.StatusOf(err)
@@ -132,16 +132,9 @@ func (a *API) handleLookup(w http.ResponseWriter, r *http.Request, q url.Values)
 func (a *API) lookupVolume(ctx context.Context, text, collection string) ([]volume.Node, error) {
 	id, err := volume.ParseID(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: Unknown volume id %s", volume.ErrNoVolume, shorten(text))
+		return nil, fmt.Errorf("%w: Unknown volume id %s", volume.ErrNoVolume, volume.Clip(text))
 	}
 	return a.opts.Master.Lookup(ctx, id, collection)
-}
-
-func shorten(s string) string {
-	if len(s) > 64 {
-		s = s[:64] + "…"
-	}
-	return strings.ToValidUTF8(s, "?")
 }
 
 // handleRedirect sends a client that asks a master for a file to a node that has it. Status 307 keeps
@@ -151,7 +144,7 @@ func (a *API) handleRedirect(w http.ResponseWriter, r *http.Request) error {
 	fid := strings.TrimPrefix(r.URL.Path, "/")
 	vid, rest, ok := strings.Cut(fid, ",")
 	if !ok {
-		return fmt.Errorf("%w: volume id %s not found: Unknown volume id %s", volume.ErrNoVolume, shorten(vid), shorten(vid))
+		return fmt.Errorf("%w: volume id %s not found: Unknown volume id %s", volume.ErrNoVolume, volume.Clip(vid), volume.Clip(vid))
 	}
 	if _, _, err := volume.ParseKeyCookie(strings.TrimSuffix(rest, path.Ext(rest))); err != nil {
 		return err

@@ -55,7 +55,7 @@ func parseListingQuery(params url.Values) (q listingQuery, err error) {
 		Filter: bulk.Filter{Name: params.Get("name")},
 	}
 	invalid := func(name, want string) error {
-		return fmt.Errorf("%w: %s %s is not %s", volume.ErrBadRequest, name, shorten(params.Get(name)), want)
+		return fmt.Errorf("%w: %s %s is not %s", volume.ErrBadRequest, name, volume.Clip(params.Get(name)), want)
 	}
 	if q.Limit, err = strconv.Atoi(cmp.Or(params.Get("limit"), "1000")); err != nil {
 		return q, invalid("limit", "a number")
@@ -80,7 +80,7 @@ func (a *API) handleRemoveCollection(w http.ResponseWriter, r *http.Request) err
 	}
 	away, err := a.opts.Master.DeleteCollection(r.Context(), name)
 	if volume.IsAny(err, volume.ErrNotFound, volume.ErrNoVolume) {
-		return fmt.Errorf("%w: there is no collection %s", volume.ErrNotFound, shorten(name))
+		return fmt.Errorf("%w: there is no collection %s", volume.ErrNotFound, volume.Clip(name))
 	} else if err != nil {
 		return err
 	}

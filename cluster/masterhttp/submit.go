@@ -156,7 +156,7 @@ func parseChunkSize(q url.Values, limit int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 1 || n > maxMaxMB {
-		return 0, fmt.Errorf("%w: maxMB %q is not a positive number of MiB", volume.ErrBadRequest, shorten(s))
+		return 0, fmt.Errorf("%w: maxMB %q is not a positive number of MiB", volume.ErrBadRequest, volume.Clip(s))
 	}
 	return min(n<<20, limit), nil
 }

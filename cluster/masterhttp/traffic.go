@@ -19,7 +19,7 @@ func (a *API) handleTraffic(w http.ResponseWriter, r *http.Request) error {
 	if s := q.Get("last"); s != "" {
 		last, err = time.ParseDuration(s)
 		if err != nil || last <= 0 {
-			return fmt.Errorf("%w: last=%q is not a positive duration, such as 10m or 12h", volume.ErrBadRequest, shorten(s))
+			return fmt.Errorf("%w: last=%q is not a positive duration, such as 10m or 12h", volume.ErrBadRequest, volume.Clip(s))
 		}
 	}
 	return writeOK(w, r, a.opts.Traffic(r.Context(), last))

@@ -149,11 +149,6 @@ func (c *Client) Promise(ctx context.Context, m cluster.Node, proposal json.RawM
 	return describe(err, "ask master %s for its promise", m.ID)
 }
 
-// WhoLeads asks one master who leads. The result is the zero value if that master knows no leader.
-func (c *Client) WhoLeads(ctx context.Context, m cluster.Node) (LeaderInfo, error) {
-	return c.whoLeads(ctx, leaderInfoOf(m))
-}
-
 func (c *Client) whoLeads(ctx context.Context, m LeaderInfo) (LeaderInfo, error) {
 	info, err := askMaster(ctx, c, m, whoLeadsTimeout, methodWhoLeads, empty{})
 	return info, describe(err, "ask master %s who leads", m.ID)

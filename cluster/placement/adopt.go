@@ -28,29 +28,17 @@ func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settin
 	settings = settings.WithDefaults()
 	p := &planner{candidates: newCandidates(v), settings: settings}
 	allReported := !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Reported })
-	known := map[volume.ID]*Volume{}
-	for i := range v.Volumes {
-		known[v.Volumes[i].Entry.Volume] = &v.Volumes[i]
+	known, found := v.volumesByID(), map[volume.ID]*foreignCopies{}
+	copiesOf := func(id volume.ID) *foreignCopies {
+		found[id] = cmp.Or(found[id], &foreignCopies{})
+		return found[id]
 	}
-	found := map[volume.ID]*foreignCopies{}
 	for _, s := range v.Strays {
-		id := s.Report.Volume
-		if found[id] == nil {
-			found[id] = &foreignCopies{}
-		}
-		found[id].add(s)
+		copiesOf(s.Report.Volume).add(s)
 	}
-	// Add the foreign files whose adoption has failed. Their node reports them under the copy id that the entry
-	// has, so they are no strays.
-	for id, vol := range known {
-		for _, c := range vol.Copies {
-			if vol.Entry.Adopting() && !c.Report.IsForeign() && c.Report.Adoptable {
-				if found[id] == nil {
-					found[id] = &foreignCopies{}
-				}
-				found[id].copies = append(found[id].copies, Stray{Node: c.Node, Report: c.Report})
-			}
-		}
+	for _, s := range failedAdoptions(v, func(r *volume.CopyReport) bool { return r.Adoptable }) {
+		f := copiesOf(s.Report.Volume)
+		f.copies = append(f.copies, s)
 	}
 	var out []Adoption
 	for id, f := range found {
@@ -66,6 +54,19 @@ func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settin
 		}
 	}
 	slices.SortFunc(out, func(a, b Adoption) int { return cmp.Compare(a.Volume, b.Volume) })
+	return out
+}
+
+// failedAdoptions lists the foreign files whose adoption has failed, and that are usable for another. Their node
+// reports them under the copy id that the entry has, so they are not among the strays of v.
+func failedAdoptions(v View, usable func(*volume.CopyReport) bool) (out []Stray) {
+	for vol := range v.eachVolume {
+		for _, c := range vol.Copies {
+			if vol.Entry.Adopting() && !c.Report.IsForeign() && usable(c.Report) {
+				out = append(out, Stray{Node: c.Node, Report: c.Report})
+			}
+		}
+	}
 	return out
 }
 

@@ -27,15 +27,12 @@ func PlanShardAdoptions(v View, settings Settings, missingFor func(id volume.ID,
 		return nil
 	}
 	busy := map[volume.NodeID]int{} // adoptions under way, by the node that decodes
-	known := map[volume.ID]*Volume{}
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
-		known[vol.Entry.Volume] = vol
+	for vol := range v.eachVolume {
 		if vol.Entry.Adopting() {
 			busy[vol.Entry.Primary]++
 		}
 	}
-	found := findForeignShards(v)
+	found, known := findForeignShards(v), v.volumesByID()
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		f, vol := found[id], known[id]
 		alreadyOurs := vol != nil && !vol.Entry.Adopting()
@@ -69,27 +66,13 @@ func PlanShardAdoptions(v View, settings Settings, missingFor func(id volume.ID,
 	return out
 }
 
-// findForeignShards groups the strays of v by volume. It adds the shards whose adoption has failed: their node
-// reports them under the copy id that the entry has, so they are no strays.
+// findForeignShards groups the strays of v, and the shards whose adoption has failed, by volume.
 func findForeignShards(v View) map[volume.ID]*foreignShards {
 	found := map[volume.ID]*foreignShards{}
-	add := func(s Stray) {
+	for _, s := range slices.Concat(v.Strays, failedAdoptions(v, func(r *volume.CopyReport) bool { return r.Shards.Decodes })) {
 		id := s.Report.Volume
-		if found[id] == nil {
-			found[id] = &foreignShards{}
-		}
+		found[id] = cmp.Or(found[id], &foreignShards{})
 		found[id].add(s)
-	}
-	for _, s := range v.Strays {
-		add(s)
-	}
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
-		for _, c := range vol.Copies {
-			if vol.Entry.Adopting() && !c.Report.IsForeign() && c.Report.Shards.Decodes {
-				add(Stray{Node: c.Node, Report: c.Report})
-			}
-		}
 	}
 	return found
 }
@@ -202,8 +185,8 @@ func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
 	if !s.Report.IsForeign() || !s.Report.Shards.Decodes || s.Deleted || p.settings.NoAdopt {
 		return false
 	}
-	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == s.Report.Volume })
-	return i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report)
+	vol := v.find(s.Report.Volume)
+	return vol == nil || vol.Entry.From(s.Node, *s.Report)
 }
 
 // redundantPlacement returns the placement for a volume that is adopted from SeaweedFS's shards

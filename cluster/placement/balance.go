@@ -163,8 +163,7 @@ func newBalancer(v View, settings Settings) *balancer {
 		}
 	}
 	var incoming []*Volume
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if allReported := b.countStoredCopies(vol); !allReported {
 			incoming = append(incoming, vol)
 		}
@@ -527,8 +526,8 @@ func BeginMove(m cluster.ViewMove, e *volume.Entry) Step {
 // for a copy that joins on a full disk, since only a move may give it room.
 func PendingWork(v View, settings Settings) (repair, drain bool) {
 	p := newPlanner(v, settings)
-	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; !p.needsNothing(vol) {
+	for vol := range v.eachVolume {
+		if !p.needsNothing(vol) {
 			r, d := p.pendingWork(vol)
 			repair = repair || r
 			drain = drain || d

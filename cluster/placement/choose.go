@@ -84,8 +84,8 @@ func newCandidates(v View) *candidates {
 		c.byID[n.ID] = s
 	}
 	slices.SortFunc(c.all, func(a, b *candidate) int { return cmp.Compare(a.ID, b.ID) })
-	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; !vol.atRest {
+	for vol := range v.eachVolume {
+		if !vol.atRest {
 			c.countVolume(vol)
 			c.seed++
 		}

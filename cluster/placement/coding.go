@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -112,8 +113,7 @@ func (p *planner) isCatchingUp(vol *Volume) bool {
 // other volume is catching up.
 func (p *planner) workUnderWay(v View) (conversions map[volume.NodeID]int, repairing bool) {
 	conversions = map[volume.NodeID]int{}
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		switch e := vol.Entry; {
 		case !vol.isConverting():
 			repairing = repairing || e.State != volume.StateNew && !vol.atRest && p.isCatchingUp(vol)
@@ -129,8 +129,7 @@ func (p *planner) workUnderWay(v View) (conversions map[volume.NodeID]int, repai
 // countStuckShards counts the volumes in shards that have lost some which no node can take. It returns the
 // reason for the first.
 func (p *planner) countStuckShards(v View) (stuck int, first string) {
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if e := vol.Entry; e.Coding == nil || vol.isConverting() || e.State == volume.StateNew || vol.atRest {
 			continue
 		}
@@ -145,8 +144,8 @@ func (p *planner) countStuckShards(v View) (stuck int, first string) {
 // conversionCandidates lists the volumes that may have to be converted: first those that an operator has
 // marked, then those that have been idle for longest.
 func conversionCandidates(v View, code CodeSettings) (volumes []*Volume) {
-	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; vol.mayConvert(code) {
+	for vol := range v.eachVolume {
+		if vol.mayConvert(code) {
 			volumes = append(volumes, vol)
 		}
 	}
@@ -207,11 +206,10 @@ func (p *planner) conversionHalted(vol *Volume) bool {
 // does as soon as others are done. wanted reports whether the settings or an operator want it
 // to.
 func WhyNotConverted(v View, settings Settings, code CodeSettings, id volume.ID) (why string, wanted bool) {
-	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
-	if i < 0 {
+	vol := v.find(id)
+	if vol == nil {
 		return "there is no such volume", false
 	}
-	vol := &v.Volumes[i]
 	_, blocker := newPlanner(v, settings).planConversion(vol, code)
 	e := vol.Entry
 	selected := e.Coding == nil && (e.Form != "" || code.appliesTo(e.Spec.Collection))
@@ -638,11 +636,7 @@ func (l *shardLayout) resolveDuplicates(p volume.Placement) bool {
 
 // worstCaseLoss returns how many shards are lost with the n places that have the most.
 func worstCaseLoss[K comparable](shards map[K]int, n int) (lost int) {
-	var all []int
-	for _, k := range shards {
-		all = append(all, k)
-	}
-	slices.SortFunc(all, func(a, b int) int { return b - a })
+	all := slices.SortedFunc(maps.Values(shards), func(a, b int) int { return b - a })
 	for _, k := range all[:min(n, len(all))] {
 		lost += k
 	}

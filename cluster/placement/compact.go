@@ -66,8 +66,7 @@ func Compactable(v View, share float64) []Volume {
 		}
 	}
 	var out []Volume
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		hasGarbage := vol.GarbageShare() > 0 && vol.GarbageShare() >= share
 		wanted := vol.HasDeadDamage() || hasGarbage && !awaitsDrop[vol.Entry.Volume]
 		if wanted && vol.allCopiesStable(s) {

@@ -33,8 +33,7 @@ type Rewrite struct {
 // for never.
 func PlanRewrites(v View, settings Settings, threshold, share float64) (out []Rewrite) {
 	var p *planner
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if c := vol.Entry.Coding; c == nil || c.Stage == volume.CodingBegun || vol.Entry.Unsure {
 			continue
 		}
@@ -112,7 +111,7 @@ func (d *draft) planRewrite(r *Rewrite) (waits string) {
 		return fmt.Sprintf("it needs %s in sync on nodes that placement %s allows", volume.Count(e.Wholes(), "copy"), e.Spec.Placement)
 	}
 	r.MayNotFit = slices.ContainsFunc(r.Order.Copies, func(h volume.Holder) bool { return d.freeBytes(h) <= d.vol.liveBytes() })
-	if !hasNode(r.Order.Copies, e.Primary) {
+	if !volume.HasNode(r.Order.Copies, e.Primary) {
 		d.next.Primary = r.Order.Copies[0].Node
 		d.addReason("node %s is better placed to write its files into an ordinary copy", d.next.Primary)
 		s, _ := d.toStep()

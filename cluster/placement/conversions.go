@@ -27,8 +27,7 @@ type Conversion struct {
 // asked for and that cannot begin, in the order of v.Volumes.
 func Conversions(v View, settings Settings, code CodeSettings) (out []Conversion) {
 	p := newPlanner(v, settings)
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if e := vol.Entry; e.Unsure || e.State == volume.StateNew {
 			continue
 		}

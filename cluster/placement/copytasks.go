@@ -27,8 +27,7 @@ type CopyTask struct {
 // v.Volumes.
 func CopyTasks(v View, settings Settings) (out []CopyTask) {
 	p, explained := newPlanner(v, settings), map[volume.NodeID]bool{}
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		e := vol.Entry
 		getsNoCopies := e.State == volume.StateNew || e.State == volume.StateExpired || e.Unsure || e.Fork != nil
 		if getsNoCopies || p.needsNothing(vol) || !p.hasLivePrimary(vol) || vol.isConverting() {
@@ -95,8 +94,7 @@ func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (c Cop
 // may come back. soonest is when the first of these waits ends.
 func PostponedRepairs(v View, settings Settings) (copies int, soonest time.Duration) {
 	p := newPlanner(v, settings)
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if e := vol.Entry; e.State == volume.StateNew || e.State == volume.StateExpired {
 			continue
 		}
@@ -124,8 +122,7 @@ type Rescue struct {
 // node that is up: promote another copy, forget the volume, or repair a disk.
 func Rescues(v View) map[volume.ID]Rescue {
 	p, out := newPlanner(v, Settings{}), map[volume.ID]Rescue{}
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return p.isAlive(h) && !vol.isBad(h) }) {
 			continue
 		}

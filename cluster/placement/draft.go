@@ -194,7 +194,7 @@ func (d *draft) cancelOrphanedMoves() {
 		if !isNeeded || !slices.Contains(d.next.InSync, h) || d.isOverdue(h) || d.beingDrained(d.vol, h) {
 			return false
 		}
-		if hasNode(d.next.Joining, h.Node) { // its replacement is in another directory, and another copy is gone
+		if volume.HasNode(d.next.Joining, h.Node) { // its replacement is in another directory, and another copy is gone
 			return false
 		}
 		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
@@ -288,7 +288,7 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 			continue
 		}
 		canBuild := s.hasFreeSlot(d.diskTypeOf(s, &d.next)) && s.joining < d.settings.RepairCopies
-		hasOtherCopy := slices.Contains(staying, h.Node) || hasNode(d.next.Joining, h.Node)
+		hasOtherCopy := slices.Contains(staying, h.Node) || volume.HasNode(d.next.Joining, h.Node)
 		if canBuild && !hasOtherCopy {
 			return h, true
 		}
@@ -301,7 +301,7 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 // (these are set aside for it), then any that fits. Nodes that still hold a copy are excluded.
 func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Holder) (volume.NodeID, bool) {
 	holdsNone := func(s *candidate) bool {
-		return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !hasNode(holders, s.ID)
+		return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !volume.HasNode(holders, s.ID)
 	}
 	usable := func(s *candidate) bool { return s.joining < d.settings.RepairCopies && holdsNone(s) }
 	fits := func(node volume.NodeID) bool {
@@ -363,24 +363,13 @@ func (d *draft) removeSurplusCopies() {
 	for i := len(d.next.InSync) - 1; i >= 0 && staying > want; i-- {
 		h := d.next.InSync[i]
 		rest := slices.Delete(slices.Clone(d.next.InSync), i, i+1)
-		if h.Node == d.next.Primary || !d.isLive(h) || d.mayHaveOnlyBytes(h) || !d.fitsPlacement(d.next.Spec.Placement, nodesOf(rest)) {
+		if h.Node == d.next.Primary || !d.isLive(h) || d.mayHaveOnlyBytes(h) || !d.fitsPlacement(d.next.Spec.Placement, volume.NodesOf(rest)) {
 			continue
 		}
 		d.addReason("it has more copies than required; the copy on node %s is removed", h.Node)
 		d.next.InSync = rest
 		staying--
 	}
-}
-
-func hasNode(hs []volume.Holder, node volume.NodeID) bool {
-	return slices.ContainsFunc(hs, func(h volume.Holder) bool { return h.Node == node })
-}
-
-func nodesOf(hs []volume.Holder) (ids []volume.NodeID) {
-	for _, h := range hs {
-		ids = append(ids, h.Node)
-	}
-	return ids
 }
 
 // updateSpaceState closes a volume to new ids when it has reached its limit, and for as long

@@ -17,8 +17,8 @@ import (
 // Explain reports what the leader sees of a volume, what Reconcile proposes now, and what the
 // volume waits for. It returns false if v does not show the volume.
 func Explain(v View, settings Settings, id volume.ID) (cluster.Explanation, bool) {
-	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
-	if i < 0 {
+	vol := v.find(id)
+	if vol == nil {
 		return cluster.Explanation{}, false
 	}
 	var step *Step
@@ -27,7 +27,7 @@ func Explain(v View, settings Settings, id volume.ID) (cluster.Explanation, bool
 			step = &s
 		}
 	}
-	return newPlanner(v, settings).explain(&v.Volumes[i], step), true
+	return newPlanner(v, settings).explain(vol, step), true
 }
 
 // ExplainAll explains the volumes that are not as they should be, by rising id. It returns at most limit of
@@ -225,7 +225,7 @@ func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) 
 	for _, s := range d.all {
 		reason := ""
 		switch {
-		case hasNode(holders, s.ID):
+		case volume.HasNode(holders, s.ID):
 			reason = "already has one"
 		case s.Replaced:
 			continue
@@ -263,8 +263,7 @@ func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) 
 // have been down for less than RepairAfter, nor what MovesUnderWay lists.
 func OutstandingRepairs(v View, settings Settings) (w cluster.ViewWork) {
 	p := newPlanner(v, settings)
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		e := vol.Entry
 		if e.State == volume.StateNew || e.State == volume.StateExpired || p.needsNothing(vol) {
 			continue
@@ -299,8 +298,7 @@ func OutstandingRepairs(v View, settings Settings) (w cluster.ViewWork) {
 // MovesUnderWay lists the copies that are on their way from one disk to another. The entry does not say which
 // copy replaces which, so the leaving and the joining ones are paired in order.
 func MovesUnderWay(v View) (out []cluster.ViewMove) {
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		e := vol.Entry
 		for i, from := range e.Leaving {
 			m := cluster.ViewMove{Volume: e.Volume, From: from.Node, FromDir: vol.dirOf(from), UnderWay: true}
@@ -318,14 +316,14 @@ func MovesUnderWay(v View) (out []cluster.ViewMove) {
 
 // dirOf returns the directory of copy h, or "" if it is not known.
 func (vol *Volume) dirOf(h volume.Holder) string {
-	if r := vol.reportFor(h); r != nil && r.Copy == h.Copy {
+	if r := vol.exactReport(h); r != nil {
 		return r.Dir
 	}
 	return ""
 }
 
 func (vol *Volume) bytesToCatchUp(h volume.Holder) int64 {
-	if r := vol.reportFor(h); r != nil && r.Copy == h.Copy && r.Generation == vol.Entry.Generation {
+	if r := vol.exactReport(h); r != nil && r.Generation == vol.Entry.Generation {
 		return max(vol.size()-r.Size, 0)
 	}
 	return vol.size()
@@ -348,8 +346,7 @@ func DrainProgress(v View, settings Settings, drains []catalog.Drain) (out []clu
 func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 	d := cluster.ViewDrain{Node: w.Node, Dir: w.Dir}
 	inDrain := func(r *volume.CopyReport) bool { return w.Dir == "" || r.Dir == w.Dir }
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		h, _, ok := vol.Entry.Holder(w.Node)
 		if !ok || w.Dir != "" && vol.isOutsideDir(h, w.Dir) {
 			continue

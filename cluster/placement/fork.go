@@ -101,7 +101,7 @@ func (p *planner) rejoinContestingCopy(vol *Volume) (Step, bool) {
 func (vol *Volume) ForkStatus() (what, stuck string) {
 	e := vol.Entry
 	what = fmt.Sprintf("its copies on %s and on %s took different writes, as after a host was restored from a snapshot; it accepts no writes, and some of its files cannot be read or are outdated",
-		describeNodes(nodesOf(e.InSync)), describeNodes(nodesOf(e.Fork.Copies)))
+		describeNodes(volume.NodesOf(e.InSync)), describeNodes(volume.NodesOf(e.Fork.Copies)))
 	if r := vol.reportFrom(e.Primary); r != nil && e.Fork.Merge {
 		stuck = r.MergeErr
 	}
@@ -146,7 +146,7 @@ func (d *draft) beginMerge() (cannot string) {
 	}
 	f.Merge = true
 	d.next.Fork = &f
-	d.addReason("node %s takes over the files and deletions that are newer on %s", d.next.Primary, describeNodes(nodesOf(f.Copies)))
+	d.addReason("node %s takes over the files and deletions that are newer on %s", d.next.Primary, describeNodes(volume.NodesOf(f.Copies)))
 	return ""
 }
 
@@ -174,6 +174,6 @@ func (d *draft) keepOneSide(node volume.NodeID) (cannot string) {
 		d.next.Leaving = nil
 	}
 	d.next.State, d.next.Fork = e.Fork.State, nil
-	d.addReason("it continues with the copy on node %s; writes and deletes that only reached %s are lost", node, describeNodes(nodesOf(lost)))
+	d.addReason("it continues with the copy on node %s; writes and deletes that only reached %s are lost", node, describeNodes(volume.NodesOf(lost)))
 	return ""
 }

@@ -125,8 +125,8 @@ func candidatesAfterDeletes(v View) *candidates {
 			c.releaseSlot(Copy{s.Node, s.Report})
 		}
 	}
-	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; vol.closedAsEmpty() && vol.allCopiesEmpty() {
+	for vol := range v.eachVolume {
+		if vol.closedAsEmpty() && vol.allCopiesEmpty() {
 			c.releaseSlots(vol)
 		}
 	}
@@ -142,8 +142,7 @@ func (c *candidates) deletableEmptyVolumes(v View, now time.Time) (spare []*Volu
 		hasStray[s.Report.Volume] = true
 	}
 	down := func(h volume.Holder) bool { return c.byID[h.Node] == nil || !c.byID[h.Node].Ready }
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		e := vol.Entry
 		switch {
 		case !vol.allCopiesEmpty() || slices.ContainsFunc(e.InSync, down) || e.Unsure || e.Coding != nil:

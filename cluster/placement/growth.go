@@ -37,12 +37,8 @@ func PlanGrowth(v View, settings Settings) []GrowRequest {
 		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
 			continue // nobody has asked for new files of that kind yet
 		}
-		d := demands[e.Spec]
-		if d == nil {
-			d = &demand{}
-			demands[e.Spec] = d
-		}
-		c.countDemand(d, &v.Volumes[i], settings)
+		demands[e.Spec] = cmp.Or(demands[e.Spec], &demand{})
+		c.countDemand(demands[e.Spec], &v.Volumes[i], settings)
 	}
 	var out []GrowRequest
 	for spec, d := range demands {

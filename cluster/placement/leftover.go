@@ -26,17 +26,11 @@ func LeftOvers(v View, settings Settings) (out []LeftOver) {
 	if len(v.Strays) == 0 {
 		return nil
 	}
-	volumes := map[volume.ID]*Volume{}
-	for i := range v.Volumes {
-		volumes[v.Volumes[i].Entry.Volume] = &v.Volumes[i]
-	}
+	volumes := v.volumesByID()
 	settings.RepairCopies = math.MaxInt // so that a node that is only busy with other copies counts as a place for one more
 	p := newPlanner(v, settings)
 	for _, s := range v.Strays {
-		vol := volumes[s.Report.Volume]
-		if vol == nil {
-			vol = &Volume{} // without an entry
-		}
+		vol := cmp.Or(volumes[s.Report.Volume], &Volume{}) // perhaps without an entry
 		if why := whyLeftOver(s, vol.Entry); why != "" {
 			l := LeftOver{Stray: s, Path: s.Path(), Why: why}
 			if s.Report.IsForeign() && !s.Deleted && belongsTo(s, vol.Entry) {
@@ -93,7 +87,7 @@ func (p *planner) setAsideOrder(vol *Volume) *volume.Drop {
 	}
 	if holders := slices.Concat(e.InSync, e.Joining); len(e.InSync) < e.Spec.Placement.Copies() {
 		d := &draft{planner: p, vol: vol, next: *e}
-		if _, more := d.chooseNodeForCopy(nodesOf(holders), holders); more || len(e.Joining) > 0 || !p.hasLivePrimary(vol) {
+		if _, more := d.chooseNodeForCopy(volume.NodesOf(holders), holders); more || len(e.Joining) > 0 || !p.hasLivePrimary(vol) {
 			return nil
 		}
 	}

@@ -32,6 +32,34 @@ type View struct {
 	Revision uint64   // changes with every entry, report on a copy and Unfit, but not with time or nodes
 }
 
+// eachVolume yields the volumes of v in place, since a plan may mark them, and they are large.
+func (v *View) eachVolume(yield func(*Volume) bool) {
+	for i := range v.Volumes {
+		if !yield(&v.Volumes[i]) {
+			return
+		}
+	}
+}
+
+// find returns one volume of v, or nil.
+func (v *View) find(id volume.ID) *Volume {
+	for vol := range v.eachVolume {
+		if vol.Entry.Volume == id {
+			return vol
+		}
+	}
+	return nil
+}
+
+// volumesByID returns all volumes of v, for those who would find many.
+func (v *View) volumesByID() map[volume.ID]*Volume {
+	all := make(map[volume.ID]*Volume, len(v.Volumes))
+	for vol := range v.eachVolume {
+		all[vol.Entry.Volume] = vol
+	}
+	return all
+}
+
 // Node is one volume server as the leader sees it.
 type Node struct {
 	volume.Node

@@ -31,8 +31,7 @@ func BalancePrimaries(v View, settings Settings, inCooldown func(volume.ID) bool
 		primaries(e)[e.Primary]++
 	}
 	maxGap := 0
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		e := vol.Entry
 		if e.State == volume.StateNew || e.State == volume.StateExpired || e.Restoring != nil || inCooldown(e.Volume) || !p.needsNothing(vol) {
 			continue

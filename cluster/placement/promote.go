@@ -18,11 +18,10 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 		return catalog.Change{}, "", fmt.Errorf("%w: promote a copy of volume %d: %s", sentinel, id, fmt.Sprintf(format, args...))
 	}
 	p := newPlanner(v, Settings{})
-	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
-	if i < 0 {
+	vol := v.find(id)
+	if vol == nil {
 		return refuse(volume.ErrNotFound, "there is no such volume")
 	}
-	vol := &v.Volumes[i]
 	e := vol.Entry
 	switch {
 	case e.Unsure:

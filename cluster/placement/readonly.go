@@ -35,10 +35,9 @@ func SetReadOnly(v View, settings Settings, ids []volume.ID, undo bool) (out []c
 func forEachVolume(v View, ids []volume.ID, do func(*Volume) (why string)) error {
 	var refused []error
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
-		if i < 0 {
+		if vol := v.find(id); vol == nil {
 			refused = append(refused, fmt.Errorf("%w: volume %d: there is no such volume", volume.ErrNotFound, id))
-		} else if why := do(&v.Volumes[i]); why != "" {
+		} else if why := do(vol); why != "" {
 			refused = append(refused, fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, id, why))
 		}
 	}

@@ -50,8 +50,7 @@ func ReplicationStatus(v View, settings Settings, r cluster.Replication) cluster
 	p, named := newPlanner(v, settings), v
 	named.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes), func(vol Volume) bool { return !r.Names(vol.Entry) })
 	out, counts := cluster.Replicated{Work: OutstandingRepairs(named, settings)}, map[volume.Placement]int{}
-	for i := range named.Volumes {
-		vol := &named.Volumes[i]
+	for vol := range named.eachVolume {
 		counts[vol.Entry.Spec.Placement]++
 		if !isChangingReplication(vol.Entry) {
 			continue
@@ -113,7 +112,7 @@ func (d *draft) markMisplacedCopies() {
 func (d *draft) finishReplicationChange() {
 	e := &d.next
 	if isChangingReplication(e) && len(e.Joining) == 0 && len(e.InSync) == e.Spec.Placement.Copies() &&
-		!slices.ContainsFunc(e.InSync, d.isLeavingNext) && d.fitsPlacement(e.Spec.Placement, nodesOf(e.InSync)) {
+		!slices.ContainsFunc(e.InSync, d.isLeavingNext) && d.fitsPlacement(e.Spec.Placement, volume.NodesOf(e.InSync)) {
 		d.addReason("its copies now match replication %s", e.Spec.Placement)
 		e.Before = nil
 	}
@@ -139,13 +138,13 @@ func (d *draft) largestFittingSubset(copies []volume.Holder) (best []volume.Hold
 		tried[anchor.zone()] = true
 		var fit []volume.Holder
 		for _, h := range copies {
-			if d.fitsAround(p, append(nodesOf(fit), h.Node), anchor.ID) {
+			if d.fitsAround(p, append(volume.NodesOf(fit), h.Node), anchor.ID) {
 				fit = append(fit, h)
 			}
 		}
 		usable := func(s *candidate) bool {
 			if _, _, holds := d.vol.Entry.Holder(s.ID); holds {
-				return hasNode(fit, s.ID)
+				return volume.HasNode(fit, s.ID)
 			}
 			return s.hasFreeSlot(d.diskTypeOf(s, &d.next)) && !slices.Contains(s.Blocked, d.next.Volume)
 		}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"maps"
 	"slices"
 
 	"weedd/volume"
@@ -60,8 +61,7 @@ func (r *Resting) Absorb(v View, settings Settings) View {
 		hasStray[s.Report.Volume] = true
 	}
 	var others []Volume
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if hasStray[vol.Entry.Volume] || !p.isAtRest(vol) {
 			others = append(others, *vol)
 			continue
@@ -209,9 +209,7 @@ func (r *Resting) demands() map[restingKind]*restingDemand {
 func (r *Resting) openVolumes(spec volume.Spec) (out []*volume.Entry) {
 	for kind, d := range r.demands() {
 		if kind.spec == spec {
-			for _, e := range d.open {
-				out = append(out, e)
-			}
+			out = slices.AppendSeq(out, maps.Values(d.open))
 		}
 	}
 	return out

@@ -69,10 +69,7 @@ type restorePlanner struct {
 
 func newRestorePlanner(v View, cat *catalog.Catalog, settings Settings, req RestoreRequest) *restorePlanner {
 	p := &restorePlanner{restoreSpace: newRestoreSpace(v, settings, req.Planned), view: v, cat: cat, req: req,
-		volumes: map[volume.ID]*Volume{}, allStrays: map[volume.ID][]Stray{}}
-	for i := range v.Volumes {
-		p.volumes[v.Volumes[i].Entry.Volume] = &v.Volumes[i]
-	}
+		volumes: v.volumesByID(), allStrays: map[volume.ID][]Stray{}}
 	for _, s := range v.Strays {
 		p.allStrays[s.Report.Volume] = append(p.allStrays[s.Report.Volume], s)
 	}

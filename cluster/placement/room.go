@@ -22,8 +22,8 @@ func WhyNoRoom(nodes View, whole func() View, p volume.Placement, now time.Time)
 	}
 	v := whole()
 	c := newCandidates(v)
-	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; vol.Entry.Spec.Placement == p {
+	for vol := range v.eachVolume {
+		if vol.Entry.Spec.Placement == p {
 			if writable, _ := c.writability(vol); writable || vol.Entry.State == volume.StateNew {
 				return nil
 			}

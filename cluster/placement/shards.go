@@ -68,7 +68,7 @@ func (d *draft) demoteBadCopies() {
 // retainShardHolder keeps a copy that is no longer in sync in the entry if the volume is in shards,
 // unless another copy on its node is to take its place.
 func (d *draft) retainShardHolder(h volume.Holder) {
-	if d.next.Coding != nil && !hasNode(d.next.Joining, h.Node) {
+	if d.next.Coding != nil && !volume.HasNode(d.next.Joining, h.Node) {
 		d.next.Joining = append(d.next.Joining, h)
 	}
 }
@@ -271,10 +271,7 @@ func (d *draft) reassignShards() {
 	}
 }
 
-func (d *draft) survivesWithout(h volume.Holder) bool {
-	holders, parts := d.partsWithout(h)
-	return d.survives(holders, parts)
-}
+func (d *draft) survivesWithout(h volume.Holder) bool { return d.survives(d.partsWithout(h)) }
 
 // canDropBadCopy reports whether h is bad, and may leave the entry now. Other copies can still read shards from a bad
 // copy, so it stays while they may need to. A copy in state CopyFailed may leave if it has no shards, if another copy
@@ -523,6 +520,6 @@ func eachShard(shards uint32) iter.Seq[uint32] {
 func (p *planner) mayTakeShardsOf(s *candidate, vol *Volume, h volume.Holder) bool {
 	d := p.draftOf(vol)
 	holders, parts := d.partsWithout(h)
-	return !hasNode(holders, s.ID) && p.mayHoldShards(s, vol.Entry) &&
+	return !volume.HasNode(holders, s.ID) && p.mayHoldShards(s, vol.Entry) &&
 		d.survivesWith(holders, parts, s, vol.Entry.Coding.Shards(h.Copy))
 }

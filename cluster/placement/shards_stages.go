@@ -41,7 +41,7 @@ func (d *draft) finishCodingStage() {
 		if !allChosenAreWhole || len(whole) < d.next.Wholes() && othersInSync {
 			return
 		}
-		if !hasNode(whole, d.next.Primary) {
+		if !volume.HasNode(whole, d.next.Primary) {
 			successor, _ := d.choosePrimary(whole, "") // no node is excluded
 			d.makePrimary(successor)
 		}
@@ -124,12 +124,7 @@ func (d *draft) canBecomeWhole(h volume.Holder) bool {
 // if too few fit its placement. It prefers those that are still whole, then those with the most
 // free space.
 func (d *draft) chooseWholeCopies() []volume.CopyID {
-	var eligible []volume.Holder
-	for _, h := range d.next.InSync {
-		if d.canBecomeWhole(h) {
-			eligible = append(eligible, h)
-		}
-	}
+	eligible := slices.DeleteFunc(slices.Clone(d.next.InSync), func(h volume.Holder) bool { return !d.canBecomeWhole(h) })
 	slices.SortFunc(eligible, func(a, b volume.Holder) int {
 		return cmp.Or(-cmp.Compare(d.wholeCopyRank(a), d.wholeCopyRank(b)), breakTie(d.next.Volume, a.Node, b.Node))
 	})
@@ -153,7 +148,7 @@ func (d *draft) firstFittingCopies(among []volume.Holder) []volume.Holder {
 		}
 		for i, h := range rest {
 			with := append(slices.Clip(chosen), h)
-			if !anyNodesWillDo && !d.fitsPlacement(d.next.Spec.Placement, nodesOf(with)) {
+			if !anyNodesWillDo && !d.fitsPlacement(d.next.Spec.Placement, volume.NodesOf(with)) {
 				continue
 			}
 			if all := choose(with, rest[i+1:]); all != nil {

@@ -143,7 +143,7 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 	for _, c := range copies {
 		trial.addReason("the missing shards %v were found on node %s", volume.ShardNumbers(c.report.Shards.Here), c.holder.Node)
 	}
-	if unassigned := assignedShards(d.next.Coding) &^ assignedShards(next.Coding); unassigned != 0 { // those of displaced holders
+	if unassigned := d.next.Coding.Assigned() &^ next.Coding.Assigned(); unassigned != 0 { // those of displaced holders
 		if s, _ := trial.chooseNodeForShards(noHolder, unassigned); s == nil {
 			return false
 		}
@@ -160,11 +160,4 @@ func (d *draft) canDisplace(h volume.Holder) bool {
 		return true
 	}
 	return !d.isAlive(h) || d.vol.isBad(h) && !d.shardsNeeded(h)
-}
-
-func assignedShards(c *volume.Coding) (shards uint32) {
-	for _, p := range c.Parts {
-		shards |= p.Shards
-	}
-	return shards
 }

@@ -16,12 +16,9 @@ func UnknownCopies(v View) (out []Stray) {
 	if len(v.Strays) == 0 {
 		return nil
 	}
-	known := make(map[volume.ID]bool, len(v.Volumes))
-	for i := range v.Volumes {
-		known[v.Volumes[i].Entry.Volume] = true
-	}
+	known := v.volumesByID()
 	for _, s := range v.Strays {
-		if !s.Report.IsForeign() && !s.Deleted && !known[s.Report.Volume] {
+		if !s.Report.IsForeign() && !s.Deleted && known[s.Report.Volume] == nil {
 			out = append(out, s)
 		}
 	}

@@ -210,8 +210,7 @@ func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
 	var forget []volume.ID
 	var firstWaiting volume.ID
 	var firstWaitsForNodes, firstHasNoCopy bool
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if !vol.Entry.Unsure {
 			continue
 		}

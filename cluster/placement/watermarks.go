@@ -55,8 +55,7 @@ func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 	for kind, d := range v.Resting.demands() { // the volumes at rest come as sums, and are skipped below
 		out[kind.spec] = out[kind.spec] || len(d.open) > 0
 	}
-	for i := range v.Volumes {
-		vol := &v.Volumes[i]
+	for vol := range v.eachVolume {
 		if vol.atRest {
 			continue
 		}

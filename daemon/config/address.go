@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+
+	"weedd/volume"
 )
 
 var errPortZero = errors.New("would pick a random port, where nobody could find the node; write a number from 1 to 65535")
@@ -52,7 +54,7 @@ func splitJoin(s string) (host string, port int, err error) {
 		_, rest, _ := strings.Cut(strings.TrimRight(s, "/"), "://")
 		host, port, err = splitJoin(rest)
 		if err != nil || port == 0 {
-			return "", 0, fmt.Errorf("%q is not a valid URL of a master; write it with its port, as in http://192.168.100.117:%d", shorten(s), DefaultMasterPort)
+			return "", 0, fmt.Errorf("%q is not a valid URL of a master; write it with its port, as in http://192.168.100.117:%d", volume.Clip(s), DefaultMasterPort)
 		}
 		return host, port, nil
 	}
@@ -64,19 +66,19 @@ func splitJoin(s string) (host string, port int, err error) {
 		var text string
 		host, text, err = net.SplitHostPort(s)
 		if err != nil || strings.Contains(s, "/") {
-			return "", 0, fmt.Errorf("%q is not an address; write host or host:port", shorten(s))
+			return "", 0, fmt.Errorf("%q is not an address; write host or host:port", volume.Clip(s))
 		}
 		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || n == 0 {
-			return "", 0, fmt.Errorf("%q: ports are numbers from 1 to 65535", shorten(s))
+			return "", 0, fmt.Errorf("%q: ports are numbers from 1 to 65535", volume.Clip(s))
 		}
 		port = int(n)
 	}
 	switch {
 	case badIPv4(host):
-		return "", 0, fmt.Errorf("%q %w", shorten(s), errNotIPv4)
+		return "", 0, fmt.Errorf("%q %w", volume.Clip(s), errNotIPv4)
 	case !isHostName(host):
-		return "", 0, fmt.Errorf("%q is not an address; write host or host:port", shorten(s))
+		return "", 0, fmt.Errorf("%q is not an address; write host or host:port", volume.Clip(s))
 	}
 	return host, port, nil
 }

@@ -183,7 +183,7 @@ func parseRoles(words []string) (roles cluster.Role, err error) {
 		case "volume":
 			roles |= cluster.RoleVolume
 		default:
-			return 0, fmt.Errorf("unknown role %q%s", shorten(w), cmp.Or(didYouMean(w, roleNames), "; the roles are master and volume"))
+			return 0, fmt.Errorf("unknown role %q%s", volume.Clip(w), cmp.Or(didYouMean(w, roleNames), "; the roles are master and volume"))
 		}
 	}
 	return roles, nil
@@ -196,18 +196,11 @@ type badValue string
 func formatValue(v any) string {
 	switch v := v.(type) {
 	case string:
-		return strconv.Quote(shorten(v))
+		return strconv.Quote(volume.Clip(v))
 	case badValue:
 		return string(v)
 	case []any:
 		return "a list"
 	}
 	return fmt.Sprint(v)
-}
-
-func shorten(s string) string {
-	if len(s) > 64 {
-		return strings.ToValidUTF8(s[:64], "?") + "…"
-	}
-	return strings.ToValidUTF8(s, "?")
 }

@@ -35,19 +35,19 @@ func parseDisk(s string) (Disk, error) {
 	parts := strings.Split(s, ":")
 	d := Disk{Path: parts[0]}
 	if len(parts) > 4 {
-		return d, fmt.Errorf(`%q is not a valid disk; write path, path:type, path:type:max or path:type:max:index`, shorten(s))
+		return d, fmt.Errorf(`%q is not a valid disk; write path, path:type, path:type:max or path:type:max:index`, volume.Clip(s))
 	}
 	if len(parts) > 1 {
 		t, err := parseDiskType(parts[1])
 		if err != nil {
-			return d, fmt.Errorf("%q %w", shorten(parts[1]), err)
+			return d, fmt.Errorf("%q %w", volume.Clip(parts[1]), err)
 		}
 		d.Type = t
 	}
 	if len(parts) > 2 {
 		n, err := parseMax(parts[2])
 		if err != nil {
-			return d, fmt.Errorf("%q %w", shorten(parts[2]), err)
+			return d, fmt.Errorf("%q %w", volume.Clip(parts[2]), err)
 		}
 		d.Max = n
 	}

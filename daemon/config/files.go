@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/volume"
 )
 
 // findCredentials looks in systemd's directory for credentials (LoadCredential=). A file
@@ -145,7 +146,7 @@ func (in *input) checkPaths(cfg Config) {
 		if _, err := in.Stat(f.path); err == nil {
 			continue
 		}
-		text := fmt.Sprintf("%q %s", shorten(f.path), why)
+		text := fmt.Sprintf("%q %s", volume.Clip(f.path), why)
 		if why == secretItself { // which must not be printed
 			text = why
 		}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"weedd/volume"
 )
 
 // HostAddresses lists the addresses of the host's interfaces.
@@ -92,7 +94,7 @@ func (in *input) resolveHosts(cfg *Config, local []netip.Addr) {
 		}
 		ip, err := in.ownAddress(text, local)
 		if err != nil {
-			in.add(Complaint{Key: h.key, Text: fmt.Sprintf("%q %v", shorten(*h.host), err)})
+			in.add(Complaint{Key: h.key, Text: fmt.Sprintf("%q %v", volume.Clip(*h.host), err)})
 			in.bad[h.key] = true
 			continue
 		}

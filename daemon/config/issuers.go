@@ -10,6 +10,7 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 
 	"weedd/cluster/s3/issuer"
+	"weedd/volume"
 )
 
 const issuersKey = "s3.issuers"
@@ -56,7 +57,7 @@ func (s *scan) issuer(header []string, line int) keyReader {
 		text, isText := literal(v).(string)
 		switch i := slices.Index(issuerKeys, name); {
 		case i < 0:
-			s.complain(line, issuersKey, "unknown key %s%s", shorten(name), cmp.Or(didYouMean(name, issuerKeys), "; an issuer has "+strings.Join(issuerKeys, ", ")))
+			s.complain(line, issuersKey, "unknown key %s%s", volume.Clip(name), cmp.Or(didYouMean(name, issuerKeys), "; an issuer has "+strings.Join(issuerKeys, ", ")))
 		case !isText:
 			s.complain(line, issuersKey, "%s is not a string; write it in quotes", name)
 		default:
@@ -90,13 +91,13 @@ func (s S3) issuerFiles() (files []file) {
 func (c *check) issuers() {
 	for n, i := range c.S3.Issuers {
 		if err := issuer.CheckURL(i.URL); err != nil {
-			c.complain(issuerName(n), "url: %q %v", shorten(i.URL), err)
+			c.complain(issuerName(n), "url: %q %v", volume.Clip(i.URL), err)
 		}
 		if err := issuer.CheckURL(i.KeysURL); err != nil && i.KeysURL != "" {
-			c.complain(issuerName(n), "keys_url: %q %v", shorten(i.KeysURL), err)
+			c.complain(issuerName(n), "keys_url: %q %v", volume.Clip(i.KeysURL), err)
 		}
 		if slices.ContainsFunc(c.S3.Issuers[:n], func(other Issuer) bool { return other.URL == i.URL }) {
-			c.complain(issuerName(n), "another issuer has the url %q; remove one", shorten(i.URL))
+			c.complain(issuerName(n), "another issuer has the url %q; remove one", volume.Clip(i.URL))
 		}
 		if i.ClientID == "" && i.ClientSecretFile+i.Scopes != "" {
 			c.complain(issuerName(n), "client_secret_file and scopes need a client_id")

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/viper"
 
 	"weedd/cluster"
+	"weedd/volume"
 )
 
 const envPrefix = "WEEDD_"
@@ -158,7 +159,7 @@ func (in *input) readEnv() {
 			continue
 		}
 		text = unquote(strings.TrimSuffix(text, "\r")) // some readers of env files keep the quotes
-		v, err := keys[i].decodeText(text, strconv.Quote(shorten(text)))
+		v, err := keys[i].decodeText(text, strconv.Quote(volume.Clip(text)))
 		if err != nil {
 			in.complaints = append(in.complaints, Complaint{name, keys[i].name, err.Error(), 0})
 			continue

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/volume"
 )
 
 // DefaultS3Port is the port of a section [s3] that names none.
@@ -86,15 +87,15 @@ func (c *check) s3() {
 	c.declaration()
 	c.issuers()
 	if text := c.S3.PublicURL; text != "" && !isOrigin(text) {
-		c.complain("s3.public_url", "%q is not an address of S3; write it with a scheme and without a path, as in https://s3.example.org", shorten(text))
+		c.complain("s3.public_url", "%q is not an address of S3; write it with a scheme and without a path, as in https://s3.example.org", volume.Clip(text))
 	}
 	if text := c.S3.WebsiteURL; text != "" && !isOriginByName(text) {
-		c.complain("s3.website_url", "%q is not the address of a domain; write it with a scheme and without a path, as in https://sites.example.net", shorten(text))
+		c.complain("s3.website_url", "%q is not the address of a domain; write it with a scheme and without a path, as in https://sites.example.net", volume.Clip(text))
 	}
 	for _, name := range c.S3.Domains {
 		_, err := netip.ParseAddr(name)
 		if err == nil || !isHostName(name) || strings.Trim(name, ".") != name {
-			c.complain("s3.domains", "%q is not a domain; write it without scheme, port and wildcard, as in s3.example.org", shorten(name))
+			c.complain("s3.domains", "%q is not a domain; write it without scheme, port and wildcard, as in s3.example.org", volume.Clip(name))
 		}
 	}
 }

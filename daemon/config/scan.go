@@ -11,6 +11,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"weedd/volume"
 )
 
 // A scan reads the file key by key and remembers the line of each, which viper cannot
@@ -314,13 +316,13 @@ func literal(n *unstable.Node) any {
 		if i, err := strconv.ParseInt(text, 0, 64); err == nil {
 			return i
 		}
-		return badValue(shorten(text))
+		return badValue(volume.Clip(text))
 	case unstable.Float:
 		text := strings.ReplaceAll(string(n.Data), "_", "")
 		if f, err := strconv.ParseFloat(text, 64); err == nil {
 			return f
 		}
-		return badValue(shorten(text))
+		return badValue(volume.Clip(text))
 	case unstable.Array:
 		list := []any{}
 		for it := n.Children(); it.Next(); {
@@ -332,7 +334,7 @@ func literal(n *unstable.Node) any {
 	case unstable.InlineTable:
 		return badValue("a table")
 	}
-	return badValue(shorten(string(n.Data))) // dates, which no key accepts
+	return badValue(volume.Clip(string(n.Data))) // dates, which no key accepts
 }
 
 func isSection(name string) bool { return slices.Contains(sectionNames(), name) }

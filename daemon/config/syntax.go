@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"weedd/volume"
 )
 
 // This file explains a syntax error. The parser's own words name characters and states, so a hint
@@ -103,7 +105,7 @@ func correctValue(name, value string) (string, error) {
 	if bare == "" {
 		return k.example(), nil
 	}
-	v, err := k.decodeText(bare, strconv.Quote(shorten(bare)))
+	v, err := k.decodeText(bare, strconv.Quote(volume.Clip(bare)))
 	if err != nil {
 		return "", err
 	}
@@ -154,7 +156,7 @@ func assignmentHint(sign, value, corrected string) string {
 	case leadingZero.MatchString(value):
 		return "numbers must not have leading zeros"
 	case corrected != "":
-		return shorten(value) + " is not a TOML number"
+		return volume.Clip(value) + " is not a TOML number"
 	}
 	return "text needs quotes"
 }

@@ -79,7 +79,7 @@ func (c *check) values() {
 		switch v := k.value(c.Config).(type) {
 		case string:
 			if len(k.choices) > 0 && !slices.Contains(k.choices, v) {
-				c.complain(k.name, "%q is not one of %s%s", shorten(v), strings.Join(k.choices, ", "), didYouMean(v, k.choices))
+				c.complain(k.name, "%q is not one of %s%s", volume.Clip(v), strings.Join(k.choices, ", "), didYouMean(v, k.choices))
 			}
 		case int:
 			c.between(k, int64(v), func(n int64) string { return fmt.Sprint(n) })
@@ -125,7 +125,7 @@ func (c *check) address() {
 	ip, err := netip.ParseAddr(c.Address)
 	switch {
 	case err != nil:
-		c.complain("address", "%q is not an IP address; write only the address, without a name, port or prefix length", shorten(c.Address))
+		c.complain("address", "%q is not an IP address; write only the address, without a name, port or prefix length", volume.Clip(c.Address))
 	case ip.IsUnspecified():
 		c.complain("address", "%s is a wildcard address; write the address at which other nodes reach this node", ip)
 	default:
@@ -172,7 +172,7 @@ func (c *check) paths() {
 		if p.path == "" || filepath.IsAbs(p.path) {
 			continue
 		}
-		c.complain(p.key, "%q is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)", shorten(p.path))
+		c.complain(p.key, "%q is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)", volume.Clip(p.path))
 	}
 }
 
@@ -207,7 +207,7 @@ func (c *check) access() {
 	}
 	for _, name := range c.Access.Names {
 		if !isHostName(name) {
-			c.complain("access.names", "%q is not a host name; write it without scheme and port, as in weedd.example.org", shorten(name))
+			c.complain("access.names", "%q is not a host name; write it without scheme and port, as in weedd.example.org", volume.Clip(name))
 		}
 	}
 	for _, l := range []struct {
@@ -216,7 +216,7 @@ func (c *check) access() {
 	}{{"access.allow", c.Access.Allow}, {"access.admin", c.Access.Admin}, {"access.monitor", c.Access.Monitor}, {"access.proxies", c.Access.Proxies}} {
 		for _, s := range l.list {
 			if _, err := access.ParsePrefix(s); err != nil {
-				c.complain(l.key, "%q %v", shorten(s), err)
+				c.complain(l.key, "%q %v", volume.Clip(s), err)
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func (c *check) origins() {
 	for _, s := range c.Access.Origins {
 		u, err := url.Parse(s)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || s != u.Scheme+"://"+u.Host {
-			c.complain("access.origins", "%q is not an origin; write scheme, host and port as browsers send them, as in https://app.example.org", shorten(s))
+			c.complain("access.origins", "%q is not an origin; write scheme, host and port as browsers send them, as in https://app.example.org", volume.Clip(s))
 		}
 	}
 }
@@ -325,11 +325,11 @@ var nodeName = regexp.MustCompile(`^[A-Za-z0-9][\w.:-]{0,99}$`)
 // total.
 func (c *check) announcedNames() {
 	if c.Name != "" && !nodeName.MatchString(c.Name) {
-		c.complain("name", "%q: write a name of at most 100 letters, digits, - _ . and :, that begins with a letter or a digit", shorten(c.Name))
+		c.complain("name", "%q: write a name of at most 100 letters, digits, - _ . and :, that begins with a letter or a digit", volume.Clip(c.Name))
 	}
 	for _, w := range []struct{ key, value string }{{"data_center", c.DataCenter}, {"rack", c.Rack}} {
 		if _, err := volume.ParseCollection(w.value); err != nil || w.value == "" || len(w.value) > 64 {
-			c.complain(w.key, "%q: write a name of at most 64 letters, digits, - _ and .", shorten(w.value))
+			c.complain(w.key, "%q: write a name of at most 64 letters, digits, - _ and .", volume.Clip(w.value))
 		}
 	}
 }
@@ -340,7 +340,7 @@ func (c *check) master() {
 	}
 	for _, name := range c.Master.CodeCollections {
 		if _, err := volume.ParseCollection(name); err != nil && name != DefaultCollection {
-			c.complain("master.code_collections", "%q is not a collection name; use letters, digits, _ . and -, or %q for the unnamed collection", shorten(name), DefaultCollection)
+			c.complain("master.code_collections", "%q is not a collection name; use letters, digits, _ . and -, or %q for the unnamed collection", volume.Clip(name), DefaultCollection)
 		}
 	}
 }
@@ -351,7 +351,7 @@ func (c *check) publicURL() {
 		return
 	}
 	if _, rest, ok := strings.Cut(text, "://"); ok {
-		c.complain("volume.public_url", "%q: write only host or host:port, as in %q", shorten(text), shorten(strings.TrimRight(rest, "/")))
+		c.complain("volume.public_url", "%q: write only host or host:port, as in %q", volume.Clip(text), volume.Clip(strings.TrimRight(rest, "/")))
 		return
 	}
 	host := text
@@ -362,7 +362,7 @@ func (c *check) publicURL() {
 		host = h
 	}
 	if !isHostName(host) || len(text) > 100 {
-		c.complain("volume.public_url", "%q is not a valid host; write host or host:port, at most 100 characters", shorten(text))
+		c.complain("volume.public_url", "%q is not a valid host; write host or host:port, at most 100 characters", volume.Clip(text))
 	}
 }
 

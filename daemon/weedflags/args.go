@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"weedd/daemon/config"
+	"weedd/volume"
 	"weedd/volume/base/textfile"
 )
 
@@ -61,7 +62,7 @@ func cutFlag(arg string) (name string, value *string, ok bool) {
 // of -options.
 func (t *translation) readArgs(args []string) error {
 	if !slices.Contains([]string{"server", "master", "volume"}, t.command) {
-		return fmt.Errorf("unknown command %q; the commands are server, master and volume", shorten(t.command))
+		return fmt.Errorf("unknown command %q; the commands are server, master and volume", volume.Clip(t.command))
 	}
 	for len(args) > 0 {
 		name, value, ok := cutFlag(args[0])
@@ -69,7 +70,7 @@ func (t *translation) readArgs(args []string) error {
 		args = args[1:]
 		if !ok {
 			if word != "--" {
-				t.faults.add(strconv.Quote(shorten(word)), "is not a flag; flags begin with -, and booleans take their value after =, as in -disableHttp=true")
+				t.faults.add(strconv.Quote(volume.Clip(word)), "is not a flag; flags begin with -, and booleans take their value after =, as in -disableHttp=true")
 			}
 			continue
 		}
@@ -82,7 +83,7 @@ func (t *translation) readArgs(args []string) error {
 		}
 		switch {
 		case !known:
-			t.faults.add("-"+shorten(name), "`weed %s` has no such flag%s", t.command, t.hint(name))
+			t.faults.add("-"+volume.Clip(name), "`weed %s` has no such flag%s", t.command, t.hint(name))
 		case value == nil && f.isBool():
 			t.setFlag(f, "true", "-"+name)
 		case value == nil:
@@ -99,13 +100,13 @@ func (t *translation) readArgs(args []string) error {
 // setFlag records the value of a flag.
 func (t *translation) setFlag(f flag, value, name string) {
 	if !utf8.ValidString(value) {
-		t.faults.add(name, "%q is not valid UTF-8", shorten(value))
+		t.faults.add(name, "%q is not valid UTF-8", volume.Clip(value))
 		return
 	}
 	if f.isBool() {
 		yes, err := strconv.ParseBool(value)
 		if err != nil {
-			t.faults.add(name, "%q is neither true nor false", shorten(value))
+			t.faults.add(name, "%q is neither true nor false", volume.Clip(value))
 			return
 		}
 		value = strconv.FormatBool(yes)
@@ -185,7 +186,7 @@ func (t *translation) readOptions() {
 			value = "true"
 		}
 		if !typed[f.id()] {
-			t.setFlag(f, value, shorten(name)+" in "+path)
+			t.setFlag(f, value, volume.Clip(name)+" in "+path)
 		}
 	}
 }

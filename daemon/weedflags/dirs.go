@@ -102,14 +102,14 @@ func (t *translation) disks(dirs []string) {
 	for i, dir := range dirs {
 		d := config.Disk{Path: dir}
 		if kind, err := volume.ParseDiskType(types[i]); err != nil {
-			t.faults.add(t.name("volume.disk"), "%q is not a disk type; write hdd, ssd or a name of your choice", shorten(types[i]))
+			t.faults.add(t.name("volume.disk"), "%q is not a disk type; write hdd, ssd or a name of your choice", volume.Clip(types[i]))
 		} else {
 			d.Type = kind
 		}
 		if counts[i] != "" {
 			n, err := strconv.ParseUint(counts[i], 10, 31)
 			if err != nil {
-				t.faults.add(t.name("volume.max"), "%q is not a number of volumes; 0 means as many as fit", shorten(counts[i]))
+				t.faults.add(t.name("volume.max"), "%q is not a number of volumes; 0 means as many as fit", volume.Clip(counts[i]))
 			}
 			d.Max = int(n)
 		}

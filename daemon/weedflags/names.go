@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"weedd/volume"
 )
 
 var (
@@ -52,7 +54,7 @@ func isName(s string) bool {
 }
 
 func errNoHost(text string) error {
-	return fmt.Errorf("%q is not a valid host; write a name or an address", shorten(text))
+	return fmt.Errorf("%q is not a valid host; write a name or an address", volume.Clip(text))
 }
 
 // address returns the address of this host that the user gave as an address or a name. If

@@ -14,6 +14,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume"
 	"weedd/volume/base/textfile"
 )
 
@@ -145,7 +146,7 @@ func (t *translation) translateSigningKey(s settings, name, file, key string, pa
 	}
 	n, err := strconv.ParseUint(seconds, 10, 31)
 	if err != nil {
-		t.faults.add(from, "%q is not a number of seconds", shorten(seconds))
+		t.faults.add(from, "%q is not a number of seconds", volume.Clip(seconds))
 	}
 	*life = time.Duration(n) * time.Second
 	t.start.flags[key+"life"] = from

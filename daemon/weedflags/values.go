@@ -129,15 +129,7 @@ func (t *translation) limits() {
 func port(value string) (int, error) {
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("%q is not a port; write a number from 1 to 65535", shorten(value))
+		return 0, fmt.Errorf("%q is not a port; write a number from 1 to 65535", volume.Clip(value))
 	}
 	return int(n), nil
-}
-
-// shorten shortens user input to fit into a line.
-func shorten(s string) string {
-	if len(s) > 64 {
-		s = s[:64] + "…"
-	}
-	return strings.ToValidUTF8(s, "?")
 }

@@ -3,6 +3,7 @@ package erasure
 import (
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -106,10 +107,7 @@ func (f *File) Block(buf []byte, shard int, n int64) ([]byte, error) {
 		return nil, fmt.Errorf("%w: shard %d has no checksum of block %d", volume.ErrBadRequest, shard, n)
 	}
 	from, to := f.Span(shard, n)
-	if int64(cap(buf)) < to-from {
-		buf = make([]byte, to-from)
-	}
-	buf = buf[:to-from]
+	buf = slices.Grow(buf[:0], int(to-from))[:to-from]
 	err := f.readInPieces(buf, from, func(p []byte, at int64) error { return f.readShard(p, shard, at, nil) })
 	if err == nil && f.sums.matches(buf, shard, n) {
 		return buf, nil

@@ -43,7 +43,7 @@ func (r *Replica) Compact(o volume.CompactOrder) error {
 	case r.core.isCompacting() || o.Epoch != r.core.Entry().Epoch || r.core.Entry().Primary != r.opts.Self.Node:
 		return nil
 	case r.handingOver:
-		return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, o.Volume)
+		return errHandingOver(o.Volume)
 	}
 	r.demandLeadLocked()
 	var err error
@@ -89,10 +89,7 @@ func (cp *compactor) applyEffectLocked(e Effect) {
 		r.goLocked(func() {
 			r.logMu.Lock() // no append is under way, and none begins before the core says that it may
 			defer r.logMu.Unlock()
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.core.Paused(e.Number)
-			r.applyEffectsLocked()
+			r.step(func() { r.core.Paused(e.Number) })
 		})
 	case SendMessages:
 		r.wakePeersLocked()

@@ -13,7 +13,6 @@ package replica
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"weedd/volume"
@@ -467,41 +466,4 @@ func (c *Core) Failure() error {
 		return c.failed
 	}
 	return c.diverged
-}
-
-// Status is a snapshot of a Core, for display.
-type Status struct {
-	Entry     volume.Entry
-	Epoch     volume.Epoch
-	Leading   bool
-	Following bool
-	End       int64
-	Durable   int64
-	Committed int64
-	Failure   error
-	Peers     []PeerStatus // of a primary, sorted by node
-}
-
-// PeerStatus is what a primary knows of another copy.
-type PeerStatus struct {
-	Holder   volume.Holder
-	Attached bool
-	Required bool // responses wait for it: it is in sync, or the leader was asked to add it
-	Suspect  bool
-	Durable  int64
-	Refused  Code
-}
-
-// Status returns a snapshot of the current state.
-func (c *Core) Status() Status {
-	s := Status{Entry: c.entry, Epoch: c.Epoch(), Leading: c.Leading(), Following: c.followed.isOpen(),
-		End: c.end, Durable: c.durable, Committed: c.committed, Failure: c.Failure()}
-	if s.Leading {
-		for _, h := range slices.SortedFunc(maps.Keys(c.peers), compareHolders) {
-			p := c.peers[h]
-			s.Peers = append(s.Peers, PeerStatus{Holder: h, Attached: p.attached, Required: p.adding || slices.Contains(c.entry.InSync, h),
-				Suspect: p.suspect, Durable: p.durable, Refused: p.refused})
-		}
-	}
-	return s
 }

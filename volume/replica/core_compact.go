@@ -150,12 +150,12 @@ func (CompactionEnded) effect()  {}
 // before clock are left out. An error says why it cannot start now; nothing has
 // changed then.
 func (c *Core) Compact(clock time.Time) error {
-	return c.beginAttempt(&compactionAttempt{others: c.requiredPeers(), compaction: volume.Compaction{Clock: clock}})
+	return c.beginAttempt(&compactionAttempt{others: c.RequiredPeers(), compaction: volume.Compaction{Clock: clock}})
 }
 
 // Rewrite is Compact for a volume in shards.
 func (c *Core) Rewrite(clock time.Time, r volume.Rewrite) error {
-	others := slices.DeleteFunc(c.requiredPeers(), func(h volume.Holder) bool { return !slices.Contains(r.Copies, h) })
+	others := slices.DeleteFunc(c.RequiredPeers(), func(h volume.Holder) bool { return !slices.Contains(r.Copies, h) })
 	if !slices.Contains(r.Copies, c.self) || len(others) != len(r.Copies)-1 {
 		return fmt.Errorf("%w: volume %d: a rewrite needs the primary, and only copies in sync", volume.ErrBadRequest, c.id)
 	}
@@ -213,7 +213,7 @@ func (c *Core) checkCopiesStable(a *compactionAttempt) error {
 	if a.isRewrite != inShards || makingShards {
 		return fmt.Errorf("%w: the volume has gone into shards or out of them", volume.ErrUnavailable)
 	}
-	if len(c.entry.Joining) > 0 && !a.isRewrite || slices.ContainsFunc(c.requiredPeers(), c.isBeingAdded) {
+	if len(c.entry.Joining) > 0 && !a.isRewrite || slices.ContainsFunc(c.RequiredPeers(), c.isBeingAdded) {
 		return fmt.Errorf("%w: a copy is joining", volume.ErrUnavailable)
 	}
 	if c.wantsHandOver {

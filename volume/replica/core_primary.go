@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -166,9 +165,9 @@ func (c *Core) isBeingAdded(h volume.Holder) bool {
 // awaitsPeers reports whether a write or a barrier is waiting to be acknowledged.
 func (c *Core) awaitsPeers() bool { return c.committed < c.end || !c.barrierAcked(c.barrierSeq) }
 
-// requiredPeers lists the other copies that every response waits for: those in sync in
+// RequiredPeers lists the other copies that every response waits for: those in sync in
 // the epoch led, and those that the leader was asked to add (rule R9).
-func (c *Core) requiredPeers() []volume.Holder { return slices.Collect(c.eachRequiredPeer) }
+func (c *Core) RequiredPeers() []volume.Holder { return slices.Collect(c.eachRequiredPeer) }
 
 // eachRequiredPeer yields the other copies for which a commit must wait: those in sync, and those that are being added
 // to them. It allocates no slice, because it runs several times for every batch.
@@ -372,12 +371,8 @@ func (c *Core) peersToAdd() (add []volume.Holder, renew bool) {
 			add = append(add, h)
 		}
 	}
-	slices.SortFunc(add, compareHolders)
+	slices.SortFunc(add, volume.Holder.Compare)
 	return add, renew
-}
-
-func compareHolders(a, b volume.Holder) int {
-	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Copy, b.Copy))
 }
 
 func sameRequest(a, b volume.Request) bool {

@@ -74,7 +74,7 @@ func (c *Core) strongestClaimant() (from volume.Holder, best *peerState) {
 	if !c.Leading() || c.highestClaim() == noClaim {
 		return from, nil
 	}
-	for _, h := range slices.SortedFunc(maps.Keys(c.peers), compareHolders) {
+	for _, h := range slices.SortedFunc(maps.Keys(c.peers), volume.Holder.Compare) {
 		if p := c.peers[h]; best == nil || cmp.Or(cmp.Compare(p.claim, best.claim), cmp.Compare(p.claimedEnd, best.claimedEnd)) > 0 {
 			from, best = h, p
 		}

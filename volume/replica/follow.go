@@ -120,17 +120,18 @@ func (r *Replica) unfollow(f *followerStream) {
 func (r *Replica) handlePrimaryMessage(f *followerStream, m *Message, in <-chan *Message) error {
 	switch m.Kind {
 	case KindHello:
-		return r.handleHello(f, m)
+		response, err := r.attachToPrimary(f, m)
+		if response == nil || err != nil {
+			return err
+		}
+		return f.link.Send(response)
 	case KindBatch:
 		if !r.follows(m.Stream) {
 			return nil // of an epoch that has passed; the next hello may come by this link
 		}
 		return r.handleBatches(f, m, in)
 	case KindCompact, KindFinishCompaction, KindAbortCompaction:
-		r.mu.Lock()
-		r.core.OnCompaction(*m)
-		r.applyEffectsLocked()
-		r.mu.Unlock()
+		r.step(func() { r.core.OnCompaction(*m) })
 		return nil
 	}
 	return fmt.Errorf("%w: unexpected %s from the primary", volume.ErrBadRequest, m.Kind)
@@ -163,20 +164,9 @@ func (r *Replica) follows(stream uint64) bool {
 	return ok && now == stream
 }
 
-// handleHello truncates the log to the end that it has in common with the primary's, makes
-// the primary's list of epochs durable, and only then responds with a Welcome
-// (rule R11).
-func (r *Replica) handleHello(f *followerStream, m *Message) error {
-	response, err := r.attachToPrimary(f, m)
-	if response == nil || err != nil {
-		return err
-	}
-	return f.link.Send(response)
-}
-
-// attachToPrimary handles the primary's Hello m: it truncates the log and stores the primary's
-// epochs as the core plans. It returns the Welcome or Refusal to send, or nil if a newer epoch
-// began meanwhile. An error other than lack of space fails the copy.
+// attachToPrimary handles the primary's Hello m. As the core plans, it truncates the log to the end that both have
+// in common, and makes the primary's epochs durable. Only then may a Welcome be sent (rule R11). It returns the Welcome
+// or Refusal, or nil if a newer epoch began meanwhile. An error other than lack of space fails the copy.
 func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Message, err error) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()

@@ -349,23 +349,14 @@ func (r *Replica) receiveLoop(p *peer, link Link) error {
 		case KindWelcome:
 			r.handleWelcome(p, m)
 		case KindRefusal:
-			r.mu.Lock()
-			r.core.OnRefusal(p.holder, *m)
-			r.applyEffectsLocked()
-			r.mu.Unlock()
+			r.step(func() { r.core.OnRefusal(p.holder, *m) })
 			return fmt.Errorf("refused: %s: %s", m.Code, m.Reason)
 		case KindAck:
 			r.handleAck(p, m, now)
 		case KindLeaving:
-			r.mu.Lock()
-			r.core.OnLeaving(p.holder, *m)
-			r.applyEffectsLocked()
-			r.mu.Unlock()
+			r.step(func() { r.core.OnLeaving(p.holder, *m) })
 		case KindBuilt, KindReady, KindCompactionFailed:
-			r.mu.Lock()
-			r.core.OnCompactionResponse(p.holder, *m)
-			r.applyEffectsLocked()
-			r.mu.Unlock()
+			r.step(func() { r.core.OnCompactionResponse(p.holder, *m) })
 		default:
 			return fmt.Errorf("%w: unexpected %s from a follower", volume.ErrBadRequest, m.Kind)
 		}

@@ -172,12 +172,3 @@ func (b *broadcast) notify() {
 		b.c = nil
 	}
 }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}

@@ -174,6 +174,14 @@ func (r *Replica) Report() volume.CopyReport {
 	return rep
 }
 
+// step passes one event to the core, and carries out its effects.
+func (r *Replica) step(event func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	event()
+	r.applyEffectsLocked()
+}
+
 // applyEffectsLocked carries out the core's effects: cheap ones at once, those that touch disk
 // or network in goroutines. Then it publishes the core's state to readers and watchers, and
 // releases the callers whose writes are committed.
@@ -301,10 +309,7 @@ func (r *Replica) enterEpoch(e EnterEpoch) {
 		pace.Sleep(r.ctx, handOverPause)
 		r.tryHandOver(requestRetryDelay - handOverPause) // unless it succeeds, it sleeps for the rest of the delay
 		if r.ctx.Err() != nil || r.Entry().Epoch != e.Epoch {
-			r.mu.Lock()
-			r.core.NotEntered(e.Epoch)
-			r.applyEffectsLocked()
-			r.mu.Unlock()
+			r.step(func() { r.core.NotEntered(e.Epoch) })
 			return
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"weedd/volume/base/pace"
 )
 
 // Throttle limits the total rate at which a node sends to copies that are catching up, so
@@ -63,12 +65,7 @@ func (p *Throttle) Wait(ctx context.Context, n int64) {
 		if delay <= 0 {
 			return
 		}
-		t := time.NewTimer(min(delay, throttleInterval)) // ask again soon, because the limit may be lifted meanwhile
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-		}
+		pace.Sleep(ctx, min(delay, throttleInterval)) // ask again soon, because the limit may be lifted meanwhile
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"syscall"
 	"time"
 
 	"weedd/volume"
@@ -224,11 +223,6 @@ func (r *Replica) handleSlowSync() {
 	r.opts.Logger.Warn("fsync is too slow; requesting another primary", "volume", e.Volume, "limit", r.opts.SlowSync)
 	r.core.Yield()
 	r.applyEffectsLocked()
-}
-
-// isDiskFull reports whether err means that the disk is full, not the volume.
-func isDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // refuseForSpace refuses an op for which this disk has no space. The caller retries it

@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 
 	"weedd/volume"
+	"weedd/volume/base/pace"
 	"weedd/volume/base/progress"
 	"weedd/volume/needle"
+	"weedd/volume/store/volumedir"
 )
 
 // writer appends and syncs the writes of a primary, in batches. It is one goroutine, which runs
@@ -196,7 +198,7 @@ func (w *writer) syncWhileAppending() (rest []*writeOp) {
 		defer close(synced)
 		w.copy.syncAndReport()
 	}()
-	for !isClosed(synced) && w.unsyncedBytes() < maxUnsynced {
+	for !pace.IsClosed(synced) && w.unsyncedBytes() < maxUnsynced {
 		if len(rest) == 0 {
 			rest = w.queue.awaitLong(synced)
 		}
@@ -227,7 +229,7 @@ func (w *writer) appendEach(ops []*writeOp, buf []byte, batchErr error) {
 		record := buf[:o.recordBytes]
 		buf = buf[o.recordBytes:]
 		switch err := w.log.Append(record); {
-		case isDiskFull(err):
+		case volumedir.IsDiskFull(err):
 			w.copy.refuseForSpace(o, err)
 		case err != nil:
 			o.refuse(fmt.Errorf("append: %w", err))

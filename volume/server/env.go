@@ -34,14 +34,7 @@ type env struct {
 }
 
 // hasFullOrders reports whether a leader has sent full orders since this process started.
-func (ev *env) hasFullOrders() bool {
-	select {
-	case <-ev.fullOrders:
-		return true
-	default:
-		return false
-	}
-}
+func (ev *env) hasFullOrders() bool { return pace.IsClosed(ev.fullOrders) }
 
 // newSweep returns a sweep that goes round the volumes of this node, a few at a time. A loop examines
 // these besides the volumes that were marked for it, so that a forgotten mark only causes a delay.

@@ -70,7 +70,7 @@ func fileError(id volume.ID, err error) error {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return status.FromContextError(err).Err()
 	case errors.Is(err, volume.ErrNoVolume):
-		return status.Errorf(codes.Unknown, "not found volume id %d", id)
+		return noVolume(id)
 	case errors.Is(err, volume.ErrUnavailable), errors.Is(err, volume.ErrClosed), errors.Is(err, volume.ErrStale):
 		return status.Error(codes.FailedPrecondition, fmt.Sprintf("%v; try again", err))
 	case errors.Is(err, volume.ErrReserved):

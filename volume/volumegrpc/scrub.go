@@ -22,7 +22,7 @@ func (s *Service) ScrubVolume(ctx context.Context, req *volumepb.ScrubVolumeRequ
 	ids := make([]volume.ID, len(req.VolumeIds))
 	for i, id := range req.VolumeIds {
 		ids[i] = volume.ID(id)
-		if !s.hasCopy(ids[i]) {
+		if _, ok := s.opts.Blobs.Copy(ids[i]); !ok {
 			return nil, noVolume(ids[i])
 		}
 	}
@@ -58,9 +58,4 @@ func (s *Service) ScrubVolume(ctx context.Context, req *volumepb.ScrubVolumeRequ
 		}
 	}
 	return resp, nil
-}
-
-func (s *Service) hasCopy(id volume.ID) bool {
-	_, ok := s.opts.Blobs.Copy(id)
-	return ok
 }

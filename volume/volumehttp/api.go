@@ -7,6 +7,7 @@
 package volumehttp
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -123,9 +124,7 @@ func New(o Options) *API {
 	if o.Uploads == nil {
 		o.Uploads = membudget.NewUploads(0, 0)
 	}
-	if o.ReadMode == "" {
-		o.ReadMode = ReadProxy
-	}
+	o.ReadMode = cmp.Or(o.ReadMode, ReadProxy)
 	a := &API{
 		blobs: o.Blobs, log: o.Log, opts: o,
 		serverHeader: []string{"weedd/" + o.Version},
@@ -139,12 +138,8 @@ func New(o Options) *API {
 
 // SetLimits changes Options.Limits. Requests under way go on.
 func (a *API) SetLimits(l Limits) {
-	if l.File == 0 {
-		l.File = 256 << 20
-	}
-	if l.Hold == 0 {
-		l.Hold = 10 * time.Second
-	}
+	l.File = cmp.Or(l.File, 256<<20)
+	l.Hold = cmp.Or(l.Hold, 10*time.Second)
 	a.limits.Store(&l)
 	a.readMemory.Set(l.Downloads, l.Hold)
 	a.deleteMemory.Set(l.Downloads/4, l.Hold)

@@ -48,8 +48,7 @@ func parseManifestNeedle(ctx context.Context, charge *membudget.GateCharge, n *n
 // file is an ordinary one, or cannot be read. An error means that it is not known whether there is a manifest.
 func (a *API) findManifest(s *readSlot, id volume.FileID) (*chunked.Manifest, error) {
 	n, err := a.blobs.Get(s, id, false)
-	var e *volume.ElsewhereError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*volume.ElsewhereError](err); ok {
 		return a.fetchRemoteManifest(s, id, e)
 	}
 	if errors.Is(err, volume.ErrBusy) {

@@ -51,8 +51,7 @@ func (a *API) handleRead(x *exchange) error {
 	x.fileSlot = readSlot{Context: x.r.Context(), charge: &x.charge}
 	n, err := a.getNeedle(&x.fileSlot, t.id, wantsDeleted(q), isProxied(q))
 	if err != nil {
-		var e *volume.ElsewhereError
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*volume.ElsewhereError](err); ok {
 			return a.readRemote(x, t, e, q)
 		}
 		if errors.Is(err, volume.ErrNoVolume) && isProxied(q) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -293,9 +294,7 @@ func (a *API) relayResponse(x *exchange, first *http.Response, refetch func() (*
 
 // copyHeader copies all headers except those that belong to one connection.
 func copyHeader(to, from http.Header) {
-	for name, values := range from {
-		to[name] = values
-	}
+	maps.Copy(to, from)
 	for _, field := range from["Connection"] {
 		for name := range strings.SplitSeq(field, ",") {
 			delete(to, http.CanonicalHeaderKey(strings.TrimSpace(name)))

@@ -1,6 +1,7 @@
 package volumepeer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,10 +35,7 @@ type Client struct {
 // NewClient returns a Client. signOfLife is how long a daemon may take to show
 // any sign of life; 0 is one second.
 func NewClient(conns peercall.Conns, signOfLife time.Duration) *Client {
-	if signOfLife == 0 {
-		signOfLife = time.Second
-	}
-	return &Client{conns: conns, signOfLife: signOfLife, stores: map[volume.NodeID]*storeStream{}}
+	return &Client{conns: conns, signOfLife: cmp.Or(signOfLife, time.Second), stores: map[volume.NodeID]*storeStream{}}
 }
 
 // Put asks node to write n, which it does if it leads the volume. Unless the

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"weedd/volume"
@@ -18,15 +19,7 @@ func IsYes(value string) bool { return oneOf(value, "true", "1", "t", "yes", "y"
 func IsNo(value string) bool { return oneOf(value, "false", "0", "f", "no", "n", "off") }
 
 func oneOf(value string, words ...string) bool {
-	if value == "" {
-		return false
-	}
-	for _, w := range words {
-		if strings.EqualFold(value, w) {
-			return true
-		}
-	}
-	return false
+	return value != "" && slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(value, w) })
 }
 
 // IsFilePath reports whether a path is that of a file: only those begin with the digits of

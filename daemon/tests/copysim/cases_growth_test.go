@@ -41,7 +41,7 @@ func joining(t *testing.T) (*world, volume.ID) {
 	w.start("b")
 	asked := w.entry(id).Epoch
 	w.lead.hold = 20 * ms
-	w.until(time.Second, "b asked for", func() bool { return slices.ContainsFunc(w.copy(id, "a").core.Status().Peers, counts("b")) })
+	w.until(time.Second, "b asked for", func() bool { return volume.HasNode(w.copy(id, "a").core.RequiredPeers(), "b") })
 	w.deaf("a", true)
 	w.deaf("b", true)
 	w.part("a", "b", true)

@@ -101,11 +101,6 @@ func (w *world) finish(t *testing.T) {
 	w.report(t)
 }
 
-// counts matches a copy that acknowledgements wait for: it is in sync, or was asked for.
-func counts(node volume.NodeID) func(replica.PeerStatus) bool {
-	return func(p replica.PeerStatus) bool { return p.Holder.Node == node && p.Required }
-}
-
 func move(hs *[]volume.Holder, to *[]volume.Holder, node volume.NodeID) {
 	for _, h := range *hs {
 		if h.Node == node {

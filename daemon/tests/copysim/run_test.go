@@ -444,7 +444,7 @@ func (r *run) waitsSince() (time.Duration, bool) {
 }
 
 func (r *run) String() string {
-	st := r.core.Status()
-	return fmt.Sprintf("%s%d v%d end %d durable %d committed %d epochs %v leading %v following %v peers %+v entry %s",
-		r.node.id, uint64(r.self.Copy), r.id, st.End, st.Durable, st.Committed, r.core.Epochs(), st.Leading, st.Following, st.Peers, show(st.Entry))
+	_, following := r.core.Following()
+	return fmt.Sprintf("%s%d v%d end %d durable %d committed %d epochs %v leading %v following %v waits for %v entry %s",
+		r.node.id, uint64(r.self.Copy), r.id, r.log.End(), r.core.Durable(), r.core.Committed(), r.core.Epochs(), r.core.Leading(), following, r.core.RequiredPeers(), show(r.core.Entry()))
 }

@@ -144,38 +144,31 @@ func (b *Uploads) Admit(r *http.Request, maxInMemory int64, gauge *atomic.Int64)
 		all = min(r.ContentLength, maxInMemory) + 1 // one byte more, so that the reader sees the end without a larger buffer
 		first = min(first, all)
 	}
-	return b.admit(r.Context(), fromClient, first, all, gauge)
+	return b.admit(&UploadCharge{ctx: r.Context(), source: fromClient, gauge: gauge}, first, all)
 }
 
 // AdmitWhole waits until there is memory for all n bytes of an upload that another node
 // forwards.
 func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error) {
-	return b.admit(ctx, fromNode, n+1, n+1, nil)
+	return b.admit(&UploadCharge{ctx: ctx, source: fromNode}, n+1, n+1)
 }
 
 // AdmitPiece is Admit for one of the pieces in which a client's upload is stored. It waits for a buffer
 // of first bytes, which may grow to all. A piece that continues an upload waits until ctx ends.
 // The piece belongs to the owner of ctx.
 func (b *Uploads) AdmitPiece(ctx context.Context, first, all int64, continues bool) (*UploadCharge, error) {
-	c := &UploadCharge{budget: b, ctx: ctx, source: fromClient, owner: ownerOf(ctx), continues: continues, startedAt: time.Now()}
-	if _, err := c.reserve(first, all, 0); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return b.admit(&UploadCharge{ctx: ctx, source: fromClient, owner: ownerOf(ctx), continues: continues}, first, all)
 }
 
 // AdmitBackground waits until there is memory for n bytes of a backup or a restore, and no upload
 // waits. Several of them share what is given out step by step. The wait ends only with ctx.
 func (b *Uploads) AdmitBackground(ctx context.Context, n int64) (*UploadCharge, error) {
-	c := &UploadCharge{budget: b, ctx: ctx, source: fromClient, background: true, startedAt: time.Now()}
-	if _, err := c.reserve(n, n, 0); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return b.admit(&UploadCharge{ctx: ctx, source: fromClient, background: true}, n, n)
 }
 
-func (b *Uploads) admit(ctx context.Context, from uploadSource, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
-	c := &UploadCharge{budget: b, ctx: ctx, source: from, gauge: gauge, startedAt: time.Now()}
+// admit starts c, and waits until there is memory for its first bytes, which may grow to all.
+func (b *Uploads) admit(c *UploadCharge, first, all int64) (*UploadCharge, error) {
+	c.budget, c.startedAt = b, time.Now()
 	if _, err := c.reserve(first, all, 0); err != nil {
 		return nil, err
 	}

@@ -39,10 +39,7 @@ func (s *Worklist[T]) Add(items ...T) {
 		}
 	}
 	s.mu.Unlock()
-	select {
-	case s.added <- struct{}{}:
-	default:
-	}
+	Wake(s.added)
 }
 
 // Marker returns a function that adds item. It is for hot paths: only its first call after a Pop

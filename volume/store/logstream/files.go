@@ -156,9 +156,7 @@ func (lw *logWriter) addMissing(p foreign.Pick, why error) {
 		}
 	}
 	lw.missing.Add(name)
-	if lw.missing.Why == "" {
-		lw.missing.Why = why.Error()
-	}
+	lw.missing.Why = cmp.Or(lw.missing.Why, why.Error())
 }
 
 // flush writes the buffer out. An error is left in lw.failed.

@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"mime"
@@ -14,11 +15,9 @@ import (
 	"weedd/volume/web"
 )
 
-const (
-	// formOverhead is how much longer than its file a form may be: boundaries, part
-	// headers, and small fields before the file.
-	formOverhead = 1 << 20
-)
+// formOverhead is how much longer than its file a form may be: boundaries, part
+// headers, and small fields before the file.
+const formOverhead = 1 << 20
 
 // bodyFile is the file in a request body, with its metadata. Its content is read
 // from a Reader, in one piece or in several.
@@ -79,9 +78,7 @@ func openFile(r *http.Request, query url.Values, o Options) (f bodyFile, err err
 		f.sentChecks = checks
 	}
 	f.name = needle.FitName(f.name)
-	if md5 := firstValue(r.Header[headerMD5]); md5 != "" {
-		f.md5 = md5
-	}
+	f.md5 = cmp.Or(firstValue(r.Header[headerMD5]), f.md5)
 	if err := f.plainChecks.AddMD5(f.md5); err != nil {
 		return f, err
 	}
@@ -93,10 +90,7 @@ func openFile(r *http.Request, query url.Values, o Options) (f bodyFile, err err
 func openRaw(r *http.Request, o Options) (f bodyFile) {
 	f.mime = firstValue(r.Header[headerType])
 	f.isGzip, f.coding = parseContentEncoding(firstValue(r.Header[headerEncoding]))
-	f.name = dispositionName(firstValue(r.Header["Content-Disposition"]))
-	if f.name == "" {
-		f.name = o.Name
-	}
+	f.name = cmp.Or(dispositionName(firstValue(r.Header["Content-Disposition"])), o.Name)
 	if f.mime != web.OctetStream { // that is kept whatever the name, as SeaweedFS does
 		f.mime = web.MediaTypeOf(f.mime, f.name, o.TypeName)
 	}
@@ -139,10 +133,7 @@ func dispositionName(v string) string {
 			return ""
 		}
 	}
-	if params["filename"] != "" {
-		return baseName(params["filename"])
-	}
-	return baseName(params["name"])
+	return baseName(cmp.Or(params["filename"], params["name"]))
 }
 
 // baseName cuts a path, of Windows too, to its last element.

@@ -2,6 +2,7 @@ package upload
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"mime"
@@ -124,10 +125,7 @@ func hasFileName(part *multipart.Part) bool {
 // open returns the file in a part, with the name, type, encoding and digests that its headers state.
 func (fm *form) open(part *multipart.Part, content io.Reader, length int64, o Options) (f bodyFile, err error) {
 	f.inForm, f.form, f.from, f.expectedSize = true, fm, content, length
-	f.name = baseName(part.FileName())
-	if f.name == "" {
-		f.name = o.Name
-	}
+	f.name = cmp.Or(baseName(part.FileName()), o.Name)
 	f.mime = web.MediaTypeOf(part.Header.Get(headerType), f.name, o.TypeName)
 	f.md5 = part.Header.Get(headerMD5)
 	f.isGzip, f.coding = parseContentEncoding(part.Header.Get(headerEncoding))

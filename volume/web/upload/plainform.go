@@ -2,6 +2,7 @@ package upload
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"net/http"
 	"strings"
@@ -29,10 +30,7 @@ func openPlain(r *http.Request, o Options) (f bodyFile, body io.Reader, ok bool)
 	if !ok {
 		return f, bytes.NewReader(b), false
 	}
-	f.name = baseName(name)
-	if f.name == "" {
-		f.name = o.Name
-	}
+	f.name = cmp.Or(baseName(name), o.Name)
 	f.mime = web.MediaTypeOf(mediaType, f.name, o.TypeName)
 	f.inForm, f.data = true, data
 	return f, nil, true
