@@ -56,10 +56,8 @@ func (e Entry) From(node NodeID, r CopyReport) bool {
 
 // Readers lists the nodes that serve reads of the volume: those with a copy in sync and, while the volume is
 // being adopted, those with the files of SeaweedFS.
-func (e Entry) Readers() (nodes []NodeID) {
-	for _, h := range e.InSync {
-		nodes = append(nodes, h.Node)
-	}
+func (e Entry) Readers() []NodeID {
+	nodes := NodesOf(e.InSync)
 	for _, s := range e.Sources {
 		if e.Adopting() && !slices.Contains(nodes, s.Node) {
 			nodes = append(nodes, s.Node)

@@ -100,17 +100,9 @@ type Placement byte
 
 // ParsePlacement reads up to three digits, padded with zeros on the left.
 func ParsePlacement(s string) (Placement, error) {
-	n := 0
-	for _, r := range s {
-		if r < '0' || r > '9' {
-			return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, Clip(s))
-		}
-	}
-	if len(s) > 3 {
+	n, err := strconv.ParseUint("0"+s, 10, 16)
+	if err != nil || len(s) > 3 {
 		return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, Clip(s))
-	}
-	for _, r := range s {
-		n = n*10 + int(r-'0')
 	}
 	if n > 255 {
 		return 0, fmt.Errorf("%w: unexpected replication type: %s; at most 255", ErrBadSpec, s)
@@ -158,6 +150,16 @@ var ttlUnits = [...]struct {
 	6: {'y', 365 * 24 * time.Hour},
 }
 
+// ttlUnit returns the unit that a letter stands for, or 0.
+func ttlUnit(letter byte) byte {
+	for unit, u := range ttlUnits {
+		if u.letter == letter {
+			return byte(unit)
+		}
+	}
+	return 0
+}
+
 // ParseTTL reads a number and a unit letter of m h d w M y; no letter means
 // minutes. A value that does not fit into one byte and a unit is rounded up to the
 // next that does, never down. Unknown units, negative counts and more than 255 years are
@@ -168,12 +170,7 @@ func ParseTTL(s string) (TTL, error) {
 	}
 	num, unit := s, byte(1)
 	if last := s[len(s)-1]; last < '0' || last > '9' {
-		num, unit = s[:len(s)-1], 0
-		for u := 1; u < len(ttlUnits); u++ {
-			if ttlUnits[u].letter == last {
-				unit = byte(u)
-			}
-		}
+		num, unit = s[:len(s)-1], ttlUnit(last)
 		if unit == 0 {
 			return TTL{}, fmt.Errorf("%w: ttl %q: unknown unit; use m, h, d, w, M or y", ErrBadSpec, Clip(s))
 		}
@@ -235,16 +232,12 @@ func (t *TTL) UnmarshalText(b []byte) error {
 		return nil
 	}
 	n, err := strconv.ParseUint(string(b[:len(b)-1]), 10, 8)
-	if err != nil {
+	unit := ttlUnit(b[len(b)-1])
+	if err != nil || unit == 0 {
 		return fmt.Errorf("%w: ttl %q", ErrBadSpec, Clip(string(b)))
 	}
-	for u := 1; u < len(ttlUnits); u++ {
-		if ttlUnits[u].letter == b[len(b)-1] {
-			*t = TTL{byte(n), byte(u)}
-			return nil
-		}
-	}
-	return fmt.Errorf("%w: ttl %q", ErrBadSpec, Clip(string(b)))
+	*t = TTL{byte(n), unit}
+	return nil
 }
 
 // ParseCollection checks a collection name: letters, digits, _ . and -, not

@@ -243,12 +243,7 @@ func (e Entry) Names(h Holder) (inSync, ok bool) {
 
 // MinCopies returns how many copies in sync a volume of this placement needs to accept writes: one fewer than
 // the placement asks for, but at least one.
-func (p Placement) MinCopies() int {
-	if p.Copies() <= 2 {
-		return 1
-	}
-	return p.Copies() - 1
-}
+func (p Placement) MinCopies() int { return max(p.Copies()-1, 1) }
 
 // CopyState is the state that a node reports for one of its copies.
 type CopyState string

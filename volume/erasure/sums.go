@@ -10,6 +10,8 @@ import (
 	"maps"
 	"math/bits"
 	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // Sums are the checksums of shards, in the format of SeaweedFS's optional .ecsum file.
@@ -39,14 +41,6 @@ const (
 	algorithmCRC32C = 1
 )
 
-// The wire types of protobuf.
-const (
-	wireVarint = 0
-	wire64     = 1
-	wireBytes  = 2
-	wire32     = 5
-)
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ParseSums reads a .ecsum file: 4 "ECSU" | 2 format | 4 length | 4 CRC-32C of
@@ -62,14 +56,14 @@ func ParseSums(b []byte) (*Sums, error) {
 	}
 	s := &Sums{shards: map[int][]uint32{}, sizes: map[int]int64{}}
 	algorithm := uint64(0)
-	err := eachField(body, func(field int, n uint64, text []byte) error {
+	err := eachField(body, func(field protowire.Number, n uint64, text []byte) error {
 		switch field {
 		case fieldAlgorithm:
 			algorithm = n
 		case fieldBlock:
 			s.block = int64(n)
 		case fieldCounts:
-			return eachField(text, func(field int, n uint64, _ []byte) error {
+			return eachField(text, func(field protowire.Number, n uint64, _ []byte) error {
 				if field == fieldData || field == fieldParity {
 					s.counts[field-fieldData] = int(n)
 				}
@@ -100,7 +94,7 @@ func ParseSums(b []byte) (*Sums, error) {
 // where SeaweedFS has little-endian numbers.
 func (s *Sums) addShard(b []byte) error {
 	shard, size, sums := uint64(0), uint64(0), []uint32(nil)
-	err := eachField(b, func(field int, n uint64, text []byte) error {
+	err := eachField(b, func(field protowire.Number, n uint64, text []byte) error {
 		switch field {
 		case fieldNumber:
 			shard = n
@@ -170,53 +164,43 @@ func (s *Sums) Encode() []byte {
 
 // appendNumber appends a field to a protobuf message, in which zeros are left
 // out.
-func appendNumber(b []byte, field int, n uint64) []byte {
+func appendNumber(b []byte, field protowire.Number, n uint64) []byte {
 	if n == 0 {
 		return b
 	}
-	return binary.AppendUvarint(binary.AppendUvarint(b, uint64(field)<<3), n)
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), n)
 }
 
-func appendText(b []byte, field int, text []byte) []byte {
-	return append(binary.AppendUvarint(binary.AppendUvarint(b, uint64(field)<<3|wireBytes), uint64(len(text))), text...)
+func appendText(b []byte, field protowire.Number, text []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), text)
 }
 
 var errMessage = errors.New("shard checksums: malformed protobuf message")
 
 // eachField calls do for the fields of a protobuf message: n is the value of a
 // number, text that of a string of bytes.
-func eachField(b []byte, do func(field int, n uint64, text []byte) error) error {
+func eachField(b []byte, do func(field protowire.Number, n uint64, text []byte) error) error {
 	for len(b) > 0 {
-		tag, used := binary.Uvarint(b)
-		if used <= 0 || tag>>3 == 0 || tag>>3 > 1<<29 {
+		field, kind, used := protowire.ConsumeTag(b)
+		if used < 0 {
 			return errMessage
 		}
 		b = b[used:]
 		var n uint64
 		var text []byte
-		switch tag & 7 {
-		case wireVarint:
-			n, used = binary.Uvarint(b)
-			if used <= 0 {
-				return errMessage
-			}
-			b = b[used:]
-		case wire64, wire32:
-			width := map[uint64]int{wire64: 8, wire32: 4}[tag&7]
-			if len(b) < width {
-				return errMessage
-			}
-			b = b[width:]
-		case wireBytes:
-			length, used := binary.Uvarint(b)
-			if used <= 0 || length > uint64(len(b)-used) {
-				return errMessage
-			}
-			text, b = b[used:used+int(length)], b[used+int(length):]
+		switch kind {
+		case protowire.VarintType:
+			n, used = protowire.ConsumeVarint(b)
+		case protowire.BytesType:
+			text, used = protowire.ConsumeBytes(b)
 		default:
+			used = protowire.ConsumeFieldValue(field, kind, b)
+		}
+		if used < 0 {
 			return errMessage
 		}
-		if err := do(int(tag>>3), n, text); err != nil {
+		b = b[used:]
+		if err := do(field, n, text); err != nil {
 			return err
 		}
 	}

@@ -29,85 +29,79 @@ const (
 
 // parts iterates over the metadata of an image, in file order: the kind of each part, and its bytes.
 func parts(data []byte) iter.Seq2[string, []byte] {
-	switch FormatOf(data) {
-	case JPEG:
-		return partsOfJPEG(data)
-	case PNG:
-		if isWebP(data) {
-			return partsOfWebP(data)
-		}
-		return partsOfPNG(data)
-	}
-	return func(func(string, []byte) bool) {}
-}
-
-func partsOfJPEG(data []byte) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		for data := data[2:]; len(data) >= 4 && data[0] == 0xff; {
-			marker, length := data[1], int(binary.BigEndian.Uint16(data[2:]))
-			if marker == 0xda || length < 2 || len(data) < 2+length { // the picture begins
-				return
-			}
-			segment, found := data[4:2+length], ""
-			switch {
-			case marker >= 0xc0 && marker <= 0xc2:
-				found, segment = partFrame, data[1:2+length]
-			case marker == 0xe1 && bytes.HasPrefix(segment, []byte(exifHead)):
-				found, segment = partExif, segment[len(exifHead):]
-			case marker == 0xe2 && bytes.HasPrefix(segment, []byte(profileHead)) && len(segment) > len(profileHead)+2:
-				found, segment = partProfile, segment[len(profileHead)+2:]
-			}
-			if found != "" && !yield(found, segment) {
-				return
-			}
-			data = data[2+length:]
+		switch f := FormatOf(data); {
+		case f == JPEG:
+			partsOfJPEG(data, yield)
+		case isWebP(data):
+			partsOfWebP(data, yield)
+		case f == PNG:
+			partsOfPNG(data, yield)
 		}
 	}
 }
 
-func partsOfPNG(data []byte) iter.Seq2[string, []byte] {
-	return func(yield func(string, []byte) bool) {
-		for data := data[8:]; len(data) >= 12; {
-			length := uint64(binary.BigEndian.Uint32(data))
-			if length+12 > uint64(len(data)) {
-				return
-			}
-			chunk, found := data[8:8+length], ""
-			switch string(data[4:8]) {
-			case "eXIf":
-				found = partExif
-			case "iCCP": // a name, a zero, and a zero for zlib
-				if i := bytes.IndexByte(chunk, 0); i >= 0 && i+2 < len(chunk) {
-					found, chunk = partCompressedProfile, chunk[i+2:]
-				}
-			}
-			if found != "" && !yield(found, chunk) {
-				return
-			}
-			data = data[length+12:]
+func partsOfJPEG(data []byte, yield func(string, []byte) bool) {
+	for data = data[2:]; len(data) >= 4 && data[0] == 0xff; {
+		marker, length := data[1], int(binary.BigEndian.Uint16(data[2:]))
+		if marker == 0xda || length < 2 || len(data) < 2+length { // the picture begins
+			return
 		}
+		segment, found := data[4:2+length], ""
+		switch {
+		case marker >= 0xc0 && marker <= 0xc2:
+			found, segment = partFrame, data[1:2+length]
+		case marker == 0xe1 && bytes.HasPrefix(segment, []byte(exifHead)):
+			found, segment = partExif, segment[len(exifHead):]
+		case marker == 0xe2 && bytes.HasPrefix(segment, []byte(profileHead)) && len(segment) > len(profileHead)+2:
+			found, segment = partProfile, segment[len(profileHead)+2:]
+		}
+		if found != "" && !yield(found, segment) {
+			return
+		}
+		data = data[2+length:]
 	}
 }
 
-func partsOfWebP(data []byte) iter.Seq2[string, []byte] {
-	return func(yield func(string, []byte) bool) {
-		for data := data[12:]; len(data) >= 8; {
-			length := uint64(binary.LittleEndian.Uint32(data[4:]))
-			if length+8 > uint64(len(data)) {
-				return
-			}
-			chunk, found := data[8:8+length], ""
-			switch string(data[:4]) {
-			case "EXIF":
-				found, chunk = partExif, bytes.TrimPrefix(chunk, []byte(exifHead))
-			case "ICCP":
-				found = partProfile
-			}
-			if found != "" && !yield(found, chunk) {
-				return
-			}
-			data = data[min(length+length%2+8, uint64(len(data))):]
+func partsOfPNG(data []byte, yield func(string, []byte) bool) {
+	for data = data[8:]; len(data) >= 12; {
+		length := uint64(binary.BigEndian.Uint32(data))
+		if length+12 > uint64(len(data)) {
+			return
 		}
+		chunk, found := data[8:8+length], ""
+		switch string(data[4:8]) {
+		case "eXIf":
+			found = partExif
+		case "iCCP": // a name, a zero, and a zero for zlib
+			if i := bytes.IndexByte(chunk, 0); i >= 0 && i+2 < len(chunk) {
+				found, chunk = partCompressedProfile, chunk[i+2:]
+			}
+		}
+		if found != "" && !yield(found, chunk) {
+			return
+		}
+		data = data[length+12:]
+	}
+}
+
+func partsOfWebP(data []byte, yield func(string, []byte) bool) {
+	for data = data[12:]; len(data) >= 8; {
+		length := uint64(binary.LittleEndian.Uint32(data[4:]))
+		if length+8 > uint64(len(data)) {
+			return
+		}
+		chunk, found := data[8:8+length], ""
+		switch string(data[:4]) {
+		case "EXIF":
+			found, chunk = partExif, bytes.TrimPrefix(chunk, []byte(exifHead))
+		case "ICCP":
+			found = partProfile
+		}
+		if found != "" && !yield(found, chunk) {
+			return
+		}
+		data = data[min(length+length%2+8, uint64(len(data))):]
 	}
 }
 

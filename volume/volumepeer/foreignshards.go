@@ -2,8 +2,6 @@ package volumepeer
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
 
 	"weedd/volume"
@@ -24,28 +22,6 @@ func (a *foreignShardResponse) Unframe(b []byte) (err error) {
 	*a = foreignShardResponse{}
 	a.Data, err = parseJSONHeader(b, &a.ForeignShardResponse)
 	return err
-}
-
-// jsonHeader returns the header of a message that is followed by data: the length of its
-// JSON (4 bytes, big endian), and the JSON.
-func jsonHeader(message any) []byte {
-	b, err := json.Marshal(message)
-	if err != nil {
-		panic(fmt.Sprintf("volumepeer: cannot encode a header: %v", err))
-	}
-	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
-}
-
-// parseJSONHeader decodes a header that jsonHeader has made into response, and returns the data after it.
-func parseJSONHeader(b []byte, response any) (data []byte, err error) {
-	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
-		return nil, fmt.Errorf("%w: truncated shard response (%d bytes)", volume.ErrBadRequest, len(b))
-	}
-	n := 4 + int(binary.BigEndian.Uint32(b))
-	if err := json.Unmarshal(b[4:n], response); err != nil {
-		return nil, fmt.Errorf("%w: malformed shard response: %w", volume.ErrBadRequest, err)
-	}
-	return b[n:], nil
 }
 
 // handleForeignShards answers Client.ForeignShards. The bytes that it reads count against the budget

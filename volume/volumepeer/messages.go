@@ -99,24 +99,10 @@ func (f *writeFrame) Frame() (header, payload []byte) {
 }
 
 // Unframe implements peercall.Framed.
-func (f *writeFrame) Unframe(b []byte) error {
-	if len(b) < 4 {
-		return fmt.Errorf("%w: truncated frame (%d bytes)", volume.ErrBadRequest, len(b))
-	}
-	n := binary.BigEndian.Uint32(b) // the length of the header
-	b = b[4:]
-	if uint64(n) > uint64(len(b)) {
-		return fmt.Errorf("%w: a header of %d bytes does not fit into a frame of %d bytes", volume.ErrBadRequest, n, len(b))
-	}
-	*f = writeFrame{Data: b[n:]}
-	if n == 0 {
-		return nil
-	}
-	f.Header = new(writeHeader)
-	if err := json.Unmarshal(b[:n], f.Header); err != nil {
-		return fmt.Errorf("%w: header of a write: %w", volume.ErrBadRequest, err)
-	}
-	return nil
+func (f *writeFrame) Unframe(b []byte) (err error) {
+	*f = writeFrame{}
+	f.Data, err = parseJSONHeader(b, &f.Header)
+	return err
 }
 
 // needle returns the needle that the header describes, without its data.
@@ -154,3 +140,29 @@ type fetchRequest struct {
 // maxRecordOverhead is the most that a record has in addition to its data: header,
 // name, pairs.
 const maxRecordOverhead = 128 << 10
+
+// jsonHeader returns the header of a message that is followed by data: the length of its
+// JSON (4 bytes, big endian), and the JSON.
+func jsonHeader(message any) []byte {
+	b, err := json.Marshal(message)
+	if err != nil {
+		panic(fmt.Sprintf("volumepeer: cannot encode a header: %v", err))
+	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
+}
+
+// parseJSONHeader decodes a header that jsonHeader has made into message, and returns the data after it. A
+// header of length 0 leaves message as it is.
+func parseJSONHeader(b []byte, message any) (data []byte, err error) {
+	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
+		return nil, fmt.Errorf("%w: truncated frame (%d bytes)", volume.ErrBadRequest, len(b))
+	}
+	n := 4 + int(binary.BigEndian.Uint32(b))
+	if n == 4 {
+		return b[n:], nil
+	}
+	if err := json.Unmarshal(b[4:n], message); err != nil {
+		return nil, fmt.Errorf("%w: malformed header of a frame: %w", volume.ErrBadRequest, err)
+	}
+	return b[n:], nil
+}

@@ -243,8 +243,7 @@ func (s *Service) handleProgress(stream grpc.BidiStreamingServer[struct{}, progr
 	}
 	a := &progressResponse{Arriving: s.isArriving(number, sent)}
 	if at := s.node.AdvancedHere(volume.ID(id)); !at.IsZero() {
-		ago := time.Since(at)
-		a.Ago = &ago
+		a.Ago = new(time.Since(at))
 	}
 	return stream.Send(a)
 }

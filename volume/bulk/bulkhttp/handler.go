@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/pace"
 	"weedd/volume/base/progress"
 	"weedd/volume/web"
 )
@@ -109,10 +110,8 @@ func (h Handler) call(r *http.Request, run func() (any, error)) (result any, err
 	if r.Method != http.MethodPost || r.Header.Get("Content-Type") != contentType {
 		return nil, fmt.Errorf("%w: this route is for weedd's own commands, which send POST with Content-Type %s", volume.ErrBadRequest, contentType)
 	}
-	select {
-	case <-h.Stopping:
+	if pace.IsClosed(h.Stopping) {
 		return nil, errStopping
-	default:
 	}
 	return run()
 }
