@@ -18,6 +18,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -30,7 +31,7 @@ const (
 	// StallLimit ends an attempt in which no byte has moved for so long.
 	StallLimit = time.Minute
 
-	maxIdleConnections = 64
+	maxIdleConnections = 128 // above what a backup or a feed has in use
 	maxDocument        = 16 << 20
 )
 
@@ -138,7 +139,7 @@ func (c *Client) Do(ctx context.Context, r Request, document any) (http.Header, 
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
+	body, err := readXML(resp.Body, maxDocument)
 	if err != nil || document == nil {
 		return resp.Header, err
 	}
@@ -166,13 +167,21 @@ func (c *Client) attempt(ctx context.Context, r Request) (*http.Response, error)
 		return resp, nil
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	body, err := readXML(resp.Body, 64<<10)
 	if err != nil {
 		return nil, err
 	}
 	e := parseRefusal(r, resp, body)
 	e.skewed = c.Now().Sub(signedAt).Abs() > StallLimit
 	return nil, e
+}
+
+// forbidden matches the characters that XML forbids. Servers send them all the same, when they repeat a key.
+var forbidden = regexp.MustCompile(`(?i)[\x00-\x08\x0b\x0c\x0e-\x1f\x{fffe}\x{ffff}]|&#x0*([0-8bcef]|1[0-9a-f]|fff[ef]);|&#0*([0-8]|1[124-9]|2\d|3[01]);`)
+
+func readXML(r io.Reader, limit int64) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(r, limit))
+	return forbidden.ReplaceAllLiteral(body, []byte("\uFFFD")), err
 }
 
 func (c *Client) sign(ctx context.Context, r Request, now time.Time) *http.Request {

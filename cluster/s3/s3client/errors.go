@@ -84,7 +84,7 @@ func (c *Client) Explain(err error) error {
 		return fmt.Errorf("the certificate of %s is not trusted; if it is from an authority of your own, name that: %v", host, err)
 	case lookup != nil && lookup.IsNotFound:
 		return fmt.Errorf("there is no host %s", lookup.Name)
-	case refused, err == ErrNotS3:
+	case refused, errors.Is(err, ErrNotS3):
 		return fmt.Errorf("%s does not serve S3; check the scheme and the port (%w)", host, err)
 	}
 	return err
