@@ -25,14 +25,15 @@ const (
 	OtherBytes Verdict = "other_bytes"
 	OtherMeta  Verdict = "other_metadata" // headers, tags or lock
 	Unreadable Verdict = "unreadable"     // the target refuses to describe it
+	Unlisted   Verdict = "unlisted"       // the server has it, but leaves it out of its listings
 	Untagged   Verdict = "untagged"       // it lacks only its tags, at a server that keeps none
 	Changed    Verdict = "changed"        // at the source, during the comparison; the feed has that change
 	Extra      Verdict = "extra"          // only the target has it
 )
 
-// CanHeal reports whether sending the object again may end the difference.
-func (v Verdict) CanHeal() bool {
-	return slices.Contains([]Verdict{Missing, OtherBytes, OtherMeta, Unreadable}, v)
+// IsLacking reports whether the object must be sent again. If that cannot help, the feed reports why.
+func (v Verdict) IsLacking() bool {
+	return slices.Contains([]Verdict{Missing, OtherBytes, OtherMeta, Unreadable, Unlisted}, v)
 }
 
 // Remote is the target's side of a comparison.
@@ -193,7 +194,7 @@ func Heal(ctx context.Context, store names.Store, t names.Target, remote Remote)
 		}
 		requeue := names.Requeue{Target: t.Ref(), Revision: t.Revision, Progress: &run, Ends: page.Next == ""}
 		for _, d := range page.Differences {
-			if d.Verdict.CanHeal() {
+			if d.Verdict.IsLacking() {
 				requeue.Changes = append(requeue.Changes, d.Change())
 			} else if d.Verdict == Extra {
 				run.Extra++

@@ -49,7 +49,10 @@ func (m *Mirror) Send(ctx context.Context, c names.Change) error {
 	source, err := m.source.Names.Ask(ctx, names.Query{Caller: admin, Bucket: m.target.Bucket, ForTarget: m.target.Ref(), GetObject: get})
 	switch {
 	case err == nil:
-		return m.classify(ctx, m.update(ctx, source))
+		if err := m.update(ctx, source); err != nil {
+			return m.classify(ctx, err)
+		}
+		return m.checkListed(ctx, c.Key)
 	case s3error.CodeOf(err) != s3error.NoSuchKey:
 		return err
 	case c.Event == names.Unwanted, m.target.Deletes && c.Event != names.Requeued:
@@ -61,15 +64,15 @@ func (m *Mirror) Send(ctx context.Context, c names.Change) error {
 // update sends what the target lacks of an object. So a repeat is cheap, and adds no version there.
 func (m *Mirror) update(ctx context.Context, source names.Answer) error {
 	o := source.Object
+	if err := m.checkKey(ctx, o.Key); err != nil {
+		return err
+	}
 	verdict, _, err := m.compareHead(ctx, o)
 	if _, refused := errors.AsType[*s3client.Refusal](err); err != nil && !refused { // HEAD gives no reason, but the upload will
 		return err
 	}
 	if err == nil && verdict == Same {
 		return m.updateTags(ctx, o)
-	}
-	if err := m.checkKey(ctx, o.Key); err != nil {
-		return err
 	}
 	noted := m.ownETags.Load()
 	etag, err := m.upload(ctx, source, headerOf(o, noted))
@@ -110,8 +113,8 @@ func (m *Mirror) remove(ctx context.Context, key string) error {
 
 var errOtherKey = feed.Reject(errors.New("the server would store it under another key, without the slash at its start"))
 
-// checkKey refuses a key that would overwrite or delete another. MinIO takes /a for a, and only the answer
-// that begins an upload tells.
+// checkKey refuses a key that would overwrite or delete another. MinIO and Garage take /a for a, and only the
+// answer that begins an upload tells.
 func (m *Mirror) checkKey(ctx context.Context, key string) error {
 	if !strings.HasPrefix(key, "/") {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -130,10 +131,38 @@ func (m *Mirror) compareObject(ctx context.Context, o *names.Object) (Verdict, e
 	if err == nil && verdict == Same && (tagged || len(o.Meta.Tags) > 0) {
 		verdict, err = m.compareTags(ctx, o)
 	}
+	if err == nil && verdict == Same {
+		err = m.checkListed(ctx, o.Key)
+	}
+	if err == errUnlisted {
+		return Unlisted, nil
+	}
 	if feed.IsRejection(m.classify(ctx, err)) { // one key must not stop the comparison; its delivery will say why
 		return Unreadable, nil
 	}
 	return verdict, err
+}
+
+var errUnlisted = feed.Reject(errors.New("the server does not list it, since another object is named like its folder; rename one of them"))
+
+// checkListed refuses a key that nobody would find at the target. MinIO stores a/b beside a, but lists only a.
+func (m *Mirror) checkListed(ctx context.Context, key string) error {
+	var folders []names.Object
+	for i, c := range key {
+		if c == '/' {
+			folders = append(folders, names.Object{Key: key[:i]})
+		}
+	}
+	source := Comparison{Names: m.source.Names, Target: m.target}
+	found, err := source.find(ctx, folders)
+	if found = slices.DeleteFunc(found, source.isAbsent); len(found) == 0 {
+		return err
+	}
+	page, err := m.client.List(ctx, url.Values{"prefix": {found[0].Key + "/"}, "max-keys": {"1"}}, "")
+	if err == nil && len(page.Contents) == 0 && !page.IsTruncated {
+		return errUnlisted
+	}
+	return err
 }
 
 // List implements Remote.

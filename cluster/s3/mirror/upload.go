@@ -141,9 +141,10 @@ func (m *Mirror) abort(ctx context.Context, key, id string) error {
 // lack the right to list them, so a failure stops nothing.
 func (m *Mirror) abortEarlier(ctx context.Context, key string) {
 	var open struct{ Upload []openUpload }
-	_, _ = m.client.Do(ctx, s3client.Request{Method: http.MethodGet, Query: url.Values{"uploads": {""}, "prefix": {key}, "max-uploads": {"10"}}}, &open)
+	query := url.Values{"uploads": {""}, "prefix": {key}, "max-uploads": {"10"}, "encoding-type": {"url"}}
+	_, _ = m.client.Do(ctx, s3client.Request{Method: http.MethodGet, Query: query}, &open)
 	for _, u := range open.Upload {
-		if u.Key == key {
+		if decoded, _ := url.QueryUnescape(u.Key); decoded == key || u.Key == key { // not every server encodes it
 			_ = m.abort(ctx, key, u.ID)
 		}
 	}

@@ -113,7 +113,7 @@ func (o *compareOptions) add(found *comparison, step s3admin.CompareStep) {
 		if o.limit == 0 || found.Counts[d.Verdict] <= o.limit {
 			found.Differences = append(found.Differences, d)
 		}
-		if d.Verdict.CanHeal() {
+		if d.Verdict.IsLacking() {
 			found.Lacking++
 		}
 		if o.removeExtra && d.Verdict == mirror.Extra && (step.Target.Kind == string(names.Mirror) || d.DeleteMarker) {
@@ -153,6 +153,7 @@ var verdictHeadings = []struct {
 	{mirror.OtherBytes, "with other bytes at the target"},
 	{mirror.OtherMeta, "with other metadata, tags or lock at the target"},
 	{mirror.Unreadable, "refused by the target; its key may lack the right to read objects or tags"},
+	{mirror.Unlisted, "missing in the target's listings, since another object is named like their folder"},
 	{mirror.Untagged, "without their tags, since the target keeps none"},
 	{mirror.Changed, "changed during the comparison, and left to the backlog"},
 	{mirror.Extra, "only at the target"},
