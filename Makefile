@@ -131,7 +131,7 @@ e2e: ## test the built program: three processes, kill -9, all of Go's source as 
 e2e-helm: ## the Helm chart on a real control plane of Kubernetes, its pods in namespaces; needs root
 	$(GO) test -tags e2e -v -timeout 20m -count 1 ./daemon/tests/helm/
 
-buckets: ## backups in the buckets of weedd, E2E_MINIO and E2E_GARAGE: faults, outages, requests and speed
+buckets: ## backups and mirrors in the buckets of weedd, E2E_MINIO and E2E_GARAGE: faults, outages, requests and speed
 	$(GO) test -tags e2e -v -timeout 1h -count 1 -parallel 4 -run TestBucket ./daemon/tests/e2e/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
