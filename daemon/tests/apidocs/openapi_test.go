@@ -135,6 +135,8 @@ func callS3Routes(master caller) {
 	master.call(400, "POST /cluster/s3/targets", `{}`)
 	master.call(200, "GET /cluster/s3/targets", "")
 	master.call(200, "POST /cluster/s3/targets/watch", `{"action":"add","id":"mine","bucket":"photos"}`)
+	master.call(400, "POST /cluster/s3/targets/compare", `{"name":"hook"}`)
+	master.call(404, "POST /cluster/s3/targets/compare", `{"name":"missing"}`)
 	master.call(404, "POST /cluster/s3/targets/watch", `{"id":"other"}`)
 	master.call(200, "GET /cluster/s3/buckets", "")
 	master.call(200, "POST /cluster/s3/explain", `{"action":"GetObject","bucket":"photos","object":"a","key":"app"}`)

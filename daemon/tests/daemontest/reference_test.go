@@ -33,8 +33,19 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 	c.AwaitReported()
 	c.AwaitNames()
 	withVersioning := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "backups"}, CreateBucket: &names.CreateBucket{Lock: true}}
-	if _, err := c.Leader().Names().Do(t.Context(), withVersioning); err != nil { // only a client of S3 can turn that on
-		t.Fatal(err)
+	key := c.AddS3Key("mirror")
+	offsite := names.Target{
+		Name: "offsite", Kind: names.Mirror, Bucket: withVersioning.Bucket, URL: "http://" + c.Leader().S3Request(key, "GET", "/", nil).Host,
+		RemoteBucket: "copy", AccessKey: key.AccessKey, Secret: key.Secret,
+	}
+	for _, command := range []names.Command{
+		withVersioning, // only a client of S3 can turn that on
+		{Caller: withVersioning.Caller, Bucket: names.BucketRef{Name: "copy"}, CreateBucket: &names.CreateBucket{Owner: "mirror"}},
+		{Caller: withVersioning.Caller, PutTarget: &names.PutTarget{Target: offsite}},
+	} {
+		if _, err := c.Leader().Names().Do(t.Context(), command); err != nil {
+			t.Fatal(err)
+		}
 	}
 	page := strings.NewReplacer("localhost:9333", self.MasterHTTP, "localhost:8080", self.VolumeHTTP).Replace(string(b))
 	dir := t.TempDir()
