@@ -219,7 +219,8 @@ func (l *lab) compare() (map[string]mirror.Verdict, error) {
 		for _, d := range page.Differences {
 			verdicts[d.Key] = cmp.Or(verdicts[d.Key], d.Verdict)
 		}
-		if position = page.Next; err != nil || position == "" {
+		position = page.Next
+		if err != nil || position == "" {
 			return verdicts, err
 		}
 	}

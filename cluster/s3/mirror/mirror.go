@@ -103,7 +103,8 @@ func (m *Mirror) remove(ctx context.Context, key string) error {
 	if err == errOtherKey || s3client.HasCode(err, "NoSuchKey") {
 		return nil
 	}
-	if err = m.classify(ctx, err); feed.IsRejection(err) { // a key that the server cannot hold needs no deletion
+	err = m.classify(ctx, err)
+	if feed.IsRejection(err) { // a key that the server cannot hold needs no deletion
 		if verdict, _, _ := m.compareHead(ctx, &names.Object{Key: key}); verdict == Missing {
 			return nil
 		}

@@ -144,7 +144,8 @@ func TestBytesThatAreLostOrWrongDoNotArrive(t *testing.T) {
 		})
 		failed := l.deliver()
 		for key, says := range map[string]string{"lost": "cannot be read here", "lost in parts": "cannot be read here", "damaged": "BadDigest"} {
-			if wantText(l.T, failed[key], says); !feed.IsRejection(failed[key]) {
+			wantText(l.T, failed[key], says)
+			if !feed.IsRejection(failed[key]) {
 				l.Errorf("%s is not rejected", key)
 			}
 		}
@@ -351,7 +352,8 @@ func TestWhateverFailsTheMirrorCatchesUp(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inLab(t, func(l *lab) {
 				random, luck, overflows := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2)), seed%2 == 1
-				if l.target.Deletes = true; overflows {
+				l.target.Deletes = true
+				if overflows {
 					l.target.BacklogLimit = 8
 				}
 				l.add()

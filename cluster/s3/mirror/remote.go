@@ -155,7 +155,8 @@ func (m *Mirror) checkListed(ctx context.Context, key string) error {
 	}
 	source := Comparison{Names: m.source.Names, Target: m.target}
 	found, err := source.find(ctx, folders)
-	if found = slices.DeleteFunc(found, source.isAbsent); len(found) == 0 {
+	found = slices.DeleteFunc(found, source.isAbsent)
+	if len(found) == 0 {
 		return err
 	}
 	page, err := m.client.List(ctx, url.Values{"prefix": {found[0].Key + "/"}, "max-keys": {"1"}}, "")
