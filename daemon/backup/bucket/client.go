@@ -90,7 +90,8 @@ func (c *client) putWithSum(ctx context.Context, key string, content *io.Section
 			return err
 		}
 		defer resp.Body.Close()
-		if answer = resp.Header; answer.Get("ETag") == "" {
+		answer = resp.Header
+		if answer.Get("ETag") == "" {
 			return s3client.ErrNotS3
 		}
 		return nil
