@@ -199,7 +199,8 @@ func findOffer(r *reader, b *bucket, o *Object) (_ *upload, crowded bool) {
 		if u := decode[uploadRow](r, row, value); slices.Equal(u.Meta.User, o.offerMark()) {
 			return &upload{bytes.Clone(row), u}, false
 		}
-		if seen++; seen == MaxPage {
+		seen++
+		if seen == MaxPage {
 			return nil, true
 		}
 	}

@@ -173,7 +173,8 @@ func TestNoChangeOfASourceDestroysAVersion(t *testing.T) {
 			if random.IntN(3) == 0 {
 				c.Object.Version, c.Object.Place = names.NullVersion, c.Object.Version
 			}
-			if c.Object.DeleteMarker = random.IntN(2) == 0; c.Object.DeleteMarker {
+			c.Object.DeleteMarker = random.IntN(2) == 0
+			if c.Object.DeleteMarker {
 				c.Content, c.Object.Size, c.Object.ETag = names.Content{}, 0, ""
 				offer, _ := l.do(l.send(names.Replicate{Object: c.Object}))
 				c.Upload = offer.UploadID

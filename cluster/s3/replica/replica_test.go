@@ -107,7 +107,8 @@ func TestALateMarkerHidesNothing(t *testing.T) {
 		id := p.source.put("a", "a")
 		marker := p.source.delete("a", "")
 		p.watch(func([]byte) bool {
-			if late--; late < 0 {
+			late--
+			if late < 0 {
 				p.watch(nil)
 				p.source.delete("a", marker)
 				p.mustDeliver()
@@ -240,7 +241,8 @@ func TestConflictsNameTheVersionThatBecomesCurrent(t *testing.T) {
 		var err error
 		page, err = p.sender.Conflicts(t.Context(), page.Next)
 		here.check(err)
-		if found = append(found, page.Conflicts...); page.Next == "" {
+		found = append(found, page.Conflicts...)
+		if page.Next == "" {
 			break
 		}
 	}

@@ -94,7 +94,8 @@ func (s *Sender) sendVersion(ctx context.Context, found names.Answer) (err error
 	o.Parts, o.Expires = nil, nil
 	var offer response
 	if o.Size > maxUnoffered || o.PartCount > 0 {
-		if offer, err = s.offer(ctx, o); err != nil || offer.Has {
+		offer, err = s.offer(ctx, o)
+		if err != nil || offer.Has {
 			return err
 		}
 	}

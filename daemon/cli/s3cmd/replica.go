@@ -99,7 +99,8 @@ func findConflicts(cmd *cobra.Command, c *admin.Cluster, target string) ([]repli
 			return nil, err
 		}
 		found = append(found, page.Conflicts...)
-		if search.After = page.Next; search.After == "" {
+		search.After = page.Next
+		if search.After == "" {
 			return found, nil
 		}
 		if pages%100 == 0 {

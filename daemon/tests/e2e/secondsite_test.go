@@ -52,7 +52,8 @@ func startSite(t *testing.T, binary string) site {
 	forward := httputil.NewSingleHostReverseProxy(must(url.Parse(s.url))(t))
 	forward.Transport, forward.ErrorLog = manyConnections.Transport, log.New(io.Discard, "", 0)
 	link := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if <-time.After(roundTrip); s.cut.Load() {
+		<-time.After(roundTrip)
+		if s.cut.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		forward.ServeHTTP(w, r)
@@ -166,7 +167,8 @@ func runbook(t *testing.T, london, paris site) (next func() string) {
 func secondSite(t *testing.T, binary string) {
 	t.Parallel()
 	probe := exec.Command("bash", "-c", "command -v aws")
-	if probe.Env = []string{"PATH=" + clientsPath()}; probe.Run() != nil {
+	probe.Env = []string{"PATH=" + clientsPath()}
+	if probe.Run() != nil {
 		notChecked(t, "the runbook of a second site: aws is not installed; E2E_S3_CLIENTS may name the directory of programs")
 	}
 	london, paris := startSite(t, binary), startSite(t, binary)
