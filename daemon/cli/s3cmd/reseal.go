@@ -47,7 +47,12 @@ could answer or the command line is wrong.`,
   weedd s3 encryption reseal --wait 2h --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r := &resealing{wait: wait, progress: command.NewMeter(cmd.ErrOrStderr(), "resealing")}
-			err := o.call(cmd, func(c *admin.Cluster) error { return r.run(cmd.Context(), c.S3()) })
+			err := o.call(cmd, func(c *admin.Cluster) error {
+				if _, err := c.InventoryOf(cmd.Context()); err != nil { // it names the other masters, which may have other keys
+					return err
+				}
+				return r.run(cmd.Context(), c.S3())
+			})
 			if err == nil {
 				err = o.print(cmd, r.result, r.result.text())
 			}

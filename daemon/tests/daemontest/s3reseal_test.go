@@ -169,13 +169,13 @@ func TestResealingGoesOnAtAMasterThatHasTheOldKey(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			backupTest(t, func(t *testing.T) {
-				h := newS3BackupHost(t, 2, twoCopies)
+				h := newS3BackupHost(t, 3, twoCopies)
 				h.c.Encrypt(daemontest.KeyB)
 				h.admin(0, "encryption reseal")
 				h.c.Encrypt(daemontest.KeyB, daemontest.KeyA)
 				addSealed(h)
 				h.c.Encrypt(daemontest.KeyA, daemontest.KeyB)
-				late := h.c.Add(2, s3BackupSettings, twoCopies, daemontest.WithEncryptionKeys(daemontest.KeyB))
+				late := h.c.Add(3, s3BackupSettings, twoCopies, daemontest.WithEncryptionKeys(daemontest.KeyB))
 				h.c.AwaitNames()
 				h.c.AwaitProblemOfType("encryption-key-missing")
 				h.run(0, "s3 encryption reseal --master "+late.Self.MasterHTTP, what)
