@@ -117,7 +117,7 @@ export class Listing {
     this.#more.hidden = entries.isComplete && entries.all.length === this.#rows.length || !entries.all.length;
     fill(this.#note, !this.#rows.length && entries.isComplete && (filter
       ? empty(`No name here begins with “${filter}”.`, 'The search tells capital letters from small ones.')
-      : empty(`This ${prefix ? 'folder' : 'bucket'} is empty.`, 'Drop files or folders here, or use the button to upload them.')));
+      : empty(`This ${prefix ? 'folder' : 'bucket'} is empty.`, el('span', { class: 'writes' }, 'Drop files or folders here, or use the button to upload them.'))));
     this.#drawOrder(progress);
     this.markOpen(this.#openKey);
     if (!progress) this.#selected = new Set(this.selected.filter(entry => !entry.isDeleted).map(entry => entry.key));

@@ -128,7 +128,7 @@ function form(webhooks, rule = { Events: ['s3:ObjectCreated:*', 's3:ObjectRemove
     fields: [
       field('Webhook', webhook),
       fieldSet('When an object is', el('div', { class: 'choices' }, boxes.map(({ label, box }) => option(label, box)))),
-      el('div', { class: 'joined' }, field('Prefix', prefix), field('Suffix', suffix)),
+      field('Prefix', prefix), field('Suffix', suffix),
     ],
     read,
   };

@@ -17,7 +17,7 @@ export function objectsUsed(u) {
 // publicBadge marks a bucket that its "policy" or its "acl" opens to others.
 export const publicBadge = by => by && el('span', { class: 'badge public', title: `Its ${by === 'acl' ? 'ACL' : by} makes this bucket public.` }, 'public');
 
-// replicaBadge also hides all buttons of the class "writes"; see page.css.
+// replicaBadge also hides all that has the class "writes"; see page.css.
 export const replicaBadge = isReplica => isReplica && el('span', { class: 'badge replica', title: 'Only its source cluster writes to it, until an admin promotes it.' }, 'read-only replica');
 
 export const usageText = u =>

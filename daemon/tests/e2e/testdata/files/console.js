@@ -261,6 +261,16 @@ const otherSteps = {
     assert.equal(await anonymous(''), 403);
   },
 
+  async 'emptying the bucket leaves what is locked'() {
+    await put('locked');
+    await tab.button('Empty bucket…').click();
+    await tab.input(/^Type the name/).fill(bucket);
+    await refuses('Delete everything', '1 version could not be deleted. locked:');
+    await tab.confirm('Cancel');
+    assert.deepEqual((await setting('versions')).match(/<Key>.*?<\/Key>/g), ['<Key>locked</Key>']);
+    assert.equal(await tab.page.evaluate(() => window.ran), undefined);
+  },
+
   async 'send events to a webhook, and see what it lacks'() {
     const webhook = `hook-${bucket}`, receiver = http.createServer((_, response) => response.writeHead(503).end(markup));
     await new Promise(resolve => receiver.listen(0, setup.plain, resolve));
@@ -304,17 +314,6 @@ const otherSteps = {
     await tab.shows('read-only replica');
     assert.equal(await tab.button('Upload').count(), 0);
     await audit('replica', desktop);
-    await tab.go(`#/${bucket}/?settings=1`);
-  },
-
-  async 'emptying the bucket leaves what is locked'() {
-    await put('locked');
-    await tab.button('Empty bucket…').click();
-    await tab.input(/^Type the name/).fill(bucket);
-    await refuses('Delete everything', '1 version could not be deleted. locked:');
-    await tab.confirm('Cancel');
-    assert.deepEqual((await setting('versions')).match(/<Key>.*?<\/Key>/g), ['<Key>locked</Key>']);
-    assert.equal(await tab.page.evaluate(() => window.ran), undefined);
   },
 
   async 'the page of the cluster has the same navigation'() {
