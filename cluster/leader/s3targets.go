@@ -38,8 +38,8 @@ func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem)
 			problems = append(problems, withCommand(p, "", "weedd s3 target resume", t.Name))
 		}
 		if t.Extra > 0 && !t.BucketGone {
-			p := infoProblem(targetExtra, "%s may have missed deletions: its last comparison found %s that the bucket lacked", t.Title(), volume.Count(t.Extra, "object"))
-			problems = append(problems, withFirstStep(p, "weedd s3 target compare %s lists them, and with --remove-extra removes them", t.Name))
+			p := infoProblem(targetExtra, "at its last comparison, %s had %s that the bucket lacked", t.Title(), volume.Count(t.Extra, "object"))
+			problems = append(problems, withFirstStep(p, "weedd s3 target compare %s lists them: they are missed deletions, which --remove-extra makes up for, or the only copy of what this cluster has lost", t.Name))
 		}
 	}
 	return problems
@@ -72,7 +72,7 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 		return withFirstStep(p, "remove the cause, and weedd goes on by itself; weedd s3 target test %s tries it now (%s)", t.Name, t.LastError), true
 	case t.Rejected > 0:
 		p = warnProblem(targetRejects, "%s rejects the changes of some keys", t.Title())
-		return withFirstStep(p, "remove the cause, and weedd tries them again by itself (%s)", t.LastError), true
+		return withFirstStep(p, "remove the cause, and weedd tries them again by itself; weedd s3 target list names one (%s)", t.LastError), true
 	case oldest >= backlogPatience:
 		p = warnProblem(targetBehind, "%s is %v behind", t.Title(), oldest)
 		return withFirstStep(p, "wait while its backlog shrinks; if it grows, the target or the link is too slow for the writes"), true
