@@ -41,6 +41,22 @@ type S3Delivery struct {
 	Promoted       bool   `json:"promoted,omitempty"`        // the replica takes no changes of this cluster any more
 }
 
+// ObjectNote begins the end of a LastError, which names the object that has failed.
+const ObjectNote = " (key "
+
+// WithoutObjectNames returns a copy of s for monitors, who may not see those. s may be nil.
+func (s *ViewS3) WithoutObjectNames() *ViewS3 {
+	if s == nil {
+		return nil
+	}
+	public := *s
+	public.Targets = slices.Clone(s.Targets)
+	for i, t := range s.Targets {
+		public.Targets[i].LastError, _, _ = strings.Cut(t.LastError, ObjectNote)
+	}
+	return &public
+}
+
 // Title names the target, as in "mirror offsite of bucket photos".
 func (t S3Target) Title() string {
 	if t.Bucket == "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"weedd/cluster"
 	"weedd/cluster/names"
 	"weedd/cluster/s3/seal"
 	"weedd/volume"
@@ -180,7 +181,7 @@ func (d *delivery) send(ctx context.Context, sender Sender, row names.Sequencer,
 		c = &answer.Changes[0]
 	}
 	if err := sender.Send(ctx, *c); err != nil {
-		return fmt.Errorf("%w (key %.200q of bucket %s)", err, c.Key, c.Bucket)
+		return fmt.Errorf("%w%s%.200q of bucket %s)", err, cluster.ObjectNote, c.Key, c.Bucket)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func startSulkingReceiver(c *daemontest.Cluster) (url string, sulks *atomic.Bool
 func TestOperatorsSeeWhatATargetLacks(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		d := s3Desk{daemontest.Start(t, 3, fewVolumes, daemontest.WithS3)}
+		d := s3Desk{daemontest.Start(t, 3, fewVolumes, twoCopies, daemontest.WithS3)}
 		d.Expect(slices.Concat(warnings.Died, []string{"a target of S3 fails"})...)
 		d.AwaitNames()
 		url, sulks := startSulkingReceiver(d.Cluster)
@@ -56,9 +56,10 @@ func TestOperatorsSeeWhatATargetLacks(t *testing.T) {
 		put()
 		time.Sleep(time.Minute)
 		out := d.await(wholeLine, 0, "healthy, 1 warning", "webhook app: lacks 2 changes, the oldest for 1m", "last error: ", "503", "webhook app has failed for 1m")
-		if json := d.await("weedd status --json", 0, `"backlog": 2`); strings.Contains(out+json, "hush") {
-			t.Errorf("the status has the token:\n%s%s", out, json)
+		if json := d.await("weedd status --json", 0, `"backlog": 2`); strings.Contains(out+json, "hush") || strings.Contains(out+json, "of bucket open") {
+			t.Errorf("the status has the token, or names the object:\n%s%s", out, json)
 		}
+		d.await("weedd s3 target list", 0, `(key "object" of bucket open)`)
 		first := leader()
 		d.awaitPage(first, "/metrics", `weedd_s3_target_backlog{kind="webhook",target="app"} 2`)
 
