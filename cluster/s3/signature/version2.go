@@ -53,7 +53,7 @@ func (r request) urlClaim2() (*Claim, error) {
 
 // unsignedSubresources select operations of weedd, but are newer than version 2. A URL with one is
 // valid without it too, as for DeleteBucket. list-type is not here: without it, a listing stays one.
-var unsignedSubresources = []string{"attributes", "ownershipControls", "policyStatus", "publicAccessBlock", "weedd-archive", "weedd-dry-run", "weedd-replica", "weedd-rewind"}
+var unsignedSubresources = []string{"attributes", "ownershipControls", "policyStatus", "publicAccessBlock", "weedd-archive", "weedd-dry-run", "weedd-replica", "weedd-rewind", "weedd-webhooks"}
 
 // errVersion2 begins with Amazon's words, which clients look for.
 func errVersion2() error {
