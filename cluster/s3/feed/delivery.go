@@ -213,7 +213,8 @@ func (d *delivery) remove(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		for pace.Sleep(ctx, removeEvery) {
-			if rows = d.removeRows(ctx, rows); len(rows) == 0 {
+			rows = d.removeRows(ctx, rows)
+			if len(rows) == 0 {
 				break
 			}
 		}

@@ -269,7 +269,8 @@ func (r receiver) Send(ctx context.Context, c names.Change) error {
 type copier struct{ receiver }
 
 func (c copier) Compare(ctx context.Context, t names.Target) (err error) {
-	if c.locked(func() { err = c.compareErr }); err != nil {
+	c.locked(func() { err = c.compareErr })
+	if err != nil {
 		return err
 	}
 	c.comparisons.Add(1)

@@ -103,17 +103,18 @@ func (s *schedule) add(c names.Change) (replaced names.Sequencer) {
 	}
 	key := maphash.Comparable(s.seed, subject)
 	l := s.lanes[key]
+	isLarge := c.Size > largeSize && s.kind.IsCopy()
 	if l == nil {
-		l = &lane{key: key, first: &c}
+		l = &lane{key: key, first: &c, large: isLarge}
 		s.lanes[key] = l
-		defer s.enqueue(l)
+		s.enqueue(l)
 	}
 	replaceable := s.kind == names.Mirror && c.Event != names.Requeued && c.Event != names.Unwanted // these have other rules for deleting
 	if last := len(l.rows) - 1; last > 0 && replaceable && l.replaceable {
 		replaced, l.rows = l.rows[last], l.rows[:last]
 	}
 	l.rows, l.replaceable = append(l.rows, c.Sequencer), replaceable
-	l.large = l.large || c.Size > largeSize && s.kind.IsCopy()
+	l.large = l.large || isLarge
 	return replaced
 }
 

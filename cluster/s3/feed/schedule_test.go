@@ -84,7 +84,8 @@ func TestOnlyAClientsChangeReplacesAnother(t *testing.T) {
 	s, put := newSchedule(names.Mirror), names.CreatedByPut
 	for i, event := range []names.Event{put, put, names.Removed, names.Requeued, put, names.Unwanted, put} {
 		c, want := change(i, "key"), names.Sequencer("")
-		if c.Event = event; event == names.Removed {
+		c.Event = event
+		if event == names.Removed {
 			want = change(i-1, "key").Sequencer
 		}
 		if got := s.add(c); got != want {
