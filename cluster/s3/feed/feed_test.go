@@ -141,9 +141,9 @@ func TestTargetThatIsAwayForADay(t *testing.T) {
 		for hour := range 24 {
 			l.put(numbered(fmt.Sprint(hour%12, "/"), 20)...)
 			l.pass(time.Hour)
-		}
-		if n := l.attempts.Load(); n > int64(24*time.Hour/maxProbePause)+100 {
-			t.Errorf("the target has got %d attempts", n)
+			if n := l.attempts.Swap(0); n > int64(time.Hour/maxProbePause)+100 {
+				t.Fatalf("the target has got %d attempts in an hour", n)
+			}
 		}
 		if d := l.delivery(); d.FailingSeconds < 24*3600-1 || d.Rejected != 0 || len(d.LastError) > 500 || strings.ContainsAny(d.LastError, "\r\n\x1b") {
 			t.Errorf("the state is %+v", d)
