@@ -189,15 +189,16 @@ func (d *delivery) send(ctx context.Context, sender Sender, row names.Sequencer,
 // note takes the outcome of an attempt into account.
 func (d *delivery) note(s *schedule, a attempt) {
 	if a.err == nil {
+		if a.lane.doubted { // only now can a late request undo something
+			pace.Wake(d.doubtful)
+		}
 		d.removable.Add(a.lane.rows[0])
 		d.delivered.Inc()
 		s.succeed(a.lane, time.Now())
 		d.health.noteSuccess(s.failing)
 		return
 	}
-	if errors.Is(a.err, volume.ErrOutcomeUnknown) {
-		pace.Wake(d.doubtful)
-	}
+	a.lane.doubted = a.lane.doubted || errors.Is(a.err, volume.ErrOutcomeUnknown)
 	d.failures.Inc()
 	s.fail(a.lane, IsRejection(a.err), time.Now())
 	d.health.noteFailure(a.err, s.failing, s.streak > 0)

@@ -277,7 +277,7 @@ func TestComparisonsRunWhenTheyAreNeeded(t *testing.T) {
 		want(1, "after a term has begun with a backlog")
 
 		l.answerWith(hang)
-		l.pass(maxKeyPause)
+		want(0, "while one key always had an unknown outcome")
 		l.answerWith(accept)
 		want(1, "after an unknown outcome")
 		l.killLeader()

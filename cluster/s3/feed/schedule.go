@@ -43,6 +43,7 @@ type lane struct {
 	from    queue        // while it is being sent
 
 	replaceable bool // its last row; see add
+	doubted     bool // an attempt with its first row had an unknown outcome
 }
 
 // queue is where the next lane comes from. Each has slots of its own, so that no kind of slow key holds up the others.
@@ -192,7 +193,7 @@ func (s *schedule) succeed(l *lane, now time.Time) {
 			s.failed[0].backoff.FailedAt = time.Time{}
 		}
 	}
-	l.rows, l.first, l.backoff = l.rows[1:], nil, pace.Backoff{}
+	l.rows, l.first, l.backoff, l.doubted = l.rows[1:], nil, pace.Backoff{}, false
 	if len(l.rows) > 0 {
 		s.enqueue(l)
 	} else {
