@@ -270,7 +270,7 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	}
 	if len(r.PausedTargets) > 0 {
 		p.linef("paused targets: %s", nameSome(r.PausedTargets, len(r.PausedTargets)))
-		p.linef("  a mirror may have newer objects than the backup, which it loses when you run: weedd s3 target resume NAME")
+		p.linef("  to resume one, even if a mirror then loses objects that are newer than the backup: weedd s3 target resume NAME")
 	}
 	if len(r.Expiring) > 0 {
 		p.linef("warning: lifecycle rules delete restored objects that are old enough, within minutes, in: %s", nameSome(r.Expiring, len(r.Expiring)))
