@@ -52,6 +52,8 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3TargetChange":     reflect.TypeFor[s3admin.TargetChange](),
 		"S3ChangedTarget":    reflect.TypeFor[s3admin.ChangedTarget](),
 		"S3Watch":            reflect.TypeFor[s3admin.Watch](),
+		"S3Compare":          reflect.TypeFor[s3admin.CompareRequest](),
+		"S3CompareStep":      reflect.TypeFor[s3admin.CompareStep](),
 		"S3Watched":          reflect.TypeFor[s3admin.Watched](),
 		"S3ReplicaChange":    reflect.TypeFor[s3admin.ReplicaChange](),
 		"S3ConflictSearch":   reflect.TypeFor[s3admin.ConflictSearch](),
