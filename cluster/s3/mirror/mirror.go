@@ -140,7 +140,8 @@ func (m *Mirror) write(ctx context.Context, r s3client.Request) error {
 func WithOutcome(err error) error {
 	refusal, refused := errors.AsType[*s3client.Refusal](err)
 	op, _ := errors.AsType[*net.OpError](err)
-	if err == nil || refused && refusal.Code != "" || op != nil && op.Op == "dial" || feed.IsRejection(err) {
+	isFinal := refused && (refusal.Code != "" || refusal.Status < http.StatusInternalServerError) // a proxy's 504 is not
+	if err == nil || isFinal || op != nil && op.Op == "dial" || feed.IsRejection(err) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", volume.ErrOutcomeUnknown, err)

@@ -113,6 +113,7 @@ func TestFailuresAreToldApart(t *testing.T) {
 		{"no bucket", "", "has no bucket copy", refusing(404, "NoSuchBucket"), false, false},
 		{"busy", "PUT", "SlowDown", refusing(503, "SlowDown"), false, false},
 		{"proxy", "PUT", "504", refusing(504, ""), false, true},
+		{"limit of a proxy", "PUT", "413", refusing(413, ""), true, false},
 		{"page", "", "does not serve S3", buckettest.Faults["page of a proxy"], false, true},
 		{"lost answer", "PUT", "", buckettest.Faults["lost answer"], false, true},
 		{"frozen", "PUT", "nothing has moved", buckettest.Freeze, false, true},
