@@ -117,7 +117,7 @@ func takeVersion(w *writer, a *access, c *Replicate) (Result, error) {
 	case c.Step == OfferVersion:
 		return offerVersion(w, a, &want, u, crowded)
 	case (want.needsUpload() || c.Step == AddPart) && (u == nil || u.id().String() != c.Upload):
-		return Result{}, s3error.New(s3error.NoSuchUpload, "The offer of version %s of %.1024q has ended.", want.Version, want.Key)
+		return Result{}, s3error.New(s3error.NoSuchUpload, "The offer of version %s has ended.", want.Version)
 	case c.Step == AddPart:
 		return Result{}, putPart(w, a, &PutPart{Upload: UploadRef{want.Key, c.Upload}, Number: c.Part, Content: c.Content})
 	}
@@ -153,7 +153,7 @@ func (c *Replicate) check(b *bucket) error {
 	switch {
 	case o.Version == currentVersion, c.Step > RemoveMarker, o.Place != "" && o.Version != NullVersion, o.DeleteMarker && o.PartCount != 0,
 		!hasFourDigitYear(o.Modified), !hasFourDigitYear(o.Meta.Lock.Retention.Until): // no backup could hold other times
-		return s3error.New(s3error.InvalidArgument, "The change of version %.64q of %.1024q is malformed.", o.Version, o.Key)
+		return s3error.New(s3error.InvalidArgument, "The change of version %.64q is malformed.", o.Version)
 	case b.Lock == nil && o.Meta.Lock != Lock{}:
 		return s3error.New(s3error.InvalidRequest, "The version has a lock, and the replica has no object lock. Its admin runs: weedd s3 replica accept %s --key %s --lock", b.name, b.Replica.Key)
 	}
@@ -167,7 +167,7 @@ func (o *Object) checkDate(now time.Time) error {
 	limit := now.Add(maxAhead)
 	place, err := parseRank(o.place())
 	if place.Time > rankAt(limit).Time || o.Modified.After(limit) {
-		return s3error.New(s3error.InvalidArgument, "Version %s of %.1024q is dated over an hour ahead of the replica's time. Check the clocks of both sites.", o.Version, o.Key)
+		return s3error.New(s3error.InvalidArgument, "Version %s is dated over an hour ahead of the replica's time. Check the clocks of both sites.", o.Version)
 	}
 	return err
 }
@@ -182,7 +182,7 @@ func offerVersion(w *writer, a *access, o *Object, u *upload, crowded bool) (Res
 	case u != nil:
 		return Result{UploadID: u.id().String()}, nil
 	case crowded:
-		return Result{}, s3error.New(s3error.InvalidRequest, "The key %.1024q has %d open uploads at the replica. Abort them there.", o.Key, MaxPage)
+		return Result{}, s3error.New(s3error.InvalidRequest, "The key has %d open uploads at the replica. Abort them there.", MaxPage)
 	}
 	return w.openUpload(a.bucket, o.Key, uploadRow{Started: w.state.Now, Owner: a.who.name, Meta: Meta{User: o.offerMark()}}), nil
 }

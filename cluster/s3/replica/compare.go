@@ -69,6 +69,8 @@ func (s *Sender) list(ctx context.Context, cursor string) (resp response, next s
 type Conflict struct {
 	Key  string `json:"key"`
 	Both bool   `json:"both"` // it was also changed after the promotion
+	// OtherTags says that the source's latest version has arrived, but has other tags or a weaker lock there.
+	OtherTags bool `json:"other_tags"`
 	// These describe the version that is current once both sites have all versions.
 	Current      names.VersionID `json:"current"`
 	DeleteMarker bool            `json:"delete_marker"`
@@ -107,21 +109,23 @@ func (s *Sender) Conflicts(ctx context.Context, cursor string) (page ConflictPag
 	page = ConflictPage{Conflicts: []Conflict{}, Next: next}
 	for i, there := range theirs {
 		here, isChangedThere := ours.Objects[i], !there.Modified.Before(listed.Promoted)
-		isUnsent := here.Key != "" && (verdicts[i] == mirror.Missing || verdicts[i] == mirror.OtherBytes)
+		isUnsent := here.Key != "" && verdicts[i] != mirror.Same
 		isGoneAtBoth := here.Key == "" && there.DeleteMarker
 		isRemovedHere := !isChangedThere && !isGoneAtBoth && isAbove(there, here)
 		if isUnsent || isRemovedHere {
-			page.Conflicts = append(page.Conflicts, conflictOf(here, there, isChangedThere))
+			c := conflictOf(here, there)
+			c.Both, c.OtherTags = isChangedThere, verdicts[i] == mirror.OtherMeta
+			page.Conflicts = append(page.Conflicts, c)
 		}
 	}
 	return page, nil
 }
 
-func conflictOf(here, there names.Object, both bool) Conflict {
+func conflictOf(here, there names.Object) Conflict {
 	if isAbove(here, there) {
-		return Conflict{Key: here.Key, Both: both, Current: here.Version, DeleteMarker: here.DeleteMarker, IsFromHere: true}
+		return Conflict{Key: here.Key, Current: here.Version, DeleteMarker: here.DeleteMarker, IsFromHere: true}
 	}
-	return Conflict{Key: there.Key, Both: both, Current: there.Version, DeleteMarker: there.DeleteMarker}
+	return Conflict{Key: there.Key, Current: there.Version, DeleteMarker: there.DeleteMarker}
 }
 
 // isAbove reports whether a version is newer than another of its key. Ids sort as their versions do.

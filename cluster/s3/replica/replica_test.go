@@ -92,12 +92,17 @@ func TestRemovalsFollowOnlyForMarkersThatHideSomething(t *testing.T) {
 	p.source.delete("purged", markers[1])
 	p.mustDeliver()
 	equal(t, p.replica.latest("undeleted").Version, undeleted)
+	p.source.check(p.sender.Send(t.Context(), names.Change{Event: names.Unwanted, Key: "purged", Version: markers[1]}))
 	equal(t, p.replica.latest("purged").Version, markers[1])
+}
 
-	for _, id := range []names.VersionID{markers[1], purged} {
-		p.source.check(p.sender.Send(t.Context(), names.Change{Event: names.Unwanted, Key: "purged", Version: id}))
-	}
-	equal(t, p.replica.latest("purged").Version, purged)
+// The replica has expired the marker, which had arrived first.
+func TestADeletedVersionArrivesWithItsMarker(t *testing.T) {
+	p := newPair(t)
+	id := p.source.put("a", "a")
+	marker := p.source.delete("a", "")
+	p.source.check(p.sender.Send(t.Context(), names.Change{Key: "a", Version: id}))
+	equal(t, p.replica.latest("a").Version, marker)
 }
 
 // The next leader delivers the removal while a request of the deposed one is on its way.
@@ -207,7 +212,7 @@ func TestConflictsNameTheVersionThatBecomesCurrent(t *testing.T) {
 		here.put(fmt.Sprint(i), "")
 	}
 	sent := map[string]names.VersionID{}
-	for _, key := range strings.Fields("both both-later deleted expired only-there removed undeleted undeleted-there") {
+	for _, key := range strings.Fields("both both-later deleted expired only-there removed tagged undeleted undeleted-there") {
 		sent[key] = here.put(key, "sent")
 	}
 	markers := map[string]names.VersionID{}
@@ -225,6 +230,7 @@ func TestConflictsNameTheVersionThatBecomesCurrent(t *testing.T) {
 	here.delete("expired", sent["expired"])
 	here.delete("expired", markers["expired"])
 	here.delete("removed", sent["removed"])
+	here.do(names.Command{UpdateObject: &names.UpdateObject{Key: "tagged", Tags: &[]names.Pair{{Name: "t"}}}})
 	here.delete("undeleted", markers["undeleted"])
 	tick()
 	p.promote()
@@ -251,6 +257,7 @@ func TestConflictsNameTheVersionThatBecomesCurrent(t *testing.T) {
 		{Key: "both-later", Both: true, Current: later, IsFromHere: true},
 		{Key: "deleted", Current: deleted, DeleteMarker: true, IsFromHere: true},
 		{Key: "removed", Current: sent["removed"]},
+		{Key: "tagged", OtherTags: true, Current: sent["tagged"]},
 		{Key: "undeleted", Current: markers["undeleted"], DeleteMarker: true},
 		{Key: "undeleted-there", Current: markers["undeleted-there"], DeleteMarker: true, IsFromHere: true},
 	})

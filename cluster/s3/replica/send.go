@@ -50,9 +50,12 @@ func (s *Sender) Send(ctx context.Context, c names.Change) error {
 	found, err := s.ask(ctx, names.Query{GetObject: &names.GetObject{Key: ref.Key, Version: ref.Version, Blobs: true}})
 	switch {
 	case err == nil:
-		return s.sendVersion(ctx, found)
+		if err := s.sendVersion(ctx, found); err != nil {
+			return err
+		}
+		return s.hideAgain(ctx, found.Object)
 	case s3error.CodeOf(err) == s3error.NoSuchVersion, names.MarkerOf(err) != "":
-		return s.sendMarker(ctx, ref, c.Event == names.Unwanted, nil)
+		return s.sendMarker(ctx, ref, nil)
 	}
 	return err
 }
@@ -63,19 +66,32 @@ func (s *Sender) ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	return s.source.Names.Ask(ctx, q)
 }
 
+// hideAgain sends the marker that hides a version which has just arrived, if any. That marker may have overtaken the
+// version, and a lifecycle rule of the replica may then have removed it as a lone one.
+func (s *Sender) hideAgain(ctx context.Context, sent *names.Object) error {
+	if sent.Replaced.IsZero() && sent.Size <= maxUnoffered { // it was current a moment ago
+		return nil
+	}
+	found, err := s.ask(ctx, names.Query{FindVersions: &[]names.VersionRef{{Key: sent.Key}}})
+	if err != nil || !found.Objects[0].DeleteMarker {
+		return err
+	}
+	return s.sendMarker(ctx, names.VersionRef{Key: sent.Key, Version: found.Objects[0].Version}, nil)
+}
+
 // sendMarker adds or removes a delete marker. It looks at the source again between the offer and the addition, which is
 // then passed as offered. So the request for any later removal finds that offer, and ends it.
 //
 // A removal follows only if the source has something left of the key. Otherwise it has expired or purged that key,
 // and the marker must go on hiding the versions that the replica keeps.
-func (s *Sender) sendMarker(ctx context.Context, ref names.VersionRef, unwanted bool, offered *names.Replicate) error {
+func (s *Sender) sendMarker(ctx context.Context, ref names.VersionRef, offered *names.Replicate) error {
 	found, err := s.ask(ctx, names.Query{FindVersions: &[]names.VersionRef{ref, {Key: ref.Key}}})
 	if err != nil {
 		return err
 	}
 	marker, hasKey := found.Objects[0], found.Objects[1].Key != ""
 	switch {
-	case !marker.DeleteMarker && (hasKey || unwanted):
+	case !marker.DeleteMarker && hasKey:
 		return s.change(ctx, &names.Replicate{Step: names.RemoveMarker, Object: names.Object{Key: ref.Key, Version: ref.Version}})
 	case offered != nil:
 		return s.change(ctx, offered)
@@ -86,7 +102,7 @@ func (s *Sender) sendMarker(ctx context.Context, ref names.VersionRef, unwanted 
 	if err != nil || offer.Has {
 		return err
 	}
-	return s.sendMarker(ctx, ref, unwanted, &names.Replicate{Step: names.AddVersion, Object: marker, Upload: offer.Upload})
+	return s.sendMarker(ctx, ref, &names.Replicate{Step: names.AddVersion, Object: marker, Upload: offer.Upload})
 }
 
 func (s *Sender) sendVersion(ctx context.Context, found names.Answer) (err error) {

@@ -31,7 +31,7 @@ and what only the target has. It reads no bytes of objects, and also works while
 is paused. The exit code is 1 if the target lacks something.
 
 --heal and --remove-extra give work to the leader, which weedd s3 target list shows as the
-backlog. A replica gives up only delete markers, never a version with bytes.` + adminHelp,
+backlog. A replica gives up only the delete markers of keys that the source still has.` + adminHelp,
 		Example: `  weedd s3 target compare offsite
   weedd s3 target compare offsite --heal --remove-extra`,
 		RunE: func(cmd *cobra.Command, args []string) error {

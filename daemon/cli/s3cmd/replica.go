@@ -120,6 +120,8 @@ func conflictTable(conflicts []replica.Conflict, target string) string {
 		changed, current, from := "here", command.EscapeLine(string(c.Current)), target
 		if c.Both {
 			changed = "at both"
+		} else if c.OtherTags { // nothing tells at which site
+			changed = "tags or lock"
 		}
 		if c.DeleteMarker {
 			current += " (delete marker)"
