@@ -219,6 +219,8 @@ func TestARefusedDeletionStaysOnlyIfTheObjectDoes(t *testing.T) {
 		l.when("DELETE", "", refusing(400, "InvalidRequest"))
 		if failed := l.deliver(); len(failed) != 1 || !feed.IsRejection(failed["held"]) {
 			l.Error(failed)
+		} else if strings.Contains(failed["held"].Error(), "held") {
+			l.Error("the error names the object to monitors:", failed)
 		}
 	})
 }

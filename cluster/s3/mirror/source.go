@@ -31,7 +31,8 @@ type Source struct {
 func (s Source) Connect(t names.Target) (*s3client.Client, error) {
 	o := s3client.Options{
 		Endpoint: t.URL, Bucket: t.RemoteBucket, VirtualHost: t.VirtualHost, Dial: s.Dial,
-		Signer: signature.Signer{AccessKey: t.AccessKey, Secret: t.Secret, Region: t.Region},
+		Signer:   signature.Signer{AccessKey: t.AccessKey, Secret: t.Secret, Region: t.Region},
+		OmitKeys: true, // monitors see the errors
 	}
 	if t.CA != "" {
 		o.RootCAs = x509.NewCertPool()

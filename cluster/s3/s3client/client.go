@@ -42,6 +42,7 @@ type Options struct {
 	VirtualHost bool             // the bucket is a part of the host's name, and not of the path
 	Signer      signature.Signer // without a region, for the one that the server names
 	Header      http.Header      // of every request
+	OmitKeys    bool             // refusals do not name the object
 
 	RootCAs *x509.CertPool // nil for those of the system
 	// Dial connects to the server. nil is the host's network, with the proxy of the environment.
@@ -143,7 +144,7 @@ func (c *Client) Do(ctx context.Context, r Request, document any) (http.Header, 
 	if err != nil || document == nil {
 		return resp.Header, err
 	}
-	if e := parseRefusal(r, resp, body); e.Code != "" { // work that takes long may fail after its status was sent
+	if e := c.parseRefusal(r, resp, body); e.Code != "" { // work that takes long may fail after its status was sent
 		return nil, e
 	}
 	err = xml.NewDecoder(bytes.NewReader(body)).Decode(document)
@@ -171,7 +172,7 @@ func (c *Client) attempt(ctx context.Context, r Request) (*http.Response, error)
 	if err != nil {
 		return nil, err
 	}
-	e := parseRefusal(r, resp, body)
+	e := c.parseRefusal(r, resp, body)
 	e.skewed = c.Now().Sub(signedAt).Abs() > StallLimit
 	return nil, e
 }

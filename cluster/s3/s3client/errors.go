@@ -29,7 +29,10 @@ type Refusal struct {
 	wantsTLS bool   // the server says that its port is for https
 }
 
-func parseRefusal(r Request, resp *http.Response, body []byte) *Refusal {
+func (c *Client) parseRefusal(r Request, resp *http.Response, body []byte) *Refusal {
+	if c.opts.OmitKeys && r.Key != "" {
+		r.Key = "of an object"
+	}
 	e := &Refusal{what: r.Method + " " + cmp.Or(r.Key, "of the bucket"), Status: resp.StatusCode, Header: resp.Header}
 	if xml.Unmarshal(body, e) != nil {
 		e.Code = ""
