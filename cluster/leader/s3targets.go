@@ -67,7 +67,7 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 	case t.SecretUnopened:
 		p = warnProblem(targetSecret, "%s gets nothing, because its secret cannot be opened", t.Title())
 		return withFirstStep(p, "put the missing encryption key back, or give the secret again with weedd s3 target set %s, and --secret-file or --credentials", t.Name), true
-	case failing >= failurePatience:
+	case failing >= failurePatience, failing > 0 && oldest >= backlogPatience: // each leader counts failures anew
 		p = warnProblem(targetBehind, "%s has failed for %v", t.Title(), failing)
 		return withFirstStep(p, "remove the cause, and weedd goes on by itself; weedd s3 target test %s tries it now (%s)", t.Name, t.LastError), true
 	case t.Rejected > 0:

@@ -9,6 +9,8 @@ import (
 var targetCases = []problemCase{
 	{is: "target-behind", when: "and failing", says: "has failed for 1m0s; remove the cause, and weedd goes on by itself; weedd s3 target test far tries it now (refused)", cause: withS3(withTarget(cluster.S3Target{
 		S3Delivery: cluster.S3Delivery{FailingSeconds: 60, LastError: "refused"}}))},
+	{is: "target-behind", when: "and a new leader fails", says: "weedd s3 target test far", cause: withS3(withTarget(cluster.S3Target{
+		Backlog: 1, OldestSeconds: 300, S3Delivery: cluster.S3Delivery{FailingSeconds: 1}}))},
 	{is: "target-behind", says: "mirror far of bucket photos is 5m0s behind", cause: withS3(withTarget(cluster.S3Target{Backlog: 1, OldestSeconds: 300}))},
 	{is: "target-rejects", says: "too long", cause: withS3(withTarget(cluster.S3Target{OldestSeconds: 300, S3Delivery: cluster.S3Delivery{Rejected: 1, LastError: "too long"}}))},
 	{is: "target-dropped", says: "never get 7 events", command: "weedd s3 target resume far", cause: endedByCommand(withTarget(cluster.S3Target{Dropped: 7}))},
