@@ -19,8 +19,9 @@ type CompareRequest struct {
 	Position string    `json:"position,omitempty"` // the Next of the step before
 	Began    time.Time `json:"began,omitzero"`     // of the step before
 
-	Heal   bool                `json:"heal,omitempty"`   // the leader compares, and sends what the target lacks
-	Remove []mirror.Difference `json:"remove,omitempty"` // extras; the leader spares those that the source has by then
+	Heal bool `json:"heal,omitempty"` // the leader compares, and sends what the target lacks
+	// Remove has extras; the leader spares those that the source has by then. An empty list says that no others are left.
+	Remove []mirror.Difference `json:"remove,omitzero"`
 }
 
 // CompareStep is the response to a CompareRequest.
@@ -48,8 +49,20 @@ func (s targets) compare(ctx context.Context, r CompareRequest) (step CompareSte
 			requeue.Changes = append(requeue.Changes, d.Change())
 		}
 		return step, s.do(ctx, names.Command{Requeue: requeue})
+	case r.Remove != nil:
+		return step, s.forgetExtras(ctx, t)
 	}
 	return s.compareStep(ctx, t, r)
+}
+
+// forgetExtras ends the status's notice of them. A comparison that is due counts them anew.
+func (s targets) forgetExtras(ctx context.Context, t names.Target) error {
+	last := t.Feed.Compared
+	if last.Extra == 0 || t.Feed.NeedsComparison() {
+		return nil
+	}
+	last.Extra = 0
+	return s.do(ctx, names.Command{Requeue: &names.Requeue{Target: t.Ref(), Progress: &last, Ends: true}})
 }
 
 func (s targets) compareStep(ctx context.Context, t names.Target, r CompareRequest) (step CompareStep, _ error) {

@@ -69,6 +69,12 @@ func (o *compareOptions) run(cmd *cobra.Command, c *admin.Cluster, name string) 
 	if err := o.remove(cmd, c, name, found.removable); err != nil {
 		return err
 	}
+	if o.removeExtra {
+		noneLeft := s3admin.CompareRequest{Name: name, Remove: []mirror.Difference{}}
+		if err := c.Post(cmd.Context(), s3admin.ComparePath, noneLeft, new(struct{})); err != nil {
+			return err
+		}
+	}
 	lacks := fmt.Sprintf("%s lacks %s", name, volume.Count(found.Lacking, "object"))
 	switch {
 	case found.Lacking == 0:
