@@ -231,6 +231,8 @@ func (a advice) follow() bool {
 	says := func(text string) bool { return strings.Contains(a.First, text) }
 	h, d := a.subject()
 	switch {
+	case strings.HasPrefix(a.Type, "target-"):
+		return a.mendTarget()
 	case strings.HasPrefix(a.Command, "systemctl start"):
 		return a.startHost()
 	case strings.HasPrefix(a.Command, "timedatectl"):
@@ -576,6 +578,7 @@ func (a advice) recoverOn(h *host, flags ...string) (stderr string) {
 		a.checkDropsAreTold(h, preview, string(stdout))
 	}
 	h.doomedUploads = 0
+	a.site.holdMirror(false)
 	a.allowForgetting(h.namesKeptUntil())
 	return ""
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/daemon/backup/backuprun"
+	"weedd/volume/base/vnet/faultnet"
 )
 
 // This file restores each backup into a new cluster, and holds it to its promise.
@@ -58,12 +59,17 @@ func (b *backups) mustRunLocked(args ...string) {
 	}
 }
 
+// smallShape completes the shape of another cluster than the story's own.
+func smallShape(seed uint64, s shape) shape {
+	s.seed, s.disks, s.racks, s.volumeMiB, s.slots, s.writable, s.shards, s.repairAfter = seed, 1, 1, 4, 200, 1, "auto", 24*time.Hour
+	return s
+}
+
 // foundAnother starts an empty cluster on a network of its own, with the hosts, replication and guards of s.
 func (w *world) foundAnother(name string, s shape) *world {
-	s.seed, s.disks, s.racks, s.volumeMiB, s.slots, s.writable, s.shards, s.repairAfter = w.shape.seed, 1, 1, 4, 200, 1, "auto", 24*time.Hour
 	dir, err := os.MkdirTemp(w.dir, name)
 	w.must(err)
-	other := newWorld(s, dir, w.journal)
+	other := newWorld(smallShape(w.shape.seed, s), dir, w.journal, faultnet.New(w.shape.seed))
 	other.prefix = name + "-"
 	other.skipped.Store(w.skipped.Load())
 	other.found()

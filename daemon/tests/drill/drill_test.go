@@ -179,7 +179,9 @@ func shorten(s story, fails func(story) bool) story {
 	try(func(s *story) { s.shape.guards, s.shape.tight, s.shape.codeAfter = false, false, 0 })
 	try(func(s *story) { s.shape.team = false })
 	try(func(s *story) { s.shape.sealed = false })
-	try(func(s *story) { s.shape.s3 = false })
+	try(func(s *story) { s.shape.events = false })
+	try(func(s *story) { s.shape.site = "" })
+	try(func(s *story) { s.shape.s3, s.shape.events, s.shape.site = false, false, "" })
 	return s
 }
 

@@ -77,9 +77,13 @@ func cutLink(w *world, h *host, s step) {
 	}
 }
 
+var slowLinks = []faultnet.Link{
+	{Delay: 50 * time.Millisecond, Rate: 1250_000}, {Delay: 200 * time.Millisecond},
+	{Delay: time.Millisecond, Loss: 0.3}, {Delay: time.Millisecond, Rate: 200_000},
+}
+
 func slowLink(w *world, h *host, s step) {
-	l := choose(s.pick, faultnet.Link{Delay: 50 * time.Millisecond, Rate: 1250_000}, faultnet.Link{Delay: 200 * time.Millisecond},
-		faultnet.Link{Delay: time.Millisecond, Loss: 0.3}, faultnet.Link{Delay: time.Millisecond, Rate: 200_000})
+	l := choose(s.pick, slowLinks...)
 	for _, other := range w.present() {
 		w.link(h, other, l, s.lasts)
 		w.link(other, h, l, s.lasts)

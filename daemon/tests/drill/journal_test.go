@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/testkit"
 )
 
@@ -100,6 +101,9 @@ const failedCopy = "a copy counts as failed"
 func (j *journal) explain(causes cause) {
 	if causes&(diskTrouble|disaster) != 0 {
 		j.explained = append(j.explained, j.log.Expect(failedCopy))
+	}
+	if causes != 0 { // a sender may be unable to read
+		j.explained = append(j.explained, j.log.Expect(warnings.TargetAway...))
 	}
 	for c, messages := range explainedBy {
 		if c&causes != 0 {

@@ -60,6 +60,7 @@ func (w *world) checkRestoredS3(run *savedRun, other *world) {
 		return
 	}
 	w.team.checkRestored(run, other)
+	w.checkRestoredTargets(run, other)
 	restored := other.export()
 	for _, item := range restored {
 		if item.Key != nil && slices.ContainsFunc(run.s3.revoked, func(c credentials) bool { return c.name == item.Key.Name }) {

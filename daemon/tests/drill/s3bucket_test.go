@@ -32,7 +32,9 @@ const (
 
 func (r s3Response) versionID() string { return cmp.Or(r.header.Get(versionHeader), nullID) }
 
-func versionPath(v version) string { return v.key + "?versionId=" + url.QueryEscape(v.id) }
+func versionPath(v version) string { return escape(v.key) + "?versionId=" + url.QueryEscape(v.id) }
+
+func escape(key string) string { return (&url.URL{Path: key}).EscapedPath() }
 
 // withDocument returns a request with the digest that S3 wants for settings.
 func withDocument(method, path, format string, args ...any) s3Request {

@@ -48,9 +48,14 @@ func (w *world) checkS3(view cluster.View) {
 		w.s3.checkRevoked(key)
 	}
 	w.checkHistories()
+	if w.events != nil && w.objects.isForgetful() {
+		w.events.forget(w.objects.sureBefore(time.Now()))
+	}
 	w.objects.newChapter()
 	w.team.prepare()
 	w.team.readAll()
+	w.prepareTargets()
+	w.checkTargets()
 	for _, h := range w.hosts {
 		h.lacksNames = false
 	}
@@ -116,7 +121,7 @@ func (w *world) export() (items []names.Item) {
 		if item.Bucket != nil {
 			bucket = item.Bucket.Name
 		}
-		if item.Object == nil || bucket == bucketName {
+		if item.Target == nil && (item.Object == nil || bucket == bucketName) {
 			items = append(items, item)
 		}
 	}
@@ -353,6 +358,9 @@ func (w *world) checkS3Rest() {
 	}
 	isResealed := w.resealAll()
 	w.abortUploads("")
+	if w.site != nil {
+		w.team.replica.abortUploads()
+	}
 	if report, _ := w.runS3Check(); w.objects.everForgot && (report.Spared.Blobs > 0 || w.shape.team) { // lifecycle waits for it too
 		w.runS3Check("--sweep")
 	}
@@ -368,6 +376,7 @@ func (w *world) checkS3Rest() {
 	w.readAllObjects(w.addresses.Load().gateways)
 	w.team.checkLater()
 	w.deleteObjects()
+	w.removeTargets()
 	w.team.deleteAll()
 	if w.shape.small { // garbage has its default time
 		w.passTwoDays()

@@ -12,8 +12,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,8 +64,7 @@ func (c *s3Clients) prepare() bool {
 }
 
 func (c *s3Clients) addKey(key credentials, flags ...string) bool {
-	file := filepath.Join(c.w.dir, key.name+".secret")
-	c.w.must(os.WriteFile(file, []byte(key.secret), 0o600))
+	file := c.w.writeSecret(key.name, key.secret)
 	return c.w.operator.run(append([]string{"s3", "key", "add", key.name, "--access-key", key.accessKey, "--secret-file", file}, flags...)...)
 }
 
@@ -131,6 +128,9 @@ func (c *s3Clients) send(gateway string, q s3Request, expected ...s3error.Code) 
 	began := time.Now()
 	r := c.sender.send(gateway, q)
 	c.w.journal.detail("%s %s/%s %v: %s", q.method, q.bucket, q.path, q.header, r)
+	if c.w.events != nil {
+		c.w.events.record(q, r, began)
+	}
 	promised := c.w.chapter.promiseSince(began, gateway)
 	switch code := r.code(); {
 	case r.ok() || slices.Contains(expected, code) || q.breaksOff && errors.Is(r.err, errBrokenOff):
@@ -141,6 +141,9 @@ func (c *s3Clients) send(gateway string, q s3Request, expected ...s3error.Code) 
 	}
 	if promised == allServed && r.took > faultDelay {
 		c.w.fail(checkServed, "%s %s is too slow: %s", q.method, q.path, r)
+	}
+	if promised == allServed {
+		c.w.checkUndelayed(q, r)
 	}
 	return r
 }

@@ -374,4 +374,7 @@ func restoreBehindLaggard(w *world, h *host, s step) {
 	if isStored && r.code() == s3error.NoSuchKey && !w.persist(3*noticeTime, isReported, 0) {
 		w.fail(checkStatus, "%s was acknowledged and has vanished, and the status tells of no lost names", f.path(0))
 	}
+	if isReported(0) {
+		w.site.holdMirror(true)
+	}
 }

@@ -12,6 +12,8 @@ import (
 	"weedd/cluster/s3/s3admin"
 )
 
+const quotaBucket = "quota"
+
 // quotaFeature keeps a bucket at its quota with racing writers. In half of the stories it has versions.
 type quotaFeature struct {
 	modelBucket
@@ -20,7 +22,7 @@ type quotaFeature struct {
 
 func newQuotaFeature(w *world) *quotaFeature {
 	quota := names.Quota{Bytes: 1000, Objects: 4}
-	return &quotaFeature{modelBucket{w: w, name: "quota", check: checkQuota, quota: quota}, w.shape.seed/8%2 == 1}
+	return &quotaFeature{modelBucket{w: w, name: quotaBucket, check: checkQuota, quota: quota}, w.shape.seed/8%2 == 1}
 }
 
 // exceeds reports whether a state has more than a quota allows.

@@ -36,12 +36,13 @@ type feature interface {
 	checkRestored(run *savedRun, restored place)
 }
 
-// team is the clients that use versions, locks, lifecycle rules, quotas and policies.
+// team is the clients that use versions, locks, lifecycle rules, quotas, policies and a replica.
 type team struct {
 	w         *world
 	random    *rand.Rand // for the goroutine of the steps
 	locks     *lockFeature
 	lifecycle *lifecycleFeature
+	replica   *replicaFeature // nil without a second site
 	features  []feature
 
 	isActive      atomic.Bool // the buckets are prepared, and the names have not forgotten since
@@ -53,7 +54,13 @@ type team struct {
 
 func newTeam(w *world) *team {
 	t := &team{w: w, random: rand.New(rand.NewPCG(w.shape.seed, 6)), locks: newLockFeature(w), lifecycle: &lifecycleFeature{w: w}}
-	t.features = []feature{newVersionFeature(w), t.locks, t.lifecycle, newQuotaFeature(w), newPolicyFeature(w)}
+	if w.shape.team {
+		t.features = []feature{newVersionFeature(w), t.locks, t.lifecycle, newQuotaFeature(w), newPolicyFeature(w)}
+	}
+	if w.shape.site != "" {
+		t.replica = &replicaFeature{w: w}
+		t.features = append(t.features, t.replica)
+	}
 	return t
 }
 
@@ -78,7 +85,7 @@ func (t *team) judged() (all []feature) {
 
 // prepare is called on a whole cluster, so that no setting is ever in doubt.
 func (t *team) prepare() {
-	if !t.w.shape.team || !t.w.hasS3 {
+	if len(t.features) == 0 || !t.w.hasS3 {
 		return
 	}
 	if !t.w.s3.addKey(teamKey, "--create-buckets") || !t.w.s3.addKey(visitorKey) {
@@ -167,7 +174,7 @@ func (t *team) readAll() {
 
 // checkLater checks what the days at rest must have changed, and what they must have kept.
 func (t *team) checkLater() {
-	if t.isActive.Load() && !t.doubtsTime() {
+	if t.w.shape.team && t.isActive.Load() && !t.doubtsTime() {
 		t.lifecycle.awaitExpiry(t.gateway())
 		t.locks.deleteUnlocked(t.gateway())
 	}

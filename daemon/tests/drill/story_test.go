@@ -48,6 +48,8 @@ type shape struct {
 	names       bool   // each host has the key name
 	tried       bool   // the cluster for the last backup is tried out before the restore
 	sealed      bool   // encryption is on from the start
+	events      bool   // all buckets notify a webhook
+	site        string // the hosts of a second cluster, which has a replica and a mirror; "" for none
 }
 
 func (s *shape) flags() *flag.FlagSet {
@@ -74,6 +76,8 @@ func (s *shape) flags() *flag.FlagSet {
 	f.BoolVar(&s.names, "names", false, "")
 	f.BoolVar(&s.tried, "tried", false, "")
 	f.BoolVar(&s.sealed, "sealed", false, "")
+	f.BoolVar(&s.events, "events", false, "")
+	f.StringVar(&s.site, "site", "", "")
 	return f
 }
 

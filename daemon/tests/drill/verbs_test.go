@@ -113,6 +113,16 @@ var verbs = []verb{
 	{"reseal", 0, 0, reseal},
 	{"wrong-key", 0, stopped | lacksKey, wrongKey},
 
+	{"upset-receiver", 0, 0, upsetReceiver},
+	{"reject-key", 0, 0, rejectKey},
+	{"cut-site", 0, 0, cutSite},
+	{"slow-site", 0, 0, slowSite},
+	{"freeze-site", 0, 0, freezeSite},
+	{"kill-site", 0, 0, killSite},
+	{"limit-backlog", 0, 0, limitBacklog},
+	{"notice-lag", 0, 0, noticeLag},
+	{"fail-over", 0, operated, failOver},
+
 	{"swap-addresses", 0, moved, swapAddresses},
 	{"rotate-addresses", 0, moved, rotateAddresses},
 	{"take-address", 0, moved, takeAddress},

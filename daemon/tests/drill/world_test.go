@@ -33,7 +33,9 @@ type world struct {
 	operator   *operator
 	backups    *backups
 	encryption encryption
-	prefix     string // of the hosts' names, in a cluster that a backup is restored into
+	events     *events // nil without a webhook
+	site       *site   // nil without a second site
+	prefix     string  // of the hosts' names, at the second site or in a cluster that a backup is restored into
 
 	addresses atomic.Pointer[addresses]
 	lastIP    byte
@@ -57,6 +59,7 @@ type chapter struct {
 	causes cause
 	ever   cause // also of earlier chapters
 	stops  int   // of hosts, planned or not
+	upsets int   // of targets; only the goroutine of the steps uses it
 
 	firstFault time.Time
 	service    service
@@ -102,11 +105,14 @@ var (
 	lan        = faultnet.Link{Delay: 200 * time.Microsecond}
 )
 
-func newWorld(s shape, dir string, j *journal) *world {
-	w := &world{shape: s, dir: dir, net: faultnet.New(s.seed), journal: j, objects: newObjects(), hasS3: s.s3}
+func newWorld(s shape, dir string, j *journal, net *faultnet.Network) *world {
+	w := &world{shape: s, dir: dir, net: net, journal: j, objects: newObjects(), hasS3: s.s3}
 	w.net.SetDefault(lan)
 	w.files, w.operator, w.clients, w.backups = newFiles(w), newOperator(w), newClients(w), &backups{w: w}
 	w.s3, w.team = newS3Clients(w), newTeam(w)
+	if s.events {
+		w.events = newEvents(w)
+	}
 	return w
 }
 
@@ -115,7 +121,7 @@ func (w *world) now() time.Time { return time.Now().Add(time.Duration(w.skipped.
 
 // play runs a story in the present bubble. It ends the process if a check fails.
 func play(t *testing.T, s story, dir string) {
-	w := newWorld(s.shape, dir, newJournal(t))
+	w := newWorld(s.shape, dir, newJournal(t), faultnet.New(s.shape.seed))
 	if s.shape.slots < 30 { // the last slot may go to another copy after the leader has chosen it
 		w.journal.log.Expect("could not create a volume", "copy is missing on this node", "deleting volumes", failedCopy)
 	}
@@ -125,8 +131,14 @@ func play(t *testing.T, s story, dir string) {
 	w.mayUseS3 = s.usesS3()
 	w.found()
 	empty := w.measure()
+	if s.shape.site != "" {
+		w.foundSite()
+	}
 	w.promiseService()
 	w.team.prepare()
+	if s.shape.hasTargets() && w.s3.prepare() {
+		w.prepareTargets()
+	}
 	w.clients.start()
 	w.sleep(2 * time.Second)
 	for _, step := range s.steps {
@@ -268,7 +280,10 @@ func (w *world) newChapter() {
 	c := &w.chapter
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.causes, c.stops = 0, 0
+	c.causes, c.stops, c.upsets = 0, 0, 0
+	if w.site != nil {
+		w.site.newChapter()
+	}
 	w.journal.explainNothing()
 	if w.hasS3 && c.ever&damaged != 0 { // the blobs of deleted and repaired objects stay until their garbage is due
 		w.journal.log.Expect("a damaged record is kept as it is")
@@ -289,12 +304,19 @@ func (w *world) startLater(d time.Duration, h *host) {
 func (w *world) sleep(d time.Duration) {
 	for until := time.Now().Add(d); ; time.Sleep(min(time.Until(until), 100*time.Millisecond)) {
 		w.end(func(e ending) bool { return !e.at.After(time.Now()) })
-		for _, h := range w.hosts {
-			h.supervise()
-		}
+		w.supervise()
 		if !time.Now().Before(until) {
 			return
 		}
+	}
+}
+
+func (w *world) supervise() {
+	for _, h := range w.hosts {
+		h.supervise()
+	}
+	if w.site != nil {
+		w.site.supervise()
 	}
 }
 

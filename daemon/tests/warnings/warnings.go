@@ -47,6 +47,8 @@ var (
 	ForeignSurplus = []string{"SeaweedFS's files set aside"}
 	// RecordDamaged is for wrong bytes in a volume.
 	RecordDamaged = []string{cannotRead, cannotReadAll, noChecksum, "damage was repaired", "damage could not be repaired", "a damaged record is kept as it is"}
+	// TargetAway is for a webhook, mirror or replica that takes no changes, or whose source cannot read them.
+	TargetAway = []string{"a target of S3 fails"}
 	// DiskGone is for a directory that vanishes, or is empty at a start.
 	DiskGone = []string{
 		"data directory is fenced", "data directory is not used", "an old copy stays on a disk that cannot be used",
