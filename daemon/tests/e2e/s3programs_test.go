@@ -31,7 +31,7 @@ type s3Program struct {
 
 var s3Programs = []s3Program{
 	{"README", "aws", "command -v aws && command -v curl", readmeScript},
-	{"aws", "aws", "command -v aws", scriptIn("aws.sh")},
+	{"aws", "aws", "command -v aws", withReceiver(scriptIn("aws.sh"))},
 	{"boto3", "boto3 1.36 or newer", `python3 -c 'import botocore as b; assert [int(n) for n in b.__version__.split(".")] >= [1, 36]'`, scriptIn("boto3.sh")},
 	{"aws with a token", "aws", "command -v aws && command -v curl", withToken("token-aws", scriptIn("token-aws.sh"))},
 	{"boto3 with a token", "boto3", "python3 -c 'import boto3' && command -v curl", withToken("token-boto3", scriptIn("token-boto3.sh"))},
@@ -41,7 +41,8 @@ var s3Programs = []s3Program{
 	{"moving in", "rclone, aws and boto3", `command -v rclone && command -v aws && python3 -c "import boto3"`, movingScript},
 	{"restic", "restic", "command -v restic", scriptIn("restic.sh")},
 	{"s3cmd", "s3cmd", "command -v s3cmd", scriptIn("s3cmd.sh")},
-	{"mc", "MinIO's mc", "mc --version | grep -i minio", scriptIn("mc.sh")}, // Midnight Commander has the same name
+	{"mc", "MinIO's mc", "mc --version | grep -i minio", withReceiver(scriptIn("mc.sh"))}, // Midnight Commander has the same name
+	{"events", "MinIO's mc and Python", "mc --version | grep -i minio && command -v python3", withReceiver(eventsScript)},
 	{"OpenTofu", "OpenTofu 1.10 or newer", `tofu version | grep -E '^OpenTofu v(1\.[1-9][0-9]|[2-9])'`, scriptIn("tofu.sh")},
 }
 

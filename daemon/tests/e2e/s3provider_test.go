@@ -29,6 +29,6 @@ func TestE2EProvider(t *testing.T) {
 	script := func(t *testing.T, c *s3Cluster) string {
 		return fmt.Sprintf("PLUGINS=%q\ncp %q main.tf\n%s", plugins, configuration, scriptIn("provider.sh")(t, c))
 	}
-	s3Program{name: "provider", needs: "OpenTofu", installed: "command -v tofu", script: script}.run(t, c, writeTree(t))
+	s3Program{name: "provider", needs: "OpenTofu", installed: "command -v tofu", script: withReceiver(script)}.run(t, c, writeTree(t))
 	stop(t, c.nodes[:]...)
 }

@@ -27,3 +27,12 @@ aws s3 mb s3://aws-site
 aws s3 website s3://aws-site --index-document small --error-document empty
 aws s3 cp "$TREE/small" s3://aws-site/docs/ --acl public-read
 curl -fsSL --noproxy '*' --cacert "$CERTIFICATE" --connect-to "::$SITES" https://aws-site.s3.weedd.test/docs | cmp - "$TREE/small"
+
+weedd s3 target add aws --webhook "$RECEIVER" >/dev/null
+aws s3api put-bucket-notification-configuration --bucket aws-site --notification-configuration '{"LambdaFunctionConfigurations": [{
+	"Id": "resize", "LambdaFunctionArn": "arn:aws:lambda:eu-west-1:123456789012:function:aws", "Events": ["s3:ObjectCreated:*"],
+	"Filter": {"Key": {"FilterRules": [{"Name": "Prefix", "Value": "day%3D1+2/"}]}}}]}'
+aws s3api get-bucket-notification-configuration --bucket aws-site | grep -F 'day%3D1+2/'
+aws s3 cp "$TREE/large" 's3://aws-site/day=1 2/'
+await_event ObjectCreated:CompleteMultipartUpload
+weedd s3 target remove aws --yes

@@ -70,3 +70,23 @@ mc cp "$TREE/small" one/mc-rules/tmp/a
 mc stat two/mc-rules/tmp/a | grep Expiration
 mc ilm rule rm --all --force one/mc-rules
 mc rb --force one/mc-rules
+
+weedd s3 target add mc --webhook "$RECEIVER" --form minio --bearer >token
+arn=arn:minio:sqs::mc:webhook
+mc mb one/mc-events
+mc event add one/mc-events $arn --prefix a/ # with its default events, which include reads
+mc event add two/mc-events $arn --prefix a/ && exit 1
+mc event add two/mc-events $arn --prefix a/ --ignore-existing
+mc event add two/mc-events $arn --prefix b/ --suffix .txt --event put
+mc event add one/mc-events $arn --prefix c/ --event get && exit 1
+mc event add one/mc-events arn:minio:sqs::missing:webhook && exit 1
+test "$(mc event ls secure/mc-events | grep -c $arn)" = 2
+mc cp "$TREE/small" one/mc-events/b/small.txt
+await_event mc-events/b/small.txt
+grep -F "Bearer $(cat token)" "$RECEIVED"
+mc event rm one/mc-events $arn --prefix b/ --suffix .txt --event put
+mc event ls two/mc-events | grep 's3:ObjectAccessed:.*prefix="a/"'
+mc event rm one/mc-events --force
+test -z "$(mc event ls two/mc-events)"
+weedd s3 target remove mc --yes
+mc rb --force one/mc-events

@@ -171,3 +171,25 @@ resource "aws_s3_object" "locked" {
   object_lock_legal_hold_status = "ON"
   force_destroy                 = true
 }
+
+resource "aws_s3_bucket_notification" "site" {
+  bucket = aws_s3_bucket.site.id
+
+  queue {
+    queue_arn     = "arn:aws:sqs:::tofu"
+    events        = ["s3:ObjectCreated:*", "s3:ObjectTagging:Put"]
+    filter_prefix = "team%3D${var.team}/"
+    filter_suffix = ".log"
+  }
+
+  topic {
+    id        = "removed"
+    topic_arn = "arn:aws:sns:us-east-1:123456789012:tofu"
+    events    = ["s3:ObjectRemoved:*"]
+  }
+
+  lambda_function {
+    lambda_function_arn = "arn:aws:lambda:us-east-1:123456789012:function:tofu"
+    events              = ["s3:LifecycleExpiration:*"]
+  }
+}
