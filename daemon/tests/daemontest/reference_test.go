@@ -33,6 +33,7 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 	c.AwaitReported()
 	c.AwaitNames()
 	withVersioning := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "backups"}, CreateBucket: &names.CreateBucket{Lock: true}}
+	c.AddS3Key("london")
 	key := c.AddS3Key("mirror")
 	offsite := names.Target{
 		Name: "offsite", Kind: names.Mirror, Bucket: withVersioning.Bucket, URL: "http://" + c.Leader().S3Request(key, "GET", "/", nil).Host,
