@@ -121,7 +121,8 @@ func (c TargetChange) appliedTo(t names.Target) (names.Target, error) {
 	t.URL, t.CA, t.Region = cmp.Or(c.URL, t.URL), *cmp.Or(c.CA, &t.CA), cmp.Or(c.Region, t.Region)
 	t.AccessKey, t.Secret = cmp.Or(c.AccessKey, t.AccessKey), cmp.Or(c.Secret, t.Secret)
 	t.Bearer, t.VirtualHost, t.Deletes = *cmp.Or(c.Bearer, &t.Bearer), *cmp.Or(c.VirtualHost, &t.VirtualHost), *cmp.Or(c.Deletes, &t.Deletes)
-	if t.Form = cmp.Or(names.MessageForm(c.Form), t.Form); t.Form == amazonForm {
+	t.Form = cmp.Or(names.MessageForm(c.Form), t.Form)
+	if t.Form == amazonForm {
 		t.Form = names.AmazonForm
 	}
 	if t.Kind.IsCopy() && c.URL != "" {
@@ -218,11 +219,13 @@ func (s targets) change(ctx context.Context, c TargetChange) (out ChangedTarget,
 	case Test:
 		err = s.testStored(ctx, t)
 	case Pause:
-		if out.Changed = t.Feed.Paused == names.NotPaused; out.Changed {
+		out.Changed = t.Feed.Paused == names.NotPaused
+		if out.Changed {
 			err = s.do(ctx, names.Command{SteerTarget: &names.SteerTarget{Target: t.Ref(), Pause: true}})
 		}
 	case Resume:
-		if out.Changed = t.Feed.Paused != names.NotPaused || t.Feed.Dropped > 0; out.Changed {
+		out.Changed = t.Feed.Paused != names.NotPaused || t.Feed.Dropped > 0
+		if out.Changed {
 			out.Acknowledged, err = t.Feed.Dropped, s.resume(ctx, t, c.Force)
 		}
 	}

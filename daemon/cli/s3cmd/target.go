@@ -236,7 +236,8 @@ func (o *targetOptions) change(cmd *cobra.Command, action s3admin.Action, name s
 	case o.credentials != "" || isNew && isCopy:
 		err = readCredentials(command.EnvOf(cmd.Context()), o.credentials, &c)
 	case cmd.Flags().Changed("secret-file"):
-		if c.Secret, err = command.ReadSecret(o.secretFile); c.Secret == "" {
+		c.Secret, err = command.ReadSecret(o.secretFile)
+		if c.Secret == "" {
 			err = fmt.Errorf("--secret-file: %w", cmp.Or(err, errors.New("the file is empty")))
 		}
 	case isNew || o.rotate:

@@ -107,7 +107,8 @@ func (w watcher) follow(ctx context.Context) error {
 		} else if !pace.Sleep(ctx, watchInterval) {
 			return ctx.Err()
 		}
-		if got, err = w.step(ctx, next); errors.Is(err, volume.ErrNotFound) {
+		got, err = w.step(ctx, next)
+		if errors.Is(err, volume.ErrNotFound) {
 			return errLapsed
 		} else if err != nil {
 			return err
