@@ -30,7 +30,7 @@ type Source struct {
 // Connect returns the client of a target's bucket. The target has its plain secret.
 func (s Source) Connect(t names.Target) (*s3client.Client, error) {
 	o := s3client.Options{
-		Endpoint: t.URL, Bucket: t.RemoteBucket, VirtualHost: t.VirtualHost, Dial: s.Dial,
+		Endpoint: t.URL, Bucket: t.RemoteBucket, VirtualHost: t.VirtualHost, Dial: s.Dial, Proxy: http.ProxyFromEnvironment,
 		Signer:   signature.Signer{AccessKey: t.AccessKey, Secret: t.Secret, Region: t.Region},
 		OmitKeys: true, // monitors see the errors
 	}

@@ -47,6 +47,8 @@ type Options struct {
 	RootCAs *x509.CertPool // nil for those of the system
 	// Dial connects to the server. nil is the host's network, with the proxy of the environment.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Proxy chooses the proxy to which Dial connects, as in http.Transport. nil is none.
+	Proxy func(*http.Request) (*url.URL, error)
 }
 
 // Client is the client of one bucket. Safe for concurrent use.
@@ -72,7 +74,7 @@ func New(o Options) (*Client, error) {
 		base.Host, base.Path = o.Bucket+"."+base.Host, "/"
 	}
 	transport := &http.Transport{
-		DialContext: o.Dial, TLSClientConfig: &tls.Config{RootCAs: o.RootCAs}, DisableCompression: true,
+		DialContext: o.Dial, Proxy: o.Proxy, TLSClientConfig: &tls.Config{RootCAs: o.RootCAs}, DisableCompression: true,
 		MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: StallLimit, ExpectContinueTimeout: time.Second,
 	}
 	if o.Dial == nil {
