@@ -206,8 +206,6 @@ func TestRulesNeedTheirWebhookAndMustNotOverlap(t *testing.T) {
 	byWriter := l.notify()
 	byWriter.Caller = writer
 	l.expect(s3error.AccessDenied, byWriter)
-	_, err := names.Ask(l.table, names.Query{Caller: writer, Bucket: photos, GetBucket: new(policy.GetBucketNotification)})
-	wantCode(t, err, s3error.AccessDenied)
 }
 
 func TestRulesCountFromTheirPlaceInAnEntry(t *testing.T) {

@@ -132,7 +132,7 @@ func TestARefusedNotificationNamesItsCauseAndChangesNothing(t *testing.T) {
 	l.ann.send("GET /bucket?notification", "").is(200, ">"+valid+"</NotificationConfiguration>")
 }
 
-func TestOnlyAnOwnerLearnsOfWebhooks(t *testing.T) {
+func TestOnlyAnOwnerChoosesWebhooks(t *testing.T) {
 	l := newLab(t)
 	l.addWebhook("hook")
 	bucket := names.BucketRef{Name: "bucket"}
@@ -142,7 +142,8 @@ func TestOnlyAnOwnerLearnsOfWebhooks(t *testing.T) {
 	l.ann.send("GET /bucket?weedd-webhooks", "").is(200, "><Name>hook</Name></Webhooks>")
 	for _, c := range []client{l.bob, l.anonymous} {
 		c.send("GET /bucket?weedd-webhooks", "").fails(s3error.AccessDenied)
-		c.send("GET /bucket?notification", "").fails(s3error.AccessDenied)
 		c.putNotification(queueRule(hookARN, onCreated)).fails(s3error.AccessDenied)
 	}
+	l.bob.send("GET /bucket?notification", "").is(200) // as in 0.3.0
+	l.anonymous.send("GET /bucket?notification", "").fails(s3error.AccessDenied)
 }

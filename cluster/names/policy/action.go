@@ -99,15 +99,18 @@ var classes = classify(map[ActionClass][]Action{
 		DeleteObjectVersion, PutObjectACL, PutObjectVersionACL, PutObjectTagging, PutObjectVersionTagging,
 		DeleteObjectTagging, DeleteObjectVersionTagging, PutObjectRetention,
 	},
-	UnlocksObject:  {PutObjectLegalHold, BypassGovernanceRetention},
-	ListsBucket:    {ListBucket, ListBucketVersions, ListBucketMultipartUploads, GetBucketLocation},
-	InspectsBucket: {GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration, GetBucketWebsite, GetEncryptionConfiguration},
+	UnlocksObject: {PutObjectLegalHold, BypassGovernanceRetention},
+	ListsBucket:   {ListBucket, ListBucketVersions, ListBucketMultipartUploads, GetBucketLocation},
+	InspectsBucket: {
+		GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration, GetBucketWebsite,
+		GetEncryptionConfiguration, GetBucketNotification,
+	},
 	ManagesBucket: {
 		DeleteBucket, GetBucketACL, PutBucketACL, GetBucketCORS, PutBucketCORS, GetBucketTagging, PutBucketTagging,
 		PutBucketVersioning, PutBucketObjectLockConfiguration, PutLifecycleConfiguration,
 		GetBucketPolicy, PutBucketPolicy, DeleteBucketPolicy, GetBucketPolicyStatus,
 		GetBucketPublicAccessBlock, PutBucketPublicAccessBlock, GetBucketOwnershipControls, PutBucketOwnershipControls,
-		PutBucketWebsite, DeleteBucketWebsite, PutEncryptionConfiguration, GetBucketNotification, PutBucketNotification,
+		PutBucketWebsite, DeleteBucketWebsite, PutEncryptionConfiguration, PutBucketNotification,
 	},
 })
 
