@@ -291,16 +291,21 @@ func failure(t names.Target, err error) error {
 	return badTarget("%s %s does not work: %.1000s", t.Kind, t.Name, err.Error())
 }
 
-// remove needs force if the target has a backlog, or if notification rules name it.
+// remove needs force if the target may lack something, or if notification rules name it.
 func (s targets) remove(ctx context.Context, t names.Target, force bool) error {
-	if t.Feed.Backlog == 0 || force {
+	isUnfinished := t.Feed.NeedsComparison() && !t.Feed.BucketGone
+	if force || t.Feed.Backlog == 0 && !isUnfinished {
 		return s.do(ctx, names.Command{DeleteTarget: &names.DeleteTarget{Target: t.Ref(), WithRules: force}})
 	}
-	loss := "%s %s lacks %s, which it would never get."
+	lack := "lacks " + volume.Count(t.Feed.Backlog, "change")
+	if isUnfinished {
+		lack = "has not finished its first copy or comparison, and may lack objects"
+	}
+	loss := "%s %s %s, which it would never get."
 	if t.Kind == names.Webhook {
 		loss += " The notification rules that name it would be removed too."
 	}
-	return s3error.New(s3error.InvalidBucketState, loss, t.Kind, t.Name, volume.Count(t.Feed.Backlog, "change"))
+	return s3error.New(s3error.InvalidBucketState, loss, t.Kind, t.Name, lack)
 }
 
 // resume ends a pause, and acknowledges the dropped events. It needs force if the source may have gone back in time.

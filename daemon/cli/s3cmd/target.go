@@ -79,7 +79,7 @@ may overwrite newer objects, so the command asks first.` + adminHelp,
 			Use:   "remove NAME",
 			Short: "Remove a target",
 			Long: `Remove a target, with its backlog and the notification rules that name it. If there are
-any, the command asks first. A mirror or replica keeps its objects.` + adminHelp,
+any, or a comparison is unfinished, it asks first. A mirror or replica keeps its objects.` + adminHelp,
 			Example: `  weedd s3 target remove thumbs --yes`,
 		}),
 	)

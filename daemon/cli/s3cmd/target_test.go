@@ -179,7 +179,8 @@ func TestNothingIsLostWithoutConsent(t *testing.T) {
 	m.do(names.Command{PutTarget: &names.PutTarget{Target: names.Target{Name: "hook", Kind: names.Webhook, URL: "http://h.test", BacklogLimit: 2}}})
 	m.do(names.Command{Bucket: photos, UpdateBucket: &names.UpdateBucket{Notifications: &[]names.NotificationRule{{Target: "hook", Events: []string{"s3:ObjectCreated:*"}}}}})
 	m.follow(targetStep{"target remove hook", 2, `bucket "photos" still name`},
-		targetStep{"target add far --mirror https://far.test/copy --bucket photos --credentials DIR/right --deletes", 0, "was added"})
+		targetStep{"target add far --mirror https://far.test/copy --bucket photos --credentials DIR/right --deletes", 0, "was added"},
+		targetStep{"target remove far", 2, "has not finished its first copy"})
 	for i := range 5 {
 		m.do(names.Command{Bucket: photos, PutObject: &names.PutObject{Key: fmt.Sprint(i)}})
 	}

@@ -287,7 +287,7 @@ func (s *site) takeWayBack(first place) {
 	s.awaitDelivery()
 	s.accept()
 	s.mustRun("s3", "target", "compare", "back")
-	s.mustRun("s3", "target", "remove", "back")
+	s.mustRun("s3", "target", "remove", "back", "--yes") // the leader may have begun a comparison of its own
 	w.mustRun("s3", "replica", "promote", replicaBucket)
 	w.mustRun("s3", "target", "resume", replicaName)
 }
