@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/feed"
@@ -42,6 +43,9 @@ func (d *Daemon) copySource() mirror.Source {
 	return mirror.Source{Names: d.master.names.Store(), Blobs: d.master.restored, Dial: vnet.DialFunc(d.opts.Net)}
 }
 
+// targetTestLimit is longer than a webhook may take, and shorter than a command waits before it blames the master.
+const targetTestLimit = 17 * time.Second
+
 // testTarget returns an error unless a target would take changes from this master. It need not be stored.
 func (d *Daemon) testTarget(ctx context.Context, t names.Target) error {
 	sender, err := d.openTarget(t)
@@ -49,5 +53,11 @@ func (d *Daemon) testTarget(ctx context.Context, t names.Target) error {
 		return err
 	}
 	defer sender.Close()
-	return sender.Test(ctx)
+	ctx, cancel := context.WithTimeout(ctx, targetTestLimit)
+	defer cancel()
+	err = sender.Test(ctx)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("it has not answered in %v", targetTestLimit)
+	}
+	return err
 }
