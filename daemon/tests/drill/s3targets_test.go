@@ -202,8 +202,11 @@ func noticeLag(w *world, _ *host, s step) {
 	isShown := slices.ContainsFunc(view.S3.Targets, func(t cluster.S3Target) bool {
 		return t.Name == name && t.Backlog > 0 && t.OldestSeconds >= 60 && t.LastError != ""
 	})
-	if !isShown || !strings.Contains(p.First, strings.Join(command, " ")) || w.operator.run(command...) {
-		w.fail(checkStatus, "%s is away, and the status or its command hides that: %s\n%+v", name, describe(p), view.S3.Targets)
+	if !isShown || !strings.Contains(p.First, strings.Join(command, " ")) {
+		w.fail(checkStatus, "%s is away, and the status hides that: %s\n%+v", name, describe(p), view.S3.Targets)
+	}
+	if _, stderr, code := w.operator.exec(nil, w.operator.withMasters(command...)...); code == 0 || !strings.Contains(stderr, "does not work") {
+		w.fail(checkAdvice, "%s is away, and its test exits with %d: %s", name, code, stderr)
 	}
 	w.endFaults()
 	w.mustRun(command...)
