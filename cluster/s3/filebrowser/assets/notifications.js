@@ -44,12 +44,18 @@ async function readRules({ client, bucket }) {
  * @returns {Promise<string[]>}
  */
 async function listWebhooks({ client, bucket }) {
-  const { xml } = await client.send('GET', { bucket }, /** @type {Json} */ ({ query: { 'weedd-webhooks': '' } }));
-  return xml.all('Name').map((/** @type {Json} */ name) => name.content);
+  try {
+    const { xml } = await client.send('GET', { bucket }, /** @type {Json} */ ({ query: { 'weedd-webhooks': '' } }));
+    return xml.all('Name').map((/** @type {Json} */ name) => name.content);
+  } catch (/** @type {any} */ error) {
+    if (error.code !== 'AccessDenied') throw error;
+    return []; // a key may see the rules and not choose them
+  }
 }
 
 /** @param {Json[]} rules */
 function wrap(rules) {
+  if (!rules.every(rule => [...lists.values()].some(arn => arn in rule))) throw new Error('A rule names its webhook in QueueArn.');
   const filled = [...lists].map(([list, arn]) => [list, rules.filter(rule => arn in rule)]).filter(([, chosen]) => chosen.length);
   return filled.length ? Object.fromEntries(filled) : { QueueConfigurations: [] };
 }
