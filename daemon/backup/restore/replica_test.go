@@ -28,6 +28,7 @@ func TestARestoreGivesOnlyANewBucketTheSavedRole(t *testing.T) {
 	restore := func(overwrite bool, saved, want names.ReplicaRole) {
 		t.Helper()
 		r := &settingsRestore{store: store, selection: &ObjectSelection{}, opt: ObjectOptions{Overwrite: overwrite}, report: &ObjectReport{}}
+		r.keys, r.namesakes = map[string]bool{"london": true, "rome": true}, map[string]bool{"rome": true}
 		if _, err := r.restoreBucket(t.Context(), &names.Bucket{Name: ref.Name, Versioning: names.VersioningEnabled, Replica: saved}); err != nil {
 			t.Fatal(err)
 		}
@@ -41,4 +42,6 @@ func TestARestoreGivesOnlyANewBucketTheSavedRole(t *testing.T) {
 		t.Fatal(err)
 	}
 	restore(true, accepted, promoted)
+	ref.Name = "films"
+	restore(false, names.ReplicaRole{Key: "rome"}, names.ReplicaRole{Key: noKey}) // another key has that name here
 }

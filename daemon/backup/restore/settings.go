@@ -194,15 +194,21 @@ func (r *settingsRestore) goneFrom(present *names.Bucket) func(key string) bool 
 	return func(key string) bool { return !r.keys[key] || r.namesakes[key] && !slices.Contains(named, key) }
 }
 
-// keysOf returns the keys that a bucket names: in its grants, in its policy, or as its owner.
+// keysOf returns the keys that a bucket names: in its grants, in its policy, as its owner, or as its source.
 func keysOf(b *names.Bucket) []string {
 	_, principals := policyWithout(b, func(string) bool { return false })
 	keys := slices.Concat(slices.Collect(maps.Keys(b.Grants)), principals)
 	if b.Owner != "" {
 		keys = append(keys, b.Owner)
 	}
+	if b.Replica.IsReadOnly() {
+		keys = append(keys, b.Replica.Key)
+	}
 	return keys
 }
+
+// noKey is a name that no key can have. A replica with this source stays read-only, until it accepts another.
+const noKey = "(no key)"
 
 // withoutKeys returns a bucket without the rights of the keys that are gone.
 func withoutKeys(saved *names.Bucket, gone func(key string) bool) names.Bucket {
@@ -212,6 +218,9 @@ func withoutKeys(saved *names.Bucket, gone func(key string) bool) names.Bucket {
 	maps.DeleteFunc(b.Grants, func(key string, _ names.Right) bool { return gone(key) })
 	if gone(b.Owner) {
 		b.Owner = ""
+	}
+	if b.Replica.Key != "" && gone(b.Replica.Key) {
+		b.Replica.Key = noKey
 	}
 	return b
 }
