@@ -1,6 +1,7 @@
 package names
 
 import (
+	"context"
 	"time"
 
 	"weedd/cluster"
@@ -8,6 +9,17 @@ import (
 
 var pauseTexts = map[Pause]string{
 	PausedByOperator: cluster.PausedByOperator, PausedAfterRestore: "after a restore", PausedAfterRecovery: "after a recovery",
+}
+
+// ListTargets returns all targets of a store, without their secrets.
+func ListTargets(ctx context.Context, store Store) ([]Target, error) {
+	admin := Caller{Admin: true}
+	a, err := store.Ask(ctx, Query{Caller: admin, Summary: new(struct{})})
+	if err != nil || a.Summary.Targets == 0 { // the leader may be too old for the next query
+		return nil, err
+	}
+	a, err = store.Ask(ctx, Query{Caller: admin, Targets: new(struct{})})
+	return a.Targets, err
 }
 
 // View returns the state of the target's feed as operators see it. It lacks what only the deliveries know.

@@ -81,6 +81,9 @@ func (g gate) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 			return names.Answer{}, err
 		}
 	}
+	if q.GetBucket != nil && *q.GetBucket == policy.GetBucketNotification && !g.hasRecorded(names.RevisedVersion) {
+		q.GetBucket = new(policy.ListBucket) // an older leader knows only this action for it, and no bucket has rules yet
+	}
 	answer, err := g.Store.Ask(ctx, q)
 	if q.Caller.Referer == "" || !errors.Is(err, volume.ErrBadRequest) || g.hasRecorded(names.RevisedVersion) {
 		return answer, err

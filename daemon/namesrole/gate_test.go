@@ -11,6 +11,7 @@ import (
 	"weedd/cluster/catalog"
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
+	"weedd/cluster/names/policy"
 	"weedd/volume"
 )
 
@@ -133,6 +134,26 @@ func TestTheGateAsksForTheRevisionOnlyWhereItMattersAndAllKnowIt(t *testing.T) {
 		if _, err := g.Ask(t.Context(), names.Query{Caller: browser, Bucket: open, CORS: &struct{}{}}); !errors.Is(err, want) {
 			t.Errorf("a query with a referer in cluster %d: %v, want %v", i, err, want)
 		}
+	}
+}
+
+// askedLast is a store that notes its last query.
+type askedLast struct {
+	names.Store
+	query names.Query
+}
+
+func (s *askedLast) Ask(_ context.Context, q names.Query) (names.Answer, error) {
+	s.query = q
+	return names.Answer{}, nil
+}
+
+func TestNotificationsAreAskedForAsAnOlderLeaderExpects(t *testing.T) {
+	store := new(askedLast)
+	g := gate{Store: store, peers: &peers{catalog: leaderless{now: catalogAfter(t, catalog.FoundNames, catalog.OpenNames)}}}
+	_, err := g.Ask(t.Context(), names.Query{GetBucket: new(policy.GetBucketNotification)})
+	if err != nil || *store.query.GetBucket != policy.ListBucket {
+		t.Errorf("the leader is asked for %s: %v", *store.query.GetBucket, err)
 	}
 }
 

@@ -47,12 +47,12 @@ func (h *Handlers) ListWebhooks(w http.ResponseWriter, r *s3request.Request) err
 	if _, err := h.get(r, policy.PutBucketNotification); err != nil {
 		return err
 	}
-	answer, err := h.names.Ask(r.Context(), names.Query{Caller: names.Caller{Admin: true}, Targets: new(struct{})})
+	targets, err := names.ListTargets(r.Context(), h.names)
 	if err != nil {
 		return err
 	}
 	d := s3request.NewDocument("Webhooks")
-	for _, t := range answer.Targets {
+	for _, t := range targets {
 		if t.Kind == names.Webhook {
 			d.Text("Name", t.Name)
 		}

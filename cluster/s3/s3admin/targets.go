@@ -155,18 +155,8 @@ func badTarget(format string, args ...any) error {
 	return s3error.New(s3error.InvalidArgument, format, args...)
 }
 
-// stored returns all targets, without their secrets.
-func (s targets) stored(ctx context.Context) ([]names.Target, error) {
-	a, err := s.ask(ctx, names.Query{Summary: new(struct{})})
-	if err != nil || a.Summary.Targets == 0 { // the leader may be too old for the next query
-		return nil, err
-	}
-	a, err = s.ask(ctx, names.Query{Targets: new(struct{})})
-	return a.Targets, err
-}
-
 func (s targets) find(ctx context.Context, name string) (names.Target, error) {
-	all, err := s.stored(ctx)
+	all, err := names.ListTargets(ctx, s.store)
 	if i := slices.IndexFunc(all, func(t names.Target) bool { return t.Name == name }); i >= 0 {
 		return all[i], nil
 	}
@@ -174,7 +164,7 @@ func (s targets) find(ctx context.Context, name string) (names.Target, error) {
 }
 
 func (s targets) list(ctx context.Context) (TargetList, error) {
-	all, err := s.stored(ctx)
+	all, err := names.ListTargets(ctx, s.store)
 	list := TargetList{Targets: []Target{}}
 	for _, t := range all {
 		list.Targets = append(list.Targets, s.describe(t))
