@@ -184,7 +184,7 @@ func deleteTarget(w *writer, c *DeleteTarget) error {
 			return err
 		}
 	} else if b, _ := w.bucket(t.Bucket.Name); !f.BucketGone {
-		b.Bound = without(b.Bound, t.Name)
+		b.Bound = slices.DeleteFunc(b.Bound, func(name string) bool { return name == t.Name })
 		w.putBucket(b)
 	}
 	if t.Kind == Watch {
@@ -201,10 +201,6 @@ func deleteTarget(w *writer, c *DeleteTarget) error {
 	w.wake(t.Name)
 	w.wake(AllTargets)
 	return nil
-}
-
-func without(list []string, name string) []string {
-	return slices.DeleteFunc(list, func(other string) bool { return other == name })
 }
 
 // unbindTargets notes in the targets of a bucket that it is deleted. Their backlogs stay.

@@ -115,10 +115,8 @@ func ResealSecrets(ctx context.Context, store names.Store) (sealed int, unopened
 	if err != nil {
 		return 0, nil, err
 	}
-	if !active.IsZero() { // else the masters may know no targets
-		if sealed, unopened, err = resealTargets(ctx, store, active); err != nil {
-			return sealed, unopened, err
-		}
+	if sealed, unopened, err = resealTargets(ctx, store, active); err != nil {
+		return sealed, unopened, err
 	}
 	list, err := store.Ask(ctx, names.Query{Caller: admin, ListKeys: new(struct{})})
 	if err != nil {

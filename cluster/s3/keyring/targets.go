@@ -43,11 +43,11 @@ func (s secrets) sealTarget(ctx context.Context, t *names.Target) error {
 
 // resealTargets is ResealSecrets for targets.
 func resealTargets(ctx context.Context, store names.Store, active seal.KeyID) (sealed int, unopened []string, err error) {
-	list, err := store.Ask(ctx, names.Query{Caller: admin, Targets: new(struct{})})
+	targets, err := names.ListTargets(ctx, store)
 	if err != nil {
 		return 0, nil, err
 	}
-	for _, listed := range list.Targets {
+	for _, listed := range targets {
 		answer, err := store.Ask(ctx, names.Query{Caller: admin, TargetSecret: new(listed.Ref())})
 		switch {
 		case err != nil && answer.Target != nil:

@@ -166,17 +166,25 @@ func (m *Mirror) checkBucket(ctx context.Context) error {
 // sourceHeader names the store and the bucket of the source, in the test of a mirror.
 const sourceHeader = "Weedd-Mirror-Of"
 
+// sourceName returns the value of sourceHeader for a bucket.
+func sourceName(ctx context.Context, store names.Store, bucket string) (string, error) {
+	answer, err := store.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	if err != nil {
+		return "", err
+	}
+	return answer.Summary.Store + "/" + bucket, nil
+}
+
 // Test implements feed.Sender. It leaves nothing in the bucket.
 func (m *Mirror) Test(ctx context.Context) error {
-	answer, err := m.source.Names.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	source, err := sourceName(ctx, m.source.Names, m.target.Bucket.Name)
 	if err != nil {
 		return err
 	}
 	if err := m.checkBucket(ctx); err != nil {
 		return err
 	}
-	header := http.Header{sourceHeader: {answer.Summary.Store + "/" + m.target.Bucket.Name}}
-	return m.client.Explain(m.tryUpload(ctx, "weedd-test", header))
+	return m.client.Explain(m.tryUpload(ctx, "weedd-test", http.Header{sourceHeader: {source}}))
 }
 
 // RefuseLoop refuses the test of a mirror into the bucket of r, if changes could come back from there. They
@@ -187,18 +195,18 @@ func RefuseLoop(r *s3request.Request, store names.Store) error {
 		return nil
 	}
 	mayWrite := &names.Precheck{Action: policy.PutObject, Key: r.Key}
-	_, denial := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: mayWrite})
-	answer, err := store.Ask(r.Context(), names.Query{Caller: admin, Summary: new(struct{})})
-	if err == nil && answer.Summary.Targets > 0 { // else the leader may be too old for this query
-		answer, err = store.Ask(r.Context(), names.Query{Caller: admin, Targets: new(struct{})})
-	}
-	if err := cmp.Or(denial, err); err != nil {
+	if _, err := store.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: mayWrite}); err != nil {
 		return err
 	}
-	if source == answer.Summary.Store+"/"+r.Bucket {
+	here, nameErr := sourceName(r.Context(), store, r.Bucket)
+	targets, listErr := names.ListTargets(r.Context(), store)
+	if err := cmp.Or(nameErr, listErr); err != nil {
+		return err
+	}
+	if source == here {
 		return s3error.New(s3error.InvalidRequest, "A bucket cannot be its own mirror.")
 	}
-	for _, t := range answer.Targets {
+	for _, t := range targets {
 		if t.Kind.IsCopy() && t.Bucket.Name == r.Bucket && !t.Feed.BucketGone {
 			return s3error.New(s3error.InvalidRequest, "This bucket feeds the %s %s, so a mirror into it could form a loop. Remove that target first.", t.Kind, t.Name)
 		}

@@ -19,19 +19,10 @@ type targets struct {
 	copies  []names.Target              // the backup's mirrors and replicas, which wait for their buckets
 }
 
-// storedTargets lists the targets of a store. Masters that know no targets are not asked for them.
-func storedTargets(ctx context.Context, store names.Store) ([]names.Target, error) {
-	answer, err := store.Ask(ctx, names.Query{Summary: &struct{}{}})
-	if err == nil && answer.Summary.Targets > 0 {
-		answer, err = store.Ask(ctx, names.Query{Targets: &struct{}{}})
-	}
-	return answer.Targets, err
-}
-
 // restoreWebhooks adds the backup's webhooks that the store lacks, since buckets' rules need them. Targets return
 // if the operator asks for keys, or if all of S3 is restored into another store.
 func (r *settingsRestore) restoreWebhooks(ctx context.Context) error {
-	stored, err := storedTargets(ctx, r.store)
+	stored, err := names.ListTargets(ctx, r.store)
 	if err != nil {
 		return err
 	}
@@ -129,7 +120,7 @@ func (r *settingsRestore) changeNotifications(ctx context.Context, ref names.Buc
 
 // reportPaused adds the mirrors and replicas that the restored objects have paused.
 func (r *settingsRestore) reportPaused(ctx context.Context) error {
-	stored, err := storedTargets(ctx, r.store)
+	stored, err := names.ListTargets(ctx, r.store)
 	for _, t := range stored {
 		if t.Feed.Paused == names.PausedAfterRestore {
 			r.report.PausedTargets = withName(r.report.PausedTargets, t.Name)
