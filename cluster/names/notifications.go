@@ -10,8 +10,8 @@ import (
 // maxNotificationsSize bounds the bytes of text in a bucket's rules, which each entry with a write there decodes.
 const maxNotificationsSize = 32 << 10
 
-// WebhookEvents are the events that a rule can choose.
-var WebhookEvents = []Event{
+// webhookEvents are the events that a rule can choose.
+var webhookEvents = []Event{
 	CreatedByPut, CreatedByPost, CreatedByCopy, CreatedByUpload, Removed, RemovedByMarker, Lapsed, LapsedByMarker, TagsPut, TagsDeleted,
 }
 
@@ -20,11 +20,20 @@ func (n *NotificationRule) matches(event Event, key string) bool {
 }
 
 func (n *NotificationRule) chooses(event Event) bool {
-	family, _, _ := strings.Cut(string(event), ":")
-	return event != LockChanged && slices.ContainsFunc(n.Events, func(chosen string) bool {
-		chosen = strings.TrimPrefix(chosen, "s3:")
-		return chosen == string(event) || strings.TrimSuffix(chosen, ":*") == family
-	})
+	return event != LockChanged && slices.ContainsFunc(n.Events, event.isChosenBy)
+}
+
+// isChosenBy reports whether a name in a rule, such as s3:ObjectCreated:Put or s3:ObjectCreated:*, stands for e.
+func (e Event) isChosenBy(name string) bool {
+	family, _, _ := strings.Cut(string(e), ":")
+	chosen, hasPrefix := strings.CutPrefix(name, "s3:")
+	chosenFamily, isFamily := strings.CutSuffix(chosen, ":*")
+	return hasPrefix && (chosen == string(e) || isFamily && chosenFamily == family)
+}
+
+// IsEventName reports whether a name in a rule chooses any event.
+func IsEventName(name string) bool {
+	return slices.ContainsFunc(webhookEvents, func(e Event) bool { return e.isChosenBy(name) })
 }
 
 // overlaps reports whether both rules may send one event to the same webhook. Unlike at Amazon, different
@@ -33,7 +42,7 @@ func (n *NotificationRule) overlaps(other *NotificationRule) bool {
 	return n.Target == other.Target &&
 		(strings.HasPrefix(n.Prefix, other.Prefix) || strings.HasPrefix(other.Prefix, n.Prefix)) &&
 		(strings.HasSuffix(n.Suffix, other.Suffix) || strings.HasSuffix(other.Suffix, n.Suffix)) &&
-		slices.ContainsFunc(WebhookEvents, func(e Event) bool { return n.chooses(e) && other.chooses(e) })
+		slices.ContainsFunc(webhookEvents, func(e Event) bool { return n.chooses(e) && other.chooses(e) })
 }
 
 // overlapPhrase is what "mc event add --ignore-existing" looks for in a refusal.

@@ -140,11 +140,7 @@ const anyRead = "s3:ObjectAccessed:*"
 func checkEvents(events []string) error {
 	hasOthers := slices.ContainsFunc(events, func(name string) bool { return name != anyRead })
 	for _, name := range events {
-		isChosen := func(e names.Event) bool {
-			family, _, _ := strings.Cut(string(e), ":")
-			return name == "s3:"+string(e) || name == "s3:"+family+":*"
-		}
-		if !slices.ContainsFunc(names.WebhookEvents, isChosen) && (name != anyRead || !hasOthers) {
+		if !names.IsEventName(name) && (name != anyRead || !hasOthers) {
 			return s3error.New(s3error.InvalidArgument,
 				"weedd has no event %.60q. It has those of s3:ObjectCreated:*, s3:ObjectRemoved:*, s3:ObjectTagging:* and s3:LifecycleExpiration:*.", name)
 		}
