@@ -3,9 +3,7 @@ package mirror
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -29,18 +27,11 @@ type Source struct {
 
 // Connect returns the client of a target's bucket. The target has its plain secret.
 func (s Source) Connect(t names.Target) (*s3client.Client, error) {
-	o := s3client.Options{
-		Endpoint: t.URL, Bucket: t.RemoteBucket, VirtualHost: t.VirtualHost, Dial: s.Dial, Proxy: http.ProxyFromEnvironment,
+	return s3client.New(s3client.Options{
+		Endpoint: t.URL, Bucket: t.RemoteBucket, VirtualHost: t.VirtualHost, CA: t.CA, Dial: s.Dial, Proxy: http.ProxyFromEnvironment,
 		Signer:   signature.Signer{AccessKey: t.AccessKey, Secret: t.Secret, Region: t.Region},
 		OmitKeys: true, // monitors see the errors
-	}
-	if t.CA != "" {
-		o.RootCAs = x509.NewCertPool()
-		if !o.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
-			return nil, errors.New("the target's authority has no certificate in PEM")
-		}
-	}
-	return s3client.New(o)
+	})
 }
 
 // PartRequest returns a PUT with the plain bytes of a part. source is an answer to GetObject with all parts.

@@ -44,7 +44,7 @@ type Options struct {
 	Header      http.Header      // of every request
 	OmitKeys    bool             // refusals do not name the object
 
-	RootCAs *x509.CertPool // nil for those of the system
+	CA string // certificates in PEM; "" for those of the system
 	// Dial connects to the server. nil is the host's network, with the proxy of the environment.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Proxy chooses the proxy to which Dial connects, as in http.Transport. nil is none.
@@ -69,18 +69,34 @@ func New(o Options) (*Client, error) {
 	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
 		return nil, fmt.Errorf("%q is not the address of a server, such as https://s3.example.com", o.Endpoint)
 	}
+	config, err := Trusting(o.CA)
+	if err != nil {
+		return nil, err
+	}
 	base.Path = "/" + o.Bucket + "/"
 	if o.VirtualHost {
 		base.Host, base.Path = o.Bucket+"."+base.Host, "/"
 	}
 	transport := &http.Transport{
-		DialContext: o.Dial, Proxy: o.Proxy, TLSClientConfig: &tls.Config{RootCAs: o.RootCAs}, DisableCompression: true,
+		DialContext: o.Dial, Proxy: o.Proxy, TLSClientConfig: config, DisableCompression: true,
 		MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: StallLimit, ExpectContinueTimeout: time.Second,
 	}
 	if o.Dial == nil {
 		transport.DialContext, transport.Proxy = new(net.Dialer).DialContext, http.ProxyFromEnvironment
 	}
 	return &Client{opts: o, base: *base, transport: transport, signer: o.Signer, date: time.Now(), dateAt: time.Now()}, nil
+}
+
+// Trusting returns the settings of TLS that trust the authorities in a text of PEM, or for "" those of the system.
+func Trusting(ca string) (*tls.Config, error) {
+	if ca == "" {
+		return &tls.Config{}, nil
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM([]byte(ca)) {
+		return nil, errors.New("its authority has no certificate in PEM")
+	}
+	return &tls.Config{RootCAs: pool}, nil
 }
 
 // Close closes the connections that are idle.

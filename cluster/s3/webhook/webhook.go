@@ -8,8 +8,6 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -24,6 +22,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/feed"
+	"weedd/cluster/s3/s3client"
 )
 
 const (
@@ -52,12 +51,9 @@ func New(t names.Target, dial func(ctx context.Context, network, addr string) (n
 	if err != nil {
 		return nil, err
 	}
-	config := new(tls.Config)
-	if t.CA != "" {
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
-			return nil, errors.New("the authority of the webhook has no certificate in PEM")
-		}
+	config, err := s3client.Trusting(t.CA)
+	if err != nil {
+		return nil, err
 	}
 	return &Sender{target: t, key: key, transport: &http.Transport{
 		DialContext: dial, Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: timeout,

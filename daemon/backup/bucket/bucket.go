@@ -10,7 +10,6 @@ package bucket
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -55,7 +54,7 @@ type Options struct {
 	// Cluster is the id of the cluster that is to be backed up, whose own gateways then refuse. It may be "".
 	Cluster string
 
-	RootCAs *x509.CertPool // nil for those of the system
+	CA string // certificates in PEM; "" for those of the system
 	// Dial connects to the server. nil is the host's network, with the proxy of the environment.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 

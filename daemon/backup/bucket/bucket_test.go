@@ -3,7 +3,7 @@ package bucket
 import (
 	"bytes"
 	"cmp"
-	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"log"
@@ -119,20 +119,19 @@ func TestSchemesAndAuthorities(t *testing.T) {
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
 	secure.StartTLS()
 	defer secure.Close()
-	own := x509.NewCertPool()
-	own.AddCert(secure.Certificate())
+	own := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}))
 	for _, c := range []struct {
 		endpoint string
-		roots    *x509.CertPool
+		ca       string
 		want     string
 	}{
 		{secure.URL, own, "<nil>"},
-		{secure.URL, x509.NewCertPool(), "is not trusted"},
+		{secure.URL, "", "is not trusted"},
 		{strings.Replace(secure.URL, "https", "http", 1), own, "speaks https, not http"},
 		{strings.Replace(plain.URL, "http", "https", 1), own, "speaks http, not https"},
 	} {
 		fs, err := Open(t.Context(), Options{
-			Endpoint: c.endpoint, RootCAs: c.roots, Bucket: buckettest.Bucket, AccessKey: buckettest.Reader, SecretKey: buckettest.Secret,
+			Endpoint: c.endpoint, CA: c.ca, Bucket: buckettest.Bucket, AccessKey: buckettest.Reader, SecretKey: buckettest.Secret,
 			Notice: func(line string) { t.Log(line) },
 		})
 		wantText(t, err, c.want)

@@ -51,7 +51,7 @@ func newClient(o Options) (*client, error) {
 		header.Set(cluster.HeaderBackupOf, o.Cluster)
 	}
 	c, err := s3client.New(s3client.Options{
-		Endpoint: o.Endpoint, Bucket: o.Bucket, VirtualHost: o.VirtualHost, Header: header, RootCAs: o.RootCAs, Dial: o.Dial,
+		Endpoint: o.Endpoint, Bucket: o.Bucket, VirtualHost: o.VirtualHost, Header: header, CA: o.CA, Dial: o.Dial,
 		Signer: signature.Signer{AccessKey: o.AccessKey, Secret: o.SecretKey, Token: o.SessionToken, Region: o.Region},
 	})
 	return &client{Client: c, opts: o}, err

@@ -1,7 +1,6 @@
 package backupcmd
 
 import (
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,11 +55,7 @@ func bucketOptions(env command.Env, address, credentialsFile string) (bucket.Opt
 		return o, err
 	}
 	o.AccessKey, o.SecretKey, o.SessionToken = profile.AccessKey, profile.Secret, profile.SessionToken
-	o.Region, o.VirtualHost = profile.Region, profile.VirtualHost
+	o.Region, o.VirtualHost, o.CA = profile.Region, profile.VirtualHost, profile.CA
 	o.Dial, o.Local, o.Spool = env.Dial, env.FS, spoolOf(env)
-	if profile.CA != "" {
-		o.RootCAs = x509.NewCertPool()
-		o.RootCAs.AppendCertsFromPEM([]byte(profile.CA))
-	}
 	return o, nil
 }
