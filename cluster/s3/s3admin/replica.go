@@ -91,17 +91,16 @@ type ConflictSearch struct {
 }
 
 func (s targets) conflicts(ctx context.Context, c ConflictSearch) (page replica.ConflictPage, _ error) {
-	a, err := s.ask(ctx, names.Query{TargetSecret: &names.TargetRef{Name: c.Target}})
+	t, err := s.find(ctx, c.Target)
 	if err != nil {
 		return page, err
 	}
-	t := *a.Target
 	if t.Kind != names.Replica {
-		return page, badTarget("%s is a %s, and no replica", t.Name, t.Kind)
+		return page, badTarget("%s is a %s, not a replica", t.Name, t.Kind)
 	}
-	sender, err := s.Open(t)
+	sender, err := s.open(ctx, t)
 	if err != nil {
-		return page, failure(t, err)
+		return page, err
 	}
 	defer sender.Close()
 	page, err = sender.(*replica.Sender).Conflicts(ctx, c.After)

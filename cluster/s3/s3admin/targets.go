@@ -273,6 +273,16 @@ func (s targets) testStored(ctx context.Context, t names.Target) error {
 	return failure(t, s.Test(ctx, *a.Target))
 }
 
+// open returns the sender of a stored target. The caller closes it.
+func (s targets) open(ctx context.Context, t names.Target) (feed.Sender, error) {
+	a, err := s.ask(ctx, names.Query{TargetSecret: new(t.Ref())})
+	if err != nil {
+		return nil, err
+	}
+	sender, err := s.Open(*a.Target)
+	return sender, failure(t, err)
+}
+
 // failure turns what a target has answered into a refusal, which no command repeats at another master.
 func failure(t names.Target, err error) error {
 	if err == nil {

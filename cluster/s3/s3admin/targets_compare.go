@@ -68,13 +68,12 @@ func (s targets) forgetExtras(ctx context.Context, t names.Target) error {
 func (s targets) compareStep(ctx context.Context, t names.Target, r CompareRequest) (step CompareStep, _ error) {
 	store, storeErr := s.ask(ctx, names.Query{Summary: new(struct{})})
 	source, sourceErr := s.ask(ctx, names.Query{Bucket: t.Bucket, Precheck: &names.Precheck{}})
-	secret, secretErr := s.ask(ctx, names.Query{TargetSecret: new(t.Ref())})
-	if err := cmp.Or(storeErr, sourceErr, secretErr); err != nil {
+	if err := cmp.Or(storeErr, sourceErr); err != nil {
 		return step, err
 	}
-	sender, err := s.Open(*secret.Target)
+	sender, err := s.open(ctx, t)
 	if err != nil {
-		return step, failure(t, err)
+		return step, err
 	}
 	defer sender.Close()
 	usage := source.Bucket.Usage
