@@ -15,6 +15,17 @@ func IsInteractive(cmd *cobra.Command) bool {
 	return ok && IsTerminal(in) && IsTerminal(cmd.ErrOrStderr())
 }
 
+// Consent returns nil if the operator agrees to an action such as "delete it": with --yes, or else when asked.
+func Consent(cmd *cobra.Command, yes bool, action string) error {
+	switch {
+	case yes:
+		return nil
+	case IsInteractive(cmd):
+		return Confirm(cmd, "Do you want to "+action+"? [y/N] ")
+	}
+	return UsageError("nothing was changed, as there is no terminal to ask at; add --yes to %s", action)
+}
+
 // Confirm asks a question, and returns nil if the answer is yes.
 func Confirm(cmd *cobra.Command, question string) error {
 	fmt.Fprint(cmd.ErrOrStderr(), question)

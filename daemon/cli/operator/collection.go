@@ -113,14 +113,10 @@ func (o *collectionDeleteOptions) plan(cmd *cobra.Command, c *admin.Cluster, nam
 
 // confirm returns nil if the deletion may begin.
 func (o *collectionDeleteOptions) confirm(cmd *cobra.Command, d collectionDeletion) error {
-	switch {
-	case o.yes:
-		return nil
-	case command.IsInteractive(cmd):
-		return command.Confirm(cmd, d.text()+"Delete it? [y/N] ")
+	if !o.yes {
+		fmt.Fprint(cmd.ErrOrStderr(), d.text())
 	}
-	fmt.Fprint(cmd.ErrOrStderr(), d.text())
-	return command.UsageError("nothing was deleted, as there is no terminal to ask at; add --yes to delete it")
+	return command.Consent(cmd, o.yes, "delete it")
 }
 
 func (d collectionDeletion) text() string {

@@ -130,17 +130,12 @@ func (o *compareOptions) add(found *comparison, step s3admin.CompareStep) {
 
 // remove has the leader delete exactly the extras that the operator has agreed to.
 func (o *compareOptions) remove(cmd *cobra.Command, c *admin.Cluster, name string, extras []mirror.Difference) error {
-	what := fmt.Sprintf("%s that only %s has", volume.Count(len(extras), "object"), name)
-	switch {
-	case len(extras) == 0:
+	if len(extras) == 0 {
 		return nil
-	case o.yes:
-	case !command.IsInteractive(cmd):
-		return command.UsageError("nothing was deleted, as there is no terminal to ask at; add --yes to delete %s", what)
-	default:
-		if err := command.Confirm(cmd, "Delete "+what+"? [y/N] "); err != nil {
-			return err
-		}
+	}
+	what := fmt.Sprintf("%s that only %s has", volume.Count(len(extras), "object"), name)
+	if err := command.Consent(cmd, o.yes, "delete "+what); err != nil {
+		return err
 	}
 	for some := range slices.Chunk(extras, names.MaxFoundVersions) {
 		if err := c.Post(cmd.Context(), s3admin.ComparePath, s3admin.CompareRequest{Name: name, Remove: some}, new(struct{})); err != nil {

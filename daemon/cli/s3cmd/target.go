@@ -142,7 +142,10 @@ func steeringTarget(action s3admin.Action, result string, cmd *cobra.Command) *c
 		err := o.post(cmd, s3admin.TargetsPath, change, &done)
 		if errors.Is(err, volume.ErrExists) {
 			fmt.Fprintln(cmd.ErrOrStderr(), err)
-			if err := o.confirm(cmd, change, yes); err != nil {
+			if action == s3admin.Resume {
+				fmt.Fprintf(cmd.ErrOrStderr(), "This lists what differs, and changes nothing:\n  %s\n", o.cluster.CommandLine(cmd, "s3", "target", "compare", change.Name))
+			}
+			if err := command.Consent(cmd, yes, string(action)+" it"); err != nil {
 				return err
 			}
 			change.Force = true
@@ -158,19 +161,6 @@ func steeringTarget(action s3admin.Action, result string, cmd *cobra.Command) *c
 		return o.print(cmd, done, text)
 	}
 	return cmd
-}
-
-func (o *common) confirm(cmd *cobra.Command, c s3admin.TargetChange, yes bool) error {
-	if c.Action == s3admin.Resume {
-		fmt.Fprintf(cmd.ErrOrStderr(), "This lists what differs, and changes nothing:\n  %s\n", o.cluster.CommandLine(cmd, "s3", "target", "compare", c.Name))
-	}
-	switch {
-	case yes:
-		return nil
-	case command.IsInteractive(cmd):
-		return command.Confirm(cmd, fmt.Sprintf("Do you want to %s it? [y/N] ", c.Action))
-	}
-	return command.UsageError("nothing was changed, as there is no terminal to ask at; add --yes to %s it", c.Action)
 }
 
 type targetOptions struct {
