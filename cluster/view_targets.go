@@ -32,7 +32,7 @@ type S3Target struct {
 // PausedByOperator is the cause of a pause that somebody has asked for.
 const PausedByOperator = "by an operator"
 
-// S3Delivery is what the present leader of the names has met with at a target.
+// S3Delivery describes the failures that the present leader of the names has seen at a target.
 type S3Delivery struct {
 	LastError      string `json:"last_error,omitempty"`
 	FailingSeconds int64  `json:"failing_seconds,omitempty"` // for how long it has taken no change; 0 while it does
@@ -41,10 +41,10 @@ type S3Delivery struct {
 	Promoted       bool   `json:"promoted,omitempty"`        // the replica takes no changes of this cluster any more
 }
 
-// ObjectNote begins the end of a LastError, which names the object that has failed.
+// ObjectNote separates the cause in a LastError from the name of the object that has failed.
 const ObjectNote = " (key "
 
-// WithoutObjectNames returns a copy of s for monitors, who may not see those. s may be nil.
+// WithoutObjectNames returns a copy of s for monitors, who may not see the names of objects. s may be nil.
 func (s *ViewS3) WithoutObjectNames() *ViewS3 {
 	if s == nil {
 		return nil

@@ -61,7 +61,7 @@ func (w *writer) wake(target string) {
 	}
 }
 
-// follow copies what each change needs of the definition.
+// follow copies into the feed what announce needs of the target's definition.
 func (f *feed) follow(t *Target) {
 	f.ID, f.Kind, f.Form, f.Prefix = t.ID, t.Kind, t.Form, t.Prefix
 	f.Limit = cmp.Or(t.BacklogLimit, MaxBacklog)
@@ -75,7 +75,7 @@ func (f *feed) compareAnew() {
 	}
 }
 
-// newSequencer returns one above all before. Its time orders it after those that a recovery has lost, and
+// newSequencer returns a sequencer above all earlier ones. Its time orders it after those that a recovery has lost, and
 // does not follow ResetTime back.
 func (w *writer) newSequencer() Sequencer {
 	w.state.Sequenced = max(w.state.Sequenced, rankAt(w.state.Now).Time)
@@ -221,7 +221,8 @@ func delivered(w *writer, c *Delivered) error {
 	return nil
 }
 
-// requeue adds the changes that a comparison has found, and notes its progress. It may exceed half of the limit by one page.
+// requeue adds the changes that a comparison has found, and notes its progress. The backlog may then exceed
+// half of its limit by one page.
 func requeue(w *writer, c *Requeue) error {
 	f, err := w.openFeed(c.Target)
 	if err := cmp.Or(err, checkChangeCount(len(c.Changes), MaxPage)); err != nil {

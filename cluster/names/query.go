@@ -47,7 +47,7 @@ type Query struct {
 	Marks      *struct{}
 
 	// Only admins ask these, too.
-	Targets      *struct{}  // by name, with their feeds and a summary; without secrets and watches
+	Targets      *struct{}  // all but the watches, sorted by name, with their feeds and a summary; without secrets
 	TargetSecret *TargetRef // one target with its feed and its secret
 	Changes      *ChangePage
 

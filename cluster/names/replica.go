@@ -43,7 +43,7 @@ func (r ReplicaRole) checkVersioning(bucket string, v Versioning) error {
 	return checkName("key's name", r.Key)
 }
 
-// inReplica returns the verdict for a bucket's role as a replica, given the one for rights, policy and ACL. The source's key
+// inReplica corrects the verdict of rights, policy and ACL for the bucket's role as a replica. The source's key
 // may replicate, and at most read besides. Others change no object, but an owner may end a hold, which the source cannot.
 func (a *access) inReplica(v verdict) verdict {
 	replica, class := a.bucket.Replica, v.action.Class()
@@ -101,7 +101,7 @@ func findVersions(r *reader, b *bucket, refs []VersionRef) (a Answer, _ error) {
 	return a, nil
 }
 
-// Grown returns l with whatever of another lock keeps its version longer, or more strictly.
+// Grown returns l with the retention and the hold of another lock, as far as these do not weaken l.
 func (l Lock) Grown(other Lock, now time.Time) Lock {
 	has, wants := l.Retention, other.Retention
 	isWeakerMode := has.Mode == Compliance && wants.Mode != Compliance && has.lasts(now)

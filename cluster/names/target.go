@@ -10,7 +10,7 @@ import (
 const (
 	MaxTargets       = 500       // in the store, without watches
 	MaxWatches       = 16        // in the store
-	MaxBucketTargets = 16        // that one bucket feeds, without watches
+	MaxBucketTargets = 16        // fed by one bucket, without watches
 	MaxBacklog       = 1_000_000 // changes in one feed
 	MaxDelivered     = 4096      // changes in one Delivered
 	MaxBacklogBytes  = 256 << 20
@@ -121,7 +121,7 @@ func (f Feed) NeedsComparison() bool { return f.Compared.Round < f.Wanted }
 // Comparison is a walk over a bucket and its mirror or replica.
 type Comparison struct {
 	Round    uint64 // Feed.Wanted when it began
-	Position string // how far it has come, in its own words; at most 4 KiB
+	Position string // how far it has come; the names only keep it, up to 4 KiB
 	// Checked counts what the source has, Lacking what of that was queued, and Extra what only the target has.
 	Checked, Lacking, Extra int64
 	Ended                   time.Time // Apply sets it
@@ -193,8 +193,8 @@ const (
 type NotificationRule struct {
 	ID     string
 	Target string // the name of a webhook
-	// Events are as they were put, such as s3:ObjectCreated:Put or s3:ObjectCreated:*. One that weedd
-	// never has matches nothing.
+	// Events are as they were put, such as s3:ObjectCreated:Put or s3:ObjectCreated:*. An unknown one
+	// matches nothing.
 	Events         []string
 	Prefix, Suffix string // of the key
 

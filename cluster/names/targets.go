@@ -58,7 +58,7 @@ func isTargetURL(text string) bool {
 		len(text) <= maxURLLength && !strings.ContainsFunc(text, isBlank)
 }
 
-// secret returns the secret of t as that of a key, which is sealed and counted alike.
+// secret returns the secret of t in the form of a Key, so that both are checked and counted by the same code.
 func (t *Target) secret() Key { return Key{Secret: t.Secret, Sealed: t.Sealed} }
 
 // countTargetSecret counts the secret of a target that gets its row, with n = 1, or that loses it, with n = -1.
@@ -153,7 +153,7 @@ func bindTarget(w *writer, t *Target) error {
 	return nil
 }
 
-// checkRoomForTargets refuses so many targets besides the bucket's mirrors and replicas, if they exceed its limit.
+// checkRoomForTargets refuses if count targets and the bucket's mirrors and replicas together exceed its limit.
 func checkRoomForTargets(w *writer, b *bucket, count int) error {
 	if count+len(w.copiesOf(b)) > MaxBucketTargets {
 		return s3error.New(s3error.InvalidRequest, "Bucket %q would feed more than %d targets, which is the limit.", b.name, MaxBucketTargets)

@@ -13,7 +13,7 @@ import (
 	"weedd/cluster/s3/s3request"
 )
 
-// GetNotification is GetBucketNotificationConfiguration.
+// GetNotification is GetBucketNotificationConfiguration. The right read suffices.
 func (h *Handlers) GetNotification(w http.ResponseWriter, r *s3request.Request) error {
 	b, err := h.get(r, policy.GetBucketNotification)
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// removeEvery is how long delivered rows gather before one command removes them. A new leader repeats these.
+	// removeEvery is how long delivered rows gather before one command removes them. A new leader sends those again that are left.
 	removeEvery = 250 * time.Millisecond
 	// lastRemovalLimit bounds the removal with which a delivery ends.
 	lastRemovalLimit = time.Second
-	// doubtTime is how long after a request was given up it is taken to have had its effect, if any.
+	// doubtTime is how long a request that was given up may still take effect.
 	doubtTime          = time.Minute
 	maxComparisonPause = 30 * time.Second
 )
@@ -38,8 +38,9 @@ type delivery struct {
 
 	delivered, failures prometheus.Counter
 
-	removable      *pace.Worklist[names.Sequencer]
-	owed, doubtful chan struct{} // a comparison is needed; a request may still take effect
+	removable *pace.Worklist[names.Sequencer]
+	owed      chan struct{} // woken when a comparison is needed
+	doubtful  chan struct{} // woken when a request that was given up may still take effect
 
 	cancel context.CancelFunc
 	done   sync.WaitGroup

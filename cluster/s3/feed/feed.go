@@ -94,7 +94,7 @@ func (c *Courier) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{c.delivered, c.failures}
 }
 
-// Delivery says what this master has met with at a target, in its present term as the leader.
+// Delivery returns the failures that this master has seen at a target, in its present term as the leader.
 func (c *Courier) Delivery(id names.TargetID) cluster.S3Delivery {
 	if h, ok := c.healths.Load(id); ok {
 		return h.(*health).describe()
@@ -122,7 +122,7 @@ func (c *Courier) Run(ctx context.Context, store Names) {
 	})
 }
 
-// stopAllBut ends the deliveries whose targets are not in the list as they were at their start.
+// stopAllBut ends the deliveries whose targets are not in the list, or have changed since they began.
 func (c *Courier) stopAllBut(running map[names.TargetID]*delivery, targets []names.Target) {
 	for id, d := range running {
 		if !slices.ContainsFunc(targets, func(t names.Target) bool { return t.ID == id && t.Revision == d.target.Revision }) {

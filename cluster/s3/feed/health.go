@@ -29,7 +29,7 @@ type health struct {
 	logged     bool
 }
 
-// noteSuccess notes a delivery, after which some keys still fail.
+// noteSuccess notes a delivery, and how many keys still fail after it.
 func (h *health) noteSuccess(keys int) {
 	h.update(func() {
 		h.keys, h.awaySince = keys, time.Time{}

@@ -42,7 +42,7 @@ type lane struct {
 	backoff pace.Backoff // zero unless the first row has failed
 	from    queue        // while it is being sent
 
-	replaceable bool // its last row; see add
+	replaceable bool // a later row may replace its last one; see add
 	doubted     bool // an attempt with its first row had an unknown outcome
 }
 
@@ -51,13 +51,13 @@ type queue int
 
 const (
 	oldest  queue = iota // of the lanes that are ready
-	newest               // of the same: the way past a run of keys that hang, or that fail as if the target were away
+	newest               // of the lanes that are ready; the way past a run of keys that hang, or that fail as if the target were away
 	large                // the lanes with a large object
 	retries              // the lanes that have failed
 	queues
 )
 
-// The slots of the queues. Many a receiver of webhooks takes few connections. A copy that is 50 ms away
+// The slots of the queues. Receivers of webhooks often take few connections. A mirror or replica that is 50 ms away
 // gets 640 objects a second, even if each takes two requests.
 var (
 	webhookSlots = [queues]int{oldest: 8, newest: 4, retries: 4}
@@ -128,7 +128,7 @@ func (s *schedule) enqueue(l *lane) {
 	}
 }
 
-// next returns a lane whose first row may be sent now, or nil. The caller passes the outcome to finish.
+// next returns a lane whose first row may be sent now, or nil. The caller passes the outcome to succeed or fail.
 func (s *schedule) next(now time.Time) *lane {
 	if !s.probe.IsDue(now) {
 		return nil

@@ -31,7 +31,7 @@ const (
 	Extra      Verdict = "extra"          // only the target has it
 )
 
-// IsLacking reports whether the object must be sent again. If that cannot help, the feed reports why.
+// IsLacking reports whether the object must be sent again. If that fails, the status says why.
 func (v Verdict) IsLacking() bool {
 	return slices.Contains([]Verdict{Missing, OtherBytes, OtherMeta, Unreadable, Unlisted}, v)
 }
@@ -80,7 +80,7 @@ type Comparison struct {
 	Names  names.Store
 	Target names.Target
 	Remote Remote
-	// Began makes all that was written later count as Changed, if it differs. It may be zero.
+	// An object that differs counts as Changed if it was written after Began, or during the step. With zero, none does.
 	Began time.Time
 }
 

@@ -147,8 +147,8 @@ func WithOutcome(err error) error {
 	return fmt.Errorf("%w: %w", volume.ErrOutcomeUnknown, err)
 }
 
-// classify marks a refusal that concerns only its key. Servers share no codes for that, so it is any refusal
-// by a server that lists the bucket, and does not ask for a pause.
+// classify marks a refusal that concerns only its key. Servers share no codes for that. So a refusal counts as one
+// if it does not ask for a pause, and the server still lists the bucket.
 func (m *Mirror) classify(ctx context.Context, err error) error {
 	refusal, refused := errors.AsType[*s3client.Refusal](err)
 	if refused && refusal.Status <= http.StatusNotImplemented && refusal.Status != http.StatusTooManyRequests && m.checkBucket(ctx) == nil {
@@ -157,7 +157,7 @@ func (m *Mirror) classify(ctx context.Context, err error) error {
 	return m.client.Explain(err)
 }
 
-// checkBucket says why the bucket cannot be used, which the answer to a HEAD cannot. It also shows the client the region.
+// checkBucket lists the bucket. Unlike a HEAD, that gets the reason for a refusal, and teaches the client the region.
 func (m *Mirror) checkBucket(ctx context.Context) error {
 	_, err := m.client.List(ctx, url.Values{"max-keys": {"1"}, "encoding-type": {"url"}}, "")
 	return m.client.Explain(err)

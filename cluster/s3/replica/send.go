@@ -23,7 +23,7 @@ type Sender struct {
 	source mirror.Source
 	target names.Target
 	client *s3client.Client
-	store  atomic.Pointer[string] // the id of the source's, once it is known
+	store  atomic.Pointer[string] // the id of the source's store, once it is known
 }
 
 // NewSender returns the sender to a target, which has its plain secret. It sends nothing yet.
@@ -79,8 +79,8 @@ func (s *Sender) hideAgain(ctx context.Context, sent *names.Object) error {
 	return s.sendMarker(ctx, names.VersionRef{Key: sent.Key, Version: found.Objects[0].Version}, nil)
 }
 
-// sendMarker adds or removes a delete marker. It looks at the source again between the offer and the addition, which is
-// then passed as offered. So the request for any later removal finds that offer, and ends it.
+// sendMarker adds or removes a delete marker. After an offer it calls itself with the addition as offered, to look at the
+// source again before that is sent. So the request for any later removal finds the offer, and ends it.
 //
 // A removal follows only if the source has something left of the key. Otherwise it has expired or purged that key,
 // and the marker must go on hiding the versions that the replica keeps.

@@ -31,7 +31,7 @@ type Route struct {
 	Handle       func(http.ResponseWriter, *http.Request) error
 }
 
-// Routes returns the routes for keys and buckets.
+// Routes returns the routes for keys and buckets, and for the role of a replica.
 func Routes(store names.Store) []Route {
 	s := admin{store}
 	return []Route{
@@ -44,7 +44,7 @@ func Routes(store names.Store) []Route {
 	}
 }
 
-// Action is what a change does to a key or a bucket.
+// Action is what a change does to a key, a bucket or a target.
 type Action string
 
 // The actions.

@@ -34,8 +34,8 @@ const (
 type TargetOptions struct {
 	// Test returns an error unless a target would take changes. The target has its plain secret, and may not be stored yet.
 	Test func(context.Context, names.Target) error
-	Open func(names.Target) (feed.Sender, error) // that of a mirror or replica is a mirror.Remote too
-	View func() *cluster.ViewS3                  // has the errors that the leader's deliveries have met; it may return nil
+	Open func(names.Target) (feed.Sender, error) // the Sender of a mirror or replica is also a mirror.Remote
+	View func() *cluster.ViewS3                  // has the errors of the leader's deliveries; it may return nil
 	Now  func() time.Time
 }
 
@@ -83,7 +83,7 @@ type TargetList struct {
 }
 
 // TargetChange is the body of a POST to TargetsPath. What is nil or empty stays as it is. Adding a target
-// that exists is refused unless it is as asked for.
+// that exists is refused if its settings differ.
 type TargetChange struct {
 	Action Action `json:"action"`
 	Name   string `json:"name"`
@@ -227,7 +227,7 @@ func (s targets) change(ctx context.Context, c TargetChange) (out ChangedTarget,
 	return out, err
 }
 
-// put adds a target, or changes old, and reports whether that was still needed.
+// put adds a target, or changes old, and reports whether anything has changed.
 func (s targets) put(ctx context.Context, c TargetChange, old names.Target) (bool, error) {
 	exists := old.ID != 0
 	if exists {

@@ -13,14 +13,15 @@ import (
 // ComparePath is the path that compares a bucket with its mirror or replica.
 const ComparePath = TargetsPath + "/compare"
 
-// CompareRequest is the body of a POST to ComparePath. It asks for one step, or else has Heal or Remove.
+// CompareRequest is the body of a POST to ComparePath. Without Heal and Remove it asks for one step.
 type CompareRequest struct {
 	Name     string    `json:"name"`
 	Position string    `json:"position,omitempty"` // the Next of the step before
 	Began    time.Time `json:"began,omitzero"`     // of the step before
 
 	Heal bool `json:"heal,omitempty"` // the leader compares, and sends what the target lacks
-	// Remove has extras; the leader spares those that the source has by then. An empty list says that no others are left.
+	// Remove lists extras to delete at the target. The leader spares those that the source has by then. An empty list
+	// says that none is left.
 	Remove []mirror.Difference `json:"remove,omitzero"`
 }
 
@@ -55,7 +56,7 @@ func (s targets) compare(ctx context.Context, r CompareRequest) (step CompareSte
 	return s.compareStep(ctx, t, r)
 }
 
-// forgetExtras ends the status's notice of them. A comparison that is due counts them anew.
+// forgetExtras takes the extras of a target out of the status, unless a comparison is due, which counts them anew.
 func (s targets) forgetExtras(ctx context.Context, t names.Target) error {
 	last := t.Feed.Compared
 	if last.Extra == 0 || t.Feed.NeedsComparison() {

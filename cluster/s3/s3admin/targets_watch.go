@@ -14,7 +14,7 @@ const watchPrefix = "watch."
 func isWatch(name string) bool { return strings.HasPrefix(name, watchPrefix) }
 
 // Watch is the body of a POST to WatchPath. Add begins a watch, and Remove ends it. Set deletes the events
-// that were seen, and renews the watch for names.WatchLease. No action only reads.
+// that were seen, and renews the watch for names.WatchLease. Without an action it only reads.
 type Watch struct {
 	Action Action            `json:"action,omitempty"`
 	ID     string            `json:"id"`               // the caller makes it up

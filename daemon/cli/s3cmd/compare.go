@@ -30,8 +30,8 @@ func newCompareCommand() *cobra.Command {
 and what only the target has. It reads no bytes of objects, and also works while the target
 is paused. The exit code is 1 if the target lacks something.
 
---heal and --remove-extra give work to the leader, which weedd s3 target list shows as the
-backlog. A replica gives up only the delete markers of keys that the source still has.` + adminHelp,
+--heal and --remove-extra add to the target's backlog, which weedd s3 target list shows. At a
+replica, --remove-extra removes only delete markers, and only of keys that the source still has.` + adminHelp,
 		Example: `  weedd s3 target compare offsite
   weedd s3 target compare offsite --heal --remove-extra`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -111,6 +111,7 @@ func (o *compareOptions) walk(cmd *cobra.Command, c *admin.Cluster, name string)
 	return found, nil
 }
 
+// add counts the differences of a step, and keeps those that are shown or removed.
 func (o *compareOptions) add(found *comparison, step s3admin.CompareStep) {
 	found.Target = step.Target
 	found.Checked += step.Checked
@@ -153,7 +154,7 @@ var verdictHeadings = []struct {
 	{mirror.Missing, "missing at the target"},
 	{mirror.OtherBytes, "with other bytes at the target"},
 	{mirror.OtherMeta, "with other metadata, tags or lock at the target"},
-	{mirror.Unreadable, "refused by the target; its key may lack the right to read objects or tags"},
+	{mirror.Unreadable, "refused by the target; the access key may lack the right to read objects or tags"},
 	{mirror.Unlisted, "missing in the target's listings, since another object is named like their folder"},
 	{mirror.Untagged, "without their tags, since the target keeps none"},
 	{mirror.Changed, "changed during the comparison, and left to the backlog"},
@@ -163,18 +164,18 @@ var verdictHeadings = []struct {
 func (c *comparison) text() string {
 	var b strings.Builder
 	for _, heading := range verdictHeadings {
-		unlisted := c.Counts[heading.verdict]
-		if unlisted > 0 {
-			fmt.Fprintf(&b, "%s: %d\n", heading.text, unlisted)
+		notShown := c.Counts[heading.verdict]
+		if notShown > 0 {
+			fmt.Fprintf(&b, "%s: %d\n", heading.text, notShown)
 		}
 		for _, d := range c.Differences {
 			if d.Verdict == heading.verdict {
 				fmt.Fprintln(&b, strings.TrimRight(fmt.Sprintf("  %q %s", d.Key, command.EscapeLine(string(d.Version))), " "))
-				unlisted--
+				notShown--
 			}
 		}
-		if unlisted > 0 {
-			fmt.Fprintf(&b, "  and %d more; --limit 0 lists all\n", unlisted)
+		if notShown > 0 {
+			fmt.Fprintf(&b, "  and %d more; --limit 0 lists all\n", notShown)
 		}
 	}
 	if c.Lacking == 0 {

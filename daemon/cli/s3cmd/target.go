@@ -39,8 +39,8 @@ objects of one bucket. A replica is a bucket of another weedd, and gets its vers
 			Short: "Add a webhook, a mirror or a replica",
 			Long: `Add a target. A webhook gets a new secret, which signs its messages, and is shown only once.
 
-A mirror or replica is tested first, and then gets all that the bucket has. Its key comes
-from --credentials, or else from the variables and files of aws, as for weedd backup.` + adminHelp,
+A mirror or replica is tested first, and then gets all that the bucket has. Its access key
+comes from --credentials, or else from the variables and files of aws, as for weedd backup.` + adminHelp,
 			Example: `  weedd s3 target add thumbs --webhook https://thumbs.example.org/events
   weedd s3 target add legacy --webhook http://app:8080/minio --form minio --bearer --secret-file app.token
   weedd s3 target add offsite --mirror https://s3.example.org/photos-copy --bucket photos --credentials offsite.ini
@@ -50,7 +50,7 @@ from --credentials, or else from the variables and files of aws, as for weedd ba
 			Use:   "set NAME",
 			Short: "Change the address, the secret or the settings of a target",
 			Long: `Change a target. What you do not name stays as it is, and so does its backlog. A mirror
-or replica gets a new key only from --credentials.` + adminHelp,
+or replica gets a new access key only from --credentials.` + adminHelp,
 			Example: `  weedd s3 target set thumbs --webhook https://thumbs.example.org/v2/events --rotate
   weedd s3 target set offsite --deletes --credentials offsite.ini`,
 		}),
@@ -78,8 +78,9 @@ may overwrite newer objects, so the command asks first.` + adminHelp,
 		steeringTarget(s3admin.Remove, "was removed", &cobra.Command{
 			Use:   "remove NAME",
 			Short: "Remove a target",
-			Long: `Remove a target, with its backlog and the notification rules that name it. If there are
-any, or a comparison is unfinished, it asks first. A mirror or replica keeps its objects.` + adminHelp,
+			Long: `Remove a target, with its backlog and the notification rules that name it. The command asks
+first if there is a backlog, a rule or an unfinished comparison. A mirror or replica keeps
+its objects.` + adminHelp,
 			Example: `  weedd s3 target remove thumbs --yes`,
 		}),
 	)
