@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"cmp"
 	"context"
+	"crypto/md5"
 	"fmt"
 	"log/slog"
 	"net"
@@ -93,8 +94,8 @@ func (s *site) putParts(key string, parts ...string) {
 	begun := s.send("POST", key, "uploads", "", "X-Amz-Meta-In", "parts", "X-Amz-Tagging", "a=b").Body.String()
 	query, list := "uploadId="+url.QueryEscape(uploadID.FindStringSubmatch(begun)[1]), ""
 	for i, part := range parts {
-		etag := s.send("PUT", key, fmt.Sprintf("%s&partNumber=%d", query, 2*i+2), part).Header()["ETag"][0]
-		list += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", 2*i+2, etag)
+		s.send("PUT", key, fmt.Sprintf("%s&partNumber=%d", query, 2*i+2), part)
+		list += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%x</ETag></Part>", 2*i+2, md5.Sum([]byte(part)))
 	}
 	s.send("POST", key, query, "<CompleteMultipartUpload>"+list+"</CompleteMultipartUpload>")
 }
