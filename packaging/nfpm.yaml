@@ -144,6 +144,7 @@ contents:
   - {src: guide/INSTALL-BY-HAND.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL-BY-HAND.md, type: symlink}
   - {src: guide/INSTALL.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL.md, type: symlink}
   - {src: guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/OPERATE.md, type: symlink}
+  - {src: guide/SECOND-SITE.md, dst: /usr/share/doc/weedd/daemon/docs/SECOND-SITE.md, type: symlink}
   - {src: guide/SESSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/SESSIONS.md, type: symlink}
   - {src: guide/VERSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/VERSIONS.md, type: symlink}
   - {src: guide/WEBSITES.md, dst: /usr/share/doc/weedd/daemon/docs/WEBSITES.md, type: symlink}
