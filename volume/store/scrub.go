@@ -309,10 +309,10 @@ func (s *scrubPass) checkRecord(ctx context.Context, pos int64) (int64, error) {
 			s.visitRow(row)
 			return int64(len(rec)), nil
 		}
-		if s.v.files.Load() != s.files || s.v.closed.Load() { // the files were closed, which is no damage
-			return 0, s.explainError(err)
-		}
 		problem = err
+	}
+	if s.v.files.Load() != s.files || s.v.closed.Load() { // the files were closed, which is no damage
+		return 0, s.explainError(problem)
 	}
 	if errors.Is(problem, vfs.ErrReopen) { // nor is a file that cannot be reopened
 		return 0, problem

@@ -194,6 +194,16 @@ func TestScrubGoesOnWhereItWas(t *testing.T) {
 	}
 }
 
+func TestAClosedCopyIsNotTakenForDamaged(t *testing.T) {
+	t.Parallel()
+	w := newTwin(t)
+	must(t, w.v.Close())
+	err := w.v.Scrubber().Scrub(t.Context(), ScrubOptions{Found: func(d Damage) { t.Errorf("%+v", d) }})
+	if !errors.Is(err, volume.ErrClosed) || errors.Is(err, volume.ErrCorrupt) {
+		t.Errorf("got %v", err)
+	}
+}
+
 // Damage is remembered only in memory, so a scrub must be due after a restart, whatever has found it.
 func TestACopyWithDamageIsDueAfterARestart(t *testing.T) {
 	t.Parallel()
