@@ -78,7 +78,7 @@ func pageOfThree(t *testing.T, binary string) {
 	b.compare(at)
 
 	leader.kill()
-	b.until(`document.querySelector('[data-node="` + leader.volume() + `"]').dataset.alive === 'false'`)
+	b.until(`document.querySelector('[data-node="` + leader.volume() + `"]')?.dataset.alive === 'false'`) // without a leader the page has no nodes
 	b.until(`document.querySelector('#health').dataset.state === 'error' && document.querySelectorAll('#traffic [data-graph]').length === 3`)
 	b.audit()
 	b.compare(at)
