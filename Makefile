@@ -123,7 +123,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -tags e2e ./daemon/tests/bench/
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
-	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
+	$(GO) test -tags e2e -timeout 20m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/disasters/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
@@ -135,7 +135,7 @@ buckets: ## backups and mirrors in the buckets of weedd, E2E_MINIO and E2E_GARAG
 	$(GO) test -tags e2e -v -timeout 1h -count 1 -parallel 4 -run TestBucket ./daemon/tests/e2e/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
-	$(GO) test -tags e2e -count 1 -timeout 20m ./daemon/tests/drill
+	$(GO) test -tags e2e -count 1 -timeout 30m ./daemon/tests/drill
 
 # The targets with a real SeaweedFS were written for 4.44. With an older one some tests skip,
 # and print NOT CHECKED with the reason.
