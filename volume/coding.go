@@ -2,6 +2,7 @@ package volume
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 )
 
@@ -96,6 +97,14 @@ func (c *Coding) All() uint32 { return 1<<(c.Data+c.Parity) - 1 }
 // made, and for the copies chosen to get the volume out of its shards. c may be nil.
 func (c *Coding) Keeps(id CopyID) bool {
 	return c == nil || c.Stage == CodingBegun || c.Stage == CodingPlain && slices.Contains(c.Whole, id)
+}
+
+// Lost returns how many shards the copies in lost keep, added up. It is part of the released Go API.
+func (c *Coding) Lost(lost ...CopyID) (n int) {
+	for _, id := range lost {
+		n += bits.OnesCount32(c.Shards(id))
+	}
+	return n
 }
 
 // Assigned returns the shards that some copy keeps, one bit each.
