@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/probe"
 	"weedd/volume/base/testkit"
@@ -139,11 +141,15 @@ func BenchmarkBacklog(b *testing.B) {
 	gone := newReceiver(b, "127.0.24.19:0", nil)
 	behind.addWebhook(gone)
 	gone.close()
-	for _, n := range nodes {
-		_, err := cluster{&n.process}.storeObjects(b.Context(), options{progress: b.Logf}, keysPrefix, nil, *backlogSize, 0)
-		must(b, err)
-		must(b, cluster{&n.process}.awaitQuiet(b.Context(), 20*time.Second))
+	var fills errgroup.Group
+	for _, n := range nodes { // at the same time, so that neither has longer to settle
+		fills.Go(func() error {
+			_, err := cluster{&n.process}.storeObjects(b.Context(), options{progress: b.Logf}, keysPrefix, nil, *backlogSize, 0)
+			return err
+		})
 	}
+	must(b, fills.Wait())
+	must(b, cluster{&none.process, &behind.process}.awaitQuiet(b.Context(), 20*time.Second))
 	t := behind.target()
 	fmt.Printf("without a target: %s\nwith a backlog of %d, and %d dropped: %s\n", none.usage(), t.Backlog, t.Dropped, behind.usage())
 
@@ -156,7 +162,7 @@ func BenchmarkBacklog(b *testing.B) {
 		}
 	}
 	ratios := ratiosOf(rates[1], rates[0])
-	fmt.Printf("a listing keeps %.2f of its %.0f keys a second (%.2f to %.2f)\n", median(ratios), median(rates[0]), slices.Min(ratios), slices.Max(ratios))
+	fmt.Printf("a listing keeps %.2f of its %.0f keys a second; in each round: %.2f\n", median(slices.Clone(ratios)), median(rates[0]), ratios)
 
 	back := newReceiver(b, gone.addr(), nil)
 	took := behind.awaitDelivery(20 * time.Minute)
