@@ -5,6 +5,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -17,6 +18,7 @@ import (
 // lane is a stream of requests to one server.
 type lane struct {
 	addrs    []string     // of the server's nodes; the connections are spread over them
+	tls      bool         // the nodes have serverCert
 	count    atomic.Int64 // requests made so far
 	limit    int64        // how many there are; 0 for no end
 	finite   bool         // reaching the limit ends the load, which then has no other lane
@@ -42,6 +44,9 @@ type client struct {
 func (c *client) dial() (err error) {
 	if c.conn, err = net.Dial("tcp", c.addr); err != nil {
 		return err
+	}
+	if c.lane.tls {
+		c.conn = tls.Client(c.conn, trusting)
 	}
 	if c.r == nil {
 		c.r = bufio.NewReaderSize(nil, 128<<10)

@@ -21,8 +21,10 @@ type node struct {
 	join    []string // gossip addresses of other nodes
 
 	s3          bool
-	noLane      bool // net/http serves all requests
-	unthrottled bool // backups and restores have no rate limit
+	tls         bool     // on the public ports
+	more        []string // lines of TOML
+	noLane      bool     // net/http serves all requests
+	unthrottled bool     // backups and restores have no rate limit
 }
 
 // settings leaves out the keys that are not needed, since an older build may not know them.
@@ -40,7 +42,10 @@ func (n node) settings() []string {
 	if n.noLane {
 		all = append(all, "limits.lane = false")
 	}
-	return all
+	if n.tls {
+		all = append(all, fmt.Sprintf("tls.cert = %q", certFile), fmt.Sprintf("tls.key = %q", keyFile))
+	}
+	return append(all, n.more...)
 }
 
 const twoCopies = `master.default_replication = "001"`
@@ -56,7 +61,7 @@ func launchNode(weedd, dir string, n node) (*process, error) {
 		return nil, err
 	}
 	const host = "127.0.0.1:"
-	p := new(process)
+	p := &process{tls: n.tls}
 	p.Dir = dir
 	p.Addresses = testkit.Addresses{Internal: host + ports[0], Gossip: host + ports[1], Volume: host + ports[2]}
 	if n.masters > 0 {
@@ -64,6 +69,11 @@ func launchNode(weedd, dir string, n node) (*process, error) {
 	}
 	if n.s3 {
 		p.S3 = host + ports[4]
+	}
+	if n.tls {
+		if err := writeCertificate(dir); err != nil {
+			return nil, err
+		}
 	}
 	if err := p.Configure(weedd, n.join, n.settings()...); err != nil {
 		return nil, err
@@ -76,10 +86,10 @@ func launchNode(weedd, dir string, n node) (*process, error) {
 
 // awaitReady waits until all roles of a node are ready.
 func (p *process) awaitReady(ctx context.Context) error {
-	if err := p.await(ctx, "http://"+p.Volume+"/readyz"); err != nil || p.Master == "" {
+	if err := p.await(ctx, p.url(p.Volume)+"/readyz"); err != nil || p.Master == "" {
 		return err
 	}
-	return p.await(ctx, "http://"+p.Master+"/readyz")
+	return p.await(ctx, p.url(p.Master)+"/readyz")
 }
 
 // startNode is launchNode, and waits until the node is ready.
@@ -92,9 +102,13 @@ func startNode(ctx context.Context, weedd, dir string, n node) (*process, error)
 }
 
 // startMasters starts a cluster whose nodes have both roles. With S3 it gets the key and the bucket.
-func startMasters(ctx context.Context, weedd, dir string, nodes int, s3 bool) (c cluster, err error) {
-	n := node{masters: nodes, sync: "group", s3: s3}
-	for i := range nodes {
+func startMasters(ctx context.Context, weedd, dir string, nodes int, s3 bool) (cluster, error) {
+	return startCluster(ctx, weedd, dir, node{masters: nodes, sync: "group", s3: s3})
+}
+
+// startCluster is startMasters for n.masters nodes like n.
+func startCluster(ctx context.Context, weedd, dir string, n node) (c cluster, err error) {
+	for i := range n.masters {
 		p, err := launchNode(weedd, filepath.Join(dir, strconv.Itoa(i+1)), n)
 		if err != nil {
 			return c, err
@@ -107,7 +121,7 @@ func startMasters(ctx context.Context, weedd, dir string, nodes int, s3 bool) (c
 			return c, err
 		}
 	}
-	if !s3 {
+	if !n.s3 {
 		return c, nil
 	}
 	if err := c[0].addKey(ctx, "bench", s3Signer); err != nil {
@@ -133,7 +147,11 @@ func (p *process) addKey(ctx context.Context, name string, key signature.Signer)
 
 // command returns a command of the node's build of weedd, for its master.
 func (p *process) command(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, p.Command[0], append(args, "--master", p.Master)...)
+	cmd := exec.CommandContext(ctx, p.Command[0], append(args, "--master", p.url(p.Master))...)
+	if p.tls {
+		cmd.Env = append(cmd.Environ(), "WEED_HTTPS_CLIENT_CA="+filepath.Join(p.Dir, certFile))
+	}
+	return cmd
 }
 
 // hasS3 reports whether a build of weedd has S3.

@@ -54,14 +54,19 @@ func s3StoreAt(host string) testkit.Addresses {
 	return at
 }
 
-// newBenchNode configures a node, as testkit.Node.Configure does. It does not start it.
-func newBenchNode(b *testing.B, dir string, at testkit.Addresses, join []string, settings ...string) *benchNode {
+// weeddProgram returns the path of the binary to measure.
+func weeddProgram(b *testing.B) string {
 	if *weeddPath == "" {
 		*weeddPath = testkit.Build(b, "weedd/daemon/weedd")
 	}
+	return *weeddPath
+}
+
+// newBenchNode configures a node, as testkit.Node.Configure does. It does not start it.
+func newBenchNode(b *testing.B, dir string, at testkit.Addresses, join []string, settings ...string) *benchNode {
 	n := &benchNode{b: b}
 	n.Dir, n.Addresses = dir, at
-	must(b, n.Configure(*weeddPath, join, settings...))
+	must(b, n.Configure(weeddProgram(b), join, settings...))
 	return n
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -24,6 +23,15 @@ const startLimit = 90 * time.Second // the masters of SeaweedFS may need several
 type process struct {
 	testkit.Node
 	files string // directory that is served, of a peer that takes no uploads
+	tls   bool   // its public ports have serverCert
+}
+
+// url returns the beginning of the URLs at one of the server's addresses.
+func (p *process) url(addr string) string {
+	if p.tls {
+		return "https://" + addr
+	}
+	return "http://" + addr
 }
 
 // spawn runs a command in a directory, which also gets its log. stdout may be nil.
@@ -76,7 +84,7 @@ func (p *process) retryFor(ctx context.Context, limit time.Duration, try func(co
 
 // get fetches a URL; other statuses than 200 are errors.
 func get(ctx context.Context, url string) ([]byte, error) {
-	return testkit.Get(ctx, http.DefaultClient, url)
+	return testkit.Get(ctx, httpClient, url)
 }
 
 // portsTried makes sure that no port is handed out twice.

@@ -92,7 +92,7 @@ func (c cluster) s3Addrs() (addrs []string) {
 
 // putLane writes body to one new key after the other.
 func (c cluster) putLane(prefix string, body []byte) *lane {
-	return &lane{addrs: c.s3Addrs(), body: body, head: newObjectSigner(http.MethodPut, prefix, len(body), time.Now()).head}
+	return &lane{addrs: c.s3Addrs(), tls: c[0].tls, body: body, head: newObjectSigner(http.MethodPut, prefix, len(body), time.Now()).head}
 }
 
 // readLane reads the first n objects in any order. Its requests are signed ahead of time.
@@ -102,7 +102,7 @@ func (c cluster) readLane(method, prefix string, n, size int) *lane {
 	for i := range requests {
 		requests[i] = s.head(nil, int64(i))
 	}
-	return &lane{addrs: c.s3Addrs(), length: size, bodiless: method == http.MethodHead, head: func(buf []byte, _ int64) []byte {
+	return &lane{addrs: c.s3Addrs(), tls: c[0].tls, length: size, bodiless: method == http.MethodHead, head: func(buf []byte, _ int64) []byte {
 		return append(buf, requests[rand.IntN(n)]...)
 	}}
 }
@@ -142,7 +142,7 @@ func (c cluster) storeObjects(ctx context.Context, o options, prefix string, bod
 func (p *process) callS3(ctx context.Context, method, target string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*answerLimit)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.S3+"/"+s3Bucket+target, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, p.url(p.S3)+"/"+s3Bucket+target, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (p *process) callS3(ctx context.Context, method, target string, body []byte
 		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
 	s3Signer.Sign(req, time.Now())
-	return testkit.Fetch(http.DefaultClient, req)
+	return testkit.Fetch(httpClient, req)
 }
 
 // createBucket waits until all nodes store objects in the bucket, many at a time. For some

@@ -41,14 +41,23 @@ func BenchmarkEncryption(b *testing.B) {
 // newSealedNode starts a store with a bucket, and turns its encryption on.
 func newSealedNode(b *testing.B, host string) *benchNode {
 	dir := scratchDir(b, b.TempDir())
-	keyFile := filepath.Join(dir, "s3-encryption.key")
-	must(b, os.WriteFile(keyFile, []byte(strings.Repeat("5e", 32)), 0o600))
-	n := newBenchNode(b, dir, s3StoreAt(host), nil, fmt.Sprintf("s3.encryption_key = %q", keyFile))
+	n := newBenchNode(b, dir, s3StoreAt(host), nil, writeSealKey(b, dir))
 	n.createBucket()
-	if out, err := n.command(b.Context(), "s3", "encryption", "use").CombinedOutput(); err != nil {
+	n.useEncryption(b)
+	return n
+}
+
+// writeSealKey puts a key of encryption into dir, and returns the setting that names it.
+func writeSealKey(b *testing.B, dir string) string {
+	path := filepath.Join(dir, "s3-encryption.key")
+	must(b, os.WriteFile(path, []byte(strings.Repeat("5e", 32)), 0o600))
+	return fmt.Sprintf("s3.encryption_key = %q", path)
+}
+
+func (p *process) useEncryption(b *testing.B) {
+	if out, err := p.command(b.Context(), "s3", "encryption", "use").CombinedOutput(); err != nil {
 		b.Fatalf("weedd s3 encryption use: %v: %s", err, out)
 	}
-	return n
 }
 
 // side is one store's part in a comparison.
