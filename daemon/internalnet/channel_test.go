@@ -1,10 +1,11 @@
 package internalnet
 
 import (
-	"crypto/tls"
 	"io"
 	"testing"
 	"time"
+
+	"weedd/volume/base/vnet"
 )
 
 func TestAChannelSeesItsBytesMove(t *testing.T) {
@@ -14,7 +15,7 @@ func TestAChannelSeesItsBytesMove(t *testing.T) {
 		t.Error("bytes move without a connection")
 	}
 	dialed, accepted := ends(t)
-	c.tcp.Store(dialed.(*tls.Conn).NetConn().(*liveConn))
+	c.tcp.Store(dialed.(*vnet.TLSConn).NetConn().(*liveConn))
 	go func() { _, _ = dialed.Write(make([]byte, more)) }()
 	stuck(t, dialed)
 	stats, ok := c.tcp.Load().stats()
@@ -38,7 +39,7 @@ func TestAChannelSeesItsBytesMove(t *testing.T) {
 	if _, err := dialed.Read(make([]byte, 1)); err != nil || c.Received().Before(before) {
 		t.Errorf("last received at %v, want after %v: %v", c.Received(), before, err)
 	}
-	dialed.(*tls.Conn).NetConn().Close()
+	dialed.(*vnet.TLSConn).NetConn().Close()
 	if !c.Received().IsZero() {
 		t.Error("a closed connection receives")
 	}

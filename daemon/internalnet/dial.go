@@ -34,7 +34,7 @@ func (d Dialer) dialTLS(ctx context.Context, proto Proto, addr string, node volu
 	dialed(raw)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	conn := tls.Client(raw, d.Trust.clientConfig(proto, addr, node))
+	conn := vnet.NewTLSConn(tls.Client, raw, d.Trust.clientConfig(proto, addr, node))
 	err = conn.HandshakeContext(ctx)
 	if err == nil && conn.ConnectionState().NegotiatedProtocol != string(proto) {
 		err = fmt.Errorf("%w: it does not speak %s", ErrPeer, proto)

@@ -2,7 +2,6 @@ package internalnet
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"weedd/volume"
+	"weedd/volume/base/vnet"
 )
 
 // maxMessage is the longest gRPC message that either side accepts, in bytes. Streams of
@@ -49,7 +49,7 @@ func (creds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, err
 
 func authInfo(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	switch conn.(type) {
-	case *Conn, *tls.Conn:
+	case *Conn, *vnet.TLSConn:
 		return conn, authenticated{credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
 	}
 	return nil, nil, fmt.Errorf("%w: a %T is not an internal connection", ErrPeer, conn)

@@ -1,7 +1,6 @@
 package internalnet
 
 import (
-	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"weedd/volume/base/vnet"
 
 	"weedd/volume/base/vnet/faultnet"
 )
@@ -44,9 +45,9 @@ func ends(t *testing.T) (dialed, accepted net.Conn) {
 func control(t *testing.T, end net.Conn, f func(fd int) error) {
 	t.Helper()
 	if c, ok := end.(*Conn); ok {
-		end = c.Conn
+		end = c.TLSConn
 	}
-	socket, err := end.(*tls.Conn).NetConn().(*liveConn).Conn.(*net.TCPConn).SyscallConn()
+	socket, err := end.(*vnet.TLSConn).NetConn().(*liveConn).Conn.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,14 +32,14 @@ const (
 
 // Conn is an authenticated incoming connection.
 type Conn struct {
-	*tls.Conn
+	*vnet.TLSConn
 	release func()
 }
 
 // Close closes the connection. It may be called twice.
 func (c *Conn) Close() error {
 	c.release()
-	return c.Conn.Close()
+	return c.TLSConn.Close()
 }
 
 // Port accepts connections and distributes them by protocol.
@@ -149,7 +149,7 @@ func (p *Port) accept() {
 		}
 		p.wg.Go(func() {
 			defer p.leave(host)
-			p.handshake(tls.Server(watchConn(raw), tlsConfig))
+			p.handshake(vnet.NewTLSConn(tls.Server, watchConn(raw), tlsConfig))
 		})
 	}
 }
@@ -181,7 +181,7 @@ func (p *Port) leave(host string) {
 // handshake authenticates the peer, and delivers the connection to the listener of its
 // protocol. The deadline includes the delivery, so that connections do not pile up when
 // nobody accepts.
-func (p *Port) handshake(conn *tls.Conn) {
+func (p *Port) handshake(conn *vnet.TLSConn) {
 	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -228,14 +228,14 @@ func newProtoListener(addr net.Addr) *protoListener {
 var errTooMany = errors.New("too many connections")
 
 // deliver hands conn to the next Accept or closes it.
-func (l *protoListener) deliver(ctx context.Context, conn *tls.Conn) error {
+func (l *protoListener) deliver(ctx context.Context, conn *vnet.TLSConn) error {
 	select {
 	case l.slots <- struct{}{}:
 	default:
 		conn.Close()
 		return errTooMany
 	}
-	c := &Conn{Conn: conn, release: sync.OnceFunc(func() { <-l.slots })}
+	c := &Conn{TLSConn: conn, release: sync.OnceFunc(func() { <-l.slots })}
 	select {
 	case l.conns <- c:
 		return nil

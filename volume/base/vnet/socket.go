@@ -19,6 +19,9 @@ type Socket interface {
 	Stats() (s Stats, ok bool)
 	// Peek returns the error that a read would return now. It consumes no data.
 	Peek() error
+	// PeerHasClosed reports whether the other end has closed its sending side or reset the connection,
+	// even if data is still to be read.
+	PeerHasClosed() bool
 	// Abort gives the connection up. Reads end with io.EOF after what has arrived, writes fail,
 	// and unsent data is discarded. The connection must still be closed.
 	Abort()
@@ -94,6 +97,14 @@ func (s osSocket) Peek() (failed error) {
 		return err
 	}
 	return failed
+}
+
+func (s osSocket) PeerHasClosed() (closed bool) {
+	_ = s.control(func(fd int) {
+		ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) // -1 if it is interrupted
+		closed = ready > 0
+	})
+	return closed
 }
 
 func (s osSocket) Abort() {

@@ -196,6 +196,13 @@ func (c *conn) Peek() error {
 	return c.readError()
 }
 
+// PeerHasClosed implements vnet.Socket.
+func (c *conn) PeerHasClosed() bool {
+	c.lock()
+	defer c.unlock()
+	return !c.host.frozen() && (c.eof || c.ended)
+}
+
 // Abort implements vnet.Socket.
 func (c *conn) Abort() {
 	c.lock()
