@@ -1,6 +1,7 @@
 package blobpeer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -126,12 +127,22 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// CopyTo implements Stream.
+// CopyTo implements Stream. It fills its buffer for each write, since a read returns only one record of TLS.
 func (b *responseBody) CopyTo(w io.Writer) error {
 	pooled, buf := needle.Get(int(max(min(b.length, copyBuffer), 1)))
 	defer pooled.Release()
-	_, err := io.CopyBuffer(struct{ io.Writer }{w}, b, buf) // a ReadFrom of w would bring a buffer of its own
-	return err
+	for left := b.length; left > 0; {
+		n, readErr := io.ReadFull(b, buf[:min(int64(len(buf)), left)])
+		if n == 0 {
+			return readErr
+		}
+		_, writeErr := w.Write(buf[:n])
+		if err := cmp.Or(writeErr, readErr); err != nil {
+			return err
+		}
+		left -= int64(n)
+	}
+	return nil
 }
 
 // Close implements Stream.
