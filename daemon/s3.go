@@ -74,6 +74,7 @@ func (d *Daemon) startS3() {
 	// The gateway asks for the client's certificate itself: the paths that UseTLS exempts are
 	// buckets here.
 	p.http.UseTLS(tlsConfig, "")
+	p.http.PreferHTTP1()
 	if p.website != nil {
 		p.website.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(http.HandlerFunc(p.gateway.ServeWebsite)), s3Route), d.log)
 		p.website.http.UseTLS(tlsConfig, "")

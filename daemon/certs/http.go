@@ -67,7 +67,7 @@ func (p *publicPair) config(clients *clientAuthority) *tls.Config {
 	// A resumed session is checked against ClientCAs, too.
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return &tls.Config{
-			MinVersion: tls.VersionTLS12, GetCertificate: p.get, NextProtos: []string{"h2", "http/1.1"},
+			MinVersion: tls.VersionTLS12, GetCertificate: p.get,
 			ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: clients.pool.Load(),
 		}, nil
 	}

@@ -14,7 +14,7 @@ import (
 // The handshake refuses a wrong certificate, but not a missing one: that is left to each request.
 // So health checks need no certificate, and other clients are told what they lack.
 func (s *HTTP) UseTLS(config *tls.Config, authorityKey string) {
-	s.std.TLSConfig, s.secure = config, config != nil
+	s.tls = config
 	if authorityKey == "" {
 		return
 	}

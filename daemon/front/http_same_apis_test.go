@@ -105,18 +105,18 @@ func TestAPIsAnswerTheSameWay(t *testing.T) {
 				}
 				said.pieces = append(said.pieces, b.String())
 			}
-			fast := 0
+			fast := map[bool]int{} // with TLS, and without
 			checkSame(t, said, func(t *testing.T, _ *witness) http.Handler {
 				api := c.prepare(t)
 				return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					if _, slow := w.(http.Hijacker); !slow { // http.Server's writer is a Hijacker
-						fast++
+						fast[r.TLS != nil]++
 					}
 					api.ServeHTTP(w, r)
 				})
 			})
-			if fast < len(list)*2/3 {
-				t.Errorf("of %d requests only %d took the lane", len(list), fast)
+			if min(fast[false], fast[true]) < len(list)*2/3 {
+				t.Errorf("of %d requests only %v took the lane", len(list), fast)
 			}
 		})
 	}

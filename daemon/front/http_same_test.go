@@ -1,6 +1,7 @@
 package front
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +20,7 @@ type talk struct {
 	pieces []string
 	pause  time.Duration // pause after each piece
 	anew   bool          // when a connection ends, the client continues on a new one
+	secure bool          // with TLS
 }
 
 // hear runs a talk on a connection in memory. It returns what came back and when, and
@@ -30,15 +32,18 @@ func hear(t *testing.T, said talk, prepare func(*testing.T, *witness) http.Handl
 		var seen witness
 		came := transcript{began: time.Now()}
 		s := NewHTTP(prepare(t, &seen), slog.New(slog.DiscardHandler))
+		if said.secure {
+			s.UseTLS(serverTLS(), "")
+		}
 		edit(s)
 		l := make(listener)
 		served := make(chan error, 1)
-		go func() { served <- s.Serve(l) }()
-		c := dial(&came, l, len(said.pieces))
+		go func() { served <- serve(s, l) }()
+		c := dial(&came, l, said)
 		for _, piece := range said.pieces {
 			if c.ended() && said.anew {
 				c.wait(t)
-				c = dial(&came, l, len(said.pieces))
+				c = dial(&came, l, said)
 			}
 			c.sending <- piece
 			synctest.Wait()
@@ -52,6 +57,19 @@ func hear(t *testing.T, said talk, prepare func(*testing.T, *witness) http.Handl
 		heard = came.String() + seen.String()
 	})
 	return heard
+}
+
+// leaveToServer has http.Server do all the work, that of TLS too.
+func leaveToServer(s *HTTP) {
+	s.lane.Set(false)
+	s.std.TLSConfig = s.tls
+}
+
+func serve(s *HTTP, l net.Listener) error {
+	if s.std.TLSConfig != nil {
+		return NilIfClosed(s.std.ServeTLS(slowListener{l, s.stall}, "", ""))
+	}
+	return s.Serve(l)
 }
 
 // client is one connection of a client.
@@ -70,22 +88,28 @@ func (c *client) ended() bool {
 	}
 }
 
-func dial(log *transcript, l listener, pieces int) *client {
+func dial(log *transcript, l listener, said talk) *client {
 	ours, theirs := connect()
-	c := &client{duplex: ours, sending: make(chan string, pieces), end: make(chan struct{})}
+	c := &client{duplex: ours, sending: make(chan string, len(said.pieces)), end: make(chan struct{})}
 	l <- theirs
+	stream, endStream := net.Conn(ours), func() error { return nil }
+	if said.secure {
+		secure := tls.Client(ours, clientTLS())
+		_ = secure.Handshake() // the first read would fail
+		stream, endStream = secure, secure.CloseWrite
+	}
 	go func() {
 		for piece := range c.sending { // after the end they are discarded
 			if piece == "" {
-				_ = c.toOther.Close()
+				_, _ = endStream(), c.toOther.Close()
 			}
-			_, _ = io.WriteString(c, piece)
+			_, _ = io.WriteString(stream, piece)
 		}
 	}()
 	go func() {
 		defer close(c.end)
 		for b := make([]byte, 4<<10); ; {
-			n, err := c.Read(b)
+			n, err := stream.Read(b)
 			log.add(b[:n], err != nil)
 			if err != nil {
 				return

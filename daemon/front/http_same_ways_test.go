@@ -36,10 +36,19 @@ func checkSame(t *testing.T, said talk, prepare func(*testing.T, *witness) http.
 }
 
 // compare returns the first difference between a server with the lane, modified by edit,
-// and http.Server alone; "" if there is none.
+// and http.Server alone; "" if there is none. It tries both without TLS and with it.
 func compare(t *testing.T, said talk, prepare func(*testing.T, *witness) http.Handler, edit func(*HTTP)) string {
 	t.Helper()
-	plain, fast := hear(t, said, prepare, func(s *HTTP) { s.lane.Set(false) }), hear(t, said, prepare, edit)
+	if difference := compareOnce(t, said, prepare, edit); difference != "" {
+		return difference
+	}
+	said.secure = true
+	return compareOnce(t, said, prepare, edit)
+}
+
+func compareOnce(t *testing.T, said talk, prepare func(*testing.T, *witness) http.Handler, edit func(*HTTP)) string {
+	t.Helper()
+	plain, fast := hear(t, said, prepare, leaveToServer), hear(t, said, prepare, edit)
 	if plain == fast {
 		return ""
 	}
@@ -52,7 +61,7 @@ func compare(t *testing.T, said talk, prepare func(*testing.T, *witness) http.Ha
 	for i < min(len(a), len(b)) && a[i] == b[i] {
 		i++
 	}
-	return fmt.Sprintf("%.500q, pauses %v: after\n%.200q\nhttp.Server has\n%.400q\nand the lane\n%.400q", said.pieces, said.pause, a[max(0, i-3):i], a[i:min(i+4, len(a))], b[i:min(i+4, len(b))])
+	return fmt.Sprintf("%.500q, pauses %v, TLS %v: after\n%.200q\nhttp.Server has\n%.400q\nand the lane\n%.400q", said.pieces, said.pause, said.secure, a[max(0, i-3):i], a[i:min(i+4, len(a))], b[i:min(i+4, len(b))])
 }
 
 func byPath(_ *testing.T, s *witness) http.Handler { return s.of(s) }

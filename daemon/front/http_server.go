@@ -7,6 +7,7 @@ package front
 
 import (
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"net"
 	"net/http"
@@ -28,7 +29,8 @@ type HTTP struct {
 	lane      *lane.Lane // serves plain requests before http.Server does
 	handler   http.Handler
 	stall     time.Duration // a client that neither sends nor receives for this long is dropped
-	secure    bool          // it serves with TLS
+	tls       *tls.Config   // nil for plain HTTP
+	protocols []string      // of TLS, the preferred one first
 	leaving   atomic.Bool
 	newcomers newcomers
 	fromNodes bool // the clients are other nodes, which close only to give up
@@ -42,7 +44,7 @@ type HTTP struct {
 
 // NewHTTP returns a server for h. It serves nothing before Serve or ServeNodes.
 func NewHTTP(h http.Handler, log *slog.Logger) *HTTP {
-	s := &HTTP{handler: progress.Handler(h), stall: time.Minute}
+	s := &HTTP{handler: progress.Handler(h), stall: time.Minute, protocols: []string{http2, http1}}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.std = &http.Server{
 		Handler: s, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
@@ -64,10 +66,10 @@ func NewHTTP(h http.Handler, log *slog.Logger) *HTTP {
 // Serve serves clients until the server or l is closed.
 func (s *HTTP) Serve(l net.Listener) error {
 	l = slowListener{l, s.stall}
-	if !s.secure {
-		return NilIfClosed(s.std.Serve(s.lane.Listener(l)))
+	if s.tls != nil {
+		l = tlsListener{l, s.completeTLS(s.tls), s.std}
 	}
-	return NilIfClosed(s.std.ServeTLS(l, "", ""))
+	return NilIfClosed(s.std.Serve(s.lane.Listener(l)))
 }
 
 // ServeNodes is Serve for other nodes. It sets no deadline for slow clients: the node that

@@ -2,14 +2,12 @@ package front
 
 import (
 	"bufio"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -211,18 +209,16 @@ func TestAClientThatTakesLittleAtATimeIsNotDropped(t *testing.T) {
 
 // streams serves h by HTTP/2, and returns a function that sends requests there.
 func streams(t *testing.T, stall time.Duration, h http.HandlerFunc) (get func(path string) io.Reader) {
-	lender := httptest.NewTLSServer(nil) // only for its certificate
-	lender.Close()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := NewHTTP(h, slog.New(slog.DiscardHandler))
 	s.stall = stall
-	s.UseTLS(&tls.Config{Certificates: lender.TLS.Certificates}, "")
+	s.UseTLS(serverTLS(), "")
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(l) }()
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: clientTLS(), ForceAttemptHTTP2: true}}
 	t.Cleanup(func() {
 		client.CloseIdleConnections()
 		if err := errors.Join(s.Close(), <-ended); err != nil {

@@ -2,6 +2,7 @@ package lane
 
 import (
 	"context"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
@@ -18,6 +19,7 @@ type conn struct {
 	lane   *Lane
 	socket vnet.Socket
 	remote string
+	tls    *tls.ConnectionState                                        // nil without TLS
 	values context.Context                                             // parent context of all requests
 	derive func(context.Context) (context.Context, context.CancelFunc) // await
 
@@ -88,6 +90,9 @@ func (c *conn) awaitClient() (err error) {
 	if c.from == c.to {
 		c.from = 0
 		c.to, err = c.Conn.Read(c.buf)
+	}
+	if c.to > c.from { // TLS may return its end together with the next request, and then repeats it
+		return nil
 	}
 	return err
 }

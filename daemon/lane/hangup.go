@@ -83,7 +83,7 @@ func AllowHalfClose(w http.ResponseWriter) bool {
 	return ok
 }
 
-// hasHungUp reports whether the client has hung up. This is not noticed if the client has
+// hasHungUp reports whether the client has hung up. Without TLS this is not noticed if the client has
 // already sent its next request; http.Server does not notice it either.
 func (c *conn) hasHungUp() bool {
 	err := c.socket.Peek()

@@ -20,11 +20,13 @@
 //     notice a client that hangs up. If it gets 0 bytes and no error, it stops. The lane
 //     returns that when a client has already sent its next request.
 //   - It never reads more for one head or body than the lane gives it.
+//   - It calls a connection's ConnectionState, if that has one, once and before the first Read.
 //   - A panic in Read ends the connection and is logged, like a panic in a handler.
 package lane
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -51,7 +53,10 @@ type Lane struct {
 func New(server *http.Server) *Lane {
 	l := &Lane{server: server, conns: map[*conn]struct{}{}, drained: make(chan struct{})}
 	server.ConnState = func(c net.Conn, state http.ConnState) {
-		if c, ok := c.(*conn); ok {
+		switch c := c.(type) {
+		case *conn:
+			c.active = state == http.StateActive
+		case secureConn:
 			c.active = state == http.StateActive
 		}
 	}
@@ -63,7 +68,7 @@ func New(server *http.Server) *Lane {
 func (l *Lane) Set(on bool) { l.off.Store(!on) }
 
 // Listener passes the connections of inner to the server, through the lane. They must
-// carry plain HTTP, without TLS.
+// carry HTTP/1. Those with TLS must have the methods ConnectionState and CloseWrite of a tls.Conn.
 func (l *Lane) Listener(inner net.Listener) net.Listener { return listener{inner, l} }
 
 type listener struct {
@@ -77,7 +82,29 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.lane.wrap(inner), nil
+	c := l.lane.wrap(inner)
+	if inner, ok := inner.(withTLS); ok {
+		return secureConn{c, inner}, nil
+	}
+	return c, nil
+}
+
+// withTLS is what http.Server uses of a connection with TLS.
+type withTLS interface {
+	ConnectionState() tls.ConnectionState
+	CloseWrite() error
+}
+
+// secureConn is a conn with TLS.
+type secureConn struct {
+	*conn
+	withTLS
+}
+
+// ConnectionState gives the requests of the lane the same state as those of the server.
+func (c secureConn) ConnectionState() tls.ConnectionState {
+	c.tls = new(c.withTLS.ConnectionState())
+	return *c.tls
 }
 
 func (l *Lane) wrap(inner net.Conn) *conn {

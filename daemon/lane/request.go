@@ -68,7 +68,7 @@ func (c *conn) request(r *request) *http.Request {
 	}
 	asked := http.Request{
 		Method: h.method.of(text), URL: &r.url, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: fields, Body: http.NoBody,
-		ContentLength: h.length, Close: h.close, Host: h.host.of(text), RemoteAddr: c.remote, RequestURI: target,
+		ContentLength: h.length, Close: h.close, Host: h.host.of(text), RemoteAddr: c.remote, RequestURI: target, TLS: c.tls,
 	}
 	if h.length > 0 {
 		r.body.conn, r.body.life, r.body.left = c, &r.life, h.length
