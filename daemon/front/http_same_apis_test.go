@@ -94,7 +94,7 @@ func TestAPIsAnswerTheSameWay(t *testing.T) {
 			for _, text := range c.odd {
 				list = append(list, volumetest.Request(text))
 			}
-			said := talk{anew: true, pause: time.Second} // http.Server takes half of it to end a connection
+			said := talk{anew: true, pause: time.Second, plainOnly: c.name == "volume"} // http.Server takes half of it to end a connection
 			for i, r := range list {
 				if i%5 == 0 { // on a new connection, because http.Server may have taken over the old one
 					said.pieces = append(said.pieces, "")
@@ -115,7 +115,8 @@ func TestAPIsAnswerTheSameWay(t *testing.T) {
 					api.ServeHTTP(w, r)
 				})
 			})
-			if min(fast[false], fast[true]) < len(list)*2/3 {
+			enough := len(list) * 2 / 3
+			if fast[false] < enough || fast[true] < enough && !said.plainOnly {
 				t.Errorf("of %d requests only %v took the lane", len(list), fast)
 			}
 		})

@@ -17,10 +17,11 @@ import (
 // talk is what a client sends, piece by piece. Each piece is sent when the server has
 // finished all work on the earlier ones. An empty piece closes the sending direction.
 type talk struct {
-	pieces []string
-	pause  time.Duration // pause after each piece
-	anew   bool          // when a connection ends, the client continues on a new one
-	secure bool          // with TLS
+	pieces    []string
+	pause     time.Duration // pause after each piece
+	anew      bool          // when a connection ends, the client continues on a new one
+	plainOnly bool          // it is not repeated with TLS, where it would cost much time and show nothing new
+	secure    bool          // with TLS
 }
 
 // hear runs a talk on a connection in memory. It returns what came back and when, and

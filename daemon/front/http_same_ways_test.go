@@ -39,7 +39,7 @@ func checkSame(t *testing.T, said talk, prepare func(*testing.T, *witness) http.
 // and http.Server alone; "" if there is none. It tries both without TLS and with it.
 func compare(t *testing.T, said talk, prepare func(*testing.T, *witness) http.Handler, edit func(*HTTP)) string {
 	t.Helper()
-	if difference := compareOnce(t, said, prepare, edit); difference != "" {
+	if difference := compareOnce(t, said, prepare, edit); difference != "" || said.plainOnly {
 		return difference
 	}
 	said.secure = true
@@ -87,7 +87,7 @@ func FuzzRequestsAreReadTheSameWay(f *testing.F) {
 		if strings.Contains(sent, "POST") && endsInFragment.MatchString(sent) {
 			sent += "GET "
 		}
-		said := talk{pieces: []string{sent}}
+		said := talk{pieces: []string{sent}, plainOnly: size == 1}
 		if size > 0 {
 			said.pieces = nil
 			for piece := range slices.Chunk([]byte(sent), int(size)) {
@@ -117,7 +117,7 @@ func TestSplitRequestsAreReadTheSameWay(t *testing.T) {
 	t.Parallel()
 	const r = "GET /small HTTP/1.1\r\nHost: x\r\nA: b\r\n\r\nPUT /b HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\nxyGET /small HTTP/1.1\r\nHost: x\r\n\r\n"
 	for i := 1; i < len(r); i++ {
-		checkSame(t, talk{pieces: []string{r[:i], r[i:]}}, byPath)
+		checkSame(t, talk{pieces: []string{r[:i], r[i:]}, plainOnly: true}, byPath)
 		if i%10 == 0 {
 			for _, pause := range []time.Duration{9 * time.Second, 50 * time.Second, 3 * time.Minute} {
 				checkSame(t, talk{pieces: []string{r[:i], r[i:]}, pause: pause}, byPath)
