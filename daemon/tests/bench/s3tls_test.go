@@ -37,7 +37,7 @@ const (
 	manyClients clientKind = ""
 	oneClient   clientKind = "one client"
 	balanced    clientKind = "balancer" // many, through the guide's HAProxy, whose processor time does not count
-	http2Client clientKind = "HTTP/2"   // Go's, with one connection for all
+	http2Client clientKind = "HTTP/2"   // many of Go's, which offer it
 )
 
 // The first setup is the guide's safe store. Nodes always use TLS among themselves.
@@ -71,8 +71,11 @@ func (s setup) rows(selected *regexp.Regexp) (rows []tlsRow) {
 var sizeNames = map[int]string{s3Small: "4K", 256 << 10: "256K", 4 * mib: "4M"}
 
 func (k clientKind) sizes() []int {
-	if k == http2Client {
+	switch k {
+	case balanced:
 		return []int{s3Small, 4 * mib}
+	case http2Client:
+		return []int{4 * mib}
 	}
 	return []int{s3Small, 256 << 10, 4 * mib}
 }
