@@ -54,7 +54,7 @@ func TestReport(t *testing.T) {
 	if err := rep.print(&out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"GET weedd / GET old", "GET 4M weedd / GET 4M files", "1.10 missed", "0.80 reached", "0.35 reached", "GET weedd / GET no-lane", "0.70 reached", "s/GiB", "0.70 missed", "128 reached", "128 missed"} {
+	for _, want := range []string{"GET weedd / GET old", "GET 4M weedd / GET 4M files", "1.10 missed", "GET weedd / GET no-lane", "0.70 reached", "s/GiB", "0.70 missed", "128 reached", "128 missed"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in the report:\n%s", want, out.String())
 		}

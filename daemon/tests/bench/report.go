@@ -38,8 +38,7 @@ type rateRow struct {
 	CPU         float64 `json:"cpu_us"`     // of the server, for one response; median of the rounds
 	P50         float64 `json:"p50_ms"`
 	P99         float64 `json:"p99_ms"`
-	Size        int     `json:"size,omitempty"` // bytes of a large file
-	CPUAim      float64 `json:"cpu_aim_s_per_gib,omitempty"`
+	Size        int     `json:"size,omitempty"`   // bytes of a large file
 	Failed      string  `json:"failed,omitempty"` // why there are no figures
 }
 
@@ -109,7 +108,7 @@ func (t *turn) row() rateRow {
 	}
 	ms := latency.Summary()
 	return rateRow{
-		Series: t.String(), Connections: t.connections, PerSecond: t.perSecond(), CPU: median(cpu), Size: t.size, CPUAim: cpuAims[t.String()],
+		Series: t.String(), Connections: t.connections, PerSecond: t.perSecond(), CPU: median(cpu), Size: t.size,
 		P50: ms.P50, P99: ms.P99,
 	}
 }
@@ -148,7 +147,7 @@ func (rep *report) print(out io.Writer) error {
 		printTable(out, "servers of S3\tnodes\tcopies\tsyncs before it answers", rep.S3Servers, s3Server.cells),
 		printTable(out, "S3/NODES"+rates, rep.S3, rateRow.cells),
 		printTable(out, "keys of S3/NODES"+rates+"\tkeys", rep.Keys, keysRow.cells),
-		printTable(out, "large files\tconnections\tMB/s\tp50 ms\tp99 ms\tserver's processor time, s/GiB\taim", rep.Large, rateRow.largeCells),
+		printTable(out, "large files\tconnections\tMB/s\tp50 ms\tp99 ms\tserver's processor time, s/GiB", rep.Large, rateRow.largeCells),
 		printTable(out, "all volumes of a node\tMB/s\tprocessor time, s/GiB\tcommand's memory, MiB\taim", rep.Copies, copyRow.cells),
 		printTable(out, "idle/NODES\t% of a core\twakeups a second\tMB written a day\taim", rep.Idle, idleRow.cells),
 		printTable(out, fmt.Sprintf("ratio, median of %d\tconnections\tratio\trange\taim", rep.Rounds), rep.Ratios, rateCmp.cells),
@@ -171,7 +170,7 @@ func printTable[Row any](out io.Writer, heading string, rows []Row, cells func(R
 
 func (r rateRow) cells() string {
 	if r.Failed != "" {
-		return fmt.Sprintf("%s\t%d\t\t\t\t\t\t  failed: %q", r.Series, r.Connections, r.Failed)
+		return fmt.Sprintf("%s\t%d\t\t\t\t\t  failed: %q", r.Series, r.Connections, r.Failed)
 	}
 	return fmt.Sprintf("%s\t%d\t%.0f\t%.2f\t%.2f\t%.1f\t", r.Series, r.Connections, r.PerSecond, r.P50, r.P99, r.CPU)
 }
@@ -182,7 +181,7 @@ func (r rateRow) largeCells() string {
 	}
 	size := float64(r.Size)
 	cpu := r.CPU / 1e6 * (1 << 30) / size
-	return fmt.Sprintf("%s\t%d\t%.0f\t%.1f\t%.1f\t%.2f\t%s\t", r.Series, r.Connections, r.PerSecond*size/1e6, r.P50, r.P99, cpu, verdict("%.2f", r.CPUAim, cpu <= r.CPUAim))
+	return fmt.Sprintf("%s\t%d\t%.0f\t%.1f\t%.1f\t%.2f\t", r.Series, r.Connections, r.PerSecond*size/1e6, r.P50, r.P99, cpu)
 }
 
 func (r keysRow) cells() string {
