@@ -91,6 +91,9 @@ type Options struct {
 	// OnDamage is called by Open if the directory of a DiskMachine is damaged. Nothing uses it until
 	// OnDamage returns. May be nil.
 	OnDamage func()
+	// MayJournal reports whether a member with a DiskMachine may begin a journal, which releases before
+	// 0.4.0 cannot read. It is asked at each append until the member has one. May be nil, for never.
+	MayJournal func() bool
 	// Name tells the metrics and log lines of a further group from those of the first, which has none.
 	Name string
 	Log  *slog.Logger
@@ -168,6 +171,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Replaces == nil {
 		o.Replaces = hasAddressOf
+	}
+	if o.MayJournal == nil {
+		o.MayJournal = func() bool { return false }
 	}
 	if o.OnStuck == nil {
 		o.OnStuck = func(error) {}

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -71,9 +72,36 @@ func checkState(dir string) error {
 	return (&stateCheck{last: index}).readLog(dir)
 }
 
-// readLog reads the raft id and all of raft.db in dir, and returns an error that matches ErrDamaged if
-// something is lost. A directory with neither, and without a snapshot, is intact: its node was never a member.
+// readLog reads the whole log in dir, and returns an error that matches ErrDamaged if something is lost.
 func (m *stateCheck) readLog(dir string) error {
+	err := m.readDatabase(dir)
+	if unreadable := err != nil && !isDamage(err); unreadable || m.salt == nil {
+		return err
+	}
+	return cmp.Or(err, m.readJournal(dir))
+}
+
+// readJournal reads the entries that follow those of raft.db. The journal alone cannot tell a torn last record
+// from a damaged one. But the record was whole if committedFile names one of its entries (rule N23).
+func (m *stateCheck) readJournal(dir string) error {
+	inDatabase := m.lastEntry // a crash during a flush leaves entries in both
+	_, err := readJournal(vfs.OS{}, dir, journalSize, m.salt, func(log *raft.Log) {
+		if log.Index > inDatabase {
+			m.add(log)
+		}
+	})
+	if err := cmp.Or(err, m.damage); err != nil {
+		return err
+	}
+	if committed := readMark(dir); committed > m.last {
+		return damaged("the journal: entries %d to %d are missing", m.last+1, committed)
+	}
+	return nil
+}
+
+// readDatabase reads the raft id and all of raft.db in dir. A directory with neither, and without a snapshot, is
+// intact: its node was never a member.
+func (m *stateCheck) readDatabase(dir string) error {
 	idInFile, err := readRaftIDFile(dir) // raft.db has the id too, and m.visit puts that into m.id
 	if err != nil {
 		return err
@@ -100,14 +128,16 @@ func (m *stateCheck) readLog(dir string) error {
 	return nil
 }
 
-// stateCheck collects what raft.db contains.
+// stateCheck collects what raft.db and the journal contain.
 type stateCheck struct {
-	last     uint64 // no entry is missing up to this index; at first, the end of the newest snapshot
-	entries  bool
-	hasVoted bool // or seen a term
-	id       string
-	damage   error
-	each     func(*raft.Log) // is called with each entry; may be nil
+	last      uint64 // no entry is missing up to this index; at first, the end of the newest snapshot
+	lastEntry uint64 // the index of the newest entry that was read
+	salt      []byte // of the journal; nil without one
+	entries   bool
+	hasVoted  bool // or seen a term
+	id        string
+	damage    error
+	each      func(*raft.Log) // is called with each entry; may be nil
 }
 
 func (m *stateCheck) empty() bool { return !m.entries && !m.hasVoted }
@@ -117,19 +147,11 @@ func (m *stateCheck) empty() bool { return !m.entries && !m.hasVoted }
 func (m *stateCheck) visit(bucket string, key, value []byte) error {
 	if bucket == "logs" {
 		log, err := decodeEntry(key, value)
-		switch {
-		case m.damage != nil: // the first damage is kept
-		case err != nil:
+		if err == nil {
+			m.add(&log)
+		} else if m.damage == nil { // the first damage is kept
 			m.damage = damaged("raft.db: entry %x: %v", key, err)
-		case log.Index > m.last+1:
-			m.damage = damaged("raft.db: entries %d to %d are missing", m.last+1, log.Index-1)
 		}
-		if err == nil && m.each != nil {
-			m.each(&log)
-		}
-		// Entries that a snapshot covers may be missing: after a snapshot from the leader, raft
-		// continues behind it and keeps the entries that it had before.
-		m.last = max(m.last, log.Index)
 		m.entries = true
 		return nil
 	}
@@ -138,15 +160,29 @@ func (m *stateCheck) visit(bucket string, key, value []byte) error {
 		m.hasVoted = true
 	case idKey:
 		m.id = string(value)
+	case journalKey:
+		m.salt = bytes.Clone(value)
 	default:
 		m.damage = damaged("raft.db: unexpected key %q in bucket %q", key, bucket)
 	}
 	return nil
 }
 
+// add takes the next intact entry. Entries that a snapshot covers may be missing: after a snapshot from the
+// leader, raft continues behind it and keeps the entries that it had before.
+func (m *stateCheck) add(log *raft.Log) {
+	if m.damage == nil && log.Index > m.last+1 {
+		m.damage = damaged("the raft log: entries %d to %d are missing", m.last+1, log.Index-1)
+	}
+	if m.each != nil {
+		m.each(log)
+	}
+	m.last, m.lastEntry = max(m.last, log.Index), log.Index
+}
+
 // decodeEntry decodes an entry as raft.db stores it, and checks it against its key and, if it has one, its checksum.
 func decodeEntry(key, value []byte) (log raft.Log, err error) {
-	if err := codec.NewDecoderBytes(value, new(codec.MsgpackHandle)).Decode(&log); err != nil {
+	if err := codec.NewDecoderBytes(value, msgpack).Decode(&log); err != nil {
 		return log, err
 	}
 	if len(key) != 8 || binary.BigEndian.Uint64(key) != log.Index {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"weedd/volume/base/pace"
+	"weedd/volume/base/vfs"
 )
 
 // DiskMachine is a replicated value that is too large for memory. It keeps its files in the
@@ -95,12 +96,17 @@ func (g *Group) openDiskState() (_ *Stores, shut func() error, err error) {
 	if err != nil {
 		return nil, nil, errors.Join(err, machine.Close())
 	}
+	journal, err := openJournal(stores.Logs, stores.Stable, journalOptions{fs: vfs.Private(vfs.OS{}), dir: g.dir, size: journalSize, mayBegin: g.opt.MayJournal, log: g.log})
+	if err != nil {
+		return nil, nil, errors.Join(err, machine.Close(), closeLog())
+	}
+	stores.Logs = journal
 	history := g.disk.history
 	history.openMark(g.disk.sizes.last)
 	stores.Snapshots = checkpointStore{machine: machine, history: history, hangUp: func() { g.transport.stream.dropIncoming() }}
 	return stores, func() error {
 		defer history.mark.Close()
-		return errors.Join(machine.Close(), closeLog())
+		return errors.Join(machine.Close(), journal.Close(), closeLog())
 	}, nil
 }
 

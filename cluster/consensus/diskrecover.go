@@ -24,7 +24,7 @@ type LogState struct {
 // InspectLog reads the log in dir, as far as it is intact. It changes nothing. The member must not
 // be running.
 func InspectLog(dir string) (LogState, error) {
-	return readLogState(CurrentDir(dir), func(*raft.Log) error { return nil })
+	return readLogState(CurrentDir(dir), never, func(*raft.Log) error { return nil })
 }
 
 // CurrentDir returns the directory that has the state of the member in dir. After damage that is
@@ -37,8 +37,8 @@ func CurrentDir(dir string) string {
 }
 
 // readLogState reads the log in dir, and passes its intact entries to each, in order, until each fails. Damage
-// is no error: it is noted in the result, and the rest is read.
-func readLogState(dir string, each func(*raft.Log) error) (s LogState, err error) {
+// is no error: it is noted in the result, and the rest is read. The log need not have the entries up to covered.
+func readLogState(dir string, covered uint64, each func(*raft.Log) error) (s LogState, err error) {
 	var eachErr error
 	check := stateCheck{last: never} // so no entry counts as missing
 	check.each = func(log *raft.Log) {
@@ -49,9 +49,13 @@ func readLogState(dir string, each func(*raft.Log) error) (s LogState, err error
 			eachErr = each(log)
 		}
 	}
-	if err := check.readLog(dir); isDamage(err) {
-		s.damaged = true
-	} else if err != nil {
+	err = check.readLog(dir)
+	s.damaged = isDamage(err) || err == nil && readMark(dir) > max(covered, s.LastIndex)
+	if s.damaged { // raft.db may have lost the journal's salt, or gone back to an earlier one
+		check.salt = nil
+		err = check.readJournal(dir)
+	}
+	if err != nil && !isDamage(err) {
 		return s, err
 	}
 	inFile, err := readRaftIDFile(dir)
@@ -61,7 +65,7 @@ func readLogState(dir string, each func(*raft.Log) error) (s LogState, err error
 
 // RecoverDisk makes the member in dir, which has a DiskMachine, the only one of its group, as Recover does for
 // a Machine. It applies the rest of the log up to its first gap, saves a checkpoint in a new term, and begins an
-// empty log above it. A damaged raft.db is set aside. If RecoverDisk is interrupted, it must be called again
+// empty log above it. A damaged log is set aside. If RecoverDisk is interrupted, it must be called again
 // before the member starts. It returns the raft id of the member.
 func RecoverDisk(dir, addr string, open func(dir string) (DiskMachine, error)) (raftID string, err error) {
 	if err := promoteNewDir(dir); err != nil {
@@ -121,7 +125,7 @@ func splitLog(dir string, c Checkpoint, applied uint64, each func(log *raft.Log,
 		term = meta.Term
 	}
 	last := max(c.Index, applied)
-	state, err := readLogState(dir, func(log *raft.Log) error {
+	state, err := readLogState(dir, last, func(log *raft.Log) error {
 		if log.Index <= last || log.Term < term { // a lower term was left over when a checkpoint arrived
 			return nil
 		}
@@ -168,8 +172,8 @@ func FindRemains(dir string, c Checkpoint, applied uint64, dropped func(at time.
 	return r, err
 }
 
-// replaceLog puts a raft.db without entries in the place of the old one. With keepOld, the old one is set
-// aside instead of overwritten.
+// replaceLog puts a raft.db without entries in the place of the old log. With keepOld, the files of that
+// are set aside instead of removed.
 func replaceLog(dir, raftID string, term uint64, keepOld bool) error {
 	path := filepath.Join(dir, "raft.db")
 	if err := os.RemoveAll(path + newSuffix); err != nil {
@@ -182,8 +186,13 @@ func replaceLog(dir, raftID string, term uint64, keepOld bool) error {
 	if err := errors.Join(bolt.Set([]byte(idKey), []byte(raftID)), bolt.SetUint64(termKey, term), bolt.Close()); err != nil {
 		return fmt.Errorf("write raft state: %w", err)
 	}
+	for _, name := range []string{committedFile, journalFile} {
+		if err := retire(filepath.Join(dir, name), keepOld); err != nil {
+			return err
+		}
+	}
 	if keepOld {
-		if _, err := setAside(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := retire(path, keepOld); err != nil {
 			return err
 		}
 	}
@@ -191,4 +200,15 @@ func replaceLog(dir, raftID string, term uint64, keepOld bool) error {
 		return fmt.Errorf("write raft state: %w", err)
 	}
 	return writeFile(filepath.Join(dir, idFile), []byte(raftID)) // syncs the directory
+}
+
+// retire removes a file, if it is there. With keep it sets the file aside instead.
+func retire(path string, keep bool) error {
+	if !keep {
+		return os.RemoveAll(path)
+	}
+	if _, err := setAside(path); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
 }

@@ -65,10 +65,15 @@ type history struct {
 }
 
 // openMark sets what is known to be committed from committedFile and the machine, and opens that file for
-// later updates. last is the end of the log, beyond which the file is not believed.
+// later updates. last is the end of the log, beyond which the file is not believed. It is then emptied, or it
+// would make a later journal seem damaged.
 func (h *history) openMark(last uint64) {
-	h.committed = max(min(readMark(h.dir), last), h.machine.Index())
+	marked := readMark(h.dir)
+	h.committed = max(min(marked, last), h.machine.Index())
 	h.mark, _ = os.OpenFile(filepath.Join(h.dir, committedFile), os.O_WRONLY|os.O_CREATE, 0o600)
+	if marked > last {
+		_, _ = h.mark.Truncate(0), h.mark.Sync()
+	}
 }
 
 // readMark returns the index in committedFile; 0 if it cannot be read.
@@ -231,7 +236,7 @@ func ReadFork(dir string, each func(at time.Time, command []byte)) error {
 	if !found {
 		return nil
 	}
-	_, err := readLogState(dir, func(log *raft.Log) error {
+	_, err := readLogState(dir, never, func(log *raft.Log) error {
 		if isCommand(log) && fork.has(log) {
 			each(log.AppendedAt, log.Data)
 		}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"weedd/volume/base/vfs/faultfs"
 )
 
 var (
@@ -29,7 +31,8 @@ var (
 
 // TestSeeds runs real groups while single messages are delayed, dropped and reordered, single calls to
 // disks stall or fail, members crash, and elections are called. Odd seeds have a Machine like the catalog,
-// and even seeds a DiskMachine like the names. It checks:
+// and even seeds a DiskMachine like the names. Those begin their journals at random times, and half of their crashes
+// are power cuts, which may tear a record. It checks:
 //
 //   - One member at most sends entries or heartbeats in a term, and only that member makes its entries.
 //   - All machines apply the same commands in the same order, and none goes back while it runs.
@@ -55,6 +58,7 @@ func TestSeeds(t *testing.T) {
 			counts["commands"] += len(w.history)
 			counts["reads"] += w.reads
 			counts["snapshots"] += w.restores
+			counts["power cuts"] += w.powerCuts
 			if w.failure != "" {
 				t.Errorf("seed %d: %s\nrepeat: go test ./cluster/consensus -run TestSeeds -sim.seed %d -count 100\n%s",
 					seed, w.failure, seed, strings.Join(w.story[max(0, len(w.story)-200):], "\n"))
@@ -91,6 +95,7 @@ type world struct {
 	proposals int
 	reads     int
 	restores  int
+	powerCuts int
 	story     []string
 	failure   string // the first check that has failed
 }
@@ -275,6 +280,7 @@ type simHost struct {
 	w     *world
 	name  string
 	disk  *simDisk
+	files *faultfs.FS   // has the journal
 	stuck chan struct{} // has an element if the process should exit
 
 	// The world's lock guards these.
@@ -290,7 +296,7 @@ type simProcess struct {
 }
 
 func newSimHost(w *world, name string) *simHost {
-	h := &simHost{w: w, name: name, stuck: make(chan struct{}, 1)}
+	h := &simHost{w: w, name: name, files: faultfs.New(w.rng.Uint64()), stuck: make(chan struct{}, 1)}
 	h.disk = &simDisk{InmemStore: raft.NewInmemStore(), host: h}
 	return h
 }
@@ -312,8 +318,8 @@ func (h *simHost) describe() string {
 	for _, key := range []string{"state", "term", "commit_index", "last_log_index", "last_log_term", "last_snapshot_index", "last_snapshot_term"} {
 		text += fmt.Sprintf(" %s=%s", key, stats[key])
 	}
-	first, _ := h.disk.FirstIndex()
-	last, _ := h.disk.LastIndex()
+	first, _ := p.stores.FirstIndex()
+	last, _ := p.stores.LastIndex()
 	return fmt.Sprintf("%s; its disk has the entries %d to %d", text, first, last)
 }
 
@@ -345,10 +351,14 @@ func (h *simHost) open() (*simProcess, error) {
 	h.value = h.saved // a crash takes a DiskMachine back to its checkpoint, and a Machine has none
 	w.mu.Unlock()
 	h.disk.off.Store(false)
+	logs, err := h.openLog()
+	if err != nil {
+		return nil, errors.Join(err, listener.Close())
+	}
 	o := Options{
 		Advertise: h.name, Listener: listener, Dial: h.dial, Log: slog.New(slog.DiscardHandler), OnStuck: h.onStuck,
 		SnapshotEvery: 500 * time.Millisecond, SnapshotThreshold: w.entries, TrailingLogs: w.entries,
-		Stores: &Stores{RaftID: h.name, Logs: h.disk, Stable: h.disk},
+		Stores: &Stores{RaftID: h.name, Logs: checkedLog{logs, h}, Stable: h.disk},
 	}
 	if w.onDisk {
 		o.OpenMachine = func(string) (DiskMachine, error) { return simMachine{h}, nil }
@@ -398,6 +408,7 @@ func (h *simHost) serve(ctx context.Context, p *simProcess) {
 	w.note("%s crashes", h.name)
 	h.setProcess(nil)
 	h.disk.off.Store(true)
+	h.crashFiles()
 	crash()
 	clients.Wait()
 	if err := p.Close(); err != nil {

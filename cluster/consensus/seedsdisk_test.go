@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"weedd/volume/base/vfs/faultfs"
 )
 
 // simDisk is the disk of a simHost. Single writes stall or fail.
@@ -40,6 +43,14 @@ func (d *simDisk) await(what string) error {
 	return nil
 }
 
+func (d *simDisk) Get(key []byte) ([]byte, error) {
+	value, err := d.InmemStore.Get(key)
+	if err != nil {
+		return nil, raftboltdb.ErrKeyNotFound
+	}
+	return value, nil
+}
+
 func (d *simDisk) Set(key, value []byte) error {
 	if err := d.await(string(key)); err != nil {
 		return err
@@ -55,7 +66,6 @@ func (d *simDisk) SetUint64(key []byte, value uint64) error {
 }
 
 func (d *simDisk) StoreLogs(logs []*raft.Log) error {
-	d.host.w.checkStored(d.host, logs)
 	if err := d.await("entries"); err != nil {
 		return err
 	}
@@ -68,6 +78,54 @@ func (d *simDisk) DeleteRange(from, to uint64) error {
 	}
 	d.host.w.note("%s deletes the entries %d to %d", d.host.name, from, to)
 	return d.InmemStore.DeleteRange(max(from, 1), to) // from 0 its last index would wrap around
+}
+
+// openLog returns the log for a new process. With a DiskMachine, that has a small journal before the disk.
+func (h *simHost) openLog() (raft.LogStore, error) {
+	w := h.w
+	if !w.onDisk {
+		return h.disk, nil
+	}
+	h.files.SetDelay(func(faultfs.Op) time.Duration {
+		if w.happens(w.rates.stall) {
+			return min(w.faultTime(), 3*time.Second)
+		}
+		return w.upTo(5 * time.Millisecond)
+	})
+	h.files.SetFault(func(op faultfs.Op) error {
+		if (op.Kind == faultfs.Write || op.Kind == faultfs.Sync) && w.happens(w.rates.fail/2) {
+			w.note("%s: a %s of the journal fails", h.name, op.Kind)
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	return openJournal(h.disk, h.disk, journalOn(h.files, "/", 16*journalPage, func() bool { return w.happens(0.2) }))
+}
+
+// crashFiles cuts the process off from the journal, in half of the cases by a power cut.
+func (h *simHost) crashFiles() {
+	w := h.w
+	if !w.onDisk || !w.happens(0.5) {
+		h.files = h.files.Kill()
+		return
+	}
+	w.mu.Lock()
+	w.noteLocked("%s has lost its power", h.name)
+	w.powerCuts++
+	seed := w.rng.Uint64N(4)
+	w.mu.Unlock()
+	h.files = h.files.Crash(seed)
+}
+
+// checkedLog shows the world each entry that raft stores.
+type checkedLog struct {
+	raft.LogStore
+	host *simHost
+}
+
+func (l checkedLog) StoreLogs(logs []*raft.Log) error {
+	l.host.w.checkStored(l.host, logs)
+	return l.LogStore.StoreLogs(logs)
 }
 
 // simSnapshots keeps snapshots as raft's files do: each counts once it is closed.

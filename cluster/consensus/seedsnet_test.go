@@ -90,15 +90,13 @@ func relay(from, to net.Conn, carry func([]byte) bool) {
 	}
 }
 
-var msgpack codec.MsgpackHandle
-
 // readCall decodes a call, and checks that its sender may make it.
 func (w *world) readCall(caller, callee *simHost, b []byte) simCall {
 	var args struct { // the fields of several kinds of calls
 		Term, PrevLogEntry uint64
 		LeadershipTransfer bool
 	}
-	if err := codec.NewDecoderBytes(b[1:], &msgpack).Decode(&args); err != nil {
+	if err := codec.NewDecoderBytes(b[1:], msgpack).Decode(&args); err != nil {
 		w.fail("a call cannot be read: %v", err)
 	}
 	call := simCall{caller, callee, callKinds[b[0]], args.Term}

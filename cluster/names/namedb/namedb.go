@@ -5,6 +5,7 @@
 // last flush, and raft applies the rest again. The directory of a member holds:
 //
 //	raft-id, raft.db   package consensus
+//	journal            package consensus, for rule N23
 //	committed, fork    package consensus, for rule N15
 //	rows/              Pebble
 //	checkpoints/N/     the rows up to log index N, mostly as hard links; raft's snapshot
