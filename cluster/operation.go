@@ -23,6 +23,7 @@ type Operation struct {
 
 	Replication *Replication `json:"replication,omitempty"`
 	TakeOver    *TakeOver    `json:"takeover,omitempty"`
+	Finalize    *Finalize    `json:"finalize,omitempty"`
 
 	Inventory      *InventoryQuery `json:"inventory,omitempty"`
 	BackedUp       *BackedUp       `json:"backed_up,omitempty"`
@@ -52,6 +53,7 @@ func (op Operation) kinds() []operationKind {
 		{"code", op.Code != nil, op.Code != nil && op.Code.DryRun},
 		{"replication", op.Replication != nil, op.Replication != nil && op.Replication.Tells()},
 		{"takeover", op.TakeOver != nil, op.TakeOver != nil && op.TakeOver.DryRun},
+		{"finalize", op.Finalize != nil, false},
 		{"inventory", op.Inventory != nil, true},
 		{"backed_up", op.BackedUp != nil, false},
 		{"prepare_restore", op.PrepareRestore != nil, false},
@@ -106,6 +108,10 @@ type Balance struct {
 type RemoveVoter struct {
 	Master string `json:"master"` // its node id, its address as the view shows it, or its raft id
 }
+
+// Finalize asks to use the leader's protocol version from now on, which ends the way back to
+// older releases. It is refused while a master is older.
+type Finalize struct{}
 
 // Promote asks to make a copy that is not in sync the primary. It is for a volume whose
 // copies in sync are all permanently lost. Data that only they had is lost. DryRun only

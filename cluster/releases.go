@@ -105,3 +105,7 @@ func (e *UpgradeError) Old() []string {
 
 // Is makes an UpgradeError match volume.ErrUnavailable.
 func (e *UpgradeError) Is(target error) bool { return target == volume.ErrUnavailable }
+
+// JournalVersion is the first protocol version whose masters can read a journal of the names of S3. They begin
+// one only after the catalog has used that version (rule N23).
+const JournalVersion = 4

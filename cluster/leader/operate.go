@@ -139,6 +139,8 @@ func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (clu
 		return t.handleRestore(ctx, *op.Restore)
 	case op.Remove != nil:
 		return cluster.Outcome{}, t.removeMaster(ctx, op.Remove.Master)
+	case op.Finalize != nil:
+		return cluster.Outcome{}, t.finalize(ctx)
 	}
 	return cluster.Outcome{}, fmt.Errorf("%w: unknown operation, from a newer version; upgrade the masters", volume.ErrBadRequest)
 }
@@ -151,6 +153,15 @@ func (t *term) removeMaster(ctx context.Context, master string) error {
 	}
 	_, err := t.opt.Log.Propose(ctx, catalog.Command{Change: &catalog.Batch{}})
 	return err
+}
+
+// finalize records that this build's protocol version is in use. An older master is a refusal, since
+// no repetition helps.
+func (t *term) finalize(ctx context.Context) error {
+	if err := t.opt.Log.Allows(cluster.ProtocolVersion); err != nil {
+		return fmt.Errorf("%w: nothing was changed: finalizing %v", volume.ErrBadRequest, err)
+	}
+	return decide(ctx, t.opt.Log, catalog.Command{Use: &catalog.Use{Version: cluster.ProtocolVersion}})
 }
 
 // handleDrain proposes the drain. The round loop of this leader, or of the next, does the rest.

@@ -36,7 +36,7 @@ func TestCommandsUseTheNetworkOfTheirEnvAndLeaveNothing(t *testing.T) {
 		dir := clitest.WriteTree(t, map[string]string{"file": "x", "list": `{"path": "a", "fid": "` + id + `", "size": 1, "sha256": "` + strings.Repeat("0", 64) + `"}` + "\n"})
 		lines := []string{"ready " + at, "volume check --server " + at, "chaos --nodes " + at, "__complete drain --master " + at + " x", "weed upload -master=" + at + " " + dir + "/file"}
 		for _, line := range []string{"status", "status --whole --wait 5s", "events", "explain 3", "drain --wait node-1", "balance", "repair", "readonly 3", "code 3",
-			"replication pics 001", "promote 3 node-1 --yes", "merge 3", "forget 3 --yes", "master remove node-1", "takeover", "put -", "get " + id + " -", "rm " + id, "stat " + id, "bench --count 2",
+			"replication pics 001", "promote 3 node-1 --yes", "merge 3", "forget 3 --yes", "master remove node-1", "finalize --yes", "takeover", "put -", "get " + id + " -", "rm " + id, "stat " + id, "bench --count 2",
 			"upload --manifest " + dir + "/manifest " + dir + "/file", "download " + dir + "/list " + dir + "/back"} {
 			lines = append(lines, line+" --master "+at)
 		}

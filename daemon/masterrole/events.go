@@ -160,6 +160,8 @@ func operationText(op cluster.Operation) string {
 		return "Volumes move until all disks are equally full"
 	case op.Remove != nil:
 		return fmt.Sprintf("Master %s was removed from the group", op.Remove.Master)
+	case op.Finalize != nil:
+		return fmt.Sprintf("The upgrade to %s is final", cluster.FirstRelease(cluster.ProtocolVersion).Number)
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package namesrole
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -70,6 +71,11 @@ func (t *term) keepMembers(ctx context.Context) {
 // command records which blobs the sweep must spare (rule N10). Otherwise it only puts the store's id
 // into the rows, so that an empty store differs from one that is lost.
 func (t *term) open(ctx context.Context, have catalog.Names) error {
+	if !have.Opened {
+		if err := t.allowJournals(ctx); err != nil {
+			return fmt.Errorf("record the protocol version: %w", err)
+		}
+	}
 	admin := names.Caller{Admin: true}
 	first := names.Command{Caller: admin, Collected: new(names.Collected)}
 	if have.Spare != 0 {
@@ -91,6 +97,15 @@ func (t *term) open(ctx context.Context, have catalog.Names) error {
 	}
 	t.log.Info("the names of S3 are open", "store", have.Store, "founding", have.Founding)
 	return nil
+}
+
+// allowJournals lets the members of a new store begin their journals, unless a master is too old for that.
+func (t *term) allowJournals(ctx context.Context) error {
+	err := t.peers.use(ctx, cluster.JournalVersion)
+	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); tooOld {
+		return nil
+	}
+	return err
 }
 
 // workWhileOpen runs the leader's work until the catalog says something else of the names.

@@ -315,6 +315,7 @@ func (r *Role) openMember(f namegroup.Founding, onDamage func()) (*namegroup.Mem
 		Dir: r.dirs.memberDir(dirOf(f)), Founding: f, Peers: r.calls, Clock: r.opts.Clock, Metrics: r.metrics, Log: r.opts.Log, NearlyFull: r.opts.NearlyFull,
 		Raft: consensus.Options{
 			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
+			MayJournal: func() bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= cluster.JournalVersion },
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 				return r.opts.Dialer.Dial(ctx, internalnet.ProtoNames, addr, "")
 			},

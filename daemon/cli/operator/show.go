@@ -111,7 +111,7 @@ func printSummary(b *strings.Builder, v cluster.View) {
 		fmt.Fprintf(t, "last backup\t%s\n", v.Backup)
 	}
 	if v.Oldest.Protocol > 0 {
-		fmt.Fprintf(t, "oldest release\t%s\n", v.Oldest)
+		fmt.Fprintf(t, "oldest release\t%s\n", oldestReleaseText(v))
 	}
 	t.Flush()
 }

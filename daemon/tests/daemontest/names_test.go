@@ -113,10 +113,18 @@ func namesFiles(n *daemontest.Node, pattern string) []string {
 // damageNamesLog changes a text wherever the log of the names has it.
 func damageNamesLog(t *testing.T, n *daemontest.Node, text string) {
 	t.Helper()
-	db := namesFiles(n, "*/member/raft.db")[0]
-	b, err := os.ReadFile(db)
-	if err := errors.Join(err, os.WriteFile(db, bytes.ReplaceAll(b, []byte(text), []byte(strings.ToUpper(text))), 0o600)); err != nil {
-		t.Fatal(err)
+	changeNamesLog(t, n, func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(text), []byte(strings.ToUpper(text))) })
+}
+
+// changeNamesLog changes both files of the log of the names.
+func changeNamesLog(t *testing.T, n *daemontest.Node, change func([]byte) []byte) {
+	t.Helper()
+	for _, name := range []string{"raft.db", "journal"} {
+		path := namesFiles(n, "*/member/"+name)[0]
+		b, err := os.ReadFile(path)
+		if err := errors.Join(err, os.WriteFile(path, change(b), 0o600)); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -167,7 +175,7 @@ func TestOneMasterFoundsTheNamesOnce(t *testing.T) {
 		n := c.Nodes[0]
 		createBucket(t, n, "first") // waits for the founding
 		founded := c.AwaitNames()
-		if v, err := c.View(); err != nil || v.Oldest.Protocol != 3 {
+		if v, err := c.View(); err != nil || v.Oldest.Protocol != cluster.JournalVersion {
 			t.Errorf("status does not say that the way back has ended: %+v, %v", v.Oldest, err)
 		}
 		n.Stop()

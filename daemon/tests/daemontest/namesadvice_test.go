@@ -128,15 +128,7 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 func TestTheAdviceForLostNamesBringsTheObjectsBack(t *testing.T) {
 	t.Parallel()
 	zeroFirstPages := func(t *testing.T, n *daemontest.Node) {
-		db := namesFiles(n, "*/member/raft.db")[0]
-		b, err := os.ReadFile(db)
-		if err != nil {
-			t.Fatal(err)
-		}
-		clear(b[:16<<10])
-		if err := os.WriteFile(db, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		changeNamesLog(t, n, func(b []byte) []byte { clear(b[:16<<10]); return b })
 	}
 	for _, c := range []struct {
 		name           string

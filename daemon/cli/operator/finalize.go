@@ -1,0 +1,48 @@
+package operator
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/command"
+)
+
+func newFinalizeCommand() *cobra.Command {
+	var o requester
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "finalize",
+		Short: "End the way back to older releases after an upgrade",
+		Long: `After an upgrade, the masters keep their files readable for the old release until the
+cluster uses something new. This command ends that way back now, and cannot be undone.
+"weedd status" shows the oldest release that can run the cluster.
+
+Each master then keeps a journal for the names of S3, and small writes wait for fewer
+syncs. A store that was founded by 0.4.0 or later has that from the start.
+
+All masters must be upgraded first. Nothing is restarted.` + adminHelp + exitCodesHelp,
+		Example: `  weedd finalize
+  weedd finalize --yes --master 192.168.100.117:9333`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := command.Consent(cmd, yes, "end the way back to older releases"); err != nil {
+				return err
+			}
+			return o.requestAndPrint(cmd, cluster.Operation{Finalize: &cluster.Finalize{}}, func(cluster.Outcome) string {
+				return "the upgrade is final: older releases can no longer run this cluster\n"
+			})
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	return cmd
+}
+
+// oldestReleaseText names the oldest release that can run the cluster, and what keeping it costs.
+func oldestReleaseText(v cluster.View) string {
+	if v.S3 == nil || v.Oldest.Protocol >= cluster.JournalVersion {
+		return v.Oldest.String()
+	}
+	return fmt.Sprintf("%s; once all masters are upgraded, weedd finalize ends that way back, and speeds up small writes to S3", v.Oldest)
+}
