@@ -86,6 +86,8 @@ type Options struct {
 	NamesNearlyFull func() bool
 	// Now is this host's clock, as far as the masters' time goes, for tests; nil is time.Now.
 	Now func() time.Time
+	// Protocol is the protocol version that the node tells the others, for tests of upgrades; 0 is this build's.
+	Protocol uint8
 }
 
 // Daemon is one node. Open creates it, Run runs it once, Close releases it.
@@ -271,7 +273,7 @@ func (d *Daemon) openGossip() error {
 		return err
 	}
 	self := cluster.Node{
-		ID: d.dir.Node(), Roles: d.cfg.Roles, Version: cluster.ProtocolVersion, ClusterID: d.dir.ClusterID(),
+		ID: d.dir.Node(), Roles: d.cfg.Roles, Version: cmp.Or(d.opts.Protocol, cluster.ProtocolVersion), ClusterID: d.dir.ClusterID(),
 		Internal: d.port.Addr().String(), DataCenter: d.cfg.DataCenter, Rack: d.cfg.Rack,
 		Name: d.cfg.Name, Returning: d.dir.ClusterID() != "",
 	}

@@ -31,6 +31,7 @@ type host struct {
 	clockAhead     time.Duration
 	reloads        int // chooses the values of keys that change live
 	boots          int
+	upgraded       bool
 	lost           bool // for good, with its disks
 	frozen         bool
 	snapshot       *snapshot
@@ -137,6 +138,9 @@ func (h *host) start() {
 		Version: "drill", Memory: 1 << 30, VolumeFiles: h.w.shape.openFiles,
 		Net: h.w.net.Host(h.ip), FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return h.w.now().Add(ahead) },
 		NamesNearlyFull: h.namesNearlyFull.Load,
+	}
+	if !h.upgraded {
+		o.Protocol = uint8(h.w.shape.protocol)
 	}
 	if h.w.shape.small {
 		o.MinFree = smallMinFree

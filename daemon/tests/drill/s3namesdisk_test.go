@@ -95,13 +95,39 @@ func damageLog(w *world, h *host, _ step) {
 	}
 	h.kill()
 	h.reap()
-	path, first := h.namesFiles("raft.db")[0], []byte(f.path(0))
-	log, err := os.ReadFile(path)
-	w.must(err)
-	w.journal.note("damage the entry of %s in %s", first, path)
-	w.must(os.WriteFile(path, bytes.ReplaceAll(log, first, bytes.ToUpper(first)), 0o600))
+	first := []byte(f.path(0))
+	for _, path := range slices.Concat(h.namesFiles("raft.db"), h.namesFiles("journal")) {
+		log, err := os.ReadFile(path)
+		w.must(err)
+		w.journal.note("damage the entry of %s in %s", first, path)
+		w.must(os.WriteFile(path, bytes.ReplaceAll(log, first, bytes.ToUpper(first)), 0o600))
+	}
 	h.doomedUploads = folderKeys - 1
 	h.start()
+}
+
+// damageJournal kills a master, and fills its journal with zeros, so that its log only seems to end early. The
+// master must notice that, or it would vote for a leader that lacks what it has acknowledged.
+func damageJournal(w *world, h *host, s step) {
+	h = w.master(h)
+	h.kill()
+	h.reap()
+	found := h.namesFiles("journal")
+	if len(found) == 0 {
+		w.fail(checkStatus, "%s has no journal", h)
+		return
+	}
+	journal, err := os.ReadFile(found[0])
+	w.must(errors.Join(err, os.WriteFile(found[0], make([]byte, len(journal)), 0o600)))
+	h.noteNamesLost()
+	w.sleep(s.lasts)
+	h.start()
+	w.await("the damaged journal is not set aside", func() error {
+		if len(h.namesFiles("../member.damaged-*/journal")) == 0 {
+			return errors.New(h.String())
+		}
+		return nil
+	})
 }
 
 var droppedUploadsPattern = regexp.MustCompile(`dropped: .* (\d+) uploaded object`)

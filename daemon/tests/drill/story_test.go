@@ -49,6 +49,7 @@ type shape struct {
 	tried       bool   // the cluster for the last backup is tried out before the restore
 	sealed      bool   // encryption is on from the start
 	events      bool   // all buckets notify a webhook
+	protocol    uint   // that the hosts speak until they are upgraded; 0 is this build's
 	site        string // the hosts of a second cluster, which has a replica and a mirror; "" for none
 }
 
@@ -77,6 +78,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f.BoolVar(&s.tried, "tried", false, "")
 	f.BoolVar(&s.sealed, "sealed", false, "")
 	f.BoolVar(&s.events, "events", false, "")
+	f.UintVar(&s.protocol, "protocol", 0, "")
 	f.StringVar(&s.site, "site", "", "")
 	return f
 }

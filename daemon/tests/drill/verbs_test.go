@@ -96,6 +96,7 @@ var verbs = []verb{
 	{"lose-names", 0, died | namesLost, loseNames},
 	{"damage-names", 0, died | namesLost, damageNames},
 	{"damage-log", 0, died | namesLost, damageLog},
+	{"damage-journal", 0, died | namesLost, damageJournal},
 	{"damage-table", 0, stopped | namesLost, damageTable},
 	{"full-names", 0, 0, fullNames},
 	{"damage-object", 0, damaged, damageObject},
@@ -108,6 +109,9 @@ var verbs = []verb{
 	{"close-s3", 0, stopped, closeS3},
 	{"pass-day", 0, 0, passDay},
 	{"await-whole", 0, 0, awaitWhole},
+
+	{"upgrade", 0, stopped, upgrade},
+	{"finalize", 0, operated, finalize},
 
 	{"rotate-key", 0, 0, rotateKey},
 	{"reseal", 0, 0, reseal},

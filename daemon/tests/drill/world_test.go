@@ -176,7 +176,7 @@ func (w *world) found() {
 		w.sleep(time.Second)
 		view, healthy := w.operator.status("--whole")
 		view.Problems = slices.DeleteFunc(view.Problems, func(p cluster.ViewProblem) bool {
-			return p.Type == "names-on-one-host" || p.Type == "masters-on-one-host"
+			return p.Type == "names-on-one-host" || p.Type == "masters-on-one-host" || p.Type == "upgrade-awaited" && w.shape.protocol > 0
 		})
 		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 && (!w.hasS3 || w.namesState().Phase == cluster.NamesOpen) {
 			if w.hasS3 && w.shape.sealed {

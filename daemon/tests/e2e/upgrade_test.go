@@ -166,6 +166,9 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 				if code != 1 || !strings.Contains(said, nodes[2].master()+" runs a release without encryption") {
 					t.Errorf("weedd s3 encryption use among older masters: exit code %d\n%s", code, said)
 				}
+				if code, _, said := tool(t, binary, "finalize", "--yes", "--master", n.master()); code != 1 || !strings.Contains(said, "upgrade") {
+					t.Errorf("weedd finalize among older masters: exit code %d\n%s", code, said)
+				}
 			}
 			for fid, want := range files {
 				status, b, err := request(http.MethodGet, "http://"+n.volume()+"/"+fid)
@@ -186,8 +189,45 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 		}
 	}
 	show(t, reports)
+	if objects != nil && release.Protocol < cluster.JournalVersion {
+		finalizing(t, nodes, binary, objects)
+	}
 	v := awaitWhole(t, nodes[0])
 	stop(t, nodes[:]...)
 	v.Volumes = slices.DeleteFunc(v.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Coding != nil })
 	compareCopies(t, v, nodes)
+}
+
+// finalizing upgrades the nodes once more, and ends the way back. Only then do the masters begin their journals.
+func finalizing(t *testing.T, nodes [3]*node, binary string, objects *releasedObjects) {
+	hasJournal := func(n *node) bool {
+		found, _ := filepath.Glob(filepath.Join(n.data, "names", "*", "member", "journal"))
+		return len(found) > 0
+	}
+	for _, n := range nodes {
+		stop(t, n)
+		n.binary, n.Log = binary, n.logs.Source(n.addr+" after its second upgrade")
+		n.start()
+		awaitReady(t, n)
+	}
+	awaitWhole(t, nodes[0])
+	if _, status, _ := tool(t, binary, "status", "--master", nodes[0].master()); !strings.Contains(status, "weedd finalize") || slices.ContainsFunc(nodes[:], hasJournal) {
+		t.Fatalf("a master has a journal before weedd finalize, or the status does not name that:\n%s", status)
+	}
+	succeeds(t, binary, "finalize", "--yes", "--master", nodes[0].master())
+	succeeds(t, binary, "s3", "bucket", "add", "final", "--master", nodes[0].master())
+	for _, n := range nodes {
+		testkit.AwaitTrue(t, n.addr+" has a journal", func() bool { return hasJournal(n) })
+	}
+	stop(t, nodes[:]...)
+	for _, n := range nodes {
+		n.start()
+	}
+	awaitReady(t, nodes[:]...)
+	for _, n := range nodes {
+		objects.check(t, n)
+	}
+	if _, buckets, _ := tool(t, binary, "s3", "bucket", "list", "--master", nodes[0].master()); !strings.Contains(buckets, "final") {
+		t.Errorf("the bucket that was in the journals is gone:\n%s", buckets)
+	}
 }
