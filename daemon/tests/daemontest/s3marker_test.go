@@ -4,6 +4,7 @@ package daemontest_test
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/base64"
 	"encoding/hex"
@@ -65,7 +66,7 @@ func (l *markerLab) search(name string, data []byte) {
 	if plain, err := gzip.NewReader(bytes.NewReader(data)); err == nil {
 		data, _ = io.ReadAll(plain)
 	}
-	kind := shardName.ReplaceAllString(filepath.Ext(name), ".ec")
+	kind := shardName.ReplaceAllString(cmp.Or(filepath.Ext(name), filepath.Base(name)), ".ec")
 	for what, text := range map[string]string{"marker": marker, "secret": markedSecret} {
 		if slices.ContainsFunc(spellings(text), func(s []byte) bool { return bytes.Contains(data, s) }) {
 			l.found[what+" in "+kind] = true
@@ -216,7 +217,7 @@ func TestNoFileOfASealedStoreHasItsBytesOrSecrets(t *testing.T) {
 func TestAPlainStoreShowsItsBytesUntilItIsResealedAndCompacted(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		l := runMarkerLab(t)
-		for _, place := range []string{"marker in .dat", "marker in .ec", "marker in .seg", "secret in .db", "secret in .gz", "secret in .rows"} {
+		for _, place := range []string{"marker in .dat", "marker in .ec", "marker in .seg", "secret in journal", "secret in .gz", "secret in .rows"} {
 			if !l.found[place] {
 				t.Errorf("no %s; found %v", place, l.found)
 			}
@@ -227,7 +228,8 @@ func TestAPlainStoreShowsItsBytesUntilItIsResealedAndCompacted(t *testing.T) {
 		l.awaitOnlyKey(daemontest.KeyA)
 		l.admin(0, "compact")
 		l.searchNodes()
-		delete(l.found, "secret in .db") // the log of the names
+		delete(l.found, "secret in journal") // the log of the names
+		delete(l.found, "secret in .db")
 		delete(l.found, "secret in .sst")
 		l.wantNothing()
 	})
