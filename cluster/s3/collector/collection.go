@@ -149,10 +149,32 @@ func (c Collection) Doubt(ctx context.Context) (string, map[volume.FileID]bool, 
 	return view.S3.Doubt, damaged, err
 }
 
-// HasFullDisk implements Volumes.
-func (c Collection) HasFullDisk(ctx context.Context) bool {
-	view, _ := c.Master.Outline(ctx) // without a leader no disk is known to be full
-	return slices.ContainsFunc(view.Nodes, func(n cluster.ViewNode) bool {
-		return n.Alive && slices.ContainsFunc(n.Disks, func(d volume.DiskReport) bool { return d.Full })
-	})
+// Space implements Volumes. It counts the disks that can take volumes like the collection's newest.
+func (c Collection) Space(ctx context.Context) (s Space) {
+	view, _ := c.Master.Outline(ctx) // without a leader no disk is known
+	spec, counted := c.newestSpec(view), map[string]bool{}
+	for _, n := range view.Nodes {
+		if !n.Alive {
+			continue
+		}
+		for _, d := range n.Disks {
+			s.HasFullDisk = s.HasFullDisk || d.Full
+			sharesDevice := d.Device != "" && counted[d.Device]
+			if d.Disk == spec.Disk && !sharesDevice {
+				counted[d.Device] = true
+				s.All += int64(d.AllB) / int64(spec.Placement.Copies())
+				s.Free += int64(d.FreeB) / int64(spec.Placement.Copies())
+			}
+		}
+	}
+	return s
+}
+
+func (c Collection) newestSpec(view cluster.View) volume.Spec {
+	for _, v := range slices.Backward(view.Volumes) {
+		if v.Entry.Spec.Collection == c.Name {
+			return v.Entry.Spec
+		}
+	}
+	return volume.Spec{}
 }

@@ -38,11 +38,17 @@ type Volumes interface {
 	// Damaged returns the files, without their cookies, of which the scrub has found no good bytes. A copy
 	// names only its first few.
 	Damaged(ctx context.Context) (map[volume.FileID]bool, error)
-	// HasFullDisk reports whether a disk of the cluster is full.
-	HasFullDisk(ctx context.Context) bool
+	// Space describes the disks of the cluster. It is zero while they are not known.
+	Space(ctx context.Context) Space
 	// LacksOpenVolume reports whether there are volumes, and none is open or being created. It asks no
 	// other node.
 	LacksOpenVolume() bool
+}
+
+// Space is what the disks of a cluster have for blobs.
+type Space struct {
+	All, Free   int64 // bytes, divided by the number of copies
+	HasFullDisk bool
 }
 
 // Store is the two halves of one store.

@@ -26,7 +26,7 @@ type fakeVolumes struct {
 	files   map[volume.ID]map[volume.Key]int32
 	fails   map[volume.ID]error
 	deletes map[volume.ID]int // calls
-	full    bool
+	space   collector.Space
 	closed  bool // no volume is open
 	damaged map[volume.FileID]bool
 	listed  func() // is called once, after the next Keys
@@ -43,9 +43,9 @@ func (v *fakeVolumes) Ceiling() (ceiling volume.Key) {
 	return ceiling
 }
 
-func (v *fakeVolumes) HasFullDisk(context.Context) (full bool) {
-	v.change(func() { full = v.full })
-	return full
+func (v *fakeVolumes) Space(context.Context) (s collector.Space) {
+	v.change(func() { s = v.space })
+	return s
 }
 
 func (v *fakeVolumes) LacksOpenVolume() (lacks bool) {

@@ -18,8 +18,12 @@ import (
 )
 
 const (
-	// urgentAge is how old garbage must be while a disk is full. Most downloads take less.
+	// urgentAge is how old garbage must be while the disks are tight, or one is full. Most downloads take less.
 	urgentAge = 5 * time.Minute
+	// The disks are tight once less is free than garbage takes, and less than this fraction of them.
+	tightDivisor = 4
+	// crowdedPollEvery replaces pollEvery while garbage takes more than is free.
+	crowdedPollEvery = 5 * time.Second
 	// leastAge is how old garbage must be while uploads wait for room. A download that has just found
 	// its object still gets the first blobs.
 	leastAge        = 2 * time.Second
@@ -34,7 +38,8 @@ const (
 // every page.
 type garbageLoop struct {
 	*Collector
-	store Store
+	store     Store
+	isCrowded bool // garbage took more than was free when minAge last looked; only step uses it
 
 	mu      iolock.Mutex        // held while garbage is deleted; guards the fields below
 	failed  map[volume.ID]error // since the loop last started over
@@ -42,8 +47,16 @@ type garbageLoop struct {
 	restart pace.Backoff
 }
 
-// step deletes all garbage that is due.
-func (l *garbageLoop) step(ctx context.Context) error { return l.deleteDue(ctx, l.minAge) }
+// step deletes all garbage that is due. It goes on doing so while garbage takes more than is free,
+// since the disks may then fill before the next poll.
+func (l *garbageLoop) step(ctx context.Context) error {
+	for {
+		err := l.deleteDue(ctx, l.minAge)
+		if err != nil || !l.isCrowded || !pace.Sleep(ctx, crowdedPollEvery) {
+			return err
+		}
+	}
+}
 
 // makeRoom deletes garbage before its time while a disk is full and no volume takes blobs, until ctx
 // ends. Each second it deletes what is at least half as old as the oldest garbage. Going from old to
@@ -54,7 +67,7 @@ func (l *garbageLoop) makeRoom(ctx context.Context) {
 		return min(max(oldest/2, leastAge), l.opts.GarbageAfter), s.Garbage > 0 && oldest >= leastAge
 	}
 	for pace.Sleep(ctx, pace.UntilTick(time.Second)) {
-		if !l.store.Volumes.LacksOpenVolume() || !l.store.Volumes.HasFullDisk(ctx) {
+		if !l.store.Volumes.LacksOpenVolume() || !l.store.Volumes.Space(ctx).HasFullDisk {
 			continue
 		}
 		if err := l.deleteDue(ctx, olderHalf); err != nil && ctx.Err() == nil {
@@ -91,15 +104,23 @@ func (l *garbageLoop) deleteDue(ctx context.Context, minAge func(context.Context
 	return err
 }
 
-// minAge returns how old garbage must be to be deleted, which is less while a disk is full, and
-// whether the oldest is that old.
+// minAge returns how old garbage must be to be deleted, and whether the oldest is that old. The age is
+// less once the disks get tight, so that compactions free space before a full disk holds up uploads. All
+// that garbage then goes at once: bit by bit, it would have each volume compacted for little.
 func (l *garbageLoop) minAge(ctx context.Context, s names.Summary) (age time.Duration, due bool) {
+	l.isCrowded = false
 	if s.Garbage == 0 {
 		return 0, false
 	}
 	oldest := l.oldest(s)
 	age = l.opts.GarbageAfter
-	if age > urgentAge && oldest >= urgentAge && l.store.Volumes.HasFullDisk(ctx) {
+	if min(age, oldest) <= urgentAge {
+		return age, oldest >= age
+	}
+	space := l.store.Volumes.Space(ctx)
+	l.isCrowded = space.All > 0 && s.GarbageBytes > space.Free
+	isTight := l.isCrowded && space.Free < space.All/tightDivisor
+	if isTight || space.HasFullDisk {
 		age = urgentAge
 	}
 	return age, oldest >= age

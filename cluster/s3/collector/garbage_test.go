@@ -31,13 +31,54 @@ func TestGarbageIsDeletedWhenItIsDue(t *testing.T) {
 
 func TestGarbageIsDeletedSoonerWhileADiskIsFull(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		l.volumes.full = true
+		l.volumes.space.HasFullDisk = true
 		defer l.start()()
 		blobs := l.discard(l.store(1))
 		l.pass(4 * time.Minute)
 		l.expectStored("downloads still get some minutes", blobs)
 		l.pass(2 * time.Minute)
 		l.expectStored("afterwards")
+	})
+}
+
+func TestGarbageIsDeletedSoonerBeforeItFillsTheDisks(t *testing.T) {
+	const taken = 10 * blobSize // by the garbage
+	for name, c := range map[string]struct {
+		space collector.Space
+		stays bool
+	}{
+		"a quarter of the disks is free": {collector.Space{All: 2 * taken, Free: taken / 2}, true},
+		"as much is free as it takes":    {collector.Space{All: 100 * taken, Free: taken}, true},
+		"the disks are not known":        {collector.Space{}, true},
+		"less is free than either":       {collector.Space{All: 4 * taken, Free: taken - 1}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.volumes.space = c.space
+				defer l.start()()
+				old := l.discard(l.storeMany(1, 9))
+				l.pass(10 * time.Minute)
+				young := l.discard(l.store(1))
+				l.pass(4 * time.Minute)
+				if !c.stays {
+					old = nil
+				}
+				l.expectStored("downloads still get some minutes", old, young)
+			})
+		})
+	}
+}
+
+func TestDisksThatGarbageMayFillAreWatchedClosely(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.volumes.space = collector.Space{All: 8 * blobSize, Free: 2 * blobSize}
+		defer l.start()()
+		blobs := l.discard(l.storeMany(1, 3))
+		l.pass(10*time.Minute + time.Second)
+		l.expectStored("while a quarter is free", blobs)
+		l.volumes.change(func() { l.volumes.space.Free-- })
+		l.pass(5 * time.Second)
+		l.expectStored("long before the next poll")
 	})
 }
 
@@ -120,7 +161,7 @@ func TestTheOlderGarbageGoesWhileUploadsWaitForRoom(t *testing.T) {
 		l.volumes.change(func() { l.volumes.closed = true })
 		l.pass(10 * time.Second)
 		l.expectStored("while no disk is full", old, young)
-		l.volumes.change(func() { l.volumes.full = true })
+		l.volumes.change(func() { l.volumes.space.HasFullDisk = true })
 		l.pass(1100 * time.Millisecond)
 		l.expectStored("after a second without room", young)
 		l.volumes.change(func() { l.volumes.closed = false })

@@ -33,8 +33,8 @@ func (v *oneVolume) Keys(context.Context, volume.ID, volume.Key) (blobpeer.KeyPa
 
 func (v *oneVolume) Damaged(context.Context) (map[volume.FileID]bool, error) { return nil, nil }
 
-func (v *oneVolume) HasFullDisk(context.Context) bool { return false }
-func (v *oneVolume) LacksOpenVolume() bool            { return false }
+func (v *oneVolume) Space(context.Context) collector.Space { return collector.Space{} }
+func (v *oneVolume) LacksOpenVolume() bool                 { return false }
 
 func (v *oneVolume) Ceiling() volume.Key { return 10 }
 
