@@ -38,13 +38,15 @@ type compactionBuild struct {
 }
 
 // copyLive copies the records below b.At that were the newest of their key at that point, except for
-// deletions.
+// deletions. It yields to clients.
 func (b *compactionBuild) copyLive(ctx context.Context, repair repairer) error {
 	live, err := indexAt(ctx, b.rows, b.At)
 	if err != nil {
 		return err
 	}
+	pace := newBuildPace(b.dir)
 	for b.pos < b.At {
+		pace.yield(ctx, b.pos, b.size.written.Load())
 		row, err := b.rows.next(b.pos)
 		if err != nil {
 			return err
