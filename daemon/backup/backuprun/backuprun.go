@@ -8,7 +8,7 @@
 // a name needs is in a listed volume, and stays there until the last pass has ended.
 //
 // A pass saves every volume once. Further passes save what has changed meanwhile, until one has the
-// chunks of all its manifests.
+// chunks of all its manifests. They leave out the volumes of S3, whose first pass has all blobs that are needed.
 //
 // A pass works in rounds. A round tries each unsaved volume at its readers, and a new inventory follows.
 // So all volumes that cannot be read share one patience.

@@ -109,6 +109,25 @@ func TestARunHasTheChunksOfItsManifests(t *testing.T) {
 	}
 }
 
+func TestAVolumeOfS3IsCopiedOnceHoweverOftenItIsCompacted(t *testing.T) {
+	withCluster(t, 2, func(t *testing.T, c *fakeCluster) {
+		blobs, described := c.volumes[2], 0
+		blobs.Entry.Spec.Collection = volume.ReservedCollection("0123456789abcdef")
+		c.before = func(got call) error {
+			if got.method == "Describe" && got.volume == 2 {
+				described++
+				blobs.rewrite(uint32(described), 1, 2, 3)
+			}
+			return nil
+		}
+		r, err := c.run(t.Context(), false)
+		must(t, err)
+		if want := len(c.volumes[1].log) + len(blobs.log); c.sent != want || !maps.Equal(c.stored(r)[2], blobs.files) {
+			t.Errorf("%d bytes were sent, want %d; the backup has %d blobs", c.sent, want, len(c.stored(r)[2]))
+		}
+	})
+}
+
 func TestAFileThatIsReplacedInEveryPassIsNamed(t *testing.T) {
 	for name, client := range clientsOfChunks {
 		t.Run(name, func(t *testing.T) {

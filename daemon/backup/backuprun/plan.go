@@ -66,8 +66,8 @@ func (p *plan) update(inventory cluster.Inventory) error {
 	return nil
 }
 
-// reopen begins another pass, with all volumes of a later inventory. Foreign volumes stay saved, since
-// they get neither manifests nor chunks.
+// reopen begins another pass, with all volumes of a later inventory. Foreign volumes and those of S3 stay
+// saved, since they get neither manifests nor chunks. One that was compacted would be copied whole again.
 func (p *plan) reopen(inventory cluster.Inventory) error {
 	for _, v := range inventory.Volumes {
 		switch t := p.tasks[v.Entry.Volume]; {
@@ -79,7 +79,7 @@ func (p *plan) reopen(inventory cluster.Inventory) error {
 		}
 	}
 	for _, t := range p.tasks {
-		if !t.listed.Entry.Foreign() {
+		if !t.listed.Entry.Foreign() && !volume.IsReserved(t.listed.Entry.Spec.Collection) {
 			t.reopen()
 		}
 	}
