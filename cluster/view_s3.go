@@ -28,7 +28,7 @@ type S3Contents struct {
 	GarbageBytes int64 `json:"garbage_bytes"` // of deleted and replaced objects, until their blobs are deleted
 	// GarbageOverdueSeconds is for how long the oldest garbage has been due; 0 while a backup holds it.
 	GarbageOverdueSeconds int64 `json:"garbage_overdue_seconds,omitempty"`
-	// GarbageHeld says that a backup holds garbage.
+	// GarbageHeld says that a backup holds all garbage.
 	GarbageHeld bool `json:"garbage_held,omitempty"`
 	// AheadSeconds is by how much the store's time is ahead of the masters' time.
 	AheadSeconds int64 `json:"ahead_seconds,omitempty"`

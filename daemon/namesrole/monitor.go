@@ -77,6 +77,7 @@ func readContents(db *namedb.DB, buckets *surveyor, o Options) (_ *cluster.S3Con
 		return nil, nil
 	}
 	c := contentsOf(*answer.Summary, o.Clock.Now(), o.Config.S3.GarbageAfter)
+	c.GarbageHeld = isAllGarbageHeld(rows, answer.Summary)
 	c.Usage = buckets.usage(rows, answer.Summary.Index)
 	if o.Sweep != nil {
 		c.S3Sweep = o.Sweep()
@@ -91,10 +92,20 @@ func readContents(db *namedb.DB, buckets *surveyor, o Options) (_ *cluster.S3Con
 	return &c, targets
 }
 
+// isAllGarbageHeld reports whether a backup keeps the collector from making room. Garbage from before the backup
+// can still go, so uploads wait for that instead of failing.
+func isAllGarbageHeld(rows names.Reader, s *names.Summary) bool {
+	if s.Holds == 0 {
+		return false
+	}
+	answer, err := names.Ask(rows, names.Query{Caller: names.Caller{Admin: true}, Garbage: &names.GarbagePage{Limit: 1}})
+	return err != nil || len(answer.Garbage) == 0
+}
+
 func contentsOf(s names.Summary, now time.Time, garbageAfter time.Duration) cluster.S3Contents {
 	c := cluster.S3Contents{
 		Buckets: s.Buckets, Keys: s.Keys, Objects: s.Usage.Objects, Uploads: s.Usage.Uploads, Bytes: s.Usage.Bytes, GarbageBytes: s.GarbageBytes,
-		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.IsRecovered(), GarbageHeld: s.Holds > 0,
+		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.IsRecovered(),
 	}
 	if !s.ActiveKey.IsZero() {
 		c.ActiveKey, c.NeededKeys = s.ActiveKey.String(), seal.Texts(s.NeededKeys())
