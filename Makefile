@@ -51,7 +51,7 @@ PLAIN_TESTS = $(shell grep -hoP '^func \K(Test|Fuzz|Example)\w*' $(PLAIN_FILES) 
 PLAIN_PACKAGES = ./daemon/tests/daemontest $(addprefix ./,$(sort $(dir $(PLAIN_FILES))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e e2e-helm buckets drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies soak bench scale fuzz protections clean
+.PHONY: help run build test check generate packages image check-packages e2e e2e-helm buckets drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies old-store soak bench scale fuzz protections clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -197,6 +197,9 @@ console: ## every view of the console in Chromium and Firefox, and its times wit
 
 many-copies: ## what a volume server with 10,000 copies and 4,096 descriptors costs; MANY='-servers 2' replicates them
 	$(GO) test -tags e2e -v -timeout 1h -run - -bench ManyCopies -benchtime 1x ./daemon/tests/bench $(MANY)
+
+old-store: ## use three nodes on small disks for 30 minutes, with a backup; needs root, and OLD='-dir PATH' keeps the logs
+	$(GO) test -tags e2e -v -timeout 0 -run - -bench OldStore -benchtime 1x ./daemon/tests/bench $(OLD)
 
 repair-load: ## what clients notice of copies that are made under load
 	$(GO) test -tags e2e -v -timeout 10m -count 1 -run TestE2E/copies ./daemon/tests/e2e/

@@ -1,0 +1,123 @@
+//go:build e2e
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// period is what clients have counted in a part of a run, and the state of all nodes at its end.
+type period struct {
+	counts
+	used          []int64       // percent of each disk
+	memory, names int64         // bytes
+	machine       time.Duration // see speedometer
+
+	// These count from the start of the nodes.
+	diskWrites  int64
+	cpu, stolen time.Duration
+	metrics     map[string]float64
+}
+
+func (p period) compactions() float64 { return p.metrics["weedd_volume_compactions_total"] }
+func (p period) expired() float64     { return p.metrics["weedd_s3_lifecycle_expired_total"] }
+func (p period) stored() float64      { return p.metrics["weedd_s3_stored_bytes"] }
+func (p period) garbage() float64     { return p.metrics["weedd_s3_garbage_bytes"] }
+
+// oldRun is the result of BenchmarkOldStore.
+type oldRun struct {
+	live, capacity int64   // bytes, in one copy
+	offered        float64 // replacements
+
+	start                    period // the filling
+	periods                  []period
+	halfLoad, resting, quiet period
+
+	backupTook time.Duration
+	backupErr  error
+}
+
+// comparedPeriods is how many periods at the start of a run are compared with those at its end.
+const comparedPeriods = 5
+
+func sumOf(periods ...period) (sum counts) {
+	for _, p := range periods {
+		sum.add(p.counts)
+	}
+	return sum
+}
+
+func (r *oldRun) first() counts { return sumOf(r.periods[:comparedPeriods]...) }
+func (r *oldRun) last() counts  { return sumOf(r.periods[oldPeriods-comparedPeriods:]...) }
+func (r *oldRun) total() counts {
+	return sumOf(slices.Concat(r.periods, []period{r.start, r.halfLoad, r.resting, r.quiet})...)
+}
+
+const periodHeading = `"live" and "garbage" (of S3, not yet deleted) are shares of the disks. Memory, names, CPU and "to disks" are sums of the nodes.
+"machine" is the processor time of some fixed work, and "stolen" what its host has kept from it. Both CPU and that are shares of one core.
+  time       reads writes MiB/s failed Slow-  p99 slowest ms   disks  live garb- compac- expi- memory names  CPU to disks machine stolen
+                /s     /s               Down   ms  read write       %     % age %   tions   red    MiB   MiB    %    MiB/s      µs      %`
+
+func (r *oldRun) printLastPeriod() {
+	all := append([]period{r.start}, r.periods...)
+	before, p := all[len(all)-2], all[len(all)-1]
+	fmt.Printf("%s %2d %6.0f %6.0f %5.1f %6d %5d %4.1f %5d %5d %2d %2d %2d %4.0f %5.0f %7.0f %5.0f %6d %5d %4.0f %8.1f %7d %6.0f\n",
+		time.Now().Format(time.TimeOnly), len(r.periods), p.readRate(), p.perSecond(p.writes), p.perSecond(p.bytes)/mib, p.failed, p.cured,
+		p.smallReads.Summary().P99, p.slowestRead.Milliseconds(), p.slowestWrite.Milliseconds(), p.used[0], p.used[1], p.used[2],
+		100*p.stored()/float64(r.capacity), 100*p.garbage()/float64(r.capacity), p.compactions()-before.compactions(), p.expired()-before.expired(),
+		p.memory/mib, p.names/mib, p.percentOfCore(p.cpu-before.cpu), p.perSecond(p.diskWrites-before.diskWrites)/mib,
+		p.machine.Microseconds(), p.percentOfCore(p.stolen-before.stolen))
+}
+
+// print prints the figures with their aims.
+func (r *oldRun) print() {
+	first, last, whole, total := r.first(), r.last(), sumOf(r.periods...), r.total()
+	afterFirst, beforeLast, end := r.periods[comparedPeriods-1], r.periods[oldPeriods-comparedPeriods-1], r.periods[oldPeriods-1]
+	printAim(last.rate() >= 0.8*first.rate(), "the last %v keep %.2f of the rate of the first (aim 0.8): %.0f and %.0f requests a second",
+		last.took.Round(time.Second), last.rate()/first.rate(), last.rate(), first.rate())
+	fmt.Printf("       the machine itself had %.2f of its speed then; %.0f and %.0f %% of a core were stolen\n",
+		machineTime(r.periods[:comparedPeriods])/machineTime(r.periods[oldPeriods-comparedPeriods:]),
+		last.percentOfCore(end.stolen-beforeLast.stolen), first.percentOfCore(afterFirst.stolen-r.start.stolen))
+	printAim(total.failed == 0, "%d requests have failed (aim 0); a retry has cured %d answers SlowDown", total.failed, total.cured)
+	half, quiet := r.halfLoad.smallReads.Summary(), r.quiet.smallReads.Summary()
+	printAim(half.P99 <= 3*quiet.P99, "the p99 of small reads at half load, with %.0f compactions, is %.1f times that without writes, with %.0f (aim 3): %.1f and %.1f ms",
+		r.halfLoad.compactions()-end.compactions(), half.P99/quiet.P99, r.quiet.compactions()-r.resting.compactions(), half.P99, quiet.P99)
+	fmt.Printf("       their medians are %.1f and %.1f ms; the machine had %.2f of its speed\n", half.P50, quiet.P50, r.quiet.machine.Seconds()/r.halfLoad.machine.Seconds())
+	r.printLevel("memory", func(p period) int64 { return p.memory })
+	r.printLevel("the names' files", func(p period) int64 { return p.names })
+	printAim(r.backupErr == nil, "the backup took %.0f s; its error: %v", r.backupTook.Seconds(), r.backupErr)
+	fmt.Printf("%.1f %% of the offered replacements were made: %.1f times the live bytes\n", 100*float64(whole.replaced)/r.offered, float64(whole.bytes)/float64(r.live))
+	fmt.Printf("the slowest read took %d ms, and the slowest write %d ms\n", whole.slowestRead.Milliseconds(), whole.slowestWrite.Milliseconds())
+	fmt.Printf("%.0f compactions; lifecycle rules have deleted %.0f objects and markers\n", end.compactions(), end.expired())
+	fmt.Printf("the disks got %.1f bytes for each byte stored in %d copies: %.1f in the first periods, %.1f in the last\n",
+		float64(end.diskWrites-r.start.diskWrites)/float64(whole.bytes), oldCopies,
+		float64(afterFirst.diskWrites-r.start.diskWrites)/float64(first.bytes), float64(end.diskWrites-beforeLast.diskWrites)/float64(last.bytes))
+}
+
+func machineTime(periods []period) (seconds float64) {
+	for _, p := range periods {
+		seconds += p.machine.Seconds()
+	}
+	return seconds
+}
+
+// printLevel compares the peaks of a size in each third of the run, since sizes rise and fall with checkpoints and flushes.
+func (r *oldRun) printLevel(what string, size func(period) int64) {
+	var peaks [3]int64
+	for i, p := range r.periods {
+		third := i * len(peaks) / len(r.periods)
+		peaks[third] = max(peaks[third], size(p))
+	}
+	growth := float64(peaks[2]) / float64(peaks[1])
+	printAim(growth <= 1.1, "the peak of %s in the last third is %.2f times that in the second (aim 1.1): %d, %d and %d MiB", what, growth, peaks[0]/mib, peaks[1]/mib, peaks[2]/mib)
+}
+
+func printAim(met bool, format string, args ...any) {
+	verdict := "MISSED "
+	if met {
+		verdict = "met    "
+	}
+	fmt.Printf(verdict+format+"\n", args...)
+}
