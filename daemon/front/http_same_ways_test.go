@@ -14,8 +14,7 @@ import (
 // otherwise lists the ways to answer that may differ between lane and server, with the
 // reason.
 var otherwise = map[string]string{
-	"trailer":      "no handler here sends trailers",
-	"trailer-late": "no handler here sends trailers",
+	"trailer-late": "handlers here announce their trailers",
 	"chunked":      "no handler here names a transfer coding",
 	"identity":     "no handler here names a transfer coding",
 	"length-wrong": "no handler here states a length that is none",

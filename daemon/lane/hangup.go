@@ -84,7 +84,8 @@ func AllowHalfClose(w http.ResponseWriter) bool {
 }
 
 // hasHungUp reports whether the client has hung up. Without TLS this is not noticed if the client has
-// already sent its next request; http.Server does not notice it either.
+// already sent its next request; http.Server does not notice it either. With TLS it is noticed only once the
+// client closes its socket, and not at its closing alert.
 func (c *conn) hasHungUp() bool {
 	err := c.socket.Peek()
 	return err != nil && !(errors.Is(err, io.EOF) && c.halfOpen.Load())

@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 )
 
 // response is the http.ResponseWriter of a connection, used for one request after another.
 // It makes the same decisions as http.Server, but sends the head together with the
-// beginning of the body. It does not support what no handler here uses: trailers,
-// transfer codings set by the handler, and 1xx responses.
+// beginning of the body. It does not support what no handler here uses: trailers that
+// the head does not announce, transfer codings set by the handler, and 1xx responses.
 type response struct {
 	conn     *conn
 	request  *body
@@ -27,6 +28,7 @@ type response struct {
 	hasDate        bool          // the handler has set the date, or wants none
 	early          *bufio.Writer // buffers the body until it is too long to wait for its end; then it is sent chunked
 	head           []byte        // held back until the beginning of the body is known
+	trailers       []string      // the names that the head announces
 	begun          bool          // head is in out
 	done           bool          // the handler has returned
 	chunked        bool
@@ -96,6 +98,10 @@ func (a *response) applyField(l line) bool {
 		a.hasType = a.hasType || a.header.Get(l.name) != ""
 	case "Date":
 		a.hasDate = true
+	case "Trailer":
+		for name := range strings.SplitSeq(strings.Join(l.values, ","), ",") {
+			a.trailers = append(a.trailers, http.CanonicalHeaderKey(strings.TrimSpace(name)))
+		}
 	case "Connection":
 		if a.header.Get(l.name) == "close" {
 			a.close, a.closeRequested = true, true
@@ -165,7 +171,7 @@ func (a *response) begin(b []byte) {
 	if !a.hasDate {
 		a.head = append(append(append(a.head, "Date: "...), a.conn.lane.date.now()...), "\r\n"...)
 	}
-	if a.length < 0 && a.done && a.allowsBody() && (!a.headOnly || len(b) > 0) {
+	if a.length < 0 && a.done && a.trailers == nil && a.allowsBody() && (!a.headOnly || len(b) > 0) {
 		a.length = int64(len(b))
 		a.head = append(strconv.AppendInt(append(a.head, "Content-Length: "...), a.length, 10), "\r\n"...)
 	}
@@ -220,7 +226,7 @@ func (a *response) end() bool {
 	a.done = true
 	a.flushBuffered()
 	if a.chunked {
-		_, _ = a.out.WriteString("0\r\n\r\n")
+		a.sendLastChunk()
 	}
 	sendErr := a.out.Flush()
 	readErr := a.request.Close()
@@ -234,4 +240,15 @@ func (a *response) end() bool {
 	clear(a.header) // an idle connection keeps nothing of its last request
 	*a = response{header: a.header}
 	return again
+}
+
+// sendLastChunk ends a chunked body, with the trailers that were announced. The next Flush reports an error.
+func (a *response) sendLastChunk() {
+	trailer := http.Header{}
+	for _, name := range a.trailers {
+		trailer[name] = a.header[name]
+	}
+	_, _ = a.out.WriteString("0\r\n")
+	_ = trailer.Write(a.out)
+	_, _ = a.out.WriteString("\r\n")
 }
