@@ -154,6 +154,10 @@ func (c *s3Cluster) transport(t *testing.T, node int) *http.Transport {
 		TLSClientConfig:   &tls.Config{RootCAs: c.roots},
 		ForceAttemptHTTP2: true,
 	}
+	if node == withTLS { // the port gives HTTP/2 only to clients that offer nothing else
+		transport.Protocols = new(http.Protocols)
+		transport.Protocols.SetHTTP2(true)
+	}
 	t.Cleanup(transport.CloseIdleConnections)
 	return transport
 }
