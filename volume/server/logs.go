@@ -120,7 +120,7 @@ func (l *logs) ReadLog(ctx context.Context, id volume.ID, from, to volume.LogPre
 		return bulkError(err)
 	}
 	defer snap.Close() // it was only read
-	out := &backupWriter{env: l.env, ctx: ctx, w: w, snapshot: snap, source: v}
+	out := &backupWriter{env: l.env, ctx: ctx, w: w, snapshot: snap}
 	err = checkPrefixes(id, snap, from, to)
 	if err == nil {
 		err = snap.ReadRange(from.End, to.End, out.write)
@@ -166,7 +166,7 @@ func (l *logs) writeFiles(ctx context.Context, v *store.Volume, out *backupWrite
 		return bulk.Missing{}, err
 	}
 	defer snap.Close() // it was only read
-	out.snapshot, out.source = snap, v
+	out.snapshot = snap
 	id := v.ID()
 	c := logstream.Copy{
 		ID: id, Snapshot: snap, Super: format.SuperBlock{Placement: v.SuperBlockPlacement(), TTL: snap.Spec.TTL, Revision: snap.Revision},
@@ -204,7 +204,6 @@ type backupWriter struct {
 	ctx      context.Context
 	w        io.Writer
 	snapshot *snapshot.Snapshot // is closed if w stalls; may be nil
-	source   *store.Volume      // of which snapshot is; nil for a foreign volume
 	err      error              // of a write
 }
 
@@ -222,7 +221,7 @@ func (bw *backupWriter) Write(p []byte) (int, error) {
 // logStallLimit, write closes the snapshot to free its files, and fails.
 func (bw *backupWriter) write(p []byte) error {
 	bw.throttle.Wait(bw.ctx, int64(len(p)))
-	bw.err = cmp.Or(context.Cause(bw.ctx), bw.checkRoom())
+	bw.err = context.Cause(bw.ctx)
 	if bw.err != nil {
 		return bw.err
 	}
@@ -239,19 +238,6 @@ func (bw *backupWriter) write(p []byte) error {
 		bw.err = fmt.Errorf("%w: the backup took no data for %v", volume.ErrUnavailable, logStallLimit)
 	}
 	return bw.err
-}
-
-// checkRoom returns volume.ErrStale if the volume was compacted meanwhile, and its disk lacks room. The open
-// files keep the space that the compaction was to free, so the backup has to begin again with the new ones.
-func (bw *backupWriter) checkRoom() error {
-	if bw.source == nil {
-		return nil
-	}
-	room := bw.source.Room()
-	if !room.Limited || room.Now > 0 || bw.source.Stats().Revision == bw.snapshot.Revision {
-		return nil
-	}
-	return fmt.Errorf("%w: volume %d was compacted, and its disk needs the space of the old files", volume.ErrStale, bw.source.ID())
 }
 
 // bulkError returns err as bulk.Logs promises it: as volume.ErrUnavailable if another node or a

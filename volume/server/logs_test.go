@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"maps"
@@ -15,12 +14,10 @@ import (
 	"time"
 
 	"weedd/volume"
-	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
 	"weedd/volume/bulk"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
-	"weedd/volume/store/volumedir"
 )
 
 // inBubble runs a test in fake time, beside the others.
@@ -202,44 +199,6 @@ func TestALogIsReadToItsEndAcrossACompaction(t *testing.T) {
 		}
 		wantError(t, "the old log", a.Logs().ReadLog(t.Context(), 7, volume.LogPrefix{}, old.Log, io.Discard), volume.ErrStale)
 	})
-}
-
-func TestABackupGivesUpCompactedFilesIfTheirSpaceIsNeeded(t *testing.T) {
-	reads := map[string]func(context.Context, bulk.Logs, volume.LogPrefix, io.Writer) error{
-		"its log": func(ctx context.Context, l bulk.Logs, to volume.LogPrefix, w io.Writer) error {
-			return l.ReadLog(ctx, 7, volume.LogPrefix{}, to, w)
-		},
-		"its files": func(ctx context.Context, l bulk.Logs, _ volume.LogPrefix, w io.Writer) error {
-			_, err := l.ReadFiles(ctx, 7, w)
-			return err
-		},
-	}
-	for name, read := range reads {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T) {
-				c := start(t, "a")
-				c.master.grow(7, spec000, "a")
-				c.open(7, 1)
-				a := c.node("a")
-				a.mustPut(t, fileID(7, 1), strings.Repeat("long", 600<<10))
-				open := a.fs.OpenFiles()
-				err := read(t.Context(), a.Logs(), a.describe(t, 7).Log, writerFunc(func([]byte) error {
-					a.Obey(volume.Orders{Cluster: clusterID, Compact: []volume.CompactOrder{{Volume: 7, Epoch: c.master.entry(7).Epoch, Clock: time.Now()}}})
-					c.eventually("it is compacted", func() bool { return c.master.report("a", 7).Generation == 1 })
-					a.fs.SetSpace(vfs.Space{All: 1 << 30, Free: 1 << 20})
-					time.Sleep(2 * volumedir.CheckEvery)
-					return nil
-				}))
-				wantError(t, "the old files", err, volume.ErrStale)
-				if now := a.fs.OpenFiles(); now > open {
-					t.Errorf("%d files are open, and %d were before", now, open)
-				}
-				if err := read(t.Context(), a.Logs(), a.describe(t, 7).Log, io.Discard); err != nil {
-					t.Error("the new files:", err)
-				}
-			})
-		})
-	}
 }
 
 func TestABackupIsThrottledAndLosesItsFilesIfItStalls(t *testing.T) {
