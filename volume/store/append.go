@@ -72,6 +72,7 @@ func (v *Volume) Append(records []byte) error {
 	v.pending = append(v.pending, rows...)
 	for _, r := range rows {
 		v.pendingByKey[r.Key] = r.Row
+		v.opts.stored.Add(int64(r.BodySize()))
 	}
 	if v.opts.Sync == SyncOS {
 		v.durable = v.end

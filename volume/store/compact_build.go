@@ -44,9 +44,9 @@ func (b *compactionBuild) copyLive(ctx context.Context, repair repairer) error {
 	if err != nil {
 		return err
 	}
-	pace := newBuildPace(b.dir)
+	pace := newBuildPace(b.env)
 	for b.pos < b.At {
-		pace.yield(ctx, b.pos, b.size.written.Load())
+		pace.yield(ctx, b.pos)
 		row, err := b.rows.next(b.pos)
 		if err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"weedd/volume/base/pace"
-	"weedd/volume/store/volumedir"
 )
 
 const (
@@ -20,28 +19,28 @@ const (
 	leadOverClients = 10
 )
 
-// buildPace makes a compaction leave disk and processor to clients, as long as that keeps no upload
-// waiting for room. So it rests only while others write to its disk, and while they write little. Uploads that
-// another copy's full disk has stopped write nothing here, so each copy can decide that alone.
+// buildPace makes a compaction leave disk and processor to clients. It rests only while they store something
+// on this node, and while that is little: a node compacts one volume at a time for all its disks. Deletions do not
+// count, since they go on while uploads wait for room on another copy's disk.
 type buildPace struct {
-	dir       *volumedir.Dir
-	before    int64     // dir.Written when the build began
+	*env
+	before    int64     // Options.stored when the build began
 	byClients int64     // bytes since then
 	clientsAt time.Time // when byClients last rose
 	restedAt  time.Time
 }
 
-func newBuildPace(dir *volumedir.Dir) *buildPace {
-	return &buildPace{dir: dir, before: dir.Written(), restedAt: time.Now()}
+func newBuildPace(e *env) *buildPace {
+	return &buildPace{env: e, before: e.opts.stored.Load(), restedAt: time.Now()}
 }
 
-// yield rests if that is due. The build has passed so many bytes of the old files, and written so many.
-func (p *buildPace) yield(ctx context.Context, passed, written int64) {
+// yield rests if that is due. The build has passed so many bytes of the old files.
+func (p *buildPace) yield(ctx context.Context, passed int64) {
 	worked := time.Since(p.restedAt)
 	if worked < minWork {
 		return
 	}
-	if n := p.dir.Written() - p.before - written; n > p.byClients {
+	if n := p.opts.stored.Load() - p.before; n > p.byClients {
 		p.byClients, p.clientsAt = n, time.Now()
 	}
 	hasClients, keepsUp := time.Since(p.clientsAt) < clientsAwayAfter, passed > leadOverClients*p.byClients

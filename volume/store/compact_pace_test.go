@@ -24,13 +24,14 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		free        uint64
-		upload      int // bytes in each writeTime
+		upload      int // bytes in each writeTime; 0 for a deletion
 		uploads     int
 		least, most time.Duration // multiples of the time for the work
 	}{
 		"without clients":      {free: ample, least: 1, most: 1},
 		"beside a slow client": {free: ample, upload: 100, uploads: 1000, least: 3, most: 4},
 		"beside a fast client": {free: ample, upload: fileSize / 4, uploads: 1000, least: 1, most: 1},
+		"beside deletions":     {free: ample, uploads: 1000, least: 1, most: 1},
 		"once uploads stop":    {free: ample, upload: 100, uploads: 2, least: 1, most: 2},
 		"on a full disk":       {free: minFree, upload: 100, uploads: 1000, least: 1, most: 1},
 	} {
@@ -58,7 +59,11 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 				synctest.Wait()
 				running.Go(func() {
 					for key := volume.Key(1); key <= volume.Key(c.uploads) && pace.Sleep(ctx, writeTime-time.Millisecond); key++ {
-						if err := write(other, record(t, other, key, make([]byte, c.upload))); err != nil {
+						next := tombstone(t, other, key)
+						if c.upload > 0 {
+							next = record(t, other, key, make([]byte, c.upload))
+						}
+						if err := write(other, next); err != nil {
 							t.Error(err)
 						}
 					}

@@ -32,9 +32,6 @@ func (d *Dir) CountWrite(n int64) {
 	}
 }
 
-// Written returns all bytes that CountWrite has counted.
-func (d *Dir) Written() int64 { return int64(d.written.Load()) }
-
 // CheckFence returns why nothing may be written in d, as of the last check, or nil.
 func (d *Dir) CheckFence() error {
 	if c := d.latest.Load(); c != nil && c.fence != nil {
