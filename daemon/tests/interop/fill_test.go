@@ -74,24 +74,32 @@ func (w *seaweedfs) fill(t *testing.T, times int) []file {
 	return files
 }
 
-// limitShardsOfHost2 moves shards to a directory of another host that has some, so that the
+// limitShardsOfHost2 moves shards to a directory of another host, so that the
 // volume survives the loss of host 2. How ec.encode spreads them varies from run to run.
 func (w *seaweedfs) limitShardsOfHost2(t *testing.T, id string) {
 	t.Helper()
 	const parity = 4
-	shardsIn := func(disks []string) (all []string) {
+	const anyShard = ".ec[01][0-9]"
+	filesIn := func(disks []string, ext string) (all []string) {
 		for _, disk := range disks {
-			shards, _ := filepath.Glob(filepath.Join(disk, coded.name+"_"+id+".ec[01][0-9]"))
-			all = append(all, shards...)
+			files, _ := filepath.Glob(filepath.Join(disk, coded.name+"_"+id+ext))
+			all = append(all, files...)
 		}
 		return all
 	}
-	shards, others := shardsIn(w.disks[1]), shardsIn(slices.Concat(w.disks[0], w.disks[2]))
-	if len(others) == 0 {
-		t.Fatalf("all shards are on host 2: %v", shards)
+	shards, others := filesIn(w.disks[1], anyShard), filesIn(slices.Concat(w.disks[0], w.disks[2]), anyShard)
+	to := w.disks[0][0]
+	if len(others) > 0 {
+		to = filepath.Dir(others[0])
+	} else { // host 1 needs the files that go with shards, too
+		for _, ext := range []string{".ecx", ".ecj", ".vif"} {
+			for _, file := range filesIn(w.disks[1], ext) {
+				run(t, "", "cp", file, to)
+			}
+		}
 	}
 	for _, shard := range shards[min(len(shards), parity):] {
-		run(t, "", "mv", shard, filepath.Dir(others[0]))
+		run(t, "", "mv", shard, to)
 	}
 }
 
