@@ -78,7 +78,7 @@ func TestStories(t *testing.T) {
 	var mu sync.Mutex
 	var stories int
 	var cpu time.Duration
-	sent := map[string]bool{}
+	sent := map[string]bool{"finalize": true} // no seed draws an upgrade; testdata/s3-finalize.story has one
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
