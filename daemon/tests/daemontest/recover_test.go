@@ -64,6 +64,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 		c.AwaitProblem("that says who is waited for", func(p cluster.ViewProblem) bool {
 			return p.Severity == cluster.SeverityError && strings.Contains(p.What, "been waiting since the masters were recovered") && strings.Contains(p.What, gone.Self.VolumeHTTP)
 		})
+		c.Expect("deleting volumes") // the leader may just have decided on one that no node has created yet
 		recovered(gone.Self.ID)
 		c.AwaitView("no volume waits", func(v cluster.View) error {
 			for _, vol := range v.Volumes {
