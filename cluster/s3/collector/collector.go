@@ -99,8 +99,9 @@ func New(o Options) *Collector {
 	return c
 }
 
-// pollEvery is how often the names are asked whether there is work. That writes nothing.
-const pollEvery = time.Minute
+// pollEvery returns how often the names are asked whether there is work. That writes nothing. It is also the first
+// pause after work has failed, as it may in a new leader's first seconds.
+func (c *Collector) pollEvery() time.Duration { return min(time.Minute, c.opts.GarbageAfter) }
 
 // Run works on a store until ctx ends. Calls must not overlap.
 func (c *Collector) Run(ctx context.Context, store Store) {
@@ -120,7 +121,7 @@ func (c *Collector) Run(ctx context.Context, store Store) {
 // repeat runs step again and again, with a pause before each call, until ctx ends. It logs errors only
 // for debugging, since they come from the names or the catalog, which report their own trouble.
 func (c *Collector) repeat(ctx context.Context, what string, step func(context.Context) error) {
-	for pace.Sleep(ctx, min(pollEvery, c.opts.GarbageAfter)) {
+	for pace.Sleep(ctx, c.pollEvery()) {
 		if err := step(ctx); err != nil && ctx.Err() == nil {
 			c.opts.Log.Debug("cannot "+what+" now", "err", err)
 		}

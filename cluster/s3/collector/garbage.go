@@ -96,7 +96,7 @@ func (l *garbageLoop) deleteDue(ctx context.Context, minAge func(context.Context
 	if len(l.failed) == 0 {
 		l.restart = pace.Backoff{}
 	} else if startsOver {
-		l.restart = l.restart.Failed(time.Now(), pollEvery, maxBackoff)
+		l.restart = l.restart.Failed(time.Now(), l.pollEvery(), maxBackoff)
 	}
 	if ctx.Err() == nil {
 		l.report() // publishes the volumes that have failed

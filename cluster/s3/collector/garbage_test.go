@@ -1,6 +1,7 @@
 package collector_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -104,6 +105,20 @@ func TestAVolumeThatRefusesDelaysNoOther(t *testing.T) {
 		if n, failed := l.summary().Garbage, l.collector.State().Undeletable; n != 0 || failed.Volumes != 0 {
 			t.Errorf("%d contents are left: %+v", n, failed)
 		}
+	})
+}
+
+func TestAShortFailureDelaysGarbageByNoMoreThanItsTime(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.collector = collector.New(collector.Options{GarbageAfter: time.Second, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+		l.volumes.fails[1] = volume.ErrUnavailable
+		blobs := l.discard(l.store(1))
+		defer l.start()()
+		l.pass(1500 * time.Millisecond)
+		l.expectStored("while the volume has no primary", blobs)
+		l.volumes.change(func() { clear(l.volumes.fails) })
+		l.pass(time.Second)
+		l.expectStored("afterwards")
 	})
 }
 

@@ -56,7 +56,7 @@ func (l *sweepLoop) step(ctx context.Context) error {
 	complete, err := l.sweep(ctx)
 	if !complete {
 		l.swept = bounds{} // so that the same bounds are swept again
-		l.retry = l.retry.Failed(time.Now(), pollEvery, maxBackoff)
+		l.retry = l.retry.Failed(time.Now(), l.pollEvery(), maxBackoff)
 		return err
 	}
 	l.swept, l.retry = current, pace.Backoff{}
