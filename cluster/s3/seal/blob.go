@@ -1,6 +1,7 @@
 package seal
 
 import (
+	"cmp"
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
@@ -96,11 +97,17 @@ type Opener struct {
 	frames
 	out       io.Writer
 	next, end int64 // of the plain bytes that are still to be passed on
-	memory    *[storedFrame]byte
-	gathered  int // bytes of the next frame in memory
+	memory    *batch
+	opened    int64 // plain bytes at the start of memory, from the start of the frame that has next
+	gathered  int   // stored bytes of the frame after those, behind them in memory
 }
 
-var frameMemory = sync.Pool{New: func() any { return new([storedFrame]byte) }}
+// batchSize is how many plain bytes are passed on at a time, since each write is a system call.
+const batchSize = 2 * FrameSize
+
+type batch [batchSize + tagSize]byte
+
+var batches = sync.Pool{New: func() any { return new(batch) }}
 
 // NewOpener returns an Opener that writes length plain bytes from offset to w. size is the plain size of
 // the whole blob. Without the stamp's key it returns a *MissingKeyError.
@@ -113,7 +120,7 @@ func (ks *Keys) NewOpener(w io.Writer, stamp Stamp, size, offset, length int64) 
 		return nil, fmt.Errorf("%w: %d bytes from %d are no range in a blob of %d", volume.ErrBadRequest, length, offset, size)
 	}
 	f := frames{cipher: key.cipher(stamp.Salt, forBlob), size: size}
-	return &Opener{frames: f, out: w, next: offset, end: offset + length, memory: frameMemory.Get().(*[storedFrame]byte)}, nil
+	return &Opener{frames: f, out: w, next: offset, end: offset + length, memory: batches.Get().(*batch)}, nil
 }
 
 // Stored returns the range of the stored blob that a new Opener needs: all frames that hold a byte of its own.
@@ -128,12 +135,13 @@ func (o *Opener) Write(p []byte) (n int, err error) {
 		if o.next == o.end {
 			return n, fmt.Errorf("%w: more bytes follow the last frame", ErrNotAuthentic)
 		}
-		length := int(o.plainLength(o.next/FrameSize)) + tagSize
+		length := int(o.plainLength(o.nextFrame())) + tagSize
 		frame := p[n:min(n+length-o.gathered, len(p))]
 		n += len(frame)
 		if len(frame) < length { // a frame that arrives in one piece needs no copy
-			o.gathered += copy(o.memory[o.gathered:], frame)
-			frame = o.memory[:o.gathered]
+			room := o.memory[o.opened:]
+			o.gathered += copy(room[o.gathered:], frame)
+			frame = room[:o.gathered]
 		}
 		if len(frame) < length {
 			break
@@ -146,23 +154,39 @@ func (o *Opener) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// open authenticates the next frame, and passes on what belongs to the range.
+// nextFrame returns the number of the first frame that is not yet open.
+func (o *Opener) nextFrame() int64 { return (o.next + o.opened) / FrameSize }
+
+// open authenticates the next frame. It passes the batch on if that is full, or no good frame follows.
 func (o *Opener) open(frame []byte) error {
-	i := o.next / FrameSize
-	plain, err := o.cipher.Open(o.memory[:0], o.nonce(i), frame, nil)
+	i := o.nextFrame()
+	plain, err := o.cipher.Open(o.memory[o.opened:o.opened], o.nonce(i), frame, nil)
 	if err != nil {
-		return fmt.Errorf("%w in frame %d", ErrNotAuthentic, i)
+		return cmp.Or(o.flush(), fmt.Errorf("%w in frame %d", ErrNotAuthentic, i))
 	}
-	start := i * FrameSize
-	n, err := o.out.Write(plain[o.next-start : min(o.end-start, FrameSize)])
+	o.opened += int64(len(plain))
+	if o.opened == batchSize || i == frameCount(o.end)-1 {
+		return o.flush()
+	}
+	return nil
+}
+
+// flush passes on those of the opened bytes that belong to the range.
+func (o *Opener) flush() error {
+	if o.opened == 0 {
+		return nil
+	}
+	start := o.next / FrameSize * FrameSize
+	n, err := o.out.Write(o.memory[o.next-start : min(o.end-start, o.opened)])
 	o.next += int64(n)
+	o.opened = 0
 	return err
 }
 
 // Close gives the memory back. It returns ErrNotAuthentic if a part of the range has not been passed on.
 func (o *Opener) Close() error {
 	if o.memory != nil {
-		frameMemory.Put(o.memory)
+		batches.Put(o.memory)
 		o.memory = nil
 	}
 	if o.next < o.end {

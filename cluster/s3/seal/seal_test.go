@@ -189,14 +189,14 @@ func TestTheExamplesOnThePageOpen(t *testing.T) {
 
 func TestEveryRangeAtTheBoundariesOfFramesOpens(t *testing.T) {
 	keys, key := parse(hexKey)
-	for _, size := range []int64{1, frame, 2*frame + 1} {
+	for _, size := range []int64{1, frame, 2*frame + 1, 4*frame + 1} {
 		plain := randomBytes(2, int(size))
 		memory := append(make([]byte, 0, seal.StoredSize(size)), plain...)
 		stamp, sealed := key.Seal(memory)
 		if &sealed[0] != &memory[0] {
 			t.Errorf("%d bytes are not sealed in place", size)
 		}
-		edges := []int64{0, 1, frame - 1, frame, frame + 1, 2*frame - 1, 2 * frame, 2*frame + 1}
+		edges := []int64{0, 1, frame - 1, frame, frame + 1, 2*frame - 1, 2 * frame, 2*frame + 1, 3 * frame, 3*frame + 1, 4*frame + 1}
 		for i, from := range edges {
 			for _, to := range edges[i+1:] {
 				for _, piece := range []int{1000, frame, stored, 3 * stored} {
@@ -207,6 +207,24 @@ func TestEveryRangeAtTheBoundariesOfFramesOpens(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+type writeSizes []int
+
+func (s *writeSizes) Write(p []byte) (int, error) {
+	*s = append(*s, len(p))
+	return len(p), nil
+}
+
+func TestFramesArePassedOnInPairs(t *testing.T) {
+	keys, key := parse(hexKey)
+	stamp, sealed := key.Seal(make([]byte, 5*frame))
+	var got writeSizes
+	o := must(keys.NewOpener(&got, stamp, 5*frame, 10, 5*frame-20))
+	must(o.Write(sealed))
+	if want := []int{2*frame - 10, 2 * frame, frame - 10}; o.Close() != nil || !slices.Equal(got, want) {
+		t.Errorf("the writes have %v bytes, want %v", got, want)
 	}
 }
 
