@@ -116,10 +116,10 @@ func readAnswer(t *testing.T, conn net.Conn) (status int, body string) {
 	return resp.StatusCode, string(b)
 }
 
-// The lane sends the first 16 KiB together with the head, and the rest goes in batches of 64 KiB.
+// The lane sends the first 16 KiB together with the head, and the rest goes in batches of 128 KiB.
 func TestAResponseWithTLSTakesFewWrites(t *testing.T) {
 	t.Parallel()
-	for size, want := range map[int]int64{4 << 10: 1, 16 << 10: 2, 79 << 10: 2, 80 << 10: 3, 1 << 20: 17} {
+	for size, want := range map[int]int64{4 << 10: 1, 16 << 10: 2, 143 << 10: 2, 144 << 10: 3, 1 << 20: 9} {
 		for _, config := range []*tls.Config{serverTLS(), forEachClient()} {
 			synctest.Test(t, func(t *testing.T) {
 				content := strings.Repeat(rand.Text(), size)[:size]

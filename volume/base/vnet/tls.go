@@ -14,7 +14,7 @@ const (
 	recordSize = 16 << 10 // the most plain bytes in a record of TLS
 	// batchSize is how many plain bytes go to the socket at a time. A connection holds about as
 	// much memory while it writes, and none otherwise.
-	batchSize = 4 * recordSize
+	batchSize = 8 * recordSize
 	// batchOverhead has room for the headers and tags of a batch's records, in any cipher suite.
 	batchOverhead = 1 << 10
 )
