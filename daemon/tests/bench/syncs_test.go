@@ -18,11 +18,10 @@ import (
 
 var syncsOld = flag.String("syncs-old", "", "Syncs: absolute path of a second binary to measure")
 
-// syncDelay is so long that all else in a small request hardly counts.
 const syncDelay = 30 * time.Millisecond
 
 // BenchmarkSyncs counts the syncs for which one client's small request waits, one after another. strace makes
-// each sync slower, and the count is the median latency in such delays.
+// each sync slower, and the count is by how many such delays the median latency grows.
 func BenchmarkSyncs(b *testing.B) {
 	if _, err := exec.LookPath("strace"); err != nil {
 		b.Skip(err)
@@ -37,30 +36,40 @@ func BenchmarkSyncs(b *testing.B) {
 }
 
 func countSyncs(b *testing.B, weedd string, nodes int) {
-	c, err := startMasters(b.Context(), withSlowSyncs(b, weedd), b.TempDir(), nodes, true)
+	fast := medianLatencies(b, withSlowSyncs(b, weedd, time.Microsecond), nodes)
+	for kind, slow := range medianLatencies(b, withSlowSyncs(b, weedd, syncDelay), nodes) {
+		b.ReportMetric(float64(slow-fast[kind])/float64(syncDelay), "syncs/"+kind)
+	}
+	b.ReportMetric(0, "ns/op")
+}
+
+// medianLatencies starts a cluster, and returns how long it takes for each kind of small request.
+func medianLatencies(b *testing.B, weedd string, nodes int) map[string]time.Duration {
+	c, err := startMasters(b.Context(), weedd, b.TempDir(), nodes, true)
 	defer c.kill()
 	must(b, err)
+	medians := map[string]time.Duration{}
 	for _, kind := range []struct {
 		name string
 		send func(*process, int) error
 	}{{"submit", submitSmall}, {"PUT", objectRequest(http.MethodPut, smallBody)}, {"DELETE", objectRequest(http.MethodDelete, nil)}} {
 		var took []time.Duration
-		for i := range 15 {
+		for i := range 31 {
 			began := time.Now()
 			must(b, kind.send(c[i%nodes], i))
 			took = append(took, time.Since(began))
 		}
 		slices.Sort(took)
-		b.ReportMetric(float64(took[len(took)/2])/float64(syncDelay), "syncs/"+kind.name)
+		medians[kind.name] = took[len(took)/2]
 	}
-	b.ReportMetric(0, "ns/op")
+	return medians
 }
 
 // withSlowSyncs returns a program that runs weedd, and delays the end of each of its syncs.
-func withSlowSyncs(b *testing.B, weedd string) string {
+func withSlowSyncs(b *testing.B, weedd string, delay time.Duration) string {
 	const syncs = "fsync,fdatasync"
 	script := fmt.Sprintf("#!/bin/sh\nexec strace --follow-forks --seccomp-bpf --output=/dev/null --trace=%s --inject=%s:delay_exit=%d '%s' \"$@\"\n",
-		syncs, syncs, syncDelay.Microseconds(), strings.ReplaceAll(weedd, "'", `'\''`))
+		syncs, syncs, delay.Microseconds(), strings.ReplaceAll(weedd, "'", `'\''`))
 	path := filepath.Join(b.TempDir(), "weedd")
 	must(b, os.WriteFile(path, []byte(script), 0o700))
 	return path
