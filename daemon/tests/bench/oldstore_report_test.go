@@ -84,7 +84,9 @@ func (r *oldRun) print() {
 	half, quiet := r.halfLoad.smallReads.Summary(), r.quiet.smallReads.Summary()
 	printAim(half.P99 <= 3*quiet.P99, "the p99 of small reads at half load, with %.0f compactions, is %.1f times that without writes, with %.0f (aim 3): %.1f and %.1f ms",
 		r.halfLoad.compactions()-end.compactions(), half.P99/quiet.P99, r.quiet.compactions()-r.resting.compactions(), half.P99, quiet.P99)
-	fmt.Printf("       their medians are %.1f and %.1f ms; the machine had %.2f of its speed\n", half.P50, quiet.P50, r.quiet.machine.Seconds()/r.halfLoad.machine.Seconds())
+	fmt.Printf("       their medians are %.1f and %.1f ms; the machine had %.2f of its speed; %.0f and %.0f %% of a core were stolen\n",
+		half.P50, quiet.P50, r.quiet.machine.Seconds()/r.halfLoad.machine.Seconds(),
+		r.halfLoad.percentOfCore(r.halfLoad.stolen-end.stolen), r.quiet.percentOfCore(r.quiet.stolen-r.resting.stolen))
 	r.printLevel("memory", func(p period) int64 { return p.memory })
 	r.printLevel("the names' files", func(p period) int64 { return p.names })
 	printAim(r.backupErr == nil, "the backup took %.0f s; its error: %v", r.backupTook.Seconds(), r.backupErr)

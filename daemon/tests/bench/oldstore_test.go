@@ -24,7 +24,7 @@ import (
 // These flags are for BenchmarkOldStore.
 var (
 	oldFor      = flag.Duration("old-for", 30*time.Minute, "how long BenchmarkOldStore uses its store")
-	oldHalfFor  = flag.Duration("old-half-for", 45*time.Second, "how long it then goes on at half load")
+	oldHalfFor  = flag.Duration("old-half-for", 3*time.Minute, "how long it then goes on at half load; its largest uploads come once a minute")
 	oldDiskMiB  = flag.Int64("old-disk-mib", 3072, "size of each of its three disks")
 	oldLive     = flag.Float64("old-live", 0.4, "share of them that is live data")
 	oldReplaces = flag.Float64("old-replaces", 3.3, "how often it writes that much")
