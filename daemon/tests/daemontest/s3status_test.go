@@ -200,7 +200,7 @@ func TestStatusShowsGarbageThatStaysAndATimeThatIsAhead(t *testing.T) {
 		d.Skip(7 * time.Hour)
 		d.await("weedd status", 0, "still take space, 7 h after they were due", "make its volumes writable", "read-only")
 		d.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids, Undo: true}})
-		time.Sleep(time.Minute) // the first pause after a failure
+		time.Sleep(time.Minute) // longer than the first pause after a failure
 		d.await("weedd status", 0, isHealthy, "0 B of garbage")
 
 		d.Skip(-time.Hour)

@@ -215,10 +215,14 @@ func finalizing(t *testing.T, nodes [3]*node, binary string, objects *releasedOb
 		t.Fatalf("a master has a journal before weedd finalize, or the status does not name that:\n%s", status)
 	}
 	succeeds(t, binary, "finalize", "--yes", "--master", nodes[0].master())
-	succeeds(t, binary, "s3", "bucket", "add", "final", "--master", nodes[0].master())
-	for _, n := range nodes {
-		testkit.AwaitTrue(t, n.addr+" has a journal", func() bool { return hasJournal(n) })
-	}
+	var lastBucket string
+	added := 0
+	testkit.AwaitTrue(t, "each master has a journal", func() bool { // it begins with the first write after its master has heard of that
+		added++
+		lastBucket = fmt.Sprint("final-", added)
+		succeeds(t, binary, "s3", "bucket", "add", lastBucket, "--master", nodes[0].master())
+		return !slices.ContainsFunc(nodes[:], func(n *node) bool { return !hasJournal(n) })
+	})
 	stop(t, nodes[:]...)
 	for _, n := range nodes {
 		n.start()
@@ -227,7 +231,7 @@ func finalizing(t *testing.T, nodes [3]*node, binary string, objects *releasedOb
 	for _, n := range nodes {
 		objects.check(t, n)
 	}
-	if _, buckets, _ := tool(t, binary, "s3", "bucket", "list", "--master", nodes[0].master()); !strings.Contains(buckets, "final") {
+	if _, buckets, _ := tool(t, binary, "s3", "bucket", "list", "--master", nodes[0].master()); !strings.Contains(buckets, lastBucket) {
 		t.Errorf("the bucket that was in the journals is gone:\n%s", buckets)
 	}
 }
