@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -31,13 +30,16 @@ type oldRun struct {
 	live, capacity int64   // bytes, in one copy
 	offered        float64 // replacements
 
-	start                    period // the filling
-	periods                  []period
-	halfLoad, resting, quiet period
+	start   period // the filling
+	periods []period
+	rounds  []halfRound
 
 	backupTook time.Duration
 	backupErr  error
 }
+
+// halfRound compares half load with a quiet store. Its periods follow one another.
+type halfRound struct{ start, loaded, resting, quiet period }
 
 // comparedPeriods is how many periods at the start of a run are compared with those at its end.
 const comparedPeriods = 5
@@ -52,7 +54,11 @@ func sumOf(periods ...period) (sum counts) {
 func (r *oldRun) first() counts { return sumOf(r.periods[:comparedPeriods]...) }
 func (r *oldRun) last() counts  { return sumOf(r.periods[oldPeriods-comparedPeriods:]...) }
 func (r *oldRun) total() counts {
-	return sumOf(slices.Concat(r.periods, []period{r.start, r.halfLoad, r.resting, r.quiet})...)
+	all := append([]period{r.start}, r.periods...)
+	for _, h := range r.rounds {
+		all = append(all, h.start, h.loaded, h.resting, h.quiet)
+	}
+	return sumOf(all...)
 }
 
 const periodHeading = `"live" and "garbage" (of S3, not yet deleted) are shares of the disks. Memory, names, CPU and "to disks" are sums of the nodes.
@@ -81,12 +87,7 @@ func (r *oldRun) print() {
 		machineTime(r.periods[:comparedPeriods])/machineTime(r.periods[oldPeriods-comparedPeriods:]),
 		last.percentOfCore(end.stolen-beforeLast.stolen), first.percentOfCore(afterFirst.stolen-r.start.stolen))
 	printAim(total.failed == 0, "%d requests have failed (aim 0); a retry has cured %d answers SlowDown", total.failed, total.cured)
-	half, quiet := r.halfLoad.smallReads.Summary(), r.quiet.smallReads.Summary()
-	printAim(half.P99 <= 3*quiet.P99, "the p99 of small reads at half load, with %.0f compactions, is %.1f times that without writes, with %.0f (aim 3): %.1f and %.1f ms",
-		r.halfLoad.compactions()-end.compactions(), half.P99/quiet.P99, r.quiet.compactions()-r.resting.compactions(), half.P99, quiet.P99)
-	fmt.Printf("       their medians are %.1f and %.1f ms; the machine had %.2f of its speed; %.0f and %.0f %% of a core were stolen\n",
-		half.P50, quiet.P50, r.quiet.machine.Seconds()/r.halfLoad.machine.Seconds(),
-		r.halfLoad.percentOfCore(r.halfLoad.stolen-end.stolen), r.quiet.percentOfCore(r.quiet.stolen-r.resting.stolen))
+	r.printRounds()
 	r.printLevel("memory", func(p period) int64 { return p.memory })
 	r.printLevel("the names' files", func(p period) int64 { return p.names })
 	printAim(r.backupErr == nil, "the backup took %.0f s; its error: %v", r.backupTook.Seconds(), r.backupErr)
@@ -96,6 +97,24 @@ func (r *oldRun) print() {
 	fmt.Printf("the disks got %.1f bytes for each byte stored in %d copies: %.1f in the first periods, %.1f in the last\n",
 		float64(end.diskWrites-r.start.diskWrites)/float64(whole.bytes), oldCopies,
 		float64(afterFirst.diskWrites-r.start.diskWrites)/float64(first.bytes), float64(end.diskWrites-beforeLast.diskWrites)/float64(last.bytes))
+}
+
+// printRounds prints how much slower small reads are at half load than in a quiet store.
+func (r *oldRun) printRounds() {
+	var ratios []float64
+	for _, h := range r.rounds {
+		ratios = append(ratios, h.loaded.smallReads.Summary().P99/h.quiet.smallReads.Summary().P99)
+	}
+	printAim(median(ratios) <= 3, "the p99 of small reads at half load is %s times that without writes (aim 3)", spreadOf(ratios))
+	for _, h := range r.rounds {
+		fmt.Printf("       %s | %s\n", h.loaded.describeReads(h.start), h.quiet.describeReads(h.resting))
+	}
+}
+
+func (p period) describeReads(before period) string {
+	reads := p.smallReads.Summary()
+	return fmt.Sprintf("median %.1f ms, p99 %5.1f ms, %.0f compactions, %2.0f %% stolen",
+		reads.P50, reads.P99, p.compactions()-before.compactions(), p.percentOfCore(p.stolen-before.stolen))
 }
 
 func machineTime(periods []period) (seconds float64) {

@@ -24,7 +24,7 @@ import (
 // These flags are for BenchmarkOldStore.
 var (
 	oldFor      = flag.Duration("old-for", 30*time.Minute, "how long BenchmarkOldStore uses its store")
-	oldHalfFor  = flag.Duration("old-half-for", 3*time.Minute, "how long it then goes on at half load; its largest uploads come once a minute")
+	oldHalfFor  = flag.Duration("old-half-for", time.Minute, "how long each of its rounds at half load then takes; its largest uploads come once a minute")
 	oldDiskMiB  = flag.Int64("old-disk-mib", 3072, "size of each of its three disks")
 	oldLive     = flag.Float64("old-live", 0.4, "share of them that is live data")
 	oldReplaces = flag.Float64("old-replaces", 3.3, "how often it writes that much")
@@ -35,6 +35,7 @@ const (
 	oldPeriods     = 30
 	oldBackupAfter = 14 // periods, so that the backup runs in the middle
 	oldCopies      = 2
+	oldHalfRounds  = 5
 
 	oldReaders     = 8
 	oldPacedAtOnce = 32 // workers of a paced load: enough that a slow request delays no other
@@ -61,16 +62,12 @@ func BenchmarkOldStore(b *testing.B) {
 	must(b, s.objects.fill(ctx, int64(*oldLive*float64(s.capacity()))))
 	fmt.Printf("%d objects with %d MiB were stored in %.0f s\n", len(s.objects.places), s.objects.live/mib, time.Since(began).Seconds())
 
-	lifecycle, endLifecycle := context.WithCancel(ctx)
-	var rules sync.WaitGroup
-	rules.Go(func() { s.objects.renewRules(lifecycle) })
+	stopRules := s.startRules(ctx)
 	run := s.use(ctx)
-	run.halfLoad = s.measureAtHalf(ctx, run, *oldHalfFor, true)
-	endLifecycle()
-	rules.Wait()
-	_ = s.nodes.awaitQuiet(ctx, 15*time.Second) // a node that has ended shows as failed requests
-	run.resting = s.sample(ctx)
-	run.quiet = s.measureAtHalf(ctx, run, *oldHalfFor/3, false)
+	stopRules()
+	for range oldHalfRounds {
+		run.rounds = append(run.rounds, s.compareWithQuiet(ctx, run.last().readRate()/2))
+	}
 	run.print()
 	if failed := run.total().failed; failed > 0 || run.backupErr != nil {
 		b.Errorf("%d requests have failed; the backup: %v", failed, run.backupErr)
@@ -129,15 +126,38 @@ func (s *oldStore) use(ctx context.Context) *oldRun {
 	return run
 }
 
-// measureAtHalf reads at half the rate of the last periods of a run. With writes, those come at half their rate too.
-func (s *oldStore) measureAtHalf(ctx context.Context, run *oldRun, d time.Duration, writes bool) period {
-	var work sync.WaitGroup
-	if writes {
-		work.Go(func() { keepSending(ctx, timedLoad(oldPacedAtOnce, d, s.replacementRate()/2), s.objects.replace) })
+// startRules makes lifecycle rules delete until stop is called.
+func (s *oldStore) startRules(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var rules sync.WaitGroup
+	rules.Go(func() { s.objects.renewRules(ctx) })
+	return func() {
+		cancel()
+		rules.Wait()
 	}
-	keepSending(ctx, timedLoad(oldPacedAtOnce, d, max(run.last().readRate()/2, 1)), s.objects.read)
-	work.Wait()
-	return s.sample(ctx)
+}
+
+// compareWithQuiet reads at a rate, first beside half of the writes, and then without any. The parts are
+// short and close together, since a shared machine changes its speed from minute to minute.
+func (s *oldStore) compareWithQuiet(ctx context.Context, readRate float64) (r halfRound) {
+	read := func(d time.Duration) {
+		keepSending(ctx, timedLoad(oldPacedAtOnce, d, max(readRate, 1)), s.objects.read)
+	}
+	r.start = s.sample(ctx)
+	stopRules := s.startRules(ctx)
+	var writes sync.WaitGroup
+	writes.Go(func() {
+		keepSending(ctx, timedLoad(oldPacedAtOnce, *oldHalfFor, s.replacementRate()/2), s.objects.replace)
+	})
+	read(*oldHalfFor)
+	writes.Wait()
+	stopRules()
+	r.loaded = s.sample(ctx)
+	_ = s.nodes.awaitQuiet(ctx, 15*time.Second) // a node that has ended shows as failed requests
+	r.resting = s.sample(ctx)
+	read(*oldHalfFor / 4)
+	r.quiet = s.sample(ctx)
+	return r
 }
 
 // keepSending runs a load to its end. send counts its own failures.
