@@ -42,6 +42,7 @@ func (c *counts) add(other counts) {
 }
 
 func (c counts) perSecond(n int64) float64 { return float64(n) / c.took.Seconds() }
+func (c counts) p99() float64              { return c.smallReads.Summary().P99 }
 func (c counts) readRate() float64         { return c.perSecond(c.reads) }
 func (c counts) rate() float64             { return c.perSecond(c.reads + c.writes) }
 

@@ -39,7 +39,10 @@ type oldRun struct {
 }
 
 // halfRound compares half load with a quiet store. Its periods follow one another.
-type halfRound struct{ start, loaded, resting, quiet period }
+type halfRound struct {
+	start, loaded, resting, quiet period
+	besideLoaded, besideQuiet     counts // of the bystander
+}
 
 // comparedPeriods is how many periods at the start of a run are compared with those at its end.
 const comparedPeriods = 5
@@ -56,7 +59,7 @@ func (r *oldRun) last() counts  { return sumOf(r.periods[oldPeriods-comparedPeri
 func (r *oldRun) total() counts {
 	all := append([]period{r.start}, r.periods...)
 	for _, h := range r.rounds {
-		all = append(all, h.start, h.loaded, h.resting, h.quiet)
+		all = append(all, h.start, h.loaded, h.resting, h.quiet, period{counts: h.besideLoaded}, period{counts: h.besideQuiet})
 	}
 	return sumOf(all...)
 }
@@ -71,7 +74,7 @@ func (r *oldRun) printLastPeriod() {
 	before, p := all[len(all)-2], all[len(all)-1]
 	fmt.Printf("%s %2d %6.0f %6.0f %5.1f %6d %5d %4.1f %5d %5d %2d %2d %2d %4.0f %5.0f %7.0f %5.0f %6d %5d %4.0f %8.1f %7d %6.0f\n",
 		time.Now().Format(time.TimeOnly), len(r.periods), p.readRate(), p.perSecond(p.writes), p.perSecond(p.bytes)/mib, p.failed, p.cured,
-		p.smallReads.Summary().P99, p.slowestRead.Milliseconds(), p.slowestWrite.Milliseconds(), p.used[0], p.used[1], p.used[2],
+		p.p99(), p.slowestRead.Milliseconds(), p.slowestWrite.Milliseconds(), p.used[0], p.used[1], p.used[2],
 		100*p.stored()/float64(r.capacity), 100*p.garbage()/float64(r.capacity), p.compactions()-before.compactions(), p.expired()-before.expired(),
 		p.memory/mib, p.names/mib, p.percentOfCore(p.cpu-before.cpu), p.perSecond(p.diskWrites-before.diskWrites)/mib,
 		p.machine.Microseconds(), p.percentOfCore(p.stolen-before.stolen))
@@ -101,11 +104,14 @@ func (r *oldRun) print() {
 
 // printRounds prints how much slower small reads are at half load than in a quiet store.
 func (r *oldRun) printRounds() {
-	var ratios []float64
+	var ratios, besideRatios, shares []float64
 	for _, h := range r.rounds {
-		ratios = append(ratios, h.loaded.smallReads.Summary().P99/h.quiet.smallReads.Summary().P99)
+		ratios = append(ratios, h.loaded.p99()/h.quiet.p99())
+		besideRatios = append(besideRatios, h.besideLoaded.p99()/h.besideQuiet.p99())
+		shares = append(shares, h.besideLoaded.p99()/h.loaded.p99())
 	}
 	printAim(median(ratios) <= 3, "the p99 of small reads at half load is %s times that without writes (aim 3)", spreadOf(ratios))
+	fmt.Printf("       that of a second store, which is only read, rises %s times, to %s of the first's\n", spreadOf(besideRatios), spreadOf(shares))
 	for _, h := range r.rounds {
 		fmt.Printf("       %s | %s\n", h.loaded.describeReads(h.start), h.quiet.describeReads(h.resting))
 	}

@@ -36,6 +36,7 @@ const (
 	oldBackupAfter = 14 // periods, so that the backup runs in the middle
 	oldCopies      = 2
 	oldHalfRounds  = 5
+	bystanderRate  = 40 // reads a second: so few that they add little load
 
 	oldReaders     = 8
 	oldPacedAtOnce = 32 // workers of a paced load: enough that a slow request delays no other
@@ -65,8 +66,9 @@ func BenchmarkOldStore(b *testing.B) {
 	stopRules := s.startRules(ctx)
 	run := s.use(ctx)
 	stopRules()
+	bystander := startBystander(ctx, b)
 	for range oldHalfRounds {
-		run.rounds = append(run.rounds, s.compareWithQuiet(ctx, run.last().readRate()/2))
+		run.rounds = append(run.rounds, s.compareWithQuiet(ctx, run.last().readRate()/2, bystander))
 	}
 	run.print()
 	if failed := run.total().failed; failed > 0 || run.backupErr != nil {
@@ -90,6 +92,17 @@ func startOldStore(ctx context.Context, b *testing.B) *oldStore {
 	must(b, err)
 	s.objects = newChurn(s.nodes)
 	return s
+}
+
+// startBystander starts a second store, which is only read. Its reads show how much of a delay comes from the shared
+// machine, and not from the store that is in use.
+func startBystander(ctx context.Context, b *testing.B) *churn {
+	nodes, err := startCluster(ctx, weeddProgram(b), b.TempDir(), node{masters: 3, sync: "group", s3: true, tls: true})
+	b.Cleanup(nodes.kill)
+	must(b, err)
+	objects := newChurn(nodes)
+	must(b, objects.fill(ctx, 64*mib))
+	return objects
 }
 
 // capacity returns how many bytes of objects would fill the disks.
@@ -139,9 +152,13 @@ func (s *oldStore) startRules(ctx context.Context) (stop func()) {
 
 // compareWithQuiet reads at a rate, first beside half of the writes, and then without any. The parts are
 // short and close together, since a shared machine changes its speed from minute to minute.
-func (s *oldStore) compareWithQuiet(ctx context.Context, readRate float64) (r halfRound) {
-	read := func(d time.Duration) {
+func (s *oldStore) compareWithQuiet(ctx context.Context, readRate float64, bystander *churn) (r halfRound) {
+	read := func(d time.Duration) (atBystander counts) {
+		var others sync.WaitGroup
+		others.Go(func() { keepSending(ctx, timedLoad(oldPacedAtOnce, d, bystanderRate), bystander.read) })
 		keepSending(ctx, timedLoad(oldPacedAtOnce, d, max(readRate, 1)), s.objects.read)
+		others.Wait()
+		return bystander.client.takeCounts()
 	}
 	r.start = s.sample(ctx)
 	stopRules := s.startRules(ctx)
@@ -149,13 +166,13 @@ func (s *oldStore) compareWithQuiet(ctx context.Context, readRate float64) (r ha
 	writes.Go(func() {
 		keepSending(ctx, timedLoad(oldPacedAtOnce, *oldHalfFor, s.replacementRate()/2), s.objects.replace)
 	})
-	read(*oldHalfFor)
+	r.besideLoaded = read(*oldHalfFor)
 	writes.Wait()
 	stopRules()
 	r.loaded = s.sample(ctx)
 	_ = s.nodes.awaitQuiet(ctx, 15*time.Second) // a node that has ended shows as failed requests
 	r.resting = s.sample(ctx)
-	read(*oldHalfFor / 4)
+	r.besideQuiet = read(*oldHalfFor / 4)
 	r.quiet = s.sample(ctx)
 	return r
 }
