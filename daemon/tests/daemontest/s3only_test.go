@@ -268,7 +268,7 @@ func TestARefusedCommandSaysHowToGetIn(t *testing.T) {
 			}
 		}
 		h.run(0, "s3 key list --token-file "+carried+closed)
-		h.run(0, "status --whole --master "+h.c.MasterList()) // as on a host that is not closed yet
+		h.run(0, "status --whole --wait 1m --master "+h.c.MasterList()) // as on a host that is not closed yet
 	})
 }
 
