@@ -21,9 +21,13 @@ var _ FS = OS{}
 // newMode is the mode of new files, before the umask.
 const newMode = 0o640
 
-// OpenFile is os.OpenFile.
+// OpenFile is os.OpenFile. Reads leave the time of access alone. Otherwise the first read after each append
+// would update it, and wait for the file system's journal even if its bytes are in memory.
 func (OS) OpenFile(path string, flag int) (File, error) {
-	f, err := os.OpenFile(path, flag, newMode)
+	f, err := os.OpenFile(path, flag|unix.O_NOATIME, newMode)
+	if errors.Is(err, unix.EPERM) { // only the owner of a file may ask for that
+		f, err = os.OpenFile(path, flag, newMode)
+	}
 	if err != nil {
 		return nil, err
 	}
