@@ -46,7 +46,9 @@ func (b *compactionBuild) copyLive(ctx context.Context, repair repairer) error {
 	}
 	pace := newBuildPace(b.env)
 	for b.pos < b.At {
-		pace.yield(ctx, b.pos)
+		if err := pace.yield(ctx, b.pos, &b.dat); err != nil {
+			return err
+		}
 		row, err := b.rows.next(b.pos)
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weedd/volume/base/pace"
+	"weedd/volume/base/vfs"
 )
 
 const (
@@ -12,11 +13,16 @@ const (
 	restFactor = 3
 	minWork    = time.Millisecond
 	maxRest    = time.Second
+	// gentleSync is how many bytes it writes between syncs then. The reads and syncs of clients wait behind one.
+	gentleSync = 2 << 20
 	// clientsAwayAfter is how long after their last write clients count as gone.
 	clientsAwayAfter = time.Second
 	// leadOverClients is how many bytes a compaction must pass for each that clients write. It then frees as
 	// much as they take, even if only a tenth is garbage.
 	leadOverClients = 10
+	// It may owe that lead for one burst of uploads: maxBurst bytes, or this fraction of a smaller volume.
+	maxBurst     = 64 << 20
+	burstDivisor = 8
 )
 
 // buildPace makes a compaction leave disk and processor to clients. It rests only while they store something
@@ -24,6 +30,7 @@ const (
 // count, since they go on while uploads wait for room on another copy's disk.
 type buildPace struct {
 	*env
+	burst     int64     // bytes of clients for which the build need not hurry
 	before    int64     // Options.stored when the build began
 	byClients int64     // bytes since then
 	clientsAt time.Time // when byClients last rose
@@ -31,21 +38,29 @@ type buildPace struct {
 }
 
 func newBuildPace(e *env) *buildPace {
-	return &buildPace{env: e, before: e.opts.stored.Load(), restedAt: time.Now()}
+	return &buildPace{env: e, burst: min(maxBurst, e.dir.VolumeLimit()/burstDivisor), before: e.opts.stored.Load(), restedAt: time.Now()}
 }
 
-// yield rests if that is due. The build has passed so many bytes of the old files.
-func (p *buildPace) yield(ctx context.Context, passed int64) {
-	worked := time.Since(p.restedAt)
-	if worked < minWork {
-		return
+// yield rests if that is due. The build has passed so many bytes of the old files, and writes to out.
+func (p *buildPace) yield(ctx context.Context, passed int64, out *vfs.Output) error {
+	if time.Since(p.restedAt) < minWork {
+		return nil
 	}
+	if p.mayRest(passed) {
+		if err := out.SyncAfter(gentleSync); err != nil {
+			return err
+		}
+		pace.Sleep(ctx, min(restFactor*time.Since(p.restedAt), maxRest)) // the next record notices the end of ctx
+	}
+	p.restedAt = time.Now()
+	return nil
+}
+
+// mayRest reports whether there are clients, and none of them needs the build to hurry.
+func (p *buildPace) mayRest(passed int64) bool {
 	if n := p.opts.stored.Load() - p.before; n > p.byClients {
 		p.byClients, p.clientsAt = n, time.Now()
 	}
-	hasClients, keepsUp := time.Since(p.clientsAt) < clientsAwayAfter, passed > leadOverClients*p.byClients
-	if hasClients && keepsUp && !p.dir.Health(nil, nil).Full {
-		pace.Sleep(ctx, min(restFactor*worked, maxRest)) // the next record notices the end of ctx
-	}
-	p.restedAt = time.Now()
+	hasClients, keepsUp := time.Since(p.clientsAt) < clientsAwayAfter, passed > leadOverClients*(p.byClients-p.burst)
+	return hasClients && keepsUp && !p.dir.Health(nil, nil).Full
 }

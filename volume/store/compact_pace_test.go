@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,23 +18,27 @@ import (
 
 func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 	const (
-		minFree, ample = 64 << 20, 1 << 30
+		minFree, ample = 16 << 20, 60 << 20
+		disk           = 64 << 20
+		burst          = disk / 16 / burstDivisor
 		fileSize       = 256 << 10
-		files          = 16
+		files          = 28
 		writeTime      = 100 * time.Millisecond // of the compaction, for each file
 	)
 	for name, c := range map[string]struct {
-		free        uint64
-		upload      int // bytes in each writeTime; 0 for a deletion
-		uploads     int
-		least, most time.Duration // multiples of the time for the work
+		free          uint64
+		first, upload int // bytes in the first writeTime, and in each later one; 0 for a deletion
+		uploads       int
+		least, most   time.Duration // multiples of the time for the work
+		syncs         int64         // of the new .dat
 	}{
-		"without clients":      {free: ample, least: 1, most: 1},
-		"beside a slow client": {free: ample, upload: 100, uploads: 1000, least: 3, most: 4},
-		"beside a fast client": {free: ample, upload: fileSize / 4, uploads: 1000, least: 1, most: 1},
-		"beside deletions":     {free: ample, uploads: 1000, least: 1, most: 1},
-		"once uploads stop":    {free: ample, upload: 100, uploads: 2, least: 1, most: 2},
-		"on a full disk":       {free: minFree, upload: 100, uploads: 1000, least: 1, most: 1},
+		"without clients":      {free: ample, least: 1, most: 1, syncs: 1},
+		"beside a slow client": {free: ample, first: 100, upload: 100, uploads: 1000, least: 3, most: 4, syncs: 4},
+		"after one burst":      {free: ample, first: burst - 1000, upload: 100, uploads: 1000, least: 3, most: 4, syncs: 4},
+		"beside a fast client": {free: ample, first: 2 * burst, upload: fileSize / 4, uploads: 1000, least: 1, most: 1, syncs: 1},
+		"beside deletions":     {free: ample, uploads: 1000, least: 1, most: 1, syncs: 1},
+		"once uploads stop":    {free: ample, first: 100, upload: 100, uploads: 2, least: 1, most: 2, syncs: 1},
+		"on a full disk":       {free: minFree, first: 100, upload: 100, uploads: 1000, least: 1, most: 1, syncs: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,10 +49,15 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 				for key := range volume.Key(files) {
 					must(t, write(v, record(t, v, key, make([]byte, fileSize))))
 				}
-				fs.SetSpace(vfs.Space{All: 2 * ample, Free: c.free})
+				fs.SetSpace(vfs.Space{All: disk, Free: c.free})
+				var syncs atomic.Int64
 				fs.SetDelay(func(op faultfs.Op) time.Duration {
-					if op.Kind == faultfs.Write && strings.HasSuffix(op.Path, format.ExtNewDat) {
+					isNew := strings.HasSuffix(op.Path, format.ExtNewDat)
+					if isNew && op.Kind == faultfs.Write {
 						return writeTime
+					}
+					if isNew && op.Kind == faultfs.Sync {
+						syncs.Add(1)
 					}
 					return 0
 				})
@@ -58,11 +68,13 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 				running.Go(func() { s.Watch(ctx, func([]Served) {}) })
 				synctest.Wait()
 				running.Go(func() {
+					size := c.first
 					for key := volume.Key(1); key <= volume.Key(c.uploads) && pace.Sleep(ctx, writeTime-time.Millisecond); key++ {
 						next := tombstone(t, other, key)
-						if c.upload > 0 {
-							next = record(t, other, key, make([]byte, c.upload))
+						if size > 0 {
+							next = record(t, other, key, make([]byte, size))
 						}
+						size = c.upload
 						if err := write(other, next); err != nil {
 							t.Error(err)
 						}
@@ -73,6 +85,9 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 				const work = (files + 1) * writeTime // with the super block
 				if took := time.Since(began); took < c.least*work || took > c.most*work {
 					t.Errorf("work of %v took %v", work, took)
+				}
+				if syncs.Load() != c.syncs {
+					t.Errorf("the new file was synced %d times, want %d", syncs.Load(), c.syncs)
 				}
 			})
 		})

@@ -29,10 +29,15 @@ func (o *Output) Append(p []byte) error {
 		o.buf = append(o.buf, p...)
 	}
 	o.Size += int64(len(p))
-	if o.Size-o.synced >= syncEach {
-		return o.Sync()
+	return o.SyncAfter(syncEach)
+}
+
+// SyncAfter is Sync once the file has grown by n bytes since the last fsync, and does nothing before.
+func (o *Output) SyncAfter(n int64) error {
+	if o.Size-o.synced < n {
+		return nil
 	}
-	return nil
+	return o.Sync()
 }
 
 func (o *Output) flush() error {
