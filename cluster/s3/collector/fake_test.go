@@ -16,6 +16,7 @@ import (
 	"weedd/cluster/names/namestest"
 	"weedd/cluster/s3/collector"
 	"weedd/volume"
+	"weedd/volume/base/pace"
 	"weedd/volume/blobpeer"
 )
 
@@ -30,6 +31,8 @@ type fakeVolumes struct {
 	closed  bool // no volume is open
 	damaged map[volume.FileID]bool
 	listed  func() // is called once, after the next Keys
+
+	deleteTakes time.Duration
 }
 
 func (v *fakeVolumes) change(f func()) {
@@ -87,7 +90,8 @@ func (v *fakeVolumes) Keys(_ context.Context, id volume.ID, from volume.Key) (pa
 	return page, err
 }
 
-func (v *fakeVolumes) Delete(_ context.Context, d volume.Deletions) ([]volume.Deleted, error) {
+func (v *fakeVolumes) Delete(ctx context.Context, d volume.Deletions) ([]volume.Deleted, error) {
+	pace.Sleep(ctx, v.deleteTakes)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.deletes[d.Volume]++

@@ -29,6 +29,12 @@ const (
 	leastAge        = 2 * time.Second
 	parallelVolumes = 32
 	deletionBatch   = 4096
+
+	// A pass begins gently, with pages of gentlePage contents and a rest of restFactor times the work
+	// after each. That lasts for this fraction of pollEvery at most, so a long pass is hardly delayed.
+	gentleDivisor = 6
+	gentlePage    = 100
+	restFactor    = 3
 )
 
 // garbageLoop deletes garbage, the oldest first.
@@ -131,28 +137,48 @@ func (l *garbageLoop) oldest(s names.Summary) time.Duration {
 	return max(l.opts.Now().Sub(s.OldestGarbage), s.Now.Sub(s.OldestGarbage))
 }
 
-// collect goes through the garbage of at least this age, a page at a time. It deletes the blobs, and
-// then the rows of those contents that have no blob in a volume that has failed.
+// collect goes through the garbage of at least this age, a page at a time. A whole page keeps every
+// master and volume server busy at once, and clients wait meanwhile. So it begins gently, unless uploads
+// wait for room.
 func (l *garbageLoop) collect(ctx context.Context, age time.Duration) error {
+	gentleUntil := time.Now().Add(l.pollEvery() / gentleDivisor)
 	for {
-		a, err := l.store.ask(ctx, names.Query{Garbage: &names.GarbagePage{MinAge: age, After: l.after, Limit: names.MaxPage}})
+		began := time.Now()
+		isGentle := began.Before(gentleUntil) && !l.store.Volumes.LacksOpenVolume()
+		limit := names.MaxPage
+		if isGentle {
+			limit = gentlePage
+		}
+		a, err := l.store.ask(ctx, names.Query{Garbage: &names.GarbagePage{MinAge: age, After: l.after, Limit: limit}})
 		if err != nil || len(a.Garbage) == 0 {
 			return err
 		}
-		l.deleteBlobs(ctx, a.Garbage)
-		var done []names.GarbageRef
-		for _, g := range a.Garbage {
-			if !slices.ContainsFunc(g.Blobs, func(b names.Blob) bool { return l.failed[b.ID.Volume] != nil }) {
-				done = append(done, g.Ref)
-			}
+		if err := l.collectPage(ctx, a.Garbage); err != nil {
+			return err
 		}
-		if len(done) > 0 {
-			if err := l.store.do(ctx, names.Command{Collected: &names.Collected{Garbage: done}}); err != nil {
-				return fmt.Errorf("remove the rows of garbage: %w", err)
-			}
+		if isGentle {
+			pace.Sleep(ctx, min(restFactor*time.Since(began), time.Until(gentleUntil))) // the next query notices the end of ctx
 		}
-		l.after = a.Garbage[len(a.Garbage)-1].Ref
 	}
+}
+
+// collectPage deletes the blobs of a page, and then the rows of those contents that have no blob in a
+// volume that has failed.
+func (l *garbageLoop) collectPage(ctx context.Context, page []names.Garbage) error {
+	l.deleteBlobs(ctx, page)
+	var done []names.GarbageRef
+	for _, g := range page {
+		if !slices.ContainsFunc(g.Blobs, func(b names.Blob) bool { return l.failed[b.ID.Volume] != nil }) {
+			done = append(done, g.Ref)
+		}
+	}
+	if len(done) > 0 {
+		if err := l.store.do(ctx, names.Command{Collected: &names.Collected{Garbage: done}}); err != nil {
+			return fmt.Errorf("remove the rows of garbage: %w", err)
+		}
+	}
+	l.after = page[len(page)-1].Ref
+	return nil
 }
 
 // deleteBlobs deletes the blobs of a page, and notes the volumes that fail.

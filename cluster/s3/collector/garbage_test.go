@@ -24,10 +24,41 @@ func TestGarbageIsDeletedWhenItIsDue(t *testing.T) {
 		l.expectStored("before it is due", old, kept, young)
 		l.pass(2 * time.Minute)
 		l.expectStored("when it is due", kept, young)
-		if n := l.summary().Garbage; n != 1 || l.volumes.deletes[3] != 2 {
-			t.Errorf("%d contents are left, after %d calls", n, l.volumes.deletes[3])
+		if n := l.summary().Garbage; n != 1 {
+			t.Errorf("%d contents are left", n)
 		}
 	})
+}
+
+func TestAPassBeginsGentlyUnlessUploadsWait(t *testing.T) {
+	const contents, call = 3 * names.MaxPage, 250 * time.Millisecond
+	for name, c := range map[string]struct {
+		uploadsWait bool
+		calls       int
+		took        time.Duration
+	}{
+		"ten seconds of small pages, then whole ones": {calls: 10 + 2, took: 10*time.Second + 2*call},
+		"while uploads wait":                          {uploadsWait: true, calls: 3, took: 3 * call},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(t *testing.T, l *lab) {
+				l.volumes.closed, l.volumes.deleteTakes = c.uploadsWait, call
+				for range contents {
+					l.discard(l.store(1))
+				}
+				l.pass(garbageAfter)
+				defer l.start()()
+				l.pass(time.Minute + c.took - time.Millisecond)
+				if l.summary().Garbage == 0 {
+					t.Errorf("the pass took less than %v", c.took)
+				}
+				l.pass(2 * time.Millisecond)
+				if left := l.summary().Garbage; left != 0 || l.volumes.deletes[1] != c.calls {
+					t.Errorf("%d contents are left after %d calls, want none after %d", left, l.volumes.deletes[1], c.calls)
+				}
+			})
+		})
+	}
 }
 
 func TestGarbageIsDeletedSoonerWhileADiskIsFull(t *testing.T) {
