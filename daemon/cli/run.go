@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -30,31 +29,13 @@ import (
 // which may be nil, once the daemon has bound its ports.
 type daemonFunc func(ctx context.Context, cfg config.Config, o daemon.Options, opened func() error) error
 
-// heapFloor is unused memory that the garbage collector counts as live. The live heap of
-// a daemon is small, so the collector would run after every few MiB of requests; that
-// took a fifth of their processor time. The block is never written to, so it takes
-// address space but no memory. In return, garbage may grow by as much before it is
-// collected.
-const heapFloor = 32 << 20
-
-// limitMemory sets the garbage collector's limit to four fifths of the available memory,
-// unless GOMEMLIMIT is set. The rest is for the system and its file cache. It returns how
-// much memory is available.
-func limitMemory(env Env) int64 {
-	all := daemon.Memory()
-	if env.Getenv("GOMEMLIMIT") != "" {
-		return min(all, debug.SetMemoryLimit(-1)) // only reads the limit
-	}
-	debug.SetMemoryLimit(all / 5 * 4)
-	return all
-}
-
 // runDaemon runs the real daemon.
 func runDaemon(ctx context.Context, cfg config.Config, o daemon.Options, opened func() error) error {
 	floor := make([]byte, heapFloor)
 	defer runtime.KeepAlive(floor)
 	env := command.EnvOf(ctx)
 	o.FS, o.Memory = env.FS, limitMemory(env)
+	addThreads(env)
 	d, err := daemon.Open(cfg, o)
 	if err != nil {
 		return err
