@@ -17,7 +17,8 @@ import (
 )
 
 var (
-	tlsRounds = flag.Int("tls-rounds", 3, "rounds of BenchmarkTLS; in each, every server works for a second")
+	tlsRounds = flag.Int("tls-rounds", 3, "rounds of BenchmarkTLS; in each, every server has one turn")
+	tlsTurn   = flag.Int("tls-turn", 3, "seconds of a turn; it begins with new connections, so in a short one the handshakes weigh much")
 	tlsRows   = flag.String("tls-rows", "", "measure only the rows of BenchmarkTLS that match this regular expression, such as '^(TLS|sealed) GET 4M'")
 	tlsOld    = flag.String("tls-old", "", "absolute path of a second binary that BenchmarkTLS measures in the same rounds")
 )
@@ -188,7 +189,7 @@ func (c *contender) targets(b *testing.B, r tlsRow) (targets []string) {
 	return targets
 }
 
-// work lets the server work for a second. A single client goes to another node in each round.
+// work lets the server work for one turn. A single client goes to another node in each round.
 func (c *contender) work(b *testing.B, r tlsRow, round int) sample {
 	l := urlLoad{tlsRow: r, urls: c.urls, targets: c.targets(b, r)}
 	send := urlLoad.withWrk

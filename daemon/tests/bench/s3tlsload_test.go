@@ -18,7 +18,7 @@ import (
 	"weedd/daemon/probe"
 )
 
-// urlLoad is a second of requests for signed URLs.
+// urlLoad is one turn of requests for signed URLs.
 type urlLoad struct {
 	tlsRow
 	urls    []string // of the nodes
@@ -79,7 +79,7 @@ func (l urlLoad) withWrk(b *testing.B) (count int, took time.Duration) {
 	if len(l.body()) >= mib {
 		threads = l.atOnce()
 	}
-	wrk := exec.CommandContext(b.Context(), "wrk", "-d", "1s", "-t", strconv.Itoa(threads), "-c", strconv.Itoa(l.atOnce()), "-s", "script.lua", l.urls[0], l.method, fields)
+	wrk := exec.CommandContext(b.Context(), "wrk", "-d", strconv.Itoa(*tlsTurn), "-t", strconv.Itoa(threads), "-c", strconv.Itoa(l.atOnce()), "-s", "script.lua", l.urls[0], l.method, fields)
 	wrk.Dir = dir
 	out, err := wrk.CombinedOutput()
 	_, outcome, _ := strings.Cut(string(out), "outcome ")
@@ -103,7 +103,7 @@ func (l urlLoad) withHTTP2(b *testing.B) (count int, took time.Duration) {
 	transport := &http.Transport{TLSClientConfig: trusting.Clone(), ForceAttemptHTTP2: true, MaxIdleConnsPerHost: l.atOnce(), DisableCompression: true}
 	defer transport.CloseIdleConnections()
 	body, began := l.body(), time.Now()
-	res, err := timedLoad(l.atOnce(), time.Second, 0).Run(b.Context(), func(r *probe.Request) error {
+	res, err := timedLoad(l.atOnce(), time.Duration(*tlsTurn)*time.Second, 0).Run(b.Context(), func(r *probe.Request) error {
 		req, err := http.NewRequest(l.method, l.urls[0]+l.targets[r.Number%len(l.targets)], bytes.NewReader(body))
 		if err != nil {
 			return err
