@@ -12,6 +12,7 @@ type period struct {
 	counts
 	used          []int64       // percent of each disk
 	memory, names int64         // bytes
+	namesLog      int64         // the part of names that is raft's log
 	machine       time.Duration // see speedometer
 
 	// These count from the start of the nodes.
@@ -66,17 +67,17 @@ func (r *oldRun) total() counts {
 
 const periodHeading = `"live" and "garbage" (of S3, not yet deleted) are shares of the disks. Memory, names, CPU and "to disks" are sums of the nodes.
 "machine" is the processor time of some fixed work, and "stolen" what its host has kept from it. Both CPU and that are shares of one core.
-  time       reads writes MiB/s failed Slow-  p99 slowest ms   disks  live garb- compac- expi- memory names  CPU to disks machine stolen
-                /s     /s               Down   ms  read write       %     % age %   tions   red    MiB   MiB    %    MiB/s      µs      %`
+  time       reads writes MiB/s failed Slow-  p99 slowest ms   disks  live garb- compac- expi- memory names (log)  CPU to disks machine stolen
+                /s     /s               Down   ms  read write       %     % age %   tions   red    MiB   MiB   MiB    %    MiB/s      µs      %`
 
 func (r *oldRun) printLastPeriod() {
 	all := append([]period{r.start}, r.periods...)
 	before, p := all[len(all)-2], all[len(all)-1]
-	fmt.Printf("%s %2d %6.0f %6.0f %5.1f %6d %5d %4.1f %5d %5d %2d %2d %2d %4.0f %5.0f %7.0f %5.0f %6d %5d %4.0f %8.1f %7d %6.0f\n",
+	fmt.Printf("%s %2d %6.0f %6.0f %5.1f %6d %5d %4.1f %5d %5d %2d %2d %2d %4.0f %5.0f %7.0f %5.0f %6d %5d %5d %4.0f %8.1f %7d %6.0f\n",
 		time.Now().Format(time.TimeOnly), len(r.periods), p.readRate(), p.perSecond(p.writes), p.perSecond(p.bytes)/mib, p.failed, p.cured,
 		p.p99(), p.slowestRead.Milliseconds(), p.slowestWrite.Milliseconds(), p.used[0], p.used[1], p.used[2],
 		100*p.stored()/float64(r.capacity), 100*p.garbage()/float64(r.capacity), p.compactions()-before.compactions(), p.expired()-before.expired(),
-		p.memory/mib, p.names/mib, p.percentOfCore(p.cpu-before.cpu), p.perSecond(p.diskWrites-before.diskWrites)/mib,
+		p.memory/mib, p.names/mib, p.namesLog/mib, p.percentOfCore(p.cpu-before.cpu), p.perSecond(p.diskWrites-before.diskWrites)/mib,
 		p.machine.Microseconds(), p.percentOfCore(p.stolen-before.stolen))
 }
 
@@ -130,15 +131,18 @@ func machineTime(periods []period) (seconds float64) {
 	return seconds
 }
 
-// printLevel compares the peaks of a size in each third of the run, since sizes rise and fall with checkpoints and flushes.
+// printLevel compares the peak of a size in the last periods with that before them, since sizes rise and fall with checkpoints
+// and flushes. The names' log needs most of a run to reach its limit in entries, and longer if a slow machine makes them larger.
 func (r *oldRun) printLevel(what string, size func(period) int64) {
-	var peaks [3]int64
-	for i, p := range r.periods {
-		third := i * len(peaks) / len(r.periods)
-		peaks[third] = max(peaks[third], size(p))
+	peak := func(periods []period) (most int64) {
+		for _, p := range periods {
+			most = max(most, size(p))
+		}
+		return most
 	}
-	growth := float64(peaks[2]) / float64(peaks[1])
-	printAim(growth <= 1.1, "the peak of %s in the last third is %.2f times that in the second (aim 1.1): %d, %d and %d MiB", what, growth, peaks[0]/mib, peaks[1]/mib, peaks[2]/mib)
+	before, last := peak(r.periods[:oldPeriods-comparedPeriods]), peak(r.periods[oldPeriods-comparedPeriods:])
+	growth := float64(last) / float64(before)
+	printAim(growth <= 1.05, "the peak of %s in the last periods is %.2f times that before (aim 1.05): %d and %d MiB", what, growth, last/mib, before/mib)
 }
 
 func printAim(met bool, format string, args ...any) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -57,6 +58,7 @@ type oldStore struct {
 func BenchmarkOldStore(b *testing.B) {
 	ctx, stop := signal.NotifyContext(b.Context(), os.Interrupt, syscall.SIGTERM) // so that the disks are removed
 	defer stop()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(runtime.NumCPU(), 4))) // as weedd does, so that the client's own uploads delay no read
 	s := startOldStore(ctx, b)
 	go s.machine.run(ctx)
 	began := time.Now()
@@ -205,6 +207,10 @@ func (s *oldStore) sample(ctx context.Context) period {
 		p.used = append(p.used, 100-100*free/max(all, 1))
 		p.diskWrites += s.disks[i].written()
 		p.names += sizeOfFiles(filepath.Join(n.DataDir(), "names"))
+		logs, _ := filepath.Glob(filepath.Join(n.DataDir(), "names", "*", "member", "raft.db")) // the pattern is valid
+		for _, log := range logs {
+			p.namesLog += sizeOfFiles(log)
+		}
 		footprint, _ := n.Footprint()
 		p.memory += footprint.Resident
 		addMetrics(ctx, p.metrics, n)
