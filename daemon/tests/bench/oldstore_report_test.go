@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -31,9 +32,10 @@ type oldRun struct {
 	live, capacity int64   // bytes, in one copy
 	offered        float64 // replacements
 
-	start   period // the filling
-	periods []period
-	rounds  []halfRound
+	start    period // the filling
+	periods  []period
+	settling []period // at half load
+	rounds   []halfRound
 
 	backupTook time.Duration
 	backupErr  error
@@ -58,7 +60,7 @@ func sumOf(periods ...period) (sum counts) {
 func (r *oldRun) first() counts { return sumOf(r.periods[:comparedPeriods]...) }
 func (r *oldRun) last() counts  { return sumOf(r.periods[oldPeriods-comparedPeriods:]...) }
 func (r *oldRun) total() counts {
-	all := append([]period{r.start}, r.periods...)
+	all := slices.Concat([]period{r.start}, r.periods, r.settling)
 	for _, h := range r.rounds {
 		all = append(all, h.start, h.loaded, h.resting, h.quiet, period{counts: h.besideLoaded}, period{counts: h.besideQuiet})
 	}
@@ -71,10 +73,10 @@ const periodHeading = `"live" and "garbage" (of S3, not yet deleted) are shares 
                 /s     /s               Down   ms  read write       %     % age %   tions   red    MiB   MiB   MiB    %    MiB/s      µs      %`
 
 func (r *oldRun) printLastPeriod() {
-	all := append([]period{r.start}, r.periods...)
+	all := slices.Concat([]period{r.start}, r.periods, r.settling)
 	before, p := all[len(all)-2], all[len(all)-1]
 	fmt.Printf("%s %2d %6.0f %6.0f %5.1f %6d %5d %4.1f %5d %5d %2d %2d %2d %4.0f %5.0f %7.0f %5.0f %6d %5d %5d %4.0f %8.1f %7d %6.0f\n",
-		time.Now().Format(time.TimeOnly), len(r.periods), p.readRate(), p.perSecond(p.writes), p.perSecond(p.bytes)/mib, p.failed, p.cured,
+		time.Now().Format(time.TimeOnly), len(all)-1, p.readRate(), p.perSecond(p.writes), p.perSecond(p.bytes)/mib, p.failed, p.cured,
 		p.p99(), p.slowestRead.Milliseconds(), p.slowestWrite.Milliseconds(), p.used[0], p.used[1], p.used[2],
 		100*p.stored()/float64(r.capacity), 100*p.garbage()/float64(r.capacity), p.compactions()-before.compactions(), p.expired()-before.expired(),
 		p.memory/mib, p.names/mib, p.namesLog/mib, p.percentOfCore(p.cpu-before.cpu), p.perSecond(p.diskWrites-before.diskWrites)/mib,

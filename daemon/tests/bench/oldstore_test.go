@@ -37,7 +37,9 @@ const (
 	oldBackupAfter = 14 // periods, so that the backup runs in the middle
 	oldCopies      = 2
 	oldHalfRounds  = 5
-	bystanderRate  = 40 // reads a second: so few that they add little load
+	// Settling takes so many periods of -old-half-for. Garbage is deleted five minutes after it was made.
+	minSettling, maxSettling = 7, 15
+	bystanderRate            = 40 // reads a second: so few that they add little load
 
 	oldReaders     = 8
 	oldPacedAtOnce = 32 // workers of a paced load: enough that a slow request delays no other
@@ -67,10 +69,12 @@ func BenchmarkOldStore(b *testing.B) {
 
 	stopRules := s.startRules(ctx)
 	run := s.use(ctx)
+	readRate := max(run.last().readRate()/2, 1)
+	s.settle(ctx, run, readRate)
 	stopRules()
 	bystander := startBystander(ctx, b)
 	for range oldHalfRounds {
-		run.rounds = append(run.rounds, s.compareWithQuiet(ctx, run.last().readRate()/2, bystander))
+		run.rounds = append(run.rounds, s.compareWithQuiet(ctx, readRate, bystander))
 	}
 	run.print()
 	if failed := run.total().failed; failed > 0 || run.backupErr != nil {
@@ -141,6 +145,29 @@ func (s *oldStore) use(ctx context.Context) *oldRun {
 	return run
 }
 
+// settle puts the store under half load until that is its usual state. For some minutes it still deletes and compacts the
+// garbage of full load, and then for a while it has nothing to compact. Neither would show what half load costs.
+func (s *oldStore) settle(ctx context.Context, run *oldRun, readRate float64) {
+	fmt.Println("half load begins")
+	for before := run.periods[oldPeriods-1]; len(run.settling) < maxSettling; {
+		var work sync.WaitGroup
+		work.Go(func() { s.writeAtHalfRate(ctx) })
+		keepSending(ctx, timedLoad(oldPacedAtOnce, *oldHalfFor, readRate), s.objects.read)
+		work.Wait()
+		p := s.sample(ctx)
+		run.settling = append(run.settling, p)
+		run.printLastPeriod()
+		if len(run.settling) >= minSettling && p.compactions() > before.compactions() {
+			return
+		}
+		before = p
+	}
+}
+
+func (s *oldStore) writeAtHalfRate(ctx context.Context) {
+	keepSending(ctx, timedLoad(oldPacedAtOnce, *oldHalfFor, s.replacementRate()/2), s.objects.replace)
+}
+
 // startRules makes lifecycle rules delete until stop is called.
 func (s *oldStore) startRules(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -158,16 +185,14 @@ func (s *oldStore) compareWithQuiet(ctx context.Context, readRate float64, bysta
 	read := func(d time.Duration) (atBystander counts) {
 		var others sync.WaitGroup
 		others.Go(func() { keepSending(ctx, timedLoad(oldPacedAtOnce, d, bystanderRate), bystander.read) })
-		keepSending(ctx, timedLoad(oldPacedAtOnce, d, max(readRate, 1)), s.objects.read)
+		keepSending(ctx, timedLoad(oldPacedAtOnce, d, readRate), s.objects.read)
 		others.Wait()
 		return bystander.client.takeCounts()
 	}
 	r.start = s.sample(ctx)
 	stopRules := s.startRules(ctx)
 	var writes sync.WaitGroup
-	writes.Go(func() {
-		keepSending(ctx, timedLoad(oldPacedAtOnce, *oldHalfFor, s.replacementRate()/2), s.objects.replace)
-	})
+	writes.Go(func() { s.writeAtHalfRate(ctx) })
 	r.besideLoaded = read(*oldHalfFor)
 	writes.Wait()
 	stopRules()
