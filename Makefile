@@ -198,7 +198,7 @@ console: ## every view of the console in Chromium and Firefox, and its times wit
 many-copies: ## what a volume server with 10,000 copies and 4,096 descriptors costs; MANY='-servers 2' replicates them
 	$(GO) test -tags e2e -v -timeout 1h -run - -bench ManyCopies -benchtime 1x ./daemon/tests/bench $(MANY)
 
-old-store: ## use three nodes on small disks for 30 minutes, with a backup; needs root, and OLD='-dir PATH' keeps the logs
+old-store: ## use three nodes on small disks for 30 minutes, with a backup, and 15 to 30 more at half load; needs root, and OLD='-dir PATH' keeps the logs
 	$(GO) test -tags e2e -v -timeout 0 -run - -bench OldStore -benchtime 1x ./daemon/tests/bench $(OLD)
 
 repair-load: ## what clients notice of copies that are made under load

@@ -47,6 +47,11 @@ type halfRound struct {
 	besideLoaded, besideQuiet     counts // of the bystander
 }
 
+// validRounds leaves out those with a compaction in their quiet part, which would flatter the ratio.
+func (r *oldRun) validRounds() []halfRound {
+	return slices.DeleteFunc(slices.Clone(r.rounds), func(h halfRound) bool { return h.quiet.compactions() > h.resting.compactions() })
+}
+
 // comparedPeriods is how many periods at the start of a run are compared with those at its end.
 const comparedPeriods = 5
 
@@ -107,8 +112,12 @@ func (r *oldRun) print() {
 
 // printRounds prints how much slower small reads are at half load than in a quiet store.
 func (r *oldRun) printRounds() {
+	if len(r.validRounds()) == 0 {
+		printAim(false, "the store was quiet in no round")
+		return
+	}
 	var ratios, besideRatios, shares []float64
-	for _, h := range r.rounds {
+	for _, h := range r.validRounds() {
 		ratios = append(ratios, h.loaded.p99()/h.quiet.p99())
 		besideRatios = append(besideRatios, h.besideLoaded.p99()/h.besideQuiet.p99())
 		shares = append(shares, h.besideLoaded.p99()/h.loaded.p99())

@@ -73,7 +73,7 @@ func BenchmarkOldStore(b *testing.B) {
 	s.settle(ctx, run, readRate)
 	stopRules()
 	bystander := startBystander(ctx, b)
-	for range oldHalfRounds {
+	for len(run.validRounds()) < oldHalfRounds && len(run.rounds) < 2*oldHalfRounds {
 		run.rounds = append(run.rounds, s.compareWithQuiet(ctx, readRate, bystander))
 	}
 	run.print()
