@@ -35,6 +35,7 @@ const (
 	gentleDivisor = 6
 	gentlePage    = 100
 	restFactor    = 3
+	maxRest       = time.Second // makeRoom may be waiting
 )
 
 // garbageLoop deletes garbage, the oldest first.
@@ -157,7 +158,7 @@ func (l *garbageLoop) collect(ctx context.Context, age time.Duration) error {
 			return err
 		}
 		if isGentle {
-			pace.Sleep(ctx, min(restFactor*time.Since(began), time.Until(gentleUntil))) // the next query notices the end of ctx
+			pace.Sleep(ctx, min(restFactor*time.Since(began), maxRest)) // the next query notices the end of ctx
 		}
 	}
 }
