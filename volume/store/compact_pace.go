@@ -13,14 +13,14 @@ const (
 	restFactor = 3
 	minWork    = time.Millisecond
 	maxRest    = time.Second
-	// gentleSync is how many bytes it writes between syncs then. The reads and syncs of clients wait behind one.
+	// gentleSync is how many bytes a compaction that yields writes between syncs. Clients wait behind each sync.
 	gentleSync = 2 << 20
 	// clientsAwayAfter is how long after their last write clients count as gone.
 	clientsAwayAfter = time.Second
 	// leadOverClients is how many bytes a compaction must pass for each that clients write. It then frees as
 	// much as they take, even if only a tenth is garbage.
 	leadOverClients = 10
-	// It may owe that lead for one burst of uploads: maxBurst bytes, or this fraction of a smaller volume.
+	// The first maxBurst bytes of clients need no such lead. On a small disk it is this fraction of a volume.
 	maxBurst     = 64 << 20
 	burstDivisor = 8
 )
