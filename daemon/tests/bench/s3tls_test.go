@@ -100,7 +100,7 @@ type sample struct {
 
 // BenchmarkTLS measures S3 with wrk and signed URLs: without TLS, with it, and with encryption at rest, too.
 // The servers of a setup run side by side, and take turns within each round. They are weedd, -tls-old, the MinIO
-// whose program E2E_MINIO names, and a bare handler. wrk and haproxy must be in PATH.
+// whose program E2E_MINIO names, and two bare handlers. wrk and haproxy must be in PATH.
 func BenchmarkTLS(b *testing.B) {
 	selected, err := regexp.Compile(*tlsRows)
 	must(b, err)
@@ -114,11 +114,15 @@ func BenchmarkTLS(b *testing.B) {
 		}
 		servers, stop := s.start(b)
 		for _, r := range rows {
-			rivals := slices.DeleteFunc(slices.Clone(servers), func(c *contender) bool { return c.isBare() && r.client == http2Client })
+			rivals := slices.DeleteFunc(slices.Clone(servers), r.leavesOut)
 			r.print(table, rivals, r.measure(b, rivals))
 		}
 		stop()
 	}
+}
+
+func (r tlsRow) leavesOut(c *contender) bool {
+	return c.isBare() && r.client == http2Client || c.name == bareWithFiles && r.method != http.MethodGet
 }
 
 // measure returns the samples of each server.

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -26,13 +27,14 @@ import (
 
 	"weedd/cluster/s3/seal"
 	"weedd/volume/base/testkit"
+	"weedd/volume/needle"
 )
 
 // contender is a server of BenchmarkTLS.
 type contender struct {
 	name     string
 	dir      string
-	nodes    cluster  // none for the bare handler, which runs in this process
+	nodes    cluster  // none for a bare handler, which runs in this process
 	urls     []string // of the nodes
 	balancer *process // nil until a row needs it
 	stored   []int    // the sizes of the objects that it has for reads
@@ -84,6 +86,7 @@ func (s setup) start(b *testing.B) (servers []*contender, stop func()) {
 	}
 	if s.tls && s.nodes == 1 {
 		add("bare", s.startBare, "")
+		add(bareWithFiles, s.startBare, "")
 	}
 	return servers, stop
 }
@@ -160,8 +163,15 @@ func (s setup) checkEncryption(b *testing.B, p *process) {
 	}
 }
 
+// bareWithFiles names a second bare handler, for GETs only. It shows what any server pays that reads its objects from the page cache.
+const bareWithFiles = "bare, from files"
+
 func (s setup) startBare(b *testing.B, c *contender, _ string) {
-	server := httptest.NewUnstartedServer(newBareCrypto(b, s.sealed))
+	handler := newBareCrypto(b, s.sealed)
+	if c.name == bareWithFiles {
+		handler.moveToFiles(b, c.dir)
+	}
+	server := httptest.NewUnstartedServer(handler)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{serverCert}}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0) // wrk hangs up in the middle of handshakes
 	server.StartTLS()
@@ -170,19 +180,26 @@ func (s setup) startBare(b *testing.B, c *contender, _ string) {
 }
 
 // bareCrypto is a handler that does the cryptography of an object's bytes, and nothing else: TLS, the MD5 of an
-// upload, and AES-GCM if objects are sealed. It checks no signature, reads from memory, and stores nothing.
+// upload, and AES-GCM if objects are sealed. It checks no signature and no checksum, and stores nothing.
 type bareCrypto struct {
 	cipher  cipher.AEAD         // nil for plain objects
-	objects map[string][][]byte // in pieces, by their size
+	objects map[string][]byte   // as stored, by their plain size
+	files   map[string]*os.File // likewise, with several objects each; nil if they are read from memory
 }
 
 // bareNonce is used again and again, since nothing here is secret.
 var bareNonce = make([]byte, 12)
 
-var bareFrames = sync.Pool{New: func() any { return new([2 * seal.FrameSize]byte) }}
+// bareBuffers is the memory of one request.
+type bareBuffers struct {
+	frame [2 * seal.FrameSize]byte
+	piece [5 * seal.FrameSize]byte
+}
+
+var barePool = sync.Pool{New: func() any { return new(bareBuffers) }}
 
 func newBareCrypto(b *testing.B, sealed bool) *bareCrypto {
-	h := &bareCrypto{objects: map[string][][]byte{}}
+	h := &bareCrypto{objects: map[string][]byte{}}
 	if sealed {
 		block, err := aes.NewCipher(content(32))
 		must(b, err)
@@ -190,34 +207,75 @@ func newBareCrypto(b *testing.B, sealed bool) *bareCrypto {
 		must(b, err)
 	}
 	for size := range sizeNames {
-		pieces := [][]byte{content(size)}
+		stored := content(size)
 		if sealed {
-			pieces = slices.Collect(slices.Chunk(pieces[0], seal.FrameSize))
-			for i, plain := range pieces {
-				pieces[i] = h.cipher.Seal(nil, bareNonce, plain, nil)
+			stored = nil
+			for plain := range slices.Chunk(content(size), seal.FrameSize) {
+				stored = h.cipher.Seal(stored, bareNonce, plain, nil)
 			}
 		}
-		h.objects[strconv.Itoa(size)] = pieces
+		h.objects[strconv.Itoa(size)] = stored
 	}
 	return h
 }
 
+// moveToFiles makes h read as many objects as the other servers have, from files that stay open.
+func (h *bareCrypto) moveToFiles(b *testing.B, dir string) {
+	h.files = map[string]*os.File{}
+	for size := range sizeNames {
+		name := strconv.Itoa(size)
+		file, err := os.Create(filepath.Join(dir, name))
+		must(b, err)
+		b.Cleanup(func() { file.Close() })
+		for range readObjects(size) {
+			_, err = file.Write(h.objects[name])
+			must(b, err)
+		}
+		must(b, file.Sync())
+		h.files[name] = file
+	}
+}
+
 // ServeHTTP implements http.Handler. The key of an object to read begins with its size.
 func (h *bareCrypto) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	frame := bareFrames.Get().(*[2 * seal.FrameSize]byte)
-	defer bareFrames.Put(frame)
+	buffers := barePool.Get().(*bareBuffers)
+	defer barePool.Put(buffers)
 	if r.Method == http.MethodPut {
-		h.receive(w, r.Body, frame[:seal.FrameSize])
+		h.receive(w, r.Body, buffers.frame[:seal.FrameSize])
 		return
 	}
 	size, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"+s3Bucket+"/read"), "/")
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Length", size)
-	for _, piece := range h.objects[size] {
-		if h.cipher != nil {
-			piece, _ = h.cipher.Open(frame[:0], bareNonce, piece, nil) // wrk would miss the bytes
-		}
-		_, _ = w.Write(piece) // the client is gone
+	if h.files == nil {
+		h.send(w, h.objects[size], buffers)
+	} else {
+		h.sendFromFile(w, size, buffers)
+	}
+}
+
+// sendFromFile sends any object of a size. It reads as much at a time as weedd does.
+func (h *bareCrypto) sendFromFile(w io.Writer, size string, buffers *bareBuffers) {
+	plainSize, _ := strconv.Atoi(size) // it is a key of h.files
+	length, piece := len(h.objects[size]), needle.LongPiece
+	if h.cipher != nil {
+		piece = int(seal.StoredSize(needle.LongPiece))
+	}
+	start := rand.IntN(readObjects(plainSize)) * length
+	for at := 0; at < length; at += piece {
+		n, _ := h.files[size].ReadAt(buffers.piece[:min(piece, length-at)], int64(start+at)) // wrk would miss the bytes
+		h.send(w, buffers.piece[:n], buffers)
+	}
+}
+
+func (h *bareCrypto) send(w io.Writer, stored []byte, buffers *bareBuffers) {
+	if h.cipher == nil {
+		_, _ = w.Write(stored) // the client is gone
+		return
+	}
+	for frame := range slices.Chunk(stored, int(seal.StoredSize(seal.FrameSize))) {
+		plain, _ := h.cipher.Open(buffers.frame[:0], bareNonce, frame, nil) // wrk would miss the bytes
+		_, _ = w.Write(plain)
 	}
 }
 
