@@ -426,6 +426,8 @@ type Orders struct {
 	Decided uint64         `json:"decided,omitempty"` // with the earlier ones, these orders cover everything decided up to here; 0: not known
 	// Replaces lists lost clusters that Cluster has taken over. Their nodes change over to it (rule R26).
 	Replaces []string `json:"replaces,omitempty"`
+	// Unhurried says that no full disk and no repair waits for a compaction. It holds until the next orders.
+	Unhurried bool `json:"unhurried,omitempty"`
 }
 
 // DrainOrder says which parts of a node are being drained. No new copy is put

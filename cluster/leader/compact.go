@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -44,7 +45,8 @@ const (
 // compactions are the volumes that are being compacted, or were recently.
 type compactions struct {
 	log          *slog.Logger
-	slowestClock time.Time // the slowest clock at the last survey, by which expired files are left out
+	slowestClock time.Time   // the slowest clock at the last survey, by which expired files are left out
+	unhurried    atomic.Bool // at the last survey; see volume.Orders
 
 	mu     sync.Mutex
 	runs   map[volume.ID]*compaction
@@ -223,6 +225,7 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 	threshold := t.opt.GarbageThreshold
 	shortages := placement.Shortages(view, t.opt.Placement, threshold)
 	t.room.noteSurvey(t.isRoomComing(shortages), now) // uploads wait instead of failing while room is coming
+	c.unhurried.Store(!c.isAwaitedLocked(view, shortages))
 	if !t.compactsByItself() {
 		return steps
 	}
@@ -232,6 +235,14 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 	}
 	c.orderForGarbageLocked(view, threshold, now, load)
 	return steps
+}
+
+// isAwaitedLocked reports whether a full disk, or the repair of a volume, waits for a compaction. All others then
+// hurry too, since that one may wait for their nodes.
+func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement.Shortage) bool {
+	isFullOfGarbage := func(s placement.Shortage) bool { return s.Disk.Full && len(s.Garbage) > 0 }
+	hasDeadDamage := func(vol placement.Volume) bool { return vol.HasDeadDamage() }
+	return slices.ContainsFunc(shortages, isFullOfGarbage) || len(c.damagedSince) > 0 || slices.ContainsFunc(view.Volumes, hasDeadDamage)
 }
 
 // orderForGarbageLocked orders the compactions of volumes whose share of garbage has reached threshold, or a

@@ -116,6 +116,48 @@ func TestOnAFullDiskLessGarbageIsCompacted(t *testing.T) {
 	})
 }
 
+func TestAllNodesAreToldToHurryWhileSomethingWaitsForACompaction(t *testing.T) {
+	const disk, size = 1 << 30, 10 << 20
+	for name, c := range map[string]struct {
+		full       bool
+		garbage    int64
+		deadDamage int
+		unhurried  bool
+	}{
+		"garbage on a short disk":     {garbage: size / 2, unhurried: true},
+		"a full disk without garbage": {full: true, unhurried: true},
+		"garbage on a full disk":      {full: true, garbage: size / 2},
+		"damage that no file needs":   {deadDamage: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in(t, func(t *testing.T) {
+				l := grown(t, 0, "n1")
+				l.start("n2") // it has no copy, and learns only from the leader
+				told := func(want bool) func() bool {
+					return func() (ok bool) {
+						l.with("n2", func(s *server) { ok = s.unhurried == want })
+						return ok
+					}
+				}
+				l.within(5*time.Second, "no hurry at first", told(true))
+				l.reports("n1", func(r *volume.Report) {
+					r.Disks[0].AllB, r.Disks[0].FreeB, r.Disks[0].Full = disk, size, c.full
+					for i := range r.Copies {
+						held := &r.Copies[i]
+						held.Size, held.DeletedB, held.DeadDamage = size, c.garbage, c.deadDamage
+					}
+				})
+				time.Sleep(3 * time.Second)
+				if !told(c.unhurried)() {
+					t.Errorf("unhurried is not %v", c.unhurried)
+				}
+				l.reports("n1", nil)
+				l.within(5*time.Second, "no hurry afterwards", told(true))
+			})
+		})
+	}
+}
+
 func TestACompactionThatCameToNothingIsTriedAgainMuchLater(t *testing.T) {
 	inLong(t, func(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")

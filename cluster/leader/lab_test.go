@@ -361,6 +361,8 @@ type server struct {
 
 	diskType, configured volume.DiskType // of its directory: now, and after a restart
 
+	unhurried bool // by the last orders
+
 	edit func(*volume.Report) // changes each report; nil for no change
 }
 
@@ -448,6 +450,7 @@ func (s *server) set(c volume.CopyReport) {
 func (s *server) obey(ctx context.Context, o volume.Orders) {
 	s.mu.Lock()
 	refuses := s.foreign
+	s.unhurried = o.Unhurried
 	s.mu.Unlock()
 	if refuses {
 		return

@@ -53,6 +53,9 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 	if err := s.router.CheckNotDeleted(ctx, id.Volume); err != nil {
 		return nil, err
 	}
+	if s.unhurried.Load() {
+		s.opts.Store.YieldToReader()
+	}
 	v, err := s.opts.Store.Served(id.Volume) // an error is not returned: other nodes may have the volume
 	if err == nil {
 		if err := volume.CheckAccess(ctx, v.Spec().Collection); err != nil {

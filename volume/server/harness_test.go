@@ -54,20 +54,21 @@ var (
 // cluster is a few volume servers that talk by the real gRPC service over
 // connections in memory, and a fake master.
 type cluster struct {
-	t      *testing.T
-	master *fakeMaster
-	sent   atomic.Int64  // bytes of records in batches between copies
-	scrub  time.Duration // of nodes started from now on
-	block  int64         // size of the blocks of shards; 0 for the real one, 1 MiB
-	sweep  int           // of nodes started from now on. With 0 a missed mark is never made up for, so all tests check the marks
-	second bool          // nodes started from now on have another disk, at /data2
-	frozen atomic.Value  // volume.NodeID: takes writes that are passed on, and never answers
-	held   atomic.Int64  // writes that it took
-	link   slowLink      // between all nodes
-	asked  atomic.Int64  // volumes that servers got from their stores
-	parts  atomic.Int64  // pieces of shards that nodes asked for
-	unseen atomic.Value  // volume.NodeID: gossip does not know it, and only the master has its address
-	verify atomic.Value  // func(): is called before a node asks another to confirm its bytes
+	t       *testing.T
+	master  *fakeMaster
+	sent    atomic.Int64  // bytes of records in batches between copies
+	scrub   time.Duration // of nodes started from now on
+	block   int64         // size of the blocks of shards; 0 for the real one, 1 MiB
+	sweep   int           // of nodes started from now on. With 0 a missed mark is never made up for, so all tests check the marks
+	second  bool          // nodes started from now on have another disk, at /data2
+	frozen  atomic.Value  // volume.NodeID: takes writes that are passed on, and never answers
+	held    atomic.Int64  // writes that it took
+	link    slowLink      // between all nodes
+	asked   atomic.Int64  // volumes that servers got from their stores
+	yielded atomic.Int64  // reads that a compaction would rest for
+	parts   atomic.Int64  // pieces of shards that nodes asked for
+	unseen  atomic.Value  // volume.NodeID: gossip does not know it, and only the master has its address
+	verify  atomic.Value  // func(): is called before a node asks another to confirm its bytes
 
 	uploads *membudget.Uploads // for the backups and restores of nodes started from now on
 
@@ -148,7 +149,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	}
 	n := &node{id: id, log: lines, fs: fs, disk: disk, listen: bufconn.Listen(32 << 10), conns: &conns{cluster: c, open: map[string]*path{}}}
 	n.Server = server.New(server.Options{
-		Node: id, Store: watchedStore{disk, &c.asked}, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, 0), c}, Elsewhere: far,
+		Node: id, Store: watchedStore{disk, &c.asked, &c.yielded}, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
 		Logger: log, Now: time.Now, HostNow: time.Now, Run: uint64(time.Now().UnixNano()), ReportEvery: 200 * time.Millisecond, Scrub: c.scrub, Uploads: cmp.Or(c.uploads, unlimited()),
 	})

@@ -17,7 +17,7 @@ import (
 // watchedStore counts the volumes that a server gets from its store.
 type watchedStore struct {
 	*store.Store
-	asked *atomic.Int64
+	asked, yielded *atomic.Int64
 }
 
 func (s watchedStore) Volume(id volume.ID) (*store.Volume, error) {
@@ -29,6 +29,33 @@ func (s watchedStore) Volumes() []*store.Volume {
 	list := s.Store.Volumes()
 	s.asked.Add(int64(len(list)))
 	return list
+}
+
+func (s watchedStore) YieldToReader() {
+	s.yielded.Add(1)
+	s.Store.YieldToReader()
+}
+
+func TestCompactionsYieldToReadersOnlyIfTheLeaderSaysSo(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t, "a")
+		c.master.grow(7, spec000, "a")
+		c.open(7, 1)
+		a := c.node("a")
+		a.mustPut(t, fileID(7, 1), "text")
+		for _, unhurried := range []bool{false, true, false} {
+			synctest.Wait() // so that no orders of the master come in between
+			a.Obey(volume.Orders{Cluster: clusterID, Unhurried: unhurried})
+			n, err := c.get("a", fileID(7, 1), false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			n.Release()
+			if yielded := c.yielded.Swap(0) > 0; yielded != unhurried {
+				t.Errorf("with unhurried %v, compactions yield: %v", unhurried, yielded)
+			}
+		}
+	})
 }
 
 // wantReported checks that the master soon has the present report on every copy of the nodes.

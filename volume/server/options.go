@@ -61,6 +61,8 @@ type Store interface {
 	Revive(*store.Volume) (store.Served, error)
 	// Failures rises whenever a copy has failed.
 	Failures() uint64
+	// YieldToReader makes a compaction rest for a client that reads.
+	YieldToReader()
 	// Adopt turns a foreign volume into a copy of ours.
 	Adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (*store.Volume, error)
 }

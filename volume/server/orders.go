@@ -39,6 +39,7 @@ func (s *Server) obey(o volume.Orders) {
 		s.entryArrived(e.Volume)
 	}
 	s.drainer.requestHandOvers(o.Yield)
+	s.unhurried.Store(o.Unhurried)
 	for _, c := range o.Compact {
 		if r := s.volumes.Copy(c.Volume); r != nil {
 			if err := r.Compact(c); err != nil {

@@ -76,7 +76,8 @@ type Server struct {
 	flusher     *flusher
 	gauges      *gauges
 
-	stopping atomic.Bool
+	stopping  atomic.Bool
+	unhurried atomic.Bool // by the last orders
 
 	mu           sync.Mutex
 	heardLeader  bool   // the leader has answered at least once

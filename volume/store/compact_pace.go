@@ -15,7 +15,7 @@ const (
 	maxRest    = time.Second
 	// gentleSync is how many bytes a compaction that yields writes between syncs. Clients wait behind each sync.
 	gentleSync = 2 << 20
-	// clientsAwayAfter is how long after their last write clients count as gone.
+	// clientsAwayAfter is how long after their last request clients count as gone.
 	clientsAwayAfter = time.Second
 	// leadOverClients is how many bytes a compaction must pass for each that clients write. It then frees as
 	// much as they take, even if only a tenth is garbage.
@@ -25,19 +25,28 @@ const (
 	burstDivisor = 8
 )
 
-// buildPace makes a compaction leave disk and processor to clients. It rests only while they store something
-// on this node, and while that is little: a node compacts one volume at a time for all its disks. Deletions do not
+// YieldToReader makes a compaction on this node rest for a client that reads. Reads go on while uploads wait for
+// room on another node's disk, so the caller must know that none does.
+func (s *Store) YieldToReader() {
+	if !s.opts.read.Load() { // a write would move the cache line between cores
+		s.opts.read.Store(true)
+	}
+}
+
+// buildPace makes a compaction leave disk and processor to clients. It rests only while they read or store something
+// on this node, and while they store little: a node compacts one volume at a time for all its disks. Deletions do not
 // count, since they go on while uploads wait for room on another copy's disk.
 type buildPace struct {
 	*env
 	burst     int64     // bytes of clients for which the build need not hurry
 	before    int64     // Options.stored when the build began
 	byClients int64     // bytes since then
-	clientsAt time.Time // when byClients last rose
+	clientsAt time.Time // when a client last read, or byClients rose
 	restedAt  time.Time
 }
 
 func newBuildPace(e *env) *buildPace {
+	e.opts.read.Store(false) // that read may be long ago
 	return &buildPace{env: e, burst: min(maxBurst, e.dir.VolumeLimit()/burstDivisor), before: e.opts.stored.Load(), restedAt: time.Now()}
 }
 
@@ -60,6 +69,9 @@ func (p *buildPace) yield(ctx context.Context, passed int64, out *vfs.Output) er
 func (p *buildPace) mayRest(passed int64) bool {
 	if n := p.opts.stored.Load() - p.before; n > p.byClients {
 		p.byClients, p.clientsAt = n, time.Now()
+	}
+	if p.opts.read.Swap(false) {
+		p.clientsAt = time.Now()
 	}
 	hasClients, keepsUp := time.Since(p.clientsAt) < clientsAwayAfter, passed > leadOverClients*(p.byClients-p.burst)
 	return hasClients && keepsUp && !p.dir.Health(nil, nil).Full

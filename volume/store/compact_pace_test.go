@@ -29,6 +29,7 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 		free          uint64
 		first, upload int // bytes in the first writeTime, and in each later one; 0 for a deletion
 		uploads       int
+		reads         int           // one in each writeTime
 		least, most   time.Duration // multiples of the time for the work
 		syncs         int64         // of the new .dat
 	}{
@@ -38,6 +39,10 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 		"beside a fast client": {free: ample, first: 2 * burst, upload: fileSize / 4, uploads: 1000, least: 1, most: 1, syncs: 1},
 		"beside deletions":     {free: ample, uploads: 1000, least: 1, most: 1, syncs: 1},
 		"once uploads stop":    {free: ample, first: 100, upload: 100, uploads: 2, least: 1, most: 2, syncs: 1},
+		"beside a reader":      {free: ample, reads: 1000, least: 3, most: 4, syncs: 4},
+		"once reads stop":      {free: ample, reads: 2, least: 1, most: 2, syncs: 1},
+		"reads, fast uploads":  {free: ample, reads: 1000, first: 2 * burst, upload: fileSize / 4, uploads: 1000, least: 1, most: 1, syncs: 1},
+		"reads, a full disk":   {free: minFree, reads: 1000, least: 1, most: 1, syncs: 1},
 		"on a full disk":       {free: minFree, first: 100, upload: 100, uploads: 1000, least: 1, most: 1, syncs: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -80,6 +85,12 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 						}
 					}
 				})
+				running.Go(func() {
+					for i := 0; i < c.reads && pace.Sleep(ctx, writeTime-time.Millisecond); i++ {
+						s.YieldToReader()
+					}
+				})
+				s.YieldToReader() // a read before the compaction does not count
 				began := time.Now()
 				must(t, compact(v, 1))
 				const work = (files + 1) * writeTime // with the super block

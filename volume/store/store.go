@@ -98,6 +98,7 @@ type Options struct {
 	files    *vfs.Limited   // set by Open; FS is on top of it
 	failures *atomic.Uint64 // set by Open; see Store.Failures
 	stored   *atomic.Int64  // set by Open; the bytes that were appended on all disks, without deletions
+	read     *atomic.Bool   // set by Open; see Store.YieldToReader
 }
 
 // Store manages the volumes in all data directories of one node.
@@ -158,7 +159,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("store: sync %q is neither %q nor %q", o.Sync, SyncGroup, SyncOS)
 	}
 	o.cache, o.bad, o.failures = new(reader.Cache), make(chan BadPlace, maxBad), new(atomic.Uint64)
-	o.stored = new(atomic.Int64)
+	o.stored, o.read = new(atomic.Int64), new(atomic.Bool)
 	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, operations: map[volume.ID]*operation{}, hungAtStart: map[*volumedir.Dir]*dirOpening{}}
 	s.servedIn = map[*volumedir.Dir]int{}
 	// Two layers go over o.FS: one limits the open descriptors, the other notices files that are
