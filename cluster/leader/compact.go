@@ -237,8 +237,8 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 	return steps
 }
 
-// isAwaitedLocked reports whether a full disk, or the repair of a volume, waits for a compaction. All others then
-// hurry too, since that one may wait for their nodes.
+// isAwaitedLocked reports whether a full disk, or the repair of a volume, waits for a compaction. No compaction
+// then rests for readers, because any of them may occupy a node that the awaited one needs.
 func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement.Shortage) bool {
 	isFullOfGarbage := func(s placement.Shortage) bool { return s.Disk.Full && len(s.Garbage) > 0 }
 	hasDeadDamage := func(vol placement.Volume) bool { return vol.HasDeadDamage() }

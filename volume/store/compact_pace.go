@@ -25,8 +25,8 @@ const (
 	burstDivisor = 8
 )
 
-// YieldToReader makes a compaction on this node rest for a client that reads. Reads go on while uploads wait for
-// room on another node's disk, so the caller must know that none does.
+// YieldToReader makes a compaction on this node rest for a client that reads. The caller must know that no
+// upload waits for room on another node's disk: reads go on meanwhile, and rests would prolong the wait.
 func (s *Store) YieldToReader() {
 	if !s.opts.read.Load() { // a write would move the cache line between cores
 		s.opts.read.Store(true)
