@@ -133,13 +133,7 @@ func TestAllNodesAreToldToHurryWhileSomethingWaitsForACompaction(t *testing.T) {
 			in(t, func(t *testing.T) {
 				l := grown(t, 0, "n1")
 				l.start("n2") // it has no copy, and learns only from the leader
-				told := func(want bool) func() bool {
-					return func() (ok bool) {
-						l.with("n2", func(s *server) { ok = s.unhurried == want })
-						return ok
-					}
-				}
-				l.within(5*time.Second, "no hurry at first", told(true))
+				l.within(5*time.Second, "no hurry at first", l.isUnhurried("n2", true))
 				l.reports("n1", func(r *volume.Report) {
 					r.Disks[0].AllB, r.Disks[0].FreeB, r.Disks[0].Full = disk, size, c.full
 					for i := range r.Copies {
@@ -148,13 +142,39 @@ func TestAllNodesAreToldToHurryWhileSomethingWaitsForACompaction(t *testing.T) {
 					}
 				})
 				time.Sleep(3 * time.Second)
-				if !told(c.unhurried)() {
+				if !l.isUnhurried("n2", c.unhurried)() {
 					t.Errorf("unhurried is not %v", c.unhurried)
 				}
 				l.reports("n1", nil)
-				l.within(5*time.Second, "no hurry afterwards", told(true))
+				l.within(5*time.Second, "no hurry afterwards", l.isUnhurried("n2", true))
 			})
 		})
+	}
+}
+
+func TestAllNodesAreToldToHurryWhileDamagedShardsWaitForTheirRewrite(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := coders(t, "a", "b", "c")
+		one := l.cat().Volumes()[0].Volume
+		l.operate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{one}}})
+		l.becomes("1 in shards, 0 on their way, 5 plain")
+		l.within(5*time.Second, "no hurry at first", l.isUnhurried("b", true))
+		l.reports("a", func(r *volume.Report) {
+			for i := range r.Copies {
+				r.Copies[i].Unrepairable = r.Copies[i].Volume == one
+			}
+		})
+		l.within(5*time.Second, "hurry", l.isUnhurried("b", false))
+		l.reports("a", nil)
+		l.within(5*time.Second, "no hurry afterwards", l.isUnhurried("b", true))
+	})
+}
+
+// isUnhurried returns a test of what the last orders to a node have said.
+func (l *lab) isUnhurried(node volume.NodeID, want bool) func() bool {
+	return func() (ok bool) {
+		l.with(node, func(s *server) { ok = s.unhurried == want })
+		return ok
 	}
 }
 
