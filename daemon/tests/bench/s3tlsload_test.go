@@ -25,8 +25,9 @@ type urlLoad struct {
 	targets []string // paths with their signatures
 }
 
-// wrkScript spreads the threads over the nodes, and the targets over the threads. Its arguments are the method and the
-// header fields. A thread with a large body overwrites one object again and again: wrk would be busy copying new requests.
+// wrkScript spreads the threads over the nodes, and the targets over the threads. Its arguments are the method, the
+// header fields and the number of threads. A thread with a large body overwrites one object again and again: wrk would be
+// busy copying new requests.
 const wrkScript = `
 local nodes, started = {}, 0
 for port in io.lines("ports") do nodes[#nodes + 1] = port end
@@ -38,7 +39,7 @@ function setup(thread)
 end
 
 function init(args)
-	method, targets = args[1], {}
+	method, threads, targets = args[1], tonumber(args[3]), {}
 	for target in io.lines("targets") do targets[#targets + 1] = target end
 	local body = io.open("body"):read("*a")
 	rest = " HTTP/1.1\r\n" .. args[2] .. "\r\n" .. body
@@ -49,7 +50,7 @@ function init(args)
 end
 
 function request()
-	at = at + #nodes
+	at = at + threads
 	return method .. " " .. targets[at % #targets + 1] .. rest
 end
 
@@ -58,6 +59,10 @@ function done(s)
 	print(string.format("outcome %d %d %d %d", s.requests, s.duration, s.bytes, e.connect + e.read + e.write + e.status + e.timeout))
 end
 `
+
+// wrkThreads is one for each node of the largest setup. A single node needs several, too: a thread reads all answers
+// that have come before it sends new requests, and a fast server would be idle meanwhile.
+const wrkThreads = 3
 
 // withWrk sends the load with wrk, and returns the number of answers.
 func (l urlLoad) withWrk(b *testing.B) (count int, took time.Duration) {
@@ -75,11 +80,8 @@ func (l urlLoad) withWrk(b *testing.B) (count int, took time.Duration) {
 	} {
 		must(b, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	threads := len(ports)
-	if len(l.body()) >= mib {
-		threads = l.atOnce()
-	}
-	wrk := exec.CommandContext(b.Context(), "wrk", "-d", strconv.Itoa(*tlsTurn), "-t", strconv.Itoa(threads), "-c", strconv.Itoa(l.atOnce()), "-s", "script.lua", l.urls[0], l.method, fields)
+	threads := strconv.Itoa(min(wrkThreads, l.atOnce()))
+	wrk := exec.CommandContext(b.Context(), "wrk", "-d", strconv.Itoa(*tlsTurn), "-t", threads, "-c", strconv.Itoa(l.atOnce()), "-s", "script.lua", l.urls[0], l.method, fields, threads)
 	wrk.Dir = dir
 	out, err := wrk.CombinedOutput()
 	_, outcome, _ := strings.Cut(string(out), "outcome ")
