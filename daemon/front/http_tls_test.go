@@ -184,6 +184,36 @@ func TestAHandshakeThatStallsIsDropped(t *testing.T) {
 	})
 }
 
+// A client's pool keeps a connection that it has made and then not needed.
+func TestAnUnusedConnectionLastsAsLongAsAnIdleOne(t *testing.T) {
+	t.Parallel()
+	const pause = 100 * time.Second
+	for sent, lasts := range map[string]time.Duration{
+		"":                                  2 * time.Minute,
+		"G":                                 pause + 10*time.Second,
+		"PUT / HTTP/1.1\r\n":                pause + 10*time.Second,
+		"PUT / HTTP/1.1\r\nHost: x\r\n\r\n": pause + 2*time.Minute,
+	} {
+		for _, secure := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				s, began := NewHTTP(http.NotFoundHandler(), slog.New(slog.DiscardHandler)), time.Now()
+				if secure {
+					s.UseTLS(serverTLS(), "")
+				}
+				conn, _ := inMemory(t, s)
+				if secure {
+					conn = tls.Client(conn, clientTLS())
+				}
+				defer time.AfterFunc(pause, func() { _, _ = io.WriteString(conn, sent) }).Stop()
+				_, _ = io.Copy(io.Discard, conn) // it ends with the connection
+				if took := time.Since(began); took != lasts {
+					t.Errorf("%q, TLS %v: closed after %v, want %v", sent, secure, took, lasts)
+				}
+			})
+		}
+	}
+}
+
 func TestAClientWithoutTLSIsTold(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

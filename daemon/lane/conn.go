@@ -102,6 +102,11 @@ func (c *conn) awaitClient() (err error) {
 func (c *conn) serve() error {
 	if c.buf == nil {
 		c.buf = make([]byte, maxHead)
+		// http.Server would close an unused connection after its header timeout. But clients keep spare ones
+		// in their pools, and an upload that they send at that moment fails.
+		if err := c.setReadTimeout(c.lane.server.IdleTimeout); err != nil {
+			return err
+		}
 	}
 	for {
 		v, err := c.readHead()
@@ -140,7 +145,7 @@ func (c *conn) setReadTimeout(d time.Duration) error {
 // returns who must answer. Like http.Server, it allows the idle timeout until 4 bytes have arrived,
 // and then the header timeout.
 func (c *conn) readHead() (verdict, error) {
-	begun, hasIdleTimeout := !c.used, c.used // a new connection has the header timeout from the start
+	begun, hasIdleTimeout := !c.used, true // the first request begins with its first byte
 	c.used = true
 	for {
 		begun = begun || c.to-c.from >= 4
@@ -160,7 +165,7 @@ func (c *conn) readHead() (verdict, error) {
 		if v == plain || v == special {
 			return v, nil
 		}
-		if begun && hasIdleTimeout {
+		if begun && c.to > 0 && hasIdleTimeout {
 			hasIdleTimeout = false
 			if err := c.setReadTimeout(c.lane.server.ReadHeaderTimeout); err != nil {
 				return unsupported, err
