@@ -143,9 +143,9 @@ func (c *conn) setReadTimeout(d time.Duration) error {
 
 // readHead reads until it has a whole request head, or knows that the lane cannot use it, and
 // returns who must answer. Like http.Server, it allows the idle timeout until 4 bytes have arrived,
-// and then the header timeout.
+// and then the header timeout. For the first request of a connection, one byte is enough.
 func (c *conn) readHead() (verdict, error) {
-	begun, hasIdleTimeout := !c.used, true // the first request begins with its first byte
+	begun, hasIdleTimeout := !c.used, true
 	c.used = true
 	for {
 		begun = begun || c.to-c.from >= 4
