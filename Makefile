@@ -51,7 +51,7 @@ PLAIN_TESTS = $(shell grep -hoP '^func \K(Test|Fuzz|Example)\w*' $(PLAIN_FILES) 
 PLAIN_PACKAGES = ./daemon/tests/daemontest $(addprefix ./,$(sort $(dir $(PLAIN_FILES))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e e2e-helm buckets drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies old-store soak bench scale fuzz protections clean
+.PHONY: help run build test check generate packages image check-packages e2e e2e-helm buckets drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies old-store soak bench scale fuzz protections protections-share clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -221,6 +221,16 @@ fuzz: ## fuzz every target for FUZZTIME (30s), FUZZERS (2) at once
 
 protections: ## take protections out of the code in turn, and see their tests fail; ONLY=R14 selects some
 	$(GO) test -v -count 1 -timeout 0 -run TestProtectionsAreMissed ./daemon/tests/repo -protections '$(or $(ONLY),.)'
+
+# The files of a commit select the share, so a merge or a new message that changes no file keeps it.
+# Of CI's two minutes, five seconds are left for stopping.
+COMMIT       = HEAD
+SHARESECONDS = 115
+LIST         =
+
+protections-share: ## the protections that CI takes out for COMMIT (HEAD), for SHARESECONDS (115); LIST=1 only names them
+	$(GO) test -v -count 1 -timeout 0 -run TestProtectionsAreMissed ./daemon/tests/repo -protections . $(if $(LIST),-protections.list) \
+		-protections.share '$(or $(shell git rev-parse --quiet --verify '$(COMMIT)^{tree}'),$(COMMIT))' -protections.until $$(($$(date +%s) + $(SHARESECONDS)))
 
 clean: ## remove what was built; ./data is left alone
 	rm -rf weedd dist

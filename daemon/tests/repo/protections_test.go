@@ -1,21 +1,14 @@
 package repo
 
 import (
-	"encoding/json"
-	"flag"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
-
-var takeOut = flag.String("protections", "", "take out the protections whose titles match this regexp")
 
 // protectionsFile lists, in the directory of a package, what its tests are known to catch.
 const protectionsFile = "testdata/protections.txt"
@@ -38,6 +31,8 @@ type protection struct {
 	in    string   // the package to change
 	old   string   // occurs once in that package, outside its tests
 	new   string
+
+	chance string // why the tests notice the change only in some runs
 }
 
 func parseProtections(dir, text string) (all []protection, err error) {
@@ -67,6 +62,8 @@ func parseProtections(dir, text string) (all []protection, err error) {
 			p.old = value
 		case "new":
 			p.new = value
+		case "chance":
+			p.chance = value
 		default:
 			return nil, fmt.Errorf("%q has an unknown keyword", content)
 		}
@@ -90,6 +87,8 @@ func allProtections(t *testing.T, s *source) (all []protection) {
 	return all
 }
 
+func (p protection) String() string { return fmt.Sprintf("%s/%s, %q", p.dir, protectionsFile, p.title) }
+
 func (p protection) isRunnable() bool { return p.in != "" || p.old != "" || p.new != "" }
 
 // findFile returns the file that has the old text.
@@ -108,6 +107,17 @@ func (p protection) findFile(s *source) (file string, err error) {
 	return file, nil
 }
 
+// apply returns the file that has the old text, and its content with the new text instead.
+func (p protection) apply(s *source) (file, changed string, err error) {
+	file, err = p.findFile(s)
+	return file, strings.Replace(s.texts[file], p.old, p.new, 1), err
+}
+
+func runnableProtections(t *testing.T, s *source) []protection {
+	t.Helper()
+	return slices.DeleteFunc(allProtections(t, s), func(p protection) bool { return !p.isRunnable() })
+}
+
 // hasTest reports whether the package has a test, and the story that follows its name.
 func (p protection) hasTest(s *source, name string) bool {
 	test, story, hasStory := strings.Cut(name, "/")
@@ -121,20 +131,19 @@ func TestProtectionsNameWhatExists(t *testing.T) {
 	t.Parallel()
 	s := projectSource(t)
 	for _, p := range allProtections(t, s) {
-		where := fmt.Sprintf("%s/%s, %q", p.dir, protectionsFile, p.title)
 		if len(p.fails) == 0 {
-			t.Errorf("%s: no test is named", where)
+			t.Errorf("%s: no test is named", p)
 		}
 		for _, name := range p.fails {
 			if !p.hasTest(s, name) {
-				t.Errorf("%s: the package has no %s", where, name)
+				t.Errorf("%s: the package has no %s", p, name)
 			}
 		}
 		if !p.isRunnable() {
 			continue
 		}
 		if _, err := p.findFile(s); err != nil {
-			t.Errorf("%s: %v", where, err)
+			t.Errorf("%s: %v", p, err)
 		}
 	}
 }
@@ -153,70 +162,4 @@ func TestEveryRuleHasATestThatFailsWithoutIt(t *testing.T) {
 			t.Errorf("no %s names a test that fails without %s", protectionsFile, rule)
 		}
 	}
-}
-
-// One of the tests must fail while a protection is out. The files of the project stay as they are.
-func TestProtectionsAreMissed(t *testing.T) {
-	if *takeOut == "" {
-		t.Skip("make protections runs this")
-	}
-	chosen, err := regexp.Compile(*takeOut)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := projectSource(t)
-	all := slices.DeleteFunc(allProtections(t, s), func(p protection) bool {
-		return !p.isRunnable() || !chosen.MatchString(p.title)
-	})
-	if len(all) == 0 {
-		t.Fatalf("no protection that can be run matches %q", chosen)
-	}
-	for _, p := range all {
-		t.Run(p.title, func(t *testing.T) {
-			output := p.runTests(writeOverlay(t, s, p))
-			// A build that fails names no test.
-			if !strings.Contains(output, "--- FAIL: Test") {
-				t.Errorf("none of %s has failed in %s:\n%s", p.fails, p.dir, output)
-			}
-		})
-	}
-}
-
-// writeOverlay returns a file for the flag -overlay of go test, which replaces the old text by the new one.
-func writeOverlay(t *testing.T, s *source, p protection) string {
-	t.Helper()
-	file, err := p.findFile(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write := func(name string, content []byte) string {
-		name = filepath.Join(t.TempDir(), name)
-		if err := os.WriteFile(name, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return name
-	}
-	changed := write("changed.go", []byte(strings.Replace(s.texts[file], p.old, p.new, 1)))
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{file: changed}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return write("overlay.json", overlay)
-}
-
-// runTests returns what the tests print, or why they could not be run.
-func (p protection) runTests(overlay string) string {
-	var patterns []string
-	for _, name := range p.fails {
-		patterns = append(patterns, "^"+strings.ReplaceAll(name, "/", "$/^")+"$")
-	}
-	args := []string{"test", "-overlay", overlay, "-tags", "e2e", "-vet", "off", "-count", "1", "-failfast",
-		"-run", strings.Join(patterns, "|"), "./" + p.dir}
-	cmd := exec.Command("go", append(args, p.flags...)...)
-	cmd.Dir = root
-	output, err := cmd.CombinedOutput()
-	if err != nil {
-		return fmt.Sprintf("%s%v", output, err)
-	}
-	return string(output)
 }
