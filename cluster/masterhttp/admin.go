@@ -15,6 +15,7 @@ import (
 	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/web"
+	"weedd/volume/web/access"
 )
 
 // growResponse is the response of /vol/grow. Count counts copies, because clients add it up like that.
@@ -45,6 +46,9 @@ func (a *API) handleGrow(w http.ResponseWriter, r *http.Request, q url.Values) e
 			out.Volumes = append(out.Volumes, e.Volume)
 		}
 	}
+	if access.IsAnswer(r) {
+		return access.SendResult(w, r, fmt.Sprintf("Volumes created: %d", len(out.Volumes)))
+	}
 	return writeOK(w, r, out)
 }
 
@@ -60,6 +64,9 @@ func (a *API) handleVacuum(w http.ResponseWriter, r *http.Request, q url.Values)
 	}
 	if err := a.opts.Master.Compact(r.Context(), cluster.Compact{Share: share}); err != nil {
 		return err
+	}
+	if access.IsAnswer(r) {
+		return access.SendResult(w, r, "The compaction is done")
 	}
 	return a.handleDirStatus(w, r)
 }
@@ -82,6 +89,9 @@ func (a *API) handleDeleteCollection(w http.ResponseWriter, r *http.Request, q u
 	}
 	if len(away) > 0 {
 		w.Header().Set(headerAway, strings.Join(away, ", "))
+	}
+	if access.IsAnswer(r) {
+		return access.SendResult(w, r, "The collection is deleted")
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil

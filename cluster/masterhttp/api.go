@@ -184,13 +184,17 @@ func (a *API) route() {
 	a.handle("/cluster/events", a.requireMonitor(a.handleEvents), read)
 	a.handle("/cluster/traffic", a.requireMonitor(a.handleTraffic), read)
 	a.handle("/cluster/operation", withRequester(a.handleOperation), []string{"POST"})
-	a.handle("/cluster/self", withCheck(a.opts.Access.CheckAdmin, a.handleSelf), read)
+	a.handle("/cluster/self", withCheck(a.opts.Access.CheckAdminView, a.handleSelf), read)
 	a.fixed.POST("/cluster/nodes/:node/volumes/:volume/:call", a.handleBulk)
-	a.handle("/cluster/files", withCheck(a.opts.Access.CheckAdmin, withParams(a.handleListing)), []string{"GET", "POST"})
-	a.handle("/cluster/thumbnail", withCheck(a.opts.Access.CheckAdmin, a.handleThumbnail), []string{"GET", "POST"})
+	a.handle("/cluster/files", withCheck(a.opts.Access.CheckAdminView, withParams(a.handleListing)), []string{"GET", "POST"})
+	a.handle("/cluster/thumbnail", withCheck(a.opts.Access.CheckAdminView, a.handleThumbnail), []string{"GET", "POST"})
 	a.handle("/cluster/collection", withCheck(a.opts.Access.CheckAdmin, withRequester(a.handleRemoveCollection)), []string{"DELETE"})
 	for _, route := range a.opts.S3 {
-		a.fixed.Handle(route.Method, route.Path, a.wrap(web.Other, withCheck(a.opts.Access.CheckAdmin, withRequester(route.Handle))))
+		check := a.opts.Access.CheckAdmin
+		if slices.Contains(s3Views, route.Path) {
+			check = a.opts.Access.CheckAdminView
+		}
+		a.fixed.Handle(route.Method, route.Path, a.wrap(web.Other, withCheck(check, withRequester(route.Handle))))
 	}
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
@@ -227,6 +231,9 @@ func (a *API) routeFiles() {
 		a.files.Handle(m, "/:fid", a.wrap(web.Lookup, a.requireMonitor(a.handleRedirect)))
 	}
 }
+
+// s3Views are the routes of Options.S3 whose GET changes nothing.
+var s3Views = []string{s3admin.KeysPath, s3admin.BucketsPath, s3admin.EncryptionPath, s3admin.TargetsPath}
 
 // routeKinds are the routes with counters of their own; all others count as web.Other.
 var routeKinds = map[string]web.RequestKind{"/submit": web.Submit, "/dir/assign": web.Assign, "/dir/lookup": web.Lookup}
@@ -309,7 +316,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 func (a *API) wrap(kind web.RequestKind, h handler) httprouter.Handle {
 	return func(rw http.ResponseWriter, r *http.Request, _ httprouter.Params) {
 		w := &web.FrameWriter{ResponseWriter: rw, Kind: kind}
-		a.frame.Run(w, r, func() error { return h(w, r) }, func(err error) { web.WriteError(w, r, a.opts.Log, err) })
+		a.frame.Run(w, r, func() error { return access.Ask(w, r, h(w, r)) }, func(err error) { web.WriteError(w, r, a.opts.Log, err) })
 	}
 }
 

@@ -123,7 +123,7 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	}
 	d.Others = otherMasters(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
 	d.prepareView()
-	return pageTemplate.Send(w, r, d)
+	return pageTemplate.Send(w, r, http.StatusOK, d)
 }
 
 // copiesOf returns the copies of a volume; nil if they are not known.

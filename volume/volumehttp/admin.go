@@ -34,7 +34,7 @@ func (a *API) handleStartScrub(x *exchange) error {
 
 // handleScrubProgress returns the scrub progress of each volume.
 func (a *API) handleScrubProgress(x *exchange) error {
-	if err := a.opts.Access.CheckAdmin(x.r); err != nil {
+	if err := a.opts.Access.CheckAdminView(x.r); err != nil {
 		return err
 	}
 	x.sendJSON(http.StatusOK, a.opts.Scrub.ScrubProgress())

@@ -55,5 +55,5 @@ func (a *API) handlePage(x *exchange) error {
 		d.More = len(d.Volumes) - pageVolumes
 		d.Volumes = d.Volumes[:pageVolumes]
 	}
-	return pageTemplate.Send(x, x.r, d)
+	return pageTemplate.Send(x, x.r, http.StatusOK, d)
 }

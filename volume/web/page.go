@@ -35,10 +35,13 @@ type PageTemplate struct {
 func NewPageTemplate(text, ownStyle, script string, funcs template.FuncMap) *PageTemplate {
 	css := style + ownStyle
 	p := &PageTemplate{policy: "default-src 'none'; base-uri 'none'; frame-ancestors 'none'; style-src " + hashSource(css)}
-	if script != "" {
+	switch {
+	case script != "":
 		// Files lie on volume servers, of which some may join while the page is open.
 		p.policy += "; script-src " + hashSource(script) + "; connect-src 'self'; form-action 'self'; img-src http: https:"
-	} else {
+	case strings.Contains(text, "<form"):
+		p.policy += "; form-action 'self'; img-src 'self'"
+	default:
 		p.policy += "; form-action 'none'; img-src 'self'"
 	}
 	p.template = template.Must(template.New("page").Funcs(template.FuncMap{
@@ -66,8 +69,8 @@ func WantsPage(r *http.Request) bool {
 	return false
 }
 
-// Send renders the page with data, and sends it.
-func (p *PageTemplate) Send(w http.ResponseWriter, r *http.Request, data any) error {
+// Send renders the page with data, and sends it with status.
+func (p *PageTemplate) Send(w http.ResponseWriter, r *http.Request, status int, data any) error {
 	var b bytes.Buffer
 	if err := p.template.Execute(&b, data); err != nil {
 		return fmt.Errorf("render the page: %w", err)
@@ -76,7 +79,7 @@ func (p *PageTemplate) Send(w http.ResponseWriter, r *http.Request, data any) er
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Length", strconv.Itoa(b.Len()))
 	h.Set("Content-Security-Policy", p.policy)
-	w.WriteHeader(http.StatusOK)
+	w.WriteHeader(status)
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(b.Bytes()) // the client is gone: there is nobody left to tell
 	}

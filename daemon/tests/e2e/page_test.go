@@ -30,12 +30,13 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-// pages checks clusters in a real browser: a healthy one that loses its leader, and one
-// with many volumes and a full disk.
+// pages checks clusters in a real browser: a healthy one that loses its leader, one
+// with many volumes and a full disk, and one that a link leads to.
 func pages(t *testing.T, binary string) {
 	t.Parallel()
 	t.Run("three hosts, one of which dies", func(t *testing.T) { t.Parallel(); pageOfThree(t, binary) })
 	t.Run("300 volumes and a full disk", func(t *testing.T) { t.Parallel(); pageOfMany(t, binary) })
+	t.Run("a link asks before it deletes", func(t *testing.T) { t.Parallel(); linkAsksFirst(t, binary) })
 }
 
 func pageOfThree(t *testing.T, binary string) {
@@ -197,10 +198,10 @@ func requireChromium(t *testing.T) string {
 }
 
 // openBrowser starts a browser. By the end of the test, it must have seen no error in any
-// page, and sent requests only to hosts of the cluster.
-func openBrowser(t *testing.T) *browser {
+// page, and sent requests only to hosts of the cluster. A rule gives a name an address: "MAP a.lan 127.0.0.1".
+func openBrowser(t *testing.T, rules ...string) *browser {
 	t.Helper()
-	cmd := exec.Command("node", "testdata/page/browser.js", requireChromium(t))
+	cmd := exec.Command("node", append([]string{"testdata/page/browser.js", requireChromium(t)}, rules...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var log bytes.Buffer
 	cmd.Stderr = &log

@@ -3,6 +3,7 @@
 package access
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -221,11 +222,16 @@ func (a *Rules) CheckAddress(r *http.Request) error {
 // CheckAdmin refuses callers that may not destroy data. Allowed are calls from loopback,
 // from an address listed in Admin, or with a token for AdminFileID that is signed with the
 // write key and expires. Web pages of other sites may never call. Without a token, the
-// request must also be sent to a name of this node. The error is volume.ErrUnauthorized.
-func (a *Rules) CheckAdmin(r *http.Request) error {
-	if err := a.checkSite(r); err != nil {
-		return err
-	}
+// request must also be sent to a name of this node. A browser's GET or HEAD is always
+// refused; see Ask. The error is volume.ErrUnauthorized.
+func (a *Rules) CheckAdmin(r *http.Request) error { return a.checkAction(r, a.checkAdminRights) }
+
+// CheckAdminView is CheckAdmin for a route whose GET changes nothing, so a browser may send it.
+func (a *Rules) CheckAdminView(r *http.Request) error {
+	return cmp.Or(a.checkSite(r), a.checkAdminRights(r))
+}
+
+func (a *Rules) checkAdminRights(r *http.Request) error {
 	if a.hasAdminToken(r) {
 		return nil
 	}
@@ -240,13 +246,13 @@ func (a *Rules) CheckAdmin(r *http.Request) error {
 }
 
 // CheckMaintainer refuses callers that may not have volumes made or compacted: web pages of
-// other sites and, if Admin or a key is set, everybody whom CheckAdmin refuses. The error
-// is volume.ErrUnauthorized.
+// other sites, a browser's GET and, if Admin or a key is set, everybody whom CheckAdmin refuses.
+// The error is volume.ErrUnauthorized.
 func (a *Rules) CheckMaintainer(r *http.Request) error {
 	if a.RestrictsMaintenance() {
 		return a.CheckAdmin(r)
 	}
-	return a.checkSite(r)
+	return a.checkAction(r, func(*http.Request) error { return nil })
 }
 
 // RestrictsMaintenance reports whether only admins may have volumes made or compacted.

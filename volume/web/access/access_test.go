@@ -141,7 +141,7 @@ func TestAddresses(t *testing.T) {
 		}
 	}
 	for site, ok := range map[string]bool{"cross-site": false, "same-site": false, "same-origin": true, "none": true} {
-		r := httptest.NewRequest("GET", "/col/delete?collection=x", nil) // as an image in a page has it
+		r := httptest.NewRequest("POST", "/col/delete?collection=x", nil) // as a form in a page has it
 		r.RemoteAddr = "127.0.0.1:5"
 		r.Header.Set("Sec-Fetch-Site", site)
 		if err := testAccess.CheckAdmin(r); (err == nil) != ok || err != nil && !errors.Is(err, volume.ErrUnauthorized) {

@@ -30,7 +30,7 @@ func (o Origins) CheckPage(r *http.Request) error {
 func (a *Rules) checkSite(r *http.Request) error {
 	page, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
 	switch {
-	case site == "" && page == "" && !isBrowser(r.UserAgent()):
+	case !isFromBrowser(r):
 		return nil
 	case isOwnSite(site), site == "" && isSameHost(page, r.Host):
 		return a.checkHost(r)
@@ -48,6 +48,21 @@ func (a *Rules) checkHost(r *http.Request) error {
 	}
 	return fmt.Errorf("%w: %.100q is not a known name of this node, and %s needs one: use the node's address, or add the name to access.names",
 		volume.ErrUnauthorized, r.Host, r.URL.Path)
+}
+
+// isFromBrowser reports whether a browser has sent r. To a plain HTTP address other than loopback it sends no
+// Sec-Fetch-Site, and Origin only with some requests. Sec-Fetch-Mode is no sign: Node.js sends it too.
+func isFromBrowser(r *http.Request) bool {
+	return r.Header.Get("Sec-Fetch-Site") != "" || r.Header.Get("Origin") != "" || isBrowser(r.UserAgent())
+}
+
+// namesOtherSite reports whether a browser says that a page of another site has caused r.
+func namesOtherSite(r *http.Request) bool {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
+		return !isOwnSite(site)
+	}
+	page := r.Header.Get("Origin")
+	return page != "" && !isSameHost(page, r.Host)
 }
 
 // isOwnSite reports whether the header Sec-Fetch-Site says that the request comes from a

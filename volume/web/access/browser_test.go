@@ -62,7 +62,12 @@ func TestWhatBrowsersSendForOtherSitesIsRefused(t *testing.T) {
 			}
 			r.Header.Set(c.headers[i], c.headers[i+1])
 		}
-		err := own.CheckAdmin(r)
+		post := r.Clone(t.Context())
+		post.Method = "POST"
+		if err := own.CheckAdmin(post); (err == nil) != c.ok {
+			t.Errorf("%s, by POST: %v", c.why, err)
+		}
+		err := own.CheckAdminView(r)
 		if (err == nil) != c.ok || err != nil && !errors.Is(err, volume.ErrUnauthorized) {
 			t.Errorf("%s: %v", c.why, err)
 		}

@@ -44,12 +44,12 @@ func (a *Rules) Gate(h http.Handler, open, monitored Routes) http.Handler {
 			h.ServeHTTP(w, r)
 			return
 		}
-		check := a.CheckAdmin
+		check := a.CheckAdminView
 		if monitored.has(r) {
 			check = a.CheckMonitor
 		}
 		err := check(r)
-		if err == nil {
+		if err == nil || needsQuestion(r, a.CheckAdmin(r)) { // h asks
 			h.ServeHTTP(w, r)
 			return
 		}

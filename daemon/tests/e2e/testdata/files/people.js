@@ -181,7 +181,7 @@ const steps = {
       await opened.close();
       assert.equal(await tab.page.evaluate(askAsAdmin, [master, 'planted']), false);
       await Promise.all([tab.page.waitForURL(/vol\/grow/), tab.page.evaluate(url => location.assign(url), `${master}/vol/grow?count=1&collection=planted`)]);
-      await tab.shows('only from a page of this node');
+      await tab.shows(host.endsWith('.localhost') ? 'only from a page of this node' : 'Create these volumes?'); // plain HTTP hides the site
       assert.deepEqual(await made('planted'), [false, false]);
 
       await tab.page.goto(`${master}/ui/files`);

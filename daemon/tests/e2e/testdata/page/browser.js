@@ -78,6 +78,11 @@ const commands = {
 
   click: selector => page.click(selector),
 
+  // forms counts the forms of the page and its frames.
+  forms: async () => (await Promise.all(page.frames().map(frame => frame.locator('form').count()))).reduce((a, b) => a + b),
+
+  screenshot: async path => { await page.screenshot({ path }); },
+
   // search looks for files by name in the collection that is listed.
   async search(pattern) {
     await page.fill('#pattern', pattern);
@@ -147,7 +152,8 @@ let browser;
 (async () => {
   browser = await chromium.launch({
     executablePath: process.argv[2],
-    args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*'], // what it would ask for itself
+    // The test's own rules come first. The last ones stop what it would ask for itself.
+    args: [`--host-resolver-rules=${[...process.argv.slice(3), 'MAP * ~NOTFOUND', 'EXCLUDE 127.*'].join(', ')}`],
   });
   for await (const line of require('node:readline').createInterface({ input: process.stdin })) {
     const command = JSON.parse(line);
