@@ -9,6 +9,8 @@ import (
 type content struct {
 	data  []byte
 	holes []span // parts of data that take no space; sorted, and apart from each other
+	// ballast is nil for an ordinary file. Otherwise data is its beginning, and is shared; see SetBallast.
+	ballast []byte
 }
 
 // span is the bytes from one offset up to another.
@@ -22,7 +24,12 @@ type write struct {
 	hole      bool // data is zeros that take no space
 }
 
-func (c *content) clone() content { return content{slices.Clone(c.data), slices.Clone(c.holes)} }
+func (c *content) clone() content {
+	if c.ballast != nil {
+		return *c
+	}
+	return content{data: slices.Clone(c.data), holes: slices.Clone(c.holes)}
+}
 
 // allocated returns how much space c takes.
 func (c *content) allocated() int64 {
@@ -36,6 +43,12 @@ func (c *content) allocated() int64 {
 // apply carries out w. If w begins past the end, the gap becomes a hole.
 func (c *content) apply(w write) {
 	size, end := int64(len(c.data)), w.off+int64(len(w.data))
+	if c.ballast != nil {
+		if w.truncates || end > size {
+			c.data = c.ballast[:end]
+		}
+		return
+	}
 	if w.truncates && end < size {
 		c.data = c.data[:end]
 		c.fill(span{end, size})

@@ -82,8 +82,9 @@ type FS struct {
 	refs     map[*node]int // names and open files that lead to each node
 	used     int64         // bytes that the nodes in refs take
 	space    vfs.Space
-	sized    bool   // see SetSize
-	readOnly string // see SetReadOnly
+	sized    bool              // see SetSize
+	readOnly string            // see SetReadOnly
+	ballast  map[string][]byte // by path, see SetBallast
 }
 
 // node is a file or directory.
@@ -138,6 +139,15 @@ func (fs *FS) SetReadOnly(dir string) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.readOnly = dir
+}
+
+// SetBallast saves the memory of a large file whose bytes do not matter. A file that is created at path from now on
+// takes its space as any other, but always has the beginning of data, and must not outgrow that. The results of Crash,
+// Snapshot and Kill keep such files, but not the setting.
+func (fs *FS) SetBallast(path string, data []byte) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.ballast = map[string][]byte{path: data}
 }
 
 func (fs *FS) readOnlyLocked(path string) bool {
@@ -274,7 +284,8 @@ func (fs *FS) OpenFile(path string, flag int) (vfs.File, error) {
 		if p := fs.names[filepath.Dir(path)]; p == nil || !p.dir {
 			return nil, pathError(Open, path, os.ErrNotExist)
 		}
-		n = &node{modified: fs.now()}
+		empty := content{ballast: fs.ballast[path]}
+		n = &node{seen: empty, durable: empty, modified: fs.now()}
 		fs.changeLocked(change{paths: [2]string{path}, nodes: [2]*node{n}, n: 1})
 	}
 	if flag&os.O_TRUNC != 0 {

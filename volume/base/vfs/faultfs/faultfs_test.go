@@ -283,3 +283,25 @@ func TestAKilledProcessLeavesThePageCache(t *testing.T) {
 		t.Errorf("%q, %v after the power cut", b, err)
 	}
 }
+
+func TestBallastTakesSpaceAndKeepsNoBytes(t *testing.T) {
+	t.Parallel()
+	fs := faultfs.New(1)
+	fs.SetBallast("/ballast", []byte("0123456789"))
+	f, err := fs.OpenFile("/ballast", os.O_RDWR|os.O_CREATE)
+	must(t, err)
+	_, err = f.WriteAt([]byte("abcd"), 0)
+	must(t, errors.Join(err, f.Sync(), fs.SyncDir("/")))
+	_, err = f.WriteAt([]byte("efgh"), 4)
+	must(t, err)
+	want := func(fs *faultfs.FS, text string) {
+		t.Helper()
+		if got, _ := fs.Peek("/ballast"); string(got) != text || fs.Used() != int64(len(text)) {
+			t.Errorf("it has %q and takes %d bytes, want %q", got, fs.Used(), text)
+		}
+	}
+	want(fs, "01234567")
+	want(fs.Snapshot(0), "0123")
+	must(t, f.Truncate(2))
+	want(fs, "01")
+}

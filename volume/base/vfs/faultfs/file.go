@@ -70,7 +70,13 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 			return 0, err
 		}
 	}
-	f.fs.writeLocked(f.node, write{off: off, data: slices.Clone(p)})
+	w := write{off: off}
+	if ballast := f.node.seen.ballast; ballast != nil {
+		w.data = ballast[:len(p)]
+	} else {
+		w.data = slices.Clone(p)
+	}
+	f.fs.writeLocked(f.node, w)
 	return len(p), err
 }
 
