@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,15 @@ import (
 
 // childDir is the variable that makes a process such a child, and names its directory.
 const childDir = "WEEDD_DRILL_DIR"
+
+// childEnv saves processor time.
+var childEnv = []string{"GOMAXPROCS=1", "GOGC=250", "GODEBUG=" + strings.Join([]string{
+	"tlsmlkem=0",         // halves the cost of a handshake
+	"gcshrinkstackoff=1", // the stacks would only grow again
+	"madvdontneed=0",     // and so would the heap
+	"asyncpreemptoff=1",
+	"memprofilerate=0",
+}, ",")}
 
 var logLevel slog.Level
 
@@ -55,7 +65,7 @@ func run(s story) (o outcome) {
 	}
 	defer os.RemoveAll(dir)
 	child := exec.Command(os.Args[0], "-test.run=^TestChild$", "-drill.log="+logLevel.String())
-	child.Env = append(os.Environ(), childDir+"="+dir, "GOMAXPROCS=1", "GOGC=250")
+	child.Env = slices.Concat(os.Environ(), childEnv, []string{childDir + "=" + dir})
 	child.Stdin = strings.NewReader(s.String())
 	o.journal, err = child.CombinedOutput()
 	if child.ProcessState != nil {

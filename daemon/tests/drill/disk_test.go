@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"slices"
@@ -12,9 +13,13 @@ import (
 
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
+	"weedd/volume/store/volumedir"
 )
 
 const diskSize = 512 << 20
+
+// reserve stands for the bytes of every disk's reserve, which would be most of a story's memory.
+var reserve = bytes.Repeat([]byte{1}, 8<<20)
 
 // A disk is a mount point for volumes, with the file system that is there now.
 type disk struct {
@@ -46,6 +51,7 @@ func (d *disk) replace(seed uint64) {
 func (m *medium) apply() {
 	dead, failing, delay := m.dead, m.failing, m.delay
 	m.fs.SetSize(m.size)
+	m.fs.SetBallast("/"+volumedir.ReserveName, reserve)
 	m.fs.SetFault(func(op faultfs.Op) error {
 		if dead || slices.Contains(failing, op.Kind) {
 			return syscall.EIO
