@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"weedd/volume"
@@ -103,6 +105,27 @@ func (m *Master) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volu
 	}
 	nodes, _ := c.holders(e, "") // the entry is useful without nodes, too
 	return *e, nodes, true
+}
+
+// LivingServers returns all volume servers that look alive: first those that the entry of volume id names. Any
+// other may still have a copy that was replaced, or that the masters have forgotten.
+func (m *Master) LivingServers(id volume.ID) []volume.NodeID {
+	c := m.choices()
+	var named []volume.NodeID
+	if e, ok := c.cat.Volume(id); ok {
+		named = volume.NodesOf(slices.Concat(e.InSync, e.Joining))
+	}
+	var first, others []volume.NodeID
+	for _, node := range slices.Sorted(maps.Keys(c.nodes)) {
+		switch {
+		case !c.nodes[node].Alive:
+		case slices.Contains(named, node):
+			first = append(first, node)
+		default:
+			others = append(others, node)
+		}
+	}
+	return append(first, others...)
 }
 
 // findEntry finds the entry of a volume, here or at the leader. Every master knows which volumes were deleted.

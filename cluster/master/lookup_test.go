@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,4 +65,17 @@ func TestAMasterThatHasJustStartedHoldsRequestsUntilItMeetsTheOthers(t *testing.
 			}
 		}
 	})
+}
+
+func TestLivingServersBeginWithThoseOfTheEntry(t *testing.T) {
+	t.Parallel()
+	c := three()
+	c.SetNode(mastertest.Node("d", "dc1", "r1"))
+	m := open(t, c, time.Second)
+	id := c.Make(twoCopies, "b", "d")
+	c.Change(id, func(e *volume.Entry) { e.InSync, e.Joining = e.InSync[:1], e.InSync[1:] })
+	away(c, "b", "dc1", "r1")
+	if got := m.LivingServers(id); !slices.Equal(got, []volume.NodeID{"d", "a", "c"}) {
+		t.Errorf("%v", got)
+	}
 }

@@ -18,13 +18,13 @@ import (
 	"weedd/volume/store/reader"
 )
 
-// Node is the copies on one node. A response has everything that was acknowledged before the call.
-// Errors are those of package volume. Safe for concurrent use.
+// Node is the copies on one node. Errors are those of package volume. Safe for concurrent use.
 type Node interface {
-	// Open begins to read a range. ctx must last until the stream is closed.
+	// Open begins to read a range of a blob that was acknowledged. Any copy that has it serves it, even if it was
+	// deleted since. ctx must last until the stream is closed.
 	Open(ctx context.Context, r Range) (Stream, error)
 	// Keys returns a page of the files of a volume that are not deleted, from a key on. It reads only
-	// the index.
+	// the index, which then has everything that was acknowledged before the call.
 	Keys(ctx context.Context, id volume.ID, from volume.Key) (KeyPage, error)
 }
 
@@ -62,7 +62,7 @@ const pageKeys = 2048
 
 // Volumes is the volume role.
 type Volumes interface {
-	Get(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error)
+	GetBlob(ctx context.Context, id volume.FileID) (*needle.Needle, error)
 	CaughtUp(ctx context.Context, id volume.ID) (*reader.Reader, vfs.File, error)
 }
 
@@ -78,7 +78,7 @@ func (l Local) Open(ctx context.Context, r Range) (Stream, error) {
 		return nil, fmt.Errorf("%w: %d bytes from %d are not within a blob of %d", volume.ErrBadRequest, r.Length, r.Offset, r.Size)
 	}
 	s := &localStream{part: r, charge: l.Memory.NewCharge()}
-	n, err := l.Volumes.Get(context.WithValue(volume.WithReservedAccess(ctx), needle.ReserverKey{}, s), r.Blob, false)
+	n, err := l.Volumes.GetBlob(context.WithValue(volume.WithReservedAccess(ctx), needle.ReserverKey{}, s), r.Blob)
 	if err != nil {
 		s.charge.End()
 		return nil, withoutRedirect(err)

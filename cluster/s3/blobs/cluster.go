@@ -22,6 +22,8 @@ type Master interface {
 	Submit(ctx context.Context, req master.Request, n *needle.Needle) (master.Assignment, volume.PutResult, error)
 	Discard(stored []master.Assignment)
 	Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error)
+	Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, bool)
+	LivingServers(id volume.ID) []volume.NodeID
 }
 
 // Options configure a Cluster. All are needed.

@@ -40,6 +40,7 @@ type fakeMaster struct {
 	files    map[volume.Key]needle.Needle
 	requests []master.Request
 	holders  []volume.Node
+	living   []volume.NodeID
 }
 
 func (m *fakeMaster) Submit(ctx context.Context, req master.Request, n *needle.Needle) (a master.Assignment, _ volume.PutResult, err error) {
@@ -71,6 +72,12 @@ func (m *fakeMaster) Lookup(context.Context, volume.ID, string) ([]volume.Node, 
 	return slices.Clone(m.holders), nil
 }
 
+func (m *fakeMaster) Locate(context.Context, volume.ID) (volume.Entry, []volume.Node, bool) {
+	return volume.Entry{}, slices.Clone(m.holders), true
+}
+
+func (m *fakeMaster) LivingServers(volume.ID) []volume.NodeID { return slices.Clone(m.living) }
+
 // fakeNode is the volume role of one node.
 type fakeNode struct {
 	master *fakeMaster
@@ -85,7 +92,7 @@ type fakeNode struct {
 	change    func([]byte) []byte // makes what this node has of a blob, with a right checksum
 }
 
-func (f *fakeNode) Get(ctx context.Context, id volume.FileID, _ bool) (*needle.Needle, error) {
+func (f *fakeNode) GetBlob(ctx context.Context, id volume.FileID) (*needle.Needle, error) {
 	f.reads.Add(1)
 	if err := errors.Join(volume.CheckAccess(ctx, volume.ReservedCollection(storeID)), needle.Reserve(ctx, needle.LongPiece), f.getErr); err != nil {
 		return nil, err

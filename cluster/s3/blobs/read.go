@@ -25,7 +25,21 @@ const (
 	// firstRound is how long a silent copy is awaited at first, if another may answer a second attempt.
 	firstRound = time.Second
 	retryPause = 50 * time.Millisecond
+	// sparePause is how long a spare that has failed is not asked for the same blob.
+	sparePause = time.Second
 )
+
+// A read asks the holders first, which are the nodes with a copy in sync. Every other living volume server is a spare.
+// It may have a copy that is behind, and its bytes are as good, because blobs never change. Its errors mean nothing.
+
+type onlyInSyncKey struct{}
+
+// OnlyInSync returns a context whose reads ask no spare.
+func OnlyInSync(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onlyInSyncKey{}, true)
+}
+
+var errNoHolder = errors.New("no node with a copy in sync is known")
 
 // Read implements Store.
 func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []names.Blob, offset, length int64) error {
@@ -64,6 +78,7 @@ type download struct {
 	hold     time.Duration
 	out      countingWriter
 	failures map[volume.NodeID]int
+	helpers  map[volume.ID]volume.NodeID // the spare that has last served each volume
 }
 
 // blobRange is the plain bytes of one blob that are still to be sent.
@@ -71,6 +86,8 @@ type blobRange struct {
 	blob           names.Blob
 	offset, length int64
 	refuted        []volume.NodeID // whose copies have failed authentication at offset
+	// failedAt is when each spare has last failed to open it.
+	failedAt map[volume.NodeID]time.Time
 }
 
 // countingWriter tells the client's errors from those of a copy.
@@ -96,7 +113,7 @@ func (d *download) copyRange(ctx context.Context, part blobRange) error {
 	for round := firstRound; ; round = pace.NextPause(round, firstRound, d.hold) {
 		before := d.out.written
 		attempt := &race{node: d.opts.Node, patience: time.Until(deadline), round: round, results: make(chan opened)}
-		final, err := d.copyOnce(ctx, attempt, part)
+		final, err := d.copyOnce(ctx, attempt, &part)
 		n := d.out.written - before
 		part.offset += n
 		part.length -= n
@@ -123,16 +140,18 @@ func (d *download) copyRange(ctx context.Context, part blobRange) error {
 }
 
 // copyOnce looks up the holders of the blob, lets them race, and writes to the client what the winner sends of part.
-// It notes a failure for each holder that was asked before the winner, or for all that were asked if none has won, so
+// It notes a failure for each node that was asked before the winner, or for all that were asked if none has won, so
 // that later attempts ask them last. final means that another attempt would not help.
-func (d *download) copyOnce(ctx context.Context, r *race, part blobRange) (final bool, err error) {
-	holders, err := d.opts.Master.Lookup(ctx, part.blob.ID.Volume, "") // in any collection
+func (d *download) copyOnce(ctx context.Context, r *race, part *blobRange) (final bool, err error) {
+	vol := part.blob.ID.Volume
+	holders, err := d.lookup(ctx, vol)
 	if err != nil {
 		return volume.IsAny(err, volume.ErrNoVolume, volume.ErrClosed), err
 	}
-	candidates := slices.DeleteFunc(d.inOrder(holders), func(id volume.NodeID) bool { return slices.Contains(part.refuted, id) })
-	if len(candidates) == 0 && len(part.refuted) > 0 {
-		return true, fmt.Errorf("%w at byte %d, on the nodes %v", seal.ErrNotAuthentic, part.offset, part.refuted)
+	r.holders = slices.DeleteFunc(d.inOrder(holders), func(id volume.NodeID) bool { return slices.Contains(part.refuted, id) })
+	r.first = r.holders
+	if helper, ok := d.helpers[vol]; ok && part.mayAsk(helper) && !slices.Contains(r.holders, helper) {
+		r.first = slices.Concat([]volume.NodeID{helper}, r.holders) // so a silent holder delays one blob, and not each
 	}
 	var out io.Writer = &d.out
 	r.part = blobpeer.Range{Blob: part.blob.ID, Size: part.blob.StoredSize(), Offset: part.offset, Length: part.length}
@@ -145,22 +164,65 @@ func (d *download) copyOnce(ctx context.Context, r *race, part blobRange) (final
 		out = opener
 		r.part.Offset, r.part.Length = opener.Stored()
 	}
-	winner, final, err := r.run(ctx, candidates)
+	winner, final, err := r.run(ctx, func() []volume.NodeID { return d.spares(ctx, part) })
 	r.winner = winner.node
+	part.noteFailedSpares(r.failedSpares)
 	for _, id := range r.started {
 		if id == winner.node {
 			break
 		}
 		d.noteFailure(id)
 	}
+	if allRefuted := len(r.holders) == 0 && len(holders) > 0; allRefuted && err != nil {
+		return true, fmt.Errorf("%w at byte %d, on the nodes %v", seal.ErrNotAuthentic, part.offset, part.refuted)
+	}
 	if err != nil {
 		return final, err
 	}
 	defer winner.close()
+	delete(d.helpers, vol)
 	if err = winner.stream.CopyTo(out); err != nil {
 		d.noteFailure(winner.node)
+	} else if !slices.Contains(r.holders, winner.node) {
+		d.noteHelper(vol, winner.node)
 	}
 	return false, err
+}
+
+func (d *download) noteHelper(vol volume.ID, spare volume.NodeID) {
+	if d.helpers == nil {
+		d.helpers = map[volume.ID]volume.NodeID{}
+	}
+	d.helpers[vol] = spare
+}
+
+// lookup returns the holders of a volume, in any collection. It does not wait if none is known, since a spare may answer.
+func (d *download) lookup(ctx context.Context, id volume.ID) ([]volume.Node, error) {
+	if _, holders, ok := d.opts.Master.Locate(ctx, id); ok {
+		return holders, nil
+	}
+	return d.opts.Master.Lookup(ctx, id, "")
+}
+
+// spares returns the nodes to ask for part after its holders, which may be among them.
+func (d *download) spares(ctx context.Context, part *blobRange) []volume.NodeID {
+	if ctx.Value(onlyInSyncKey{}) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(d.opts.Master.LivingServers(part.blob.ID.Volume), func(id volume.NodeID) bool { return !part.mayAsk(id) })
+}
+
+func (p *blobRange) mayAsk(spare volume.NodeID) bool {
+	return !slices.Contains(p.refuted, spare) && time.Since(p.failedAt[spare]) >= sparePause
+}
+
+func (p *blobRange) noteFailedSpares(spares []volume.NodeID) {
+	for _, id := range spares {
+		if p.failedAt == nil {
+			p.failedAt = map[volume.NodeID]time.Time{}
+		}
+		p.failedAt[id] = time.Now()
+	}
 }
 
 func (d *download) noteFailure(id volume.NodeID) {
@@ -191,11 +253,15 @@ type race struct {
 	patience time.Duration // how long it waits while no copy makes progress
 	round    time.Duration // how long it waits once a copy has failed that may answer next time
 	results  chan opened
+	holders  []volume.NodeID
+	first    []volume.NodeID // the holders in their order, perhaps after one spare
 
 	progressAt atomic.Int64 // nanoseconds from the start to the last progress of a copy
 	started    []volume.NodeID
 	cancels    []context.CancelFunc // of the started ones
 	winner     volume.NodeID        // "" unless a copy has answered
+
+	failedSpares []volume.NodeID
 }
 
 // opened is the response of one copy.
@@ -211,11 +277,11 @@ func (o opened) close() {
 	o.cancel()
 }
 
-// run asks the holders in their order, and returns the first that opens the range. It starts the next holder when one
+// run asks r.first and then the spares, and returns the first that opens the range. It starts the next node when one
 // fails, or after hedgeAfter, and keeps the earlier ones running. It gives up when all have failed, none has made
-// progress for r.patience, or r.round has passed since the first temporary error. final means that all have refused for
-// good; err is that of the last one to fail, if any has.
-func (r *race) run(ctx context.Context, holders []volume.NodeID) (winner opened, final bool, err error) {
+// progress for r.patience, or r.round has passed since a holder's first temporary error. final means that all holders
+// have refused for good; err is that of the last one to fail, if any has.
+func (r *race) run(ctx context.Context, spares func() []volume.NodeID) (winner opened, final bool, err error) {
 	defer func() { r.cancelLosers(winner.node) }()
 	began := time.Now()
 	// A holder that is at work reports progress through ctx, and each report restarts the patience.
@@ -224,16 +290,15 @@ func (r *race) run(ctx context.Context, holders []volume.NodeID) (winner opened,
 	hedge := time.NewTimer(min(hedgeAfter, r.patience))
 	defer hedge.Stop()
 	var roundEnds <-chan time.Time // nil until the first temporary error
-	final = true                   // until then
-	for answered := 0; answered < len(holders); {
-		if len(r.started) < len(holders) {
-			r.start(ctx, holders[len(r.started)])
-		}
+	final = len(r.holders) > 0     // until then
+	awaited := len(r.holders)
+	r.startNext(ctx, spares)
+	for answered := 0; answered < len(r.started); {
 		select {
-		case <-hedge.C: // time to start the next holder, unless patience has run out
+		case <-hedge.C: // time to start the next node, unless patience has run out
 			left := patienceLeft()
 			if left <= 0 {
-				return opened{}, false, cmp.Or(err, fmt.Errorf("waited %v", r.patience))
+				return opened{}, final && awaited == 0, cmp.Or(err, fmt.Errorf("waited %v", r.patience))
 			}
 			hedge.Reset(min(hedgeAfter, left))
 		case <-roundEnds:
@@ -245,14 +310,37 @@ func (r *race) run(ctx context.Context, holders []volume.NodeID) (winner opened,
 			if o.err == nil {
 				return o, false, nil
 			}
+			if !slices.Contains(r.holders, o.node) {
+				r.failedSpares = append(r.failedSpares, o.node)
+				break
+			}
+			awaited--
 			err = fmt.Errorf("node %s: %w", o.node, o.err)
 			final = final && isFinal(o.err)
 			if !final && roundEnds == nil {
 				roundEnds = time.After(r.round)
 			}
 		}
+		// A holder that is merely slow must not make each read call all nodes at once.
+		if isDue := time.Duration(len(r.started))*hedgeAfter <= time.Since(began); isDue || awaited == 0 || len(r.started) < len(r.first) {
+			r.startNext(ctx, spares)
+		}
 	}
-	return opened{}, final, err
+	return opened{}, final, cmp.Or(err, errNoHolder)
+}
+
+// startNext asks one more node, if there is any.
+func (r *race) startNext(ctx context.Context, spares func() []volume.NodeID) {
+	if len(r.started) < len(r.first) {
+		r.start(ctx, r.first[len(r.started)])
+		return
+	}
+	for _, id := range spares() {
+		if !slices.Contains(r.started, id) {
+			r.start(ctx, id)
+			return
+		}
+	}
 }
 
 // isFinal reports whether a copy would give the same error again. A node that lacks memory has waited

@@ -49,10 +49,11 @@ func (s *Server) lostKey(err error) seal.KeyID {
 	return missing.ID
 }
 
-// readBlob copies a whole blob to w.
+// readBlob copies a whole blob to w. A blob that the copies in sync lack needs a repair, even if a copy that is about
+// to be dropped still has it.
 func (s *Server) readBlob(ctx context.Context, w io.Writer, b names.Blob) error {
 	defer progress.Made(ctx)
-	return s.Blobs.Read(ctx, w, []names.Blob{b}, 0, b.Size)
+	return s.Blobs.Read(blobs.OnlyInSync(ctx), w, []names.Blob{b}, 0, b.Size)
 }
 
 // verify reads all blobs of the one content that a query names, as a client's download would. The Reading says whether
