@@ -183,7 +183,13 @@ func (a *adviser) adviseOnVolume(p cluster.ViewProblem, vol placement.Volume) cl
 	if t != volumeUnreadable {
 		return p
 	}
-	return a.adviseOnRescue(p, id)
+	p = a.adviseOnRescue(p, id)
+	for _, h := range vol.Entry.Joining {
+		if _, ok := a.expectedBack(h.Node); ok {
+			return withStartFirst(p, a.address(h.Node), returnSavesOlder)
+		}
+	}
+	return p
 }
 
 // adviseOnRescue adds advice to the problem p of an unreadable volume, none of whose nodes is expected back:

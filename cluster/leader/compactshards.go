@@ -112,7 +112,7 @@ func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster
 	}
 	for _, vol := range view.Volumes {
 		if r := primaryReport(vol); r != nil && r.Lost > 0 && !adv.isLeftToNames(vol.Entry) {
-			out = append(out, adv.lostFilesProblem(r, vol.Entry))
+			out = append(out, withDownServers(adv.view, returnEndsLoss, adv.lostFilesProblem(r, vol.Entry))...)
 		}
 	}
 	return out

@@ -49,15 +49,15 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		p := withHeadline(warnProblem(s3NoPort, "no client can reach the objects of S3: no master that is up has the section [s3]"), "S3 has no port")
 		problems = append(problems, withFirstStep(p, "start a master that has it; or add the section [s3] to the configuration of a master, and restart weedd there"))
 	}
-	problems = append(problems, lostObjectProblems(v)...)
+	problems = append(problems, withDownServers(v, returnEndsLoss, lostObjectProblems(v)...)...)
 	problems = append(problems, namesHostProblems(v)...)
 	problems = append(problems, targetProblems(s.Targets)...)
 	if s.Contents != nil {
-		problems = append(problems, s3ContentsProblems(s.Contents)...)
+		problems = append(problems, s3ContentsProblems(v)...)
 		problems = append(problems, encryptionProblems(s.NamesState)...)
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
 	}
-	return append(problems, namesLossProblems(v)...)
+	return append(problems, withDownServers(v, returnHelpsSalvage, namesLossProblems(v)...)...)
 }
 
 // unservedProblem says why the names are not served. Waiting for the first founding is no error, so
@@ -169,12 +169,13 @@ func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
 
 // s3ContentsProblems reports a sweep that has stopped or failed, garbage that is overdue, and a store's time
 // that is ahead.
-func s3ContentsProblems(c *cluster.S3Contents) (problems []cluster.ViewProblem) {
+func s3ContentsProblems(v *cluster.View) (problems []cluster.ViewProblem) {
+	c := v.S3.Contents
 	if c.Orphans > 0 {
 		p := warnProblem(sweepStopped, "the sweep of S3 has stopped: at least %d blobs have no name, so names may have been lost", c.Orphans)
 		p = withFirstStep(p, "copy what you need of them with weedd s3 salvage --bucket salvaged"+cluster.Then+
 			"make sure that you need none of the rest, because it will be deleted")
-		problems = append(problems, withCommand(p, "", "weedd s3 check --sweep"))
+		problems = withDownServers(v, returnHelpsSalvage, withCommand(p, "", "weedd s3 check --sweep"))
 	}
 	if c.Unswept != "" {
 		problems = append(problems, infoProblem(sweepIncomplete, "the sweep of S3 will be repeated, because it failed at %s", c.Unswept))

@@ -256,7 +256,8 @@ groups:
         annotations:
           summary: "Objects of S3 lack {{ $value }} blobs, and cannot be read"
           description: >-
-            No copy has their bytes. A restore repairs those that a backup has; the loss of the others can be accepted.
+            No copy in sync has their bytes. Start any host that is down: its return may end this. A restore repairs
+            those that a backup has; the loss of the others can be accepted.
           command: "weedd status; weedd s3 check"
 
       - alert: WeeddNamesDamaged

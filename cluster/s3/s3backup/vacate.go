@@ -77,7 +77,7 @@ func (s *Server) move(ctx context.Context, id names.ContentID) (size int64, _ er
 	case !lostKey.IsZero() && slices.ContainsFunc(old.Blobs, func(b names.Blob) bool { return b.Seal.Key == lostKey }):
 		return 0, s3error.New(s3error.InvalidRequest, "%s needs the encryption key %s, which no master that is up has.", object, lostKey)
 	case isLost(err), s3error.CodeOf(err) == s3error.BadDigest:
-		return 0, s3error.New(s3error.InvalidRequest, "%s has lost bytes. Repair or delete it.", object)
+		return 0, s3error.New(s3error.InvalidRequest, "%s has lost bytes. If a volume server is down, its return may end that. Otherwise repair or delete it.", object)
 	}
 	return 0, err
 }

@@ -1,0 +1,40 @@
+package leader
+
+import (
+	"strings"
+
+	"weedd/cluster"
+)
+
+// What a volume server that is only down can do for data that the advice would give up.
+const (
+	returnEndsLoss     = "if it has the bytes, its return ends this"
+	returnSavesOlder   = "its copy is behind, but its return saves the files that it has"
+	returnHelpsSalvage = "its objects can be salvaged only while it runs"
+)
+
+// withDownServers makes the advice of problems begin with the volume servers of v that are only down. Any of them may
+// help: after a restore from a snapshot, no entry need name the copy that has the newer bytes.
+func withDownServers(v *cluster.View, why string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
+	a := adviser{view: v}
+	var down []string
+	for _, n := range v.Nodes {
+		if n.Alive {
+			continue
+		}
+		if _, ok := a.expectedBack(n.ID); ok {
+			down = append(down, a.address(n.ID))
+		}
+	}
+	for i, p := range problems {
+		if len(down) > 0 {
+			problems[i] = withStartFirst(p, strings.Join(down, " and "), why)
+		}
+	}
+	return problems
+}
+
+// withStartFirst puts the start of a volume server before the steps of p.
+func withStartFirst(p cluster.ViewProblem, server, why string) cluster.ViewProblem {
+	return withFirstStep(p, "start volume server %s, unless it is permanently lost: %s%s%s", server, why, cluster.Then, p.First)
+}
