@@ -182,7 +182,7 @@ func (w *world) stopOneHost(view cluster.View, pick int) {
 	w.followAdvice()
 }
 
-// inspect holds the faults as they are, and checks that a healthy status is true.
+// inspect holds the faults as they are, and checks that a healthy status is true, and that objects are readable.
 func inspect(w *world, _ *host, _ step) {
 	held := w.endings
 	w.endings = nil
@@ -199,6 +199,7 @@ func inspect(w *world, _ *host, _ step) {
 			w.checkRedundancy(view)
 		}
 	}
+	w.checkLivingCopies(held)
 	w.endings = held
 	w.clients.start()
 }

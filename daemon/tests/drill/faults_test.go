@@ -57,9 +57,11 @@ func (w *world) link(a, b *host, l faultnet.Link, lasts time.Duration) {
 	from, to := a.ip, b.ip
 	if from != to {
 		w.net.SetLink(from, to, l)
-		w.later(lasts, "the link from "+a.String()+" to "+b.String(), func() { w.net.SetLink(from, to, lan) })
+		w.later(lasts, linkName(a, b), func() { w.net.SetLink(from, to, lan) })
 	}
 }
+
+func linkName(a, b *host) string { return "the link from " + a.String() + " to " + b.String() }
 
 // isolate cuts h off from the other hosts. Clients still reach it.
 func isolate(w *world, h *host, s step) {
