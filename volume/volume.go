@@ -206,6 +206,9 @@ func (e Entry) MinCopies() int {
 	return least(e.Spec.Placement)
 }
 
+// LacksSecondCopy reports whether at most one copy is in sync, although the replication asks for more.
+func (e *Entry) LacksSecondCopy() bool { return len(e.InSync) < 2 && e.Spec.Placement.Copies() > 1 }
+
 // Holder returns the copy that node holds, and whether it is in sync. While a volume moves
 // within the node there are two, and it returns the one in sync; see Successor.
 func (e Entry) Holder(node NodeID) (h Holder, inSync, ok bool) {
@@ -554,6 +557,9 @@ type PutResult struct {
 	Unchanged bool   `json:"unchanged,omitempty"` // the same bytes and metadata were stored already; nothing was written
 	Checksum  uint32 `json:"checksum"`            // CRC-32C of the bytes as stored
 	Size      int64  `json:"size"`                // bytes as stored
+	// AloneIn is the epoch in which the primary has acknowledged the write as the only copy in sync, although the
+	// replication asks for more. It is 0 otherwise, and from nodes before 0.5.0.
+	AloneIn Epoch `json:"alone_in,omitempty"`
 }
 
 // EpochStart gives the offset in .dat from which a copy's bytes belong to an

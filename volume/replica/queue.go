@@ -69,6 +69,15 @@ func (o *writeOp) finish(res writeResult) {
 	}
 }
 
+// acknowledge finishes o with its result, which every copy in sync of e has.
+func (o *writeOp) acknowledge(e *volume.Entry) {
+	res := o.res
+	if res.err == nil && e.LacksSecondCopy() {
+		res.put.AloneIn = e.Epoch
+	}
+	o.finish(res)
+}
+
 func (o *writeOp) releaseData() { o.needle, o.targets = nil, nil }
 
 func (o *writeOp) refuse(err error) { o.res, o.refused = writeResult{err: err}, true }

@@ -126,9 +126,10 @@ func (r *Replica) registerOps(ops []*writeOp, end, durable int64) bool {
 		case o.recordBytes == 0: // it has appended nothing, so no commit would show that this copy still leads
 			r.awaitBarrierLocked(o.needsCommitted, now, func(err error) {
 				if err != nil {
-					o.res = writeResult{err: err}
+					o.finish(writeResult{err: err})
+					return
 				}
-				o.finish(o.res)
+				o.acknowledge(&r.core.entry)
 			})
 		case stillLeads:
 			o.appendedAt = now
@@ -166,7 +167,7 @@ func (r *Replica) releaseWaitersLocked() {
 	}
 	committed, done := r.core.Committed(), 0
 	for done < len(r.waiters) && r.waiters[done].needsCommitted <= committed {
-		r.waiters[done].finish(r.waiters[done].res)
+		r.waiters[done].acknowledge(&r.core.entry)
 		done++
 	}
 	if done > 0 {

@@ -26,7 +26,7 @@ func (p putter) node() fakeNode {
 		if !createOnly || after != 0 || id.Volume != 3 || n.Key != id.Key || n.Cookie != id.Cookie || string(n.Name) != "a" || n.Flags != needle.FlagName {
 			return volume.PutResult{}, volume.ErrBadRequest
 		}
-		return volume.PutResult{Unchanged: id.Key%2 == 1, Checksum: needle.Checksum(n.Data), Size: int64(id.Key)}, p(ctx, id.Key)
+		return volume.PutResult{Unchanged: id.Key%2 == 1, Checksum: needle.Checksum(n.Data), Size: int64(id.Key), AloneIn: volume.Epoch(id.Key % 3)}, p(ctx, id.Key)
 	}}
 }
 
@@ -65,7 +65,7 @@ func TestSmallNewFilesShareAStream(t *testing.T) {
 		for key := range map[volume.Key]bool{key: true, 404: true, 405: true, 406: true, 501: true} {
 			work.Go(func() {
 				res, err := putNew(t.Context(), c, key)
-				want := volume.PutResult{Unchanged: key%2 == 1, Checksum: needle.Checksum(bytes.Repeat([]byte{byte(key)}, int(key))), Size: int64(key)}
+				want := volume.PutResult{Unchanged: key%2 == 1, Checksum: needle.Checksum(bytes.Repeat([]byte{byte(key)}, int(key))), Size: int64(key), AloneIn: volume.Epoch(key % 3)}
 				if !errors.Is(err, wants[key]) || wants[key] == nil && res != want {
 					t.Errorf("file %d: %+v, %v; want %+v, %v", key, res, err, want, wants[key])
 				}
@@ -73,8 +73,16 @@ func TestSmallNewFilesShareAStream(t *testing.T) {
 		}
 	}
 	work.Wait()
-	if s := c.storeStreamTo(peer.ID); s.lastNumber < 300 {
-		t.Errorf("%d files went by the stream", s.lastNumber)
+	if s := c.storeStreamTo(peer.ID); s.lastNumber-readsAloneIn < 300 {
+		t.Errorf("%d files went by the stream", s.lastNumber-readsAloneIn)
+	}
+}
+
+func TestASenderBefore050GetsTheResponseThatItCanRead(t *testing.T) {
+	t.Parallel()
+	response := newFileResponse{number: 7, put: volume.PutResult{AloneIn: 3}}
+	if b, _ := response.Frame(); len(b) != 21 {
+		t.Errorf("it gets %d bytes", len(b))
 	}
 }
 
