@@ -64,6 +64,7 @@ type Node struct {
 	Founding   uint64 // of the names, to which NamesID belongs
 	Stranger   string // a host whose gossip it receives, but with another cluster key or none; "" for no such host
 	Denied     string // a host whose deletes over gRPC it has refused lately; "" for no such host
+	LoneWrites uint64 // writes that it has lately acknowledged with one copy, where the replication asks for more
 	Alive      bool   // set by the receiver: gossip does not suspect the node of being dead
 }
 

@@ -123,6 +123,8 @@ type Daemon struct {
 	uploads   *membudget.Uploads // shared memory budget of all uploads
 	images    *picture.Editor    // for files and objects; nil if volume.images is 0
 
+	loneWrites loneWrites
+
 	fatal    chan error // errors that the process cannot survive
 	stopping chan struct{}
 }
@@ -146,7 +148,7 @@ func (s *closeStack) Close() (err error) {
 // open.
 func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	d := &Daemon{cfg: cfg, opts: o, log: o.Log, metrics: prometheus.NewRegistry(), history: web.NewTrafficHistory(),
-		clock: clock.New(o.Now), fatal: make(chan error, 1), stopping: make(chan struct{})}
+		clock: clock.New(o.Now), fatal: make(chan error, 1), stopping: make(chan struct{}), loneWrites: loneWrites{added: make(chan struct{}, 1)}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, d.closers.Close())
@@ -349,6 +351,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return d.watch(inner) })
 	g.Go(func() error { d.certs.Run(inner); return nil })
+	g.Go(func() error { d.loneWrites.announce(inner, d.mesh.SetSelf); return nil })
 	g.Go(func() error {
 		defer cancel()
 		defer d.rpc.Stop() // or Serve would never return

@@ -76,7 +76,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	d.closers.push(nodes.Close)
 	store := s3admin.Noted(s3admin.Audited(m.names.Store(), m.audit), masterrole.SeatOf(m.Role).NoteRequest)
 	s := masterrole.Services{
-		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc, Ping: d.nodes.Ping, IsVacant: d.isVacant,
+		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc, Ping: d.nodes.Ping, IsVacant: d.isVacant, OnLoneWrite: d.loneWrites.add,
 		ViewS3: func() *cluster.ViewS3 { return m.names.View().WithoutObjectNames() },
 		API: masterhttp.Options{
 			Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),

@@ -39,6 +39,9 @@ func (d *Daemon) registerMetrics() {
 	d.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "weedd_connections_refused_total", Help: "Connections that were closed at once, because the process was near its limit on open files.",
 	}, func() float64 { return float64(d.conns.Refused()) }))
+	d.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "weedd_lone_writes_total", Help: "Writes that this node has acknowledged with one copy, although their replication asks for more.",
+	}, func() float64 { return float64(d.loneWrites.total.Load()) }))
 	d.metrics.MustRegister(d.certs.Collectors()...)
 	d.registerWaiting("memory", d.uploads.Waiting)
 	if v := d.volume; v != nil {

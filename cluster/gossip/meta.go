@@ -38,9 +38,10 @@ const longestID = 40
 //	a host with another key, if there is room              text
 //	gRPC ports of master and volume server, 0 for none     uvarints
 //	a host whose deletes are refused, if there is room     text
-//	S3's address, the raft id among the names              texts; only if it has either, or a name
+//	S3's address, the raft id among the names              texts; only if it has either, or a later field
 //	the founding of the names                              uvarint; likewise
-//	its name                                               text; only if it has one
+//	its name                                               text; likewise
+//	its lone writes                                        uvarint; only if there are any, and there is room
 //
 // The flags are 1 for ready, 2 for no foreign volumes, 4 for stopping and 8 for returning.
 // A text is preceded by its length, as a uvarint. Addresses on the host of the gossip address omit
@@ -75,15 +76,22 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	}
 	ports := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(n.MasterGRPC)), uint64(n.VolumeGRPC))
 	var tail []byte
-	if n.S3HTTP != "" || n.NamesID != "" || n.Name != "" {
+	if n.S3HTTP != "" || n.NamesID != "" || n.Name != "" || n.LoneWrites > 0 {
 		tail = binary.AppendUvarint(appendText(appendText(nil, shortAddr(n.S3HTTP, host)), n.NamesID), n.Founding)
 	}
-	if n.Name != "" {
+	if n.Name != "" || n.LoneWrites > 0 {
 		tail = appendText(tail, n.Name)
+	}
+	if n.LoneWrites > 0 {
+		tail = binary.AppendUvarint(tail, n.LoneWrites)
 	}
 	least := len(b) + 1 + len(ports) // without the two hosts, whose empty texts take a byte each
 	if tail != nil {
 		least += 1 + len(tail)
+	}
+	if least > maxMeta && n.LoneWrites > 0 {
+		n.LoneWrites = 0
+		return encodeMeta(n, started)
 	}
 	if least > maxMeta {
 		return nil, fmt.Errorf("%w: this node's gossip metadata takes %d bytes, but the limit is %d; shorten name (%d), data_center (%d), rack (%d) or public_url (%d)",
@@ -197,7 +205,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	}
 	if s3, id, founding := r.text(), r.text(), r.number(); !r.bad { // else it has no part in S3
 		n.S3HTTP, n.NamesID, n.Founding = fullAddr(s3, host), id, founding
-		n.Name = r.text()
+		n.Name, n.LoneWrites = r.text(), r.number()
 	}
 	return n, started, nil
 }

@@ -22,7 +22,7 @@ func TestAPartInS3IsAnnouncedAtTheEnd(t *testing.T) {
 			continue
 		}
 		fitted++
-		got, _, err := decodeMeta("x", want.Gossip, append(b, "and more"...))
+		got, _, err := decodeMeta("x", want.Gossip, append(b, "\x00\x00and more"...))                                 // no name, no lone writes, and the fields of a later build
 		want.Stranger, want.Denied, plain.Stranger, plain.Denied = got.Stranger, got.Denied, got.Stranger, got.Denied // they give way
 		released, _ := encodeMeta(plain, 1)
 		if err != nil || got != want || len(b) > maxMeta || !bytes.HasPrefix(b, released) {
@@ -52,5 +52,31 @@ func TestTheNameIsAnnouncedAfterAllThatReleasesRead(t *testing.T) {
 		if got, _, err := decodeMeta("x", want.Gossip, released); err != nil || got != plain {
 			t.Errorf("without a name: %+v, %v", got, err)
 		}
+	}
+}
+
+// The count follows all that released builds read, and gives way if there is no room.
+func TestLoneWritesAreAnnouncedWhereTheyFit(t *testing.T) {
+	t.Parallel()
+	announced := map[uint64]bool{}
+	for _, name := range []string{"", "store-1"} {
+		for rack := 450; rack < maxMeta; rack++ {
+			plain := cluster.Node{ID: "x", Gossip: "10.0.0.1:7946", Internal: "10.0.0.1:9332", Rack: strings.Repeat("r", rack), Name: name}
+			released, err := encodeMeta(plain, 1)
+			if err != nil {
+				break
+			}
+			counting := plain
+			counting.LoneWrites = 70_000
+			b, err := encodeMeta(counting, 1)
+			got, _, _ := decodeMeta("x", plain.Gossip, b)
+			if err != nil || got != counting && got != plain || len(b) > maxMeta || !bytes.HasPrefix(b, released) {
+				t.Fatalf("a rack of %d bytes: %d bytes, %+v, %v", rack, len(b), got, err)
+			}
+			announced[got.LoneWrites] = true
+		}
+	}
+	if !announced[0] || !announced[70_000] {
+		t.Errorf("the limit was not met: %v", announced)
 	}
 }

@@ -144,14 +144,15 @@ func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, er
 		observed := t.observed.Wait()
 		ids, err := t.submitGrow(ctx, g)
 		if err == nil {
+			t.shortages.end(g.Spec)
 			return t.awaitOpen(ctx, g.GrowRequest, ids)
 		}
 		if last != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) { // the earlier error has the reason
 			return nil, last
 		}
 		last = err
-		if !t.worthRetrying(err, g.began) && !volume.IsAny(err, errGrowBackoff, errFreeingSlots) {
-			return nil, err
+		if refusal := t.refuseGrow(g, err); refusal != nil {
+			return nil, refusal
 		}
 		select {
 		case <-ctx.Done():
@@ -160,6 +161,17 @@ func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, er
 		case <-time.After(roundInterval): // gossip may have changed, or startupGrace ended
 		}
 	}
+}
+
+// refuseGrow returns the answer to a request whose attempt has failed with err, or nil if the request should wait.
+func (t *term) refuseGrow(g pendingGrow, err error) error {
+	switch {
+	case g.TwoCopies:
+		return t.refuseTwoCopies(g.Spec, err)
+	case t.worthRetrying(err, g.began), volume.IsAny(err, errGrowBackoff, errFreeingSlots):
+		return nil
+	}
+	return err
 }
 
 // worthRetrying reports whether a request for volumes, begun at began, may have failed only because volume
@@ -211,6 +223,10 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	if req.Count > 0 {
 		return t.growNextBatch(view, req)
 	}
+	someLag := false
+	if req.TwoCopies {
+		view, someLag = placement.WithoutLagging(view, req.Spec)
+	}
 	if es := placement.WritableVolumes(view, req); len(es) > 0 {
 		return idsOf(es), nil
 	}
@@ -222,6 +238,9 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	}
 	const count = 1 // the caller waits for it; growAhead creates more if they are needed
 	ids, err := t.createVolumes(view, req, count, placement.PlaceVolumes)
+	if someLag && volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace) {
+		return nil, errLagging
+	}
 	if err != nil {
 		refusal := t.freeSlotsFor(view, req, err)
 		return nil, t.room.explain(view, req, refusal, time.Now())

@@ -38,6 +38,7 @@ type term struct {
 	observed  cluster.Signal // an observation has changed
 	batcher   batcher
 	growQueue growQueue
+	shortages shortages
 
 	toConfirm decisionToConfirm
 	cadence   cadence
@@ -83,6 +84,7 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		ready:       make(chan struct{}),
 		batcher:     batcher{ctx: ctx, log: opt.Log, queue: pace.NewWorklist[*queuedChange]()},
 		growQueue:   growQueue{Worklist: pace.NewWorklist[*queuedGrow](), deletions: map[string]int{}},
+		shortages:   shortages{specs: map[volume.Spec]shortage{}},
 		rebuilds:    rebuildPacer{log: opt.Log, backoffs: map[volume.ID]backoff{}},
 		absences:    absences{lastAliveAt: map[volume.NodeID]time.Time{}},
 		unmark:      unmarkRequests{sentAt: map[volume.ID]map[volume.NodeID]time.Time{}},

@@ -109,7 +109,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
 		wrongKey.problems(), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
-		roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv),
+		loneWriteProblems(members, troubled), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv),
 	)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())

@@ -25,6 +25,9 @@ type Request struct {
 
 	from volume.NodeID // set if this node's master receives the upload itself
 	seed uint64        // requests with the same seed draw the same primary; 0 is for a draw of its own
+
+	twoCopies bool          // a volume that lacks its second copy will not do
+	lagging   volume.NodeID // nor will one with a copy in sync on this node, unless the leader says so
 }
 
 // Assignment is one or more file ids: the first, and Count-1 more, each with the next key. Node
@@ -141,16 +144,26 @@ const retryPause = 100 * time.Millisecond
 // choose returns a writable volume for req, and the state of the cluster in which it found that volume. It prefers
 // volumes that are not in tried. While there is none, it has the leader create one (a growth, which requests share),
 // and looks again whenever that growth ends or the catalog or the members change. It gives up when ctx ends, or if
-// the leader refuses for good and no existing volume may become writable again.
+// the leader refuses for good and no existing volume may become writable again. A request for two copies gives up
+// at any refusal, with errNoPlace.
 func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bool) (*choices, *volume.Entry, error) {
-	var why error        // of the last growth that has ended
+	var why error // of the last growth that has ended
+	leaderHasVolume := false
 	var awaited *growRun // the growth in which this request counts as a waiter
 	defer func() { m.releaseGrow(awaited) }()
 	for ctx.Err() == nil {
 		c := m.choices()
-		req := c.withReplication(req)
+		req = c.withReplication(req)
+		req.twoCopies = req.twoCopies && req.Spec.Placement.Copies() > 1
 		if e := c.pick(req, m.avoidedPrimaries(), tried); e != nil {
 			return c, e, nil
+		}
+		if leaderHasVolume && req.lagging != "" { // it knows better who lags
+			req.lagging = ""
+			continue
+		}
+		if err := m.knownRefusal(req, c); err != nil {
+			return nil, nil, err
 		}
 		run := m.grow(req, c)
 		if run == nil { // c is out of date
@@ -164,8 +177,8 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 		awaited = run
 		select {
 		case <-run.done:
-			why = run.err
-			if why != nil && isPermanent(why) && !c.mayBecomeWritable(req) {
+			why, leaderHasVolume = run.err, run.err == nil
+			if errors.Is(why, errNoPlace) || isPermanent(why) && !c.mayBecomeWritable(req) {
 				return nil, nil, why
 			}
 			c.wait(ctx, retryPause) // a new volume may reach this master's catalog a moment later
@@ -202,6 +215,11 @@ func errGaveUp(ctx context.Context, why error, format string, args ...any) error
 type growKey struct {
 	spec           volume.Spec
 	dc, rack, node string
+	twoCopies      bool
+}
+
+func (r Request) growKey() growKey {
+	return growKey{r.Spec, r.DataCenter, r.Rack, string(r.Node), r.twoCopies}
 }
 
 // logGrowLocked logs how a growth ended. It warns once for each reason, because every upload asks
@@ -212,7 +230,7 @@ func (m *Master) logGrowLocked(ctx context.Context, req Request, err error) {
 		return
 	}
 	level := slog.LevelDebug
-	harmless := ctx.Err() != nil || isRequestFault(req, err) || errors.Is(err, volume.ErrRoomComing)
+	harmless := ctx.Err() != nil || isRequestFault(req, err) || volume.IsAny(err, volume.ErrRoomComing, errNoPlace)
 	if !harmless && err.Error() != m.lastGrowError {
 		level = slog.LevelWarn
 		m.lastGrowError = err.Error()
@@ -253,7 +271,7 @@ func (m *Master) releaseGrow(run *growRun) {
 // caller passes the result to releaseGrow. c is the state in which the caller found no volume. If that is out
 // of date, grow returns nil instead of starting a request, because there may be a volume by now.
 func (m *Master) grow(req Request, c *choices) *growRun {
-	key := growKey{req.Spec, req.DataCenter, req.Rack, string(req.Node)}
+	key := req.growKey()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if run := m.growing[key]; run != nil && run.waiters > 0 { // one without waiters has been cancelled
@@ -264,11 +282,20 @@ func (m *Master) grow(req Request, c *choices) *growRun {
 		return nil
 	}
 	// Half as long as requests wait, so that they learn why there is no volume.
-	ctx, cancel := context.WithTimeout(m.ctx, time.Duration(m.hold.Load())/2)
+	patience := time.Duration(m.hold.Load()) / 2
+	if req.twoCopies {
+		patience = min(patience, leaderPatience)
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, patience)
 	run := &growRun{done: make(chan struct{}), cancel: cancel, waiters: 1}
 	m.growing[key] = run
 	m.start(func(context.Context) {
-		_, err := m.opt.Leader.Grow(ctx, placement.GrowRequest{Spec: req.Spec, Usual: req.Usual, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node, From: m.opt.Self})
+		_, err := m.opt.Leader.Grow(ctx, placement.GrowRequest{
+			Spec: req.Spec, Usual: req.Usual, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node, From: m.opt.Self, TwoCopies: req.twoCopies,
+		})
+		if req.twoCopies {
+			err = m.judgePlace(ctx, key, c, err)
+		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.logGrowLocked(ctx, req, err)

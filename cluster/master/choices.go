@@ -166,8 +166,13 @@ func (l primaryVolumes) best(c *choices, req Request, tried map[volume.ID]bool) 
 	return best
 }
 
-// fits reports whether a copy of e in sync is on the node, rack and data center that req asks for, if it names any.
+// fits reports whether e has the copies in sync that req asks for: enough of them, and one on its node, rack and
+// data center, if it names any.
 func (c *choices) fits(e *volume.Entry, req Request) bool {
+	lags := func(h volume.Holder) bool { return h.Node == req.lagging }
+	if req.twoCopies && (e.LacksSecondCopy() || slices.ContainsFunc(e.InSync, lags)) {
+		return false
+	}
 	if req.DataCenter == "" && req.Rack == "" && req.Node == "" {
 		return true
 	}

@@ -85,6 +85,8 @@ type Options struct {
 	Attempt time.Duration
 	// Now is the masters' time; time.Now by default.
 	Now func() time.Time
+	// OnLoneWrite is called for each Submit that succeeds with one copy, where the replication asks for more. May be nil.
+	OnLoneWrite func()
 }
 
 // Master assigns file ids and accepts uploads.
@@ -92,6 +94,7 @@ type Master struct {
 	opt       Options
 	hold      atomic.Int64 // Options.Hold, in ns; can change at any time
 	waiting   atomic.Int64 // see Waiting
+	needsTwo  atomic.Bool  // see RequireTwoCopies
 	keys      keyAllocator
 	blobKeys  keyAllocator // for reserved collections
 	freshness *freshness
@@ -107,6 +110,7 @@ type Master struct {
 
 	mu            sync.Mutex
 	growing       map[growKey]*growRun
+	refusals      map[growKey]refusal         // of requests for two copies
 	lastGrowError string                      // why growth failed last; "" after a success
 	avoid         map[volume.NodeID]time.Time // primaries that failed us, and until when to avoid them
 
@@ -125,7 +129,7 @@ func New(opt Options) *Master {
 	if opt.Now == nil {
 		opt.Now = time.Now
 	}
-	m := &Master{opt: opt, freshness: newFreshness(), growing: map[growKey]*growRun{}, avoid: map[volume.NodeID]time.Time{}}
+	m := &Master{opt: opt, freshness: newFreshness(), growing: map[growKey]*growRun{}, refusals: map[growKey]refusal{}, avoid: map[volume.NodeID]time.Time{}}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.SetHold(opt.Hold)
 	floor := func() volume.Key { return m.choices().cat.KeyFloor() }

@@ -15,10 +15,8 @@ import (
 	"weedd/volume/needle"
 )
 
-// Submit stores one file under a new id, and sets the key and cookie of n to that id. It writes to the primary of a
-// volume. After a failure it tries again with another id, in another volume if there is one, and has the file
-// deleted under the old id if it may have been stored. It gives up if the upload itself is at fault, if no id can be
-// assigned, if all volumes stay full for noSpacePatience, or after Options.Hold without progress.
+// Submit stores one file under a new id, and sets the key and cookie of n to that id. If the replication asks for
+// several copies, two nodes have the file then, unless the cluster has no place for that (rule R31).
 func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Assignment, volume.PutResult, error) {
 	if err := volume.CheckAccess(ctx, req.Spec.Collection); err != nil {
 		return Assignment{}, volume.PutResult{}, err
@@ -29,6 +27,32 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 	if len(n.Data) <= maxStreakFile { // small uploads in a row go to one primary, and share fsyncs
 		req.seed = m.streaks.nextSeed()
 	}
+	req.twoCopies = m.needsTwo.Load()
+	file, err := m.store(ctx, req, n)
+	if err == nil && file.isLone() {
+		file, err = m.storeSecondCopy(ctx, req, n, file)
+	}
+	if err != nil {
+		return Assignment{}, volume.PutResult{}, explainNoPlace(err)
+	}
+	if file.isLone() && m.opt.OnLoneWrite != nil {
+		m.opt.OnLoneWrite()
+	}
+	n.Key, n.Cookie = file.ID.Key, file.ID.Cookie
+	return file.Assignment, file.put, nil
+}
+
+// storedFile is a file that the primary of its volume has acknowledged.
+type storedFile struct {
+	Assignment
+	put volume.PutResult
+}
+
+// store writes n under a new id to the primary of a volume. After a failure it tries again with another id, in
+// another volume if there is one, and has the file deleted under the old id if it may have been stored. It gives up
+// if the upload itself is at fault, if no id can be assigned, if all volumes stay full for noSpacePatience, or when
+// ctx ends.
+func (m *Master) store(ctx context.Context, req Request, n *needle.Needle) (storedFile, error) {
 	var last error // of the last attempt
 	tried := map[volume.ID]bool{}
 	skip := uint64(1)       // how many keys to pass over after an id that is in use
@@ -42,14 +66,14 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 			if last != nil {
 				err = fmt.Errorf("%w; the last attempt failed: %v", err, last)
 			}
-			return Assignment{}, volume.PutResult{}, err
+			return storedFile{}, err
 		}
 		res, err := m.put(ctx, a, n)
 		if err == nil {
-			return a, res, nil
+			return storedFile{a, res}, nil
 		}
 		if isUploadFault(err) {
-			return Assignment{}, volume.PutResult{}, err
+			return storedFile{}, err
 		}
 		progress.Failed(ctx) // attempts that advance and then fail must not extend the hold for ever
 		m.opt.Logger.Debug("upload attempt failed, retrying", "blob", a.ID, "node", a.Node.ID, "err", err)
@@ -68,7 +92,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		case fullSince.IsZero():
 			fullSince = time.Now()
 		case tried[a.ID.Volume] && time.Since(fullSince) >= noSpacePatience: // assign repeats a volume only when all were tried
-			return Assignment{}, volume.PutResult{}, err
+			return storedFile{}, err
 		}
 		if tried[a.ID.Volume] { // no other volume is left: do not retry immediately
 			pace.Sleep(ctx, retryPause)
@@ -76,7 +100,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		tried[a.ID.Volume] = true
 		last = err
 	}
-	return Assignment{}, volume.PutResult{}, errGaveUp(ctx, last, "all upload attempts failed")
+	return storedFile{}, errGaveUp(ctx, last, "all upload attempts failed")
 }
 
 // noSpacePatience is how long an upload is repeated that fits into no open volume. By then the leader has

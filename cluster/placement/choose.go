@@ -244,7 +244,7 @@ func (c *candidates) pickDistinct(among []*candidate, n int, want func(*candidat
 
 // findPartialLayout finds nodes for a new volume while others are down, the primary first. It takes as many
 // usable nodes as can be part of a full layout once the nodes that are availableLater are back. It returns nil
-// if these are too few to accept writes.
+// if these are too few for req.
 func (c *candidates) findPartialLayout(req GrowRequest, usable, availableLater func(*candidate) bool) []volume.NodeID {
 	var nodes []volume.NodeID
 	p := req.Spec.Placement
@@ -260,7 +260,7 @@ func (c *candidates) findPartialLayout(req GrowRequest, usable, availableLater f
 			nodes = append(nodes, s.ID)
 		}
 	}
-	if len(nodes) < p.MinCopies() {
+	if len(nodes) < req.minCopies() {
 		return nil
 	}
 	return nodes

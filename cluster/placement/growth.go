@@ -227,17 +227,54 @@ func (c *candidates) writability(vol *Volume) (writable, complete bool) {
 	return n >= e.MinCopies(), n >= e.Spec.Placement.Copies()
 }
 
+// satisfies reports whether the copies in sync of e are as req asks for them.
+func (c *candidates) satisfies(e *volume.Entry, req GrowRequest) bool {
+	notReady := func(h volume.Holder) bool { return c.byID[h.Node] == nil || !c.byID[h.Node].Ready }
+	if req.TwoCopies && (e.LacksSecondCopy() || slices.ContainsFunc(e.InSync, notReady)) {
+		return false
+	}
+	primary := c.byID[e.Primary]
+	return primary != nil && req.allowsPrimary(primary)
+}
+
+// WithoutLagging returns a view in which the nodes that lag are not ready, and reports whether there are any. A node
+// lags while it is ready, and a writable volume of spec waits for it as its second copy. It has probably just failed
+// to keep up, and would drop out of a new volume in the same way.
+func WithoutLagging(v View, spec volume.Spec) (_ View, found bool) {
+	c := newCandidates(v)
+	lagging := map[volume.NodeID]bool{}
+	for vol := range v.eachVolume {
+		if vol.atRest || vol.Entry.Spec != spec || !vol.Entry.LacksSecondCopy() {
+			continue
+		}
+		if writable, _ := c.writability(vol); writable {
+			for _, h := range vol.Entry.Joining {
+				if movesWithinNode := h.Node == vol.Entry.Primary; !movesWithinNode {
+					lagging[h.Node] = true
+				}
+			}
+		}
+	}
+	v.Nodes = slices.Clone(v.Nodes)
+	for i, n := range v.Nodes {
+		if n.Ready && lagging[n.ID] {
+			v.Nodes[i].Ready, found = false, true
+		}
+	}
+	return v, found
+}
+
 // WritableVolumes lists the open volumes of view that can be given new ids now and
-// whose primary is where req asks for it, by rising id.
+// whose copies are as req asks for them, by rising id.
 func WritableVolumes(v View, req GrowRequest) []*volume.Entry {
 	c := newCandidates(v)
-	out := slices.DeleteFunc(v.Resting.openVolumes(req.Spec), func(e *volume.Entry) bool { return !req.allowsPrimary(c.byID[e.Primary]) })
+	out := slices.DeleteFunc(v.Resting.openVolumes(req.Spec), func(e *volume.Entry) bool { return !c.satisfies(e, req) })
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
 		if v.Volumes[i].atRest || e.Spec != req.Spec {
 			continue
 		}
-		if ok, _ := c.writability(&v.Volumes[i]); ok && req.allowsPrimary(c.byID[e.Primary]) {
+		if ok, _ := c.writability(&v.Volumes[i]); ok && c.satisfies(e, req) {
 			out = append(out, e)
 		}
 	}
@@ -257,7 +294,7 @@ func NewVolumes(v View, req GrowRequest) []*volume.Entry {
 	var out []*volume.Entry
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
-		if s := c.byID[e.Primary]; isBeingCreated(e) && e.Spec == req.Spec && s != nil && req.allowsPrimary(s) {
+		if isBeingCreated(e) && e.Spec == req.Spec && c.satisfies(e, req) {
 			out = append(out, e)
 		}
 	}

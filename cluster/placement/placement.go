@@ -160,6 +160,17 @@ type GrowRequest struct {
 	// Token is a random number that makes the request idempotent: it may be sent to one
 	// leader after another, and Count volumes are created once. 0: it must not be repeated.
 	Token uint64 `json:"token,omitempty"`
+	// TwoCopies asks for a volume with two copies in sync on ready nodes, unless the replication has only one.
+	TwoCopies bool `json:"two_copies,omitempty"`
+}
+
+// minCopies returns how many copies in sync a volume needs to satisfy r.
+func (r GrowRequest) minCopies() int {
+	p := r.Spec.Placement
+	if r.TwoCopies {
+		return max(p.MinCopies(), min(p.Copies(), 2))
+	}
+	return p.MinCopies()
 }
 
 // WantsAny reports whether any one writable volume satisfies r, including one that exists already.

@@ -140,6 +140,8 @@ var keys = []key{
 		doc: "A volume that reaches this size gets no new files. Use the same value on every master."},
 	{name: "master.default_replication", field: func(c *Config) any { return &c.Master.DefaultReplication },
 		doc: "Replication for requests that do not specify one. The three digits are the numbers of extra copies\nin other data centers, on other racks and on other hosts. 000 is a single copy; 001 is two copies\non two hosts."},
+	{name: "master.require_two_copies", live: true, field: func(c *Config) any { return &c.Master.RequireTwoCopies },
+		doc: "Whether an upload to S3 or /submit gets 503 while the cluster has no place for its second copy.\nOtherwise it is acknowledged with one. This does not apply to replication 000, or to ids from\n/dir/assign. Use the same value on every master."},
 	{name: "master.writable_volumes", min: 1, max: 1000, field: func(c *Config) any { return &c.Master.WritableVolumes },
 		doc: "How many volumes are kept ready for new files, for each combination of collection, replication and\ndisk type in use. A combination that holds little data gets only one to three."},
 	{name: "master.collections", max: 10_000_000, field: func(c *Config) any { return &c.Master.Collections },

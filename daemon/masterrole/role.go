@@ -84,6 +84,8 @@ type Services struct {
 	Ping     func(ctx context.Context, kind, target string) (int64, error)
 	ViewS3   func() *cluster.ViewS3 // never waits
 	IsVacant func(context.Context, volume.Entry) (bool, error)
+
+	OnLoneWrite func() // see master.Options
 }
 
 // Role is the master role of one node. Call Open, Start, Run and Close, in this order.
@@ -218,8 +220,9 @@ func (m *Role) Start(s Services) http.Handler {
 	})
 	m.master = master.New(master.Options{
 		Log: m.data, Gossip: m.mesh, Leader: takeoverLeader{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
-		Decisions: decisions{m}, Now: m.clock.Now,
+		Decisions: decisions{m}, Now: m.clock.Now, OnLoneWrite: s.OnLoneWrite,
 	})
+	m.master.RequireTwoCopies(cfg.Master.RequireTwoCopies)
 	m.ring = m.newRing()
 	m.api = m.newAPI(s.API)
 	masterpeer.Register(s.RPC, service{m.leader, m})
@@ -327,6 +330,7 @@ func (m *Role) Reasons() []string {
 func (m *Role) Reload(cfg config.Config) {
 	m.api.SetLimits(int64(cfg.Limits.FileSize), cfg.Limits.HeldRequests)
 	m.master.SetHold(cfg.Limits.Hold)
+	m.master.RequireTwoCopies(cfg.Master.RequireTwoCopies)
 	m.live.Store(&cfg.Master)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
 }

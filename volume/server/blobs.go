@@ -44,6 +44,9 @@ func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, cr
 	if deleted {
 		return res, fmt.Errorf("%w: file %s was deleted, and the primary of its volume changed during this write; the file is not stored, so repeat the write if you still want it", volume.ErrUnavailable, id)
 	}
+	if err == nil && res.AloneIn != 0 && s.opts.OnLoneWrite != nil {
+		s.opts.OnLoneWrite()
+	}
 	return res, s.explainForeign(id.Volume, err)
 }
 

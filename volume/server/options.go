@@ -100,6 +100,8 @@ type Options struct {
 	HostNow      func() time.Time // this host's clock, for reports
 	Run          uint64           // differs for every run of the process
 	Version      string           // of the program, for display
+	// OnLoneWrite is called for each Put that is acknowledged with one copy, where the replication asks for more. May be nil.
+	OnLoneWrite func()
 
 	Hold        time.Duration // how long a request is held for a primary; 0 is 10 s
 	ReportEvery time.Duration // between reports of sizes; 0 is 1 s

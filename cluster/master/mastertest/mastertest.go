@@ -136,7 +136,7 @@ func (c *Cluster) applyLocked(cmd catalog.Command) catalog.Result {
 	return res
 }
 
-// Change edits the entry of a volume.
+// Change edits the entry of a volume, as if its primary had asked for that.
 func (c *Cluster) Change(id volume.ID, edit func(*volume.Entry)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,7 +146,8 @@ func (c *Cluster) Change(id volume.ID, edit func(*volume.Entry)) {
 	}
 	next := *old
 	edit(&next)
-	res := c.applyLocked(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: old.Version, Next: next}}}})
+	primary, _, _ := old.Holder(old.Primary)
+	res := c.applyLocked(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: old.Version, Next: next, By: primary}}}})
 	if res.Errs[0] != nil {
 		panic(res.Errs[0])
 	}
@@ -368,7 +369,11 @@ func (c *Cluster) Put(ctx context.Context, node volume.Node, id volume.FileID, n
 	case e.Primary != node.ID:
 		return volume.PutResult{}, &volume.NotPrimaryError{Volume: id.Volume, Primary: e.Primary}
 	}
-	return c.Blobs.Put(ctx, id, n, createOnly)
+	res, err := c.Blobs.Put(ctx, id, n, createOnly)
+	if e.LacksSecondCopy() {
+		res.AloneIn = e.Epoch
+	}
+	return res, err
 }
 
 // Has implements master.Volumes.

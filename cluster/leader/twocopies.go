@@ -1,0 +1,82 @@
+package leader
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// placePatience is how long requests for two copies wait for a place that may be about to appear.
+const placePatience = 2 * time.Second
+
+var errLagging = fmt.Errorf("%w: the node that could take a second copy is catching up", volume.ErrUnavailable)
+
+// refuseTwoCopies returns the answer to a request for two copies whose attempt has failed with err, or nil if the
+// request should wait. If there is no place, the answer is one that masters do not repeat.
+func (t *term) refuseTwoCopies(spec volume.Spec, err error) error {
+	passing := volume.IsAny(err, errLagging, errGrowBackoff, errFreeingSlots, volume.ErrRoomComing)
+	if !passing && !volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable) {
+		return err // it says nothing about places
+	}
+	awaitsReports := time.Since(t.began) < startupGrace && !t.topo.AllReported()
+	switch {
+	case (passing || awaitsReports) && t.shortages.age(spec, time.Now()) < placePatience:
+		return nil
+	case errors.Is(err, volume.ErrUnavailable):
+		return fmt.Errorf("%w now: %v", volume.ErrUnsatisfiable, err)
+	}
+	return err
+}
+
+// shortages remembers since when each spec has waited for a place for two copies. So a shortage that lasts
+// delays only its first uploads.
+type shortages struct {
+	mu    sync.Mutex
+	specs map[volume.Spec]shortage
+}
+
+type shortage struct{ began, seen time.Time }
+
+// age notes that spec waits for a place, and returns how long it has done so. A shortage that no request has
+// met for placePatience is forgotten.
+func (s *shortages) age(spec volume.Spec, now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.specs, func(_ volume.Spec, known shortage) bool { return now.Sub(known.seen) > placePatience })
+	began := now
+	if known, ok := s.specs[spec]; ok {
+		began = known.began
+	}
+	s.specs[spec] = shortage{began, now}
+	return now.Sub(began)
+}
+
+func (s *shortages) end(spec volume.Spec) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.specs, spec)
+}
+
+const loneWrites problemType = "lone-writes"
+
+// loneWriteProblems counts the writes that were lately acknowledged with one copy. They are at risk only while a
+// volume lacks its second one. Nodes that are down count, too: they may have the only copy.
+func loneWriteProblems(members []cluster.Node, troubled placement.View) []cluster.ViewProblem {
+	var writes uint64
+	for _, n := range members {
+		writes += n.LoneWrites
+	}
+	lacksCopy := func(vol placement.Volume) bool { return vol.Entry.LacksSecondCopy() }
+	if writes == 0 || !slices.ContainsFunc(troubled.Volumes, lacksCopy) {
+		return nil
+	}
+	p := warnProblem(loneWrites, "weedd has lately acknowledged %s with only one copy, because a second one had no place, or the file id was fixed", volume.Count(writes, "write"))
+	return []cluster.ViewProblem{withFirstStep(p, "give the volumes their copies back, as the other problems say; to refuse such uploads instead, set master.require_two_copies")}
+}
