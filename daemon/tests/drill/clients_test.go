@@ -140,12 +140,13 @@ func (c *clients) upload(r *rand.Rand, kind string) {
 // submit stores data as a new file through a master.
 func (c *clients) submit(master, query string, f *file, data []byte) error {
 	m := c.w.files
-	change := m.begin(contentOf(data))
+	change, began := m.begin(contentOf(data)), time.Now()
 	status, body := c.send(http.MethodPost, master+"/submit?"+query, data)
 	if status != http.StatusCreated || !parseID(body, f) {
 		m.noteUnanswered(append(slices.Clip(f.chunks), change.to))
 		return fmt.Errorf("status %d at %s: %s", status, master, body)
 	}
+	c.w.checkUpload(master, began, data, false)
 	m.doubt(m.add(f), change)
 	m.acknowledge(f, change)
 	m.release(f)

@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +32,9 @@ type service struct {
 	victim   string    // the gateway of the one host that a fault has hit; "" for no such fault
 	operated bool      // a command may be at work
 	ended    time.Time // when the promise began anew
+
+	hasPlace bool       // two hosts can take the copies of an upload
+	troubled netip.Addr // the one host that cannot; zero before a fault
 }
 
 // promiseSince returns the least that a gateway has owed since a time. A request may hang on a host that has lost
@@ -56,6 +60,7 @@ func (s service) owedBy(gateway string) promise {
 
 // weaken is called for each fault. An operator's command may rightly stop writes.
 func (s *service) weaken(causes cause) {
+	s.hasPlace = s.hasPlace && causes == 0
 	switch {
 	case causes == operated && s.victim == "":
 		s.level, s.operated = min(s.level, readsServed), true
@@ -75,6 +80,7 @@ func (w *world) promiseService() {
 	if w.shape.slots < 30 || w.shape.small || c.ever&disaster != 0 || w.replicationChanged { // a new volume may find no place
 		c.service.level = readsServed
 	}
+	c.service.hasPlace = c.service.level == allServed
 }
 
 // blameStep blames the fault of a step. The first one keeps the promise, if the cluster can bear it.
@@ -86,8 +92,13 @@ func (w *world) blameStep(v *verb, h *host) {
 	w.blame(v.cause)
 	if isSingle := slices.Contains(singleFaults, v.name) || v.cause&lacksKey != 0 && h.master; isFirst && isSingle && w.canLose(h) {
 		c.mu.Lock()
-		defer c.mu.Unlock()
 		c.service = service{level: before.level, victim: h.gatewayAddr()}
+		c.mu.Unlock()
+	}
+	if before.hasPlace && !before.troubled.IsValid() && slices.Contains(oneHostFaults, v.name) && h.server && w.canLose(h) {
+		c.mu.Lock()
+		c.service.hasPlace, c.service.troubled = true, h.ip
+		c.mu.Unlock()
 	}
 }
 

@@ -200,7 +200,11 @@ func resultOf(r s3Response) result {
 // put stores the body of q.
 func (c *s3Clients) put(gateway string, f *folder, a access, q s3Request) bool {
 	a.etag, q.method, q.path = c.model.remember(etagOf(q.body), q.body), http.MethodPut, f.path(a.key)
+	began := time.Now()
 	r := c.write(gateway, f, a, q)
+	if r.ok() {
+		c.w.checkUpload(gateway, began, q.body, true)
+	}
 	if r.ok() && r.etag() != a.etag {
 		c.w.fail(checkObjects, "%s was stored with the ETag %s instead of %s", q.path, r.etag(), a.etag)
 	}
