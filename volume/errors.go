@@ -30,6 +30,7 @@ var (
 	ErrUnauthorized   = errors.New("not allowed")              // token or address refused
 	ErrClosed         = errors.New("closed")                   // shutting down
 	ErrManifest       = errors.New("file is kept in chunks")   // a deletion by DeletePlain
+	ErrWayBack        = errors.New("this ends the way back")   // to older releases, for a request that was to keep it
 	// ErrUnreported is the leader's response when a volume is unknown and some volume servers
 	// have not reported yet. It is ErrUnavailable.
 	ErrUnreported = fmt.Errorf("%w: not all volume servers have reported their volumes", ErrUnavailable)
@@ -49,7 +50,7 @@ var codes = []struct {
 	{"corrupt", ErrCorrupt}, {"exists", ErrExists}, {"too_large", ErrTooLarge}, {"busy", ErrBusy},
 	{"no_space", ErrNoSpace}, {"unsatisfiable", ErrUnsatisfiable}, {"digest", ErrDigest}, {"unauthorized", ErrUnauthorized},
 	{"bad_spec", ErrBadSpec}, {"bad_request", ErrBadRequest}, {"manifest", ErrManifest}, {"closed", ErrClosed}, {"untold", ErrUnreported},
-	{"room_coming", ErrRoomComing}, {"unavailable", ErrUnavailable},
+	{"way_back", ErrWayBack}, {"room_coming", ErrRoomComing}, {"unavailable", ErrUnavailable},
 }
 
 // IsAny reports whether err is one of targets.

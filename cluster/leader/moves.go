@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -174,7 +175,7 @@ const maxPauseSeconds = 24 * 60 * 60
 
 // handleBalance starts or pauses balancing, or for a dry run only reports which volumes would
 // move.
-func (t *term) handleBalance(b cluster.Balance) cluster.Outcome {
+func (t *term) handleBalance(ctx context.Context, b cluster.Balance) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	now := time.Now()
 	t.trackMoves(t.topo.View(cat, now), now)
@@ -183,14 +184,20 @@ func (t *term) handleBalance(b cluster.Balance) cluster.Outcome {
 	case b.Pause > 0:
 		t.moves.pause(now.Add(time.Duration(min(b.Pause, maxPauseSeconds)) * time.Second))
 	default:
+		if err := t.checkWayBack(ctx, moveVersion); err != nil && len(t.moves.status().Moves) > 0 {
+			return cluster.Outcome{}, err
+		}
 		if wasOff := t.moves.startManual(); wasOff {
 			t.log.Info("operator started balancing")
 			t.requestSurvey()
 		}
 	}
 	v := t.moves.status()
-	return cluster.Outcome{Balance: &v}
+	return cluster.Outcome{Balance: &v}, nil
 }
+
+// moveVersion is the first protocol version that knows moves.
+const moveVersion = 2
 
 // describePlannedMove says where a volume is to move, when and why. It returns "" if the volume stays, or is
 // moving already.

@@ -114,7 +114,7 @@ func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (clu
 	case op.Repair != nil:
 		return t.handleRepair(*op.Repair), nil
 	case op.Balance != nil:
-		return t.handleBalance(*op.Balance), nil
+		return t.handleBalance(ctx, *op.Balance)
 	case op.Explain != nil:
 		return t.handleExplain(*op.Explain)
 	case op.Promote != nil:
@@ -143,6 +143,15 @@ func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (clu
 		return cluster.Outcome{}, t.finalize(ctx)
 	}
 	return cluster.Outcome{}, fmt.Errorf("%w: unknown operation, from a newer version; upgrade the masters", volume.ErrBadRequest)
+}
+
+// checkWayBack is for an operation whose commands are proposed with another context than its own.
+func (t *term) checkWayBack(ctx context.Context, needed uint8) error {
+	if t.opt.Log.Allows(needed) != nil { // nothing of that version is proposed yet
+		return nil
+	}
+	cat, _ := t.opt.Log.Catalog()
+	return cluster.CheckWayBack(ctx, cat.Version(), needed)
 }
 
 // removeMaster takes a master out of the group. Members are not in the catalog, so an empty
@@ -287,13 +296,17 @@ func (t *term) handlePromote(ctx context.Context, p cluster.Promote) (cluster.Ou
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
-	if err := t.opt.Log.Allows(commandVersion([]placement.Step{{Change: &ch}})); err != nil { // a master is too old for it
+	version := commandVersion([]placement.Step{{Change: &ch}})
+	if err := t.opt.Log.Allows(version); err != nil { // a master is too old for it
 		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
 	}
 	e, _ := placement.Explain(view, t.opt.Placement, p.Volume)
 	e.Next, e.Why, e.Waits = &ch.Next, why, nil
 	if p.DryRun {
 		return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
+	}
+	if err := t.checkWayBack(ctx, version); err != nil {
+		return cluster.Outcome{}, err
 	}
 	defer t.s3Doubts.note(&ch.Next) // the copy may lack blobs of S3, so the objects must be checked
 	if e.Next, err = t.batcher.proposeChange(ctx, ch); err != nil {

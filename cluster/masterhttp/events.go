@@ -26,13 +26,18 @@ func (a *API) handleEvents(w http.ResponseWriter, r *http.Request) error {
 }
 
 // withRequester wraps handlers that change the cluster, so that the events show who asked for the change.
+// It also notes whether the client keeps the way back.
 func withRequester(h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		host, _, err := net.SplitHostPort(r.RemoteAddr)
 		if err != nil {
 			host = r.RemoteAddr
 		}
-		return h(w, r.WithContext(cluster.WithRequester(r.Context(), host)))
+		ctx := cluster.WithRequester(r.Context(), host)
+		if r.Header.Get(cluster.HeaderKeepWayBack) != "" {
+			ctx = cluster.KeepWayBack(ctx)
+		}
+		return h(w, r.WithContext(ctx))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -36,6 +37,7 @@ type Options struct {
 	Patience time.Duration
 	// Notice gets a line when calls begin to wait for a master, and when they continue. May be nil.
 	Notice func(line string)
+	Warn   Warn // may be nil
 }
 
 // ErrNoMaster says that the masters have failed, and not the node that a call was for: none could
@@ -50,6 +52,9 @@ var ErrUpgrade = bulkhttp.ErrUpgrade
 type Cluster struct {
 	http    *admintoken.Transport
 	masters *masterList
+	warn    Warn
+	// streamWarned says that a call with a stream was refused for the way back, and that its warning was given.
+	streamWarned atomic.Bool
 }
 
 const (
@@ -69,7 +74,7 @@ func New(o Options) (*Cluster, error) {
 	dial, proxy := failover.Dialer(o.Dial)
 	transport := bulkhttp.NewTransport(dial, o.Security.Config)
 	transport.Proxy = proxy
-	c := &Cluster{http: admintoken.NewTransport(transport, o.Tokens)}
+	c := &Cluster{http: admintoken.NewTransport(transport, o.Tokens), warn: o.Warn}
 	c.masters = newMasterList(parser.Masters(), c.identify, cmp.Or(o.Patience, time.Minute), o.Notice)
 	return c, nil
 }

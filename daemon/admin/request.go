@@ -19,7 +19,9 @@ import (
 
 // request asks one master after another.
 func (c *Cluster) request(ctx context.Context, method, path string, body []byte, v any) error {
-	return c.masters.try(ctx, "", func(master string) error { return c.requestAt(ctx, master, method, path, body, v) })
+	return c.warn.Before(ctx, func(ctx context.Context) error {
+		return c.masters.try(ctx, "", func(master string) error { return c.requestAt(ctx, master, method, path, body, v) })
+	})
 }
 
 // requestAt sends one request, and decodes its response into v.

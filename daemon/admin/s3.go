@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 
 	"weedd/cluster/s3/s3backup"
@@ -15,7 +16,28 @@ import (
 // its streams are unused. Otherwise the error is ErrNoMaster, and the next call tries others first.
 func (c *Cluster) S3() s3backup.Client {
 	return func(ctx context.Context, call s3backup.Call) error {
-		return c.masters.try(ctx, "", func(master string) error { return c.callS3At(ctx, master, call) })
+		warn := c.warn
+		if call.In != nil {
+			warn = c.warnOfStream()
+		}
+		return warn.Before(ctx, func(ctx context.Context) error {
+			return c.masters.try(ctx, "", func(master string) error { return c.callS3At(ctx, master, call) })
+		})
+	}
+}
+
+// warnOfStream returns the Warn for a call with a stream, which only its caller can send again. So the call fails
+// with volume.ErrUnavailable after the warning, and later ones no longer keep the way back.
+func (c *Cluster) warnOfStream() Warn {
+	if c.warn == nil || c.streamWarned.Load() {
+		return nil
+	}
+	return func(ctx context.Context, refusal error) error {
+		if err := c.warn(ctx, refusal); err != nil {
+			return err
+		}
+		c.streamWarned.Store(true)
+		return fmt.Errorf("%w: %v", volume.ErrUnavailable, refusal)
 	}
 }
 

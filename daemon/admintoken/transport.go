@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"weedd/cluster"
 	"weedd/volume/web"
 	"weedd/volume/web/access"
 )
@@ -53,8 +54,12 @@ func NewTransport(base *http.Transport, tokens Tokens) *Transport {
 
 // RoundTrip implements http.RoundTripper. It sends the token to a server that has proven that it
 // has it. Any other server gets the request without the token first, and is challenged only if it
-// refuses.
+// refuses. A request whose context keeps the way back gets the header for that.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if cluster.KeepsWayBack(r.Context()) {
+		r = r.Clone(r.Context())
+		r.Header.Set(cluster.HeaderKeepWayBack, "1")
+	}
 	if t.tokens.Given != "" {
 		return t.base.RoundTrip(withToken(r, t.tokens.Given))
 	}

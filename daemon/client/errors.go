@@ -13,8 +13,8 @@ import (
 
 // RequestError is the failure of one request, with its URL and the response. It wraps the
 // error of package volume that matches the status: ErrNotFound for 404, ErrUnauthorized for
-// 401 and 403, ErrBadSpec for 406, ErrTooLarge for 413, ErrBusy for 429, ErrUnavailable for 408
-// and 5xx, and ErrBadRequest for any other refusal.
+// 401 and 403, ErrBadSpec for 406, ErrTooLarge for 413, ErrWayBack for 428, ErrBusy for 429,
+// ErrUnavailable for 408 and 5xx, and ErrBadRequest for any other refusal.
 type RequestError struct {
 	Method     string
 	URL        string
@@ -69,6 +69,8 @@ func errorForStatus(status int) error {
 		return volume.ErrBadSpec
 	case status == http.StatusRequestEntityTooLarge:
 		return volume.ErrTooLarge
+	case status == http.StatusPreconditionRequired:
+		return volume.ErrWayBack
 	case status == http.StatusTooManyRequests:
 		return volume.ErrBusy
 	case status == http.StatusRequestTimeout, status >= 500:

@@ -1,6 +1,7 @@
 package masterrole
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,6 +131,9 @@ func (l catalogLog) Applied() uint64 { return l.group.Applied() }
 
 // Propose returns once cmd is applied here.
 func (l catalogLog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+	if err := cluster.CheckWayBack(ctx, l.Version(), cmd.Version()); err != nil {
+		return catalog.Result{}, cmp.Or(l.Allows(cmd.Version()), err) // an older master makes a warning needless
+	}
 	command := cmd.Encode()
 	defer l.events.Expect(command, cluster.CausesFrom(ctx))()
 	out, err := l.group.Propose(ctx, cmd.Version(), command)

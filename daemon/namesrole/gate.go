@@ -73,11 +73,11 @@ func (g gate) hasPolicy(ctx context.Context, bucket names.BucketRef) (bool, erro
 }
 
 // Ask implements names.Store. If the leader is too old to decode a query with a referer, it asks again
-// without. Such a leader has no policy that needs one. A session needs all masters to know sessions, so
-// none begins that could read but not write.
+// without. Such a leader has no policy that needs one. A session is refused while a master is known
+// to be too old, so that none begins that could read but not write. No query ends the way back.
 func (g gate) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	if q.Caller.Session != nil && !g.hasRecorded(names.RevisedVersion) {
-		if err := g.requireVersion(ctx, names.RevisedVersion); err != nil {
+		if err := g.peers.checkVersions(names.RevisedVersion); err != nil {
 			return names.Answer{}, err
 		}
 	}
@@ -108,7 +108,7 @@ func (g gate) requireVersion(ctx context.Context, version uint8) error {
 			return nil
 		}
 		err := g.peers.use(ctx, version)
-		if _, tooOld := errors.AsType[*cluster.UpgradeError](err); err == nil || tooOld {
+		if _, tooOld := errors.AsType[*cluster.UpgradeError](err); err == nil || tooOld || errors.Is(err, volume.ErrWayBack) {
 			return err
 		}
 		await(ctx, catchUpRetry, changed, nil)
@@ -123,12 +123,24 @@ type useResponse struct {
 	Waits *cluster.UpgradeError `json:"waits,omitempty"`
 }
 
-// use has the catalog's leader record a version.
-func (p *peers) use(ctx context.Context, version uint8) error {
+// checkVersions returns a *cluster.UpgradeError if a master is known to be older than a version.
+func (p *peers) checkVersions(version uint8) error {
 	for _, n := range p.catalog.Masters() {
-		if n.Version != 0 && n.Version < version { // as the leader, it would not know the call
+		if n.Version != 0 && n.Version < version {
 			return &cluster.UpgradeError{Version: version, Masters: []string{n.MasterHTTP}}
 		}
+	}
+	return nil
+}
+
+// use has the catalog's leader record a version.
+func (p *peers) use(ctx context.Context, version uint8) error {
+	if err := p.checkVersions(version); err != nil { // as the leader, such a master would not know the call
+		return err
+	}
+	cat, _ := p.catalog.Catalog()
+	if err := cluster.CheckWayBack(ctx, cat.Version(), version); err != nil {
+		return err
 	}
 	lead, ok := p.catalog.Leader()
 	if !ok {

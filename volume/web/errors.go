@@ -22,6 +22,7 @@ var statuses = []struct {
 	{volume.ErrBusy, http.StatusTooManyRequests},
 	{volume.ErrUnauthorized, http.StatusUnauthorized},
 	{volume.ErrExists, http.StatusConflict},
+	{volume.ErrWayBack, http.StatusPreconditionRequired},
 	{volume.ErrBadSpec, http.StatusNotAcceptable},
 	{volume.ErrManifest, http.StatusNotAcceptable},
 	{volume.ErrUnsatisfiable, http.StatusNotAcceptable},

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/seal"
+	"weedd/volume"
 )
 
 // Rewind asks for one step of bringing a folder back as it was at a time. A rewind only adds versions and
@@ -100,6 +102,9 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 	}
 	for i, change := range changes {
 		step.Examined += keys[i].versions
+		if errors.Is(change.err, volume.ErrWayBack) { // so no key has changed, and the admin is warned
+			return RewindStep{}, change.err
+		}
 		if change.err != nil {
 			change.Action, change.Error = Failed, r.Explain(change.err).Message
 		}

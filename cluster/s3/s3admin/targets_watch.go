@@ -2,10 +2,14 @@ package s3admin
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"time"
 
+	"weedd/cluster"
 	"weedd/cluster/names"
+	"weedd/volume"
 )
 
 // watchPrefix begins the name of each watch, so that its route can touch no other target.
@@ -43,7 +47,16 @@ type Event struct {
 	Sequencer names.Sequencer `json:"sequencer"`
 }
 
-func (s targets) watch(ctx context.Context, w Watch) (out Watched, err error) {
+// watch only looks, but its feed is a target, which releases before 0.4.0 cannot store. So it keeps the way back.
+func (s targets) watch(ctx context.Context, w Watch) (Watched, error) {
+	out, err := s.stepWatch(cluster.KeepWayBack(ctx), w)
+	if errors.Is(err, volume.ErrWayBack) {
+		return out, fmt.Errorf("%w: no watch was begun, because %v; run weedd finalize first", volume.ErrBadRequest, err)
+	}
+	return out, err
+}
+
+func (s targets) stepWatch(ctx context.Context, w Watch) (out Watched, err error) {
 	ref := names.TargetRef{Name: watchPrefix + w.ID}
 	out.Events = []Event{}
 	switch w.Action {

@@ -123,6 +123,9 @@ func (s *Server) swap(ctx context.Context, old *names.NamedContent, r io.Reader)
 		s.Blobs.Discard(written)
 		return s3error.New(s3error.InvalidRequest, "Giving an object new blobs %v.", waits)
 	}
+	if errors.Is(err, volume.ErrWayBack) { // likewise
+		s.Blobs.Discard(written)
+	}
 	return err
 }
 

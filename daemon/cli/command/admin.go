@@ -9,7 +9,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,20 +32,19 @@ func (f *AdminFlags) Add(cmd *cobra.Command) {
 }
 
 // Connect returns a client with the network and the certificates of the running command. It waits
-// for a master if none answers, and says so.
+// for a master if none answers, and says so. It warns before it ends the way back.
 func (f *AdminFlags) Connect(ctx context.Context, stderr io.Writer) (*admin.Cluster, error) {
-	return f.connect(ctx, 0, func(line string) { fmt.Fprintln(stderr, line) })
+	return f.connect(ctx, admin.Options{Notice: func(line string) { fmt.Fprintln(stderr, line) }, Warn: WarnOfWayBack(stderr)})
 }
 
-// connect returns a client that waits for a master as admin.Options.Patience says, and tells notice
-// of it.
-func (f AdminFlags) connect(ctx context.Context, patience time.Duration, notice func(string)) (*admin.Cluster, error) {
+// connect adds to o where the cluster is and how to be admitted, and returns its client.
+func (f AdminFlags) connect(ctx context.Context, o admin.Options) (*admin.Cluster, error) {
 	env := EnvOf(ctx)
 	security, err := client.ReadSecurity(env.Getenv)
 	if err != nil {
 		return nil, err
 	}
-	o := admin.Options{Masters: f.Masters, Security: security, Dial: env.Dial, Patience: patience, Notice: notice}
+	o.Masters, o.Security, o.Dial = f.Masters, security, env.Dial
 	if o.Tokens, err = readTokens(env, f.TokenFile); err != nil {
 		return nil, err
 	}

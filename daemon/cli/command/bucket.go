@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/summary"
+	"weedd/daemon/admin"
 	"weedd/daemon/backup"
 	"weedd/volume"
 )
@@ -54,7 +55,7 @@ func (f AdminFlags) FindBucket(ctx context.Context, collection string) (Bucket, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
 	defer cancel()
-	c, err := f.connect(ctx, time.Nanosecond, nil) // asks each master once
+	c, err := f.connect(ctx, admin.Options{Patience: time.Nanosecond}) // asks each master once
 	if err != nil {
 		return Bucket{}, false
 	}

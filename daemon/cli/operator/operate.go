@@ -54,7 +54,18 @@ func (o *requester) request(cmd *cobra.Command, op cluster.Operation) (cluster.O
 		return cluster.Outcome{}, err
 	}
 	defer c.Close()
-	out, err := operate(cmd.Context(), c, op)
+	warn := command.WarnOfWayBack(cmd.ErrOrStderr())
+	if op.Finalize != nil { // it has asked already
+		warn = nil
+	}
+	var out cluster.Outcome
+	err = warn.Before(cmd.Context(), func(ctx context.Context) (err error) {
+		out, err = operate(ctx, c, op)
+		if refused, ok := errors.AsType[*client.RequestError](err); ok && errors.Is(refused, volume.ErrWayBack) {
+			return volume.FromCode(volume.Code(volume.ErrWayBack), refused.Text)
+		}
+		return err
+	})
 	if !o.json {
 		command.EscapeLines(&out)
 	}

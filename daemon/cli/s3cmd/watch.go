@@ -33,7 +33,9 @@ func newWatchCommand() *cobra.Command {
 		Short: "Print the changes of a bucket's objects as they happen",
 		Long: `Print each change of an object from now on, until Ctrl-C: its time, the event, the size, who
 has caused it, and the key. BUCKET/PREFIX follows only the keys that begin so. With --json,
-each change is one line of JSON. A failover loses none; if some are lost, the command says so.` + adminHelp,
+each change is one line of JSON. A failover loses none; if some are lost, the command says so.
+
+While the cluster can go back to 0.3.0, a watch is refused. "weedd finalize" ends that way back.` + adminHelp,
 		Example: `  weedd s3 watch photos
   weedd s3 watch s3://photos/2026/ --json`,
 	}

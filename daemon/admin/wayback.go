@@ -1,0 +1,29 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// Warn tells the operator that a request will end the way back to older releases. It returns an error if the
+// request is not to be sent.
+type Warn func(ctx context.Context, refusal error) error
+
+// Before calls send with a context that keeps the way back. If the masters refuse that, it warns, and calls
+// send again without. A nil Warn makes only the second call.
+func (w Warn) Before(ctx context.Context, send func(context.Context) error) error {
+	if w == nil {
+		return send(ctx)
+	}
+	refusal := send(cluster.KeepWayBack(ctx))
+	if !errors.Is(refusal, volume.ErrWayBack) {
+		return refusal
+	}
+	if err := w(ctx, refusal); err != nil {
+		return err
+	}
+	return send(ctx)
+}
