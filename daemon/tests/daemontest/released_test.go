@@ -17,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 )
@@ -36,15 +37,9 @@ type releasedFile struct {
 func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		dir := daemontest.TempDir(t)
-		if out, err := exec.Command("tar", "-xzf", "testdata/released/data.tar.gz", "-C", dir).CombinedOutput(); err != nil {
-			t.Fatalf("unpack: %v: %s", err, out)
-		}
+		dir := unpack(t, "data.tar.gz")
 		c := daemontest.New(t)
-		n := c.Add(1, func(_ int, cfg *config.Config) {
-			cfg.Data = filepath.Join(dir, "data")
-			cfg.Volume.Disks = []config.Disk{{Path: filepath.Join(dir, "data", "volumes"), Max: 8}}
-		})
+		n := c.Add(1, withDataIn(dir))
 		c.AwaitReady()
 		text, err := os.ReadFile("testdata/released/files.json")
 		if err != nil {
@@ -80,25 +75,82 @@ func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 		if _, err := n.Submit("", []byte("new")); err != nil {
 			t.Errorf("the next upload: %v", err)
 		}
-		text, err = os.ReadFile("testdata/released/answers.txt")
-		if err != nil {
+		wantAnswers(t, c, "answers.txt")
+	})
+}
+
+// 0.4.0 wrote the node in s3.tar.gz, and the backup beside it. Its names are in the journal. It has encryption with a
+// made-up key, a disabled access key, a web site, and a paused webhook with a backlog.
+func TestTheStoreOfS3OfAReleaseOpensWholeAndItsBackupIsRestored(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		dir := unpack(t, "s3.tar.gz")
+		keyFile := filepath.Join(dir, "sealing.key")
+		withKey := func(_ int, cfg *config.Config) { cfg.S3.EncryptionKey = keyFile }
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, daemontest.WithS3, withKey, withDataIn(dir)))}
+		h.key = signature.Signer{AccessKey: "AKapp", Secret: "secret-of-app-made-up"}
+		wantBackedUp := func() {
+			t.Helper()
+			h.wantObject("/photos/plain", "from before encryption")
+			h.wantObject("/photos/sealed", "a sealed object")
+			h.wantObject(versionPath("photos", h.versions("photos", "sealed")[1]), "an old version")
+			h.admin(0, "key list --json", `"disabled": true`)
+			h.admin(0, "target list", "http://127.0.0.1:9/events")
+			h.s3("GET", "/photos?website", "")
+		}
+		h.c.AwaitNames()
+		wantBackedUp()
+		h.wantObject("/photos/last", "after the backup")
+		h.s3("PUT", "/photos/new", "new")
+		h.admin(0, "target list --json", `"backlog": 4`)
+		h.wantOldest("0.4.0", "a write")
+		wantAnswers(t, h.c, "s3-answers.txt")
+
+		h.c = h.c.Neighbor().Start(1, daemontest.WithS3, withKey)
+		h.c.AwaitNames()
+		h.admin(0, "encryption use")
+		if err := h.c.Weedd("restore " + filepath.Join(dir, "backup") + " --encryption-key " + keyFile + " --master " + h.c.MasterList()).Want(0); err != nil {
 			t.Fatal(err)
 		}
-		released := strings.Split(strings.TrimSpace(string(text)), "\n")
-		var now []string
-		c.Await("what the release answered", func() error { // some of it comes with the first reports
-			now = inAnswers(t, n)
-			if lost := slices.DeleteFunc(slices.Clone(released), func(line string) bool { return slices.Contains(now, line) }); len(lost) > 0 {
-				return fmt.Errorf("no longer there: %q", lost)
-			}
-			return nil
-		})
-		for _, line := range now { // after a release, add these to the list
-			if !slices.Contains(released, line) {
-				t.Logf("not released yet: %s", line)
-			}
-		}
+		wantBackedUp()
 	})
+}
+
+// unpack returns a new directory with the files of an archive in testdata/released.
+func unpack(t *testing.T, archive string) (dir string) {
+	dir = daemontest.TempDir(t)
+	if out, err := exec.Command("tar", "-xzf", "testdata/released/"+archive, "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpack: %v: %s", err, out)
+	}
+	return dir
+}
+
+func withDataIn(dir string) func(int, *config.Config) {
+	return func(_ int, cfg *config.Config) {
+		cfg.Data = filepath.Join(dir, "data")
+		cfg.Volume.Disks = []config.Disk{{Path: filepath.Join(dir, "data", "volumes"), Max: 8}}
+	}
+}
+
+// wantAnswers checks that the one node of c has the metrics and fields that a file in testdata/released lists.
+func wantAnswers(t *testing.T, c *daemontest.Cluster, list string) {
+	text, err := os.ReadFile("testdata/released/" + list)
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := strings.Split(strings.TrimSpace(string(text)), "\n")
+	var now []string
+	c.Await("what the release answered", func() error { // some of it comes with the first reports
+		now = inAnswers(t, c.Nodes[0])
+		if lost := slices.DeleteFunc(slices.Clone(released), func(line string) bool { return slices.Contains(now, line) }); len(lost) > 0 {
+			return fmt.Errorf("no longer there: %q", lost)
+		}
+		return nil
+	})
+	for _, line := range now { // after a release, add these to the list
+		if !slices.Contains(released, line) {
+			t.Logf("not in %s: %s", list, line)
+		}
+	}
 }
 
 // inAnswers lists the metrics of a node and the fields of its answers.
