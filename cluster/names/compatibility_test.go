@@ -1,0 +1,85 @@
+package names
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+)
+
+// fieldsByUse has the fields of laterFeatures under the words that COMPATIBILITY.md has for them.
+var fieldsByUse = map[string]string{
+	"accepting a loss":            "Command.AcceptLoss",
+	"bucket limits":               "Key.BucketLimit",
+	"declared keys and buckets":   "Command.DeclareKey Command.DeclareBucket Command.AddMarks Command.KeyMark",
+	"disabled keys":               "Key.Disabled Key.Generation",
+	"encryption":                  "Command.UseKey Command.ResealSecret Key.Sealed Blob.Seal Part.Sealed Object.Sealed Caller.Encryption UpdateBucket.Encryption",
+	"noting a loss":               "Command.NoteLoss",
+	"notification rules":          "UpdateBucket.Notifications",
+	"repairs of objects":          "Command.SwapBlobs",
+	"rewinds":                     "Command.UndoableTo",
+	"rights on all buckets":       "Key.AllBuckets",
+	"tags in CreateBucket":        "CreateBucket.Tags",
+	"the requests below":          "Command.Revised Caller.Referer UpdateObject.PutsNoTags PutKey.Was Command.Via LifecycleRule.Spelling",
+	"the role of a replica":       "UpdateBucket.Replica Command.Replicate",
+	"trust rules":                 "Key.Trust",
+	"web sites":                   "UpdateBucket.Website",
+	"webhooks, mirrors, replicas": "Command.PutTarget Command.DeleteTarget Command.SteerTarget Command.Delivered Command.Requeue Command.ResealTarget",
+	"writes of sessions":          "Caller.Session",
+}
+
+// namesUses returns the words for the fields of laterFeatures that came with a version.
+func namesUses(t *testing.T, version uint8) (uses []string) {
+	for _, f := range laterFeatures {
+		if f.version != version {
+			continue
+		}
+		before := len(uses)
+		for use, fields := range fieldsByUse {
+			if slices.Contains(strings.Fields(fields), f.field) {
+				uses = append(uses, use)
+			}
+		}
+		if len(uses) == before {
+			t.Errorf("%s is not in fieldsByUse", f.field)
+		}
+	}
+	return uses
+}
+
+// catalogUses returns the words for the catalog's laterFeatures that came with a version.
+func catalogUses(version uint8) (uses []string) {
+	blocksOnlyThat := func(v uint8) error {
+		if v == version {
+			return errors.ErrUnsupported
+		}
+		return nil
+	}
+	for _, f := range catalog.BlockedFeatures(blocksOnlyThat) {
+		uses = append(uses, f.What)
+	}
+	return uses
+}
+
+func TestThePageListsAllThatEndsTheWayBack(t *testing.T) {
+	page, err := os.ReadFile("../../daemon/docs/reference/COMPATIBILITY.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cell := func(uses []string) string {
+		slices.Sort(uses)
+		return strings.Join(slices.Compact(uses), "; ")
+	}
+	for version := uint8(2); version <= cluster.ProtocolVersion; version++ {
+		row := fmt.Sprintf("| %d | %s | %s | %s |", version, cluster.FirstRelease(version).Number, cell(catalogUses(version)), cell(namesUses(t, version)))
+		row = strings.Join(strings.Fields(row), " ")
+		if !strings.Contains(string(page), "\n"+row+"\n") {
+			t.Errorf("the table in COMPATIBILITY.md must have the row\n%s", row)
+		}
+	}
+}
