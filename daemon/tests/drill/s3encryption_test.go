@@ -80,6 +80,8 @@ var allKeys, allKeyLines = func() (*seal.Keys, string) {
 type encryption struct {
 	lines       []string // only the goroutine of the steps uses them
 	hasResealed atomic.Bool
+	// usedStrange says that a rotation has met a sole master whose file ended with strangeKey. The operator keeps that line.
+	usedStrange atomic.Bool
 }
 
 func (w *world) operatorKeyFile() string { return filepath.Join(w.dir, "all.keys") }
@@ -87,6 +89,9 @@ func (w *world) operatorKeyFile() string { return filepath.Join(w.dir, "all.keys
 // writeKeyFile gives a master its keys, and returns their file; "" for none. The daemon may be reading it.
 func (h *host) writeKeyFile() string {
 	lines, path := h.w.encryption.lines, h.dataDir()+".keys"
+	if h.w.encryption.usedStrange.Load() {
+		lines = append([]string{keyLine(strangeKey)}, lines...)
+	}
 	if h.wrongKeys != nil {
 		lines = h.wrongKeys
 	}
@@ -109,8 +114,13 @@ func (w *world) handOutKeys(lines ...string) {
 // useKey makes the last key of the masters' files the active one, and reports whether it is.
 func (w *world) useKey() bool {
 	time.Sleep(time.Millisecond) // for the reloads
-	if !w.operator.run("s3", "encryption", "use") {
+	stdout, stderr, code := w.operator.exec(nil, w.operator.withMasters("s3", "encryption", "use")...)
+	w.journal.note("$ weedd s3 encryption use\n%s%sexit code %d", stdout, stderr, code)
+	if code != 0 {
 		return false
+	}
+	if bytes.Contains(stdout, []byte(allKeys.IDs()[strangeKey].String())) {
+		w.encryption.usedStrange.Store(true)
 	}
 	w.objects.demandSealing()
 	return true
@@ -318,5 +328,6 @@ func (w *world) retireKeys() {
 		})
 		return err
 	})
+	w.encryption.usedStrange.Store(false)
 	w.handOutKeys(w.encryption.lines[last])
 }
