@@ -463,9 +463,9 @@ func (c *candidates) shortageKind(req GrowRequest) error {
 }
 
 // locationUnknown reports whether the node is known only as a holder, so that it may be in any
-// rack.
+// rack. One that is drained or replaced does not count, since nothing may wait for it.
 func (s *candidate) locationUnknown() bool {
-	return !s.Alive && !s.Replaced && s.Node.Node == volume.Node{ID: s.ID}
+	return !s.Alive && s.isStaying() && s.Node.Node == volume.Node{ID: s.ID}
 }
 
 // whyFull says why a node has no space for a new volume.
