@@ -12,6 +12,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/names"
+	"weedd/cluster/s3/collector"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
 	"weedd/volume"
@@ -30,7 +31,9 @@ type ObjectOptions struct {
 	// NoLifecycle restores buckets as if the backup had no lifecycle rules.
 	NoLifecycle bool
 	// Repair only gives the store's objects the bytes that they have lost, which every restore does.
-	Repair   bool
+	Repair bool
+	// ListLost returns the blobs that the store knows to be lost. Only Repair needs it.
+	ListLost func(context.Context) ([]collector.Missing, error)
 	DryRun   bool
 	Progress Progress
 }
@@ -58,7 +61,7 @@ type ObjectReport struct {
 	// Failed are the objects that the backup lacks bytes of, or that the store has refused. Each is its
 	// URL, a colon and the cause.
 	Failed bulk.Missing `json:"failed,omitzero"`
-	// Earlier is a run that has the first of those objects whole whose bytes Backup lacks.
+	// Earlier is a run that has one of those objects whole whose bytes Backup lacks.
 	Earlier RunID `json:"earlier,omitzero"`
 	// Problems are sentences about anything else that is missing.
 	Problems []string `json:"problems,omitempty"`
@@ -99,7 +102,8 @@ const parallelObjects = 32
 // Objects writes the selected objects into store as new blobs, after their keys and buckets. An error
 // has ended the restore as a whole.
 func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelection, opt ObjectOptions) (ObjectReport, error) {
-	r := &objectRestore{store: patientStore{store}, selection: s, opt: opt, report: ObjectReport{URL: s.Scope.String(), Backup: s.Backup}}
+	r := &objectRestore{store: patientStore{store}, selection: s, opt: opt, lacking: map[versionName]lack{},
+		report: ObjectReport{URL: s.Scope.String(), Backup: s.Backup}}
 	answer, err := store.Ask(ctx, names.Query{Summary: &struct{}{}})
 	if volume.IsAny(err, volume.ErrBadRequest, admin.ErrUpgrade) {
 		err = fmt.Errorf("%w: %v", ErrNoS3, err)
@@ -118,8 +122,13 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 		err = r.restoreAll(ctx, answer.Summary, writer)
 	}
 	r.report.Repaired, r.report.OtherBackups = writer.repairs.count.Load(), s.OtherRunsUsed()
-	if err == nil && r.lacking != nil {
-		r.report.Earlier, _ = s.FindWhole(ctx, r.lacking)
+	if err == nil && len(r.lacking) > 0 && !opt.Repair {
+		r.report.Earlier, _ = s.findAnyWhole(ctx, r.lacking)
+	}
+	for _, l := range r.lacking {
+		if l.failure != "" {
+			r.report.Failed.Add(l.failure)
+		}
 	}
 	if errors.Is(err, backup.ErrDamaged) {
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("the rest of the names is lost: %v", err))
@@ -153,7 +162,7 @@ type objectRestore struct {
 
 	mu      sync.Mutex // for lacking, and the fields of report that count objects
 	report  ObjectReport
-	lacking *backup.Object // the first whose bytes the backup lacks
+	lacking map[versionName]lack // they join report.Failed in the end
 }
 
 // restoreAll restores the keys and webhooks, then the buckets with their objects, and last the lifecycle rules
@@ -197,14 +206,14 @@ func (r *objectRestore) restoreBuckets(ctx context.Context, settings *settingsRe
 func (r *objectRestore) count(o *backup.Object, state FileState, err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	delete(r.lacking, nameOf(o))
 	switch {
 	case err != nil && !concernsOneObject(err):
 		return fmt.Errorf("%s: %w", o.URL(), err)
+	case volume.IsAny(err, ErrNotInBackup, backup.ErrDamaged, errSkippedKey):
+		r.lacking[nameOf(o)] = lack{o.ETag, fmt.Sprintf("%s: %v", o.URL(), err)}
 	case err != nil:
 		r.report.Failed.Add(fmt.Sprintf("%s: %v", o.URL(), err))
-		if volume.IsAny(err, ErrNotInBackup, backup.ErrDamaged) {
-			r.lacking = cmp.Or(r.lacking, o)
-		}
 	case state == fileRepaired: // the writer has counted it
 	case state == FileNewer:
 		r.report.Newer.Add(backup.URL(o.Bucket, o.Key))

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -92,9 +93,9 @@ func (s *ObjectSelection) writeBlob(w io.Writer, b names.Blob) error {
 	return lack
 }
 
-// FindWhole returns the newest earlier run that has o whole, in other blobs. An object gets other blobs when
-// it is restored or repaired.
-func (s *ObjectSelection) FindWhole(ctx context.Context, o *backup.Object) (RunID, bool) {
+// earlier yields the selection's scope in each earlier run that has other names, the newest first. An object gets
+// other blobs when it is restored, repaired or resealed. So only these names may lead to its bytes.
+func (s *ObjectSelection) earlier(yield func(*ObjectSelection) bool) {
 	runs, _, _ := s.dir.Runs()
 	source, searched := &Source{dir: s.dir}, map[string]bool{s.run.Names.Sum: true}
 	for _, run := range slices.Backward(runs) {
@@ -103,16 +104,49 @@ func (s *ObjectSelection) FindWhole(ctx context.Context, o *backup.Object) (RunI
 		}
 		searched[run.Names.Sum] = true
 		earlier := source.noneOf(run)
-		earlier.Keys = s.Keys
-		earlier.Scope = backup.Scope{Bucket: o.Bucket, Prefix: o.Key, Exact: true}
+		earlier.Scope = s.Scope
+		if slices.ContainsFunc(s.EncryptionKeys, s.Keys.Has) { // else nobody has checked that the store may take sealed objects (rule N16)
+			earlier.Keys = s.Keys
+		}
+		more := yield(earlier)
+		earlier.Close()
+		if !more {
+			return
+		}
+	}
+}
+
+// versionName names a version in any run, and in the store.
+type versionName struct {
+	bucket, key string
+	version     names.VersionID
+}
+
+func nameOf(o *backup.Object) versionName {
+	return versionName{o.Bucket, o.Key, cmp.Or(o.Version, names.NullVersion)}
+}
+
+// A lack is a version whose bytes are wanted.
+type lack struct {
+	etag    string
+	failure string // for ObjectReport.Failed; "" while no run has had the version
+}
+
+// FindWhole returns the newest earlier run that has o whole.
+func (s *ObjectSelection) FindWhole(ctx context.Context, o *backup.Object) (RunID, bool) {
+	return s.findAnyWhole(ctx, map[versionName]lack{nameOf(o): {etag: o.ETag}})
+}
+
+// findAnyWhole returns the newest earlier run that has one of the versions whole.
+func (s *ObjectSelection) findAnyWhole(ctx context.Context, lacking map[versionName]lack) (RunID, bool) {
+	for earlier := range s.earlier {
 		err := earlier.Read(ctx, backup.Visitor{Object: func(saved *backup.Object) error {
-			hasOtherBlobs := isSameObject(&saved.Object, &o.Object) && !slices.EqualFunc(saved.Blobs, o.Blobs, slices.Equal)
-			if hasOtherBlobs && earlier.WriteObject(ctx, io.Discard, saved) == nil {
+			wanted, isWanted := lacking[nameOf(saved)]
+			if isWanted && wanted.etag == saved.ETag && earlier.WriteObject(ctx, io.Discard, saved) == nil {
 				return errIsWhole
 			}
 			return nil
 		}})
-		earlier.Close()
 		if errors.Is(err, errIsWhole) {
 			return earlier.Backup, true
 		}

@@ -32,18 +32,52 @@ func (e *silentError) Error() string {
 	return fmt.Sprintf("its volume %d cannot be read; do what weedd status says about that volume, and repeat the restore", e.volume)
 }
 
-// repairAll repairs the selected versions that the store has, and leaves all else as it is.
+// repairAll repairs the selected versions that the store has, and leaves all else as it is. Earlier runs repair what
+// the selected one cannot, also versions that it does not have.
 func (r *objectRestore) repairAll(ctx context.Context, w *objectWriter) error {
+	lost, err := r.opt.ListLost(ctx)
+	if err != nil {
+		return fmt.Errorf("list the lost objects: %w", err)
+	}
+	for _, m := range lost {
+		r.lacking[versionName{m.Bucket, m.Key, cmp.Or(m.Version, names.NullVersion)}] = lack{}
+	}
+	selected := r.repairFrom(ctx, w)
+	if selected != nil && !errors.Is(selected, backup.ErrDamaged) {
+		return selected
+	}
+	for earlier := range r.selection.earlier {
+		if len(r.lacking) == 0 {
+			break
+		}
+		w.selection = earlier
+		if err := r.repairFrom(ctx, w); err != nil && !errors.Is(err, backup.ErrDamaged) {
+			return err
+		}
+	}
+	return selected
+}
+
+// repairFrom repairs the versions of the writer's run. Of an earlier run it takes only those that lack bytes.
+func (r *objectRestore) repairFrom(ctx context.Context, w *objectWriter) error {
+	isEarlier := w.selection != r.selection
 	writes, ctx := errgroup.WithContext(ctx)
 	writes.SetLimit(parallelObjects)
-	err := r.selection.Read(ctx, backup.Visitor{Object: func(o *backup.Object) error {
-		if o.DeleteMarker {
+	err := w.selection.Read(ctx, backup.Visitor{Object: func(o *backup.Object) error {
+		if o.DeleteMarker || isEarlier && !r.isLacking(o) {
 			return nil
 		}
 		writes.Go(func() error {
 			progress := &countedProgress{Progress: r.opt.Progress}
 			state, err := w.repair(ctx, names.BucketRef{Name: o.Bucket}, o, o.Version, progress)
-			r.opt.Progress.Add(o.Size - progress.counted.Load())
+			if isEarlier {
+				progress.takeBack() // the total is that of the selected run
+			} else {
+				r.opt.Progress.Add(o.Size - progress.counted.Load())
+			}
+			if isEarlier && state == fileRepaired && err == nil {
+				r.selection.others.noteUse(w.selection.Backup.Number)
+			}
 			if state == FileNewer {
 				return nil
 			}
@@ -52,6 +86,13 @@ func (r *objectRestore) repairAll(ctx context.Context, w *objectWriter) error {
 		return ctx.Err()
 	}})
 	return cmp.Or(writes.Wait(), err)
+}
+
+func (r *objectRestore) isLacking(o *backup.Object) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, isLacking := r.lacking[nameOf(o)]
+	return isLacking
 }
 
 // repair has a master read a version that has the content of o, and sends the parts that are lost.

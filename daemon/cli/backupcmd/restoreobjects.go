@@ -2,6 +2,7 @@ package backupcmd
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/s3/collector"
+	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
@@ -236,7 +239,7 @@ func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.
 	defer s.Close()
 	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
 		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, ReplaceKeys: c.opt.replaceKeys,
-		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, DryRun: c.opt.dryRun, Progress: c.progress,
+		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, ListLost: c.listLost, DryRun: c.opt.dryRun, Progress: c.progress,
 	})
 	c.progress.Done()
 	switch {
@@ -246,6 +249,18 @@ func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.
 		err = fmt.Errorf("the restore is not finished: %w; repeat the command to go on", command.EscapeError(err))
 	}
 	return report, err
+}
+
+// listLost returns the blobs that weedd s3 check lists as missing.
+func (c objectsCommand) listLost(ctx context.Context) (lost []collector.Missing, err error) {
+	for at := (&collector.Cursor{Phase: collector.CheckingNames}); at != nil && at.Phase == collector.CheckingNames; {
+		var step collector.Step
+		if err := c.cluster.Post(ctx, s3admin.CheckPath, at, &step); err != nil {
+			return nil, err
+		}
+		lost, at = append(lost, step.Missing...), step.Next
+	}
+	return lost, nil
 }
 
 func (c objectsCommand) print(r restore.ObjectReport) {
@@ -286,11 +301,7 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 		p.linef("and %s; --json names the first %d", volume.Count(more, "more object"), bulk.MaxMissing)
 	}
 	if r.Earlier.Number != 0 {
-		words := []string{"restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Earlier.Number)}
-		if c.opt.repair {
-			words = append(words, "--repair")
-		}
-		p.linef("%s has bytes that this one lacks: %s", r.Earlier, c.advise(words...))
+		p.linef("%s has bytes that this one lacks: %s", r.Earlier, c.advise("restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Earlier.Number)))
 	}
 	for _, problem := range r.Problems {
 		p.linef("%s", problem)

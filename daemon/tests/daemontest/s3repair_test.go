@@ -126,9 +126,62 @@ func TestARestoreTakesBytesFromTheBackupThatHasThem(t *testing.T) {
 		h.loseBlobs()
 		h.run(3, h.backupLine(), "missing from S3")
 		h.run(1, "restore /b s3://photos/b -o -", "--at 2 has it whole")
-		said := h.restore(3, "s3:// --repair", "not restored: s3://photos/a", "not in the backup")
+		said := h.restore(3, "s3://", "not restored: s3://photos/a", "not in the backup")
 		h.follow(0, said, "has bytes that this one lacks", "repaired 2 objects")
 		h.wantState(want)
+	})
+}
+
+func TestARepairTakesEachObjectFromAnyEarlierBackup(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		keys := keyFile(t, daemontest.KeyA, daemontest.KeyB)
+		h.s3("PUT", "/photos/plain", "a cat")
+		h.backUp()
+		h.c.Encrypt(daemontest.KeyA)
+		h.admin(0, "encryption reseal")
+		h.s3("PUT", "/photos/sealed", "a dog")
+		h.backUp()
+
+		// Resealing gives both objects blobs that no backup has.
+		h.c.Encrypt(daemontest.KeyA, daemontest.KeyB)
+		h.admin(0, "encryption reseal")
+		h.s3("PUT", "/photos/never-saved", "a mouse")
+		h.loseBlobs()
+		h.run(3, h.backupLine(), "missing from S3")
+		h.restore(3, "s3:// --repair --skip-missing-keys"+keyFile(t, daemontest.KeyB), "repaired 1 object", "are from backup 1",
+			"s3://photos/sealed: it needs the encryption key "+daemontest.KeyA.ID().String())
+		h.restore(3, "s3://"+keys, "backup 2 of", "has bytes that this one lacks")
+		said := h.restore(3, "s3:// --repair"+keys, "repaired 1 object", "are from backup 2", "not restored: s3://photos/never-saved")
+		if strings.Count(said, "not restored") != 1 {
+			t.Errorf("a repaired object counts as not restored: %s", said)
+		}
+		h.wantObject("/photos/plain", "a cat")
+		h.wantObject("/photos/sealed", "a dog")
+
+		// Only the earlier backup needs the first key. That must not let its objects into a store without encryption.
+		h.rebuild(s3BackupSettings)
+		h.c.AwaitNames()
+		h.restore(0, "s3:// --at 2 --decrypt"+keys)
+		h.loseBlobs()
+		h.restore(3, "s3://photos/sealed --repair --skip-missing-keys"+keyFile(t, daemontest.KeyA), "repaired 0 objects")
+		h.restore(0, "s3://photos/sealed --repair --decrypt"+keys, "repaired 1 object")
+	})
+}
+
+// Names that have gone back in time have such objects, too.
+func TestARepairFindsAnObjectThatTheNewestBackupDoesNotName(t *testing.T) {
+	backupTest(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.s3("PUT", "/photos/a", "a cat")
+		h.backUp()
+		h.s3("DELETE", "/photos/a", "")
+		h.s3("PUT", "/photos/b", "a dog")
+		h.backUp()
+		h.restore(0, "s3://photos/a", "restored 1 object")
+		h.loseBlobs()
+		h.restore(0, "s3:// --repair", "from backup 2", "repaired 2 objects", "are from backup 1")
+		h.wantObject("/photos/a", "a cat")
 	})
 }
 
