@@ -510,6 +510,28 @@ var volumeCases = []problemCase{
 		l.server("a").set(volume.CopyReport{Volume: 900, Copy: 1, State: volume.CopyHealthy, Epoch: 3, Shards: volume.Shards{Data: 4, Parity: 2, End: 1 << 20, Here: 3}})
 		return l, func() { l.removeCopy("a", 900) }
 	}},
+	{is: "master-survived", says: "A master has survived", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.inherit("a", 900)
+		join := l.meetEarlierMaster(cluster.RoleMaster)
+		l.within(time.Second, "no takeover is advised", func() bool { return l.takeoverProblem().What == "" })
+		return l, join
+	}},
+	{is: "master-outdated", says: "move raft and cluster-id out", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		return l, l.meetEarlierMaster(cluster.RoleMaster)
+	}},
+	{is: "master-outdated", when: "with volumes", says: "move raft and cluster-id out", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.start("old")
+		l.inherit("old", 900)
+		join := l.meetEarlierMaster(cluster.RoleMaster | cluster.RoleVolume)
+		l.sees("only the takeover is advised", func(all []cluster.ViewProblem) bool {
+			return l.takeoverProblem().Command == "weedd takeover" && !strings.Contains(fmt.Sprint(all), "cluster-id")
+		})
+		l.operate(cluster.Operation{TakeOver: &cluster.TakeOver{}})
+		return l, join
+	}},
 	{is: "copy-left-over", says: "move it out of the data directory", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.start("b")

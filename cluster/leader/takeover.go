@@ -77,11 +77,12 @@ func findRemains(cat *catalog.Catalog, view placement.View, members []cluster.No
 
 // takeoverProblems reports volumes and nodes that wait for weedd takeover. It is an error if this cluster is new
 // or began with a takeover, because the volumes are then probably its own data. In a cluster with volumes of its
-// own it is a warning: they came with somebody's disk.
+// own it is a warning: they came with somebody's disk. No takeover is advised while a master may have survived.
 func takeoverProblems(cat *catalog.Catalog, view placement.View, members []cluster.Node) []cluster.ViewProblem {
-	e := findRemains(cat, view, members)
-	if len(e.nodes) == 0 {
-		return nil
+	e, ofMasters := findRemains(cat, view, members), earlierMasterProblems(cat, members)
+	hasSurvivor := slices.ContainsFunc(ofMasters, func(p cluster.ViewProblem) bool { return p.Type == string(masterSurvived) })
+	if len(e.nodes) == 0 || hasSurvivor {
+		return ofMasters
 	}
 	where := "node " + string(e.nodes[0])
 	if n := len(e.nodes) - 1; n > 0 {
@@ -98,7 +99,7 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 	default:
 		p = warnProblem(unknownCopy, "the disks of %s hold volumes that are not in the catalog, %d in all: they come from another cluster, or from decisions that were lost", where, e.volumes)
 	}
-	return []cluster.ViewProblem{adviseOnTakeover(p, cat, view, members, e)}
+	return append(ofMasters, adviseOnTakeover(p, cat, view, members, e))
 }
 
 // adviseOnTakeover adds advice to p, the problem that reports what a lost cluster has left behind. The advice is the

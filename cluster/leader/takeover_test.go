@@ -19,6 +19,12 @@ func (l *lab) inherit(node volume.NodeID, id volume.ID) {
 	l.within(time.Second, "the copy is reported", func() bool { return l.takeoverProblem().What != "" })
 }
 
+// meetEarlierMaster shows a master of a cluster without a leader. The function that it returns lets it leave that cluster.
+func (l *lab) meetEarlierMaster(roles cluster.Role) (leave func()) {
+	l.gossip("old", func(n *cluster.Node) { n.Roles, n.MasterHTTP, n.ClusterID, n.Ready = roles, "old:9333", "lost", false })
+	return func() { l.gossip("old", func(n *cluster.Node) { n.ClusterID = "" }) }
+}
+
 // takeoverProblem returns the problem that a takeover ends, if there is one.
 func (l *lab) takeoverProblem() cluster.ViewProblem {
 	v, _ := l.current().View()

@@ -241,6 +241,10 @@ func (a advice) follow() bool {
 		return a.pauseAddedMasters()
 	case a.Type == "encryption-key-missing", a.Type == "encryption-key-unsaved":
 		return a.mendKeys()
+	case a.Type == "master-survived":
+		return a.sure() && a.returnToSurvivor()
+	case a.Type == "master-outdated":
+		return a.sure() && a.restartWith(h, (*host).leaveCluster)
 	case a.Type == "encryption-off":
 		return a.turnOn()
 	case a.Type == "objects-lost":

@@ -69,8 +69,13 @@ func (h *host) thawNames() {
 }
 
 // noteNamesLost records that a host has no names any more, or none yet. All is lost if no master has any.
+// Enough masters without state may found a cluster while the others are down. That has none of the names.
 func (h *host) noteNamesLost() {
 	h.lacksNames = true
+	stateless := slices.DeleteFunc(h.w.masters(), (*host).hasState)
+	if h.master && h.w.hasS3 && len(stateless) >= strings.Count(h.w.shape.hosts, "m") {
+		h.w.allowForgetting(h.w.chapter.firstFaultOrNow().Add(-replicationLag))
+	}
 	if h.master && h.w.hasS3 && !slices.ContainsFunc(h.w.masters(), func(o *host) bool { return !o.lacksNames }) {
 		h.w.allowForgetting(time.Time{})
 	}
