@@ -1,7 +1,9 @@
 package operator
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -29,6 +31,9 @@ All masters must be upgraded first. Nothing is restarted.` + adminHelp + exitCod
 			if err := command.Consent(cmd, yes, "end the way back to older releases"); err != nil {
 				return err
 			}
+			if err := o.checkLeaderIsUpgraded(cmd.Context()); err != nil {
+				return err
+			}
 			return o.requestAndPrint(cmd, cluster.Operation{Finalize: &cluster.Finalize{}}, func(cluster.Outcome) string {
 				return "the upgrade is final: older releases can no longer run this cluster\n"
 			})
@@ -37,6 +42,27 @@ All masters must be upgraded first. Nothing is restarted.` + adminHelp + exitCod
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return cmd
+}
+
+// checkLeaderIsUpgraded refuses a leader that is older than another master. It would finalize its own
+// release, and report success.
+func (o *requester) checkLeaderIsUpgraded(ctx context.Context) error {
+	c, err := o.client(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	v, err := c.Summary(ctx, cluster.ViewQuery{})
+	if err != nil {
+		return command.WithExitCode(command.ExitUnreachable, err)
+	}
+	for _, m := range v.Masters {
+		isNewer := func(other cluster.ViewMaster) bool { return other.Version > m.Version }
+		if m.Leader && slices.ContainsFunc(v.Masters, isNewer) {
+			return fmt.Errorf("nothing was changed: finalizing waits for the upgrade of master %s", command.EscapeLine(m.Address))
+		}
+	}
+	return nil
 }
 
 // oldestReleaseText names the oldest release that can run the cluster, and what keeping it costs.
