@@ -24,6 +24,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/s3/signature"
 	"weedd/daemon/tests/warnings"
@@ -130,12 +131,17 @@ func (s site) putInParts(path string) {
 	s.must("POST", path+"?uploadId="+begun.UploadId, "<CompleteMultipartUpload>"+parts+"</CompleteMultipartUpload>")
 }
 
+// choose returns the line that has the following commands of a runbook run at s, with its program.
+func (s site) choose() string {
+	return fmt.Sprintf("site=%s program=%q", s.node.master(), s.node.binary)
+}
+
 // runbook returns a function that runs the next block of the guide's commands, and returns its output.
 func runbook(t *testing.T, london, paris site) (next func() string) {
 	page, _, _ := strings.Cut(string(must(os.ReadFile("../../docs/guide/SECOND-SITE.md"))(t)), "\n## A mirror")
 	page = strings.NewReplacer(
-		"# in London", "site="+london.node.master(), "https://london.example.org:9000", london.distant,
-		"# in Paris", "site="+paris.node.master(), "https://paris.example.org:9000", paris.distant,
+		"# in London", london.choose(), "https://london.example.org:9000", london.distant,
+		"# in Paris", paris.choose(), "https://paris.example.org:9000", paris.distant,
 	).Replace(page)
 	blocks, dir := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1), t.TempDir()
 	const policy = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/public"}]}`
@@ -153,7 +159,7 @@ func runbook(t *testing.T, london, paris site) (next func() string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
-		cmd := exec.CommandContext(ctx, "bash", "-euc", fmt.Sprintf("weedd() { %q \"$@\" --master $site; }\n%s", paris.node.binary, blocks[0][1]))
+		cmd := exec.CommandContext(ctx, "bash", "-euc", `weedd() { "$program" "$@" --master $site; }`+"\n"+blocks[0][1])
 		blocks, cmd.Dir = blocks[1:], dir
 		cmd.Env = []string{
 			"PATH=" + clientsPath(), "HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true", "AWS_DEFAULT_REGION=us-east-1",
@@ -163,7 +169,7 @@ func runbook(t *testing.T, london, paris site) (next func() string) {
 	}
 }
 
-// secondSite follows SECOND-SITE.md. London dies with a backlog, and both sites then have versions that the other lacks.
+// secondSite runs this build at both sites, and the last release at either.
 func secondSite(t *testing.T, binary string) {
 	t.Parallel()
 	probe := exec.Command("bash", "-c", "command -v aws")
@@ -171,7 +177,21 @@ func secondSite(t *testing.T, binary string) {
 	if probe.Run() != nil {
 		notChecked(t, "the runbook of a second site: aws is not installed; E2E_S3_CLIENTS may name the directory of programs")
 	}
-	london, paris := startSite(t, binary), startSite(t, binary)
+	t.Run("with this build", func(t *testing.T) { failingOver(t, binary, binary) })
+	releases := cluster.EarlierReleases()
+	last := releases[len(releases)-1]
+	t.Run("with "+last.Number, func(t *testing.T) {
+		t.Parallel()
+		released := buildRelease(t, last.Name, binary)
+		t.Run("in London", func(t *testing.T) { failingOver(t, released, binary) })
+		t.Run("in Paris", func(t *testing.T) { failingOver(t, binary, released) })
+	})
+}
+
+// failingOver follows SECOND-SITE.md. London dies with a backlog, and both sites then have versions that the other lacks.
+func failingOver(t *testing.T, inLondon, inParis string) {
+	t.Parallel()
+	london, paris := startSite(t, inLondon), startSite(t, inParis)
 	next := runbook(t, london, paris)
 	wantEqual := func() {
 		t.Helper()

@@ -26,20 +26,23 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-// buildRelease builds a released program from this repository. It uses today's versions of
-// the modules, because the releases name a version of raft that is not approved. The build
+// buildRelease builds a released program from this repository, beside this build's binary, unless it is there.
+// It uses today's versions of the modules, because the releases name a version of raft that is not approved. The build
 // yields to the daemons of other tests.
-func buildRelease(t *testing.T, release string) string {
+func buildRelease(t *testing.T, release, binary string) string {
 	t.Helper()
+	program := binary + "-" + release
+	if exists(program) {
+		return program
+	}
 	if out, err := exec.Command("git", "cat-file", "-e", release+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("commit %s, a release, is not in this clone: %s", release, out)
 	}
-	dir := t.TempDir()
-	script := `cd "$(git rev-parse --show-toplevel)" && git archive "$1" | tar -x -C "$2" && cp go.mod go.sum "$2" && cd "$2" && nice go build -o released ./daemon/weedd`
-	if out, err := exec.Command("bash", "-o", "pipefail", "-c", script, "-", release, dir).CombinedOutput(); err != nil {
+	script := `cd "$(git rev-parse --show-toplevel)" && git archive "$1" | tar -x -C "$2" && cp go.mod go.sum "$2" && cd "$2" && nice go build -ldflags=-s -o "$3" ./daemon/weedd`
+	if out, err := exec.Command("bash", "-o", "pipefail", "-c", script, "-", release, t.TempDir(), program).CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", release, err, out)
 	}
-	return filepath.Join(dir, "released")
+	return program
 }
 
 // newConnections returns a client that uses each connection only once. A release that stops
@@ -103,8 +106,9 @@ func upgrading(t *testing.T, binary string) {
 // upgradingFrom replaces the program on one node after another, under load at all three:
 // first by this build, then by the released one again. One volume is in shards, if the release
 // knows them. If it knows S3, that is under load too, and each build restores a backup of the other.
+// If it knows encryption and targets, the store has them.
 func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
-	released := buildRelease(t, release.Name)
+	released := buildRelease(t, release.Name, binary)
 	nodes := threeHosts(t, released)
 	for _, n := range nodes {
 		n.Log = n.logs.ReleaseSource(n.addr + " with " + release.Number)
@@ -116,8 +120,8 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	var objects *releasedObjects
 	ports := int32(1) // that a stop closes under load
 	if release.Protocol >= names.FirstVersion {
-		opt.S3 = &probe.S3Options{Key: startWithS3(t, nodes), Bucket: "chaos", Rate: 10}
-		objects = storeObjects(t, nodes[0], opt.S3.Key)
+		objects = storeObjects(t, release, nodes)
+		opt.S3 = &probe.S3Options{Key: objects.key, Bucket: "chaos", Rate: 10}
 		objects.restoreWith(t, binary)
 		ports++
 	} else {
@@ -159,15 +163,13 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 			}))
 			serves(t, n, nodes)
 			if objects != nil {
+				objects.addVersion(t, n, 1000)
 				objects.check(t, n)
 			}
-			if objects != nil && to.binary == binary && i == 0 && release.Protocol < 4 { // the refusal must also leave the way back open
-				code, _, said := tool(t, binary, "s3", "encryption", "use", "--master", n.master())
-				if code != 1 || !strings.Contains(said, nodes[2].master()+" runs a release without encryption") {
-					t.Errorf("weedd s3 encryption use among older masters: exit code %d\n%s", code, said)
-				}
-				if code, _, said := tool(t, binary, "finalize", "--yes", "--master", n.master()); code != 1 || !strings.Contains(said, "upgrade") {
-					t.Errorf("weedd finalize among older masters: exit code %d\n%s", code, said)
+			if objects != nil && to.binary == binary && i == 0 { // the refusals must also leave the way back open
+				isRefused(t, n, "upgrade", "finalize", "--yes")
+				if release.Protocol < sealingVersion {
+					isRefused(t, n, nodes[2].master()+" runs a release without encryption", "s3", "encryption", "use")
 				}
 			}
 			for fid, want := range files {
@@ -181,7 +183,10 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 			if objects != nil {
 				succeeds(t, binary, "backup", objects.backups, "--master", nodes[0].master())
 				objects.restoreWith(t, released)
+			}
+			if objects != nil && release.Protocol < sealingVersion {
 				refusesEncryptedBackup(t, released, binary, nodes[0])
+				isRefused(t, nodes[0], "weedd finalize", "s3", "watch", "released")
 			}
 			if oldest := awaitWhole(t, nodes[0]).Oldest; oldest.Protocol == 0 || oldest.Protocol > release.Protocol {
 				t.Fatalf("nothing new was used, but the oldest release is %s", oldest)
@@ -189,6 +194,9 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 		}
 	}
 	show(t, reports)
+	if objects != nil && release.Protocol >= sealingVersion {
+		objects.awaitTargets(t, nodes[0])
+	}
 	if objects != nil && release.Protocol < cluster.JournalVersion {
 		finalizing(t, nodes, binary, objects)
 	}
@@ -196,6 +204,14 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	stop(t, nodes[:]...)
 	v.Volumes = slices.DeleteFunc(v.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Coding != nil })
 	compareCopies(t, v, nodes)
+}
+
+// isRefused runs a command of n's program at n, which must fail and say a text.
+func isRefused(t *testing.T, n *node, text string, args ...string) {
+	t.Helper()
+	if code, _, said := tool(t, n.binary, append(args, "--master", n.master())...); code != exitError || !strings.Contains(said, text) {
+		t.Errorf("weedd %s: exit code %d, want a refusal with %q\n%s", strings.Join(args, " "), code, text, said)
+	}
 }
 
 // finalizing upgrades the nodes once more, and ends the way back. Only then do the masters begin their journals.

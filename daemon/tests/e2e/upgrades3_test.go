@@ -4,37 +4,129 @@ package e2e
 
 import (
 	"bytes"
+	"encoding/json"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"filippo.io/age"
 
+	"weedd/cluster"
 	"weedd/cluster/s3/signature"
 	"weedd/daemon/probe"
 	"weedd/volume/base/testkit"
 )
 
+// sealingVersion is the first protocol version with encryption and targets.
+const sealingVersion = 4
+
 // releasedObjects is what a release has stored by S3, and its backup of that.
 type releasedObjects struct {
+	key      signature.Signer
 	client   *http.Client
 	versions map[string][]byte // by path and query
 	backups  string
+
+	// The rest is empty before sealingVersion.
+	keyFile string   // of encryption
+	replica *node    // it keeps the release
+	events  sync.Map // the ids of the versions that a webhook was told of
 }
 
-// storeObjects has the release at n store versions in a bucket with object lock, and back them up.
-func storeObjects(t *testing.T, n *node, key signature.Signer) *releasedObjects {
-	o := &releasedObjects{client: probe.Signing(newConnections(), key), versions: map[string][]byte{}, backups: filepath.Join(t.TempDir(), "backups")}
+// storeObjects starts the nodes of a release, and has them store versions in a bucket with object lock, and back them up.
+func storeObjects(t *testing.T, release cluster.Release, nodes [3]*node) *releasedObjects {
+	o := &releasedObjects{versions: map[string][]byte{}, backups: filepath.Join(t.TempDir(), "backups")}
+	if release.Protocol >= sealingVersion {
+		o.keyFile = tempFile(t, fmt.Sprintf("%x\n", randomBytes(32)))
+	}
+	o.key = startWithS3(t, nodes, o.env()...)
+	o.client = probe.Signing(newConnections(), o.key)
+	n := nodes[0]
 	o.request(t, n, http.MethodPut, "/released", nil, "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	if release.Protocol >= sealingVersion {
+		succeeds(t, n.binary, "s3", "encryption", "use", "--master", n.master())
+		o.addWebhook(t, n)
+		o.addReplica(t, n)
+	}
 	for _, size := range []int{0, 1000, 5 << 20} {
-		body := randomBytes(size)
-		header, _ := o.request(t, n, http.MethodPut, "/released/key", body, "X-Amz-Object-Lock-Legal-Hold", "ON")
-		o.versions["/released/key?versionId="+header.Get("X-Amz-Version-Id")] = body
+		o.addVersion(t, n, size)
 	}
 	succeeds(t, n.binary, "backup", o.backups, "--master", n.master())
 	return o
+}
+
+// env returns what a node needs for the objects.
+func (o *releasedObjects) env() []string {
+	if o.keyFile == "" {
+		return nil
+	}
+	return []string{"WEEDD_S3_ENCRYPTION_KEY=" + o.keyFile}
+}
+
+func (o *releasedObjects) addVersion(t *testing.T, n *node, size int) {
+	t.Helper()
+	testkit.Await(t, n.addr+" serves S3", func() error { return getOK("http://" + n.addr + ":9000/_health") })
+	body := randomBytes(size)
+	header, _ := o.request(t, n, http.MethodPut, "/released/key", body, "X-Amz-Object-Lock-Legal-Hold", "ON")
+	if isSealed := header.Get("X-Amz-Server-Side-Encryption") != ""; isSealed != (o.keyFile != "") {
+		t.Errorf("a version that %s has stored is sealed: %t", n.addr, isSealed)
+	}
+	o.versions["/released/key?versionId="+header.Get("X-Amz-Version-Id")] = body
+}
+
+func (o *releasedObjects) addWebhook(t *testing.T, n *node) {
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var message struct {
+			Records []struct {
+				S3 struct{ Object struct{ VersionID string } }
+			}
+		}
+		_ = json.NewDecoder(r.Body).Decode(&message) // a master that stops may break it off
+		for _, record := range message.Records {
+			o.events.Store(record.S3.Object.VersionID, true)
+		}
+	}))
+	t.Cleanup(receiver.Close)
+	succeeds(t, n.binary, "s3", "target", "add", "hook", "--webhook", receiver.URL, "--master", n.master())
+	o.request(t, n, http.MethodPut, "/released?notification", []byte("<NotificationConfiguration><QueueConfiguration>"+
+		"<Queue>arn:aws:sqs:::hook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>"))
+}
+
+// addReplica starts another site, in which the same key owns the bucket.
+func (o *releasedObjects) addReplica(t *testing.T, n *node) {
+	other := startWeedd(t, n.binary, true)
+	o.replica = other.node
+	for _, args := range [][]string{
+		{"key", "add", "owner", "--access-key", o.key.AccessKey, "--secret-file", tempFile(t, o.key.Secret)},
+		{"bucket", "add", "released", "--owner", "owner"},
+		{"replica", "accept", "released", "--key", "app", "--lock"},
+	} {
+		succeeds(t, n.binary, slices.Concat([]string{"s3"}, args, []string{"--master", o.replica.master()})...)
+	}
+	credentials := tempFile(t, fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", other.key.AccessKey, other.key.Secret))
+	succeeds(t, n.binary, "s3", "target", "add", "other", "--replica", other.url+"/released", "--bucket", "released", "--credentials", credentials, "--master", n.master())
+}
+
+// awaitTargets waits until the webhook and the replica have every version.
+func (o *releasedObjects) awaitTargets(t *testing.T, n *node) {
+	t.Helper()
+	for path := range o.versions {
+		_, id, _ := strings.Cut(path, "versionId=")
+		testkit.AwaitTrue(t, "the webhook is told of "+path, func() bool { _, told := o.events.Load(id); return told })
+		testkit.Await(t, "the replica has "+path, func() error {
+			_, err := testkit.Get(t.Context(), o.client, "http://"+o.replica.addr+":9000"+path)
+			return err
+		})
+	}
+	o.check(t, o.replica)
+	succeeds(t, n.binary, "s3", "target", "compare", "other", "--master", n.master())
+	stop(t, o.replica)
 }
 
 // request sends a request that must succeed. header has names and values in turns.
@@ -76,11 +168,15 @@ func refusesEncryptedBackup(t *testing.T, released, binary string, n *node) {
 // restoreWith restores the newest backup into a new node of a build, and reads every version there.
 func (o *releasedObjects) restoreWith(t *testing.T, binary string) {
 	t.Helper()
-	n := loneNode(t, binary)
-	n.start()
+	n := startWeedd(t, binary, false, o.env()...).node
 	awaitReady(t, n)
+	restore := []string{"restore", o.backups, "s3://released", "--keys", "--master", n.master()}
+	if o.keyFile != "" {
+		succeeds(t, binary, "s3", "encryption", "use", "--master", n.master())
+		restore = append(restore, "--encryption-key", o.keyFile)
+	}
 	succeeds(t, binary, "backup", "check", o.backups)
-	succeeds(t, binary, "restore", o.backups, "s3://released", "--keys", "--master", n.master())
+	succeeds(t, binary, restore...)
 	o.check(t, n)
 	stop(t, n)
 }
