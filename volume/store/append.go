@@ -30,7 +30,10 @@ const maxSpareRows = 1024
 // Publish, and may be lost until Sync. If there is no space nothing is appended
 // and the error is volume.ErrNoSpace; after any other write error the copy has
 // failed.
-func (v *Volume) Append(records []byte) error {
+func (v *Volume) Append(records []byte) error { return v.appendParsed(records, v.parseRecords) }
+
+// appendParsed is Append with a function in the place of parseRecords.
+func (v *Volume) appendParsed(records []byte, parse func([]byte, int64, uint64, format.Sums) ([]pendingRow, format.Sums, error)) error {
 	if err := errors.Join(v.checkWritable(), v.dir.CheckFence()); err != nil {
 		return err
 	}
@@ -44,7 +47,7 @@ func (v *Volume) Append(records []byte) error {
 			v.log.Warn("could not write index rows; keeping them in memory for now", "volume", v.id, "err", err)
 		}
 	}
-	rows, sums, err := v.parseRecords(records, end, lastTime, sumsBefore)
+	rows, sums, err := parse(records, end, lastTime, sumsBefore)
 	if err != nil {
 		return fmt.Errorf("append to volume %d: %w", v.id, err)
 	}
@@ -231,7 +234,7 @@ func (v *Volume) Flush() error {
 	if v.opts.Sync == SyncOS { // only checkpoints sync the files then, so they come more often
 		every = syncAt
 	}
-	err := errors.Join(v.idx.flush(), v.checkpoints.makeIfDue(v.End(), every))
+	err := errors.Join(v.idx.flush(), v.SettleDamage(), v.checkpoints.makeIfDue(v.End(), every))
 	v.image.save(false)
 	return err
 }

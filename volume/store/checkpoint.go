@@ -67,6 +67,14 @@ func (ck *checkpointer) makeIfDue(end, bytes int64) error {
 	return ck.v.Failed()
 }
 
+// cover makes a checkpoint unless the last one covers the damaged record at offset. After a crash, recovery could
+// not compute the sums that the record was appended with.
+func (ck *checkpointer) cover(offset int64) {
+	if offset >= ck.triedAt.Load() {
+		_ = ck.makeIfDue(ck.v.End(), 1) // a failure of the copy is in its next report
+	}
+}
+
 // makeWithBoot makes the first checkpoint of a run with sync "os". It records the boot of the host. If
 // recovery finds another boot, it knows that the appends which followed may have been lost with the
 // page cache.

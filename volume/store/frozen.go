@@ -71,14 +71,14 @@ func (s *Store) Reopen(v Served) (Served, error) {
 	if !slices.Contains(s.Thawed(), v) {
 		return nil, fmt.Errorf("reopen volume %d: %w", v.ID(), volume.ErrStale)
 	}
-	return s.replaceFailed(v)
+	return s.replaceFailed(v, &s.opts)
 }
 
 // replaceFailed opens the files of v, which accepts no writes, a second time, and closes v. The new volume takes
 // v's place in the store: as the copy that is served, or as one beside it. If v is retired, which means that it
 // waits for its removal from a read-only disk, it is closed already and has no place.
-func (s *Store) replaceFailed(v Served) (Served, error) {
-	o := openAny(v.Location(), v.ID(), v.Spec().Collection, &s.opts)
+func (s *Store) replaceFailed(v Served, opts *Options) (Served, error) {
+	o := openAny(v.Location(), v.ID(), v.Spec().Collection, opts)
 	if o.err != nil {
 		return nil, fmt.Errorf("reopen volume %d: %w", v.ID(), o.err)
 	}

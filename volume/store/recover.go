@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -134,6 +135,7 @@ type recovery struct {
 	rows           int64        // rows of .idx that describe what is before pos
 	lastAppendTime uint64       // append time before pos; 0 if not known
 	afterDamage    bool         // the record before pos is bad, so lastAppendTime may be wrong
+	sumsInDoubt    bool         // a bad record was kept
 }
 
 // tornSize marks a hint that is torn. It matches no record, so that the row is rewritten.
@@ -173,7 +175,7 @@ func (r *recovery) loadRows() error {
 }
 
 // walk reads the records from pos on. Published ones go into the index, the others become pending. It
-// stops at the first bad record, unless that must be kept: a durable one in the only copy of a volume.
+// stops at the first bad record, unless that must be kept.
 func (r *recovery) walk() error {
 	v := r.v
 	size, err := v.dat().Size()
@@ -198,25 +200,23 @@ func (r *recovery) walk() error {
 		row := format.RowOf(&w.Needle, r.pos, needle.ParseHeader(rec).Size)
 		r.lastAppendTime, r.afterDamage = w.Needle.AppendedAt, false
 		v.lastAppendTime = r.lastAppendTime
-		r.advance(row, rec)
+		r.advance(row, rec, format.Sums.Extend)
 	}
 }
 
-// advance enters the record at pos, and moves pos behind it.
-func (r *recovery) advance(row format.Row, rec []byte) {
+// advance enters the record at pos, and moves pos behind it. extend adds it to the sums.
+func (r *recovery) advance(row format.Row, rec []byte, extend func(format.Sums, []byte) format.Sums) {
 	r.pos += int64(len(rec))
 	if r.pos > r.ckpt.Committed { // the checkpoint has the sums of what is before, which may be damaged by now
-		r.v.sums = r.v.sums.Extend(rec)
+		r.v.sums = extend(r.v.sums, rec)
 	}
 	r.enterRecord(row)
 }
 
 // mustKeep reports whether the bad record at pos stays in the log, so that only its own file is lost.
-// That is so in the only copy of a volume, if the record was durable and has an intact row that lies
-// within the size bytes of .dat. A copy that has others is rebuilt from them instead: its sums would
-// be those of the damaged bytes, and make the good copies look wrong.
+// That is so if the record was durable, and has an intact row that lies within the size bytes of .dat.
 func (r *recovery) mustKeep(err error, size int64) bool {
-	if format.IsReadError(err) || r.v.spec.Placement.Copies() > 1 {
+	if format.IsReadError(err) {
 		return false
 	}
 	return r.wasDurable() && r.hasRow() && r.hints[0].Size != tornSize && r.hints[0].End(needle.V3) <= size
@@ -232,10 +232,29 @@ func (r *recovery) keepBadRecord(w *format.Walker) error {
 	}
 	r.v.log.Error("records near the end of the volume are damaged", "volume", r.v.id, "copy", r.v.copy, "offset", r.pos)
 	r.v.scrubber.request(r.pos)
-	r.advance(row, rec)
+	r.advance(row, rec, func(s format.Sums, rec []byte) format.Sums { return extendAsWritten(s, row, rec) })
 	w.Pos, r.afterDamage = r.pos, true // the next append time cannot be compared with this record's
+	r.sumsInDoubt = true
 	return nil
 }
+
+// extendAsWritten extends s by the bad record of row. If only its data is damaged, the result ends with the sum that
+// the good record would give: a CRC is linear, so the running sum is off by as much as the record's own checksum.
+func extendAsWritten(s format.Sums, row format.Row, rec []byte) format.Sums {
+	h := needle.ParseHeader(rec)
+	size := int64(binary.BigEndian.Uint32(rec[needle.HeaderSize:])) // of the data, if there is a body
+	if h.Key != row.Key || h.Size != row.Size || size+needle.DataOffset > needle.HeaderSize+int64(h.Size) {
+		return s.Extend(rec)
+	}
+	upToFields := rec[:needle.DataOffset+size]
+	s = s.Extend(upToFields)
+	s.Last ^= needle.Checksum(upToFields[needle.DataOffset:]) ^ binary.BigEndian.Uint32(rec[needle.HeaderSize+h.Size:])
+	return s.Extend(rec[len(upToFields):])
+}
+
+// ErrSumsInDoubt fails a replicated copy whose recovery has kept a bad record. Wrong sums would make the good copies
+// look wrong, so it is rebuilt from those. If there are none, Revive takes it into use as it is.
+var ErrSumsInDoubt = errors.New("a record after its checkpoint is damaged")
 
 // hasRow reports whether .idx has a row for a record at pos.
 func (r *recovery) hasRow() bool { return len(r.hints) > 0 && r.hints[0].Offset == r.pos }
@@ -339,6 +358,10 @@ func (r *recovery) handleBadRecord(err error) error {
 func (r *recovery) finish() error {
 	v := r.v
 	v.files.Store(reader.NewFiles(v.dat(), r.index))
+	if r.sumsInDoubt && v.spec.Placement.Copies() > 1 && !v.opts.reviving && v.setFailed(ErrSumsInDoubt) {
+		v.durable = max(r.ckpt.Durable, v.committed)
+		v.trusted = v.trustedLengths()
+	}
 	if v.Failed() != nil { // its files stay as they are
 		return r.trimToTrusted()
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -51,7 +52,7 @@ func TestRecovery(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		damage func(d damaged)
-		end    string // "ended", "published": how far .dat is kept; "": set aside
+		end    string // "ended", "published": how far .dat is kept; "": set aside; "failed": it stays, and fails
 		pend   bool   // key 4 is pending
 	}{
 		"nothing is wrong":               {func(d damaged) {}, "ended", true},
@@ -73,9 +74,9 @@ func TestRecovery(t *testing.T) {
 		"the checkpoint is gone":         {func(d damaged) { must(d.t, d.fs.Remove("/d/7.wckpt")) }, "ended", true},
 		"the checkpoint is bad":          {func(d damaged) { flip(d.t, d.fs, "/d/7.wckpt", 40) }, "ended", true},
 		"that, and the tail is torn":     {func(d damaged) { flip(d.t, d.fs, "/d/7.wckpt", 40); d.cut(".dat", d.ended-9) }, "published", false},
-		"a published record is flipped":  {func(d damaged) { flip(d.t, d.fs, "/d/7.dat", d.ckpt+21) }, "", false},
+		"a published record is flipped":  {func(d damaged) { flip(d.t, d.fs, "/d/7.dat", d.ckpt+21) }, "failed", false},
 		"a published record is torn":     {func(d damaged) { d.cut(".dat", d.published-9) }, "", false},
-		"no checkpoint, an early flip":   {func(d damaged) { flip(d.t, d.fs, "/d/7.wckpt", 40); flip(d.t, d.fs, "/d/7.dat", 8+21) }, "", false},
+		"no checkpoint, an early flip":   {func(d damaged) { flip(d.t, d.fs, "/d/7.wckpt", 40); flip(d.t, d.fs, "/d/7.dat", 8+21) }, "failed", false},
 		"the copy file ends in an entry": {func(d damaged) { d.add(".wcopy", []byte{1, 2, 3}) }, "ended", true},
 		"a checkpoint was being written": {func(d damaged) { must(d.t, vfs.Write(d.fs, "/d/7.wckpt.tmp", []byte("x"))) }, "ended", true},
 	} {
@@ -93,6 +94,12 @@ func TestRecovery(t *testing.T) {
 			}
 			if err != nil {
 				t.Fatalf("%v; set aside: %+v", err, s.Aside())
+			}
+			if c.end == "failed" {
+				if dat, _ := d.fs.Peek("/d/7.dat"); !errors.Is(v.Failed(), ErrSumsInDoubt) || int64(len(dat)) != d.ended {
+					t.Fatalf("%d bytes, and the failure %v", len(dat), v.Failed())
+				}
+				return
 			}
 			if want := map[string]int64{"ended": d.ended, "published": d.published}[c.end]; v.End() != want || v.Durable() != want || v.CopyID() != 70 {
 				t.Fatalf("end %d, durable %d, want %d; copy %s", v.End(), v.Durable(), want, v.CopyID())
@@ -122,6 +129,7 @@ func TestACopyThatIsSetAsideForARecordCanBeExported(t *testing.T) {
 	t.Parallel()
 	d := damagedVolume(t)
 	flip(t, d.fs, "/d/7.dat", d.ckpt+21)
+	flip(t, d.fs, "/d/7.idx", 2*16+13) // its size; without an intact row the record cannot be kept
 	if a := openStore(t, d.fs).Aside(); len(a) != 1 || !strings.Contains(a[0].Reason, "weedd volume export /d --volume 7 ") {
 		t.Errorf("set aside: %+v", a)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"weedd/volume/needle"
 	"weedd/volume/store/format"
 )
 
@@ -31,8 +30,8 @@ func (v *Volume) CopyFrom(from *Volume, most int64) (done bool, err error) {
 		return false, err
 	}
 	v.Publish(from.Committed())
-	if v.End() < from.Durable() {
-		return false, nil
+	if err := v.SettleDamage(); err != nil || v.End() < from.Durable() {
+		return false, err
 	}
 	return true, v.opts.Ledger.MarkFailed(from.id, from.copy, from.trustedLengths())
 }
@@ -48,33 +47,33 @@ func (v *Volume) checkIsPrefixOf(from *Volume) error {
 		return err
 	}
 	theirs, err := from.Checksum(end)
+	if err != nil && from.Resembles(end, mine) {
+		return nil
+	}
 	if err == nil && mine != theirs {
 		err = fmt.Errorf("volume %d: copies %s and %s differ in their first %d bytes", v.id, v.copy, from.copy, end)
 	}
 	return err
 }
 
-// appendFrom appends the durable records of from that follow those of v and begin before upto.
+// appendFrom appends the durable records of from that follow those of v, at least those that begin before upto.
+// They are copied in pieces, since a failing disk may have damaged some (rule R32).
 func (v *Volume) appendFrom(from *Volume, upto int64) error {
-	w := &format.Walker{F: from.dat(), Version: needle.V3, Size: from.Durable(), Pos: v.End()}
-	var batch []byte
-	end := min(upto, w.Size)
-	for w.Pos < end {
-		rec, err := w.Next()
+	for v.End() < min(upto, from.Durable()) {
+		p, err := from.Piece(v.End())
 		if err != nil {
-			return fmt.Errorf("volume %d at offset %d: %w", v.id, w.Pos, err)
-		}
-		batch = append(batch, rec...)
-		if len(batch) < format.WalkBuffer && w.Pos < end {
-			continue
-		}
-		if err := v.CheckSpace(int64(len(batch))); err != nil {
 			return err
 		}
-		if err := v.Append(batch); err != nil {
+		records := make([]byte, p.End-p.Start)
+		if _, err := from.ReadPastErrors(records, p.Start); err != nil {
 			return err
 		}
-		batch = batch[:0]
+		if err := v.CheckSpace(int64(len(records))); err != nil {
+			return err
+		}
+		if err := v.AppendPiece(p, records); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -24,7 +24,9 @@ func (s *Store) Revive(v *Volume) (Served, error) {
 	if err := s.clearFailure(v); err != nil {
 		return nil, fmt.Errorf("revive volume %d: %w", v.id, err)
 	}
-	return s.replaceFailed(v)
+	opts := s.opts
+	opts.reviving = true
+	return s.replaceFailed(v, &opts)
 }
 
 // clearFailure rewrites what the disk of the failed copy v may lack, and then removes both records of

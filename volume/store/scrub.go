@@ -69,6 +69,28 @@ type Scrubber struct {
 	saveMu        iolock.Mutex                      // held while the state is saved
 	foundMismatch atomic.Bool                       // noteMismatch was called since the last repair
 	failedRepairs atomic.Int64                      // since the last whole pass that had none
+	suspicions    atomic.Int64                      // signs of damage since the last whole pass began
+	unsettled     atomic.Int64                      // the end of damage that waits for SettleDamage; 0 for none
+}
+
+// HasDamage reports whether v has damage that could not be repaired, or has had some since its last whole scrub.
+func (v *Volume) HasDamage() bool {
+	v.scrubber.loadState()
+	return v.scrubber.failedRepairs.Load() > 0
+}
+
+// AwaitsScrub reports whether there are signs of damage that no scrub has examined. Until one has, it is not known
+// which files the copy lacks.
+func (sc *Scrubber) AwaitsScrub() bool {
+	sc.loadState()
+	return sc.suspicions.Load() > 0 || sc.unsettled.Load() > 0
+}
+
+// expectDamage durably notes that the copy has damaged records, and makes a scrub due to find them.
+func (sc *Scrubber) expectDamage() {
+	sc.suspicions.Add(1)
+	sc.failedRepairs.Add(1)
+	sc.saveState(format.Unscrubbed())
 }
 
 // ScrubState returns how far v was scrubbed.
@@ -79,9 +101,13 @@ func (sc *Scrubber) loadState() format.ScrubState {
 	if s := sc.state.Load(); s != nil {
 		return *s
 	}
-	s := format.Unscrubbed()
+	s, saved := format.Unscrubbed(), false
 	if b, err := vfs.ReadFile(sc.opts.FS, sc.base+format.ExtScrub); err == nil {
-		s, _ = format.DecodeScrubState(b, sc.id, sc.copy, sc.v.revision())
+		s, saved = format.DecodeScrubState(b, sc.id, sc.copy, sc.v.revision())
+	}
+	if hadDamage := saved && s == format.Unscrubbed(); hadDamage { // see writeState
+		sc.suspicions.Add(1)
+		sc.failedRepairs.Add(1)
 	}
 	sc.state.CompareAndSwap(nil, &s)
 	return *sc.state.Load()
@@ -144,6 +170,7 @@ func (sc *Scrubber) request(offset int64) {
 // repair does so, or else damage that cannot be repaired would keep the volume due.
 func (sc *Scrubber) noteMismatch() {
 	if !sc.foundMismatch.Swap(true) {
+		sc.suspicions.Add(1)
 		sc.noteState(format.Unscrubbed())
 	}
 }
@@ -153,7 +180,7 @@ func (sc *Scrubber) noteMismatch() {
 // due for a scrub, which finds those that BadPlaces has no room for.
 func (sc *Scrubber) reportKeptDamage(offsets []int64) {
 	if len(offsets) > 0 {
-		sc.saveState(format.Unscrubbed())
+		sc.expectDamage()
 	}
 	for _, offset := range offsets {
 		sc.opts.reportBad(sc.id, Place{Offset: offset})
@@ -173,8 +200,8 @@ func (sc *Scrubber) Scrub(ctx context.Context, o ScrubOptions) error {
 		o.Read = func(int64) {}
 	}
 	o.Found = sc.countFailures(o.Found)
-	isWhole := o.FromStart || sc.loadState().Pos == format.SuperBlockSize
-	failedBefore := sc.failedRepairs.Load()
+	isWhole := sc.loadState().Pos == format.SuperBlockSize || o.FromStart
+	failedBefore, suspicionsBefore := sc.failedRepairs.Load(), sc.suspicions.Load()
 	if err := sc.scrubFiles(ctx, o); err != nil {
 		state := sc.loadState()
 		if errors.Is(err, volume.ErrStale) { // the files have changed, so the next pass starts over
@@ -185,6 +212,7 @@ func (sc *Scrubber) Scrub(ctx context.Context, o ScrubOptions) error {
 	}
 	if isWhole { // the earlier damage is gone, unless a repair has failed meanwhile
 		sc.failedRepairs.CompareAndSwap(failedBefore, 0)
+		sc.suspicions.CompareAndSwap(suspicionsBefore, 0)
 	}
 	sc.saveState(format.ScrubState{Pos: format.SuperBlockSize, Done: sc.opts.Now()})
 	return nil
@@ -333,6 +361,9 @@ func (s *scrubPass) checkRecord(ctx context.Context, pos int64) (int64, error) {
 func (s *scrubPass) repairRecord(ctx context.Context, row format.Row, why string) {
 	d := Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: why}
 	rec, err := s.fetchGoodRecord(ctx, row)
+	if s.v.files.Load() != s.files { // a compaction has moved or removed the record meanwhile
+		return
+	}
 	d.Everywhere = volume.IsAny(err, volume.ErrCorrupt, ErrOthersDown) // no copy that is up has a good record
 	if err == nil {
 		err = s.v.scrubber.Repair(row.Offset, rec)
@@ -342,6 +373,7 @@ func (s *scrubPass) repairRecord(ctx context.Context, row format.Row, why string
 		s.v.scrubber.foundMismatch.Store(false) // so that the next mismatch makes a scrub due again
 	} else {
 		s.unrepaired = append(s.unrepaired, row)
+		s.v.checkpoints.cover(row.Offset)
 	}
 	s.walker.Reset() // it has the old bytes
 	s.Found(d)

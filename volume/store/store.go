@@ -99,6 +99,8 @@ type Options struct {
 	failures *atomic.Uint64 // set by Open; see Store.Failures
 	stored   *atomic.Int64  // set by Open; the bytes that were appended on all disks, without deletions
 	read     *atomic.Bool   // set by Open; see Store.YieldToReader
+
+	reviving bool // set for the one copy that Revive opens; see ErrSumsInDoubt
 }
 
 // Store manages the volumes in all data directories of one node.
