@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/needle"
+	"weedd/volume/store"
 )
 
 // followerStream is the follower's side of one stream.
@@ -20,6 +21,7 @@ type followerStream struct {
 	partial       []byte        // the first part of a record whose rest has not arrived
 	partialFrame  *needle.Frame // in which partial lies
 	partialLength atomic.Int64  // the length of partial, for reports
+	piece         *store.Piece  // whose bytes are arriving; usually nil
 	timed         bool          // the primary wants to know how long syncs take
 	asksRoom      bool          // and how much room there is
 }
@@ -130,6 +132,11 @@ func (r *Replica) handlePrimaryMessage(f *followerStream, m *Message, in <-chan 
 			return nil // of an epoch that has passed; the next hello may come by this link
 		}
 		return r.handleBatches(f, m, in)
+	case KindPiece:
+		if r.follows(m.Stream) {
+			f.piece = m.Piece
+		}
+		return nil
 	case KindCompact, KindFinishCompaction, KindAbortCompaction:
 		r.step(func() { r.core.OnCompaction(*m) })
 		return nil
@@ -171,7 +178,7 @@ func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Mess
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
 	f.bufferPartial(nil) // the new stream does not continue a record that the old one left unfinished
-	f.timed, f.asksRoom = m.Timed, m.AsksRoom
+	f.piece, f.timed, f.asksRoom = nil, m.Timed, m.AsksRoom
 	r.mu.Lock()
 	plan, refusal := r.core.OnHello(*m)
 	r.applyEffectsLocked()
@@ -200,7 +207,7 @@ func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Mess
 	if stream, ok := r.core.Following(); !ok || stream != plan.Stream {
 		return nil, nil // a newer epoch came meanwhile, and its hello will follow
 	}
-	return &Message{Kind: KindWelcome, Stream: plan.Stream, End: end, Checksum: sum, Leaving: r.leaving}, nil
+	return &Message{Kind: KindWelcome, Stream: plan.Stream, End: end, Checksum: sum, Leaving: r.leaving, TakesPieces: true}, nil
 }
 
 // handleBatches stores the primary's batch m and those queued behind it, and acknowledges the last. It then
@@ -208,6 +215,9 @@ func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Mess
 func (r *Replica) handleBatches(f *followerStream, m *Message, in <-chan *Message) error {
 	ack, next, err := r.storeBatches(f, m, in)
 	if err != nil {
+		return err
+	}
+	if err := r.opts.Log.SettleDamage(); err != nil { // before the acknowledgement, which may put this copy in sync
 		return err
 	}
 	if ack != nil {
@@ -321,7 +331,7 @@ func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 	if len(f.partial) > 0 {
 		records = append(f.partial, records...)
 	}
-	complete, err := completeRecordsLength(records)
+	complete, err := f.completeLength(records, end, m.Committed)
 	if err != nil {
 		return fmt.Errorf("volume %d: batch at offset %d: %w", r.opts.Volume, m.Offset, err)
 	}
@@ -338,7 +348,7 @@ func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 	}
 	if complete > 0 {
 		r.disk.add(complete)
-		if err := r.opts.Log.Append(part.Bytes); err != nil {
+		if err := f.appendTo(r.opts.Log, part.Bytes); err != nil {
 			return err
 		}
 	}
@@ -352,7 +362,9 @@ func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 func (f *followerStream) bufferPartial(prefix []byte) {
 	length := int64(len(prefix))
 	f.partialLength.Store(length)
-	if length >= needle.HeaderSize { // the header tells the length of the whole record
+	if length > 0 && f.piece != nil {
+		length = f.piece.End - f.piece.Start
+	} else if length >= needle.HeaderSize { // the header tells the length of the whole record
 		length = needle.Length(needle.ParseHeader(prefix).Size, needle.V3)
 	}
 	switch old := f.partialFrame; { // may be nil, which Release allows

@@ -37,6 +37,13 @@ type Log interface {
 	AddEpoch(volume.EpochStart) error
 	ReadAt(p []byte, off int64) (int, error)
 	Checksum(upto int64) (uint32, error)
+	// These copy a log that has damage, and are described at store.Volume. AppendPiece counts as Append.
+	HasDamage() bool
+	Resembles(upto int64, sum uint32) bool
+	Piece(start int64) (store.Piece, error)
+	ReadPastErrors(p []byte, off int64) (int, error)
+	AppendPiece(p store.Piece, records []byte) error
+	SettleDamage() error
 	NextAppendTime(now time.Time) uint64
 	Latest(key volume.Key) (store.Row, bool)
 	ReadHeader(row store.Row) (needle.Header, error)

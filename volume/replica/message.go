@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store"
 )
 
 // Kind says which of its fields a Message uses.
 type Kind byte
 
-// The kinds of messages between two copies of one volume. Hello, Batch, Compact,
+// The kinds of messages between two copies of one volume. Hello, Batch, Piece, Compact,
 // FinishCompaction and AbortCompaction go from the primary to a follower, the
 // others back.
 const (
 	KindHello   Kind = 1 + iota // Stream, Entry, From, To, Epochs, End, Committed, Timed, AsksRoom, Yields
-	KindWelcome                 // Stream, End, Checksum, Leaving
+	KindWelcome                 // Stream, End, Checksum, Leaving, TakesPieces
 	KindRefusal                 // Stream, Code, Reason, Entry (the newest known, if any), End; with CodeMore also Common, Committed
 	KindBatch                   // Stream, Seq, Offset, Bytes, Committed
 	KindAck                     // Stream, Seq, Durable, Synced if the Hello was Timed, Room if it AsksRoom
@@ -30,12 +31,13 @@ const (
 	KindCompactionFailed // Stream, Attempt, Reason
 
 	KindLeaving // Stream
+	KindPiece   // Stream, Piece; only to a follower that TakesPieces
 )
 
 var kindNames = map[Kind]string{
 	KindHello: "hello", KindWelcome: "welcome", KindRefusal: "refusal", KindBatch: "batch", KindAck: "ack",
 	KindCompact: "compact", KindFinishCompaction: "finish compaction", KindAbortCompaction: "abort compaction",
-	KindBuilt: "built", KindReady: "ready", KindCompactionFailed: "compaction failed", KindLeaving: "leaving",
+	KindBuilt: "built", KindReady: "ready", KindCompactionFailed: "compaction failed", KindLeaving: "leaving", KindPiece: "piece",
 }
 
 func (k Kind) String() string {
@@ -81,6 +83,9 @@ type Message struct {
 	AsksRoom bool   `json:"asks_room,omitempty"` // the primary wants to know the follower's room; older versions never set it
 	Yields   bool   `json:"yields,omitempty"`    // the primary hands over to a copy in sync that is merely longer (rule R25)
 	Common   int64  `json:"common,omitempty"`    // where the logs of both copies part
+
+	TakesPieces bool         `json:"takes_pieces,omitempty"` // older versions never set it
+	Piece       *store.Piece `json:"piece,omitempty"`        // whose bytes the next batches carry (rule R32)
 
 	Attempt    uint64            `json:"attempt,omitempty"` // at a compaction; counted by the primary within its epoch
 	Compaction volume.Compaction `json:"compaction,omitzero"`
@@ -163,7 +168,7 @@ func (m *Message) Unframe(b []byte) error {
 		if len(b) == longAckLength {
 			m.Room = volume.Room{Limited: true, Now: int64(field(4)), Soon: int64(field(5))}
 		}
-	case KindHello, KindWelcome, KindRefusal, KindCompact, KindFinishCompaction, KindAbortCompaction, KindBuilt, KindReady, KindCompactionFailed, KindLeaving:
+	case KindHello, KindWelcome, KindRefusal, KindCompact, KindFinishCompaction, KindAbortCompaction, KindBuilt, KindReady, KindCompactionFailed, KindLeaving, KindPiece:
 		*m = Message{}
 		if err := json.Unmarshal(b[1:], m); err != nil {
 			return fmt.Errorf("%w: message between copies: %w", volume.ErrBadRequest, err)

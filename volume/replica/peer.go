@@ -41,6 +41,12 @@ type peer struct {
 	unackedSince   time.Time    // when the oldest unacknowledged message was sent; zero if there is none
 	deliveredAt    time.Time    // when the link was last seen opening, or delivering what was sent
 	progressedAt   time.Time    // when it last acknowledged something, or its disk was seen working; see ProgressLink
+
+	// For rule R32, see damage.go.
+	needsPieces       bool  // another piece follows the one that is being sent
+	pieceEnd          int64 // of that one
+	welcomedAt        int64 // the end in its last welcome
+	fruitlessWelcomes int   // in a row with that end
 }
 
 // attachPeerLocked makes sure that a goroutine serves the peer, and that it says
@@ -286,7 +292,15 @@ func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error
 	// Send only up to the end that the core knows, because it ignores acknowledgements of later bytes.
 	stream, from, end := p.stream, p.nextOffset, r.core.end
 	barrierUnsent := r.core.BarrierSeq() > p.sentSeq
+	read, beginsPiece := r.opts.Log.ReadAt, p.needsPieces && from == p.pieceEnd && from < end
+	if from < p.pieceEnd {
+		read, end = r.opts.Log.ReadPastErrors, min(end, p.pieceEnd)
+	}
 	r.mu.Unlock()
+	if beginsPiece {
+		m, err = p.announcePiece(r, stream, from)
+		return m, false, err
+	}
 	if from >= end && !barrierUnsent {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -295,7 +309,7 @@ func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error
 	// A buffer of its own for each message: the connection may use it after Send.
 	buf := make([]byte, min(max(end-from, 0), maxFrame))
 	if len(buf) > 0 { // a barrier may be all there is to send
-		if _, err := r.opts.Log.ReadAt(buf, from); err != nil {
+		if _, err := read(buf, from); err != nil {
 			return nil, false, fmt.Errorf("read back at %d: %w", from, err)
 		}
 	}
@@ -389,13 +403,14 @@ func (r *Replica) handleAck(p *peer, m *Message, now time.Time) {
 // the follower replaced. If this copy cannot compute its checksum, it closes the link, so that both try again.
 func (r *Replica) handleWelcome(p *peer, m *Message) {
 	r.verifyRefusedBytes(p, m.End) // if p is stuck at that end, look for damage in this log
-	sum, err := r.opts.Log.Checksum(m.End)
+	own := compareWithLog(r.opts.Log, m)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if m.Stream != p.stream { // it answers an earlier hello
 		return
 	}
 	p.unackedSince = time.Time{}
+	same, err := p.compareLocked(r, m, own)
 	if err != nil {
 		if !p.checksumFailed { // log only the first of a series
 			r.opts.Logger.Error("cannot compute the checksum to compare with a follower", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
@@ -405,7 +420,6 @@ func (r *Replica) handleWelcome(p *peer, m *Message) {
 		return
 	}
 	p.checksumFailed = false
-	same := sum == m.Checksum
 	if !same {
 		r.opts.Logger.Warn("a copy differs and will be rebuilt", "volume", r.opts.Volume, "peer", p.holder.Node, "upto", m.End)
 	}
@@ -420,7 +434,7 @@ func (r *Replica) handleWelcome(p *peer, m *Message) {
 }
 
 // verifyRefusedBytes looks for damage in this copy when the follower p comes back with the same end as before,
-// having appended nothing of what it was sent. A follower refuses a damaged record, and would refuse it for ever.
+// having appended nothing of what it was sent. A follower refuses a damaged record.
 // Computing the checksums of the bytes sent makes the log find that record and start its repair.
 func (r *Replica) verifyRefusedBytes(p *peer, end int64) {
 	r.mu.Lock()

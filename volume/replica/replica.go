@@ -59,6 +59,7 @@ type Replica struct {
 	drainedEpoch volume.Epoch // the newest epoch in which sendRequestDrained held up writes
 	leadNeeded   bool         // something has waited for this copy to lead
 	reopened     bool         // its files are from an earlier run of the process
+	copyDiffered bool         // a follower had another checksum, perhaps from damage here that no check of a record finds
 	dormant      bool         // it has not asked to lead, see mayStayDormantLocked
 
 	diskFullRequestOpen   bool             // the leader is being asked for a primary whose disk has space

@@ -46,7 +46,8 @@ var (
 	// ForeignSurplus is for SeaweedFS's files that the adopted volume does not need.
 	ForeignSurplus = []string{"SeaweedFS's files set aside"}
 	// RecordDamaged is for wrong bytes in a volume.
-	RecordDamaged = []string{cannotRead, cannotReadAll, noChecksum, "damage was repaired", "damage could not be repaired", "a damaged record is kept as it is"}
+	RecordDamaged = []string{cannotRead, cannotReadAll, noChecksum, "damage was repaired", "damage could not be repaired",
+		"a damaged record is kept as it is", "damaged records are copied as they are"}
 	// TargetAway is for a webhook, mirror or replica that takes no changes, or whose source cannot read them.
 	TargetAway = []string{"a target of S3 fails"}
 	// DiskGone is for a directory that vanishes, or is empty at a start.
