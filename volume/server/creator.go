@@ -9,6 +9,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/server/holders"
+	"weedd/volume/server/scrub"
 	"weedd/volume/store"
 	"weedd/volume/store/format"
 )
@@ -90,6 +91,7 @@ func (cr *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool,
 	if why := cr.whyOldCopyStays(e); why != "" {
 		return false, errors.New("this node keeps its old copy, because " + why)
 	}
+	cr.offerOldCopy(e)
 	cr.runner.closeSuccessorLocked(e.Volume)
 	// A copy on an unusable disk may fail to close. That must not prevent its replacement.
 	if err := cr.runner.closeCopyLocked(e.Volume); err != nil && cr.health(e.Volume).Fenced == nil {
@@ -136,6 +138,22 @@ func (cr *creator) whyOldCopyStays(e volume.Entry) string {
 		return "it has committed data that the other copies lack"
 	}
 	return ""
+}
+
+// offerOldCopy lets the copies in sync repair their damaged records from the copy that is served here, while that
+// still runs. It does not wait for their scrubs: if they have damage, the old copy is only set aside.
+func (cr *creator) offerOldCopy(e volume.Entry) {
+	v, err := cr.opts.Store.Volume(e.Volume)
+	if err != nil || e.State == volume.StateNew || v.Failed() != nil || v.Health().Unreadable {
+		return
+	}
+	ctx, cancel := context.WithTimeout(cr.ctx, scrub.RepairTimeout)
+	defer cancel()
+	for _, h := range e.InSync {
+		if cr.opts.Peers.Alive(h.Node) {
+			_, _ = cr.remover.verifyAndOffer(ctx, v, h, 0) // removeOldCopy judges the outcome
+		}
+	}
 }
 
 // hasMoreThan reports whether v certainly has committed bytes that the copy h lacks. It is false if either cannot be

@@ -155,12 +155,39 @@ func (s *Server) VerifyHere(ctx context.Context, req holders.VerifyRequest) (hol
 		return holders.Verification{}, fmt.Errorf("%w: volume %d: copy %s on this node is %s, %s", volume.ErrNoVolume, id, rep.Copy, rep.State, rep.Reason)
 	}
 	st := v.Coding()
+	repairing := req.Offer != nil && !s.repairFrom(ctx, v, *req.Offer)
+	damage := s.scrubber.WithDamage(rep)
+	hasBadFiles := damage.BadFiles != "" || damage.Damaged > 0 && !isCoded(st) // damage outside a record's data names no file
 	out := holders.Verification{Epoch: rep.Epoch, Generation: rep.Generation, Committed: rep.Committed, Size: rep.Size, At: min(req.At, rep.Committed),
-		Shards: st.Here, Shed: isShed(st), BadFiles: unreadable || s.scrubber.WithDamage(rep).BadFiles != "", Former: store.FormerPrefixes(v)}
+		Shards: st.Here, Shed: isShed(st), BadFiles: unreadable || repairing || hasBadFiles, Repairing: repairing, Former: store.FormerPrefixes(v)}
 	if out.Checksum, err = v.Checksum(out.At); err != nil {
-		return holders.Verification{}, fmt.Errorf("verify volume %d: %w", id, err)
+		kind := volume.ErrUnavailable
+		if hasBadFiles && !repairing { // the asker need not wait for a repair
+			kind = volume.ErrCorrupt
+		}
+		return holders.Verification{}, fmt.Errorf("%w: verify volume %d: %v", kind, id, err)
 	}
 	return out, nil
+}
+
+// repairFrom repairs the damaged records of v from the copy that o describes, as far as by their epochs both logs
+// are the same. It reports false if it should be called again: a scrub has yet to find the damage, or that copy has
+// not responded.
+func (s *Server) repairFrom(ctx context.Context, v *store.Volume, o holders.Offer) (done bool) {
+	if s.scrubber.ExamineFirst(v) {
+		return false
+	}
+	done = true
+	generation, common := store.NewestGeneration(v), replica.CommonEnd(v.Epochs(), v.End(), o.Epochs, o.Committed)
+	s.scrubber.RepairFrom(ctx, v.ID(), func(ctx context.Context, offset, length int64) []byte {
+		if offset+length > common {
+			return nil
+		}
+		record, err := s.holders.FetchFrom(ctx, v.ID(), o.From.Node, holders.RecordRef{Copy: o.From.Copy, Generation: generation, Offset: offset, Length: length})
+		done = done && (err == nil || volume.IsAny(err, volume.ErrCorrupt, volume.ErrStale, volume.ErrNoVolume))
+		return record
+	})
+	return done
 }
 
 // findDamage reads the committed bytes of v, at the rate of repairs. If some are damaged it has v

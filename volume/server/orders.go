@@ -41,11 +41,7 @@ func (s *Server) obey(o volume.Orders) {
 	s.drainer.requestHandOvers(o.Yield)
 	s.unhurried.Store(o.Unhurried)
 	for _, c := range o.Compact {
-		if r := s.volumes.Copy(c.Volume); r != nil {
-			if err := r.Compact(c); err != nil {
-				s.log.Info("cannot compact the volume now", "volume", c.Volume, "epoch", c.Epoch, "err", err)
-			}
-		}
+		s.volumes.Background(func() { s.compact(c) }) // it may read from the disk
 	}
 	s.unmark(o.Unmark)
 	s.dropper.order(o.Drop)
@@ -60,6 +56,23 @@ func (s *Server) obey(o volume.Orders) {
 		s.router.ExpireRoutes()
 		s.volumes.setConfirmedDecision(o.Decided)
 		pace.Wake(s.volumes.changed)
+	}
+}
+
+// compact carries out an order to compact. It ignores one that the leader has given without knowing of the copy's
+// damage, because a copy that returns can repair only records that have not moved (rule R32).
+func (s *Server) compact(c volume.CompactOrder) {
+	r := s.volumes.Copy(c.Volume)
+	v, err := s.opts.Store.Volume(c.Volume)
+	if r == nil || err != nil {
+		return
+	}
+	if c.Rewrite == nil && s.scrubber.ExamineFirst(v) || s.ignoredOrder.Load() == c.Clock.UnixNano() { // the leader repeats an order
+		s.ignoredOrder.Store(c.Clock.UnixNano())
+		return
+	}
+	if err := r.Compact(c); err != nil {
+		s.log.Info("cannot compact the volume now", "volume", c.Volume, "epoch", c.Epoch, "err", err)
 	}
 }
 

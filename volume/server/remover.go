@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/server/holders"
 	"weedd/volume/store"
+	"weedd/volume/store/format"
 )
 
 // errCreatedElsewhere says that no entry has named this node's copy of a deleted volume. The copy came
@@ -138,7 +139,7 @@ func (rm *remover) askOthers(ctx context.Context, check *holders.RedundancyCheck
 	others := check.ToVerify()
 	got, errs := make([]holders.Verification, len(others)), make([]error, len(others))
 	for i, h := range others {
-		got[i], errs[i] = rm.holders.Verify(ctx, v.ID(), h, mine.At)
+		got[i], errs[i] = rm.verifyAndOffer(ctx, v, h, mine.At)
 		if errs[i] == nil && compactedFrom(got[i], mine, v) {
 			check.NoteCompaction(got[i].Generation)
 		}
@@ -146,6 +147,16 @@ func (rm *remover) askOthers(ctx context.Context, check *holders.RedundancyCheck
 	for i, h := range others {
 		check.Add(h, got[i], errs[i])
 	}
+}
+
+// verifyAndOffer asks the copy h for its Verification. h first repairs its damaged records from v, if that can be
+// done (rule R32). A copy of another cluster offers nothing, because its epochs prove nothing.
+func (rm *remover) verifyAndOffer(ctx context.Context, v *store.Volume, h volume.Holder, at int64) (holders.Verification, error) {
+	req := holders.VerifyRequest{Volume: v.ID(), Copy: h.Copy, At: at}
+	if rm.opts.Ledger.IsOfCluster(v.ID(), v.CopyID()) && v.Committed() > format.SuperBlockSize {
+		req.Offer = &holders.Offer{From: volume.Holder{Node: rm.opts.Node, Copy: v.CopyID()}, Epochs: v.Epochs(), Committed: v.Committed()}
+	}
+	return rm.holders.VerifyAt(ctx, h.Node, req)
 }
 
 // checkReadable makes the copy h read all its bytes, before it becomes the only copy. Equal checksums are

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ const (
 	// reviveAfter is how long a failed copy waits at least. The masters replace it sooner if
 	// another copy in sync can lead.
 	reviveAfter = 5 * time.Second
+	// reviveDamagedAfter is how long a copy with doubtful checksums waits for a copy in sync whose node is down.
+	reviveDamagedAfter = 3 * time.Minute
 	// reviveRetryMax is the longest pause after an attempt that has failed.
 	reviveRetryMax = 5 * time.Minute
 )
@@ -59,7 +62,7 @@ func (r *reviver) reviveDue() (anyFailed bool) {
 		due, seen := was[v]
 		if !seen {
 			due.since = time.Now()
-		} else if !time.Now().Before(due.retryAt) {
+		} else if !time.Now().Before(due.retryAt) && !r.awaitsBetterCopy(v, due.since) {
 			if err := r.revive(v); err != nil {
 				r.log.Warn("cannot write a failed copy again yet", "volume", v.ID(), "copy", v.CopyID(), "err", err)
 			}
@@ -68,6 +71,13 @@ func (r *reviver) reviveDue() (anyFailed bool) {
 		r.due[v] = due
 	}
 	return anyFailed
+}
+
+// awaitsBetterCopy reports whether v has failed for damage, and another copy in sync may soon be back to replace it.
+func (r *reviver) awaitsBetterCopy(v *store.Volume, since time.Time) bool {
+	isDown := func(h volume.Holder) bool { return h.Node != r.opts.Node && !r.opts.Peers.Alive(h.Node) }
+	return errors.Is(v.Failed(), store.ErrSumsInDoubt) && time.Since(since) < reviveDamagedAfter &&
+		slices.ContainsFunc(r.router.NewestEntry(v.ID()).InSync, isDown)
 }
 
 // needsRevival reports whether v has failed, is still in sync, and has a disk that accepts writes.

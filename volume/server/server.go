@@ -76,8 +76,9 @@ type Server struct {
 	flusher     *flusher
 	gauges      *gauges
 
-	stopping  atomic.Bool
-	unhurried atomic.Bool // by the last orders
+	stopping     atomic.Bool
+	unhurried    atomic.Bool  // by the last orders
+	ignoredOrder atomic.Int64 // the Clock of the last order that compact has ignored, in ns
 
 	mu           sync.Mutex
 	heardLeader  bool   // the leader has answered at least once

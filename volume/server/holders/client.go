@@ -101,7 +101,7 @@ func (hc *Client) FetchRecord(ctx context.Context, e volume.Entry, generation ui
 		if h.Node == hc.opts.Node {
 			continue
 		}
-		record, err := hc.fetchFrom(ctx, e.Volume, h.Node, RecordRef{Copy: h.Copy, Generation: generation, Offset: offset, Length: length})
+		record, err := hc.FetchFrom(ctx, e.Volume, h.Node, RecordRef{Copy: h.Copy, Generation: generation, Offset: offset, Length: length})
 		if err == nil {
 			return record, nil
 		}
@@ -119,7 +119,8 @@ func (hc *Client) FetchRecord(ctx context.Context, e volume.Entry, generation ui
 	return nil, &volume.CorruptError{Volume: e.Volume, Offset: offset, Reason: fmt.Sprintf("no other copy has an intact record (%d asked)", len(errs))}
 }
 
-func (hc *Client) fetchFrom(ctx context.Context, id volume.ID, node volume.NodeID, ref RecordRef) ([]byte, error) {
+// FetchFrom reads a record from one copy; see server.Server.FetchHere.
+func (hc *Client) FetchFrom(ctx context.Context, id volume.ID, node volume.NodeID, ref RecordRef) ([]byte, error) {
 	n, err := hc.router.FindNode(ctx, id, node)
 	if err != nil {
 		return nil, err

@@ -37,6 +37,8 @@ type RedundancyCheck struct {
 	shards       uint32 // that the copies with the same bytes have together
 	missingWhole int    // how many more of them must have the prefix whole; with coding, all shards together do as well
 	differing    int    // copies that answered and have other bytes
+	damaged      int    // copies whose damage prevents the comparison
+	repairing    bool   // one of the others may yet need the copy for a repair
 	intact       bool   // one of the copies with the same bytes knows of no damaged file
 	errs         []error
 
@@ -116,9 +118,13 @@ func (s *RedundancyCheck) Add(h volume.Holder, got Verification, err error) {
 	want := s.want
 	got.Former = nil // got is printed in an error below, and this list is too long for that
 	reachedEpoch := got.Epoch >= want.Epoch
+	s.repairing = s.repairing || got.Repairing
 	hasStrayShards := got.Shed && s.coding == nil // h keeps data only as shards, but the entry knows of no shards
 	switch {
 	case err != nil:
+		if errors.Is(err, volume.ErrCorrupt) {
+			s.damaged++
+		}
 		s.errs = append(s.errs, fmt.Errorf("node %s: %w", h.Node, err))
 	case reachedEpoch && s.leftover: // SeaweedFS's old files are only set aside, so no bytes are compared
 		s.missing--
@@ -156,6 +162,10 @@ func (s *RedundancyCheck) Verdict() error {
 	unconfirmed := s.missing > 0
 	tooFewWhole := s.coding != nil && s.missingWhole > 0
 	switch {
+	case s.repairing:
+		return fmt.Errorf("%w: a remaining copy has damage, and has not tried yet to repair it from this one", volume.ErrUnavailable)
+	case unconfirmed && s.damaged >= s.missing: // waiting will not help
+		return ErrOthersDamaged
 	case unconfirmed && s.differing >= s.missing && s.compacted: // as the next case, and a differing copy was compacted since
 		return fmt.Errorf("%w: %s", errDiffers, missedCompaction)
 	case unconfirmed && s.differing >= s.missing: // the copies that should confirm have other bytes, so waiting will not help

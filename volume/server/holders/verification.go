@@ -10,7 +10,15 @@ type VerifyRequest struct {
 	Volume volume.ID     `json:"volume"`
 	Copy   volume.CopyID `json:"copy"`
 	At     int64         `json:"at"`
-	Read   bool          `json:"read,omitempty"` // it reads all its bytes first; an older build does not
+	Read   bool          `json:"read,omitempty"`  // it reads all its bytes first; an older build does not
+	Offer  *Offer        `json:"offer,omitempty"` // it first repairs its damaged records from there; an older build does not
+}
+
+// Offer describes a copy that is about to be removed, and may have good bytes of records that are damaged elsewhere.
+type Offer struct {
+	From      volume.Holder       `json:"from"`
+	Epochs    []volume.EpochStart `json:"epochs"`
+	Committed int64               `json:"committed"`
 }
 
 // Verification is the progress of a copy, with the CRC-32C of its .dat from 0 to At.
@@ -24,6 +32,7 @@ type Verification struct {
 	Shards     uint32       `json:"shards,omitempty"`    // a bit for each shard that it has
 	Shed       bool         `json:"shed,omitempty"`      // it has the prefix only in shards, and not whole
 	BadFiles   bool         `json:"bad_files,omitempty"` // it has damaged files that no holder which is up can repair, or Read has found damage
+	Repairing  bool         `json:"repairing,omitempty"` // it may yet need the Offer; BadFiles is set too
 
 	Former []store.Prefix `json:"former,omitempty"` // see store.FormerPrefixes
 

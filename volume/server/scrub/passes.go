@@ -32,6 +32,16 @@ func (sc *Scrubber) Request(ids ...volume.ID) error {
 	return nil
 }
 
+// ExamineFirst reports whether v has signs of damage that its reports may still lack, and requests the pass that
+// finds it.
+func (sc *Scrubber) ExamineFirst(v *store.Volume) bool {
+	awaits := v.Scrubber().AwaitsScrub()
+	if awaits && !sc.IsPending([]volume.ID{v.ID()}) {
+		_ = sc.Request(v.ID()) // it fails only if v is gone
+	}
+	return awaits
+}
+
 // IsPending reports whether one of these volumes was requested and is not done.
 func (sc *Scrubber) IsPending(ids []volume.ID) bool {
 	sc.mu.Lock()
@@ -175,7 +185,7 @@ func (sc *Scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	sc.lastPass[id] = Report{}
 	sc.mu.Unlock()
 	found := map[store.Place]bool{}
-	o := sc.scrubOptions(id, func(d store.Damage) {
+	o := sc.scrubOptions(id, nil, func(d store.Damage) {
 		sc.logDamage(id, d)
 		if !d.Removed { // missing files are reported by the health of the disk instead
 			sc.recordDamage(v, d)

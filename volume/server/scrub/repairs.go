@@ -61,10 +61,22 @@ func (sc *Scrubber) RunRepairs(ctx context.Context) {
 		case q := <-sc.opts.Store.BadPlaces():
 			sc.queueRepair(q)
 		case q := <-sc.repairs:
-			sc.repair(ctx, q)
+			sc.repair(ctx, q, nil)
 			sc.mu.Lock()
 			delete(sc.repairing, q)
 			sc.mu.Unlock()
+		}
+	}
+}
+
+// Source returns the good bytes of a record, or nil.
+type Source func(ctx context.Context, offset, length int64) []byte
+
+// RepairFrom retries the failed repairs of a volume's records now, and asks from before the other copies.
+func (sc *Scrubber) RepairFrom(ctx context.Context, id volume.ID, from Source) {
+	for _, q := range sc.failedRepairs() {
+		if q.Volume == id && q.File == "" {
+			sc.repair(ctx, q, from)
 		}
 	}
 }
@@ -94,8 +106,10 @@ func (sc *Scrubber) failedRepairs() (list []store.BadPlace) {
 // ones from another copy. It records the outcome. If the record at q turns out good, or cannot be checked, there are
 // two explanations. Known damage in a record that is read from shards has gone with their repair, and is forgotten.
 // Otherwise the index may point to a wrong record, so a scrub of the whole volume is requested, unless one has just
-// ended.
-func (sc *Scrubber) repair(ctx context.Context, q store.BadPlace) {
+// ended. from may be nil.
+func (sc *Scrubber) repair(ctx context.Context, q store.BadPlace, from Source) {
+	sc.repairMu.Lock()
+	defer sc.repairMu.Unlock()
 	ctx, cancel := progress.Limit(ctx, RepairTimeout)
 	defer cancel()
 	v, err := sc.opts.Store.Volume(q.Volume)
@@ -103,7 +117,7 @@ func (sc *Scrubber) repair(ctx context.Context, q store.BadPlace) {
 		return
 	}
 	knownBad := sc.isKnownBad(q)
-	foundBad, err := v.Scrubber().RepairAt(ctx, q.Place, sc.scrubOptions(q.Volume, func(d store.Damage) {
+	foundBad, err := v.Scrubber().RepairAt(ctx, q.Place, sc.scrubOptions(q.Volume, from, func(d store.Damage) {
 		if d.Repaired || !knownBad { // a retry that fails again is not logged
 			sc.logDamage(q.Volume, d)
 		}

@@ -117,6 +117,8 @@ type Scrubber struct {
 
 	oldest atomic.Int64 // last scrub of the least recently scrubbed copy, in unix seconds; 0 for none
 
+	repairMu iolock.Mutex // held during a repair, so that a failed one is not recorded after one that has succeeded
+
 	mu               iolock.Mutex
 	running          volume.ID
 	runningRequested bool // running was requested
@@ -250,8 +252,8 @@ func hexKey(k volume.Key) string {
 }
 
 // scrubOptions returns the options for scrubbing a copy here. Good bytes for a repair come
-// from another holder.
-func (sc *Scrubber) scrubOptions(id volume.ID, found func(store.Damage)) store.ScrubOptions {
+// from another holder, or from extra if that is not nil.
+func (sc *Scrubber) scrubOptions(id volume.ID, extra Source, found func(store.Damage)) store.ScrubOptions {
 	o := store.ScrubOptions{
 		Read:  func(n int64) { sc.opts.Scrubbed.Add(float64(n)) },
 		Found: found,
@@ -260,6 +262,11 @@ func (sc *Scrubber) scrubOptions(id volume.ID, found func(store.Damage)) store.S
 		o.Repair = func(ctx context.Context, offset, length int64) ([]byte, error) {
 			if rec := sc.readBeside(id, offset, length); rec != nil {
 				return rec, nil
+			}
+			if extra != nil {
+				if rec := extra(ctx, offset, length); rec != nil {
+					return rec, nil
+				}
 			}
 			return sc.holders.FetchRecord(ctx, r.Entry(), r.Report().Generation, offset, length)
 		}
