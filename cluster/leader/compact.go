@@ -247,10 +247,11 @@ func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement
 
 // orderForGarbageLocked orders the compactions of volumes whose share of garbage has reached threshold, or a
 // third of it on a full disk. It also orders those of volumes with a damaged record that no file needs. That
-// is urgent, because no copy can join until the record is gone.
+// is urgent, because no copy of an older build can join until the record is gone.
 func (c *compactions) orderForGarbageLocked(view placement.View, threshold float64, now time.Time, load *compactionLoad) {
 	for _, vol := range placement.Compactable(view, threshold/3) {
-		if vol.HasDeadDamage() || vol.Entry.State == volume.StateNoRoom || vol.GarbageShare() >= threshold {
+		hasGarbage := vol.GarbageShare() >= threshold && !placement.AwaitsGoodBytes(view, &vol)
+		if vol.HasDeadDamage() || vol.Entry.State == volume.StateNoRoom || hasGarbage {
 			urgent := vol.HasDeadDamage() && !c.runs[vol.Entry.Volume].hasFailed()
 			c.tryOrder(vol, vol.Entry.InSync, now, urgent, load)
 		}

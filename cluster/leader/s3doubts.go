@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"weedd/cluster"
@@ -72,15 +73,15 @@ func (a *adviser) isLeftToNames(e *volume.Entry) bool {
 	return a.view.S3.LostBlobs() != nil && e.Spec.Collection == volume.ReservedCollection(a.view.S3.Store)
 }
 
-// blockingBlobProblems returns p, the problem of the damaged blobs ids on node, if they keep a new copy from joining:
-// a follower refuses a damaged record, also of garbage or of an accepted loss. It waits until no other loss is left,
-// because the advice for that one comes first, and tries a backup.
-func (a *adviser) blockingBlobProblems(p cluster.ViewProblem, node volume.NodeID, e *volume.Entry, ids []string) []cluster.ViewProblem {
-	lost := a.view.S3.LostBlobs()
-	blocksJoin := node == e.Primary && len(e.Joining) > 0
-	if !blocksJoin || !lost.Known || lost.Blobs > 0 {
+// blockingBlobProblems returns p, the problem of damaged blobs on node, if they may keep a new copy from joining: a
+// volume server of an older release refuses a damaged record, also of garbage or of an accepted loss.
+func (a *adviser) blockingBlobProblems(p cluster.ViewProblem, node volume.NodeID, e *volume.Entry) []cluster.ViewProblem {
+	isOldHolder := func(n placement.Node) bool {
+		return n.RefusesDamage && (n.ID == node || volume.HasNode(e.Joining, n.ID))
+	}
+	if node != e.Primary || len(e.Joining) == 0 || !slices.ContainsFunc(a.observed.Nodes, isOldHolder) {
 		return nil
 	}
-	p.What += "; no new copy can join until that is deleted"
-	return []cluster.ViewProblem{a.adviseOnLostFiles(p, e, ids)}
+	p.What += "; no new copy can join while its volume servers run a release before 0.5.0"
+	return []cluster.ViewProblem{withFirstStep(p, "upgrade all volume servers")}
 }

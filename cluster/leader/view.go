@@ -286,6 +286,9 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 		return nil
 	}
 	p := errorProblem(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired", r.Volume, volume.Count(r.Damaged, "record"), node)
+	if r.BadFiles != "" {
+		p.What += "; no copy that is up has good bytes of " + r.BadFiles
+	}
 	if e != nil {
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
 			if n, ok := a.expectedBack(h.Node); ok { // its copy may have good bytes
@@ -293,17 +296,16 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 			}
 		}
 		// A missing directory may hold a copy or shards of this volume.
-		if at, ok := placement.FindMissingDir(a.observed); ok && (len(e.InSync) < e.Copies() || e.Coding != nil) {
+		if at, ok := placement.FindMissingDir(a.observed); ok && (len(e.InSync) < e.Copies() || e.Coding != nil || r.BadFiles != "") {
 			p.What = fmt.Sprintf("%s; %s of node %s may have good bytes, and cannot be used", p.What, at.Dir, at.Node)
 			return []cluster.ViewProblem{a.adviseOnAwaited(p, at)}
 		}
 	}
 	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil { // the report names file ids
-		p.What += "; no copy has good bytes of " + r.BadFiles
 		if len(ids) == r.Damaged && a.isLeftToNames(e) { // ids covers all damage, and they are blobs of S3
-			return a.blockingBlobProblems(p, node, e, ids)
+			return a.blockingBlobProblems(p, node, e)
 		}
-		return []cluster.ViewProblem{a.adviseOnLostFiles(p, e, ids)}
+		return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, ids)) // the entry forgets a holder once it is replaced
 	}
 	p.What += "; /admin/scrub on that node has the details"
 	p = withFirstStep(p, "delete the files that it names, or upload them again")

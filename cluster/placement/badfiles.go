@@ -6,13 +6,24 @@ import (
 	"weedd/volume"
 )
 
-// A file with a damaged record on the primary keeps new copies from joining. A copy that the entry
-// has forgotten, because its disk was missing, may have the only good bytes.
+// New copies get a damaged record of the primary as it is (rule R32). A copy that the entry has forgotten, because
+// its node or disk was away, may have the only good bytes.
 
 // hasBadFiles reports whether the primary has files that no holder which is up can repair.
 func (vol *Volume) hasBadFiles() bool {
 	r := vol.reportFrom(vol.Entry.Primary)
 	return r != nil && r.BadFiles != "" && r.Generation == vol.Entry.Generation
+}
+
+// AwaitsGoodBytes reports whether vol has damaged files that a node or directory which is away may still repair.
+// That takes the same offsets, so the volume should not be compacted meanwhile.
+func AwaitsGoodBytes(v View, vol *Volume) bool {
+	if !vol.hasBadFiles() {
+		return false
+	}
+	c := newCandidates(View{Nodes: v.Nodes})
+	_, lacksDir := c.findMissingDir()
+	return lacksDir || slices.ContainsFunc(c.all, func(s *candidate) bool { return (!s.Alive || !s.Reported) && s.isStaying() })
 }
 
 // rejoinForRepair lets a former copy join again, if the primary has damaged files and the volume lacks copies.
@@ -25,7 +36,8 @@ func (p *planner) rejoinForRepair(vol *Volume) (Step, bool) {
 	}
 	for _, c := range p.healthyStrays(vol) {
 		h, r, node := c.holder, c.report, p.byID[c.holder.Node]
-		canFollow := r.Generation == e.Generation && r.Epoch <= e.Epoch && hasPrefix(r) // it has missed no compaction, is not ahead, and is whole
+		// A copy that has the present epoch was compared with the primary in it, and may have been removed as unfit.
+		canFollow := r.Generation == e.Generation && r.Epoch < e.Epoch && hasPrefix(r) // it has missed no compaction, and is whole
 		if !canFollow || node.Drain.Node || node.Drain.Has(r.Dir) {
 			continue
 		}

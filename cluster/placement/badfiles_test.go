@@ -22,7 +22,7 @@ func TestAStrayCopyJoinsToRepairAFile(t *testing.T) {
 	for _, node := range []volume.NodeID{"b", "c"} {
 		v, vol := oneOfTwo(t)
 		stray := *vol.Copies[1].Report
-		stray.Copy, vol.Copies[1].Report.Size = 99, 8
+		stray.Copy, stray.Epoch, vol.Copies[1].Report.Size = 99, vol.Entry.Epoch-1, 8
 		v.Strays = []placement.Stray{{Node: node, Report: &stray}}
 		if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 0 {
 			t.Errorf("without damage: %+v", steps)
@@ -35,8 +35,42 @@ func TestAStrayCopyJoinsToRepairAFile(t *testing.T) {
 		}
 		*vol.Entry, v.Strays, vol.Unfit = steps[0].Change.Next, nil, []volume.Holder{h}
 		vol.Copies = append([]placement.Copy{{Node: node, Report: &stray}}, vol.Copies...)
+		stray.Epoch = vol.Entry.Epoch
+		steps = placement.Reconcile(v, placement.Settings{})
+		if len(steps) != 1 || slices.Contains(steps[0].Change.Next.Joining, h) {
+			t.Fatalf("once it is found to differ, it keeps the place of a new copy: %+v", steps)
+		}
+		*vol.Entry, v.Strays, vol.Unfit, vol.Copies = steps[0].Change.Next, []placement.Stray{{Node: node, Report: &stray}}, nil, vol.Copies[1:]
 		if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 0 {
-			t.Errorf("once it is found to differ: %+v", steps)
+			t.Errorf("it joins again: %+v", steps)
+		}
+	}
+}
+
+func TestACopyWaitsForTheCompactionOfDamageOnlyBesideAnOlderBuild(t *testing.T) {
+	t.Parallel()
+	for _, isOld := range []bool{false, true} {
+		v, vol := oneOfTwo(t)
+		vol.Copies[0].Report.DeadDamage, v.Nodes[1].RefusesDamage = 1, isOld
+		if steps := placement.Reconcile(v, placement.Settings{}); (len(steps) > 0) != isOld {
+			t.Errorf("with an older build %t: %+v", isOld, steps)
+		}
+	}
+}
+
+func TestOnlyANodeThatMayReturnIsAwaitedForGoodBytes(t *testing.T) {
+	t.Parallel()
+	v, vol := oneOfTwo(t)
+	for i := range v.Nodes {
+		v.Nodes[i].Reported = true
+	}
+	for _, c := range []struct{ isDamaged, isDown, isDrained, want bool }{
+		{true, true, false, true}, {false, true, false, false}, {true, false, false, false}, {true, true, true, false},
+	} {
+		vol.Copies[0].Report.BadFiles = map[bool]string{true: "1,01637037d6"}[c.isDamaged]
+		v.Nodes[2].Alive, v.Nodes[2].Drain.Node = !c.isDown, c.isDrained
+		if got := placement.AwaitsGoodBytes(v, vol); got != c.want {
+			t.Errorf("%+v: %t", c, got)
 		}
 	}
 }

@@ -206,6 +206,7 @@ func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 func (b *balancer) countStoredCopies(vol *Volume) (all bool) {
 	e, all := vol.Entry, true
 	movable := e.State != volume.StateNew && e.State != volume.StateExpired && !vol.MovedRecently && b.needsNothing(vol)
+	movable = movable && !vol.hasBadFiles() // the old copy would be set aside, and free no space (rule R14)
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
 		r := vol.reportWithDir(h)
 		if r == nil {

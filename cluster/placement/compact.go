@@ -18,21 +18,25 @@ func (vol *Volume) GarbageShare() float64 {
 }
 
 // HasDeadDamage reports whether the primary has a damaged record that no copy can repair and no
-// file needs. Other copies refuse such a record, so none can join until a compaction has
-// removed it. That is of no use while a file needs another damaged record.
+// file needs. A compaction removes it. That is of no use while a file needs another damaged record.
 func (vol *Volume) HasDeadDamage() bool {
 	r := vol.reportFrom(vol.Entry.Primary)
 	return r != nil && r.DeadDamage > 0 && r.BadFiles == "" && r.Generation == vol.Entry.Generation
 }
 
-// holdJoinsForCompaction clears the way for the compaction of a volume that HasDeadDamage. It removes the
+// joinsAwaitCompaction reports whether vol HasDeadDamage, and a node runs a build that cannot copy a damaged record.
+func (c *candidates) joinsAwaitCompaction(vol *Volume) bool {
+	return vol.HasDeadDamage() && slices.ContainsFunc(c.all, func(s *candidate) bool { return s.RefusesDamage })
+}
+
+// holdJoinsForCompaction clears the way for the compaction of a volume whose joinsAwaitCompaction. It removes the
 // joining copies, which cannot get past the damaged record, and the copies that count as lost. It reports
 // whether new copies have to wait for the compaction. It does nothing while a node may still come back,
 // because that node's copy may repair the record.
 func (d *draft) holdJoinsForCompaction() bool {
 	lost := func(h volume.Holder) bool { return d.isOverdue(h) || !d.isAlive(h) && d.beingDrained(d.vol, h) }
 	awaited := func(h volume.Holder) bool { return !d.isAlive(h) && !lost(h) }
-	if !d.vol.HasDeadDamage() || slices.ContainsFunc(slices.Concat(d.next.InSync, d.next.Joining), awaited) {
+	if !d.joinsAwaitCompaction(d.vol) || slices.ContainsFunc(slices.Concat(d.next.InSync, d.next.Joining), awaited) {
 		return false
 	}
 	if left := slices.DeleteFunc(slices.Clone(d.next.InSync), lost); len(left) < len(d.next.InSync) && len(left) >= d.next.MinCopies() {
@@ -83,7 +87,7 @@ func Compactable(v View, share float64) []Volume {
 // healthy and in the present epoch, with none joining or compacting.
 func (vol *Volume) allCopiesStable(s *candidates) bool {
 	e := vol.Entry
-	lacksCopies := len(e.InSync) < e.Spec.Placement.Copies() && !vol.HasDeadDamage() // with such damage it can get none
+	lacksCopies := len(e.InSync) < e.Spec.Placement.Copies() && !vol.HasDeadDamage() // with such damage it may get none
 	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || lacksCopies {
 		return false
 	}

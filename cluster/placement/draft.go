@@ -43,7 +43,7 @@ func (d *draft) isKnownLive(h volume.Holder) bool {
 
 // dropBadCopies removes lost and failed copies from the next entry. A copy in sync is removed only if another copy in
 // sync is known to be live, because that one has everything acknowledged. Otherwise all stay, and if the last copy has
-// failed, the volume becomes read-only. A bad joining copy is removed unless it may repair the primary's damaged files.
+// failed, the volume becomes read-only. A bad joining copy is always removed.
 func (d *draft) dropBadCopies() {
 	drop := func(h volume.Holder) bool {
 		if !d.vol.isBad(h) {
@@ -63,12 +63,7 @@ func (d *draft) dropBadCopies() {
 		d.next.State = volume.StateReadOnly
 		d.addReason("its last copy has failed")
 	}
-	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
-		if d.vol.hasBadFiles() && d.vol.isHealthy(h) { // it may repair the primary's files, and rejoinForRepair would add it again
-			return false
-		}
-		return drop(h)
-	})
+	d.next.Joining = slices.DeleteFunc(d.next.Joining, drop)
 }
 
 // lastCopyFailed reports whether the primary's copy has failed and no other is in sync.

@@ -194,7 +194,7 @@ func (p *planner) copyWaitReasons(vol *Volume) (out []string) {
 			addf("node %s has not created its copy yet", h.Node)
 		}
 	}
-	if vol.HasDeadDamage() {
+	if p.joinsAwaitCompaction(vol) {
 		addf("a deleted file has a damaged record; no copy can join until a compaction has removed it; if automatic compaction is off, use /vol/vacuum")
 	} else if e.State != volume.StateExpired && len(staying) < e.Spec.Placement.Copies() {
 		if _, ok := d.chooseNodeForCopy(staying, holders); ok {

@@ -77,6 +77,7 @@ type Node struct {
 	SupportsShards  bool              // its build can keep shards
 	PredatesS3      bool              // it is ready, and its build neither guards nor serves a reserved collection
 	SupportsRestore bool              // its build can hold a volume that is being restored
+	RefusesDamage   bool              // it is ready, and its build can neither send nor take a damaged record (rule R32)
 	Reported        bool              // all its copies are known: it has a heartbeat that began with a full report
 }
 

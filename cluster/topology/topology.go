@@ -391,6 +391,9 @@ func (m *Map) trackAliveLocked(n *node, now time.Time) bool {
 	return alive
 }
 
+// copiesDamageVersion is the first protocol version whose volume servers copy damaged records (rule R32).
+const copiesDamageVersion = 5
+
 // placementNodeLocked returns n as package placement sees it, without its drains.
 func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 	p := placement.Node{Node: n.info.Volume(), Alive: m.trackAliveLocked(n, now), Disks: n.disks}
@@ -404,6 +407,7 @@ func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 	p.Reported = n.hasReported()
 	p.Ready = p.Alive && n.hasReported() && n.info.Ready
 	p.PredatesS3 = p.Ready && n.info.Version < catalog.NamesVersion
+	p.RefusesDamage = p.Ready && n.info.Version < copiesDamageVersion
 	return p
 }
 
