@@ -249,8 +249,6 @@ func (a advice) follow() bool {
 		return a.turnOn()
 	case a.Type == "objects-lost":
 		return a.sure() && a.repairObjects()
-	case isBlockingBlob(a.ViewProblem):
-		return a.sure() && a.removeBlockingBlobs()
 	case slices.Contains(namesLossTypes, a.Type):
 		return a.sure() && a.recoverObjects()
 	case (says("bring back") || says("with all their disks")) && a.mountDisks():

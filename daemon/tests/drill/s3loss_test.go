@@ -32,14 +32,9 @@ var (
 	namesLossTypes = []string{"sweep-spares", "names-dropped", "s3-left-over"}
 )
 
-// hasWholeNames reports whether all masters have the names, and no error comes first. The errors that a blocking
-// blob causes do not, since only work on the names ends them.
+// hasWholeNames reports whether all masters have the names, and no error comes first.
 func (a advice) hasWholeNames() bool {
-	isBlocked := slices.ContainsFunc(a.view.Problems, isBlockingBlob)
-	isError := func(p cluster.ViewProblem) bool {
-		isOfBlob := isBlockingBlob(p) || p.Type == "copying-stalled" || strings.HasPrefix(p.What, "not whole: volume")
-		return p.Severity == cluster.SeverityError && (!isBlocked || !isOfBlob)
-	}
+	isError := func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError }
 	return a.view.S3 != nil && a.view.S3.IsWhole() && !slices.ContainsFunc(a.view.Problems, isError)
 }
 
@@ -81,28 +76,6 @@ func (a advice) repairObjects() bool {
 	}
 	a.objects.acceptedLosses += len(report.MissingBlobs)
 	return len(report.MissingBlobs) == 0 || a.typeIn(a.Command)
-}
-
-// isBlockingBlob reports whether p tells of a damaged blob that keeps a new copy from joining.
-func isBlockingBlob(p cluster.ViewProblem) bool {
-	return p.Type == "records-damaged" && strings.Contains(p.What, "no new copy can join")
-}
-
-// removeBlockingBlobs deletes the objects that have lost their bytes. If there are none, it waits as long as a blob
-// without an object may stay.
-func (a advice) removeBlockingBlobs() bool {
-	if !a.hasWholeNames() {
-		return false
-	}
-	a.clients.pause()
-	a.operator.running.Wait()
-	a.backups.running.Wait()
-	if report, _ := a.runS3Check(); len(report.MissingBlobs) > 0 {
-		a.deleteLostObjects()
-	} else {
-		a.passTwoDays()
-	}
-	return true
 }
 
 // restoreLocked types the restore that the advice names, if the operator has a backup of S3.
