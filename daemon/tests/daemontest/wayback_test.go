@@ -125,6 +125,13 @@ func TestNothingThatOnlyLooksEndsTheWayBack(t *testing.T) {
 		h.readByS3(h.assumeRole())
 		h.wantOldest("0.3.0", "the reads of a session")
 
+		// The command of 0.4.0 does not ask to keep the way back.
+		watch := []byte(`{"action":"add","id":"1","bucket":"photos"}`)
+		r, err := testkit.Send(h.c.HTTP, http.MethodPost, "http://"+h.node().Self.MasterHTTP+"/cluster/s3/targets/watch", watch)
+		if err != nil || !strings.Contains(string(r.Body), "no watch was begun") {
+			t.Error(r, err)
+		}
+		h.wantOldest("0.3.0", "a watch of an earlier command")
 		h.admin(1, "watch photos", "no watch was begun", "releases before 0.4.0", "weedd finalize")
 		if said := h.command(t.Context(), h.c.Dial, "finalize --yes --master "+h.c.MasterList()); said.Exit != 0 || said.Stderr != "" {
 			t.Fatalf("weedd finalize: %+v", said)
