@@ -35,7 +35,7 @@ func TestGoAPIOfTheReleaseIsStillOffered(t *testing.T) {
 	}
 	// The release gets today's go.mod, because its own names a version of raft that is not approved.
 	released := t.TempDir()
-	run(t, tree, "bash", "-o", "pipefail", "-c", `git archive "$1" volume cluster daemon/client | tar -x -C "$2" && cp go.mod go.sum "$2"`, "-", release.Name, released)
+	run(t, tree, "bash", "-o", "pipefail", "-c", `git archive "$1" volume cluster daemon/client daemon/internal | tar -x -C "$2" && cp go.mod go.sum "$2"`, "-", release.Name, released)
 
 	for _, change := range incompatibleChanges(t, flatten(t, released, client, promised), flatten(t, tree, client, promised)) {
 		t.Errorf("incompatible with %s: %s", release.Number, change)
