@@ -107,3 +107,26 @@ func TestACopyThatCannotBeComparedIsReplaced(t *testing.T) {
 		c.eventually("it is given up", func() bool { return strings.Contains(c.node("a").log.String(), "a copy differs and will be rebuilt") })
 	})
 }
+
+// No scrub reads a pending record, and it cannot be committed before a copy has joined.
+func TestADamagedPendingRecordKeepsNoCopyFromJoining(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b", "c")
+		c.master.grow(1, volume.Spec{Placement: 2}, "a", "b")
+		c.open(1, 2)
+		c.node("a").mustPut(t, fileID(1, 1), "kept")
+		v, _ := c.node("a").disk.Volume(1)
+		pending := v.End()
+		c.halt("b")
+		if _, err := c.node("a").Put(t.Context(), fileID(1, 2), file(fileID(1, 2), "pending"), false); err == nil || v.End() == pending {
+			t.Fatalf("the write is not pending: %v", err)
+		}
+		c.node("a").flipAt(t, "/data/1.dat", pending+firstData-8)
+		c.master.change(1, func(e *volume.Entry) { e.InSync, e.Joining = e.InSync[:1], []volume.Holder{{Node: "c", Copy: 77}} })
+		c.eventually("the new copy is in sync", func() bool { return len(c.master.entry(1).InSync) == 2 })
+		c.node("a").mustPut(t, fileID(1, 3), "later")
+		c.wantFile("c", fileID(1, 1), "kept")
+		c.wantFile("c", fileID(1, 3), "later")
+	})
+}
