@@ -179,7 +179,8 @@ type timedReading struct {
 func (s *setting) next(now time.Time, readings map[cluster.NodeID]timedReading) *setting {
 	next := &setting{at: now, time: s.timeAt(now), agreed: s.agreed, offsets: map[cluster.NodeID]time.Duration{}}
 	shown := map[cluster.NodeID]time.Time{}
-	for id, a := range readings {
+	for _, id := range slices.Sorted(maps.Keys(readings)) {
+		a := readings[id]
 		shown[id] = time.Unix(0, a.Now).Add(now.Sub(a.at))
 		if !next.agreed && a.Agreed != 0 { // another node knows an agreed time, and this one does not yet
 			next.time, next.agreed = time.Unix(0, a.Agreed).Add(now.Sub(a.at)), true

@@ -423,7 +423,8 @@ func (c *compactions) ordersFor(node volume.NodeID, now time.Time, sentAt map[vo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var out []volume.CompactOrder
-	for id, run := range c.runs {
+	for _, id := range slices.Sorted(maps.Keys(c.runs)) {
+		run := c.runs[id]
 		pending := now.Sub(run.orderedAt) < orderTimeout && !run.begun
 		if run.primary == node && pending && now.Sub(sentAt[id]) >= orderRetryInterval {
 			out = append(out, run.order)

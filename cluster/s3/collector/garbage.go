@@ -195,9 +195,9 @@ func (l *garbageLoop) deleteBlobs(ctx context.Context, page []names.Garbage) {
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(parallelVolumes)
-	for id, list := range files {
+	for _, id := range slices.Sorted(maps.Keys(files)) {
 		g.Go(func() error {
-			deleted, err := l.store.deleteFiles(ctx, id, list, volume.DeleteOwn)
+			deleted, err := l.store.deleteFiles(ctx, id, files[id], volume.DeleteOwn)
 			l.metrics.garbage.Add(float64(deleted))
 			if err != nil {
 				mu.Lock()
