@@ -148,11 +148,12 @@ func (w *world) accepted(p cluster.ViewProblem) bool {
 // whether there were any.
 func (w *world) startForgotten() (any bool) {
 	for _, h := range w.present() {
+		isNew := h.nodeID() == ""
 		if h.process == nil && h.retry.IsZero() {
 			w.journal.note("start %s", h)
 			h.start()
 		}
-		any = any || h.process == nil || h.nodeID() == ""
+		any = any || h.process == nil || isNew
 	}
 	return any
 }

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 )
@@ -26,13 +25,14 @@ import (
 // childDir is the variable that makes a process such a child, and names its directory.
 const childDir = "WEEDD_DRILL_DIR"
 
-// childEnv saves processor time.
+// childEnv saves processor time, and lets seedGlobals work.
 var childEnv = []string{"GOMAXPROCS=1", "GOGC=250", "GODEBUG=" + strings.Join([]string{
 	"tlsmlkem=0",         // halves the cost of a handshake
 	"gcshrinkstackoff=1", // the stacks would only grow again
 	"madvdontneed=0",     // and so would the heap
 	"asyncpreemptoff=1",
 	"memprofilerate=0",
+	"randseednop=0",
 }, ",")}
 
 var logLevel slog.Level
@@ -97,7 +97,7 @@ func TestChild(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cryptotest.SetGlobalRandom(t, s.shape.seed)
+	seedGlobals(t, s.shape.seed)
 	var ticks atomic.Int64
 	go watchClock(&ticks)
 	synctest.Test(t, func(t *testing.T) {

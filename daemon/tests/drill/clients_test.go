@@ -52,12 +52,7 @@ func (c *clients) start() {
 	}
 	for range clientCount {
 		r := rand.New(rand.NewPCG(c.random.Uint64(), 0))
-		c.running.Go(func() {
-			for ctx.Err() == nil {
-				c.act(r)
-				time.Sleep(time.Duration(r.IntN(oneOf(r, 5, 500, 1500))) * time.Millisecond)
-			}
-		})
+		c.running.Go(func() { keepActing(ctx, r, 1500, c.act) })
 	}
 }
 

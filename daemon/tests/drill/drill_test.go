@@ -23,6 +23,7 @@ var (
 	seedBase  = flag.Uint64("drill.base", 1, "the first seed")
 	oneSeed   = flag.Uint64("drill.seed", 0, "run only this seed")
 	storyFile = flag.String("drill.story", "", "run only the story in this file")
+	tries     = flag.Int("drill.tries", 2, "how often TestShorten plays a story before it counts as passing")
 	soakTime  = flag.Duration("drill.for", 0, "run seeds for this long, instead of -drill.seeds")
 	keepDir   = flag.String("drill.keep", filepath.Join(os.TempDir(), "weedd-drill"), "where to keep the stories that fail, with their journals")
 )
@@ -140,7 +141,7 @@ func TestShorten(t *testing.T) {
 	}
 	var last outcome
 	fails := func(s story) bool {
-		for range 2 { // the scheduler may vary a run
+		for range *tries { // the scheduler may vary a run
 			if o := run(s); o.verdict != "" && (last.verdict == "" || o.check() == last.check()) {
 				last = o
 				return true
@@ -148,9 +149,9 @@ func TestShorten(t *testing.T) {
 		}
 		return false
 	}
-	for tries := 1; !fails(s); tries++ {
-		if tries == 3 {
-			t.Fatal("the story has passed six times")
+	for round := 1; !fails(s); round++ {
+		if round == 3 {
+			t.Fatalf("the story has passed %d times; raise -drill.tries", round**tries)
 		}
 	}
 	s = shorten(s, fails)

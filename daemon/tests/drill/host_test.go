@@ -31,6 +31,7 @@ type host struct {
 	clockAhead     time.Duration
 	reloads        int // chooses the values of keys that change live
 	boots          int
+	nodeIDs        int // how many it has had
 	upgraded       bool
 	lost           bool // for good, with its disks
 	frozen         bool
@@ -131,6 +132,7 @@ func (h *host) start() {
 		return
 	}
 	h.reap()
+	h.giveNodeID()
 	h.wasLeftBehind = h.wasLeftBehind || !h.unpoweredSince.IsZero() && time.Since(h.unpoweredSince) > primaryWaits
 	h.unpoweredSince = time.Time{}
 	cfg, ahead := h.configure(), h.clockAhead

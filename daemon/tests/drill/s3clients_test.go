@@ -43,13 +43,13 @@ func (c *s3Clients) start(ctx context.Context, running *sync.WaitGroup) {
 	for i := range max(clientCount, len(c.w.addresses.Load().masters)) {
 		r := c.newRandom()
 		running.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(time.Duration(1+r.IntN(oneOf(r, 5, 500, 2500))) * time.Millisecond) {
+			keepActing(ctx, r, 2500, func(r *rand.Rand) {
 				if gateways := c.w.addresses.Load().gateways; c.ready.Load() {
 					c.act(r, choose(i, gateways...))
 				} else if i == 0 && len(gateways) > 0 {
 					c.prepare()
 				}
-			}
+			})
 		})
 	}
 }

@@ -103,9 +103,7 @@ func (t *team) start(ctx context.Context, running *sync.WaitGroup) {
 	for i := 0; i < clientCount && t.isActive.Load(); i++ {
 		r := rand.New(rand.NewPCG(t.random.Uint64(), 0))
 		running.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(time.Duration(1+r.IntN(oneOf(r, 5, 500, 2500))) * time.Millisecond) {
-				t.act(r, choose(i, t.w.addresses.Load().gateways...))
-			}
+			keepActing(ctx, r, 2500, func(r *rand.Rand) { t.act(r, choose(i, t.w.addresses.Load().gateways...)) })
 		})
 	}
 }
