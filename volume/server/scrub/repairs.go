@@ -60,6 +60,9 @@ func (sc *Scrubber) RunRepairs(ctx context.Context) {
 			}
 		case q := <-sc.opts.Store.BadPlaces():
 			sc.queueRepair(q)
+			if v, err := sc.opts.Store.Volume(q.Volume); err == nil {
+				sc.ExamineFirst(v) // now, or the next order to compact would be ignored, and count as failed
+			}
 		case q := <-sc.repairs:
 			sc.repair(ctx, q, nil)
 			sc.mu.Lock()
