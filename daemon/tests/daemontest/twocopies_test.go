@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 )
@@ -31,6 +32,13 @@ func hostsWith(c *daemontest.Cluster, data []byte) (hosts int) {
 	return hosts
 }
 
+func mustPut(t *testing.T, n *daemontest.Node, key signature.Signer, target, body string) {
+	t.Helper()
+	if status, answer, err := n.S3(key, http.MethodPut, target, []byte(body)); status != http.StatusOK {
+		t.Fatalf("PUT %s: %d %s %v", target, status, answer, err)
+	}
+}
+
 func wantLoneWrites(t *testing.T, n *daemontest.Node, want float64) {
 	t.Helper()
 	if got, err := metric(n, "weedd_lone_writes_total"); err != nil || got != want {
@@ -45,7 +53,8 @@ func TestAnUploadDuringAStallIsOnTwoHosts(t *testing.T) {
 			daemontest.Run(t, func(t *testing.T) {
 				c := daemontest.Start(t, 3, daemontest.WithS3, withTwoCopies)
 				gateway, key := c.Nodes[(stalled+1)%3], c.AddS3Key("app")
-				putPublicObject(t, c, gateway, "open")
+				mustPut(t, gateway, key, "/open", "")
+				mustPut(t, gateway, key, "/open/first", "the first object")
 				gateway.MustSubmit("", []byte("the first file"))
 				c.AwaitWhole()
 				uploads := map[string]func(data []byte) error{
@@ -86,13 +95,14 @@ func TestWithOneOfTwoHostsDownWritesAreCountedOrRefused(t *testing.T) {
 		c.AwaitReady()
 		c.AwaitReported()
 		key := c.AddS3Key("app")
-		putPublicObject(t, c, left, "open")
+		mustPut(t, left, key, "/open", "")
+		mustPut(t, left, key, "/open/first", "before")
 		fid := left.MustSubmit("", []byte("before"))
 		volumes := len(c.AwaitWhole().Volumes)
 
 		other.Kill()
 		left.MustSubmit("", []byte("a lone file"))
-		requestObject(t, c, left, http.MethodPut, "open", "a lone object")
+		mustPut(t, left, key, "/open/lone", "a lone object")
 		left.Overwrite(fid, []byte("under a fixed id"))
 		wantLoneWrites(t, left, 3)
 		c.AwaitProblem("that counts them", func(p cluster.ViewProblem) bool { return strings.Contains(p.What, "3 writes with only one copy") })
