@@ -98,7 +98,7 @@ func TestWithOneOfTwoHostsDownWritesAreCountedOrRefused(t *testing.T) {
 		mustPut(t, left, key, "/open", "")
 		mustPut(t, left, key, "/open/first", "before")
 		fid := left.MustSubmit("", []byte("before"))
-		volumes := len(c.AwaitWhole().Volumes)
+		c.AwaitWhole()
 
 		other.Kill()
 		left.MustSubmit("", []byte("a lone file"))
@@ -119,12 +119,16 @@ func TestWithOneOfTwoHostsDownWritesAreCountedOrRefused(t *testing.T) {
 		}
 		left.Overwrite(fid, []byte("a fixed id is not refused"))
 
+		before, err := c.View()
+		if err != nil {
+			t.Fatal(err)
+		}
 		other.Start()
 		left.AwaitSubmit("", []byte("afterwards"))
 		view := c.AwaitWhole()
 		warns := slices.ContainsFunc(view.Problems, func(p cluster.ViewProblem) bool { return p.Type == "lone-writes" })
-		if warns || hostsWith(c, []byte("a lone object")) != 2 || len(view.Volumes) != volumes {
-			t.Errorf("%d volumes, and %d before; problems: %+v", len(view.Volumes), volumes, view.Problems)
+		if warns || hostsWith(c, []byte("a lone object")) != 2 || len(view.Volumes) != len(before.Volumes) {
+			t.Errorf("%d volumes, and %d before; problems: %+v", len(view.Volumes), len(before.Volumes), view.Problems)
 		}
 	})
 }
