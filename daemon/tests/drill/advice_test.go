@@ -298,7 +298,9 @@ func (a advice) follow() bool {
 	case says("permanently lost, and add --yes"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
 	case says("stop weedd on the nodes that have a copy"):
-		return a.sure() && a.forgetOutdated(h)
+		return a.sure() && h != nil && a.forgetWithout(h)
+	case says("then stop weedd on their hosts"):
+		return a.sure() && a.forgetWithout(a.hostsWithCopiesLeft()...)
 	case forgetPattern.MatchString(a.First):
 		return a.sure() && a.typeIn(forgetPattern.FindString(a.First)+" --yes")
 	case a.Command == "":
@@ -400,13 +402,35 @@ func (a advice) restartWith(h *host, change func(*host)) bool {
 	return true
 }
 
-// forgetOutdated gives up a volume whose last copy, on h, is older than its entry.
-func (a advice) forgetOutdated(h *host) bool {
+// forgetWithout gives up a volume while the hosts with its last copies, which cannot lead, are stopped.
+func (a advice) forgetWithout(hosts ...*host) bool {
 	const noticed = 15 * time.Second // by then the leader counts a stopped node as down
-	return a.restartWith(h, func(*host) {
-		a.sleep(noticed)
-		a.typeIn(forgetPattern.FindString(a.First) + " --yes")
-	})
+	for _, h := range hosts {
+		a.journal.note("stop %s to follow: %s", h, describe(a.ViewProblem))
+		a.blame(stopped)
+		h.stop()
+	}
+	a.sleep(noticed)
+	a.typeIn(forgetPattern.FindString(a.First) + " --yes")
+	for _, h := range hosts {
+		h.start()
+	}
+	return true
+}
+
+// hostsWithCopiesLeft returns the hosts with a healthy copy of the volume that the advice is to forget.
+func (a advice) hostsWithCopiesLeft() (hosts []*host) {
+	for _, v := range a.view.Volumes {
+		if forgetPattern.FindString(a.First) != "weedd forget "+v.Entry.Volume.String() {
+			continue
+		}
+		for _, c := range v.Copies {
+			if h := a.hostWithID(string(c.Node)); h != nil && c.Report != nil && c.Report.State == volume.CopyHealthy {
+				hosts = append(hosts, h)
+			}
+		}
+	}
+	return hosts
 }
 
 // mountDisks mounts the disks that no daemon misses, because its data directory is new. It reports
