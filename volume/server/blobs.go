@@ -88,7 +88,27 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 		}
 		return s.getFromForeign(ctx, v, id, readDeleted)
 	}
-	return nil, s.router.Redirect(ctx, id.Volume, nil) // nil: no read has failed here
+	err = s.router.Redirect(ctx, id.Volume, nil) // nil: no read has failed here
+	if s.awaitNewCopy(ctx, id.Volume) {
+		return s.Get(ctx, id, readDeleted)
+	}
+	return nil, err
+}
+
+// awaitNewCopy holds a reader while this node has yet to create its copy of a new volume. It reports whether the
+// node has a copy then.
+func (s *Server) awaitNewCopy(ctx context.Context, id volume.ID) bool {
+	ctx, cancel := s.router.LimitHold(ctx)
+	defer cancel()
+	for wait := holders.RetryMin; s.volumes.Copy(id) == nil; {
+		e := s.router.NewestEntry(id)
+		_, isHolder, _ := e.Holder(s.opts.Node)
+		if e.State != volume.StateNew || e.Adopted() || !isHolder || !s.router.AwaitRetry(ctx, id, &wait) {
+			return false
+		}
+		s.router.RefreshEntry(ctx, id)
+	}
+	return true
 }
 
 // getFromCopy reads from the copy r of ours. It sends the reader to other nodes if r is behind,

@@ -685,6 +685,18 @@ func TestAReadWaitsForAMaster(t *testing.T) {
 	})
 }
 
+func TestAReadWaitsForTheCopyOfANewVolume(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a")
+		c.node("a").fs.SetDelay(func(faultfs.Op) time.Duration { return 10 * time.Millisecond })
+		c.master.grow(1, volume.Spec{}, "a")
+		if _, err := c.node("a").Get(context.Background(), fileID(1, 1), false); !errors.Is(err, volume.ErrNotFound) {
+			t.Errorf("%v, want not found", err)
+		}
+	})
+}
+
 func TestACorruptFileIsReadElsewhere(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
