@@ -106,8 +106,7 @@ func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume
 	// With this empty entry, reconcileUnsure chooses among the copies as it does after a recovery of the masters.
 	unsure := &volume.Entry{Volume: id, State: volume.StateOpen, Unsure: true}
 	vol := &Volume{Entry: unsure}
-	isHealthyOrAwaited := func(s Stray) bool { return s.Report.State == volume.CopyHealthy || !slices.Contains(p.waived, s.Node) } // waived: declared lost
-	if !slices.ContainsFunc(p.strays[id], isHealthyOrAwaited) {
+	if len(p.copiesNewestFirst(vol)) == 0 {
 		return t, takeoverObstacle{leftBecause: "no node that is up has a healthy copy of it"}
 	}
 	best, others, why := p.newestCopy(vol)

@@ -112,7 +112,8 @@ type reportedCopy struct {
 }
 
 // copiesNewestFirst lists the reported copies of vol, whether its entry names them or not, the newest first. It
-// leaves out SeaweedFS's files, and unhealthy copies on nodes that were declared lost.
+// leaves out SeaweedFS's files, and unhealthy copies on nodes that were declared lost. If that leaves nothing, it lists
+// the newest of these that its node can revive.
 func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 	var all []reportedCopy
 	for _, c := range vol.Copies {
@@ -128,16 +129,27 @@ func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 			all[i].report = &report
 		}
 	}
-	all = slices.DeleteFunc(all, func(c reportedCopy) bool {
-		return c.report.IsForeign() || slices.Contains(p.waived, c.holder.Node) && c.report.State != volume.CopyHealthy
-	})
+	all = slices.DeleteFunc(all, func(c reportedCopy) bool { return c.report.IsForeign() })
 	slices.SortFunc(all, func(a, b reportedCopy) int {
 		return cmp.Or(-cmp.Compare(a.report.Epoch, b.report.Epoch),
 			-cmp.Compare(a.report.Generation, b.report.Generation), // they differ if restored masters gave the epoch out again
 			-cmp.Compare(a.report.Size, b.report.Size),
 			cmp.Compare(a.holder.Node, b.holder.Node), cmp.Compare(a.holder.Copy, b.holder.Copy))
 	})
-	return slices.CompactFunc(all, func(a, b reportedCopy) bool { return a.holder == b.holder })
+	all = slices.CompactFunc(all, func(a, b reportedCopy) bool { return a.holder == b.holder })
+	counted := slices.DeleteFunc(slices.Clone(all), func(c reportedCopy) bool {
+		return slices.Contains(p.waived, c.holder.Node) && c.report.State != volume.CopyHealthy
+	})
+	if i := slices.IndexFunc(all, p.canBeRevived); len(counted) == 0 && i >= 0 {
+		return all[i : i+1]
+	}
+	return counted
+}
+
+// canBeRevived reports whether c has failed, and its node takes it into use again once it is in sync (rule R5).
+func (p *planner) canBeRevived(c reportedCopy) bool {
+	r := c.report
+	return r.State == volume.CopyFailed && r.Size > 0 && !r.Frozen && r.Shards.Data == 0 && p.isAlive(c.holder)
 }
 
 // newestCopy returns the copy that vol should continue with after a recovery of the masters, and its other copies,
@@ -152,7 +164,8 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 	}
 	all := p.copiesNewestFirst(vol)
 	for _, c := range all {
-		if c.report.State != volume.CopyHealthy {
+		isLastResort := len(all) == 1 && p.canBeRevived(c)
+		if c.report.State != volume.CopyHealthy && !isLastResort {
 			return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 		}
 	}
