@@ -218,9 +218,13 @@ func (a advice) sure() bool {
 	}
 	for _, h := range a.present() {
 		for _, d := range h.disks {
-			if d.unmounted && a.view.Leader.Address != "" { // only a leader's status asks for the disk
-				return false
+			if !d.unmounted || a.view.Leader.Address == "" { // only a leader's status asks for the disk
+				continue
 			}
+			if isUnnoticed, _ := vfs.Exists(h.root, d.path+marker); isUnnoticed { // the daemon uses the mount point, so nothing will ask
+				a.mountDisks()
+			}
+			return false
 		}
 	}
 	return a.stood >= makingSure
