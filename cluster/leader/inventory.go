@@ -83,10 +83,13 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 	}
 	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
 	if len(ids) == 0 {
-		foreign, hasUnknownCopies := t.topo.Uncataloged(cat, q.After)
-		// In a new cluster, copies that weedd made under numbers which the catalog never used are an earlier one's.
-		if hasUnknownCopies && (cat.Unused() || cat.Inherited().BeganWithTakeover()) {
+		foreign, unknown := t.topo.Uncataloged(cat, q.After)
+		switch { // weedd has made the unknown copies, under numbers that the catalog never used
+		case len(unknown) == 0:
+		case cat.Unused() || cat.Inherited().BeganWithTakeover():
 			inv.Unheard = append(inv.Unheard, "volumes of an earlier cluster wait for weedd takeover")
+		case slices.Min(unknown) <= cat.MaxVolume(): // the numbers have jumped, as they do after lost decisions (rule R3)
+			inv.Unheard = append(inv.Unheard, "volumes that the masters may have forgotten wait for weedd takeover")
 		}
 		if cat.Unused() && len(t.topo.Nodes(now)) == 0 { // their disks may have the volumes of an earlier cluster
 			inv.Unheard = append(inv.Unheard, "no volume server has joined this new cluster")

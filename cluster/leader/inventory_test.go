@@ -3,6 +3,7 @@ package leader_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,6 +70,21 @@ func TestANewClusterDoesNotKnowThatItIsEmptyUntilAVolumeServerReports(t *testing
 		}
 		l.start("a")
 		l.within(5*time.Second, "the inventory is complete", func() bool { return len(l.inventory().Unheard) == 0 })
+	})
+}
+
+func TestRecoveredMastersKnowThatTheyMayHaveForgottenVolumes(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a")
+		l.inherit("a", 99)
+		if got := l.inventory().Unheard; len(got) != 0 {
+			t.Errorf("with the disk of another cluster: %q", got)
+		}
+		l.recoverWithout()
+		time.Sleep(2 * time.Second)
+		if got := l.inventory().Unheard; len(got) != 1 || !strings.Contains(got[0], "weedd takeover") {
+			t.Errorf("after a recovery: %q", got)
+		}
 	})
 }
 

@@ -32,13 +32,13 @@ func (m *Map) Foreign(id volume.ID) (e volume.Entry, ok bool) {
 }
 
 // Uncataloged looks at the volumes that nodes report under numbers which cat has never used. It returns the
-// foreign ones with numbers above after, sorted. ours says that there is also a copy that weedd has made.
-func (m *Map) Uncataloged(cat *catalog.Catalog, after volume.ID) (foreign []volume.ID, ours bool) {
+// foreign ones with numbers above after, sorted, and the numbers of the copies that weedd has made.
+func (m *Map) Uncataloged(cat *catalog.Catalog, after volume.ID) (foreign, ours []volume.ID) {
 	for _, s := range m.AllStrays(cat) {
 		switch id := s.Report.Volume; {
 		case cat.HasUsed(id):
 		case !s.Report.IsForeign():
-			ours = true
+			ours = append(ours, id)
 		case id > after:
 			foreign = append(foreign, id)
 		}
