@@ -114,13 +114,14 @@ func (b *backups) repeatRestore() (known bool) {
 }
 
 // finish waits for the backups, and repeats a restore that has failed before the cluster knew of it. The
-// cluster is healthy. It reports whether there was such a restore.
+// cluster is healthy. It reports whether that took time, in which the cluster may have changed.
 func (b *backups) finish() bool {
+	began := time.Now()
 	b.running.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.unfinished == nil {
-		return false
+		return time.Since(began) > 0
 	}
 	output := b.continueRestoreLocked(attempt{limit: commandLimit})
 	mayRefuse := b.w.chapter.ever&(stateLost|restored) != 0 || b.w.shape.slots < 30 // the numbers, or the slots, went to other volumes
