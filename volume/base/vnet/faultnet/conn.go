@@ -71,7 +71,7 @@ func (c *conn) readError() error {
 	switch {
 	case c.unusable():
 		return net.ErrClosed
-	case c.aborted && c.unread.len() == 0:
+	case c.aborted && (c.unread.len() == 0 || c.host.frozen()): // gRPC spins while writes fail and a read waits
 		return io.EOF
 	case c.unread.len() > 0 || c.host.frozen():
 		return nil

@@ -304,6 +304,14 @@ func TestFreeze(t *testing.T) {
 				p.Errorf("%d packets were kept", n)
 			}
 		},
+		"a connection that it aborts fails in both directions": func(p *pair, a, b net.Conn) {
+			p.b.Freeze(true)
+			p.send(a, "buffered")
+			p.silent(b, time.Second)
+			vnet.SocketOf(b).Abort()
+			p.takes(0, syscall.EPIPE, func() error { _, err := b.Write([]byte("x")); return err })
+			p.takes(0, io.EOF, func() error { _, err := b.Read(make([]byte, 1)); return err })
+		},
 		"what it sends, closes and dials is held back": func(p *pair, a, b net.Conn) {
 			p.send(a, "before")
 			p.a.Freeze(true)
