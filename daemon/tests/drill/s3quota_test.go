@@ -4,8 +4,10 @@ package drill
 
 import (
 	"encoding/json"
+	"encoding/xml"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 
 	"weedd/cluster/names"
@@ -84,8 +86,24 @@ func checkUsage(t *team) {
 			continue
 		}
 		shown := names.Usage{Objects: b.Objects, Bytes: b.Bytes, OldVersions: b.OldVersions, DeleteMarkers: b.DeleteMarkers}
-		if listed := usageOf(t.at(b.Name).versions("")); shown != listed {
+		listed := usageOf(t.at(b.Name).versions(""))
+		listed.Bytes += t.at(b.Name).bytesOfOpenUploads()
+		if shown != listed {
 			t.w.fail(checkQuota, "%s has the usage %+v, and its listing has %+v", b.Name, shown, listed)
 		}
 	}
+}
+
+// bytesOfOpenUploads adds up the parts of the uploads that faults have left open.
+func (p place) bytesOfOpenUploads() (sum int64) {
+	var l listing
+	p.c.w.must(xml.Unmarshal(p.mustSend(s3Request{method: http.MethodGet, path: "?uploads"}).body, &l))
+	for _, u := range l.Upload {
+		var parts struct{ Part []struct{ Size int64 } }
+		p.c.w.must(xml.Unmarshal(p.mustSend(s3Request{method: http.MethodGet, path: escape(u.Key) + "?uploadId=" + u.UploadId}).body, &parts))
+		for _, part := range parts.Part {
+			sum += part.Size
+		}
+	}
+	return sum
 }
