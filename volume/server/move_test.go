@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/vfs/faultfs"
 )
 
 // begin has volume id move from one directory of a node to another.
@@ -136,6 +137,30 @@ func TestAnOutdatedEntryDoesNotMakeAMovedCopyLost(t *testing.T) {
 		if rep := c.master.report("a", 1); rep.Copy != to.Copy || rep.State != volume.CopyHealthy {
 			t.Errorf("after an outdated entry the node reports copy %s as %s (%s), want %s healthy", rep.Copy, rep.State, rep.Reason, to.Copy)
 		}
+	})
+}
+
+// With nothing to lie beside, the successor would be served by the store, and neither run nor be reported.
+func TestALostCopyGetsNoSuccessor(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startWide(t, "a", "b")
+		c.master.grow(1, spec001, "a", "b")
+		c.open(1, 2)
+		c.node("a").mustPut(t, fileID(1, 1), "kept")
+		c.halt("b")
+		from, to := c.begin(1, "b")
+		c.boot("b", faultfs.New(99)) // another disk, the same node
+		c.eventually("b reports its copy as lost", func() bool { return c.master.report("b", 1).State == volume.CopyLost })
+		synctest.Wait()
+		if files := c.node("b").disk.AllServed(); len(files) > 0 {
+			t.Fatalf("b has created %v", files)
+		}
+		c.master.change(1, func(e *volume.Entry) {
+			e.InSync, e.Leaving = slices.DeleteFunc(e.InSync, func(h volume.Holder) bool { return h == from }), nil
+		})
+		c.eventually("it joins as any new copy", func() bool { return slices.Contains(c.master.entry(1).InSync, to) })
+		c.wantSame(1, "a", "b")
 	})
 }
 

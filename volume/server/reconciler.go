@@ -174,7 +174,9 @@ func (rc *reconciler) reconcileSuccessor(e volume.Entry) (toCreate volume.Holder
 // resumeSuccessor starts the successor h, which does not run, if its files exist. It reports whether the caller
 // must create or fill them instead.
 func (rc *reconciler) resumeSuccessor(e volume.Entry, h volume.Holder) (mustCreate bool) {
+	served, _ := rc.opts.Store.Served(e.Volume) // nil if there is none
 	switch files := rc.besideCopy(e.Volume, h.Copy); {
+	case served == nil || served.CopyID() == h.Copy: // the copy that was to move is lost, and the masters decide anew
 	case files != nil && rc.primaryToRescue(e) != nil: // the primary cannot lead, so h is filled from its files
 		return true
 	case files != nil:
