@@ -33,6 +33,7 @@ var errUnopened = errors.New("its secret cannot be opened")
 // them, send one each, remove them, and compare.
 type delivery struct {
 	target names.Target // as it was at the start
+	isNew  bool         // the target has had no delivery before
 	store  Names
 	health *health
 
@@ -46,9 +47,9 @@ type delivery struct {
 	done   sync.WaitGroup
 }
 
-func (c *Courier) start(ctx context.Context, store Names, t names.Target) *delivery {
+func (c *Courier) start(ctx context.Context, store Names, t names.Target, isNew bool) *delivery {
 	d := &delivery{
-		target: t, store: store, health: &health{log: c.opts.Log.With("target", t.Name)},
+		target: t, isNew: isNew, store: store, health: &health{log: c.opts.Log.With("target", t.Name)},
 		delivered: c.delivered.WithLabelValues(t.Name), failures: c.failures.WithLabelValues(t.Name),
 		removable: pace.NewWorklist[names.Sequencer](), owed: make(chan struct{}, 1), doubtful: make(chan struct{}, 1),
 	}
@@ -77,7 +78,7 @@ func (d *delivery) run(ctx context.Context, open func(names.Target) (Sender, err
 	}
 	defer sender.Close()
 	d.health.noteSuccess(0)
-	if t.Feed.Backlog > 0 { // the delivery before this one may have left requests on their way
+	if t.Feed.Backlog > 0 && !d.isNew { // the delivery before this one may have left requests on their way
 		pace.Wake(d.doubtful)
 	}
 
@@ -238,25 +239,31 @@ func (d *delivery) removeRows(ctx context.Context, rows []names.Sequencer) []nam
 	return rows
 }
 
-// compare runs the comparisons that the target needs. A request that was given up may overtake a later one for its
-// key, so some time after that it asks for a comparison itself.
+// compare runs the comparisons that the target needs.
 func (d *delivery) compare(ctx context.Context, comparer Comparer) {
-	var settled <-chan time.Time
-	doubtful := d.doubtful
 	for ctx.Err() == nil {
 		select {
-		case <-doubtful:
-			doubtful, settled = nil, time.After(doubtTime)
-		case <-settled:
-			doubtful, settled = d.doubtful, nil
-			if _, err := d.store.Do(ctx, names.Command{Caller: admin, SteerTarget: &names.SteerTarget{Target: d.target.Ref(), Compare: true}}); err != nil {
-				pace.Wake(d.doubtful)
-			}
+		case <-d.doubtful:
+			d.compareWhileNeeded(ctx, comparer) // asking for another would make this one start over
+			d.awaitLateRequests(ctx)
 		case <-d.owed:
 			d.compareWhileNeeded(ctx, comparer)
 		case <-ctx.Done():
 		}
 	}
+}
+
+// awaitLateRequests asks for a comparison, and waits until that can see all damage: a request that was given up may overtake
+// a later one for its key. It asks first, so that the status and the next leader know that the target may be wrong.
+func (d *delivery) awaitLateRequests(ctx context.Context) {
+	ask := names.Command{Caller: admin, SteerTarget: &names.SteerTarget{Target: d.target.Ref(), Compare: true}}
+	for ctx.Err() == nil {
+		if _, err := d.store.Do(ctx, ask); err == nil {
+			break
+		}
+		pace.Sleep(ctx, failurePause)
+	}
+	pace.Sleep(ctx, doubtTime)
 }
 
 func (d *delivery) compareWhileNeeded(ctx context.Context, comparer Comparer) {

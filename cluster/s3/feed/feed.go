@@ -106,17 +106,23 @@ func (c *Courier) Delivery(id names.TargetID) cluster.S3Delivery {
 func (c *Courier) Run(ctx context.Context, store Names) {
 	running := map[names.TargetID]*delivery{}
 	defer c.stopAllBut(running, nil)
+	var known map[names.TargetID]bool // nil until the first answer
 	follow(ctx, store, names.AllTargets, func() (bool, error) {
 		answer, err := store.Ask(ctx, names.Query{Caller: admin, Targets: new(struct{})})
 		if err != nil {
 			return false, err
 		}
-		active := slices.DeleteFunc(answer.Targets, func(t names.Target) bool { return t.Feed.Paused != names.NotPaused })
+		active := slices.DeleteFunc(slices.Clone(answer.Targets), func(t names.Target) bool { return t.Feed.Paused != names.NotPaused })
 		c.stopAllBut(running, active)
 		for _, t := range active {
 			if running[t.ID] == nil {
-				running[t.ID] = c.start(ctx, store, t)
+				isNew := known != nil && !known[t.ID]
+				running[t.ID] = c.start(ctx, store, t, isNew)
 			}
+		}
+		known = map[names.TargetID]bool{}
+		for _, t := range answer.Targets {
+			known[t.ID] = true
 		}
 		return false, nil
 	})

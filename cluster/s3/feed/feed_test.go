@@ -295,6 +295,38 @@ func TestComparisonsRunWhenTheyAreNeeded(t *testing.T) {
 	})
 }
 
+func TestATargetIsIncompleteWhileALateRequestMayArrive(t *testing.T) {
+	runLab(t, names.Mirror, func(l *lab) {
+		l.pass(time.Second)
+		l.answerWith(fail(errAway))
+		l.put("a")
+		l.killLeader()
+		l.answerWith(accept)
+		l.comparisons.Store(0)
+		l.pass(doubtTime - time.Second)
+		if f := l.stored().Feed; f.Backlog > 0 || !f.NeedsComparison() || l.comparisons.Load() > 0 {
+			t.Errorf("%d comparisons have run before the wait was over, and the feed is %+v", l.comparisons.Load(), f)
+		}
+		l.killLeader()
+		l.pass(time.Second)
+		if l.comparisons.Load() != 1 {
+			t.Errorf("the next leader has run %d comparisons", l.comparisons.Load())
+		}
+	})
+}
+
+func TestANewTargetAwaitsNoLateRequests(t *testing.T) {
+	runLab(t, names.Mirror, func(l *lab) {
+		l.do(names.Command{DeleteTarget: &names.DeleteTarget{Target: target}})
+		l.putTarget(names.Mirror, "http://other")
+		l.put("a")
+		l.pass(time.Second)
+		if f := l.stored().Feed; f.Backlog > 0 || f.NeedsComparison() {
+			t.Errorf("the feed is %+v", f)
+		}
+	})
+}
+
 func TestEveryChangeArrivesInOrderThroughFaults(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

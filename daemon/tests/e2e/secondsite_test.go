@@ -246,9 +246,12 @@ func failingOver(t *testing.T, inLondon, inParis string) {
 	next()
 	paris.wantReadOnly()
 	paris.awaitNoBacklog()
+	resumed := time.Now()
 	next()
 	london.must("PUT", "/photos/home", "in London again")
-	london.awaitNoBacklog()
+	london.awaitTarget("all is delivered and compared", func(t s3admin.Target) bool { // a second comparison follows after a minute
+		return t.Backlog == 0 && t.Comparison.Ended.After(resumed)
+	})
 
 	wantEqual()
 	paris.wantReadOnly()
