@@ -143,6 +143,7 @@ func (b *backups) execLocked(a attempt, args ...string) (stdout []byte, stderr s
 func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr string) {
 	w := b.w
 	span, s3 := w.files.beginSpan(), w.beginNamesPromise()
+	wereCopiesOffline := w.clients.holdUploads.Load()
 	_, stderr, code := b.execLocked(a, w.operator.withMasters(append([]string{"backup", backupDir, "--wait", "10s"}, flags...)...)...)
 	promised := span.end()
 	run = b.findNewRunLocked()
@@ -160,7 +161,7 @@ func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr 
 		switch {
 		case w.chapter.has(restored), f.retired, f.ttl > 0 && w.chapter.has(wrongClock):
 			return true
-		case w.chapter.has(stateLost) && (f.doomed || len(run.Missing) > 0):
+		case w.chapter.has(stateLost) && (f.doomed || len(run.Missing) > 0 || wereCopiesOffline && len(w.addresses.Load().masters) == 1):
 			return true
 		case f.doomed && f.chunks != nil && f.places == nil: // no check has seen which volumes have its chunks
 			return true

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -36,6 +37,8 @@ type clients struct {
 	random  *rand.Rand // for the goroutine of the steps
 	stop    context.CancelFunc
 	running sync.WaitGroup
+
+	holdUploads atomic.Bool
 }
 
 func newClients(w *world) *clients {
@@ -113,6 +116,9 @@ func randomData(r *rand.Rand, size int) []byte {
 
 // upload stores a new file, by /submit or by /dir/assign. kind is an action of act.
 func (c *clients) upload(r *rand.Rand, kind string) {
+	if c.holdUploads.Load() {
+		return
+	}
 	m, a := c.w.files, c.w.addresses.Load()
 	f := &file{collection: oneOf(r, "hot", "hot", "hot", "cold")}
 	query, data := "collection="+f.collection, randomData(r, smallSize(r))
@@ -245,7 +251,7 @@ func fill(w *world, _ *host, s step) {
 	c, a := w.clients, w.addresses.Load()
 	count := map[string]int{"auto": 14, "2+1": 7}[w.shape.shards]
 	first := &file{}
-	if !c.assign(choose(s.pick, a.masters...), fmt.Sprintf("collection=cold&count=%d", count), first) {
+	if c.holdUploads.Load() || !c.assign(choose(s.pick, a.masters...), fmt.Sprintf("collection=cold&count=%d", count), first) {
 		return
 	}
 	for i := range count {

@@ -4,8 +4,10 @@ package drill
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -318,6 +320,20 @@ func (w *world) supervise() {
 	if w.site != nil {
 		w.site.supervise()
 	}
+	w.clients.holdUploads.Store(w.chapter.has(stateLost) && w.areAllCopiesOffline())
+}
+
+// areAllCopiesOffline reports whether there are copies, and none is on a host that responds. Masters that have lost their
+// state then cannot know of any, so EMERGENCIES.md lets no client upload.
+func (w *world) areAllCopiesOffline() bool {
+	hasCopies := func(h *host) bool {
+		return slices.ContainsFunc(h.disks, func(d *disk) bool {
+			return slices.ContainsFunc(slices.Collect(maps.Keys(d.fs.Files())), func(name string) bool { return path.Dir(name) == "/" && holdsRecords(name) })
+		})
+	}
+	isOffline := func(h *host) bool { return !h.responsive() && hasCopies(h) }
+	isOnline := func(h *host) bool { return h.responsive() && hasCopies(h) }
+	return slices.ContainsFunc(w.present(), isOffline) && !slices.ContainsFunc(w.present(), isOnline)
 }
 
 func (w *world) end(due func(ending) bool) {
