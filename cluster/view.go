@@ -177,6 +177,7 @@ type ViewMaster struct {
 	ClockMS int64  `json:"clock_ms,omitempty"` // milliseconds by which its clock is ahead of the masters' time
 
 	Internal string `json:"-"` // its last internal address, for AddressTaken
+	RaftID   string `json:"-"` // names it in advice if nothing else does
 }
 
 // ViewNode is one volume server.

@@ -134,6 +134,13 @@ var nodeCases = []problemCase{
 		l.setMasters(thisMaster, down)
 		return l, nil
 	}},
+	{is: "master-down", says: "weedd master remove 85c8", cause: func(t *testing.T) (*lab, func()) {
+		l, taker := newLab(t), thisMaster
+		taker.Internal = "m2:9332"
+		l.setMasters(taker, cluster.ViewMaster{Address: "m2:9332", RaftID: "85c8"})
+		time.Sleep(time.Minute) // the leader is no longer new
+		return l, func() { l.setMasters(taker) }
+	}},
 	{is: "master-unseen", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t)
 		l.setMasters(thisMaster, cluster.ViewMaster{Address: "m2:9332"})

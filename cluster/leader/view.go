@@ -406,6 +406,9 @@ func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.V
 		switch {
 		case m.ID == "" && early:
 			out = append(out, warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name))
+		case m.ID == "" && slices.ContainsFunc(a.view.Masters, func(o cluster.ViewMaster) bool { return o.Alive && o.Internal == m.Address }):
+			p := errorProblem(masterDown, "the master that had the address %s is down; another master has that address now", name)
+			out = append(out, withFirstStep(p, "start weedd on each master's host where it does not run; if that master is permanently lost, run weedd master remove %s", m.RaftID))
 		case !m.Alive:
 			p := errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
 			if a.absent[m.ID] && !a.wrongKey.has(m.Address) {

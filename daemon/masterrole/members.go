@@ -118,7 +118,7 @@ func (m *Role) masters() (out []cluster.ViewMaster) {
 // viewOf describes one member for display.
 func (m *Role) viewOf(mem consensus.Member) cluster.ViewMaster {
 	_, leads, ok := m.group.Leader()
-	v := cluster.ViewMaster{Address: mem.Addr, Voter: mem.Voter, Leader: ok && mem.RaftID == leads}
+	v := cluster.ViewMaster{Address: mem.Addr, RaftID: mem.RaftID, Voter: mem.Voter, Leader: ok && mem.RaftID == leads}
 	n, ok := m.memberNode(mem.RaftID, mem.Addr)
 	if !ok {
 		n = m.seen.master(mem.RaftID)

@@ -197,6 +197,7 @@ var (
 	diskPattern    = regexp.MustCompile(`/srv/disk\d`)
 	nodePattern    = regexp.MustCompile(`\b[0-9a-f]{16}\b`)
 	forgetPattern  = regexp.MustCompile(`weedd forget \d+`)
+	removePattern  = regexp.MustCompile(`weedd master remove \w+`)
 
 	recoverNamesPattern = regexp.MustCompile(`weedd recover --names( --empty-names)?`)
 )
@@ -240,6 +241,8 @@ func (a advice) follow() bool {
 		return a.mendTarget()
 	case strings.HasPrefix(a.Command, "systemctl start"):
 		return a.startHost()
+	case says("start weedd on each master's host"):
+		return a.sure() && a.typeIn(removePattern.FindString(a.First))
 	case strings.HasPrefix(a.Command, "timedatectl"):
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
 	case strings.Contains(a.What, "stop all but"):
