@@ -48,7 +48,7 @@ func beforeLostBytes(runs []Run) (before []Run) {
 		if r.Names == nil {
 			continue
 		}
-		if later != nil && r.Names.Missing.Count < later.Missing.Count {
+		if later != nil && later.lacksOtherBytesThan(r.Names) {
 			before = append(before, r)
 		}
 		if !r.Names.Missing.Any() || r.Accepted {
@@ -57,4 +57,10 @@ func beforeLostBytes(runs []Run) (before []Run) {
 		later = r.Names
 	}
 	return before
+}
+
+// lacksOtherBytesThan reports whether n lacks the bytes of an object that other may have. Long lists are cut, so the counts matter too.
+func (n *Names) lacksOtherBytesThan(other *Names) bool {
+	otherMayHave := func(url string) bool { return !slices.Contains(other.Missing.Files, url) }
+	return n.Missing.Count > other.Missing.Count || slices.ContainsFunc(n.Missing.Files, otherMayHave)
 }

@@ -15,6 +15,9 @@ func TestNoPolicyPushesOutTheLastRunBeforeAnOpenLoss(t *testing.T) {
 	run := func(store string, withoutBytes int, losses ...Loss) Run {
 		return Run{Names: &Names{Store: store, Missing: bulk.Missing{Count: withoutBytes}}, Losses: losses}
 	}
+	lacking := func(urls ...string) Run {
+		return Run{Names: &Names{Store: "a", Missing: bulk.Missing{Count: len(urls), Files: urls}}}
+	}
 	incomplete := func(r Run) Run { r.Missing = []string{"a volume"}; return r }
 	whole, after, unread := run("a", 0), run("a", 0, Loss{Store: "a"}), incomplete(Run{NamesUnread: true})
 	first, second := Loss{"a", epoch.AddDate(0, 0, 2)}, Loss{"a", epoch.AddDate(0, 0, 4)} // run n begins on day n
@@ -29,6 +32,7 @@ func TestNoPolicyPushesOutTheLastRunBeforeAnOpenLoss(t *testing.T) {
 		"there are two losses":     {[]Run{whole, whole, run("a", 0, first), run("a", 0, first), run("a", 0, first, second)}, []uint64{2, 4, 5}},
 		"a new store has as much":  {[]Run{whole, whole, run("b", 0, Loss{Store: "a"}), run("b", 0, Loss{Store: "a"})}, []uint64{2, 4}},
 		"bytes are lost twice":     {[]Run{incomplete(whole), run("a", 1), run("a", 1), run("a", 5), run("a", 5)}, []uint64{1, 3, 5}},
+		"fewer others are lost":    {[]Run{whole, lacking("a", "b"), lacking("c"), lacking("c")}, []uint64{1, 2, 4}},
 		"the bytes are back":       {[]Run{whole, run("a", 1), whole}, []uint64{3}},
 	} {
 		for _, policy := range []Retention{{Last: 1}, {Daily: 1}, {Yearly: 1}} {
