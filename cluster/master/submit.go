@@ -57,6 +57,7 @@ func (m *Master) store(ctx context.Context, req Request, n *needle.Needle) (stor
 	tried := map[volume.ID]bool{}
 	skip := uint64(1)       // how many keys to pass over after an id that is in use
 	var fullSince time.Time // since when every attempt has found no space
+	timeouts := 0
 	for ctx.Err() == nil {
 		_, choosing := trace.Start(ctx, "choose volume")
 		m.catchUp(ctx)
@@ -68,9 +69,12 @@ func (m *Master) store(ctx context.Context, req Request, n *needle.Needle) (stor
 			}
 			return storedFile{}, err
 		}
-		res, err := m.put(ctx, a, n)
+		res, err := m.put(ctx, a, n, m.attemptLimit(timeouts))
 		if err == nil {
 			return storedFile{a, res}, nil
+		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			timeouts++
 		}
 		if isUploadFault(err) {
 			return storedFile{}, err
@@ -110,11 +114,19 @@ const noSpacePatience = 2500 * time.Millisecond
 // maxSkip is the most ids skipped at once when id after id is in use.
 const maxSkip = 1 << 12
 
-// put makes one attempt to store n under the id of a, which must be unused. It fails after Options.Attempt
-// without progress.
-func (m *Master) put(ctx context.Context, a Assignment, n *needle.Needle) (volume.PutResult, error) {
+// attemptLimit returns how long an attempt may make no progress, after some have timed out. One fault can stall two
+// attempts, since TCP pauses for seconds after a cut has ended. So the second is shorter, and both end within 5 s.
+func (m *Master) attemptLimit(timeouts int) time.Duration {
+	if timeouts == 1 {
+		return m.opt.Attempt * 3 / 5
+	}
+	return m.opt.Attempt
+}
+
+// put makes one attempt to store n under the id of a, which must be unused. It fails after limit without progress.
+func (m *Master) put(ctx context.Context, a Assignment, n *needle.Needle, limit time.Duration) (volume.PutResult, error) {
 	ctx, cancel := progress.LazyContext(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		return progress.Limit(ctx, m.opt.Attempt)
+		return progress.Limit(ctx, limit)
 	})
 	defer cancel()
 	n.Key, n.Cookie = a.ID.Key, a.ID.Cookie

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -141,6 +142,30 @@ func TestSubmitGivesUpOnMistakesOfTheClient(t *testing.T) {
 
 // If everything fails, the answer is 503 with the reason, whatever the attempts ended with, and
 // there is a pause between attempts.
+func TestOnlyTheSecondAttemptThatStallsIsCutShort(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := three()
+		for range 4 {
+			c.Make(volume.Spec{}, "b")
+		}
+		var waits []time.Duration
+		c.OnPut = func(ctx context.Context, _ volume.Node, _ volume.FileID) error {
+			if len(waits) == 3 {
+				return nil
+			}
+			began := time.Now()
+			<-ctx.Done()
+			waits = append(waits, time.Since(began))
+			return ctx.Err()
+		}
+		_, _, err := open(t, c, 10*time.Second).Submit(t.Context(), master.Request{}, &needle.Needle{Data: []byte("x")})
+		if want := []time.Duration{time.Second, 600 * time.Millisecond, time.Second}; err != nil || !slices.Equal(waits, want) {
+			t.Errorf("the attempts took %v, want %v: %v", waits, want, err)
+		}
+	})
+}
+
 func TestSubmitEndsAfterHold(t *testing.T) {
 	t.Parallel()
 	for _, fault := range []error{volume.ErrExists, volume.ErrReadOnly, volume.ErrUnavailable} {
