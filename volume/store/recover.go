@@ -400,7 +400,8 @@ func (r *recovery) settleFiles() error {
 	if err != nil {
 		return fmt.Errorf("cut .idx: %w", err)
 	}
-	intact := !datCut && !idxCut && len(v.unflushedRows) == 0 && v.checkpoints.boot == r.ckpt.Boot // nothing has changed, except that .dat may have grown
+	hasCheckpoint := v.checkpoints.committed != outdated
+	intact := hasCheckpoint && !datCut && !idxCut && len(v.unflushedRows) == 0 && v.checkpoints.boot == r.ckpt.Boot // nothing has changed, except that .dat may have grown
 	if intact && r.pos == r.ckpt.Durable {
 		return nil
 	}

@@ -44,6 +44,18 @@ func TestARevivedCopyKeepsItsWritesOverAPowerCut(t *testing.T) {
 	}
 }
 
+func TestARevivedCopyGetsBackTheCheckpointThatWasRemoved(t *testing.T) {
+	t.Parallel()
+	disk, s, v := newVolume(t)
+	must(t, write(v, record(t, v, 1, []byte("acknowledged"))))
+	must(t, disk.Remove(v.base+format.ExtCheckpoint))
+	_ = v.fail(syscall.EIO)
+	_, err := s.Revive(v)
+	must(t, err)
+	_, err = disk.Stat(v.base + format.ExtCheckpoint)
+	must(t, err)
+}
+
 func TestACopyThatWasCutIsNotRevived(t *testing.T) {
 	t.Parallel()
 	_, s, v := newVolume(t)
