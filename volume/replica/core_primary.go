@@ -279,7 +279,9 @@ func (c *Core) neededRequests() []volume.Request {
 		isEnteringEpoch := c.entering.Epoch != 0
 		hasNewEpoch := c.entry.Epoch > newestEpoch(c.epochs)
 		willEnterEpoch := hasNewEpoch && (c.mayEnterEpoch() || c.leadRequested) // now, or once its open request is granted
-		if c.Failure() != nil || isEnteringEpoch || willEnterEpoch {
+		// Restored masters may have forgotten a jump of the epochs. It would take a request for each; the status advises a recovery.
+		isFarAhead := c.entry.Epoch.Overruled(newestEpoch(c.epochs))
+		if c.Failure() != nil || isEnteringEpoch || willEnterEpoch || isFarAhead {
 			return nil
 		}
 		return []volume.Request{req(volume.RequestLead)} // rule R10: an earlier run of the process led in this epoch

@@ -110,6 +110,17 @@ func TestAJoiningCopyThatLostWhatItHadWhenAskedForIsSettledByANewEpoch(t *testin
 	}
 }
 
+func TestACopyDoesNotAskForEachEpochOfAJumpThatTheMastersHaveForgotten(t *testing.T) {
+	t.Parallel()
+	for own, want := range map[int64]int{6: 1, 5 + volume.EpochsAhead: 0} {
+		c := newCore(copyA, 7, coreState{End: FirstRecordOffset, Durable: FirstRecordOffset, Epochs: list(own, FirstRecordOffset)})
+		c.Learn(volume.Entry{Volume: 7, State: volume.StateOpen, Epoch: 5, Version: 1, Primary: "a", InSync: []volume.Holder{copyA}})
+		if got := requestKinds(c.Effects()); len(got) != want {
+			t.Errorf("in epoch %d it asked %v", own, got)
+		}
+	}
+}
+
 func TestACopyAskedForThatJoinsNoLongerStillCounts(t *testing.T) {
 	t.Parallel()
 	c := leading(t)
