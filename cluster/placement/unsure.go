@@ -70,7 +70,7 @@ func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 	reason := fmt.Sprintf("recovered: the copy on node %s is the longest in epoch %d, the newest epoch of any copy", best.holder.Node, newest)
 	if len(others) > 0 && others[0].report.Epoch > newest { // others is sorted newest first, so best is of an earlier epoch
 		newest = others[0].report.Epoch
-		reason = fmt.Sprintf("recovered: the copy on node %s is longer than those of epoch %d, in which nothing was written", best.holder.Node, newest)
+		reason = fmt.Sprintf("recovered: the copy on node %s comes before those of epoch %d, which have added nothing or are of an older generation", best.holder.Node, newest)
 	}
 	change := &catalog.Change{Version: vol.Entry.Version, Next: recoveredEntry(vol.Entry, best, others)}
 	change.Sure = max(newest, 1) // 0 would mean an ordinary change
@@ -169,15 +169,16 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 			return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 		}
 	}
+	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
+	chosen := slices.IndexFunc(all, func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation })
 	switch {
 	case len(all) == 0 && vol.Entry.State == volume.StateNew && !vol.Entry.Adopted():
 		return best, nil, ""
 	case len(all) == 0:
 		return best, nil, "no node has a copy of it (if all copies are permanently lost, weedd forget deletes the volume)"
-	case all[0].report.Generation < vol.Entry.Generation: // it has missed a compaction
+	case chosen < 0: // all have missed a compaction
 		return best, nil, fmt.Sprintf("the newest copy, on node %s, is at generation %d, but the entry is at %d", all[0].holder.Node, all[0].report.Generation, vol.Entry.Generation)
 	}
-	chosen := 0
 	for i, c := range all {
 		if _, named := vol.Entry.Names(c.holder); named && outranks(c.report, all[chosen].report) { // a copy that the entry does not name may be of another cluster
 			chosen = i

@@ -31,6 +31,8 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 	inShards := with(at("2", 2, 4, 200), func(r *volume.CopyReport) { r.Shards = volume.Shards{Data: 4, Parity: 2, End: 50, Here: 3} })
 	failed := with(at("2", 2, 4, 200), func(r *volume.CopyReport) { r.State = volume.CopyFailed })
 	two := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2"), Unsure: true}
+	compactedOnce := two
+	compactedOnce.Generation = 1
 	young := two
 	young.State = volume.StateNew
 	adopted := young
@@ -69,6 +71,8 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 		"not if its node is waived":           {all, vol(two, at("1", 1, 4, 100), rep("2", 2, "lost")), nil, []volume.NodeID{"2"}, "1: 1.1 |  open", 4, ""},
 		"the last copy has failed":            {all, vol(two, failed), nil, nil, "2: 2.2 |  open", 4, ""},
 		"and the other is lost":               {all, vol(two, rep("1", 1, "lost"), failed), nil, []volume.NodeID{"1", "2"}, "2: 2.2 |  open", 4, ""},
+		"the newest has an older generation":  {all, vol(compactedOnce, at("1", 1, 9, 100), compacted), nil, nil, "2: 2.2 | 1.1 open", 9, ""},
+		"all have an older generation":        {all, vol(compactedOnce, at("1", 1, 9, 100)), nil, nil, "", 0, "is at generation 0"},
 		"no copy at all":                      {all, vol(two), nil, nil, "", 0, "no node has a copy"},
 		"a new volume without any copy":       {all, vol(young), nil, nil, "ends", 0, ""},
 		"one that was to be adopted":          {all, vol(adopted), nil, nil, "", 0, "no node has a copy"},
