@@ -64,8 +64,7 @@ func findRemains(cat *catalog.Catalog, view placement.View, members []cluster.No
 		e.nodes = append(e.nodes, s.Node)
 	}
 	for _, n := range members {
-		other := n.ClusterID != "" && n.ClusterID != cat.ClusterID() && !slices.Contains(cat.Inherited().Clusters, n.ClusterID)
-		if other && n.Alive && n.Roles&cluster.RoleVolume != 0 && !cluster.HasLeader(members, n.ClusterID) {
+		if isOfOtherCluster(cat, n) && n.Alive && n.Roles&cluster.RoleVolume != 0 && !cluster.HasLeader(members, n.ClusterID) {
 			e.nodes = append(e.nodes, n.ID)
 			e.clusters = append(e.clusters, n.ClusterID)
 		}
@@ -132,6 +131,9 @@ func adviseOnTakeover(p cluster.ViewProblem, cat *catalog.Catalog, view placemen
 // cluster that itself began with a takeover and still has the volume: the node then merely comes late, with another
 // copy of the same volume.
 func checkNumberClash(cat *catalog.Catalog, view placement.View, members []cluster.Node, leftBehind remains) error {
+	if n, found := nodeOfLaterCluster(cat, members); found {
+		return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: these masters are from before another cluster took it over", n.ID)
+	}
 	inLostCluster := map[volume.NodeID]bool{}
 	for _, n := range members {
 		inLostCluster[n.ID] = slices.Contains(leftBehind.clusters, n.ClusterID)
@@ -148,6 +150,25 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 		}
 	}
 	return nil
+}
+
+// nodeOfLaterCluster finds a node that an entry names, and that has since joined another cluster. So the masters were
+// restored from before a takeover. No recovery helps them, because the nodes know far higher versions of the entries.
+func nodeOfLaterCluster(cat *catalog.Catalog, members []cluster.Node) (_ cluster.Node, found bool) {
+	if cat.Inherited().FirstKey != 0 { // this cluster has taken over itself, so the node may be the one that was restored
+		return cluster.Node{}, false
+	}
+	for _, n := range members {
+		namesIt := func(e *volume.Entry) bool { _, _, ok := e.Holder(n.ID); return ok }
+		if n.Alive && isOfOtherCluster(cat, n) && slices.ContainsFunc(cat.Volumes(), namesIt) {
+			return n, true
+		}
+	}
+	return cluster.Node{}, false
+}
+
+func isOfOtherCluster(cat *catalog.Catalog, n cluster.Node) bool {
+	return n.ClusterID != "" && n.ClusterID != cat.ClusterID() && !slices.Contains(cat.Inherited().Clusters, n.ClusterID)
 }
 
 // maxTakeoverLines bounds the lists in the outcome of a takeover.

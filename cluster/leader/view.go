@@ -101,9 +101,13 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	troubled := counted.narrow(observed) // observed, usually without the healthy volumes
 	leaderIsNew := now.Sub(t.began) < t.opt.Warmup
 	t.s3Doubts.fillView(&v, troubled)
+	lostDecisions := t.lostDecisions.problems(v.Leader.Address, now)
+	if _, superseded := nodeOfLaterCluster(cat, members); superseded { // takeoverProblems has the advice that helps
+		lostDecisions = nil
+	}
 	v.Problems = slices.Concat(
 		adv.nodeProblems(names), adv.masterProblems(cat.Version(), leaderIsNew), // first, because other problems follow from them
-		t.lostDecisions.problems(v.Leader.Address, now), clockProblems(&v, names), stalledCopying, counted.singleHost.problems(observed, v.S3),
+		lostDecisions, clockProblems(&v, names), stalledCopying, counted.singleHost.problems(observed, v.S3),
 		adv.volumeProblems(troubled), forkProblems(troubled), t.restores.problems(troubled, now), t.rewriteProblems(troubled, &adv),
 		foreignProblems(foreign), foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),

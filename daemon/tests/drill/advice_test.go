@@ -253,6 +253,8 @@ func (a advice) follow() bool {
 		return a.sure() && a.returnToSurvivor()
 	case a.Type == "master-outdated":
 		return a.sure() && a.restartWith(h, (*host).leaveCluster)
+	case says("give its disks to masters with empty data directories"):
+		return a.sure() && a.emptyMasters()
 	case a.Type == "encryption-off":
 		return a.turnOn()
 	case a.Type == "objects-lost":

@@ -39,6 +39,22 @@ func (a advice) returnToSurvivor() bool {
 	return true
 }
 
+// emptyMasters gives up masters that were restored from before a takeover. The status then advises another one.
+func (a advice) emptyMasters() bool {
+	a.journal.note("empty the masters' data directories to follow: %s", describe(a.ViewProblem))
+	a.blame(stopped | stateLost)
+	for _, h := range a.masters() {
+		h.stop()
+	}
+	for _, h := range a.masters() {
+		h.emptyDataDir()
+		h.noteNamesLost()
+		h.start()
+	}
+	a.files.assess()
+	return true
+}
+
 // leaveCluster removes from a stopped host what makes it a member.
 func (h *host) leaveCluster() {
 	h.reap()
