@@ -372,9 +372,13 @@ func (a advice) downID() string {
 }
 
 // pauseAddedMasters lets as many masters as the story began with found a new cluster. They do so by
-// themselves, or by the takeover that their status then advises.
+// themselves, or by the takeover that their status then advises. Each call chooses others, since a founder may be bound to
+// the proposal of a master that was stopped.
 func (a advice) pauseAddedMasters() bool {
 	masters := a.masters()
+	turn := a.pausesOfMasters % len(masters)
+	masters = slices.Concat(masters[turn:], masters[:turn])
+	a.pausesOfMasters++
 	founders := masters[:min(len(masters), strings.Count(a.shape.hosts, "m"))]
 	a.blame(stopped)
 	for _, h := range masters[len(founders):] {

@@ -45,6 +45,7 @@ type world struct {
 	chapter   chapter
 	skipped   atomic.Int64 // by how much all clocks are ahead of fake time
 
+	pausesOfMasters    int  // see pauseAddedMasters
 	catalogRestored    bool // the only master was restored, and started without weedd recover
 	hasS3              bool
 	lacksPorts         bool // no master has the section [s3] just now
