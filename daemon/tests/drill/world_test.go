@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/vnet/faultnet"
 )
 
@@ -289,7 +290,7 @@ func (w *world) newChapter() {
 	}
 	w.journal.explainNothing()
 	if w.hasS3 && c.ever&damaged != 0 { // the blobs of deleted and repaired objects stay until their garbage is due
-		w.journal.log.Expect("a damaged record is kept as it is", "damaged records are copied as they are")
+		w.journal.log.Expect(warnings.RecordDamaged...)
 	}
 }
 
