@@ -247,6 +247,12 @@ func (a advice) follow() bool {
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
 	case strings.Contains(a.What, "stop all but"):
 		return a.pauseAddedMasters()
+	case strings.Contains(a.What, "has promised itself to node"):
+		bound := find(a.masters(), func(h *host) bool { return strings.Contains(a.What, "delete "+h.raftDir()+" ") })
+		return a.sure() && a.restartWith(bound, func(h *host) {
+			h.reap()
+			a.must(os.RemoveAll(h.raftDir()))
+		})
 	case a.Type == "encryption-key-missing", a.Type == "encryption-key-unsaved":
 		return a.mendKeys()
 	case a.Type == "master-survived":
