@@ -84,7 +84,7 @@ type files struct {
 	all        []*file
 	byID       map[volume.FileID]*file
 	damages    int                // calls of assess
-	broken     map[volume.ID]bool // a copy of these takes writes, and will not open again
+	broken     map[volume.ID]bool // these take writes, but a copy will not open again, or too few shards are left
 	doubted    map[string]bool    // collections whose deletion failed or is under way
 	unanswered []content          // of uploads that have failed, so that no client knows their ids
 }
@@ -223,6 +223,13 @@ func (m *files) assessSome(some func(*file) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.damages++
+	for id, copies := range disks {
+		isReadable := func(c *storedCopy) bool { return len(c.latest) > 0 }
+		isInShards := func(c *storedCopy) bool { return c.shards != nil }
+		if slices.ContainsFunc(copies, isInShards) && !slices.ContainsFunc(copies, isReadable) {
+			m.broken[id] = true
+		}
+	}
 	doomed := 0
 	for _, f := range m.all {
 		f.retired = f.retired || m.w.chapter.has(stateLost|restored) && len(disks[f.id.Volume]) == 0
