@@ -146,6 +146,14 @@ func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 	return counted
 }
 
+// awaitedCopies returns those of a volume's copies that it waits for: the unhealthy ones, unless it has only one, which can be revived.
+func (p *planner) awaitedCopies(all []reportedCopy) []reportedCopy {
+	if len(all) == 1 && p.canBeRevived(all[0]) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(c reportedCopy) bool { return c.report.State == volume.CopyHealthy })
+}
+
 // canBeRevived reports whether c has failed, and its node takes it into use again once it is in sync (rule R5).
 func (p *planner) canBeRevived(c reportedCopy) bool {
 	r := c.report
@@ -163,11 +171,9 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 		return best, nil, fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it", p.awaited[0])
 	}
 	all := p.copiesNewestFirst(vol)
-	for _, c := range all {
-		isLastResort := len(all) == 1 && p.canBeRevived(c)
-		if c.report.State != volume.CopyHealthy && !isLastResort {
-			return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
-		}
+	if awaited := p.awaitedCopies(all); len(awaited) > 0 {
+		c := awaited[0]
+		return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 	}
 	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
 	chosen := slices.IndexFunc(all, func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation })
@@ -234,10 +240,8 @@ func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
 			continue
 		}
 		copies, blockers := p.copiesNewestFirst(vol), slices.Clone(p.unreported) // blockers: the nodes that vol waits for
-		for _, c := range copies {
-			if c.report.State != volume.CopyHealthy {
-				blockers = append(blockers, c.holder.Node)
-			}
+		for _, c := range p.awaitedCopies(copies) {
+			blockers = append(blockers, c.holder.Node)
 		}
 		forgettable := len(blockers) == 0 && p.whyNotForgettable(vol) == ""
 		if w.Why == "" {

@@ -99,6 +99,10 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 			}
 		})
 	}
+	outdated := placement.View{Nodes: all, Volumes: []placement.Volume{vol(compactedOnce, failed)}, Waived: []volume.NodeID{"2"}}
+	if w := placement.UnsureVolumes(outdated, placement.Settings{}); len(w.Without) > 0 || len(w.Forget) != 1 {
+		t.Errorf("the advice for a failed copy that has missed a compaction is %+v", w)
+	}
 	entry := func(volume.ID) (*volume.Entry, bool) { e := vol(two).Entry; return e, true }
 	if d := placement.PlanDrops([]placement.Stray{stray(at("3", 3, 4, 1))}, entry); len(d) != 0 {
 		t.Errorf("dropped while nobody knows which copy is the newest: %+v", d)
