@@ -36,7 +36,7 @@ func namesLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 		p = withFirstStep(withHeadline(p, headline), "%s", strings.Join(steps, cluster.Then))
 		problems = append(problems, withCommand(p, "", "weedd collection delete", collection))
 	}
-	return problems
+	return slices.Compact(problems) // each recovery is a loss of its own, with the same advice
 }
 
 // presentLossProblem reports a loss of names in the present store. Its steps revoke the access keys that work
