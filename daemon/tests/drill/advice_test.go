@@ -42,7 +42,7 @@ func (w *world) followAdvice() cluster.View {
 		view, healthy := w.statusOfAll()
 		view.Problems = slices.DeleteFunc(view.Problems, w.accepted)
 		healthy = healthy && !strings.HasPrefix(view.Health(), "not known yet")
-		if healthy && len(view.Problems) == 0 && !w.startForgotten() && !w.undoDrains(view) && w.showsAll(view) {
+		if healthy && len(view.Problems) == 0 && !w.startForgotten() && !w.undoDrains(view) && !w.mountUnnoticedDisks() && w.showsAll(view) {
 			good++
 			if good == 3 {
 				return view
@@ -219,13 +219,10 @@ func (a advice) sure() bool {
 	}
 	for _, h := range a.present() {
 		for _, d := range h.disks {
-			if !d.unmounted || a.view.Leader.Address == "" { // only a leader's status asks for the disk
-				continue
+			if d.unmounted && a.view.Leader.Address != "" { // only a leader's status asks for the disk
+				a.mountUnnoticedDisks()
+				return false
 			}
-			if isUnnoticed, _ := vfs.Exists(h.root, d.path+marker); isUnnoticed { // the daemon uses the mount point, so nothing will ask
-				a.mountDisks()
-			}
-			return false
 		}
 	}
 	return a.stood >= makingSure
@@ -450,6 +447,27 @@ func (a advice) hostsWithCopiesLeft() (hosts []*host) {
 		}
 	}
 	return hosts
+}
+
+// usesMountPoint reports whether a daemon stores its copies below an empty mount point. The status cannot know that.
+func (w *world) usesMountPoint() bool {
+	return slices.ContainsFunc(w.present(), func(h *host) bool {
+		return slices.ContainsFunc(h.disks, func(d *disk) bool {
+			marked, _ := vfs.Exists(h.root, d.path+marker)
+			return d.unmounted && marked
+		})
+	})
+}
+
+// mountUnnoticedDisks hides the copies below such mount points. It reports whether there were any.
+func (w *world) mountUnnoticedDisks() bool {
+	if !w.usesMountPoint() {
+		return false
+	}
+	w.blame(diskTrouble | damaged)
+	advice{world: w}.mountDisks()
+	w.files.assess()
+	return true
 }
 
 // mountDisks mounts the disks that no daemon misses, because its data directory is new. It reports

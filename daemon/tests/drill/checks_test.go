@@ -195,7 +195,7 @@ func inspect(w *world, _ *host, _ step) {
 			w.fail(checkStatus, "the cluster is healthy, and %v", err)
 		}
 		w.inspectObjects(view)
-		if view, whole := w.operator.status("--whole"); whole {
+		if view, whole := w.operator.status("--whole"); whole && !w.usesMountPoint() {
 			w.checkRedundancy(view)
 		}
 	}
