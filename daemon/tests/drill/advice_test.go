@@ -288,6 +288,9 @@ func (a advice) follow() bool {
 		if a.startForgotten() || a.stood < 2*hesitation {
 			return false
 		}
+		if strings.Contains(a.What+a.First, "for placement 020") { // it was accepted while the racks of some hosts were unknown
+			a.shape.racks = max(a.shape.racks, 3)
+		}
 		if a.shape.small && len(a.present()) >= mostHosts {
 			a.enlargeDisks()
 		}
