@@ -197,6 +197,7 @@ var (
 	diskPattern    = regexp.MustCompile(`/srv/disk\d`)
 	nodePattern    = regexp.MustCompile(`\b[0-9a-f]{16}\b`)
 	forgetPattern  = regexp.MustCompile(`weedd forget \d+`)
+	volumePattern  = regexp.MustCompile(`volume (\d+):`)
 	removePattern  = regexp.MustCompile(`weedd master remove \w+`)
 
 	recoverNamesPattern = regexp.MustCompile(`weedd recover --names( --empty-names)?`)
@@ -310,6 +311,8 @@ func (a advice) follow() bool {
 		return a.sure() && a.typeIn(a.Command+" --yes")
 	case says("repeat weedd restore") && a.backups.repeatRestore():
 		return true
+	case says("name another node with --keep"):
+		return a.sure() && a.keepLivingCopy()
 	case says("permanently lost, and add --yes"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
 	case says("stop weedd on the nodes that have a copy"):
@@ -435,6 +438,19 @@ func (a advice) forgetWithout(hosts ...*host) bool {
 		h.start()
 	}
 	return true
+}
+
+// keepLivingCopy ends a fork with a copy on a host that is lost.
+func (a advice) keepLivingCopy() bool {
+	id := volumePattern.FindStringSubmatch(a.First + a.What)[1]
+	for _, v := range a.view.Volumes {
+		for _, c := range v.Copies {
+			if v.Entry.Volume.String() == id && a.hostWithID(string(c.Node)) != nil {
+				return a.typeIn("weedd merge " + id + " --keep " + string(c.Node) + " --yes")
+			}
+		}
+	}
+	return false
 }
 
 // hostsWithCopiesLeft returns the hosts with a healthy copy of the volume that the advice is to forget.
