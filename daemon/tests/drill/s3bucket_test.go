@@ -272,7 +272,7 @@ func (b *modelBucket) put(gateway, key string, body []byte, lock versionLock) {
 func writeRule(v version, quota names.Quota) rule {
 	return func(s bucketState, o reply) (bool, bucketState) {
 		right, next := s.adding(v, o)
-		if next.exceeds(quota) {
+		if next.outgrows(s, quota) {
 			return o.is(s3error.QuotaExceeded), s
 		}
 		return right && o.is(""), next

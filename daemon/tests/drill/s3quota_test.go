@@ -27,10 +27,13 @@ func newQuotaFeature(w *world) *quotaFeature {
 	return &quotaFeature{modelBucket{w: w, name: quotaBucket, check: checkQuota, quota: quota}, w.shape.seed/8%2 == 1}
 }
 
-// exceeds reports whether a state has more than a quota allows.
-func (s bucketState) exceeds(quota names.Quota) bool {
-	u := usageOf(s.versions)
-	return quota.Bytes > 0 && u.Bytes > quota.Bytes || quota.Objects > 0 && u.Objects+u.OldVersions > quota.Objects
+// outgrows reports whether a state has more than a quota allows, and more than the state before. A restore may have
+// left that one over the quota.
+func (s bucketState) outgrows(before bucketState, quota names.Quota) bool {
+	u, was := usageOf(s.versions), usageOf(before.versions)
+	tooLarge := quota.Bytes > 0 && u.Bytes > max(quota.Bytes, was.Bytes)
+	tooMany := quota.Objects > 0 && u.Objects+u.OldVersions > max(quota.Objects, was.Objects+was.OldVersions)
+	return tooLarge || tooMany
 }
 
 func usageOf(versions []version) (u names.Usage) {
