@@ -152,6 +152,7 @@ func (w *world) startForgotten() (any bool) {
 		if h.process == nil && h.retry.IsZero() {
 			w.journal.note("start %s", h)
 			h.start()
+			w.lastForgotten = time.Now()
 		}
 		any = any || h.process == nil || isNew
 	}
@@ -215,7 +216,7 @@ func (a advice) subject() (*host, *disk) {
 // sure reports whether the operator has made sure that what is missing is lost: everything that
 // exists has been running for a while.
 func (a advice) sure() bool {
-	if a.startForgotten() {
+	if a.startForgotten() || time.Since(a.lastForgotten) < hesitation { // the advice may be from before that start
 		return false
 	}
 	for _, h := range a.present() {
@@ -631,16 +632,33 @@ func (a advice) recoverMaster() bool {
 	return true
 }
 
-// recoverNames follows the advice to recover the names alone, on the master that it names.
+// recoverNames follows the advice to recover the names alone, on the first of the masters that it names which can read them.
 func (a advice) recoverNames() bool {
 	a.Command = recoverNamesPattern.FindString(a.First)
-	return a.restartWith(cmp.Or(a.hostAt(addressPattern.FindString(a.First+a.What)), a.masters()[0]), func(h *host) {
-		a.blame(namesLost)
-		noneHasNames := !slices.ContainsFunc(a.masters(), func(m *host) bool { return !m.lacksNames })
-		if refusal := a.recoverOn(h); noneHasNames && strings.Contains(refusal, "--empty-names") {
-			a.recoverOn(h, "--empty-names")
+	var named []*host
+	for _, ip := range addressPattern.FindAllString(a.First+a.What, -1) {
+		if h := a.hostAt(ip); h != nil && !slices.Contains(named, h) {
+			named = append(named, h)
 		}
-	})
+	}
+	if len(named) == 0 {
+		named = a.masters()[:1]
+	}
+	for _, h := range named {
+		lacksNames := false
+		a.restartWith(h, func(h *host) {
+			a.blame(namesLost)
+			lacksNames = strings.Contains(a.recoverOn(h), "--empty-names")
+			if noneHasNames := !slices.ContainsFunc(a.masters(), func(m *host) bool { return !m.lacksNames }); lacksNames && noneHasNames {
+				a.recoverOn(h, "--empty-names")
+				lacksNames = false
+			}
+		})
+		if !lacksNames {
+			break
+		}
+	}
+	return true
 }
 
 // recoverOn types the command of the advice on a stopped master. It returns the error, if any.

@@ -46,7 +46,9 @@ type world struct {
 	chapter   chapter
 	skipped   atomic.Int64 // by how much all clocks are ahead of fake time
 
-	pausesOfMasters    int  // see pauseAddedMasters
+	pausesOfMasters int       // see pauseAddedMasters
+	lastForgotten   time.Time // when startForgotten has last started a host
+
 	catalogRestored    bool // the only master was restored, and started without weedd recover
 	hasS3              bool
 	lacksPorts         bool // no master has the section [s3] just now
