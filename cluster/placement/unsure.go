@@ -83,7 +83,7 @@ func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 func recoveredEntry(old *volume.Entry, best reportedCopy, others []reportedCopy) volume.Entry {
 	next := *old
 	next.Primary, next.InSync, next.Joining = best.holder.Node, []volume.Holder{best.holder}, nil
-	next.Generation = best.report.Generation
+	next.Generation = max(best.report.Generation, old.Generation) // see awaitsSwitch
 	for _, c := range others {
 		if c.report.Generation > next.Generation { // only after a restore: c is compacted further than the primary, so it cannot follow
 			continue
@@ -177,6 +177,9 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 	}
 	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
 	chosen := slices.IndexFunc(all, func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation })
+	if chosen < 0 {
+		chosen = slices.IndexFunc(all, vol.awaitsSwitch)
+	}
 	switch {
 	case len(all) == 0 && vol.Entry.State == volume.StateNew && !vol.Entry.Adopted():
 		return best, nil, ""
@@ -192,6 +195,13 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 	}
 	best = all[chosen]
 	return best, slices.Delete(all, chosen, chosen+1), ""
+}
+
+// awaitsSwitch reports whether c took part in the last compaction, and has not learned that the masters accepted it. It
+// has the new files ready (rule R13), and switches to them with the next entry.
+func (vol *Volume) awaitsSwitch(c reportedCopy) bool {
+	e, r := vol.Entry, c.report
+	return slices.Contains(e.InSync, c.holder) && r.Generation+1 == e.Generation && r.Epoch+1 == e.Compacted && r.Shards.Data == 0
 }
 
 // outranks reports whether a volume should continue with the copy older, although the copy newer has entered a later

@@ -29,10 +29,10 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 	committed := with(at("2", 2, 5, 200), func(r *volume.CopyReport) { r.Committed = 200 })
 	compacted := with(at("2", 2, 4, 8), func(r *volume.CopyReport) { r.Generation = 1 })
 	inShards := with(at("2", 2, 4, 200), func(r *volume.CopyReport) { r.Shards = volume.Shards{Data: 4, Parity: 2, End: 50, Here: 3} })
-	failed := with(at("2", 2, 4, 200), func(r *volume.CopyReport) { r.State = volume.CopyFailed })
+	failed := with(at("2", 2, 3, 200), func(r *volume.CopyReport) { r.State = volume.CopyFailed })
 	two := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2"), Unsure: true}
 	compactedOnce := two
-	compactedOnce.Generation = 1
+	compactedOnce.Generation, compactedOnce.Compacted = 1, 5
 	young := two
 	young.State = volume.StateNew
 	adopted := young
@@ -69,10 +69,11 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 		"a lost copy may be the one":          {all, vol(two, at("1", 1, 4, 100), rep("2", 2, "lost")), nil, nil, "", 0, "node 2 is lost"},
 		"a failed copy may be the one":        {all, vol(two, at("1", 1, 4, 100), rep("2", 2, "failed")), nil, nil, "", 0, "node 2 is failed"},
 		"not if its node is waived":           {all, vol(two, at("1", 1, 4, 100), rep("2", 2, "lost")), nil, []volume.NodeID{"2"}, "1: 1.1 |  open", 4, ""},
-		"the last copy has failed":            {all, vol(two, failed), nil, nil, "2: 2.2 |  open", 4, ""},
-		"and the other is lost":               {all, vol(two, rep("1", 1, "lost"), failed), nil, []volume.NodeID{"1", "2"}, "2: 2.2 |  open", 4, ""},
+		"the last copy has failed":            {all, vol(two, failed), nil, nil, "2: 2.2 |  open", 3, ""},
+		"and the other is lost":               {all, vol(two, rep("1", 1, "lost"), failed), nil, []volume.NodeID{"1", "2"}, "2: 2.2 |  open", 3, ""},
 		"the newest has an older generation":  {all, vol(compactedOnce, at("1", 1, 9, 100), compacted), nil, nil, "2: 2.2 | 1.1 open", 9, ""},
 		"all have an older generation":        {all, vol(compactedOnce, at("1", 1, 9, 100)), nil, nil, "", 0, "is at generation 0"},
+		"all have yet to switch":              {all, vol(compactedOnce, at("1", 1, 4, 100), at("2", 2, 4, 100)), nil, nil, "1: 1.1 | 2.2 open", 4, ""},
 		"no copy at all":                      {all, vol(two), nil, nil, "", 0, "no node has a copy"},
 		"a new volume without any copy":       {all, vol(young), nil, nil, "ends", 0, ""},
 		"one that was to be adopted":          {all, vol(adopted), nil, nil, "", 0, "no node has a copy"},
@@ -88,6 +89,9 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 					continue
 				}
 				got, epoch = sets(s.Change.Next), s.Change.Sure
+				if s.Change.Next.Generation < tt.vol.Entry.Generation {
+					t.Errorf("the generation falls to %d", s.Change.Next.Generation)
+				}
 			}
 			if got != tt.want || epoch != tt.epoch {
 				t.Errorf("%q above epoch %d, want %q above %d", got, epoch, tt.want, tt.epoch)
