@@ -140,6 +140,7 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 			return 0, fmt.Sprintf("node %s may have good shards, and is down", h.Node)
 		case r == nil:
 			return 0, fmt.Sprintf("node %s has not reported its copy yet", h.Node)
+		case rw.Damaged && r.Epoch != 0 && r.Shards.Here == 0 && r.Size < c.End: // an old, short copy can catch up only from the damaged shards
 		case slices.Contains(e.Joining, h) && !d.vol.isBad(h) && !r.Stalled:
 			return 0, fmt.Sprintf("the copy on node %s is joining", h.Node)
 		case r.State != volume.CopyLost && r.Shards.End == c.End && r.Generation == e.Generation: // its shards are of this encoding
