@@ -93,3 +93,17 @@ func TestACopyWithMoreThanThePrimaryIsNoSurplus(t *testing.T) {
 		}
 	}
 }
+
+// The node refuses a new copy while it has one with more (rule R25).
+func TestACopyWithMoreTakesThePlaceOfTheNewOneThatHasFailed(t *testing.T) {
+	t.Parallel()
+	v, vol := oneOfTwo(t)
+	refused, kept := vol.Entry.Joining[0], *vol.Copies[1].Report
+	kept.Copy, kept.Contests = 99, true
+	vol.Copies[1].Report.State = volume.CopyFailed
+	v.Strays = []placement.Stray{{Node: refused.Node, Report: &kept}}
+	steps := placement.Reconcile(v, placement.Settings{})
+	if want := []volume.Holder{{Node: refused.Node, Copy: 99}}; len(steps) != 1 || !slices.Equal(steps[0].Change.Next.Joining, want) {
+		t.Errorf("%+v", steps)
+	}
+}

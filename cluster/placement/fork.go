@@ -86,8 +86,9 @@ func (vol *Volume) contests(h volume.Holder) bool {
 func (p *planner) rejoinContestingCopy(vol *Volume) (Step, bool) {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		h := volume.Holder{Node: s.Node, Copy: s.Report.Copy}
-		_, _, nodeHasCopy := vol.Entry.Holder(s.Node)
-		if s.Report.Contests && !nodeHasCopy && p.isAlive(h) && s.Report.Generation == vol.Entry.Generation {
+		other, inSync, nodeHasCopy := vol.Entry.Holder(s.Node)
+		hasPlace := !nodeHasCopy || !inSync && vol.isBad(other) // a new copy fails where the contesting one stays
+		if s.Report.Contests && hasPlace && p.isAlive(h) && s.Report.Generation == vol.Entry.Generation {
 			d := p.draftOf(vol)
 			d.moveToJoining(h)
 			d.addReason("the former copy on node %s has committed data that the others lack", s.Node)
