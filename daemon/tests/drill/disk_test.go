@@ -80,6 +80,7 @@ type snapshot struct {
 	disks          []*faultfs.FS
 	raft, names    string // directories
 	namesKeptUntil time.Time
+	mayHaveDamage  bool
 }
 
 func takeSnapshot(w *world, h *host, _ step) {
@@ -88,6 +89,7 @@ func takeSnapshot(w *world, h *host, _ step) {
 	}
 	synctest.Wait() // no daemon is in the middle of a write to raft's directory
 	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot", names: h.dataDir() + ".names", namesKeptUntil: h.namesKeptUntil()}
+	s.mayHaveDamage = w.chapter.has(damaged)
 	for _, d := range h.disks {
 		s.disks = append(s.disks, d.fs.Snapshot(0))
 	}
@@ -111,5 +113,9 @@ func (h *host) restoreDisk(i int) {
 	d.apply()
 	if marked, _ := vfs.Exists(d.fs, marker); !marked { // weedd had not used it yet, so this is wipeDisk
 		h.w.blame(diskTrouble)
+	}
+	if h.snapshot.mayHaveDamage { // also if it was repaired in an earlier chapter
+		h.w.blame(damaged)
+		h.w.files.latent = true
 	}
 }
