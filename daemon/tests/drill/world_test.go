@@ -276,6 +276,9 @@ func (w *world) blame(causes cause) {
 	if c.causes == 0 {
 		c.firstFault = time.Now()
 	}
+	if mayBeLastCopy := c.stops > 1 || w.shape.replication == "000" || c.ever&operated != 0; causes&stopped != 0 && mayBeLastCopy {
+		w.journal.explained = append(w.journal.explained, w.journal.log.Expect("response interrupted"))
+	}
 	c.service.weaken(causes)
 	w.journal.explain(causes &^ c.causes)
 	c.causes, c.ever = c.causes|causes, c.ever|causes
