@@ -25,6 +25,9 @@ func (b *backups) check() {
 		return
 	}
 	w, quick := b.w, attempt{limit: commandLimit, delay: time.Millisecond}
+	if slices.ContainsFunc(w.present(), (*host).hasLowRepairRate) {
+		quick.limit *= 5
+	}
 	last, stderr := b.saveLocked(quick)
 	w.clients.pause()
 	if strings.Contains(stderr, backuprun.ErrOtherCluster.Error()) && w.chapter.ever&(stateLost|restored) != 0 { // no host may know the old id

@@ -24,6 +24,8 @@ func (w *world) writeKeys() {
 	w.must(os.WriteFile(w.operatorKeyFile(), []byte(allKeyLines), 0o600))
 }
 
+func (h *host) hasLowRepairRate() bool { return h.reloads%2 == 1 }
+
 // reload writes the host's configuration file, and sends SIGHUP.
 func (h *host) reload() {
 	if cfg := h.configure(); h.process != nil && len(h.process.Reloads) == 0 {
@@ -81,7 +83,7 @@ func (h *host) configure() config.Config {
 		}
 	}
 	if h.server {
-		add("[volume]\nrepair_rate = %q", []string{"64MiB", "1MiB"}[h.reloads%2])
+		add("[volume]\nrepair_rate = %q", map[bool]string{false: "64MiB", true: "1MiB"}[h.hasLowRepairRate()])
 		for _, d := range h.disks {
 			add("[[volume.disks]]\npath = %q\nmax = %d", d.path, s.slots)
 		}
