@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ type Mount struct {
 	Kind    string // such as ext4
 	Source  string // such as /dev/sda1, or a dataset of ZFS
 	Options []string
+	Depth   int // how many directories below the root of the file system the path is, also through a bind mount
 
 	number string // major:minor; the same for all subvolumes of a btrfs
 }
@@ -49,6 +51,7 @@ func findMount(mountinfo, path string) (m Mount) {
 			continue
 		}
 		m = Mount{Point: at, Kind: file[0], Options: strings.Split(mount[5], ","), number: mount[2]}
+		m.Depth = len(strings.FieldsFunc(mount[3]+"/"+path[len(at):], func(r rune) bool { return r == '/' }))
 		if len(file) > 2 {
 			m.Source = unescape.Replace(file[1])
 			m.Options = append(m.Options, strings.Split(file[2], ",")...)
@@ -68,6 +71,42 @@ func (m Mount) Pool() string {
 		return "zfs:" + pool
 	}
 	return ""
+}
+
+// IsSameFileSystem reports whether two mounts show one file system.
+func (m Mount) IsSameFileSystem(other Mount) bool { return m.number == other.number }
+
+// Devices names the whole disks that the file system is on, below partitions, LVM and mdraid. Where the kernel
+// does not tell them, it names the file system itself.
+func (m Mount) Devices() []string {
+	if m.Kind == "btrfs" { // its number is that of no device
+		if disks := disksBelow("/sys/class/block/" + filepath.Base(m.Source)); disks != nil {
+			return append(disks, m.Pool())
+		}
+	}
+	if disks := disksBelow("/sys/dev/block/" + m.number); disks != nil {
+		return disks
+	}
+	return []string{cmp.Or(m.Pool(), m.number)}
+}
+
+// disksBelow returns the names of the disks below the block device that has this directory in sysfs.
+func disksBelow(device string) (disks []string) {
+	device, err := filepath.EvalSymlinks(device)
+	if err != nil {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(device, "partition")); err == nil {
+		device = filepath.Dir(device)
+	}
+	lower, _ := os.ReadDir(filepath.Join(device, "slaves"))
+	for _, l := range lower {
+		disks = append(disks, disksBelow(filepath.Join(device, "slaves", l.Name()))...)
+	}
+	if disks == nil {
+		return []string{filepath.Base(device)}
+	}
+	return disks
 }
 
 // zfsMagic is the type that statfs reports for OpenZFS.
