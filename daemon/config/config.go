@@ -33,6 +33,10 @@ type Config struct {
 	ClusterKey string       `mapstructure:"cluster_key"` // file with the cluster's secret; "" for none
 	Insecure   bool         `mapstructure:"insecure"`    // allows an address other than loopback without a cluster key
 
+	Disks      []string `mapstructure:"disks"`       // mount points that each get a node; see DiskPaths
+	DisksTrial bool     `mapstructure:"disks_trial"` // they may share a device
+	DiskPorts  int      `mapstructure:"disk_ports"`  // the first of the ports of those nodes
+
 	Log      Log      `mapstructure:"log"`
 	Internal Internal `mapstructure:"internal"`
 	Gossip   Gossip   `mapstructure:"gossip"`
@@ -178,6 +182,7 @@ type Limits struct {
 const (
 	defaultInternalPort = 9332
 	defaultGossipPort   = 7946
+	defaultDiskPorts    = 9400
 	DefaultMasterPort   = 9333
 	DefaultVolumePort   = 8080
 )
@@ -189,6 +194,7 @@ func Default() Config {
 		Data:       "/var/lib/weedd",
 		DataCenter: "DefaultDataCenter",
 		Rack:       "DefaultRack",
+		DiskPorts:  defaultDiskPorts,
 		Log:        Log{Level: "info", Format: "text"},
 		Internal:   Internal{Port: defaultInternalPort},
 		Gossip:     Gossip{Port: defaultGossipPort},

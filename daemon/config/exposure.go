@@ -34,7 +34,7 @@ func (c Config) AccessNotes() (notes []string) {
 	if note := c.OpenPortsNote(); note != "" {
 		notes = append(notes, note)
 	}
-	if c.Access.S3Only && c.ClusterKey == "" {
+	if c.Access.S3Only && c.ClusterKey == "" && (c.Insecure || !c.HasDisks()) { // a host with disks makes a key
 		notes = append(notes, "access.s3_only needs cluster_key to keep out whoever reaches the internal port, such as other users of this host; "+
 			"create a key with `(umask 077; head -c 32 /dev/urandom | base64 > FILE)`")
 	}

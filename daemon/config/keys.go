@@ -68,6 +68,12 @@ var keys = []key{
 		doc: "File with the secret that makes the cluster private. It must be the same on every node, and\nreadable only by weedd. Create it with:\n(umask 077; head -c 32 /dev/urandom | base64 > cluster.key)\nIf systemd provides the credential cluster.key, as the packaged units do, weedd uses that instead,\nand only root needs to read this file."},
 	{name: "insecure", field: func(c *Config) any { return &c.Insecure },
 		doc: "Allow running on a network address without a cluster key. Anyone who can reach the internal ports\ncan then read, change and delete everything."},
+	{name: "disks", live: true, sample: `["/srv/weedd/disk*"]`, field: func(c *Config) any { return &c.Disks },
+		doc: "Mount points of three or more disks, for a store on one host that survives the loss of any one. A path\nmay have a range, as in disk{1...4}, or end with a star. Everything is then kept on these disks, and\nnothing in data. The defaults become default_replication = \"001\", require_two_copies = true and\ncode_after = \"1h\". After the first start, only \"weedd disk\" takes another disk into use."},
+	{name: "disks_trial", field: func(c *Config) any { return &c.DisksTrial },
+		doc: "Allow disks that are only directories on one device. Such a store survives no dead disk."},
+	{name: "disk_ports", max: maxPort, field: func(c *Config) any { return &c.DiskPorts },
+		doc: "With disks, the first of 132 ports on address, which take the place of internal.port and gossip.port.\nEach disk uses four. Clients need none of them."},
 
 	{name: "log.level", live: true, choices: []string{"debug", "info", "warn", "error"}, field: func(c *Config) any { return &c.Log.Level },
 		doc: "debug, info, warn or error. debug logs every request."},

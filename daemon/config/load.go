@@ -247,6 +247,7 @@ func (in *input) complete(cfg *Config) {
 	}
 	in.checkSections(*cfg)
 	in.completeS3(cfg)
+	in.completeDisks(cfg)
 	_, cfg.Access.S3OnlySet = in.origins["access.s3_only"]
 	in.findCredentials(cfg)
 	in.completeDeclaration(cfg)

@@ -67,6 +67,7 @@ func (c *check) all() {
 		c.disks()
 		c.publicURL()
 	}
+	c.hostDisks()
 	c.limits()
 }
 
@@ -186,6 +187,9 @@ type file struct{ key, path string }
 // files returns all paths in the configuration.
 func (c Config) files() []file {
 	files := append([]file{{"data", c.Data}, {"s3.audit_log", c.S3.AuditLog}}, c.credentials()...)
+	for _, path := range c.Disks {
+		files = append(files, file{"disks", path})
+	}
 	if c.Has(cluster.RoleVolume) && !slices.Equal(c.Volume.Disks, []Disk{c.DefaultDisk()}) {
 		for i, d := range c.Volume.Disks {
 			files = append(files, file{diskName(i), d.Path}, file{diskName(i), d.Index})
@@ -282,6 +286,9 @@ func (c *check) ports() {
 		add("s3.console", c.S3.Console)
 	}
 	for i, p := range ports {
+		if c.HasDisks() && i >= 2 && p.port >= c.DiskPorts && p.port <= c.lastDiskPort() {
+			c.complain(p.key, "port %d is among those of the disks, %d to %d; choose another, or change disk_ports", p.port, c.DiskPorts, c.lastDiskPort())
+		}
 		for _, q := range ports[:i] {
 			if p.port != 0 && p.port == q.port && (p.host == "" || q.host == "" || p.host == q.host) {
 				c.reportClash(p.key, q.key, p.port)

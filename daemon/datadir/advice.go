@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"weedd/volume"
+	"weedd/volume/base/vfs"
 )
 
 // WithRemedy adds the remedy to an error that says that this user may not use dir. Other errors stay as they are.
@@ -22,7 +23,7 @@ func WithRemedy(err error, dir string) error {
 
 // IsNew reports whether no node has begun in the data directory at path. Other files may be there.
 func IsNew(stat func(string) (fs.FileInfo, error), path string) (bool, error) {
-	_, err := stat(filepath.Join(path, nodeFile))
+	_, err := stat(filepath.Join(path, NodeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}
@@ -49,4 +50,15 @@ func CheckForMinIO(stat func(string) (fs.FileInfo, error), dir string, isNew boo
 		return "", fmt.Errorf("%s has the files of MinIO (%s), which weedd cannot read. Nothing was changed. To bring the objects over:\n%s", dir, minioDir, importSteps)
 	}
 	return fmt.Sprintf("%s also has the files of MinIO (%s), and weedd serves none of their objects; to bring them over, run MinIO on a copy of the directory, and use `weedd s3 import`", dir, minioDir), nil
+}
+
+// OtherStore says, in words that follow the path, whose files make dir unfit to become one of a host's disks; "" if none do.
+func OtherStore(files vfs.FS, dir string) string {
+	if _, err := files.Stat(filepath.Join(dir, minioDir)); err == nil {
+		return "has the files of MinIO (" + minioDir + "), which weedd cannot read; give weedd a directory beside them on each disk, and bring the objects over with `weedd s3 import`"
+	}
+	if _, err := files.Stat(filepath.Join(dir, NodeFile)); err == nil {
+		return "is the data directory of a node; `weedd disk convert --help` says how to convert its store"
+	}
+	return ""
 }

@@ -19,7 +19,7 @@ import (
 
 // Names in the data directory.
 const (
-	nodeFile        = "node-id"        // the node id: 16 hex digits
+	NodeFile        = "node-id"        // the node id: 16 hex digits
 	clusterFile     = "cluster-id"     // the cluster that this directory belongs to
 	MembersFile     = "members"        // addresses of nodes, kept by gossip
 	RaftDir         = "raft"           // raft's own state
@@ -105,13 +105,13 @@ func Open(fs vfs.FS, path string) (_ *Dir, err error) {
 		}
 		return nil, fmt.Errorf("lock data directory %s: %w", path, err)
 	}
-	id, err := d.Read(nodeFile)
+	id, err := d.Read(NodeFile)
 	if err != nil {
 		return nil, err
 	}
 	if id == "" {
 		id = string(volume.NewNodeID())
-		if err := d.Write(nodeFile, id); err != nil {
+		if err := d.Write(NodeFile, id); err != nil {
 			return nil, err
 		}
 	}
@@ -230,7 +230,7 @@ type Summary struct {
 func Inspect(path string) Summary {
 	h := Summary{Runs: InUse(path)}
 	d := Unlocked(vfs.OS{}, path)
-	h.Node, _ = d.Read(nodeFile)
+	h.Node, _ = d.Read(NodeFile)
 	h.ClusterID, _ = d.Read(clusterFile)
 	h.Disks, _ = d.Disks()
 	members, _ := d.Read(MembersFile)

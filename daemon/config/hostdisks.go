@@ -1,0 +1,147 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// The limits of the key disks.
+const (
+	MinDisks     = 3 // one for each master
+	MaxDisks     = 32
+	PortsPerDisk = 4
+)
+
+// OrTrial ends the refusal of a path that has no device of its own.
+const OrTrial = ", or, only to try weedd out, set disks_trial = true or WEEDD_DISKS_TRIAL=true"
+
+// HasDisks reports whether the host runs one node for each of its disks.
+func (c Config) HasDisks() bool { return len(c.Disks) > 0 }
+
+// lastDiskPort returns the highest port that the nodes of the disks can have. A replacement needs the ports of one more.
+func (c Config) lastDiskPort() int { return c.DiskPorts + (MaxDisks+1)*PortsPerDisk - 1 }
+
+// DiskPaths returns the absolute paths that the key disks names now. It touches none of them, since a disk may hang.
+func (c Config) DiskPaths() (paths []string, err error) {
+	for _, pattern := range c.Disks {
+		named, err := expandRange(pattern)
+		if err != nil {
+			return nil, err
+		}
+		for _, path := range named {
+			if path, err = filepath.Abs(path); err != nil {
+				return nil, err
+			}
+			paths = append(paths, expandStar(path)...)
+		}
+	}
+	var distinct []string
+	for _, path := range paths {
+		if !slices.Contains(distinct, path) {
+			distinct = append(distinct, path)
+		}
+	}
+	return distinct, nil
+}
+
+// numberRange matches MinIO's {1...4}, and the {1..4} of a shell.
+var numberRange = regexp.MustCompile(`\{(\d{1,4})\.{2,3}(\d{1,4})\}`)
+
+// expandRange returns the paths of a pattern with one range, or the pattern itself. A leading zero gives all numbers one width.
+func expandRange(pattern string) (paths []string, err error) {
+	parts := numberRange.Split(pattern, -1)
+	if len(parts) > 2 || strings.ContainsAny(strings.Join(parts, ""), "{}") {
+		return nil, fmt.Errorf("%q is not understood; write a path with at most one range of numbers, as in /srv/weedd/disk{1...4}", volume.Clip(pattern))
+	}
+	ends := numberRange.FindStringSubmatch(pattern)
+	if ends == nil {
+		return parts, nil
+	}
+	first, _ := strconv.Atoi(ends[1])
+	last, _ := strconv.Atoi(ends[2])
+	if last < first || last-first >= MaxDisks {
+		return nil, fmt.Errorf("%q names no disk, or more than %d", volume.Clip(pattern), MaxDisks)
+	}
+	for n := first; n <= last; n++ {
+		paths = append(paths, fmt.Sprintf("%s%0*d%s", parts[0], len(ends[1]), n, parts[1]))
+	}
+	return paths, nil
+}
+
+// expandStar returns the directories whose names begin like that of a path which ends with a star, or else the path itself.
+func expandStar(path string) (paths []string) {
+	prefix, hasStar := strings.CutSuffix(filepath.Base(path), "*")
+	if !hasStar {
+		return []string{path}
+	}
+	entries, _ := os.ReadDir(filepath.Dir(path)) // the start says that it has too few disks
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), prefix) && !e.Type().IsRegular() && e.Name() != "lost+found" {
+			paths = append(paths, filepath.Join(filepath.Dir(path), e.Name()))
+		}
+	}
+	return paths
+}
+
+// completeDisks sets the defaults that differ on a host with the key disks.
+func (in *input) completeDisks(cfg *Config) {
+	if !cfg.HasDisks() {
+		return
+	}
+	if _, given := in.origins["master.default_replication"]; !given {
+		cfg.Master.DefaultReplication = 1
+	}
+	if _, given := in.origins["master.require_two_copies"]; !given {
+		cfg.Master.RequireTwoCopies = true
+	}
+	if _, given := in.origins["master.code_after"]; !given {
+		cfg.Master.CodeAfter = time.Hour
+	}
+}
+
+// hostDisks checks the key disks, and the keys that have to fit it.
+func (c *check) hostDisks() {
+	if !c.HasDisks() {
+		return
+	}
+	hasStar := slices.ContainsFunc(c.Disks, func(pattern string) bool { return strings.HasSuffix(filepath.Clean(pattern), "*") })
+	switch paths, err := c.DiskPaths(); {
+	case err != nil:
+		c.complain("disks", "%v", err)
+	case slices.ContainsFunc(paths, func(path string) bool { return strings.ContainsAny(path, "*?") }):
+		c.complain("disks", "a wildcard can only be a star at the end, as in /srv/weedd/disk*")
+	case len(paths) < MinDisks && !hasStar:
+		c.complain("disks", "names %s, and surviving the loss of one takes %d; mirror two disks with ZFS or mdraid, and put data on the mirror", volume.Count(len(paths), "disk"), MinDisks)
+	case len(paths) > MaxDisks:
+		c.complain("disks", "names %d disks, and a host can have %d", len(paths), MaxDisks)
+	}
+	if c.Roles != cluster.RoleMaster|cluster.RoleVolume {
+		c.complain("disks", `needs both roles; write roles = ["master", "volume"], or list the disks of a volume server under [[volume.disks]]`)
+	}
+	if c.lastDiskPort() > maxPort {
+		c.complain("disk_ports", "%d leaves no room for the %d ports that follow it", c.DiskPorts, c.lastDiskPort()-c.DiskPorts)
+	}
+	if c.Master.DefaultReplication.Copies() < 2 {
+		c.complain("master.default_replication", "%s is a single copy, which would be lost with its disk; remove the key", c.Master.DefaultReplication)
+	}
+	if c.Volume.Sync != "group" {
+		c.complain("volume.sync", "%q would lose both copies of a write at a power cut, since they are on one host; remove the key", c.Volume.Sync)
+	}
+	if c.Volume.ReadMode != "proxy" {
+		c.complain("volume.read_mode", "%q does not work with disks, because they share one port; remove the key", c.Volume.ReadMode)
+	}
+	for key, grpc := range map[string]GRPC{"master.grpc": c.Master.GRPC, "volume.grpc": c.Volume.GRPC} {
+		if !grpc.Off && !grpc.Auto() {
+			c.complain(key, "a host with disks has no gRPC for SeaweedFS's programs; remove the key")
+		}
+	}
+}

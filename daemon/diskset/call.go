@@ -1,0 +1,65 @@
+package diskset
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+
+	"golang.org/x/sys/unix"
+
+	"weedd/cluster"
+)
+
+// A Request is what a command sends to the supervisor of its host. That works while no master does.
+type Request struct {
+	Change *Change `json:"change,omitempty"` // nil only asks for the disks
+	DryRun bool    `json:"dry_run,omitempty"`
+}
+
+// An Answer has the disks as they are after a Request.
+type Answer struct {
+	cluster.HostDisks
+	Refusal string `json:"refusal,omitempty"`
+
+	Old   cluster.HostDisk `json:"old,omitzero"` // the member that a change removes or replaces
+	Owner *unix.Ucred      `json:"-"`            // the supervisor's user, as the command sees it
+}
+
+// Socket returns the address of the supervisor whose master.http has this port. Like that port, it belongs to a
+// network namespace, and needs no file.
+func Socket(masterPort int) string { return fmt.Sprintf("@weedd-disks-%d", masterPort) }
+
+// ErrNoSupervisor means that nothing listens at Socket.
+var ErrNoSupervisor = errors.New("no weedd with the key disks runs here")
+
+// Call sends a request. A refusal is an error, and the answer is valid all the same.
+func Call(ctx context.Context, masterPort int, r Request) (a Answer, err error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", Socket(masterPort))
+	if err != nil {
+		return a, fmt.Errorf("%w with master.http on port %d", ErrNoSupervisor, masterPort)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	_ = json.NewEncoder(conn).Encode(r) // a stranger is refused before that is read
+	if err := json.NewDecoder(conn).Decode(&a); err != nil {
+		return a, fmt.Errorf("weedd has not answered: %w", err)
+	}
+	if a.Owner, err = PeerOf(conn); err == nil && a.Refusal != "" {
+		err = errors.New(a.Refusal)
+	}
+	return a, err
+}
+
+// PeerOf returns the user at the other end of a connection to Socket.
+func PeerOf(conn net.Conn) (peer *unix.Ucred, err error) {
+	raw, err := conn.(*net.UnixConn).SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	if lost := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); lost != nil {
+		return nil, lost
+	}
+	return peer, err
+}

@@ -1,0 +1,136 @@
+package diskset
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+	"weedd/volume"
+)
+
+// CheckNewStore returns the reasons why no store can begin on these disks.
+func CheckNewStore(host config.Config, sights []Sight) (causes []string) {
+	if len(sights) < config.MinDisks {
+		causes = append(causes, fmt.Sprintf("the key disks matches %s, and a store needs %d", volume.Count(len(sights), "path"), config.MinDisks))
+	}
+	if len(host.Gossip.Join) > 0 {
+		causes = append(causes, "gossip.join is set, and a host with disks begins a cluster of its own; to join one, list the disks under [[volume.disks]] instead")
+	}
+	for _, s := range sights {
+		if err := CheckBlank(s, sights, host.DisksTrial); err != nil {
+			causes = append(causes, err.Error())
+		}
+	}
+	return causes
+}
+
+// A Change is what an operator asks of the roster.
+type Change struct {
+	Kind  ChangeKind `json:"kind"`
+	New   string     `json:"new,omitempty"` // the path of a blank disk
+	Old   string     `json:"old,omitempty"` // the path, name or node of a member; Replace finds a faulty one without it
+	Force bool       `json:"force,omitempty"`
+}
+
+// ChangeKind names a Change.
+type ChangeKind string
+
+// The kinds of Change.
+const (
+	Add     ChangeKind = "add"
+	Replace ChangeKind = "replace"
+	Remove  ChangeKind = "remove"
+)
+
+// A Plan is a Change that is allowed.
+type Plan struct {
+	Kind  ChangeKind
+	Blank Sight            // to be claimed before Apply
+	Old   cluster.HostDisk // the member that goes
+	Heir  volume.NodeID    // gets the master of a member that is removed
+}
+
+// Plan checks a change.
+func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error) {
+	p.Kind = c.Kind
+	members := slices.DeleteFunc(slices.Clone(host.Disks), func(d cluster.HostDisk) bool { return !d.IsMember() })
+	faulty := slices.DeleteFunc(slices.Clone(members), func(d cluster.HostDisk) bool { return !d.IsFaulty() })
+	if c.Kind != Remove {
+		if p.Blank, err = c.findBlank(host, sights); err != nil {
+			return p, err
+		}
+	}
+	if c.Kind != Add {
+		if p.Old, err = c.findOld(members, faulty); err != nil {
+			return p, err
+		}
+	}
+	others := slices.DeleteFunc(faulty, func(d cluster.HostDisk) bool { return d.Node == p.Old.Node })
+	switch {
+	case c.Kind == Add && len(members) >= config.MaxDisks:
+		return p, fmt.Errorf("the host has %d disks, and can have no more", len(members))
+	case c.Kind == Remove && len(members) <= config.MinDisks:
+		return p, fmt.Errorf("a store needs %d disks; replace %s, or add another disk first", config.MinDisks, p.Old.Path)
+	case c.Kind == Replace && !p.Old.IsFaulty():
+		return p, fmt.Errorf("%s works; to exchange it, run `weedd disk add %s`, and then `weedd disk remove %s`", p.Old.Path, volume.ShellQuote(c.New), volume.ShellQuote(p.Old.Path))
+	case len(others) > 0 && !c.Force && c.Kind == Add:
+		return p, fmt.Errorf("%s is %s; to put the new disk in its place, run `weedd disk replace %s`; to add it all the same, give --force", others[0].Path, others[0].State, volume.ShellQuote(c.New))
+	case len(others) > 0 && !c.Force:
+		return p, fmt.Errorf("%s is %s too, and what only these two have would be lost; bring one of them back, or give --force", others[0].Path, others[0].State)
+	case c.Kind == Remove && p.Old.Master:
+		i := slices.IndexFunc(members, func(d cluster.HostDisk) bool { return !d.Master && !d.IsFaulty() })
+		if i < 0 {
+			return p, errors.New("no other disk can take over its copy of the metadata; add a disk first")
+		}
+		p.Heir = members[i].Node
+	}
+	return p, nil
+}
+
+// findBlank returns the new disk, if it may join those that work.
+func (c Change) findBlank(host cluster.HostDisks, sights []Sight) (Sight, error) {
+	i := slices.IndexFunc(sights, func(s Sight) bool { return s.Path == c.New })
+	if i < 0 {
+		return Sight{}, fmt.Errorf("%s is not among the configured disks", c.New)
+	}
+	if host.Has(sights[i].Node) && sights[i].Trouble == "" && c.Kind == Add {
+		return Sight{}, fmt.Errorf("%s is part of the store already", c.New)
+	}
+	members := slices.DeleteFunc(slices.Clone(sights), func(s Sight) bool { return !host.Has(s.Node) })
+	return sights[i], CheckBlank(sights[i], members, host.Trial)
+}
+
+// findOld returns the member that is named. Without a name it is the faulty one at the new path, or the only faulty one.
+func (c Change) findOld(members, faulty []cluster.HostDisk) (cluster.HostDisk, error) {
+	for _, d := range slices.Concat(faulty, members) {
+		isNamed := c.Old == d.Path || c.Old == d.Name || c.Old == string(d.Node)
+		if isNamed || c.Old == "" && d.IsFaulty() && (d.Path == c.New || len(faulty) == 1) {
+			return d, nil
+		}
+	}
+	var paths []string
+	for _, d := range faulty {
+		paths = append(paths, d.Path)
+	}
+	switch {
+	case c.Old != "":
+		return cluster.HostDisk{}, fmt.Errorf("%s is no disk of the store; `weedd disk list` shows them", c.Old)
+	case len(faulty) == 0:
+		return cluster.HostDisk{}, fmt.Errorf("all disks work, so there is none to replace; to add this one, run `weedd disk add %s`", volume.ShellQuote(c.New))
+	}
+	return cluster.HostDisk{}, fmt.Errorf("%s are out of use; name one with --old", strings.Join(paths, " and "))
+}
+
+// Apply returns the roster after the change.
+func (p Plan) Apply(r *Roster) *Roster {
+	switch p.Kind {
+	case Add:
+		return r.With(p.Blank)
+	case Replace:
+		return r.Replacing(p.Old.Node, p.Blank)
+	}
+	return r.Without(p.Old.Node, p.Heir)
+}

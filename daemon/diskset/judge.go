@@ -1,0 +1,124 @@
+package diskset
+
+import (
+	"cmp"
+	"slices"
+
+	"weedd/cluster"
+)
+
+// Judge returns the roster in effect, with the paths at which its disks are now, and the state of each disk. A member
+// is DiskWorking if its node may run. known is the last result, or nil. The roster is nil if there is no store.
+func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
+	r := newest(known, sights)
+	if r == nil {
+		return nil, nil
+	}
+	r = r.clone()
+	found := r.locate(sights)
+	var disks []cluster.HostDisk
+	for i, m := range r.Disks {
+		d := cluster.HostDisk{Path: m.Path, Node: m.Node, Name: m.Name, Master: m.Master}
+		d.State, d.Why = r.stateOfMember(m, found[i])
+		for j, earlier := range disks {
+			if d.State == cluster.DiskWorking && earlier.State == cluster.DiskWorking && found[i].Place.shares(found[j].Place) {
+				d.Shares = cmp.Or(d.Shares, earlier.Path)
+			}
+		}
+		disks = append(disks, d)
+	}
+	for i, s := range sights {
+		if !slices.Contains(found, &sights[i]) {
+			state, why := r.stateOfStranger(s)
+			disks = append(disks, cluster.HostDisk{Path: s.Path, State: state, Why: why})
+		}
+	}
+	return r, disks
+}
+
+// newest returns the newest roster of the store that has the most disks here. A crash can leave two of one generation.
+// Then one of them was never confirmed to the operator, and is on fewer disks.
+func newest(known *Roster, sights []Sight) *Roster {
+	rosters := []*Roster{known} // of equals, the first wins
+	for _, s := range sights {
+		rosters = append(rosters, s.Roster)
+	}
+	rosters = slices.DeleteFunc(rosters, func(r *Roster) bool { return r == nil })
+	if len(rosters) == 0 {
+		return nil
+	}
+	count := func(fits func(*Roster) bool) (n int) {
+		for _, r := range rosters {
+			if fits(r) {
+				n++
+			}
+		}
+		return n
+	}
+	ofSet := func(r *Roster) int { return count(func(other *Roster) bool { return other.Set == r.Set }) }
+	copies := func(r *Roster) int { return count(r.hasMembersOf) }
+	return slices.MaxFunc(rosters, func(a, b *Roster) int {
+		return cmp.Or(ofSet(a)-ofSet(b), a.Generation-b.Generation, copies(a)-copies(b))
+	})
+}
+
+// hasMembersOf reports whether two rosters differ at most in their paths.
+func (r *Roster) hasMembersOf(other *Roster) bool {
+	return r.Generation == other.Generation && slices.EqualFunc(r.Disks, other.Disks, func(a, b Member) bool {
+		return a.Node == b.Node && a.Master == b.Master
+	})
+}
+
+// locate sets the path of each member, and returns what is there; nil if that path is not configured. A member that
+// is nowhere is expected at a path that has no member, because the disks may have changed places.
+func (r *Roster) locate(sights []Sight) []*Sight {
+	found := make([]*Sight, len(r.Disks))
+	for _, fits := range []func(Member, Sight) bool{
+		func(m Member, s Sight) bool { return s.Node == m.Node && s.Path == m.Path },
+		func(m Member, s Sight) bool { return s.Node == m.Node },
+		func(m Member, s Sight) bool { return s.Path == m.Path },
+		func(_ Member, s Sight) bool { return s.Trouble != "" },
+		func(_ Member, s Sight) bool { return !s.IsUsed },
+	} {
+		for i := range r.Disks {
+			for j := range sights {
+				if found[i] == nil && !slices.Contains(found, &sights[j]) && fits(r.Disks[i], sights[j]) {
+					found[i] = &sights[j]
+					r.Disks[i].Path = sights[j].Path
+				}
+			}
+		}
+	}
+	return found
+}
+
+func (r *Roster) stateOfMember(m Member, s *Sight) (cluster.DiskState, string) {
+	switch {
+	case s == nil:
+		return cluster.DiskMissing, "it is at none of the paths in the key disks"
+	case s.Trouble != "":
+		return s.Trouble, s.Why
+	case s.Node == m.Node:
+		return cluster.DiskWorking, ""
+	case !s.IsUsed:
+		return cluster.DiskMissing, "no disk is mounted there, or a blank one"
+	}
+	_, why := r.stateOfStranger(*s)
+	return cluster.DiskMissing, "another disk is there: " + why
+}
+
+func (r *Roster) stateOfStranger(s Sight) (cluster.DiskState, string) {
+	switch m, isMember := r.Member(s.Node); {
+	case s.Trouble != "":
+		return s.Trouble, s.Why
+	case isMember:
+		return cluster.DiskDuplicate, "it is the disk at " + m.Path + " again, or a clone of it"
+	case !s.IsUsed:
+		return cluster.DiskBlank, "it is not part of the store"
+	case s.Roster == nil || s.Node == "":
+		return cluster.DiskForeign, "its label or its id is lost"
+	case s.Roster.Set == r.Set:
+		return cluster.DiskReplaced, "it was replaced or removed"
+	}
+	return cluster.DiskForeign, "it belongs to another store"
+}

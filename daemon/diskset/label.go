@@ -1,0 +1,67 @@
+package diskset
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"path/filepath"
+
+	"weedd/daemon/datadir"
+	"weedd/volume"
+	"weedd/volume/base/vfs"
+)
+
+// NodeDir returns the data directory of the node on the disk at path. All that weedd keeps on the disk is in there.
+func NodeDir(path string) string { return filepath.Join(path, "weedd-node") }
+
+const (
+	labelFile   = "label"
+	labelFormat = 1
+	labelHeader = "weedd disks %d %08x\n" // the format, and the checksum of the roster that follows
+)
+
+// Claim gives a blank disk the id of a node. The disk stays blank until a roster lists that id. So a change of
+// the roster takes effect with the first label that is written, and a crash before that has changed nothing.
+func Claim(files vfs.FS, path string) error {
+	if err := files.Mkdir(NodeDir(path)); err != nil && !errors.Is(err, fs.ErrExist) {
+		return datadir.WithRemedy(err, path)
+	}
+	if err := files.SyncDir(path); err != nil {
+		return err
+	}
+	return datadir.Unlocked(files, NodeDir(path)).Write(datadir.NodeFile, string(volume.NewNodeID()))
+}
+
+// WriteLabel puts the roster on the disk at path.
+func WriteLabel(files vfs.FS, path string, r *Roster) error {
+	body, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	label := fmt.Appendf(nil, labelHeader+"%s", labelFormat, crc32.ChecksumIEEE(body), body)
+	return vfs.Replace(files, filepath.Join(NodeDir(path), labelFile), label)
+}
+
+// readLabel returns the roster on a disk. That is nil if the label is missing or damaged, which the other disks make up for.
+func readLabel(files vfs.FS, path string) (*Roster, error) {
+	label, err := vfs.ReadFile(files, filepath.Join(NodeDir(path), labelFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var format, sum uint32
+	header, body, _ := bytes.Cut(label, []byte("\n"))
+	if _, err := fmt.Sscanf(string(header)+"\n", labelHeader, &format, &sum); err != nil || sum != crc32.ChecksumIEEE(body) {
+		return nil, nil
+	}
+	if format != labelFormat {
+		return nil, fmt.Errorf("its label has format %d, which only a later release of weedd can read", format)
+	}
+	r := new(Roster)
+	return r, json.Unmarshal(body, r)
+}

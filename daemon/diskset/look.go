@@ -1,0 +1,95 @@
+package diskset
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"weedd/cluster"
+	"weedd/daemon/datadir"
+	"weedd/volume"
+	"weedd/volume/base/vfs"
+)
+
+// A Sight is what was found at a path.
+type Sight struct {
+	Path    string
+	Trouble cluster.DiskState // missing, dead, read-only, hanging or failing; "" for none
+	Why     string            // the cause of the trouble
+
+	Node   volume.NodeID // "" until the disk is claimed
+	Roster *Roster       // nil without an intact label
+	IsUsed bool          // it has a label, or a node has run on it
+	Other  string        // why a blank disk must not be taken all the same; "" if it may
+
+	Place Place // Look leaves it to the caller
+}
+
+// Look examines the disk at path. It writes nothing, and after the first time reads only what the kernel has in memory,
+// so it lets a disk sleep. It hangs while the file system is frozen. The error says that this process cannot look now.
+func Look(files vfs.FS, path string) (Sight, error) {
+	s := Sight{Path: path}
+	err := s.read(files)
+	if err == nil {
+		err = s.checkWritable(files)
+	}
+	switch {
+	case err == nil:
+		return s, nil
+	case vfs.NoDescriptors(err) || errors.Is(err, syscall.ENOMEM):
+		return s, err
+	case errors.Is(err, fs.ErrNotExist):
+		s.Trouble, s.Why = cluster.DiskMissing, "the directory does not exist"
+	case errors.Is(err, syscall.EROFS):
+		s.Trouble, s.Why = cluster.DiskReadOnly, "its file system is read-only"
+	case errors.Is(err, syscall.EIO):
+		s.Trouble, s.Why = cluster.DiskDead, err.Error()
+	default:
+		s.Trouble, s.Why = cluster.DiskFailing, datadir.WithRemedy(err, path).Error()
+	}
+	return s, nil
+}
+
+func (s *Sight) read(files vfs.FS) error {
+	if _, err := files.Stat(s.Path); err != nil {
+		return err
+	}
+	id, err := datadir.Unlocked(files, NodeDir(s.Path)).Read(datadir.NodeFile)
+	if err != nil {
+		return err
+	}
+	s.Node = volume.NodeID(id)
+	if s.Roster, err = readLabel(files, s.Path); err != nil {
+		return err
+	}
+	if s.Roster != nil {
+		s.IsUsed = true
+		return nil
+	}
+	names, err := files.ReadDir(NodeDir(s.Path))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	s.IsUsed = slices.ContainsFunc(names, func(name string) bool { return !strings.HasPrefix(name, datadir.NodeFile) })
+	s.Other = datadir.OtherStore(files, s.Path)
+	return nil
+}
+
+// checkWritable begins two changes that change nothing. The kernel refuses to open a file for writing once its file
+// system has given up. It holds up a removal while the file system is frozen, even that of a name which does not exist.
+func (s *Sight) checkWritable(files vfs.FS) error {
+	if s.Node != "" {
+		idFile := filepath.Join(NodeDir(s.Path), datadir.NodeFile)
+		if err := vfs.Use(files, idFile, os.O_RDWR, func(vfs.File) error { return nil }); err != nil {
+			return err
+		}
+	}
+	if err := files.Remove(NodeDir(s.Path) + ".probe"); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

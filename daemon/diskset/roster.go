@@ -1,0 +1,112 @@
+// Package diskset decides which disks of a host make up its store. Each of them runs an ordinary node, and
+// carries a label with the roster of them all. So the disks alone are the store, at any paths and in any order.
+//
+// A path counts only for what is on it. An empty directory becomes a disk at the first start, or by a command, and never
+// otherwise (rule R35).
+package diskset
+
+import (
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"weedd/daemon/config"
+	"weedd/volume"
+)
+
+// A Roster lists the disks of a store. Its methods change no roster, and return a new one.
+type Roster struct {
+	Set        string   `json:"set"`
+	Generation int      `json:"generation"` // rises with each change, except one of paths
+	Disks      []Member `json:"disks"`
+}
+
+// A Member is a disk of the store.
+type Member struct {
+	Node   volume.NodeID `json:"node"`
+	Name   string        `json:"name"` // a replacement inherits it, and so succeeds the old node (rule R28)
+	Slot   int           `json:"slot"` // decides its ports
+	Master bool          `json:"master"`
+	Path   string        `json:"path"` // where it was seen last
+}
+
+// founders is how many disks of a new store have a master.
+const founders = config.MinDisks
+
+// NewRoster returns the roster of a new store on disks that were claimed.
+func NewRoster(disks []Sight) *Roster {
+	r := &Roster{Set: strings.ToLower(rand.Text()[:12])}
+	for i, s := range disks {
+		r = r.With(s)
+		r.Disks[i].Master = i < founders
+	}
+	return r
+}
+
+// With adds a disk that was claimed.
+func (r *Roster) With(s Sight) *Roster {
+	next := r.next()
+	next.Disks = append(next.Disks, Member{Node: s.Node, Name: "disk-" + string(s.Node[:8]), Slot: r.freeSlot(), Path: s.Path})
+	return next
+}
+
+// Replacing puts a disk that was claimed in the place of a member. It gets other ports, because a process whose disk hangs
+// cannot be ended, and keeps its own.
+func (r *Roster) Replacing(old volume.NodeID, s Sight) *Roster {
+	next := r.next()
+	m := &next.Disks[r.index(old)]
+	m.Node, m.Slot, m.Path = s.Node, r.freeSlot(), s.Path
+	return next
+}
+
+// Without removes a member. If that has a master, heir gets one.
+func (r *Roster) Without(old, heir volume.NodeID) *Roster {
+	next, i := r.next(), r.index(old)
+	if r.Disks[i].Master {
+		next.Disks[r.index(heir)].Master = true
+	}
+	next.Disks = slices.Delete(next.Disks, i, i+1)
+	return next
+}
+
+// Member returns the member that a node is.
+func (r *Roster) Member(node volume.NodeID) (Member, bool) {
+	if i := r.index(node); i >= 0 {
+		return r.Disks[i], true
+	}
+	return Member{}, false
+}
+
+// Equal reports whether two rosters are the same in everything. Either may be nil.
+func (r *Roster) Equal(other *Roster) bool {
+	if r == nil || other == nil {
+		return r == other
+	}
+	return r.Set == other.Set && r.Generation == other.Generation && slices.Equal(r.Disks, other.Disks)
+}
+
+func (r *Roster) index(node volume.NodeID) int {
+	if r == nil {
+		return -1
+	}
+	return slices.IndexFunc(r.Disks, func(m Member) bool { return m.Node == node })
+}
+
+func (r *Roster) clone() *Roster {
+	same := *r
+	same.Disks = slices.Clone(r.Disks)
+	return &same
+}
+
+func (r *Roster) next() *Roster {
+	next := r.clone()
+	next.Generation++
+	return next
+}
+
+func (r *Roster) freeSlot() (slot int) {
+	for slices.ContainsFunc(r.Disks, func(m Member) bool { return m.Slot == slot }) {
+		slot++
+	}
+	return slot
+}
