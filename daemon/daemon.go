@@ -91,6 +91,8 @@ type Options struct {
 	Now func() time.Time
 	// Protocol is the protocol version that the node tells the others, for tests of upgrades; 0 is this build's.
 	Protocol uint8
+	// HostDisks returns the disks of the host, if this is the node of one of them. It is nil otherwise.
+	HostDisks func() cluster.HostDisks
 }
 
 // Daemon is one node. Open creates it, Run runs it once, Close releases it.

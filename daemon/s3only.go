@@ -67,15 +67,20 @@ func (d *Daemon) leadToConsole(h http.Handler) http.Handler {
 // adminTokenPath returns where the admin's token is written: in the runtime directory of weedd's
 // systemd unit, which the backup's unit can see, or else in the data directory.
 func (d *Daemon) adminTokenPath() string {
-	runtime, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":")
-	if !strings.HasPrefix(filepath.Base(runtime), "weedd") { // inherited from another service
-		runtime = ""
-	}
-	path := filepath.Join(cmp.Or(runtime, d.cfg.Data), admintoken.FileName)
+	path := filepath.Join(cmp.Or(RuntimeDir(), d.cfg.Data), admintoken.FileName)
 	if absolute, err := filepath.Abs(path); err == nil {
 		return absolute
 	}
 	return path
+}
+
+// RuntimeDir returns the runtime directory of weedd's systemd unit; "" if there is none.
+func RuntimeDir() string {
+	dir, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":")
+	if !strings.HasPrefix(filepath.Base(dir), "weedd") { // inherited from another service
+		return ""
+	}
+	return dir
 }
 
 // openAdminToken makes the token of a store with S3 alone, and writes its file.
@@ -94,6 +99,9 @@ func (d *Daemon) openAdminToken() error {
 		token = cmp.Or(kept, admintoken.New(internalnet.NewKey().Admin()))
 	}
 	d.access.AdminToken = token
+	if d.opts.HostDisks != nil && RuntimeDir() != "" { // the supervisor has written it there, for all its nodes
+		return nil
+	}
 	if err := admintoken.Write(path, token); err != nil { // a full disk must not keep the node down
 		d.log.Error("cannot write the admin's token; commands on this host may be refused", "err", err)
 	}

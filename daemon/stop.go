@@ -41,12 +41,7 @@ func (d *Daemon) stop() error {
 	}
 	var wg sync.WaitGroup
 	for _, s := range d.servers() {
-		wg.Go(func() {
-			if err := s.Shutdown(ctx); err != nil {
-				d.log.Warn("requests were aborted: they did not finish within limits.stop", "err", err)
-				_ = s.Close()
-			}
-		})
+		wg.Go(func() { d.shutDown(ctx, s) })
 	}
 	wg.Wait()
 	wg.Go(func() { _ = d.tracer.Close(ctx) }) // spans that cannot be sent are lost
@@ -55,6 +50,14 @@ func (d *Daemon) stop() error {
 	}
 	wg.Wait()
 	return nil
+}
+
+// shutDown closes a port, and waits for its requests in flight until ctx ends.
+func (d *Daemon) shutDown(ctx context.Context, s clientPort) {
+	if err := s.Shutdown(ctx); err != nil {
+		d.log.Warn("requests were aborted: they did not finish within limits.stop", "err", err)
+		_ = s.Close()
+	}
 }
 
 // leaveBalancers fails the health check, and gives balancers time to notice. The node meanwhile works

@@ -79,6 +79,9 @@ func (g guide) command(words string) string {
 
 // storageDirs returns the directories where files are stored.
 func (g guide) storageDirs() (dirs []string) {
+	if g.HasDisks() {
+		return g.Disks
+	}
 	if !g.Has(cluster.RoleVolume) || slices.Equal(g.Volume.Disks, []config.Disk{g.DefaultDisk()}) {
 		return []string{absolute(g.Data)}
 	}

@@ -34,7 +34,10 @@ func portsInUse(cfg config.Config) (taken []port) {
 			ports = append(ports, port{"volume.grpc", cfg.VolumeGRPCAddr()})
 		}
 	}
-	for _, p := range append(ports, port{"internal.port", cfg.InternalAddr()}, port{"gossip.port", cfg.GossipAddr()}) {
+	if !cfg.HasDisks() {
+		ports = append(ports, port{"internal.port", cfg.InternalAddr()}, port{"gossip.port", cfg.GossipAddr()})
+	}
+	for _, p := range ports {
 		if p.addr != "" && isPortInUse(p.addr, p.key == "gossip.port") {
 			taken = append(taken, p)
 		}

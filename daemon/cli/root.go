@@ -45,7 +45,7 @@ Most other commands ask the master on this host, or the one that --master names.
 	root.SetFlagErrorFunc(explainFlagError)
 	root.SetVersionTemplate("weedd {{.Version}}\n")
 	root.AddCommand(
-		newRunCommand(runDaemon, thisHost(env)), newWeedCommand(runDaemon), newServerCommand(runDaemon),
+		newRunCommand(runDaemon, thisHost(env)), newWeedCommand(runDaemon), newServerCommand(runDaemon), newWorkCommand(),
 		newConfigCommand(), newDoctorCommand(thisHost(env), inspectDirInSubprocess), newRecoverCommand(),
 		newBenchCommand(), newChaosCommand(),
 		volumecmd.Command(),
@@ -74,7 +74,7 @@ func groupByTask(root, s3 *cobra.Command) {
 	addHeading(root, "S3", "s3")
 	addHeading(root, "run and monitor", "run", "server", "config", "doctor", "status", "ready", "events", "explain", "token", "version")
 	addHeading(root, "back up", "backup", "restore")
-	addHeading(root, "maintain hosts and disks", "drain", "balance", "repair", "replication", "code", "readonly", "master", "finalize")
+	addHeading(root, "maintain hosts and disks", "disk", "drain", "balance", "repair", "replication", "code", "readonly", "master", "finalize")
 	addHeading(root, "emergencies", "recover", "takeover", "promote", "merge", "forget", "volume")
 	addHeading(root, "files by id, without S3", "put", "get", "stat", "ls", "rm", "upload", "download", "collection")
 	addHeading(root, "measure", "bench", "chaos")

@@ -31,6 +31,9 @@ type daemonFunc func(ctx context.Context, cfg config.Config, o daemon.Options, o
 
 // runDaemon runs the real daemon.
 func runDaemon(ctx context.Context, cfg config.Config, o daemon.Options, opened func() error) error {
+	if cfg.HasDisks() {
+		return runDisks(ctx, cfg, o)
+	}
 	floor := make([]byte, heapFloor)
 	defer runtime.KeepAlive(floor)
 	env := command.EnvOf(ctx)
@@ -151,15 +154,9 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(cfg.Data); errors.Is(err, fs.ErrNotExist) { // a new node that cannot start leaves no files behind
-		if err := checkPortsFree(cfg, p.name); err != nil {
-			return err
-		}
-	}
-	isNew, _ := datadir.IsNew(os.Stat, cfg.Data) // the daemon reports a directory that it cannot use
-	besideMinIO, err := datadir.CheckForMinIO(os.Stat, cfg.Data, isNew)
+	warnings, err := p.checkData(cfg)
 	if err != nil {
-		return command.UsageError("%w", err)
+		return err
 	}
 	p.cfg.Store(&cfg)
 	p.secrets, _ = daemon.ReadSecrets(cfg) // the daemon reads them too, and fails with the error
@@ -170,12 +167,13 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	defer cancel()
 
 	version := buildVersion(command.EnvOf(ctx)).Version
-	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, "data", cfg.Data)
-	if place := datadir.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
-		p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
+	place := slog.String("data", cfg.Data)
+	if cfg.HasDisks() {
+		place = slog.Any("disks", cfg.Disks)
 	}
-	if besideMinIO != "" {
-		p.log.Warn(besideMinIO)
+	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, place)
+	for _, warning := range warnings {
+		p.log.Warn(warning, place)
 	}
 	if len(cfg.S3.Ignored) > 0 {
 		p.log.Warn("variables of MinIO have no effect here; a key and buckets are declared with WEEDD_S3_ACCESS_KEY, WEEDD_S3_SECRET_KEY and WEEDD_S3_BUCKETS, and CONTAINERS.md has the counterparts of others", "variables", cfg.S3.Ignored)
@@ -215,12 +213,39 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	}
 }
 
+// checkData looks at the data directory before a start. The disks of a host that has several are left to their workers.
+func (p *process) checkData(cfg config.Config) (warnings []string, err error) {
+	if cfg.HasDisks() {
+		return nil, nil
+	}
+	if _, err := os.Stat(cfg.Data); errors.Is(err, fs.ErrNotExist) { // a new node that cannot start leaves no files behind
+		if err := checkPortsFree(cfg, p.name); err != nil {
+			return nil, err
+		}
+	}
+	isNew, _ := datadir.IsNew(os.Stat, cfg.Data) // the daemon reports a directory that it cannot use
+	besideMinIO, err := datadir.CheckForMinIO(os.Stat, cfg.Data, isNew)
+	if err != nil {
+		return nil, command.UsageError("%w", err)
+	}
+	if place := datadir.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
+		warnings = append(warnings, "this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory")
+	}
+	if besideMinIO != "" {
+		warnings = append(warnings, besideMinIO)
+	}
+	return warnings, nil
+}
+
 // reportEnd reports how the daemon ended. The end of the context, after a signal, is no
 // failure.
 func (p *process) reportEnd(ctx context.Context, err error) error {
 	if err == nil || err == ctx.Err() {
 		p.log.Info("stopped")
 		return nil
+	}
+	if command.ExitCode(err) == command.ExitUsage { // it has several lines, and nothing has run
+		return err
 	}
 	p.log.Error("stopped by a failure", "err", err)
 	return &reportedError{err}

@@ -22,8 +22,11 @@ func newServerCommand(run daemonFunc) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server DIR...",
 		Short: "Run a store with S3 by MinIO's command line",
-		Long: `Run one node that serves S3, by the command line and the variables of "minio server".
-It takes one directory. For SeaweedFS's command of this name, use "weedd weed server".
+		Long: `Run a store that serves S3, by the command line and the variables of "minio server".
+For SeaweedFS's command of this name, use "weedd weed server".
+
+With one directory, the store has one copy of each object. With the mount points of three
+or more disks, it survives the loss of any one; see "weedd disk --help".
 
 A new store needs MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, and serves S3 alone. Its root
 user is an admin key, which also manages the other keys. In a store that began with
@@ -35,6 +38,7 @@ brings the objects over.
 
 Signals and exit codes are those of "weedd run".`,
 		Example: `  MINIO_ROOT_USER=app MINIO_ROOT_PASSWORD=$SECRET weedd server /data
+  weedd server /mnt/disk{1...4}
   weedd server /data --address :9000 --console-address :9001`,
 		RunE: func(cmd *cobra.Command, dirs []string) error {
 			refuse := func(err error) error {

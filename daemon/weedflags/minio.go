@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/volume"
 )
@@ -31,18 +32,43 @@ const (
 func ParseMinIO(m MinIO) (*Start, error) { return thisHost().parseMinIO(m) }
 
 func (h host) parseMinIO(m MinIO) (*Start, error) {
-	if len(m.Dirs) != 1 || strings.Contains(m.Dirs[0], "...") || strings.Contains(m.Dirs[0], "://") || len(words(m.Dirs[0])) != 1 {
-		return nil, fmt.Errorf("%q is not one directory, and this command takes neither several drives nor several hosts; write `server /data`. "+
-			"For several disks, list them in WEEDD_VOLUME_DISKS; for several hosts, see packaging/compose.yml", volume.Clip(strings.Join(m.Dirs, " ")))
+	if line := strings.Join(m.Dirs, " "); len(m.Dirs) == 0 || strings.Contains(line, "://") || strings.Contains(line, ",") {
+		return nil, fmt.Errorf("%q is not a list of directories on this host; write `server /data`, or `server /data{1...4}` for several disks. "+
+			"For several hosts, see packaging/compose.yml", volume.Clip(line))
 	}
 	m.Address = cmp.Or(m.Address, h.variable(addressVariable))
 	m.ConsoleAddress = cmp.Or(m.ConsoleAddress, h.variable(consoleVariable))
 	h.minio = &m
+	if len(m.Dirs) > 1 || strings.Contains(m.Dirs[0], "...") || strings.HasSuffix(m.Dirs[0], "*") {
+		return h.parseMinIODisks()
+	}
 	args := []string{"-s3.auto", "-dir=" + m.Dirs[0]}
 	if !isLoopback(m.Address) {
 		args = append(args, "-ip.bind=0.0.0.0")
 	}
 	return h.parse("server", args)
+}
+
+// parseMinIODisks returns the start of a store with S3 alone on several disks. Nothing of it depends on what the disks have,
+// because any of them may hang.
+func (h host) parseMinIODisks() (*Start, error) {
+	t := translation{host: h, cfg: config.Default()}
+	t.start = &Start{flags: map[string]string{"disks": "DIR"}, s3Alone: true, olderMinIO: true, rootIsAdmin: true}
+	t.cfg.Disks, t.cfg.Address, t.cfg.Roles = h.minio.Dirs, "127.0.0.1", cluster.RoleMaster|cluster.RoleVolume
+	t.cfg.Access.S3Only, t.cfg.Access.S3OnlySet = true, true
+	if !isLoopback(h.minio.Address) {
+		t.cfg.Master.HTTP.Host = "0.0.0.0"
+	}
+	t.translateMinIO()
+	if !config.DeclaresKey(h.env) {
+		t.faults.add(cmp.Or(config.VariableWithoutKey(h.env), "MINIO_ROOT_USER"), "the store needs a key, %s", noDefaultKey)
+	}
+	if err := t.faults.err(); err != nil {
+		return nil, err
+	}
+	t.start.TOML = file(t.cfg, nil)
+	t.check()
+	return t.start, t.faults.err()
 }
 
 func isLoopback(address string) bool {

@@ -59,6 +59,8 @@ func (t *translation) s3Auto() {
 	t.warnOfOpenVolume()
 }
 
+const noDefaultKey = "and there is no default; give MINIO_ROOT_USER and MINIO_ROOT_PASSWORD a value, or WEEDD_S3_ACCESS_KEY and WEEDD_S3_SECRET_KEY"
+
 // checkVolume refuses a new node that would hide another store, or that lacks the key which it was meant to have.
 func (t *translation) checkVolume(isNew bool) error {
 	dir := filepath.Dir(t.start.State)
@@ -74,7 +76,7 @@ func (t *translation) checkVolume(isNew bool) error {
 		f.add(dir, "belongs to a node that `weedd run` started; continue with that command, or use another directory")
 	}
 	if meant := config.VariableWithoutKey(t.env); !config.DeclaresKey(t.env) && (meant != "" || t.minio != nil) {
-		f.add(cmp.Or(meant, "MINIO_ROOT_USER"), "a new store needs a key, and there is no default; give MINIO_ROOT_USER and MINIO_ROOT_PASSWORD a value, or WEEDD_S3_ACCESS_KEY and WEEDD_S3_SECRET_KEY")
+		f.add(cmp.Or(meant, "MINIO_ROOT_USER"), "a new store needs a key, %s", noDefaultKey)
 	}
 	return f.err()
 }

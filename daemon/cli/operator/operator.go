@@ -10,7 +10,7 @@ import "github.com/spf13/cobra"
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		newStatusCommand(), newReadyCommand(), newEventsCommand(), newExplainCommand(),
-		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(),
+		newDiskCommand(), newDrainCommand(), newBalanceCommand(), newRepairCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(),
 		newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newTakeoverCommand(), newCollectionCommand(),
 		newFinalizeCommand(), newTokenCommand(),
 	}

@@ -57,8 +57,10 @@ var layers = []layer{
 	{name: "parts of a node", closed: true, skips: []string{"parts of the engine", "engine", "parts of the volume role"}, packages: []string{
 		"daemon/certs", "daemon/front", "daemon/masterrole", "daemon/namesrole",
 	}},
+	{name: "the disks of a host", packages: []string{"daemon/diskset"}},
 	{name: "checks of a host", packages: []string{"daemon/doctor"}},
 	{name: "the process", closed: true, packages: []string{"daemon", "daemon/weedflags"}},
+	{name: "several processes", packages: []string{"daemon/supervisor"}},
 	{name: "what backups build on", closed: true, skips: node, packages: []string{"daemon/admin", "daemon/backup", "daemon/backup/bucket"}},
 	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backup/backuprun", "daemon/backup/restore", "daemon/backup/salvage"}},
 	{name: "imports", skips: node, packages: []string{"daemon/s3import/minioiam", "daemon/s3import"}},
@@ -79,7 +81,7 @@ var layers = []layer{
 }
 
 // node lists the layers that make a running node.
-var node = []string{"parts of a node", "checks of a host", "the process"}
+var node = []string{"parts of a node", "checks of a host", "the process", "several processes"}
 
 // owners maps libraries that shape the code around them to the packages that may import
 // them.
@@ -92,7 +94,7 @@ var owners = map[string][]string{
 	"github.com/klauspost/reedsolomon":    {"volume/erasure"},
 	"github.com/spf13/viper":              {"daemon/config"},
 	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/weedflags"},
-	"github.com/coreos/go-systemd/v22":    {"daemon"},
+	"github.com/coreos/go-systemd/v22":    {"daemon", "daemon/supervisor"},
 	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/tests/bench"},
 	"github.com/golang-jwt/jwt/v5":        {"volume/web/access"},
 	"golang.org/x/image":                  {"volume/picture"},

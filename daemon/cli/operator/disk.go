@@ -1,0 +1,273 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/config"
+	"weedd/daemon/diskset"
+	"weedd/volume/base/pace"
+)
+
+const diskHelp = `
+
+Run it on that host as root, or as the user that runs weedd; in a container, inside it. Of
+--master, only the port counts.` + exitCodesHelp
+
+func newDiskCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "disk",
+		Short: "List, add, replace or remove the disks of a store on one host",
+		Long: `These commands are for a host whose configuration has the key disks, or that was started
+as "weedd server /data{1...4}". weedd knows its disks by their labels, wherever they are
+mounted. After the first start, it takes a blank disk only by one of these commands.`,
+	}
+	cmd.AddCommand(newDiskListCommand(), newDiskAddCommand(), newDiskReplaceCommand(), newDiskRemoveCommand())
+	return cmd
+}
+
+// diskRequester holds the flags of the commands under "weedd disk".
+type diskRequester struct {
+	requester
+	change diskset.Change
+}
+
+func newDiskListCommand() *cobra.Command {
+	var o diskRequester
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "Show what is at each configured path",
+		Long:    `Show the disks of the store, and whatever else is at the configured paths. This works even` + "\nwhile the store does not." + diskHelp,
+		Example: "  weedd disk list\n  weedd disk list --json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			a, err := o.call(cmd.Context(), diskset.Request{})
+			if err != nil {
+				return err
+			}
+			return o.printDisks(cmd, a, "")
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+func newDiskAddCommand() *cobra.Command {
+	o := diskRequester{change: diskset.Change{Kind: diskset.Add}}
+	cmd := &cobra.Command{
+		Use:   "add PATH",
+		Short: "Take one more disk into use",
+		Long: `Take the blank disk that is mounted at PATH into use. The key disks must name that path,
+or match it with a star. Data then moves there in the background, until all disks are
+equally full.` + diskHelp,
+		Example: "  mount /srv/weedd/disk5 && weedd disk add /srv/weedd/disk5",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a, err := o.take(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return o.printDisks(cmd, a, o.change.New+" is now part of the store")
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&o.change.Force, "force", false, "add it although another disk is out of use")
+	return cmd
+}
+
+func newDiskReplaceCommand() *cobra.Command {
+	o := diskRequester{change: diskset.Change{Kind: diskset.Replace}}
+	cmd := &cobra.Command{
+		Use:   "replace PATH",
+		Short: "Put a blank disk in the place of one that is out of use",
+		Long: `Put the blank disk that is mounted at PATH in the place of one that is dead, missing or
+otherwise out of use. PATH need not be the old disk's mount point. What the old disk had
+is rebuilt in the background. If it ever comes back, weedd leaves it alone.` + diskHelp,
+		Example: `  mount /srv/weedd/disk2 && weedd disk replace /srv/weedd/disk2
+  weedd disk replace /srv/weedd/disk5 --old /srv/weedd/disk2`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.change.Old = absoluteIfPath(o.change.Old)
+			a, err := o.take(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return o.printDisks(cmd, a, o.change.New+" has replaced the disk that was at "+a.Old.Path+"; `weedd status --whole --wait 24h` returns when all is rebuilt")
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().StringVar(&o.change.Old, "old", "", "the `path` of the disk to replace, if several are out of use")
+	cmd.Flags().BoolVar(&o.change.Force, "force", false, "replace it although data may be lost")
+	return cmd
+}
+
+func newDiskRemoveCommand() *cobra.Command {
+	o := diskRequester{change: diskset.Change{Kind: diskset.Remove}}
+	cmd := &cobra.Command{
+		Use:   "remove PATH",
+		Short: "Give up a disk, whether it works or not, without a replacement",
+		Long: `Move or rebuild all that the disk at PATH has on the other disks, and then give it up.
+At least three disks must stay. The command waits until that is done; if you interrupt it,
+run it again.` + diskHelp,
+		Example: "  weedd disk remove /srv/weedd/disk2",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.change.Old = absoluteIfPath(args[0])
+			a, err := o.remove(cmd)
+			if err != nil {
+				return err
+			}
+			return o.printDisks(cmd, a, a.Old.Path+" is no longer part of the store, and can be unmounted")
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&o.change.Force, "force", false, "remove it although another disk is out of use")
+	return cmd
+}
+
+// absoluteIfPath returns the absolute form of a path, and leaves the name of a node as it is.
+func absoluteIfPath(text string) string {
+	if _, err := os.Lstat(text); err != nil && !strings.Contains(text, "/") {
+		return text
+	}
+	path, _ := filepath.Abs(text) // without a working directory, "" names no disk
+	return path
+}
+
+var lastPort = regexp.MustCompile(`:(\d{1,5})/?$`)
+
+// call sends a request to the supervisor of this host.
+func (o *diskRequester) call(ctx context.Context, r diskset.Request) (diskset.Answer, error) {
+	port := config.DefaultMasterPort
+	if found := lastPort.FindStringSubmatch(strings.Join(o.masters, ",")); found != nil {
+		port, _ = strconv.Atoi(found[1])
+	}
+	a, err := diskset.Call(ctx, port, r)
+	if errors.Is(err, diskset.ErrNoSupervisor) {
+		return a, command.WithExitCode(command.ExitUnreachable, err)
+	}
+	return a, err
+}
+
+// take adds the blank disk at path, or lets it replace another.
+func (o *diskRequester) take(ctx context.Context, path string) (a diskset.Answer, err error) {
+	if o.change.New, err = filepath.Abs(path); err != nil {
+		return a, err
+	}
+	if a, err = o.call(ctx, diskset.Request{}); err != nil {
+		return a, err
+	}
+	takeBack := handToOwner(o.change.New, int(a.Owner.Uid), int(a.Owner.Gid))
+	if a, err = o.call(ctx, diskset.Request{Change: &o.change, DryRun: true}); err == nil && a.Old.IsMember() && !o.change.Force {
+		err = o.checkOthersHaveAll(ctx, a.Old)
+	}
+	if err != nil {
+		takeBack()
+		return a, err
+	}
+	return o.call(ctx, diskset.Request{Change: &o.change})
+}
+
+// handToOwner gives a directory of root, as a new file system has it, to the user that runs weedd. It returns a function
+// that undoes that. If this user may not do it, the supervisor's refusal has the remedy.
+func handToOwner(dir string, uid, gid int) (takeBack func()) {
+	info, err := config.StatInTime(os.Stat, dir)
+	if err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || uid == 0 || os.Chown(dir, uid, gid) != nil {
+		return func() {}
+	}
+	return func() { _ = os.Chown(dir, 0, int(info.Sys().(*syscall.Stat_t).Gid)) }
+}
+
+// checkOthersHaveAll returns an error if only the old disk is up to date for some volume.
+func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.HostDisk) error {
+	c, err := o.client(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	const otherwise = "bring that disk back if you can, or give --force"
+	v, err := c.Summary(ctx, cluster.ViewQuery{Problems: true, Limit: 10_000})
+	if err != nil {
+		return fmt.Errorf("no master can say whether the other disks have all that %s had; %s: %w", old.Path, otherwise, err)
+	}
+	for _, vol := range v.Volumes {
+		if inSync := vol.Entry.InSync; len(inSync) == 1 && inSync[0].Node == old.Node {
+			return fmt.Errorf("only the disk that was at %s is known to have all of volume %s; %s", old.Path, vol.Entry.Volume, otherwise)
+		}
+	}
+	return nil
+}
+
+// remove empties a disk, takes it off the roster, and ends its vote.
+func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
+	ctx := cmd.Context()
+	a, err := o.call(ctx, diskset.Request{Change: &o.change, DryRun: true})
+	if err != nil {
+		return a, err
+	}
+	out, err := o.request(cmd, cluster.Operation{Drain: &cluster.Drain{Node: string(a.Old.Node)}})
+	if err == nil && out.Drain != nil {
+		_, err = o.awaitDrain(ctx, *out.Drain, cmd.ErrOrStderr())
+	}
+	if err != nil {
+		return a, err
+	}
+	o.change.Old = string(a.Old.Node)
+	if a, err = o.call(ctx, diskset.Request{Change: &o.change}); err != nil || !a.Old.Master {
+		return a, err
+	}
+	return a, o.removeStoppingMaster(cmd, a.Old.Node)
+}
+
+// removeStoppingMaster ends the vote of a master. The leader refuses that until it has noticed the stop.
+func (o *requester) removeStoppingMaster(cmd *cobra.Command, node cluster.NodeID) error {
+	for until := time.Now().Add(time.Minute); ; {
+		_, err := o.request(cmd, cluster.Operation{Remove: &cluster.RemoveVoter{Master: string(node)}})
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(until) || !pace.Sleep(cmd.Context(), drainPoll) {
+			return fmt.Errorf("the disk's master still counts; run `weedd master remove %s`: %w", node, err)
+		}
+	}
+}
+
+// printDisks prints the disks, and below them a sentence about what was done.
+func (o *diskRequester) printDisks(cmd *cobra.Command, a diskset.Answer, done string) error {
+	return command.Print(cmd.OutOrStdout(), o.json, a, func() string {
+		command.EscapeLines(&a.HostDisks)
+		if done == "" {
+			return diskTable(a.HostDisks)
+		}
+		return diskTable(a.HostDisks) + "\n" + command.EscapeLine(done) + "\n"
+	})
+}
+
+func diskTable(host cluster.HostDisks) string {
+	var b strings.Builder
+	table := command.NewTable(&b)
+	fmt.Fprintln(table, "DISK\tHOLDS\tSTATE")
+	for _, d := range host.Disks {
+		holds, state := "-", string(d.State)
+		if d.IsMember() {
+			holds = "data"
+		}
+		if d.Master {
+			holds = "data, metadata"
+		}
+		if d.Why != "" {
+			state += ": " + d.Why
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", d.Path, holds, state)
+	}
+	table.Flush()
+	return b.String()
+}

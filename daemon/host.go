@@ -1,0 +1,47 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+)
+
+// This file has what differs for the node of one disk among several on its host.
+
+// KnowsOtherHosts reports whether a node is up that is not on one of this host's disks.
+func (d *Daemon) KnowsOtherHosts() bool {
+	disks := d.opts.HostDisks()
+	return slices.ContainsFunc(d.mesh.Members(), func(n cluster.Node) bool { return n.Alive && !disks.Has(n.ID) })
+}
+
+// FinishRequests takes the place of the planned stop if all nodes of the cluster stop together. It lets the clients
+// finish, and goes on serving the other nodes, whose clients need it. Once all have done so, end Run with ErrKilled.
+func (d *Daemon) FinishRequests() {
+	limit := time.Duration(d.stopLimit.Load())
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	if d.s3 != nil {
+		d.s3.leaveBalancers(min(d.cfg.S3.StopDelay, limit/2))
+	}
+	close(d.stopping)
+	var wg sync.WaitGroup
+	for _, s := range d.httpServers() {
+		if s != d.volume.peerHTTP {
+			wg.Go(func() { d.shutDown(ctx, s) })
+		}
+	}
+	wg.Wait()
+}
+
+// DiskTrouble says why the node does not use its disk, unless that is only full; "" if it does.
+func (d *Daemon) DiskTrouble() string {
+	for _, r := range d.disks() {
+		if !r.Full && r.Trouble() != "" {
+			return r.Trouble()
+		}
+	}
+	return ""
+}

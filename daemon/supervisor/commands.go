@@ -1,0 +1,60 @@
+package supervisor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"weedd/daemon/diskset"
+)
+
+// commandTimeout is how long a command may take, from its connection to its answer.
+const commandTimeout = 4 * writeTimeout
+
+// listenForCommands opens the socket of `weedd disk`.
+func (s *supervisor) listenForCommands() error {
+	l, err := net.Listen("unix", diskset.Socket(s.cfg.Master.HTTP.Port))
+	if err != nil {
+		return fmt.Errorf("the socket for weedd disk, which is named after the port of master.http: %w", err)
+	}
+	s.listeners = append(s.listeners, l)
+	go acceptAll(l, func(c net.Conn) { go s.answer(c) })
+	return nil
+}
+
+func (s *supervisor) answer(c net.Conn) {
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	defer cancel()
+	_ = c.SetDeadline(time.Now().Add(commandTimeout + time.Second))
+	a, err := s.obey(ctx, c)
+	if err != nil {
+		a.Refusal = err.Error()
+	}
+	_ = json.NewEncoder(c).Encode(a) // the command may have been interrupted
+}
+
+// obey carries out the request on c. Only root and the supervisor's own user may send one, who can change the disks anyway.
+func (s *supervisor) obey(ctx context.Context, c net.Conn) (a diskset.Answer, err error) {
+	if peer, err := diskset.PeerOf(c); err != nil || peer.Uid != 0 && int(peer.Uid) != os.Geteuid() {
+		return a, errors.New("only root, and the user that runs weedd, may use this command")
+	}
+	var r diskset.Request
+	if err := json.NewDecoder(c).Decode(&r); err != nil {
+		return a, err
+	}
+	if err := s.await(ctx, func() bool { return s.roster != nil }); err != nil {
+		return a, errors.New("weedd has found no store on its disks; its log says why")
+	}
+	if r.Change != nil {
+		a.Old, err = s.carryOut(ctx, *r.Change, r.DryRun)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a.HostDisks = s.host
+	return a, err
+}

@@ -1,0 +1,159 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+	"weedd/daemon/diskset"
+	"weedd/volume"
+)
+
+// This file changes the roster: at the first start, and by commands.
+
+// writeTimeout is how long the disks may take to get their ids or labels.
+const writeTimeout = 30 * time.Second
+
+// NoStoreError says that the disks have no store, and why they cannot get a new one.
+type NoStoreError struct{ Causes []string }
+
+func (e *NoStoreError) Error() string {
+	return "the disks have no store, and a new one cannot begin on them. If they had one, mount them again. Nothing was lost:\n  " + strings.Join(e.Causes, "\n  ")
+}
+
+// open waits until each path is known, and makes a new store if there is none.
+func (s *supervisor) open(ctx context.Context) error {
+	s.commands.Lock()
+	defer s.commands.Unlock()
+	cfg := s.cfg // reloads have yet to begin
+	if cfg.DisksTrial {
+		paths, _ := cfg.DiskPaths()
+		for _, path := range paths {
+			_ = os.MkdirAll(path, 0o750) // its worker reports a path that is missing
+		}
+	}
+	s.findPaths()
+	var hasStore bool
+	var sights []diskset.Sight
+	err := s.await(ctx, func() bool {
+		hasStore, sights = s.roster != nil, s.sights()
+		return s.areAllKnown()
+	})
+	if err != nil || hasStore {
+		return err
+	}
+	if causes := diskset.CheckNewStore(cfg, sights); len(causes) > 0 {
+		return &NoStoreError{causes}
+	}
+	if sights, err = s.claim(ctx, sights...); err != nil {
+		return &NoStoreError{strings.Split(err.Error(), "\n")}
+	}
+	s.log.Info("the disks are blank, so a new store begins on them", "disks", len(sights))
+	return s.publish(ctx, diskset.NewRoster(sights))
+}
+
+// claim gives blank disks their ids, and returns them with those.
+func (s *supervisor) claim(ctx context.Context, blank ...diskset.Sight) (claimed []diskset.Sight, failures error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	for _, b := range blank {
+		var w *worker
+		s.change(func() { w = s.workerAt(b.Path); w.isClaimed = true })
+		var r report
+		err := s.await(ctx, func() bool { r = w.report; return r.Sight.Node != "" || r.WriteError != "" })
+		s.change(func() { w.isClaimed = false })
+		switch {
+		case err != nil:
+			failures = errors.Join(failures, fmt.Errorf("%s does not respond", b.Path))
+		case r.Sight.Node == "":
+			failures = errors.Join(failures, errors.New(r.WriteError))
+		case r.Sight.IsUsed:
+			failures = errors.Join(failures, fmt.Errorf("%s has got another disk meanwhile", b.Path))
+		}
+		claimed = append(claimed, r.Sight)
+	}
+	return claimed, failures
+}
+
+// publish puts a roster into effect, and waits until the disks that respond have it.
+func (s *supervisor) publish(ctx context.Context, roster *diskset.Roster) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	s.change(func() { s.roster = roster })
+	var labelled int
+	var lacks []string
+	_ = s.await(ctx, func() (isOver bool) {
+		labelled, lacks, isOver = 0, nil, true
+		for _, w := range s.workers {
+			switch sight := w.sight(); {
+			case w.order.Label == nil || sight.Trouble != "":
+			case sight.Roster != nil && sight.Roster.Generation == roster.Generation:
+				labelled++
+			default:
+				lacks = append(lacks, w.path+" "+w.report.WriteError)
+				isOver = isOver && w.report.WriteError != ""
+			}
+		}
+		return isOver
+	})
+	if labelled < 2 {
+		return fmt.Errorf("the change is in effect, but may be forgotten at the next start, because fewer than two disks have recorded it: %s", strings.Join(lacks, "; "))
+	}
+	return nil
+}
+
+// carryOut changes the roster, and returns the member that goes.
+func (s *supervisor) carryOut(ctx context.Context, c diskset.Change, isDryRun bool) (old cluster.HostDisk, err error) {
+	s.commands.Lock()
+	defer s.commands.Unlock()
+	s.findPaths()
+	if err := s.awaitNewSight(ctx, c.New); err != nil {
+		return old, err
+	}
+	s.mu.Lock()
+	roster, host, sights := s.roster, s.host, s.sights()
+	s.mu.Unlock()
+	plan, err := c.Plan(host, sights)
+	if err != nil || isDryRun {
+		return plan.Old, err
+	}
+	if c.New != "" {
+		claimed, err := s.claim(ctx, plan.Blank)
+		if err != nil {
+			return plan.Old, err
+		}
+		plan.Blank = claimed[0]
+	}
+	s.log.Info("an operator changes the disks", "change", c.Kind, "new", c.New, "old", plan.Old.Path)
+	if err := s.publish(ctx, plan.Apply(roster)); err != nil {
+		return plan.Old, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	_ = s.await(ctx, func() bool { // so that the answer shows the outcome
+		return !slices.ContainsFunc(s.host.Disks, func(d cluster.HostDisk) bool { return d.State == cluster.DiskStarting })
+	})
+	return plan.Old, nil
+}
+
+// awaitNewSight waits until a path has been looked at again, since its disk may have been mounted a moment ago.
+func (s *supervisor) awaitNewSight(ctx context.Context, path string) error {
+	if path == "" {
+		return nil
+	}
+	s.mu.Lock()
+	w, patterns := s.workerAt(path), s.cfg.Disks
+	s.mu.Unlock()
+	if w == nil {
+		return fmt.Errorf("%s does not exist, or is not among the configured disks (%s); add it to the key disks, and reload weedd; a host can have %s",
+			path, strings.Join(patterns, ", "), volume.Count(config.MaxDisks, "disk"))
+	}
+	after := time.Now().Add(2 * reportInterval)
+	return s.await(ctx, func() bool { return w.heardAt.After(after) && w.isFresh || w.isStuck() })
+}

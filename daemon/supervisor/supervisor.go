@@ -1,0 +1,296 @@
+// Package supervisor runs one node for each disk of a host, behind one set of ports.
+//
+// The supervisor never touches a disk, because a process that waits for a hung one cannot be ended, and keeps its
+// ports. It has a process for each configured path instead: a worker. That looks at the path, writes the label, and runs
+// the node. supervisor.go and worker.go are the outside of a worker, and work.go and run.go its inside.
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
+	"weedd/cluster"
+	"weedd/daemon"
+	"weedd/daemon/config"
+	"weedd/daemon/diskset"
+	"weedd/volume/base/pace"
+)
+
+// Options are what the surrounding program passes to Run.
+type Options struct {
+	daemon.Options // of these, Log, Reload, Ready and Memory count
+
+	Environ []string // for the workers
+}
+
+type supervisor struct {
+	log       *slog.Logger
+	memory    int64
+	workerEnv []string
+	madeKey   string // the file of the cluster key, if the configuration has none
+	listeners []net.Listener
+	commands  sync.Mutex // held while the roster is changed
+
+	mu            sync.Mutex
+	cfg           config.Config
+	reloads       int
+	workers       []*worker
+	roster        *diskset.Roster // nil while no store is found
+	host          cluster.HostDisks
+	stage         stage
+	changed       chan struct{} // closed and replaced at each change
+	turn          int           // counts connections
+	unservedSince map[int]time.Time
+}
+
+// Run runs the host's nodes until ctx ends, and then stops them. On blank disks it first makes a store.
+func Run(ctx context.Context, cfg config.Config, o Options) error {
+	s := &supervisor{log: o.Log, memory: o.Memory, cfg: cfg, changed: make(chan struct{}), unservedSince: map[int]time.Time{}}
+	defer s.closePorts()
+	if err := errors.Join(s.listen(), s.listenForCommands()); err != nil {
+		return err
+	}
+	cleanUp, err := s.prepareSecrets(o.Environ)
+	if err != nil {
+		return err
+	}
+	defer cleanUp()
+	ticking, stopTicking := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopTicking()
+	go s.tick(ticking)
+	defer s.stop()
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	notify(sd.SdNotifyReady)
+	go func() {
+		if s.await(ctx, s.isReady) == nil && o.Ready != nil {
+			o.Ready()
+		}
+	}()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case load := <-o.Reload:
+			notify(sd.SdNotifyReloading + "\n" + sd.SdNotifyMonotonicUsec())
+			cfg := load()
+			s.change(func() { s.cfg, s.reloads = cfg, s.reloads+1 })
+			s.findPaths()
+			notify(sd.SdNotifyReady)
+		}
+	}
+}
+
+// notify tells systemd something, if that runs the process.
+func notify(state string) { _, _ = sd.SdNotify(false, state) }
+
+// tick notices silence, ended pauses and new mount points, and feeds systemd's watchdog.
+func (s *supervisor) tick(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pace.AfterTick(reportInterval):
+			s.findPaths()
+			notify(sd.SdNotifyWatchdog)
+		}
+	}
+}
+
+// findPaths adds a worker for each configured path that has none.
+func (s *supervisor) findPaths() {
+	s.mu.Lock()
+	cfg := s.cfg
+	s.mu.Unlock()
+	paths, _ := cfg.DiskPaths() // the configuration is valid
+	s.change(func() {
+		for _, path := range paths {
+			if s.workerAt(path) == nil && len(s.workers) < 2*config.MaxDisks {
+				s.workers = append(s.workers, &worker{path: path})
+			}
+		}
+	})
+}
+
+func (s *supervisor) workerAt(path string) *worker {
+	if i := slices.IndexFunc(s.workers, func(w *worker) bool { return w.path == path }); i >= 0 {
+		return s.workers[i]
+	}
+	return nil
+}
+
+// change changes the state under the mutex, and then brings the workers in line with it.
+func (s *supervisor) change(do func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	do()
+	s.tendProcesses()
+	if s.roster != nil || s.areAllKnown() { // the first disk to report may be one that was replaced
+		s.judge()
+	}
+	for _, w := range s.workers {
+		w.send(s.orderFor(w))
+	}
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// await returns when a condition holds, which it checks under the mutex.
+func (s *supervisor) await(ctx context.Context, holds func() bool) error {
+	for {
+		s.mu.Lock()
+		isDone, changed := holds(), s.changed
+		s.mu.Unlock()
+		if isDone {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		}
+	}
+}
+
+// tendProcesses starts the processes that are missing, and deals with those that are silent. If all masters are, the whole
+// host has stalled, and clients have nowhere better to go.
+func (s *supervisor) tendProcesses() {
+	hasRefuge := slices.ContainsFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{forMasters: true}) >= sound })
+	for _, w := range s.workers {
+		switch {
+		case w.process == nil && s.stage == serving && time.Now().After(w.spawnAt):
+			if err := s.spawn(w); err != nil {
+				w.spawnAt = time.Now().Add(firstPause)
+				s.log.Error("cannot start the process of a disk", "disk", w.path, "err", err)
+			}
+		case w.process == nil:
+		case w.silence() > killAfter && hasRefuge:
+			_ = w.process.os.Kill() // it may have ended just now
+			fallthrough
+		case w.silence() > resetAfter && hasRefuge || w.report.Failure != "":
+			w.process.handover.resetAll()
+		}
+	}
+}
+
+func (s *supervisor) areAllKnown() bool {
+	return !slices.ContainsFunc(s.workers, func(w *worker) bool { return !w.isKnown() })
+}
+
+func (s *supervisor) sights() (sights []diskset.Sight) {
+	for _, w := range s.workers {
+		if w.isKnown() {
+			sights = append(sights, w.sight())
+		}
+	}
+	return sights
+}
+
+// judge finds the roster and the state of each disk, and logs what has changed.
+func (s *supervisor) judge() {
+	roster, disks := diskset.Judge(s.roster, s.sights())
+	if roster == nil || s.stage != serving {
+		return
+	}
+	for i, d := range disks {
+		if w := s.workerAt(d.Path); d.State == cluster.DiskWorking {
+			w.refine(&disks[i])
+		} else if w != nil {
+			w.failure, w.pause, w.startAt = "", 0, time.Time{} // the disk was the cause, so its node may start once it is back
+		}
+	}
+	if !slices.Equal(disks, s.host.Disks) {
+		s.announce(disks)
+	}
+	s.roster, s.host = roster, cluster.HostDisks{Set: roster.Set, Trial: s.cfg.DisksTrial, Disks: disks}
+}
+
+// announce tells the log and systemd of the disks' new states.
+func (s *supervisor) announce(disks []cluster.HostDisk) {
+	members, working := 0, 0
+	for _, d := range disks {
+		if d.IsMember() {
+			members++
+		}
+		if d.State == cluster.DiskWorking {
+			working++
+		}
+		switch {
+		case slices.Contains(s.host.Disks, d) || d.State == cluster.DiskStarting:
+		case d.State == cluster.DiskWorking:
+			s.log.Info("a disk is in use", "disk", d.Path, "node", d.Node, "master", d.Master)
+		case d.IsMember():
+			s.log.Error("a disk of the store is out of use; weedd status says what to do", "disk", d.Path, "state", d.State, "why", d.Why)
+		default:
+			s.log.Info("a path has no disk of the store", "disk", d.Path, "state", d.State, "why", d.Why)
+		}
+	}
+	notify(fmt.Sprintf("STATUS=%d of %d disks work", working, members))
+}
+
+// orderFor returns what a worker should do now. A node starts only from a disk whose own label lists it. It goes on
+// while its disk hangs; at any other trouble its worker ends it.
+func (s *supervisor) orderFor(w *worker) order {
+	o := order{Claim: w.isClaimed, Reloads: s.reloads, Host: s.host, Stage: s.stage}
+	sight := w.sight()
+	m, isMember := s.roster.Member(sight.Node)
+	if !isMember || m.Path != w.path || !w.isFresh {
+		return o
+	}
+	o.Node, o.Label = m.Node, s.roster
+	_, isLabelled := sight.Roster.Member(m.Node)
+	mayStart := isLabelled && sight.Trouble == "" && time.Now().After(w.startAt)
+	if mayStart || w.order.Config != nil {
+		cfg := s.roster.NodeConfig(s.withKey(s.cfg), m)
+		o.Config, o.Memory = &cfg, s.roster.MemoryOf(m, s.memory)
+	}
+	return o
+}
+
+func (s *supervisor) isReady() bool {
+	return slices.ContainsFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{forMasters: true}) == ready })
+}
+
+// stop ends all workers. First the clients finish everywhere, since each request needs several nodes.
+func (s *supervisor) stop() {
+	s.mu.Lock()
+	limit, delay := s.cfg.Limits.Stop, s.cfg.S3.StopDelay
+	s.mu.Unlock()
+	notify(fmt.Sprintf("%s\nEXTEND_TIMEOUT_USEC=%d", sd.SdNotifyStopping, (limit + daemon.StopGrace).Microseconds()))
+	ctx, cancel := context.WithTimeout(context.Background(), limit+daemon.StopGrace/2)
+	defer cancel()
+	allHave := func(is func(*worker) bool) func() bool {
+		return func() bool {
+			return !slices.ContainsFunc(s.workers, func(w *worker) bool { return w.process != nil && !w.isStuck() && !is(w) })
+		}
+	}
+	defer time.AfterFunc(min(delay, limit/2), s.closePorts).Stop()
+	s.change(func() { s.stage = finishing })
+	_ = s.await(ctx, allHave(func(w *worker) bool { return w.report.Finished || !w.report.Runs }))
+	s.change(func() { s.stage = ending })
+	_ = s.await(ctx, allHave(func(*worker) bool { return false }))
+	s.change(func() {
+		for _, w := range s.workers {
+			if w.process != nil {
+				s.log.Warn("the process of a disk does not end, most likely because the disk hangs; no acknowledged write is lost", "disk", w.path)
+				_ = w.process.os.Kill()
+				w.process.handover.resetAll()
+			}
+		}
+	})
+}
+
+func (s *supervisor) closePorts() {
+	for _, l := range s.listeners {
+		_ = l.Close()
+	}
+}
