@@ -69,6 +69,9 @@ func (k key) decodeList(list []any) (any, error) {
 		}
 		words[i] = s
 	}
+	if k.name == "disks" { // a path may have a comma
+		return words, nil
+	}
 	return k.read(strings.Join(words, ","))
 }
 
