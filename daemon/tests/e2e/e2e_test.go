@@ -106,6 +106,7 @@ func TestE2E(t *testing.T) {
 	waiting.Go(func() { run("no fault of one process costs a request", faults) })
 	waiting.Go(func() { run("an upgrade costs no request, nor going back", upgrading) })
 	waiting.Go(func() { run("a proxy that is installed by hand hides restarts", proxiesByHand) })
+	waiting.Go(func() { run("no fault of one disk costs a request", diskFaults) })
 	run("mistakes are refused at start", mistakes)
 	run("a page signs as the commands do", pageSigner)
 	run("systemd is told what it waits for", systemd)
@@ -121,6 +122,7 @@ func TestE2E(t *testing.T) {
 
 	// These call t.Parallel, and run last.
 	run("volumes go into shards, and outlive a host there", coding)
+	run("disks of one host are replaced, added, removed and swapped", severalDisks)
 	run("a backup outlives a kill, and fills a new node", backingUp)
 	run("an encrypted backup in a bucket outlives an intruder", outlivingAnIntruder)
 	run("imported users may do no more than at MinIO", importedUsers)

@@ -111,6 +111,8 @@ var (
 		"volume is served for reads only", // its data no longer matches its checkpoint
 		"checksums of the shards cannot be used",
 	)
+	// HostDiskLost is for one of the disks of a host with the key disks, which takes its node with it.
+	HostDiskLost = with(slices.Concat(Died, DiskTrouble, RaftStateLost), "a disk of the store is out of use")
 	// StateLost is for a data directory that was lost.
 	StateLost = with(dataLost,
 		"volumes taken over at an operator's request",
