@@ -96,6 +96,8 @@ type node struct {
 	pending  []write
 	synced   int // how many writes came before pending
 	modified time.Time
+
+	syncFailed bool // so seen may have bytes that are neither durable nor pending
 }
 
 // change is one atomic change of names; a nil node removes the name.

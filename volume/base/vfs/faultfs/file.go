@@ -108,14 +108,21 @@ func (f *file) Punch(off, n int64) error {
 	return err
 }
 
-// DropCache reveals what a failed sync has lost, unless more was written since.
+// DropCache reveals what a failed sync has lost. The length of the file stays, so bytes that the disk lacks become zeros.
 func (f *file) DropCache(off, n int64) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	seen, disk := f.node.seen.data, f.node.durable.data
-	if end := min(off+n, int64(len(seen)), int64(len(disk))); !f.fs.crashed && len(f.node.pending) == 0 && off < end {
-		copy(seen[off:end], disk[off:end])
+	seen := f.node.seen.data
+	end := min(off+n, int64(len(seen)))
+	if f.fs.crashed || !f.node.syncFailed || f.node.seen.ballast != nil || off >= end {
+		return
 	}
+	disk := f.node.durable.clone()
+	for _, w := range f.node.pending { // dirty pages stay
+		disk.apply(w)
+	}
+	disk.apply(write{off: end, truncates: true})
+	copy(seen[off:end], disk.data[off:])
 }
 
 // writeLocked makes w visible in n. It is not durable before a Sync.
@@ -155,6 +162,7 @@ func (f *file) Sync() error {
 	}
 	n.pending = slices.Delete(n.pending, 0, covered)
 	n.synced += covered
+	n.syncFailed = n.syncFailed || err != nil
 	return err
 }
 
