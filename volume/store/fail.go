@@ -18,7 +18,8 @@ import (
 // page cache holds bytes that never reached the disk, and marks them as clean
 // (rule R5). So the failure is noted twice. What counts is the note in the node's
 // ledger, as the disk of the copy may be the broken one. The other is a file next
-// to the copy, if that can be written; it goes where the disk goes.
+// to the copy, if that can be written; it goes where the disk goes. If
+// both are on the broken disk, neither may be written; see dropCacheAfter.
 
 // fail ends the copy because of err: nothing is written to it any more, also after a restart. It returns
 // the error for the caller, which is that of the first failure. Two kinds of errors say nothing about

@@ -168,6 +168,43 @@ func TestAFailedFsyncInRecoveryIsRememberedOverARestart(t *testing.T) {
 	}
 }
 
+// The ledger may be on the disk of the copy, and then fails with it. The next run finds a disk that works again.
+func TestAFailedFsyncThatIsRecordedNowhereLosesNoLaterWrite(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(16) {
+		disk := newDisk(t, seed)
+		s, _ := withLedger(t, disk, disk)
+		v, err := s.Create(7, volume.Spec{}, 70)
+		must(t, err)
+		must(t, write(v, record(t, v, 1, []byte("before"))))
+		must(t, v.Append(record(t, v, 2, []byte("a ghost"))))
+		disk.SetFault(func(op faultfs.Op) error {
+			if op.Kind == faultfs.Write || op.Kind == faultfs.Sync {
+				return syscall.EIO
+			}
+			return nil
+		})
+		if _, err := v.Sync(); !errors.Is(err, syscall.EIO) {
+			t.Fatalf("sync: %v", err)
+		}
+
+		disk = disk.Kill()
+		s, _ = withLedger(t, disk, disk)
+		v, err = s.Volume(7)
+		must(t, err)
+		must(t, write(v, record(t, v, 3, []byte("after"))))
+
+		disk = disk.Crash(0)
+		s, _ = withLedger(t, disk, disk)
+		v, err = s.Volume(7)
+		must(t, err)
+		v.Publish(v.Durable())
+		if err := errors.Join(v.Failed(), has(v, 1, []byte("before")), has(v, 3, []byte("after"))); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 // The power fails before the row of an acknowledged record is synced, and the disk then cannot sync. The copy cannot
 // tell that record from one that is only in the page cache.
 func TestARescueTakesTheIntactRecordsThatCouldNotBeSynced(t *testing.T) {

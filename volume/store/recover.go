@@ -30,6 +30,11 @@ func (v *Volume) recover() error {
 	if err != nil {
 		return err
 	}
+	if v.Failed() == nil && ckpt.Boot == format.NoBoot { // otherwise the page cache may have the only bytes of acknowledged writes
+		if err := errors.Join(dropCacheAfter(v.dat(), ckpt.Durable), dropCacheAfter(v.idx.file, ckpt.Rows*format.RowSize)); err != nil {
+			return err
+		}
+	}
 	r := &recovery{v: v, ckpt: ckpt, index: index.New(int(ckpt.Rows)), pos: format.SuperBlockSize}
 	if err := r.loadImage(); err != nil {
 		return err
@@ -44,6 +49,19 @@ func (v *Volume) recover() error {
 		return err
 	}
 	return r.finish()
+}
+
+// dropCacheAfter makes recovery read from the disk what a file has beyond its proven length. An fsync of the last
+// run may have failed on a disk that could not record that either. The page cache then shows bytes that no fsync
+// will write (rule R5).
+func dropCacheAfter(f vfs.File, proven int64) error {
+	const largestPage = 2 << 20 // the kernel keeps a page that the range covers only in part
+	size, err := f.Size()
+	if err == nil && size > proven {
+		from := proven - proven%largestPage
+		f.DropCache(from, size-from+largestPage)
+	}
+	return err
 }
 
 // errCheckpointMismatch says that .dat is not the file that our own files describe.
