@@ -77,6 +77,7 @@ contents:
 
   - {src: configs/default.toml, dst: /usr/share/doc/weedd/examples/weedd.toml, file_info: {mode: 0644}}
   - {src: packaging/one-node.toml, dst: /usr/share/doc/weedd/examples/one-node.toml, file_info: {mode: 0644}}
+  - {src: configs/s3-disks.toml, dst: /usr/share/doc/weedd/examples/s3-disks.toml, file_info: {mode: 0644}}
   - {src: packaging/systemd/disks.conf, dst: /usr/share/doc/weedd/examples/disks.conf, file_info: {mode: 0644}}
   - {src: packaging/haproxy/weedd.cfg, dst: /usr/share/doc/weedd/examples/haproxy.cfg, file_info: {mode: 0644}}
   - {src: packaging/nginx/weedd.conf, dst: /usr/share/doc/weedd/examples/nginx.conf, file_info: {mode: 0644}}
@@ -158,3 +159,5 @@ contents:
   - {src: reference/TARGETS.md, dst: /usr/share/doc/weedd/daemon/docs/TARGETS.md, type: symlink}
   - {src: guide/VERSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/VERSIONS.md, type: symlink}
   - {src: guide/WEBSITES.md, dst: /usr/share/doc/weedd/daemon/docs/WEBSITES.md, type: symlink}
+  # DISKS.md is taken above, so the pages of the guide link to theirs as ../guide/DISKS.md.
+  - {src: reference/HOST-DISKS.md, dst: /usr/share/doc/weedd/daemon/docs/HOST-DISKS.md, type: symlink}

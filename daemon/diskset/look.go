@@ -45,13 +45,27 @@ func Look(files vfs.FS, path string) (Sight, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		s.Trouble, s.Why = cluster.DiskMissing, "the directory does not exist"
 	case errors.Is(err, syscall.EROFS):
-		s.Trouble, s.Why = cluster.DiskReadOnly, "its file system is read-only"
+		s.Trouble, s.Why = cluster.DiskReadOnly, whyReadOnly(path)
 	case errors.Is(err, syscall.EIO):
 		s.Trouble, s.Why = cluster.DiskDead, err.Error()
 	default:
 		s.Trouble, s.Why = cluster.DiskFailing, datadir.WithRemedy(err, path).Error()
 	}
 	return s, nil
+}
+
+// whyReadOnly tells a disk that has failed from one that this process is only kept from writing to.
+func whyReadOnly(path string) string {
+	if mount, _ := vfs.MountOf(path); !isReadOnlyView(mount) {
+		return "its file system is read-only"
+	}
+	return "its file system is writable, but not for weedd; under systemd, mount it below /srv/weedd, or run `systemctl edit weedd`, " +
+		"add ReadWritePaths=-" + path + " under [Service], and restart weedd; in a container, mount it without :ro"
+}
+
+// isReadOnlyView reports whether a writable file system is shown read-only. The options of the mount come before its own.
+func isReadOnlyView(m vfs.Mount) bool {
+	return slices.Index(m.Options, "ro") == 0 && slices.Contains(m.Options, "rw")
 }
 
 func (s *Sight) read(files vfs.FS) error {
