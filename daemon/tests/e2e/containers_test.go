@@ -41,6 +41,7 @@ func TestE2EContainers(t *testing.T) {
 	t.Run("the compose file", composeFile)
 	t.Run("a compose file of MinIO", composeFileOfMinIO)
 	t.Run("a directory that weedd cannot use", unusableDirectories)
+	t.Run("several disks", imageWithDisks)
 }
 
 // runWithPodman repeats the test in namespaces. The shell is their first process, and reaps the others.
@@ -246,6 +247,28 @@ func imageWithVariables(t *testing.T) {
 	callIAM(t, rootKey, "CreateUser&UserName=ann", http.StatusOK)
 	published(t, rootKey, "PUT 9000/photos/cat", "a cat", http.StatusOK)
 	podman(t, "exec store /weedd config check")
+}
+
+// imageWithDisks uses named volumes. "make host-disks" has real disks, and their faults.
+func imageWithDisks(t *testing.T) {
+	withContainer(t)
+	args := "--read-only --read-only-tmpfs=false --mount type=tmpfs,destination=/dev/shm,tmpfs-mode=1777 --cap-drop all --publish 9000:9000" +
+		" --volume d1:/data1 --volume d2:/data2 --volume d3:/data3 --volume d4:/data4" +
+		" --env MINIO_ROOT_USER=root --env MINIO_ROOT_PASSWORD=" + rootKey.Secret + " --env MINIO_DEFAULT_BUCKETS=photos weedd server /data{1...4}"
+	out, err := exec.Command("podman", strings.Fields("run --name store --timeout 120 "+args)...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "WEEDD_DISKS_TRIAL=true") {
+		t.Fatalf("volumes on one device: %v\n%s", err, out)
+	}
+	startContainer(t, "--env WEEDD_DISKS_TRIAL=true "+args)
+	published(t, rootKey, "PUT 9000/photos/cat", "a cat", http.StatusOK)
+	podman(t, "exec store /weedd s3 bucket list")
+	if list := podman(t, "exec store /weedd disk list"); !strings.Contains(list, "/data4") {
+		t.Errorf("the disks are:\n%s", list)
+	}
+	podman(t, "stop --time 60 store")
+	if code := podman(t, "inspect --format {{.State.ExitCode}} store"); code != "0\n" {
+		t.Errorf("the exit code after a stop is %s", code)
+	}
 }
 
 // composeIn returns a function that runs Docker Compose for the file compose.yml in dir.
