@@ -61,6 +61,23 @@ class Certificates(Case):
         self.assertIn("has another authority", run.output)
 
 
+class HostDisks(Case):
+    DISKS = {"weedd_host_disks": ["/srv/weedd/disk1", "/srv/weedd/disk2", "/mnt/disk3"]}
+
+    def test_the_files_name_the_disks_and_no_other_node(self) -> None:
+        run = Run(parts=["check", "firewall", "node"], variables=self.DISKS)
+        self.assertTrue(run.ok, run.output)
+        self.assertIn("disks = " + json.dumps(self.DISKS["weedd_host_disks"]), lines(run, CONFIGURE))
+        self.assertNotIn("[gossip]", lines(run, CONFIGURE))
+        self.assertEqual(lines(run, "Write the drop-in for disks and keys")[-2:], ["[Service]", "ReadWritePaths=-/mnt/disk3"])
+        self.assertIn("udp dport 9400-9531 drop", lines(run, "Write the firewall rules"))
+
+    def test_such_a_store_does_not_become_another(self) -> None:
+        run = Run(parts=["check"], results={"Inspect the host": {"stdout": "active\n1\nused\naddress \nruns disks"}})
+        self.assertFalse(run.ok)
+        self.assertIn("List its mount points in weedd_host_disks", run.output)
+
+
 class Store(Case):
     def test_the_other_hosts_get_their_rights(self) -> None:
         self.certificates("authority")

@@ -6,6 +6,7 @@ weedd_group: weedd
 weedd_data_center: ""
 weedd_rack: ""
 weedd_disks: []
+weedd_host_disks: []
 weedd_settings: {}
 weedd_s3: "{{ weedd_s3_only | default(false) }}"
 weedd_s3_keys: []

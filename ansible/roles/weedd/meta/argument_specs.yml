@@ -55,6 +55,13 @@ argument_specs:
           index:
             description: The directory where SeaweedFS kept the indexes (-dir.idx), if it used a separate one.
             type: str
+      weedd_host_disks:
+        description:
+          - The mount points of three or more disks, best below /srv/weedd, for a store on one host that survives the
+            loss of a disk. This is the key disks. The host must be the only one, and have no weedd_disks.
+          - The role formats and mounts nothing. After the first start, only "weedd disk" changes the store's disks.
+        type: list
+        elements: str
       weedd_settings:
         description:
           - Keys of "weedd config default", each under the name of its section.

@@ -20,7 +20,7 @@
     weedd_strings: "{{ dict(weedd_roles=weedd_roles, weedd_disks=weedd_disks, weedd_settings=weedd_settings,
       weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels, weedd_backup_keep=weedd_backup_keep,
       weedd_s3_keys=weedd_s3_keys, weedd_s3_buckets=weedd_s3_buckets, weedd_balancers=weedd_balancers,
-      weedd_tls_names=weedd_tls_names)
+      weedd_tls_names=weedd_tls_names, weedd_host_disks=weedd_host_disks)
       | dict2items | selectattr('value', 'string') | selectattr('value') | map(attribute='key') }}"
 
 - name: Check that the address is IPv4, for the firewall
@@ -64,6 +64,7 @@
       command -v nft && nft list table inet weedd >/dev/null 2>&1 && echo 'rules loaded'
       grep -qsx '\[s3\]' /etc/weedd/weedd.toml && systemctl --quiet is-active weedd.service && echo 'serves s3'
       grep -qs '^# Written by Ansible' /etc/weedd/floating.env && sed -n 's/^ADDRESS=/floats /p' /etc/weedd/floating.env
+      sed '/^ *\[[[a-z]/q' /etc/weedd/weedd.toml 2>/dev/null | grep -q '^ *disks *=' && echo 'runs disks'
       {% if weedd_floats | bool %}
       test -e /run/keepalived-weedd/floating.env && echo 'floating runs'
       (for program in keepalived curl nft ss; do command -v $program >/dev/null || exit; done) && echo 'can float'
@@ -73,6 +74,10 @@
   register: weedd_host
   changed_when: false
   check_mode: false
+
+- name: Check the disks of a store on one host
+  ansible.builtin.include_tasks: host_disks_check.yml
+  when: weedd_host_disks | length > 0 or 'runs disks' in weedd_host.stdout_lines or 'disks' in weedd_settings
 
 - name: Check the floating address
   ansible.builtin.include_tasks: floating_check.yml

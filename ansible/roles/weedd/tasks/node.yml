@@ -96,6 +96,24 @@
     label: "{{ item.item.path }}"
   when: not ansible_check_mode
 
+# The files on a disk from another host may have another id. A disk that is dead is left to weedd's status.
+- name: Give weedd the mounted disks that are blank, or have its files
+  ansible.builtin.shell:
+    cmd: |
+      for disk in {{ weedd_host_disks | map('quote') | join(' ') }}; do
+        findmnt --mountpoint "$disk" >/dev/null && cd "$disk" || continue
+        if [ -d weedd-node ]; then
+          [ "$(stat --format %U weedd-node)" = weedd ] || { chown -R weedd:weedd weedd-node && echo "$disk"; }
+        elif ls -A | grep -qvx 'lost+found'; then
+          continue
+        fi
+        [ "$(stat --format %U .)" = weedd ] || { chown weedd:weedd . && echo "$disk"; }
+      done
+      true
+  register: weedd_given
+  changed_when: weedd_given.stdout != ''
+  when: weedd_host_disks | length > 0
+
 - name: Stop weedd if it still uses the old address
   ansible.builtin.systemd:
     name: weedd.service

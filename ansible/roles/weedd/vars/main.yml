@@ -32,6 +32,9 @@ weedd_strangers_port: "{{ (weedd_settings.volume.public | default('') | string).
 weedd_scheme: "{{ 'https' if weedd_tls | bool or weedd_settings.tls.cert | default('') else 'http' }}"
 weedd_internal_port: "{{ weedd_settings.internal.port | default(9332) }}"
 weedd_gossip_port: "{{ weedd_settings.gossip.port | default(7946) }}"
+# With weedd_host_disks, the nodes of the disks have these instead.
+weedd_first_disk_port: "{{ weedd_settings.disk_ports | default(9400) }}"
+weedd_disk_ports: "{{ weedd_first_disk_port }}-{{ weedd_first_disk_port | int + 131 }}"
 weedd_public_ports: "{{ {'master': weedd_master_port, 'volume': weedd_volume_port} | dict2items
   | selectattr('key', 'in', weedd_roles) | map(attribute='value') }}"
 # The gRPC ports: by default the HTTP port + 10000; 0 means none.
@@ -87,6 +90,8 @@ weedd_mounts: "{{ weedd_disks | selectattr('mount', 'defined') | map(attribute='
   | unique(case_sensitive=true) }}"
 weedd_folders: "{{ (weedd_disks | map(attribute='path') + weedd_disks | selectattr('index', 'defined')
   | map(attribute='index')) | unique(case_sensitive=true) }}"
+# The packaged unit may write below /srv/weedd.
+weedd_writable: "{{ weedd_folders + weedd_host_disks | reject('match', '/srv/weedd/') | list }}"
 
 # How often a wait is repeated: every second, and every five seconds. With 0, Ansible would not look at the result.
 weedd_tries: "{{ [weedd_wait | int, 1] | max }}"
