@@ -20,8 +20,17 @@ func NodeDir(path string) string { return filepath.Join(path, "weedd-node") }
 const (
 	labelFile   = "label"
 	labelFormat = 1
-	labelHeader = "weedd disks %d %08x\n" // the format, and the checksum of the roster that follows
 )
+
+// A label is the JSON in a label's file. It follows a line with its checksum.
+type label struct {
+	Format int `json:"format"`
+	Roster
+}
+
+func checksumLine(body []byte) []byte {
+	return fmt.Appendf(nil, "weedd disks %08x\n", crc32.ChecksumIEEE(body))
+}
 
 // Claim gives a blank disk the id of a node. The disk stays blank until a roster lists that id. So a change of
 // the roster takes effect with the first label that is written, and a crash before that has changed nothing.
@@ -37,31 +46,30 @@ func Claim(files vfs.FS, path string) error {
 
 // WriteLabel puts the roster on the disk at path.
 func WriteLabel(files vfs.FS, path string, r *Roster) error {
-	body, err := json.MarshalIndent(r, "", "  ")
+	body, err := json.MarshalIndent(label{labelFormat, *r}, "", "  ")
 	if err != nil {
 		return err
 	}
-	label := fmt.Appendf(nil, labelHeader+"%s", labelFormat, crc32.ChecksumIEEE(body), body)
-	return vfs.Replace(files, filepath.Join(NodeDir(path), labelFile), label)
+	return vfs.Replace(files, filepath.Join(NodeDir(path), labelFile), append(checksumLine(body), body...))
 }
 
 // readLabel returns the roster on a disk. That is nil if the label is missing or damaged, which the other disks make up for.
 func readLabel(files vfs.FS, path string) (*Roster, error) {
-	label, err := vfs.ReadFile(files, filepath.Join(NodeDir(path), labelFile))
+	text, err := vfs.ReadFile(files, filepath.Join(NodeDir(path), labelFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	var format, sum uint32
-	header, body, _ := bytes.Cut(label, []byte("\n"))
-	if _, err := fmt.Sscanf(string(header)+"\n", labelHeader, &format, &sum); err != nil || sum != crc32.ChecksumIEEE(body) {
+	_, body, _ := bytes.Cut(text, []byte("\n"))
+	if !bytes.HasPrefix(text, checksumLine(body)) {
 		return nil, nil
 	}
-	if format != labelFormat {
-		return nil, fmt.Errorf("its label has format %d, which only a later release of weedd can read", format)
+	var l label
+	err = json.Unmarshal(body, &l)
+	if l.Format > labelFormat {
+		return nil, fmt.Errorf("its label has format %d, which only a later release of weedd can read", l.Format)
 	}
-	r := new(Roster)
-	return r, json.Unmarshal(body, r)
+	return &l.Roster, err
 }
