@@ -16,7 +16,7 @@ func TestMinIOsCommandLinesThatCannotRunSayWhatToDo(t *testing.T) {
 		"server":                                   "DIR is missing",
 		"server DIR --quiet --json --anonymous":    "a new store needs a key",
 		"minio server --console-address :9001 DIR": "a new store needs a key",
-		"server DIR/1 DIR/2":                       "is not one directory",
+		"server DIR/1 DIR/2":                       "the store needs a key",
 		"server DIR -S /certs":                     "set WEEDD_TLS_CERT",
 		"server DIR --ftp=address=:8021":           "serves no FTP",
 	} {

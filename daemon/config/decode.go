@@ -69,7 +69,7 @@ func (k key) decodeList(list []any) (any, error) {
 		}
 		words[i] = s
 	}
-	if k.name == "disks" { // a path may have a comma
+	if k.name == "disks" && len(words) > 0 { // a path may have a comma
 		return words, nil
 	}
 	return k.read(strings.Join(words, ","))

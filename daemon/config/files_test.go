@@ -125,6 +125,7 @@ func TestTheDefaultFileLoadsAndSaysTheDefaults(t *testing.T) {
 	// All lines that are commented out, except those that contradict others.
 	text := regexp.MustCompile(`(?m)^#(\[|[a-z])`).ReplaceAllString(b.String(), "$1")
 	text = strings.Replace(text, `"hdd"`, `"ssd"`, 1)
+	text = strings.Replace(text, `["/srv/weedd/disk*"]`, "[]", 1)
 	got, err = onHost("192.168.100.117").Parse("default.toml", []byte(text))
 	if err != nil {
 		t.Fatal(err)

@@ -430,6 +430,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 	}{
 		"data": {"/d", "/d"}, "address": {"127.0.0.2", "127.0.0.2"}, "roles": {"volume,master", cluster.RoleMaster | cluster.RoleVolume},
 		"data_center": {"dc9", "dc9"}, "rack": {"r9", "r9"}, "cluster_key": {"/k", "/k"}, "insecure": {"true", true},
+		"disks": {"/a,/b{1...3}", []string{"/a", "/b{1...3}"}}, "disks_trial": {"true", true}, "disk_ports": {"19400", 19400},
 		"log.level": {"debug", "debug"}, "log.format": {"json", "json"},
 		"internal.port": {"19332", 19332}, "gossip.port": {"17946", 17946}, "gossip.join": {"a, b:7 ,[::1]:8", []string{"a", "b:7", "[::1]:8"}},
 		"pki.ca": {"/etc/weedd/ca.pem", "/etc/weedd/ca.pem"}, "pki.cert": {"/etc/weedd/node.pem", "/etc/weedd/node.pem"}, "pki.key": {"/etc/weedd/node.key", "/etc/weedd/node.key"},

@@ -56,9 +56,9 @@ func TestMinIOsAddresses(t *testing.T) {
 func TestFaultsOfMinIOsCommandAreToldByItsFlags(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"server /data{1...4}":      "write `server /data`",
+		"server /data{1...2}":      "DIR: names 2 disks",
 		"server http://minio/data": "several hosts",
-		"server a,b":               "is not one directory",
+		"server a,b":               "is not a list of directories",
 		"server data 9000":         `--address: "9000" is not an address`,
 		"server data :9000 :x":     `--console-address: ":x" is not an address`,
 		"server data :9100 :9100":  "--console-address: port 9100",
@@ -67,5 +67,25 @@ func TestFaultsOfMinIOsCommandAreToldByItsFlags(t *testing.T) {
 		if _, err := parseLine(newHost(t), line, minioKey...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", line, err, want)
 		}
+	}
+}
+
+func TestSeveralDirectoriesMakeAStoreWithS3AloneOnDisks(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	s, err := parseLine(h, "server /data{1...4} :9100 :9101", minioKey...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := s.Load(minioKey)
+	paths, _ := cfg.DiskPaths()
+	if err != nil || len(paths) != 4 || cfg.S3Addr() != "0.0.0.0:9100" || cfg.ConsoleAddr() != "0.0.0.0:9101" {
+		t.Errorf("%+v, %v", cfg, err)
+	}
+	if !cfg.Access.S3Only || !cfg.S3.Admin || cfg.S3.AccessKey != "root" || !cfg.Master.RequireTwoCopies || cfg.Master.DefaultReplication.Copies() != 2 {
+		t.Errorf("%+v", cfg)
+	}
+	if _, err := parseLine(h, "server /data{1...4}"); err == nil || !strings.Contains(err.Error(), "needs a key") {
+		t.Errorf("without a key: %v", err)
 	}
 }

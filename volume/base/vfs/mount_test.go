@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -41,6 +42,34 @@ func TestSubvolumesAndDatasetsShareTheirPool(t *testing.T) {
 	} {
 		if got := findMount(mounts, path).Pool(); got != want {
 			t.Errorf("%s: %q, want %q", path, got, want)
+		}
+	}
+}
+
+func TestABindMountOfAnEmptyMountPointLiesDeep(t *testing.T) {
+	t.Parallel()
+	const mounts = `22 1 0:30 / / rw - overlay overlay rw
+30 22 8:17 / /data1 rw - ext4 /dev/sdb1 rw
+31 22 8:1 /mnt/disk2 /data2 rw - ext4 /dev/sda1 rw
+`
+	for path, want := range map[string]int{"/data1": 0, "/data1/weedd": 1, "/data2": 2, "/data3": 1, "/": 0} {
+		if got := findMount(mounts, path).Depth; got != want {
+			t.Errorf("%s: %d, want %d", path, got, want)
+		}
+	}
+}
+
+func TestPartitionsAndVolumesLeadToTheirDisks(t *testing.T) {
+	t.Parallel()
+	sys := t.TempDir()
+	const layout = `mkdir -p sda/sda1 sdb sdc/sdc2 md0/slaves dm-0/slaves && touch sda/sda1/partition sdc/sdc2/partition &&
+		ln -s ../../sdb ../../sdc/sdc2 md0/slaves && ln -s ../../md0 dm-0/slaves && ln -s sda/sda1 8:1`
+	if out, err := exec.Command("sh", "-c", `cd "$0" && `+layout, sys).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for device, want := range map[string]string{"8:1": "sda", "sdb": "sdb", "dm-0": "sdb sdc", "0:40": ""} {
+		if got := strings.Join(disksBelow(sys+"/"+device), " "); got != want {
+			t.Errorf("%s: %q, want %q", device, got, want)
 		}
 	}
 }
