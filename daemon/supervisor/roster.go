@@ -64,7 +64,14 @@ func (s *supervisor) claim(ctx context.Context, blank ...diskset.Sight) (claimed
 	defer cancel()
 	for _, b := range blank {
 		var w *worker
-		s.change(func() { w = s.workerAt(b.Path); w.isClaimed = true })
+		s.change(func() {
+			if w = s.workerAt(b.Path); w != nil {
+				w.isClaimed = true
+			}
+		})
+		if w == nil {
+			return nil, fmt.Errorf("%s is gone", b.Path)
+		}
 		var r report
 		err := s.await(ctx, func() bool { r = w.report; return r.Sight.Node != "" || r.WriteError != "" })
 		s.change(func() { w.isClaimed = false })

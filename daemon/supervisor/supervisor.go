@@ -106,13 +106,20 @@ func (s *supervisor) tick(ctx context.Context) {
 	}
 }
 
-// findPaths adds a worker for each configured path that has none.
+// findPaths adds a worker for each configured path that has none. The worker of another path ends, unless it has a node.
 func (s *supervisor) findPaths() {
 	s.mu.Lock()
 	cfg := s.cfg
 	s.mu.Unlock()
 	paths, _ := cfg.DiskPaths() // the configuration is valid
 	s.change(func() {
+		s.workers = slices.DeleteFunc(s.workers, func(w *worker) bool {
+			isNeeded := slices.Contains(paths, w.path) || w.order.Config != nil && w.process != nil || w.report.Runs
+			if !isNeeded {
+				w.send(order{Stage: ending})
+			}
+			return !isNeeded
+		})
 		for _, path := range paths {
 			if s.workerAt(path) == nil && len(s.workers) < 2*config.MaxDisks {
 				s.workers = append(s.workers, &worker{path: path})

@@ -132,11 +132,16 @@ func (w *work) newReport() (r report, isKnown bool) {
 func (w *work) watchDisk() {
 	var o order
 	var last diskset.Sight
+	devices := newStallWatch()
 	for {
 		w.change(func() { w.lookingAt = time.Now() })
 		s, err := diskset.Look(vfs.OS{}, w.path)
-		if s.Place = last.Place; s.Node == "" || s.Node != last.Node || s.Roster == nil { // the place of a disk in use does not change
+		s.Place = last.Place
+		if s.Roster == nil || s.Node != last.Node { // the place of a disk in use does not change
 			s.Place = diskset.PlaceOf(w.path)
+		}
+		if s.Trouble == "" && devices.isStalled(s.Place.Devices) {
+			s.Trouble, s.Why = cluster.DiskHanging, "its device completes no requests"
 		}
 		if err == nil {
 			last = s

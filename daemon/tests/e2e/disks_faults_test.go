@@ -54,7 +54,7 @@ var diskFaultKinds = []diskFault{
 		return func() { h.unmount(path); h.mount(path) }
 	}},
 	{"is frozen", leadersDisk, cluster.DiskHanging, func(h *loopHost, path string) func() { return h.freeze(path) }},
-	{"hangs below its file system", "", "", func(h *loopHost, path string) func() { return h.freeze(filepath.Dir(h.images[path])) }},
+	{"hangs below its file system", "", cluster.DiskHanging, func(h *loopHost, path string) func() { return h.freeze(filepath.Dir(h.images[path])) }},
 	{"has a process that stands still", mastersDisk, cluster.DiskHanging, func(h *loopHost, path string) func() {
 		pid := h.workerOf(path)
 		_ = syscall.Kill(pid, syscall.SIGSTOP) // the state is awaited

@@ -1,0 +1,47 @@
+package supervisor
+
+import (
+	"fmt"
+	"os"
+	"time"
+)
+
+// stallLimit is how long a device may complete none of its requests. A disk that sleeps needs seconds to spin up.
+const stallLimit = 15 * time.Second
+
+// A stallWatch notices a device that hangs below its file system, where a look is still answered from memory. It
+// reads the kernel's counters, and so causes no I/O. A device that is only slow still completes something.
+type stallWatch struct {
+	counters func(device string) string
+	since    map[string]waitingDevice
+}
+
+type waitingDevice struct {
+	completed uint64
+	since     time.Time
+}
+
+func newStallWatch() *stallWatch {
+	return &stallWatch{since: map[string]waitingDevice{}, counters: func(device string) string {
+		text, _ := os.ReadFile("/sys/class/block/" + device + "/stat") // without it, nothing is known to wait
+		return string(text)
+	}}
+}
+
+// isStalled reports whether one of the devices has had requests, and completed none, in all calls for stallLimit.
+func (w *stallWatch) isStalled(devices []string) (is bool) {
+	for _, device := range devices {
+		var reads, writes, inFlight, other uint64
+		_, _ = fmt.Sscan(w.counters(device), &reads, &other, &other, &other, &writes, &other, &other, &other, &inFlight)
+		last, wasWaiting := w.since[device]
+		switch {
+		case inFlight == 0:
+			delete(w.since, device)
+		case !wasWaiting || last.completed != reads+writes:
+			w.since[device] = waitingDevice{reads + writes, time.Now()}
+		case time.Since(last.since) > stallLimit:
+			is = true
+		}
+	}
+	return is
+}
