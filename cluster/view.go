@@ -39,6 +39,10 @@ type View struct {
 	S3 *ViewS3 `json:"s3,omitempty"`
 	// Floating is empty unless a master that is up has master.floating_address.
 	Floating []ViewFloating `json:"floating_addresses,omitempty"`
+	// Survives says in words which loss a cluster on one host survives. It is "" if there are several hosts.
+	Survives string `json:"survives,omitempty"`
+	// Disks is nil unless a host with the key disks is up. Such a host joins no cluster, so there is at most one.
+	Disks *HostDisks `json:"host_disks,omitempty"`
 	// Summary is nil if Volumes and Foreign are complete. Otherwise they have what a ViewQuery
 	// has selected.
 	Summary *ViewSummary `json:"summary,omitempty"`

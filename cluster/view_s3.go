@@ -105,7 +105,7 @@ func (s ViewS3) storeFacts() []ViewFact {
 	}
 	at := "no master that is up has the section [s3]"
 	if addresses := s.Addresses(); len(addresses) > 0 {
-		at = strings.Join(addresses, ", ")
+		at = strings.Join(slices.Compact(addresses), ", ") // the masters of a host with disks share a port
 	}
 	names := fmt.Sprintf("%d of %s up to date", s.CountCurrent(), volume.Count(len(s.Members), "master"))
 	if i := slices.IndexFunc(s.Members, func(m NamesMember) bool { return m.ID == s.Leader }); i >= 0 {

@@ -205,13 +205,14 @@ func (w ViewWait) String() string {
 	return fmt.Sprintf("%s on servers that are down; repair waits %v for them", copies, time.Duration(w.Seconds)*time.Second)
 }
 
-// Names maps volume servers to the names that people use: their addresses. If two nodes
+// Names maps volume servers to the names that people use: their addresses, or the mount points of disks. If two nodes
 // have the same address, for example because a host got a new data directory, the name
 // includes the node id, except for a node that has replaced the other.
 type Names map[NodeID]string
 
 // Names returns the name of each volume server in the view whose address is known.
 func (v View) Names() Names {
+	v = v.WithMountPoints()
 	at := map[string]int{}
 	for _, n := range v.Nodes {
 		if n.ReplacedBy == "" {

@@ -251,7 +251,11 @@ func (d *Daemon) openRoles() (err error) {
 		return err
 	}
 	d.rpc = grpc.NewServer(slices.Concat(internalnet.ServerOptions(), internalnet.TraceServer(d.tracer), []grpc.ServerOption{grpc.ConnectionTimeout(nodeHandshakeTimeout)})...)
-	internalnet.RegisterNode(d.rpc, d.clock, d.history, doctor.Responder{State: d.doctorState, Mesh: d.mesh, Probe: d.dialer().Probe}.Methods()...)
+	methods := doctor.Responder{State: d.doctorState, Mesh: d.mesh, Probe: d.dialer().Probe}.Methods()
+	if d.opts.HostDisks != nil {
+		methods = append(methods, internalnet.MethodDisks.Handler(func(context.Context, struct{}) (cluster.HostDisks, error) { return d.opts.HostDisks(), nil }))
+	}
+	internalnet.RegisterNode(d.rpc, d.clock, d.history, methods...)
 	d.nodes = &internalnet.Nodes{Self: d.dir.Node(), History: d.history, Members: d.mesh.Members, Conns: d.pool}
 	if d.master != nil {
 		if err := d.openMaster(); err != nil {
@@ -285,7 +289,7 @@ func (d *Daemon) openGossip() error {
 	self := cluster.Node{
 		ID: d.dir.Node(), Roles: d.cfg.Roles, Version: cmp.Or(d.opts.Protocol, cluster.ProtocolVersion), ClusterID: d.dir.ClusterID(),
 		Internal: d.port.Addr().String(), DataCenter: d.cfg.DataCenter, Rack: d.cfg.Rack,
-		Name: d.cfg.Name, Returning: d.dir.ClusterID() != "",
+		Name: d.cfg.Name, Returning: d.dir.ClusterID() != "", OnDisk: d.opts.HostDisks != nil,
 	}
 	if d.master != nil {
 		self.MasterHTTP = d.cfg.Reach(d.cfg.Master.HTTP, portOf(d.master.listener))

@@ -57,7 +57,7 @@ func (d *Daemon) openMaster() (err error) {
 	m := d.master
 	m.Role, err = masterrole.Open(masterrole.Options{
 		Config: d.cfg, Dir: d.dir, FS: d.opts.FS, Clock: d.clock, Mesh: d.mesh, Port: d.port, Dialer: d.dialer(), Log: d.log,
-		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
+		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster, HostDisks: d.opts.HostDisks,
 		CheckRemoval: func(ctx context.Context, master string) error { return m.names.CheckRemoval(ctx, master) },
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	nodes := d.newBulkNodes()
 	d.closers.push(nodes.Close)
 	s := masterrole.Services{
-		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc, Ping: d.nodes.Ping, IsVacant: d.isVacant, OnLoneWrite: d.loneWrites.add,
+		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc, Ping: d.nodes.Ping, AskDisks: d.nodes.AskDisks, IsVacant: d.isVacant, OnLoneWrite: d.loneWrites.add,
 		ViewS3: func() *cluster.ViewS3 { return m.names.View().WithoutObjectNames() },
 		API: masterhttp.Options{
 			Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),

@@ -206,8 +206,20 @@ func (l *Log) recordAddressesLocked(addresses map[volume.NodeID]string, overwrit
 		}
 	}
 	if news {
+		if overwrite {
+			l.renameFormerDisksLocked(addresses)
+		}
 		l.updateNamesLocked()
 		l.file.write(line{Nodes: l.nodes})
+	}
+}
+
+// renameFormerDisksLocked takes a mount point from the node that had it before one of these.
+func (l *Log) renameFormerDisksLocked(present map[volume.NodeID]string) {
+	for id, name := range l.nodes {
+		if present[id] == "" && strings.HasPrefix(name, "/") && slices.Contains(slices.Collect(maps.Values(present)), name) {
+			l.nodes[id] = "the former " + name
+		}
 	}
 }
 

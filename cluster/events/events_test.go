@@ -458,3 +458,15 @@ Volumes 25, 26, 27 and 13 more: created on 10.0.0.1:8080, because 24 files came`
 		other.close()
 	})
 }
+
+func TestAReplacedDiskLeavesItsMountPointToTheNewOne(t *testing.T) {
+	t.Parallel()
+	m := newMaster(t)
+	defer m.close()
+	m.log.RecordAddresses(map[volume.NodeID]string{"old": "/mnt/a"})
+	m.log.RecordAddresses(map[volume.NodeID]string{"new": "/mnt/a"})
+	m.log.Note(cluster.Note{What: "from node old to node new"})
+	if got := m.log.Events(cluster.EventQuery{})[0].What; got != "from the former /mnt/a to /mnt/a" {
+		t.Error(got)
+	}
+}

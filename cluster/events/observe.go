@@ -131,9 +131,9 @@ func (l *Log) ObserveExpiry(master, section string, until time.Time) {
 }
 
 // hasOwnEvent matches problems that have events of their own, or follow from such events.
-var hasOwnEvent = regexp.MustCompile(`^volume server .* (is down|is down and drained|is down after a planned stop|was replaced .*|is not ready|has not reported to this leader yet: .*)$` +
-	`|^volume server .*: .* (cannot be used|accepts no new files|accepts no writes)` +
-	`|^master .* (is down|is down after a planned stop|has not been seen by this leader yet)$` +
+var hasOwnEvent = regexp.MustCompile(`^(volume server|disk) .* (is down|is down and drained|is down after a planned stop|was replaced .*|is not ready|has not reported to this leader yet: .*)$` +
+	`|^(volume server|disk) .*: .* (cannot be used|accepts no new files|accepts no writes)` +
+	`|^(the )?master .* (is down|is down after a planned stop|has not been seen by this leader yet)$` +
 	`|^(volume server|master) .* is down.*; if it is permanently lost, `)
 
 // ObserveProblems notes the problems in v that have begun or ended, the drains that are done, and repairs of

@@ -21,6 +21,7 @@ const (
 	flagStopping
 	flagReturning
 	flagHolding
+	flagOnDisk
 )
 
 // maxMeta is memberlist's limit; memberlist panics beyond it.
@@ -45,7 +46,7 @@ const longestID = 40
 //	its lone writes                                        uvarint; likewise, and 0 if there is no room for more
 //	its floating address                                   text; only if it has one
 //
-// The flags are 1 for ready, 2 for no foreign volumes, 4 for stopping, 8 for returning and 16 for holding.
+// The flags are 1 for ready, 2 for no foreign volumes, 4 for stopping, 8 for returning, 16 for holding and 32 for a disk's node.
 // A text is preceded by its length, as a uvarint. Addresses on the host of the gossip address omit
 // the host. A public URL equal to the volume HTTP address is "=".
 func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
@@ -64,6 +65,9 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	}
 	if n.Holding {
 		flags |= flagHolding
+	}
+	if n.OnDisk {
+		flags |= flagOnDisk
 	}
 	b := []byte{metaVersion, flags, byte(n.Roles), n.Version}
 	b = binary.AppendUvarint(b, uint64(started))
@@ -185,7 +189,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 		return n, 0, fmt.Errorf("%w: metadata of node %q: %d bytes that this build does not understand", volume.ErrBadRequest, id, len(b))
 	}
 	n = cluster.Node{ID: id, Gossip: gossipAddr, Ready: b[1]&flagReady != 0, NoForeign: b[1]&flagNoForeign != 0, Stopping: b[1]&flagStopping != 0, Roles: cluster.Role(b[2]), Version: b[3]}
-	n.Returning, n.Holding = b[1]&flagReturning != 0, b[1]&flagHolding != 0
+	n.Returning, n.Holding, n.OnDisk = b[1]&flagReturning != 0, b[1]&flagHolding != 0, b[1]&flagOnDisk != 0
 	r := reader{b: b[4:]}
 	started = int64(r.number())
 	n.Expect = int(r.number() & 0xffff)

@@ -58,7 +58,7 @@ func TestTheNameIsAnnouncedAfterAllThatReleasesRead(t *testing.T) {
 func TestTheFloatingAddressIsAnnouncedAfterAllThatReleasesRead(t *testing.T) {
 	t.Parallel()
 	for _, plain := range []cluster.Node{{}, {S3HTTP: "10.0.0.1:443"}, {Name: "store-1", LoneWrites: 300}} {
-		plain.ID, plain.Gossip, plain.Holding = "x", "10.0.0.1:7946", plain.Name == ""
+		plain.ID, plain.Gossip, plain.Holding, plain.OnDisk = "x", "10.0.0.1:7946", plain.Name == "", plain.Name != ""
 		want := plain
 		want.Floating = "10.0.0.50"
 		released, _ := encodeMeta(plain, 1)

@@ -43,6 +43,9 @@ func (a *absences) longAbsent(v *cluster.View, began, now time.Time) map[volume.
 	for _, m := range v.Masters {
 		out[m.ID] = now.Sub(a.lastAliveAt[m.ID]) >= longAbsence
 	}
+	for _, d := range v.Disks.Members() { // it is given up by other commands
+		delete(out, d.Node)
+	}
 	return out
 }
 

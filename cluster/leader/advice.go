@@ -40,8 +40,11 @@ func (a *adviser) isDraining(node volume.NodeID) bool {
 	return ok
 }
 
-// address names a volume server in a command: by its address, unless that may mean another one.
+// address names a volume server in a command: by its mount point, or by its address, unless that may mean another one.
 func (a *adviser) address(id volume.NodeID) string {
+	if d, ok := a.view.FindDisk(id); ok && d.Node == id {
+		return d.Path
+	}
 	url := a.url(id)
 	shared := slices.ContainsFunc(a.view.Nodes, func(n cluster.ViewNode) bool { return n.ID != id && n.URL == url && n.ReplacedBy == "" })
 	if shared {
@@ -263,6 +266,9 @@ func (a *adviser) adviseOnDownServer(p cluster.ViewProblem, n cluster.ViewNode) 
 // adviseOnDownHost adds to p how to bring back a node, which was last at address. Gossip cannot tell
 // a node that has stopped from one that runs but is cut off.
 func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name, address string) cluster.ViewProblem {
+	if d, ok := a.view.FindDisk(id); ok {
+		return adviseOnDownDisk(p, d)
+	}
 	if address == "" || a.view.AddressTaken(id) {
 		return withCommand(withFirstStep(p, "%s", cluster.FindHost(id, name)), "", startCommand)
 	}

@@ -35,7 +35,7 @@ func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
 // withSameNodes returns the last census; nil if a node has changed in a way that a census depends on.
 func (c *censusCache) withSameNodes(observed placement.View, v *cluster.View) *cachedCensus {
 	last := c.last.Load()
-	if last == nil || !maps.Equal(last.alive, aliveNodes(v.Nodes)) || !maps.Equal(last.singleHost.hosts, newSingleHostCount(observed.Nodes).hosts) {
+	if last == nil || !maps.Equal(last.alive, aliveNodes(v.Nodes)) || !maps.Equal(last.singleHost.hosts, newSingleHostCount(observed.Nodes, v.IsOnlyDisks()).hosts) {
 		return nil
 	}
 	return last

@@ -118,6 +118,7 @@ type lab struct {
 	masters       []cluster.ViewMaster
 	backup        cluster.ViewBackup
 	s3            *cluster.ViewS3
+	hostDisks     *cluster.HostDisks
 	wrongKeyHosts []string      // that the leader hears itself
 	slow          time.Duration // by how much the leader's clock is behind the masters' time
 	clockReads    int           // of the masters' time: each round has one
@@ -171,6 +172,7 @@ func (l *lab) options() leader.Options {
 		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); l.clockReads++; return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },
 		S3:            func() *cluster.ViewS3 { l.mu.Lock(); defer l.mu.Unlock(); return l.s3 },
+		Disks:         func() *cluster.HostDisks { l.mu.Lock(); defer l.mu.Unlock(); return l.hostDisks },
 		Backup:        func() *cluster.ViewBackup { l.mu.Lock(); defer l.mu.Unlock(); return new(l.backup) },
 		Successor: func(id volume.NodeID) volume.NodeID {
 			next, _ := l.successors.LoadOrStore(id, volume.NodeID(""))

@@ -39,7 +39,11 @@ func (l *Leader) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 // withNodeNames replaces node ids in the texts of an outcome or error with the names that people
 // use.
 func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, error) {
-	names := cluster.View{Nodes: t.topo.Nodes(time.Now())}.Names()
+	v := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: t.opt.Disks()}
+	if v.IsOnlyDisks() {
+		out.Away = nil // a disk that is out of use serves nobody, and has its problem in the status
+	}
+	names := v.Names()
 	texts := names.Replacer()
 	if err != nil {
 		return out, &namedError{err, texts.Replace(err.Error())}
@@ -213,19 +217,20 @@ func checkDrainDir(n cluster.ViewNode, d cluster.Drain, cat *catalog.Catalog) er
 	return fmt.Errorf("%w: node %s has not reported a directory %s; it has %q", volume.ErrNotFound, n.ID, d.Dir, dirs)
 }
 
-// findNode finds the one volume server that an operator means by name. An id fits best, then a server's name or URL,
+// findNode finds the one volume server that an operator means by name. An id fits best, then a server's name, URL or mount point,
 // and last its public URL or its host. No match, or several equally good ones, are ErrNotFound. undo is set when a
 // drain is to be undone: the id of a drained node is then accepted even if that node is no longer known.
 func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (cluster.ViewNode, error) {
 	var byNameOrURL, byPublicURLOrHost []cluster.ViewNode
-	nodes := t.topo.Nodes(time.Now())
-	for _, n := range nodes {
+	v := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: t.opt.Disks()}
+	for _, n := range v.Nodes {
+		disk, _ := v.FindDisk(n.ID)
 		host, _, _ := net.SplitHostPort(n.URL)
 		switch {
 		case name == "":
 		case string(n.ID) == name:
 			return n, nil
-		case n.URL == name || n.Name == name:
+		case n.URL == name || n.Name == name || disk.Path == name:
 			byNameOrURL = append(byNameOrURL, n)
 		case n.PublicURL == name || host == name:
 			byPublicURLOrHost = append(byPublicURLOrHost, n)
@@ -241,7 +246,7 @@ func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (cluster.V
 	if undo && slices.ContainsFunc(cat.Drains(), func(d catalog.Drain) bool { return string(d.Node) == name }) {
 		return cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(name)}}, nil
 	}
-	known := slices.Sorted(maps.Values(cluster.View{Nodes: nodes}.Names()))
+	known := slices.Sorted(maps.Values(v.Names()))
 	what := "no volume server"
 	if len(matches) > 1 {
 		what = "more than one volume server"

@@ -38,7 +38,7 @@ type problemCase struct {
 // Package disasters types such commands into the real program.
 func TestEveryProblemEndsAsItSays(t *testing.T) {
 	t.Parallel()
-	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, backupCases, restoreCases, soleRoleCases, s3Cases, s3LossCases, loneWriteCases, targetCases, floatingCases)
+	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, backupCases, restoreCases, soleRoleCases, s3Cases, s3LossCases, loneWriteCases, targetCases, floatingCases, diskCases)
 	for _, is := range problemTypes(t) {
 		if !slices.ContainsFunc(cases, func(c problemCase) bool { return c.is == is }) {
 			t.Errorf("no case causes and ends a problem of the type %q", is)
@@ -160,6 +160,12 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"weedd s3 target", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 reset-time", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd collection delete", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
+		{"weedd disk replace", func(a []string) (none cluster.Operation) { l.takeDisk(strings.Join(a, " ")); return none }},
+		{"weedd disk add", func(a []string) (none cluster.Operation) { l.takeDisk(strings.Join(a, " ")); return none }},
+		{"weedd disk convert", func([]string) (none cluster.Operation) {
+			l.changeDisks(func(h *cluster.HostDisks) { h.Converting = "" })
+			return none
+		}},
 		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},
 		{"weedd merge", func(a []string) cluster.Operation {
 			return cluster.Operation{Merge: &cluster.Merge{Volumes: ids(a...)}}

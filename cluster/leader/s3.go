@@ -85,7 +85,7 @@ func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 // down, which have a problem already.
 func namesMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	for _, m := range v.S3.Members {
-		if slices.ContainsFunc(v.Masters, func(o cluster.ViewMaster) bool { return o.ID == m.ID && m.ID != "" && !o.Alive }) {
+		if slices.ContainsFunc(v.Masters, func(o cluster.ViewMaster) bool { return o.ID == m.ID && m.ID != "" && !o.Alive }) || isOnFaultyDisk(v, m.ID) {
 			continue
 		}
 		if p, ok := namesMemberProblem(v.S3, m); ok {
@@ -168,6 +168,9 @@ func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
 		host := hostOf(m.Address)
 		if elsewhere := len(v.Masters) - masters[host]; len(hosts) > 1 && elsewhere <= len(v.Masters)/2 {
 			p := warnProblem(namesOnOneHost, "one host down would stop S3: its metadata has no majority without %s", host)
+			if host == diskHost(v) && elsewhere >= cluster.MetadataCopies-1 {
+				return []cluster.ViewProblem{withCommand(p, host, "weedd disk masters 1")}
+			}
 			return []cluster.ViewProblem{withFirstStep(p, "run masters with the section [s3] on three hosts")}
 		}
 	}

@@ -33,7 +33,8 @@ type singleHostCount struct {
 // newSingleHostCount returns a counter of the volumes that depend on one host. For that it maps each node to a
 // number that stands for its host. If the nodes that are not being drained are on fewer than two hosts, no volume
 // could do better, and it returns the zero value, which counts nothing.
-func newSingleHostCount(nodes []placement.Node) singleHostCount {
+// If the cluster is the disks of one host, each disk counts as a host.
+func newSingleHostCount(nodes []placement.Node, isOnlyDisks bool) singleHostCount {
 	hostOfNode, numberOfHost, stayingHosts := map[volume.NodeID]int{}, map[string]int{}, map[string]bool{}
 	urlInUse := map[string]bool{}
 	for _, n := range nodes {
@@ -42,7 +43,7 @@ func newSingleHostCount(nodes []placement.Node) singleHostCount {
 	for _, n := range nodes {
 		// A node without an address counts as a host of its own.
 		host := cmp.Or(hostOf(n.URL), string(n.ID))
-		if !n.Alive && !n.Replaced && urlInUse[n.URL] { // a running node has its address now, so its real host is unknown
+		if isOnlyDisks || !n.Alive && !n.Replaced && urlInUse[n.URL] { // a running node has its address now, so its real host is unknown
 			host = string(n.ID)
 		}
 		if numberOfHost[host] == 0 {

@@ -86,9 +86,11 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
 	adv.causes = t.causesOfFullDisks(observed, &v)
 	stalledCopying := t.progress.fillView(&v, &adv)
+	v.Drains = slices.DeleteFunc(v.Drains, func(d cluster.ViewDrain) bool { return t.isRemovedDisk(&v, cat, d.Node) })
 	coding, stuckConversions := t.conversions.status()
 	v.Balance, v.Coding, v.Oldest = t.moves.status(), coding, cluster.FirstRelease(cat.Version())
 	v.Adopting, v.LeftOvers = t.adopter.pendingAdoptions(observed), viewLeftOvers(observed, t.opt.Placement)
+	v.LeftOvers = slices.DeleteFunc(v.LeftOvers, func(l cluster.ViewLeftOver) bool { return isOnFaultyDisk(&v, l.Node) })
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
 
@@ -117,6 +119,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		wrongKey.problems(), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
 		loneWriteProblems(members, troubled), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
+	v.Problems, v.Survives = withDiskProblems(&v, v.Problems), survival(&v, usual, counted.singleHost)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
 	for _, i := range counted.repaired {
@@ -153,15 +156,15 @@ func hasDiskTrouble(n cluster.ViewNode) bool {
 func (t *term) viewServers(cat *catalog.Catalog, now time.Time) cluster.View {
 	v := cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(now)}
 	v.Masters, v.Term = t.opt.Masters()
-	v.S3 = t.opt.S3()
+	v.S3, v.Disks = t.opt.S3(), t.opt.Disks()
 	for _, m := range v.Masters {
 		if m.ID == t.opt.Self {
 			v.Leader.Address = m.Address
 		}
 	}
 	// A node that was replaced is shown only while it holds copies or is being drained.
-	v.Nodes = slices.DeleteFunc(v.Nodes, func(n cluster.ViewNode) bool {
-		return n.ReplacedBy != "" && !t.topo.Holds(cat, n.ID) && !topology.Draining(cat, n.ID).Node
+	v.Nodes = slices.DeleteFunc(slices.Clone(v.Nodes), func(n cluster.ViewNode) bool {
+		return n.ReplacedBy != "" && !t.topo.Holds(cat, n.ID) && !topology.Draining(cat, n.ID).Node || t.isRemovedDisk(&v, cat, n.ID)
 	})
 	return v
 }
@@ -223,9 +226,10 @@ func (t *term) clusterProblems(troubled placement.View, adv *adviser) (out []clu
 
 // replaceNodeIDs replaces node ids in the texts of the view with the names that people use.
 func replaceNodeIDs(v *cluster.View, names *strings.Replacer) {
+	disks := v.DiskWording()
 	for i := range v.Problems {
-		v.Problems[i].What = names.Replace(v.Problems[i].What)
-		v.Problems[i].First = names.Replace(v.Problems[i].First)
+		v.Problems[i].What = disks.Replace(names.Replace(v.Problems[i].What))
+		v.Problems[i].First = disks.Replace(names.Replace(v.Problems[i].First))
 	}
 	for i := range v.Drains {
 		v.Drains[i].Why = names.Replace(v.Drains[i].Why)
@@ -323,6 +327,9 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 // nodeProblems reports volume servers and their disks.
 func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) {
 	for _, n := range a.view.Nodes {
+		if isOnFaultyDisk(a.view, n.ID) {
+			continue
+		}
 		name := names.Of(n.ID)
 		drain, draining := a.coveringDrain(n.ID, "")
 		if !n.Alive && draining && drain.Work.Copies == 0 {
@@ -412,6 +419,7 @@ func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.V
 	for _, m := range a.view.Masters {
 		name := cmp.Or(m.Address, string(m.ID))
 		switch {
+		case isOnFaultyDisk(a.view, m.ID):
 		case m.ID == "" && early:
 			out = append(out, warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name))
 		case m.ID == "" && slices.ContainsFunc(a.view.Masters, func(o cluster.ViewMaster) bool { return o.Alive && o.Internal == m.Address }):

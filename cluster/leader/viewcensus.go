@@ -23,7 +23,7 @@ type census struct {
 // countVolumes makes the census of observed for a query: the totals, the page of volumes, and which volumes are
 // troubled or had records repaired. v has the nodes and the foreign volumes.
 func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
-	s := &census{page: cluster.View{Foreign: v.Foreign}, singleHost: newSingleHostCount(observed.Nodes)}
+	s := &census{page: cluster.View{Foreign: v.Foreign}, singleHost: newSingleHostCount(observed.Nodes, v.IsOnlyDisks())}
 	alive, b := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
 	var shown cluster.ViewVolume
 	for i := range observed.Volumes {

@@ -57,6 +57,8 @@ type pageData struct {
 	ViewErr string // why there is no View
 	Names   cluster.Names
 
+	IsOnlyDisks bool // see cluster.View.IsOnlyDisks
+
 	Health            pageHealth
 	Total             cluster.ViewGroup // all volumes
 	Space             pageDisk          // all disks
@@ -106,12 +108,18 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		v = summary.Of(cluster.View{}, cluster.ViewQuery{})
 		d.ViewErr = err.Error()
-		v.S3 = a.opts.Known().S3 // the names may be served all the same
+		known := a.opts.Known()
+		v.S3 = known.S3 // the names may be served all the same
+		if known.Disks != nil {
+			v.Disks, v.Masters, v.Nodes, v.Problems = known.Disks, known.Masters, known.Nodes, known.Problems
+		}
 	}
 	for _, e := range slices.Backward(a.opts.Events(cluster.EventQuery{Limit: pageEvents})) {
 		d.Events = append(d.Events, pageEvent{e, formatAge(e.Time, d.Now)})
 	}
 	queries.Wait()
+	d.Others = otherMasters(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
+	v = d.speakOfDisks(v)
 	v.Nodes = cluster.SortByLocation(v.Nodes)
 	d.View, d.Names = v, v.Names()
 	names := d.Names.Replacer()
@@ -121,7 +129,6 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	if len(d.Events) > pageUnfoldedEvents {
 		d.Events, d.Earlier = d.Events[:pageUnfoldedEvents], d.Events[pageUnfoldedEvents:]
 	}
-	d.Others = otherMasters(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
 	d.prepareView()
 	return pageTemplate.Send(w, r, http.StatusOK, d)
 }

@@ -329,3 +329,22 @@ func TestEarlierEventsAreFoldedAway(t *testing.T) {
 		t.Errorf("%d events are shown, %d folded", strings.Count(shown, "data-event="), strings.Count(folded, "data-event="))
 	}
 }
+
+func TestThePageNamesDisksByTheirMountPoints(t *testing.T) {
+	t.Parallel()
+	v := threeHosts(3, 1)
+	v.Disks, v.Survives = &cluster.HostDisks{}, "any one disk, not this host"
+	for i, n := range v.Nodes {
+		v.Masters[i].Address, v.Nodes[i].URL = fmt.Sprint("127.0.0.1:", 9402+4*i), fmt.Sprint("127.0.0.1:", 9403+4*i)
+		v.Disks.Disks = append(v.Disks.Disks, cluster.HostDisk{Path: fmt.Sprintf("/mnt/<%d>", i), State: cluster.DiskWorking, Node: n.ID, Name: string(n.ID), Master: true})
+	}
+	page := newSingle(t, func(o *masterhttp.Options) { o.Master = viewer{o.Master, v} }).do("GET", "/ui/index.html", "").Body.String()
+	for _, want := range []string{"<h2>Disks</h2>", "<h3>/mnt/&lt;1&gt;</h3>", `<th scope="row">/mnt/&lt;2&gt;<br>`, "The store survives any one disk, not this host."} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %s", want)
+		}
+	}
+	if strings.Contains(page, "127.0.0.1:94") {
+		t.Error("the page has the address of a disk's node")
+	}
+}

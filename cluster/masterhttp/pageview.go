@@ -49,6 +49,25 @@ type pageDisk struct {
 	All     uint64
 }
 
+// speakOfDisks replaces the addresses of the disks' nodes, in d and in the view that it returns. They are no links for a browser.
+func (d *pageData) speakOfDisks(v cluster.View) cluster.View {
+	wording := v.DiskWording()
+	d.IsOnlyDisks, d.Leader = v.IsOnlyDisks(), wording.Replace(d.Leader)
+	d.Others = slices.DeleteFunc(d.Others, func(address string) bool { return wording.Replace(address) != address })
+	if d.Traffic != nil {
+		for i, address := range d.Traffic.Silent {
+			d.Traffic.Silent[i] = wording.Replace(address)
+		}
+	}
+	return v.WithMountPoints()
+}
+
+// IsDisk reports whether a node is that of a disk.
+func (d pageData) IsDisk(id cluster.NodeID) bool {
+	_, is := d.View.FindDisk(id)
+	return is
+}
+
 // prepareView prepares the view for the page.
 func (d *pageData) prepareView() {
 	d.Total = summary.Total(d.View.Summary.Groups)
@@ -192,7 +211,7 @@ func (d *pageData) groupDisks() {
 	total := map[string]*pageDisk{}
 	for _, n := range d.View.Nodes {
 		shown := pageNode{ViewNode: n, Name: d.Names.Of(n.ID)}
-		if n.Alive && n.URL != "" && !d.WriteKey {
+		if n.Alive && n.URL != "" && !d.WriteKey && !d.IsDisk(n.ID) {
 			shown.Link = d.Scheme + "://" + n.URL + "/ui/index.html"
 		}
 		for _, drain := range d.View.Drains {

@@ -103,6 +103,18 @@ func (c Change) findBlank(host cluster.HostDisks, sights []Sight) (Sight, error)
 	return sights[i], CheckBlank(sights[i], members, host.Trial)
 }
 
+// NoteUnfit sets cluster.HostDisk.Unfit for each blank path that findBlank would refuse.
+func NoteUnfit(disks []cluster.HostDisk, sights []Sight, isTrial bool) {
+	for i, d := range disks {
+		if d.State != cluster.DiskBlank {
+			continue
+		}
+		if _, err := (Change{New: d.Path}).findBlank(cluster.HostDisks{Disks: disks, Trial: isTrial}, sights); err != nil {
+			disks[i].Unfit = err.Error()
+		}
+	}
+}
+
 // findOld returns the member that is named. Without a name it is the faulty one at the new path, or the only faulty one.
 func (c Change) findOld(members, faulty []cluster.HostDisk) (cluster.HostDisk, error) {
 	for _, d := range slices.Concat(faulty, members) {

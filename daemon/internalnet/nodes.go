@@ -19,6 +19,7 @@ const NodeService = "weedd.Node"
 // The methods of the service.
 const (
 	MethodPing    peercall.Method[struct{}, clock.Reading]           = NodeService + "/Ping"
+	MethodDisks   peercall.Method[struct{}, cluster.HostDisks]       = NodeService + "/Disks" // only at a node with cluster.Node.OnDisk
 	methodHistory peercall.Method[web.HistoryQuery, historyResponse] = NodeService + "/History"
 )
 
@@ -44,6 +45,11 @@ type Nodes struct {
 // ReadClock asks another node for its time.
 func (c *Nodes) ReadClock(ctx context.Context, n cluster.Node) (clock.Reading, error) {
 	return MethodPing.Call(ctx, c.conn(n), struct{}{})
+}
+
+// AskDisks asks another node for the disks of its host.
+func (c *Nodes) AskDisks(ctx context.Context, n cluster.Node) (cluster.HostDisks, error) {
+	return MethodDisks.Call(ctx, c.conn(n), struct{}{})
 }
 
 func (c *Nodes) conn(n cluster.Node) grpc.ClientConnInterface {

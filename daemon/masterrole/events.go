@@ -3,6 +3,7 @@ package masterrole
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"weedd/cluster"
@@ -65,18 +66,22 @@ func (m *Role) watchServers(ctx context.Context) {
 // observeServers logs what has changed about the servers. It returns how long the next check can wait
 // without a signal.
 func (m *Role) observeServers() time.Duration {
-	masters, _ := m.viewMasters()
-	for _, v := range masters {
-		if v.Leader && v.ID == m.self {
-			m.events.ObserveLeader(v.Address)
+	nodes, err := m.leader.Nodes()
+	v := cluster.View{S3: m.viewS3(), Disks: m.viewDisks()}
+	v.Masters, _ = m.viewMasters()
+	v.Nodes = slices.DeleteFunc(nodes, func(n cluster.ViewNode) bool { return m.isFormerDisk(v, n.ID) })
+	v.Masters = slices.DeleteFunc(v.Masters, func(n cluster.ViewMaster) bool { return m.isFormerDisk(v, n.ID) })
+	v = v.WithMountPoints()
+	for _, master := range v.Masters {
+		if master.Leader && master.ID == m.self {
+			m.events.ObserveLeader(master.Address)
 		}
 	}
-	if nodes, err := m.leader.Nodes(); err == nil {
-		m.events.ObserveServers(nodes, masters)
+	if err == nil {
+		m.events.ObserveServers(v.Nodes, v.Masters)
 	}
-	s3 := m.viewS3()
-	m.events.ObserveS3(s3)
-	if s3 != nil {
+	m.events.ObserveS3(v.S3)
+	if v.S3 != nil {
 		return quietS3Interval
 	}
 	return quietInterval
@@ -108,7 +113,12 @@ func (m *Role) learnEvents(ctx context.Context) {
 		nodes, _ := m.mesh.Watch()
 		addresses := map[volume.NodeID]string{}
 		for _, n := range nodes {
-			addresses[n.ID] = n.VolumeHTTP
+			if !n.OnDisk {
+				addresses[n.ID] = n.VolumeHTTP
+			}
+		}
+		for _, d := range m.viewDisks().Members() {
+			addresses[d.Node] = d.Path
 		}
 		m.events.RecordAddresses(addresses)
 		for _, n := range nodes {

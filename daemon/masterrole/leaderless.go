@@ -45,7 +45,7 @@ func (s *seenNodes) all() (nodes []cluster.Node) {
 // viewWithoutLeader returns the masters and volume servers that this master knows without a leader. While
 // there is none, its problems say what to do.
 func (m *Role) viewWithoutLeader() cluster.View {
-	v := cluster.View{ClusterID: m.clusterID(), Nodes: m.knownServers(), S3: m.viewS3(), Floating: cluster.FloatingAddresses(m.mesh.Members())}
+	v := cluster.View{ClusterID: m.clusterID(), Nodes: m.knownServers(), S3: m.viewS3(), Disks: m.viewDisks(), Floating: cluster.FloatingAddresses(m.mesh.Members())}
 	v.Masters, v.Term = m.viewMasters()
 	if !m.group.HasState() {
 		for _, n := range m.mesh.Members() {
@@ -69,8 +69,13 @@ func (m *Role) viewWithoutLeader() cluster.View {
 			First: "make sure that no master of that cluster has its data directory any more; if one has, start it instead"}}
 	case !m.group.HasState():
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.Reasons(), "; ")}}
+	case v.IsOnlyDisks():
+		v.Problems = diskQuorumProblems(v, m.self)
 	default:
 		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.WrongKeyHosts())
+	}
+	for i, p := range v.Problems {
+		v.Problems[i].What = v.DiskWording().Replace(p.What)
 	}
 	return v
 }
@@ -114,8 +119,11 @@ func quorumProblems(v cluster.View, self string, wrongKeyHosts []string) []clust
 			continue
 		}
 		voters++
+		disk, _ := v.FindDisk(m.ID)
 		switch host := hostOf(m.Address); {
 		case m.Alive:
+		case disk.IsFaulty():
+			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: disk.Fault(), First: disk.HowToBringBack()})
 		case v.AddressTaken(m.ID):
 			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is down", First: cluster.FindHost(m.ID, m.Name), Command: "systemctl start weedd"})
 		case slices.Contains(wrongKeyHosts, host):

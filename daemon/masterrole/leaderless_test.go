@@ -26,3 +26,16 @@ func TestNoRecoveryIsAdvisedWhileMastersRunWithAnotherKey(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveryIsAdvisedOnlyWithoutTwoDisksOfTheMetadata(t *testing.T) {
+	t.Parallel()
+	for second, want := range map[cluster.DiskState]string{cluster.DiskWorking: "", cluster.DiskStarting: "", cluster.DiskDead: "weedd recover --disk '/mnt/a b'"} {
+		problems := diskQuorumProblems(cluster.View{Disks: &cluster.HostDisks{Disks: []cluster.HostDisk{
+			{Path: "/mnt/a b", Node: "a", Master: true, State: cluster.DiskWorking}, {Path: "/mnt/b", Node: "b", Master: true, State: cluster.DiskMissing},
+			{Path: "/mnt/c", Node: "c", Master: true, State: second}, {Path: "/mnt/d", Node: "d", State: cluster.DiskDead},
+		}}}, "a")
+		if problems[0].First != "mount it again" || problems[len(problems)-1].Command != want {
+			t.Errorf("with a disk that is %s: %+v", second, problems)
+		}
+	}
+}

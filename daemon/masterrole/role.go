@@ -65,6 +65,8 @@ type Options struct {
 	Dialer internalnet.Dialer
 	Log    *slog.Logger
 
+	HostDisks func() cluster.HostDisks // nil unless the node is that of a disk
+
 	Fail         func(error)           // stops the node
 	SetClusterID func(id string) error // records the node's cluster
 	LeaveCluster func() error          // forgets a cluster whose masters are lost
@@ -85,6 +87,7 @@ type Services struct {
 	Ping     func(ctx context.Context, kind, target string) (int64, error)
 	ViewS3   func() *cluster.ViewS3 // never waits
 	IsVacant func(context.Context, volume.Entry) (bool, error)
+	AskDisks func(context.Context, cluster.Node) (cluster.HostDisks, error)
 
 	OnLoneWrite func() // see master.Options
 }
@@ -105,14 +108,17 @@ type Role struct {
 	backup  *lastBackup
 	genesis atomic.Pointer[consensus.Genesis] // nil until genesis is open, but raft may ask earlier
 
+	remoteDisks atomic.Pointer[cluster.HostDisks] // see learnDisks
+
 	// These are set by Start.
-	client *masterpeer.Client
-	viewS3 func() *cluster.ViewS3
-	leader *leader.Leader
-	master *master.Master
-	ring   *ring.Coordinator
-	api    *masterhttp.API
-	live   atomic.Pointer[config.Master] // for the keys that change while running
+	client   *masterpeer.Client
+	viewS3   func() *cluster.ViewS3
+	askDisks func(context.Context, cluster.Node) (cluster.HostDisks, error)
+	leader   *leader.Leader
+	master   *master.Master
+	ring     *ring.Coordinator
+	api      *masterhttp.API
+	live     atomic.Pointer[config.Master] // for the keys that change while running
 }
 
 // quietAfterStuck is how long a master does not stand for election after a run
@@ -207,7 +213,7 @@ func (m *Role) openGenesis() error {
 // HTTP API. Call EndRequests before Close.
 func (m *Role) Start(s Services) http.Handler {
 	cfg := m.opts.Config
-	m.client, m.viewS3 = s.Client, s.ViewS3
+	m.client, m.viewS3, m.askDisks = s.Client, s.ViewS3, s.AskDisks
 	m.live.Store(&cfg.Master)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
 	writable := cfg.Master.WritableVolumes // whatever their number of copies
@@ -215,7 +221,7 @@ func (m *Role) Start(s Services) http.Handler {
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Successor: m.seen.successor, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication,
-		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, IsVacant: s.IsVacant,
+		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, Disks: m.viewDisks, IsVacant: s.IsVacant,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: [4]int{writable, writable, writable, writable}, NoAdopt: !cfg.Master.Adopt},
 	})
@@ -262,6 +268,7 @@ func (m *Role) Run(ctx context.Context) error {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.group.Lead(ctx, m.lead) })
 	loops.Go(func() { m.learnEvents(ctx) })
+	loops.Go(func() { m.learnDisks(ctx) })
 	loops.Go(func() { m.rememberForeign(ctx) })
 	loops.Go(func() { m.seen.follow(ctx, m.mesh) })
 	loops.Wait()

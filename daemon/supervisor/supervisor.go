@@ -215,6 +215,7 @@ func (s *supervisor) judge() {
 			w.failure, w.pause, w.startAt = "", 0, time.Time{} // the disk was the cause, so its node may start once it is back
 		}
 	}
+	diskset.NoteUnfit(disks, s.sights(), s.cfg.DisksTrial)
 	if !slices.Equal(disks, s.host.Disks) {
 		s.announce(disks)
 	}

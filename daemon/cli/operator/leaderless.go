@@ -29,6 +29,8 @@ func printLeaderless(ctx context.Context, c *client.Client, asJSON bool, out io.
 // knownText is viewText for what one master knows. That includes nothing about volumes.
 func knownText(v cluster.View, master string) string {
 	command.EscapeLines(&v)
+	isOnlyDisks := v.IsOnlyDisks()
+	v = v.WithMountPoints()
 	var b strings.Builder
 	t := command.NewTable(&b)
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", command.OrDash(v.ClusterID), v.Health())
@@ -36,8 +38,12 @@ func knownText(v cluster.View, master string) string {
 	printFloating(t, v)
 	t.Flush()
 	printS3(&b, v)
-	printMasters(&b, v)
-	if len(v.Nodes) > 0 {
+	if isOnlyDisks {
+		printDisks(&b, v)
+	} else {
+		printMasters(&b, v)
+	}
+	if len(v.Nodes) > 0 && !isOnlyDisks {
 		b.WriteString("\n")
 		t = command.NewTable(&b)
 		fmt.Fprintln(t, "VOLUME SERVER\tNODE\tSTATE")

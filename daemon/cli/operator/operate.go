@@ -103,9 +103,9 @@ func newDrainCommand() *cobra.Command {
 		Use:   "drain NODE [DIRECTORY]",
 		Short: "Move all copies off a volume server or one of its directories",
 		Long: `Move all copies off a volume server, or off one of its directories, and place no new
-copies there. NODE is a node id, a name or an address as shown by "weedd status", or a
-host name. You can also drain a node that is down: its copies are rebuilt elsewhere
-immediately.
+copies there. NODE is a node id, a name or an address as shown by "weedd status", a host
+name, or a mount point in the key disks.
+You can also drain a node that is down: its copies are rebuilt elsewhere immediately.
 
 A copy is removed only after its replacement has the whole volume, so a drain never
 leaves a file on fewer hosts than required. The masters carry out the drain in the

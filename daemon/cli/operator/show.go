@@ -24,11 +24,17 @@ type viewOptions struct {
 func viewText(v cluster.View, more viewOptions) string {
 	v = summary.Of(v, cluster.ViewQuery{Limit: cluster.NoLimit})
 	command.EscapeLines(&v)
+	isOnlyDisks := v.IsOnlyDisks()
+	v = v.WithMountPoints()
 	var b strings.Builder
-	printSummary(&b, v)
+	printSummary(&b, v, isOnlyDisks)
 	printS3(&b, v)
-	printMasters(&b, v)
-	printNodes(&b, v)
+	if isOnlyDisks {
+		printDisks(&b, v)
+	} else {
+		printMasters(&b, v)
+		printNodes(&b, v)
+	}
 	printDrains(&b, v)
 	printGroups(&b, v)
 	if more.volumes {
@@ -72,7 +78,7 @@ func remedyText(p cluster.ViewProblem) (text string) {
 	return text
 }
 
-func printSummary(b *strings.Builder, v cluster.View) {
+func printSummary(b *strings.Builder, v cluster.View, isOnlyDisks bool) {
 	unheard := command.CountIf(v.Nodes, cluster.ViewNode.Unheard)
 	ready, repair := "", repairText(v)
 	if unheard > 0 {
@@ -88,11 +94,16 @@ func printSummary(b *strings.Builder, v cluster.View) {
 	all := summary.Total(summary.Adopted(v.Summary.Groups))
 	t := command.NewTable(b)
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", command.OrDash(v.ClusterID), v.Health())
-	fmt.Fprintf(t, "leader\t%s\n", leader)
-	fmt.Fprintf(t, "masters\t%d of %d alive\n", command.CountIf(v.Masters, func(m cluster.ViewMaster) bool { return m.Alive }), len(v.Masters))
-	printFloating(t, v)
-	fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n",
-		command.CountIf(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
+	if isOnlyDisks {
+		members := v.Disks.Members()
+		fmt.Fprintf(t, "disks\t%d of %d work\n", command.CountIf(members, func(d cluster.HostDisk) bool { return d.State == cluster.DiskWorking }), len(members))
+	} else {
+		fmt.Fprintf(t, "leader\t%s\n", leader)
+		fmt.Fprintf(t, "masters\t%d of %d alive\n", command.CountIf(v.Masters, func(m cluster.ViewMaster) bool { return m.Alive }), len(v.Masters))
+		printFloating(t, v)
+		fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n",
+			command.CountIf(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
+	}
 	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", all.Volumes, availableText(all), volume.Agree(all.Requested, "copy", "copies"))
 	if n := summary.Total(v.Summary.Groups).Volumes - all.Volumes; n > 0 {
 		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
@@ -108,6 +119,9 @@ func printSummary(b *strings.Builder, v cluster.View) {
 	}
 	if len(v.Balance.Spread) > 0 { // a leader of the previous release does not report it
 		fmt.Fprintf(t, "balance\t%s\n", balanceText(v.Balance))
+	}
+	if v.Survives != "" {
+		fmt.Fprintf(t, "survives\t%s\n", v.Survives)
 	}
 	if v.Backup != nil {
 		fmt.Fprintf(t, "last backup\t%s\n", v.Backup)
@@ -199,6 +213,26 @@ func printNodes(b *strings.Builder, v cluster.View) {
 	}
 	t.Flush()
 	printDiskTrouble(b, v.Nodes)
+}
+
+// printDisks takes the place of printMasters and printNodes, if the cluster is the disks of one host.
+func printDisks(b *strings.Builder, v cluster.View) {
+	b.WriteString("\n")
+	t := command.NewTable(b)
+	fmt.Fprintln(t, "DISK\tHOLDS\tSTATE\tVOLUMES\tFREE")
+	for _, d := range v.Disks.Members() {
+		holds, room := "data", "-\t-"
+		if d.Master {
+			holds = "data, metadata"
+		}
+		for _, n := range v.Nodes {
+			if n.ID == d.Node && !d.IsFaulty() && len(n.Disks) > 0 {
+				room = fmt.Sprintf("%d\t%s of %s", n.Disks[0].Used, command.FormatBytes(n.Disks[0].FreeB), command.FormatBytes(n.Disks[0].AllB))
+			}
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", d.Path, holds, d.State, room)
+	}
+	t.Flush()
 }
 
 func printDiskTrouble(b *strings.Builder, nodes []cluster.ViewNode) {

@@ -1,10 +1,12 @@
 package operator
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"weedd/cluster"
+	"weedd/volume"
 )
 
 func TestEachStepOfAdviceHasItsLine(t *testing.T) {
@@ -29,5 +31,51 @@ func TestNamesHaveAColumnOnlyIfANodeHasOne(t *testing.T) {
 		if both := strings.Count(b.String(), " NAME\n") == 2 && strings.Count(b.String(), " store-1\n") == 2; both != (name != "") {
 			t.Errorf("with the name %q:%s", name, &b)
 		}
+	}
+}
+
+// threeDisks is the view of a host with the key disks.
+func threeDisks() cluster.View {
+	v := cluster.View{Leader: cluster.ViewLeader{ID: "n0", Address: "127.0.0.1:9402"}, Disks: &cluster.HostDisks{}, Survives: "any one disk, not this host",
+		S3: &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "n0"}}}
+	for i, path := range []string{"/mnt/a", "/mnt/b", "/mnt/new\nline"} {
+		id, master := cluster.NodeID(fmt.Sprint("n", i)), fmt.Sprint("127.0.0.1:", 9402+4*i)
+		v.Disks.Disks = append(v.Disks.Disks, cluster.HostDisk{Path: path, State: cluster.DiskWorking, Node: id, Name: "disk-" + string(id), Master: true})
+		v.Masters = append(v.Masters, cluster.ViewMaster{ID: id, Address: master, Voter: true, Alive: true})
+		v.S3.Members = append(v.S3.Members, cluster.NamesMember{ID: id, Address: master, S3: "127.0.0.1:9000", Alive: true, Voter: true, Current: true})
+		v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id, URL: fmt.Sprint("127.0.0.1:", 9403+4*i)}, Alive: true, Ready: true,
+			Disks: []volume.DiskReport{{Used: 2, FreeB: 1 << 30, AllB: 4 << 30}}})
+	}
+	return v
+}
+
+func TestTheStatusNamesDisksByTheirMountPoints(t *testing.T) {
+	alone, amongOthers := threeDisks(), threeDisks()
+	alone.Disks.Disks[1].State = cluster.DiskDead
+	alone.Drains = []cluster.ViewDrain{{Node: "n0", Done: true}}
+	amongOthers.Nodes = append(amongOthers.Nodes, cluster.ViewNode{Node: volume.Node{ID: "other", URL: "10.0.0.2:8080"}})
+	for text, wanted := range map[string][]string{
+		viewText(alone, viewOptions{}): {"disks 2 of 3 work", "survives any one disk, not this host", "S3 127.0.0.1:9000 metadata /mnt/a leads",
+			"/mnt/a data, metadata working 2 1.0 GiB of 4.0 GiB", "/mnt/b data, metadata dead - -", `/mnt/new\nline`, "/mnt/a: nothing is left there"},
+		viewText(amongOthers, viewOptions{}):      {"leader /mnt/a", "/mnt/b n1 follower", "10.0.0.2:8080 other"},
+		knownText(threeDisks(), "localhost:9333"): {"/mnt/b data, metadata working"},
+	} {
+		for _, want := range wanted {
+			if !strings.Contains(strings.Join(strings.Fields(text), " "), want) || strings.Contains(text, ":94") {
+				t.Errorf("want %q, and no port of a disk's node:\n%s", want, text)
+			}
+		}
+	}
+}
+
+func TestAStoreIsNotWholeUntilEachDiskIsInUse(t *testing.T) {
+	v := threeDisks()
+	v.Summary = &cluster.ViewSummary{}
+	if problems := missingForWhole(v); len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	v.Nodes, v.Masters = v.Nodes[1:], v.Masters[:2]
+	if text := fmt.Sprint(missingForWhole(v)); strings.Count(text, "is not in use yet") != 2 {
+		t.Error(text)
 	}
 }

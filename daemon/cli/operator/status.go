@@ -243,7 +243,7 @@ func fetchStatus(ctx context.Context, opt statusOptions, q cluster.ViewQuery, ti
 	absent := cluster.SeverityWarn // severity of a master that does not answer
 	if opt.whole {
 		absent = cluster.SeverityError
-		view.Problems = append(forgiveDroppedEvents(view.Problems), missingForWhole(view)...)
+		view.Problems = append(forgiveDroppedEvents(view.Problems), missingForWhole(view.WithMountPoints())...)
 	}
 	view.Problems = append(view.Problems, queryMasters(ctx, c, view, absent)...)
 	if view.Leader == (cluster.ViewLeader{}) && !slices.ContainsFunc(view.Problems, isError) {
@@ -281,6 +281,13 @@ func forgiveDroppedEvents(problems []cluster.ViewProblem) []cluster.ViewProblem 
 func missingForWhole(view cluster.View) (problems []cluster.ViewProblem) {
 	lacks := func(format string, args ...any) {
 		problems = append(problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "not whole: " + fmt.Sprintf(format, args...)})
+	}
+	for _, d := range view.Disks.Members() {
+		hasNode := slices.ContainsFunc(view.Nodes, func(n cluster.ViewNode) bool { return n.ID == d.Node })
+		hasMaster := slices.ContainsFunc(view.Masters, func(m cluster.ViewMaster) bool { return m.ID == d.Node })
+		if !d.IsFaulty() && (!hasNode || d.Master && !hasMaster) {
+			lacks("disk %s is not in use yet", d.Path)
+		}
 	}
 	for _, m := range view.Masters {
 		if !m.Voter {

@@ -251,6 +251,7 @@ func (w *world) start(h *host, quiet time.Duration) {
 		return
 	}
 	r.leader = leader.New(leader.Options{Self: volume.NodeID(h.id), Log: r, Gossip: r, Probe: r.probe, ConfirmLeadership: r.group.Confirm, LastLedAt: r.group.LastLedAt, NotifyMasters: r.tell, Logger: log,
+		Disks:            func() *cluster.HostDisks { return nil },
 		Now:              time.Now,
 		Masters:          func() ([]cluster.ViewMaster, uint64) { return make([]cluster.ViewMaster, 3), 0 }, // a single one would delay its first keys
 		Foreign:          func() []volume.NodeID { return nil },

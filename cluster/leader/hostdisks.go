@@ -1,0 +1,147 @@
+package leader
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/topology"
+	"weedd/volume"
+)
+
+// Problems of a host with the key disks.
+const (
+	diskOutOfUse    problemType = "disk-out-of-use"
+	diskUnused      problemType = "disk-unused"
+	disksShared     problemType = "disks-shared"
+	disksConverting problemType = "disks-converting"
+)
+
+// endWithDisk lists the problems that a faulty disk causes, and that end when it is replaced.
+var endWithDisk = []problemType{volumeDegraded, shardsMissing, shardsStuck, codingShort, repairStuck, volumesUnreported}
+
+// withDiskProblems returns the problems of v.Disks, and then the others, except those that only follow from them.
+func withDiskProblems(v *cluster.View, others []cluster.ViewProblem) (problems []cluster.ViewProblem) {
+	if v.Disks == nil {
+		return others
+	}
+	if v.Disks.Converting != "" {
+		p := warnProblem(disksConverting, "the store is not converted to the key disks yet, so a dead disk can still lose data")
+		problems = append(problems, withCommand(withFirstStep(p, "unless the conversion is running, begin or continue it"), remoteDiskHost(v), "weedd disk convert"))
+	}
+	for _, d := range v.Disks.Disks {
+		switch {
+		case d.IsFaulty():
+			problems = append(problems, faultyDiskProblem(v, d))
+		case d.Shares != "" && !v.Disks.Trial:
+			p := warnProblem(disksShared, "%s and %s are on one device, and would be lost together", d.Shares, d.Path)
+			problems = append(problems, withFirstStep(p, "add another disk with weedd disk add, and then run weedd disk remove %s", volume.ShellQuote(d.Path)))
+		case !d.IsMember() && d.State != cluster.DiskMissing && v.Disks.Converting == "":
+			problems = append(problems, unusedDiskProblem(v, d))
+		}
+	}
+	if v.IsOnlyDisks() && len(v.Disks.Faulty()) > 0 {
+		others = slices.DeleteFunc(others, func(p cluster.ViewProblem) bool { return slices.Contains(endWithDisk, problemType(p.Type)) })
+	}
+	leading, isOnDisk := v.FindDisk(v.Leader.ID)
+	for i, p := range others {
+		if isOnDisk && strings.HasPrefix(p.Command, "weedd recover") { // that is advised on the leader's host
+			others[i] = withCommand(p, remoteDiskHost(v), p.Command+" --disk", leading.Path)
+		}
+	}
+	return append(problems, others...)
+}
+
+func faultyDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
+	step := "unmount it, and mount a blank disk there"
+	switch d.State {
+	case cluster.DiskMissing:
+		step = "mount a blank disk there"
+	case cluster.DiskHanging: // its process cannot end, and keeps the path
+		step = "detach it with umount -l, mount a blank disk there, and restart weedd"
+	}
+	if d.State != cluster.DiskDead {
+		step = d.HowToBringBack() + ", and nothing else is needed; if it is permanently lost, " + step
+	}
+	if len(v.Disks.Members()) > cluster.MetadataCopies && len(v.Disks.Faulty()) == 1 {
+		step += fmt.Sprintf(" (or do without it: weedd disk remove %s moves all that it had)", volume.ShellQuote(d.Path))
+	}
+	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), "a disk is out of use")
+	return withReplaceCommand(v, withFirstStep(p, "%s", step), d.Path)
+}
+
+// withReplaceCommand adds the command that replaces a faulty disk. While several are, that needs --force, which is
+// printed only if it can lose nothing.
+func withReplaceCommand(v *cluster.View, p cluster.ViewProblem, path string) cluster.ViewProblem {
+	command := "weedd disk replace"
+	switch {
+	case len(v.Disks.Faulty()) == 1:
+	case v.Summary.NotWhole == 0:
+		command += " --force"
+	default:
+		p.First += cluster.Then + "bring back the other disks, or add --force to give up what only they have"
+	}
+	return withCommand(p, remoteDiskHost(v), command, path)
+}
+
+// unusedDiskProblem reports a configured path that has no disk of the store.
+func unusedDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
+	p := infoProblem(diskUnused, "%s is not used: %s", d.Path, d.Why)
+	switch faulty := len(v.Disks.Faulty()); {
+	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
+		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
+	case d.State != cluster.DiskBlank:
+		return withFirstStep(p, "unmount it")
+	case d.Unfit != "":
+		return infoProblem(diskUnused, "%s", d.Unfit) // that has its own advice
+	case faulty > 1:
+		return withFirstStep(p, "let it take the place of a disk that is out of use, with weedd disk replace and --old")
+	case faulty == 1:
+		return withReplaceCommand(v, p, d.Path)
+	}
+	return withCommand(p, remoteDiskHost(v), "weedd disk add", d.Path)
+}
+
+// diskHost returns the host that has v.Disks; "" if there is none.
+func diskHost(v *cluster.View) string {
+	if i := slices.IndexFunc(v.Nodes, func(n cluster.ViewNode) bool { return v.Disks != nil && n.Alive && v.Disks.Has(n.ID) }); i >= 0 {
+		return hostOf(v.Nodes[i].URL)
+	}
+	return ""
+}
+
+// remoteDiskHost is diskHost for a command, which needs none in a cluster of one host.
+func remoteDiskHost(v *cluster.View) string {
+	if v.IsOneHost() {
+		return ""
+	}
+	return diskHost(v)
+}
+
+// isOnFaultyDisk reports whether the problem of a disk says all about a node.
+func isOnFaultyDisk(v *cluster.View, id volume.NodeID) bool {
+	return slices.ContainsFunc(v.Disks.Faulty(), func(d cluster.HostDisk) bool { return d.Node == id })
+}
+
+// adviseOnDownDisk is adviseOnDownHost for the node of a disk, which nobody starts by hand.
+func adviseOnDownDisk(p cluster.ViewProblem, d cluster.HostDisk) cluster.ViewProblem {
+	switch {
+	case !d.IsFaulty():
+		return withFirstStep(p, "wait: weedd starts it by itself; if that does not end, its log has the cause")
+	case p.Severity == cluster.SeverityError:
+		return withFirstStep(p, "bring back disk %s; only if it is permanently lost, replace it with weedd disk replace --force", d.Path)
+	}
+	return p
+}
+
+// isRemovedDisk reports whether a node is that of a disk which was given up. Its drain stays in the catalog for ever.
+func (t *term) isRemovedDisk(v *cluster.View, cat *catalog.Catalog, id volume.NodeID) bool {
+	if v.Disks == nil || v.Disks.Has(id) || !topology.Draining(cat, id).Node || t.topo.Holds(cat, id) {
+		return false
+	}
+	isAlive := slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == id && n.Alive })
+	host := hostOf(t.opt.Remembered(id).VolumeHTTP)
+	return !isAlive && (host == "" || host == diskHost(v))
+}

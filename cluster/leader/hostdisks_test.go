@@ -1,0 +1,241 @@
+package leader_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// onDisks returns a lab whose nodes are the disks of the host h, with files. The first three have masters.
+func onDisks(t *testing.T, p volume.Placement, nodes ...volume.NodeID) *lab {
+	l := withFiles(t, p, nodes...)
+	l.replication = p
+	l.repairSoon()
+	for _, id := range nodes {
+		l.addDisk(id, len(l.view().Masters) < 3)
+	}
+	return l
+}
+
+func (l *lab) addDisk(id volume.NodeID, isMaster bool) {
+	port := 9400 + 4*len(l.view().Disks.Members())
+	l.gossip(id, func(n *cluster.Node) { n.Name, n.VolumeHTTP = "disk-"+string(id), fmt.Sprint("h:", port+3) })
+	if isMaster {
+		l.setMasters(append(l.view().Masters, cluster.ViewMaster{ID: id, Address: fmt.Sprint("h:", port+2), Voter: true, Alive: true})...)
+	}
+	l.changeDisks(func(h *cluster.HostDisks) {
+		h.Disks = append(h.Disks, cluster.HostDisk{Path: "/mnt/" + string(id), State: cluster.DiskWorking, Node: id, Name: "disk-" + string(id), Master: isMaster})
+	})
+}
+
+func (l *lab) changeDisks(change func(*cluster.HostDisks)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var next cluster.HostDisks
+	if l.hostDisks != nil {
+		next = *l.hostDisks
+		next.Disks = slices.Clone(next.Disks)
+	}
+	change(&next)
+	l.hostDisks = &next
+}
+
+// setDisk gives the disk of a node a state, and starts or ends the node as the supervisor would.
+func (l *lab) setDisk(id volume.NodeID, state cluster.DiskState) {
+	l.changeDisks(func(h *cluster.HostDisks) {
+		d := &h.Disks[slices.IndexFunc(h.Disks, func(d cluster.HostDisk) bool { return d.Node == id })]
+		d.State, d.Why = state, "a cause"
+	})
+	masters := slices.Clone(l.view().Masters)
+	for i, m := range masters {
+		if m.ID == id {
+			masters[i].Alive = state == cluster.DiskWorking
+		}
+	}
+	l.setMasters(masters...)
+	if state == cluster.DiskWorking {
+		l.start(id)
+	} else {
+		l.kill(id)
+	}
+}
+
+// takeDisk does what weedd disk add and weedd disk replace do.
+func (l *lab) takeDisk(path string) {
+	for _, d := range l.view().Disks.Faulty() {
+		l.setDisk(d.Node, cluster.DiskWorking)
+	}
+	l.forgetPath(path)
+}
+
+func (l *lab) forgetPath(path string) {
+	l.changeDisks(func(h *cluster.HostDisks) {
+		h.Disks = slices.DeleteFunc(h.Disks, func(d cluster.HostDisk) bool { return d.Path == path && !d.IsMember() })
+	})
+}
+
+func withFaultyDisk(state cluster.DiskState) func(*testing.T) (*lab, func()) {
+	return func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.setDisk("b", state)
+		return l, func() {}
+	}
+}
+
+func withPath(d cluster.HostDisk) func(*testing.T) (*lab, func()) {
+	return func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		d.Path = "/mnt/new disk"
+		l.changeDisks(func(h *cluster.HostDisks) { h.Disks = append(h.Disks, d) })
+		if d.State == cluster.DiskBlank && d.Unfit == "" {
+			return l, nil
+		}
+		return l, func() { l.forgetPath(d.Path) }
+	}
+}
+
+var diskCases = []problemCase{
+	{is: "disk-out-of-use", when: "dead", says: "disk /mnt/b is dead: a cause; unmount it, and mount a blank disk there", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskDead)},
+	{is: "disk-out-of-use", when: "missing", says: "mount it again, and nothing else is needed", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskMissing)},
+	{is: "disk-out-of-use", when: "read-only", says: "fsck", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskReadOnly)},
+	{is: "disk-out-of-use", when: "hanging", says: "umount -l", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskHanging)},
+	{is: "disk-out-of-use", when: "two at once", says: "bring back the other disks, or add --force", command: "weedd disk replace /mnt/d", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c", "d")
+		l.setDisk("c", cluster.DiskDead)
+		l.setDisk("d", cluster.DiskDead)
+		return l, func() {}
+	}},
+	{is: "disk-out-of-use", when: "two, and all is rebuilt", command: "weedd disk replace --force /mnt/e", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c", "d", "e")
+		l.setDisk("d", cluster.DiskDead)
+		l.survives("any one further disk, not this host", 2*shortWait)
+		l.setDisk("e", cluster.DiskDead)
+		time.Sleep(5 * time.Second)
+		return l, func() {}
+	}},
+	{is: "disk-unused", when: "blank", command: "weedd disk add '/mnt/new disk'", cause: withPath(cluster.HostDisk{State: cluster.DiskBlank})},
+	{is: "disk-unused", when: "not mounted", says: "mount a disk there", cause: withPath(cluster.HostDisk{State: cluster.DiskBlank, Unfit: "mount a disk there"})},
+	{is: "disk-unused", when: "replaced", says: "delete its directory weedd-node", cause: withPath(cluster.HostDisk{State: cluster.DiskReplaced})},
+	{is: "disk-unused", when: "duplicate", says: "unmount it", cause: withPath(cluster.HostDisk{State: cluster.DiskDuplicate})},
+	{is: "disk-unused", when: "beside a dead disk", command: "weedd disk replace '/mnt/new disk'", cause: func(t *testing.T) (*lab, func()) {
+		l, _ := withPath(cluster.HostDisk{State: cluster.DiskBlank})(t)
+		l.setDisk("b", cluster.DiskDead)
+		return l, nil
+	}},
+	{is: "disks-shared", says: "weedd disk remove /mnt/b", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].Shares = "/mnt/a" })
+		return l, func() { l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].Shares = "" }) }
+	}},
+	{is: "disks-converting", command: "weedd disk convert", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.changeDisks(func(h *cluster.HostDisks) { h.Converting = "a" })
+		return l, nil
+	}},
+	{is: "single-copies", when: "on disks", says: "one dead disk would make", command: "weedd replication", cause: func(t *testing.T) (*lab, func()) {
+		return onDisks(t, 0, "a", "b", "c"), nil
+	}},
+	{is: "node-down", when: "of a disk that works", says: "disk /mnt/b is down; wait", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.kill("b")
+		return l, func() { l.start("b") }
+	}},
+	{is: "master-down", when: "of a disk that works", says: "the master on /mnt/b is down; wait", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.setDisk("b", cluster.DiskStarting)
+		return l, func() { l.setDisk("b", cluster.DiskWorking) }
+	}},
+}
+
+// survives waits, first for at least the given time, until the line about what the store survives begins so.
+func (l *lab) survives(want string, after time.Duration) {
+	l.t.Helper()
+	time.Sleep(after)
+	l.sees("it survives "+want, func([]cluster.ViewProblem) bool { return strings.HasPrefix(l.view().Survives, want) })
+}
+
+func TestOneHostWithSingleCopiesIsToldWhatADeadDiskCosts(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := withFiles(t, 0, "a")
+		l.survives("no dead disk: ", 0)
+		if v := l.view(); v.Health() != "healthy" || len(v.Problems) > 0 {
+			t.Errorf("the line has made a problem: %s, %+v", v.Health(), v.Problems)
+		}
+		l.start("b")
+		l.sees("nothing is said of two hosts", func([]cluster.ViewProblem) bool { return l.view().Survives == "" })
+	})
+}
+
+func TestTheStatusPromisesADiskOnlyWhenThatIsTrue(t *testing.T) {
+	t.Parallel()
+	const promise = "any one disk, not this host"
+	four := []volume.NodeID{"a", "b", "c", "d"}
+	change := func(f func(*cluster.HostDisks)) func(*lab) { return func(l *lab) { l.changeDisks(f) } }
+	for _, c := range []struct {
+		nodes []volume.NodeID
+		cause func(*lab)
+		after time.Duration
+		want  string
+	}{
+		{four, change(func(h *cluster.HostDisks) { h.Trial = true }), 0, "no dead disk for certain: this is a trial"},
+		{four, change(func(h *cluster.HostDisks) { h.Converting = "old" }), 0, "no dead disk yet: the conversion"},
+		{four, change(func(h *cluster.HostDisks) { h.Disks[1].Shares = "/mnt/a" }), 0, "not every dead disk: some paths share"},
+		{four, change(func(h *cluster.HostDisks) { h.AcceptsOneCopy = true }), 0, "not every dead disk: master.require_two_copies"},
+		{four, func(l *lab) { l.grow(volume.Spec{Collection: "single"}) }, 0, "not every dead disk: some data"},
+		{four, func(l *lab) { l.setMasters(l.view().Masters[:2]...) }, 0, "not every dead disk yet: a copy of the metadata"},
+		{four, func(l *lab) { l.setDisk("d", cluster.DiskDead) }, 0, "no further disk yet: "},
+		{four, func(l *lab) { l.setDisk("d", cluster.DiskDead) }, 2 * shortWait, "any one further disk, not this host"},
+		{four, func(l *lab) { l.setDisk("a", cluster.DiskDead) }, 2 * shortWait, "not every further disk: all data has its copies, but the metadata"},
+		{four, change(func(h *cluster.HostDisks) { h.Disks[3].State = cluster.DiskHanging }), 0, "no further disk yet: the copies on the faulty one"},
+		{four[:3], func(l *lab) { l.setDisk("a", cluster.DiskDead) }, 2 * shortWait, "no further disk: those that are left can spare none"},
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			in(t, func(t *testing.T) {
+				l := onDisks(t, 1, c.nodes...)
+				l.survives(promise, 0)
+				c.cause(l)
+				l.survives(c.want, c.after)
+			})
+		})
+	}
+}
+
+func TestAFaultyDiskIsOneProblemUntilItIsRemoved(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := onDisks(t, 1, "a", "b", "c", "d")
+		l.setDisk("a", cluster.DiskDead)
+		for _, pause := range []time.Duration{5 * time.Second, 2 * shortWait} {
+			time.Sleep(pause)
+			v := l.view()
+			if len(v.Problems) != 1 || !strings.Contains(v.Problems[0].First, "weedd disk remove /mnt/a") || v.Health() != "a disk is out of use, 1 error" {
+				t.Fatalf("after %v: %s: %+v", pause, v.Health(), v.Problems)
+			}
+		}
+		if out := l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "/mnt/a"}}); out.Drain.Node != "a" || out.Names.Of("a") != "/mnt/a" {
+			t.Fatalf("the drain of a mount point: %+v", out)
+		}
+		l.sees("the drain is done", func([]cluster.ViewProblem) bool { return len(l.view().Drains) == 1 && l.view().Drains[0].Done })
+		l.changeDisks(func(h *cluster.HostDisks) { h.Disks = h.Disks[1:] })
+		l.setMasters(l.view().Masters[1:]...)
+		if v := l.view(); len(v.Problems)+len(v.Drains) > 0 || len(v.Nodes) != 3 {
+			t.Errorf("the disk lingers: %+v, %+v, %+v", v.Problems, v.Drains, v.Names())
+		}
+	})
+}
+
+func TestAHostWithDisksAmongOthersPromisesNothing(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.start("other")
+		l.setDisk("b", cluster.DiskDead)
+		l.sees("the copies on one host are a warning, and the disk's command names its host", func(all []cluster.ViewProblem) bool {
+			isTogether := func(p cluster.ViewProblem) bool { return strings.HasPrefix(p.What, "one host down") }
+			return l.view().Survives == "" && slices.ContainsFunc(all, isTogether) && all[0].Type == "disk-out-of-use" && all[0].On == "h"
+		})
+	})
+}

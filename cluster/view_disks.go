@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"net"
+	"slices"
+	"strings"
+
+	"weedd/volume"
+)
+
+// This file lets a view speak of disks. The addresses of their nodes mean nothing to an operator.
+
+// IsOneHost reports whether the view has volume servers, and all of them and all masters are on one host.
+func (v View) IsOneHost() bool {
+	hosts := map[string]bool{}
+	note := func(address string) {
+		if host, _, err := net.SplitHostPort(address); err == nil {
+			hosts[host] = true
+		}
+	}
+	for _, n := range v.Nodes {
+		note(n.URL)
+	}
+	for _, m := range v.Masters {
+		note(m.Address)
+	}
+	return len(v.Nodes) > 0 && len(hosts) == 1
+}
+
+// IsOnlyDisks reports whether the disks of one host are the whole cluster.
+func (v View) IsOnlyDisks() bool { return v.Disks != nil && v.Disks.Converting == "" && v.IsOneHost() }
+
+// FindDisk returns the disk that a node runs on. For a node that was replaced, it returns the disk that has inherited its name.
+func (v View) FindDisk(id NodeID) (HostDisk, bool) {
+	for _, d := range v.Disks.Members() {
+		isFormerNode := func(n ViewNode) bool { return n.ID == id && n.Name == d.Name }
+		isFormerMaster := func(m ViewMaster) bool { return m.ID == id && m.Name == d.Name }
+		if d.Node == id || slices.ContainsFunc(v.Nodes, isFormerNode) || slices.ContainsFunc(v.Masters, isFormerMaster) {
+			return d, true
+		}
+	}
+	return HostDisk{}, false
+}
+
+// WithMountPoints returns a view for display, in which the mount points of disks replace the addresses of their nodes.
+func (v View) WithMountPoints() View {
+	if v.Disks == nil {
+		return v
+	}
+	rename := func(id NodeID, address *string) {
+		if d, ok := v.FindDisk(id); ok {
+			*address = d.Path
+		}
+	}
+	v.Nodes, v.Masters = slices.Clone(v.Nodes), slices.Clone(v.Masters)
+	rename(v.Leader.ID, &v.Leader.Address)
+	for i, n := range v.Nodes {
+		rename(n.ID, &v.Nodes[i].URL)
+	}
+	for i, m := range v.Masters {
+		rename(m.ID, &v.Masters[i].Address)
+	}
+	if v.S3 != nil {
+		v.S3 = new(*v.S3)
+		v.S3.Members = slices.Clone(v.S3.Members)
+		for i, m := range v.S3.Members {
+			rename(m.ID, &v.S3.Members[i].Address)
+		}
+	}
+	return v
+}
+
+// DiskWording rewords a text about nodes, so that it names disks. Most texts come from code that knows only addresses.
+func (v View) DiskWording() *strings.Replacer {
+	var pairs []string
+	for _, n := range v.Nodes {
+		if d, ok := v.FindDisk(n.ID); ok && n.URL != "" {
+			pairs = append(pairs, "start volume server "+d.Path, "bring back disk "+d.Path, "volume server "+d.Path, "disk "+d.Path, n.URL, d.Path)
+		}
+	}
+	for _, m := range v.Masters {
+		if d, ok := v.FindDisk(m.ID); ok && m.Address != "" {
+			pairs = append(pairs, "stop "+m.Address+", and run weedd recover", "stop weedd, and run weedd recover --disk "+volume.ShellQuote(d.Path),
+				"master "+m.Address, "the master on "+d.Path, m.Address, d.Path)
+		}
+	}
+	if v.IsOnlyDisks() {
+		pairs = append(pairs, adviceForDisks...)
+	}
+	return strings.NewReplacer(pairs...)
+}
+
+// adviceForDisks has pairs: advice for hosts, and what takes its place if the cluster is the disks of one host.
+var adviceForDisks = []string{
+	"add a disk or a volume server", "add a disk with weedd disk add",
+	"add a volume server", "add a disk with weedd disk add",
+	"to volume.disks, restart weedd there, and", "with weedd disk add, and",
+	"give each host a rack of its own (rack in the configuration), and use weedd replication to put copies into different racks, as with 010", "add a disk with weedd disk add",
+	"one host down", "one dead disk",
+	"volume servers that share a host", "one disk",
+	"start the masters that are down", "bring back the disks that are out of use",
+	"start the nodes that are down", "bring back the disks that are out of use",
+	"start those nodes with all their disks", "bring back those disks",
+	"or use weedd master remove for one", "or use weedd disk replace for one",
+}

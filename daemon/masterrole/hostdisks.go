@@ -1,0 +1,75 @@
+package masterrole
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+	"weedd/volume/base/pace"
+)
+
+// disksInterval is how often a master on another host asks for the disks of a host with the key disks.
+const disksInterval = 2 * time.Second
+
+// viewDisks returns cluster.View.Disks.
+func (m *Role) viewDisks() *cluster.HostDisks {
+	if m.opts.HostDisks == nil {
+		return m.remoteDisks.Load()
+	}
+	disks := m.opts.HostDisks()
+	disks.AcceptsOneCopy = !m.live.Load().RequireTwoCopies
+	return &disks
+}
+
+// learnDisks keeps remoteDisks up to date until ctx ends. Any node of that host can tell, so one may hang.
+func (m *Role) learnDisks(ctx context.Context) {
+	for m.opts.HostDisks == nil {
+		members, changed := m.mesh.Watch()
+		onDisks := slices.DeleteFunc(slices.Clone(members), func(n cluster.Node) bool { return !n.Alive || !n.OnDisk })
+		var again <-chan time.Time
+		if len(onDisks) == 0 {
+			m.remoteDisks.Store(nil)
+		} else {
+			limited, cancel := context.WithTimeout(ctx, disksInterval)
+			if disks, err := m.askDisks(limited, onDisks[rand.N(len(onDisks))]); err == nil {
+				m.remoteDisks.Store(&disks)
+			}
+			cancel()
+			again = pace.AfterTick(disksInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-again:
+		}
+	}
+}
+
+// isFormerDisk reports whether a node ran on a disk that was replaced or removed. Nothing about it is an event any more.
+func (m *Role) isFormerDisk(v cluster.View, id cluster.NodeID) bool {
+	n, _ := m.mesh.Node(id)
+	return n.OnDisk && v.Disks != nil && !v.Disks.Has(id)
+}
+
+// diskQuorumProblems is quorumProblems for a cluster that is the disks of one host. No disk can be replaced without a leader.
+func diskQuorumProblems(v cluster.View, self cluster.NodeID) (problems []cluster.ViewProblem) {
+	lost := 0
+	for _, d := range v.Disks.Faulty() {
+		problems = append(problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: d.Fault(), First: d.HowToBringBack()})
+		if d.Master {
+			lost++
+		}
+	}
+	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: "no master leads", First: "wait a moment for the election; if it does not end, weedd doctor checks the disks"}
+	if lost > cluster.MetadataCopies/2 {
+		p.What += ": two of the three disks with the metadata are out of use"
+		own, _ := v.FindDisk(self)
+		p.Command = "weedd recover --disk " + volume.ShellQuote(own.Path)
+		p.First = "bring back one of them, and nothing else is needed; only if both are permanently lost, stop weedd (see weedd recover --help)"
+	}
+	return append(problems, p)
+}
