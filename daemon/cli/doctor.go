@@ -23,8 +23,10 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/diskset"
 	"weedd/daemon/doctor"
 	"weedd/volume"
+	"weedd/volume/base/vfs"
 	"weedd/volume/base/vnet"
 	"weedd/volume/store/volumedir"
 )
@@ -109,10 +111,16 @@ type dirFacts struct {
 	Dir   doctor.Dir
 	Home  datadir.Summary
 	Names doctor.Names
+	Sight diskset.Sight // only for the directory of a disk's node
 }
 
 func inspectDir(path string) dirFacts {
-	return dirFacts{doctor.InspectDir(path, volumedir.MarkerName), datadir.Inspect(path), doctor.InspectNames(filepath.Join(path, datadir.NamesDir))}
+	facts := dirFacts{Dir: doctor.InspectDir(path, volumedir.MarkerName), Home: datadir.Inspect(path), Names: doctor.InspectNames(filepath.Join(path, datadir.NamesDir))}
+	if disk := filepath.Dir(path); path == diskset.NodeDir(disk) {
+		facts.Sight, _ = diskset.Look(vfs.OS{}, disk) // this process has descriptors and memory to spare
+		facts.Sight.Place = diskset.PlaceOf(disk)
+	}
+	return facts
 }
 
 // inspectTimeout is the timeout for examining a directory.
@@ -184,20 +192,24 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 	var queryErr error
 	var home datadir.Summary
 	var all sync.WaitGroup
-	seen := make(chan struct{}) // closed once home is known
-	all.Go(func() {
-		defer close(seen)
-		var data dirFacts
-		f.Dirs, data = inspectDirs(ctx, cfg, inspect)
-		home, f.Names = data.Home, data.Names
-	})
+	if cfg.HasDisks() {
+		all.Go(func() { home, queryErr = inspectDisks(ctx, cfg, inspect, &f) })
+	} else {
+		seen := make(chan struct{}) // closed once home is known
+		all.Go(func() {
+			defer close(seen)
+			var data dirFacts
+			f.Dirs, data = inspectDirs(ctx, cfg, inspect)
+			home, f.Names = data.Home, data.Names
+		})
+		all.Go(func() {
+			queryErr = doctor.QueryCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
+		})
+	}
 	all.Go(func() { f.Joins = doctor.InspectJoins(ctx, cfg) })
 	all.Go(func() { f.Unit = doctor.InspectUnit(ctx, absolute(path)) })
 	all.Go(func() { f.Floating = doctor.InspectFloating(ctx, cfg) })
 	all.Go(func() { f.Firewall = doctor.InspectFirewall(ctx) })
-	all.Go(func() {
-		queryErr = doctor.QueryCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
-	})
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"
 	if path != config.DefaultPath {

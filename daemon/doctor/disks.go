@@ -62,6 +62,9 @@ func addDaemonTroubles(f Facts, found *findings) {
 
 // checkDirectories reports the directories that hang, are not mounted, or cannot be written.
 func checkDirectories(f Facts, found *findings) {
+	for _, bad := range f.BadDisks {
+		found.fail(bad.What, bad.Do)
+	}
 	for _, d := range f.Dirs {
 		switch {
 		case d.Silent:
@@ -92,6 +95,9 @@ func checkSpace(f Facts, found *findings) {
 		}
 		seen = append(seen, d.fileSystem())
 		more := "free some space, add a disk or a host, or move the volumes away: weedd drain NODE " + d.Path
+		if d.Key == "disks" {
+			more = "free some space, or mount one more disk: weedd disk add PATH"
+		}
 		if d.Home {
 			more = "free some space: du -xh --max-depth 2 " + d.Mount + " | sort -h | tail"
 		}
@@ -131,8 +137,12 @@ func checkSharedDisks(f Facts, found *findings) {
 	root := slices.IndexFunc(f.Dirs, func(d Dir) bool { return !d.Home && d.Mount == "/" })
 	if root >= 0 && !f.Loopback {
 		d := f.Dirs[root]
+		where := "[[volume.disks]]"
+		if d.Key == "disks" {
+			where = "the key disks"
+		}
 		found.warn(fmt.Sprintf("%s (%s) is on the system disk: if volumes fill it, every program on this host is affected", d.Path, d.Key),
-			"mount a disk for the volumes, and list it in [[volume.disks]]")
+			"mount a disk for the volumes, and list it in "+where)
 	}
 	for i, d := range f.Dirs {
 		for _, other := range f.Dirs[:i] {

@@ -24,6 +24,7 @@ type Facts struct {
 	PortsInUse   []Port // ports that this node needs but other programs use
 	Joins        []Join
 	Dirs         []Dir
+	BadDisks     []Finding // about the paths in the key disks that are not among Dirs
 	Names        Names
 	Uncertified  []string // host names of s3.domains that the certificate lacks
 	Floating     Floating
