@@ -161,6 +161,32 @@ func (s *supervisor) awaitNewSight(ctx context.Context, path string) error {
 		return fmt.Errorf("%s does not exist, or is not among the configured disks (%s); add it to the key disks, and reload weedd; a host can have %s",
 			path, strings.Join(patterns, ", "), volume.Count(config.MaxDisks, "disk"))
 	}
+	isStuck, err := s.awaitReport(ctx, w)
+	if err != nil || !isStuck {
+		return err
+	}
+	s.change(func() { w = s.abandon(w) })
+	_, err = s.awaitReport(ctx, w)
+	return err
+}
+
+// awaitReport waits for a look at the path that begins after now, or until the process has been silent for too long.
+func (s *supervisor) awaitReport(ctx context.Context, w *worker) (isStuck bool, err error) {
 	after := time.Now().Add(2 * reportInterval)
-	return s.await(ctx, func() bool { return w.heardAt.After(after) && w.isFresh || w.isStuck() })
+	err = s.await(ctx, func() bool {
+		isStuck = w.isStuck()
+		return w.heardAt.After(after) && w.isFresh || w.process != nil && w.silence() > resetAfter
+	})
+	return isStuck, err
+}
+
+// abandon gives a path a new worker. One that waits for the old disk would never see another that is mounted there.
+func (s *supervisor) abandon(w *worker) (next *worker) {
+	next = &worker{path: w.path, report: report{Sight: w.sight()}}
+	s.workers = append(slices.DeleteFunc(s.workers, func(other *worker) bool { return other == w }), next)
+	if w.process != nil {
+		_ = w.process.os.Kill() // it ends when its disk answers
+		w.process.handover.resetAll()
+	}
+	return next
 }
