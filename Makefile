@@ -52,7 +52,7 @@ PLAIN_TESTS = $(shell grep -hoP '^func \K(Test|Fuzz|Example)\w*' $(PLAIN_FILES) 
 PLAIN_PACKAGES = ./daemon/tests/daemontest $(addprefix ./,$(sort $(dir $(PLAIN_FILES))))
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check ci generate packages image release publish check-packages check-workflows e2e e2e-helm buckets moving drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-address host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies old-store soak bench figures scale fuzz protections protections-share clean
+.PHONY: help run build test check ci generate packages image release publish check-packages check-workflows e2e e2e-helm buckets moving drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-address host-disks host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies old-store soak bench figures scale fuzz protections protections-share clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -221,6 +221,9 @@ host-faults: ## what each fault of a host costs clients at the others, each for 
 
 host-address: ## what each fault of its holder, and each playbook, costs clients of a floating address; needs root
 	HOSTS_SLACK=$${HOSTS_SLACK:-1} ansible/lab/e2e TestAddress
+
+host-disks: ## what each fault of a disk costs clients of a host with several, with the package, the image and Ansible; needs root
+	HOSTS_SLACK=$${HOSTS_SLACK:-1} ansible/lab/e2e TestDisksPackage TestDisksImage TestDisksUnit TestDisksAnsible
 
 chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
 	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -cpu 1 -v -count 1 -timeout 30m -run TestChaos ./daemon/tests/daemontest/
