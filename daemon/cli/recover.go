@@ -17,6 +17,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/operator"
 	"weedd/daemon/config"
+	"weedd/daemon/diskset"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/namesrole"
 	"weedd/volume"
@@ -24,7 +25,7 @@ import (
 )
 
 func newRecoverCommand() *cobra.Command {
-	var path string
+	var path, disk string
 	var without []string
 	var yes, asJSON bool
 	var o daemon.RecoverOptions
@@ -70,6 +71,10 @@ add --empty-names. S3 then starts again without buckets and access keys, ready f
 "weedd restore". The volumes of the old objects stay untouched until you delete their
 collection.
 
+On a host with the key disks, stop weedd and run the command. It finds the disk whose master
+is left, and takes the other masters' disks for lost. After "weedd server", name that disk
+with --disk. Then start weedd, and replace each lost disk with "weedd disk replace --force".
+
 If no master has its data directory any more, the volumes' disks are enough. Start all
 hosts with their disks as they are, and run "weedd takeover" instead of this command.
 
@@ -86,6 +91,15 @@ command line or the configuration is invalid, or --yes is missing.`,
 			}
 			env := command.EnvOf(cmd.Context())
 			cfg, err := config.Load(configPath(env, path), env.Environ)
+			if err != nil && disk != "" && path == "" { // `weedd server` has no file
+				cfg, err = config.Default(), nil
+				cfg.Address = "127.0.0.1"
+			}
+			if err == nil && (cfg.HasDisks() || disk != "") {
+				if cfg, o.Without, err = diskset.Survivor(env.FS, cfg, disk); err != nil {
+					return err
+				}
+			}
 			if !yes && err == nil {
 				fmt.Fprint(cmd.ErrOrStderr(), previewRecovery(env.FS, cfg, o))
 			}
@@ -117,6 +131,7 @@ command line or the configuration is invalid, or --yes is missing.`,
 	}
 	addConfigFlag(cmd, &path)
 	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses, names or node ids of volume servers that are permanently lost")
+	cmd.Flags().StringVar(&disk, "disk", "", "on a host with several disks, the `path` of the one whose master continues")
 	cmd.Flags().BoolVar(&o.NamesOnly, "names", false, "recover only the metadata of S3")
 	cmd.Flags().BoolVar(&o.EmptyNames, "empty-names", false, "start with no buckets, objects or access keys, because no master has the metadata of S3")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
