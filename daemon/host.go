@@ -17,6 +17,18 @@ func (d *Daemon) KnowsOtherHosts() bool {
 	return slices.ContainsFunc(d.mesh.Members(), func(n cluster.Node) bool { return n.Alive && !disks.Has(n.ID) })
 }
 
+// MastersElsewhere returns the public addresses of the masters that are up on other hosts.
+func (d *Daemon) MastersElsewhere() (addresses []string) {
+	disks := d.opts.HostDisks()
+	for _, n := range d.mesh.Members() {
+		if n.Alive && n.MasterHTTP != "" && !disks.Has(n.ID) {
+			addresses = append(addresses, n.MasterHTTP)
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
+}
+
 // FinishRequests takes the place of the planned stop if all nodes of the cluster stop together. It lets the clients
 // finish, and goes on serving the other nodes, whose clients need it. Once all have done so, end Run with ErrKilled.
 func (d *Daemon) FinishRequests() {

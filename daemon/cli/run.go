@@ -23,6 +23,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/diskset"
 )
 
 // A daemonFunc runs a daemon until the context ends, and then stops it gracefully. It calls opened,
@@ -217,6 +218,9 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 func (p *process) checkData(cfg config.Config) (warnings []string, err error) {
 	if cfg.HasDisks() {
 		return nil, nil
+	}
+	if err := diskset.CheckNoDiskOfASet(cfg); err != nil {
+		return nil, command.UsageError("%w", err)
 	}
 	if _, err := os.Stat(cfg.Data); errors.Is(err, fs.ErrNotExist) { // a new node that cannot start leaves no files behind
 		if err := checkPortsFree(cfg, p.name); err != nil {

@@ -128,6 +128,7 @@ type Master struct {
 	Lease              time.Duration    `mapstructure:"lease"`               // how long the masters wait for each other before they change the leader, at least
 	VolumeSizeLimit    Size             `mapstructure:"volume_size_limit"`   // a volume of this size gets no new ids
 	DefaultReplication volume.Placement `mapstructure:"default_replication"` // for requests that name none
+	ReplicationSet     bool             `mapstructure:"-"`                   // the operator has set DefaultReplication on a host with disks
 	RequireTwoCopies   bool             `mapstructure:"require_two_copies"`  // uploads are refused while a second copy has no place
 	WritableVolumes    int              `mapstructure:"writable_volumes"`    // open volumes kept ready for each kind in use
 	Collections        int              `mapstructure:"collections"`         // maximum number, of which a tenth may be created per minute; 0 for no limit

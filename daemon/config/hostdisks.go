@@ -97,7 +97,8 @@ func (in *input) completeDisks(cfg *Config) {
 	if !cfg.HasDisks() {
 		return
 	}
-	if _, given := in.origins["master.default_replication"]; !given {
+	_, cfg.Master.ReplicationSet = in.origins["master.default_replication"]
+	if !cfg.Master.ReplicationSet {
 		cfg.Master.DefaultReplication = 1
 	}
 	if _, given := in.origins["master.require_two_copies"]; !given {

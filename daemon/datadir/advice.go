@@ -6,9 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"weedd/volume"
 	"weedd/volume/base/vfs"
+	"weedd/volume/store/volumedir"
 )
 
 // WithRemedy adds the remedy to an error that says that this user may not use dir. Other errors stay as they are.
@@ -57,8 +59,21 @@ func OtherStore(files vfs.FS, dir string) string {
 	if _, err := files.Stat(filepath.Join(dir, minioDir)); err == nil {
 		return "has the files of MinIO (" + minioDir + "), which weedd cannot read; give weedd a directory beside them on each disk, and bring the objects over with `weedd s3 import`"
 	}
-	if _, err := files.Stat(filepath.Join(dir, NodeFile)); err == nil {
-		return "is the data directory of a node; `weedd disk convert --help` says how to convert its store"
+	names, _ := files.ReadDir(dir) // whoever uses dir meets the error too
+	for _, name := range slices.Concat([]string{"."}, names) {
+		below := filepath.Join(dir, name)
+		if _, err := files.Stat(filepath.Join(below, NodeFile)); name != DiskNodeDir && (err == nil || HasVolumes(files, below)) {
+			return "has the files of an earlier store, in " + below + "; `weedd disk convert --help` says how to convert that"
+		}
 	}
 	return ""
+}
+
+// DiskNodeDir is the data directory on each of a host's disks.
+const DiskNodeDir = "weedd-node"
+
+// HasVolumes reports whether a node has used dir for volumes.
+func HasVolumes(files vfs.FS, dir string) bool {
+	_, err := files.Stat(filepath.Join(dir, volumedir.MarkerName))
+	return err == nil
 }

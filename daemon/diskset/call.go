@@ -14,17 +14,20 @@ import (
 
 // A Request is what a command sends to the supervisor of its host. That works while no master does.
 type Request struct {
-	Change *Change `json:"change,omitempty"` // nil only asks for the disks
+	Change *Change `json:"change,omitempty"` // without it and Step, the request only asks for the disks
+	Step   *Step   `json:"step,omitempty"`
 	DryRun bool    `json:"dry_run,omitempty"`
 }
 
 // An Answer has the disks as they are after a Request.
 type Answer struct {
 	cluster.HostDisks
-	Refusal string `json:"refusal,omitempty"`
+	Refusal string   `json:"refusal,omitempty"`
+	Masters []string `json:"ask_masters,omitempty"` // of other hosts, while this one has none that works
 
-	Old   cluster.HostDisk `json:"old,omitzero"` // the member that a change removes or replaces
-	Owner *unix.Ucred      `json:"-"`            // the supervisor's user, as the command sees it
+	Old     cluster.HostDisk `json:"old,omitzero"`              // the member that a change removes or replaces
+	OldDirs []string         `json:"old_directories,omitempty"` // of the old node, after the last step of a conversion
+	Owner   *unix.Ucred      `json:"-"`                         // the supervisor's user, as the command sees it
 }
 
 // Socket returns the address of the supervisor whose master.http has this port. Like that port, it belongs to a

@@ -56,6 +56,9 @@ type Plan struct {
 // Plan checks a change.
 func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error) {
 	p.Kind = c.Kind
+	if host.Set == "" && host.Converting != "" {
+		return p, ErrUnconverted
+	}
 	members := slices.DeleteFunc(slices.Clone(host.Disks), func(d cluster.HostDisk) bool { return !d.IsMember() })
 	faulty := slices.DeleteFunc(slices.Clone(members), func(d cluster.HostDisk) bool { return !d.IsFaulty() })
 	if c.Kind != Remove {

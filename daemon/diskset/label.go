@@ -15,7 +15,7 @@ import (
 )
 
 // NodeDir returns the data directory of the node on the disk at path. All that weedd keeps on the disk is in there.
-func NodeDir(path string) string { return filepath.Join(path, "weedd-node") }
+func NodeDir(path string) string { return filepath.Join(path, datadir.DiskNodeDir) }
 
 const (
 	labelFile   = "label"

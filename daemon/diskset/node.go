@@ -33,6 +33,9 @@ func (r *Roster) NodeConfig(host config.Config, m Member) config.Config {
 		cfg.Gossip.Join = append(cfg.Gossip.Join, net.JoinHostPort(host.Address, strconv.Itoa(port(other, gossipPort))))
 	}
 	cfg.Master.Expect, cfg.Master.AloneAfter = founders, 0
+	if r.OldNode != "" { // a master that expects no others, and joins some, never founds a cluster
+		cfg.Master.Expect, cfg.Gossip.Join = 1, append(cfg.Gossip.Join, host.GossipAddr())
+	}
 	cfg.Master.HTTP, cfg.Master.GRPC = config.Listen{Host: host.Address, Port: port(m, masterPort)}, config.GRPC{Off: true}
 	cfg.Volume.HTTP, cfg.Volume.GRPC = config.Listen{Host: host.Address, Port: port(m, volumePort)}, config.GRPC{Off: true}
 	cfg.Volume.Disks = []config.Disk{cfg.DefaultDisk()}

@@ -19,6 +19,9 @@ type Roster struct {
 	Set        string   `json:"set"`
 	Generation int      `json:"generation"` // rises with each change, except one of paths
 	Disks      []Member `json:"disks"`
+
+	OldNode          volume.NodeID `json:"old_node,omitempty"` // while a conversion is under way; see convert.go
+	IsOldNodeStopped bool          `json:"old_node_stopped,omitempty"`
 }
 
 // A Member is a disk of the store.

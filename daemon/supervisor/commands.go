@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"weedd/daemon/diskset"
@@ -47,14 +48,22 @@ func (s *supervisor) obey(ctx context.Context, c net.Conn) (a diskset.Answer, er
 	if err := json.NewDecoder(c).Decode(&r); err != nil {
 		return a, err
 	}
-	if err := s.await(ctx, func() bool { return s.roster != nil }); err != nil {
+	if err := s.await(ctx, func() bool { return s.roster != nil || s.host.Converting != "" }); err != nil {
 		return a, errors.New("weedd has found no store on its disks; its log says why")
 	}
 	if r.Change != nil {
 		a.Old, err = s.carryOut(ctx, *r.Change, r.DryRun)
+	} else if r.Step != nil {
+		err = s.takeStep(ctx, *r.Step, r.DryRun)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if r.Step != nil && r.Step.Kind == diskset.ForgetOldNode {
+		a.OldDirs = diskset.OldDirs(s.cfg)
+	}
+	if i := slices.IndexFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{}) == ready }); i >= 0 && !s.isReady() {
+		a.Masters = s.workers[i].report.MastersElsewhere
+	}
 	a.HostDisks = s.host
 	return a, err
 }

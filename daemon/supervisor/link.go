@@ -55,6 +55,8 @@ type report struct {
 	Finished bool   // with its clients, in the stage finishing
 	Trouble  string // why its node does not use the disk
 	Failure  string // why its node ends
+
+	MastersElsewhere []string
 }
 
 // socketPair returns one end of a new pair of sockets as a connection, and the other as a file for a worker.

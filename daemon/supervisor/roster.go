@@ -39,13 +39,16 @@ func (s *supervisor) open(ctx context.Context) error {
 		}
 	}
 	s.findPaths()
-	var hasStore bool
+	var roster *diskset.Roster
 	var sights []diskset.Sight
 	err := s.await(ctx, func() bool {
-		hasStore, sights = s.roster != nil, s.sights()
+		roster, sights = s.roster, s.sights()
 		return s.areAllKnown()
 	})
-	if err != nil || hasStore {
+	if err != nil {
+		return err
+	}
+	if hasOld, err := s.findOldNode(roster, sights); err != nil || hasOld || roster != nil {
 		return err
 	}
 	if causes := diskset.CheckNewStore(cfg, sights); len(causes) > 0 {

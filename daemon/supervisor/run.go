@@ -65,6 +65,7 @@ func (r *run) follow(o order) {
 	case o.Stage != serving:
 		r.stages.put(o.Stage)
 	case o.Config == nil || o.Node != r.last.Node || o.Config.Roles != r.last.Config.Roles:
+		r.work.change(func() { r.work.report.Runs = false }) // so that new connections go elsewhere at once
 		r.stages.put(ending)
 	case o.Reloads != r.last.Reloads || !reflect.DeepEqual(o.Config, r.last.Config):
 		r.last = o
@@ -81,6 +82,7 @@ func (r *run) checkDisk(s diskset.Sight) error {
 		return nil
 	case s.Trouble != "":
 		return errors.New(s.Why)
+	case r.last.Node == r.last.Host.Converting: // the old node's id is not where a disk has its own
 	case s.Node != r.last.Node:
 		return errors.New("its disk is no longer mounted")
 	}

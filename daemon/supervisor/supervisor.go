@@ -44,6 +44,7 @@ type supervisor struct {
 	reloads       int
 	workers       []*worker
 	roster        *diskset.Roster // nil while no store is found
+	oldNode       cluster.NodeID  // see findOldNode
 	host          cluster.HostDisks
 	stage         stage
 	changed       chan struct{} // closed and replaced at each change
@@ -114,7 +115,7 @@ func (s *supervisor) findPaths() {
 	paths, _ := cfg.DiskPaths() // the configuration is valid
 	s.change(func() {
 		s.workers = slices.DeleteFunc(s.workers, func(w *worker) bool {
-			isNeeded := slices.Contains(paths, w.path) || w.order.Config != nil && w.process != nil || w.report.Runs
+			isNeeded := w.isOld || slices.Contains(paths, w.path) || w.order.Config != nil && w.process != nil || w.report.Runs
 			if !isNeeded {
 				w.send(order{Stage: ending})
 			}
@@ -129,7 +130,7 @@ func (s *supervisor) findPaths() {
 }
 
 func (s *supervisor) workerAt(path string) *worker {
-	if i := slices.IndexFunc(s.workers, func(w *worker) bool { return w.path == path }); i >= 0 {
+	if i := slices.IndexFunc(s.workers, func(w *worker) bool { return w.path == path && !w.isOld }); i >= 0 {
 		return s.workers[i]
 	}
 	return nil
@@ -195,7 +196,7 @@ func (s *supervisor) areAllKnown() bool {
 
 func (s *supervisor) sights() (sights []diskset.Sight) {
 	for _, w := range s.workers {
-		if w.isKnown() {
+		if w.isKnown() && !w.isOld {
 			sights = append(sights, w.sight())
 		}
 	}
@@ -205,6 +206,9 @@ func (s *supervisor) sights() (sights []diskset.Sight) {
 // judge finds the roster and the state of each disk, and logs what has changed.
 func (s *supervisor) judge() {
 	roster, disks := diskset.Judge(s.roster, s.sights())
+	if roster == nil && s.oldNode != "" {
+		s.host = diskset.Unconverted(s.oldNode, s.sights())
+	}
 	if roster == nil || s.stage != serving {
 		return
 	}
@@ -219,7 +223,7 @@ func (s *supervisor) judge() {
 	if !slices.Equal(disks, s.host.Disks) {
 		s.announce(disks)
 	}
-	s.roster, s.host = roster, cluster.HostDisks{Set: roster.Set, Trial: s.cfg.DisksTrial, Disks: disks}
+	s.roster, s.host = roster, cluster.HostDisks{Set: roster.Set, Trial: s.cfg.DisksTrial, Disks: disks, Converting: roster.OldNode}
 }
 
 // announce tells the log and systemd of the disks' new states.
@@ -249,6 +253,9 @@ func (s *supervisor) announce(disks []cluster.HostDisk) {
 // while its disk hangs; at any other trouble its worker ends it.
 func (s *supervisor) orderFor(w *worker) order {
 	o := order{Claim: w.isClaimed, Reloads: s.reloads, Host: s.host, Stage: s.stage}
+	if w.isOld {
+		return s.orderForOld(w, o)
+	}
 	sight := w.sight()
 	m, isMember := s.roster.Member(sight.Node)
 	if !isMember || m.Path != w.path || !w.isFresh {

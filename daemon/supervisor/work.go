@@ -192,7 +192,8 @@ func (w *work) noteNode() {
 	w.mu.Unlock()
 	if node != nil {
 		ready, trouble := len(node.Reasons()) == 0, node.DiskTrouble()
-		w.change(func() { w.report.Ready, w.report.Trouble = ready, trouble })
+		masters := node.MastersElsewhere()
+		w.change(func() { w.report.Ready, w.report.Trouble, w.report.MastersElsewhere = ready, trouble, masters })
 	}
 }
 

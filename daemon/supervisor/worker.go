@@ -31,6 +31,7 @@ const (
 // A worker is the supervisor's view of the process that it keeps for a path. The supervisor's mutex guards it.
 type worker struct {
 	path    string
+	isOld   bool     // the path is that of the key data; see findOldNode
 	process *process // nil between two
 	order   order    // the last that was sent
 	report  report   // the last that arrived; its Sight outlives the process

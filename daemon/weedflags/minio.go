@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,6 +56,9 @@ func (h host) parseMinIODisks() (*Start, error) {
 	t := translation{host: h, cfg: config.Default()}
 	t.start = &Start{flags: map[string]string{"disks": "DIR"}, s3Alone: true, olderMinIO: true, rootIsAdmin: true}
 	t.cfg.Disks, t.cfg.Address, t.cfg.Roles = h.minio.Dirs, "127.0.0.1", cluster.RoleMaster|cluster.RoleVolume
+	if paths, _ := t.cfg.DiskPaths(); len(paths) > 0 { // where `server DIR` has left a store that can be converted
+		t.cfg.Data, t.cfg.Volume.Disks = filepath.Join(paths[0], "weedd-server"), []config.Disk{{Path: paths[0]}}
+	}
 	t.cfg.Access.S3Only, t.cfg.Access.S3OnlySet = true, true
 	if !isLoopback(h.minio.Address) {
 		t.cfg.Master.HTTP.Host = "0.0.0.0"

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -34,7 +35,7 @@ func newDiskCommand() *cobra.Command {
 as "weedd server /data{1...4}". weedd knows its disks by their labels, wherever they are
 mounted. After the first start, it takes a blank disk only by one of these commands.`,
 	}
-	cmd.AddCommand(newDiskListCommand(), newDiskAddCommand(), newDiskReplaceCommand(), newDiskRemoveCommand())
+	cmd.AddCommand(newDiskListCommand(), newDiskAddCommand(), newDiskReplaceCommand(), newDiskRemoveCommand(), newDiskConvertCommand(), newDiskMastersCommand())
 	return cmd
 }
 
@@ -153,6 +154,12 @@ func (o *diskRequester) call(ctx context.Context, r diskset.Request) (diskset.An
 	a, err := diskset.Call(ctx, port, r)
 	if errors.Is(err, diskset.ErrNoSupervisor) {
 		return a, command.WithExitCode(command.ExitUnreachable, err)
+	}
+	for _, master := range a.Masters {
+		if strings.Contains(strings.Join(o.masters, ","), "https://") {
+			master = "https://" + master
+		}
+		o.masters = slices.Insert(o.masters, 0, master) // the last one names the port
 	}
 	return a, err
 }

@@ -1,0 +1,156 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/diskset"
+	"weedd/volume/base/pace"
+)
+
+func newDiskMastersCommand() *cobra.Command {
+	var o diskRequester
+	cmd := &cobra.Command{
+		Use:   "masters COUNT",
+		Short: "Keep one master on this host once two other hosts have joined, or three again",
+		Long: `Set how many disks of this host have a master, and so a copy of the metadata: 1 or 3.
+
+A host alone needs 3. Once two other hosts have joined with masters, it needs 1, or else its
+loss would take the majority with it. If the command is interrupted, run it again.` + diskHelp,
+		Example: "  weedd disk masters 1",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			count, ok := map[string]int{"1": 1, "3": cluster.MetadataCopies}[args[0]]
+			if !ok {
+				return command.UsageError("a host has 1 master or 3, not %q", args[0])
+			}
+			a, err := o.setMasters(cmd, count)
+			if err != nil {
+				return err
+			}
+			return o.printDisks(cmd, a, "weedd status says which losses the store survives now")
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+// setMasters leaves count disks with a master. It prefers those that have one.
+func (o *diskRequester) setMasters(cmd *cobra.Command, count int) (diskset.Answer, error) {
+	a, err := o.call(cmd.Context(), diskset.Request{})
+	switch {
+	case err != nil:
+		return a, err
+	case a.Converting != "":
+		return a, diskset.ErrUnconverted
+	case slices.ContainsFunc(a.Disks, cluster.HostDisk.IsFaulty):
+		return a, errors.New("a disk is out of use; weedd status says what to do first")
+	}
+	v, err := o.summary(cmd)
+	if err != nil {
+		return a, err
+	}
+	if count == 1 && countOtherHosts(v, a.HostDisks) < 2 {
+		return a, errors.New("one master is enough only while two other hosts have masters that vote and are up to date; weedd status shows the masters")
+	}
+	with := slices.DeleteFunc(slices.Clone(a.Disks), func(d cluster.HostDisk) bool { return !d.Master })
+	without := slices.DeleteFunc(slices.Clone(a.Disks), func(d cluster.HostDisk) bool { return d.Master || !d.IsMember() })
+	for i, d := range slices.Concat(with, without) {
+		switch {
+		case i < count && !d.Master:
+			a, err = o.step(cmd, diskset.Step{Kind: diskset.StartMaster, Node: d.Node})
+		case i >= count && (d.Master || hasSeat(v, d.Node)):
+			a, err = o.stopMaster(cmd, d.Node, diskset.StopMaster)
+		}
+		if err != nil {
+			return a, err
+		}
+	}
+	_, err = o.awaitMasters(cmd, a.HostDisks)
+	return a, err
+}
+
+// countOtherHosts returns how many hosts besides this one have a sound master.
+func countOtherHosts(v cluster.View, here cluster.HostDisks) int {
+	hosts, own := map[string]bool{}, ""
+	for _, m := range v.Masters {
+		if host, _, _ := net.SplitHostPort(m.Address); here.Has(m.ID) {
+			own = host
+		} else if isSoundMaster(v, m.ID) {
+			hosts[host] = true
+		}
+	}
+	delete(hosts, own)
+	return len(hosts)
+}
+
+func hasSeat(v cluster.View, node cluster.NodeID) bool {
+	return slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.ID == node })
+}
+
+// isSoundMaster reports whether a node votes in the groups of the catalog and of the names, and is up to date.
+func isSoundMaster(v cluster.View, node cluster.NodeID) bool {
+	votes := slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.ID == node && m.Voter && m.Alive })
+	return votes && (v.S3 == nil || slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool {
+		return m.ID == node && m.Voter && m.Current && m.Damage == ""
+	}))
+}
+
+// awaitMasters waits until the masters of all disks are sound, and returns the view that shows it.
+func (o *diskRequester) awaitMasters(cmd *cobra.Command, host cluster.HostDisks) (cluster.View, error) {
+	for sayAt := time.Now().Add(time.Minute); ; {
+		v, err := o.summary(cmd)
+		late := slices.IndexFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Master && !isSoundMaster(v, d.Node) })
+		if err != nil || late < 0 {
+			return v, err
+		}
+		if time.Now().After(sayAt) {
+			command.Lines(cmd.ErrOrStderr()).Linef("waiting for the master on %s; weedd status shows how it is", host.Disks[late].Path)
+			sayAt = time.Now().Add(time.Minute)
+		}
+		if !pace.Sleep(cmd.Context(), drainPoll) {
+			return v, fmt.Errorf("stopped waiting: %w", cmd.Context().Err())
+		}
+	}
+}
+
+// stopMaster takes a step that stops the master of a node, and ends its vote. The masters that stay must be sound first.
+func (o *diskRequester) stopMaster(cmd *cobra.Command, node cluster.NodeID, kind diskset.StepKind) (diskset.Answer, error) {
+	a, err := o.call(cmd.Context(), diskset.Request{})
+	if err != nil {
+		return a, err
+	}
+	v, err := o.awaitMasters(cmd, a.HostDisks)
+	if err != nil {
+		return a, err
+	}
+	a, err = o.step(cmd, diskset.Step{Kind: kind, Node: node})
+	if err != nil || !hasSeat(v, node) {
+		return a, err
+	}
+	return a, o.removeStoppingMaster(cmd, node)
+}
+
+func (o *diskRequester) step(cmd *cobra.Command, s diskset.Step) (diskset.Answer, error) {
+	return o.call(cmd.Context(), diskset.Request{Step: &s})
+}
+
+// summary returns the view without the list of volumes.
+func (o *requester) summary(cmd *cobra.Command) (cluster.View, error) {
+	c, err := o.client(cmd.Context())
+	if err != nil {
+		return cluster.View{}, err
+	}
+	defer c.Close()
+	v, err := c.Summary(cmd.Context(), cluster.ViewQuery{})
+	if err != nil {
+		return v, command.WithExitCode(command.ExitUnreachable, err)
+	}
+	return v, nil
+}

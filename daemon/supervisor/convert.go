@@ -1,0 +1,79 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/daemon/diskset"
+	"weedd/volume/base/vfs"
+)
+
+// This file runs the old node of a store that has yet to be converted, and takes the steps of longer commands.
+
+// findOldNode adds a worker for the old node, if the store still has one, and reports whether it has. Only here does the
+// supervisor itself read from a disk. A store that needs no conversion never gets that far.
+func (s *supervisor) findOldNode(roster *diskset.Roster, sights []diskset.Sight) (bool, error) {
+	if roster != nil && (roster.OldNode == "" || roster.IsOldNodeStopped) {
+		return false, nil
+	}
+	old, err := diskset.FindOldNode(vfs.OS{}, s.cfg)
+	hasThirdStore := slices.ContainsFunc(diskset.BesideOldNode(s.cfg, sights), func(s diskset.Sight) bool { return s.Other != "" })
+	switch {
+	case roster != nil && old != roster.OldNode:
+		s.log.Error("the conversion needs the old node; set data and [[volume.disks]] as they were, and restart", "data", s.cfg.Data, "err", err)
+		return false, nil
+	case err != nil:
+		return false, &NoStoreError{[]string{err.Error()}}
+	case old == "" || roster == nil && hasThirdStore:
+		return false, nil
+	}
+	s.log.Warn("the store does not survive the loss of a disk until `weedd disk convert` has finished", "data", s.cfg.Data)
+	s.change(func() { s.oldNode, s.workers = old, append(s.workers, &worker{path: s.cfg.Data, isOld: true}) })
+	return true, nil
+}
+
+// orderForOld completes the order for the old node's worker.
+func (s *supervisor) orderForOld(w *worker, o order) order {
+	isWanted := s.roster == nil || s.roster.OldNode == s.oldNode && !s.roster.IsOldNodeStopped
+	mayStart := w.isFresh && w.sight().Trouble == "" && time.Now().After(w.startAt)
+	if isWanted && (mayStart || w.order.Config != nil) {
+		o.Node, o.Config, o.Memory = s.oldNode, new(diskset.OldNodeConfig(s.withKey(s.cfg))), s.memory
+	}
+	return o
+}
+
+// takeStep changes the roster by a step.
+func (s *supervisor) takeStep(ctx context.Context, step diskset.Step, isDryRun bool) error {
+	s.commands.Lock()
+	defer s.commands.Unlock()
+	s.mu.Lock()
+	cfg, roster, sights := s.cfg, s.roster, s.sights()
+	s.mu.Unlock()
+	if roster != nil {
+		next, err := step.Apply(roster)
+		if err != nil || isDryRun {
+			return err
+		}
+		return s.publish(ctx, next)
+	}
+	if step.Kind != diskset.LabelDisks {
+		return diskset.ErrUnconverted
+	}
+	if causes := diskset.CheckNewStore(cfg, diskset.BesideOldNode(cfg, sights)); len(causes) > 0 {
+		return errors.New(strings.Join(causes, "\n"))
+	}
+	if isDryRun {
+		return nil
+	}
+	sights, err := s.claim(ctx, sights...)
+	if err != nil {
+		return err
+	}
+	s.log.Info("an operator begins the conversion", "disks", len(sights))
+	roster = diskset.NewRoster(sights)
+	roster.OldNode = s.oldNode
+	return s.publish(ctx, roster)
+}
