@@ -82,6 +82,9 @@ func TestDisksAnsible(t *testing.T) {
 		listing("other1", "other2", "other3")
 		h.playRefuses("site.yml", "/srv/weedd/disk1 has this host's store")
 		listing(fourDisks...)
+		h.sh(`cp /etc/weedd/weedd.toml /root; sed -i '1i data = "/var/lib/weedd"' /etc/weedd/weedd.toml`)
+		h.playRefuses("site.yml", "finish the conversion")
+		h.sh("cp /root/weedd.toml /etc/weedd")
 		h.playRefuses("upgrade.yml", "run site.yml instead")
 	})
 	h.part("an upgrade with one more disk, and a mount point that has none", func() {

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from typing import Any, Dict, List
 
-from pretend import ADDRESSES, ANSIBLE, Run
+from pretend import ADDRESSES, ANSIBLE, Run, status
 
 CONFIGURE = "Write the configuration"
 FLOATING = {"weedd_floating_address": "10.0.0.50", "weedd_s3": True}
@@ -76,6 +76,11 @@ class HostDisks(Case):
         run = Run(parts=["check"], results={"Inspect the host": {"stdout": "active\n1\nused\naddress \nruns disks"}})
         self.assertFalse(run.ok)
         self.assertIn("List its mount points in weedd_host_disks", run.output)
+
+    def test_a_store_that_has_grown_is_left_alone(self) -> None:
+        run = Run(parts=["check"], variables=self.DISKS, results={"Find the leader": status()})
+        self.assertFalse(run.ok)
+        self.assertIn("This store has other hosts", run.output)
 
 
 class Store(Case):

@@ -75,10 +75,6 @@
   changed_when: false
   check_mode: false
 
-- name: Check the disks of a store on one host
-  ansible.builtin.include_tasks: host_disks_check.yml
-  when: weedd_host_disks | length > 0 or 'runs disks' in weedd_host.stdout_lines or 'disks' in weedd_settings
-
 - name: Check the floating address
   ansible.builtin.include_tasks: floating_check.yml
   when: weedd_floats | bool
@@ -101,6 +97,10 @@
   check_mode: false
   failed_when: false
   when: weedd_host.stdout_lines[0] == 'active' and 'master' in weedd_roles
+
+- name: Check the disks of a store on one host
+  ansible.builtin.include_tasks: host_disks_check.yml
+  when: weedd_host_disks | length > 0 or 'runs disks' in weedd_host.stdout_lines or 'disks' in weedd_settings
 
 - name: Check the configuration with the version to install
   check_mode: false

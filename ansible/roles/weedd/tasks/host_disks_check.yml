@@ -6,7 +6,7 @@
     that: weedd_host_disks | length > 0 and 'disks' not in weedd_settings
     fail_msg: >-
       This host has the key disks. List its mount points in weedd_host_disks, and not in weedd_settings.
-      The playbooks do not turn such a store into another kind; see DISKS.md in the guide.
+      The playbooks do not turn such a store into another kind; see HOST-DISKS.md.
     quiet: true
 
 - name: Check that the other variables fit weedd_host_disks
@@ -27,8 +27,12 @@
       set -- {{ weedd_host_disks | map('quote') | join(' ') }}
       {% if 'runs disks' not in weedd_host.stdout_lines %}
       if [ -e /etc/weedd/weedd.toml ] || [ -e /var/lib/weedd/node-id ]; then
-        echo "this host has a store without the key disks; convert it as DISKS.md in the guide says," \
+        echo "this host has a store without the key disks; convert it as HOST-DISKS.md says," \
           "or give it up: stop weedd, and move /etc/weedd/weedd.toml and the files in /var/lib/weedd away" >&2; exit 1
+      fi
+      {% else %}
+      if grep -qE '^ *(data *=|\[\[volume.disks)' /etc/weedd/weedd.toml; then
+        echo "finish the conversion, and remove data and [[volume.disks]] from /etc/weedd/weedd.toml" >&2; exit 1
       fi
       {% endif %}
       for disk; do [ ! -e "$disk/weedd-node/label" ] || exit 0; done
@@ -63,3 +67,11 @@
     weedd_left_out: "{{ (weedd_in_use.stdout | default('{}', true) | from_json).disks | default([])
       | selectattr('state', 'in', ['working', 'starting']) | map(attribute='path')
       | reject('in', weedd_host_disks) | list }}"
+
+# The firewall would cut them off.
+- name: Check that no other host has joined the store
+  ansible.builtin.assert:
+    that: (weedd_cluster.stdout | default('{}', true) | from_json).nodes | default([], true) | selectattr('alive')
+      | map(attribute='url') | map('regex_replace', ':[0-9]+$', '') | unique | length <= 1
+    fail_msg: This store has other hosts, and the playbooks manage a host with disks only while it is alone.
+    quiet: true
