@@ -254,6 +254,7 @@ func (d *Daemon) openRoles() (err error) {
 	methods := doctor.Responder{State: d.doctorState, Mesh: d.mesh, Probe: d.dialer().Probe}.Methods()
 	if d.opts.HostDisks != nil {
 		methods = append(methods, internalnet.MethodDisks.Handler(func(context.Context, struct{}) (cluster.HostDisks, error) { return d.opts.HostDisks(), nil }))
+		methods = append(methods, d.metricsMethod())
 	}
 	internalnet.RegisterNode(d.rpc, d.clock, d.history, methods...)
 	d.nodes = &internalnet.Nodes{Self: d.dir.Node(), History: d.history, Members: d.mesh.Members, Conns: d.pool}

@@ -13,6 +13,9 @@ import (
 )
 
 func (d *Daemon) metricsHandler() http.Handler {
+	if d.opts.HostDisks != nil {
+		return promhttp.HandlerFor(prometheus.GathererFunc(d.gatherHost), promhttp.HandlerOpts{})
+	}
 	return promhttp.HandlerFor(d.metrics, promhttp.HandlerOpts{})
 }
 

@@ -1,5 +1,6 @@
 # Alerts for weedd clusters. Name the scrape job weedd, and scrape each node once, at one of its
-# ports. With several clusters, give the targets the label cluster.
+# ports. With several clusters, give the targets the label cluster. Scrape a host with the key disks
+# once, too: its series have the label mount.
 # Severity critical should wake somebody; warning can wait for working hours. Run the annotation
 # command in a shell on a master's host, unless it names another host.
 # weedd.tests.yml tests each alert: promtool test rules weedd.tests.yml
@@ -22,12 +23,24 @@ groups:
             on other nodes are still served. Missing copies are rebuilt after master.repair_after.
           command: "systemctl status weedd; journalctl -u weedd -n 50; weedd doctor # on that host"
 
+      # Only hosts with the key disks have this metric. A faulty disk may change its state, and the alert goes on.
+      - alert: WeeddDiskFaulty
+        expr: max without (state) (weedd_disk_state{state!~"working|starting"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk at {{ $labels.mount }} on {{ $labels.instance }} is out of use"
+          description: >-
+            It is dead, missing or read-only, or it hangs. The other disks serve its files, but the store may not
+            survive the loss of a second. The status has the command that replaces it.
+          command: "weedd status; weedd disk list; dmesg | tail -50 # on that host"
+
       - alert: WeeddNodeNotReady
         expr: weedd_ready == 0 and on (cluster) max by (cluster) (weedd_raft_leader_known) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "weedd on {{ $labels.instance }} is running but not ready"
+          summary: "weedd on {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }} is running but not ready"
           description: >-
             The node should get no requests, and its copies may not count. Its status shows what it is waiting for.
           command: "systemctl status weedd; weedd doctor # on that host"
@@ -74,7 +87,7 @@ groups:
 
       # Each master reports for itself, so this also fires when they cannot see each other.
       - alert: WeeddFloatingAddressShared
-        expr: sum by (cluster, address) (weedd_floating_address_held) > 1
+        expr: sum by (cluster, address) (max without (mount) (weedd_floating_address_held)) > 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -113,7 +126,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "Damaged records on {{ $labels.instance }} that cannot be repaired: {{ $value }}"
+          summary: "Damaged records on {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }} that cannot be repaired: {{ $value }}"
           description: >-
             Their checksums are wrong, and no other copy has them intact. Upload these files again, and check the disk.
           command: "weedd status --problems"
@@ -313,13 +326,13 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The names of S3 are damaged on {{ $labels.instance }}"
+          summary: "The names of S3 are damaged on {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }}"
           description: >-
             That master cannot get them anew, because the others need it. It stops when it needs a damaged row.
           command: "weedd status"
 
       - alert: WeeddEncryptionKeyMissing
-        expr: weedd_s3_missing_encryption_keys > 0
+        expr: max without (mount) (weedd_s3_missing_encryption_keys) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -371,7 +384,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The data directory of {{ $labels.instance }} is too full for more names of S3"
+          summary: "The data directory of {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }} is too full for more names of S3"
           description: >-
             New objects are refused if that master leads the names, or no majority forms without it. Reads and
             deletions continue. Free some space, or enlarge the disk.
@@ -437,7 +450,7 @@ groups:
           command: "weedd status"
 
       - alert: WeeddAuditLogDrops
-        expr: increase(weedd_s3_audit_lines_total{result="dropped"}[10m]) > 0
+        expr: sum without (mount) (increase(weedd_s3_audit_lines_total{result="dropped"}[10m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "The audit log of S3 on {{ $labels.instance }} drops lines"
@@ -446,7 +459,7 @@ groups:
           command: "weedd status"
 
       - alert: WeeddCertificateEnds
-        expr: weedd_certificates_end_seconds - time() < 7 * 86400
+        expr: min without (mount) (weedd_certificates_end_seconds) - time() < 7 * 86400
         for: 1h
         labels: {severity: warning}
         annotations: &certificate
@@ -456,7 +469,7 @@ groups:
             names; weedd reloads them automatically.
           command: "weedd config show # on that host"
       - alert: WeeddCertificateEnds
-        expr: weedd_certificates_end_seconds - time() < 86400
+        expr: min without (mount) (weedd_certificates_end_seconds) - time() < 86400
         for: 5m
         labels: {severity: critical}
         annotations: *certificate
@@ -487,7 +500,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "weedd on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit on open files"
+          summary: "weedd on {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }} uses {{ $value | humanizePercentage }} of its limit on open files"
           description: >-
             At the limit it cannot accept connections or open volumes. Raise the limit with LimitNOFILE= in a drop-in.
           command: "weedd doctor; systemctl edit weedd # on that host"

@@ -70,6 +70,43 @@ tests:
         eval_time: 190m
         exp_samples: [{labels: '{alertname="WeeddNodeDown",alertstate="firing",instance="a",job="weedd",severity="warning"}', value: 180}]
 
+  # /1 hangs and then dies, /2 hangs for a minute, and /3 starts slowly. What the host's nodes share fires once, or not at all.
+  - name: a host with several disks
+    interval: 1m
+    input_series:
+      - {series: 'weedd_disk_state{instance="a",mount="/1",state="working"}', values: "1x9 stale"}
+      - {series: 'weedd_disk_state{instance="a",mount="/1",state="hanging"}', values: "_x10 1 stale"}
+      - {series: 'weedd_disk_state{instance="a",mount="/1",state="dead"}', values: "_x11 1x60"}
+      - {series: 'weedd_disk_state{instance="a",mount="/2",state="hanging"}', values: "_x5 1 stale"}
+      - {series: 'weedd_disk_state{instance="a",mount="/3",state="starting"}', values: "1x70"}
+      - {series: 'weedd_floating_address_held{instance="a",mount="/2",address="10.0.0.9"}', values: "1x70"}
+      - {series: 'weedd_floating_address_held{instance="a",mount="/3",address="10.0.0.9"}', values: "1x70"}
+      - {series: 'weedd_certificates_end_seconds{instance="a",mount="/2",section="tls"}', values: "400000x70"}
+      - {series: 'weedd_certificates_end_seconds{instance="a",mount="/3",section="tls"}', values: "400000x70"}
+      - {series: 'weedd_names_disk_full{instance="a",mount="/2"}', values: "0x29 1x40"}
+    alert_rule_test:
+      - alertname: WeeddNamesDiskFull
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, mount: /2}
+            exp_annotations:
+              summary: The data directory of a (/2) is too full for more names of S3
+              description: >-
+                New objects are refused if that master leads the names, or no majority forms without it. Reads and
+                deletions continue. Free some space, or enlarge the disk.
+              command: "weedd doctor # on that host"
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[11m])', eval_time: 11m, exp_samples: []}
+      - expr: 'count by (alertname, mount) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="WeeddDiskFaulty",mount="/1"}', value: 1}]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="WeeddDiskFaulty"}', value: 1}
+          - {labels: '{alertname="WeeddNamesDiskFull"}', value: 1}
+          - {labels: '{alertname="WeeddCertificateEnds"}', value: 1}
+
   # b waits for something while there is a leader, and c because there is none.
   - name: a node is not ready
     interval: 1m

@@ -39,9 +39,9 @@ func metricsOfPage(t *testing.T) map[string]string {
 }
 
 // notHere lists metrics that a node shows only with certificates, drains, shards, quotas, request
-// limits, gRPC clients, or a floating address.
+// limits, gRPC clients, a floating address, or the key disks.
 var notHere = []string{
-	"weedd_certificates_end_seconds", "weedd_grpc_call_seconds", "weedd_grpc_calls_total", "weedd_floating_address_held",
+	"weedd_certificates_end_seconds", "weedd_grpc_call_seconds", "weedd_grpc_calls_total", "weedd_floating_address_held", "weedd_disk_state",
 	"weedd_master_drain_bytes", "weedd_master_drain_copies", "weedd_master_drain_done", "weedd_volume_coding_total",
 	"weedd_s3_limited_requests_total", "weedd_s3_bucket_quota_bytes", "weedd_s3_bucket_quota_objects", "weedd_s3_bucket_quota_used_ratio",
 }
