@@ -3,6 +3,8 @@ package audit
 import (
 	"errors"
 	"os"
+	"syscall"
+	"time"
 
 	"weedd/volume/base/vfs"
 )
@@ -15,6 +17,9 @@ func appendLines(fs vfs.FS, path string, lines []byte) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := awaitTurn(f); err != nil {
+		return err
+	}
 	end, err := f.Size()
 	if err != nil {
 		return err
@@ -25,6 +30,22 @@ func appendLines(fs vfs.FS, path string, lines []byte) (err error) {
 	if _, err := f.WriteAt(lines, end); err != nil {
 		_ = f.Truncate(end) // if this fails too, the next lines begin on a new one
 		return err
+	}
+	return nil
+}
+
+// turnPatience is how long another process may keep the file locked. One that hangs may never let go.
+const turnPatience = time.Minute
+
+// awaitTurn locks the file until it is closed, because the masters of a host with several disks share it.
+// A file system without locks does without.
+func awaitTurn(f vfs.File) error {
+	onHost, ok := f.(interface{ Fd() uintptr })
+	for began := time.Now(); ok && errors.Is(syscall.Flock(int(onHost.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK); {
+		if time.Since(began) > turnPatience {
+			return errors.New("another process keeps the file locked; rename it, and weedd begins a new one")
+		}
+		time.Sleep(5 * time.Millisecond)
 	}
 	return nil
 }
