@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +13,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/diskset"
 	"weedd/daemon/doctor"
 )
 
@@ -91,7 +94,7 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 			if err != nil {
 				return &config.Error{Complaints: []config.Complaint{{Place: path, Text: err.Error()}}}
 			}
-			if err := checkPortsFree(cfg, nameOfKey); err != nil && !datadir.InUse(cfg.Data) { // not an error in the file
+			if err := checkPortsFree(cfg, nameOfKey); err != nil && !isRunning(cmd.Context(), cfg) { // not an error in the file
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", path, err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid: %s at %s\n", path, strings.ReplaceAll(cfg.Roles.String(), "+", " and "), cfg.Address)
@@ -100,6 +103,17 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 	}
 	named = acceptConfigOperand(cmd)
 	return cmd
+}
+
+// isRunning reports whether weedd runs with this configuration.
+func isRunning(ctx context.Context, cfg config.Config) bool {
+	if !cfg.HasDisks() {
+		return datadir.InUse(cfg.Data)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // one that has yet to find its disks answers late
+	defer cancel()
+	_, err := diskset.Call(ctx, cfg.Master.HTTP.Port, diskset.Request{})
+	return !errors.Is(err, diskset.ErrNoSupervisor)
 }
 
 // configNotes returns the warnings about a valid configuration. The error says that a secret is unusable.
