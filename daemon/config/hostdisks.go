@@ -107,6 +107,22 @@ func (in *input) completeDisks(cfg *Config) {
 	if _, given := in.origins["master.code_after"]; !given {
 		cfg.Master.CodeAfter = time.Hour
 	}
+	if _, given := in.origins["master.code_shards"]; !given { // 10+4 does not fit on the three disks that may be left
+		cfg.Master.CodeShards = Shards{Data: 4, Parity: 2}
+	}
+}
+
+// nothingElseOn refuses keys, certificates and the audit log on a disk. All nodes need them whichever disk is dead, and
+// whoever gets a disk that was thrown away must not get a key.
+func (c *check) nothingElseOn(disks []string) {
+	for _, f := range append(c.credentials(), file{"s3.audit_log", c.S3.AuditLog}) {
+		path, _ := filepath.Abs(f.path)
+		for _, disk := range disks {
+			if f.path != "" && strings.HasPrefix(path, disk+"/") {
+				c.complain(f.key, "lies on the disk at %s, which may die or be thrown away; keep the file on the system's disk", disk)
+			}
+		}
+	}
 }
 
 // hostDisks checks the key disks, and the keys that have to fit it.
@@ -124,6 +140,8 @@ func (c *check) hostDisks() {
 		c.complain("disks", "names %s, and surviving the loss of one takes %d; mirror two disks with ZFS or mdraid, and put data on the mirror", volume.Count(len(paths), "disk"), MinDisks)
 	case len(paths) > MaxDisks:
 		c.complain("disks", "names %d disks, and a host can have %d", len(paths), MaxDisks)
+	default:
+		c.nothingElseOn(paths)
 	}
 	if c.Roles != cluster.RoleMaster|cluster.RoleVolume {
 		c.complain("disks", `needs both roles; write roles = ["master", "volume"], or list the disks of a volume server under [[volume.disks]]`)

@@ -69,7 +69,7 @@ var keys = []key{
 	{name: "insecure", field: func(c *Config) any { return &c.Insecure },
 		doc: "Allow running on a network address without a cluster key. Anyone who can reach the internal ports\ncan then read, change and delete everything."},
 	{name: "disks", live: true, sample: `["/srv/weedd/disk*"]`, field: func(c *Config) any { return &c.Disks },
-		doc: "Mount points of three or more disks, for a store on one host that survives the loss of any one. A path\nmay have a range, as in disk{1...4}, or end with a star. Everything is then kept on these disks, and\nnothing in data. The defaults become default_replication = \"001\", require_two_copies = true and\ncode_after = \"1h\". After the first start, only \"weedd disk\" takes another disk into use."},
+		doc: "Mount points of three or more disks, for a store on one host that survives the loss of any one. A path\nmay have a range, as in disk{1...4}, or end with a star. Everything is then kept on these disks, and\nnothing in data. The defaults become default_replication = \"001\", require_two_copies = true,\ncode_after = \"1h\" and code_shards = \"4+2\". After the first start, only \"weedd disk\" takes another\ndisk into use."},
 	{name: "disks_trial", field: func(c *Config) any { return &c.DisksTrial },
 		doc: "Allow disks that are only directories on one device. Such a store survives no dead disk."},
 	{name: "disk_ports", max: maxPort, field: func(c *Config) any { return &c.DiskPorts },
