@@ -11,6 +11,9 @@ import (
 
 // This file has what differs for the node of one disk among several on its host.
 
+// isOnDisks reports whether the node belongs to a store on several disks of its host.
+func (d *Daemon) isOnDisks() bool { return d.opts.HostDisks != nil && d.opts.HostDisks().Set != "" }
+
 // KnowsOtherHosts reports whether a node is up that is not on one of this host's disks.
 func (d *Daemon) KnowsOtherHosts() bool {
 	disks := d.opts.HostDisks()

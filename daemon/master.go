@@ -83,7 +83,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 		API: masterhttp.Options{
 			Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 			Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, DialFiles: d.dialHTTP, Stopping: d.stopping,
-			Bulk: nodes.Node, S3: d.adminRoutes(), Browser: d.newFileBrowser(),
+			Bulk: nodes.Node, S3: d.adminRoutes(), Browser: d.newFileBrowser(), IsOnDisks: d.isOnDisks,
 		},
 	}
 	if m.grpc != nil {

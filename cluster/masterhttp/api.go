@@ -97,6 +97,8 @@ type Options struct {
 	Stopping <-chan struct{} // closed when a planned stop begins; may be nil
 	S3       []s3admin.Route // for admins
 	Browser  filebrowser.Browser
+	// IsOnDisks reports whether this master's host has a store on several disks; nil is false.
+	IsOnDisks func() bool
 
 	DefaultReplication volume.Placement
 	GarbageThreshold   float64            // default for /vol/vacuum; 0 is 0.3

@@ -58,6 +58,9 @@ func (a *API) parsePlacementParams(q url.Values) (req master.Request, err error)
 	if req.Spec, err = volume.ParseSpec(q.Get("replication"), q.Get("ttl"), q.Get("collection"), q.Get("disk"), a.opts.DefaultReplication); err != nil {
 		return req, err
 	}
+	if err := a.checkCopies(req.Spec.Placement); err != nil {
+		return req, err
+	}
 	if req.Count, err = parseCount(q); err != nil {
 		return req, err
 	}
@@ -71,6 +74,14 @@ func (a *API) parsePlacementParams(q url.Values) (req master.Request, err error)
 	req.Usual = q.Get("replication") == ""
 	req.DataCenter, req.Rack, req.Node = q.Get("dataCenter"), q.Get("rack"), volume.NodeID(q.Get("dataNode"))
 	return req, nil
+}
+
+// checkCopies refuses a single copy on a host that promises to survive the loss of any disk.
+func (a *API) checkCopies(p volume.Placement) error {
+	if p.Copies() > 1 || a.opts.IsOnDisks == nil || !a.opts.IsOnDisks() {
+		return nil
+	}
+	return fmt.Errorf("%w: replication %s is a single copy, which would be lost with its disk; a host with several disks needs 001 or more", volume.ErrBadSpec, p)
 }
 
 // parseCount parses the number of ids wanted. Without one, and for 0 and less, it is 1.

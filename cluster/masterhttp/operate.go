@@ -45,6 +45,11 @@ func (a *API) handleOperation(w http.ResponseWriter, r *http.Request) error {
 	if err := checkAccess(r); err != nil {
 		return err
 	}
+	if change := op.Replication; change != nil && change.Placement != nil {
+		if err := a.checkCopies(*change.Placement); err != nil {
+			return err
+		}
+	}
 	out, err := a.opts.Master.Operate(r.Context(), op)
 	if err != nil {
 		return err
