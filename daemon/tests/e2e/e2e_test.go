@@ -126,6 +126,8 @@ func TestE2E(t *testing.T) {
 	run("a store of 0.4.0 is converted, and then survives a disk", converting)
 	run("a host with disks grows to three hosts", growing)
 	run("one disk with a master is enough to recover", recoveringOnDisks)
+	run("a host with several disks has one scrape, one audit log and one set of ports", disksActAsOne)
+	run("a host with several disks keeps shards, and its backup fills an ordinary store", disksKeepShards)
 	run("a backup outlives a kill, and fills a new node", backingUp)
 	run("an encrypted backup in a bucket outlives an intruder", outlivingAnIntruder)
 	run("imported users may do no more than at MinIO", importedUsers)
