@@ -21,3 +21,13 @@ func TestNoDiskHoldsWhatAllNodesNeed(t *testing.T) {
 		}
 	}
 }
+
+func TestAHostWithDisksNeedsAClusterKeyOnlyForOtherHosts(t *testing.T) {
+	t.Parallel()
+	for join, needsKey := range map[string]bool{"[]": false, `["10.0.0.2"]`: true} {
+		text := "roles = [\"master\", \"volume\"]\ndisks = [\"/mnt/disk{1...3}\"]\n[master]\n[volume]\n[gossip]\njoin = " + join
+		if _, err := onHost("10.0.0.1").Parse("weedd.toml", []byte(text)); (err != nil) != needsKey {
+			t.Errorf("join = %s: %v", join, err)
+		}
+	}
+}

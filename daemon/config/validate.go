@@ -153,6 +153,7 @@ func (c *check) trust() {
 	switch {
 	case c.ClusterKey != "" && c.Insecure:
 		c.complain("insecure", "contradicts cluster_key (%s); remove one of them", c.ClusterKey)
+	case c.HasDisks() && len(c.Gossip.Join) == 0: // its start makes a key, which no other host needs
 	case c.ClusterKey == "" && !c.Insecure && err == nil && !ip.IsLoopback() && !ip.IsUnspecified():
 		c.complain("cluster_key", "missing; without it anyone could use the internal ports (%d, %d) on %s: name a key file, or write insecure = true",
 			c.Internal.Port, c.Gossip.Port, ip)
