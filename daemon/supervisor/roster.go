@@ -39,6 +39,10 @@ func (s *supervisor) open(ctx context.Context) error {
 		}
 	}
 	s.findPaths()
+	patience, cancel := context.WithTimeout(ctx, writeTimeout) // a disk that spins up, or a busy host, must not end the first start
+	defer cancel()
+	hangs := func(w *worker) bool { return !w.isKnown() || w.isStuck() }
+	_ = s.await(patience, func() bool { return s.roster != nil || !slices.ContainsFunc(s.workers, hangs) })
 	var roster *diskset.Roster
 	var sights []diskset.Sight
 	err := s.await(ctx, func() bool {
