@@ -62,6 +62,7 @@ func disksActAsOne(t *testing.T, binary string) {
 		must(session.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: put.Bucket, Key: put.Key}))(t)
 	}
 	h.checkScrapes()
+	h.awaitState(h.disk(4), cluster.DiskWorking)
 
 	h.stop()
 	operations := map[string]int{}
@@ -223,7 +224,8 @@ func disksKeepShards(t *testing.T, binary string) {
 	h.weedd("s3", "encryption", "use")
 	l := newLedger(t, h.sdk())
 	l.end = func() {}
-	for range 20 * 16 {
+	for range 20 {
+		l.begun += 15 // the objects between have only kilobytes
 		if err := l.writeNext(t.Context()); err != nil {
 			t.Fatal(err)
 		}
