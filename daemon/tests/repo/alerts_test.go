@@ -56,7 +56,7 @@ func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 		}
 		for _, m := range groupRE.FindAllStringSubmatch(text, -1) {
 			for l := range strings.FieldsFuncSeq(m[1]+m[2], func(r rune) bool { return r == ',' || r == ' ' }) {
-				if !slices.Contains(all, l) {
+				if !slices.Contains(all, l) && m[0] != "{{ end }}" {
 					t.Errorf("%s: there is no label %s: %s", name, l, m[0])
 				}
 			}
