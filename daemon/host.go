@@ -11,8 +11,10 @@ import (
 
 // This file has what differs for the node of one disk among several on its host.
 
-// isOnDisks reports whether the node belongs to a store on several disks of its host.
-func (d *Daemon) isOnDisks() bool { return d.opts.HostDisks != nil && d.opts.HostDisks().Set != "" }
+// isOnDisks reports whether the node belongs to a store on several disks of its host, which is not being converted.
+func (d *Daemon) isOnDisks() bool {
+	return d.opts.HostDisks != nil && d.opts.HostDisks().Converting == ""
+}
 
 // KnowsOtherHosts reports whether a node is up that is not on one of this host's disks.
 func (d *Daemon) KnowsOtherHosts() bool {
