@@ -5,6 +5,7 @@ package drill
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,13 +14,15 @@ import (
 	"weedd/volume/bulk"
 )
 
+var onlyLostChunks = regexp.MustCompile(`^(chunk \S+ of a file is lost\n)+weedd: the listing is incomplete`)
+
 // list returns the files that weedd ls shows in all collections of a whole cluster. Only the restore of an
 // incomplete backup may have lost ones.
 func (w *world) list(check string, mayHaveLost bool) map[volume.FileID]bulk.File {
 	all := map[volume.FileID]bulk.File{}
 	for _, name := range collections {
 		stdout, stderr, code := w.operator.exec(nil, w.operator.withMasters("ls", name, "--json")...)
-		isExcused := strings.Contains(stderr, "there is no collection") || mayHaveLost && strings.Contains(stderr, "damaged or lost")
+		isExcused := strings.Contains(stderr, "there is no collection") || mayHaveLost && (strings.Contains(stderr, "damaged or lost") || onlyLostChunks.MatchString(stderr))
 		if code != 0 && !isExcused {
 			w.fail(check, "weedd ls %s fails:\n%s%s", name, stdout, stderr)
 		}
