@@ -120,7 +120,7 @@ func (w *world) showsAll(view cluster.View) bool {
 // be used.
 func (w *world) helpToStart() {
 	for _, h := range w.present() {
-		if h.process != nil || h.failure == nil || !strings.HasPrefix(h.failure.Error(), "open store: ") {
+		if w.machine != nil || h.process != nil || h.failure == nil || !strings.HasPrefix(h.failure.Error(), "open store: ") {
 			continue
 		}
 		w.journal.note("see to the disks of %s", h)
@@ -141,7 +141,7 @@ const marker = "/.weedd-disk"
 
 // accepted reports whether an operator would live with a problem.
 func (w *world) accepted(p cluster.ViewProblem) bool {
-	return slices.Contains([]string{"single-copies", "names-on-one-host", "masters-on-one-host", "bucket-near-quota"}, p.Type) || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
+	return slices.Contains([]string{"single-copies", "names-on-one-host", "masters-on-one-host", "bucket-near-quota", "disk-unused"}, p.Type) || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
 }
 
 // startForgotten starts the hosts that the status cannot know of, such as new ones, and reports
@@ -206,6 +206,9 @@ var (
 
 // subject returns the first host and disk that the problem names; nil for none.
 func (a advice) subject() (*host, *disk) {
+	if a.machine != nil {
+		return a.machine.subject(a.What)
+	}
 	h := a.hostAt(addressPattern.FindString(a.What))
 	if h == nil {
 		return nil, nil
@@ -236,6 +239,11 @@ func (a advice) follow() bool {
 	says := func(text string) bool { return strings.Contains(a.First, text) }
 	h, d := a.subject()
 	switch {
+	case a.machine != nil && strings.HasPrefix(a.Command, "weedd disk "):
+		return a.machine.seeToDisk(a)
+	case a.machine != nil && (says("--yes") || strings.HasPrefix(a.Command, "weedd recover") || strings.HasPrefix(a.Command, "systemctl start")):
+		// One faulty disk never calls for giving data up, and weedd runs.
+		return false
 	case strings.HasPrefix(a.Type, "target-"):
 		return a.mendTarget()
 	case strings.HasPrefix(a.Command, "systemctl start"):

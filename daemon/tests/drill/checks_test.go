@@ -56,6 +56,10 @@ func (w *world) recoverAndCheck(pick int) {
 		view = w.followAdvice()
 	}
 	w.journal.note("the cluster is healthy")
+	if w.machine != nil {
+		w.machine.judge()
+		w.machine.checkWhole(view)
+	}
 	w.checkFiles()
 	w.checkRedundancy(view)
 	w.checkS3(view)

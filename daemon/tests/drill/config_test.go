@@ -50,7 +50,13 @@ func (h *host) configure() config.Config {
 			join = append(join, fmt.Sprintf("%q", other.ip))
 		}
 	}
-	add("data = %q\naddress = %q\nrack = \"rack%d\"", h.dataDir(), h.ip, h.rack)
+	m := w.machine
+	if m != nil {
+		roles, join = []string{`"master"`, `"volume"`}, nil
+		add("disks = [%q]\naddress = %q", filepath.Join(w.dir, "mnt", "disk*"), h.ip)
+	} else {
+		add("data = %q\naddress = %q\nrack = \"rack%d\"", h.dataDir(), h.ip, h.rack)
+	}
 	if s.names {
 		add("name = %q", h)
 	}
@@ -62,7 +68,12 @@ func (h *host) configure() config.Config {
 		add("[access]\nwrite_key = %q\nread_key = %[1]q\nloopback = false", key)
 		add("allow = [%q, %q]\nadmin = [%[2]q]\nmonitor = [%[2]q]", clientIP, operatorIP)
 	}
-	if h.master {
+	if m != nil { // the rest are the defaults of such a host
+		add("[volume]\n[master]\nvolume_size_limit = \"%dMiB\"\nwritable_volumes = %d\nrepair_after = %q", s.volumeMiB, s.writable, s.repairAfter)
+		if s.codeAfter > 0 {
+			add("code_after = %q", s.codeAfter)
+		}
+	} else if h.master {
 		add("[master]\nexpect = %d\ndefault_replication = %q", strings.Count(s.hosts, "m"), s.replication)
 		if w.chapter.has(stateLost) { // as the key's help advises for a single master
 			add(`alone_after = "5s"`)
@@ -73,7 +84,7 @@ func (h *host) configure() config.Config {
 		add("writable_volumes = %d\nrepair_after = %q", s.writable, s.repairAfter)
 		add("code_after = %q\ncode_shards = %q\nbalance = %q", s.codeAfter, s.shards, []string{"on", "on", "off"}[h.reloads%3])
 	}
-	if h.master && w.hasS3 && !w.lacksPorts {
+	if (h.master || m != nil) && w.hasS3 && !w.lacksPorts {
 		add("[s3]")
 		if path := h.writeKeyFile(); path != "" {
 			add("encryption_key = %q", path)
@@ -82,7 +93,7 @@ func (h *host) configure() config.Config {
 			add("garbage_after = %q", garbageAfter)
 		}
 	}
-	if h.server {
+	if h.server && m == nil {
 		add("[volume]\nrepair_rate = %q", map[bool]string{false: "64MiB", true: "1MiB"}[h.hasLowRepairRate()])
 		for _, d := range h.disks {
 			add("[[volume.disks]]\npath = %q\nmax = %d", d.path, s.slots)
@@ -91,5 +102,8 @@ func (h *host) configure() config.Config {
 	w.must(os.WriteFile(h.configFile(), []byte(text.String()), 0o600))
 	cfg, err := config.Load(h.configFile(), nil)
 	w.must(err)
+	if m != nil {
+		return m.nodeConfig(cfg, h)
+	}
 	return cfg
 }

@@ -25,20 +25,23 @@ var reserve = bytes.Repeat([]byte{1}, 8<<20)
 type disk struct {
 	path string
 	medium
-	unmounted bool
+	unmounted  bool
+	sharedWith *host // whose data directory is on it too; nil for none
 }
 
 // A medium is a file system and its condition.
 type medium struct {
-	fs       *faultfs.FS
-	capacity int64
-	size     int64          // less than capacity while another program has taken room
-	failing  []faultfs.Kind // the operations that fail
-	readOnly bool
-	delay    time.Duration   // of each write and sync
-	littered bool            // it has failed, so it may have files that only the next start removes
-	dead     bool            // for good
-	broken   map[string]bool // copies whose small files the story has damaged, by the path without extension
+	fs         *faultfs.FS
+	capacity   int64
+	size       int64          // less than capacity while another program has taken room
+	failing    []faultfs.Kind // the operations that fail
+	readOnly   bool
+	delay      time.Duration // of each write and sync
+	hangs      chan struct{} // closed when it responds again; nil if it does
+	hangsSince time.Time
+	littered   bool            // it has failed, so it may have files that only the next start removes
+	dead       bool            // for good
+	broken     map[string]bool // copies whose small files the story has damaged, by the path without extension
 }
 
 // replace puts a new, empty disk there.
@@ -47,18 +50,26 @@ func (d *disk) replace(seed uint64) {
 	d.apply()
 }
 
-// apply makes the file system behave as the condition says.
-func (m *medium) apply() {
-	dead, failing, delay := m.dead, m.failing, m.delay
-	m.fs.SetSize(m.size)
-	m.fs.SetBallast("/"+volumedir.ReserveName, reserve)
-	m.fs.SetFault(func(op faultfs.Op) error {
+// apply makes the disk behave as its condition says.
+func (d *disk) apply() {
+	d.fs.SetSize(d.size)
+	d.fs.SetBallast("/"+volumedir.ReserveName, reserve)
+	d.afflict(d.fs)
+	if d.sharedWith != nil {
+		d.afflict(d.sharedWith.root)
+	}
+}
+
+func (m *medium) afflict(fs *faultfs.FS) {
+	dead, failing, delay, hangs := m.dead, m.failing, m.delay, m.hangs
+	fs.SetHang(func(faultfs.Op) <-chan struct{} { return hangs })
+	fs.SetFault(func(op faultfs.Op) error {
 		if dead || slices.Contains(failing, op.Kind) {
 			return syscall.EIO
 		}
 		return nil
 	})
-	m.fs.SetDelay(func(op faultfs.Op) time.Duration {
+	fs.SetDelay(func(op faultfs.Op) time.Duration {
 		switch op.Kind {
 		case faultfs.Sync, faultfs.SyncDir: // a crash can only hit what takes time
 			return max(delay, time.Millisecond)
@@ -68,9 +79,9 @@ func (m *medium) apply() {
 		return 0
 	})
 	if m.readOnly {
-		m.fs.SetReadOnly("/")
+		fs.SetReadOnly("/")
 	} else {
-		m.fs.SetReadOnly("")
+		fs.SetReadOnly("")
 	}
 }
 

@@ -29,6 +29,9 @@ var themes = []theme{
 
 // draw returns the story of a seed.
 func draw(seed uint64) story {
+	if seed >= firstMachineSeed {
+		return drawMachine(seed)
+	}
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
 	s = addSmallDisks(seed, addTeamSteps(seed, addS3(seed, s)))

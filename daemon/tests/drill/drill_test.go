@@ -66,6 +66,7 @@ func report(t *testing.T, name string, s story, o outcome) {
 }
 
 func TestStories(t *testing.T) {
+	t.Parallel() // with TestFaultsFoundEarlier, so that no core waits for the last seed
 	if s, ok := chosenStory(t); ok {
 		o, name := run(s), fmt.Sprint("seed-", s.shape.seed)
 		if o.verdict != "" {
@@ -104,6 +105,9 @@ func TestStories(t *testing.T) {
 	began := time.Now()
 	for n := uint64(0); *soakTime == 0 && n < *seedCount || time.Since(began) < *soakTime; n++ {
 		seeds <- *seedBase + n
+		if *soakTime > 0 && n%5 == 0 && *seedBase < firstMachineSeed {
+			seeds <- firstMachineSeed + *seedBase + n
+		}
 	}
 	close(seeds)
 	workers.Wait()
@@ -117,6 +121,7 @@ func TestStories(t *testing.T) {
 
 // TestFaultsFoundEarlier plays the shortened stories of the faults that the drill has found.
 func TestFaultsFoundEarlier(t *testing.T) {
+	t.Parallel()
 	paths, err := filepath.Glob("testdata/*.story")
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no stories: %v", err)

@@ -216,6 +216,9 @@ func (m *files) breakCopy(id volume.ID) {
 func (m *files) assess() { m.assessSome(func(*file) bool { return true }) }
 
 func (m *files) assessSome(some func(*file) bool) {
+	if m.w.machine != nil { // it has one faulty disk, and may lose nothing
+		return
+	}
 	disks := m.w.readDisks()
 	contents := disks.contents()
 	if some(&file{chunks: []content{}}) { // an object is like a file in chunks

@@ -12,7 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/cluster"
 	"weedd/daemon"
+	"weedd/daemon/diskset"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
@@ -42,6 +44,9 @@ type host struct {
 	lacksNames     bool      // in this chapter it has had no names of S3, or damaged ones
 	hasCrashImage  bool      // see freezeNames
 	doomedUploads  int       // acknowledged ones behind a damaged entry of its log of the names
+
+	member    diskset.Member // if it is a disk of a machine
+	isRetired bool           // it was one, and a label says that it is no longer
 
 	namesNearlyFull atomic.Bool
 	wrongKeys       []string // in place of the lines that all masters should have
@@ -80,12 +85,24 @@ func (w *world) newIP() netip.Addr {
 }
 
 func (h *host) String() string     { return fmt.Sprintf("%sh%d", h.w.prefix, h.number) }
-func (h *host) masterAddr() string { return h.ip.String() + ":9333" }
-func (h *host) serverAddr() string { return h.ip.String() + ":8080" }
 func (h *host) dataDir() string    { return filepath.Join(h.w.dir, h.String()) }
 func (h *host) raftDir() string    { return filepath.Join(h.dataDir(), "raft") }
 func (h *host) configFile() string { return h.dataDir() + ".toml" }
 func (h *host) responsive() bool   { return h.process != nil && !h.frozen }
+
+func (h *host) masterAddr() string {
+	if h.w.machine != nil {
+		return h.ownPorts().MasterAddr()
+	}
+	return h.ip.String() + ":9333"
+}
+
+func (h *host) serverAddr() string {
+	if h.w.machine != nil {
+		return h.ownPorts().VolumeAddr()
+	}
+	return h.ip.String() + ":8080"
+}
 
 // seed returns a number for the next random outcome on this host.
 func (h *host) seed() uint64 { return h.w.shape.seed<<16 + uint64(h.number<<8+h.boots) }
@@ -111,12 +128,19 @@ func (h *host) emptyDataDir() {
 func (h *host) nodeID() string { return h.dataFile("node-id") }
 
 func (h *host) dataFile(name string) string {
-	text, _ := h.root.Peek(filepath.Join(h.dataDir(), name))
+	dir := h.dataDir()
+	if h.w.machine != nil {
+		dir = diskset.NodeDir("/")
+	}
+	text, _ := h.root.Peek(filepath.Join(dir, name))
 	return strings.TrimSpace(string(text))
 }
 
 // fs returns the file systems as they are mounted now.
 func (h *host) fs() vfs.FS {
+	if h.w.machine != nil {
+		return h.w.machine.fs()
+	}
 	mounts := faultfs.Mounts{"/": h.root}
 	for _, d := range h.disks {
 		if !d.unmounted {
@@ -131,6 +155,11 @@ func (h *host) start() {
 	if h.process != nil || h.lost {
 		return
 	}
+	m := h.w.machine
+	if m != nil && !m.mayStart(h) {
+		h.retry = time.Now().Add(lookInterval)
+		return
+	}
 	h.reap()
 	h.giveNodeID()
 	h.wasLeftBehind = h.wasLeftBehind || !h.unpoweredSince.IsZero() && time.Since(h.unpoweredSince) > primaryWaits
@@ -140,6 +169,9 @@ func (h *host) start() {
 		Version: "drill", Memory: 1 << 30, VolumeFiles: h.w.shape.openFiles,
 		Net: h.w.net.Host(h.ip), FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return h.w.now().Add(ahead) },
 		NamesNearlyFull: h.namesNearlyFull.Load,
+	}
+	if m != nil {
+		o.HostDisks = func() cluster.HostDisks { return *m.disks.Load() }
 	}
 	if !h.upgraded {
 		o.Protocol = uint8(h.w.shape.protocol)
@@ -212,6 +244,11 @@ func (h *host) kill() {
 // powerOff silences the host at once. What was not synced may be lost.
 func (h *host) powerOff() {
 	h.freezeNames()
+	h.cutPower()
+}
+
+// cutPower is powerOff after freezeNames.
+func (h *host) cutPower() {
 	h.boots++
 	if h.unpoweredSince.IsZero() {
 		h.unpoweredSince = time.Now()

@@ -77,7 +77,7 @@ func (w *world) promiseService() {
 	defer c.mu.Unlock()
 	c.service.ended = time.Now()
 	c.earlier, c.service = append(c.earlier, c.service), service{level: allServed}
-	if w.shape.slots < 30 || w.shape.small || c.ever&disaster != 0 || w.replicationChanged { // a new volume may find no place
+	if w.shape.slots < 30 || w.shape.small || c.ever&disaster != 0 && w.machine == nil || w.replicationChanged { // a new volume may find no place
 		c.service.level = readsServed
 	}
 	c.service.hasPlace = c.service.level == allServed
@@ -90,6 +90,9 @@ func (w *world) blameStep(v *verb, h *host) {
 	before, isFirst := c.service, c.service.victim == "" && !c.service.operated
 	c.mu.Unlock()
 	w.blame(v.cause)
+	if w.machine != nil { // see borne
+		return
+	}
 	if isSingle := slices.Contains(singleFaults, v.name) || v.cause&lacksKey != 0 && h.master; isFirst && isSingle && w.canLose(h) {
 		c.mu.Lock()
 		c.service = service{level: before.level, victim: h.gatewayAddr()}

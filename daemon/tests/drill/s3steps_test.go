@@ -25,7 +25,8 @@ import (
 // This file has the steps that concern only S3, and what the other faults do to the names.
 
 func (h *host) namesDir() string    { return filepath.Join(h.dataDir(), "names") }
-func (h *host) gatewayAddr() string { return h.ip.String() + ":9000" }
+func (h *host) gatewayPort() int    { return 9000 + h.member.Slot }
+func (h *host) gatewayAddr() string { return fmt.Sprint(h.ip, ":", h.gatewayPort()) }
 
 // namesFiles returns the paths in the directory of the member that match a pattern.
 func (h *host) namesFiles(pattern string) []string {

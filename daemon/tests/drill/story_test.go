@@ -28,6 +28,7 @@ func (s story) usesS3() bool {
 type shape struct {
 	seed        uint64 // of the clients, the network and the disks
 	hosts       string // the roles of each host, as in "mv,m,v"
+	machine     bool   // the hosts are the disks of one computer with the key disks
 	disks       int    // of each volume server
 	racks       int
 	replication string
@@ -57,6 +58,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f := flag.NewFlagSet("cluster", flag.ContinueOnError)
 	f.Uint64Var(&s.seed, "seed", 0, "")
 	f.StringVar(&s.hosts, "hosts", "mv,mv,mv", "")
+	f.BoolVar(&s.machine, "machine", false, "")
 	f.IntVar(&s.disks, "disks", 1, "")
 	f.IntVar(&s.racks, "racks", 1, "")
 	f.StringVar(&s.replication, "replication", "001", "")
@@ -157,7 +159,7 @@ func parseStory(text string) (s story, err error) {
 
 func TestAPrintedStoryIsTheSameStory(t *testing.T) {
 	for seed := range uint64(200) {
-		drawn := draw(seed)
+		drawn := draw(seed + seed/190*firstMachineSeed)
 		parsed, err := parseStory(drawn.String())
 		if err != nil || parsed.shape != drawn.shape || fmt.Sprintf("%#v", parsed.steps) != fmt.Sprintf("%#v", drawn.steps) {
 			t.Fatalf("seed %d: %v\n%s\nis read as\n%s", seed, err, drawn, parsed)

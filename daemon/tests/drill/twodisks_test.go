@@ -32,11 +32,11 @@ func (c *chapter) hadPlaceSince(began time.Time, at netip.Addr, isObject bool) b
 // checkUpload reads the disks at the moment when the node at addr has acknowledged data.
 func (w *world) checkUpload(addr string, began time.Time, data []byte, isObject bool) {
 	isSplit := len(data) > chunkSize/2
-	if isSplit || !w.chapter.hadPlaceSince(began, netip.MustParseAddrPort(addr).Addr(), isObject) {
+	if isSplit || w.machine == nil && !w.chapter.hadPlaceSince(began, netip.MustParseAddrPort(addr).Addr(), isObject) {
 		return
 	}
 	want, holders := contentOf(data), 0
-	for _, h := range w.present() {
+	for _, h := range w.hosts {
 		if slices.ContainsFunc(h.disks, func(d *disk) bool { return d.hasRecord(want, isObject) }) {
 			holders++
 		}
@@ -49,8 +49,11 @@ func (w *world) checkUpload(addr string, began time.Time, data []byte, isObject 
 // hasRecord reports whether a volume of S3, or else one of file ids, has a record with that content.
 func (d *disk) hasRecord(want content, ofS3 bool) bool {
 	for name, log := range d.fs.Files() {
-		if path.Ext(name) != ".dat" || slices.Contains(collections, collectionOf(name)) == ofS3 {
+		if ext := path.Ext(name); ext != ".dat" && ext != ".wlog" || slices.Contains(collections, collectionOf(name)) == ofS3 {
 			continue
+		}
+		if _, durable := d.fs.Peek(name); d.sharedWith != nil && durable != nil { // one power cut hits both copies
+			log = durable
 		}
 		if slices.ContainsFunc(parseLog(log), func(r record) bool { return r.content == want }) {
 			return true

@@ -142,6 +142,16 @@ var verbs = []verb{
 	{"fill-disks", 0, diskTrouble, fillDisks},
 	{"overwrite-disks", 0, diskTrouble, overwriteDisks},
 
+	{"black-out", 0, died | partitioned | powerLost, onMachine((*machine).blackOut)},
+	{"miss-disk", 0, died | diskTrouble, onMachine((*machine).missDisk)},
+	{"swap-mounts", 0, died, onMachine((*machine).swapMounts)},
+	{"hang-disk", 0, died | diskTrouble, onMachine((*machine).hangDisk)},
+	{"fail-fsync", 0, died | diskTrouble, onMachine((*machine).failFsync)},
+	{"replace-disk", 0, died | diskTrouble, onMachine((*machine).replaceDisk)},
+	{"cut-replacement", 0, died | diskTrouble, onMachine((*machine).cutReplacement)},
+	{"add-disk", 0, died, onMachine((*machine).addDisk)},
+	{"return-disk", 0, operated, onMachine((*machine).returnDisk)},
+
 	{"snapshot", 0, 0, takeSnapshot},
 	{"inspect", 0, 0, inspect},
 	{"recover-by-advice", 0, 0, func(w *world, _ *host, s step) { w.recoverAndCheck(s.pick) }},

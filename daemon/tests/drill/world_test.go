@@ -36,9 +36,10 @@ type world struct {
 	operator   *operator
 	backups    *backups
 	encryption encryption
-	events     *events // nil without a webhook
-	site       *site   // nil without a second site
-	prefix     string  // of the hosts' names, at the second site or in a cluster that a backup is restored into
+	events     *events  // nil without a webhook
+	site       *site    // nil without a second site
+	machine    *machine // nil unless the hosts are its disks
+	prefix     string   // of the hosts' names, at the second site or in a cluster that a backup is restored into
 
 	addresses atomic.Pointer[addresses]
 	lastIP    byte
@@ -150,6 +151,9 @@ func play(t *testing.T, s story, dir string) {
 	for _, step := range s.steps {
 		w.sleep(step.after)
 		v, h := verbNamed(step.verb), w.host(step.host)
+		if w.machine != nil {
+			h = w.machine.aim(v, h)
+		}
 		if v.cause&^operated != 0 {
 			w.s3.crowd()
 		}
@@ -169,6 +173,11 @@ func play(t *testing.T, s story, dir string) {
 // found starts the hosts of the shape, and waits until they are a healthy cluster.
 func (w *world) found() {
 	w.writeKeys()
+	if w.shape.machine {
+		w.foundMachine(strings.Count(w.shape.hosts, "v"))
+		w.awaitFounding()
+		return
+	}
 	servers := 0
 	for roles := range strings.SplitSeq(w.shape.hosts, ",") {
 		if h := w.newHost(roles, servers%w.shape.racks); h.server {
@@ -253,10 +262,21 @@ func (w *world) server(h *host) *host {
 
 // announce tells clients, operator and the running daemons the addresses of the hosts.
 func (w *world) announce() {
-	var a addresses
 	for _, h := range w.present() {
 		if h.process != nil {
 			h.reload()
+		}
+	}
+	w.publishAddresses()
+}
+
+// publishAddresses tells clients and operator. A machine gives the clients of S3 the gateways that are ready, if any is.
+func (w *world) publishAddresses() {
+	var a addresses
+	var ready []string
+	for _, h := range w.present() {
+		if h.master && w.hasS3 && w.machine != nil && w.machine.isReady(h) {
+			ready = append(ready, h.gatewayAddr())
 		}
 		if h.master {
 			a.masters = append(a.masters, h.masterAddr())
@@ -267,6 +287,9 @@ func (w *world) announce() {
 		if h.server {
 			a.servers = append(a.servers, h.serverAddr())
 		}
+	}
+	if ready != nil {
+		a.gateways = ready
 	}
 	w.addresses.Store(&a)
 }
@@ -285,7 +308,9 @@ func (w *world) blame(causes cause) {
 	if mayBeLastCopy := c.stops > 1 || w.shape.replication == "000" || c.ever&operated != 0; causes&stopped != 0 && mayBeLastCopy {
 		w.journal.explained = append(w.journal.explained, w.journal.log.Expect("response interrupted"))
 	}
-	c.service.weaken(causes)
+	if w.machine == nil || causes&^borne != 0 {
+		c.service.weaken(causes)
+	}
 	w.journal.explain(causes &^ c.causes)
 	c.causes, c.ever = c.causes|causes, c.ever|causes
 }
@@ -296,6 +321,9 @@ func (w *world) newChapter() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.causes, c.stops, c.upsets = 0, 0, 0
+	if w.machine != nil {
+		w.machine.faulty = nil
+	}
 	if w.site != nil {
 		w.site.newChapter()
 	}
@@ -327,6 +355,7 @@ func (w *world) sleep(d time.Duration) {
 }
 
 func (w *world) supervise() {
+	w.machine.supervise()
 	for _, h := range w.hosts {
 		h.supervise()
 	}
