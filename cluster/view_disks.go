@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"net"
 	"slices"
 	"strings"
 
@@ -14,8 +13,8 @@ import (
 func (v View) IsOneHost() bool {
 	hosts := map[string]bool{}
 	note := func(address string) {
-		if host, _, err := net.SplitHostPort(address); err == nil {
-			hosts[host] = true
+		if colon := strings.LastIndexByte(address, ':'); colon >= 0 {
+			hosts[address[:colon]] = true
 		}
 	}
 	for _, n := range v.Nodes {
