@@ -54,7 +54,7 @@ func inspectDisks(ctx context.Context, cfg config.Config, inspect dirInspector, 
 	var asked diskset.Member
 	for i, s := range sights {
 		m, isMember := roster.Member(s.Node)
-		if s.Trouble == "" && (isMember || roster == nil) {
+		if s.Trouble == "" && (isMember || roster == nil && diskset.CheckBlank(s, sights, cfg.DisksTrial) == nil) {
 			f.Dirs = append(f.Dirs, found[i].Dir)
 		}
 		if s.Trouble == "" && isMember && !asked.Master {
