@@ -34,6 +34,7 @@ type pageHealth struct {
 type pageNode struct {
 	cluster.ViewNode
 	Name   string
+	State  string // of its disk, if that is faulty
 	Link   string // of its own page; "" if that is not available
 	Disks  []*pageDisk
 	Drains []cluster.ViewDrain
@@ -210,7 +211,10 @@ func (d *pageData) groupDisks() {
 	}
 	total := map[string]*pageDisk{}
 	for _, n := range d.View.Nodes {
-		shown := pageNode{ViewNode: n, Name: d.Names.Of(n.ID)}
+		shown := pageNode{ViewNode: n, Name: d.Names.Of(n.ID), State: n.State()}
+		if disk, _ := d.View.FindDisk(n.ID); disk.IsFaulty() {
+			shown.State, shown.Alive = string(disk.State), false
+		}
 		if n.Alive && n.URL != "" && !d.WriteKey && !d.IsDisk(n.ID) {
 			shown.Link = d.Scheme + "://" + n.URL + "/ui/index.html"
 		}
