@@ -59,8 +59,8 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem 
 	switch d.State {
 	case cluster.DiskMissing:
 		step = "mount a blank disk there"
-	case cluster.DiskHanging: // its process cannot end, and keeps the path
-		step = "detach it with umount -l, mount a blank disk there, and restart weedd"
+	case cluster.DiskHanging: // its process cannot end, and keeps the file system busy
+		step = "detach it with umount -l, and mount a blank disk there"
 	}
 	if d.State != cluster.DiskDead {
 		step = d.HowToBringBack() + ", and nothing else is needed; if it is permanently lost, " + step
@@ -134,6 +134,20 @@ func adviseOnDownDisk(p cluster.ViewProblem, d cluster.HostDisk) cluster.ViewPro
 		return withFirstStep(p, "bring back disk %s; only if it is permanently lost, replace it with weedd disk replace --force", d.Path)
 	}
 	return p
+}
+
+// isSurplusMaster reports whether m is what an interrupted weedd disk remove or weedd disk masters leaves: its disk
+// is gone, or runs without a master.
+func isSurplusMaster(v *cluster.View, m cluster.ViewMaster) bool {
+	if v.Disks == nil || m.Alive || hostOf(m.Address) != diskHost(v) {
+		return false
+	}
+	id := m.ID
+	if i := slices.IndexFunc(v.Nodes, func(n cluster.ViewNode) bool { return m.ID == "" && n.Internal == m.Address }); i >= 0 {
+		id = v.Nodes[i].ID
+	}
+	d, _ := v.FindDisk(id)
+	return id != "" && id != v.Disks.Converting && !d.Master
 }
 
 // isRemovedDisk reports whether a node is that of a disk which was given up. Its drain stays in the catalog for ever.

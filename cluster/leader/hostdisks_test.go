@@ -140,6 +140,18 @@ var diskCases = []problemCase{
 	{is: "single-copies", when: "on disks", says: "one dead disk would make", command: "weedd replication", cause: func(t *testing.T) (*lab, func()) {
 		return onDisks(t, 0, "a", "b", "c"), nil
 	}},
+	{is: "lone-writes", when: "on disks", says: "one copy, because the file id", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.setDisk("b", cluster.DiskDead)
+		l.gossip("a", func(n *cluster.Node) { n.LoneWrites = 2 })
+		return l, func() { l.setDisk("b", cluster.DiskWorking) }
+	}},
+	{is: "master-down", when: "of a disk that has none any more", command: "weedd master remove 85c8", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c", "d")
+		l.gossip("d", func(n *cluster.Node) { n.Internal = "h:9412" })
+		l.setMasters(append(l.view().Masters, cluster.ViewMaster{Address: "h:9412", RaftID: "85c8", Voter: true})...)
+		return l, nil
+	}},
 	{is: "node-down", when: "of a disk that works", says: "disk /mnt/b is down; wait", cause: func(t *testing.T) (*lab, func()) {
 		l := onDisks(t, 1, "a", "b", "c")
 		l.kill("b")

@@ -166,6 +166,10 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 			l.changeDisks(func(h *cluster.HostDisks) { h.Converting = "" })
 			return none
 		}},
+		{"weedd master remove", func(a []string) (none cluster.Operation) {
+			l.setMasters(slices.DeleteFunc(slices.Clone(l.view().Masters), func(m cluster.ViewMaster) bool { return m.RaftID == a[0] })...)
+			return none
+		}},
 		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},
 		{"weedd merge", func(a []string) cluster.Operation {
 			return cluster.Operation{Merge: &cluster.Merge{Volumes: ids(a...)}}

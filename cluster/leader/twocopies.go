@@ -68,7 +68,7 @@ const loneWrites problemType = "lone-writes"
 
 // loneWriteProblems counts the writes that were lately acknowledged with one copy. They are at risk only while a
 // volume lacks its second one. Nodes that are down count, too: they may have the only copy.
-func loneWriteProblems(members []cluster.Node, troubled placement.View) []cluster.ViewProblem {
+func loneWriteProblems(members []cluster.Node, troubled placement.View, v *cluster.View) []cluster.ViewProblem {
 	var writes uint64
 	for _, n := range members {
 		writes += n.LoneWrites
@@ -76,6 +76,10 @@ func loneWriteProblems(members []cluster.Node, troubled placement.View) []cluste
 	lacksCopy := func(vol placement.Volume) bool { return vol.Entry.LacksSecondCopy() }
 	if writes == 0 || !slices.ContainsFunc(troubled.Volumes, lacksCopy) {
 		return nil
+	}
+	if v.IsOnlyDisks() && !v.Disks.AcceptsOneCopy {
+		p := warnProblem(loneWrites, "weedd has recently acknowledged %s with only one copy, because the file id tied the write to one volume", volume.Count(writes, "write"))
+		return []cluster.ViewProblem{withFirstStep(p, "give the volumes their copies back, as the other problems say")}
 	}
 	p := warnProblem(loneWrites, "weedd has recently acknowledged %s with only one copy, because no other host could take a second one, or because the file id tied the write to one volume", volume.Count(writes, "write"))
 	return []cluster.ViewProblem{withFirstStep(p, "give the volumes their copies back, as the other problems say; to refuse such uploads instead, set master.require_two_copies")}

@@ -117,7 +117,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
 		wrongKey.problems(), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
-		loneWriteProblems(members, troubled), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
+		loneWriteProblems(members, troubled, &v), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
 	v.Problems, v.Survives = withDiskProblems(&v, v.Problems), survival(&v, usual, counted.singleHost)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
@@ -422,6 +422,8 @@ func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.V
 		case isOnFaultyDisk(a.view, m.ID):
 		case m.ID == "" && early:
 			out = append(out, warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name))
+		case isSurplusMaster(a.view, m):
+			out = append(out, withCommand(errorProblem(masterDown, "a master that was taken off its disk still counts"), "", "weedd master remove", m.RaftID))
 		case m.ID == "" && slices.ContainsFunc(a.view.Masters, func(o cluster.ViewMaster) bool { return o.Alive && o.Internal == m.Address }):
 			p := errorProblem(masterDown, "the master that had the address %s is down; another master has that address now", name)
 			out = append(out, withFirstStep(p, "start weedd on each master's host where it does not run; if that master is permanently lost, run weedd master remove %s", m.RaftID))
