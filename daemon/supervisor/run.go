@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"reflect"
 
 	"weedd/cluster"
 	"weedd/daemon"
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
+	"weedd/volume/base/pace"
 )
 
 // A run is the life of a worker's node. Its methods do nothing for nil.
@@ -41,6 +44,7 @@ func (r *run) serve(o order, options daemon.Options) error {
 		return fmt.Errorf("the disk at %s was exchanged while its node started", w.path)
 	}
 	w.change(func() { w.node, w.report.Runs, w.report.IsMaster = node, true, o.Config.Has(cluster.RoleMaster) })
+	go func() { w.ended <- awaitUnmount(o.Config.Data) }()
 	ctx, stop := context.WithCancelCause(context.Background())
 	go func() { stop(r.awaitEnd(node)) }()
 	return errors.Join(node.Run(ctx), node.Close())
@@ -74,6 +78,26 @@ func (r *run) follow(o order) {
 	}
 }
 
+var errUnmounted = errors.New("its disk is no longer mounted")
+
+// awaitUnmount returns when dir has gone, or is another one. A look that waits for a hung disk does not notice
+// that, and the node would go on writing, to the empty mount point or to the disk that is to replace its own.
+func awaitUnmount(dir string) error {
+	var first fs.FileInfo
+	for ; ; <-pace.AfterTick(reportInterval) {
+		now, err := os.Stat(dir)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return errUnmounted
+		case err != nil: // the look reports it
+		case first == nil:
+			first = now
+		case !os.SameFile(first, now):
+			return errUnmounted
+		}
+	}
+}
+
 // checkDisk returns an error if the node's disk is gone. The node would otherwise keep the mount busy, or write to
 // whatever is at its path now. A disk that hangs may come back.
 func (r *run) checkDisk(s diskset.Sight) error {
@@ -84,7 +108,7 @@ func (r *run) checkDisk(s diskset.Sight) error {
 		return errors.New(s.Why)
 	case r.last.Node == r.last.Host.Converting: // the old node's id is not where a disk has its own
 	case s.Node != r.last.Node:
-		return errors.New("its disk is no longer mounted")
+		return errUnmounted
 	}
 	return nil
 }
