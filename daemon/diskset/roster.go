@@ -107,9 +107,12 @@ func (r *Roster) next() *Roster {
 	return next
 }
 
-func (r *Roster) freeSlot() (slot int) {
+// freeSlot returns a slot that no member has. Slots are used in turn, so one that has just become free rests for long.
+func (r *Roster) freeSlot() int {
+	const slots = config.MaxDisks + 1
+	slot := r.Generation % slots
 	for slices.ContainsFunc(r.Disks, func(m Member) bool { return m.Slot == slot }) {
-		slot++
+		slot = (slot + 1) % slots
 	}
 	return slot
 }
