@@ -155,7 +155,7 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	if err != nil {
 		return err
 	}
-	warnings, err := p.checkData(cfg)
+	besideMinIO, err := p.checkData(cfg)
 	if err != nil {
 		return err
 	}
@@ -173,8 +173,13 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 		place = slog.Any("disks", cfg.Disks)
 	}
 	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, place)
-	for _, warning := range warnings {
-		p.log.Warn(warning, place)
+	if !cfg.HasDisks() && cfg.Has(cluster.RoleMaster) {
+		if place := datadir.Temporary(cfg.Data); place != "" {
+			p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
+		}
+	}
+	if besideMinIO != "" {
+		p.log.Warn(besideMinIO)
 	}
 	if len(cfg.S3.Ignored) > 0 {
 		p.log.Warn("variables of MinIO have no effect here; a key and buckets are declared with WEEDD_S3_ACCESS_KEY, WEEDD_S3_SECRET_KEY and WEEDD_S3_BUCKETS, and CONTAINERS.md has the counterparts of others", "variables", cfg.S3.Ignored)
@@ -215,30 +220,24 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 }
 
 // checkData looks at the data directory before a start. The disks of a host that has several are left to their workers.
-func (p *process) checkData(cfg config.Config) (warnings []string, err error) {
+func (p *process) checkData(cfg config.Config) (warning string, err error) {
 	if cfg.HasDisks() {
-		return nil, nil
+		return "", nil
 	}
 	if err := diskset.CheckNoDiskOfASet(cfg); err != nil {
-		return nil, command.UsageError("%w", err)
+		return "", command.UsageError("%w", err)
 	}
 	if _, err := os.Stat(cfg.Data); errors.Is(err, fs.ErrNotExist) { // a new node that cannot start leaves no files behind
 		if err := checkPortsFree(cfg, p.name); err != nil {
-			return nil, err
+			return "", err
 		}
 	}
 	isNew, _ := datadir.IsNew(os.Stat, cfg.Data) // the daemon reports a directory that it cannot use
 	besideMinIO, err := datadir.CheckForMinIO(os.Stat, cfg.Data, isNew)
 	if err != nil {
-		return nil, command.UsageError("%w", err)
+		return "", command.UsageError("%w", err)
 	}
-	if place := datadir.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
-		warnings = append(warnings, "this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory")
-	}
-	if besideMinIO != "" {
-		warnings = append(warnings, besideMinIO)
-	}
-	return warnings, nil
+	return besideMinIO, nil
 }
 
 // reportEnd reports how the daemon ended. The end of the context, after a signal, is no

@@ -50,7 +50,8 @@ func TestAHostWithDisksHasSafeDefaults(t *testing.T) {
 	if m := cfg.Master; err != nil || m.DefaultReplication != 10 || m.RequireTwoCopies || m.CodeAfter != 0 {
 		t.Errorf("the operator's values: %+v, %v", m, err)
 	}
-	if cfg, err = withDisks("", ""); err != nil || cfg.Master.RequireTwoCopies || cfg.Master.CodeAfter != 0 {
+	cfg, err = withDisks("", "")
+	if err != nil || cfg.Master.RequireTwoCopies || cfg.Master.CodeAfter != 0 {
 		t.Errorf("without disks: %+v, %v", cfg.Master, err)
 	}
 }

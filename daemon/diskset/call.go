@@ -49,7 +49,8 @@ func Call(ctx context.Context, masterPort int, r Request) (a Answer, err error) 
 	if err := json.NewDecoder(conn).Decode(&a); err != nil {
 		return a, fmt.Errorf("weedd has not answered: %w", err)
 	}
-	if a.Owner, err = PeerOf(conn); err == nil && a.Refusal != "" {
+	a.Owner, err = PeerOf(conn)
+	if err == nil && a.Refusal != "" {
 		err = errors.New(a.Refusal)
 	}
 	return a, err

@@ -200,6 +200,9 @@ func TestAReplacementInheritsTheNameAndNotThePorts(t *testing.T) {
 	if heir.Name != old.Name || slices.ContainsFunc(r.Disks, func(m Member) bool { return m.Slot == heir.Slot }) {
 		t.Errorf("%+v replaces %+v", heir, old)
 	}
+	if next := r.Replacing(old.Node, member(5, nil)).With(member(6, nil)).Disks[4]; next.Slot == old.Slot {
+		t.Error("the next disk gets the ports that the old one's process may still have")
+	}
 }
 
 var threePaths = []string{"/1", "/2", "/3"}
@@ -251,7 +254,8 @@ func TestAPowerCutLeavesTheDisksBlankOrAWholeStore(t *testing.T) {
 		for seed := range uint64(4) {
 			disks, operations := mounted(t), 0
 			disks.SetFault(func(faultfs.Op) error {
-				if operations++; operations > cutAt {
+				operations++
+				if operations > cutAt {
 					return syscall.EIO
 				}
 				return nil

@@ -72,7 +72,8 @@ func (s *supervisor) claim(ctx context.Context, blank ...diskset.Sight) (claimed
 	for _, b := range blank {
 		var w *worker
 		s.change(func() {
-			if w = s.workerAt(b.Path); w != nil {
+			w = s.workerAt(b.Path)
+			if w != nil {
 				w.isClaimed = true
 			}
 		})

@@ -93,7 +93,8 @@ func (w *work) obey(orders <-chan order, reports *gob.Encoder) error {
 		case <-pace.AfterTick(reportInterval):
 		}
 		r, isNews := w.newReport()
-		if failure = cmp.Or(failure, running.checkDisk(r.Sight)); failure != nil {
+		failure = cmp.Or(failure, running.checkDisk(r.Sight))
+		if failure != nil {
 			r.Failure, isNews = failure.Error(), true
 		}
 		if isNews {

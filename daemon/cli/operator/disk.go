@@ -173,7 +173,8 @@ func (o *diskRequester) take(ctx context.Context, path string) (a diskset.Answer
 		return a, err
 	}
 	takeBack := handToOwner(o.change.New, int(a.Owner.Uid), int(a.Owner.Gid))
-	if a, err = o.call(ctx, diskset.Request{Change: &o.change, DryRun: true}); err == nil && a.Old.IsMember() && !o.change.Force {
+	a, err = o.call(ctx, diskset.Request{Change: &o.change, DryRun: true})
+	if err == nil && a.Old.IsMember() && !o.change.Force {
 		err = o.checkOthersHaveAll(ctx, a.Old)
 	}
 	if err != nil {
@@ -228,7 +229,8 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 		return a, err
 	}
 	o.change.Old = string(a.Old.Node)
-	if a, err = o.call(ctx, diskset.Request{Change: &o.change}); err != nil || !a.Old.Master {
+	a, err = o.call(ctx, diskset.Request{Change: &o.change})
+	if err != nil || !a.Old.Master {
 		return a, err
 	}
 	return a, o.removeStoppingMaster(cmd, a.Old.Node)
