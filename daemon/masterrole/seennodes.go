@@ -186,9 +186,10 @@ func withMembers(nodes []seenNode, members []cluster.Node) []seenNode {
 	})
 }
 
-// update records what a node announces. A master that has just started has no raft ids yet.
+// update records what a node announces. A master that has just started has no raft ids yet. A node that
+// has given up that role keeps its last address for it, because it has its seat until that is removed.
 func (n *seenNode) update(m cluster.Node) {
-	n.Name, n.Internal, n.Master, n.Volume, n.Version = m.Name, m.Internal, m.MasterHTTP, m.VolumeHTTP, m.Version
+	n.Name, n.Internal, n.Master, n.Volume, n.Version = m.Name, m.Internal, cmp.Or(m.MasterHTTP, n.Master), m.VolumeHTTP, m.Version
 	n.Displaced = n.Displaced && !m.Alive
 	if m.NamesID != "" {
 		n.NamesID, n.Founding = m.NamesID, m.Founding

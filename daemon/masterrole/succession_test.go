@@ -89,3 +89,14 @@ func TestTheOldestNodesAreForgottenFirst(t *testing.T) {
 		t.Errorf("%d nodes, first %q and %q", len(nodes), nodes[0].ID, nodes[1].ID)
 	}
 }
+
+func TestASeatKeepsItsNodeWhenThatGivesUpTheRole(t *testing.T) {
+	t.Parallel()
+	nodes := withMembers(nil, []cluster.Node{{ID: "a", RaftID: "seat", MasterHTTP: "h:9333", VolumeHTTP: "h:8080"}})
+	nodes = withMembers(nodes, []cluster.Node{{ID: "a", VolumeHTTP: "h:8080", Alive: true}})
+	var s seenNodes
+	s.nodes.Store(&nodes)
+	if got := s.member("seat"); got.ID != "a" || got.MasterHTTP != "h:9333" || got.Alive {
+		t.Errorf("the seat belongs to %+v", got)
+	}
+}

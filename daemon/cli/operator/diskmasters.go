@@ -52,7 +52,7 @@ func (o *diskRequester) setMasters(cmd *cobra.Command, count int) (diskset.Answe
 	case slices.ContainsFunc(a.Disks, cluster.HostDisk.IsFaulty):
 		return a, errors.New("a disk is out of use; weedd status says what to do first")
 	}
-	v, err := o.summary(cmd)
+	v, err := o.awaitMasters(cmd, a.HostDisks)
 	if err != nil {
 		return a, err
 	}
@@ -104,13 +104,14 @@ func isSoundMaster(v cluster.View, node cluster.NodeID) bool {
 
 // awaitMasters waits until the masters of all disks are sound, and returns the view that shows it.
 func (o *diskRequester) awaitMasters(cmd *cobra.Command, host cluster.HostDisks) (cluster.View, error) {
-	for sayAt := time.Now().Add(time.Minute); ; {
+	for began, sayAt := time.Now(), time.Now().Add(time.Minute); ; {
 		v, err := o.summary(cmd)
 		late := slices.IndexFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Master && !isSoundMaster(v, d.Node) })
-		if err != nil || late < 0 {
+		isWarmingUp := hasSeat(v, "") && time.Since(began) < o.timeout // a leader that has just started knows no master that is down
+		if err != nil || late < 0 && !isWarmingUp {
 			return v, err
 		}
-		if time.Now().After(sayAt) {
+		if late >= 0 && time.Now().After(sayAt) {
 			command.Lines(cmd.ErrOrStderr()).Linef("waiting for the master on %s; weedd status shows how it is", host.Disks[late].Path)
 			sayAt = time.Now().Add(time.Minute)
 		}
