@@ -32,6 +32,9 @@ func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Confi
 		sights = append(sights, lookInTime(files, path))
 	}
 	roster, disks := Judge(nil, sights)
+	if old, _ := FindOldNode(files, host); roster == nil && chosen == "" && old != "" { // the store is not converted yet
+		return OldNodeConfig(host), nil, nil
+	}
 	var left []string
 	for _, d := range disks {
 		switch {
@@ -50,7 +53,7 @@ func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Confi
 	case chosen != "":
 		return cfg, nil, fmt.Errorf("%s is no working disk with a master; `weedd disk list` shows those as holding metadata", chosen)
 	}
-	return cfg, nil, errors.New("no disk with a master is left; start weedd, replace each lost disk with `weedd disk replace --force PATH`, and run `weedd takeover`")
+	return cfg, nil, errors.New("no disk with a master is left; start weedd, replace each lost disk with `weedd disk replace --force PATH`, and run `weedd takeover --without PATH,PATH,PATH` with their paths")
 }
 
 // lookInTime is Look for a process that must go on if the disk hangs.

@@ -123,6 +123,13 @@ func growing(t *testing.T, binary string) {
 	h.stop()
 	l.await(50)
 	l.wantNoFailure("a planned stop")
+	testkit.Await(t, "the others know that the stop was planned", func() error {
+		v, err := view(t.Context(), second.node)
+		if err == nil && !slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.Stopped }) {
+			err = fmt.Errorf("%+v", v.Masters)
+		}
+		return err
+	})
 	h.startWhole()
 	h.kill()
 	l.await(100)
