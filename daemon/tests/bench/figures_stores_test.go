@@ -18,7 +18,7 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-// store is a server of S3 on three hosts, which goes on with reads and writes if one of them is lost.
+// store is a server of S3 on three hosts or on several disks, which goes on with reads if one of them is lost.
 type store struct {
 	name     string
 	dir      string

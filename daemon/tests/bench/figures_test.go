@@ -42,6 +42,8 @@ type figure struct {
 	clients  int
 	allNodes bool // the clients are spread over the nodes, and do not use the floating address
 	gigabit  bool
+
+	reconnects bool // each request has a connection of its own
 }
 
 // figures has the reads first, so that all stores have the same objects for them. Uploads at all nodes come last, since
@@ -73,6 +75,9 @@ func (f figure) String() string {
 	}
 	if f.gigabit {
 		name += ", 1 Gbit/s"
+	}
+	if f.reconnects {
+		name += ", a connection each"
 	}
 	return name
 }
@@ -220,6 +225,9 @@ func (s *store) send(ctx context.Context, f figure, d time.Duration) (outcome, e
 		l.count.Store(s.stored[f.size])
 		defer func() { s.stored[f.size] = l.count.Load() }()
 	}
+	if head := l.head; f.reconnects {
+		l.head = func(buf []byte, i int64) []byte { return withHeader(head(buf, i), "Connection: close") }
+	}
 	first := l.count.Load()
 	res, err := driveAfter(ctx, s.leadIn, []*lane{l}, f.clients, http.StatusOK, d, 0)
 	return outcome{count: float64(l.count.Load() - first), rate: res.PerSecond()}, err
@@ -253,7 +261,7 @@ func (f figure) print(stores []*store, outcomes [][]outcome) {
 			moved, between = moved+o.count*float64(f.size), between+float64(o.between)
 		}
 		fmt.Printf("  %-16s %7.0f %s (%.0f to %.0f); %.0f µs of processor each", s.name, median(rates), unit, slices.Min(rates), slices.Max(rates), median(costs))
-		if f.size == s3Large {
+		if f.size == s3Large && s.network != nil {
 			fmt.Printf("; a byte goes %.2f times between nodes", between/moved)
 		}
 		if i == 0 {

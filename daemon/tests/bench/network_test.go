@@ -102,8 +102,11 @@ const limitScript = `tc qdisc add dev "$1" root tbf rate 1gbit burst 256kb laten
 func tryLimit() error { return sh([]string{"unshare", "--net"}, limitScript, "lo") }
 
 // between returns how many bytes the hosts have sent to one another so far: all that the switch got from them,
-// less what it gave to the clients.
+// less what it gave to the clients. A store on one host has no network.
 func (n *network) between() int64 {
+	if n == nil {
+		return 0
+	}
 	table, err := os.ReadFile("/proc/net/dev")
 	must(n.b, err)
 	received := func(device string) (bytes int64) {

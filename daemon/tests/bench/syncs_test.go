@@ -65,11 +65,14 @@ func medianLatencies(b *testing.B, weedd string, nodes int) map[string]time.Dura
 	return medians
 }
 
+// syncsTrace follows the path of a program with slow syncs in that of the file which lists its syncs.
+const syncsTrace = ".trace"
+
 // withSlowSyncs returns a program that runs weedd, and delays the end of each of its syncs.
 func withSlowSyncs(b *testing.B, weedd string, delay time.Duration) string {
 	const syncs = "fsync,fdatasync"
-	script := fmt.Sprintf("#!/bin/sh\nexec strace --follow-forks --seccomp-bpf --output=/dev/null --trace=%s --inject=%s:delay_exit=%d '%s' \"$@\"\n",
-		syncs, syncs, delay.Microseconds(), strings.ReplaceAll(weedd, "'", `'\''`))
+	script := fmt.Sprintf("#!/bin/sh\nexec strace --follow-forks --seccomp-bpf --output=\"$0%s\" --trace=%s --inject=%s:delay_exit=%d '%s' \"$@\"\n",
+		syncsTrace, syncs, syncs, delay.Microseconds(), strings.ReplaceAll(weedd, "'", `'\''`))
 	path := filepath.Join(b.TempDir(), "weedd")
 	must(b, os.WriteFile(path, []byte(script), 0o700))
 	return path
