@@ -9,6 +9,7 @@
 package peercall
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 
@@ -68,7 +69,11 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
-	b := data.Materialize()
+	pieces := make([][]byte, len(data))
+	for i, piece := range data {
+		pieces[i] = piece.ReadOnlyData()
+	}
+	b := bytes.Join(pieces, nil) // data.Materialize would first clear the memory
 	if f, ok := v.(Framed); ok {
 		return f.Unframe(b)
 	}
