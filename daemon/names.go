@@ -7,6 +7,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/s3/collector"
 	"weedd/cluster/s3/keyring"
+	"weedd/daemon/config"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/namesrole"
 )
@@ -18,10 +19,14 @@ func (d *Daemon) startNames() {
 	d.startCollector()
 	d.startCourier()
 	watcher := new(collector.Watcher)
+	mastersOnHost := 1
+	if d.opts.HostDisks != nil {
+		mastersOnHost = config.MinDisks
+	}
 	m.names = namesrole.New(namesrole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
 		Port: d.port, Dialer: d.dialer(), Conns: d.pool, RPC: d.rpc, Clock: d.clock, Keys: m.keys, Log: d.log, Lead: d.newNamesLeader(watcher),
-		Issuers: d.issuers, AuditTrouble: m.audit.Trouble, NearlyFull: d.opts.NamesNearlyFull, Delivery: m.courier.Delivery,
+		Issuers: d.issuers, AuditTrouble: m.audit.Trouble, NearlyFull: d.opts.NamesNearlyFull, Delivery: m.courier.Delivery, MastersOnHost: mastersOnHost,
 		Sweep: func() cluster.S3Sweep {
 			s := m.blobs.State()
 			return cluster.S3Sweep{Lost: watcher.Loss(), Orphans: s.StoppedAt, Undeletable: s.Undeletable.First, Unswept: s.Unswept.First}

@@ -91,6 +91,8 @@ type Options struct {
 	Delivery func(names.TargetID) cluster.S3Delivery
 	// NearlyFull replaces the measurement of the disk, for tests. May be nil.
 	NearlyFull func() bool
+
+	MastersOnHost int // see namegroup.Options
 }
 
 // checkInterval is how often a leader looks for changes that nothing signals.
@@ -320,7 +322,8 @@ func (r *Role) openMember(f namegroup.Founding, onDamage func()) (*namegroup.Mem
 	}
 	return namegroup.Open(namegroup.Options{
 		Dir: r.dirs.memberDir(dirOf(f)), Founding: f, Peers: r.calls, Clock: r.opts.Clock, Metrics: r.metrics, Log: r.opts.Log, NearlyFull: r.opts.NearlyFull,
-		UsesVersion: func(version uint8) bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= version },
+		MastersOnHost: r.opts.MastersOnHost,
+		UsesVersion:   func(version uint8) bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= version },
 		Raft: consensus.Options{
 			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
 			MayJournal: func() bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= cluster.JournalVersion },

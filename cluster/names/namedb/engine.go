@@ -41,8 +41,14 @@ type engine struct {
 // errClosed is the error of readers that have outlived their engine.
 var errClosed = fmt.Errorf("%w: the names of this master were closed or replaced", volume.ErrUnavailable)
 
-// engineOptions returns Pebble's options. Memory is allocated as it is needed.
-func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
+// UsualCaches is the memory for a member's caches. It is allocated as it is needed.
+const UsualCaches = 112 << 20
+
+// cacheParts divides that memory. The cache of rows gets one part and Pebble the rest, in which a memtable has one.
+const cacheParts = 7
+
+// engineOptions returns Pebble's options.
+func engineOptions(fs *guardedFS, caches int, log *slog.Logger) *pebble.Options {
 	stop := func(err error) {
 		if !fs.closing.Load() {
 			fs.failure.stop(err)
@@ -54,8 +60,8 @@ func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
 		// must have columnar blocks: the writer of the older ones shares channels between databases,
 		// which testing/synctest forbids.
 		FormatMajorVersion:          pebble.FormatTableFormatV6,
-		CacheSize:                   96 << 20, // includes the memtables
-		MemTableSize:                16 << 20,
+		CacheSize:                   int64(caches - caches/cacheParts), // includes the memtables
+		MemTableSize:                uint64(caches / cacheParts),
 		MemTableStopWritesThreshold: 3,
 		L0StopWritesThreshold:       100,     // a stall would look like a disk that hangs
 		MaxManifestFileSize:         1 << 20, // each checkpoint copies it
@@ -73,15 +79,16 @@ func engineOptions(fs *guardedFS, log *slog.Logger) *pebble.Options {
 
 // openEngine opens Pebble in dir. It starts one goroutine, which compacts spans of tombstones, and
 // which closes Pebble when the engine is closed or the DB stops.
-func openEngine(fs *guardedFS, dir string, log *slog.Logger, readOnly bool) (*engine, error) {
+func openEngine(fs *guardedFS, dir string, caches int, log *slog.Logger, readOnly bool) (*engine, error) {
 	fs = &guardedFS{FS: fs.FS, failure: fs.failure} // a copy, so that closing this engine fails only its own reads
-	o, compactions := engineOptions(fs, log), newScheduler(fs.failure)
+	o, compactions := engineOptions(fs, caches, log), newScheduler(fs.failure)
 	o.Experimental.CompactionScheduler, o.ReadOnly = compactions, readOnly
 	db, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, damageError{err} // if the disk has failed instead, that has stopped the DB first, and is what counts
 	}
 	e := &engine{db: db, dir: dir, fs: fs, failure: fs.failure, tombstones: newTombstones(), readers: map[io.Closer]struct{}{}}
+	e.cache.limit = caches / cacheParts
 	e.ctx, e.cancel = context.WithCancel(fs.failure.ctx)
 	compactions.rest = e.restIfTight
 	compactions.offer()

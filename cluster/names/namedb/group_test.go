@@ -121,7 +121,7 @@ func (m *member) start() {
 	m.db, m.Group, err = openGroup(m.disk, consensus.Options{
 		Dir: m.dir, Advertise: m.addr, Listener: m.network.listen(m.addr), Dial: m.network.dial, Log: quiet,
 		SnapshotThreshold: 10, TrailingLogs: 3, CheckEvery: time.Hour, CommitEvery: 200 * time.Millisecond,
-	})
+	}, UsualCaches)
 	must(m.t, err)
 }
 

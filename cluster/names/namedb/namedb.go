@@ -46,6 +46,7 @@ const (
 // DB is the rows of one member. All methods are safe for concurrent use.
 type DB struct {
 	dir         string
+	caches      int // bytes
 	fs          *guardedFS
 	log         *slog.Logger
 	failure     *failure
@@ -65,13 +66,15 @@ type DB struct {
 // The result of a proposal is a []names.Outcome, or an error if the DB has stopped.
 //
 // If the files are damaged, the member starts empty, and Group.StateError says so. If the disk is
-// full or fails, Open fails.
-func Open(o consensus.Options) (*DB, *consensus.Group, error) { return openGroup(vfs.Default, o) }
+// full or fails, Open fails. caches is UsualCaches, or a part of that.
+func Open(o consensus.Options, caches int) (*DB, *consensus.Group, error) {
+	return openGroup(vfs.Default, o, caches)
+}
 
-func openGroup(disk vfs.FS, o consensus.Options) (db *DB, _ *consensus.Group, err error) {
+func openGroup(disk vfs.FS, o consensus.Options, caches int) (db *DB, _ *consensus.Group, err error) {
 	o.Name = "names"
 	o.OpenMachine = func(dir string) (_ consensus.DiskMachine, err error) {
-		db, err = open(disk, dir, o.Log.With("group", o.Name))
+		db, err = open(disk, dir, caches, o.Log.With("group", o.Name))
 		return machine{db}, err
 	}
 	group, err := consensus.Open(o)
@@ -82,11 +85,12 @@ func openGroup(disk vfs.FS, o consensus.Options) (db *DB, _ *consensus.Group, er
 }
 
 // open opens the rows in dir, and creates them if there are none.
-func open(disk vfs.FS, dir string, log *slog.Logger) (*DB, error) {
+func open(disk vfs.FS, dir string, caches int, log *slog.Logger) (*DB, error) {
 	db, err := lockDir(disk, dir, log)
 	if err != nil {
 		return nil, err
 	}
+	db.caches = caches
 	if err := db.failure.run(db.load); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the names in %s: %w", dir, db.Err()), db.close())
 	}
@@ -96,7 +100,7 @@ func open(disk vfs.FS, dir string, log *slog.Logger) (*DB, error) {
 // lockDir creates dir if it is missing, and locks it. It returns a DB that has read nothing yet.
 func lockDir(disk vfs.FS, dir string, log *slog.Logger) (*DB, error) {
 	failure := newFailure(disk, disk.PathJoin(dir, damageFile))
-	db := &DB{dir: dir, fs: &guardedFS{FS: disk, failure: failure}, log: log, failure: failure}
+	db := &DB{dir: dir, caches: UsualCaches, fs: &guardedFS{FS: disk, failure: failure}, log: log, failure: failure}
 	db.checkpoints = &checkpoints{fs: db.fs, dir: db.path(checkpointsDir)}
 	err := db.fs.makeDurableDir(dir)
 	if err == nil {
@@ -131,7 +135,7 @@ func (db *DB) load() error {
 // openRows opens Pebble on the directory of the rows, and reads the index of the last entry in them.
 func (db *DB) openRows() error {
 	const isReadOnly = false
-	e, err := openEngine(db.fs, db.path(rowsDir), db.log, isReadOnly)
+	e, err := openEngine(db.fs, db.path(rowsDir), db.caches, db.log, isReadOnly)
 	if err != nil {
 		return err
 	}

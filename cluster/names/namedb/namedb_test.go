@@ -116,7 +116,7 @@ func expectNumbered(t testing.TB, db *DB) {
 
 func openDB(t testing.TB, disk vfs.FS, dir string) *DB {
 	t.Helper()
-	db, err := open(disk, dir, quiet)
+	db, err := open(disk, dir, UsualCaches, quiet)
 	must(t, err)
 	t.Cleanup(func() { db.close() })
 	return db
@@ -208,7 +208,7 @@ func TestEntryThatCannotBeAppliedStopsTheDB(t *testing.T) {
 func TestPanicAndFatalErrorStopOnlyTheDB(t *testing.T) {
 	for name, cause := range map[string]func(db *DB){
 		"panic": func(db *DB) { _ = db.engine.Load().write(func(names.Batch) error { panic("cause") }) },
-		"fatal": func(db *DB) { engineOptions(db.fs, quiet).Logger.Fatalf("cause") },
+		"fatal": func(db *DB) { engineOptions(db.fs, UsualCaches, quiet).Logger.Fatalf("cause") },
 	} {
 		db := openDB(t, vfs.NewMem(), "/names")
 		cause(db)
@@ -299,7 +299,7 @@ func TestOnlyTheOwnerMayReadTheFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "names")
 	db := openDB(t, vfs.Default, dir)
 	must(t, errors.Join(applyUpTo(db, 3), save(db)))
-	if _, err := open(vfs.Default, dir, quiet); err == nil || errors.Is(err, consensus.ErrDamaged) {
+	if _, err := open(vfs.Default, dir, UsualCaches, quiet); err == nil || errors.Is(err, consensus.ErrDamaged) {
 		t.Errorf("opening twice: %v", err)
 	}
 	must(t, db.close())
@@ -337,7 +337,7 @@ func TestDamagedCheckpointIsNotSent(t *testing.T) {
 		t.Errorf("sending: %v", err)
 	}
 	must(t, errors.Join(stream.Close(), db.close()))
-	if _, err := open(vfs.Default, dir, quiet); !errors.Is(err, consensus.ErrDamaged) {
+	if _, err := open(vfs.Default, dir, UsualCaches, quiet); !errors.Is(err, consensus.ErrDamaged) {
 		t.Errorf("the next start: %v", err)
 	}
 }

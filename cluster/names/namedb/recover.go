@@ -89,7 +89,7 @@ func Recover(dir, addr string) (raftID string, err error) {
 		if err := remains.setDamagedAside(dir); err != nil {
 			return nil, err
 		}
-		db, err := open(vfs.Default, dir, slog.New(slog.DiscardHandler))
+		db, err := open(vfs.Default, dir, UsualCaches, slog.New(slog.DiscardHandler))
 		return machine{db}, err
 	})
 }
@@ -143,7 +143,7 @@ func readOnly[T any](dir string, read func(*guardedFS, string) (T, error)) (T, e
 // last entry in the rows. A table that a crash has left incomplete is not in use, and so is not read.
 func verifyRows(fs *guardedFS, dir string) (index uint64, err error) {
 	const isReadOnly = true
-	e, err := openEngine(fs, dir, slog.New(slog.DiscardHandler), isReadOnly)
+	e, err := openEngine(fs, dir, UsualCaches, slog.New(slog.DiscardHandler), isReadOnly)
 	if err != nil {
 		return 0, err
 	}

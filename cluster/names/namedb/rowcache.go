@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	rowCacheSize = 16 << 20
-	maxCachedRow = rowCacheSize / 256
+	maxCachedRow = 64 << 10
 	rowOverhead  = 96 // about what the map needs for a row
 )
 
@@ -23,8 +22,10 @@ var errNotCached = errors.New("the row is not in memory")
 //
 // Its generation rises before and after each commit. During a commit it has only rows that the
 // commit does not change. So all rows that a reader gets under one generation are of one state, which
-// is the newest. The zero value is empty.
+// is the newest.
 type rowCache struct {
+	limit int // of size; at least maxCachedRow
+
 	mu         sync.RWMutex
 	generation uint64 // odd during a commit
 	rows       map[string]cachedRow
@@ -73,7 +74,7 @@ func (c *rowCache) putLocked(key string, row cachedRow) {
 		c.rows = map[string]cachedRow{}
 	}
 	c.size += row.size(key)
-	for c.size > rowCacheSize {
+	for c.size > c.limit {
 		for other := range c.rows {
 			c.dropLocked(other)
 			break

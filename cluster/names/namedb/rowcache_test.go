@@ -21,7 +21,7 @@ func deleteObject(n int) names.Command {
 }
 
 func openWithBucket(t *testing.T) *DB {
-	db, err := open(vfs.NewMem(), "/names", quiet)
+	db, err := open(vfs.NewMem(), "/names", UsualCaches, quiet)
 	must(t, err)
 	t.Cleanup(func() { must(t, db.close()) })
 	must(t, applyUpTo(db, 1))
@@ -104,7 +104,8 @@ func TestAStoppedDBAnswersNothingFromItsCache(t *testing.T) {
 
 func TestTheCacheIsBounded(t *testing.T) {
 	t.Parallel()
-	var c rowCache
+	const rowCacheSize = 4 << 20
+	c := rowCache{limit: rowCacheSize}
 	value, size := make([]byte, maxCachedRow), 0
 	for i := range 1000 {
 		c.add(0, fmt.Append(nil, i%700), cachedRow{value[i:], true})

@@ -28,7 +28,7 @@ func (m *member) restartSlowly(each time.Duration, onStuck func(error)) {
 	m.Group, err = consensus.Open(consensus.Options{
 		Dir: m.dir, Advertise: m.addr, Listener: m.network.listen(m.addr), Log: quiet, OnStuck: onStuck,
 		OpenMachine: func(dir string) (_ consensus.DiskMachine, err error) {
-			m.db, err = open(m.disk, dir, quiet)
+			m.db, err = open(m.disk, dir, UsualCaches, quiet)
 			return slowMachine{machine{m.db}, each}, err
 		},
 	})

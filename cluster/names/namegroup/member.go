@@ -31,7 +31,7 @@ import (
 // Only local snapshots wait for that.
 const commitNotice = 500 * time.Millisecond
 
-// Options configure a Member. All but UsesVersion and NearlyFull are needed.
+// Options configure a Member. All but UsesVersion, NearlyFull and MastersOnHost are needed.
 type Options struct {
 	Dir      string
 	Founding Founding
@@ -46,6 +46,8 @@ type Options struct {
 	UsesVersion func(uint8) bool
 	// NearlyFull replaces namedb.DB.NearlyFull, for tests.
 	NearlyFull func() bool
+	// MastersOnHost is how many masters share the memory that the caches of one usually have.
+	MastersOnHost int
 }
 
 // Snapshot is one state of the rows.
@@ -99,7 +101,7 @@ func Open(o Options) (_ *Member, err error) {
 	raft.Dir, raft.Log, raft.OnStuck = o.Dir, o.Log, m.fail
 	raft.ClusterID = func() string { return fmt.Sprintf("%s-%d", o.Founding.Store, o.Founding.Number) }
 	raft.CommitEvery = commitNotice
-	if m.db, m.group, err = namedb.Open(raft); err != nil {
+	if m.db, m.group, err = namedb.Open(raft, namedb.UsualCaches/max(o.MastersOnHost, 1)); err != nil {
 		return nil, err
 	}
 	if o.NearlyFull == nil {

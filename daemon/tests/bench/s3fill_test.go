@@ -121,7 +121,7 @@ func propose(b *testing.B, dir, store string, first, end int) {
 	must(b, err)
 	db, group, err := namedb.Open(consensus.Options{
 		Dir: dir, Advertise: listener.Addr().String(), Listener: listener, Log: slog.New(slog.DiscardHandler),
-	})
+	}, namedb.UsualCaches)
 	must(b, err)
 	defer func() { must(b, group.Close()) }()
 	testkit.AwaitTrue(b, "the member leads", group.Leading)
