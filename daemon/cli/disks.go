@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -44,10 +43,7 @@ func newWorkCommand() *cobra.Command {
 			defer func() { runtime.KeepAlive(floor) }()
 			return supervisor.Work(args[0], supervisor.WorkOptions{
 				Prepare: func(cfg config.Config, o *daemon.Options) {
-					if cfg.Has(cluster.RoleMaster) {
-						floor = make([]byte, heapFloor)
-					}
-					debug.SetMemoryLimit(o.Memory / 5 * 4)
+					floor = shareMemory(env, o.Memory, cfg.Has(cluster.RoleMaster))
 					addThreads(env)
 					o.Log, logging = newLog(cmd.ErrOrStderr(), cfg.Log)
 					o.Log, o.Version = o.Log.With("disk", args[0]), buildVersion(env).Version

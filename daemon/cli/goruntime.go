@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"runtime/debug"
 
+	"golang.org/x/sys/unix"
+
 	"weedd/daemon"
 )
 
@@ -13,6 +15,13 @@ import (
 // address space but no memory. In return, garbage may grow by as much before it is
 // collected.
 const heapFloor = 32 << 20
+
+// newFloor returns such a block. Go clears all of it if some of its pages were in use before, so these are given back.
+func newFloor(size int) []byte {
+	floor := make([]byte, size)
+	_ = unix.Madvise(floor, unix.MADV_DONTNEED) // a failure only costs memory
+	return floor
+}
 
 // limitMemory sets the garbage collector's limit to four fifths of the available memory,
 // unless GOMEMLIMIT is set. The rest is for the system and its file cache. It returns how
@@ -24,6 +33,28 @@ func limitMemory(env Env) int64 {
 	}
 	debug.SetMemoryLimit(all / 5 * 4)
 	return all
+}
+
+// The workers of a host's disks collect their garbage sooner than a node that has its host to itself, whose heap
+// may double. With their floors, a master may have 16 MiB of garbage and another worker 4, besides a quarter of what is live.
+const (
+	workerGCPercent = 25
+	masterFloor     = 64 << 20
+	workerFloor     = 16 << 20
+)
+
+// shareMemory sets the garbage collector of a disk's worker, which has so much of the host's memory. The caller keeps the floor alive.
+func shareMemory(env Env, memory int64, isMaster bool) (floor []byte) {
+	size := workerFloor
+	if isMaster {
+		size = masterFloor
+	}
+	floor = newFloor(size)
+	if env.Getenv("GOGC") == "" {
+		debug.SetGCPercent(workerGCPercent)
+	}
+	debug.SetMemoryLimit(memory/5*4 + int64(size)) // the limit counts the floor too
+	return floor
 }
 
 // enoughThreads is the GOMAXPROCS at which one large upload leaves a thread for other requests.

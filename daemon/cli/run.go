@@ -35,7 +35,7 @@ func runDaemon(ctx context.Context, cfg config.Config, o daemon.Options, opened 
 	if cfg.HasDisks() {
 		return runDisks(ctx, cfg, o)
 	}
-	floor := make([]byte, heapFloor)
+	floor := newFloor(heapFloor)
 	defer runtime.KeepAlive(floor)
 	env := command.EnvOf(ctx)
 	o.FS, o.Memory = env.FS, limitMemory(env)
