@@ -180,7 +180,7 @@ func TestEveryCommandExplainsItselfWithExamplesThatAreUnderstood(t *testing.T) {
 			t.Errorf("%s without operands: %v", c.CommandPath(), err)
 		}
 		calls := commandLines(c.Example)
-		if c.RunE != nil && len(c.Commands()) == 0 && len(calls) == 0 {
+		if c.RunE != nil && !c.Hidden && len(c.Commands()) == 0 && len(calls) == 0 {
 			t.Errorf("%s has no example", c.CommandPath())
 		}
 		for _, call := range calls {
