@@ -48,6 +48,7 @@ const (
 	lookInterval = 500 * time.Millisecond
 	hangsAfter   = 2 * time.Second
 	workerPause  = time.Second
+	longestPause = 30 * time.Second
 )
 
 // foundMachine makes a store on blank disks.

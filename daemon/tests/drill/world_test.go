@@ -340,6 +340,10 @@ func (w *world) later(d time.Duration, what string, do func()) {
 
 // startLater starts a host after d.
 func (w *world) startLater(d time.Duration, h *host) {
+	if w.machine != nil { // its supervisor waits for no operator
+		h.retry = time.Now().Add(min(d, longestPause))
+		return
+	}
 	w.endings = append(w.endings, ending{at: time.Now().Add(d), what: "start " + h.String(), do: h.start, start: true})
 }
 
