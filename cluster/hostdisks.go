@@ -30,6 +30,8 @@ type HostDisk struct {
 	Master bool      `json:"master,omitempty"` // it has a copy of the cluster's state, and of the metadata of S3
 	Shares string    `json:"shares,omitempty"` // the path of another disk of the store on the same device
 	Unfit  string    `json:"unfit,omitempty"`  // why a blank path cannot be added, as when nothing is mounted there
+
+	Replaces NodeID `json:"replaces,omitempty"` // the node of the disk whose place it has taken
 }
 
 // DiskState says how a HostDisk is.

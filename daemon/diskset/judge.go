@@ -18,7 +18,7 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	found := r.locate(sights)
 	var disks []cluster.HostDisk
 	for i, m := range r.Disks {
-		d := cluster.HostDisk{Path: m.Path, Node: m.Node, Name: m.Name, Master: m.Master}
+		d := cluster.HostDisk{Path: m.Path, Node: m.Node, Name: m.Name, Master: m.Master, Replaces: m.Replaces}
 		d.State, d.Why = r.stateOfMember(m, found[i])
 		for j, earlier := range disks {
 			if d.State == cluster.DiskWorking && earlier.State == cluster.DiskWorking && found[i].Place.shares(found[j].Place) {

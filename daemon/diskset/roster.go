@@ -31,6 +31,8 @@ type Member struct {
 	Slot   int           `json:"slot"` // decides its ports
 	Master bool          `json:"master"`
 	Path   string        `json:"path"` // where it was seen last
+
+	Replaces volume.NodeID `json:"replaces,omitempty"`
 }
 
 // founders is how many disks of a new store have a master.
@@ -58,7 +60,7 @@ func (r *Roster) With(s Sight) *Roster {
 func (r *Roster) Replacing(old volume.NodeID, s Sight) *Roster {
 	next := r.next()
 	m := &next.Disks[r.index(old)]
-	m.Node, m.Slot, m.Path = s.Node, r.freeSlot(), s.Path
+	m.Node, m.Replaces, m.Slot, m.Path = s.Node, old, r.freeSlot(), s.Path
 	return next
 }
 

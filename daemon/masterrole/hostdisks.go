@@ -24,6 +24,19 @@ func (m *Role) viewDisks() *cluster.HostDisks {
 	return &disks
 }
 
+// successor returns the node that has succeeded id; "" for none. The labels of a host's disks know that even if this master
+// has never met the old node, or was away when the new one came.
+func (m *Role) successor(id volume.NodeID) volume.NodeID {
+	if host := m.viewDisks(); host != nil {
+		for _, d := range host.Disks {
+			if d.Replaces == id && id != "" {
+				return d.Node
+			}
+		}
+	}
+	return m.seen.successor(id)
+}
+
 // learnDisks keeps remoteDisks up to date until ctx ends. Any node of that host can tell, so one may hang.
 func (m *Role) learnDisks(ctx context.Context) {
 	for m.opts.HostDisks == nil {
