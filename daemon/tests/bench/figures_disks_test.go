@@ -45,6 +45,7 @@ func BenchmarkDisks(b *testing.B) {
 	b.Run("speed", func(b *testing.B) { compareOnDisks(ctx, b, programs) })
 	b.Run("syncs", func(b *testing.B) { countSyncsOnDisks(ctx, b, programs[0]) })
 	b.Run("memory", func(b *testing.B) { weighTwelveDisks(ctx, b, programs[0]) })
+	b.Run("limited", func(b *testing.B) { weighTwelveDisks(ctx, b, programs[0], "GOMEMLIMIT=600MiB") })
 }
 
 // program takes the command line of MinIO.
@@ -54,7 +55,8 @@ type program struct{ name, path string }
 type disks struct {
 	dir    string
 	count  int
-	stores int // so far
+	stores int      // so far
+	env    []string // for each of them
 }
 
 // mountDisks mounts new disks until the benchmark ends. Their images bypass the page cache, which would have each byte twice.
@@ -84,6 +86,7 @@ func (d *disks) startAt(ctx context.Context, b *testing.B, with program, paths s
 		"MINIO_ROOT_USER=" + s3Signer.AccessKey, "MINIO_ROOT_PASSWORD=" + s3Signer.Secret, "MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off",
 		"WEEDD_ADDRESS=" + host, fmt.Sprint("WEEDD_MASTER_HTTP=", host, ":", 9100+d.stores), "TMPDIR=" + d.dir, "HOME=" + d.dir,
 	}
+	p.Env = append(p.Env, d.env...)
 	p.Start(b)
 	c := cluster{p}
 	must(b, c.createBucket(ctx))
@@ -147,14 +150,15 @@ func countSyncsOnDisks(ctx context.Context, b *testing.B, weedd program) {
 }
 
 // weighTwelveDisks prints the memory of all processes after each of several loads, and what the idle host does.
-func weighTwelveDisks(ctx context.Context, b *testing.B, weedd program) {
+func weighTwelveDisks(ctx context.Context, b *testing.B, weedd program, env ...string) {
 	d := mountDisks(b, 12)
+	d.env = env
 	s := d.start(ctx, b, weedd)
 	p := s.nodes[0]
 	weigh := func(when string) {
 		fmt.Printf("  %-44s %4d MiB, of which %d are the program's file\n", when, sumOfMembers(b, p, "smaps_rollup", "Pss")>>10, sumOfMembers(b, p, "smaps_rollup", "Pss_File")>>10)
 	}
-	fmt.Printf("\ntwelve disks, as the sum of PSS\n")
+	fmt.Printf("\ntwelve disks, as the sum of PSS %s\n", strings.Join(env, " "))
 	weigh("after the start")
 
 	uploads := s.nodes.putLane(keysPrefix, s3Small)
