@@ -53,6 +53,15 @@ func (d *Daemon) FinishRequests() {
 	wg.Wait()
 }
 
+// LeadsNames reports whether the node led the names of S3 a few seconds ago.
+func (d *Daemon) LeadsNames() bool {
+	if d.master == nil {
+		return false
+	}
+	v := d.master.names.View()
+	return v != nil && v.Leader == d.dir.Node()
+}
+
 // DiskTrouble says why the node does not use its disk, unless that is only full; "" if it does.
 func (d *Daemon) DiskTrouble() string {
 	for _, r := range d.disks() {

@@ -56,6 +56,7 @@ type report struct {
 	Trouble  string // why its node does not use the disk
 	Failure  string // why its node ends
 
+	LeadsNames       bool
 	MastersElsewhere []string
 }
 

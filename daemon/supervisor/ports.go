@@ -109,6 +109,7 @@ const (
 	running // it can at least say what is wrong
 	sound
 	ready
+	leading // the names of S3, so its requests need one call fewer, and share their syncs
 )
 
 func (w *worker) fitnessFor(p port) int {
@@ -119,6 +120,8 @@ func (w *worker) fitnessFor(p port) int {
 		return running
 	case !r.Ready || r.Trouble != "":
 		return sound
+	case r.LeadsNames && p.forMasters:
+		return leading
 	}
 	return ready
 }

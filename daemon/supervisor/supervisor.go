@@ -272,7 +272,7 @@ func (s *supervisor) orderFor(w *worker) order {
 }
 
 func (s *supervisor) isReady() bool {
-	return slices.ContainsFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{forMasters: true}) == ready })
+	return slices.ContainsFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{forMasters: true}) >= ready })
 }
 
 // stop ends all workers. First the clients finish everywhere, since each request needs several nodes.

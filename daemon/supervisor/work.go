@@ -193,8 +193,11 @@ func (w *work) noteNode() {
 	w.mu.Unlock()
 	if node != nil {
 		ready, trouble := len(node.Reasons()) == 0, node.DiskTrouble()
-		masters := node.MastersElsewhere()
-		w.change(func() { w.report.Ready, w.report.Trouble, w.report.MastersElsewhere = ready, trouble, masters })
+		leads, masters := node.LeadsNames(), node.MastersElsewhere()
+		w.change(func() {
+			w.report.Ready, w.report.Trouble = ready, trouble
+			w.report.LeadsNames, w.report.MastersElsewhere = leads, masters
+		})
 	}
 }
 
