@@ -84,6 +84,26 @@ func TestAPathCountsOnlyForWhatIsOnIt(t *testing.T) {
 	}
 }
 
+func TestTheDisksOfAnEarlierStoreDoNotTakeOverTheHost(t *testing.T) {
+	t.Parallel()
+	own := NewRoster([]Sight{member(1, nil), member(2, nil), member(3, nil)})
+	earlier := NewRoster([]Sight{at("/1", member(5, nil)), at("/2", member(6, nil)), at("/3", member(7, nil)), at("/4", member(8, nil))})
+	ownDisks := []Sight{member(1, own), member(2, own), member(3, own)}
+	others := []Sight{member(5, earlier), member(6, earlier), member(7, earlier), member(8, earlier)}
+	for name, c := range map[string]struct {
+		known  *Roster
+		sights []Sight
+	}{
+		"at a start":                      {nil, slices.Concat(others, ownDisks)},
+		"while it runs, with a dead disk": {own, slices.Concat(others, ownDisks[:2], []Sight{at("/4", member(8, earlier)), dead(3)})},
+		"one of them has responded first": {earlier, slices.Concat(others[:1], ownDisks)},
+	} {
+		if got, disks := Judge(c.known, c.sights); got.Set != own.Set {
+			t.Errorf("%s: %s", name, describe(disks))
+		}
+	}
+}
+
 func TestRolesNamesAndPortsFollowTheDiskInAnyOrder(t *testing.T) {
 	t.Parallel()
 	host, r := config.Default(), fourDisks()

@@ -2,6 +2,7 @@ package diskset
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"weedd/cluster"
@@ -36,8 +37,8 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	return r, disks
 }
 
-// newest returns the newest roster of the store that has the most disks here. A crash can leave two of one generation.
-// Then one of them was never confirmed to the operator, and is on fewer disks.
+// newest returns the newest roster of the store that has the best claim to this host. A crash can leave two of one
+// generation. Then one of them was never confirmed to the operator, and is on fewer disks.
 func newest(known *Roster, sights []Sight) *Roster {
 	rosters := []*Roster{known} // of equals, the first wins
 	for _, s := range sights {
@@ -47,19 +48,43 @@ func newest(known *Roster, sights []Sight) *Roster {
 	if len(rosters) == 0 {
 		return nil
 	}
-	count := func(fits func(*Roster) bool) (n int) {
-		for _, r := range rosters {
-			if fits(r) {
+	copies := func(r *Roster) (n int) {
+		for _, other := range rosters {
+			if r.hasMembersOf(other) {
 				n++
 			}
 		}
 		return n
 	}
-	ofSet := func(r *Roster) int { return count(func(other *Roster) bool { return other.Set == r.Set }) }
-	copies := func(r *Roster) int { return count(r.hasMembersOf) }
+	claims := claimsOfStores(known, sights)
 	return slices.MaxFunc(rosters, func(a, b *Roster) int {
-		return cmp.Or(ofSet(a)-ofSet(b), a.Generation-b.Generation, copies(a)-copies(b))
+		return cmp.Or(cmp.Compare(claims[a.Set], claims[b.Set]), a.Generation-b.Generation, copies(a)-copies(b))
 	})
+}
+
+// claimsOfStores weighs the stores that have disks here, since an operator may mount those of an earlier one to use them
+// again. Each disk counts, and counts twice where it ran last. The store in effect stays while more than one of its
+// disks is here. A single one may only have been the first to respond.
+func claimsOfStores(known *Roster, sights []Sight) map[string]int {
+	claims, knownDisks := map[string]int{}, 0
+	for _, s := range sights {
+		if _, isKnown := known.Member(s.Node); isKnown {
+			knownDisks++
+		}
+		if s.Roster == nil {
+			continue
+		}
+		claims[s.Roster.Set]++
+		if m, _ := s.Roster.Member(s.Node); m.Path == s.Path {
+			claims[s.Roster.Set]++
+		}
+	}
+	if knownDisks > 1 {
+		claims[known.Set] = math.MaxInt
+	} else if known != nil {
+		claims[known.Set]++
+	}
+	return claims
 }
 
 // hasMembersOf reports whether two rosters differ at most in their paths.
