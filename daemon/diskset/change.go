@@ -81,6 +81,8 @@ func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error)
 		return p, fmt.Errorf("%s works; to exchange it, run `weedd disk add %s`, and then `weedd disk remove %s`", p.Old.Path, volume.ShellQuote(c.New), volume.ShellQuote(p.Old.Path))
 	case len(others) > 0 && !c.Force && c.Kind == Add:
 		return p, fmt.Errorf("%s is %s; to put the new disk in its place, run `weedd disk replace %s`; to add it all the same, give --force", others[0].Path, others[0].State, volume.ShellQuote(c.New))
+	case c.Kind == Remove && p.Old.Master && !p.Old.IsFaulty() && slices.ContainsFunc(others, func(d cluster.HostDisk) bool { return d.Master }):
+		return p, fmt.Errorf("the store would stop without %s, because another disk with the metadata is out of use; replace or remove that one first", p.Old.Path)
 	case len(others) > 0 && !c.Force:
 		return p, fmt.Errorf("%s is %s too, and what only these two have would be lost; bring one of them back, or give --force", others[0].Path, others[0].State)
 	case c.Kind == Remove && p.Old.Master:

@@ -189,6 +189,8 @@ func TestChangesOfTheRoster(t *testing.T) {
 		{Change{Kind: Remove, Old: "/2"}, without(2), "1m 3m 4m"},
 		{Change{Kind: Remove, Old: "/2"}, without(4), "/4 is missing too"},
 		{Change{Kind: Remove, Old: "/2", Force: true}, without(4), "no other disk can take over"},
+		{Change{Kind: Remove, Old: "/2", Force: true}, without(1), "the store would stop"},
+		{Change{Kind: Remove, Old: "/2", Force: true}, without(1, 2), "1m 3m 4m"},
 		{Change{Kind: Remove, Old: "/5"}, all, "no disk of the store"},
 		{Change{Kind: Remove, Old: "/1"}, []Sight{member(1, three), member(2, three), member(3, three)}, "needs 3 disks"},
 	} {

@@ -225,6 +225,10 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	if err == nil && out.Drain != nil {
 		_, err = o.awaitDrain(ctx, *out.Drain, cmd.ErrOrStderr())
 	}
+	if err == nil && a.Old.Master && !a.Old.IsFaulty() { // the others need a majority without it, and one may be new
+		staying := slices.DeleteFunc(a.Members(), func(d cluster.HostDisk) bool { return d.Node == a.Old.Node })
+		_, err = o.awaitMasters(cmd, cluster.HostDisks{Disks: staying})
+	}
 	if err != nil {
 		return a, err
 	}
