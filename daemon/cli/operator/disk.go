@@ -169,11 +169,12 @@ func (o *diskRequester) take(ctx context.Context, path string) (a diskset.Answer
 	if o.change.New, err = filepath.Abs(path); err != nil {
 		return a, err
 	}
-	if a, err = o.call(ctx, diskset.Request{}); err != nil {
-		return a, err
+	check := diskset.Request{Change: &o.change, DryRun: true}
+	a, err = o.call(ctx, check)
+	takeBack, isHanded := handToOwner(o.change.New, a)
+	if err != nil && isHanded { // weedd may have been unable to look at it
+		a, err = o.call(ctx, check)
 	}
-	takeBack := handToOwner(o.change.New, int(a.Owner.Uid), int(a.Owner.Gid))
-	a, err = o.call(ctx, diskset.Request{Change: &o.change, DryRun: true})
 	if err == nil && a.Old.IsMember() && !o.change.Force {
 		err = o.checkOthersHaveAll(ctx, a.Old)
 	}
@@ -184,14 +185,17 @@ func (o *diskRequester) take(ctx context.Context, path string) (a diskset.Answer
 	return o.call(ctx, diskset.Request{Change: &o.change})
 }
 
-// handToOwner gives a directory of root, as a new file system has it, to the user that runs weedd. It returns a function
-// that undoes that. If this user may not do it, the supervisor's refusal has the remedy.
-func handToOwner(dir string, uid, gid int) (takeBack func()) {
-	info, err := config.StatInTime(os.Stat, dir)
-	if err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || uid == 0 || os.Chown(dir, uid, gid) != nil {
-		return func() {}
+// handToOwner gives a directory of root, as a new file system has it, to the user that runs weedd, if it is one of the
+// configured paths. It returns a function that undoes that. If this user may not do it, the supervisor's refusal has the remedy.
+func handToOwner(dir string, a diskset.Answer) (takeBack func(), isHanded bool) {
+	if a.Owner == nil || a.Owner.Uid == 0 || !slices.ContainsFunc(a.Disks, func(d cluster.HostDisk) bool { return d.Path == dir }) {
+		return func() {}, false
 	}
-	return func() { _ = os.Chown(dir, 0, int(info.Sys().(*syscall.Stat_t).Gid)) }
+	info, err := config.StatInTime(os.Stat, dir)
+	if err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || os.Chown(dir, int(a.Owner.Uid), int(a.Owner.Gid)) != nil {
+		return func() {}, false
+	}
+	return func() { _ = os.Chown(dir, 0, int(info.Sys().(*syscall.Stat_t).Gid)) }, true
 }
 
 // checkOthersHaveAll returns an error if only the old disk is up to date for some volume.

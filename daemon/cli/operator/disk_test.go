@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"net"
 	"net/netip"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"weedd/cluster"
 	"weedd/daemon/cli/clitest"
@@ -62,6 +64,20 @@ func TestAMastersDiskIsRemovedOnlyOnceTheOtherMastersVote(t *testing.T) {
 		interrupt()
 		if (err == nil) != votes || (changes.Load() > 0) != votes {
 			t.Errorf("the newest master votes: %t; %d changes, %v", votes, changes.Load(), err)
+		}
+	}
+}
+
+func TestOnlyAConfiguredPathGetsAnotherOwner(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a directory away")
+	}
+	disk, mistyped := t.TempDir(), t.TempDir()
+	a := diskset.Answer{Owner: &unix.Ucred{Uid: 1, Gid: 1}, HostDisks: cluster.HostDisks{Disks: []cluster.HostDisk{{Path: disk}}}}
+	for _, dir := range []string{disk, mistyped} {
+		if _, isHanded := handToOwner(dir, a); isHanded != (dir == disk) {
+			t.Errorf("%s was handed over: %t", dir, isHanded)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (o *diskRequester) convert(cmd *cobra.Command, a diskset.Answer) (_ diskset
 	old, progress := a.Converting, command.Lines(cmd.ErrOrStderr())
 	for _, d := range a.Disks {
 		if a.Set == "" {
-			handToOwner(d.Path, int(a.Owner.Uid), int(a.Owner.Gid))
+			handToOwner(d.Path, a)
 		}
 	}
 	if a, err = o.step(cmd, diskset.Step{Kind: diskset.LabelDisks}); err != nil {
