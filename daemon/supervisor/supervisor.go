@@ -48,7 +48,8 @@ type supervisor struct {
 	host          cluster.HostDisks
 	stage         stage
 	changed       chan struct{} // closed and replaced at each change
-	turn          int           // counts connections
+	changedAt     time.Time
+	turn          int // counts connections
 	unservedSince map[int]time.Time
 }
 
@@ -140,6 +141,7 @@ func (s *supervisor) workerAt(path string) *worker {
 func (s *supervisor) change(do func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.excuseOwnPause()
 	do()
 	s.tendProcesses()
 	if s.roster != nil || s.areAllKnown() { // the first disk to report may be one that was replaced
@@ -150,6 +152,17 @@ func (s *supervisor) change(do func()) {
 	}
 	close(s.changed)
 	s.changed = make(chan struct{})
+}
+
+// excuseOwnPause does not count as the workers' silence a time in which this process has not run, as in a paused
+// container. Otherwise the first master to report afterwards would have all others killed.
+func (s *supervisor) excuseOwnPause() {
+	if pause := time.Since(s.changedAt); pause > lateAfter { // tick makes changes more often
+		for _, w := range s.workers {
+			w.heardAt = w.heardAt.Add(pause)
+		}
+	}
+	s.changedAt = time.Now()
 }
 
 // await returns when a condition holds, which it checks under the mutex.

@@ -229,3 +229,23 @@ func TestOnlyADeviceThatCompletesNothingIsStalled(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlySilenceThatTheSupervisorHasSeenCounts(t *testing.T) {
+	t.Parallel()
+	for _, isPaused := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &worker{process: &process{orders: newLatest[order]()}, heardAt: time.Now()}
+			s := &supervisor{workers: []*worker{w}, changed: make(chan struct{}), changedAt: time.Now()}
+			for range 2 * killAfter / reportInterval {
+				time.Sleep(reportInterval)
+				if !isPaused {
+					s.change(func() {})
+				}
+			}
+			s.change(func() {})
+			if w.isStuck() == isPaused {
+				t.Errorf("paused is %t, and the worker counts as silent for %v", isPaused, w.silence())
+			}
+		})
+	}
+}
