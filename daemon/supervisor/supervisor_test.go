@@ -249,3 +249,13 @@ func TestOnlySilenceThatTheSupervisorHasSeenCounts(t *testing.T) {
 		})
 	}
 }
+
+func TestADiskThatKillsItsWorkerAtOnceDoesNotHoldUpTheOthers(t *testing.T) {
+	t.Parallel()
+	w := &worker{path: "/a", process: &process{orders: newLatest[order]()}}
+	s := &supervisor{workers: []*worker{w}}
+	s.noteEnd(w, errors.New("signal: segmentation fault"))
+	if sight := w.sight(); !s.areAllKnown() || sight.Trouble != cluster.DiskFailing || !strings.Contains(sight.Why, "segmentation") {
+		t.Errorf("%+v", sight)
+	}
+}

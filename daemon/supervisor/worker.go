@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"encoding/gob"
 	"errors"
 	"os"
@@ -94,6 +95,9 @@ func (s *supervisor) noteEnd(w *worker, exit error) {
 	w.failure = w.report.Failure
 	if w.failure == "" && exit != nil {
 		w.failure = "its process has ended: " + exit.Error()
+	}
+	if w.report.Sight.Path == "" { // or the start of all disks would wait for this one
+		w.report.Sight = diskset.Sight{Path: w.path, Trouble: cluster.DiskFailing, Why: cmp.Or(w.failure, "its process has ended")}
 	}
 	w.pause = min(max(2*w.pause, firstPause), lastPause)
 	if time.Since(w.process.began) > steadyAfter {
