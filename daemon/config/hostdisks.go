@@ -134,6 +134,8 @@ func (c *check) hostDisks() {
 	switch paths, err := c.DiskPaths(); {
 	case err != nil:
 		c.complain("disks", "%v", err)
+	case slices.Contains(c.Disks, ""):
+		c.complain("disks", "has an empty path")
 	case slices.ContainsFunc(paths, func(path string) bool { return strings.ContainsAny(path, "*?") }):
 		c.complain("disks", "a wildcard can only be a star at the end, as in /srv/weedd/disk*")
 	case len(paths) < MinDisks && !hasStar:

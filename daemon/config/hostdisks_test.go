@@ -61,6 +61,7 @@ func TestWhatDoesNotFitDisksIsRefused(t *testing.T) {
 	const disks = `disks = ["/d{1...3}"]`
 	for _, c := range []struct{ top, master, want string }{
 		{`disks = ["/a", "/b", "/b/"]`, "", "ZFS or mdraid"},
+		{`disks = ["/a", "", "/c"]`, "", "an empty path"},
 		{`disks = ["/d{1...33}"]`, "", "more than 32"},
 		{`disks = ["/d{4...1}"]`, "", "names no disk"},
 		{`disks = ["/d{a...d}"]`, "", "is not understood"},

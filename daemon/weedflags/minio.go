@@ -33,9 +33,10 @@ const (
 func ParseMinIO(m MinIO) (*Start, error) { return thisHost().parseMinIO(m) }
 
 func (h host) parseMinIO(m MinIO) (*Start, error) {
-	if line := strings.Join(m.Dirs, " "); len(m.Dirs) == 0 || strings.Contains(line, "://") || strings.Contains(line, ",") {
+	isNoDir := func(dir string) bool { return strings.Contains(dir, "://") || len(words(dir)) != 1 }
+	if len(m.Dirs) == 0 || slices.ContainsFunc(m.Dirs, isNoDir) {
 		return nil, fmt.Errorf("%q is not a list of directories on this host; write `server /data`, or `server /data{1...4}` for several disks. "+
-			"For several hosts, see packaging/compose.yml", volume.Clip(line))
+			"For several hosts, see packaging/compose.yml", volume.Clip(strings.Join(m.Dirs, " ")))
 	}
 	m.Address = cmp.Or(m.Address, h.variable(addressVariable))
 	m.ConsoleAddress = cmp.Or(m.ConsoleAddress, h.variable(consoleVariable))

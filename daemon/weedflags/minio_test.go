@@ -89,3 +89,15 @@ func TestSeveralDirectoriesMakeAStoreWithS3AloneOnDisks(t *testing.T) {
 		t.Errorf("without a key: %v", err)
 	}
 }
+
+// A variable that is not set must not begin a store in some default directory.
+func TestAnEmptyDirectoryNameIsRefused(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	h.env = minioKey
+	for _, dirs := range [][]string{{""}, {" "}, {"/a", "", "/c"}} {
+		if _, err := h.parseMinIO(MinIO{Dirs: dirs}); err == nil || !strings.Contains(err.Error(), "not a list of directories") {
+			t.Errorf("%q: %v", dirs, err)
+		}
+	}
+}
