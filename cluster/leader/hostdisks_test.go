@@ -204,6 +204,7 @@ func TestTheStatusPromisesADiskOnlyWhenThatIsTrue(t *testing.T) {
 		{four, func(l *lab) { l.setDisk("d", cluster.DiskDead) }, 2 * shortWait, "any one further disk, not this host"},
 		{four, func(l *lab) { l.setDisk("a", cluster.DiskDead) }, 2 * shortWait, "not every further disk: all data has its copies, but the metadata"},
 		{four, change(func(h *cluster.HostDisks) { h.Disks[3].State = cluster.DiskHanging }), 0, "no further disk yet: the copies on the faulty one"},
+		{four[:3], func(l *lab) { l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "/mnt/a"}}) }, 2 * shortWait, "not every dead disk: a disk is drained"},
 		{four[:3], func(l *lab) { l.setDisk("a", cluster.DiskDead) }, 2 * shortWait, "no further disk: those that are left can spare none"},
 	} {
 		t.Run(c.want, func(t *testing.T) {

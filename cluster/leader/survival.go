@@ -25,6 +25,9 @@ func survival(v *cluster.View, usual volume.Placement, depending singleHostCount
 func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 	disks, faulty := v.Disks, v.Disks.Faulty()
 	voters := slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive || isOnFaultyDisk(v, m.ID) })
+	takingWrites := slices.DeleteFunc(disks.Members(), func(d cluster.HostDisk) bool {
+		return d.IsFaulty() || slices.ContainsFunc(v.Drains, func(drain cluster.ViewDrain) bool { return drain.Node == d.Node })
+	})
 	switch lacking := v.Summary.NotWhole; {
 	case disks.Converting != "":
 		return "no dead disk yet: the conversion is not over"
@@ -36,6 +39,8 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 		return "not every dead disk: some data is kept on only one"
 	case len(disks.Members())-len(faulty) < cluster.MetadataCopies:
 		return "no further disk: those that are left can spare none"
+	case len(takingWrites) < cluster.MetadataCopies:
+		return "not every dead disk: a disk is drained, so the loss of another would stop all uploads"
 	case lacking > 0:
 		return fmt.Sprintf("no further disk yet: %s %s copies or shards", volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	case slices.ContainsFunc(v.Summary.Dirs, func(d cluster.ViewDir) bool { return isOnFaultyDisk(v, d.Node) }):
