@@ -252,3 +252,16 @@ func TestAHostWithDisksAmongOthersPromisesNothing(t *testing.T) {
 		})
 	})
 }
+
+func TestNoDrainIsAdvisedForAFaultyDiskAmongOtherHosts(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.start("other")
+		l.setDisk("b", cluster.DiskDead)
+		l.elect()
+		time.Sleep(2 * shortWait)
+		if all := l.view().Problems; slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return p.Type == "volumes-untold" }) {
+			t.Errorf("%+v", all)
+		}
+	})
+}

@@ -114,7 +114,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		lostDecisions, clockProblems(&v, names), stalledCopying, counted.singleHost.problems(observed, v.S3),
 		adv.volumeProblems(troubled), forkProblems(troubled), t.restores.problems(troubled, now), t.rewriteProblems(troubled, &adv),
 		foreignProblems(foreign), foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
-		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(cat, now),
+		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(&v, cat, now),
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
 		wrongKey.problems(), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
 		loneWriteProblems(members, troubled, &v), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
@@ -198,8 +198,10 @@ func foreignStrays(cat *catalog.Catalog, observed placement.View) []placement.St
 	})
 }
 
-func (t *term) unreportedProblems(cat *catalog.Catalog, now time.Time) []cluster.ViewProblem {
-	unreported := t.topo.Unreported(cat, now)
+func (t *term) unreportedProblems(v *cluster.View, cat *catalog.Catalog, now time.Time) []cluster.ViewProblem {
+	unreported := slices.DeleteFunc(t.topo.Unreported(cat, now), func(what string) bool { // a faulty disk has better advice than a drain
+		return slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return isOnFaultyDisk(v, n.ID) && strings.HasPrefix(what, n.URL+" ") })
+	})
 	if len(unreported) == 0 || now.Sub(t.began) < t.opt.Warmup {
 		return nil
 	}
