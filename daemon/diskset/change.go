@@ -101,8 +101,9 @@ func (c Change) findBlank(host cluster.HostDisks, sights []Sight) (Sight, error)
 	if i < 0 {
 		return Sight{}, fmt.Errorf("%s is not among the configured disks", c.New)
 	}
-	if host.Has(sights[i].Node) && sights[i].Trouble == "" && c.Kind == Add {
-		return Sight{}, fmt.Errorf("%s is part of the store already", c.New)
+	isInUse := func(d cluster.HostDisk) bool { return d.Node == sights[i].Node && !d.IsFaulty() }
+	if slices.ContainsFunc(host.Members(), isInUse) {
+		return Sight{}, fmt.Errorf("%s is part of the store already, and works; name the path of the new, blank disk", c.New)
 	}
 	members := slices.DeleteFunc(slices.Clone(sights), func(s Sight) bool { return !host.Has(s.Node) })
 	return sights[i], CheckBlank(sights[i], members, host.Trial)

@@ -181,7 +181,7 @@ func TestChangesOfTheRoster(t *testing.T) {
 		{Change{Kind: Replace, New: "/5"}, without(4), "1m 2m 3m 9"},
 		{Change{Kind: Replace, New: "/5"}, all, "weedd disk add /5"},
 		{Change{Kind: Replace, New: "/5", Old: "/1"}, all, "/1 works"},
-		{Change{Kind: Replace, New: "/1"}, without(2), "is not blank"},
+		{Change{Kind: Replace, New: "/1"}, without(2), "name the path of the new"},
 		{Change{Kind: Replace, New: "/2"}, without(2, 4), "/4 is missing too"},
 		{Change{Kind: Replace, New: "/5"}, without(2, 4), "name one with --old"},
 		{Change{Kind: Replace, New: "/4", Force: true}, without(2, 4), "1m 2m 3m 9"},
