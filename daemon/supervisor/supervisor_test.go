@@ -259,3 +259,15 @@ func TestADiskThatKillsItsWorkerAtOnceDoesNotHoldUpTheOthers(t *testing.T) {
 		t.Errorf("%+v", sight)
 	}
 }
+
+func TestAnOldFailureIsForgottenOnceANodeHasRun(t *testing.T) {
+	t.Parallel()
+	w := &worker{failure: "its process has ended: signal: killed"}
+	w.hear(report{Runs: true})
+	w.hear(report{}) // it restarts to get a master
+	d := cluster.HostDisk{State: cluster.DiskWorking}
+	w.refine(&d)
+	if d.State != cluster.DiskStarting {
+		t.Errorf("%+v", d)
+	}
+}

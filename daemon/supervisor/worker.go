@@ -43,7 +43,7 @@ type worker struct {
 	spawnAt   time.Time // of the next process, at the earliest
 	startAt   time.Time // of the next node, at the earliest
 	pause     time.Duration
-	failure   string // why its last node has ended; "" if that was ordered
+	failure   string // why its last node has ended; "" if that was ordered, or another has run since
 }
 
 // A process is one life of a worker.
@@ -83,11 +83,19 @@ func (s *supervisor) spawn(w *worker) error {
 	}()
 	go func() {
 		defer link.Close()
-		receive(link, func(r report) { s.change(func() { w.report, w.heardAt, w.isFresh = r, time.Now(), true }) })
+		receive(link, func(r report) { s.change(func() { w.hear(r) }) })
 		err := cmd.Wait()
 		s.change(func() { s.noteEnd(w, err) })
 	}()
 	return nil
+}
+
+// hear notes a report of the present process.
+func (w *worker) hear(r report) {
+	w.report, w.heardAt, w.isFresh = r, time.Now(), true
+	if r.Runs {
+		w.failure = ""
+	}
 }
 
 // noteEnd notes that the process of w has ended.
