@@ -218,7 +218,7 @@ func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.Host
 	return nil
 }
 
-// remove empties a disk, takes it off the roster, and ends its vote.
+// remove empties a disk, takes it off the roster, ends its vote, and waits until the disk that takes over has one.
 func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	ctx := cmd.Context()
 	a, err := o.call(ctx, diskset.Request{Change: &o.change, DryRun: true})
@@ -241,7 +241,15 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	if err != nil || !a.Old.Master {
 		return a, err
 	}
-	return a, o.removeStoppingMaster(cmd, a.Old.Node)
+	if err := o.removeStoppingMaster(cmd, a.Old.Node); err != nil {
+		return a, err
+	}
+	if _, err := o.awaitMasters(cmd, cluster.HostDisks{Disks: slices.DeleteFunc(a.Members(), cluster.HostDisk.IsFaulty)}); err != nil {
+		return a, err
+	}
+	now, err := o.call(ctx, diskset.Request{})
+	now.Old = a.Old
+	return now, err
 }
 
 // removeStoppingMaster ends the vote of a master. The leader refuses that until it has noticed the stop.

@@ -1,71 +1,73 @@
 package operator
 
 import (
-	"context"
 	"encoding/json"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
-	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
 	"weedd/cluster"
 	"weedd/daemon/cli/clitest"
-	"weedd/daemon/cli/command"
 	"weedd/daemon/diskset"
 )
 
-// startSupervisor gives the same answer to every request of weedd disk, and counts those that are no dry run.
-func startSupervisor(t *testing.T, master string, a diskset.Answer) (changes *atomic.Int32) {
-	l, err := net.Listen("unix", diskset.Socket(int(netip.MustParseAddrPort(master).Port())))
+// startSupervisor answers the requests of weedd disk, on the host of a master.
+func startSupervisor(t *testing.T, m *clitest.Master, answer func(diskset.Request) diskset.Answer) {
+	l, err := net.Listen("unix", diskset.Socket(int(netip.MustParseAddrPort(m.Addr).Port())))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	changes = new(atomic.Int32)
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			var r diskset.Request
-			if json.NewDecoder(c).Decode(&r) == nil && !r.DryRun {
-				changes.Add(1)
-			}
-			_ = json.NewEncoder(c).Encode(a)
+			_ = json.NewDecoder(c).Decode(&r)
+			_ = json.NewEncoder(c).Encode(answer(r))
 			c.Close()
 		}
 	}()
-	return changes
 }
 
-func TestAMastersDiskIsRemovedOnlyOnceTheOtherMastersVote(t *testing.T) {
+func TestTheRemovalOfAMastersDiskWaitsForTheOtherMastersBeforeAndAfter(t *testing.T) {
 	t.Parallel()
-	for _, votes := range []bool{false, true} {
-		var a diskset.Answer
-		v := cluster.View{Drains: []cluster.ViewDrain{{Node: "a", Done: true}}}
-		for _, id := range []cluster.NodeID{"a", "b", "c"} {
-			a.Disks = append(a.Disks, cluster.HostDisk{Node: id, Master: true, State: cluster.DiskWorking})
-			v.Masters = append(v.Masters, cluster.ViewMaster{ID: id, Alive: true, Voter: id != "c" || votes})
+	var a diskset.Answer
+	voting := cluster.View{Drains: []cluster.ViewDrain{{Node: "a", Done: true}}}
+	joining := voting
+	for _, id := range []cluster.NodeID{"a", "b", "c"} {
+		a.Disks = append(a.Disks, cluster.HostDisk{Node: id, Master: true, State: cluster.DiskWorking})
+		voting.Masters = append(voting.Masters, cluster.ViewMaster{ID: id, Alive: true, Voter: true})
+		joining.Masters = append(joining.Masters, cluster.ViewMaster{ID: id, Alive: true, Voter: id != "c"})
+	}
+	a.Old = a.Disks[0]
+	m := clitest.StartMaster(t)
+	m.Respond(200, cluster.Outcome{Drain: &voting.Drains[0]})
+	m.SetViews([]cluster.View{joining, joining, voting})
+	wantVotes := func(when string) {
+		var v cluster.View
+		resp, err := http.Get("http://" + m.Addr + "/cluster/view")
+		if err == nil {
+			defer resp.Body.Close()
+			err = json.NewDecoder(resp.Body).Decode(&v)
 		}
-		a.Old = a.Disks[0]
-		m := clitest.StartMaster(t)
-		m.Respond(200, cluster.Outcome{Drain: &v.Drains[0]})
-		m.SetViews([]cluster.View{v})
-		changes := startSupervisor(t, m.Addr, a)
-		ctx, interrupt := context.WithCancel(t.Context())
-		if !votes {
-			time.AfterFunc(time.Second, interrupt)
-		}
-		cmd := newDiskRemoveCommand()
-		cmd.PreRun = func(cmd *cobra.Command, _ []string) { cmd.SetContext(command.WithEnv(ctx, command.EnvOf(cmd.Context()))) }
-		_, _, err := clitest.RunCommand(t, cmd, "-m", m.Addr, "/a")
-		interrupt()
-		if (err == nil) != votes || (changes.Load() > 0) != votes {
-			t.Errorf("the newest master votes: %t; %d changes, %v", votes, changes.Load(), err)
+		if err != nil || !isSoundMaster(v, "c") {
+			t.Errorf("%s while the newest master has no vote (%v)", when, err)
 		}
 	}
+	startSupervisor(t, m, func(r diskset.Request) diskset.Answer {
+		if r.Change != nil && !r.DryRun {
+			wantVotes("the disk is removed")
+			m.SetViews([]cluster.View{joining, voting})
+		}
+		return a
+	})
+	if _, _, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a"); err != nil {
+		t.Fatal(err)
+	}
+	wantVotes("the command ends")
 }
 
 func TestOnlyAConfiguredPathGetsAnotherOwner(t *testing.T) {
