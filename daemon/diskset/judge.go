@@ -50,7 +50,7 @@ func newest(known *Roster, sights []Sight) *Roster {
 	}
 	copies := func(r *Roster) (n int) {
 		for _, other := range rosters {
-			if r.hasMembersOf(other) {
+			if r.HasMembersOf(other) {
 				n++
 			}
 		}
@@ -87,8 +87,8 @@ func claimsOfStores(known *Roster, sights []Sight) map[string]int {
 	return claims
 }
 
-// hasMembersOf reports whether two rosters differ at most in their paths.
-func (r *Roster) hasMembersOf(other *Roster) bool {
+// HasMembersOf reports whether two rosters differ at most in their paths.
+func (r *Roster) HasMembersOf(other *Roster) bool {
 	return r.Generation == other.Generation && slices.EqualFunc(r.Disks, other.Disks, func(a, b Member) bool {
 		return a.Node == b.Node && a.Master == b.Master
 	})

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"weedd/cluster"
+	"weedd/daemon"
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
 	"weedd/volume/base/testkit"
@@ -269,5 +270,20 @@ func TestAnOldFailureIsForgottenOnceANodeHasRun(t *testing.T) {
 	w.refine(&d)
 	if d.State != cluster.DiskStarting {
 		t.Errorf("%+v", d)
+	}
+}
+
+func TestASecondWeeddLeavesTheLabelsAlone(t *testing.T) {
+	t.Parallel()
+	disk := diskset.Sight{Path: "/a", Node: "1111111111111111"}
+	has := diskset.NewRoster([]diskset.Sight{disk})
+	disk.Path, disk.Roster = "/elsewhere", has
+	moved, _ := diskset.Judge(nil, []diskset.Sight{disk})
+	lockedOut, running := &work{}, &work{node: new(daemon.Daemon)}
+	if lockedOut.mustRelabel(has, moved) || !running.mustRelabel(has, moved) {
+		t.Error("only a worker whose node runs may record a new path")
+	}
+	if !lockedOut.mustRelabel(nil, has) || !lockedOut.mustRelabel(has, has.With(diskset.Sight{Node: "2222222222222222"})) {
+		t.Error("a worker without a node must record a change of the disks")
 	}
 }

@@ -168,7 +168,7 @@ func (w *work) write(o order, s diskset.Sight) bool {
 		return false
 	case o.Claim && s.Node == "" && !s.IsUsed:
 		err = diskset.Claim(vfs.OS{}, w.path)
-	case o.Label != nil && s.Node == o.Node && !o.Label.Equal(s.Roster):
+	case o.Label != nil && s.Node == o.Node && w.mustRelabel(s.Roster, o.Label):
 		err = diskset.WriteLabel(vfs.OS{}, w.path, o.Label)
 	default:
 		w.change(func() { w.report.WriteError = "" })
@@ -178,6 +178,14 @@ func (w *work) write(o order, s diskset.Sight) bool {
 		w.change(func() { w.report.WriteError = err.Error() })
 	}
 	return err == nil
+}
+
+// mustRelabel reports whether a label is to be replaced. Mere paths wait until the node has locked the disk, since a
+// second weedd may see the same disks at other paths.
+func (w *work) mustRelabel(has, wanted *diskset.Roster) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return has == nil || !has.HasMembersOf(wanted) || w.node != nil && !has.Equal(wanted)
 }
 
 // watchNode notes how the node is, once it is open.
