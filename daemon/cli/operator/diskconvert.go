@@ -60,8 +60,11 @@ be undone. If it is interrupted, even by a power cut, run it again.` + diskHelp,
 // convert takes the steps that are left. The drain comes before the second copies, so the disks never hold more than at the end.
 func (o *diskRequester) convert(cmd *cobra.Command, a diskset.Answer) (_ diskset.Answer, err error) {
 	old, progress := a.Converting, command.Lines(cmd.ErrOrStderr())
-	for _, d := range a.Disks {
-		if a.Set == "" {
+	if a.Set == "" {
+		if err := o.giveUpDowngrade(cmd); err != nil {
+			return a, err
+		}
+		for _, d := range a.Disks {
 			handToOwner(d.Path, a)
 		}
 	}
@@ -90,6 +93,16 @@ func (o *diskRequester) convert(cmd *cobra.Command, a diskset.Answer) (_ diskset
 		return a, err
 	}
 	return o.step(cmd, diskset.Step{Kind: diskset.ForgetOldNode})
+}
+
+// giveUpDowngrade says that no earlier release can run the store from now on, and has the status say so too.
+func (o *diskRequester) giveUpDowngrade(cmd *cobra.Command) error {
+	warning := errors.New("a converted store cannot be downgraded, because releases before 0.5.0 do not know the key disks")
+	if err := command.WarnOfWayBack(cmd.ErrOrStderr())(cmd.Context(), warning); err != nil {
+		return err
+	}
+	_, err := o.request(cmd, cluster.Operation{Finalize: &cluster.Finalize{}})
+	return err
 }
 
 // twoDisks is the replication 001.

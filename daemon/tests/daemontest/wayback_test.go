@@ -51,6 +51,7 @@ var notLooking = []string{
 	"s3 target add", "s3 target set", "s3 target pause", "s3 target resume", "s3 target remove", "s3 target drop",
 	// These work on this host, or send only plain reads.
 	"run", "server", "weed", "recover", "config", "version", "volume", "backup check", "backup list", "backup prune", "doctor", "ready", "token", "download",
+	"disk", "work-on-disk", // the e2e test of a conversion goes back to 0.4.0 after its dry run
 }
 
 func TestEveryCommandIsKnownToLookOrNot(t *testing.T) {

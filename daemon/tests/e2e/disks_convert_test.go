@@ -136,6 +136,9 @@ func converting(t *testing.T, binary string) {
 	l.wantNoFailure("converting")
 	h.awaitWhole()
 	v := must(view(t.Context(), h.node))(t)
+	if v.Oldest.Protocol < 5 {
+		t.Errorf("the status offers a downgrade to %s", v.Oldest)
+	}
 	for _, vol := range v.Volumes {
 		if len(vol.Entry.InSync) != 2 {
 			t.Errorf("after the conversion: %+v", vol.Entry)
