@@ -30,7 +30,7 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-// everyNode has a new connection for each request, so consecutive requests reach different nodes of a host.
+// everyNode has a new connection for each request, so each is handed to a node anew.
 var everyNode = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
 
 // disksActAsOne uses what would show if the nodes behind the host's ports were strangers to one another.
@@ -50,8 +50,13 @@ func disksActAsOne(t *testing.T, binary string) {
 	put := &s3.PutObjectInput{Bucket: new("ledger"), Key: new("shared"), Body: strings.NewReader("shared")}
 	must(session.PutObject(t.Context(), put))(t)
 	link := must(s3.NewPresignClient(session).PresignGetObject(t.Context(), &s3.GetObjectInput{Bucket: put.Bucket, Key: put.Key}))(t).URL
+	buckets := 0
 	testkit.Await(t, "three masters write the audit log", func() error {
 		must(testkit.Get(t.Context(), everyNode, link))(t)
+		for _, m := range must(view(t.Context(), h.node))(t).Masters { // the host's ports lead to the leader
+			buckets++
+			succeeds(t, binary, "s3", "bucket", "add", fmt.Sprint("bucket-", buckets), "--master", m.Address)
+		}
 		if writers := h.scrape(h.master())["weedd_s3_audit_lines_total written"]; len(writers) != 3 {
 			return fmt.Errorf("only those of %v", writers)
 		}
