@@ -112,6 +112,9 @@ func TestStories(t *testing.T) {
 	close(seeds)
 	workers.Wait()
 	t.Logf("%d stories in %v of processor time", stories, cpu.Round(time.Second))
+	if *seedBase >= firstMachineSeed { // those stories have few of the operator's commands
+		return
+	}
 	for field := range reflect.TypeFor[cluster.Operation]().Fields() {
 		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !sent[name] && stories >= 50 && *soakTime == 0 {
 			t.Errorf("no story has sent the operation %q: add a verb that types its command", name)
