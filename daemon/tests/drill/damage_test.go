@@ -106,8 +106,7 @@ func flipByte(w *world, h *host, s step) {
 	at := int64(s.pick*7919) % int64(len(files[name]))
 	switch {
 	case strings.HasSuffix(name, ".dat"), strings.HasSuffix(name, ".wlog"):
-		records := parseLog(files[name])
-		records = records[:min(len(records), len(files[baseOf(name)+".idx"])/rowSize)]
+		records := withRows(parseLog(files[name]), files[baseOf(name)+".idx"])
 		records = slices.DeleteFunc(records, func(r record) bool { return r.content == gone })
 		if len(records) == 0 {
 			return
@@ -150,6 +149,16 @@ func (w *world) flipAllCopies(of content) {
 
 // rowSize is the length of a row of .idx.
 const rowSize = 16
+
+// withRows returns the first records, as far as the index has their rows. A power cut can leave rows of zeros.
+func withRows(records []record, index []byte) []record {
+	for i := range records {
+		if len(index) < (i+1)*rowSize || !slices.ContainsFunc(index[i*rowSize:][:8], func(b byte) bool { return b != 0 }) {
+			return records[:i]
+		}
+	}
+	return records
+}
 
 // writeBack syncs an index, as the kernel does within half a minute. Bytes decay later than that.
 // Without its row, recovery cannot tell a damaged record from a torn one (R4).
