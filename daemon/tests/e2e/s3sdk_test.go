@@ -143,7 +143,7 @@ func race(t *testing.T, clients [3]*s3.Client, bucket *string) (winner byte) {
 }
 
 func (c *s3Cluster) miniosSDK(t *testing.T) {
-	ctx, bucket, large := t.Context(), "minio", randomBytes(largeSize)
+	ctx, bucket, large := t.Context(), "minio-go", randomBytes(largeSize)
 	var clients [3]*minio.Client
 	var sent [3]recorder
 	for i, lookup := range []minio.BucketLookupType{minio.BucketLookupPath, minio.BucketLookupDNS, minio.BucketLookupDNS} {
@@ -162,7 +162,7 @@ func (c *s3Cluster) miniosSDK(t *testing.T) {
 		}
 	}
 	sent[0].wantSeen(t, signedChunks)
-	sent[1].wantSeen(t, signedTrailer, "minio."+s3Domain)
+	sent[1].wantSeen(t, signedTrailer, bucket+"."+s3Domain)
 	sent[withTLS].wantSeen(t, unsignedTrailer)
 
 	for failed := range clients[0].RemoveObjects(ctx, bucket, clients[1].ListObjects(ctx, bucket, minio.ListObjectsOptions{Recursive: true}), minio.RemoveObjectsOptions{}) {
