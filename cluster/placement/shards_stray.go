@@ -52,19 +52,28 @@ func (d *draft) shardsNeeded(h volume.Holder) bool {
 }
 
 // healthyStrays lists the healthy copies of vol on alive nodes that the entry does not name there.
-func (p *planner) healthyStrays(vol *Volume) (out []reportedCopy) {
+func (p *planner) healthyStrays(vol *Volume) []reportedCopy {
+	return p.straysIn(volume.CopyHealthy, vol)
+}
+
+func (p *planner) straysIn(state volume.CopyState, vol *Volume) (out []reportedCopy) {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		h, r := volume.Holder{Node: s.Node, Copy: s.Report.Copy}, s.Report
-		if !r.IsForeign() && p.isAlive(h) && r.State == volume.CopyHealthy {
+		if !r.IsForeign() && p.isAlive(h) && r.State == state {
 			out = append(out, reportedCopy{h, r})
 		}
 	}
 	return out
 }
 
-// strayShards lists the healthyStrays that have shards of the entry's encoding.
+// strayShards lists the stray copies on alive nodes that have shards of the entry's encoding. A failed copy can still
+// be read, so it counts while the volume has too few shards.
 func (d *draft) strayShards() []reportedCopy {
-	return slices.DeleteFunc(d.healthyStrays(d.vol), func(c reportedCopy) bool { return d.vol.shardsInReport(c.report)&c.report.Shards.Here == 0 })
+	strays := d.healthyStrays(d.vol)
+	if !d.enoughShards(d.availableShards(noHolder)) {
+		strays = append(strays, d.straysIn(volume.CopyFailed, d.vol)...)
+	}
+	return slices.DeleteFunc(strays, func(c reportedCopy) bool { return d.vol.shardsInReport(c.report)&c.report.Shards.Here == 0 })
 }
 
 // wantedStrays lists the stray copies, which the entry does not name, that have a shard which the volume needs.

@@ -78,6 +78,20 @@ func TestShardsOnTheWrongNodeAreUsed(t *testing.T) {
 	}
 }
 
+func TestAFailedCopyIsRecalledIfItsShardsAreNeeded(t *testing.T) {
+	t.Parallel()
+	w, failed := codedOnThree(t)
+	lost := w.entry().InSync[slices.IndexFunc(w.entry().InSync, func(h volume.Holder) bool { return h != failed && h.Node != w.entry().Primary })]
+	w.kept[failed].failed = true
+	w.decide()
+	if _, named := w.entry().Names(failed); named {
+		w.fail("the failed copy has not left the entry")
+	}
+	delete(w.kept, lost) // before the new copy is made
+	w.decide()
+	w.want("coded: 2 2 2")
+}
+
 func holderOn(w *world, node volume.NodeID) volume.Holder {
 	h, _, _ := w.entry().Holder(node)
 	return h

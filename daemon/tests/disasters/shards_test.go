@@ -154,6 +154,38 @@ func TestTooFewShardsAreAnErrorUntilTheyAreBack(t *testing.T) {
 	})
 }
 
+func TestTheShardsOfAFailedCopySaveAVolumeThatLosesAnother(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		c.Expect(slices.Concat(warnings.Damaged, warnings.DiskTrouble)...)
+		c.Add(3, func(_ int, c *config.Config) { c.Roles, c.Volume.RepairRate = cluster.RoleVolume, 256<<10 }) // its copy takes long
+		c.AwaitReported()
+		failing, wiped := c.Nodes[1], c.Nodes[2]
+		failing.Stop()
+		if err := os.WriteFile(strings.TrimSuffix(daemontest.Glob("*.wlog", failing)[0], "wlog")+"wfail", nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		failing.Start()
+		c.AwaitView("the failed copy has left the entry", func(v cluster.View) error {
+			if h, _, ok := v.Volumes[0].Entry.Holder(failing.Self.ID); ok {
+				return fmt.Errorf("it names %v", h)
+			}
+			return nil
+		})
+		wiped.Kill()
+		for _, path := range daemontest.Glob("cold_*", wiped) {
+			if err := os.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wiped.Start()
+		c.AwaitReported()
+		c.awaitWell()
+		c.check()
+	})
+}
+
 func TestShardsOfADeadDiskGoToTheOtherDiskOfItsHost(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
