@@ -95,7 +95,6 @@ func TestARepairBringsNothingElseBack(t *testing.T) {
 
 		// Nobody has noticed the damage yet.
 		h.c.Expect(warnings.RecordDamaged...)
-		h.c.Expect("records near the end of the volume are damaged")
 		h.node().Stop()
 		flip(t, copyOf(h.c.Nodes[0], large[1][0].ID.Volume), []byte("the end of the object"))
 		h.c.Nodes[0].Start()

@@ -133,7 +133,7 @@ func TestDamageToTheOnlyCopyIsTold(t *testing.T) {
 		fids, data := stored(t, n, "", 3)
 		id := volumeOf(t, fids[0])
 		c.Expect(warnings.RecordDamaged...)
-		c.Expect("request failed", "records near the end of the volume are damaged")
+		c.Expect("request failed")
 		flip(t, copyOf(n, id), data[0])
 		if got, err := n.Read(fids[0]); err == nil {
 			t.Errorf("read of damaged bytes: %.40q", got)

@@ -48,7 +48,7 @@ var (
 	ForeignSurplus = []string{"SeaweedFS's files set aside"}
 	// RecordDamaged is for wrong bytes in a volume.
 	RecordDamaged = []string{cannotRead, cannotReadAll, noChecksum, "damage was repaired", "damage could not be repaired",
-		"a damaged record is kept as it is", "damaged records are copied as they are"}
+		"a damaged record is kept as it is", "damaged records are copied as they are", "records near the end of the volume are damaged"}
 	// TargetAway is for a webhook, mirror or replica that takes no changes, or whose source cannot read them.
 	TargetAway = []string{"a target of S3 fails"}
 	// DiskGone is for a directory that vanishes, or is empty at a start.
@@ -105,7 +105,6 @@ var (
 		"were removed or replaced while in use",
 		"removed files of a copy were written back",
 		"checkpoint cannot be used",
-		"records near the end of the volume are damaged",
 		"new files of a compaction cannot be used",
 		"new files of a compaction are gone",
 		"volume is served for reads only", // its data no longer matches its checkpoint
