@@ -270,6 +270,12 @@ func (e *events) checkOrder(all []announcement, writes []write) error {
 	if e.w.team.doubtsTime() && e.w.objects.hasEverForgotten() {
 		return nil
 	}
+	if e.w.objects.hasEverForgotten() { // a recovery may commit a write that only one master had
+		all = slices.DeleteFunc(slices.Clone(all), func(a announcement) bool {
+			_, ended := spanOf(a, writes)
+			return ended.After(time.Now())
+		})
+	}
 	var latest time.Time
 	for i, a := range all {
 		if i > 0 && (a.sequencer <= all[i-1].sequencer || len(a.sequencer) != len(all[i-1].sequencer)) {
