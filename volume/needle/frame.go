@@ -60,6 +60,18 @@ func NewFrame(n int64) (f *Frame, reused bool) {
 	return f, reused
 }
 
+// MinPooled is the length from which Borrow takes a frame.
+const MinPooled = 256 << 10
+
+// Borrow returns n bytes of any content, and the frame in which they lie. That is nil if they are few.
+func Borrow(n int) (*Frame, []byte) {
+	if n < MinPooled {
+		return nil, make([]byte, n)
+	}
+	f, _ := NewFrame(int64(n))
+	return f, f.Data()[:n]
+}
+
 // Retain keeps the data as it is until Release.
 func (f *Frame) Retain() {
 	if f != nil {

@@ -302,6 +302,7 @@ func (f *followerStream) appendQueuedBatches(m *Message, in <-chan *Message) (la
 		}
 		last = m
 		size += len(m.Bytes)
+		m.memory.Release()
 		if size >= maxBatch {
 			return m, nil, nil
 		}

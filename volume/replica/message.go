@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/needle"
 	"weedd/volume/store"
 )
 
@@ -98,7 +99,12 @@ type Message struct {
 
 	Synced time.Duration `json:"-"` // how long that fsync took; 0 if it is not known
 	Room   volume.Room   `json:"-"` // of the follower, after Durable; never Taken
+
+	memory *needle.Frame // in which Bytes lie; nil if they are few
 }
+
+// Memory implements peercall.Pooled.
+func (m *Message) Memory() **needle.Frame { return &m.memory }
 
 // The binary forms, big-endian: a Batch is kind, stream, seq, offset,
 // committed, then Bytes; an Ack is kind, stream, seq, durable, and synced unless it

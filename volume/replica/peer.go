@@ -13,6 +13,7 @@ import (
 	"weedd/volume/base/pace"
 	"weedd/volume/base/progress"
 	"weedd/volume/base/trace"
+	"weedd/volume/needle"
 )
 
 // peer is the primary's side of the stream to one other copy. It sends the log
@@ -309,8 +310,8 @@ func (p *peer) nextMessage() (m *Message, commitUnsent bool, err error) {
 		defer r.mu.Unlock()
 		return nil, p.sentCommitted < r.core.Committed(), nil
 	}
-	// A buffer of its own for each message: the connection may use it after Send.
-	buf := make([]byte, min(max(end-from, 0), maxFrame))
+	// A buffer of its own for each message: the connection may use it after Send, and then releases it.
+	memory, buf := needle.Borrow(int(min(max(end-from, 0), maxFrame)))
 	if len(buf) > 0 { // a barrier may be all there is to send
 		if _, err := read(buf, from); err != nil {
 			return nil, false, fmt.Errorf("read back at %d: %w", from, err)
@@ -323,7 +324,9 @@ func (p *peer) nextMessage() (m *Message, commitUnsent bool, err error) {
 		// copy was deposed, and the log may have been truncated during the read.
 		return nil, false, nil
 	}
-	return p.nextBatchLocked(buf), false, nil
+	m = p.nextBatchLocked(buf)
+	m.memory = memory
+	return m, false, nil
 }
 
 // helloLocked begins a new stream to p in the present epoch, and returns its first message. It returns nil if

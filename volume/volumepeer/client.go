@@ -174,6 +174,7 @@ func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p ho
 			return nil, fmt.Errorf("fetch from volume %d at node %s: %w", id, node.ID, peercall.Error(err))
 		}
 		b = append(b, f.Data...)
+		f.memory.Release()
 		progress.Made(ctx)
 	}
 	return b, nil

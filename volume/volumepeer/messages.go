@@ -63,7 +63,11 @@ const (
 type writeFrame struct {
 	Header *writeHeader
 	Data   []byte
+	memory *needle.Frame // in which a receiver has Data; nil if they are few
 }
+
+// Memory implements peercall.Pooled.
+func (f *writeFrame) Memory() **needle.Frame { return &f.memory }
 
 // writeHeader says what to write or delete.
 type writeHeader struct {

@@ -196,7 +196,7 @@ func (s *Service) handleWrite(stream grpc.BidiStreamingServer[writeFrame, writeR
 		return stream.Send(&writeResponse{Deleted: size})
 	}
 	n := h.needle()
-	if err := readData(stream, memory, n, h.Size, first.Data); err != nil {
+	if err := readData(stream, memory, n, h.Size, first); err != nil {
 		return err
 	}
 	res, err := s.node.PutHere(ctx, h.id(), n, h.CreateOnly, h.After)
@@ -207,13 +207,14 @@ func (s *Service) handleWrite(stream grpc.BidiStreamingServer[writeFrame, writeR
 }
 
 // readData reads the data of n. first is the part that has already arrived; if it is
-// everything, it is used without a copy.
-func readData(stream grpc.BidiStreamingServer[writeFrame, writeResponse], memory *membudget.UploadCharge, n *needle.Needle, size int64, first []byte) error {
-	n.Data = first
-	if int64(len(first)) == size {
+// everything, and short, it is used without a copy.
+func readData(stream grpc.BidiStreamingServer[writeFrame, writeResponse], memory *membudget.UploadCharge, n *needle.Needle, size int64, first *writeFrame) error {
+	n.Data = first.Data
+	if int64(len(first.Data)) == size && first.memory == nil {
 		return nil
 	}
-	frame, data := memory.Frame(first, size)
+	frame, data := memory.Frame(first.Data, size)
+	first.memory.Release()
 	for int64(len(data)) < size {
 		f, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -226,6 +227,8 @@ func readData(stream grpc.BidiStreamingServer[writeFrame, writeResponse], memory
 			return fmt.Errorf("%w: unexpected frame of %d bytes after %d of %d bytes", volume.ErrBadRequest, len(f.Data), len(data), size)
 		}
 		data = append(data, f.Data...)
+		f.memory.Release()
+		frame.Checksum(data) // now, while the new bytes are in the processor's cache
 	}
 	n.Data, n.Frame = data, frame
 	return nil

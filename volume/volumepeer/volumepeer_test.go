@@ -239,6 +239,7 @@ func TestPutCarriesTheWholeNeedle(t *testing.T) {
 	var from volume.Epoch
 	c, _ := dial(t, fakeNode{put: func(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
 		got, onlyNew, from = n, createOnly, after
+		got.Data = bytes.Clone(n.Data) // its frame is reused after the call
 		_, hasDeadline = ctx.Deadline()
 		return volume.PutResult{Unchanged: true, Checksum: 5, Size: int64(len(n.Data))}, nil
 	}}, limits(256<<20), 0)
@@ -395,6 +396,43 @@ func TestAWriteThatWasTakenAndNotAnsweredIsUnknown(t *testing.T) {
 	go func() { <-taken; kill() }()
 	if err := put(context.Background()); !errors.Is(err, volume.ErrOutcomeUnknown) {
 		t.Errorf("put to a node that died: %v", err)
+	}
+}
+
+// Send returns while gRPC still has the batch. Its memory must not be lent again before it was written out.
+func TestLongBatchesArriveWholeAlthoughTheirMemoryIsReused(t *testing.T) {
+	t.Parallel()
+	const batches = 64
+	content := func(seq uint64) []byte { return bytes.Repeat([]byte{byte(seq)}, maxFrame) }
+	c, _ := dial(t, fakeNode{follow: func(_ context.Context, _ volume.ID, link replica.Link) error {
+		for {
+			m, err := link.Recv()
+			if err != nil {
+				return err
+			}
+			if m.Kind == replica.KindBatch && (*m.Memory() == nil || !bytes.Equal(m.Bytes, content(m.Seq))) {
+				return fmt.Errorf("batch %d has other bytes, or is not in a frame", m.Seq)
+			}
+			(*m.Memory()).Release()
+			if m.Seq == batches {
+				return link.Send(&replica.Message{Kind: replica.KindAck})
+			}
+		}
+	}}, limits(256<<20), 0)
+	link, err := c.Dial(t.Context(), peer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer link.Close()
+	_ = link.Send(&replica.Message{Kind: replica.KindHello}) // if it fails, Recv says why
+	for seq := uint64(1); seq <= batches; seq++ {
+		m := &replica.Message{Kind: replica.KindBatch, Seq: seq}
+		*m.Memory(), m.Bytes = needle.Borrow(maxFrame)
+		copy(m.Bytes, content(seq))
+		_ = link.Send(m)
+	}
+	if _, err := link.Recv(); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
+
+	"weedd/volume/needle"
 )
 
 // Framed is a message with a binary form of its own.
@@ -28,6 +30,23 @@ type Framed interface {
 	// Unframe reads one frame. b belongs to the message from then on.
 	Unframe(b []byte) error
 }
+
+// Pooled is a Framed message that may lie in memory from a pool. New memory for each long message would
+// cost a fifth of a large upload.
+type Pooled interface {
+	Framed
+	// Memory points to the frame in which the payload lies, which is nil for a short one. A sender gives the frame
+	// away with the message. A receiver releases it when it has used the payload.
+	Memory() **needle.Frame
+}
+
+// releaser is the mem.BufferPool to which gRPC gives back one payload.
+type releaser struct{ memory *needle.Frame }
+
+func (r releaser) lend(payload []byte) mem.Buffer { return mem.NewBuffer(&payload, r) }
+
+func (releaser) Get(int) *[]byte { panic("peercall: gRPC takes no buffers from the pool of a payload") }
+func (r releaser) Put(*[]byte)   { r.memory.Release() }
 
 // Bytes is a message that is sent as it is.
 type Bytes []byte
@@ -56,7 +75,9 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	if f, ok := v.(Framed); ok {
 		header, payload := f.Frame()
 		out := mem.BufferSlice{mem.SliceBuffer(header)}
-		if len(payload) > 0 {
+		if p, ok := v.(Pooled); ok && *p.Memory() != nil {
+			out = append(out, releaser{*p.Memory()}.lend(payload))
+		} else if len(payload) > 0 {
 			out = append(out, mem.SliceBuffer(payload))
 		}
 		return out, nil
@@ -69,6 +90,13 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
+	if p, ok := v.(Pooled); ok && data.Len() >= needle.MinPooled {
+		memory, b := needle.Borrow(data.Len())
+		data.CopyTo(b)
+		err := p.Unframe(b)
+		*p.Memory() = memory
+		return err
+	}
 	pieces := make([][]byte, len(data))
 	for i, piece := range data {
 		pieces[i] = piece.ReadOnlyData()
