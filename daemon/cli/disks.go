@@ -44,6 +44,7 @@ func newWorkCommand() *cobra.Command {
 			return supervisor.Work(args[0], supervisor.WorkOptions{
 				Prepare: func(cfg config.Config, o *daemon.Options) {
 					floor = shareMemory(env, o.Memory, cfg.Has(cluster.RoleMaster))
+					go trimMemory(cmd.Context())
 					addThreads(env)
 					o.Log, logging = newLog(cmd.ErrOrStderr(), cfg.Log)
 					o.Log, o.Version = o.Log.With("disk", args[0]), buildVersion(env).Version

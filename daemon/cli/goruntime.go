@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"context"
 	"runtime"
 	"runtime/debug"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"weedd/daemon"
+	"weedd/volume/base/pace"
 )
 
 // heapFloor is unused memory that the garbage collector counts as live. The live heap of
@@ -55,6 +58,16 @@ func shareMemory(env Env, memory int64, isMaster bool) (floor []byte) {
 	}
 	debug.SetMemoryLimit(memory/5*4 + int64(size)) // the limit counts the floor too
 	return floor
+}
+
+const trimEvery = 5 * time.Second
+
+// trimMemory gives back the memory that a disk's worker has not used lately, until ctx ends. Go would keep the buffers
+// of a few large uploads for many minutes, in each of the workers.
+func trimMemory(ctx context.Context) {
+	for pace.Sleep(ctx, trimEvery) {
+		debug.FreeOSMemory() // a pool drops a buffer that was unused from one collection to the next
+	}
 }
 
 // enoughThreads is the GOMAXPROCS at which one large upload leaves a thread for other requests.
