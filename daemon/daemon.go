@@ -93,6 +93,8 @@ type Options struct {
 	Protocol uint8
 	// HostDisks returns the disks of the host, if this is the node of one of them. It is nil otherwise.
 	HostDisks func() cluster.HostDisks
+	// SocketDir is where the nodes of those disks have their internalnet.LocalSockets; "" for none.
+	SocketDir string
 }
 
 // Daemon is one node. Open creates it, Run runs it once, Close releases it.
@@ -106,6 +108,7 @@ type Daemon struct {
 	clock   *clock.Clock // the masters' time
 	trust   *internalnet.Trust
 	port    *internalnet.Port
+	sockets internalnet.LocalSockets
 	pool    *internalnet.Pool
 	mesh    *gossip.Mesh
 	rpc     *grpc.Server
@@ -213,7 +216,15 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 
 // dialer connects to the internal ports of other nodes.
 func (d *Daemon) dialer() internalnet.Dialer {
-	return internalnet.Dialer{Net: d.opts.Net, Trust: d.trust}
+	return internalnet.Dialer{Net: d.opts.Net, Trust: d.trust, Local: d.sockets}
+}
+
+// listenLocally opens the sockets for the other nodes of this host. They only save time, so the node goes on without them.
+func (d *Daemon) listenLocally() {
+	var err error
+	if d.sockets, err = d.port.ListenLocally(d.opts.SocketDir, d.dir.Node()); err != nil {
+		d.log.Warn("this disk and the others reach one another by TCP, which is slower", "err", err)
+	}
 }
 
 // nodeHandshakeTimeout is how long another node may take to begin gRPC after the handshake of TLS.
@@ -232,6 +243,9 @@ func (d *Daemon) openRoles() (err error) {
 	}
 	d.closers.push(d.port.Close)
 	d.port.Limit(d.conns.AdmitNode)
+	if d.opts.SocketDir != "" {
+		d.listenLocally()
+	}
 	d.pool = internalnet.NewPool(d.dialer(), internalnet.TraceClient(d.tracer)...)
 	d.closers.push(d.pool.Close)
 	if d.cfg.Has(cluster.RoleMaster) {

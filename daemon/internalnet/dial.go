@@ -14,6 +14,7 @@ import (
 type Dialer struct {
 	Net   vnet.Net
 	Trust *Trust
+	Local LocalSockets
 }
 
 // Dial connects to the internal port at addr and speaks proto there. If node is given, no
@@ -22,11 +23,14 @@ type Dialer struct {
 // node. ctx limits dialing and handshake. If the peer rejects our certificate, only the
 // first read shows it.
 func (d Dialer) Dial(ctx context.Context, proto Proto, addr string, node volume.NodeID) (net.Conn, error) {
-	return d.dialTLS(ctx, proto, addr, node, func(*liveConn) {})
+	return d.dial(ctx, proto, addr, node, func(*liveConn) {})
 }
 
-// dialTLS is Dial. It passes the TCP connection to dialed before the handshake.
-func (d Dialer) dialTLS(ctx context.Context, proto Proto, addr string, node volume.NodeID, dialed func(*liveConn)) (net.Conn, error) {
+// dial is Dial. It passes a TCP connection to dialed before the handshake.
+func (d Dialer) dial(ctx context.Context, proto Proto, addr string, node volume.NodeID, dialed func(*liveConn)) (net.Conn, error) {
+	if conn, ok := d.Local.dial(ctx, node, proto); ok {
+		return conn, nil
+	}
 	raw, err := dialLive(ctx, d.Net, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s at %s: %w", proto, addr, err)

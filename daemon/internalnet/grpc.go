@@ -36,7 +36,7 @@ type authenticated struct{ credentials.CommonAuthInfo }
 
 func (authenticated) AuthType() string { return "weedd" }
 
-// creds are gRPC credentials for connections whose TLS handshake is already complete.
+// creds are gRPC credentials for connections that are already authenticated, by TLS or by LocalSockets.
 type creds struct{}
 
 func (creds) ClientHandshake(_ context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
@@ -49,7 +49,7 @@ func (creds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, err
 
 func authInfo(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	switch conn.(type) {
-	case *Conn, *vnet.TLSConn:
+	case *Conn, *vnet.TLSConn, *net.UnixConn:
 		return conn, authenticated{credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
 	}
 	return nil, nil, fmt.Errorf("%w: a %T is not an internal connection", ErrPeer, conn)
@@ -133,7 +133,7 @@ func (p *Pool) Conn(addr string, node volume.NodeID, use string) (grpc.ClientCon
 
 func (p *Pool) options(node volume.NodeID, c *channel) []grpc.DialOption {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		return p.dialer.dialTLS(ctx, ProtoGRPC, addr, node, c.tcp.Store)
+		return p.dialer.dial(ctx, ProtoGRPC, addr, node, c.tcp.Store)
 	}
 	return append([]grpc.DialOption{
 		grpc.WithContextDialer(dial),

@@ -185,7 +185,7 @@ func TestWhichFaultsEndAConnection(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer port.Close()
-				conn, err := Dialer{network.Host(ours), testTrust(t, key, nodeB)}.Dial(t.Context(), ProtoHTTP, port.Addr().String(), nodeA)
+				conn, err := Dialer{Net: network.Host(ours), Trust: testTrust(t, key, nodeB)}.Dial(t.Context(), ProtoHTTP, port.Addr().String(), nodeA)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -1,6 +1,7 @@
 // Package internalnet implements a daemon's internal port. The port always uses mutual
 // TLS, and tells raft, gRPC and HTTP apart by ALPN. Its certificates are derived from one
-// shared secret, or come from the operator's own authority.
+// shared secret, or come from the operator's own authority. The nodes of one host's disks can
+// also reach one another by LocalSockets.
 //
 // It does not look at what the roles send on the connections. Its only calls are those of NodeService,
 // which every node answers. Everything in it is safe for concurrent use.
@@ -17,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/volume/base/pace"
 	"weedd/volume/base/vnet"
 )
 
@@ -87,7 +89,7 @@ func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 // the port stays open.
 func (p *Port) Raft() net.Listener { return p.raft }
 
-// GRPC returns the listener for ProtoGRPC connections, which are of type *Conn.
+// GRPC returns the listener for ProtoGRPC connections.
 func (p *Port) GRPC() net.Listener { return p.grpc }
 
 // HTTP returns the listener for ProtoHTTP connections: the volume role's public API for
@@ -134,16 +136,12 @@ func (p *Port) accept() {
 			}
 			return
 		}
-		if err != nil { // probably out of file descriptors: wait a little, then continue
-			p.log.Warn("internal port cannot accept connections", "err", err)
-			select {
-			case <-time.After(50 * time.Millisecond):
-			case <-p.ctx.Done():
-			}
+		if err != nil {
+			p.pauseAfter(err)
 			continue
 		}
 		host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-		if limit := p.limit.Load(); limit != nil && !(*limit)(raw) || !p.admit(host) {
+		if !p.isBelowLimit(raw) || !p.admit(host) {
 			raw.Close()
 			continue
 		}
@@ -152,6 +150,17 @@ func (p *Port) accept() {
 			p.handshake(vnet.NewTLSConn(tls.Server, watchConn(raw), tlsConfig))
 		})
 	}
+}
+
+// pauseAfter waits a little after an error of Accept, which probably lacks file descriptors.
+func (p *Port) pauseAfter(err error) {
+	p.log.Warn("internal port cannot accept connections", "err", err)
+	pace.Sleep(p.ctx, 50*time.Millisecond)
+}
+
+func (p *Port) isBelowLimit(conn net.Conn) bool {
+	limit := p.limit.Load()
+	return limit == nil || (*limit)(conn)
 }
 
 // admit counts a new handshake of a host, unless too many are under way. The caller calls leave at
@@ -215,19 +224,19 @@ func (p *Port) handshake(conn *vnet.TLSConn) {
 // protoListener is a net.Listener for connections that the Port delivers.
 type protoListener struct {
 	addr   net.Addr
-	conns  chan *Conn
+	conns  chan net.Conn
 	slots  chan struct{}
 	closed chan struct{}
 	once   sync.Once
 }
 
 func newProtoListener(addr net.Addr) *protoListener {
-	return &protoListener{addr: addr, conns: make(chan *Conn), slots: make(chan struct{}, maxConns), closed: make(chan struct{})}
+	return &protoListener{addr: addr, conns: make(chan net.Conn), slots: make(chan struct{}, maxConns), closed: make(chan struct{})}
 }
 
 var errTooMany = errors.New("too many connections")
 
-// deliver hands conn to the next Accept or closes it.
+// deliver is handOver for a connection that counts towards maxConns.
 func (l *protoListener) deliver(ctx context.Context, conn *vnet.TLSConn) error {
 	select {
 	case l.slots <- struct{}{}:
@@ -235,7 +244,11 @@ func (l *protoListener) deliver(ctx context.Context, conn *vnet.TLSConn) error {
 		conn.Close()
 		return errTooMany
 	}
-	c := &Conn{TLSConn: conn, release: sync.OnceFunc(func() { <-l.slots })}
+	return l.handOver(ctx, &Conn{TLSConn: conn, release: sync.OnceFunc(func() { <-l.slots })})
+}
+
+// handOver gives c to the next Accept or closes it.
+func (l *protoListener) handOver(ctx context.Context, c net.Conn) error {
 	select {
 	case l.conns <- c:
 		return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"reflect"
 
 	"weedd/cluster"
@@ -28,6 +29,7 @@ func (w *work) start(o order) *run {
 	options := daemon.Options{
 		Net: newHandedNet(*o.Config, w.connections), Memory: o.Memory, HostDisks: w.hostDisks, Reload: w.reload,
 		Ready: w.noteNode, Failing: func(err error) { w.ended <- err },
+		SocketDir: filepath.Join(daemon.RuntimeDir(), "nodes"),
 	}
 	w.Prepare(*o.Config, &options)
 	go func() { w.ended <- r.serve(o, options) }()

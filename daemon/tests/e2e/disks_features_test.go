@@ -67,6 +67,7 @@ func disksActAsOne(t *testing.T, binary string) {
 		must(session.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: put.Bucket, Key: put.Key}))(t)
 	}
 	h.checkScrapes()
+	h.checkSockets()
 	h.awaitState(h.disk(4), cluster.DiskWorking)
 
 	h.stop()
@@ -279,4 +280,15 @@ func (h diskHost) awaitShards() (holders []volume.Holder) {
 		return fmt.Errorf("none of %d is: %v", len(v.Volumes), err)
 	})
 	return holders
+}
+
+// checkSockets wants a connection to the Unix socket of some node. Each volume with two copies needs one.
+func (h diskHost) checkSockets() {
+	sockets := must(os.ReadFile("/proc/net/unix"))(h.t)
+	for _, d := range h.list().Disks {
+		if bytes.Count(sockets, []byte(d.Node+".weedd-grpc")) > 1 { // one of them listens
+			return
+		}
+	}
+	h.t.Errorf("the nodes use no Unix sockets:\n%s", sockets)
 }
