@@ -194,7 +194,7 @@ func TestTheStatusPromisesADiskOnlyWhenThatIsTrue(t *testing.T) {
 		after time.Duration
 		want  string
 	}{
-		{four, change(func(h *cluster.HostDisks) { h.Trial = true }), 0, "no dead disk for certain: this is a trial"},
+		{four, change(func(h *cluster.HostDisks) { h.Trial = true }), 0, "perhaps no dead disk: this is a trial"},
 		{four, change(func(h *cluster.HostDisks) { h.Converting = "old" }), 0, "no dead disk yet: the conversion"},
 		{four, change(func(h *cluster.HostDisks) { h.Disks[1].Shares = "/mnt/a" }), 0, "not every dead disk: some paths share"},
 		{four, change(func(h *cluster.HostDisks) { h.AcceptsOneCopy = true }), 0, "not every dead disk: master.require_two_copies"},

@@ -32,7 +32,7 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 	case disks.Converting != "":
 		return "no dead disk yet: the conversion is not over"
 	case disks.Trial:
-		return "no dead disk for certain: this is a trial, whose paths may share a device"
+		return "perhaps no dead disk: this is a trial, whose paths may share a device"
 	case slices.ContainsFunc(disks.Disks, func(d cluster.HostDisk) bool { return d.Shares != "" }):
 		return "not every dead disk: some paths share a device"
 	case dependsOnOne:
