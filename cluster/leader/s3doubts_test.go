@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,33 @@ func TestDamagedBlobIsNamedOnlyIfItKeepsACopyFromJoining(t *testing.T) {
 			t.Errorf("%s: the problems are %+v", name, got)
 		} else if isNamed && (!strings.Contains(got[0].What, blob+"; no new copy can join") || !strings.Contains(got[0].First, "upgrade")) {
 			t.Errorf("%s: the problem is %+v", name, got[0])
+		}
+	}
+}
+
+func TestNoFileIsGivenUpForDamageInACopyThatIsBeingReplaced(t *testing.T) {
+	a, b := volume.Holder{Node: "a", Copy: 1}, volume.Holder{Node: "b", Copy: 2}
+	report := &volume.CopyReport{Volume: 1, Copy: 1, State: volume.CopyFailed, Damaged: 1}
+	for name, c := range map[string]struct {
+		inSync     []volume.Holder
+		isReported bool
+	}{
+		"it is the last copy":    {[]volume.Holder{a}, true},
+		"another one is in sync": {[]volume.Holder{a, b}, false},
+		"it has left the entry":  {[]volume.Holder{b}, false},
+	} {
+		vol := placement.Volume{Entry: &volume.Entry{Volume: 1, Primary: c.inSync[0].Node, InSync: c.inSync}}
+		var view placement.View
+		if c.inSync[0] == a {
+			vol.Copies = []placement.Copy{{Node: "a", Report: report}}
+		} else {
+			view.Strays = []placement.Stray{{Node: "a", Report: report}}
+		}
+		view.Volumes = []placement.Volume{vol}
+		got := (&adviser{view: &cluster.View{}}).volumeProblems(view)
+		isDamage := func(p cluster.ViewProblem) bool { return p.Type == string(recordsDamaged) }
+		if slices.ContainsFunc(got, isDamage) != c.isReported {
+			t.Errorf("%s: the problems are %+v", name, got)
 		}
 	}
 }

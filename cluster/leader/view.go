@@ -169,7 +169,7 @@ func (t *term) viewServers(cat *catalog.Catalog, now time.Time) cluster.View {
 	return v
 }
 
-// volumeProblems reports what each of the volumes lacks, and the damaged records of all copies.
+// volumeProblems reports what each of the volumes lacks, and the damaged records of their copies.
 func (a *adviser) volumeProblems(view placement.View) (out []cluster.ViewProblem) {
 	var shown cluster.ViewVolume
 	for i, vol := range view.Volumes {
@@ -183,9 +183,6 @@ func (a *adviser) volumeProblems(view placement.View) (out []cluster.ViewProblem
 		for _, c := range vol.Copies {
 			out = append(out, a.damagedRecordProblems(c.Node, c.Report, vol.Entry)...)
 		}
-	}
-	for _, s := range view.Strays {
-		out = append(out, a.damagedRecordProblems(s.Node, s.Report, nil)...)
 	}
 	return out
 }
@@ -292,30 +289,32 @@ func describeUnavailable(vol cluster.ViewVolume) string {
 }
 
 // damagedRecordProblems reports the records of the copy r that scrubbing has found damaged, and that no other copy
-// could repair. e is the entry that lists the copy; nil for a stray. If a server that is down or a missing directory
+// could repair. e is the entry that lists the copy. If a server that is down or a missing directory
 // may have good bytes, the advice is to bring that back. Otherwise the files are lost, and the advice is about them;
 // but lost blobs of S3 are left to the check of S3's objects, unless they keep a new copy from joining.
 func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport, e *volume.Entry) []cluster.ViewProblem {
 	if r == nil || r.Damaged == 0 || r.Unrepairable { // rewriteProblems reports shards that cannot be repaired
 		return nil
 	}
+	isAnother := func(h volume.Holder) bool { return h.Node != node }
+	if r.State == volume.CopyFailed && slices.ContainsFunc(e.InSync, isAnother) { // it accepts no repair, so its files may be intact there
+		return nil
+	}
 	p := errorProblem(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired", r.Volume, volume.Count(r.Damaged, "record"), node)
 	if r.BadFiles != "" {
 		p.What += "; no copy that is up has intact data of " + r.BadFiles
 	}
-	if e != nil {
-		for _, h := range slices.Concat(e.InSync, e.Joining) {
-			if n, ok := a.expectedBack(h.Node); ok { // its copy may have good bytes
-				return []cluster.ViewProblem{a.adviseOnDownServer(p, n)}
-			}
-		}
-		// A missing directory may hold a copy or shards of this volume.
-		if at, ok := placement.FindMissingDir(a.observed); ok && (len(e.InSync) < e.Copies() || e.Coding != nil || r.BadFiles != "") {
-			p.What = fmt.Sprintf("%s; %s of node %s may have intact data, but cannot be used", p.What, at.Dir, at.Node)
-			return []cluster.ViewProblem{a.adviseOnAwaited(p, at)}
+	for _, h := range slices.Concat(e.InSync, e.Joining) {
+		if n, ok := a.expectedBack(h.Node); ok { // its copy may have good bytes
+			return []cluster.ViewProblem{a.adviseOnDownServer(p, n)}
 		}
 	}
-	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil { // the report names file ids
+	// A missing directory may hold a copy or shards of this volume.
+	if at, ok := placement.FindMissingDir(a.observed); ok && (len(e.InSync) < e.Copies() || e.Coding != nil || r.BadFiles != "") {
+		p.What = fmt.Sprintf("%s; %s of node %s may have intact data, but cannot be used", p.What, at.Dir, at.Node)
+		return []cluster.ViewProblem{a.adviseOnAwaited(p, at)}
+	}
+	if ids := strings.Fields(r.BadFiles); len(ids) > 0 { // the report names file ids
 		if len(ids) == r.Damaged && a.isLeftToNames(e) { // ids covers all damage, and they are blobs of S3
 			return a.blockingBlobProblems(p, node, e)
 		}
