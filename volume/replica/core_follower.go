@@ -64,7 +64,7 @@ func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Attach, *M
 		_, refusal := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", commonEnd, c.end, c.committed)
 		refusal.Common, refusal.Committed = commonEnd, c.committed
 		return Attach{}, refusal
-	case !sharesEpoch && c.end > FirstRecordOffset: // only an empty copy may follow an unrelated log
+	case !sharesEpoch && c.end > FirstRecordOffset && !wasEmptyAfter(c.epochs, m.Epochs): // only an empty copy may follow an unrelated log
 		return diverged("no epoch in common")
 	}
 	if commonEnd < c.committed { // bytes that an operator has overruled are no claim on the primary, but are not truncated either

@@ -222,6 +222,20 @@ func hello(epoch volume.Epoch, start, end, committed int64) Message {
 		Entry: volume.Entry{Volume: 7, State: volume.StateOpen, Epoch: epoch, Version: uint64(epoch), Primary: "a", InSync: []volume.Holder{copyA, copyB}}}
 }
 
+// firstHello is the hello of a primary that has never entered epoch 1.
+func firstHello(epoch volume.Epoch, start int64) Message {
+	m := hello(epoch, start, 200, 8)
+	m.Epochs = m.Epochs[1:]
+	return m
+}
+
+func TestTheFirstPrimaryFollowsACopyThatItHasNeverReached(t *testing.T) {
+	t.Parallel()
+	if plan, refusal := follower(100, 8).OnHello(firstHello(2, 8)); refusal != nil || plan.TruncateTo != FirstRecordOffset {
+		t.Errorf("cut to %d, %+v", plan.TruncateTo, refusal)
+	}
+}
+
 func TestAFollowerRefuses(t *testing.T) {
 	t.Parallel()
 	late := hello(1, 8, 50, 8)
@@ -237,6 +251,9 @@ func TestAFollowerRefuses(t *testing.T) {
 		m    Message
 		want Code
 	}{
+		"to cut all for a log that began with other records":  {follower(100, 8), firstHello(2, 60), CodeDiverged},
+		"to cut all for an empty copy that was promoted":      {follower(100, 8), firstHello(1+volume.EpochsAhead, 8), CodeDiverged},
+		"to cut all, of which it knows some committed":        {follower(100, 80), firstHello(2, 8), CodeMore},
 		"to cut below what it knows committed":                {follower(100, 80), hello(2, 60, 60, 8), CodeMore},
 		"to cut what may be committed, if the primary yields": {follower(100, 8), yields, CodeMore},
 		"to cut committed bytes that an operator gave up":     {follower(100, 80), hello(1+volume.EpochsAhead, 60, 60, 8), CodeDiverged},

@@ -52,6 +52,16 @@ func commonPrefix(mine []volume.EpochStart, myEnd int64, theirs []volume.EpochSt
 	return 0, 0, false
 }
 
+// wasEmptyAfter reports whether the log with the epochs theirs was still empty when all of mine were over. Its copy
+// was in sync then, and so none of my records was ever committed. That does not hold if an operator has promoted it.
+func wasEmptyAfter(mine, theirs []volume.EpochStart) bool {
+	if len(mine) == 0 || theirs[len(theirs)-1].Generation > 0 {
+		return false
+	}
+	first, last := theirs[0], newestEpoch(mine)
+	return first.Start == FirstRecordOffset && last < first.Epoch && !last.Overruled(first.Epoch)
+}
+
 // CommonEnd returns the offset up to which two copies with these epochs and ends hold the same bytes.
 func CommonEnd(a []volume.EpochStart, aEnd int64, b []volume.EpochStart, bEnd int64) int64 {
 	_, end, _ := commonPrefix(a, aEnd, b, bEnd)
