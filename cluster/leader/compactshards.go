@@ -170,6 +170,10 @@ const (
 // adviseOnLostFiles says what to do about files of e of which no good bytes are left. Only S3 may
 // delete its blobs (rule N7).
 func (a *adviser) adviseOnLostFiles(p cluster.ViewProblem, e *volume.Entry, ids []string) cluster.ViewProblem {
+	if a.isOfEarlierStore(e) {
+		p.Severity = cluster.SeverityInfo
+		return withFirstStep(p, "no present object uses that data, so nothing is needed; this ends when collection %s is deleted", e.Spec.Collection)
+	}
 	if volume.IsReserved(e.Spec.Collection) {
 		return withCommand(withFirstStep(p, "upload the objects that the command lists again, or delete them; this problem ends when their old data "+
 			"is deleted, which takes s3.garbage_after, or up to two days for data that belongs to no object"), "", "weedd s3 check")

@@ -73,6 +73,13 @@ func (a *adviser) isLeftToNames(e *volume.Entry) bool {
 	return a.view.S3.LostBlobs() != nil && e.Spec.Collection == volume.ReservedCollection(a.view.S3.Store)
 }
 
+// isOfEarlierStore reports whether e holds blobs of S3 whose names were given up.
+func (a *adviser) isOfEarlierStore(e *volume.Entry) bool {
+	return slices.ContainsFunc(a.view.S3.Losses(), func(l cluster.NamesLoss) bool {
+		return l.Store != a.view.S3.Store && e.Spec.Collection == volume.ReservedCollection(l.Store)
+	})
+}
+
 // blockingBlobProblems returns p, the problem of damaged blobs on node, if they may keep a new copy from joining: a
 // volume server of an older release refuses a damaged record, also of garbage or of an accepted loss.
 func (a *adviser) blockingBlobProblems(p cluster.ViewProblem, node volume.NodeID, e *volume.Entry) []cluster.ViewProblem {

@@ -66,3 +66,16 @@ func TestNoFileIsGivenUpForDamageInACopyThatIsBeingReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestDamageInTheDataOfAnEarlierStoreIsNoError(t *testing.T) {
+	const present, earlier = "424d08235c01e8d9", "47022cca75baca92"
+	contents := &cluster.S3Contents{Recovered: true, Losses: []cluster.NamesLoss{{Store: earlier}, {Store: present}}}
+	a := adviser{view: &cluster.View{S3: &cluster.ViewS3{NamesState: cluster.NamesState{Store: present, Contents: contents}}}}
+	for store, want := range map[string]string{present: cluster.SeverityError, earlier: cluster.SeverityInfo} {
+		e := &volume.Entry{Volume: 1, Spec: volume.Spec{Collection: volume.ReservedCollection(store)}, Primary: "a", InSync: []volume.Holder{{Node: "a", Copy: 1}}}
+		got := a.damagedRecordProblems("a", &volume.CopyReport{Volume: 1, Damaged: 1, BadFiles: "1,c00898d0544f"}, e)
+		if len(got) != 1 || got[0].Severity != want {
+			t.Errorf("store %s: %+v", store, got)
+		}
+	}
+}
