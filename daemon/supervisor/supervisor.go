@@ -197,7 +197,7 @@ func (s *supervisor) tendProcesses() {
 		case w.silence() > killAfter && hasRefuge:
 			_ = w.process.os.Kill() // it may have ended just now
 			fallthrough
-		case w.silence() > resetAfter && hasRefuge || w.report.Failure != "":
+		case w.holdsUpClients() && hasRefuge || w.report.Failure != "":
 			w.process.handover.resetAll()
 		}
 	}

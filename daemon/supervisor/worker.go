@@ -145,6 +145,12 @@ func (w *worker) isKnown() bool { return w.report.Sight.Path != "" || w.sight().
 // isStuck reports whether the process may never end.
 func (w *worker) isStuck() bool { return w.sight().Trouble == cluster.DiskHanging }
 
+// holdsUpClients reports whether its clients do better at another node. A master whose disk hangs cannot learn of
+// a new leader, and would refuse each retry on the same connection.
+func (w *worker) holdsUpClients() bool {
+	return w.silence() > resetAfter || w.isStuck() && !w.report.Ready
+}
+
 // refine says how the node of a disk is, if nothing is wrong with the disk itself.
 func (w *worker) refine(d *cluster.HostDisk) {
 	switch r := w.report; {

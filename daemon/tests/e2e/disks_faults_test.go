@@ -90,19 +90,24 @@ func diskFaults(t *testing.T, binary string) {
 	h.insertBlank(h.disk(4))
 	h.startWhole()
 	h.load = newLedger(t, h.sdk())
-	h.load.load()
 	h.logs.Expect(slices.Concat(warnings.HostDiskLost, warnings.RaftDiskHangs)...)
 
 	isAll := os.Getenv("E2E_ALL_DISK_FAULTS") != ""
+	judge := func(what string) {
+		failures, slowest := h.load.interval()
+		t.Logf("%s: %d requests failed, the slowest took %.1f s", what, len(failures), slowest.Seconds())
+		if len(failures) > 0 || isAll && slowest > 5*time.Second {
+			t.Errorf("%s: the slowest request took %v, and these failed: %v", what, slowest, failures)
+		}
+	}
+	h.freezeUnderOneClient()
+	judge(leadersDisk + " is frozen under one client")
+	h.load.load()
 	for _, f := range diskFaultKinds {
 		for _, kind := range []string{leadersDisk, mastersDisk, dataDisk} {
-			if !isAll && kind != f.inCI {
-				continue
-			}
-			failures, slowest := h.suffer(f, h.diskOfKind(kind))
-			t.Logf("%s %s: %d requests failed, the slowest took %.1f s", kind, f.name, len(failures), slowest.Seconds())
-			if len(failures) > 0 || isAll && slowest > 5*time.Second {
-				t.Errorf("%s %s: the slowest request took %v, and these failed: %v", kind, f.name, slowest, failures)
+			if isAll || kind == f.inCI {
+				h.suffer(f, h.diskOfKind(kind))
+				judge(kind + " " + f.name)
 			}
 		}
 	}
@@ -112,7 +117,7 @@ func diskFaults(t *testing.T, binary string) {
 }
 
 // suffer causes a fault under the load, and mends it.
-func (h *loopHost) suffer(f diskFault, path string) (failures []error, slowest time.Duration) {
+func (h *loopHost) suffer(f diskFault, path string) {
 	h.load.await(100)
 	mend := f.causes(h, path)
 	if f.state != "" {
@@ -122,7 +127,21 @@ func (h *loopHost) suffer(f diskFault, path string) (failures []error, slowest t
 	mend()
 	h.awaitState(path, cluster.DiskWorking)
 	h.awaitWhole()
-	return h.load.interval()
+}
+
+// freezeUnderOneClient freezes the leader's disk of a new store. No other volume can take the uploads yet, no
+// other request makes the masters notice, and the client keeps its connection.
+func (h *loopHost) freezeUnderOneClient() {
+	h.load.timed(h.t.Context(), h.load.writeNext)
+	path := h.diskOfKind(leadersDisk)
+	thaw := h.freeze(path)
+	for range 3 {
+		h.load.timed(h.t.Context(), h.load.writeNext)
+	}
+	thaw()
+	h.awaitState(path, cluster.DiskWorking)
+	h.stop() // a master gives up the lead for its disk only once a minute
+	h.startWhole()
 }
 
 // restartBesideFrozenDisk checks that a process which cannot be ended keeps no port and no other disk.
