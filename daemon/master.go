@@ -57,7 +57,7 @@ func (d *Daemon) openMaster() (err error) {
 	m := d.master
 	m.Role, err = masterrole.Open(masterrole.Options{
 		Config: d.cfg, Dir: d.dir, FS: d.opts.FS, Clock: d.clock, Mesh: d.mesh, Port: d.port, Dialer: d.dialer(), Log: d.log,
-		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster, HostDisks: d.opts.HostDisks,
+		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster, HostDisks: d.opts.HostDisks, DiskStalls: d.diskStalls,
 		CheckRemoval: func(ctx context.Context, master string) error { return m.names.CheckRemoval(ctx, master) },
 	})
 	if err != nil {

@@ -54,6 +54,9 @@ type volumeRole struct {
 	reserved     blobpeer.Node // for S3's gateways
 }
 
+// diskStalls reports whether the writes to a directory of volumes make no progress.
+func (d *Daemon) diskStalls() bool { return d.volume != nil && d.volume.store.IsStalled() }
+
 // minFree is how much space a disk keeps free besides the room for a compaction: with less, it is full.
 const minFree = 64 << 20
 

@@ -102,6 +102,9 @@ type Options struct {
 	// also called if a leader undoes commands that are applied here: only a new process can forget
 	// them. Stuck must not call the Group.
 	OnStuck func(error)
+	// DiskStalls reports whether other writes of this node make no progress. They may share the disk with
+	// Dir, so a leader then tests that, before a request needs it. May be nil.
+	DiskStalls func() bool
 	// NoElectionFor is how long after Open this node does not stand for election if there are other
 	// members: after an exit by OnStuck, somebody else should lead. It still votes, and can be
 	// handed the leadership.

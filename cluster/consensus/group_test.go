@@ -652,6 +652,29 @@ func TestALeaderWhoseDiskHangsLetsAnotherLead(t *testing.T) {
 	})
 }
 
+func TestALeaderTestsItsDiskWhenOtherWritesStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disks := map[string]*hangingLogs{}
+		var stalls atomic.Bool
+		peers := newGroup(t, 3, func(o *Options) {
+			id := fmt.Sprint("member ", len(disks))
+			o.Stores, disks[id] = hangingStores(id)
+			o.StuckAfter, o.DiskStalls = time.Hour, stalls.Load
+		})
+		old := propose(t, peers, "a")
+		agree(t, peers, "a")
+		anotherLeads := func() bool { return slices.ContainsFunc(without(peers, old), (*peer).Leading) }
+		stalls.Store(true)
+		time.Sleep(time.Minute)
+		if anotherLeads() {
+			t.Fatal("a stall on another disk has cost the leader its office")
+		}
+		defer disks[old.RaftID()].setHang()()
+		testkit.AwaitTrue(t, "another leads, although no request waits", anotherLeads)
+	})
+}
+
 func TestQuietMemberLeavesTheLeadToOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -167,7 +167,7 @@ func await[F raft.Future](g *Group, ctx context.Context, start func() F) (future
 const idleWriteInterval = 15 * time.Minute
 
 // runWatchdog notices that this leader's disk hangs, which raft does not: it keeps sending heartbeats, and can
-// neither hand over nor step down. The watchdog commits an empty command while a request waits, and otherwise once
+// neither hand over nor step down. The watchdog commits an empty command while a request waits or the disk is in doubt, and otherwise once
 // per idleWriteInterval. If that is slow, commitNoop stops the heartbeats, so that the others elect another leader.
 // If it times out, and neither the followers' disks nor a long replay of the log explain that, the watchdog calls
 // OnStuck and ends. Otherwise it runs until ctx ends with the term.
@@ -177,7 +177,7 @@ func (g *Group) runWatchdog(ctx context.Context) {
 		appliedBefore := g.Applied()
 		// A member that has got a snapshot, or has come back, also needs a command: only that raises its Applied.
 		memberNeedsCommand := g.transport.commandDue.Swap(false)
-		if memberNeedsCommand || g.hasWaiting() || time.Since(wroteAt) > idleWriteInterval {
+		if memberNeedsCommand || g.hasWaiting() || g.doubtsDisk() || time.Since(wroteAt) > idleWriteInterval {
 			wroteAt = time.Now()
 			err := g.commitNoop(ctx)
 			if memberNeedsCommand && err != nil {
@@ -205,6 +205,12 @@ func (g *Group) runWatchdog(ctx context.Context) {
 func (g *Group) hasWaiting() bool {
 	t := g.currentTerm()
 	return t != nil && t.waiting.Load() > 0
+}
+
+// doubtsDisk reports whether this leader's disk may hang, and another could lead. An upload waits for its blob first, and
+// for its name only then. Without this, the two waits would add up.
+func (g *Group) doubtsDisk() bool {
+	return g.opt.DiskStalls != nil && g.opt.DiskStalls() && len(g.otherVoters()) > 0
 }
 
 // commitNoop commits an empty command to test the disks, and waits StuckAfter at most. If the commit is not done

@@ -65,7 +65,8 @@ type Options struct {
 	Dialer internalnet.Dialer
 	Log    *slog.Logger
 
-	HostDisks func() cluster.HostDisks // nil unless the node is that of a disk
+	HostDisks  func() cluster.HostDisks // nil unless the node is that of a disk
+	DiskStalls func() bool              // see consensus.Options
 
 	Fail         func(error)           // stops the node
 	SetClusterID func(id string) error // records the node's cluster
@@ -160,7 +161,7 @@ func (m *Role) openRaft() (err error) {
 			return m.opts.Dialer.Dial(ctx, internalnet.ProtoRaft, addr, "")
 		},
 		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Stopped: m.stoppedAsPlanned, Heartbeat: m.opts.Config.Master.Lease,
-		Replaces: m.replaces,
+		Replaces: m.replaces, DiskStalls: m.opts.DiskStalls,
 		OnStuck: func(err error) {
 			marked := make(chan struct{})
 			go func() { defer close(marked); m.dir.MarkStuck() }()

@@ -92,7 +92,8 @@ type Options struct {
 	// NearlyFull replaces the measurement of the disk, for tests. May be nil.
 	NearlyFull func() bool
 
-	MastersOnHost int // see namegroup.Options
+	MastersOnHost int         // see namegroup.Options
+	DiskStalls    func() bool // see consensus.Options
 }
 
 // checkInterval is how often a leader looks for changes that nothing signals.
@@ -326,6 +327,7 @@ func (r *Role) openMember(f namegroup.Founding, onDamage func()) (*namegroup.Mem
 		UsesVersion:   func(version uint8) bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= version },
 		Raft: consensus.Options{
 			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
+			DiskStalls: r.opts.DiskStalls,
 			MayJournal: func() bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= cluster.JournalVersion },
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 				return r.opts.Dialer.Dial(ctx, internalnet.ProtoNames, addr, "")

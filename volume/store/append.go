@@ -64,7 +64,10 @@ func (v *Volume) appendParsed(records []byte, parse func([]byte, int64, uint64, 
 		}
 	}
 	v.dir.CountWrite(int64(len(records)))
-	if _, err := v.dat().WriteAt(records, end); err != nil {
+	v.dir.Writes.Begin()
+	_, err = v.dat().WriteAt(records, end)
+	v.dir.Writes.End()
+	if err != nil {
 		return v.handleAppendError(end, err)
 	}
 
@@ -185,7 +188,9 @@ func (v *Volume) syncFile(mu *iolock.Mutex, f vfs.File) error {
 		return err
 	}
 	began := time.Now()
+	v.dir.Writes.Begin()
 	err := f.Sync()
+	v.dir.Writes.End()
 	if v.dir.Synced != nil {
 		v.dir.Synced.Observe(time.Since(began).Seconds())
 	}

@@ -33,6 +33,11 @@ func (s *Store) directories() []*volumedir.Dir {
 	return append([]*volumedir.Dir(nil), s.dirs...)
 }
 
+// IsStalled reports whether the writes in some directory make no progress.
+func (s *Store) IsStalled() bool {
+	return slices.ContainsFunc(s.directories(), func(d *volumedir.Dir) bool { return d.Writes.AreStalled() })
+}
+
 // addDir appends d to the directories. It needs the lock even during Open, because the goroutine of a
 // directory that hung may be reading the list.
 func (s *Store) addDir(d *volumedir.Dir) {

@@ -120,6 +120,32 @@ func TestACopyOnADiskThatHangsIsRemovedLater(t *testing.T) {
 	})
 }
 
+func TestAWriteThatHangsIsAStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, s, unwatch, hang := twoDisks(t)
+		unwatch()
+		v, err := s.Create(1, volume.Spec{}, 1)
+		must(t, err)
+		want := func(after time.Duration, stalled bool) {
+			t.Helper()
+			time.Sleep(after)
+			if s.IsStalled() != stalled {
+				t.Errorf("after %v, stalled is not %t", after, stalled)
+			}
+		}
+		must(t, write(v, record(t, v, 5, []byte("first"))))
+		want(time.Minute, false)
+		release := hang()
+		go write(v, record(t, v, 6, []byte("second")))
+		want(100*time.Millisecond, false)
+		want(time.Second, true)
+		release()
+		want(time.Millisecond, false)
+		must(t, s.Close())
+	})
+}
+
 // A store closes what it can. Volumes on a disk that hangs are left as they are,
 // and are found again with everything that was acknowledged.
 func TestADiskThatHangsDoesNotHoldUpClose(t *testing.T) {

@@ -62,6 +62,7 @@ type Dir struct {
 	Config
 	Problem string              // why it is not used
 	Synced  prometheus.Observer // gets the duration of each fsync of a volume; may be nil
+	Writes  Writes
 
 	opts      Options
 	foreignFS vfs.FS        // see FindIndexes

@@ -1,0 +1,33 @@
+package volumedir
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// stallAfter is far less than ResponseLimit. A stall is only a reason to look closer.
+const stallAfter = 400 * time.Millisecond
+
+// Writes follows the appends and syncs in a directory. Safe for concurrent use.
+type Writes struct {
+	pending atomic.Int32
+	movedAt atomic.Int64 // unix ns at which one has ended, or the first has begun
+}
+
+// Begin is called before a write or a sync, and End after it.
+func (w *Writes) Begin() {
+	if w.pending.Add(1) == 1 {
+		w.movedAt.Store(time.Now().UnixNano())
+	}
+}
+
+// End ends what Begin has begun.
+func (w *Writes) End() {
+	w.movedAt.Store(time.Now().UnixNano())
+	w.pending.Add(-1)
+}
+
+// AreStalled reports whether some are under way, and none has ended lately.
+func (w *Writes) AreStalled() bool {
+	return w.pending.Load() > 0 && time.Since(time.Unix(0, w.movedAt.Load())) > stallAfter
+}
