@@ -111,7 +111,7 @@ var (
 		"checksums of the shards cannot be used",
 	)
 	// HostDiskLost is for one of the disks of a host with the key disks, which takes its node with it.
-	HostDiskLost = with(slices.Concat(Died, DiskTrouble, RaftStateLost), "a disk of the store is out of use",
+	HostDiskLost = with(slices.Concat(Died, DiskTrouble, RecordDamaged, RaftStateLost), "a disk of the store is out of use",
 		"could not record a failed copy", // the ledger is on that disk too
 	)
 	// StateLost is for a data directory that was lost.
