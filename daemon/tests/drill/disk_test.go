@@ -37,6 +37,7 @@ type medium struct {
 	failing    []faultfs.Kind // the operations that fail
 	readOnly   bool
 	delay      time.Duration // of each write and sync
+	slowUntil  time.Time     // by then the calls have returned that began before the last delay ended
 	hangs      chan struct{} // closed when it responds again; nil if it does
 	hangsSince time.Time
 	littered   bool            // it has failed, so it may have files that only the next start removes

@@ -221,6 +221,9 @@ func (h *host) stop() {
 func (h *host) awaitSlowDisks() {
 	const writes = 8 // of one operation
 	for _, d := range h.disks {
+		if d.fs.OpenFiles() > 0 {
+			time.Sleep(time.Until(d.slowUntil))
+		}
 		for i := 0; i < writes && d.delay > 0 && d.fs.OpenFiles() > 0; i++ {
 			time.Sleep(d.delay)
 		}
