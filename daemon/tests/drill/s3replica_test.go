@@ -182,6 +182,10 @@ func (s *site) noteVersions() map[versionKey]names.Object {
 func (s *site) checkReplica() {
 	w := s.source
 	have, want, hasForgotten := s.noteVersions(), w.replicated(), w.objects.hasEverForgotten()
+	if hasForgotten && differInTags(have, want) { // as the guide advises after a restore
+		w.operator.run("s3", "target", "compare", replicaName, "--heal")
+		w.persist(recoveryLimit, func(int) bool { have = s.noteVersions(); return !differInTags(have, want) }, 0)
+	}
 	for v, o := range want {
 		a, b := whatTravels(have[v]), whatTravels(o)
 		if hasForgotten && a.Meta.Lock.Grown(b.Meta.Lock, w.now()).Equal(a.Meta.Lock) || a.Meta.Lock.Equal(b.Meta.Lock) {
@@ -202,6 +206,15 @@ func (s *site) checkReplica() {
 		w.fail(checkReplica, "the replica takes an object of its owner")
 	}
 	w.mustRun("s3", "target", "compare", replicaName)
+}
+
+func differInTags(have, want map[versionKey]names.Object) bool {
+	for v, o := range want {
+		if !slices.Equal(have[v].Meta.Tags, o.Meta.Tags) {
+			return true
+		}
+	}
+	return false
 }
 
 // whatTravels returns a version without what each site keeps for itself.
