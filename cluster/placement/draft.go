@@ -257,6 +257,21 @@ func (d *draft) mayHaveOnlyBytes(h volume.Holder) bool {
 	return d.isAlive(h) && (d.vol.contests(h) || d.vol.hasBadFiles() && len(d.next.InSync) < d.next.Copies())
 }
 
+// wellPlaced leaves out each node that does not fit the placement with those before it. A copy may have returned
+// after its replacement was put into its rack, or a host may have moved. Beside both, no further node would ever fit.
+// While the rack of some node is unknown, it leaves out none.
+func (d *draft) wellPlaced(nodes []volume.NodeID) (fit []volume.NodeID) {
+	for _, node := range nodes {
+		if s := d.byID[node]; s == nil || s.locationUnknown() {
+			return slices.Clip(nodes)
+		}
+		if more := append(slices.Clip(fit), node); d.fitsPlacement(d.next.Spec.Placement, more) {
+			fit = more
+		}
+	}
+	return fit
+}
+
 // whyReplaced says why the copy h needs a replacement.
 func (d *draft) whyReplaced(h volume.Holder) string {
 	switch {
@@ -303,6 +318,9 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 // It prefers the node that lost its copy, then one with files that the volume was adopted from
 // (these are set aside for it), then any that fits. Nodes that still hold a copy are excluded.
 func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Holder) (volume.NodeID, bool) {
+	if len(staying) < d.next.Spec.Placement.Copies() {
+		staying = d.wellPlaced(staying)
+	}
 	holdsNone := func(s *candidate) bool {
 		return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !volume.HasNode(holders, s.ID)
 	}
@@ -355,7 +373,7 @@ func (d *draft) removeSurplusCopies() {
 		case d.isOverdue(h), d.isLeavingNext(h):
 			d.addReason("a surplus copy is removed: %s", d.whyReplaced(h))
 			return true
-		case slices.Contains(d.next.Joining, h):
+		case slices.Contains(d.next.Joining, h) && !d.mendsPlacement(h):
 			d.addReason("node %s is no longer needed", h.Node)
 			return true
 		}
@@ -373,6 +391,12 @@ func (d *draft) removeSurplusCopies() {
 		d.next.InSync = rest
 		staying--
 	}
+}
+
+// mendsPlacement reports whether the joining copy h is alive, and can take the place of a misplaced one in sync.
+func (d *draft) mendsPlacement(h volume.Holder) bool {
+	p, fit := d.next.Spec.Placement, d.wellPlaced(volume.NodesOf(d.next.InSync))
+	return d.isAlive(h) && len(fit) < p.Copies() && d.fitsPlacement(p, append(fit, h.Node))
 }
 
 // updateSpaceState closes a volume to new ids when it has reached its limit, and for as long

@@ -244,7 +244,7 @@ func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) 
 			reason = "runs a version of weedd that cannot restore volumes"
 		case slices.Contains(s.Blocked, d.next.Volume) || d.blockedByForeign(s.ID, &d.next):
 			reason = "has another program's files with this volume number"
-		case !d.fitsPlacement(d.next.Spec.Placement, append(slices.Clip(staying), s.ID)):
+		case !d.fitsPlacement(d.next.Spec.Placement, append(d.wellPlaced(staying), s.ID)):
 			reason = fmt.Sprintf("is in the wrong location (%s) for placement %s", s.zone(), d.next.Spec.Placement)
 		case !s.hasFreeSlot(d.diskTypeOf(s, &d.next)):
 			reason = "has no space: " + s.whyFull(d.diskTypeOf(s, &d.next))

@@ -767,3 +767,32 @@ func TestAVolumeThatCannotBeRestoredWithItsGarbageIsRewritten(t *testing.T) {
 		t.Error("it is not rewritten")
 	}
 }
+
+func TestCopiesThatShareARackDoNotKeepAThirdFromJoining(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "020", "x/r/a", "x/s/b", "x/t/c")
+	w.want("plain on 3")
+	others := slices.DeleteFunc([]volume.NodeID{"a", "b", "c"}, func(id volume.NodeID) bool { return id == w.entry().Primary })
+	w.node(others[0]).Rack = w.node(w.entry().Primary).Rack
+	delete(w.kept, holderOn(w, others[1]))
+	w.want("plain on 3")
+}
+
+func TestOfTwoCopiesThatReturnTheOneInItsOwnRackStays(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "020", "x/r/a", "x/s/b", "x/t/c")
+	w.want("plain on 3")
+	others := slices.DeleteFunc([]volume.NodeID{"a", "b", "c"}, func(id volume.NodeID) bool { return id == w.entry().Primary })
+	first, second := holderOn(w, others[0]), holderOn(w, others[1])
+	w.add("x/" + w.node(first.Node).Rack + "/d")
+	w.away(first.Node, time.Hour)
+	w.away(second.Node, time.Hour)
+	w.request(volume.RequestRemove, second)
+	w.reconcile()
+	w.away(first.Node, 0)
+	w.away(second.Node, 0)
+	w.want("plain on 3")
+	if !slices.Contains(w.entry().InSync, second) {
+		w.fail("the only copy in the third rack was removed")
+	}
+}
