@@ -79,6 +79,7 @@ func removeFiles(w *world, h *host, s step) {
 		return
 	}
 	base := baseOf(choose(s.pick/6, names...))
+	d.removed = append(d.removed, base)
 	for _, name := range names {
 		if baseOf(name) == base && (s.pick%5 == 0 || holdsRecords(name)) {
 			w.journal.note("rm %s%s", d.path, name)

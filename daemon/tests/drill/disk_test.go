@@ -43,6 +43,7 @@ type medium struct {
 	littered   bool            // it has failed, so it may have files that only the next start removes
 	dead       bool            // for good
 	broken     map[string]bool // copies whose small files the story has damaged, by the path without extension
+	removed    []string        // copies whose files it has removed, likewise
 }
 
 // replace puts a new, empty disk there.

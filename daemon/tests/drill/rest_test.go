@@ -216,8 +216,10 @@ func (w *world) leftovers() (err error) {
 	for _, h := range w.present() {
 		for _, d := range h.disks {
 			for _, name := range slices.Sorted(maps.Keys(d.fs.Files())) {
-				isMadeLater := path.Ext(name) == format.ExtFailure || path.Ext(name) == format.ExtDeleted
-				if isMadeLater && w.chapter.ever&damaged != 0 { // by a copy whose files were removed
+				if path.Ext(name) == format.ExtFailure && w.chapter.ever&damaged != 0 { // a copy has failed after its files were removed
+					continue
+				}
+				if path.Ext(name) == format.ExtDeleted && slices.Contains(d.removed, baseOf(name)) {
 					continue
 				}
 				if !strings.HasPrefix(name, "/.weedd-") && !strings.HasPrefix(name, "/cut/") && name != "/vol_dir.uuid" &&
