@@ -207,8 +207,8 @@ func (g *Group) hasWaiting() bool {
 	return t != nil && t.waiting.Load() > 0
 }
 
-// doubtsDisk reports whether this leader's disk may hang, and another could lead. An upload waits for its blob first, and
-// for its name only then. Without this, the two waits would add up.
+// doubtsDisk reports whether this leader's disk may hang, and another could lead. An upload commits its name only
+// after its blob is stored. If the test began with that commit, the upload would wait for two elections in a row.
 func (g *Group) doubtsDisk() bool {
 	return g.opt.DiskStalls != nil && g.opt.DiskStalls() && len(g.otherVoters()) > 0
 }

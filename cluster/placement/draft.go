@@ -257,8 +257,8 @@ func (d *draft) mayHaveOnlyBytes(h volume.Holder) bool {
 	return d.isAlive(h) && (d.vol.contests(h) || d.vol.hasBadFiles() && len(d.next.InSync) < d.next.Copies())
 }
 
-// wellPlaced leaves out each node that does not fit the placement with those before it. A copy may have returned
-// after its replacement was put into its rack, or a host may have moved. Beside both, no further node would ever fit.
+// wellPlaced leaves out each node that does not fit the placement with those before it. Two copies share a rack if one
+// has returned after its replacement was put there, or if a host has moved. If both counted, no further node would fit.
 // While the rack of some node is unknown, it leaves out none.
 func (d *draft) wellPlaced(nodes []volume.NodeID) (fit []volume.NodeID) {
 	for _, node := range nodes {
