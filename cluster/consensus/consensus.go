@@ -114,8 +114,8 @@ type Options struct {
 	Election          time.Duration // bounds one vote, likewise; 1 s
 	Lease             time.Duration // a leader steps down when it reaches no majority for this long, or up to Election if responses were late before; as Heartbeat, and never more
 	CheckEvery        time.Duration // the watchdog's interval; 0.5 s
-	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentCooldown; 1.5 s
-	SilentCooldown    time.Duration // 1 min
+	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; 1.5 s
+	SilentCooldown    time.Duration // how soon it does so again, while its disk stays slow; 1 min
 	StuckAfter        time.Duration // 10 s
 	CommitEvery       time.Duration // how soon after its last entry a leader tells the others that it is committed; 50 ms
 	SnapshotEvery     time.Duration // how often to check whether a snapshot is due; 2 min; a DiskMachine needs none

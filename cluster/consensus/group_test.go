@@ -652,6 +652,64 @@ func TestALeaderWhoseDiskHangsLetsAnotherLead(t *testing.T) {
 	})
 }
 
+func TestEachHangOfALeadersDiskEndsItsTermAsSoon(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disks := map[string]*hangingLogs{}
+		peers := newGroup(t, 3, func(o *Options) {
+			id := fmt.Sprint("member ", len(disks))
+			o.Stores, disks[id] = hangingStores(id)
+			o.CheckEvery, o.StuckAfter = 50*time.Millisecond, time.Hour
+		})
+		for hang := range len(peers) + 1 { // so one of them hangs twice
+			old := propose(t, peers, "a")
+			free := disks[old.RaftID()].setHang()
+			go old.Confirm(t.Context())
+			time.Sleep(3 * time.Second)
+			replaced := slices.ContainsFunc(without(peers, old), (*peer).Leading)
+			free()
+			if !replaced {
+				t.Fatalf("no other member leads 3 s after hang %d", hang+1)
+			}
+			testkit.AwaitTrue(t, "the old leader has stepped down", func() bool { return !old.Leading() })
+		}
+	})
+}
+
+// slowLogs is a disk that takes delay for each write of entries.
+type slowLogs struct {
+	raft.LogStore
+	delay *atomic.Int64
+}
+
+func (s slowLogs) StoreLogs(logs []*raft.Log) error {
+	time.Sleep(time.Duration(s.delay.Load()))
+	return s.LogStore.StoreLogs(logs)
+}
+
+func TestMembersWithSlowDisksSettleOnALeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var delay atomic.Int64
+		members := 0
+		peers := newGroup(t, 3, func(o *Options) {
+			members++
+			o.Stores, _ = hangingStores(fmt.Sprint("member ", members))
+			o.Stores.Logs = slowLogs{o.Stores.Logs, &delay}
+			o.StuckAfter, o.DiskStalls = time.Hour, func() bool { return true }
+		})
+		propose(t, peers, "a")
+		delay.Store(int64(3 * time.Second))
+		defer delay.Store(0)
+		time.Sleep(35 * time.Second) // each may give up once
+		term := peers[0].raft.CurrentTerm()
+		time.Sleep(20 * time.Second)
+		if now := peers[0].raft.CurrentTerm(); now != term {
+			t.Errorf("the term has risen from %d to %d", term, now)
+		}
+	})
+}
+
 func TestALeaderTestsItsDiskWhenOtherWritesStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

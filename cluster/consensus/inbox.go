@@ -53,7 +53,10 @@ func (t *transport) takeHeartbeat(rpc raft.RPC) {
 		return
 	}
 	now := time.Now()
-	t.tolerance.noteHeartbeat(beat.Term, now)
+	// The pauses of other terms come from a hung disk: a deposed leader's, or this member's own.
+	if beat.Term == g.raft.CurrentTerm() {
+		t.tolerance.noteHeartbeat(beat.Term, now)
+	}
 	t.replacement.noteHeartbeat(beat.Term, string(beat.ID), now)
 	if accepted := t.inbox.accept(beat); accepted {
 		rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: g.rpcHeader(), Term: beat.Term, LastLog: g.raft.LastIndex(), Success: true}, nil)

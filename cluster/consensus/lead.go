@@ -266,11 +266,12 @@ func (g *Group) followersCannotStore() bool {
 	return g.stores.writePendingFor() == 0 && g.raft.CommitIndex() < g.raft.LastIndex()
 }
 
-// stopHeartbeats stops the heartbeats of a leader that cannot commit. It does so at most once per
-// SilentCooldown, so that a majority with slow disks does not change its leader all the time.
+// stopHeartbeats stops the heartbeats of a leader that cannot commit. While its disk stays slow, it does so at
+// most once per SilentCooldown, so that a majority with slow disks does not change its leader all the time.
 func (g *Group) stopHeartbeats() {
 	now := time.Now()
-	if now.Sub(g.silentAt) < g.opt.SilentCooldown || len(g.successors()) == 0 {
+	staysSlow := now.Sub(g.silentAt) < g.opt.SilentCooldown && !g.stores.wroteQuicklySince(g.silentAt)
+	if staysSlow || len(g.successors()) == 0 {
 		return
 	}
 	g.silentAt = now

@@ -41,6 +41,7 @@ type guardedStores struct {
 	truncated    map[uint64]*raft.Log // deleted to be replaced by entries that could not be written: raft continues as if these were still there
 	failed       error                // error of the last write; nil if it succeeded
 	storingSince time.Time            // when the current write of entries began; zero for none
+	quickWriteAt time.Time            // when the last write of entries began that ended within quickWrite
 }
 
 func newGuardedStores(s *Stores, logs *logSink, took prometheus.Observer) *guardedStores {
@@ -194,7 +195,20 @@ func (m *guardedStores) StoreLogs(logs []*raft.Log) error {
 	if err == nil {
 		clear(m.truncated)
 	}
+	if err == nil && time.Since(began) < quickWrite {
+		m.quickWriteAt = began
+	}
 	return err
+}
+
+// quickWrite is the time in which even a hard disk syncs a write, unless it is overloaded.
+const quickWrite = 100 * time.Millisecond
+
+// wroteQuicklySince reports whether the disk has shown after t that it is not slow.
+func (m *guardedStores) wroteQuicklySince(t time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.quickWriteAt.After(t)
 }
 
 // writePendingFor returns how long the current write of entries has taken; 0 if there is none.

@@ -140,8 +140,6 @@ func (h *loopHost) freezeUnderOneClient() {
 	}
 	thaw()
 	h.awaitState(path, cluster.DiskWorking)
-	h.stop() // a master gives up the lead for its disk only once a minute
-	h.startWhole()
 }
 
 // restartBesideFrozenDisk checks that a process which cannot be ended keeps no port and no other disk.
