@@ -41,10 +41,23 @@ func (v *Volume) fail(err error) error {
 	if err := v.opts.Ledger.MarkFailed(v.id, v.copy, t); err != nil {
 		v.log.Error("could not record a failed copy in this node's ledger", "volume", v.id, "copy", v.copy, "err", err)
 	}
+	v.markMu.Lock()
+	defer v.markMu.Unlock()
+	if v.isDropped {
+		return v.Failed()
+	}
 	if err := v.Location().Replace(format.ExtFailure, format.EncodeFailureMark(v.id, v.copy, t, err.Error())); err != nil {
 		v.log.Warn("could not write the failure mark next to a failed copy", "volume", v.id, "copy", v.copy, "err", err)
 	}
 	return v.Failed()
+}
+
+// markDropped is called before the files of v are removed. A write that is still under way may fail later. Its
+// failure mark would stay behind, or lie beside the next copy of the volume, so none is written from now on.
+func (v *Volume) markDropped() {
+	v.markMu.Lock()
+	defer v.markMu.Unlock()
+	v.isDropped = true
 }
 
 // isHarmlessReopenError reports whether vfs.Limited could not reopen a file for a reason that

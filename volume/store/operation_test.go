@@ -178,3 +178,45 @@ func TestADiskThatHangsDoesNotHoldUpClose(t *testing.T) {
 		must(t, s.Close())
 	})
 }
+
+// Each file operation of a write is slow in turn, and the copy is removed meanwhile.
+func TestASlowWriteLeavesNoFileOfARemovedCopy(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*Store, *Volume){
+		"epochs":      func(_ *Store, v *Volume) { _ = v.SetEpochs([]volume.EpochStart{{Epoch: 2, Start: v.End()}}) },
+		"checkpoint":  func(_ *Store, v *Volume) { _ = v.Checkpoint() },
+		"replication": func(s *Store, _ *Volume) { _ = s.SetReplication(1, 1, 1) },
+		"failure":     func(_ *Store, v *Volume) { _ = v.fail(volume.ErrCorrupt) },
+	} {
+		for nth, reached := 0, true; reached; nth++ {
+			synctest.Test(t, func(t *testing.T) {
+				fs := faultfs.New(1)
+				s, err := Open(testOptions(fs, "/a"))
+				must(t, err)
+				v, err := s.Create(1, volume.Spec{}, 1)
+				must(t, err)
+				must(t, write(v, record(t, v, 5, []byte("first"))))
+				slow := fs.Ops() + nth
+				fs.SetDelay(func(op faultfs.Op) time.Duration {
+					if op.N == slow {
+						return time.Second
+					}
+					return 0
+				})
+				var changing sync.WaitGroup
+				changing.Go(func() { change(s, v) })
+				synctest.Wait()
+				reached = fs.Ops() >= slow
+				fs.SetDelay(nil)
+				must(t, s.Remove(1, 1))
+				changing.Wait()
+				for path := range fs.Files() {
+					if strings.HasPrefix(path, "/a/1.") {
+						t.Errorf("%s, slow at operation %d: %s is left", name, nth, path)
+					}
+				}
+				must(t, s.Close())
+			})
+		}
+	}
+}

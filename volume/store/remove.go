@@ -77,6 +77,9 @@ func (s *Store) removeCopyNow(id volume.ID, copy volume.CopyID, reason string, o
 	if v != nil {
 		err = closeFiles(v)
 	}
+	if ours, ok := v.(*Volume); ok {
+		ours.markDropped()
+	}
 	err = errors.Join(err, d.FinishRemoval(base))
 	if err == nil && copy != noCopy {
 		d.RemoveEmptyAside(base, copy) // folders that earlier, failed attempts have left

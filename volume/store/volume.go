@@ -80,6 +80,9 @@ type Volume struct {
 	vifMu   iolock.Mutex // held while the volume info is changed
 	datSync iolock.Mutex // held while .dat is synced; taken before mu
 
+	markMu    iolock.Mutex // held while the failure mark is written; guards isDropped
+	isDropped bool         // see Volume.markDropped
+
 	mu                sync.Mutex        // guards the fields below; not held during I/O
 	super             format.SuperBlock // only its Revision ever changes
 	end               int64
@@ -282,6 +285,8 @@ func (v *Volume) closeWithoutDirSync() (changed bool, err error) {
 func (v *Volume) closeFiles() error {
 	v.closed.Store(true)
 	err := errors.Join(v.compactor.close(), v.coder.close())
+	v.checkpoints.mu.Lock() // waits for a write of the epochs or the checkpoint, which must not follow the copy's removal
+	defer v.checkpoints.mu.Unlock()
 	v.image.mu.Lock() // waits for an image that is being written, which stops now that v is closed
 	defer v.image.mu.Unlock()
 	v.scrubber.saveMu.Lock() // waits for a save of the scrub state, which must not follow the copy's removal
