@@ -183,6 +183,9 @@ type Change struct {
 	// Rewrite takes a volume out of its shards, into the next generation. Next has only the
 	// copies that have its files ready (rule R23).
 	Rewrite bool `json:"rewrite,omitempty"`
+	// CancelCoding ends a coding whose shards are still being made. Next has only copies that
+	// still have the whole volume, however few (rule R23).
+	CancelCoding bool `json:"cancel_coding,omitempty"`
 	// Renew begins a new epoch even if the sets do not change (rule R10).
 	Renew bool `json:"renew,omitempty"`
 	// Sure resolves an entry that was Unsure (rule R3). It is the newest epoch that any copy
@@ -410,8 +413,11 @@ func (c *Catalog) applyChange(ch Change) (*volume.Entry, error) {
 		return nil, err
 	}
 	check := checkTransition
-	if ch.Rewrite {
+	switch {
+	case ch.Rewrite:
 		check = checkRewrite
+	case ch.CancelCoding:
+		check = checkCancelledCoding
 	}
 	if err := cmp.Or(check(old, &next, ch.By), checkForkUnchanged(old, &next)); err != nil {
 		return nil, err

@@ -161,6 +161,17 @@ func checkCodingEnd(old, next *volume.Entry, refuse func(rule, why string) error
 	return nil
 }
 
+// checkCancelledCoding checks the step that ends a coding in its first stage. No copy has been allowed to
+// release its prefix yet (rule R19), so none has to restore it.
+func checkCancelledCoding(old, next *volume.Entry, by volume.Holder) error {
+	if old.Coding == nil || old.Coding.Stage != volume.CodingBegun || next.Coding != nil {
+		return fmt.Errorf("%w: volume %d: a coding can be cancelled only while its shards are being made (rule R23)", volume.ErrBadRequest, old.Volume)
+	}
+	plain := *old
+	plain.Coding = nil
+	return checkTransition(&plain, next, by)
+}
+
 // checkRewrite checks the step that replaces the shards of a volume by compacted copies. As
 // many copies in sync as the replication requires have the new files ready, and the volume
 // continues with only these.

@@ -34,6 +34,7 @@ func TestAVolumeGoesIntoShardsAndOutByTheRules(t *testing.T) {
 		whole                  []volume.CopyID
 		state                  volume.State // "" for full
 		by                     string
+		cancel                 bool
 		change                 func(*volume.Entry)
 	}
 	three := "1:0,1 2:2,3 3:4,5"
@@ -64,6 +65,10 @@ func TestAVolumeGoesIntoShardsAndOutByTheRules(t *testing.T) {
 		{"there are no more shards than that", []step{full}, step{stage: volume.CodingBegun, inSync: "a1 b2", joining: "c3", parts: "1:0,1 2:2,3 3:4,5,6"}, "for 6 shards"},
 		{"a volume in shards is given no new ids", []step{full, begun}, step{stage: volume.CodingBegun, inSync: "a1 b2", joining: "c3", parts: three, state: volume.StateOpen}, "no new file ids"},
 		{"it may be read-only", []step{full, begun}, step{stage: volume.CodingBegun, inSync: "a1 b2", joining: "c3", parts: three, state: volume.StateReadOnly}, ""},
+
+		{"it is cancelled with a single copy", []step{full, begun}, step{inSync: "a1", cancel: true}, ""},
+		{"no copy gets in sync by that", []step{full, begun}, step{inSync: "a1 c3", cancel: true}, "R9"},
+		{"it is not cancelled once copies may shed", []step{full, begun, joined, done}, step{inSync: "a1", cancel: true}, "R23"},
 
 		{"it is coded when all are in sync", []step{full, begun, joined}, done, ""},
 		{"not while one joins", []step{full, begun}, step{stage: volume.CodingDone, inSync: "a1 b2", joining: "c3", parts: three}, "R19"},
@@ -110,7 +115,7 @@ func TestAVolumeGoesIntoShardsAndOutByTheRules(t *testing.T) {
 		if s.change != nil {
 			s.change(&e)
 		}
-		ch := catalog.Change{Version: e.Version, Next: e}
+		ch := catalog.Change{Version: e.Version, Next: e, CancelCoding: s.cancel}
 		if s.by != "" {
 			ch.By = holders(s.by)[0]
 		}

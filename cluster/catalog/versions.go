@@ -44,6 +44,9 @@ var laterFeatures = []Feature{
 	}},
 	{"use", 4, "repairing and accepting losses of S3", func(c Command) bool { return c.Use != nil }},
 	{"names.encryption_key", 4, "encrypting the objects of S3", func(c Command) bool { return c.Names != nil && c.Names.EncryptionKey != "" }},
+	{"change.changes.cancel_coding", 5, "cancelling the erasure coding of a volume that lacks copies", func(c Command) bool {
+		return c.Change != nil && slices.ContainsFunc(c.Change.Changes, func(ch Change) bool { return ch.CancelCoding })
+	}},
 }
 
 // RestoreVersion is the first protocol version whose masters and volume servers know restores.

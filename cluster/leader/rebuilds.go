@@ -43,6 +43,8 @@ func (p *rebuildPacer) deferNewCopies(steps []placement.Step, cat *catalog.Catal
 	var out []placement.Step
 	for _, s := range steps {
 		switch b := p.backoffs[s.Volume]; {
+		case !s.Delete() && s.Change.CancelCoding && p.log.Allows(commandVersion([]placement.Step{s})) != nil:
+			// It waits for the upgrade of a master. In a batch it would hold up the other steps.
 		case !addsNewCopy(s):
 			out = append(out, s)
 		case !b.IsDue(now) || p.log.Allows(commandVersion([]placement.Step{s})) != nil:

@@ -29,7 +29,7 @@ func (p *planner) reconcileInShards(vol *Volume) (Step, bool) {
 			return d.toStep()
 		}
 	}
-	return Step{}, false
+	return d.cancelCoding()
 }
 
 // demoteBadCopies takes the bad copies of a volume in shards out of sync, provided that a copy in sync is known to be

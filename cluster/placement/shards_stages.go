@@ -20,6 +20,8 @@ func (d *draft) finishCodingStage() {
 				d.giveUpCoding(fmt.Sprintf("node %s cannot create its shards: %s", h.Node, r.CodingErr))
 				return
 			}
+		}
+		for _, h := range slices.Concat(e.InSync, e.Joining) {
 			if part := c.Shards(h.Copy); d.confirmedShards(h)&part != part {
 				return // it lacks some of its shards yet
 			}
@@ -30,9 +32,7 @@ func (d *draft) finishCodingStage() {
 	case volume.CodingPlain:
 		var whole []volume.Holder
 		for _, h := range e.InSync {
-			r := d.vol.exactReport(h)
-			staysWhole := r != nil && r.Whole >= e.Version // r.Whole is the version of the entry by which it stays whole
-			if staysWhole && slices.Contains(c.Whole, h.Copy) && d.isLive(h) {
+			if d.staysWhole(h) && slices.Contains(c.Whole, h.Copy) {
 				whole = append(whole, h)
 			}
 		}
@@ -48,6 +48,43 @@ func (d *draft) finishCodingStage() {
 		d.next.InSync, d.next.Joining, d.next.Coding = whole, nil, nil
 		d.addReason("enough whole copies are rebuilt")
 	}
+}
+
+// staysWhole reports whether h is live, has the whole volume, and keeps it by the present entry.
+func (d *draft) staysWhole(h volume.Holder) bool {
+	r := d.vol.exactReport(h)
+	return r != nil && r.Whole >= d.vol.Entry.Version && d.isLive(h)
+}
+
+// cancelCoding ends an encoding that can neither go on nor be reversed. The primary cannot make its shards, so no copy
+// can join, and too few are in sync for giveUpCoding. The volume continues with the copies that are still whole,
+// and a repair adds more. A holder that is down may be whole too, so it is waited for as long as a repair would.
+func (d *draft) cancelCoding() (Step, bool) {
+	e := d.vol.Entry
+	primary, _, _ := e.Holder(e.Primary)
+	if e.Coding.Stage != volume.CodingBegun || d.codingError(primary) == "" || !d.staysWhole(primary) {
+		return Step{}, false
+	}
+	mayYetProveWhole := func(h volume.Holder) bool {
+		if !d.isAlive(h) {
+			return !d.isOverdue(h)
+		}
+		r := d.vol.exactReport(h)
+		return d.isLive(h) && !d.staysWhole(h) && (r == nil || r.Whole > 0)
+	}
+	if slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), mayYetProveWhole) {
+		return Step{}, false
+	}
+	leaves := func(h volume.Holder) bool { return !d.staysWhole(h) }
+	d.next.InSync = slices.DeleteFunc(d.next.InSync, leaves)
+	d.next.Joining = slices.DeleteFunc(d.next.Joining, leaves)
+	d.next.Coding = nil
+	d.endRequestForShards()
+	d.addReason("node %s cannot create its shards: %s", primary.Node, d.codingError(primary))
+	d.addReason("it continues with its whole copies")
+	s, _ := d.toStep()
+	s.Change.CancelCoding = true
+	return s, true
 }
 
 // endRequestForShards removes an operator's mark for shards. The mark stays while the shards are being made,

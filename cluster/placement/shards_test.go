@@ -796,3 +796,28 @@ func TestOfTwoCopiesThatReturnTheOneInItsOwnRackStays(t *testing.T) {
 		w.fail("the only copy in the third rack was removed")
 	}
 }
+
+func TestTheLastCopyGetsAnotherIfItCannotMakeItsShards(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
+	w.want("plain on 2")
+	w.setForm(volume.FormShards)
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	w.propose(s.Reason, *s.Change)
+	last := holderOn(w, w.entry().Primary)
+	other := w.entry().InSync[1-slices.Index(w.entry().InSync, last)]
+	w.kept[last].whyNot = "a record is damaged"
+	w.away(other.Node, time.Minute)
+	w.obey()
+	if steps := placement.Reconcile(w.view(), placement.Settings{}); len(steps) > 0 {
+		w.fail("the other copy is not waited for: %s", steps[0].Reason)
+	}
+	w.away(other.Node, time.Hour)
+	for _, s := range placement.Reconcile(w.view(), placement.Settings{}) { // without shards, the third copy never gets in sync
+		w.propose(s.Reason, *s.Change)
+	}
+	if got := w.form(); got != "plain on 1" {
+		w.fail("the coding is not cancelled: %s", got)
+	}
+	w.want("plain on 2")
+}
