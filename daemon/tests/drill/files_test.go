@@ -113,12 +113,21 @@ func (m *files) add(f *file) *file {
 	defer m.mu.Unlock()
 	for _, other := range m.all {
 		isUnreported := m.w.catalogRestored && time.Since(other.ackedAt) < noticeTime/2 // a client has used a forgotten id again
-		if other.id.Volume == f.id.Volume && other.id.Key == f.id.Key && other.acked != gone && !other.doomed && !isUnreported {
+		switch {
+		case other.id.Volume != f.id.Volume || other.id.Key != f.id.Key || other.acked == gone || other.doomed || isUnreported:
+		case m.w.catalogRestored && m.w.isOnAbsentHost(other.id): // a volume can keep only one of the two
+			other.doomed, f.doomed = true, true
+		default:
 			m.w.fail(checkFiles, "the key of %s was given out again, as %s", other.id, f.id)
 		}
 	}
 	f.busy, m.all, m.byID[f.id] = true, append(m.all, f), f
 	return f
+}
+
+// isOnAbsentHost reports whether a host that cannot report its keys has a file.
+func (w *world) isOnAbsentHost(id volume.FileID) bool {
+	return slices.ContainsFunc(w.readDisks()[id.Volume], func(c *storedCopy) bool { return !c.host.responsive() && c.knows(id.Key) })
 }
 
 // doubt records that a change may take effect from now on.
