@@ -46,8 +46,16 @@ func (s LocalSockets) dial(ctx context.Context, node volume.NodeID, proto Proto)
 		return nil, false
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", s.path(node, proto))
-	return conn, err == nil
+	if err != nil {
+		return nil, false
+	}
+	widen(conn)
+	return conn, true
 }
+
+// widen lets a socket take 1 MiB, if net.core.wmem_max allows that. With the usual 208 KiB, both ends would wait
+// for each other dozens of times in each blob.
+func widen(conn net.Conn) { _ = conn.(*net.UnixConn).SetWriteBuffer(1 << 20) }
 
 // ListenLocally makes the port of the node self also accept connections at sockets in the directory path. It
 // returns the sockets of all nodes there, which can be dialed until the port is closed.
@@ -88,6 +96,7 @@ func (p *Port) acceptLocally(listener net.Listener, to *protoListener) {
 		case !p.isBelowLimit(conn):
 			conn.Close()
 		default:
+			widen(conn)
 			_ = to.handOver(p.ctx, conn) // it fails only if the node stops, or has no use for the protocol
 		}
 	}
