@@ -4,6 +4,7 @@ package daemontest_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
+	"weedd/volume/base/testkit"
 )
 
 // These tests are about rule R32: damage costs the damaged files and no others.
@@ -37,6 +39,7 @@ func startDamageLab(t *testing.T, servers int, replication string) *damageLab {
 		l.Add(1, func(i int, cfg *config.Config) {
 			cfg.Roles = map[bool]cluster.Role{true: cluster.RoleMaster, false: cluster.RoleVolume}[i == 0]
 			cfg.Master.WritableVolumes, cfg.Master.RepairAfter, cfg.Master.Balance = 1, 20*time.Second, config.Hours{Off: true}
+			cfg.Volume.RepairRate = config.MiB // so that a test can interrupt a coding
 		})
 	}
 	l.AwaitReady()
@@ -150,6 +153,28 @@ func TestTheIntactFilesOfALastDamagedCopyGetTheirCopiesBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALastDamagedCopyOnItsWayIntoShardsGetsASecond(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startDamageLab(t, 3, "001")
+		l.Expect("erasure coding step failed")
+		l.data[0] = make([]byte, 3600<<10) // enough for shards to save space
+		rand.Read(l.data[0])
+		l.data[1] = bytes.Repeat([]byte("the coding reads this last "), 100)
+		for i := range 2 {
+			l.holders[0].Overwrite(l.fids[i], l.data[i])
+		}
+		if err := l.Weedd("code --master " + l.MasterList() + " " + l.id.String()).Want(0); err != nil {
+			t.Fatal(err)
+		}
+		testkit.AwaitTrue(t, "both copies make shards", func() bool { return len(daemontest.Glob("*.wcode", l.holders...)) == 2 })
+		wipe(l.id.String()+".*", l.holders[1])
+		flip(t, copyOf(l.holders[0], l.id), l.data[1])
+		l.holders[1].Start()
+		l.awaitIntactFiles()
+	})
 }
 
 func TestCopiesThatAreDamagedInTheSameRecordGetAThird(t *testing.T) {
