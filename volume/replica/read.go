@@ -131,6 +131,10 @@ func (r *Replica) untilNewerEpoch(ctx context.Context, epoch volume.Epoch) (cont
 	return ctx, func() { cancel(); <-watched }
 }
 
+// confirmTimeout is how long Confirm waits for copies that make no progress. Only a leader can drop such a copy, and
+// there may be none. The caller decides whether to try again.
+const confirmTimeout = 4 * time.Second
+
 // Confirm returns the committed length, once it is certain that this copy led
 // in the given epoch at some moment after the call, and that the copy from is
 // in sync in it. If the epoch passes meanwhile, any copy but this one gets an
@@ -152,6 +156,9 @@ func (r *Replica) Confirm(ctx context.Context, epoch volume.Epoch, from volume.H
 	c := r.awaitBarrierLocked(r.core.EpochStartOffset(), time.Now(), func(err error) { response <- err })
 	r.mu.Unlock()
 	if c != nil { // it has to wait; ctx is kept alive for as long as the copies advance
+		var cancel context.CancelFunc
+		ctx, cancel = progress.Limit(ctx, confirmTimeout)
+		defer cancel()
 		defer progress.Watch(ctx, r.LastProgress)()
 	}
 	select {

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"weedd/cluster/summary"
 	"weedd/daemon/config"
@@ -115,4 +117,29 @@ func TestANodeCatchesUpAndStaysReadyWithoutTheOthers(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestTheLastNodeRefusesWhatOnlyAnotherCouldConfirm(t *testing.T) {
+	t.Parallel()
+	for last := range 3 { // one of them has the primary
+		daemontest.Run(t, func(t *testing.T) {
+			c := daemontest.Start(t, 3, func(_ int, cfg *config.Config) { cfg.Limits.Hold = 5 * time.Second }) // a deletion is held twice
+			c.AwaitReported()
+			n := c.Nodes[last]
+			path := "/" + c.Nodes[0].MustSubmit("replication=002", []byte("deleted"))
+			if status, _, err := n.Do(http.MethodDelete, path, nil); status != http.StatusAccepted {
+				t.Fatal(status, err)
+			}
+			c.Expect("request failed")
+			c.Nodes[(last+1)%3].Kill()
+			c.Nodes[(last+2)%3].Kill()
+			for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodDelete} {
+				status, body, err := n.Do(method, path, nil)
+				isQueued := method == http.MethodDelete && strings.Contains(string(body), "outcome unknown")
+				if status != http.StatusServiceUnavailable && !isQueued {
+					t.Errorf("%s at node %d: %d, %v", method, last+1, status, err)
+				}
+			}
+		})
+	}
 }
