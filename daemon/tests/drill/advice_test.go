@@ -569,6 +569,7 @@ func (a advice) moveDisk() bool {
 // exist only there. The operator has exported those, so the cluster no longer owes them.
 func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) bool) {
 	serving, unproven := a.readDisks(), map[volume.ID]bool{}
+	earlierLife := map[volume.ID]bool{} // such a copy is of no use to a restored volume (R27), even if that is lost
 	for _, d := range h.disks {
 		files := d.fs.Files()
 		for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -577,6 +578,9 @@ func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) boo
 			}
 			if id, _ := volumeOf(name); path.Ext(name) == ".wckpt" {
 				old := readCopy(files, baseOf(name), map[string]*shardSet{})
+				if a.files.missedDeletion(files[baseOf(name)+".wcopy"]) {
+					earlierLife[id] = true
+				}
 				// A copy on a failing disk is replaced before it can object, and the new one has its place.
 				// So is one that a power cut has left unaware of its commits (rule R25).
 				displaced := (a.chapter.has(diskTrouble) || h.wasLeftBehind) && slices.ContainsFunc(serving[id], func(c *storedCopy) bool { return c.host == h })
@@ -594,6 +598,9 @@ func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) boo
 		}
 	}
 	a.files.assessSome(func(f *file) bool {
+		if earlierLife[f.id.Volume] || f.chunks != nil && len(earlierLife) > 0 {
+			return true
+		}
 		return a.chapter.has(stateLost) || a.chapter.has(restored) && (unproven[f.id.Volume] || f.chunks != nil)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -86,6 +87,7 @@ type files struct {
 	damages    int                // calls of assess
 	broken     map[volume.ID]bool // these take writes, but a copy will not open again, or too few shards are left
 	doubted    map[string]bool    // collections whose deletion failed or is under way
+	deleted    []content          // the .wcopy files that were left when their collection was deleted
 	unanswered []content          // of uploads that have failed, so that no client knows their ids
 }
 
@@ -212,6 +214,22 @@ func (m *files) dropCollection(name string, request func() (acknowledged bool)) 
 	for _, f := range before {
 		f.acked = gone
 	}
+	for _, h := range m.w.present() {
+		for _, d := range h.disks {
+			for path, data := range d.fs.Files() {
+				if strings.HasSuffix(path, ".wcopy") && collectionOf(path) == name && !h.responsive() {
+					m.deleted = append(m.deleted, contentOf(data))
+				}
+			}
+		}
+	}
+}
+
+// missedDeletion reports whether the copy with this .wcopy was away when its collection was deleted.
+func (m *files) missedDeletion(copyFile []byte) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Contains(m.deleted, contentOf(copyFile))
 }
 
 // breakCopy records that a small file of a copy is damaged, which shows only at the next start.
