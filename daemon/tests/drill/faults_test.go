@@ -148,7 +148,12 @@ func failingDisk(w *world, h *host, s step) {
 
 func slowDisk(w *world, h *host, s step) {
 	delay := choose(s.pick/6, 30*time.Millisecond, 400*time.Millisecond, 12*time.Second)
-	w.trouble(h, s, func(m *medium) { m.delay = delay }, func(m *medium) { m.delay, m.slowUntil = 0, time.Now().Add(delay) })
+	w.trouble(h, s, func(m *medium) { m.delay = delay }, func(m *medium) {
+		m.delay = 0
+		if until := time.Now().Add(delay); until.After(m.slowUntil) { // another fault may have had a longer delay
+			m.slowUntil = until
+		}
+	})
 }
 
 // unmountDisk restarts h without a disk. That stays so until the status complains.
