@@ -318,10 +318,9 @@ func (a advice) follow() bool {
 	case says("remove the cause, or move") && d != nil && !d.dead && passingDiskError.MatchString(a.What): // that cause has ended
 		return a.sure() && a.restartWith(h, func(*host) {})
 	case says("move the volume's files out of that directory") && d != nil:
-		named := regexp.MustCompile(d.path + `(/[\w-]+)`).FindStringSubmatch(a.What)
-		return a.sure() && named != nil && a.restartWith(h, func(h *host) {
-			a.exportAndRemove(h, func(on *disk, name string) bool { return on == d && strings.HasPrefix(name, named[1]+".") })
-		})
+		return a.sure() && a.moveOut(h, d)
+	case strings.Contains(a.What, "move it out of the data directory") && d != nil && slices.Contains(d.removed, a.namedCopy(d)):
+		return a.sure() && a.moveOut(h, d) // a stop has interrupted weedd while it wrote the removed files back
 	case strings.HasPrefix(a.Command, "weedd collection delete"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
 	case says("repeat weedd restore") && a.backups.repeatRestore():
@@ -343,6 +342,19 @@ func (a advice) follow() bool {
 	}
 	a.typeIn(a.Command)
 	return true
+}
+
+// namedCopy returns the path without extension of the first file on d that the problem names; "" for none.
+func (a advice) namedCopy(d *disk) string {
+	return strings.TrimPrefix(regexp.MustCompile(d.path+`/[\w-]+`).FindString(a.What), d.path)
+}
+
+// moveOut takes the files of that copy out of their directory.
+func (a advice) moveOut(h *host, d *disk) bool {
+	base := a.namedCopy(d)
+	return base != "" && a.restartWith(h, func(h *host) {
+		a.exportAndRemove(h, func(on *disk, name string) bool { return on == d && strings.HasPrefix(name, base+".") })
+	})
 }
 
 // typeIn runs a command line of the status.
