@@ -66,10 +66,22 @@ func Recover(dir, addr string, machine Machine) (were []Member, err error) {
 		were = append(were, Member{RaftID: string(s.ID), Addr: plainAddress(s.Address), Voter: s.Suffrage == raft.Voter})
 	}
 	only := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(id), Address: raft.ServerAddress(addr)}}}
-	if err := raft.RecoverCluster(conf, fsm{machine, func() {}}, bolt, bolt, snaps, transport, only); err != nil {
+	if err := raft.RecoverCluster(conf, fsm{machine, func() {}}, bolt, bolt, skipAhead{snaps}, transport, only); err != nil {
 		return nil, fmt.Errorf("recover raft state in %s: %w", dir, err)
 	}
 	return were, nil
+}
+
+// recoveryGap is more entries than another survivor can be ahead.
+const recoveryGap = 1 << 20
+
+// skipAhead gives the recovered state an index that no other member's log reaches. A survivor that has kept its
+// directory then needs the snapshot. Otherwise its log would match, and it would go on from the state before the recovery.
+type skipAhead struct{ raft.SnapshotStore }
+
+// Create implements raft.SnapshotStore.
+func (s skipAhead) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
+	return s.SnapshotStore.Create(version, index+recoveryGap, term, members, membersIndex, transport)
 }
 
 // discard is a Machine that ignores snapshots, for reading only the membership.

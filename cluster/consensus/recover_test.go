@@ -58,6 +58,40 @@ func TestOneMemberIsRecoveredAndGrowsAgain(t *testing.T) {
 	})
 }
 
+// The operator has forgotten to empty another member's directory. Its log ends where the recovered one did, or later.
+func TestASurvivorWithItsOldLogGetsTheRecoveredState(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for _, isAhead := range []bool{false, true} {
+			peers := newGroup(t, 3)
+			propose(t, peers, "a")
+			agree(t, peers, "a")
+			left, survivor := peers[0], peers[1]
+			left.stop()
+			if isAhead {
+				propose(t, peers[1:], "lost")
+				agree(t, peers[1:], "a", "lost")
+			}
+			survivor.stop()
+			peers[2].stop()
+			if _, err := Recover(left.opt.Dir, left.addr, &recovered{}); err != nil {
+				t.Fatal(err)
+			}
+			left.start()
+			propose(t, peers[:1], "b")
+			survivor.start()
+			if err := left.Admit(t.Context(), survivor.seat()); err != nil {
+				t.Fatal(err)
+			}
+			agree(t, peers[:2], "a", "recovered", "b")
+			survivor.stop()
+			survivor.start()
+			propose(t, peers[:2], "c")
+			agree(t, peers[:2], "a", "recovered", "b", "c")
+		}
+	})
+}
+
 func TestNothingIsRecoveredThatNeverWas(t *testing.T) {
 	t.Parallel()
 	if _, err := Recover(t.TempDir(), "127.0.0.1:1", &recovered{}); err == nil || !strings.Contains(err.Error(), "no raft state") {
