@@ -151,7 +151,10 @@ func (d *draft) dropRedundantHolder() {
 			confirmed[i] = parts[i] & d.confirmedShards(h)
 		}
 	}
-	for _, i := range fewestShardsFirst(confirmed) {
+	order := fewestShardsFirst(confirmed)
+	// A holder that is down goes first. Otherwise a living one might go because the dead one has its shards.
+	slices.SortStableFunc(order, func(a, b int) int { return falseFirst(d.isAlive(holders[a]), d.isAlive(holders[b])) })
+	for _, i := range order {
 		onOthers := uint32(0)
 		for j := range holders {
 			if j != i {

@@ -821,3 +821,22 @@ func TestTheLastCopyGetsAnotherIfItCannotMakeItsShards(t *testing.T) {
 	}
 	w.want("plain on 2")
 }
+
+// A dead holder and a drained one have the same shards, and only one of them can go.
+func TestShardsThatTooFewNodesWouldKeepAreReportedAsStuck(t *testing.T) {
+	t.Parallel()
+	w, drained := codedOnThree(t)
+	spare := w.nodes[slices.IndexFunc(w.nodes, func(n placement.Node) bool { return !volume.HasNode(w.entry().InSync, n.ID) })].ID
+	w.node(drained.Node).Drain.Node = true
+	w.until(func() bool { return volume.HasNode(w.entry().InSync, spare) })
+	w.away(spare, time.Hour)
+	w.reconcile()
+	if !slices.Contains(w.entry().InSync, drained) {
+		w.fail("the living holder was dropped in place of the dead one")
+	}
+	if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never); r.Stuck != 1 {
+		w.fail("%d volumes are stuck: %q", r.Stuck, r.WhyStuck)
+	}
+	w.node(drained.Node).Drain.Node = false
+	w.want("coded: 2 2 2")
+}

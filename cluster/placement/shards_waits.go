@@ -86,6 +86,11 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 	unlimited.settings.RepairCopies = math.MaxInt // a busy node will be free later
 	d := unlimited.draftOf(vol)
 	unassigned := d.next.Coding.All() &^ d.retainedShards()
+	for _, h := range slices.Concat(d.next.InSync, d.next.Joining) {
+		if d.partNeedsReplacement(h) && !d.survivesWithout(h) { // staying copies may have its shards, but on too few nodes
+			unassigned |= d.next.Coding.Shards(h.Copy)
+		}
+	}
 	if unassigned == 0 || d.next.Coding.Stage == volume.CodingPlain {
 		return ""
 	}
