@@ -152,7 +152,7 @@ func (w *world) startForgotten() (any bool) {
 		if h.process == nil && h.retry.IsZero() {
 			w.journal.note("start %s", h)
 			h.start()
-			w.lastForgotten = time.Now()
+			w.lastStart = time.Now()
 		}
 		any = any || h.process == nil || isNew
 	}
@@ -219,7 +219,7 @@ func (a advice) subject() (*host, *disk) {
 // sure reports whether the operator has made sure that what is missing is lost: everything that
 // exists has been running for a while.
 func (a advice) sure() bool {
-	if a.startForgotten() || time.Since(a.lastForgotten) < hesitation { // the advice may be from before that start
+	if a.startForgotten() || time.Since(a.lastStart) < hesitation { // the advice may be from before that start
 		return false
 	}
 	for _, h := range a.present() {
@@ -391,6 +391,7 @@ func (a advice) startHost() bool {
 	case h != nil && h.process == nil:
 		a.journal.note("start %s", h)
 		h.start()
+		a.lastStart = time.Now()
 	case h != nil || a.view.Leader.Address == "" || !a.sure():
 		return false
 	case a.Type == "master-down":

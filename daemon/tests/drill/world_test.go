@@ -48,7 +48,7 @@ type world struct {
 	skipped   atomic.Int64 // by how much all clocks are ahead of fake time
 
 	pausesOfMasters int       // see pauseAddedMasters
-	lastForgotten   time.Time // when startForgotten has last started a host
+	lastStart       time.Time // when the operator has last started a host
 
 	catalogRestored    bool // the only master was restored, and started without weedd recover
 	hasS3              bool
