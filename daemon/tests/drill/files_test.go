@@ -263,7 +263,7 @@ func (m *files) assessSome(some func(*file) bool) {
 	}
 	doomed := 0
 	for _, f := range m.all {
-		f.retired = f.retired || m.w.chapter.has(stateLost|restored) && len(disks[f.id.Volume]) == 0
+		f.retired = f.retired || m.w.chapter.has(stateLost|restored) && !f.hasVolume(disks)
 		if !f.doomed && some(f) && !f.survives(disks, contents, m.w.chapter.has(stateLost|restored)) {
 			f.doomed = true
 			doomed++
@@ -290,13 +290,18 @@ func (m *files) assessTails() {
 	}
 }
 
+// hasVolume reports whether a disk has the file's volume, and not just another one of the same number.
+func (f *file) hasVolume(disks stored) bool {
+	return slices.ContainsFunc(disks[f.id.Volume], func(c *storedCopy) bool { return c.collection == f.collection && (f.ttl > 0 || !c.expires) })
+}
+
 // survives reports whether the disks still have the file's state. That a collection was
 // deleted is known only to the masters, who may have forgotten it.
 func (f *file) survives(disks stored, contents map[content]volume.ID, mastersForget bool) bool {
 	switch {
 	case f.acked == gone && f.dropped && !mastersForget:
 		return true
-	case mastersForget && len(disks[f.id.Volume]) == 0: // its number may go to another volume, with a time to live
+	case mastersForget && !f.hasVolume(disks): // its number may go to another volume, with a time to live
 		return false
 	case f.chunks == nil:
 		return disks.holds(f.id, f.valid()...)

@@ -88,6 +88,7 @@ func parseLog(log []byte) (records []record) {
 type storedCopy struct {
 	host       *host
 	collection string
+	expires    bool                     // the volume has a time to live
 	generation uint16                   // the compaction revision; 0 if its beginning is in shards
 	latest     []map[volume.Key]content // the last record of each key; several if shards can be read in several ways
 	log        []byte                   // nil unless its beginning is in shards
@@ -150,6 +151,7 @@ func readCopy(files map[string][]byte, base string, sets map[string]*shardSet) *
 	c := &storedCopy{collection: collectionOf(base), log: files[base+".wlog"]}
 	if dat := files[base+".dat"]; len(dat) >= 8 {
 		c.generation, c.latest = binary.BigEndian.Uint16(dat[4:]), append(c.latest, latestOf(parseLog(dat)))
+		c.expires = dat[2] != 0
 	}
 	mark := files[base+".wcode"]
 	if len(mark) < 24 {
