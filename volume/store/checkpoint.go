@@ -26,6 +26,8 @@ type checkpointer struct {
 	committed int64  // committed length of that checkpoint; or outdated
 	idxSynced int64  // bytes of .idx that are on disk
 	boot      uint64 // see format.Checkpoint.Boot; only the writer changes it, so Append reads it without mu
+	// hasOldRevision says that the checkpoint on disk is from before setGeneration. No record may follow until it is replaced.
+	hasOldRevision bool
 }
 
 // outdated is a value of checkpointer.committed that no log has. It makes Close write a checkpoint.
@@ -179,6 +181,7 @@ func (ck *checkpointer) save(c *format.Checkpoint) error {
 		return fmt.Errorf("checkpoint of volume %d: %w", ck.id, volumedir.Classify(err))
 	}
 	ck.durable, ck.committed = c.Durable, c.Committed
+	ck.hasOldRevision = false
 	ck.triedAt.Store(c.Durable)
 	return nil
 }

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -447,6 +449,41 @@ func TestANewCopyIsOfTheGenerationOfItsList(t *testing.T) {
 		if done {
 			return
 		}
+	}
+}
+
+func TestAGenerationThatAFullDiskInterruptedIsSetWholeLater(t *testing.T) {
+	t.Parallel()
+	list := []EpochStart{{Epoch: 5, Start: 8, Generation: 3}}
+	noRoomForCheckpoints := func(op faultfs.Op) error {
+		if op.Kind == faultfs.Write && strings.Contains(op.Path, format.ExtCheckpoint) {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	for _, restartsWhileFull := range []bool{false, true} {
+		fs := newDisk(t, 1)
+		v, err := openStore(t, fs).Create(7, volume.Spec{}, 70)
+		must(t, err)
+		fs.SetFault(noRoomForCheckpoints)
+		if err := v.SetEpochs(list); !errors.Is(err, volume.ErrNoSpace) {
+			t.Fatalf("on a full disk: %v", err)
+		}
+		if restartsWhileFull {
+			fs = fs.Kill()
+			fs.SetFault(noRoomForCheckpoints)
+			v, err = openStore(t, fs).Volume(7)
+			must(t, err)
+		}
+		fs.SetFault(nil)
+		must(t, v.SetEpochs(list))
+		must(t, write(v, record(t, v, 1, []byte("x"))))
+
+		v, err = openStore(t, fs.Kill()).Volume(7)
+		must(t, err)
+		v.Publish(v.End())
+		expect(t, v, 1, []byte("x"))
+		must(t, write(v, record(t, v, 2, []byte("y"))))
 	}
 }
 

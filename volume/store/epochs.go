@@ -120,7 +120,7 @@ func (v *Volume) installEpochs(epochs []volume.EpochStart, skipped int) {
 // the lower 16 bits as the revision. Only a copy without records can change its generation.
 func (v *Volume) setGeneration(g uint32) error {
 	super := v.super
-	if super.Revision == uint16(g) {
+	if super.Revision == uint16(g) && !v.checkpoints.hasOldRevision {
 		return nil
 	}
 	if v.End() != format.SuperBlockSize {
@@ -141,6 +141,7 @@ func (v *Volume) setGeneration(g uint32) error {
 	v.sums = format.Sums{}.Extend(b[:])
 	v.committedSum = v.sums.Last
 	v.mu.Unlock()
+	v.checkpoints.hasOldRevision = true
 	if err := v.checkpoints.lower(format.SuperBlockSize); err != nil { // writes a checkpoint with the new super block
 		err = fmt.Errorf("set generation %d: %w", g, err)
 		if volumedir.TransientKind(err) != nil {

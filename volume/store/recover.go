@@ -89,6 +89,7 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 		return nil, err
 	}
 	if c.Super != super && v.isGenerationHalfSet(c, size) { // a crash came while an empty copy changed its generation
+		v.checkpoints.hasOldRevision = true
 		return empty, nil
 	}
 	if size < c.Durable || c.Super != super {
