@@ -2,7 +2,6 @@ package needle
 
 import (
 	"math/bits"
-	"sync"
 	"sync/atomic"
 )
 
@@ -30,7 +29,7 @@ type Frame struct {
 }
 
 // frames are kept by length, in 16 steps from one power of two to the next.
-var frames [32 * 32]sync.Pool
+var frames [32 * 32]framePool
 
 // frameClass returns the pool for a frame of at least n bytes, and the length of the frames in it.
 // That is n, rounded up to a number with five significant bits.
@@ -50,7 +49,8 @@ func NewFrame(n int64) (f *Frame, reused bool) {
 	if class >= len(frames) {
 		return &Frame{buf: make([]byte, length), size: n, class: unpooled}, false
 	}
-	f, reused = frames[class].Get().(*Frame)
+	f = frames[class].get()
+	reused = f != nil
 	if !reused {
 		f = &Frame{buf: make([]byte, length), class: class}
 	}
@@ -82,7 +82,7 @@ func (f *Frame) Retain() {
 // Release ends a hold that began with NewFrame, ClaimFrame or Retain.
 func (f *Frame) Release() {
 	if f != nil && f.refs.Add(-1) == 0 && f.class != unpooled {
-		frames[f.class].Put(f)
+		frames[f.class].put(f)
 	}
 }
 
