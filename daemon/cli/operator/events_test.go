@@ -46,6 +46,9 @@ func TestEventsAreFollowedFromMasterToMaster(t *testing.T) {
 	var masters []*httptest.Server
 	for range 2 {
 		masters = append(masters, httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/cluster/status" {
+				return
+			}
 			if r.URL.Path != "/cluster/events" || r.FormValue("volume") != "7" {
 				t.Errorf("asked for %s", r.URL)
 			}

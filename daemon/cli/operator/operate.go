@@ -42,8 +42,15 @@ const adminHelp = `
 To make changes, run this command on a master's host, or on a host listed in
 access.admin. Masters refuse changes from other addresses.`
 
+// client returns a client that asks silent masters last. Otherwise they could use up the timeout while another would answer.
 func (o *requester) client(ctx context.Context) (*client.Client, error) {
-	return command.NewClient(ctx, client.Options{Masters: o.masters, Patience: o.timeout, Attempts: 3 * len(o.masters), Stall: o.timeout})
+	c, err := command.NewClient(ctx, client.Options{Masters: o.masters, Patience: o.timeout, Attempts: 3 * len(o.masters), Stall: o.timeout})
+	if err == nil && len(o.masters) > 1 {
+		probing, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_ = c.Await(probing) // if none responds, the request says why
+	}
+	return c, err
 }
 
 // request sends one operation to the leader, and prints which nodes have not yet learned of it. The
