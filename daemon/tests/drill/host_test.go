@@ -222,7 +222,7 @@ func (h *host) awaitSlowDisks() {
 	const writes = 8 // of one operation
 	for _, d := range h.disks {
 		if d.fs.OpenFiles() > 0 {
-			time.Sleep(time.Until(d.slowUntil))
+			time.Sleep(time.Until(d.slowUntil.Add(time.Second))) // its later calls take a millisecond each
 		}
 		for i := 0; i < writes && d.delay > 0 && d.fs.OpenFiles() > 0; i++ {
 			time.Sleep(d.delay)
