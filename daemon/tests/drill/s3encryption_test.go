@@ -80,7 +80,7 @@ var allKeys, allKeyLines = func() (*seal.Keys, string) {
 type encryption struct {
 	lines       []string // only the goroutine of the steps uses them
 	hasResealed atomic.Bool
-	// usedStrange says that a rotation has met a sole master whose file ended with strangeKey. The operator keeps that line.
+	// usedStrange says that a rotation may have met a sole master whose file ended with strangeKey. The operator keeps that line.
 	usedStrange atomic.Bool
 }
 
@@ -114,13 +114,15 @@ func (w *world) handOutKeys(lines ...string) {
 // useKey makes the last key of the masters' files the active one, and reports whether it is.
 func (w *world) useKey() bool {
 	time.Sleep(time.Millisecond) // for the reloads
+	hasSoleMaster := len(w.addresses.Load().masters) == 1
 	stdout, stderr, code := w.operator.exec(nil, w.operator.withMasters("s3", "encryption", "use")...)
 	w.journal.note("$ weedd s3 encryption use\n%s%sexit code %d", stdout, stderr, code)
+	isInDoubt := code != 0 && hasSoleMaster // a frozen master carries the request out later, with the file that it has then
+	if isInDoubt || bytes.Contains(stdout, []byte(allKeys.IDs()[strangeKey].String())) {
+		w.encryption.usedStrange.Store(true)
+	}
 	if code != 0 {
 		return false
-	}
-	if bytes.Contains(stdout, []byte(allKeys.IDs()[strangeKey].String())) {
-		w.encryption.usedStrange.Store(true)
 	}
 	w.objects.demandSealing()
 	return true
