@@ -63,6 +63,22 @@ func TestACopyRepairsTheOthersBeforeItIsDeleted(t *testing.T) {
 	}
 }
 
+// A power cut takes the rows by which a copy knows its last records as committed.
+func TestACopyRepairsTheOthersFromAPendingRecord(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		if v, _ := c.node("c").disk.Volume(1); v.Committed() == v.End() {
+			t.Fatal("the record is not pending")
+		}
+		c.damageAndReport(t, "a", "b")
+		c.master.order("c", d)
+		c.eventually("the copy is gone", func() bool { return len(c.node("c").disk.AllServed()) == 0 })
+		c.wantFile("a", fileID(1, 1), "kept")
+		c.wantSame(1, "a", "b")
+	})
+}
+
 func TestAnOldCopyRepairsTheOthersBeforeANewOneTakesItsPlace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -83,7 +99,7 @@ func TestNoRecordIsRepairedFromAnotherLog(t *testing.T) {
 		c, d := formerHolder(t)
 		c.damageAndReport(t, "a", "b")
 		v, _ := c.node("c").disk.Volume(1)
-		offer := holders.Offer{From: volume.Holder{Node: "c", Copy: d.Copy}, Epochs: []volume.EpochStart{{Epoch: 99, Start: 8}}, Committed: v.End()}
+		offer := holders.Offer{From: volume.Holder{Node: "c", Copy: d.Copy}, Epochs: []volume.EpochStart{{Epoch: 99, Start: 8}}, End: v.End()}
 		got, err := c.node("a").VerifyHere(t.Context(), holders.VerifyRequest{Volume: 1, Copy: d.Remaining[0].Copy, Offer: &offer})
 		if err != nil || !got.BadFiles || got.Repairing {
 			t.Errorf("the response is %+v, %v", got, err)

@@ -104,7 +104,7 @@ func TestACopyIsSetAsideIfAllOthersHaveDamagedFiles(t *testing.T) {
 		c, d := surplus(t)
 		v, _ := c.node("c").disk.Volume(1)
 		v.Publish(v.End()) // or the others read the MiB to compare a part of it
-		for _, n := range []volume.NodeID{"a", "b"} {
+		for _, n := range []volume.NodeID{"a", "b", "c"} {
 			c.node(n).flipAt(t, "/data/1.dat", 8+16+4)
 		}
 		for _, n := range []volume.NodeID{"a", "b"} {

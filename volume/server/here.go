@@ -178,12 +178,12 @@ func (s *Server) repairFrom(ctx context.Context, v *store.Volume, o holders.Offe
 		return false
 	}
 	done = true
-	generation, common := store.NewestGeneration(v), replica.CommonEnd(v.Epochs(), v.End(), o.Epochs, o.Committed)
+	generation, common := store.NewestGeneration(v), replica.CommonEnd(v.Epochs(), v.End(), o.Epochs, o.End)
 	s.scrubber.RepairFrom(ctx, v.ID(), func(ctx context.Context, offset, length int64) []byte {
 		if offset+length > common {
 			return nil
 		}
-		record, err := s.holders.FetchFrom(ctx, v.ID(), o.From.Node, holders.RecordRef{Copy: o.From.Copy, Generation: generation, Offset: offset, Length: length})
+		record, err := s.holders.FetchFrom(ctx, v.ID(), o.From.Node, holders.RecordRef{Copy: o.From.Copy, Generation: generation, Offset: offset, Length: length, IsShared: true})
 		done = done && (err == nil || volume.IsAny(err, volume.ErrCorrupt, volume.ErrStale, volume.ErrNoVolume))
 		return record
 	})
@@ -221,7 +221,7 @@ func (s *Server) FetchHere(id volume.ID, p holders.RecordRef) ([]byte, error) {
 		return nil, fmt.Errorf("fetch from volume %d: %w", id, err)
 	}
 	checkCopy := func() error {
-		if rep := r.Report(); rep.Copy != p.Copy || rep.Generation != p.Generation || rep.State != volume.CopyHealthy || p.Offset+p.Length > rep.Committed {
+		if rep := r.Report(); rep.Copy != p.Copy || rep.Generation != p.Generation || rep.State != volume.CopyHealthy || p.Offset+p.Length > rep.Committed && !p.IsShared {
 			return fmt.Errorf("%w: volume %d: copy %s on this node is %s and has generation %d with %d committed bytes", volume.ErrStale, id, rep.Copy, rep.State, rep.Generation, rep.Committed)
 		}
 		return nil
@@ -229,7 +229,11 @@ func (s *Server) FetchHere(id volume.ID, p holders.RecordRef) ([]byte, error) {
 	if err := checkCopy(); err != nil {
 		return nil, err
 	}
-	b, err := v.Scrubber().ReadRecord(p.Generation, p.Offset, p.Length)
+	read := v.Scrubber().ReadRecord
+	if p.IsShared && p.Offset >= v.Committed() {
+		read = v.Scrubber().ReadPendingRecord
+	}
+	b, err := read(p.Generation, p.Offset, p.Length)
 	if err != nil {
 		return nil, fmt.Errorf("fetch from volume %d: %w", id, err)
 	}

@@ -153,8 +153,8 @@ func (rm *remover) askOthers(ctx context.Context, check *holders.RedundancyCheck
 // done (rule R32). A copy of another cluster offers nothing, because its epochs prove nothing.
 func (rm *remover) verifyAndOffer(ctx context.Context, v *store.Volume, h volume.Holder, at int64) (holders.Verification, error) {
 	req := holders.VerifyRequest{Volume: v.ID(), Copy: h.Copy, At: at}
-	if rm.opts.Ledger.IsOfCluster(v.ID(), v.CopyID()) && v.Committed() > format.SuperBlockSize {
-		req.Offer = &holders.Offer{From: volume.Holder{Node: rm.opts.Node, Copy: v.CopyID()}, Epochs: v.Epochs(), Committed: v.Committed()}
+	if rm.opts.Ledger.IsOfCluster(v.ID(), v.CopyID()) && v.End() > format.SuperBlockSize {
+		req.Offer = &holders.Offer{From: volume.Holder{Node: rm.opts.Node, Copy: v.CopyID()}, Epochs: v.Epochs(), End: v.End()}
 	}
 	return rm.holders.VerifyAt(ctx, h.Node, req)
 }

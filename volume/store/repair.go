@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"weedd/volume"
 	"weedd/volume/base/vfs"
@@ -99,6 +100,24 @@ func (sc *Scrubber) ReadRecord(generation uint32, offset, length int64) ([]byte,
 		return nil, err
 	}
 	return nil, &volume.CorruptError{Volume: sc.id, Offset: offset, Reason: err.Error()}
+}
+
+// ReadPendingRecord is ReadRecord for a record that is not published. Only its own checksum is checked, since no
+// checkpoint has a sum of its MiB.
+func (sc *Scrubber) ReadPendingRecord(generation uint32, offset, length int64) ([]byte, error) {
+	v := sc.v
+	v.mu.Lock()
+	f, pending, revision := v.files.Load(), slices.Clone(v.pending), v.super.Revision
+	v.mu.Unlock()
+	i := slices.IndexFunc(pending, func(r pendingRow) bool { return r.Offset == offset && r.End(needle.V3) == offset+length })
+	if i < 0 || uint16(generation) != revision {
+		return nil, fmt.Errorf("%w: volume %d has no pending record at %d of generation %d", volume.ErrStale, sc.id, offset, generation)
+	}
+	rec, err := readMatching(f, pending[i].Row)
+	if err != nil && !errors.Is(err, vfs.ErrReopen) {
+		return nil, &volume.CorruptError{Volume: sc.id, Offset: offset, Reason: err.Error()}
+	}
+	return rec, err
 }
 
 // readMatching reads the record of row from f, and checks it.

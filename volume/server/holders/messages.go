@@ -15,6 +15,9 @@ type RecordRef struct {
 	Generation uint32        `json:"generation"`
 	Offset     int64         `json:"offset"`
 	Length     int64         `json:"length"`
+	// IsShared says that the asker has committed the record, and that both logs have it by their epochs. The copy
+	// then need not know it as committed.
+	IsShared bool `json:"shared,omitempty"`
 }
 
 // ShardRequestKind is what a holder is asked for.

@@ -16,9 +16,9 @@ type VerifyRequest struct {
 
 // Offer describes a copy that is about to be removed, and may have good bytes of records that are damaged elsewhere.
 type Offer struct {
-	From      volume.Holder       `json:"from"`
-	Epochs    []volume.EpochStart `json:"epochs"`
-	Committed int64               `json:"committed"`
+	From   volume.Holder       `json:"from"`
+	Epochs []volume.EpochStart `json:"epochs"`
+	End    int64               `json:"end"` // a power cut may have taken its knowledge that the last records are committed
 }
 
 // Verification is the progress of a copy, with the CRC-32C of its .dat from 0 to At.
