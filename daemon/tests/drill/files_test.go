@@ -127,9 +127,11 @@ func (m *files) add(f *file) *file {
 	return f
 }
 
-// isOnAbsentHost reports whether a host that cannot report its keys has a file.
+// isOnAbsentHost reports whether a file is on a host that cannot report its keys, or has only just started.
 func (w *world) isOnAbsentHost(id volume.FileID) bool {
-	return slices.ContainsFunc(w.readDisks()[id.Volume], func(c *storedCopy) bool { return !c.host.responsive() && c.knows(id.Key) })
+	return slices.ContainsFunc(w.readDisks()[id.Volume], func(c *storedCopy) bool {
+		return (!c.host.responsive() || time.Since(c.host.startedAt) < noticeTime/2) && c.knows(id.Key)
+	})
 }
 
 // doubt records that a change may take effect from now on.

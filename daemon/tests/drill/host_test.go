@@ -38,6 +38,7 @@ type host struct {
 	lost           bool // for good, with its disks
 	frozen         bool
 	snapshot       *snapshot
+	startedAt      time.Time
 	unpoweredSince time.Time // zero unless it has not started since a power cut
 	diskRestored   bool      // a disk went back in time without the ledger, which may have forgotten its copies
 	wasLeftBehind  bool      // it once had no power for so long that its volumes went on without it
@@ -163,7 +164,7 @@ func (h *host) start() {
 	h.reap()
 	h.giveNodeID()
 	h.wasLeftBehind = h.wasLeftBehind || !h.unpoweredSince.IsZero() && time.Since(h.unpoweredSince) > primaryWaits
-	h.unpoweredSince = time.Time{}
+	h.unpoweredSince, h.startedAt = time.Time{}, time.Now()
 	cfg, ahead := h.configure(), h.clockAhead
 	o := daemon.Options{
 		Version: "drill", Memory: 1 << 30, VolumeFiles: h.w.shape.openFiles,
