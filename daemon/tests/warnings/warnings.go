@@ -27,7 +27,8 @@ var (
 	// nothing over stops so fast that gossip may tell of its leaving before it tells of its plan.
 	MajorityStopped = with(HandOverFailed, noQuorum, cannotReconcile, masterAway)
 	// AllStopped is for nodes that stop together. One may be gone before the others hear that it stops.
-	AllStopped = slices.Concat(MajorityStopped, Unreachable)
+	AllStopped = with(slices.Concat(MajorityStopped, Unreachable),
+		"cannot read the super block of a volume in shards yet", "cannot fetch the deletions of a volume in shards from another node yet")
 	// Unreachable is for a node that is killed, frozen or isolated. Calls to it fail, and so does
 	// work that needs it.
 	Unreachable = with(nodeAway, leaderStuck, interrupted, "raft: failed to decode incoming command", "raft: failed to flush response")
