@@ -111,20 +111,29 @@ func (m *files) begin(to content) change {
 
 // add records a file id that a master has given out. The file is busy.
 func (m *files) add(f *file) *file {
+	for _, other := range m.insert(f) {
+		if !m.w.catalogRestored || !m.w.isOnAbsentHost(other.id) { // without the lock, since it waits for the clients
+			m.w.fail(checkFiles, "the key of %s was given out again, as %s", other.id, f.id)
+		}
+		m.mu.Lock()
+		other.doomed, f.doomed = true, true // a volume can keep only one of the two
+		m.mu.Unlock()
+	}
+	return f
+}
+
+// insert enters f, and returns the stored files that have its key.
+func (m *files) insert(f *file) (twins []*file) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, other := range m.all {
 		isUnreported := m.w.catalogRestored && time.Since(other.ackedAt) < noticeTime/2 // a client has used a forgotten id again
-		switch {
-		case other.id.Volume != f.id.Volume || other.id.Key != f.id.Key || other.acked == gone || other.doomed || isUnreported:
-		case m.w.catalogRestored && m.w.isOnAbsentHost(other.id): // a volume can keep only one of the two
-			other.doomed, f.doomed = true, true
-		default:
-			m.w.fail(checkFiles, "the key of %s was given out again, as %s", other.id, f.id)
+		if other.id.Volume == f.id.Volume && other.id.Key == f.id.Key && other.acked != gone && !other.doomed && !isUnreported {
+			twins = append(twins, other)
 		}
 	}
 	f.busy, m.all, m.byID[f.id] = true, append(m.all, f), f
-	return f
+	return twins
 }
 
 // isOnAbsentHost reports whether a file is on a host that cannot report its keys, or has only just started.

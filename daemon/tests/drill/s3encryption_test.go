@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -284,7 +285,8 @@ func (w *world) checkNothingIsPlain() {
 	}
 	m := w.objects
 	m.mu.Lock()
-	defer m.mu.Unlock()
+	mustBeSealed := maps.Clone(m.mustBeSealed) // volumeFiles waits for clients, which need the lock
+	m.mu.Unlock()
 	for _, h := range w.present() {
 		for _, d := range h.disks {
 			files, all := volumeFiles(d)
@@ -292,7 +294,7 @@ func (w *world) checkNothingIsPlain() {
 				if !volume.IsReserved(collectionOf(name)) || !holdsRecords(name) {
 					continue
 				}
-				if slices.ContainsFunc(parseLog(files[name]), func(r record) bool { return !r.isSealed && m.mustBeSealed[r.content] }) {
+				if slices.ContainsFunc(parseLog(files[name]), func(r record) bool { return !r.isSealed && mustBeSealed[r.content] }) {
 					w.fail(checkSealed, "%s:%s%s has plain bytes that were sent after encryption was turned on", h, d.path, name)
 				}
 			}
