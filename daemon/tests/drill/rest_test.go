@@ -219,7 +219,7 @@ func (w *world) leftovers() (err error) {
 				if path.Ext(name) == format.ExtFailure && w.chapter.ever&damaged != 0 { // a copy has failed after its files were removed
 					continue
 				}
-				if path.Ext(name) == format.ExtDeleted && slices.Contains(d.removed, baseOf(name)) {
+				if !holdsRecords(name) && slices.Contains(d.removed, baseOf(name)) {
 					continue
 				}
 				if !strings.HasPrefix(name, "/.weedd-") && !strings.HasPrefix(name, "/cut/") && name != "/vol_dir.uuid" &&
