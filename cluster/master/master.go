@@ -87,6 +87,8 @@ type Options struct {
 	Now func() time.Time
 	// OnLoneWrite is called for each Submit that succeeds with one copy, where the replication asks for more. May be nil.
 	OnLoneWrite func()
+	// DiskHangs reports whether a node's disk is known to hang, which gossip may not have told yet. May be nil.
+	DiskHangs func(volume.NodeID) bool
 	// AddToTally calls Master.AddToTally at the leader. It may be nil, and needs Decisions.
 	AddToTally func(ctx context.Context, counts Tally) (Tally, error)
 }

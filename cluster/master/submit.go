@@ -131,6 +131,9 @@ func (m *Master) attemptLimit(timeouts int) time.Duration {
 
 // put makes one attempt to store n under the id of a, which must be unused. It fails after limit without progress.
 func (m *Master) put(ctx context.Context, a Assignment, n *needle.Needle, limit time.Duration) (volume.PutResult, error) {
+	if m.opt.DiskHangs != nil && m.opt.DiskHangs(a.Node.ID) { // the client may have waited for it already, at another master
+		return volume.PutResult{}, fmt.Errorf("%w: the disk of node %s hangs", volume.ErrUnavailable, a.Node.ID)
+	}
 	ctx, cancel := progress.LazyContext(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
 		return progress.Limit(ctx, limit)
 	})

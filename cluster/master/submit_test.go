@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -67,6 +68,24 @@ func TestSubmitTriesAnotherVolumeWithAFreshID(t *testing.T) {
 			n.Release()
 		})
 	}
+}
+
+func TestSubmitSendsNothingToADiskThatIsKnownToHang(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := three()
+		c.Make(volume.Spec{}, "b")
+		c.Make(volume.Spec{}, "c")
+		m := master.New(master.Options{Log: c, Gossip: c, Leader: c, Volumes: c, Self: "a", Logger: slog.New(slog.DiscardHandler),
+			DiskHangs: func(n volume.NodeID) bool { return n == "b" }})
+		defer m.Close()
+		for range 60 {
+			a, _, err := m.Submit(t.Context(), master.Request{}, &needle.Needle{Data: []byte("x")})
+			if err != nil || a.Node.ID != "c" {
+				t.Fatalf("stored on %q: %v", a.Node.ID, err)
+			}
+		}
+	})
 }
 
 // Where all nodes get a copy anyway, an upload goes to a volume that this node leads. Elsewhere it

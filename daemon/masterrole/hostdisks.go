@@ -86,3 +86,9 @@ func diskQuorumProblems(v cluster.View, self cluster.NodeID) (problems []cluster
 	}
 	return append(problems, p)
 }
+
+// diskHangs reports whether node is that of a disk of this host which hangs.
+func (m *Role) diskHangs(node cluster.NodeID) bool {
+	hangs := func(d cluster.HostDisk) bool { return d.Node == node && d.State == cluster.DiskHanging }
+	return m.opts.HostDisks != nil && slices.ContainsFunc(m.opts.HostDisks().Disks, hangs)
+}

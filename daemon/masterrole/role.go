@@ -228,7 +228,7 @@ func (m *Role) Start(s Services) http.Handler {
 	})
 	m.master = master.New(master.Options{
 		Log: m.data, Gossip: m.mesh, Leader: takeoverLeader{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
-		Decisions: decisions{m}, Now: m.clock.Now, OnLoneWrite: s.OnLoneWrite, AddToTally: s.Client.AddToTally,
+		Decisions: decisions{m}, Now: m.clock.Now, OnLoneWrite: s.OnLoneWrite, AddToTally: s.Client.AddToTally, DiskHangs: m.diskHangs,
 	})
 	m.master.RequireTwoCopies(cfg.Master.RequireTwoCopies)
 	m.ring = m.newRing()
