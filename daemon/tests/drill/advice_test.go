@@ -201,6 +201,7 @@ var (
 	volumePattern  = regexp.MustCompile(`volume (\d+):`)
 	removePattern  = regexp.MustCompile(`weedd master remove \w+`)
 
+	fullSlotsPattern    = regexp.MustCompile(`([\d.]+):8080 has no space: [^;]* volume slots are used`)
 	recoverNamesPattern = regexp.MustCompile(`weedd recover --names( --empty-names)?`)
 )
 
@@ -307,6 +308,10 @@ func (a advice) follow() bool {
 		}
 		if a.shape.small && len(a.present()) >= mostHosts {
 			a.enlargeDisks()
+		}
+		if m := fullSlotsPattern.FindStringSubmatch(a.What); m != nil && len(a.present()) >= mostHosts { // "or make room on one"
+			a.shape.slots++
+			return a.restartWith(a.hostAt(m[1]), func(*host) {})
 		}
 		addHost(a.world, nil, step{})
 	case says("get the files from that directory"):
