@@ -387,6 +387,19 @@ func (m *decisions) fate() {
 	}
 }
 
+func TestADrainedPrimaryDoesNotHandOverToANodeThatStops(t *testing.T) {
+	t.Parallel()
+	e := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2")}
+	v := placement.View{Nodes: []placement.Node{drained(node("a/r/1", 9)), node("a/r/2", 9)}}
+	for isReady, want := range map[bool]volume.NodeID{true: "2", false: "1"} {
+		v.Nodes[1].Ready = isReady
+		ch, err := placement.GrantRequest(v, vol(e), volume.Request{Kind: volume.RequestYield, Epoch: 4, From: e.InSync[0], ToStaying: true})
+		if ch.Next.Primary != want {
+			t.Errorf("node 2 is ready: %v: node %s leads, %v", isReady, ch.Next.Primary, err)
+		}
+	}
+}
+
 // Two drained copies would hand the volume to each other without end.
 func TestADrainedPrimaryHandsOverToADrainedCopyOnlyWhenItMust(t *testing.T) {
 	t.Parallel()

@@ -148,8 +148,9 @@ func (d *draft) grantYield(req volume.Request) error {
 			return r != nil && r.Copy == h.Copy && r.NoRoom
 		})
 	}
-	if req.ToStaying { // a successor that is leaving would only hand the volume back
+	if req.ToStaying { // a successor that is leaving or stopping would only hand the volume back
 		successors = slices.DeleteFunc(successors, d.isLeavingNext)
+		successors = slices.DeleteFunc(successors, func(h volume.Holder) bool { return !d.isLive(h) || !d.byID[h.Node].Ready })
 	}
 	successor, ok := d.choosePrimary(preferRequested(successors, req.Copies), req.From.Node)
 	if !ok {

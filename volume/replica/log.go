@@ -165,7 +165,7 @@ const (
 	minRedialDelay    = 20 * time.Millisecond
 	maxRedialDelay    = time.Second
 	requestRetryDelay = 500 * time.Millisecond
-	// handOverPause is how long a primary that cannot enter its epoch waits before it hands over.
+	// handOverPause is how long a primary waits before it hands over, if it cannot enter its epoch or has got its volume back.
 	// The next one may fail likewise and hand back, and each turn is a decision of the masters.
 	handOverPause     = 100 * time.Millisecond
 	commitNoticeDelay = 5 * time.Millisecond // an idle stream sends a new committed length after this delay

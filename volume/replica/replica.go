@@ -598,6 +598,7 @@ func (r *Replica) HandOverToStaying(ctx context.Context) error { return r.handOv
 func (r *Replica) handOver(ctx context.Context, toStaying bool) error {
 	r.setHandingOver(true)
 	defer r.setHandingOver(false)
+	hasYielded := false
 	for {
 		r.mu.Lock()
 		e, awaitsCommits, closed := r.core.Entry(), len(r.waiters) > 0, r.closed
@@ -610,7 +611,11 @@ func (r *Replica) handOver(ctx context.Context, toStaying bool) error {
 			return nil
 		}
 		if !awaitsCommits && !r.writer.queue.busy() {
+			if hasYielded { // the volume has come back, as it does until the leader hears that this node stops
+				pace.Sleep(ctx, handOverPause)
+			}
 			next, err := r.opts.SendRequest(ctx, volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, ToStaying: toStaying})
+			hasYielded = err == nil
 			r.Learn(next) // a refusal may carry a newer entry too
 			if errors.Is(err, volume.ErrUnsatisfiable) {
 				return nil // no other copy is there to lead: this one accepts writes to the end
