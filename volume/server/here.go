@@ -211,6 +211,7 @@ func (s *Server) findDamage(ctx context.Context, v *store.Volume) (found bool, e
 // FetchHere reads one committed record of the copy p.Copy on this node, to repair a
 // damaged copy on another one. It returns the record only if its own checksum and that of
 // the MiB around it are right; volume.ErrCorrupt means that it is damaged here, too.
+// With p.IsShared the record may be pending, and then only its own checksum is checked.
 func (s *Server) FetchHere(id volume.ID, p holders.RecordRef) ([]byte, error) {
 	r, err := s.volumes.requireCopy(id)
 	if err != nil {
