@@ -112,7 +112,7 @@ func (m *files) begin(to content) change {
 // add records a file id that a master has given out. The file is busy.
 func (m *files) add(f *file) *file {
 	for _, other := range m.insert(f) {
-		if !m.w.catalogRestored || !m.w.isOnAbsentHost(other.id) { // without the lock, since it waits for the clients
+		if !m.mayForgetKey(other) {
 			m.w.fail(checkFiles, "the key of %s was given out again, as %s", other.id, f.id)
 		}
 		m.mu.Lock()
@@ -136,11 +136,20 @@ func (m *files) insert(f *file) (twins []*file) {
 	return twins
 }
 
-// isOnAbsentHost reports whether a file is on a host that cannot report its keys, or has only just started.
-func (w *world) isOnAbsentHost(id volume.FileID) bool {
-	return slices.ContainsFunc(w.readDisks()[id.Volume], func(c *storedCopy) bool {
-		return (!c.host.responsive() || time.Since(c.host.startedAt) < noticeTime/2) && c.knows(id.Key)
-	})
+// mayForgetKey reports whether a restored master may issue the key of f again. It may if the host of f is away or has
+// only just started. It also may if no copy has f, which is not doomed then if its deletion is in doubt.
+func (m *files) mayForgetKey(f *file) bool {
+	if !m.w.catalogRestored {
+		return false
+	}
+	copies := m.w.readDisks()[f.id.Volume] // without the lock, since it waits for the clients
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	isUnreported := func(c *storedCopy) bool {
+		return (!c.host.responsive() || time.Since(c.host.startedAt) < noticeTime/2) && c.knows(f.id.Key)
+	}
+	hasFile := func(c *storedCopy) bool { return c.has(f.id.Key, f.acked) }
+	return slices.ContainsFunc(copies, isUnreported) || slices.Contains(f.valid(), gone) && !slices.ContainsFunc(copies, hasFile)
 }
 
 // doubt records that a change may take effect from now on.
