@@ -332,6 +332,8 @@ func (a advice) follow() bool {
 		return true
 	case says("name another node with --keep"):
 		return a.sure() && a.keepLivingCopy()
+	case says("or choose one of the copies") && a.catalogRestored && strings.Contains(a.What, ": cookies "): // an id was issued twice
+		return a.sure() && a.keepLivingCopy()
 	case says("permanently lost, and add --yes"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
 	case says("stop weedd on the nodes that have a copy"):
@@ -487,7 +489,7 @@ func (a advice) forgetWithout(hosts ...*host) bool {
 	return true
 }
 
-// keepLivingCopy ends a fork with a copy on a host that is lost.
+// keepLivingCopy ends a fork that cannot be merged.
 func (a advice) keepLivingCopy() bool {
 	id := volumePattern.FindStringSubmatch(a.First + a.What)[1]
 	for _, v := range a.view.Volumes {
