@@ -77,6 +77,9 @@ func (s *Store) removeCopyNow(id volume.ID, copy volume.CopyID, reason string, o
 	if v != nil {
 		err = closeFiles(v)
 	}
+	if !keepFiles {
+		err = nil // a write that never reached the files is no reason to call their deletion failed
+	}
 	if ours, ok := v.(*Volume); ok {
 		ours.markDropped()
 	}

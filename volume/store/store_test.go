@@ -416,3 +416,18 @@ func TestAFailedSyncEndsTheCopy(t *testing.T) {
 	expect(t, v, 1, []byte("x"))
 	must(t, s.Close())
 }
+
+// failingClose is a file that reports an earlier failure when it is closed, as one of vfs.Limited does.
+type failingClose struct{ vfs.File }
+
+func (f failingClose) Close() error { return errors.Join(f.File.Close(), syscall.EROFS) }
+
+func TestRemoveSucceedsAfterAFailedWrite(t *testing.T) {
+	t.Parallel()
+	fs, s, v := newVolume(t)
+	v.idx.file = failingClose{v.idx.file}
+	must(t, s.Remove(7, 70))
+	if _, isLeft := fs.Files()["/d/7.idx"]; isLeft {
+		t.Error("the index is left")
+	}
+}
