@@ -223,6 +223,16 @@ func (p peers) Alive(id volume.NodeID) bool {
 	return ok && n.Alive
 }
 
+// Servers implements holders.Peers.
+func (p peers) Servers() (ids []volume.NodeID) {
+	for _, n := range p.mesh.Members() {
+		if n.Roles&cluster.RoleVolume != 0 {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
 // startGRPC registers the role's gRPC service.
 func (v *volumeRole) startGRPC(d *Daemon) {
 	if v.grpc == nil {

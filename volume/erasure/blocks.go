@@ -1,6 +1,7 @@
 package erasure
 
 import (
+	"context"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -120,6 +121,17 @@ func (f *File) Block(buf []byte, shard int, n int64) ([]byte, error) {
 		return nil, fmt.Errorf("%w: shard %d between %d and %d: the bytes computed from the other shards do not match the checksum", volume.ErrCorrupt, shard, from, to)
 	}
 	return buf, nil
+}
+
+// BlockFrom is Block for a remote that may have a second file of a shard that is here.
+func (f *File) BlockFrom(ctx context.Context, remote Remote, shard int, n int64) ([]byte, error) {
+	from, to := f.Span(shard, n)
+	buf := make([]byte, to-from)
+	err := f.readInPieces(buf, from, func(p []byte, at int64) error { return remote.ReadShard(ctx, p, shard, at, true) })
+	if err == nil && f.sums.matches(buf, shard, n) {
+		return buf, nil
+	}
+	return f.With(ctx, remote).Block(buf, shard, n)
 }
 
 // readInPieces fills buf, which belongs at position at of a shard, by calling read for pieces of at

@@ -277,6 +277,18 @@ func (w *shardWorld) takeOver(from, to volume.NodeID) {
 	})
 }
 
+// moveWithin orders the shards of a node into another of its directories.
+func (w *shardWorld) moveWithin(n volume.NodeID) (from, to volume.Holder) {
+	to = volume.Holder{Node: n, Copy: volume.NewCopyID()}
+	from, _, _ = w.master.entry(w.id).Holder(n)
+	w.master.change(w.id, func(e *volume.Entry) {
+		coding := *e.Coding
+		coding.Parts = append(slices.Clone(coding.Parts), volume.Part{Copy: to.Copy, Shards: coding.Shards(from.Copy)})
+		e.Joining, e.Leaving, e.Coding = append(e.Joining, to), []volume.Holder{from}, &coding
+	})
+	return from, to
+}
+
 // give has one node take a shard over from another, which removes its own.
 func (w *shardWorld) give(from, to volume.NodeID) {
 	w.t.Helper()
@@ -395,13 +407,7 @@ func TestShardsMoveBetweenDirectories(t *testing.T) {
 		w.code()
 		w.shed()
 		w.remove("a", 3)
-		to := volume.Holder{Node: "b", Copy: volume.NewCopyID()}
-		from, _, _ := c.master.entry(w.id).Holder("b")
-		c.master.change(w.id, func(e *volume.Entry) {
-			coding := *e.Coding
-			coding.Parts = append(slices.Clone(coding.Parts), volume.Part{Copy: to.Copy, Shards: coding.Shards(from.Copy)})
-			e.Joining, e.Leaving, e.Coding = append(e.Joining, to), []volume.Holder{from}, &coding
-		})
+		from, to := w.moveWithin("b")
 		c.moved(w.id, from, to)
 		w.complete()
 		w.remove("b", 4)

@@ -124,6 +124,7 @@ type nobody struct{}
 
 func (nobody) Node(volume.NodeID) (volume.Node, bool) { return volume.Node{}, false }
 func (nobody) Alive(volume.NodeID) bool               { return false }
+func (nobody) Servers() []volume.NodeID               { return nil }
 
 // served is what a client sees of an answer.
 type served struct {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -227,6 +228,13 @@ func (c *cluster) Alive(id volume.NodeID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return n != nil && !n.down
+}
+
+// Servers implements holders.Peers.
+func (c *cluster) Servers() []volume.NodeID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Sorted(maps.Keys(c.nodes))
 }
 
 // conns are the connections that one node has made.

@@ -42,3 +42,50 @@ func TestABadShardIsMendedFromOtherNodes(t *testing.T) {
 		}
 	})
 }
+
+// The holders have too few good shards for a repair, and a copy that no entry lists has the rest.
+func TestABadShardIsMendedFromALeftOverCopy(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name      string
+		damaged   volume.NodeID
+		leaveOver func(*shardWorld)
+	}{
+		{"the same shard on this node", "b", func(w *shardWorld) {
+			w.moveWithin("b")
+			w.complete()
+			w.halt("c")
+		}},
+		{"the same shard on another node", "d", func(w *shardWorld) {
+			w.takeOver("b", "d")
+			w.complete()
+			w.halt("c")
+		}},
+		{"other shards", "b", func(w *shardWorld) {
+			w.halt("d")
+			w.takeOver("c", "d")
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := inShards(t, startWide(t, "a", "b", "c", "d"), "a", "b", "c")
+				w.code()
+				w.shed()
+				tc.leaveOver(w)
+				n, since := w.node(tc.damaged), time.Now()
+				v, err := n.disk.Volume(w.id)
+				if err != nil {
+					t.Fatal(err)
+				}
+				n.flipAt(t, v.Dir()+"/7.ec02", 5000)
+				if _, err := n.ScrubNow(w.id); err != nil {
+					t.Fatal(err)
+				}
+				if r := w.scrubbed(tc.damaged, w.id, since); r.Bad != 1 || r.Repaired != 1 {
+					t.Errorf("%+v", r)
+				}
+				w.check("a")
+			})
+		})
+	}
+}

@@ -90,7 +90,7 @@ func (s *scrubPass) checkShardBlock(ctx context.Context, set *reader.Shards, sha
 	case good:
 		return nil
 	}
-	d := s.v.scrubber.repairBlock(ctx, set, shard, n, err)
+	d := s.v.scrubber.repairBlock(ctx, set, shard, n, err, s.ScrubOptions)
 	if !d.Repaired && s.v.coder.shards.Load() != set { // the repair failed because the shards were replaced
 		return errShardsChanged
 	}
@@ -181,13 +181,13 @@ func (s *scrubPass) repairPrefixRows(ctx context.Context) error {
 
 // repairBlock rewrites block n of a shard, reads it back, and returns the damage with the outcome. why
 // is the error of reading the block, or nil if it only failed its checksum.
-func (sc *Scrubber) repairBlock(ctx context.Context, set *reader.Shards, shard int, n int64, why error) Damage {
+func (sc *Scrubber) repairBlock(ctx context.Context, set *reader.Shards, shard int, n int64, why error, o ScrubOptions) Damage {
 	from, to := set.File.Span(shard, n)
 	d := Damage{Place: Place{format.ShardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
 		d.What = why.Error()
 	}
-	if err := sc.rewriteBlock(ctx, set, shard, n); err != nil {
+	if err := sc.rewriteBlock(ctx, set, shard, n, o); err != nil {
 		d.noteRepair(err)
 		return d
 	}
@@ -199,9 +199,9 @@ func (sc *Scrubber) repairBlock(ctx context.Context, set *reader.Shards, shard i
 	return d
 }
 
-// rewriteBlock computes a block of a shard and durably writes it in place. If the fsync fails the
+// rewriteBlock durably writes the good bytes of a block of a shard in place. If the fsync fails the
 // copy has failed.
-func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard int, n int64) (err error) {
+func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard int, n int64, o ScrubOptions) (err error) {
 	if err := sc.v.checkWritable(); err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard 
 	if sc.v.coder.shards.Load() != set { // the file may be of shards that were made since
 		return errShardsChanged
 	}
-	b, err := set.ComputeBlock(ctx, sc.v.dat(), shard, n)
+	b, err := sc.goodBlock(ctx, set, shard, n, o)
 	if err != nil {
 		return err
 	}
@@ -225,6 +225,18 @@ func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard 
 		return sc.v.fail(fmt.Errorf("sync %s%s: %w", sc.base, format.ShardExt(shard), err))
 	}
 	return nil
+}
+
+// goodBlock computes a block of a shard. If the holders have too few good shards, copies that are left over may help.
+func (sc *Scrubber) goodBlock(ctx context.Context, set *reader.Shards, shard int, n int64, o ScrubOptions) ([]byte, error) {
+	b, err := set.ComputeBlock(ctx, sc.v.dat(), shard, n)
+	if err == nil || o.AllShards == nil {
+		return b, err
+	}
+	if b, err := set.File.BlockFrom(ctx, o.AllShards, shard, n); err == nil {
+		return b, nil
+	}
+	return nil, err // the first error names the holders that have failed
 }
 
 // repairShardAt is RepairAt for the block of a shard that begins at a place. It reports false if this
@@ -243,7 +255,7 @@ func (sc *Scrubber) repairShardAt(ctx context.Context, at Place, o ScrubOptions)
 			if good || volume.IsAny(err, os.ErrClosed, vfs.ErrReopen) { // closed files are no sign of damage
 				return false, nil
 			}
-			d := sc.repairBlock(ctx, set, i, n, err)
+			d := sc.repairBlock(ctx, set, i, n, err, o)
 			if d.Repaired || sc.v.coder.shards.Load() == set { // else the repair failed because the shards were replaced
 				o.Found(d)
 			}

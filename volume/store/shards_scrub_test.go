@@ -174,3 +174,25 @@ func TestAPassOverShardsGoesOnWhereItWas(t *testing.T) {
 		t.Errorf("a shard beside the whole .dat, which suffices to mend it: %+v", found)
 	}
 }
+
+// emptyShards are shards of another volume, which has only zeros.
+type emptyShards struct{}
+
+func (emptyShards) Has(int) bool { return true }
+
+func (emptyShards) ReadShard(_ context.Context, p []byte, _ int, _ int64, _ bool) error {
+	clear(p)
+	return nil
+}
+
+func TestLeftOverShardsWithOtherBytesRepairNothing(t *testing.T) {
+	t.Parallel()
+	w := newShedVolume(t)
+	w.lost = true
+	flip(t, w.fs, "/d/c_7.ec00", w.inFirst(2))
+	before := everything(t, w.fs, "/d")["c_7.ec00"]
+	must(t, w.copy.Scrubber().Scrub(t.Context(), ScrubOptions{AllShards: emptyShards{}, Found: func(Damage) {}}))
+	if everything(t, w.fs, "/d")["c_7.ec00"] != before {
+		t.Error("the shard was overwritten")
+	}
+}

@@ -52,6 +52,7 @@ type env struct {
 type Store interface {
 	Volume(id volume.ID) (*store.Volume, error)
 	Served(id volume.ID) (store.Served, error)
+	Beside() []*store.Volume
 	ForeignVolumes() []*foreign.Volume
 }
 
@@ -83,6 +84,7 @@ type Master interface {
 type Peers interface {
 	Node(id volume.NodeID) (volume.Node, bool)
 	Alive(id volume.NodeID) bool // as far as it knows
+	Servers() []volume.NodeID    // all volume servers, dead or alive
 }
 
 // Remote calls other volume servers. If Put or DeleteMany fails, nothing was done, unless
