@@ -1,11 +1,14 @@
 package server_test
 
 import (
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/vfs/faultfs"
 )
 
 // A flipped byte in a shard does no harm to reads at any node. The node that has it
@@ -61,7 +64,15 @@ func TestABadShardIsMendedFromALeftOverCopy(t *testing.T) {
 			w.complete()
 			w.halt("c")
 		}},
-		{"other shards", "b", func(w *shardWorld) {
+		{"other shards of a failed copy", "b", func(w *shardWorld) {
+			w.node("c").fs.SetFault(func(op faultfs.Op) error {
+				if op.Kind == faultfs.Sync && strings.HasSuffix(op.Path, "7.dat") {
+					return syscall.EIO
+				}
+				return nil
+			})
+			w.remove("a", 3)
+			w.eventually("the copy has failed", func() bool { return w.master.report("c", w.id).State == volume.CopyFailed })
 			w.halt("d")
 			w.takeOver("c", "d")
 		}},
