@@ -63,6 +63,9 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 	}
 	for _, s := range strays {
 		r := s.Report
+		if e.Coding != nil && isStillEmpty(r) { // it waits for shards, and cannot be promoted
+			continue
+		}
 		usable := r.State == volume.CopyHealthy && (!r.IsForeign() || isNew) // a new volume is being adopted from SeaweedFS's files, so these count
 		// A copy that has missed a compaction cannot be promoted (rule R13). It will be set aside.
 		if usable && r.Generation >= e.Generation && p.isNodeAlive(s.Node) {
@@ -70,6 +73,11 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 		}
 	}
 	return ""
+}
+
+// isStillEmpty reports whether r is of a new copy that was never filled.
+func isStillEmpty(r *volume.CopyReport) bool {
+	return !r.IsForeign() && r.Epoch == 0 && r.Size == 0 && r.Shards.Data == 0
 }
 
 // isMissingAfterRecovery reports whether vol is unsure, and the complete report of the node lacks h.
@@ -93,8 +101,7 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 	for _, c := range copies {
 		r := c.Report
 		isGone := r.State == volume.CopyLost || !p.isNodeAlive(c.Node)
-		isStillEmpty := !r.IsForeign() && r.Epoch == 0 && r.Size == 0 && r.Shards.Data == 0 // a new copy that was never filled
-		if isGone || isStillEmpty {
+		if isGone || isStillEmpty(r) {
 			continue
 		}
 		if onlyShards := !hasPrefix(r); onlyShards {

@@ -115,6 +115,19 @@ func TestCopiesThatWaitForShardsDoNotKeepAVolumeFromBeingForgotten(t *testing.T)
 	}
 }
 
+func TestAVolumeWithOnlyUnbuiltCopiesCanBeForgotten(t *testing.T) {
+	t.Parallel()
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateFull, Primary: "1", InSync: hs("1.1"), Joining: hs("2.2"),
+		Coding: &volume.Coding{Stage: volume.CodingDone, End: 4096, Data: 4, Parity: 2}}
+	joins := rep("2", 2, volume.CopyHealthy)
+	joins.Report.Epoch, joins.Report.Size = 0, 0
+	v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), node("a/r/2", 9)}, Volumes: []placement.Volume{vol(entry, rep("1", 1, volume.CopyLost), joins)}}
+	v.Nodes[0].Reported, v.Nodes[1].Reported = true, true
+	if got := placement.Rescues(v)[1]; got != (placement.Rescue{Forget: true}) {
+		t.Errorf("the rescue is %+v", got)
+	}
+}
+
 // The leader keeps the last report of a node that is down. It still shows the shards, which
 // have moved on.
 func TestShardsOfTwoLostNodesAreRecalledFromNewOnes(t *testing.T) {
