@@ -249,6 +249,9 @@ func (a advice) follow() bool {
 		return a.mendTarget()
 	case strings.HasPrefix(a.Command, "systemctl start"):
 		return a.startHost()
+	case a.Type == "" && strings.Contains(a.What, "does not answer") && h != nil && a.view.Leader.Address != "" && !hasMaster(a.view, cluster.NodeID(h.nodeID())):
+		// This master has never joined, so only --master names it.
+		return a.startForgotten()
 	case says("start weedd on each master's host"):
 		return a.sure() && a.typeIn(removePattern.FindString(a.First))
 	case strings.HasPrefix(a.Command, "timedatectl"):
