@@ -397,6 +397,9 @@ func (a advice) startHost() bool {
 	if a.On == "" {
 		h = a.hostWithID(nodePattern.FindString(a.First))
 	}
+	if a.Type == "master-down" && h != nil && !h.master { // a volume server has its address by now
+		h = nil
+	}
 	switch {
 	case h != nil && h.process == nil:
 		a.journal.note("start %s", h)
