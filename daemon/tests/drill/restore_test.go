@@ -127,6 +127,10 @@ func (b *backups) finish() bool {
 	mayRefuse := b.w.chapter.ever&(stateLost|restored) != 0 || b.w.shape.slots < 30 // the numbers, or the slots, went to other volumes
 	mayLackMark := b.w.chapter.ever&stateLost != 0 || b.w.catalogRestored           // only the catalog knows of an unfinished restore (rule R27)
 	isUsedUnfinished := mayLackMark && strings.Contains(output, "it is in use, but has")
+	if r := b.unfinished; r != nil && r.past == nil && !mayLackMark && strings.Contains(output, "it is in use, but has") {
+		b.deleteCollectionLocked(r.run, r.collection) // the first deletion has failed, and a volume has lost files since
+		output = b.continueRestoreLocked(attempt{limit: commandLimit})
+	}
 	if b.unfinished != nil && !isUsedUnfinished && !(mayRefuse && strings.Contains(output, "the cluster refuses")) {
 		b.w.fail(checkBackup, "a healthy cluster does not restore a collection:\n%s", output)
 	}
