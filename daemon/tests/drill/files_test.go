@@ -137,7 +137,7 @@ func (m *files) insert(f *file) (twins []*file) {
 }
 
 // mayForgetKey reports whether a restored master may issue the key of f again. It may if the host of f is away or has
-// only just started. It also may if no copy has f, which is not doomed then if its deletion is in doubt.
+// only just started. It also may if no copy has f, and f may have been deleted or have expired.
 func (m *files) mayForgetKey(f *file) bool {
 	if !m.w.catalogRestored {
 		return false
