@@ -71,26 +71,6 @@ func (in *inbox) forwardEntries(rpc raft.RPC, request *raft.AppendEntriesRequest
 	rpc.RespChan <- response
 }
 
-// findTwin returns the index of the first entry of a call for which this member has another one of the same
-// term. Raft takes the two for equal. They come from two leaders of one term, which a member that went
-// back in time can elect. With a DiskMachine, the history finds them.
-func (in *inbox) findTwin(request *raft.AppendEntriesRequest) (index uint64, found bool) {
-	g := in.group
-	if g.disk != nil || request.Term < g.raft.CurrentTerm() {
-		return 0, false
-	}
-	for _, sent := range request.Entries {
-		var own raft.Log
-		if sent.Index > g.raft.LastIndex() {
-			break
-		}
-		if g.stores.GetLog(sent.Index, &own) == nil && own.Term == sent.Term && !own.AppendedAt.Equal(sent.AppendedAt) {
-			return sent.Index, true
-		}
-	}
-	return 0, false
-}
-
 // noteRefusal learns what it can from a call that raft has refused, so that skipSnapshot can mend a later one.
 // Otherwise the leader would go back by one entry with each refusal, whatever the cause, and at last send its
 // snapshot. previous is the entry that the call was to follow.

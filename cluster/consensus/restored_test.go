@@ -90,6 +90,11 @@ func TestALateGrantWaitsForALateRefusal(t *testing.T) {
 // Raft takes entries of one index and term for equal, so it truncates nothing here.
 func TestAMemberEndsWhenASecondLeaderOfItsTermHasOtherDecisions(t *testing.T) {
 	t.Parallel()
+	t.Run("that leader sends its entries", func(t *testing.T) { returnAfterSecondLeader(t, false) })
+	t.Run("a later leader sends only what follows", func(t *testing.T) { returnAfterSecondLeader(t, true) })
+}
+
+func returnAfterSecondLeader(t *testing.T, electsAgain bool) {
 	synctest.Test(t, func(t *testing.T) {
 		stuck := make(chan error, 3)
 		peers := newGroup(t, 3, func(o *Options) { o.OnStuck = func(err error) { stuck <- err } })
@@ -116,6 +121,12 @@ func TestAMemberEndsWhenASecondLeaderOfItsTermHasOtherDecisions(t *testing.T) {
 		if second := elect(restored, lagging, "c"); second != term {
 			t.Fatalf("the terms are %d and %d", term, second)
 		}
+		propose(t, peers[1:], "d") // the log is now longer than the intact one
+		if electsAgain {
+			restored.stop()
+			restored.start()
+		}
+		propose(t, peers[1:], "e")
 		intact.start()
 		select {
 		case <-stuck:
@@ -124,7 +135,7 @@ func TestAMemberEndsWhenASecondLeaderOfItsTermHasOtherDecisions(t *testing.T) {
 		}
 		intact.stop()
 		intact.start()
-		agree(t, peers, "a", "c")
+		agree(t, peers, "a", "c", "d", "e")
 	})
 }
 

@@ -107,7 +107,7 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 			return nil
 		}
 	}
-	err := t.appendEntries(id, addr, args, resp)
+	err := t.appendEntries(id, addr, t.group.withPreviousTime(*args), resp)
 	// Raft sets NoRetryBackoff if the logs do not match. In the same term, any other refusal comes from the disk.
 	if err == nil && !resp.Success && !resp.NoRetryBackoff && resp.Term == args.Term {
 		return errNotStored
