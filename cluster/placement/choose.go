@@ -124,7 +124,8 @@ func (c *candidates) countVolume(vol *Volume) {
 			if h.Node == e.Primary {
 				s.primaries++
 			}
-			if vol.reportFrom(h.Node) == nil {
+			movesWithinNode := i == 1 && volume.HasNode(e.InSync, h.Node)
+			if vol.reportFrom(h.Node) == nil || movesWithinNode && vol.exactReport(h) == nil {
 				s.freeSlots[c.diskTypeOf(s, e)]--
 			}
 		}

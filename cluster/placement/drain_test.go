@@ -84,6 +84,19 @@ func TestADrainedNodeIsEmptiedStepByStep(t *testing.T) {
 	}
 }
 
+func TestAMoveWithinANodeTakesItsSlotBeforeItIsReported(t *testing.T) {
+	t.Parallel()
+	moving := vol(volume.Entry{Primary: "1", InSync: hs("1.1"), Joining: hs("1.2"), Leaving: hs("1.1")}, repIn("1", 1, "/e"))
+	next := vol(volume.Entry{Primary: "1", InSync: hs("1.3")}, repIn("1", 3, "/e"))
+	next.Entry.Volume = 2
+	for slots, want := range map[int]int{1: 0, 2: 1} {
+		v := placement.View{Nodes: []placement.Node{drained(node("a/r/1", slots), "/e")}, Volumes: []placement.Volume{moving, next}}
+		if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != want {
+			t.Errorf("with %d slots, %d more moves begin, want %d", slots, len(steps), want)
+		}
+	}
+}
+
 // A node may be in an entry twice only while its old copy is leaving. The catalog refuses any other step, and with it
 // the new primary.
 func TestAMoveWithinANodeGoesOnWhenTheOtherCopyIsLost(t *testing.T) {
