@@ -175,7 +175,7 @@ type ShardCount struct {
 // is taken to have its shards. View.Judge must have run.
 func (v ViewVolume) Shards() (n ShardCount, ok bool) {
 	c := v.Entry.Coding
-	if c == nil || c.Stage == volume.CodingBegun {
+	if c == nil || c.Stage == volume.CodingBegun && !v.hasOnlyShards() {
 		return n, false
 	}
 	var here uint32 // a bit for each shard that is available
@@ -200,4 +200,22 @@ func (v ViewVolume) Shards() (n ShardCount, ok bool) {
 	n = ShardCount{Have: bits.OnesCount32(here), Of: c.Data + c.Parity, Need: c.Data, Missing: volume.ShardNumbers(c.All() &^ here)}
 	n.Readable = n.Have >= n.Need || whole > 0
 	return n, whole < v.Entry.Wholes()
+}
+
+// hasOnlyShards reports whether the nodes that are up have shards of the volume, and certainly no whole copy. A copy
+// that joins during a conversion gets only its shards.
+func (v ViewVolume) hasOnlyShards() (found bool) {
+	for _, c := range v.Copies {
+		switch r := c.Report; {
+		case c.State == CopyAway:
+		case r == nil:
+			return false
+		case r.State == volume.CopyLost || r.Size == 0:
+		case r.Whole > 0 || r.Shards.Data == 0:
+			return false
+		default:
+			found = true
+		}
+	}
+	return found
 }

@@ -41,11 +41,18 @@ func TestShardsAreCountedNotCopies(t *testing.T) {
 			c.Report.Shards.Here &^= shards
 		}
 	}
+	converting := func(vol *placement.Volume) { // only a is whole, and c is not built yet
+		vol.Entry.Coding.Stage = volume.CodingBegun
+		a, b, c := vol.Copies[0].Report, vol.Copies[1].Report, vol.Copies[2].Report
+		a.Size, a.Whole, b.Size, c.Shards = 1000, 1, 1000, volume.Shards{}
+	}
 	for name, tc := range map[string]struct {
 		change func(vol *placement.Volume)
 		down   volume.NodeID
 		want   string
 	}{
+		"a conversion has a whole copy": {converting, "c", ""},
+		"it has lost the last one":      {converting, "a", "error shards-too-few: volume 7: only 2 of 6"},
 		"all are there":                 {func(*placement.Volume) {}, "", ""},
 		"a new leader has no reports":   {func(vol *placement.Volume) { vol.Copies = nil }, "", ""},
 		"a node is down, which is told": {func(*placement.Volume) {}, "c", ""},
