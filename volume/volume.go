@@ -138,6 +138,12 @@ type Spec struct {
 	Disk       DiskType  `json:"disk,omitempty"`
 }
 
+// MayBeSameVolume reports whether two specs agree in what never changes. Masters that were restored from a snapshot
+// may give one number to two volumes.
+func (s Spec) MayBeSameVolume(other Spec) bool {
+	return s.Collection == other.Collection && s.TTL == other.TTL
+}
+
 // Entry is the committed decision about one volume: which nodes hold it, and which
 // is the primary. The catalog keeps one for each volume; volume servers obey the
 // newest they have seen. Two Entries of one volume with equal Epoch have equal

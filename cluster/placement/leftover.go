@@ -59,6 +59,8 @@ func whyLeftOver(s Stray, e *volume.Entry) string {
 		return "its volume was deleted"
 	case e == nil || e.State == volume.StateNew: // it is all that there is, or is about to become ours
 		return ""
+	case s.EarlierLife && !e.Spec.MayBeSameVolume(s.Report.Spec):
+		return "it is a different volume whose number the masters have issued again; it is set aside once the new volume has all its copies"
 	case s.EarlierLife:
 		return "it is from before the volume was restored; once the restore has ended, it is dropped if the volume has all its bytes, and else set aside"
 	case s.Report.Contests && e.Coding == nil: // it is about to join again

@@ -111,8 +111,8 @@ type Stray struct {
 	Report    *volume.CopyReport
 	Deleted   bool // the whole volume was deleted
 	Forgotten bool // with Deleted: this copy is set aside, see catalog.Catalog.KeepsCopy
-	// EarlierLife says that the copy is from before the volume was restored. It is dropped, and has no
-	// part in any other decision (rule R27).
+	// EarlierLife says that the copy is from before the volume was restored, or of another volume that had its
+	// number. It is dropped, and has no part in any other decision (rules R25, R27).
 	EarlierLife bool
 	// Partial says that an abandoned restore has left the copy incomplete. It is deleted (rule R27).
 	Partial bool

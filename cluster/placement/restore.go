@@ -110,7 +110,7 @@ func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcom
 	sameVolume := p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin) // the backup and this cluster mean one volume by the number
 	switch {
 	case p.req.Yielding[b.Volume], p.reuses(b): // the volume that has or had the number gives it up
-	case vol != nil && (!sameVolume || vol.Entry.Spec.Collection != b.Spec.Collection || vol.Entry.Spec.TTL != b.Spec.TTL):
+	case vol != nil && (!sameVolume || !vol.Entry.Spec.MayBeSameVolume(b.Spec)):
 		return refusal(b, "this cluster uses that number for other files%s; %s%s", inCollection(vol.Entry.Spec.Collection), p.trialAdvice(vol.Entry.Spec.Collection), otherFilesAdvice), true
 	case vol != nil:
 		o, decided = p.judgeExisting(b, vol)

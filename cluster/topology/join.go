@@ -158,7 +158,7 @@ func (n *node) isStray(r *volume.CopyReport, e *volume.Entry) bool {
 }
 
 // joinLocked pairs the entry e with what its holders report about the volume. A report on another copy than the one
-// that e names is included too, unless it is from before the volume was restored.
+// that e names is included too, unless it is of an earlier life.
 func (m *Map) joinLocked(cat *catalog.Catalog, e *volume.Entry) joinedVolume {
 	vol := joinedVolume{entry: e, copies: make([]placement.Copy, 0, len(e.InSync)+len(e.Joining))}
 	for _, hs := range [][]volume.Holder{e.InSync, e.Joining} {
@@ -170,7 +170,7 @@ func (m *Map) joinLocked(cat *catalog.Catalog, e *volume.Entry) joinedVolume {
 					r = nil
 				}
 			}
-			if r != nil && (r.Copy == h.Copy || !cat.IsEarlierLife(e.Volume, r.Epoch)) {
+			if r != nil && (r.Copy == h.Copy || !isEarlierLife(cat, e, r)) {
 				vol.copies = append(vol.copies, placement.Copy{Node: h.Node, Report: r})
 			}
 		}
@@ -179,6 +179,13 @@ func (m *Map) joinLocked(cat *catalog.Catalog, e *volume.Entry) joinedVolume {
 		vol.noteTimes()
 	}
 	return vol
+}
+
+// isEarlierLife reports whether a copy that e does not name is from before the volume was restored, or is of another
+// volume that had its number. A copy that did not open may not know its spec.
+func isEarlierLife(cat *catalog.Catalog, e *volume.Entry, r *volume.CopyReport) bool {
+	isOtherVolume := !r.IsForeign() && r.Epoch > 0 && !e.Spec.MayBeSameVolume(r.Spec)
+	return isOtherVolume || cat.IsEarlierLife(e.Volume, r.Epoch)
 }
 
 // emptyVolume is the length of a .dat without records: its super block.

@@ -621,7 +621,7 @@ func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.S
 			}
 			deleted := !known && cat.Deleted(vid)
 			out = append(out, placement.Stray{Node: id, Report: r, Deleted: deleted, Forgotten: deleted && cat.KeepsCopy(vid, r.Epoch),
-				EarlierLife: known && cat.IsEarlierLife(vid, r.Epoch), Partial: placement.IsPartial(cat.Abandoned(vid), r)})
+				EarlierLife: known && isEarlierLife(cat, e, r), Partial: placement.IsPartial(cat.Abandoned(vid), r)})
 		}
 	}
 	return out

@@ -237,6 +237,20 @@ func TestTheViewJoinsReportsWithDecisions(t *testing.T) {
 	}
 }
 
+// Rule R25: restored masters have issued the number again. The older copy must not lead the new volume.
+func TestACopyOfAnotherCollectionIsOfAnEarlierLife(t *testing.T) {
+	t.Parallel()
+	for collection, want := range map[string]bool{"": false, "other": true} {
+		m := topology.New(topology.Settings{}, t0)
+		old := volume.CopyReport{Volume: 1, Copy: 9, Epoch: 1, State: volume.CopyHealthy, Spec: volume.Spec{Collection: collection}}
+		m.Report(m.Attach("o", at(0)), volume.Report{Node: "o", Full: true, Copies: []volume.CopyReport{old}}, at(0))
+		v := m.View(two(t), at(500))
+		if isLeftOut := len(v.Volumes[0].Copies) == 0; isLeftOut != want || len(v.Strays) != 1 || v.Strays[0].EarlierLife != want {
+			t.Errorf("collection %q: copies %+v, strays %+v", collection, v.Volumes[0].Copies, v.Strays)
+		}
+	}
+}
+
 func BenchmarkView(b *testing.B) {
 	m := topology.New(topology.Settings{}, t0)
 	cmd := catalog.Grow{}

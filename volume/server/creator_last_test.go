@@ -35,6 +35,15 @@ func TestAnOldCopyStaysIfNoCopyInSyncResponds(t *testing.T) {
 // The others went back in time, and a repair orders a new copy before the old one was compared (rule R25).
 func TestAnOldCopyStaysIfItHasCommittedMoreThanTheOthers(t *testing.T) {
 	t.Parallel()
+	replaceLongerCopy(t, func(*volume.Spec) {}, true)
+}
+
+func TestACopyOfAnotherVolumeWithThatNumberIsSetAside(t *testing.T) {
+	t.Parallel()
+	replaceLongerCopy(t, func(s *volume.Spec) { s.Collection = "other" }, false)
+}
+
+func replaceLongerCopy(t *testing.T, change func(*volume.Spec), stays bool) {
 	synctest.Test(t, func(t *testing.T) {
 		c, d := surplus(t)
 		v, err := c.node("c").disk.Volume(1)
@@ -56,11 +65,15 @@ func TestAnOldCopyStaysIfItHasCommittedMoreThanTheOthers(t *testing.T) {
 		c.halt("c")
 		c.boot("c", fs) // it was down while it was replaced
 		fresh := volume.Holder{Node: "c", Copy: volume.NewCopyID()}
-		c.master.change(1, func(e *volume.Entry) { e.Joining = []volume.Holder{fresh} })
+		c.master.change(1, func(e *volume.Entry) {
+			e.Joining = []volume.Holder{fresh}
+			change(&e.Spec)
+		})
 		c.eventually("the order is answered", func() bool { return c.master.report("c", 1).Copy == fresh.Copy })
 		r := c.master.report("c", 1)
-		if r.State != volume.CopyFailed || r.Beside == nil || r.Beside.Copy != d.Copy || !r.Beside.Contests {
-			t.Errorf("reported: %+v, and beside it %+v", r, r.Beside)
+		contests := r.State == volume.CopyFailed && r.Beside != nil && r.Beside.Copy == d.Copy && r.Beside.Contests
+		if aside := c.node("c").disk.Aside(); contests != stays || (len(aside) == 0) != stays {
+			t.Errorf("reported: %+v, and beside it %+v; set aside: %v", r, r.Beside, aside)
 		}
 	})
 }

@@ -104,7 +104,7 @@ func (fr *foreignReader) findCopies(ctx context.Context, v *foreign.Volume) (c f
 		case err != nil:
 			c.skip(node, err)
 		case other.Shards.Data > 0: // it has only shards, which SeaweedFS has made of a .dat like this one
-		case other.Spec.Collection != own.Spec.Collection || other.Spec.TTL != own.Spec.TTL || other.Version != own.Version:
+		case !other.Spec.MayBeSameVolume(own.Spec) || other.Version != own.Version:
 			c.skip(node, errors.New("it has another collection, TTL or version"))
 		case src.Print == own.Print():
 			c.twins = append(c.twins, src)

@@ -210,7 +210,7 @@ func compactedFrom(other, mine holders.Verification, v *store.Volume) bool {
 // it does. v then stays, and the leader lets it join again, so that the primary compares the two logs.
 //
 // v does not object if it could not join, because it or the volume is in shards. Nor does it if its bytes prove
-// nothing: it is of another cluster or generation, or an operator has overruled it.
+// nothing: it is of another cluster, volume or generation, or an operator has overruled it.
 func (rm *remover) contest(e volume.Entry, v *store.Volume) bool {
 	r := rm.volumes.Copy(e.Volume)
 	if r == nil || r.Self().Copy != v.CopyID() || e.Coding != nil {
@@ -219,7 +219,7 @@ func (rm *remover) contest(e volume.Entry, v *store.Volume) bool {
 	if isShed(v.Coding()) {
 		return false
 	}
-	ours := rm.opts.Ledger.IsOfCluster(e.Volume, v.CopyID())
+	ours := rm.opts.Ledger.IsOfCluster(e.Volume, v.CopyID()) && e.Spec.MayBeSameVolume(v.Spec())
 	if !ours || store.NewestGeneration(v) != e.Generation || store.NewestEpoch(v).Overruled(e.Epoch) {
 		return false
 	}
