@@ -109,6 +109,7 @@ var (
 		"new files of a compaction cannot be used",
 		"new files of a compaction are gone",
 		"volume is served for reads only", // its data no longer matches its checkpoint
+		"index rows point past the end",   // and its index is damaged too
 		"checksums of the shards cannot be used",
 	)
 	// HostDiskLost is for one of the disks of a host with the key disks, which takes its node with it.
