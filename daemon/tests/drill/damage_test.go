@@ -231,6 +231,7 @@ func restoreHost(w *world, h *host, s step) {
 	h.root = h.snapshot.root.Snapshot(0)
 	w.must(errors.Join(copyDir(h.raftDir(), h.snapshot.raft), copyDir(h.namesDir(), h.snapshot.names)))
 	if h.master {
+		w.masterRestoredAt = time.Now()
 		w.allowForgetting(h.snapshot.namesKeptUntil)
 	}
 	for i := range h.disks {

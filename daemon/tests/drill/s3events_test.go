@@ -273,7 +273,8 @@ func (e *events) checkOrder(all []announcement, writes []write) error {
 	if e.w.objects.hasEverForgotten() { // a recovery may commit a write that only one master had
 		all = slices.DeleteFunc(slices.Clone(all), func(a announcement) bool {
 			_, ended := spanOf(a, writes)
-			return ended.After(time.Now())
+			mayBeUndone := func(w write) bool { return !w.isOwed && w.isAnnouncedBy(a) && w.ended.Before(e.w.masterRestoredAt) }
+			return ended.After(time.Now()) || slices.ContainsFunc(writes, mayBeUndone)
 		})
 	}
 	var latest time.Time

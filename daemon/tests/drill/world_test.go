@@ -50,7 +50,8 @@ type world struct {
 	pausesOfMasters int       // see pauseAddedMasters
 	lastStart       time.Time // when the operator has last started a host
 
-	catalogRestored    bool // the only master was restored, and started without weedd recover
+	masterRestoredAt   time.Time // the last time
+	catalogRestored    bool      // the only master was restored, and started without weedd recover
 	hasS3              bool
 	lacksPorts         bool // no master has the section [s3] just now
 	mayUseS3           bool // from the start, or from a step on
