@@ -96,9 +96,7 @@ func (d *disk) fsUsageWith(n int64) float64 {
 }
 
 func (d *disk) acceptsCopy() bool {
-	return d.node.hasFreeSlot(d.diskType) && slices.ContainsFunc(d.dirs, func(r volume.DiskReport) bool {
-		return r.Fenced == "" && !r.Missing && r.Used < r.Max && !d.node.Drain.Has(r.Dir)
-	})
+	return d.node.hasFreeSlot(d.diskType) && slices.ContainsFunc(d.dirs, d.node.dirTakesCopies)
 }
 
 // nextDir returns the directory where a new copy would be put.

@@ -40,6 +40,10 @@ func (s *candidate) hasFreeSlot(disk volume.DiskType) bool {
 
 func (s *candidate) acceptsCopies() bool { return s.Ready && !s.Drain.Node }
 
+func (s *candidate) dirTakesCopies(d volume.DiskReport) bool {
+	return d.Fenced == "" && !d.Missing && d.Used < d.Max && !s.Drain.Has(d.Dir)
+}
+
 // mayHold reports whether the build of the node knows the collection of spec (rule N7).
 func (s *candidate) mayHold(spec volume.Spec) bool {
 	return !s.PredatesS3 || !volume.IsReserved(spec.Collection)

@@ -307,11 +307,19 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 		}
 		canBuild := s.hasFreeSlot(d.diskTypeOf(s, &d.next)) && s.joining < d.settings.RepairCopies
 		hasOtherCopy := slices.Contains(staying, h.Node) || volume.HasNode(d.next.Joining, h.Node)
-		if canBuild && !hasOtherCopy {
+		if canBuild && !hasOtherCopy && d.hasDirToMoveTo(s) {
 			return h, true
 		}
 	}
 	return old, false
+}
+
+// hasDirToMoveTo reports whether s has a directory that takes copies, and has no left-over copy of the volume.
+func (d *draft) hasDirToMoveTo(s *candidate) bool {
+	return slices.ContainsFunc(s.Disks, func(disk volume.DiskReport) bool {
+		isThere := func(o Stray) bool { return o.Node == s.ID && o.Report.Dir == disk.Dir }
+		return s.dirTakesCopies(disk) && disk.Disk == d.diskTypeOf(s, &d.next) && !slices.ContainsFunc(d.strays[d.next.Volume], isThere)
+	})
 }
 
 // chooseNodeForCopy finds a node for a new copy in addition to those on the nodes in staying.

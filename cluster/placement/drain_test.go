@@ -97,6 +97,20 @@ func TestAMoveWithinANodeTakesItsSlotBeforeItIsReported(t *testing.T) {
 	}
 }
 
+func TestNoCopyMovesIntoTheDirectoryOfALeftOverOne(t *testing.T) {
+	t.Parallel()
+	for dir, want := range map[string]int{"/d": 0, "/f": 1} {
+		v := placement.View{
+			Nodes:   []placement.Node{drained(node("a/r/1", 9), "/e")},
+			Volumes: []placement.Volume{vol(volume.Entry{Primary: "1", InSync: hs("1.1")}, repIn("1", 1, "/e"))},
+			Strays:  []placement.Stray{{Node: "1", Report: &volume.CopyReport{Volume: 1, Copy: 2, Dir: dir}}},
+		}
+		if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != want {
+			t.Errorf("with a left-over copy in %s, %d moves begin, want %d", dir, len(steps), want)
+		}
+	}
+}
+
 // A node may be in an entry twice only while its old copy is leaving. The catalog refuses any other step, and with it
 // the new primary.
 func TestAMoveWithinANodeGoesOnWhenTheOtherCopyIsLost(t *testing.T) {

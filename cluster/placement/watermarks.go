@@ -31,7 +31,7 @@ func NearlyFullDirs(disks []volume.DiskReport) (dirs []string) {
 // hasSpareSpace reports whether a new copy would come to a disk that is not nearly full.
 func (s *candidate) hasSpareSpace(disk volume.DiskType) bool {
 	return s.hasFreeSlot(disk) && slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool {
-		return d.Disk == disk && d.Fenced == "" && !d.Missing && d.Used < d.Max && !s.Drain.Has(d.Dir) && !usedAbove(d, highWatermark)
+		return d.Disk == disk && s.dirTakesCopies(d) && !usedAbove(d, highWatermark)
 	})
 }
 
