@@ -373,16 +373,19 @@ func (w *world) supervise() {
 	}
 }
 
-// areAllCopiesOffline reports whether there are copies, and none is on a host that responds. Masters that have lost their
-// state then cannot know of any, so EMERGENCIES.md lets no client upload.
+// areAllCopiesOffline reports whether there are copies, and none is on a host that reaches a master. Masters that have
+// lost their state then cannot know of any, so EMERGENCIES.md lets no client upload.
 func (w *world) areAllCopiesOffline() bool {
 	hasCopies := func(h *host) bool {
 		return slices.ContainsFunc(h.disks, func(d *disk) bool {
 			return slices.ContainsFunc(slices.Collect(maps.Keys(d.fs.Files())), func(name string) bool { return path.Dir(name) == "/" && holdsRecords(name) })
 		})
 	}
-	isOffline := func(h *host) bool { return !h.responsive() && hasCopies(h) }
-	isOnline := func(h *host) bool { return h.responsive() && hasCopies(h) }
+	canReport := func(h *host) bool {
+		return h.responsive() && slices.ContainsFunc(w.masters(), func(m *host) bool { return !w.net.IsCut(h.ip, m.ip) })
+	}
+	isOffline := func(h *host) bool { return !canReport(h) && hasCopies(h) }
+	isOnline := func(h *host) bool { return canReport(h) && hasCopies(h) }
 	return slices.ContainsFunc(w.present(), isOffline) && !slices.ContainsFunc(w.present(), isOnline)
 }
 

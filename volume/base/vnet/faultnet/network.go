@@ -67,6 +67,13 @@ func (n *Network) SetDefault(l Link) {
 	})
 }
 
+// IsCut reports whether the link between two addresses is cut in either direction.
+func (n *Network) IsCut(a, b netip.Addr) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.path(a, b).Cut || n.path(b, a).Cut
+}
+
 // Sent returns how many bytes of streams and packets have entered the link in one direction.
 func (n *Network) Sent(from, to netip.Addr) int64 {
 	n.mu.Lock()
