@@ -53,3 +53,5 @@ func (g *Group) startOfTerm(entry raft.Log) uint64 {
 	}
 	return start
 }
+
+//lint:file-ignore SA1019 the field Leader is free for the time because raft has deprecated it
