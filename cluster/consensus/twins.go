@@ -54,4 +54,4 @@ func (g *Group) startOfTerm(entry raft.Log) uint64 {
 	return start
 }
 
-//lint:file-ignore SA1019 the field Leader is free for the time because raft has deprecated it
+//lint:file-ignore SA1019 raft has deprecated the field Leader, so it can carry a time

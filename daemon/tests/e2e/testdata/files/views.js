@@ -63,7 +63,7 @@ const steps = {
     await admin('keys', { action: 'add', name: 'ann', access_key: 'FIRST', secret: 'the first secret', create_buckets: false });
     for (const bucket of ['home', 'copy', longName]) await s3('PUT', `/${bucket}`);
     await s3('PUT', '/home', { query: { versioning: '' }, body: '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>' });
-    // A mirror will lose the one in the middle. The leader would miss the oldest or the newest, and send it unasked.
+    // A mirror will lose the one in the middle. The leader checks the oldest and the newest, and would send those again.
     for (const key of ['bob/agenda.txt', 'bob/diary.txt', 'bob/other.txt']) await put(key, 'private');
     await tab.open(`${master}/ui/files#keys`, port);
     await tab.signIn(boss);
