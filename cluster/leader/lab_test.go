@@ -34,6 +34,8 @@ type fakeLog struct {
 	waits     error                 // what Allows says of versions above 1
 }
 
+const commitTime = 2 * time.Millisecond
+
 func newFakeLog() *fakeLog {
 	cat, _ := catalog.New().Apply(catalog.Command{Found: &catalog.Found{Cluster: "test"}})
 	return &fakeLog{cat: cat, changed: make(chan struct{})}
@@ -43,7 +45,7 @@ func (l *fakeLog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	select {
 	case <-ctx.Done():
 		return catalog.Result{}, &cluster.NotLeaderError{}
-	case <-time.After(2 * time.Millisecond): // a commit
+	case <-time.After(commitTime):
 	}
 	decoded, err := catalog.Decode(cmd.Encode())
 	if err != nil {
@@ -198,7 +200,8 @@ func (l *lab) elect() {
 	l.leader, l.end = led, cancel
 	l.mu.Unlock()
 	l.wg.Go(func() { led.Run(ctx) })
-	synctest.Wait() // until it leads
+	time.Sleep(commitTime)
+	synctest.Wait() // until its term has begun
 }
 
 // shortWait is master.repair_after for tests that outlast it, because idle minutes cost processor time.

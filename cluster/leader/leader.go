@@ -203,8 +203,25 @@ func (l *Leader) Nodes() ([]cluster.ViewNode, error) {
 	return v.Nodes, err
 }
 
-func (l *Leader) viewWith(view func(*term) cluster.View) (cluster.View, error) {
+// begunTerm is readyTerm for callers that do not wait. It returns nil unless the term has begun: until then the
+// catalog may be outdated, and no volume server is known.
+func (l *Leader) begunTerm() *term {
 	t := l.term.Load()
+	if t == nil {
+		return nil
+	}
+	select {
+	case <-t.ready:
+		return t
+	default:
+		return nil
+	}
+}
+
+// viewWith returns a view of the present term. Before that has begun, the election counts as not over, so
+// that the caller asks again.
+func (l *Leader) viewWith(view func(*term) cluster.View) (cluster.View, error) {
+	t := l.begunTerm()
 	if t == nil {
 		return cluster.View{}, &cluster.NotLeaderError{}
 	}

@@ -497,7 +497,8 @@ func TestANewLeaderSaysWhatItDoesNotKnowYet(t *testing.T) {
 
 func TestAMasterThatIsTooOldIsNamed(t *testing.T) {
 	in(t, func(t *testing.T) {
-		l := newLab(t)
+		l := newLab(t, "m1")
+		l.isCalled("healthy")
 		l.setMasters(cluster.ViewMaster{ID: "m1", Alive: true, Version: 2}, cluster.ViewMaster{ID: "m2", Alive: true, Version: 1}, cluster.ViewMaster{ID: "m3", Alive: true})
 		view := func() []cluster.ViewProblem {
 			v, err := l.current().View()

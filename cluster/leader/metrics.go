@@ -48,7 +48,7 @@ func (m *metrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	t := m.leader.term.Load()
+	t := m.leader.begunTerm()
 	if t == nil {
 		return
 	}
@@ -56,11 +56,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	s.addRepairs(t)
 	s.addBalance(t)
 	s.addCoding(t)
-	select {
-	case <-t.ready: // before that, the catalog may be outdated
-		s.addSummary(m.summary.of(t))
-	default:
-	}
+	s.addSummary(m.summary.of(t))
 }
 
 // scrape receives the values of one scrape.

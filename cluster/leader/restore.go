@@ -66,13 +66,12 @@ func (t *term) withRestoreView(ctx context.Context, f func(*catalog.Catalog, pla
 	defer func() { <-t.growLock }()
 	cat, _ := t.opt.Log.Catalog()
 	view := t.topo.View(cat, time.Now())
-	unreported := func(n placement.Node) bool { return n.Alive && !n.Reported }
 	switch {
 	case awaitsTakeover(cat, view):
 		s := placement.UnknownCopies(view)[0]
 		return fmt.Errorf("%w: the disks hold volumes of an earlier cluster, such as %s on node %s, which may be newer than the backup; run weedd takeover first, and restore what is missing then; "+
 			"or move those files out of the volume directories, and restart weedd there", volume.ErrBadRequest, s.Path(), s.Node)
-	case len(view.Nodes) == 0, time.Since(t.began) < startupGrace && slices.ContainsFunc(view.Nodes, unreported):
+	case len(view.Nodes) == 0, time.Since(t.began) < startupGrace && slices.ContainsFunc(view.Nodes, placement.Node.IsUnheard):
 		return fmt.Errorf("%w: not all volume servers have reported their volumes yet", volume.ErrUnavailable)
 	}
 	return f(cat, view)

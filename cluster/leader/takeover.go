@@ -28,11 +28,10 @@ func awaitsTakeover(cat *catalog.Catalog, view placement.View) bool {
 // checkMayGrow returns nil unless the first volumes of a cluster have to wait: for a takeover, or a
 // moment for the nodes that started with the masters to report what they have.
 func (t *term) checkMayGrow(cat *catalog.Catalog, view placement.View) error {
-	unreported := func(n placement.Node) bool { return n.Alive && !n.Reported }
 	switch {
 	case awaitsTakeover(cat, view):
 		return fmt.Errorf("%w: the disks hold volumes of an earlier cluster, and no file ids are given out until an operator runs weedd takeover", volume.ErrUnavailable)
-	case cat.Unused() && time.Since(t.began) < startupGrace && slices.ContainsFunc(view.Nodes, unreported):
+	case cat.Unused() && time.Since(t.began) < startupGrace && slices.ContainsFunc(view.Nodes, placement.Node.IsUnheard):
 		return fmt.Errorf("%w: not all volume servers have reported their volumes yet", placement.ErrAway)
 	}
 	return nil

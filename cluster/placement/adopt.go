@@ -27,7 +27,7 @@ type Adoption struct {
 func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settings) []Adoption {
 	settings = settings.WithDefaults()
 	p := &planner{candidates: newCandidates(v), settings: settings}
-	allReported := !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Reported })
+	allReported := !slices.ContainsFunc(v.Nodes, Node.IsUnheard)
 	known, found := v.volumesByID(), map[volume.ID]*foreignCopies{}
 	copiesOf := func(id volume.ID) *foreignCopies {
 		found[id] = cmp.Or(found[id], &foreignCopies{})

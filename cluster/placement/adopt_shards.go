@@ -23,7 +23,7 @@ const maxDecodesPerNode = 2
 // shards, and returns for how long that has been so.
 func PlanShardAdoptions(v View, settings Settings, missingFor func(id volume.ID, missing bool) time.Duration, requested ...volume.ID) (out []Adoption) {
 	p := newPlanner(v, settings)
-	if p.settings.NoAdopt || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Reported }) {
+	if p.settings.NoAdopt || slices.ContainsFunc(v.Nodes, Node.IsUnheard) {
 		return nil
 	}
 	busy := map[volume.NodeID]int{} // adoptions under way, by the node that decodes

@@ -117,6 +117,15 @@ const NothingToDo = "nothing to do: the volume is healthy"
 func (p *planner) waitReasons(vol *Volume) (out []string) {
 	addf := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	e := vol.Entry
+	for _, s := range p.all {
+		_, _, isHolder := e.Holder(s.ID)
+		if s.IsUnheard() && (isHolder || e.Unsure || !p.hasLivePrimary(vol)) {
+			addf("node %s is up but has not reported its volumes yet, so the state of this one is not known", s.ID)
+		}
+	}
+	if len(out) > 0 {
+		return out
+	}
 	if e.Unsure {
 		_, _, why := p.newestCopy(vol)
 		addf("%s", why)

@@ -40,7 +40,7 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 		return "it is new and has no files; the masters open or delete it automatically"
 	}
 	for _, s := range p.all {
-		if s.Alive && !s.Reported {
+		if s.IsUnheard() {
 			return fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it", s.ID)
 		}
 	}

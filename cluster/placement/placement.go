@@ -82,6 +82,9 @@ type Node struct {
 	Reported        bool              // all its copies are known: it has a heartbeat that began with a full report
 }
 
+// IsUnheard reports whether the node is up, and may have copies that the leader does not know of.
+func (n Node) IsUnheard() bool { return n.Alive && !n.Reported }
+
 // Volume is one volume of the catalog with what its holders report.
 type Volume struct {
 	Entry      *volume.Entry

@@ -830,7 +830,9 @@ func TestAVolumeWithLostFilesIsNotCalledHealthy(t *testing.T) {
 	t.Parallel()
 	one := vol(volume.Entry{Primary: "1", InSync: hs("1.1")}, rep("1", 1, volume.CopyHealthy))
 	one.Copies[0].Report.Lost, one.Copies[0].Report.LostFiles = 1, "1,01637037d6"
-	got, ok := placement.Explain(placement.View{Nodes: []placement.Node{node("a/r/1", 9)}, Volumes: []placement.Volume{one}}, placement.Settings{}, 1)
+	heard := node("a/r/1", 9)
+	heard.Reported = true
+	got, ok := placement.Explain(placement.View{Nodes: []placement.Node{heard}, Volumes: []placement.Volume{one}}, placement.Settings{}, 1)
 	if !ok || len(got.Waits) != 1 || !strings.Contains(got.Waits[0], "1,01637037d6") {
 		t.Errorf("%+v, %v", got, ok)
 	}

@@ -116,6 +116,9 @@ func TestAReadOnlyVolumeIsRepairedAndSaysWhy(t *testing.T) {
 		t.Errorf("%+v", steps)
 	}
 	e.Primary, e.InSync, nodes[0] = "2", hs("2.2", "3.3"), node("a/r/1", 9)
+	for i := range nodes {
+		nodes[i].Reported = true
+	}
 	v.Volumes[0] = vol(e)
 	if x, _ := placement.Explain(v, placement.Settings{}, 1); x.Next != nil || len(x.Waits) != 1 || !strings.Contains(x.Waits[0], "weedd readonly --undo 1") {
 		t.Errorf("%+v", x)

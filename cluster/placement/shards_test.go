@@ -43,7 +43,10 @@ type piece struct {
 }
 
 func newWorld(t *testing.T, p string, where ...string) *world {
-	w := &world{t: t, nodes: coders(where...), kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{IdleAfter: time.Hour, GarbageThreshold: 0.3}, idle: time.Minute}
+	w := &world{t: t, kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{IdleAfter: time.Hour, GarbageThreshold: 0.3}, idle: time.Minute}
+	for _, at := range where {
+		w.add(at)
+	}
 	spec := volume.Spec{Placement: place(t, p)}
 	sets, err := placement.PlaceVolumes(placement.View{Nodes: w.nodes}, placement.GrowRequest{Spec: spec}, 1)
 	if err != nil {
@@ -326,7 +329,11 @@ func (w *world) away(id volume.NodeID, d time.Duration) {
 	n.Alive, n.Ready, n.AwayFor = d == 0, d == 0, d
 }
 
-func (w *world) add(where string) { w.nodes = append(w.nodes, coders(where)...) }
+func (w *world) add(where string) {
+	n := coders(where)[0]
+	n.Reported = true
+	w.nodes = append(w.nodes, n)
+}
 
 func TestTheLifeOfAVolumeInShards(t *testing.T) {
 	t.Parallel()

@@ -38,7 +38,7 @@ func (p *planner) unreportedNodes(v View) (out []volume.NodeID) {
 // or if no entry names them: a host that has lost its data directory has its copies under a new id.
 func (p *planner) awaitedNodes() (out []volume.NodeID) {
 	for _, s := range p.all {
-		if s.Alive && !s.Reported {
+		if s.IsUnheard() {
 			out = append(out, s.ID)
 		}
 	}

@@ -1,0 +1,37 @@
+package leader
+
+import (
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+)
+
+// giveUpData lists the problems whose advice gives up data that some volume server may still have.
+var giveUpData = []problemType{
+	volumeUnreadable, volumesUnsure, shardsTooFew, shardsDamaged, recordsDamaged, filesLost, drainStuck, unknownCopy,
+	objectsLost, sweepStopped, sweepSpares, namesDropped, s3LeftOver,
+}
+
+// withUnheardServers takes back the advice to give up data, while a volume server is up and has not reported all its
+// copies. early says that the leader is new, so that it may not even have met a volume server.
+func (a *adviser) withUnheardServers(problems []cluster.ViewProblem, early bool) []cluster.ViewProblem {
+	if early && len(a.observed.Nodes) == 0 {
+		return append(problems, withHeadline(warnProblem(nodeUnheard, "no volume server has reported to this leader yet"), "not known yet"))
+	}
+	var unheard []string
+	for _, n := range a.observed.Nodes {
+		if n.IsUnheard() {
+			unheard = append(unheard, a.address(n.ID))
+		}
+	}
+	for i, p := range problems {
+		if len(unheard) == 0 || p.Command == startCommand || !slices.Contains(giveUpData, problemType(p.Type)) {
+			continue
+		}
+		p.Command, p.On = "", ""
+		problems[i] = withFirstStep(p, "wait: it is not known yet what volume server %s has; if that lasts, weedd doctor on its host shows why it does not report",
+			strings.Join(unheard, " and "))
+	}
+	return problems
+}
