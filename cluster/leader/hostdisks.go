@@ -22,6 +22,10 @@ const (
 // endWithDisk lists the problems that a faulty disk causes, and that end when it is replaced.
 var endWithDisk = []problemType{volumeDegraded, shardsMissing, shardsStuck, codingShort, repairStuck, volumesUnreported}
 
+func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewProblem {
+	return withDiskProblems(a.view, others)
+}
+
 // withDiskProblems returns the problems of v.Disks, and then the others, except those that only follow from them.
 func withDiskProblems(v *cluster.View, others []cluster.ViewProblem) (problems []cluster.ViewProblem) {
 	if v.Disks == nil {
