@@ -162,6 +162,8 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"weedd collection delete", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd disk replace", func(a []string) (none cluster.Operation) { l.takeDisk(strings.Join(a, " ")); return none }},
 		{"weedd disk add", func(a []string) (none cluster.Operation) { l.takeDisk(strings.Join(a, " ")); return none }},
+		{"weedd disk rescue", func(a []string) (none cluster.Operation) { l.takeDisk(a[0]); return none }},
+		{"weedd disk remove", func(a []string) (none cluster.Operation) { l.takeDisk(a[0]); return none }},
 		{"weedd disk convert", func([]string) (none cluster.Operation) {
 			l.changeDisks(func(h *cluster.HostDisks) { h.Converting = "" })
 			return none

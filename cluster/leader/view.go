@@ -120,7 +120,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		loneWriteProblems(members, troubled, &v), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
-	v.Problems, v.Survives = withDiskProblems(&v, v.Problems), survival(&v, usual, counted.singleHost)
+	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted.singleHost)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
 	for _, i := range counted.repaired {
