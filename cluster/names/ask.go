@@ -96,7 +96,7 @@ func answerInStore(r *reader, who rights.Principal, q *Query) (Answer, error) {
 	case q.Marks != nil:
 		return Answer{Marks: listMarks(r)}, nil
 	case q.ListKeys != nil:
-		return listKeys(r), nil
+		return listKeys(r, q.KeyPage), nil
 	case q.Lifecycles != nil:
 		return listLifecycles(r, *q.Lifecycles), nil
 	case q.Garbage != nil:

@@ -23,7 +23,7 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 	if filters && who.Policies == nil && !addsNamed { // the rows of its rights name all that it sees
 		table, filters = rightKey(who.Name, ""), false
 	}
-	first := string(table) + p.Prefix
+	first, size := string(table)+p.Prefix, 0
 	for row := range r.between([]byte(max(first, string(table)+p.After+"\x00")), prefixEnd([]byte(first))) {
 		name := string(row[len(table):])
 		isSeen := !filters || who.IsShown(name) || r.has(rightKey(who.Name, name))
@@ -34,11 +34,12 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 		switch {
 		case q.OnlyListable && !mayList(r, who, name):
 		case q.WithFolders && !isSeen && len(b.Folders) == 0: // its policy names the key, but gives it no folder
-		case len(a.Buckets) == limitOrMax(p.Limit):
+		case len(a.Buckets) == limitOrMax(p.Limit) || size > maxPageBytes:
 			a.More = true
 			return a, nil
 		default:
 			a.Buckets = append(a.Buckets, *b)
+			size += encodedSize(b)
 		}
 	}
 	return a, nil

@@ -329,5 +329,13 @@ func listChanges(r *reader, q *ChangePage) (Answer, error) {
 		next := q.After + "\x00" // the least text above it
 		a.Changes, a.More = r.changesFrom(f, cmp.Or(q.From, next), limitOrMax(q.Limit))
 	}
+	size := 0
+	for i := range a.Changes {
+		if size > maxPageBytes {
+			a.Changes, a.More = a.Changes[:i], true
+			break
+		}
+		size += encodedSize(&a.Changes[i])
+	}
 	return a, nil
 }

@@ -81,10 +81,14 @@ func StoresUses(table Reader) (bool, error) {
 func lastUses(r *reader, name string) Answer {
 	var keys []Key
 	if name == "" {
-		keys = listKeys(r).Keys
+		keys = listKeys(r, KeyPage{WithoutTags: true}).Keys
 	} else if key, found := r.keyByName(name); found {
 		keys = []Key{key}
 	}
+	return Answer{LastUses: usesOf(r, keys)}
+}
+
+func usesOf(r *reader, keys []Key) map[string]LastUse {
 	uses, since := map[string]LastUse{}, r.state().UsesSince
 	for _, key := range keys {
 		for _, a := range key.AccessKeys() {
@@ -95,5 +99,5 @@ func lastUses(r *reader, name string) Answer {
 			uses[a.ID] = use
 		}
 	}
-	return Answer{LastUses: uses}
+	return uses
 }

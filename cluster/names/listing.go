@@ -126,10 +126,8 @@ func limitOrMax(limit int) int {
 	return min(limit, MaxPage)
 }
 
-func listKeys(r *reader) (a Answer) {
-	for row, value := range r.under(keyNameTable) {
-		key := need[Key](r, textKey(accessKeyTable, decode[string](r, row, value)))
-		a.Keys = append(a.Keys, key.withoutSecret())
-	}
-	return a
-}
+// maxPageBytes is the size after which a page of large items ends before its limit. A full page of the largest keys,
+// buckets, changes or objects with their metadata would not fit into a message between masters.
+const maxPageBytes = 1 << 20
+
+func encodedSize[T any](v *T) int { return len(positional.Append(nil, v)) }

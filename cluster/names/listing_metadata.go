@@ -9,10 +9,6 @@ import (
 	"weedd/cluster/names/s3error"
 )
 
-// maxListedMetadata is the Meta.Size after which a page ends early. A full page of the largest objects
-// would not fit into a message between masters.
-const maxListedMetadata = 1 << 20
-
 // Size returns about how many bytes the headers, the user metadata and the tags take in memory.
 func (m *Meta) Size() (n int) {
 	const ofEmptyPair = 32
@@ -28,7 +24,7 @@ func addMetadata(r *reader, a *access, page *Answer) error {
 	size := 0
 	for i := range page.Objects {
 		listed := &page.Objects[i]
-		if size > maxListedMetadata {
+		if size > maxPageBytes {
 			page.Prefixes = slices.DeleteFunc(page.Prefixes, func(prefix string) bool { return prefix > page.Objects[i-1].Key })
 			page.Objects, page.More = page.Objects[:i], true
 			return nil

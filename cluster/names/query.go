@@ -29,7 +29,7 @@ type Query struct {
 	ListParts   *ListParts
 
 	// Only admins ask these.
-	ListKeys *struct{} // without secrets
+	ListKeys *struct{} // without secrets; see the function ListKeys
 	Summary  *struct{}
 	Garbage  *GarbagePage
 	Unnamed  *Unnamed
@@ -71,6 +71,8 @@ type Query struct {
 	// ForVisitor is for the GetObject of a web site. It tells a caller who may not list that an object is missing,
 	// if the caller could read any object of that key.
 	ForVisitor bool
+
+	KeyPage KeyPage // of ListKeys
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -113,7 +115,7 @@ type Answer struct {
 
 	Policies []KeyPolicy // of GetKey, sorted by name
 
-	LastUses map[string]LastUse // of LastUse, by access key
+	LastUses map[string]LastUse // of LastUse and KeyPage.WithUses, by access key
 
 	MayNotCreate bool // of ListBuckets with WithFolders: neither its key nor a policy of that lets the caller create any bucket
 }

@@ -324,7 +324,7 @@ func (t *term) ask(ctx context.Context, q names.Query) (names.Answer, error) {
 		}
 	}
 	answer, err := t.askSnapshot(ctx, q)
-	if q.LastUse != nil {
+	if answer.LastUses != nil {
 		t.uses.Complete(answer.LastUses)
 	}
 	return answer, err

@@ -62,7 +62,7 @@ func deleteAccessKey(c *call) error {
 
 // getAccessKeyLastUsed also tells whose an access key is, which Terraform needs to import one.
 func getAccessKeyLastUsed(c *call) error {
-	all, err := c.ask(names.Query{ListKeys: &struct{}{}})
+	all, err := c.allUsers()
 	if err != nil {
 		return err
 	}

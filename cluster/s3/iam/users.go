@@ -39,8 +39,13 @@ func getUser(c *call) error {
 	return nil
 }
 
+// allUsers returns the keys without their tags.
+func (c *call) allUsers() (names.Answer, error) {
+	return names.ListKeys(c.request.Context(), c.names, c.request.Caller, names.KeyPage{WithoutTags: true})
+}
+
 func listUsers(c *call) error {
-	all, err := c.ask(names.Query{ListKeys: &struct{}{}})
+	all, err := c.allUsers()
 	if err != nil {
 		return err
 	}

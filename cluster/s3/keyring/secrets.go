@@ -139,7 +139,7 @@ func ResealSecrets(ctx context.Context, store names.Store) (sealed int, unopened
 	if sealed, unopened, err = resealTargets(ctx, store, active); err != nil {
 		return sealed, unopened, err
 	}
-	list, err := store.Ask(ctx, names.Query{Caller: admin, ListKeys: new(struct{})})
+	list, err := names.ListKeys(ctx, store, admin, names.KeyPage{WithoutTags: true})
 	if err != nil {
 		return sealed, unopened, err
 	}

@@ -75,7 +75,7 @@ func (s server) encryption(ctx context.Context) (Encryption, error) {
 	if err != nil {
 		return Encryption{}, err
 	}
-	list, err := s.ask(ctx, names.Query{ListKeys: new(struct{})})
+	list, err := names.ListKeys(ctx, s.store, callerOf(ctx), names.KeyPage{WithoutTags: true})
 	if err != nil {
 		return Encryption{}, err
 	}

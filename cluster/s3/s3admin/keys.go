@@ -142,17 +142,16 @@ type ChangedKey struct {
 
 // listKeys returns all keys. It fills in their rights from the owners and the grants of all buckets.
 func (s admin) listKeys(ctx context.Context) (KeyList, error) {
-	a, err := s.ask(ctx, names.Query{ListKeys: &struct{}{}})
-	if err != nil {
-		return KeyList{}, err
+	a, err := names.ListKeys(ctx, s.store, callerOf(ctx), names.KeyPage{WithUses: true})
+	if err == nil && a.LastUses == nil { // the leader has a release before 0.6.0
+		a.LastUses, err = s.lastUses(ctx, "")
 	}
-	uses, err := s.lastUses(ctx, "")
 	if err != nil {
 		return KeyList{}, err
 	}
 	list, byName := KeyList{Keys: []Key{}}, map[string]map[string]Right{}
 	for _, k := range a.Keys {
-		key := keyOf(&k, uses)
+		key := keyOf(&k, a.LastUses)
 		list.Keys = append(list.Keys, key)
 		byName[k.Name] = key.Rights // the same map as in list, which is filled below
 	}

@@ -90,7 +90,7 @@ func (s server) explainToken(ctx context.Context, q TokenQuestion) (TokenExplana
 		return TokenExplanation{Invalid: err.Error()}, nil
 	}
 	e := TokenExplanation{Issuer: id.Issuer, Subject: id.Subject}
-	answer, err := s.ask(ctx, names.Query{ListKeys: &struct{}{}})
+	answer, err := names.ListKeys(ctx, s.store, callerOf(ctx), names.KeyPage{WithoutTags: true})
 	if err != nil {
 		return e, err
 	}

@@ -55,7 +55,7 @@ var admin = names.Caller{Admin: true}
 
 // KeysFor returns the names of the enabled keys whose rules admit id, sorted.
 func (s Service) KeysFor(ctx context.Context, id *issuer.Identity) (keys []string, _ error) {
-	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, ListKeys: &struct{}{}})
+	answer, err := names.ListKeys(ctx, s.Names, admin, names.KeyPage{WithoutTags: true})
 	for _, key := range answer.Keys {
 		if _, admitted := callerFor(&key, id); admitted {
 			keys = append(keys, key.Name)

@@ -19,7 +19,7 @@ var ErrNoSuchKey = errors.New("the backup has no access key")
 // of S3 is restored into a store that has no keys of its own. It reports the keys that the store
 // has with another secret, or replaces them if that is asked for.
 func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summary) error {
-	answer, err := r.store.Ask(ctx, names.Query{ListKeys: &struct{}{}})
+	answer, err := names.ListKeys(ctx, r.store, names.Caller{Admin: true}, names.KeyPage{})
 	if err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ type run struct {
 }
 
 func (r *run) readKeys(ctx context.Context) error {
-	answer, err := r.store.Ask(ctx, names.Query{Caller: admin, ListKeys: &struct{}{}})
+	answer, err := names.ListKeys(ctx, r.store, admin, names.KeyPage{WithoutTags: true})
 	r.present, r.holders, r.unnamed = map[string]bool{}, map[string]string{}, map[string]bool{}
 	for _, key := range answer.Keys {
 		r.remember(key)
