@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"weedd/daemon/config"
+	"weedd/volume/base/textfile"
 	"weedd/volume/web/access"
 )
 
@@ -95,7 +96,7 @@ func signingKey(name, path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -76,7 +76,7 @@ func (l Loader) Load(path string) (Loaded, error) {
 		l.MinIO = true
 		return l.Parse(path, nil)
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	if err != nil {
 		if pe, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pe.Err

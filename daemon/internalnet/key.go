@@ -89,7 +89,7 @@ func decodeKey(s string) ([]byte, error) {
 // LoadKey reads a key file. It refuses a file that every user of the machine can read or
 // write; the file's group may read it.
 func LoadKey(path string) (Key, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return Key{}, fmt.Errorf("read cluster key: %w", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"strings"
 )
 
@@ -24,7 +23,7 @@ func normalizePEM(data []byte) []byte {
 // readPEM returns the text of a file with certificates or keys. The text between its blocks may be
 // in any code page.
 func readPEM(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+	data, err := ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,10 @@ package textfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"unicode/utf8"
 )
@@ -28,9 +31,36 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("line %d %s", e.Line, e.Reason)
 }
 
+// maxFile is far more than any file needs that is read as a whole. It stops a device or a disk's image that was named
+// by mistake.
+const maxFile = 32 << 20
+
+// ReadAll is io.ReadAll, but refuses more than a file of settings can have.
+func ReadAll(r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxFile+1))
+	if len(data) > maxFile {
+		return nil, &Error{Reason: fmt.Sprintf("has more than %d MiB; name a smaller one", maxFile>>20)}
+	}
+	return data, err
+}
+
+// ReadFile is os.ReadFile with the limit of ReadAll.
+func ReadFile(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := ReadAll(file)
+	if _, tooLarge := errors.AsType[*Error](err); tooLarge {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	return data, err
+}
+
 // Read returns the text of a file, as Decode does. Its errors name the file.
 func Read(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+	data, err := ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -51,14 +81,21 @@ func Decode(data []byte) ([]byte, error) {
 	if at := bytes.IndexByte(text, 0); at >= 0 {
 		return nil, &Error{lineOf(text, at), "contains zero bytes; it is not a text file, or was damaged by a power failure"}
 	}
+	if err := checkUTF8(text); err != nil {
+		return nil, err
+	}
+	return text, nil
+}
+
+func checkUTF8(text []byte) error {
 	for at := 0; at < len(text); {
 		r, size := utf8.DecodeRune(text[at:])
 		if r == utf8.RuneError && size == 1 {
-			return nil, &Error{lineOf(text, at), NotUTF8}
+			return &Error{lineOf(text, at), NotUTF8}
 		}
 		at += size
 	}
-	return text, nil
+	return nil
 }
 
 // otherFormats lists formats that are mistaken for text, by their first bytes.
