@@ -3,6 +3,7 @@ package s3admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 
 	"weedd/cluster"
@@ -35,15 +36,23 @@ func (s Audited) Do(ctx context.Context, c names.Command) (names.Result, error) 
 		s.add(ctx, audit.Line{Operation: report.Operation, Bucket: report.Bucket, Object: report.Object, Version: string(report.Version), Change: report.Event}, err)
 	}
 	if err == nil && report.Event != "" && result.DroppedUntil == "" && !result.More { // a command of several pages is one event, at its last
-		s.Note(ctx, report.Event)
+		s.note(ctx, report.Event)
 	}
 	return result, err
 }
 
 // Record tells the events and the audit log of something that has not passed Do.
 func (s Audited) Record(ctx context.Context, r names.Report) {
-	s.Note(ctx, r.Event)
+	s.note(ctx, r.Event)
 	s.add(ctx, audit.Line{Operation: r.Operation, Bucket: r.Bucket, Change: r.Event}, nil)
+}
+
+// note adds an event. It names the admin key that has asked, if one has.
+func (s Audited) note(ctx context.Context, event string) {
+	if signer := s3request.SignerOf(ctx); signer != nil {
+		event += fmt.Sprintf(" (in the console, with admin key %q)", signer.CallerName)
+	}
+	s.Note(ctx, event)
 }
 
 // add completes a line with who has asked and how that has ended, and logs it.

@@ -13,7 +13,9 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/names/namestest"
+	"weedd/cluster/names/rights"
 	"weedd/cluster/s3/audit"
+	"weedd/cluster/s3/s3request"
 	"weedd/volume"
 	"weedd/volume/base/vfs/faultfs"
 )
@@ -73,5 +75,38 @@ func TestAStepOfARewindThatMayHaveTakenEffectIsAudited(t *testing.T) {
 	lines := linesOf(t, leaderless{}, func(s Audited) { _, _ = s.Do(t.Context(), c) })
 	if len(lines) != 1 || lines[0].Bucket != "photos" || lines[0].Object != "cat.jpg" || lines[0].Status != 500 {
 		t.Errorf("logged %+v", lines)
+	}
+}
+
+func TestEachEventOfAnAdminKeyNamesIt(t *testing.T) {
+	store, carol := namestest.New(), addition("carol")
+	carol.Admin = new(true)
+	var events []string
+	s := admin{Audited{Store: store, Note: func(_ context.Context, event string) { events = append(events, event) }}}
+	if _, err := s.changeKey(t.Context(), carol); err != nil || len(events) != 1 || strings.Contains(events[0], "with admin key") {
+		t.Fatalf("with the token: %q, %v", events, err)
+	}
+	signer, _ := store.Ask(t.Context(), names.Query{Secret: &carol.AccessKey})
+	caller := names.Caller{AccessKey: carol.AccessKey, Serial: signer.Key.Serial, Manages: true}
+	ctx := s3request.WithSigner(t.Context(), &s3request.Request{Caller: caller, CallerName: "carol"})
+	photos := names.BucketRef{Name: "photos"}
+	if _, err := store.Do(ctx, names.Command{Caller: names.Caller{Admin: true}, Bucket: photos, CreateBucket: &names.CreateBucket{}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []names.Command{
+		{PutKey: &names.PutKey{Key: names.Key{Name: "app", AccessKey: "ONE", Secret: "secret"}}},
+		{AddAccessKey: &names.AddAccessKey{Key: "app", AccessKey: names.AccessKey{ID: "TWO", Secret: "secret"}}},
+		{SetAccessKey: &names.SetAccessKey{Key: "app", ID: "TWO", Inactive: true}},
+		{DeleteAccessKey: &names.DeleteAccessKey{Key: "app", ID: "TWO"}},
+		{PutKeyPolicy: &names.PutKeyPolicy{Key: "app", Policy: names.KeyPolicy{Name: "p", Text: `{"Statement": {"Effect": "Deny", "Action": "*", "Resource": "*"}}`}}},
+		{DeleteKeyPolicy: &names.DeleteKeyPolicy{Key: "app", Policy: "p"}},
+		{Bucket: photos, Grant: &names.Grant{Key: "app", Right: rights.Read}},
+		{Bucket: photos, UpdateBucket: &names.UpdateBucket{Quota: &names.Quota{Bytes: 1}}},
+		{DeleteKey: new("app")},
+	} {
+		events = nil
+		if err := s.do(ctx, c); err != nil || len(events) != 1 || !strings.Contains(events[0], `with admin key "carol"`) {
+			t.Errorf("%q, %v", events, err)
+		}
 	}
 }
