@@ -167,6 +167,7 @@ func (a *Applier) declareKey(ctx context.Context, c names.Command, marks []names
 	result, err := a.opts.Names.Do(ctx, c)
 	if result.Declared != "" {
 		a.opts.Note(ctx, names.Report{Operation: "PutKey", Event: fmt.Sprintf("S3 key %q got the access key and the secret of the configuration", result.Declared)})
+		a.reportOtherAccessKeys(ctx, result.Declared, c.DeclareKey.AccessKey)
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"weedd/cluster/names/rights"
 	"weedd/cluster/names/s3error"
 	"weedd/cluster/names/s3rules"
+	"weedd/volume"
 )
 
 // reportDifferences logs where the store is not as declared, since the operator may expect it to be.
@@ -34,6 +35,30 @@ func (a *Applier) storedKey(ctx context.Context, declared *names.Key) *names.Key
 		return nil
 	}
 	return answer.Key
+}
+
+// reportOtherAccessKeys logs those that still work after a key has got a declared secret. Whoever changes a secret
+// that has leaked would expect them to end too.
+func (a *Applier) reportOtherAccessKeys(ctx context.Context, name, declared string) {
+	answer, err := a.opts.Names.Ask(context.WithoutCancel(ctx), names.Query{Caller: admin, GetKey: &name}) // there is no second chance
+	if err != nil {
+		return
+	}
+	for _, other := range answer.Key.AccessKeys() {
+		if other.ID != declared && !other.Inactive {
+			a.opts.Log.Warn("a key has got a new declared secret, but another of its access keys still works, with all its rights; if the old secret has leaked, remove that one too",
+				"key", name, "admin", answer.Key.Admin, "command", removalOf(name, other.ID))
+		}
+	}
+}
+
+// removalOf returns the command that removes an access key.
+func removalOf(name, id string) string {
+	operands := name + " " + volume.ShellQuote(id)
+	if name[0] == '-' || id[0] == '-' {
+		operands = "-- " + operands
+	}
+	return "weedd s3 key access remove " + operands
 }
 
 func (a *Applier) reportKey(ctx context.Context, c names.Command) {
