@@ -7,7 +7,7 @@ import (
 )
 
 // listBuckets returns a page of the buckets that the caller may see: all, or those on which its key has a right, or
-// which its policies show.
+// which its policies show. It leaves out those from which a policy shuts the caller out.
 func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error) {
 	p := *q.ListBuckets
 	addsNamed := q.WithFolders || q.OnlyListable // a bucket's own policy may show it too
@@ -30,9 +30,11 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 		if !isSeen && !(addsNamed && r.has(principalKey(who.Name, name))) {
 			continue
 		}
-		b := listedBucket(r, who, name, q.WithFolders)
+		in := accessTo(r, who, &bucket{name, need[bucketRow](r, textKey(bucketTable, name))})
+		b := listedBucket(r, &in, q.WithFolders)
 		switch {
-		case q.OnlyListable && !mayList(r, who, name):
+		case in.HasPolicy() && in.IsShutOut(MaxPage):
+		case q.OnlyListable && !in.mayList():
 		case q.WithFolders && !isSeen && len(b.Folders) == 0: // its policy names the key, but gives it no folder
 		case len(a.Buckets) == limitOrMax(p.Limit) || size > maxPageBytes:
 			a.More = true
@@ -46,19 +48,16 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 }
 
 // mayList reports whether HeadBucket would answer the caller.
-func mayList(r *reader, who rights.Principal, name string) bool {
-	a, err := openBucket(r, who, BucketRef{Name: name})
-	return err == nil && a.authorizeQuery(&Query{GetBucket: new(policy.ListBucket)}) == nil
+func (a *access) mayList() bool {
+	return a.authorizeQuery(&Query{GetBucket: new(policy.ListBucket)}) == nil
 }
 
-func listedBucket(r *reader, who rights.Principal, name string, withFolders bool) *Bucket {
-	stored := &bucket{name, need[bucketRow](r, textKey(bucketTable, name))}
-	b := stored.brief()
+func listedBucket(r *reader, a *access, withFolders bool) *Bucket {
+	b := a.bucket.brief()
 	switch {
-	case who.Admin:
+	case a.Who.Admin:
 		b.Grants, b.Tags = r.grants(b.ID), r.settings(b.ID).Tags // the other settings would make a page too large
 	case withFolders:
-		a := accessTo(r, who, stored)
 		b.Folders = a.Folders(MaxPage)
 	}
 	return b

@@ -73,6 +73,9 @@ type Query struct {
 	ForVisitor bool
 
 	KeyPage KeyPage // of ListKeys
+
+	// NothingHidden refuses a GetBucket if a policy denies the caller any listing, whatever its prefix and delimiter.
+	NothingHidden bool
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds

@@ -155,7 +155,13 @@ func (a *access) authorizeQuery(q *Query) error {
 	case q.Precheck != nil:
 		return a.precheck(*q.Precheck)
 	case q.GetBucket != nil:
-		return a.Require(rights.Attempt{Action: *q.GetBucket, Incomplete: true})
+		anyListing := rights.Attempt{AnyListing: true}
+		return cmp.Or(
+			a.Require(rights.Attempt{Action: *q.GetBucket, Incomplete: true}),
+			a.requireUndeniedIf(q.NothingHidden, policy.ListBucket, anyListing),
+			a.requireUndeniedIf(q.NothingHidden, policy.ListBucketVersions, anyListing),
+			a.requireUndeniedIf(q.NothingHidden, policy.ListBucketMultipartUploads, anyListing),
+		)
 	case q.ListObjects != nil:
 		return a.Require(listing(policy.ListBucket, *q.ListObjects))
 	case q.ListVersions != nil:

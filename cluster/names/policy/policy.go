@@ -63,6 +63,9 @@ type Request struct {
 	// allowed with all tags.
 	AnyStoredTags bool
 
+	// AnyListing does the same for the prefix and the delimiter.
+	AnyListing bool
+
 	// ExactTagNames makes the case of a tag's name count, as it did in protocol version 3.
 	ExactTagNames bool
 

@@ -58,7 +58,7 @@ type Attempt struct {
 	Incomplete bool // what is empty here is not known; see policy.Request
 	TagsKnown  bool // although it is incomplete
 
-	AnyStoredTags bool // see policy.Request
+	AnyStoredTags, AnyListing bool // see policy.Request
 }
 
 // Object has the metadata of a stored object on which decisions depend. The zero value is no object.

@@ -181,7 +181,7 @@ func (a *Access) evaluate(p *policy.Policy, memo policy.Memo, try Attempt) int {
 	r := policy.Request{
 		Principal: a.Who.Name, Action: try.Action, Bucket: a.bucket.Name, Key: try.Key,
 		Address: a.Who.Address, TLS: a.Who.TLS, Referer: a.Who.Referer, Encryption: a.Who.Encryption, ACL: a.cannedACL(try),
-		Incomplete: try.Incomplete, TagsKnown: try.TagsKnown, AnyStoredTags: try.AnyStoredTags, ExactTagNames: a.Who.Unrevised,
+		Incomplete: try.Incomplete, TagsKnown: try.TagsKnown, AnyStoredTags: try.AnyStoredTags, AnyListing: try.AnyListing, ExactTagNames: a.Who.Unrevised,
 		StoredTags: tagMap(try.Stored.Tags), NewTags: tagMap(try.Tags),
 	}
 	if !try.Stored.Exists { // a memo serves many keys, so it must not depend on the tags of one

@@ -45,3 +45,11 @@ func (a *Access) Folders(pageSize int) []string {
 	slices.Sort(named)
 	return slices.DeleteFunc(slices.Compact(named), func(folder string) bool { return len(folder) > s3rules.MaxKeyLength || isClosed(folder) })
 }
+
+// IsShutOut reports whether policies deny the caller all that would put the bucket into its list of buckets, and leave
+// it neither a folder nor the policy, by which an owner can let itself in again.
+func (a *Access) IsShutOut(pageSize int) bool {
+	top := Attempt{Action: policy.ListBucket, Lists: true, Listing: policy.Listing{Delimiter: "/", MaxKeys: pageSize}}
+	return a.IsDenied(top) && a.IsDenied(Attempt{Action: policy.GetBucketLocation}) &&
+		!a.Allows(policy.PutBucketPolicy, Attempt{}) && len(a.Folders(pageSize)) == 0
+}

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"encoding/base64"
+	"errors"
 	"net/http"
 
 	"weedd/cluster/names"
@@ -9,19 +10,15 @@ import (
 	"weedd/cluster/names/positional"
 	"weedd/cluster/s3/s3request"
 	"weedd/cluster/s3/signature"
+	"weedd/volume"
 )
 
 // DryRun answers one step of a dry run for the owner of a bucket. The body may have rules to try instead
 // of the bucket's. The parameter at is the time, and from is the Next of the step before.
 func (h *Handlers) DryRun(w http.ResponseWriter, r *s3request.Request) error {
-	// The scan runs with an admin's rights, and its answer names versions and uploads of the whole bucket.
-	bucket := r.BucketRef()
-	for _, act := range []policy.Action{policy.PutLifecycleConfiguration, policy.ListBucketVersions, policy.ListBucketMultipartUploads} {
-		a, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: bucket, GetBucket: &act})
-		if err != nil {
-			return err
-		}
-		bucket.ID = a.Bucket.ID
+	bucket, err := h.fullyListedBucket(r)
+	if err != nil {
+		return err
 	}
 	scan, err := readScan(r)
 	if err != nil {
@@ -40,6 +37,26 @@ func (h *Handlers) DryRun(w http.ResponseWriter, r *s3request.Request) error {
 		d.Text("Next", base64.RawURLEncoding.EncodeToString(positional.Append(nil, next)))
 	}
 	return d.Send(w, http.StatusOK)
+}
+
+// fullyListedBucket returns the bucket of r, if the caller may try rules and may list all of it. The scan runs with an
+// admin's rights, and even its counts would reveal a hidden name to whoever chooses the prefixes of the rules.
+func (h *Handlers) fullyListedBucket(r *s3request.Request) (names.BucketRef, error) {
+	q := names.Query{Caller: r.Caller, Bucket: r.BucketRef()}
+	for _, act := range []policy.Action{policy.PutLifecycleConfiguration, policy.ListBucketVersions, policy.ListBucketMultipartUploads} {
+		q.GetBucket = &act
+		a, err := h.names.Ask(r.Context(), q)
+		if err != nil {
+			return q.Bucket, err
+		}
+		q.Bucket.ID = a.Bucket.ID
+	}
+	q.NothingHidden = true
+	_, err := h.names.Ask(r.Context(), q)
+	if errors.Is(err, volume.ErrBadRequest) { // a leader before 0.6.0 cannot tell
+		return q.Bucket, nil
+	}
+	return q.Bucket, err
 }
 
 func readScan(r *s3request.Request) (scan names.Scan, err error) {
