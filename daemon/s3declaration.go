@@ -29,6 +29,9 @@ func (d *Daemon) newApplier(store names.Store) *declaration.Applier {
 	for _, note := range strayNotes(d.s3.declared) {
 		d.log.Warn(note)
 	}
+	for _, warning := range d.s3.declared.Warnings() {
+		d.log.Warn("a declared policy has a denial without effect", "problem", warning)
+	}
 	return declaration.NewApplier(declaration.Options{
 		Declaration: d.s3.declared, Names: store, Note: d.noteDeclared, Log: d.log,
 		HasLeader: func() bool { return len(d.master.Reasons()) == 0 },

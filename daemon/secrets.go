@@ -41,6 +41,7 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		}
 	}
 	notes = append(notes, strayNotes(declared)...)
+	notes = append(notes, declared.Warnings()...)
 	for _, e := range []error{keyErr, trustErr, accessErr, declarationErr, checkPublicPair(cfg.TLS)} {
 		if errors.Is(e, fs.ErrPermission) {
 			notes = append(notes, fmt.Sprintf("not checked: %v", e))

@@ -3,12 +3,15 @@ package names
 import (
 	"bytes"
 	"cmp"
+	"fmt"
+	"iter"
 	"regexp"
 	"slices"
 
 	"weedd/cluster/names/policy"
 	"weedd/cluster/names/positional"
 	"weedd/cluster/names/s3error"
+	"weedd/volume"
 )
 
 // KeyPolicy is one named policy of a key. Its text is kept as it was given. Query.GetKey returns all of a key.
@@ -47,7 +50,44 @@ type keyPolicies struct {
 // CheckKeyPolicies refuses policies that no key can have together.
 func CheckKeyPolicies(documents []KeyPolicy) error {
 	_, err := parseKeyPolicies(documents)
+	if s3error.CodeOf(err) != s3error.MalformedPolicy {
+		return err
+	}
+	for _, d := range documents {
+		if broken := policy.CheckSyntax(d.Text); broken != nil { // it has more to say
+			return s3error.New(s3error.MalformedPolicy, "Policy %q: %v", d.Name, broken)
+		}
+	}
 	return err
+}
+
+// CheckNewKeyPolicy refuses a policy that no key can have, and one with a denial that no request could meet. Apply
+// accepts the latter, as it always has, so that stored, restored, imported and declared policies go on.
+func CheckNewKeyPolicy(p KeyPolicy) error {
+	return cmp.Or(CheckKeyPolicies([]KeyPolicy{p}), policy.CheckDenials(p, CheckBucketName))
+}
+
+// DenialWarnings returns a warning for each policy of a key that has a denial which no request could meet.
+func DenialWarnings(keyName string, policies []KeyPolicy) (warnings []string) {
+	for _, p := range policies {
+		if err := policy.CheckDenials(p, CheckBucketName); err != nil {
+			warnings = append(warnings, fmt.Sprintf("Key %q may do more than its policy means to allow. %v To replace the policy: weedd s3 key policy put %s %s FILE",
+				keyName, err, keyName, volume.ShellQuote(p.Name)))
+		}
+	}
+	return warnings
+}
+
+// StoredKeyPolicies yields the name and the policies of each key that has some. It ends at a failed read.
+func StoredKeyPolicies(table Reader) iter.Seq2[string, []KeyPolicy] {
+	return func(yield func(string, []KeyPolicy) bool) {
+		r := &reader{table: table}
+		for row, value := range r.under(keyPolicyTextTable) {
+			if !yield(string(row[1:]), decode[[]KeyPolicy](r, row, value)) {
+				return
+			}
+		}
+	}
 }
 
 func parseKeyPolicies(documents []KeyPolicy) (p keyPolicies, err error) {

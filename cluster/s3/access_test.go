@@ -26,7 +26,7 @@ func TestAPolicyIsPutReadAndDeleted(t *testing.T) {
 	policy := policyOf("Allow GetObject /*")
 	l.bob.send("PUT /bucket?policy", policy).fails(s3error.AccessDenied)
 	l.ann.send("PUT /bucket?policy", policy).is(204)
-	for body, text := range map[string]string{"": "at byte 0", `{"a",`: "at byte 5", policy + strings.Repeat(" ", 20<<10): "20480", policyOf("Allow Fly /*"): "s3:Fly"} {
+	for body, text := range map[string]string{"": "is empty", "{\n\"a\": 1,}": "line 2 has a comma", policy + strings.Repeat(" ", 20<<10): "20480", policyOf("Allow Fly /*"): "s3:Fly"} {
 		l.ann.send("PUT /bucket?policy", body).fails(s3error.MalformedPolicy, text)
 	}
 	l.ann.send("GET /bucket?policy", "").is(200, policy).has("Content-Type: application/json")

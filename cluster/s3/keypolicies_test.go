@@ -127,3 +127,19 @@ func TestAllThatTheConsoleOffersWorksInAFolder(t *testing.T) {
 		})
 	}
 }
+
+func TestIAMSaysWhyItRefusesANewPolicy(t *testing.T) {
+	t.Parallel()
+	const idle = `{"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::bucket"}`
+	const document = `{"Version": "2012-10-17", "Statement": [` + idle + `]}`
+	l := newLab(t)
+	root := l.adminKey()
+	put := func(text string) reply {
+		return root.iam("PutUserPolicy", "UserName=bob", "PolicyName=p", "PolicyDocument="+text)
+	}
+	put("{\n\"Statement\": [],\n}").fails(s3error.MalformedPolicyDocument, "line 2 has a comma")
+	l.bob.call("AssumeRole", "Policy={\n// all\n}").fails(s3error.MalformedPolicyDocument, "line 2 has a comment")
+	put(document).fails(s3error.MalformedPolicyDocument, "a denial that no request can meet")
+	l.givePolicy("bob", idle)
+	put(document).is(200) // it is stored already
+}

@@ -117,6 +117,7 @@ func (t *term) workWhileOpen(ctx context.Context, have catalog.Names) {
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { t.limitFeeds(ctx) })
+	wg.Go(func() { t.warnOfDenials(ctx) })
 	if t.work != nil {
 		wg.Go(func() { t.work(ctx, have.Store) })
 	}
@@ -126,5 +127,22 @@ func (t *term) workWhileOpen(ctx context.Context, have catalog.Names) {
 			return
 		}
 		await(ctx, noLimit, changed, nil)
+	}
+}
+
+// warnOfDenials logs the stored policies of keys that have a denial which no request can meet.
+func (t *term) warnOfDenials(ctx context.Context) {
+	rows, err := t.member.DB().Snapshot()
+	if err != nil { // that failure stops the member, as one of a read does
+		return
+	}
+	defer rows.Close()
+	for key, policies := range names.StoredKeyPolicies(rows) {
+		if ctx.Err() != nil {
+			return
+		}
+		for _, warning := range names.DenialWarnings(key, policies) {
+			t.log.Warn("a stored policy has a denial without effect", "problem", warning)
+		}
 	}
 }

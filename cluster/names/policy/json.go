@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"weedd/cluster/names/s3error"
+	"weedd/volume/base/textfile"
 )
 
 // maxDepth is more than any policy needs.
@@ -34,6 +35,18 @@ const (
 
 func malformed(format string, args ...any) error {
 	return s3error.New(s3error.MalformedPolicy, format, args...)
+}
+
+// CheckSyntax refuses a document that is not valid JSON, with the line and the cause. It is for gateways and commands,
+// since what parsing refuses is stored, and must keep its words.
+func CheckSyntax(document string) error {
+	if strings.TrimSpace(document) == "" {
+		return malformed("The policy is not valid JSON: it is empty.")
+	}
+	if err := textfile.CheckJSON([]byte(document)); err != nil {
+		return malformed("The policy is not valid JSON: %v.", err)
+	}
+	return nil
 }
 
 // readJSON parses a document into nodes. Its refusals quote no error of package json, because a

@@ -45,3 +45,7 @@ func ParseOfKey(documents []Document) (all *OfKey, claims []string, _ error) {
 // idleActions have no operation in weedd, so it changes nothing to allow or deny them. Amazon's examples of
 // policies for users have them for the sake of its console.
 var idleActions = []string{"s3:getaccountpublicaccessblock", "s3:listaccesspoints"}
+
+func (s *Statement) hasOnlyIdleActions() bool {
+	return !s.Actions.Not && !slices.ContainsFunc(s.Actions.Members, func(action string) bool { return !slices.Contains(idleActions, action) })
+}

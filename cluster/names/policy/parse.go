@@ -17,6 +17,9 @@ const (
 	maxExtraWildcards = 20
 )
 
+// arn begins each resource.
+const arn = "arn:aws:s3:::"
+
 // Parse reads the policy of a bucket. It refuses whatever Evaluate would have to ignore, with the
 // code MalformedPolicy. The caller bounds the size.
 func Parse(bucket, document string) (*Policy, error) {
@@ -234,7 +237,6 @@ func (p *parser) action(n node) (string, error) {
 // resource returns the pattern of a resource without the prefix of its ARN. In the policy of a
 // bucket it must be able to match that bucket.
 func (p *parser) resource(n node) (string, error) {
-	const arn = "arn:aws:s3:::"
 	pattern, isARN := strings.CutPrefix(n.text, arn)
 	if err := p.checkPattern(pattern); err != nil {
 		return "", err

@@ -2,8 +2,6 @@ package buckets
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -48,11 +46,7 @@ func readPolicy(r *s3request.Request, _ *names.Bucket) (names.UpdateBucket, erro
 	case hasOtherEncoding(document):
 		return names.UpdateBucket{}, s3error.New(s3error.MalformedPolicy, "The policy has a byte order mark, or is in UTF-16. Save it as UTF-8 without a byte order mark.")
 	}
-	err = json.Unmarshal(document, new(json.RawMessage))
-	if broken, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return names.UpdateBucket{}, s3error.New(s3error.MalformedPolicy, "The policy is not valid JSON: at byte %d: %v.", broken.Offset, broken)
-	}
-	return names.UpdateBucket{Policy: new(string(document))}, err
+	return names.UpdateBucket{Policy: new(string(document))}, policy.CheckSyntax(string(document))
 }
 
 // hasOtherEncoding reports whether a document has a byte order mark or is in UTF-16, as Windows writes

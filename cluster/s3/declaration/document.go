@@ -74,6 +74,14 @@ func (d *Declaration) Add(doc Document) (mistakes error) {
 	return mistakes
 }
 
+// Warnings names the declared policies that have a denial which no request can meet.
+func (d *Declaration) Warnings() (warnings []string) {
+	for _, k := range d.Keys {
+		warnings = append(warnings, names.DenialWarnings(k.Name, k.policies())...)
+	}
+	return warnings
+}
+
 func (d *Declaration) hasBucket(name string) bool {
 	return slices.ContainsFunc(d.Buckets, func(b Bucket) bool { return b.Name == name })
 }

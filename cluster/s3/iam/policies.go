@@ -11,6 +11,13 @@ import (
 
 func putUserPolicy(c *call) error {
 	policy := names.KeyPolicy{Name: c.Values.Get("PolicyName"), Text: c.Values.Get("PolicyDocument")}
+	user, err := c.user()
+	if err == nil && !slices.Contains(user.Policies, policy) {
+		err = names.CheckNewKeyPolicy(policy)
+	}
+	if err != nil {
+		return err
+	}
 	return c.do(names.Command{PutKeyPolicy: &names.PutKeyPolicy{Key: c.userName(), Policy: policy}})
 }
 

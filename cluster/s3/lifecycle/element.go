@@ -2,9 +2,9 @@ package lifecycle
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weedd/cluster/names/s3error"
+	"weedd/volume/base/textfile"
 )
 
 // element is an element of XML, or a value of JSON under the name that XML has for it.
@@ -155,11 +156,8 @@ func decodeJSON(document []byte) (*element, error) {
 	var top map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber()
-	err := decoder.Decode(&top)
-	if broken, ok := errors.AsType[*json.SyntaxError](err); ok {
-		err = fmt.Errorf("line %d: %w", 1+bytes.Count(document[:broken.Offset-1], []byte("\n")), err)
-	}
-	if err != nil {
+	if err := decoder.Decode(&top); err != nil {
+		err = cmp.Or(textfile.CheckJSON(document), err)
 		return nil, malformed("The rules are neither XML nor a JSON object: %.200s.", err.Error())
 	}
 	if len(bytes.TrimSpace(document[decoder.InputOffset():])) > 0 {

@@ -89,8 +89,8 @@ func TestWrongRulesAreRefusedWithTheirCause(t *testing.T) {
 			{`no element "Filters"`, `{"Rules": [{"Status": "Enabled", "Filters": {"Prefix": "a"}, "Expiration": {"Days": 1}}]}`},
 			{"follows", fullJSON + "{}"},
 			{"neither XML nor", ""},
-			{"line 2: invalid character", "{\n“Rules”: []\n}"},
-			{"line 1: invalid character", "x"},
+			{"line 3 has the quote", "\n{\n“Rules”: []\n}"},
+			{"line 1 is not valid JSON (invalid character", "x"},
 		},
 		s3error.InvalidArgument: {
 			{"positive", document(all + "<Expiration><Days>0</Days></Expiration>")},

@@ -43,11 +43,10 @@ func withoutSpelling(rules []s3rules.LifecycleRule) []s3rules.LifecycleRule {
 }
 
 func parseXMLOrJSON(document []byte) ([]s3rules.LifecycleRule, error) {
-	document = bytes.TrimLeft(document, " \t\r\n\ufeff")
-	if bytes.HasPrefix(document, []byte("<")) {
-		return Parse(document)
+	if trimmed := bytes.TrimLeft(document, " \t\r\n\ufeff"); bytes.HasPrefix(trimmed, []byte("<")) {
+		return Parse(trimmed)
 	}
-	top, err := decodeJSON(document)
+	top, err := decodeJSON(bytes.TrimPrefix(document, []byte("\ufeff"))) // with its empty lines, which a refusal counts
 	if err != nil {
 		return nil, err
 	}

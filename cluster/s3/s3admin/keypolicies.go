@@ -25,22 +25,24 @@ type KeyPolicyChange struct {
 type KeyPolicies struct {
 	Policies map[string]string `json:"policies"` // all of the key by name, each as it was given
 	Changed  bool              `json:"changed"`
+	Warnings []string          `json:"warnings,omitempty"` // of denials that no request can meet
 }
 
 func (s admin) changeKeyPolicy(ctx context.Context, c KeyPolicyChange) (KeyPolicies, error) {
-	policies, err := s.policiesOf(ctx, c.Key)
+	out, err := s.policiesOf(ctx, c.Key)
 	if err != nil {
 		return KeyPolicies{}, err
 	}
-	command, err := planKeyPolicy(c, policies)
+	command, err := planKeyPolicy(c, out.Policies)
 	if err != nil || command == nil {
-		return KeyPolicies{Policies: policies}, err
+		return out, err
 	}
 	if err := s.do(ctx, *command); err != nil {
 		return KeyPolicies{}, err
 	}
-	policies, err = s.policiesOf(ctx, c.Key)
-	return KeyPolicies{Policies: policies, Changed: true}, err
+	out, err = s.policiesOf(ctx, c.Key)
+	out.Changed = true
+	return out, err
 }
 
 // planKeyPolicy returns the command that c asks for, or nil if the key's policies are so already.
@@ -53,13 +55,12 @@ func planKeyPolicy(c KeyPolicyChange, policies map[string]string) (*names.Comman
 		return &names.Command{DeleteKeyPolicy: &names.DeleteKeyPolicy{Key: c.Key, Policy: c.Name}}, nil
 	case c.Action == Set:
 		given := names.KeyPolicy{Name: c.Name, Text: c.Document}
-		// Checked here too, so that a mistake does not end the way back to an older release.
-		return &names.Command{PutKeyPolicy: &names.PutKeyPolicy{Key: c.Key, Policy: given}}, names.CheckKeyPolicies([]names.KeyPolicy{given})
+		return &names.Command{PutKeyPolicy: &names.PutKeyPolicy{Key: c.Key, Policy: given}}, names.CheckNewKeyPolicy(given)
 	}
 	return nil, fmt.Errorf("%w: action %q is none of set, remove and show", volume.ErrBadRequest, c.Action)
 }
 
-func (s admin) policiesOf(ctx context.Context, name string) (map[string]string, error) {
+func (s admin) policiesOf(ctx context.Context, name string) (KeyPolicies, error) {
 	a, err := s.ask(ctx, names.Query{GetKey: &name})
 	switch {
 	case errors.Is(err, volume.ErrBadRequest): // a leader that is too old for that query has no policies
@@ -71,5 +72,5 @@ func (s admin) policiesOf(ctx context.Context, name string) (map[string]string, 
 	for _, p := range a.Policies {
 		policies[p.Name] = p.Text
 	}
-	return policies, err
+	return KeyPolicies{Policies: policies, Warnings: names.DenialWarnings(name, a.Policies)}, err
 }

@@ -148,7 +148,7 @@ func (w Wish) applyTo(c *claims, now time.Time) (err error) {
 		return nil
 	}
 	c.Session.Policy, err = policy.ParseSession(w.Policy)
-	if err != nil {
+	if err := cmp.Or(policy.CheckSyntax(w.Policy), err); err != nil {
 		return s3error.New(s3error.MalformedPolicyDocument, "%v", err)
 	}
 	return nil

@@ -143,6 +143,7 @@ func (r *settingsRestore) putKey(ctx context.Context, put names.PutKey, present 
 	case err == nil:
 		r.keys[k.Name], r.added[k.Name] = true, !present.Created.Equal(k.Created)
 		r.report.Keys++
+		r.report.Warnings = append(r.report.Warnings, names.DenialWarnings(k.Name, put.Policies)...)
 	case !concernsOneObject(err):
 		return err
 	default:

@@ -331,6 +331,9 @@ func (c objectsCommand) printCounts(r restore.ObjectReport) {
 
 // printKeys names the keys whose holders are locked out. again returns the command with more flags.
 func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string) string) {
+	for _, warning := range r.Warnings {
+		p.linef("warning: %s", warning)
+	}
 	if len(r.Withdrawn) > 0 {
 		p.linef("declared in the configuration, but removed before the backup, and so removed here too: %s", nameSome(r.Withdrawn, len(r.Withdrawn)))
 	}

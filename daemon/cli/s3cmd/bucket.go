@@ -2,6 +2,7 @@ package s3cmd
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -184,6 +185,7 @@ func readCORS(path string) ([]declaration.CORSRule, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&rules); err != nil {
+		err = cmp.Or(textfile.CheckJSON(text), err)
 		return nil, fmt.Errorf("%s is no list of rules with origins, methods, headers, expose_headers and max_age_seconds: %w", path, err)
 	}
 	return rules, nil

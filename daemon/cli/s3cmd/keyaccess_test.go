@@ -75,7 +75,11 @@ func TestTheCommandsForPoliciesAndAdminKeys(t *testing.T) {
 		{"key policy list app", "has no policies"},
 		{"key policy put app none " + privateFile(t, "\ufeff"+text), "got the policy none"},
 		{"key policy put app none " + privateFile(t, text), "already"},
-		{"key policy put app bad " + privateFile(t, "{"), "!bad"},
+		{"key policy put app bad " + privateFile(t, "{}"), "!bad"},
+		{"key policy put app bad " + privateFile(t, "\xff\xfe{\x00\r\x00\n\x00/\x00"), "!line 2 has a comment"}, // as PowerShell saves it
+		{"key policy put app bad " + privateFile(t, text+strings.Repeat(" ", 2<<20)), "!may have 20480 together"},
+		{"key policy put app bad " + privateFile(t, strings.Replace(text, `"*"`, `"arn:aws:s3:::Home/*"`, 1)), "!a denial that no request can meet"},
+		{"bucket add web --cors " + privateFile(t, "[\n{},\n]"), "!line 2 has a comma"},
 		{"key policy put nobody none " + privateFile(t, text), "!there is no key"},
 		{"key set app --rotate --json", `"policies": [ "none" ], "path": "/a/", "tags": [ { "name": "z"`},
 		{"key policy show app none", text},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster/names/policy"
 	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/cli/command"
 	"weedd/volume/base/textfile"
@@ -67,12 +68,15 @@ func withKeyPolicies(action s3admin.Action, describe func(s3admin.KeyPolicyChang
 		}
 		if action == s3admin.Set {
 			if change.Document, err = readPolicy(args[2], cmd.InOrStdin()); err != nil {
-				return command.UsageError("%w", err)
+				return err
 			}
 		}
 		var done s3admin.KeyPolicies
 		if err := o.post(cmd, s3admin.KeyPoliciesPath, change, &done); err != nil {
 			return err
+		}
+		for _, warning := range done.Warnings {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 		}
 		text, err := describe(change, done)
 		if err != nil {
@@ -83,20 +87,31 @@ func withKeyPolicies(action s3admin.Action, describe func(s3admin.KeyPolicyChang
 	return cmd
 }
 
-// maxPolicyInput is far more than any policy may have.
-const maxPolicyInput = 512 << 10
-
+// readPolicy refuses what no master would take, so that the refusal names the file.
 func readPolicy(path string, stdin io.Reader) (string, error) {
-	if path != "-" {
-		text, err := textfile.Read(path)
-		return string(text), err
-	}
-	data, err := io.ReadAll(io.LimitReader(stdin, maxPolicyInput))
+	text, err := readText(path, stdin)
 	if err != nil {
-		return "", err
+		return "", command.UsageError("%w", err)
 	}
-	text, err := textfile.Decode(data)
-	return string(text), err
+	err = policy.CheckSyntax(string(text))
+	if len(text) > policy.MaxSize {
+		err = fmt.Errorf("the policy has %d bytes; those of a key may have %d together", len(text), policy.MaxSize)
+	}
+	if err != nil {
+		return "", command.WithExitCode(command.ExitProblems, fmt.Errorf("%s: %w", path, err))
+	}
+	return string(text), nil
+}
+
+func readText(path string, stdin io.Reader) ([]byte, error) {
+	if path != "-" {
+		return textfile.Read(path)
+	}
+	data, err := textfile.ReadAll(stdin)
+	if err != nil {
+		return nil, err
+	}
+	return textfile.Decode(data)
 }
 
 func describePutPolicy(c s3admin.KeyPolicyChange, done s3admin.KeyPolicies) (string, error) {

@@ -177,6 +177,7 @@ func (e *Export) add(h holder) {
 		} else if len(doubts) > 0 {
 			notes = append(notes, fmt.Sprintf("It is disabled for review. See its policies with: weedd s3 key policy list %s --json. If you agree: weedd s3 key enable %[1]s", key.Name))
 		}
+		notes = append(notes, names.DenialWarnings(key.Name, policies)...)
 		put := names.PutKey{Key: key.WithFirst(accessKeys[0]), Policies: policies, Whole: true}
 		e.keys = append(e.keys, plannedKey{put, notes, key.Disabled && !h.disabled})
 	}

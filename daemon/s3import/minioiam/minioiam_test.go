@@ -385,3 +385,11 @@ func TestAUserWhomALaterExportLacksIsReported(t *testing.T) {
 		t.Errorf("%q", list)
 	}
 }
+
+func TestADenialThatNoRequestCanMeetIsImportedWithAWarning(t *testing.T) {
+	const policies = `{"p": {"Statement": [{"Effect": "Deny", "Action": ["s3:DeleteObject"], "Resource": ["@photos"]}]}}`
+	key := newLab(t).apply(exportWith(t, map[string]string{"policies": policies}), false).key("u")
+	if key.Outcome != Added || !strings.Contains(fmt.Sprint(key.Notes), `Policy "p": Statement 1 has a denial that no request can meet`) {
+		t.Errorf("%+v", key)
+	}
+}
