@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/rights"
 	"weedd/cluster/names/s3error"
+	"weedd/volume"
 )
 
 func (l *lab) givePolicy(keyName string, statements ...string) {
@@ -142,4 +144,25 @@ func TestIAMSaysWhyItRefusesANewPolicy(t *testing.T) {
 	put(document).fails(s3error.MalformedPolicyDocument, "a denial that no request can meet")
 	l.givePolicy("bob", idle)
 	put(document).is(200) // it is stored already
+}
+
+// onlyPages is the names at a master for which a list of all keys in one piece is too large.
+type onlyPages struct{ names.Store }
+
+func (s onlyPages) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+	if q.ListKeys != nil && q.KeyPage.Limit == 0 {
+		return names.Answer{}, volume.ErrTooLarge
+	}
+	q.KeyPage.Limit = min(q.KeyPage.Limit, 1)
+	return s.Store.Ask(ctx, q)
+}
+
+func TestIAMAndSignInReadTheKeysInPages(t *testing.T) {
+	t.Parallel()
+	l, provider := newTrustingLab(t, func(o *Options) { o.Names = onlyPages{o.Names} })
+	l.names.AddKey("a-first")
+	root := l.adminKey()
+	root.iam("ListUsers").is(200, "<UserName>a-first<", "<UserName>root<")
+	root.iam("GetAccessKeyLastUsed", l.bob.accessKeyID()).is(200, "<UserName>bob<")
+	l.sessionOf(l.exchange(provider.Token("ci", nil)).is(200)).send("GET /bucket", "").is(200)
 }
