@@ -3,6 +3,9 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
+
+	"weedd/volume"
 )
 
 // MetadataCopies is how many disks of a host have a master, unless other hosts have some.
@@ -18,6 +21,22 @@ type HostDisks struct {
 	Converting NodeID `json:"converting,omitempty"`
 	// AcceptsOneCopy says that master.require_two_copies is off. Only a master on that host sets it.
 	AcceptsOneCopy bool `json:"accepts_one_copy,omitempty"`
+	// Former lists what is on the mounted disks that were replaced or removed. A leader's view has only what no member has.
+	Former []FormerCopy `json:"former_copies,omitempty"`
+}
+
+// FormerCopy is a copy of a volume on a disk that was replaced or removed.
+type FormerCopy struct {
+	Path       string        `json:"path"` // of the disk
+	Volume     volume.ID     `json:"volume"`
+	Collection string        `json:"collection,omitempty"`
+	Copy       volume.CopyID `json:"copy"`
+	Generation uint32        `json:"generation"`
+	Size       int64         `json:"size"`            // of its log
+	Shards     volume.Shards `json:"shards,omitzero"` // zero if it has the whole volume
+
+	Written  int64 `json:"written,omitempty"`  // it has all that was written until this second since 1970
+	Outdated bool  `json:"outdated,omitempty"` // later writes would be lost with it; only a leader knows
 }
 
 // HostDisk is a disk of the store, or a configured path that has none.
@@ -29,9 +48,10 @@ type HostDisk struct {
 	Name   string    `json:"name,omitempty"`   // of that node; a replacement inherits it
 	Master bool      `json:"master,omitempty"` // it has a copy of the cluster's state, and of the metadata of S3
 	Shares string    `json:"shares,omitempty"` // the path of another disk of the store on the same device
-	Unfit  string    `json:"unfit,omitempty"`  // why a blank path cannot be added, as when nothing is mounted there
+	Unfit  string    `json:"unfit,omitempty"`  // what keeps a blank disk from being taken at the path, as when nothing is mounted there
 
-	Replaces NodeID `json:"replaces,omitempty"` // the node of the disk whose place it has taken
+	Replaces NodeID `json:"replaces,omitempty"`  // the node of the disk whose place it has taken
+	OldClone bool   `json:"old_clone,omitempty"` // it has the id of a disk that is out of use, and is behind that
 }
 
 // DiskState says how a HostDisk is.
@@ -101,4 +121,45 @@ func (h HostDisks) Has(node NodeID) bool {
 		}
 	}
 	return node != "" && node == h.Converting
+}
+
+// ProblemsWithoutLeader says what to do while no master leads, if all masters are on these disks. There are so many votes, and
+// the disks in left have one each, and are not faulty.
+func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProblem {
+	p := ViewProblem{Severity: SeverityError, What: fmt.Sprintf("no master leads: %d of the %d disks with the metadata %s in use", len(left), votes, volume.Agree(len(left), "is", "are"))}
+	mayReturn := slices.ContainsFunc(h.Faulty(), func(d HostDisk) bool { return d.Master })
+	switch {
+	case len(left) > votes/2 || slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.Master && d.State == DiskStarting }):
+		p.What, p.First = "no master leads", "wait a moment for the election; if it does not end, weedd doctor checks the disks"
+	case len(left) > 0 && mayReturn:
+		p.First = "bring back one of the others, and nothing else is needed; only if they are permanently lost, stop weedd (see weedd recover --help)"
+		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
+	case len(left) > 0:
+		p.First = "stop weedd (see weedd recover --help); waiting does not help, because a new disk gets its vote only from a leader"
+		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
+	case mayReturn:
+		p.First = "bring them back, and nothing else is needed; only if all are permanently lost, mount blank disks in their places, and run weedd disk replace --force for each"
+	default:
+		p.First, p.Command = "make sure that you want to go on without the buckets and objects of S3, which only a backup has now", "weedd takeover --without "+h.listMasters()
+	}
+	return append(h.FaultProblems(), p)
+}
+
+// listMasters returns the paths of the disks with a master, as one argument of a command.
+func (h *HostDisks) listMasters() string {
+	var paths []string
+	for _, d := range h.Disks {
+		if d.Master {
+			paths = append(paths, d.Path)
+		}
+	}
+	return volume.ShellQuote(strings.Join(paths, ","))
+}
+
+// FaultProblems reports the faulty disks while no leader can say whether the others have all their data.
+func (h *HostDisks) FaultProblems() (problems []ViewProblem) {
+	for _, d := range h.Faulty() {
+		problems = append(problems, ViewProblem{Severity: SeverityError, What: d.Fault(), First: d.HowToBringBack()})
+	}
+	return problems
 }

@@ -41,6 +41,14 @@ func (v View) FindDisk(id NodeID) (HostDisk, bool) {
 	return HostDisk{}, false
 }
 
+// nameOf returns what people call a node that FindDisk has found on d. The bare path is only for the disk that is there now.
+func (d HostDisk) nameOf(id NodeID) string {
+	if id != d.Node {
+		return d.Path + "'s predecessor"
+	}
+	return d.Path
+}
+
 // WithMountPoints returns a view for display, in which the mount points of disks replace the addresses of their nodes.
 func (v View) WithMountPoints() View {
 	if v.Disks == nil {
@@ -48,7 +56,7 @@ func (v View) WithMountPoints() View {
 	}
 	rename := func(id NodeID, address *string) {
 		if d, ok := v.FindDisk(id); ok {
-			*address = d.Path
+			*address = d.nameOf(id)
 		}
 	}
 	v.Nodes, v.Masters = slices.Clone(v.Nodes), slices.Clone(v.Masters)
@@ -74,13 +82,14 @@ func (v View) DiskWording() *strings.Replacer {
 	var pairs []string
 	for _, n := range v.Nodes {
 		if d, ok := v.FindDisk(n.ID); ok && n.URL != "" {
-			pairs = append(pairs, "start volume server "+d.Path, "bring back disk "+d.Path, "volume server "+d.Path, "disk "+d.Path, n.URL, d.Path)
+			name := d.nameOf(n.ID)
+			pairs = append(pairs, "start volume server "+name, "bring back disk "+name, "volume server "+name, "disk "+name, n.URL, name)
 		}
 	}
 	for _, m := range v.Masters {
 		if d, ok := v.FindDisk(m.ID); ok && m.Address != "" {
 			pairs = append(pairs, "stop "+m.Address+", and run weedd recover", "stop weedd, and run weedd recover --disk "+volume.ShellQuote(d.Path),
-				"master "+m.Address, "the master on "+d.Path, m.Address, d.Path)
+				"master "+m.Address, "the master on "+d.nameOf(m.ID), m.Address, d.nameOf(m.ID))
 		}
 	}
 	if v.IsOnlyDisks() {
@@ -89,10 +98,14 @@ func (v View) DiskWording() *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
+const mountFormerDisk = "mount a disk that had it at a free path of the key disks, even one that was replaced or removed, and see the status again"
+
 // adviceForDisks has pairs: advice for hosts, and what takes its place if the cluster is the disks of one host.
 var adviceForDisks = []string{
 	"add a disk or a volume server", "add a disk with weedd disk add",
 	"add a volume server", "add a disk with weedd disk add",
+	"bring back a disk or data directory that has a copy in sync, and nothing else is needed", mountFormerDisk,
+	"bring back the nodes or disks that had them, and nothing else is needed", mountFormerDisk,
 	"to volume.disks, restart weedd there, and", "with weedd disk add, and",
 	"give each host a rack of its own (rack in the configuration), and use weedd replication to put copies into different racks, as with 010", "add a disk with weedd disk add",
 	"one host down", "one dead disk",

@@ -15,6 +15,9 @@ import (
 const (
 	diskOutOfUse    problemType = "disk-out-of-use"
 	diskUnused      problemType = "disk-unused"
+	diskNeeded      problemType = "disk-needed"
+	diskLeaving     problemType = "disk-leaving"
+	diskCloned      problemType = "disk-cloned"
 	disksShared     problemType = "disks-shared"
 	disksConverting problemType = "disks-converting"
 )
@@ -22,28 +25,32 @@ const (
 // endWithDisk lists the problems that a faulty disk causes, and that end when it is replaced.
 var endWithDisk = []problemType{volumeDegraded, shardsMissing, shardsStuck, codingShort, repairStuck, volumesUnreported}
 
-func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewProblem {
-	return withDiskProblems(a.view, others)
-}
-
 // withDiskProblems returns the problems of v.Disks, and then the others, except those that only follow from them.
-func withDiskProblems(v *cluster.View, others []cluster.ViewProblem) (problems []cluster.ViewProblem) {
+func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewProblem {
+	v := a.view
 	if v.Disks == nil {
 		return others
 	}
+	problems := a.adviseOnFormerDisks(others)
 	if v.Disks.Converting != "" {
 		p := warnProblem(disksConverting, "the store is not converted to the key disks yet, so a dead disk can still lose data")
 		problems = append(problems, withCommand(withFirstStep(p, "unless the conversion is running, begin or continue it"), remoteDiskHost(v), "weedd disk convert"))
 	}
 	for _, d := range v.Disks.Disks {
+		if d.OldClone {
+			problems = append(problems, infoProblem(diskCloned, "disk %s is an old clone, and has taken the place of its original, which is dead or missing; it gets what it lacks from the other disks", d.Path))
+		}
 		switch {
 		case d.IsFaulty():
 			problems = append(problems, faultyDiskProblem(v, d))
+		case d.IsMember() && a.isDraining(d.Node):
+			problems = append(problems, leavingDiskProblem(v, d))
+		case slices.ContainsFunc(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path }):
 		case d.Shares != "" && !v.Disks.Trial:
 			p := warnProblem(disksShared, "%s and %s are on one device, and would be lost together", d.Shares, d.Path)
 			problems = append(problems, withFirstStep(p, "add another disk with weedd disk add, and then run weedd disk remove %s", volume.ShellQuote(d.Path)))
 		case !d.IsMember() && d.State != cluster.DiskMissing && v.Disks.Converting == "":
-			problems = append(problems, unusedDiskProblem(v, d))
+			problems = append(problems, unusedDiskProblem(v, d, mayLackData(v, others)))
 		}
 	}
 	if v.IsOnlyDisks() && len(v.Disks.Faulty()) > 0 {
@@ -65,6 +72,9 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem 
 		step = "mount a blank disk there"
 	case cluster.DiskHanging: // its process cannot end, and keeps the file system busy
 		step = "detach it with umount -l, and mount a blank disk there"
+	}
+	if d.Unfit != "" {
+		step += ", " + d.Unfit
 	}
 	if d.State != cluster.DiskDead {
 		step = d.HowToBringBack() + ", and nothing else is needed; if it is permanently lost, " + step
@@ -90,10 +100,28 @@ func withReplaceCommand(v *cluster.View, p cluster.ViewProblem, path string) clu
 	return withCommand(p, remoteDiskHost(v), command, path)
 }
 
+// leavingDiskProblem reports a disk that works and is drained, as weedd disk remove leaves it if it is interrupted.
+func leavingDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
+	p := warnProblem(diskLeaving, "disk %s is drained and gets no new data, but is still part of the store", d.Path)
+	if len(v.Disks.Members()) <= cluster.MetadataCopies || len(v.Disks.Faulty()) > 0 { // its removal would be refused
+		return withCommand(p, "", "weedd drain --undo", d.Path)
+	}
+	p = withFirstStep(p, "to keep the disk, run weedd drain --undo %s; otherwise finish its removal, unless that is running", volume.ShellQuote(d.Path))
+	return withCommand(p, remoteDiskHost(v), "weedd disk remove", d.Path)
+}
+
+// mayLackData reports whether a disk that is not used could have something that the store lacks.
+func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
+	isLoss := func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError || p.Headline != "" }
+	return v.Summary.NotWhole > 0 || awaitsReports(v) || slices.ContainsFunc(problems, isLoss)
+}
+
 // unusedDiskProblem reports a configured path that has no disk of the store.
-func unusedDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
+func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cluster.ViewProblem {
 	p := infoProblem(diskUnused, "%s is not used: %s", d.Path, d.Why)
 	switch faulty := len(v.Disks.Faulty()); {
+	case d.State == cluster.DiskReplaced && mayBeNeeded:
+		return withFirstStep(p, "keep its files while the store may lack data; weedd volume export can read them")
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.State != cluster.DiskBlank:

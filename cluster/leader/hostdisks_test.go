@@ -65,10 +65,17 @@ func (l *lab) setDisk(id volume.NodeID, state cluster.DiskState) {
 	}
 }
 
-// takeDisk does what weedd disk add and weedd disk replace do.
+// takeDisk does what the commands under weedd disk do.
 func (l *lab) takeDisk(path string) {
 	for _, d := range l.view().Disks.Faulty() {
 		l.setDisk(d.Node, cluster.DiskWorking)
+	}
+	for _, d := range l.view().Disks.Members() {
+		if d.Path == path && len(l.view().Drains) > 0 {
+			l.changeDisks(func(h *cluster.HostDisks) {
+				h.Disks = slices.DeleteFunc(h.Disks, func(o cluster.HostDisk) bool { return o == d })
+			})
+		}
 	}
 	l.forgetPath(path)
 }
@@ -127,6 +134,21 @@ var diskCases = []problemCase{
 		l.setDisk("b", cluster.DiskDead)
 		return l, nil
 	}},
+	{is: "disk-needed", says: "/mnt/old was replaced or removed", command: "weedd disk rescue /mnt/old", cause: func(t *testing.T) (*lab, func()) {
+		l, lost := withLostVolume(t)
+		l.mountFormer(lost)
+		return l, nil
+	}},
+	{is: "disk-leaving", says: "weedd drain --undo /mnt/d", command: "weedd disk remove /mnt/d", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c", "d")
+		l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "/mnt/d"}})
+		return l, nil
+	}},
+	{is: "disk-cloned", says: "disk /mnt/b is an old clone", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].OldClone = true })
+		return l, func() { l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].OldClone = false }) }
+	}},
 	{is: "disks-shared", says: "weedd disk remove /mnt/b", cause: func(t *testing.T) (*lab, func()) {
 		l := onDisks(t, 1, "a", "b", "c")
 		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].Shares = "/mnt/a" })
@@ -162,6 +184,70 @@ var diskCases = []problemCase{
 		l.setDisk("b", cluster.DiskStarting)
 		return l, func() { l.setDisk("b", cluster.DiskWorking) }
 	}},
+}
+
+// withLostVolume returns a lab that has given up both disks of a volume, and the copy that one of them has.
+func withLostVolume(t *testing.T) (*lab, cluster.FormerCopy) {
+	l := onDisks(t, 1, "a", "b", "c", "d", "e")
+	e := l.view().Volumes[0].Entry
+	for _, h := range e.InSync {
+		l.kill(h.Node)
+	}
+	for _, h := range e.InSync {
+		l.operate(cluster.Operation{Drain: &cluster.Drain{Node: string(h.Node)}})
+		l.changeDisks(func(host *cluster.HostDisks) {
+			host.Disks = slices.DeleteFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Node == h.Node })
+		})
+	}
+	l.sees("the volume is to be forgotten", advises("weedd forget"))
+	return l, cluster.FormerCopy{Path: "/mnt/old", Volume: e.Volume, Collection: e.Spec.Collection, Copy: e.InSync[0].Copy, Size: 1000}
+}
+
+func advises(text string) func([]cluster.ViewProblem) bool {
+	return func(all []cluster.ViewProblem) bool {
+		return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return strings.Contains(p.First+p.Command, text) })
+	}
+}
+
+// mountFormer mounts disks with these copies, in place of the former ones that are there.
+func (l *lab) mountFormer(copies ...cluster.FormerCopy) {
+	l.changeDisks(func(h *cluster.HostDisks) {
+		h.Disks, h.Former = h.Members(), copies
+		for _, c := range copies {
+			h.Disks = append(h.Disks, cluster.HostDisk{Path: c.Path, State: cluster.DiskReplaced})
+		}
+	})
+}
+
+func TestWhatAFormerDiskIsNeededFor(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, inSync := withLostVolume(t)
+		older, unrelated, ofAnother := inSync, inSync, inSync
+		older.Path, older.Copy, older.Size = "/mnt/older", 77, 500
+		unrelated.Collection = "of-an-earlier-cluster"
+		l.grow(volume.Spec{Collection: "well", Placement: 1})
+		ofAnother.Volume = l.view().Volumes[len(l.view().Volumes)-1].Entry.Volume
+		ofAnother.Collection, ofAnother.Copy, ofAnother.Size = "well", 78, 1<<30
+		outdated := older
+		outdated.Outdated = true
+		for _, c := range []struct{ mounted, want []cluster.FormerCopy }{
+			{[]cluster.FormerCopy{older, inSync}, []cluster.FormerCopy{inSync}},
+			{[]cluster.FormerCopy{older}, []cluster.FormerCopy{outdated}},
+			{[]cluster.FormerCopy{unrelated}, nil},
+			{[]cluster.FormerCopy{ofAnother}, nil},
+		} {
+			l.mountFormer(c.mounted...)
+			v := l.view()
+			if !slices.Equal(v.Disks.Former, c.want) || advises("weedd forget")(v.Problems) != (c.want == nil) || advises("delete its directory")(v.Problems) {
+				t.Errorf("of %+v it needs %+v, and says %+v", c.mounted, v.Disks.Former, v.Problems)
+			}
+		}
+		l.mountFormer(inSync)
+		l.setDisk(l.view().Disks.Members()[0].Node, cluster.DiskStarting)
+		l.sees("it waits for the disk that starts", func(all []cluster.ViewProblem) bool {
+			return advises("wait: it is not known yet")(all) && !advises("weedd forget")(all) && !advises("weedd disk rescue")(all)
+		})
+	})
 }
 
 // survives waits, first for at least the given time, until the line about what the store survives begins so.

@@ -20,7 +20,7 @@ import (
 // Names in the data directory.
 const (
 	NodeFile        = "node-id"        // the node id: 16 hex digits
-	clusterFile     = "cluster-id"     // the cluster that this directory belongs to
+	ClusterFile     = "cluster-id"     // the cluster that this directory belongs to
 	MembersFile     = "members"        // addresses of nodes, kept by gossip
 	RaftDir         = "raft"           // raft's own state
 	NamesDir        = "names"          // the names of S3, kept by masters
@@ -116,7 +116,7 @@ func Open(fs vfs.FS, path string) (_ *Dir, err error) {
 		}
 	}
 	d.id = volume.NodeID(id)
-	cluster, err := d.Read(clusterFile)
+	cluster, err := d.Read(ClusterFile)
 	d.cluster.Store(&cluster)
 	return d, err
 }
@@ -154,7 +154,7 @@ func (d *Dir) SetClusterID(id string) error {
 	case own != "":
 		return fmt.Errorf("data directory %s belongs to cluster %s, not to %s; a node needs an empty data directory to join another cluster", d.path, own, id)
 	}
-	if err := d.Write(clusterFile, id); err != nil {
+	if err := d.Write(ClusterFile, id); err != nil {
 		return err
 	}
 	d.cluster.Store(&id)
@@ -165,7 +165,7 @@ func (d *Dir) SetClusterID(id string) error {
 func (d *Dir) LeaveCluster() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.Write(clusterFile, ""); err != nil {
+	if err := d.Write(ClusterFile, ""); err != nil {
 		return err
 	}
 	d.cluster.Store(new(string))
@@ -231,7 +231,7 @@ func Inspect(path string) Summary {
 	h := Summary{Runs: InUse(path)}
 	d := Unlocked(vfs.OS{}, path)
 	h.Node, _ = d.Read(NodeFile)
-	h.ClusterID, _ = d.Read(clusterFile)
+	h.ClusterID, _ = d.Read(ClusterFile)
 	h.Disks, _ = d.Disks()
 	members, _ := d.Read(MembersFile)
 	h.Members = strings.Fields(members)

@@ -14,9 +14,10 @@ import (
 
 // A Request is what a command sends to the supervisor of its host. That works while no master does.
 type Request struct {
-	Change *Change `json:"change,omitempty"` // without it and Step, the request only asks for the disks
-	Step   *Step   `json:"step,omitempty"`
-	DryRun bool    `json:"dry_run,omitempty"`
+	Change  *Change `json:"change,omitempty"` // without it, Step and Restart, the request only asks for the disks
+	Step    *Step   `json:"step,omitempty"`
+	Restart string  `json:"restart,omitempty"` // the path of a disk whose node is to find what was rescued
+	DryRun  bool    `json:"dry_run,omitempty"`
 }
 
 // An Answer has the disks as they are after a Request.

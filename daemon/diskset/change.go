@@ -3,6 +3,7 @@ package diskset
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -109,16 +110,28 @@ func (c Change) findBlank(host cluster.HostDisks, sights []Sight) (Sight, error)
 	return sights[i], CheckBlank(sights[i], members, host.Trial)
 }
 
-// NoteUnfit sets cluster.HostDisk.Unfit for each blank path that findBlank would refuse.
-func NoteUnfit(disks []cluster.HostDisk, sights []Sight, isTrial bool) {
+// NoteUnfit sets cluster.HostDisk.Unfit for each blank path that findBlank would refuse, and for a member that is expected where nobody looks.
+func NoteUnfit(disks []cluster.HostDisk, sights []Sight, host config.Config) {
 	for i, d := range disks {
+		if d.State == cluster.DiskMissing && !isWatched(d.Path, sights, host) {
+			disks[i].Unfit = fmt.Sprintf("add %s to the key disks, and reload weedd", d.Path)
+		}
 		if d.State != cluster.DiskBlank {
 			continue
 		}
-		if _, err := (Change{New: d.Path}).findBlank(cluster.HostDisks{Disks: disks, Trial: isTrial}, sights); err != nil {
+		if _, err := (Change{New: d.Path}).findBlank(cluster.HostDisks{Disks: disks, Trial: host.DisksTrial}, sights); err != nil {
 			disks[i].Unfit = err.Error()
 		}
 	}
+}
+
+// isWatched reports whether the key disks has a path, or will match it once it exists.
+func isWatched(path string, sights []Sight, host config.Config) bool {
+	return slices.ContainsFunc(sights, func(s Sight) bool { return s.Path == path }) || slices.ContainsFunc(host.Disks, func(pattern string) bool {
+		pattern, _ = filepath.Abs(pattern) // without a working directory, "" matches nothing
+		prefix, hasStar := strings.CutSuffix(pattern, "*")
+		return hasStar && strings.HasPrefix(path, prefix) && filepath.Dir(path) == filepath.Dir(pattern)
+	})
 }
 
 // findOld returns the member that is named. Without a name it is the faulty one at the new path, or the only faulty one.

@@ -69,7 +69,10 @@ func TestAPathCountsOnlyForWhatIsOnIt(t *testing.T) {
 		"a replaced disk is back": {
 			[]Sight{at("/0", m(2)), m(1), at("/2", member(5, replaced)), m(3), m(4)}, "1/1:working 5/2:working 3/3:working 4/4:working /0:replaced"},
 		"it is back in place of its successor": {
-			[]Sight{m(1), m(2), member(3, replaced), m(4)}, "1/1:working 5/2:missing 3/3:working 4/4:working"},
+			[]Sight{m(1), m(2), member(3, replaced), m(4)}, "1/1:working 5/5:missing 3/3:working 4/4:working /2:replaced"},
+		"another machine, where a disk has the path of the dead one": {
+			[]Sight{m(1), at("/2", m(3)), at("/3", m(4))}, "1/1:working 2/4:missing 3/2:working 4/3:working"},
+		"the same with two dead ones": {[]Sight{at("/1", m(3)), at("/2", m(4))}, "1/3:missing 2/4:missing 3/1:working 4/2:working"},
 		"a change that one disk got before a crash, and another that the rest got": {
 			[]Sight{member(1, r.With(member(6, nil))), at("/2", member(5, replaced)), member(3, replaced), member(4, replaced)},
 			"1/1:working 5/2:working 3/3:working 4/4:working"},
@@ -81,6 +84,26 @@ func TestAPathCountsOnlyForWhatIsOnIt(t *testing.T) {
 		if again, _ := Judge(roster, c.sights); !again.Equal(roster) {
 			t.Errorf("%s: a second look changes the roster from %+v to %+v", name, roster, again)
 		}
+	}
+}
+
+func TestAnOldCloneIsUsedOnlyWithoutItsOriginalAndIsKnownThen(t *testing.T) {
+	t.Parallel()
+	labelled := func(r *Roster) []Sight { return []Sight{member(1, r), member(2, r), member(3, r), member(4, r)} }
+	early := fourDisks()
+	stamped := early.clone()
+	stamped.Stamp++
+	if _, disks := Judge(nil, append(labelled(stamped)[1:], member(1, early))); disks[0].OldClone {
+		t.Error("a disk that has only missed a start counts as a clone")
+	}
+	late, _ := Judge(nil, labelled(stamped))
+	clone, others := member(1, early), labelled(late)[1:]
+	if _, disks := Judge(nil, append([]Sight{clone}, others...)); !disks[0].OldClone || disks[0].State != cluster.DiskWorking {
+		t.Errorf("without the original: %+v", disks[0])
+	}
+	_, disks := Judge(nil, append([]Sight{clone, at("/5", member(1, late))}, others...))
+	if got := describe(disks); got != "1/5:working 2/2:working 3/3:working 4/4:working /1:duplicate" || disks[0].OldClone {
+		t.Errorf("beside the original: %s", got)
 	}
 }
 

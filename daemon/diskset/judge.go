@@ -2,8 +2,10 @@ package diskset
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"weedd/cluster"
 )
@@ -21,6 +23,10 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	for i, m := range r.Disks {
 		d := cluster.HostDisk{Path: m.Path, Node: m.Node, Name: m.Name, Master: m.Master, Replaces: m.Replaces}
 		d.State, d.Why = r.stateOfMember(m, found[i])
+		d.OldClone = found[i].isOldCloneOf(m)
+		if d.State == cluster.DiskWorking && !d.OldClone && found[i].Roster != nil {
+			r.Disks[i].Stamp, r.Stamp = found[i].Roster.Stamp, max(r.Stamp, found[i].Roster.Stamp)
+		}
 		for j, earlier := range disks {
 			if d.State == cluster.DiskWorking && earlier.State == cluster.DiskWorking && found[i].Place.shares(found[j].Place) {
 				d.Shares = cmp.Or(d.Shares, earlier.Path)
@@ -58,7 +64,7 @@ func newest(known *Roster, sights []Sight) *Roster {
 	}
 	claims := claimsOfStores(known, sights)
 	return slices.MaxFunc(rosters, func(a, b *Roster) int {
-		return cmp.Or(cmp.Compare(claims[a.Set], claims[b.Set]), a.Generation-b.Generation, copies(a)-copies(b))
+		return cmp.Or(cmp.Compare(claims[a.Set], claims[b.Set]), a.Generation-b.Generation, copies(a)-copies(b), a.Stamp-b.Stamp)
 	})
 }
 
@@ -95,14 +101,16 @@ func (r *Roster) HasMembersOf(other *Roster) bool {
 }
 
 // locate sets the path of each member, and returns what is there; nil if that path is not configured. A member that
-// is nowhere is expected at a path that has no member, because the disks may have changed places.
+// is nowhere is expected at a path that has no member, because the disks may have changed places. No path gets
+// two disks, since advice about the one would hit the other.
 func (r *Roster) locate(sights []Sight) []*Sight {
 	found := make([]*Sight, len(r.Disks))
 	for _, fits := range []func(Member, Sight) bool{
-		func(m Member, s Sight) bool { return s.Node == m.Node && s.Path == m.Path },
+		func(m Member, s Sight) bool { return s.Node == m.Node && s.Path == m.Path && !s.isOldCloneOf(m) },
+		func(m Member, s Sight) bool { return s.Node == m.Node && !s.isOldCloneOf(m) },
 		func(m Member, s Sight) bool { return s.Node == m.Node },
-		func(m Member, s Sight) bool { return s.Path == m.Path },
-		func(_ Member, s Sight) bool { return s.Trouble != "" },
+		func(m Member, s Sight) bool { return s.Path == m.Path && !s.isIdentified() },
+		func(_ Member, s Sight) bool { return s.Trouble != "" && !s.isIdentified() },
 		func(_ Member, s Sight) bool { return !s.IsUsed },
 	} {
 		for i := range r.Disks {
@@ -114,7 +122,31 @@ func (r *Roster) locate(sights []Sight) []*Sight {
 			}
 		}
 	}
+	for i := range r.Disks {
+		if found[i] == nil {
+			r.Disks[i].Path = r.freePathFor(i, sights)
+		}
+	}
 	return found
+}
+
+// freePathFor returns the last path of the i-th member, or that with another number if another disk has taken it.
+func (r *Roster) freePathFor(i int, sights []Sight) string {
+	m := r.Disks[i]
+	isTaken := func(path string) bool {
+		return slices.ContainsFunc(sights, func(s Sight) bool { return s.Path == path }) ||
+			slices.ContainsFunc(r.Disks, func(other Member) bool { return other.Path == path && other.Node != m.Node })
+	}
+	path, stem := m.Path, strings.TrimRight(m.Path, "0123456789")
+	for number := 1; isTaken(path); number++ {
+		path = fmt.Sprint(stem, number)
+	}
+	return path
+}
+
+// isOldCloneOf reports whether a disk has the id of a member, and an earlier label than the member has had. s may be nil.
+func (s *Sight) isOldCloneOf(m Member) bool {
+	return s != nil && s.Node == m.Node && s.Roster != nil && s.Roster.Stamp < m.Stamp
 }
 
 func (r *Roster) stateOfMember(m Member, s *Sight) (cluster.DiskState, string) {

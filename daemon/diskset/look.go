@@ -29,6 +29,9 @@ type Sight struct {
 	Place Place // Look leaves it to the caller
 }
 
+// isIdentified reports whether it is known which disk this is.
+func (s Sight) isIdentified() bool { return s.Node != "" && s.Roster != nil }
+
 // Look examines the disk at path. It writes nothing, and after the first time reads only what the kernel has in memory,
 // so it lets a disk sleep. It hangs while the file system is frozen. The error says that this process cannot look now.
 func Look(files vfs.FS, path string) (Sight, error) {

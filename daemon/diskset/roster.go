@@ -19,6 +19,8 @@ type Roster struct {
 	Set        string   `json:"set"`
 	Generation int      `json:"generation"` // rises with each change, except one of paths
 	Disks      []Member `json:"disks"`
+	// Stamp rises at each start, and when a second disk with a member's id appears. A clone does not get the later stamps.
+	Stamp int `json:"stamp,omitempty"`
 
 	OldNode          volume.NodeID `json:"old_node,omitempty"` // while a conversion is under way; see convert.go
 	IsOldNodeStopped bool          `json:"old_node_stopped,omitempty"`
@@ -33,6 +35,7 @@ type Member struct {
 	Path   string        `json:"path"` // where it was seen last
 
 	Replaces volume.NodeID `json:"replaces,omitempty"`
+	Stamp    int           `json:"stamp,omitempty"` // the highest that was seen in its own label
 }
 
 // founders is how many disks of a new store have a master.
@@ -60,7 +63,7 @@ func (r *Roster) With(s Sight) *Roster {
 func (r *Roster) Replacing(old volume.NodeID, s Sight) *Roster {
 	next := r.next()
 	m := &next.Disks[r.index(old)]
-	m.Node, m.Replaces, m.Slot, m.Path = s.Node, old, r.freeSlot(), s.Path
+	m.Node, m.Replaces, m.Slot, m.Path, m.Stamp = s.Node, old, r.freeSlot(), s.Path, 0
 	return next
 }
 
@@ -87,7 +90,7 @@ func (r *Roster) Equal(other *Roster) bool {
 	if r == nil || other == nil {
 		return r == other
 	}
-	return r.Set == other.Set && r.Generation == other.Generation && slices.Equal(r.Disks, other.Disks)
+	return r.Set == other.Set && r.Generation == other.Generation && r.Stamp == other.Stamp && slices.Equal(r.Disks, other.Disks)
 }
 
 func (r *Roster) index(node volume.NodeID) int {

@@ -10,12 +10,13 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 )
 
 // Survivor returns the configuration of the node that `weedd recover` continues with, and the nodes of the masters' disks
-// that are out of use. chosen is the path of that node's disk, or "" if only one disk with a master is left.
+// that are out of use, and of all that were replaced. chosen is the path of that node's disk, or "" if only one disk with a master is left.
 func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Config, lost []volume.NodeID, err error) {
 	paths, _ := host.DiskPaths() // the configuration is valid
 	if chosen != "" {
@@ -37,10 +38,13 @@ func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Confi
 	}
 	var left []string
 	for _, d := range disks {
+		if d.Replaces != "" {
+			lost = append(lost, d.Replaces)
+		}
 		switch {
 		case d.Master && d.State != cluster.DiskWorking:
 			lost = append(lost, d.Node)
-		case d.Master && (chosen == "" || chosen == d.Path):
+		case d.Master && (chosen == "" || chosen == d.Path) && hasJoined(files, d.Path):
 			m, _ := roster.Member(d.Node)
 			cfg, left = roster.NodeConfig(host, m), append(left, d.Path)
 		}
@@ -54,6 +58,12 @@ func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Confi
 		return cfg, nil, fmt.Errorf("%s is no working disk with a master; `weedd disk list` shows those as holding metadata", chosen)
 	}
 	return cfg, nil, errors.New("no disk with a master is left; start weedd, replace each lost disk with `weedd disk replace --force PATH`, and run `weedd takeover --without PATH,PATH,PATH` with their paths")
+}
+
+// hasJoined reports whether the node of a disk belongs to a cluster. That of a new disk does only once it has met a leader.
+func hasJoined(files vfs.FS, path string) bool {
+	id, err := datadir.Unlocked(files, NodeDir(path)).Read(datadir.ClusterFile)
+	return id != "" || err != nil
 }
 
 // lookInTime is Look for a process that must go on if the disk hangs.

@@ -68,23 +68,25 @@ func (m *Role) isFormerDisk(v cluster.View, id cluster.NodeID) bool {
 	return n.OnDisk && v.Disks != nil && !v.Disks.Has(id)
 }
 
-// diskQuorumProblems is quorumProblems for a cluster that is the disks of one host. No disk can be replaced without a leader.
-func diskQuorumProblems(v cluster.View, self cluster.NodeID) (problems []cluster.ViewProblem) {
-	lost := 0
-	for _, d := range v.Disks.Faulty() {
-		problems = append(problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: d.Fault(), First: d.HowToBringBack()})
-		if d.Master {
-			lost++
-		}
+// diskQuorumProblems is quorumProblems for a cluster that is the disks of one host. A disk that was replaced keeps its
+// vote until a leader gives that to the new one.
+func diskQuorumProblems(v cluster.View) []cluster.ViewProblem {
+	voters := slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter })
+	left := slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
+		return d.IsFaulty() || !d.Master || !slices.ContainsFunc(voters, func(m cluster.ViewMaster) bool { return m.ID == d.Node })
+	})
+	if slices.ContainsFunc(voters, func(m cluster.ViewMaster) bool { return m.ID == "" }) { // it may be on any disk that works
+		left = slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool { return d.IsFaulty() || !d.Master })
 	}
-	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: "no master leads", First: "wait a moment for the election; if it does not end, weedd doctor checks the disks"}
-	if lost > cluster.MetadataCopies/2 {
-		p.What += ": two of the three disks with the metadata are out of use"
-		own, _ := v.FindDisk(self)
-		p.Command = "weedd recover --disk " + volume.ShellQuote(own.Path)
-		p.First = "bring back one of them, and nothing else is needed; only if both are permanently lost, stop weedd (see weedd recover --help)"
-	}
-	return append(problems, p)
+	return v.Disks.ProblemsWithoutLeader(left, len(voters))
+}
+
+// newDiskProblems is diskQuorumProblems for the master of a new disk, which knows no votes. It takes the masters that belong to a cluster for voters.
+func newDiskProblems(v cluster.View, members []cluster.Node) []cluster.ViewProblem {
+	left := slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
+		return d.IsFaulty() || !d.Master || slices.ContainsFunc(members, func(n cluster.Node) bool { return n.ID == d.Node && n.ClusterID == "" })
+	})
+	return v.Disks.ProblemsWithoutLeader(left, cluster.MetadataCopies)
 }
 
 // diskHangs reports whether node is that of a disk of this host which hangs.

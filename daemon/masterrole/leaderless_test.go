@@ -27,15 +27,29 @@ func TestNoRecoveryIsAdvisedWhileMastersRunWithAnotherKey(t *testing.T) {
 	}
 }
 
-func TestRecoveryIsAdvisedOnlyWithoutTwoDisksOfTheMetadata(t *testing.T) {
+func TestRecoveryIsAdvisedOnlyWithoutAMajorityOfVotes(t *testing.T) {
 	t.Parallel()
-	for second, want := range map[cluster.DiskState]string{cluster.DiskWorking: "", cluster.DiskStarting: "", cluster.DiskDead: "weedd recover --disk '/mnt/a b'"} {
-		problems := diskQuorumProblems(cluster.View{Disks: &cluster.HostDisks{Disks: []cluster.HostDisk{
-			{Path: "/mnt/a b", Node: "a", Master: true, State: cluster.DiskWorking}, {Path: "/mnt/b", Node: "b", Master: true, State: cluster.DiskMissing},
-			{Path: "/mnt/c", Node: "c", Master: true, State: second}, {Path: "/mnt/d", Node: "d", State: cluster.DiskDead},
-		}}}, "a")
-		if problems[0].First != "mount it again" || problems[len(problems)-1].Command != want {
-			t.Errorf("with a disk that is %s: %+v", second, problems)
+	const recovery = "weedd recover --disk '/mnt/a b'"
+	voters := []cluster.ViewMaster{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}}
+	members := []cluster.Node{{ID: "a", ClusterID: "x"}, {ID: "c", ClusterID: "x"}, {ID: "new"}}
+	for _, c := range []struct {
+		third         cluster.HostDisk
+		says, command string
+	}{
+		{cluster.HostDisk{Node: "c", State: cluster.DiskWorking}, "wait a moment for the election", ""},
+		{cluster.HostDisk{Node: "c", State: cluster.DiskStarting}, "wait a moment for the election", ""},
+		{cluster.HostDisk{Node: "c", State: cluster.DiskDead}, "bring back one", recovery},
+		{cluster.HostDisk{Node: "new", State: cluster.DiskWorking, Replaces: "c"}, "bring back one", recovery},
+	} {
+		c.third.Path, c.third.Master = "/mnt/c", true
+		v := cluster.View{Masters: voters, Disks: &cluster.HostDisks{Disks: []cluster.HostDisk{
+			{Path: "/mnt/b", Node: "b", Master: true, State: cluster.DiskMissing}, c.third,
+			{Path: "/mnt/a b", Node: "a", Master: true, State: cluster.DiskWorking}, {Path: "/mnt/d", Node: "d", State: cluster.DiskDead},
+		}}}
+		for _, problems := range [][]cluster.ViewProblem{diskQuorumProblems(v), newDiskProblems(v, members)} {
+			if last := problems[len(problems)-1]; problems[0].First != "mount it again" || last.Command != c.command || !strings.Contains(last.First, c.says) {
+				t.Errorf("with %+v: %+v", c.third, problems)
+			}
 		}
 	}
 }

@@ -55,6 +55,8 @@ func (s *supervisor) obey(ctx context.Context, c net.Conn) (a diskset.Answer, er
 		a.Old, err = s.carryOut(ctx, *r.Change, r.DryRun)
 	} else if r.Step != nil {
 		err = s.takeStep(ctx, *r.Step, r.DryRun)
+	} else if r.Restart != "" {
+		err = s.restart(ctx, r.Restart)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,4 +68,19 @@ func (s *supervisor) obey(ctx context.Context, c net.Conn) (a diskset.Answer, er
 	}
 	a.HostDisks = s.host
 	return a, err
+}
+
+// restart stops the node of the disk at path as planned, and waits until it runs again.
+func (s *supervisor) restart(ctx context.Context, path string) error {
+	s.commands.Lock()
+	defer s.commands.Unlock()
+	var w *worker
+	runs := func() bool { w = s.workerAt(path); return w != nil && w.report.Runs && !w.mustRestart }
+	if s.await(ctx, runs) == nil {
+		s.change(func() { w.mustRestart = w.report.Runs })
+	}
+	if s.await(ctx, runs) != nil {
+		return fmt.Errorf("%s does not work; weedd status says why", path)
+	}
+	return nil
 }

@@ -26,6 +26,7 @@ const reportInterval = 500 * time.Millisecond
 // An order says what a worker should be doing.
 type order struct {
 	Claim   bool            // give the disk an id, if it is blank
+	Survey  bool            // report the copies on the disk
 	Label   *diskset.Roster // for the disk of Node; nil for none
 	Node    cluster.NodeID
 	Config  *config.Config // run Node with it; nil to run none
@@ -47,7 +48,8 @@ const (
 // A report says how a worker is.
 type report struct {
 	Sight      diskset.Sight
-	WriteError string // of the last claim or label
+	WriteError string               // of the last claim or label
+	Former     []cluster.FormerCopy // while the order asks for a survey
 
 	Runs     bool // its node takes connections
 	IsMaster bool

@@ -14,6 +14,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
 	"weedd/volume/base/pace"
+	"weedd/volume/base/vfs"
 )
 
 // A run is the life of a worker's node. Its methods do nothing for nil.
@@ -38,6 +39,9 @@ func (w *work) start(o order) *run {
 
 func (r *run) serve(o order, options daemon.Options) error {
 	w := r.work
+	if err := diskset.AdmitRescued(vfs.OS{}, o.Config.Data); err != nil {
+		return err
+	}
 	node, err := daemon.Open(*o.Config, options)
 	if err != nil {
 		return err

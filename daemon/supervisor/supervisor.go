@@ -232,11 +232,31 @@ func (s *supervisor) judge() {
 			w.failure, w.pause, w.startAt = "", 0, time.Time{} // the disk was the cause, so its node may start once it is back
 		}
 	}
-	diskset.NoteUnfit(disks, s.sights(), s.cfg.DisksTrial)
+	s.noteClones(roster, disks)
+	diskset.NoteUnfit(disks, s.sights(), s.cfg)
 	if !slices.Equal(disks, s.host.Disks) {
 		s.announce(disks)
 	}
 	s.roster, s.host = roster, cluster.HostDisks{Set: roster.Set, Trial: s.cfg.DisksTrial, Disks: disks, Converting: roster.OldNode}
+	for _, w := range s.workers {
+		if roster.IsFormer(w.sight()) {
+			s.host.Former = append(s.host.Former, w.report.Former...)
+		}
+	}
+}
+
+// noteClones raises the roster's stamp when that is due. It also remembers the old clones that are in use, since they get new labels.
+func (s *supervisor) noteClones(roster *diskset.Roster, disks []cluster.HostDisk) {
+	isNewTwin := func(d cluster.HostDisk) bool {
+		return d.State == cluster.DiskDuplicate && !slices.Contains(s.host.Disks, d)
+	}
+	if s.host.Set == "" || slices.ContainsFunc(disks, isNewTwin) {
+		roster.Stamp++
+	}
+	for i, d := range disks {
+		wasClone := func(was cluster.HostDisk) bool { return was.OldClone && was.Node == d.Node && was.Path == d.Path }
+		disks[i].OldClone = d.OldClone || slices.ContainsFunc(s.host.Disks, wasClone)
+	}
 }
 
 // announce tells the log and systemd of the disks' new states.
@@ -270,6 +290,7 @@ func (s *supervisor) orderFor(w *worker) order {
 		return s.orderForOld(w, o)
 	}
 	sight := w.sight()
+	o.Survey = s.roster.IsFormer(sight)
 	m, isMember := s.roster.Member(sight.Node)
 	if !isMember || m.Path != w.path || !w.isFresh {
 		return o
@@ -277,7 +298,7 @@ func (s *supervisor) orderFor(w *worker) order {
 	o.Node, o.Label = m.Node, s.roster
 	_, isLabelled := sight.Roster.Member(m.Node)
 	mayStart := isLabelled && sight.Trouble == "" && time.Now().After(w.startAt)
-	if mayStart || w.order.Config != nil {
+	if (mayStart || w.order.Config != nil) && !w.mustRestart {
 		cfg := s.roster.NodeConfig(s.withKey(s.cfg), m)
 		o.Config, o.Memory = &cfg, s.roster.MemoryOf(m, s.memory)
 	}

@@ -133,6 +133,7 @@ func (w *work) newReport() (r report, isKnown bool) {
 func (w *work) watchDisk() {
 	var o order
 	var last diskset.Sight
+	var surveyed cluster.NodeID
 	devices := newStallWatch()
 	for {
 		w.change(func() { w.lookingAt = time.Now() })
@@ -153,11 +154,26 @@ func (w *work) watchDisk() {
 		if hasWritten {
 			continue
 		}
+		surveyed = w.survey(o, last, surveyed)
 		select {
 		case o = <-w.toWrite:
 		case <-pace.AfterTick(reportInterval):
 		}
 	}
+}
+
+// survey reports the copies on a disk that was just seen, if the order asks for them. It reads them only once: done and
+// the result are the node of the disk whose copies are reported.
+func (w *work) survey(o order, s diskset.Sight, done cluster.NodeID) cluster.NodeID {
+	switch {
+	case !o.Survey:
+		w.change(func() { w.report.Former = nil })
+		return ""
+	case s.Node != done:
+		copies := diskset.FormerCopies(vfs.OS{}, w.path)
+		w.change(func() { w.report.Former = copies })
+	}
+	return s.Node
 }
 
 // write makes a disk that was just seen as an order wants it, and reports whether it has changed the disk.

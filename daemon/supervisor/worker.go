@@ -44,6 +44,8 @@ type worker struct {
 	startAt   time.Time // of the next node, at the earliest
 	pause     time.Duration
 	failure   string // why its last node has ended; "" if that was ordered, or another has run since
+
+	mustRestart bool // until the present process has ended
 }
 
 // A process is one life of a worker.
@@ -115,6 +117,7 @@ func (s *supervisor) noteEnd(w *worker, exit error) {
 		w.startAt = time.Now().Add(w.pause)
 	}
 	w.spawnAt = w.process.began.Add(firstPause)
+	w.mustRestart = false
 	close(w.process.orders)
 	w.process, w.isFresh, w.report = nil, false, report{Sight: w.report.Sight}
 }

@@ -35,7 +35,7 @@ func newDiskCommand() *cobra.Command {
 as "weedd server /data{1...4}". weedd knows its disks by their labels, wherever they are
 mounted. After the first start, it takes a blank disk only by one of these commands.`,
 	}
-	cmd.AddCommand(newDiskListCommand(), newDiskAddCommand(), newDiskReplaceCommand(), newDiskRemoveCommand(), newDiskConvertCommand(), newDiskMastersCommand())
+	cmd.AddCommand(newDiskListCommand(), newDiskAddCommand(), newDiskReplaceCommand(), newDiskRemoveCommand(), newDiskRescueCommand(), newDiskConvertCommand(), newDiskMastersCommand())
 	return cmd
 }
 
@@ -93,7 +93,8 @@ func newDiskReplaceCommand() *cobra.Command {
 		Short: "Put a blank disk in the place of one that is out of use",
 		Long: `Put the blank disk that is mounted at PATH in the place of one that is dead, missing or
 otherwise out of use. PATH need not be the old disk's mount point. What the old disk had
-is rebuilt in the background. If it ever comes back, weedd leaves it alone.` + diskHelp,
+is rebuilt in the background. If it ever comes back, weedd leaves it alone; only
+"weedd disk rescue" reads from it.` + diskHelp,
 		Example: `  mount /srv/weedd/disk2 && weedd disk replace /srv/weedd/disk2
   weedd disk replace /srv/weedd/disk5 --old /srv/weedd/disk2`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"slices"
 	"strings"
 
 	"weedd/cluster"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/client"
+	"weedd/daemon/diskset"
+	"weedd/volume"
 )
 
 // printLeaderless prints what the first master that knows no leader can tell. It returns nil if
@@ -24,6 +28,46 @@ func printLeaderless(ctx context.Context, c *client.Client, asJSON bool, out io.
 		return command.WithExitCode(command.ExitUnreachable, errors.Join(errors.New("no master leads"), err))
 	}
 	return nil
+}
+
+// printOwnDisks prints the disks of this host, if that is the one whose masters do not answer. It returns nil if it is
+// not, and otherwise the error of the command.
+func printOwnDisks(ctx context.Context, opt statusOptions, out io.Writer) error {
+	ctx, cancel := context.WithTimeout(ctx, opt.timeout)
+	defer cancel()
+	if command.EnvOf(ctx).Dial != nil || !isThisHost(ctx, opt.masters[len(opt.masters)-1]) {
+		return nil
+	}
+	a, err := (&diskRequester{requester: requester{masters: opt.masters}}).call(ctx, diskset.Request{})
+	masters := slices.DeleteFunc(a.Members(), func(d cluster.HostDisk) bool { return !d.Master })
+	if err != nil || len(a.Faulty()) == 0 {
+		return nil
+	}
+	v := cluster.View{Disks: &a.HostDisks, Problems: a.FaultProblems()}
+	switch {
+	case len(a.Masters) > 0:
+		v.Problems = append(v.Problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "only other hosts have masters now", Command: "weedd status --master " + volume.ShellQuote(a.Masters[0])})
+	case len(masters) == cluster.MetadataCopies:
+		v.Problems = a.ProblemsWithoutLeader(slices.DeleteFunc(masters, cluster.HostDisk.IsFaulty), cluster.MetadataCopies)
+	}
+	err = command.Print(out, opt.json, v, func() string {
+		command.EscapeLines(&v)
+		var b strings.Builder
+		printProblems(&b, v.Problems, true)
+		return diskTable(*v.Disks) + b.String()
+	})
+	return command.WithExitCode(command.ExitUnreachable, errors.Join(errors.New("no master answers"), err))
+}
+
+// isThisHost reports whether the address of a master is one of this host's.
+func isThisHost(ctx context.Context, master string) bool {
+	master = strings.TrimSuffix(master, "/")
+	host, _, _ := net.SplitHostPort(master[strings.LastIndexByte(master, '/')+1:])
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // a name that is unknown is not this host's
+	own, _ := net.InterfaceAddrs()
+	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), ip.String()+"/") })
+	})
 }
 
 // knownText is viewText for what one master knows. That includes nothing about volumes.

@@ -77,7 +77,7 @@ Exit codes: 0 if the cluster has no errors, 1 if it has some, 2 if no master cou
 reached or none is the leader. Warnings, such as for a volume that is being repaired, do
 not count. A node that is down is an error, even after a planned stop. So is a repair or a
 drain that is stuck. Without a leader, the command shows the nodes that one master knows,
-and what to do next.`,
+and what to do next. If no master answers, a host with the key disks shows those.`,
 		Example: `  weedd status
   weedd status --master 192.168.100.117:9333,192.168.100.172:9333,192.168.100.2:9333
   weedd status --volumes
@@ -236,6 +236,9 @@ func fetchStatus(ctx context.Context, opt statusOptions, q cluster.ViewQuery, ti
 	view, err := c.Summary(ctx, q)
 	if err != nil {
 		if err := printLeaderless(ctx, c, opt.json, out); err != nil {
+			return view, err
+		}
+		if err := printOwnDisks(ctx, opt, out); err != nil {
 			return view, err
 		}
 		return view, command.WithExitCode(command.ExitUnreachable, errors.Join(append([]error{err}, unreadyReasons(ctx, c)...)...))

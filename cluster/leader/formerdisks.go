@@ -1,0 +1,128 @@
+package leader
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// This file finds the data that only disks have which were replaced or removed. weedd disk rescue takes what it names.
+
+// adviseOnFormerDisks leaves only the needed copies in the view, and returns a problem for each disk with some. While
+// one may be needed, it takes all advice to give data up out of others.
+func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []cluster.ViewProblem) {
+	v := a.view
+	if len(v.Disks.Former) == 0 {
+		return nil
+	}
+	v.Disks = new(*v.Disks) // other views may share it
+	if awaitsReports(v) {
+		v.Disks.Former = nil
+		replaceGivingUp(others, "wait: it is not known yet whether a disk that was replaced or removed has this data")
+		return nil
+	}
+	v.Disks.Former = a.neededCopies(v.Disks.Former)
+	for _, d := range v.Disks.Disks {
+		own := slices.DeleteFunc(slices.Clone(v.Disks.Former), func(c cluster.FormerCopy) bool { return c.Path != d.Path })
+		if len(own) > 0 {
+			p := errorProblem(diskNeeded, "%s was replaced or removed, but has data of %s that no disk of the store has", d.Path, volume.Count(len(own), "volume"))
+			problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path))
+			replaceGivingUp(others, "first rescue the data on "+d.Path)
+		}
+	}
+	return problems
+}
+
+// awaitsReports reports whether a node that runs, or is about to, may have copies that the leader does not know.
+func awaitsReports(v *cluster.View) bool {
+	return slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard) || slices.ContainsFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
+		return !d.IsFaulty() && !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == d.Node && n.Alive })
+	})
+}
+
+// replaceGivingUp puts a step in the place of all advice to forget a volume, or to go on with a copy that lacks data.
+func replaceGivingUp(problems []cluster.ViewProblem, step string) {
+	for i, p := range problems {
+		if advice := p.First + p.Command; strings.Contains(advice, "weedd forget") || strings.Contains(advice, "weedd promote") {
+			problems[i].First, problems[i].Command, problems[i].On = step, "", ""
+		}
+	}
+}
+
+// neededCopies returns those of the copies that a volume needs to be read again. Of several that would do, it takes the newest.
+func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.FormerCopy) {
+	present := a.presentCopies()
+	newestFirst := func(x, y cluster.FormerCopy) int { return compareCopies(reportOf(y), reportOf(x)) }
+	for _, c := range slices.SortedStableFunc(slices.Values(former), newestFirst) {
+		vol := findVolume(a.observed, c.Volume)
+		if vol == nil || vol.Entry.Spec.Collection != c.Collection || vol.Entry.Restoring != nil {
+			continue
+		}
+		e := vol.Entry
+		available, _ := a.alive.show(vol).Available()
+		isLed := available > 0 && !e.Unsure
+		c.Outdated = !isLed && !slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Copy == c.Copy })
+		mayReturn := slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { _, ok := a.expectedBack(h.Node); return ok })
+		if addsData(c, e, isLed, present[c.Volume]) && !(c.Outdated && mayReturn) {
+			needed, present[c.Volume] = append(needed, c), append(present[c.Volume], reportOf(c))
+		}
+	}
+	return needed
+}
+
+// presentCopies returns the copies on the nodes that are up, whether the entries name them or not.
+func (a *adviser) presentCopies() map[volume.ID][]*volume.CopyReport {
+	present := map[volume.ID][]*volume.CopyReport{}
+	note := func(node volume.NodeID, r *volume.CopyReport) {
+		if a.alive[node] && r.State != volume.CopyLost {
+			present[r.Volume] = append(present[r.Volume], r)
+		}
+	}
+	for _, vol := range a.observed.Volumes {
+		for _, c := range vol.Copies {
+			note(c.Node, c.Report)
+		}
+	}
+	for _, s := range a.observed.Strays {
+		note(s.Node, s.Report)
+	}
+	return present
+}
+
+// addsData reports whether c has something that the present copies of its volume lack. isLed says that one of them is in sync.
+func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volume.CopyReport) bool {
+	encoding := c.Shards
+	if e.Coding != nil && !e.Unsure {
+		encoding = volume.Shards{Data: e.Coding.Data, End: e.Coding.End}
+	}
+	var shards uint32
+	for _, r := range present {
+		isWhole := r.Shards.Data == 0 || r.Whole > 0
+		if r.Copy == c.Copy || isWhole && compareCopies(r, reportOf(c)) >= 0 {
+			return false
+		}
+		if r.Shards.End == encoding.End {
+			shards |= r.Shards.Here
+		}
+	}
+	switch {
+	case encoding.Data > 0 && bits.OnesCount32(shards) >= encoding.Data:
+		return false
+	case c.Shards.Data == 0:
+		return !isLed
+	}
+	return (e.Coding != nil || e.Unsure) && c.Generation >= e.Generation && c.Shards.End == encoding.End && c.Shards.Here&^shards != 0
+}
+
+func reportOf(c cluster.FormerCopy) *volume.CopyReport {
+	return &volume.CopyReport{Copy: c.Copy, Generation: c.Generation, Size: c.Size, Shards: c.Shards}
+}
+
+// compareCopies is positive if x has later writes than y.
+func compareCopies(x, y *volume.CopyReport) int {
+	return cmp.Or(cmp.Compare(x.Generation, y.Generation), cmp.Compare(x.Size, y.Size))
+}

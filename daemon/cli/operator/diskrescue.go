@@ -1,0 +1,145 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/diskset"
+	"weedd/volume"
+	"weedd/volume/base/pace"
+)
+
+func newDiskRescueCommand() *cobra.Command {
+	var o diskRequester
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "rescue PATH",
+		Short: "Take back the data that only a replaced or removed disk has",
+		Long: `Copy the volumes and shards that no disk of the store has from a disk that was replaced or
+removed, and use them again. Mount it at a free path of the key disks first. It is only
+read, and does not become part of the store. Each disk that gets data pauses for a moment.
+
+If a copy on it is outdated, the command says what that lacks, and takes it only with --yes.` + diskHelp,
+		Example: "  mount -o ro /dev/sdf /srv/weedd/disk9 && weedd disk rescue /srv/weedd/disk9",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.rescue(cmd, absoluteIfPath(args[0]), yes)
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&yes, "yes", false, "take outdated copies too, because all newer ones are permanently lost")
+	return cmd
+}
+
+// rescue takes the copies at path that the leader names. One that cannot be taken does not hold up the others.
+func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bool) error {
+	a, err := o.call(cmd.Context(), diskset.Request{})
+	if err != nil {
+		return err
+	}
+	v, err := o.summary(cmd)
+	if err != nil {
+		return err
+	}
+	var copies []cluster.FormerCopy
+	if v.Disks != nil && v.Disks.Set == a.Set {
+		copies = slices.DeleteFunc(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path != path })
+	}
+	if len(copies) == 0 {
+		return fmt.Errorf("%s is not known to have data that the store lacks; weedd status names each disk that has", path)
+	}
+	var failures error
+	if o.tellOfOutdated(cmd, copies) && !takesOutdated {
+		copies = slices.DeleteFunc(copies, func(c cluster.FormerCopy) bool { return c.Outdated })
+		failures = command.UsageError("the outdated copies were not taken; if a disk with newer ones can be read, mount that too; otherwise add --yes")
+	}
+	working := slices.DeleteFunc(a.Members(), cluster.HostDisk.IsFaulty)
+	taken := map[cluster.HostDisk][]volume.ID{}
+	for _, c := range copies {
+		command.Lines(cmd.ErrOrStderr()).Linef("copying volume %d", c.Volume)
+		if to, err := diskset.Rescue(cmd.Context(), c, working); err != nil {
+			failures = errors.Join(failures, fmt.Errorf("volume %d: %w", c.Volume, err))
+		} else {
+			taken[to] = append(taken[to], c.Volume)
+		}
+	}
+	for to, ids := range taken {
+		failures = errors.Join(failures, o.useRescued(cmd, to, ids))
+	}
+	if failures != nil {
+		return failures
+	}
+	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(len(copies), "volume"), path))
+}
+
+// tellOfOutdated says what the outdated ones among the copies lack, and reports whether there are any.
+func (o *diskRequester) tellOfOutdated(cmd *cobra.Command, copies []cluster.FormerCopy) bool {
+	var ids []volume.ID
+	hasObjects := false
+	for _, c := range copies {
+		if !c.Outdated {
+			continue
+		}
+		ids, hasObjects = append(ids, c.Volume), hasObjects || volume.IsReserved(c.Collection)
+		since := "the disk was last in use"
+		if c.Written > 0 {
+			since = time.Unix(c.Written, 0).UTC().Format(time.DateTime + " UTC")
+		}
+		command.Lines(cmd.ErrOrStderr()).Linef("the copy of volume %d is outdated: it may lack whatever was written or deleted after %s", c.Volume, since)
+	}
+	if hasObjects {
+		fmt.Fprint(cmd.ErrOrStderr(), o.findObjectCost(cmd, ids).text(mayLoseBytes))
+	}
+	return len(ids) > 0
+}
+
+// rescueWithin is how long the leader may take to use the copies that a disk has got.
+const rescueWithin = time.Minute
+
+// useRescued lets a disk find the copies that it has got, and waits until their volumes can be read.
+func (o *diskRequester) useRescued(cmd *cobra.Command, disk cluster.HostDisk, ids []volume.ID) (failures error) {
+	if _, err := o.call(cmd.Context(), diskset.Request{Restart: disk.Path}); err != nil {
+		return err
+	}
+	until := time.Now().Add(rescueWithin)
+	for _, id := range ids {
+		err := o.continueWith(cmd, id, disk.Node)
+		for err != nil && time.Now().Before(until) && pace.Sleep(cmd.Context(), statusInterval) {
+			err = o.continueWith(cmd, id, disk.Node)
+		}
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("volume %d is on %s now, but cannot be read yet; weedd status says what it needs: %w", id, disk.Path, err))
+		}
+	}
+	return failures
+}
+
+// continueWith returns nil if a volume can be read. It promotes the copy on node if the volume has none in sync. Shards, and the copies of a
+// volume that waits since a recovery, are taken into use by the leader itself.
+func (o *diskRequester) continueWith(cmd *cobra.Command, id volume.ID, node cluster.NodeID) error {
+	c, err := o.client(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	v, err := c.Summary(cmd.Context(), cluster.ViewQuery{Volumes: []volume.ID{id}, Limit: 1})
+	if err != nil || len(v.Volumes) == 0 {
+		return err
+	}
+	vol := v.Volumes[0]
+	available, _ := vol.Available()
+	switch shards, isCoded := vol.Shards(); {
+	case vol.Entry.Unsure:
+		return errors.New("it waits since the masters were recovered")
+	case available == 0:
+		_, err = o.request(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: string(node)}})
+	case isCoded && !shards.Readable:
+		err = errors.New("it has too few shards")
+	}
+	return err
+}
