@@ -123,6 +123,7 @@ func TestE2E(t *testing.T) {
 	// These call t.Parallel, and run last.
 	run("volumes go into shards, and outlive a host there", coding)
 	run("disks of one host are replaced, added, removed and swapped", severalDisks)
+	run("the advice of a host with disks works as printed", advice)
 	run("a store of 0.4.0 is converted, and then survives a disk", converting)
 	run("a host with disks grows to three hosts", growing)
 	run("one disk with a master is enough to recover", recoveringOnDisks)

@@ -1,0 +1,492 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/tests/warnings"
+	"weedd/volume"
+	"weedd/volume/base/testkit"
+)
+
+// adviceStories reach the states of a host with disks, and do what its status says.
+var adviceStories = map[string]func(*patient){
+	"a move, and a removal that is interrupted": movedAndRemoved,
+	"two masters are replaced":                  twoMastersReplaced,
+	"all masters are lost":                      allMastersLost,
+	"a replaced disk has the only copy":         onlyCopyReturns,
+	"a removed disk has an outdated copy":       outdatedCopyReturns,
+	"a replaced disk has missing shards":        shardsReturn,
+	"strangers, faults and an old clone":        strangersAndClones,
+}
+
+// adviceSources have the problems and the advice of a host with disks. A story must see each sentence and command in them.
+var adviceSources = []string{"cluster/hostdisks.go", "cluster/leader/hostdisks.go", "cluster/leader/formerdisks.go"}
+
+// adviceElsewhere has the beginnings of those that no story sees, and the tests that do.
+var adviceElsewhere = map[string]string{
+	// These need devices, another release, or more hosts.
+	"unmount it, and mount a blank disk there":  "diskFaults",
+	"see the cause with dmesg":                  "TestEveryProblemEndsAsItSays",
+	"%s and %s are on one device":               "TestEveryProblemEndsAsItSays",
+	"add another disk with weedd disk add, and": "TestEveryProblemEndsAsItSays",
+	"the store is not converted":                "TestEveryProblemEndsAsItSays",
+	"unless the conversion is running":          "TestEveryProblemEndsAsItSays",
+	"weedd disk convert":                        "converting",
+	// These only say to wait, and last too short a time.
+	"wait: weedd starts it by itself": "TestEveryProblemEndsAsItSays",
+	"wait: it is not known yet":       "TestWhatAFormerDiskIsNeededFor",
+	"wait a moment for the election":  "TestRecoveryIsAdvisedOnlyWithoutAMajorityOfVotes",
+}
+
+// advice runs all stories, and then looks for advice that none has met.
+func advice(t *testing.T, binary string) {
+	t.Parallel()
+	var mu sync.Mutex
+	var printed []string
+	t.Cleanup(func() {
+		if len(printed) == len(adviceStories) && !t.Failed() {
+			wantAllAdviceIn(t, strings.Join(printed, "\n"))
+		}
+	})
+	var stories sync.WaitGroup // they mostly wait
+	for name, story := range adviceStories {
+		stories.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				p := &patient{diskHost: diskHost{&node{t: t, binary: binary}}, pace: time.Tick(500 * time.Millisecond)}
+				story(p)
+				mu.Lock()
+				defer mu.Unlock()
+				printed = append(printed, p.printed.String())
+			})
+		})
+	}
+	stories.Wait()
+}
+
+func wantAllAdviceIn(t *testing.T, printed string) {
+	verb := regexp.MustCompile(`%[sdv]`)
+	for _, path := range adviceSources {
+		ast.Inspect(must(parser.ParseFile(token.NewFileSet(), "../../../"+path, nil, 0))(t), func(n ast.Node) bool {
+			literal, ok := n.(*ast.BasicLit)
+			if !ok || literal.Kind != token.STRING || len(strings.Fields(literal.Value)) < 2 {
+				return true
+			}
+			text := must(strconv.Unquote(literal.Value))(t)
+			for beginning := range adviceElsewhere {
+				if strings.HasPrefix(text, beginning) {
+					return true
+				}
+			}
+			if !regexp.MustCompile(verb.ReplaceAllString(regexp.QuoteMeta(text), ".*")).MatchString(printed) && !slices.Contains(matchedTexts, text) {
+				t.Errorf("%s: no story meets %q", path, text)
+			}
+			return true
+		})
+	}
+}
+
+// matchedTexts are looked for in other advice, and never printed by the sources.
+var matchedTexts = []string{"weedd promote"}
+
+// A patient is a host with an operator who does what the status says.
+type patient struct {
+	diskHost
+	objects *ledger
+	printed strings.Builder
+	pace    <-chan time.Time // of the status, which costs a process each time
+}
+
+// begin starts a store whose objects are on the last disks, since those of the masters are drained at first if spared is set.
+func (p *patient) begin(disks int, spared bool) {
+	p.diskHost = newDiskHost(p.t, p.binary, disks)
+	p.env = append(p.env, "WEEDD_MASTER_WRITABLE_VOLUMES=1", "WEEDD_VOLUME_REPAIR_RATE=0B")
+	p.logs.Expect(slices.Concat(warnings.HostDiskLost, warnings.Operated, warnings.CopyDiffers, warnings.StateLost)...)
+	p.logs.Expect("operator promoted a copy", "volume forgotten at an operator's request")
+	p.startWhole()
+	for i := 1; spared && i <= cluster.MetadataCopies; i++ {
+		p.weedd("drain", "--wait", p.disk(i))
+	}
+	p.objects = newLedger(p.t, p.sdk())
+	p.objects.end = func() {}
+	p.write(16)
+}
+
+func (p *patient) write(objects int) {
+	p.t.Helper()
+	for range objects {
+		testkit.Await(p.t, "an upload succeeds", func() error { return p.objects.writeNext(p.t.Context()) })
+	}
+}
+
+// undoDrains lets the masters' disks take data again.
+func (p *patient) undoDrains() {
+	for i := 1; i <= cluster.MetadataCopies; i++ {
+		p.weedd("drain", "--undo", p.disk(i))
+	}
+}
+
+// status returns what weedd status prints.
+func (p *patient) status() (v cluster.View) {
+	<-p.pace
+	_, out, _ := tool(p.t, p.binary, "status", "--json", "--timeout", "2s", "--master", p.master())
+	_ = json.Unmarshal([]byte(out), &v) // without an answer, it has no problems
+	for _, problem := range v.Problems {
+		fmt.Fprintln(&p.printed, problem.Headline, problem.What, problem.First, problem.Command)
+	}
+	paths := map[string]bool{}
+	for i := 0; v.Disks != nil && i < len(v.Disks.Disks); i++ {
+		if path := v.Disks.Disks[i].Path; paths[path] {
+			p.t.Fatalf("%s names two disks: %+v", path, v.Disks.Disks)
+		}
+		paths[v.Disks.Disks[i].Path] = true
+	}
+	return v
+}
+
+// told waits for a problem that has all the texts.
+func (p *patient) told(texts ...string) (found cluster.ViewProblem) {
+	p.t.Helper()
+	testkit.AwaitWithin(p.t, wholeWithin, fmt.Sprintf("the status says %q", texts), func() error {
+		problems := p.status().Problems
+		for _, found = range problems {
+			if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(found.What+found.First+found.Command, text) }) {
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v", problems)
+	})
+	return found
+}
+
+// isNotTold checks that no advice has one of the texts now.
+func (p *patient) isNotTold(texts ...string) {
+	p.t.Helper()
+	for _, problem := range p.status().Problems {
+		if slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(problem.First+problem.Command, text) }) {
+			p.t.Fatalf("the status says %+v", problem)
+		}
+	}
+}
+
+// typeIn gives a line to a shell, in which weedd knows this host's port and configuration.
+func (p *patient) typeIn(line string) (code int, output string) {
+	const weedd = `weedd() { if [ "$1" = recover ]; then "$program" "$@" --config "$config"; else "$program" "$@" --master "$master"; fi; }; `
+	code, out, errOut := tool(p.t, "sh", "-c", `program=$0 config=$1 master=$2; `+weedd+line, p.binary, p.config, p.master())
+	return code, out + errOut
+}
+
+// run types a command, which must succeed.
+func (p *patient) run(line string) string {
+	p.t.Helper()
+	code, out := p.typeIn(line)
+	if code != 0 || line == "" {
+		p.t.Fatalf("%q: exit code %d\n%s", line, code, out)
+	}
+	return out
+}
+
+// confirm types a command that gives something up. It must ask for --yes first.
+func (p *patient) confirm(line string) (warning string) {
+	p.t.Helper()
+	code, warning := p.typeIn(line)
+	if code == 0 || !strings.Contains(warning, "--yes") {
+		p.t.Fatalf("%q: exit code %d\n%s", line, code, warning)
+	}
+	p.run(line + " --yes")
+	return warning
+}
+
+// commandIn returns the command with one path that a step names.
+func commandIn(step, command string) string {
+	return regexp.MustCompile(command + ` ('[^']*'|[^ ;]+)`).FindString(step)
+}
+
+func lastWord(command string) string {
+	return strings.Trim(command[strings.LastIndexByte(command, ' ')+1:], "'")
+}
+
+// unplug takes a disk out, and leaves an empty mount point. It returns where the disk is now.
+func (p *patient) unplug(path string) (shelf string) {
+	p.t.Helper()
+	shelf = filepath.Join(must(os.MkdirTemp(filepath.Dir(p.data), "shelf"))(p.t), "disk")
+	rename(p.t, path, shelf)
+	mkdir(p.t, path)
+	return shelf
+}
+
+// plug mounts a disk from its shelf.
+func (p *patient) plug(shelf, path string) {
+	p.t.Helper()
+	check(p.t, syscall.Rename(shelf, path)) // unlike os.Rename, it replaces an empty directory
+}
+
+// loseTogether unplugs disks while weedd is stopped, so that neither sees the other go.
+func (p *patient) loseTogether(paths ...string) (shelves []string) {
+	p.stop()
+	for _, path := range paths {
+		shelves = append(shelves, p.unplug(path))
+	}
+	p.start()
+	return shelves
+}
+
+// holders returns the disks with the first volume that has files.
+func (p *patient) holders() (id volume.ID, paths []string) {
+	testkit.Await(p.t, "a volume has files", func() error {
+		v := p.status()
+		for _, vol := range v.Volumes {
+			if r := vol.Copies[0].Report; r != nil && r.Files > 0 {
+				for _, h := range vol.Entry.InSync {
+					d, _ := v.FindDisk(h.Node)
+					id, paths = vol.Entry.Volume, append(paths, d.Path)
+				}
+				return nil
+			}
+		}
+		return errors.New("none has")
+	})
+	return id, paths
+}
+
+// replaceBoth replaces two missing disks, and gives up what only they have.
+func (p *patient) replaceBoth(paths []string) {
+	p.run(p.told(paths[0], "add --force").Command + " --force")
+	p.run(p.told("disk "+paths[1]+" is missing", "weedd disk replace").Command + " --force")
+}
+
+// isWell waits until the store is whole, and reads all objects.
+func (p *patient) isWell() {
+	p.t.Helper()
+	p.awaitWhole()
+	p.objects.verify()
+}
+
+func movedAndRemoved(p *patient) {
+	p.begin(4, false)
+	p.stop()
+	p.unplug(p.disk(2))
+	p.plug(p.disk(3), p.disk(2))
+	p.plug(p.disk(4), p.disk(3))
+	p.edit(`disk*"]`, `disk{1...3}"]`)
+	p.start()
+	missing := p.told("is missing", "mount a blank disk there, add "+p.disk(4)+" to the key disks, and reload weedd")
+	p.edit(`disk{1...3}"]`, `disk*"]`)
+	check(p.t, syscall.Kill(p.Pid(), syscall.SIGHUP))
+	mkdir(p.t, lastWord(missing.Command))
+	p.awaitWhy(p.disk(4), "no disk is mounted there")
+	p.run(missing.Command)
+	p.isWell()
+
+	p.weedd("drain", p.disk(1)) // all that a removal has done until the disk is empty
+	p.run(commandIn(p.told("finish its removal").First, "weedd drain --undo"))
+	p.isNotTold("finish its removal")
+	p.weedd("drain", p.disk(1))
+	p.run(p.told("finish its removal").Command)
+	p.isWell()
+	p.weedd("drain", p.disk(2))
+	p.run(p.told("is drained", "weedd drain --undo").Command)
+
+	p.told(p.disk(1), "delete its directory weedd-node")
+	check(p.t, os.RemoveAll(filepath.Join(p.disk(1), "weedd-node")))
+	p.run(p.told("weedd disk add").Command)
+	p.isWell()
+}
+
+func (p *patient) awaitWhy(path, why string) {
+	p.t.Helper()
+	testkit.AwaitTrue(p.t, path+": "+why, func() bool {
+		return slices.ContainsFunc(p.list().Disks, func(d cluster.HostDisk) bool { return d.Path == path && strings.Contains(d.Why, why) })
+	})
+}
+
+func twoMastersReplaced(p *patient) {
+	p.begin(3, false)
+	_, lost := p.holders()
+	shelves := p.loseTogether(lost...)
+	p.told("bring back one of the others", "weedd recover --disk")
+	for _, path := range lost {
+		p.weedd("disk", "replace", "--force", path)
+	}
+	recovery := p.told("waiting does not help")
+	for range 6 { // any master may answer
+		if again := p.told("no master leads"); again != recovery {
+			p.t.Fatalf("one master says %+v, and another %+v", recovery, again)
+		}
+	}
+	p.stop()
+	p.confirm(recovery.Command)
+	p.start()
+	p.told("even one that was replaced or removed", "weedd forget")
+	p.plug(shelves[0], p.disk(9))
+	p.run(p.told("weedd disk rescue").Command)
+	p.run(p.told("weedd s3 check --sweep").Command)
+	p.isWell()
+}
+
+func allMastersLost(p *patient) {
+	p.begin(5, true)
+	masters := []string{p.disk(1), p.disk(2), p.disk(3)}
+	shelves := p.loseTogether(masters...)
+	p.told("0 of the 3 disks with the metadata", "bring them back")
+	if code, out := p.typeIn("weedd status --timeout 2s"); code != 2 || !regexp.MustCompile(`disk3 +data, metadata +missing`).MatchString(out) {
+		p.t.Fatalf("exit code %d\n%s", code, out)
+	}
+	for i, path := range masters {
+		p.plug(shelves[i], path)
+	}
+	p.isWell()
+
+	_, out := p.typeIn("echo kept >" + p.data + "/file && weedd upload --manifest " + p.data + "/list " + p.data + "/file")
+	p.loseTogether(masters...)
+	for _, path := range masters {
+		p.told("bring them back", "weedd disk replace --force for each")
+		p.run("weedd disk replace --force " + path)
+	}
+	p.run(p.told("only a backup has now").Command + " --yes")
+	testkit.AwaitWithin(p.t, wholeWithin, "the file by id is back", func() error {
+		if code, said := p.typeIn("weedd download " + p.data + "/list " + p.data + "/back && grep -r kept " + p.data + "/back"); code != 0 {
+			return errors.New(out + said)
+		}
+		return nil
+	})
+}
+
+func onlyCopyReturns(p *patient) {
+	p.begin(5, true)
+	_, lost := p.holders()
+	shelves := p.loseTogether(lost...)
+	awaitReady(p.t, p.node)
+	p.undoDrains()
+	p.told("only if it is permanently lost, replace it with weedd disk replace --force")
+	mkdir(p.t, p.disk(6))
+	p.told(p.disk(6), "--old")
+	check(p.t, os.Remove(p.disk(6)))
+	p.replaceBoth(lost)
+	p.told("even one that was replaced or removed", "weedd forget")
+
+	p.plug(shelves[0], p.disk(8))
+	p.plug(shelves[1], p.disk(9))
+	p.told("keep its files")
+	rescue := p.told("weedd disk rescue")
+	p.told("first rescue the data on")
+	p.isNotTold("weedd forget", "delete its directory")
+	files := "cd " + p.data + " && find disk8 disk9 -type f -exec cksum {} + | sort"
+	before := p.run(files)
+	p.run(rescue.Command)
+	p.objects.verify()
+	p.isWell()
+	if after := p.run(files); after != before {
+		p.t.Errorf("the former disks were changed from\n%s\nto\n%s", before, after)
+	}
+	p.isNotTold("weedd disk rescue")
+	p.refuses("is not known to have data", "disk", "rescue", p.disk(9), "--master", p.master())
+}
+
+func outdatedCopyReturns(p *patient) {
+	p.begin(6, true)
+	_, first := p.holders()
+	removed := p.unplug(first[0])
+	p.run(commandIn(p.told("do without it").First, "weedd disk remove"))
+	check(p.t, os.Remove(first[0]))
+	early := len(p.objects.stored)
+	p.write(5)
+	_, lost := p.holders()
+	p.loseTogether(lost...)
+	awaitReady(p.t, p.node)
+	p.undoDrains()
+	p.replaceBoth(lost)
+	p.plug(removed, first[0])
+	if said := p.confirm(p.told("weedd disk rescue").Command); !strings.Contains(said, "is outdated: it may lack") || !strings.Contains(said, "objects of S3") {
+		p.t.Errorf("the command has said only: %s", said)
+	}
+	for _, problem := range p.status().Problems { // the later objects may be in a volume that the disk never had
+		if strings.HasPrefix(problem.Command, "weedd forget") {
+			p.confirm(problem.Command)
+		}
+	}
+	p.told("objects of S3 cannot be read: they lack 5 pieces")
+	p.objects.stored = p.objects.stored[:early]
+	p.isWell()
+	p.told(first[0], "keep its files")
+}
+
+func shardsReturn(p *patient) {
+	p.begin(6, true)
+	for range 12 { // shards must save space
+		p.objects.begun += 15
+		p.write(1)
+	}
+	id, _ := p.holders()
+	p.weedd("code", id.String())
+	p.awaitShards()
+	lost := []string{p.disk(4), p.disk(5)}
+	testkit.Await(p.t, "no disk has the whole volume", func() error {
+		if whole, _ := filepath.Glob(p.data + "/*/weedd-node/volumes/*_" + id.String() + ".dat"); len(whole) > 0 {
+			return fmt.Errorf("%v", whole)
+		}
+		return nil
+	})
+	shelves := p.loseTogether(lost...)
+	awaitReady(p.t, p.node)
+	p.undoDrains()
+	p.replaceBoth(lost)
+	p.told("shards are available", "even one that was replaced or removed")
+	p.plug(shelves[1], p.disk(9))
+	rescue := p.told("weedd disk rescue")
+	p.isNotTold("weedd forget", "delete its directory")
+	p.run(rescue.Command)
+	p.isWell()
+}
+
+func strangersAndClones(p *patient) {
+	p.begin(4, false)
+	_, holders := p.holders()
+	original := holders[0]
+	p.stop()
+	clone := filepath.Join(filepath.Dir(p.data), "clone")
+	p.run("cp -a " + original + " " + clone)
+	p.startWhole()
+	p.write(5)
+	p.stop()
+	p.unplug(original)
+	check(p.t, os.Remove(original))
+	p.plug(clone, p.disk(7))
+	p.start()
+	p.told("disk " + p.disk(7) + " is an old clone")
+	p.isWell()
+
+	check(p.t, os.Symlink(holders[1], p.disk(8)))
+	p.told(p.disk(8), "again, or a clone of it", "unmount it")
+	check(p.t, os.Remove(p.disk(8)))
+
+	pid := (&loopHost{diskHost: p.diskHost}).workerOf(p.disk(7))
+	check(p.t, syscall.Kill(pid, syscall.SIGSTOP))
+	p.told("is hanging", "remove the cause, which dmesg may show", "umount -l")
+	_ = syscall.Kill(pid, syscall.SIGCONT) // it is killed after half a minute
+	p.isWell()
+
+	label := filepath.Join(p.disk(7), "weedd-node", "label")
+	check(p.t, os.Symlink(p.data, clone)) // a directory cannot be read as a label
+	rename(p.t, clone, label)
+	p.told("is failing", "remove that cause")
+	check(p.t, os.Remove(label))
+	p.isWell()
+}
