@@ -369,6 +369,8 @@ type DiskReport struct {
 	Missing bool     `json:"missing,omitempty"`
 	Device  string   `json:"device,omitempty"` // names the file system, the same for all directories on it; "" when that is not known
 	Full    bool     `json:"full,omitempty"`   // Fenced only for lack of space: nothing new is put there, everything else continues
+	// MinFreeB must be free, besides the room for a compaction, for a full directory to take new files again. It is 0 before 0.6.0.
+	MinFreeB uint64 `json:"min_free_bytes,omitempty"`
 }
 
 // SpareSlots is how many free slots a directory without a Max reports: enough

@@ -91,6 +91,16 @@ func (m *moveTracker) whyPaused() string {
 	return m.whyOff()
 }
 
+// isRelieving reports whether a volume is moving out of a directory, or is going to because that is too full.
+func (m *moveTracker) isRelieving(at placement.Location) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	paused := time.Now().Before(m.pausedUntil)
+	return slices.ContainsFunc(m.list, func(move cluster.ViewMove) bool {
+		return move.From == at.Node && move.FromDir == at.Dir && (move.UnderWay || move.Relief && !paused)
+	})
+}
+
 // trackMoves records which moves are under way, how fast they go, and which are to come.
 func (t *term) trackMoves(view placement.View, now time.Time) {
 	m := &t.moves

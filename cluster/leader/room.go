@@ -62,7 +62,7 @@ func (t *term) causesOfFullDisks(observed placement.View, v *cluster.View) (caus
 	}
 	for _, s := range placement.Shortages(observed, t.opt.Placement, t.opt.GarbageThreshold) {
 		if s.Disk.Full {
-			causes = append(causes, causeOf(s, v.S3, t.compactsByItself()))
+			causes = append(causes, t.causeOf(s, v.S3))
 		}
 	}
 	return causes
@@ -74,16 +74,16 @@ func (t *term) isRoomComing(shortages []placement.Shortage) bool {
 		s3 = t.opt.S3()
 	}
 	return slices.ContainsFunc(shortages, func(s placement.Shortage) bool {
-		return s.Disk.Full && causeOf(s, s3, t.compactsByItself()).passing
+		return s.Disk.Full && t.causeOf(s, s3).passing
 	})
 }
 
-// causeOf says why the disk of s is full, and what to do. It takes the first cause that applies: garbage in volumes
-// that can be compacted, deleted objects that a backup holds, garbage that cannot be compacted, deleted objects that
-// are not removed yet, or no garbage at all. passing is set if room is coming by itself. Otherwise the text also
-// names other programs' files, if they take a quarter of the disk. compacts says that automatic compaction is on. s3
-// may be nil.
-func causeOf(s placement.Shortage, s3 *cluster.ViewS3, compacts bool) fullCause {
+// causeOf says why the disk of s is full, and what to do. Unless volumes are moving off it, it takes the first cause
+// that applies: garbage in volumes that can be compacted, deleted objects that a backup holds, garbage that cannot be
+// compacted, deleted objects that are not removed yet, or no garbage at all. passing is set if room is coming by itself.
+// Otherwise the text also names other programs' files, if they take a quarter of the disk. s3 may be nil.
+func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
+	compacts := t.compactsByItself()
 	var objects cluster.S3Contents
 	if s3 != nil && s3.Contents != nil {
 		objects = *s3.Contents
@@ -98,6 +98,9 @@ func causeOf(s placement.Shortage, s3 *cluster.ViewS3, compacts bool) fullCause 
 	othersTakeMuch := others >= int64(s.Disk.AllB/4)
 	c := fullCause{at: placement.Location{Node: s.Node, Dir: s.Disk.Dir}, advice: freeSpaceAdvice}
 	switch {
+	case t.moves.isRelieving(c.at):
+		c.what = "room is coming: volumes are moving to a disk that has space"
+		c.passing, c.advice = true, "wait"
 	case compactable > 0 && !compacts:
 		c.what = fmt.Sprintf("%s of deleted data is not freed, because automatic compaction is off", cluster.Bytes(compactable))
 		c.advice = "request /vol/vacuum?garbageThreshold=0.01 from a master"

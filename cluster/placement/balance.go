@@ -23,7 +23,7 @@ const (
 	minImbalance = 0.05
 	// minMoveDivisor and minGapDivisor divide the limit of a volume: a volume smaller than
 	// limit/minMoveDivisor is not worth moving, and a difference smaller than
-	// limit/minGapDivisor is not worth a move.
+	// limit/minGapDivisor is not worth a move. Small disks lower the limit.
 	minMoveDivisor = 1024
 	minGapDivisor  = 8
 	// maxPlannedMoves bounds a plan.
@@ -50,16 +50,26 @@ type fileSystem struct {
 	freeBytes        int64
 	totalBytes       int64
 	pendingFreeBytes int64 // bytes that will be free, less those that will be taken
+	minFreeBytes     int64 // see volume.DiskReport.MinFreeB
+	largestCopy      int64 // in bytes, with those that are coming
+	isFull           bool
+}
+
+// expect counts a copy that will have size bytes, of which some are there already.
+func (fs *fileSystem) expect(size, there int64) {
+	fs.pendingFreeBytes -= max(size-there, 0)
+	fs.largestCopy = max(fs.largestCopy, size)
 }
 
 // movableCopy is a copy that may move.
 type movableCopy struct {
-	id     volume.ID
-	vol    *Volume
-	holder volume.Holder
-	size   int64
-	weight float64 // see moveWeight
-	moved  bool    // a copy of its volume moves
+	id         volume.ID
+	vol        *Volume
+	holder     volume.Holder
+	size       int64
+	indexBytes int64
+	weight     float64 // see moveWeight
+	moved      bool    // a copy of its volume moves
 }
 
 // largestFirst returns the copies that may move, the largest first. It sorts them at the first call, because
@@ -80,7 +90,8 @@ func (d *disk) largestFirst() []movableCopy {
 // capacity returns how many bytes of volumes the disk can hold. Disks on one file system share
 // it in equal parts.
 func (d *disk) capacity() float64 {
-	return max(float64(d.fs.copyBytes+d.fs.freeBytes)/float64(d.fs.disks), 1)
+	usable := max(d.fs.freeBytes-d.fs.minFreeBytes, 0)
+	return max(float64(d.fs.copyBytes+usable)/float64(d.fs.disks), 1)
 }
 
 // fullnessWith returns how full the disk would be with n more bytes.
@@ -150,6 +161,7 @@ func newBalancer(v View, settings Settings) *balancer {
 				shared[name] = fs
 			}
 			fs.freeBytes = min(fs.freeBytes, int64(r.FreeB))
+			fs.minFreeBytes, fs.isFull = max(fs.minFreeBytes, int64(r.MinFreeB)), fs.isFull || r.Full
 			i := slices.IndexFunc(b.disks, func(d *disk) bool { return d.node == s && d.diskType == r.Disk && d.fs == fs })
 			if i < 0 {
 				i = len(b.disks)
@@ -217,17 +229,18 @@ func (b *balancer) countStoredCopies(vol *Volume) (all bool) {
 		}
 		size := r.OnDisk()
 		d.fs.copyBytes += size
+		d.fs.largestCopy = max(d.fs.largestCopy, size)
 		switch {
 		case b.isLeaving(vol, h):
 			d.fs.pendingFreeBytes += size
 		case i < len(e.InSync) && e.Restoring == nil: // it is in sync, and has all its bytes
 			d.volumeBytes += size
 			if movable && !r.Compacting {
-				d.copies = append(d.copies, movableCopy{id: e.Volume, vol: vol, holder: h, size: size, weight: moveWeight(e, h)})
+				d.copies = append(d.copies, movableCopy{id: e.Volume, vol: vol, holder: h, size: size, indexBytes: int64(r.Files) * indexBytesPerFile, weight: moveWeight(e, h)})
 			}
 		default: // it is joining or being restored, so it counts with its final size
 			d.volumeBytes += vol.finalBytes(h)
-			d.fs.pendingFreeBytes -= max(vol.finalBytes(h)-size, 0)
+			d.fs.expect(vol.finalBytes(h), size)
 		}
 	}
 	return all
@@ -246,7 +259,7 @@ func (b *balancer) countIncomingCopies(vol *Volume) {
 		}
 		if d := b.emptiestDisk(h.Node, vol.Entry.Spec.Disk, old); d != nil {
 			d.volumeBytes += vol.finalBytes(h)
-			d.fs.pendingFreeBytes -= vol.finalBytes(h)
+			d.fs.expect(vol.finalBytes(h), 0)
 		}
 	}
 }
@@ -265,9 +278,15 @@ func (b *balancer) emptiestDisk(node volume.NodeID, kind volume.DiskType, source
 	return best
 }
 
-// planNextMove plans one move and counts it as made. Relieving a nearly full disk comes first, then
-// moving from a disk that is much fuller than another.
+// planNextMove plans one move and counts it as made. Relieving a full disk comes first, then a nearly full one,
+// and last moving from a disk that is much fuller than another.
 func (b *balancer) planNextMove() (cluster.ViewMove, bool) {
+	for _, from := range b.fullDisks() {
+		if m, ok := b.planMoveFrom(from, b.pickForSpace); ok {
+			m.Relief = true
+			return m, true
+		}
+	}
 	disks := slices.Clone(b.disks)
 	slices.SortStableFunc(disks, func(x, y *disk) int { return cmp.Compare(y.fsUsageWith(0), x.fsUsageWith(0)) })
 	for _, from := range disks {
@@ -342,7 +361,8 @@ func (b *balancer) pickForRelief(from, to *disk) (best *movableCopy) {
 func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	imbalance := from.fullnessWith(0) - to.fullnessWith(0)
 	equalizing := int64(math.Ceil(imbalance / (1/from.capacity() + 1/to.capacity()))) // moving so many bytes makes them equal
-	evenEnough := equalizing < b.settings.VolumeLimit/minGapDivisor || imbalance <= minImbalance*b.meanFullness(from.diskType)
+	minGap := min(b.volumeLimit(from), b.volumeLimit(to)) / minGapDivisor
+	evenEnough := equalizing < minGap || imbalance <= minImbalance*b.meanFullness(from.diskType)
 	if evenEnough || b.isBarred(from, to.node) {
 		return nil
 	}
@@ -350,7 +370,7 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	copies := from.largestFirst()
 	for i := range copies {
 		c := &copies[i]
-		if c.size < b.settings.VolumeLimit/minMoveDivisor { // this and the rest are not worth a move
+		if c.size < min(b.settings.VolumeLimit/minMoveDivisor, minGap) { // this and the rest are not worth a move
 			break
 		}
 		overshoots := c.size > equalizing && !halvesImbalance(c.size, from, to)
@@ -406,9 +426,11 @@ func (b *balancer) isBarred(from *disk, s *candidate) bool {
 }
 
 // mayMove reports whether c may move between two disks. Each volume moves at most once. The
-// other disk must not become nearly full, unless it stays less full than this one.
+// other disk must not become nearly full, unless it stays less full than this one. It must also keep the space
+// for another volume, or the next uploads would fill it and send a copy back.
 func (b *balancer) mayMove(c *movableCopy, from, to *disk) bool {
-	return !c.moved && (from.fs == to.fs || to.fsUsageWith(c.size) <= max(highWatermark, from.fsUsageWith(-c.size))) && b.mayHoldInstead(to.node, c)
+	fits := to.fsUsageWith(c.size) <= max(highWatermark, from.fsUsageWith(-c.size)) && to.spareWith(c.size+c.indexBytes) >= max(c.size, to.fs.largestCopy)
+	return !c.moved && (from.fs == to.fs || fits) && b.mayHoldInstead(to.node, c)
 }
 
 // mayHoldInstead reports whether the copy c may move to node s: the volume's placement must
@@ -453,7 +475,7 @@ func (b *balancer) recordMove(c *movableCopy, from, to *disk) cluster.ViewMove {
 	from.volumeBytes -= c.size
 	to.volumeBytes += c.size
 	from.fs.pendingFreeBytes += c.size
-	to.fs.pendingFreeBytes -= c.size
+	to.fs.expect(c.size, 0)
 	to.node.freeSlots[to.diskType]--
 	return m
 }
@@ -550,7 +572,7 @@ func (p *planner) pendingWork(vol *Volume) (repair, drain bool) {
 	var joining, isDrained bool
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch {
-		case p.isOverdue(h), vol.isBad(h): // it counts as missing
+		case p.isOverdue(h), vol.isBad(h), !p.isAlive(h) && p.beingDrained(vol, h): // it counts as missing
 		case !p.isAlive(h): // it will be back, or have to be replaced
 			return true, false
 		case p.beingDrained(vol, h):

@@ -367,5 +367,10 @@ func TestMovesDoNotWaitForACopyThatWaitsForRoom(t *testing.T) {
 		if repair, _ := placement.PendingWork(v, placement.Settings{}); repair == isFull {
 			t.Errorf("the disk is full: %v; moves wait: %v", isFull, repair)
 		}
+		v.Nodes = append(v.Nodes, drained(gone(node("a/r/3", 9), time.Second)))
+		v.Volumes[0].Entry.InSync = hs("1.1", "3.3")
+		if repair, _ := placement.PendingWork(v, placement.Settings{}); repair == isFull {
+			t.Errorf("in place of a node that was given up, the disk is full: %v; moves wait: %v", isFull, repair)
+		}
 	}
 }

@@ -108,12 +108,12 @@ func (d *Dir) Report(used int) volume.DiskReport {
 		c = &condition{space: space, written: d.written.Load(), fence: err}
 	}
 	r.AllB, r.FreeB, r.Device = c.space.All, d.estimateFree(c), c.space.Device
+	r.MinFreeB = d.opts.MinFree + d.fullMargin() + c.headroom
 	switch {
 	case c.fence != nil:
 		r.Fenced, r.Missing = c.fence.Error(), c.missing
 	case d.isFull(c): // events keep this text, so it must hold for as long as the disk is full
-		needed := d.opts.MinFree + d.fullMargin() + c.headroom
-		r.Fenced, r.Full = fmt.Sprintf("it needs %.4g MiB free besides the room that is kept for compactions", float64(needed)/(1<<20)), true
+		r.Fenced, r.Full = fmt.Sprintf("it needs %.4g MiB free besides the room that is kept for compactions", float64(r.MinFreeB)/(1<<20)), true
 	}
 	return r
 }

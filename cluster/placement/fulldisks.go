@@ -1,0 +1,65 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A disk is full before its last byte is used: it keeps a minimum free, and the room to compact its largest volume.
+// On a small disk that is far more than a tenth. Copies move off a full disk, and no move fills one. So such
+// moves end, and they end only when no other disk has the space for a volume that would help.
+
+// indexBytesPerFile is what a file takes at most in .idx and in the image of the index.
+const indexBytesPerFile = 32
+
+// spareWith returns how many bytes of new files the disk would take with a further copy of n bytes. That is
+// negative if it would be full.
+func (d *disk) spareWith(n int64) int64 {
+	room := max(d.fs.largestCopy, n)
+	return d.fs.freeBytes + d.fs.pendingFreeBytes - n - d.fs.minFreeBytes - room
+}
+
+// missingBytes returns how many bytes have yet to leave a full disk until it takes new files; 0 if it is not full.
+func (d *disk) missingBytes() int64 {
+	if !d.fs.isFull {
+		return 0
+	}
+	atLeast := 1 - d.fs.pendingFreeBytes // its node knows better than the estimate
+	return max(-d.spareWith(0), atLeast, 0)
+}
+
+// pickForSpace picks the copy whose move off a full disk leaves the most space on both disks. It returns nil
+// unless the other disk can take all that has to leave.
+func (b *balancer) pickForSpace(from, to *disk) (best *movableCopy) {
+	missing := from.missingBytes()
+	if from.fs == to.fs || to.spareWith(0) <= missing || b.isBarred(from, to.node) {
+		return nil
+	}
+	var bestSpare, movableBytes int64
+	copies := from.largestFirst()
+	for i := range copies {
+		c := &copies[i]
+		left := to.spareWith(c.size + c.indexBytes)
+		if c.moved || left <= 0 || !b.mayHoldInstead(to.node, c) {
+			continue
+		}
+		movableBytes += c.size
+		if spare := min(c.size-missing, left); best == nil || spare > bestSpare {
+			best, bestSpare = c, spare
+		}
+	}
+	if movableBytes < missing {
+		return nil
+	}
+	return best
+}
+
+// fullDisks lists the disks off which copies have yet to move, those that need least first.
+func (b *balancer) fullDisks() []*disk {
+	full := slices.DeleteFunc(slices.Clone(b.disks), func(d *disk) bool { return d.missingBytes() == 0 })
+	slices.SortStableFunc(full, func(x, y *disk) int { return cmp.Compare(x.missingBytes(), y.missingBytes()) })
+	return full
+}
+
+// volumeLimit returns the size at which a volume on the disk takes no new files.
+func (b *balancer) volumeLimit(d *disk) int64 { return d.dirs[0].VolumeLimit(b.settings.VolumeLimit) }
