@@ -199,6 +199,7 @@ type ViewNode struct {
 	ClockMS      int64               `json:"clock_ms,omitempty"`    // milliseconds by which its clock was ahead of the masters' time at its last report
 	Stopped      bool                `json:"stopped,omitempty"`     // it is down after a planned stop
 	ReplacedBy   NodeID              `json:"replaced_by,omitempty"` // it is down, and this node has succeeded it
+	CutTails     []volume.CutTail    `json:"-"`                     // for the leader's events
 }
 
 // Unheard reports whether the node seems alive but has not yet sent this leader a report.

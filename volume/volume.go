@@ -402,10 +402,11 @@ type Report struct {
 	Copies            []CopyReport `json:"copies,omitempty"`
 	RemovedVolumes    []ID         `json:"gone,omitempty"` // volumes no longer on this node
 	Disks             []DiskReport `json:"disks,omitempty"`
-	SupportsShards    bool         `json:"codes,omitempty"` // in full reports: this build can keep shards, see Coding
-	Aside             []SetAside   `json:"aside,omitempty"` // in full reports only; when it changes, a full report is sent
-	Now               time.Time    `json:"now,omitzero"`    // the node's clock when it was made
-	ConfirmedDecision uint64       `json:"knows,omitempty"` // the last Orders.Decided that it has obeyed, or NoDecisionYet; 0: an older build, which does not report it
+	SupportsShards    bool         `json:"codes,omitempty"`     // in full reports: this build can keep shards, see Coding
+	Aside             []SetAside   `json:"aside,omitempty"`     // in full reports only; when it changes, a full report is sent
+	CutTails          []CutTail    `json:"cut_tails,omitempty"` // as Aside
+	Now               time.Time    `json:"now,omitzero"`        // the node's clock when it was made
+	ConfirmedDecision uint64       `json:"knows,omitempty"`     // the last Orders.Decided that it has obeyed, or NoDecisionYet; 0: an older build, which does not report it
 }
 
 // NoDecisionYet is the ConfirmedDecision of a node that has had no orders from this leader.
@@ -419,6 +420,13 @@ type SetAside struct {
 	Moved  bool   `json:"moved,omitempty"` // moved by order, for instance to make way for another copy: it blocks nothing
 	Only   int    `json:"only,omitempty"`  // files and deletions in it that its volume does not have; the folder has a list
 	Bare   bool   `json:"bare,omitempty"`  // only an index of shards, without any data
+}
+
+// CutTail describes the end of a copy's log that recovery has cut off, although it had intact records.
+type CutTail struct {
+	Volume ID     `json:"volume"`
+	Path   string `json:"path"`           // of the folder that keeps it
+	Lost   bool   `json:"lost,omitempty"` // the disk was full, so that folder does not exist
 }
 
 // Orders is what the leader sends to a volume server: the entries that name the

@@ -91,6 +91,7 @@ func (l *Log) observeNode(n cluster.ViewNode) {
 	if !n.Alive || n.Unheard() {
 		return
 	}
+	l.observeCutTails(n)
 	if n.Version != "" {
 		l.Observe("version "+string(n.ID), n.Version, func(was string) cluster.Note {
 			if was == "" {

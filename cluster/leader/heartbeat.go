@@ -172,6 +172,11 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	s.hasNewReport = s.hasNewReport || news
 	s.keepAliveDue = s.keepAliveDue || now.Sub(s.sentAt) >= minKeepAliveInterval // a report gets an answer, but not too often
 	cat, _ := s.t.opt.Log.Catalog()
+	for _, tail := range r.CutTails {
+		if e, ok := cat.Volume(tail.Volume); ok {
+			s.t.s3Doubts.note(e)
+		}
+	}
 	if news || completesRestore(cat, r) {
 		s.t.observed.Raise()
 	}

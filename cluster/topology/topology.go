@@ -83,6 +83,7 @@ type node struct {
 	blocked           []volume.ID // volumes of which it cannot hold a copy
 	disks             []volume.DiskReport
 	aside             []volume.SetAside
+	cutTails          []volume.CutTail
 	build             string
 	supportsShards    bool          // its build can keep shards
 	clockOffset       time.Duration // by how much its clock was ahead of ours at its last report, or slightly less
@@ -179,7 +180,7 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 	n.confirmedDecision = max(n.confirmedDecision, r.ConfirmedDecision)
 	if r.Full {
 		n.receivingFull = true
-		n.aside, n.supportsShards = nil, r.SupportsShards
+		n.aside, n.cutTails, n.supportsShards = nil, r.CutTails, r.SupportsShards
 	}
 	copiesChanged := m.recordCopiesLocked(n, r)
 	news = news || copiesChanged
@@ -678,7 +679,7 @@ func (m *Map) Nodes(now time.Time) []cluster.ViewNode {
 	for _, n := range m.nodes {
 		p := m.placementNodeLocked(n, now)
 		v := cluster.ViewNode{Node: p.Node, Alive: p.Alive, Ready: p.Ready, LastReportMS: -1, Disks: n.disks, Aside: n.aside, Version: n.build,
-			Stopped: !p.Alive && n.info.Stopping, ReplacedBy: n.replacedBy, Name: n.info.Name}
+			Stopped: !p.Alive && n.info.Stopping, ReplacedBy: n.replacedBy, Name: n.info.Name, CutTails: n.cutTails}
 		if v.URL == "" && n.remembered.VolumeHTTP != "" {
 			v.Node, v.Name = n.remembered.Volume(), n.remembered.Name
 		}

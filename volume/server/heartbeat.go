@@ -67,12 +67,12 @@ func (hb *heartbeat) runStream(ctx context.Context) error {
 
 // sendReports sends a full report to out, and then reports of changes, until ctx ends or the heartbeat has to start
 // over. A copy with news is reported at once. Everything else that changed, such as sizes, goes out with each beat,
-// which is also the sign of life. A change in what is set aside causes another full report.
+// which is also the sign of life. A change in what is set aside or cut off causes another full report.
 func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) {
 	beat, sweep := pace.AfterTick(hb.opts.ReportEvery), hb.newSweep() // the sweep visits all volumes in turn, a few at each beat
 	sent := map[volume.ID]volume.CopyReport{}                         // the last report of each volume on this stream
 	rep := hb.fullReport()
-	aside := rep.Aside
+	aside, cut := rep.Aside, rep.CutTails
 	for {
 		select {
 		case out <- rep:
@@ -101,9 +101,9 @@ func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) 
 			if rep.Disks == nil { // every beat reports the disks
 				rep.Disks = hb.opts.Store.Disks()
 			}
-			if !slices.Equal(hb.listAside(), aside) {
+			if !slices.Equal(hb.listAside(), aside) || !slices.Equal(hb.opts.Store.CutTails(), cut) {
 				rep = hb.fullReport() // only a full report can say that nothing is set aside any more
-				aside = rep.Aside
+				aside, cut = rep.Aside, rep.CutTails
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func (hb *heartbeat) fullReport() volume.Report {
 		hb.markBusy(hb.untaken)
 	}
 	return volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Build: hb.opts.Version, Full: true, SupportsShards: true,
-		Copies: hb.untaken, Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), Now: hb.opts.HostNow(), ConfirmedDecision: unsent.confirmed}
+		Copies: hb.untaken, Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), CutTails: hb.opts.Store.CutTails(), Now: hb.opts.HostNow(), ConfirmedDecision: unsent.confirmed}
 }
 
 // changeReport returns a report of the copies that differ from what was last sent for them. It examines the

@@ -37,6 +37,7 @@ type Store interface {
 	// SetReplication records the replication of the volume in the files of that copy.
 	SetReplication(id volume.ID, copy volume.CopyID, p volume.Placement) error
 	Aside() []volume.SetAside
+	CutTails() []volume.CutTail
 	Disks() []volume.DiskReport
 	// AvoidDirs names the directories that get no new copies.
 	AvoidDirs(dirs []string)

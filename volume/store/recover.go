@@ -411,6 +411,9 @@ func (r *recovery) finish() error {
 // less than a MiB.
 func (r *recovery) settleFiles() error {
 	v := r.v
+	if err := v.keepTail(r.pos); err != nil {
+		return fmt.Errorf("keep the records that are to be cut off: %w", err)
+	}
 	datCut, err := truncateIfLonger(v.dat(), r.pos)
 	if err != nil {
 		return fmt.Errorf("cut .dat: %w", err)

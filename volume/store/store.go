@@ -21,8 +21,8 @@
 //   - One copy: volume.go has the type and its parts. append.go, truncate.go and epochs.go change
 //     its log, and read.go and snapshot.go read it. The parts in indexfile.go, checkpoint.go and
 //     image.go record its state.
-//   - Crashes and failing disks: recover.go, fail.go, revive.go, frozen.go, rescue.go and
-//     writeback.go.
+//   - Crashes and failing disks: recover.go, cuttail.go, fail.go, revive.go, frozen.go, rescue.go
+//     and writeback.go.
 //   - The Scrubber: scrub*.go and shards_scrub.go find damage, and repair.go repairs it.
 //   - The Compactor: compact.go and compact_build.go build new files, switch.go puts them in place.
 //   - The Coder: shards_*.go store the prefix of a copy in shards.
@@ -93,6 +93,7 @@ type Options struct {
 
 	cache *reader.Cache // set by Open
 	bad   chan BadPlace // set by Open; see Store.BadPlaces
+	cuts  *cutTails     // set by Open
 
 	guard    fileGuard      // set by Open
 	files    *vfs.Limited   // set by Open; FS is on top of it
@@ -162,7 +163,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("store: sync %q is neither %q nor %q", o.Sync, SyncGroup, SyncOS)
 	}
 	o.cache, o.bad, o.failures = new(reader.Cache), make(chan BadPlace, maxBad), new(atomic.Uint64)
-	o.stored, o.read = new(atomic.Int64), new(atomic.Bool)
+	o.stored, o.read, o.cuts = new(atomic.Int64), new(atomic.Bool), &cutTails{byPath: map[string]cutTail{}}
 	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, operations: map[volume.ID]*operation{}, hungAtStart: map[*volumedir.Dir]*dirOpening{}}
 	s.servedIn = map[*volumedir.Dir]int{}
 	// Two layers go over o.FS: one limits the open descriptors, the other notices files that are

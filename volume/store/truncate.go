@@ -131,19 +131,19 @@ func (v *Volume) saveTailFile(from int64) (string, error) {
 		return "", err
 	}
 	path := filepath.Join(folder, name+format.ExtDat)
-	if err := v.writeTail(path, from); err != nil {
+	if err := v.writeTail(path, v, from, v.End()); err != nil {
 		return "", errors.Join(err, volumedir.RemoveAll(fs, folder))
 	}
 	return path, fs.SyncDir(folder)
 }
 
-// writeTail durably writes a .dat at path that has the super block of v and its records from an offset
-// on.
-func (v *Volume) writeTail(path string, from int64) error {
+// writeTail durably writes a .dat at path that has the super block of v and the bytes of its log between two
+// offsets.
+func (v *Volume) writeTail(path string, log io.ReaderAt, from, to int64) error {
 	return vfs.Change(v.opts.FS, path, vfs.Anew, func(f vfs.File) error {
 		super := v.super.Encode()
-		log := io.MultiReader(bytes.NewReader(super[:]), io.NewSectionReader(v, from, v.End()-from))
-		_, err := io.Copy(io.NewOffsetWriter(f, 0), log)
+		tail := io.MultiReader(bytes.NewReader(super[:]), io.NewSectionReader(log, from, to-from))
+		_, err := io.Copy(io.NewOffsetWriter(f, 0), tail)
 		return err
 	})
 }

@@ -49,7 +49,10 @@ func (g fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
 			return
 		}
 		began, done := time.Now(), make(chan []*Volume, 1)
-		go func() { done <- g.check(ctx, d, due.next(incomplete), changed) }()
+		go func() {
+			g.store.opts.cuts.settle(d) // it needs no loop of its own
+			done <- g.check(ctx, d, due.next(incomplete), changed)
+		}()
 		select {
 		case incomplete = <-done:
 			pause = pace.UntilTick(fileCheckEvery)

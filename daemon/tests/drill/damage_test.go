@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing/synctest"
 	"time"
+
+	"weedd/volume/base/vfs"
+	"weedd/volume/needle"
 )
 
 // This file has the faults that destroy stored bytes. Each ends with assess, which finds the
@@ -127,6 +130,28 @@ func flipByte(w *world, h *host, s step) {
 	d.fs.Flip(name, at)
 	w.files.latent = true
 	w.files.assess()
+}
+
+// tearTails is a power cut that leaves an intact record behind a torn one in each log of h. The clients are too few to
+// cause that often. The record repeats the last one, so the disks have no other files than before.
+func tearTails(w *world, h *host, s step) {
+	h = w.server(h)
+	h.powerOff()
+	for _, d := range h.disks {
+		files, names := volumeFiles(d)
+		for _, name := range names {
+			log := files[name]
+			records := parseLog(log)
+			if path.Ext(name) != ".dat" || len(records) == 0 {
+				continue
+			}
+			last := records[len(records)-1]
+			tail := slices.Concat(make([]byte, 64), log[last.dataAt-needle.DataOffset:last.end])
+			err := vfs.Change(d.fs, name, os.O_RDWR, func(f vfs.File) error { _, err := f.WriteAt(tail, int64(len(log))); return err })
+			w.journal.note("tear the tail of %s%s: %v", d.path, name, err)
+		}
+	}
+	w.startLater(s.lasts, h)
 }
 
 // flipAllCopies damages some data in each log that has it.

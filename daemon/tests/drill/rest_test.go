@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing/synctest"
 	"time"
 
@@ -47,7 +48,7 @@ func (w *world) measure() usage {
 		for _, d := range h.disks {
 			for name := range d.fs.Files() {
 				switch ext := path.Ext(name); {
-				case !volume.IsReserved(collectionOf(name)):
+				case !volume.IsReserved(collectionOf(name)), strings.HasPrefix(name, "/cut/"):
 				case ext == ".wckpt":
 					u.copies++
 				case ext == ".idx" || holdsRecords(name):
@@ -121,7 +122,32 @@ func (w *world) checkRest(empty usage) {
 			w.followAdvice()
 		}
 	}
+	w.await("no event says how to delete these", w.deleteKeptTails)
 	w.await("all is deleted, and this is left", func() error { return errors.Join(w.leftovers(), w.measure().exceeds(empty)) })
+}
+
+// deleteKeptTails deletes what recovery has cut off and kept, as the events say. It returns an error for each
+// such folder that no event names.
+func (w *world) deleteKeptTails() (err error) {
+	events := sync.OnceValue(func() string {
+		stdout, _, _ := w.operator.exec(nil, w.operator.withMasters("events", "--since", "0")...)
+		return string(stdout)
+	})
+	for _, h := range w.present() {
+		for _, d := range h.disks {
+			for name := range d.fs.Files() {
+				switch folder := path.Dir(name); {
+				case !strings.HasSuffix(folder, "-kept") || path.Ext(name) != ".dat":
+				case strings.Contains(events(), "rm -r "+d.path+folder+","):
+					w.journal.note("rm -r %s:%s%s", h, d.path, folder)
+					d.fs.Unlink(name)
+				default:
+					err = errors.Join(err, fmt.Errorf("%s:%s%s", h, d.path, name))
+				}
+			}
+		}
+	}
+	return err
 }
 
 // idle returns an error if a daemon logs anything, or the masters decide anything, for a while.

@@ -52,6 +52,9 @@ func (d *disk) hasRecord(want content, ofS3 bool) bool {
 		if ext := path.Ext(name); ext != ".dat" && ext != ".wlog" || slices.Contains(collections, collectionOf(name)) == ofS3 {
 			continue
 		}
+		if strings.HasPrefix(name, "/cut/") { // an earlier attempt, which is not served
+			continue
+		}
 		if _, durable := d.fs.Peek(name); d.sharedWith != nil && durable != nil { // one power cut hits both copies
 			log = durable
 		}

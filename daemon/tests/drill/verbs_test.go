@@ -53,6 +53,7 @@ var verbs = []verb{
 	{"kill", 5, died, kill},
 	{"power-cut", 4, died | partitioned | powerLost, powerCut},
 	{"power-cut-all", 3, died | partitioned | powerLost, powerCutAll},
+	{"tear-tails", 0, died | partitioned | powerLost, tearTails},
 	{"freeze", 2, partitioned, freeze},
 	{"isolate", 2, partitioned, isolate},
 	{"cut-link", 2, partitioned, cutLink},

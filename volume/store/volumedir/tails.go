@@ -44,7 +44,7 @@ func (d *Dir) ExpireTails(ctx context.Context, now func() time.Time) {
 }
 
 // RemoveOldTails removes the tails in dir that are older than TailRetention. The name of each folder
-// ends with the time at which it was made.
+// ends with the time at which it was made, unless it is a kept one.
 func RemoveOldTails(fs vfs.FS, dir string, now time.Time) error {
 	parent := filepath.Join(dir, tailsName)
 	names, err := fs.ReadDir(parent)
@@ -57,7 +57,7 @@ func RemoveOldTails(fs vfs.FS, dir string, now time.Time) error {
 			err = errors.Join(err, RemoveAll(fs, filepath.Join(parent, name)))
 		}
 	}
-	return err
+	return errors.Join(err, removeSurplusKept(fs, dir, now))
 }
 
 // MakeTailFolder makes the folder for a tail of the volume at base, and returns its path.
