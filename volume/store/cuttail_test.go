@@ -143,6 +143,16 @@ func TestAFullDiskStartsWithoutKeepingTheCutRecords(t *testing.T) {
 	}
 }
 
+func TestTheReserveOfAFullDiskKeepsTheCutRecords(t *testing.T) {
+	t.Parallel()
+	r := withDamage(t, 0)
+	must(t, vfs.Write(r.fs, "/d/"+volumedir.ReserveName, make([]byte, 1<<16)))
+	r.fs.SetSize(r.fs.Used())
+	if got := keptFiles(t, r.fs, openStore(t, r.fs)); got != "file 3, file 4" {
+		t.Errorf("kept %q", got)
+	}
+}
+
 func TestCutRecordsThatAnotherCopyBringsBackAreNotKept(t *testing.T) {
 	t.Parallel()
 	for _, same := range []bool{true, false} {

@@ -27,8 +27,18 @@ func (d *Dir) KeptTailFolder(base, id string) string {
 }
 
 // KeepTail durably gives folder the .dat of a tail, unless it has that already. write makes the file, and syncs it.
+// On a full disk it uses the reserve, since cutting the tail off frees as much again.
 func (d *Dir) KeepTail(folder, base string, write func(path string) error) error {
 	fs, path := d.opts.FS, filepath.Join(folder, filepath.Base(base)+format.ExtDat)
+	err := writeKept(fs, path, write)
+	if IsDiskFull(err) && fs.Remove(filepath.Join(d.Path, ReserveName)) == nil {
+		return writeKept(fs, path, write)
+	}
+	return err
+}
+
+func writeKept(fs vfs.FS, path string, write func(path string) error) error {
+	folder := filepath.Dir(path)
 	if err := errors.Join(MakeDir(fs, filepath.Dir(folder)), MakeDir(fs, folder)); err != nil {
 		return err
 	}
