@@ -133,7 +133,10 @@ func stage(ctx context.Context, from *os.Root, names []string, node *os.Root, di
 		if err != nil {
 			return err
 		}
-		return errors.Join(f.Chown(int(owner.Uid), int(owner.Gid)), f.Sync(), f.Close())
+		if os.Geteuid() == 0 { // otherwise this is weedd's user
+			err = f.Chown(int(owner.Uid), int(owner.Gid))
+		}
+		return errors.Join(err, f.Sync(), f.Close())
 	}
 	defer node.RemoveAll(temp)
 	if err := errors.Join(node.RemoveAll(temp), node.MkdirAll(temp, 0o750), finish(rescuedDir), finish(temp)); err != nil {
