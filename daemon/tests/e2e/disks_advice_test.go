@@ -44,7 +44,7 @@ var adviceSources = []string{"cluster/hostdisks.go", "cluster/leader/hostdisks.g
 var adviceElsewhere = map[string]string{
 	// These need devices, another release, or more hosts.
 	"unmount it, and mount a blank disk there":  "diskFaults",
-	"see the cause with dmesg":                  "TestEveryProblemEndsAsItSays",
+	"see the cause with dmesg":                  "diskFaults",
 	"%s and %s are on one device":               "TestEveryProblemEndsAsItSays",
 	"add another disk with weedd disk add, and": "TestEveryProblemEndsAsItSays",
 	"the store is not converted":                "TestEveryProblemEndsAsItSays",
@@ -66,11 +66,14 @@ func advice(t *testing.T, binary string) {
 			wantAllAdviceIn(t, strings.Join(printed, "\n"))
 		}
 	})
-	var stories sync.WaitGroup // they mostly wait
+	var stories sync.WaitGroup
+	turns := make(chan struct{}, 3) // they mostly wait, but more hosts that start at once keep two processors from electing anybody
 	for name, story := range adviceStories {
 		stories.Go(func() {
+			turns <- struct{}{}
+			defer func() { <-turns }()
 			t.Run(name, func(t *testing.T) {
-				p := &patient{diskHost: diskHost{&node{t: t, binary: binary}}, pace: time.Tick(500 * time.Millisecond)}
+				p := newPatient(diskHost{&node{t: t, binary: binary}})
 				story(p)
 				mu.Lock()
 				defer mu.Unlock()
@@ -114,7 +117,17 @@ type patient struct {
 	pace    <-chan time.Time // of the status, which costs a process each time
 }
 
-// begin starts a store whose objects are on the last disks, since those of the masters are drained at first if spared is set.
+func newPatient(h diskHost) *patient {
+	return &patient{diskHost: h, pace: time.Tick(500 * time.Millisecond)}
+}
+
+// weedd runs a command that is no advice, and lets it outlast an election.
+func (p *patient) weedd(args ...string) {
+	p.t.Helper()
+	p.diskHost.weedd(append(args, "--timeout", wholeWithin.String())...)
+}
+
+// begin starts a store, and writes objects. With spared, the masters' disks are drained, and get none of them.
 func (p *patient) begin(disks int, spared bool) {
 	p.diskHost = newDiskHost(p.t, p.binary, disks)
 	p.env = append(p.env, "WEEDD_MASTER_WRITABLE_VOLUMES=1", "WEEDD_VOLUME_REPAIR_RATE=0B")
@@ -186,9 +199,15 @@ func (p *patient) isNotTold(texts ...string) {
 	}
 }
 
-// typeIn gives a line to a shell, in which weedd knows this host's port and configuration.
+// typeIn gives a line to a shell, in which weedd knows this host's port and configuration, and is patient with a busy machine.
 func (p *patient) typeIn(line string) (code int, output string) {
-	const weedd = `weedd() { if [ "$1" = recover ]; then "$program" "$@" --config "$config"; else "$program" "$@" --master "$master"; fi; }; `
+	const weedd = `weedd() {
+		case $1 in
+		recover) "$program" "$@" --config "$config" ;;
+		disk | drain | forget | takeover) "$program" "$@" --master "$master" --timeout 90s ;;
+		*) "$program" "$@" --master "$master" ;;
+		esac
+	}; `
 	code, out, errOut := tool(p.t, "sh", "-c", `program=$0 config=$1 master=$2; `+weedd+line, p.binary, p.config, p.master())
 	return code, out + errOut
 }
@@ -297,6 +316,7 @@ func movedAndRemoved(p *patient) {
 
 	p.weedd("drain", p.disk(1)) // all that a removal has done until the disk is empty
 	p.run(commandIn(p.told("finish its removal").First, "weedd drain --undo"))
+	testkit.AwaitTrue(p.t, "the drain has ended", func() bool { return len(p.status().Drains) == 0 })
 	p.isNotTold("finish its removal")
 	p.weedd("drain", p.disk(1))
 	p.run(p.told("finish its removal").Command)

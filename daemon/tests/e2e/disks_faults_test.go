@@ -51,7 +51,11 @@ var diskFaultKinds = []diskFault{
 	}},
 	{"turns read-only", dataDisk, cluster.DiskReadOnly, func(h *loopHost, path string) func() {
 		h.run("mount", "-o", "remount,abort", path)
-		return func() { h.unmount(path); h.mount(path) }
+		return func() {
+			newPatient(h.diskHost).told(path, "unmount it, check it with fsck, and mount it again")
+			h.unmount(path)
+			h.mount(path)
+		}
 	}},
 	{"is frozen", leadersDisk, cluster.DiskHanging, func(h *loopHost, path string) func() { return h.freeze(path) }},
 	{"hangs below its file system", "", cluster.DiskHanging, func(h *loopHost, path string) func() { return h.freeze(filepath.Dir(h.images[path])) }},
@@ -227,11 +231,13 @@ func (h *loopHost) unmount(path string) {
 	testkit.Await(h.t, path+" can be unmounted", func() error { return unix.Unmount(path, 0) })
 }
 
-// replace follows the guide.
+// replace follows the status.
 func (h *loopHost) replace(path string) {
+	p := newPatient(h.diskHost)
+	advice := p.told(path, "unmount it, and mount a blank disk there")
 	h.unmount(path)
 	h.insertBlank(path)
-	h.weedd("disk", "replace", path)
+	p.run(advice.Command)
 }
 
 // shutDown makes a file system fail each access, and lose what was not synced.
