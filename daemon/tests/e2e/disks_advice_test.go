@@ -203,9 +203,9 @@ func (p *patient) isNotTold(texts ...string) {
 func (p *patient) typeIn(line string) (code int, output string) {
 	const weedd = `weedd() {
 		case $1 in
-		recover) "$program" "$@" --config "$config" ;;
-		disk | drain | forget | takeover) "$program" "$@" --master "$master" --timeout 90s ;;
-		*) "$program" "$@" --master "$master" ;;
+		recover) command "$program" "$@" --config "$config" ;;
+		disk | drain | forget | takeover) command "$program" "$@" --master "$master" --timeout 90s ;;
+		*) command "$program" "$@" --master "$master" ;;
 		esac
 	}; `
 	code, out, errOut := tool(p.t, "sh", "-c", `program=$0 config=$1 master=$2; `+weedd+line, p.binary, p.config, p.master())
