@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -237,7 +238,7 @@ func (f *pagesFile) read(each func(bucket string, key, value []byte) error) erro
 
 // checkSnapshots reads the newest snapshot and returns the index where it ends, 0 for none.
 func checkSnapshots(dir string) (index uint64, err error) {
-	names, err := filepath.Glob(filepath.Join(dir, "snapshots", "*-*-*[0-9]")) // unfinished ones end in .tmp
+	names, err := fs.Glob(os.DirFS(dir), "snapshots/*-*-*[0-9]") // unfinished ones end in .tmp
 	if err != nil || len(names) == 0 {
 		return 0, err
 	}

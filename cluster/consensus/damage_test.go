@@ -52,6 +52,25 @@ func memoryOf(t *testing.T) string {
 	return peers[0].opt.Dir
 }
 
+func TestTheNameOfADirectoryIsNoPattern(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"a[", "a[b]", `a\b`, "a*"} {
+		dir := filepath.Join(t.TempDir(), name)
+		if err := os.MkdirAll(dir+"-other/snapshots/1-2-3", 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := checkSnapshots(dir); err != nil {
+			t.Errorf("%s, without snapshots: %v", name, err)
+		}
+		if err := os.MkdirAll(dir+"/snapshots/1-2-3", 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := checkSnapshots(dir); err == nil {
+			t.Errorf("%s: an empty snapshot was overlooked", name)
+		}
+	}
+}
+
 // A member that was away so long that the leader sent it a snapshot keeps its old entries. Raft
 // continues after the snapshot, so the gap between the two is no damage.
 func TestAMemberThatWasSentASnapshotIsWhole(t *testing.T) {
