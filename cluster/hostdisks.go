@@ -50,6 +50,9 @@ type HostDisk struct {
 	Shares string    `json:"shares,omitempty"` // the path of another disk of the store on the same device
 	Unfit  string    `json:"unfit,omitempty"`  // what keeps a blank disk from being taken at the path, as when nothing is mounted there
 
+	// DeviceUnknown says that the kernel does not tell which device it is on, so it may share one unnoticed.
+	DeviceUnknown bool `json:"device_unknown,omitempty"`
+
 	Replaces NodeID `json:"replaces,omitempty"`  // the node of the disk whose place it has taken
 	OldClone bool   `json:"old_clone,omitempty"` // it has the id of a disk that is out of use, and is behind that
 }

@@ -283,6 +283,7 @@ func TestTheStatusPromisesADiskOnlyWhenThatIsTrue(t *testing.T) {
 		{four, change(func(h *cluster.HostDisks) { h.Trial = true }), 0, "perhaps no dead disk: this is a trial"},
 		{four, change(func(h *cluster.HostDisks) { h.Converting = "old" }), 0, "no dead disk yet: the conversion"},
 		{four, change(func(h *cluster.HostDisks) { h.Disks[1].Shares = "/mnt/a" }), 0, "not every dead disk: some paths share"},
+		{four, change(func(h *cluster.HostDisks) { h.Disks[1].DeviceUnknown = true }), 0, "perhaps not every dead disk: weedd cannot tell which device /mnt/b"},
 		{four, change(func(h *cluster.HostDisks) { h.AcceptsOneCopy = true }), 0, "not every dead disk: master.require_two_copies"},
 		{four, func(l *lab) { l.grow(volume.Spec{Collection: "single"}) }, 0, "not every dead disk: some data"},
 		{four, func(l *lab) { l.setMasters(l.view().Masters[:2]...) }, 0, "not every dead disk yet: a copy of the metadata"},

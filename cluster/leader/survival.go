@@ -28,6 +28,7 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 	takingWrites := slices.DeleteFunc(disks.Members(), func(d cluster.HostDisk) bool {
 		return d.IsFaulty() || slices.ContainsFunc(v.Drains, func(drain cluster.ViewDrain) bool { return drain.Node == d.Node })
 	})
+	unknown := slices.IndexFunc(disks.Disks, func(d cluster.HostDisk) bool { return d.DeviceUnknown })
 	switch lacking := v.Summary.NotWhole; {
 	case disks.Converting != "":
 		return "no dead disk yet: the conversion is not over"
@@ -51,6 +52,8 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 		return "not every dead disk yet: a copy of the metadata is not up to date"
 	case disks.AcceptsOneCopy:
 		return "not every dead disk: master.require_two_copies is off, so a write may be acknowledged with one copy"
+	case unknown >= 0:
+		return "perhaps not every dead disk: weedd cannot tell which device " + disks.Disks[unknown].Path + " is on, so it may share one with another path"
 	case len(faulty) > 0:
 		return "any one further disk, not this host"
 	}

@@ -23,6 +23,7 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	for i, m := range r.Disks {
 		d := cluster.HostDisk{Path: m.Path, Node: m.Node, Name: m.Name, Master: m.Master, Replaces: m.Replaces}
 		d.State, d.Why = r.stateOfMember(m, found[i])
+		d.DeviceUnknown = d.State == cluster.DiskWorking && found[i].Place.IsOpaque
 		d.OldClone = found[i].isOldCloneOf(m)
 		if d.State == cluster.DiskWorking && !d.OldClone && found[i].Roster != nil {
 			r.Disks[i].Stamp, r.Stamp = found[i].Roster.Stamp, max(r.Stamp, found[i].Roster.Stamp)

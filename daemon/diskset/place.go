@@ -11,7 +11,8 @@ import (
 
 // A Place says what a path is stored on. The zero value is unknown, and shares nothing.
 type Place struct {
-	Devices  []string // the whole disks below its file system
+	Devices  []string // the whole disks below its file system, or else that file system itself
+	IsOpaque bool     // the kernel does not tell those disks, so it may share one unnoticed
 	Depth    int      // how many directories below the root of that file system it is
 	IsSystem bool     // that is the file system of /
 }
@@ -20,10 +21,14 @@ type Place struct {
 func PlaceOf(path string) Place {
 	mount, err := vfs.MountOf(path)
 	if err != nil {
-		return Place{}
+		return Place{IsOpaque: true}
 	}
 	system, _ := vfs.MountOf("/")
-	return Place{Devices: mount.Devices(), Depth: mount.Depth, IsSystem: mount.IsSameFileSystem(system)}
+	p := Place{Devices: mount.Disks(), Depth: mount.Depth, IsSystem: mount.IsSameFileSystem(system)}
+	if p.Devices == nil {
+		p.Devices, p.IsOpaque = []string{mount.ID()}, true
+	}
+	return p
 }
 
 func (p Place) shares(other Place) bool {

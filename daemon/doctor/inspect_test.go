@@ -38,19 +38,6 @@ func TestADirectoryIsLookedAtAndLeftAsItWas(t *testing.T) {
 	}
 }
 
-func TestABtrfsIsOnAllItsDisks(t *testing.T) {
-	t.Parallel()
-	sys := t.TempDir()
-	for _, file := range []string{"one/devices/sdx", "one/devices/sdy", "two/devices/sdz"} {
-		if err := os.MkdirAll(filepath.Join(sys, "fs/btrfs", file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := btrfsDisks(sys, "/dev/sdy"); !slices.Equal(got, []string{"sdx", "sdy"}) {
-		t.Errorf("the disks are %q", got)
-	}
-}
-
 func TestRulesThatMayRefuse(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/rules.json") // output of nft --json list ruleset

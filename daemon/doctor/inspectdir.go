@@ -51,18 +51,13 @@ func InspectDir(path, marker string) Dir {
 	if d.Above == "" {
 		_, err := os.Stat(filepath.Join(at, marker))
 		d.Marker = err == nil
-		files, _ := filepath.Glob(filepath.Join(escapeGlob(at), "*.dat"))
+		files, _ := fs.Glob(os.DirFS(at), "*.dat")
 		d.Volumes = len(files)
 	}
 	if !d.ReadOnly {
 		d.probeWrites(at)
 	}
 	return d
-}
-
-// escapeGlob escapes a path, so that as a pattern it matches only itself.
-func escapeGlob(path string) string {
-	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(path)
 }
 
 // inspectMount fills in the facts about the file system.
@@ -86,11 +81,8 @@ func (d *Dir) inspectMount(at string) error {
 		return err
 	}
 	d.Mount, d.Kind, d.Options, d.Pool = m.Point, m.Kind, m.Options, m.Pool()
+	d.Disks = m.Disks()
 	block := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
-	d.Disks = disksBelow(block)
-	if m.Kind == "btrfs" {
-		d.Disks = btrfsDisks("/sys", m.Source)
-	}
 	if name, err := os.Readlink(block); err == nil {
 		if n, err := os.ReadFile(filepath.Join("/sys/fs/ext4", filepath.Base(name), "errors_count")); err == nil {
 			d.Errors, _ = strconv.Atoi(strings.TrimSpace(string(n)))
@@ -99,49 +91,13 @@ func (d *Dir) inspectMount(at string) error {
 	return nil
 }
 
-// btrfsDisks returns the physical disks of the btrfs that has the device source. sys is where
-// sysfs is mounted.
-func btrfsDisks(sys, source string) (disks []string) {
-	if to, err := filepath.EvalSymlinks(source); err == nil { // such as /dev/mapper/root
-		source = to
-	}
-	found, _ := filepath.Glob(filepath.Join(escapeGlob(sys), "fs/btrfs/*/devices", escapeGlob(filepath.Base(source))))
-	for _, device := range found {
-		parts, _ := os.ReadDir(filepath.Dir(device))
-		for _, p := range parts {
-			disks = append(disks, disksBelow(filepath.Join(filepath.Dir(device), p.Name()))...)
-		}
-	}
-	return distinct(disks)
-}
-
-// disksBelow returns the physical disks below a device in /sys/dev/block; none if
-// unknown.
-func disksBelow(block string) (disks []string) {
-	at, err := filepath.EvalSymlinks(block)
-	if err != nil {
-		return nil
-	}
-	if _, err := os.Stat(filepath.Join(at, "partition")); err == nil {
-		at = filepath.Dir(at)
-	}
-	parts, _ := os.ReadDir(filepath.Join(at, "slaves")) // for LVM, RAID and encryption
-	for _, p := range parts {
-		disks = append(disks, disksBelow(filepath.Join(at, "slaves", p.Name()))...)
-	}
-	if len(parts) == 0 {
-		disks = []string{filepath.Base(at)}
-	}
-	return distinct(disks)
-}
-
 // probeWrites tries on a small file what weedd needs of a file system: it times some fsyncs,
 // punches a hole, makes a hard link and takes a lock. It notes the results in d, and removes the
 // file.
 func (d *Dir) probeWrites(at string) {
-	left, _ := filepath.Glob(filepath.Join(escapeGlob(at), probePattern)) // left by a process that was killed
-	for _, path := range left {
-		_ = os.Remove(path)
+	left, _ := fs.Glob(os.DirFS(at), probePattern) // left by a process that was killed
+	for _, name := range left {
+		_ = os.Remove(filepath.Join(at, name))
 	}
 	f, err := os.CreateTemp(at, probePattern)
 	if err != nil {

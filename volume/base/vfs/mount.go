@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -76,18 +77,55 @@ func (m Mount) Pool() string {
 // IsSameFileSystem reports whether two mounts show one file system.
 func (m Mount) IsSameFileSystem(other Mount) bool { return m.number == other.number }
 
-// Devices names the whole disks that the file system is on, below partitions, LVM and mdraid. Where the kernel
-// does not tell them, it names the file system itself.
-func (m Mount) Devices() []string {
+// ID names the file system on this host, or the pool whose space it shares.
+func (m Mount) ID() string { return cmp.Or(m.Pool(), m.number) }
+
+// Disks names the whole disks that the file system is on, below partitions, LVM and mdraid. It returns nil where the
+// kernel does not tell them, as for ZFS, NFS and tmpfs.
+func (m Mount) Disks() []string { return m.disksIn("/sys") }
+
+// disksIn is Disks, with sysfs mounted at sys. It does not use dev/block there, which podman hides.
+func (m Mount) disksIn(sys string) (disks []string) {
+	var devices []string
 	if m.Kind == "btrfs" { // its number is that of no device
-		if disks := disksBelow("/sys/class/block/" + filepath.Base(m.Source)); disks != nil {
-			return append(disks, m.Pool())
+		devices = btrfsDevices(sys, m.Source)
+	} else if name := findDevice(sys, "dev", m.number); name != "" {
+		devices = []string{name}
+	}
+	for _, name := range devices {
+		disks = append(disks, disksBelow(filepath.Join(sys, "class/block", name))...)
+	}
+	slices.Sort(disks)
+	return slices.Compact(disks)
+}
+
+// findDevice returns the kernel's name for the block device whose file in sysfs has that text; "" for none.
+func findDevice(sys, file, text string) string {
+	devices, _ := os.ReadDir(filepath.Join(sys, "class/block"))
+	for _, d := range devices {
+		if has, err := os.ReadFile(filepath.Join(sys, "class/block", d.Name(), file)); err == nil && strings.TrimSpace(string(has)) == text {
+			return d.Name()
 		}
 	}
-	if disks := disksBelow("/sys/dev/block/" + m.number); disks != nil {
-		return disks
+	return ""
+}
+
+// btrfsDevices returns the kernel's names for all devices of the btrfs that was mounted from source.
+func btrfsDevices(sys, source string) []string {
+	name := filepath.Base(source)
+	var node unix.Stat_t
+	if unix.Stat(source, &node) == nil && node.Mode&unix.S_IFMT == unix.S_IFBLK {
+		name = findDevice(sys, "dev", fmt.Sprintf("%d:%d", unix.Major(node.Rdev), unix.Minor(node.Rdev)))
+	} else if strings.HasPrefix(source, "/dev/mapper/") { // a container lacks the host's /dev
+		name = findDevice(sys, "dm/name", name)
 	}
-	return []string{cmp.Or(m.Pool(), m.number)}
+	fileSystems, _ := os.ReadDir(filepath.Join(sys, "fs/btrfs"))
+	for _, f := range fileSystems {
+		if names, _ := (OS{}).ReadDir(filepath.Join(sys, "fs/btrfs", f.Name(), "devices")); slices.Contains(names, name) {
+			return names
+		}
+	}
+	return nil
 }
 
 // disksBelow returns the names of the disks below the block device that has this directory in sysfs.

@@ -59,17 +59,31 @@ func TestABindMountOfAnEmptyMountPointLiesDeep(t *testing.T) {
 	}
 }
 
+// The sysfs here lacks dev/block, as in a container of podman.
 func TestPartitionsAndVolumesLeadToTheirDisks(t *testing.T) {
 	t.Parallel()
 	sys := t.TempDir()
-	const layout = `mkdir -p sda/sda1 sdb sdc/sdc2 md0/slaves dm-0/slaves && touch sda/sda1/partition sdc/sdc2/partition &&
-		ln -s ../../sdb ../../sdc/sdc2 md0/slaves && ln -s ../../md0 dm-0/slaves && ln -s sda/sda1 8:1`
+	const layout = `mkdir -p class/block fs/btrfs/features fs/btrfs/one/devices fs/btrfs/two/devices devices && cd devices &&
+		mkdir -p sda/sda1 sdb sdc/sdc2 sdd md0/slaves dm-0/slaves dm-1/slaves dm-1/dm && touch sda/sda1/partition sdc/sdc2/partition &&
+		ln -s ../../sdb ../../sdc/sdc2 md0/slaves && ln -s ../../md0 dm-0/slaves && ln -s ../../sda/sda1 dm-1/slaves &&
+		echo 8:1 >sda/sda1/dev && echo 8:16 >sdb/dev && echo 253:0 >dm-0/dev && echo test-vg-a >dm-1/dm/name &&
+		ln -s "$PWD"/* "$PWD"/sda/sda1 "$PWD"/sdc/sdc2 ../class/block &&
+		touch ../fs/btrfs/one/devices/dm-1 ../fs/btrfs/two/devices/sdc2 ../fs/btrfs/two/devices/sdd`
 	if out, err := exec.Command("sh", "-c", `cd "$0" && `+layout, sys).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for device, want := range map[string]string{"8:1": "sda", "sdb": "sdb", "dm-0": "sdb sdc", "0:40": ""} {
-		if got := strings.Join(disksBelow(sys+"/"+device), " "); got != want {
-			t.Errorf("%s: %q, want %q", device, got, want)
+	for _, c := range []struct{ kind, number, source, want string }{
+		{"ext4", "8:1", "/dev/root", "sda"},
+		{"xfs", "8:16", "/dev/sdb", "sdb"},
+		{"ext4", "253:0", "/dev/mapper/raid", "sdb sdc"},
+		{"btrfs", "0:41", "/dev/mapper/test-vg-a", "sda"},
+		{"btrfs", "0:42", "/host/dev/sdd", "sdc sdd"},
+		{"btrfs", "0:43", "/dev/mapper/test-gone", ""},
+		{"zfs", "0:50", "sda", ""},
+		{"tmpfs", "0:40", "none", ""},
+	} {
+		if got := strings.Join(Mount{Kind: c.kind, number: c.number, Source: c.source}.disksIn(sys), " "); got != c.want {
+			t.Errorf("%+v: %q", c, got)
 		}
 	}
 }
