@@ -1,8 +1,9 @@
 package supervisor
 
 import (
-	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -31,17 +32,32 @@ func newStallWatch() *stallWatch {
 // isStalled reports whether one of the devices has had requests, and completed none, in all calls for stallLimit.
 func (w *stallWatch) isStalled(devices []string) (is bool) {
 	for _, device := range devices {
-		var reads, writes, inFlight, other uint64
-		_, _ = fmt.Sscan(w.counters(device), &reads, &other, &other, &other, &writes, &other, &other, &other, &inFlight)
+		completed, inFlight := countRequests(w.counters(device))
 		last, wasWaiting := w.since[device]
 		switch {
 		case inFlight == 0:
 			delete(w.since, device)
-		case !wasWaiting || last.completed != reads+writes:
-			w.since[device] = waitingDevice{reads + writes, time.Now()}
+		case !wasWaiting || last.completed != completed:
+			w.since[device] = waitingDevice{completed, time.Now()}
 		case time.Since(last.since) > stallLimit:
 			is = true
 		}
 	}
 	return is
+}
+
+// countRequests reads a device's file stat, whose fields the kernel's Documentation/block/stat.rst lists. Kernels
+// before 4.18 count no discards, and those before 5.5 no flushes.
+func countRequests(stat string) (completed, inFlight uint64) {
+	const reads, writes, waiting, discards, flushes = 0, 4, 8, 11, 15
+	for i, field := range strings.Fields(stat) {
+		n, _ := strconv.ParseUint(field, 10, 64)
+		switch i {
+		case reads, writes, discards, flushes:
+			completed += n
+		case waiting:
+			inFlight = n
+		}
+	}
+	return completed, inFlight
 }

@@ -206,21 +206,23 @@ func TestANodeEndsWhenItsPathShowsAnythingElse(t *testing.T) {
 func TestOnlyADeviceThatCompletesNothingIsStalled(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		counters func(second int) (writes, inFlight int)
-		want     bool
+		stat string // with a number that grows every so many seconds
+		each int
+		want bool
 	}{
-		"idle":      {func(int) (int, int) { return 5, 0 }, false},
-		"slow":      {func(s int) (int, int) { return s / 10, 200 }, false},
-		"just woke": {func(s int) (int, int) { return 5, s / 55 }, false},
-		"hung":      {func(int) (int, int) { return 5, 1 }, true},
+		"idle":          {"9 0 72 3  5 0 40 2  0 %d 1  0 0 0 0  0 0", 1, false},
+		"slow":          {"9 0 72 3 %d 0 40 2  200 1 1  0 0 0 0  0 0", 10, false},
+		"only read":     {"%d 0 72 3  5 0 40 2  1 1 1  0 0 0 0  0 0", 1, false},
+		"trimmed":       {"9 0 72 3  5 0 40 2  1 1 1 %d 0 0 0  0 0", 1, false},
+		"flushed":       {"9 0 72 3  5 0 40 2  1 1 1  0 0 0 0 %d 0", 1, false},
+		"just woke":     {"9 0 72 3  5 0 40 2 %d 1 1  0 0 0 0  0 0", 55, false},
+		"hung":          {"9 0 72 3  5 0 40 2  1 %d 1  7 0 8 1  4 1", 1, true},
+		"an old kernel": {"9 0 72 3  5 0 40 2  1 %d 1", 1, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, got := newStallWatch(), false
 			for second := range 60 {
-				writes, inFlight := c.counters(second)
-				w.counters = func(string) string {
-					return fmt.Sprintf("  9 0 72 3  %d 0 40 2  %d %s\n", writes, inFlight, strings.Repeat("1 ", 8))
-				}
+				w.counters = func(string) string { return fmt.Sprintf(c.stat+"\n", second/c.each) }
 				got = w.isStalled([]string{"sda"}) || got
 				time.Sleep(time.Second)
 			}
