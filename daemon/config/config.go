@@ -313,6 +313,8 @@ func (c Config) DefaultDisk() Disk { return Disk{Path: filepath.Join(c.Data, "vo
 type Listen struct {
 	Host string
 	Port int
+	// Behind is set for the own port of a disk's node. It is the host:port of the host's port with the same routes.
+	Behind string
 }
 
 func (l Listen) String() string {

@@ -36,8 +36,8 @@ func (r *Roster) NodeConfig(host config.Config, m Member) config.Config {
 	if r.OldNode != "" { // a master that expects no others, and joins some, never founds a cluster
 		cfg.Master.Expect, cfg.Gossip.Join = 1, append(cfg.Gossip.Join, host.GossipAddr())
 	}
-	cfg.Master.HTTP, cfg.Master.GRPC = config.Listen{Host: host.Address, Port: port(m, masterPort)}, config.GRPC{Off: true}
-	cfg.Volume.HTTP, cfg.Volume.GRPC = config.Listen{Host: host.Address, Port: port(m, volumePort)}, config.GRPC{Off: true}
+	cfg.Master.HTTP, cfg.Master.GRPC = config.Listen{Host: host.Address, Port: port(m, masterPort), Behind: host.MasterAddr()}, config.GRPC{Off: true}
+	cfg.Volume.HTTP, cfg.Volume.GRPC = config.Listen{Host: host.Address, Port: port(m, volumePort), Behind: host.VolumeAddr()}, config.GRPC{Off: true}
 	cfg.Volume.Disks = []config.Disk{cfg.DefaultDisk()}
 	cfg.Volume.PublicURL = publicURL(host)
 	return cfg

@@ -38,16 +38,34 @@ func (n *handedNet) Listen(addr string, keepAlive net.KeepAliveConfig) (_ net.Li
 	if l.addr, err = net.ResolveTCPAddr("tcp", addr); err != nil {
 		return nil, err
 	}
-	if ports[i].isOwnToo {
+	if own := ports[i].own; own != nil {
+		hostPort, err := net.ResolveTCPAddr("tcp", own(n.cfg).Behind)
+		if err != nil {
+			return nil, err
+		}
 		if l.own, err = n.OS.Listen(addr, keepAlive); err != nil {
 			return nil, err
 		}
-		go acceptAll(l.own, l.deliver)
+		go acceptAll(l.own, func(c net.Conn) {
+			if wouldReach(hostPort.IP, c.RemoteAddr().(*net.TCPAddr).IP, c.LocalAddr().(*net.TCPAddr).IP) {
+				l.deliver(c)
+			} else {
+				c.Close()
+			}
+		})
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.listeners[i] = l
 	return l, nil
+}
+
+// wouldReach reports whether a client that has come to a node's own port at one address is sure to reach the host's port,
+// which is bound to another or to all. The own port cannot simply be bound there too: the cluster tells hosts apart by the
+// addresses of these ports.
+func wouldReach(bound, client, cameTo net.IP) bool {
+	isOnThisHost := client.Equal(cameTo) // the kernel gives its own clients the address that they call
+	return isOnThisHost || bound == nil || bound.IsUnspecified() || bound.Equal(cameTo)
 }
 
 // receiveAll delivers the connections that arrive on the link, until that ends.

@@ -15,12 +15,12 @@ type port struct {
 	key        string
 	addr       func(config.Config) string // "" if it is off
 	forMasters bool
-	isOwnToo   bool // each node also has a port of this kind for itself
+	own        func(config.Config) config.Listen // the port of this kind that each node also has for itself; nil for none
 }
 
 var ports = []port{
-	{key: "master.http", addr: config.Config.MasterAddr, forMasters: true, isOwnToo: true},
-	{key: "volume.http", addr: config.Config.VolumeAddr, isOwnToo: true},
+	{key: "master.http", addr: config.Config.MasterAddr, forMasters: true, own: func(c config.Config) config.Listen { return c.Master.HTTP }},
+	{key: "volume.http", addr: config.Config.VolumeAddr, own: func(c config.Config) config.Listen { return c.Volume.HTTP }},
 	{key: "volume.public", addr: config.Config.PublicAddr},
 	{key: "s3.http", addr: config.Config.S3Addr, forMasters: true},
 	{key: "s3.website", addr: config.Config.WebsiteAddr, forMasters: true},
