@@ -258,10 +258,20 @@ func (s NamesState) CanDoWithout(id NodeID) bool {
 	return others > voters/2
 }
 
+// WaitsForSections reports whether S3 has not begun because a master lacks the section [s3]. The masters are then
+// restarted one by one, so nobody may wait for S3.
+func (s NamesState) WaitsForSections() bool {
+	lacksSection := func(m NamesMember) bool {
+		runs := m.Alive || m.ID != "" && m.Error != "" // a release without S3 does not answer
+		return runs && m.S3 == ""
+	}
+	return s.Phase == NamesWaiting && slices.ContainsFunc(s.Members, lacksSection)
+}
+
 // IsWhole reports whether the names are as safe as they can be, so that a master may be stopped:
 // they are not in use, or all masters vote and are current.
 func (s NamesState) IsWhole() bool {
-	if s.Phase == NamesOff || s.Phase == NamesWaiting {
+	if s.Phase == NamesOff || s.WaitsForSections() {
 		return true
 	}
 	return s.Phase == NamesOpen && s.Leader != "" && !slices.ContainsFunc(s.Members, func(m NamesMember) bool { return !m.Voter || !m.Current })

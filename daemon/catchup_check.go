@@ -96,11 +96,10 @@ func (c *catchUpCheck) namesLack() []string {
 	if names == nil {
 		return nil
 	}
-	lacksS3 := func(m cluster.NamesMember) bool { return m.Alive && m.S3 == "" }
 	isCurrent := func(m cluster.NamesMember) bool { return m.ID == c.self && m.Voter && m.Current }
 	switch {
-	case names.Phase == cluster.NamesWaiting && slices.ContainsFunc(names.Members, lacksS3):
-		return nil // S3 begins when the others have been restarted, too
+	case names.WaitsForSections():
+		return nil
 	case !names.IsServed():
 		return []string{"the metadata of S3 is not served yet"}
 	case !slices.ContainsFunc(names.Members, isCurrent):

@@ -49,8 +49,8 @@ exception is a volume with replication 000: its single copy is all that was aske
 of several hosts a warning says so.
 
 With S3, --whole also needs every master to have up-to-date metadata, and a vote on
-changes to it. While S3 has not started because some masters lack the [s3] section,
---whole succeeds, so that you can restart them one by one.
+changes to it. If every master has the [s3] section, S3 must be served. While some lack
+it, --whole succeeds, so that you can restart them one by one.
 
 Some problems are only warnings and do not fail --whole, because stopping a host makes
 them no worse. Lost objects, a missing S3 port, and a floating address on no host or on

@@ -106,6 +106,12 @@ func TestStatusOfAWholeClusterLacksNothing(t *testing.T) {
 		v.Volumes[0].Copies[1].Report = &volume.CopyReport{Volume: 7, State: volume.CopyHealthy}
 		return v
 	}
+	waitingWith := func(other cluster.NamesMember) func(*cluster.View) {
+		members := []cluster.NamesMember{{ID: "m1", Alive: true, S3: "a:9000"}, other}
+		return func(v *cluster.View) {
+			v.S3 = &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesWaiting, Members: members}}
+		}
+	}
 	cases := []struct {
 		name, masters, want string
 		spoil               func(*cluster.View)
@@ -120,6 +126,10 @@ func TestStatusOfAWholeClusterLacksNothing(t *testing.T) {
 		{"a copy is left over", masters, "/d/7.dat on host-b:8080 is a leftover copy of volume 7", func(v *cluster.View) {
 			v.LeftOvers = []cluster.ViewLeftOver{{Volume: 7, Node: "n2", Path: "/d/7.dat", Why: "old"}}
 		}},
+		{"S3 is about to begin", masters, "S3 is not served", waitingWith(cluster.NamesMember{ID: "m2", Alive: true, S3: "b:9000"})},
+		{"a master was not met yet", masters, "S3 is not served", waitingWith(cluster.NamesMember{ID: "m2"})},
+		{"a master lacks [s3]", masters, "", waitingWith(cluster.NamesMember{ID: "m2", Alive: true})},
+		{"a master has a release without S3", masters, "", waitingWith(cluster.NamesMember{ID: "m2", Error: "it does not answer"})},
 		{"a master does not answer", masters + ",127.0.0.1:1", "127.0.0.1:1 does not answer", func(*cluster.View) {}},
 	}
 	for _, c := range cases {
