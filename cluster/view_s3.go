@@ -400,3 +400,11 @@ func (b S3BucketUsage) QuotaPercent() int64 { return int64(min(100*b.QuotaUsed, 
 
 // IsNearQuota reports whether the bucket is near its quota, or past it.
 func (b S3BucketUsage) IsNearQuota() bool { return b.QuotaUsed >= NearQuota }
+
+// What the status, the log and the check of a configuration say of a store with S3 alone that has no cluster key.
+const (
+	NoKeyRisk   = "the store has no cluster key, so whoever reaches the internal port, such as another user of this host, can join it and read every object"
+	NoKeyAdvice = "create a key as weedd's user, with (umask 077; head -c 32 /dev/urandom | base64 >cluster.key)" + Then +
+		"give each node a copy, named in cluster_key or WEEDD_CLUSTER_KEY, and remove the setting insecure" + Then +
+		"stop all nodes, and start them again"
+)

@@ -106,6 +106,7 @@ type Daemon struct {
 
 	dir     *datadir.Dir
 	clock   *clock.Clock // the masters' time
+	key     internalnet.Key
 	trust   *internalnet.Trust
 	port    *internalnet.Port
 	sockets internalnet.LocalSockets
@@ -190,9 +191,6 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	d.log = d.log.With("node", d.dir.Node())
 	d.conns = front.NewLimit(d.log, o.MaxFiles)
 	d.openTracer()
-	if d.trust, err = certs.LoadTrust(cfg, d.dir.Node()); err != nil {
-		return nil, err
-	}
 	if d.access, err = openAccess(cfg); err != nil {
 		return nil, err
 	}
@@ -200,7 +198,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	if d.access.Warning != "" {
 		d.log.Warn(d.access.Warning)
 	}
-	if err := d.openAdminToken(); err != nil {
+	if err := d.openKeys(); err != nil {
 		return nil, err
 	}
 	if d.certs, err = certs.Open(cfg, d.trust, d.log); err != nil {
@@ -296,11 +294,7 @@ func (d *Daemon) openRoles() (err error) {
 
 // openGossip starts gossip, with the roles and the addresses of this node. The ports must be open,
 // so that their real numbers are announced.
-func (d *Daemon) openGossip() error {
-	key, err := certs.ClusterKey(d.cfg)
-	if err != nil {
-		return err
-	}
+func (d *Daemon) openGossip() (err error) {
 	self := cluster.Node{
 		ID: d.dir.Node(), Roles: d.cfg.Roles, Version: cmp.Or(d.opts.Protocol, cluster.ProtocolVersion), ClusterID: d.dir.ClusterID(),
 		Internal: d.port.Addr().String(), DataCenter: d.cfg.DataCenter, Rack: d.cfg.Rack,
@@ -321,7 +315,7 @@ func (d *Daemon) openGossip() error {
 		self.PublicURL = d.publicURL()
 	}
 	d.mesh, err = gossip.Open(gossip.Options{
-		Self: self, Bind: d.cfg.GossipAddr(), Key: key.Gossip(), Join: d.cfg.Join(),
+		Self: self, Bind: d.cfg.GossipAddr(), Key: d.key.Gossip(), Join: d.cfg.Join(),
 		PeersFile: filepath.Join(d.cfg.Data, datadir.MembersFile), Log: d.log,
 		Net: d.opts.Net, FS: d.opts.FS, Admit: d.conns.AdmitNode,
 	})

@@ -9,6 +9,7 @@ import (
 
 	"weedd/daemon/admintoken"
 	"weedd/daemon/certs"
+	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume/web/access"
 )
@@ -83,27 +84,38 @@ func RuntimeDir() string {
 	return dir
 }
 
-// openAdminToken makes the token of a store with S3 alone, and writes its file.
-func (d *Daemon) openAdminToken() error {
-	if !d.access.S3Only {
-		return nil
-	}
-	key, err := certs.ClusterKey(d.cfg)
-	if err != nil {
+// openKeys loads the cluster key, and makes what follows from it: the admin's token, and the trust in other nodes.
+func (d *Daemon) openKeys() (err error) {
+	if d.key, err = certs.ClusterKey(d.cfg); err != nil {
 		return err
 	}
+	if d.access.S3Only {
+		d.openAdminToken()
+	}
+	if d.cfg.Alone {
+		d.key = internalnet.KeyOfToken(d.access.AdminToken)
+		d.log.Info("this store admits no other node until you name a cluster key in WEEDD_CLUSTER_KEY")
+	}
+	if d.cfg.AdmitsAnyNode() {
+		d.log.Warn(config.NoKeyNote)
+	}
+	d.trust, err = certs.LoadTrust(d.cfg, d.key, d.dir.Node())
+	return err
+}
+
+// openAdminToken makes the token of a store with S3 alone, and writes its file.
+func (d *Daemon) openAdminToken() {
 	path := d.adminTokenPath()
-	token := admintoken.New(key.Admin())
-	if key.Insecure() { // everybody can derive that one
+	token := admintoken.New(d.key.Admin())
+	if d.key.Insecure() { // everybody can derive that one
 		kept, _ := admintoken.Read(path)
 		token = cmp.Or(kept, admintoken.New(internalnet.NewKey().Admin()))
 	}
 	d.access.AdminToken = token
 	if d.opts.HostDisks != nil && RuntimeDir() != "" { // the supervisor has written it there, for all its nodes
-		return nil
+		return
 	}
 	if err := admintoken.Write(path, token); err != nil { // a full disk must not keep the node down
 		d.log.Error("cannot write the admin's token; commands on this host may be refused", "err", err)
 	}
-	return nil
 }

@@ -22,14 +22,11 @@ import (
 // start would fail. notes are about what a start would accept: keys that can be
 // guessed or that an editor has changed, and files that only another user can read.
 func CheckSecrets(cfg config.Config) (notes []string, err error) {
-	_, keyErr := certs.ClusterKey(cfg)
+	key, keyErr := certs.ClusterKey(cfg)
 	if keyErr != nil {
 		keyErr = fmt.Errorf("cluster_key: %w", keyErr)
 	}
-	_, trustErr := certs.LoadTrust(cfg, "")
-	if keyErr != nil && cfg.PKI.CA == "" {
-		trustErr = nil // it only repeats keyErr
-	}
+	_, trustErr := certs.LoadTrust(cfg, key, "")
 	access, accessErr := openAccess(cfg)
 	declared, declarationErr := cfg.S3.ReadDeclaration()
 	if k := declared.Key; k != nil && whyGuessable([]byte(k.Secret)) != "" {

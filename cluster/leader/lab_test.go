@@ -109,6 +109,7 @@ type lab struct {
 	wg     sync.WaitGroup
 
 	replication volume.Placement // the default of the next leader
+	lacksKey    bool             // the next leader admits any node
 
 	mu      sync.Mutex
 	members map[volume.NodeID]cluster.Node
@@ -169,7 +170,7 @@ func (l *lab) setMasters(masters ...cluster.ViewMaster) {
 }
 
 func (l *lab) options() leader.Options {
-	return leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters, DefaultReplication: l.replication,
+	return leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters, DefaultReplication: l.replication, AdmitsAnyNode: l.lacksKey,
 		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
 		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); l.clockReads++; return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },

@@ -71,6 +71,8 @@ type Options struct {
 	Masters func() (masters []cluster.ViewMaster, term uint64)
 	// WrongKeyHosts lists the hosts that this node hears with another cluster key.
 	WrongKeyHosts func() []string
+	// AdmitsAnyNode says that the store has S3 alone, and no cluster key.
+	AdmitsAnyNode bool
 	// Remove takes a master out of the group.
 	Remove func(ctx context.Context, master string) error
 	// Foreign returns the volume servers that are known to have foreign volumes, whether

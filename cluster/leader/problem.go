@@ -26,6 +26,7 @@ const (
 	masterOld       problemType = "master-old"
 	upgradeAwaited  problemType = "upgrade-awaited"
 	wrongClusterKey problemType = "strange-key"
+	noClusterKey    problemType = "no-cluster-key"
 	deletesRefused  problemType = "deletes-refused"
 	clockWrong      problemType = "clock-wrong"
 	diskFull        problemType = "disk-full"

@@ -164,6 +164,12 @@ var nodeCases = []problemCase{
 		l.gossip("a", func(n *cluster.Node) { n.Stranger = "x" })
 		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Stranger = "" }) }
 	}},
+	{is: "no-cluster-key", says: "named in cluster_key", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t)
+		l.lacksKey = true
+		l.elect()
+		return l, func() { l.lacksKey = false; l.elect() }
+	}},
 	{is: "deletes-refused", says: `add admin = ["10.0.0.5", "10.0.0.6"] under [access]`, cause: func(t *testing.T) (*lab, func()) {
 		l, denied := newLab(t, "a", "b", "c"), map[volume.NodeID]string{"a": "10.0.0.6", "b": "10.0.0.5", "c": "10.0.0.6"}
 		for id, host := range denied {

@@ -45,3 +45,10 @@ func (h wrongKeyHosts) problems() (out []cluster.ViewProblem) {
 	}
 	return out
 }
+
+func noKeyProblems(admitsAnyNode bool) []cluster.ViewProblem {
+	if !admitsAnyNode {
+		return nil
+	}
+	return []cluster.ViewProblem{withFirstStep(warnProblem(noClusterKey, cluster.NoKeyRisk), cluster.NoKeyAdvice)}
+}

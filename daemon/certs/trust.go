@@ -6,14 +6,10 @@ import (
 	"weedd/volume"
 )
 
-// LoadTrust loads the keys or certificates by which this node trusts others.
-func LoadTrust(cfg config.Config, node volume.NodeID) (*internalnet.Trust, error) {
+// LoadTrust loads the certificates by which this node trusts others, or derives them from key.
+func LoadTrust(cfg config.Config, key internalnet.Key, node volume.NodeID) (*internalnet.Trust, error) {
 	if cfg.PKI.CA != "" {
 		return internalnet.LoadPKI(internalnet.PKI(cfg.PKI), node)
-	}
-	key, err := ClusterKey(cfg)
-	if err != nil {
-		return nil, err
 	}
 	return internalnet.NewTrust(key, node)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -185,6 +186,24 @@ func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) (
 	return dirs, home
 }
 
+// queryNodes is doctor.QueryCluster, also for a store of weedd server that has made its own key.
+func queryNodes(ctx context.Context, cfg config.Config, home func() datadir.Summary, f *doctor.Facts) error {
+	err := doctor.QueryCluster(ctx, vnet.OS{}, cfg, "", home, f)
+	if !f.OtherKey || cfg.ClusterKey != "" {
+		return err
+	}
+	flags := command.AdminFlags{Masters: []string{cfg.Reach(cfg.Master.HTTP, cfg.Master.HTTP.Port)}}
+	c, err := flags.Connect(ctx, io.Discard)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	limited, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	token, _ := c.Token(limited) // without one, the other key is reported
+	return doctor.QueryCluster(ctx, vnet.OS{}, cfg, token, home, f)
+}
+
 // gatherFacts collects all facts in parallel.
 func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect dirInspector) doctor.Facts {
 	f := doctor.AboutNode(cfg, daemon.Memory())
@@ -203,7 +222,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 			home, f.Names = data.Home, data.Names
 		})
 		all.Go(func() {
-			queryErr = doctor.QueryCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
+			queryErr = queryNodes(ctx, cfg, func() datadir.Summary { <-seen; return home }, &f)
 		})
 	}
 	all.Go(func() { f.Joins = doctor.InspectJoins(ctx, cfg) })

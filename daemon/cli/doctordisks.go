@@ -62,7 +62,7 @@ func inspectDisks(ctx context.Context, cfg config.Config, inspect dirInspector, 
 		}
 	}
 	if asked.Node != "" && cfg.ClusterKey != "" { // without a key there are no other hosts
-		err = doctor.QueryCluster(ctx, vnet.OS{}, roster.NodeConfig(cfg, asked), func() datadir.Summary { return home }, f)
+		err = doctor.QueryCluster(ctx, vnet.OS{}, roster.NodeConfig(cfg, asked), "", func() datadir.Summary { return home }, f)
 		f.Others = slices.DeleteFunc(f.Others, func(o doctor.Other) bool { return o.Host() == cfg.Address })
 	}
 	f.Runs, home.Runs = runs, runs

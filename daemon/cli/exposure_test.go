@@ -18,7 +18,7 @@ func TestConfigCheckNotesWhatStrangersCanReach(t *testing.T) {
 		{everywhere + "files = false\n[s3]\n", ""},
 		{everywhere + "[s3]\n[access]\ns3_only = false\n", ""},
 		{everywhere + "[s3]\n[access]\nallow = [\"10.0.0.0/8\"]\n", ""},
-		{everywhere + "[s3]\n[access]\ns3_only = true\n", "needs cluster_key"},
+		{everywhere + "[s3]\n[access]\ns3_only = true\n", "has no cluster key"},
 		{everywhere + "[s3]\n[access]\ns3_only = true\nadmin = [\"10.0.0.1\"]\n", "access.admin has no effect"},
 	} {
 		path := filepath.Join(t.TempDir(), "weedd.toml")

@@ -32,6 +32,8 @@ type Config struct {
 	Rack       string       `mapstructure:"rack"`        // within the data center
 	ClusterKey string       `mapstructure:"cluster_key"` // file with the cluster's secret; "" for none
 	Insecure   bool         `mapstructure:"insecure"`    // allows an address other than loopback without a cluster key
+	// Alone says that the node has no cluster key, and admits no other node. It makes a key that only its admin can derive.
+	Alone bool `mapstructure:"-"`
 
 	Disks      []string `mapstructure:"disks"`       // mount points that each get a node; see DiskPaths
 	DisksTrial bool     `mapstructure:"disks_trial"` // they may share a device

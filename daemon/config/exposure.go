@@ -29,14 +29,22 @@ func (c Config) isOpenToNetwork(role cluster.Role, addr string) bool {
 	return c.Has(role) && authority == "" && !at.Addr().IsLoopback()
 }
 
+// AdmitsAnyNode reports whether a store with S3 alone lets a stranger join as a node, who then reads every object.
+func (c Config) AdmitsAnyNode() bool {
+	makesKey := c.Alone || c.HasDisks() && !c.Insecure
+	return c.Access.S3Only && c.ClusterKey == "" && !makesKey
+}
+
+// NoKeyNote is the warning for AdmitsAnyNode.
+const NoKeyNote = cluster.NoKeyRisk + "; " + cluster.NoKeyAdvice
+
 // AccessNotes lists what is valid in [access], but probably not what the operator wants.
 func (c Config) AccessNotes() (notes []string) {
 	if note := c.OpenPortsNote(); note != "" {
 		notes = append(notes, note)
 	}
-	if c.Access.S3Only && c.ClusterKey == "" && (c.Insecure || !c.HasDisks()) { // a host with disks makes a key
-		notes = append(notes, "access.s3_only needs cluster_key to keep out whoever reaches the internal port, such as other users of this host; "+
-			"create a key with `(umask 077; head -c 32 /dev/urandom | base64 > FILE)`")
+	if c.AdmitsAnyNode() {
+		notes = append(notes, NoKeyNote)
 	}
 	if c.Access.S3Only && len(c.Access.Admin) > 0 {
 		notes = append(notes, "access.admin has no effect with access.s3_only: an admin needs the file admin.token; remove the list")

@@ -35,8 +35,9 @@ type examiner struct {
 
 // QueryCluster asks the daemon of this host and those of others for their state, has them
 // try one another's ports, and records the responses in f. home reads the data directory.
-func QueryCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *Facts) error {
-	trust, err := certs.LoadTrust(cfg, "")
+// adminToken is for a node that has made its own key from it; "" for any other.
+func QueryCluster(ctx context.Context, network vnet.Net, cfg config.Config, adminToken string, home func() datadir.Summary, f *Facts) error {
+	trust, err := loadTrust(cfg, adminToken)
 	f.NotQueried = err != nil
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("this host's daemon and the other nodes, because querying them needs the cluster key: %w", err)
@@ -50,7 +51,8 @@ func QueryCluster(ctx context.Context, network vnet.Net, cfg config.Config, home
 	f.Self, err = e.state(ctx, cfg.InternalAddr(), "")
 	id, members := "", []Member(nil)
 	if f.Self != nil {
-		f.Runs, f.ClusterID, id, members = true, f.Self.ClusterID, f.Self.Node, f.Self.Members
+		f.Runs, f.OtherKey = true, false
+		f.ClusterID, id, members = f.Self.ClusterID, f.Self.Node, f.Self.Members
 	} else {
 		f.Old, f.OtherKey = errors.Is(err, peercall.ErrUnknownCall), e.hasOtherKey(ctx, cfg.InternalAddr())
 		h := home()
@@ -65,6 +67,17 @@ func QueryCluster(ctx context.Context, network vnet.Net, cfg config.Config, home
 	}
 	all.Wait()
 	return nil
+}
+
+func loadTrust(cfg config.Config, adminToken string) (*internalnet.Trust, error) {
+	key, err := certs.ClusterKey(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if adminToken != "" {
+		key = internalnet.KeyOfToken(adminToken)
+	}
+	return certs.LoadTrust(cfg, key, "")
 }
 
 // call calls a method of the node at addr, and waits for it no longer than within. If node is "", any

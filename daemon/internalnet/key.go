@@ -35,6 +35,12 @@ func NewKey() Key {
 	return Key{secret: secret}
 }
 
+// KeyOfToken returns the key of a node that has none from its operator, and admits no other node. The admin's commands
+// find the token by themselves, so they can reach the internal port, and no further secret needs a file.
+func KeyOfToken(adminToken string) Key {
+	return Key{secret: Key{secret: []byte(adminToken)}.derive("weedd node alone v1")}
+}
+
 // InsecureKey is the same in every installation and protects nothing. Daemons without a
 // cluster key use it, so that they speak TLS like all others. The configuration allows
 // them loopback addresses only, unless it sets insecure.

@@ -90,6 +90,7 @@ func (s *Start) load(l config.Loader) (config.Config, error) {
 		if s.rootIsAdmin && s3.AccessKey != "" && config.Getenv(l.Env, "WEEDD_S3_ADMIN") == "" {
 			s3.Admin = true
 		}
+		loaded.Alone = s.neverJoined && loaded.AdmitsAnyNode() && !expectsOthers(loaded.Config)
 		return loaded.Config, err
 	}
 	for i, c := range refused.Complaints {

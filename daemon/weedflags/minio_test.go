@@ -2,9 +2,13 @@ package weedflags
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"weedd/daemon/datadir"
 )
 
 func TestTheRootUserIsAnAdminOnlyByMinIOsCommandOnANewVolume(t *testing.T) {
@@ -99,5 +103,43 @@ func TestAnEmptyDirectoryNameIsRefused(t *testing.T) {
 		if _, err := h.parseMinIO(MinIO{Dirs: dirs}); err == nil || !strings.Contains(err.Error(), "not a list of directories") {
 			t.Errorf("%q: %v", dirs, err)
 		}
+	}
+}
+
+func TestOnlyAStoreWithS3AloneAndOneNodeMakesItsOwnKey(t *testing.T) {
+	t.Parallel()
+	const server = "server data"
+	key := filepath.Join(t.TempDir(), "cluster.key")
+	if err := os.WriteFile(key, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		line, variable string
+		hasMetOthers   bool
+		alone, warns   bool
+	}{
+		{line: server, alone: true},
+		{line: imageCommand, alone: true},
+		{line: server, hasMetOthers: true, warns: true},
+		{line: server, variable: "WEEDD_GOSSIP_JOIN=127.0.0.1:7947", warns: true},
+		{line: server, variable: "WEEDD_INSECURE=true", warns: true},
+		{line: imageCommand + " -master.peers=localhost:9334", warns: true},
+		{line: "-dir=data", variable: "WEEDD_ACCESS_S3_ONLY=true WEEDD_S3_HTTP=9000", warns: true},
+		{line: server, variable: "WEEDD_CLUSTER_KEY=" + key},
+		{line: server, variable: "WEEDD_ACCESS_S3_ONLY=false"},
+	} {
+		h, env := newHost(t), append(strings.Fields(c.variable), minioKey...)
+		s, _ := startNode(t, h, c.line, env...)
+		if c.hasMetOthers {
+			if err := os.WriteFile(filepath.Join(s.State, datadir.MembersFile), []byte("127.0.0.1:7947\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if cfg := startWith(t, h, c.line, env...); cfg.Alone != c.alone || cfg.AdmitsAnyNode() != c.warns {
+			t.Errorf("%+v: alone is %t, and it admits any node is %t", c, cfg.Alone, cfg.AdmitsAnyNode())
+		}
+	}
+	if cfg := startWith(t, newHost(t), imageCommand); cfg.Alone || cfg.AdmitsAnyNode() {
+		t.Errorf("a node for file ids: %+v", cfg)
 	}
 }

@@ -49,6 +49,7 @@ func (t *translation) s3Auto() {
 	s.s3Alone = t.has(s3Alone, isNew && (config.DeclaresKey(t.env) || config.SetsS3(t.env)))
 	s.olderMinIO = t.has(obeysMinIO, isNew) || byMinIO
 	s.rootIsAdmin = byMinIO && t.has(rootIsAdmin, isNew)
+	s.neverJoined = !t.exists(filepath.Join(s.State, datadir.MembersFile))
 	if s.s3Alone || byMinIO {
 		t.cfg.S3.HTTP = config.Listen{Port: config.DefaultS3Port}
 	}

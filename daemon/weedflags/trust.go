@@ -37,6 +37,11 @@ func (t *translation) keys() {
 	}
 }
 
+// expectsOthers reports whether the operator has set a node up for a cluster.
+func expectsOthers(cfg config.Config) bool {
+	return cfg.Insecure || len(cfg.Gossip.Join) > 0 || cfg.Master.Expect > 1
+}
+
 // Trust decides whether the node may run as configured. With a cluster key, or with all
 // nodes on one host, it may. On a private network a cluster without a key gets a warning
 // that says how to make it private. Elsewhere, or if SeaweedFS had certificates for its

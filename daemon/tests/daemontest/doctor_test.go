@@ -20,7 +20,7 @@ import (
 func examine(n *Node) (wrong string) {
 	f := doctor.AboutNode(n.Config, daemon.Memory())
 	f.Release = "test"
-	if err := doctor.QueryCluster(context.Background(), n.cluster.Net, n.Config, func() datadir.Summary { return datadir.Inspect(n.Config.Data) }, &f); err != nil {
+	if err := doctor.QueryCluster(context.Background(), n.cluster.Net, n.Config, "", func() datadir.Summary { return datadir.Inspect(n.Config.Data) }, &f); err != nil {
 		return err.Error()
 	}
 	if len(f.Others) != 2 {

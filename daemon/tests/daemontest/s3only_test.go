@@ -180,7 +180,7 @@ func wantRefusedBeforeTheBody(t *testing.T, c *daemontest.Cluster, addr, path st
 
 func TestAPersonSignsInWithTheToken(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
-		h := startClosed(t, daemontest.New(t), 1, onlyS3(t), func(_ int, c *config.Config) { c.ClusterKey = "" })
+		h := startClosed(t, daemontest.New(t), 1, onlyS3(t), func(_ int, c *config.Config) { c.ClusterKey, c.Alone = "", true })
 		n, browser := h.node(), clientAt(t, h.c, "127.0.0.6")
 		token, _ := admintoken.Read(tokenPath(n))
 		if token == admintoken.New(internalnet.InsecureKey().Admin()) {

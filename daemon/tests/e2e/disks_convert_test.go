@@ -64,8 +64,7 @@ func (l *ledger) wantNoFailure(during string) {
 // killed twice on the way.
 func converting(t *testing.T, binary string) {
 	t.Parallel()
-	releases := cluster.EarlierReleases()
-	released := buildRelease(t, releases[slices.IndexFunc(releases, func(r cluster.Release) bool { return r.Number == "0.4.0" })].Name, binary)
+	released := buildRelease(t, releaseNumbered("0.4.0").Name, binary)
 	h := newDiskHost(t, released, 3)
 	h.logs.Expect("until `weedd disk convert` has finished", "raft: ")
 	h.env = append(h.env, "WEEDD_S3_ENCRYPTION_KEY="+tempFile(t, fmt.Sprintf("%x\n", randomBytes(32))))

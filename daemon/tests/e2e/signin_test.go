@@ -62,7 +62,7 @@ func oneSignIn(t *testing.T, binary string) {
 	chromium := requireChromium(t)
 	t.Parallel()
 	n := loneNode(t, binary)
-	n.env = []string{"WEEDD_ACCESS_S3_ONLY=true"}
+	n.env = []string{"WEEDD_ACCESS_S3_ONLY=true", "WEEDD_CLUSTER_KEY=" + newKeyFile(t)}
 	n.start()
 	testkit.Await(t, "S3 is ready", func() error { return getOK("http://" + n.addr + ":9000/_health") })
 	setup := map[string]string{"chromium": chromium, "binary": binary, "master": n.addr, "beside": n.addr + "0"}

@@ -17,7 +17,7 @@ func consoleViews(t *testing.T, binary string) {
 	t.Parallel()
 	run := func(t *testing.T, browser, program string) {
 		n := loneNode(t, binary)
-		n.env = []string{"WEEDD_ACCESS_S3_ONLY=true"}
+		n.env = []string{"WEEDD_ACCESS_S3_ONLY=true", "WEEDD_CLUSTER_KEY=" + newKeyFile(t)}
 		n.start()
 		testkit.Await(t, "S3 is ready", func() error { return getOK("http://" + n.addr + ":9000/_health") })
 		tokenFile := filepath.Join(n.data, admintoken.FileName)
