@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"net/netip"
 
 	"weedd/cluster"
@@ -12,8 +13,8 @@ func (c Config) OpenPortsNote() string {
 	if !c.HasS3() || c.Access.S3Only || c.Access.S3OnlySet || len(c.Access.Allow) > 0 {
 		return ""
 	}
-	submits := c.Master.Files && c.isOpenToNetwork(cluster.RoleMaster, c.MasterAddr())
-	writes := c.Access.WriteKey == "" && c.isOpenToNetwork(cluster.RoleVolume, c.VolumeAddr())
+	submits := c.Master.Files && c.isOpenToNetwork(cluster.RoleMaster, cmp.Or(c.Master.HTTP.Behind, c.MasterAddr()))
+	writes := c.Access.WriteKey == "" && c.isOpenToNetwork(cluster.RoleVolume, cmp.Or(c.Volume.HTTP.Behind, c.VolumeAddr()))
 	if !submits && !writes {
 		return ""
 	}
