@@ -317,6 +317,8 @@ func (s *ViewS3) Losses() (losses []NamesLoss) {
 type S3Loss struct {
 	Blobs int64 `json:"blobs"`
 	Bytes int64 `json:"bytes"`
+	// Objects counts the versions and uploads that lack those blobs. It is 0 while they are not counted, or are too many.
+	Objects int `json:"objects,omitempty"`
 	// Known is false until the check has covered all that has happened. More may be lost meanwhile.
 	Known bool `json:"known"`
 	// Checked is the ViewS3.Doubt that the last complete check began with.

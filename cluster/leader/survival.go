@@ -38,6 +38,8 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 		return "not every dead disk: some paths share a device"
 	case dependsOnOne:
 		return "not every dead disk: some data is kept on only one"
+	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
+		return "not known yet: the new leader is waiting for reports"
 	case len(disks.Members())-len(faulty) < cluster.MetadataCopies:
 		return "no further disk: those that are left can spare none"
 	case len(takingWrites) < cluster.MetadataCopies:
