@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"weedd/cluster"
 	"weedd/daemon/admintoken"
 	"weedd/daemon/certs"
-	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume/web/access"
 )
@@ -97,7 +97,7 @@ func (d *Daemon) openKeys() (err error) {
 		d.log.Info("this store admits no other node until you name a cluster key in WEEDD_CLUSTER_KEY")
 	}
 	if d.cfg.AdmitsAnyNode() {
-		d.log.Warn(config.NoKeyNote)
+		d.log.Warn("this store admits any node", "why", cluster.NoKeyRisk, "advice", cluster.NoKeyAdvice)
 	}
 	d.trust, err = certs.LoadTrust(d.cfg, d.key, d.dir.Node())
 	return err

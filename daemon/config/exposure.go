@@ -36,16 +36,13 @@ func (c Config) AdmitsAnyNode() bool {
 	return c.Access.S3Only && c.ClusterKey == "" && !makesKey
 }
 
-// NoKeyNote is the warning for AdmitsAnyNode.
-const NoKeyNote = cluster.NoKeyRisk + "; " + cluster.NoKeyAdvice
-
 // AccessNotes lists what is valid in [access], but probably not what the operator wants.
 func (c Config) AccessNotes() (notes []string) {
 	if note := c.OpenPortsNote(); note != "" {
 		notes = append(notes, note)
 	}
 	if c.AdmitsAnyNode() {
-		notes = append(notes, NoKeyNote)
+		notes = append(notes, cluster.NoKeyRisk+"; "+cluster.NoKeyAdvice)
 	}
 	if c.Access.S3Only && len(c.Access.Admin) > 0 {
 		notes = append(notes, "access.admin has no effect with access.s3_only: an admin needs the file admin.token; remove the list")

@@ -28,7 +28,7 @@ func stayingAlone(t *testing.T, binary string) {
 	t.Parallel()
 	released := buildRelease(t, releaseNumbered("0.5.0").Name, binary)
 	h := diskHost{&node{t: t, logs: newLog(t), addr: newNetwork() + "1", ports: usual, data: t.TempDir()}}
-	h.logs.Expect("another cluster key", "cannot join", "memberlist: ", "raft: ")
+	h.logs.Expect("another cluster key", "raft: ")
 	h.env = []string{"MINIO_ROOT_USER=" + diskHostKey, "MINIO_ROOT_PASSWORD=" + diskHostSecret, "MINIO_DEFAULT_BUCKETS=ledger", "WEEDD_ADDRESS=" + h.addr}
 	l := newLedger(t, h.sdk())
 	run := func(program string) {

@@ -17,7 +17,7 @@ var (
 	// TemporaryState is for a master whose data directory is a temporary one.
 	TemporaryState = []string{"this master's state is"}
 	// NoClusterKey is for a node with access.s3_only, and without a cluster key.
-	NoClusterKey = []string{"the store has no cluster key"}
+	NoClusterKey = []string{"this store admits any node"}
 	// OpenFilePorts is for a node with S3 on a network address, and without access.s3_only.
 	OpenFilePorts = []string{"the ports for files are open"}
 
