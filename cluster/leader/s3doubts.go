@@ -45,7 +45,8 @@ func (d *s3Doubts) fillView(v *cluster.View, troubled placement.View) {
 	s3.Doubt = fmt.Sprintf("%d.%d.%x", v.Term, d.events.Load(), sumOfLostKeys(troubled))
 	if lost := s3.LostBlobs(); lost != nil && lost.Checked != s3.Doubt {
 		s3.Contents = new(*s3.Contents)
-		s3.Contents.Lost = &cluster.S3Loss{Known: false, Blobs: lost.Blobs, Bytes: lost.Bytes, Checked: lost.Checked}
+		s3.Contents.Lost = new(*lost)
+		s3.Contents.Lost.Known = false
 	}
 	v.S3 = &s3
 }

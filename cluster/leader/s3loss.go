@@ -20,7 +20,12 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	if lost == nil || lost.Blobs == 0 {
 		return nil
 	}
-	p := warnProblem(objectsLost, "objects of S3 cannot be read: they lack %s of data, %s in all; weedd s3 check lists them", volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
+	objects := "objects"
+	if lost.Objects > 0 {
+		objects = volume.Count(lost.Objects, "object")
+	}
+	p := warnProblem(objectsLost, "%s of S3 cannot be read for lack of %s of data, %s in all; weedd s3 check lists them",
+		objects, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
 	p = withFirstStep(p, "%s, which repairs them; or upload them again, or delete them; a replica gets them from its source by itself; only after that, accept the loss of the rest", v.Backup.RestoreAdvice("s3:// --repair"))
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
 }

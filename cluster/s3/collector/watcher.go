@@ -3,6 +3,7 @@ package collector
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"maps"
 	"slices"
@@ -35,6 +36,8 @@ const (
 	// recountRest is how many times longer than its check a volume rests before writes to the names
 	// have it checked again.
 	recountRest = 10
+	// maxOwners is up to how many lost blobs their objects are counted too. Each takes memory.
+	maxOwners = 100_000
 )
 
 // Watcher counts the blobs that objects lack. It checks all volumes when it starts and when the floor
@@ -56,7 +59,7 @@ func (w *Watcher) Loss() *cluster.S3Loss {
 // the catalog. Calls must not overlap.
 func (w *Watcher) Run(ctx context.Context, store names.Store, volumes Watched, decided func() <-chan struct{}, log *slog.Logger) {
 	defer w.loss.Store(nil)
-	t := &tally{store: Store{store, volumes}, volumes: volumes, found: map[volume.ID]*finding{}, publish: w.loss.Store}
+	t := &tally{store: Store{store, volumes}, volumes: volumes, found: map[volume.ID]*finding{}, publish: w.loss.Store, seed: maphash.MakeSeed()}
 	for ctx.Err() == nil {
 		changed, pause := decided(), quietPause
 		err := t.update(ctx)
@@ -80,6 +83,7 @@ type tally struct {
 	store   Store
 	volumes Watched
 	publish func(*cluster.S3Loss)
+	seed    maphash.Seed
 
 	found     map[volume.ID]*finding // for each volume that has rows
 	listed    bool                   // found has the stamps that go with doubt
@@ -94,7 +98,8 @@ type finding struct {
 	stamp     stamp
 	due       bool // it must be checked again
 	lost      Amount
-	index     uint64 // of the names before the check
+	owners    []uint64 // for each lost blob, a hash of its object's name
+	index     uint64   // of the names before the check
 	restUntil time.Time
 }
 
@@ -129,10 +134,23 @@ func (t *tally) update(ctx context.Context) error {
 		}
 	}
 	if failed == nil {
-		t.loss.Known, t.loss.Checked = true, doubt
+		t.loss.Known, t.loss.Checked, t.loss.Objects = true, doubt, t.countObjects()
 		t.publish(new(t.loss))
 	}
 	return failed
+}
+
+// countObjects counts the objects that lack blobs, each once. It returns 0 unless it knows those of all lost blobs.
+func (t *tally) countObjects() int {
+	var owners []uint64
+	for _, f := range t.found {
+		owners = append(owners, f.owners...)
+	}
+	if int64(len(owners)) < t.loss.Blobs {
+		return 0
+	}
+	slices.Sort(owners)
+	return len(slices.Compact(owners))
 }
 
 // readSummary reads the summary of the names, but only once in each floorPause while nothing is lost
@@ -200,17 +218,26 @@ func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.File
 		return nil
 	}
 	w := &walk{store: t.store, damaged: damaged, oneVolume: true, bare: true, step: Step{Next: &Cursor{Phase: CheckingNames, Volume: id}}}
-	for w.step.Next != nil {
+	var owners []uint64
+	for elsewhere := t.loss.Blobs - f.lost.Blobs; w.step.Next != nil; {
 		if _, err := w.checkNames(ctx, *w.step.Next); err != nil {
 			return err
 		}
-		w.step.Missing = nil // only the count is needed, and the list could have millions
+		for _, m := range w.step.Missing {
+			if !m.Accepted && elsewhere+int64(len(owners)) < maxOwners {
+				owners = append(owners, maphash.Comparable(t.seed, Missing{Bucket: m.Bucket, Key: m.Key, Version: m.Version}))
+			}
+		}
+		w.step.Missing = nil // the list could have millions
 	}
 	lost := w.step.Counts.Missing
+	if lost != f.lost {
+		t.loss.Objects = 0 // until update has counted them again
+	}
 	t.loss.Blobs += lost.Blobs - f.lost.Blobs
 	t.loss.Bytes += lost.Bytes - f.lost.Bytes
 	t.publish(new(t.loss))
 	// The volume rests for a multiple of the time that its check took, so that frequent writes cause little work.
-	*f = finding{stamp: f.stamp, lost: lost, index: t.summary.Index, restUntil: time.Now().Add(recountRest * time.Since(began))}
+	*f = finding{stamp: f.stamp, lost: lost, owners: owners, index: t.summary.Index, restUntil: time.Now().Add(recountRest * time.Since(began))}
 	return nil
 }

@@ -60,10 +60,10 @@ func (w *watchLab) decide(change func()) {
 	w.decided.Raise()
 }
 
-func (w *watchLab) expectLost(within time.Duration, blobs int64, when string) {
+func (w *watchLab) expectLost(within time.Duration, objects int, blobs int64, when string) {
 	w.t.Helper()
 	w.pass(within)
-	want := cluster.S3Loss{Blobs: blobs, Bytes: blobs * blobSize, Known: true, Checked: w.doubt}
+	want := cluster.S3Loss{Objects: objects, Blobs: blobs, Bytes: blobs * blobSize, Known: true, Checked: w.doubt}
 	if got := *w.watcher.Loss(); got != want {
 		w.t.Fatalf("%s: %+v, want %+v", when, got, want)
 	}
@@ -76,13 +76,13 @@ func TestTheWatcherFollowsEachKindOfLossAndItsEnd(t *testing.T) {
 		promoted, damaged, garbage := l.put("promoted", l.store(3)), l.put("damaged", l.store(4)), l.discard(l.store(3))
 		delete(l.volumes.files, 1)
 		w := startWatching(l)
-		w.expectLost(0, names.MaxPage+1, "at the start of a term")
+		w.expectLost(0, 1, names.MaxPage+1, "at the start of a term")
 		l.remove("before")
-		w.expectLost(3*time.Second, 0, "after a deletion")
+		w.expectLost(3*time.Second, 0, 0, "after a deletion")
 
 		w.listings.Store(0)
 		w.decide(func() { delete(w.files, 2) })
-		w.expectLost(time.Second, 1, "after forget")
+		w.expectLost(time.Second, 1, 1, "after forget")
 		if n := w.listings.Load(); n != 1 {
 			t.Errorf("%d listings for one volume", n)
 		}
@@ -91,14 +91,23 @@ func TestTheWatcherFollowsEachKindOfLossAndItsEnd(t *testing.T) {
 			delete(w.files[3], garbage[0].ID.Key)
 			w.epochs[3]++
 		})
-		w.expectLost(time.Second, 2, "after promote")
+		w.expectLost(time.Second, 2, 2, "after promote")
 		l.walk(collector.Accepting)
-		w.expectLost(3*time.Second, 0, "after the loss was accepted")
+		w.expectLost(3*time.Second, 0, 0, "after the loss was accepted")
 
 		w.decide(func() { w.damaged = map[volume.FileID]bool{{Volume: 4, Key: damaged[0].ID.Key}: true} })
-		w.expectLost(time.Second, 1, "with damage")
+		w.expectLost(time.Second, 1, 1, "with damage")
 		w.decide(func() { w.damaged = nil })
-		w.expectLost(time.Second, 0, "after its repair")
+		w.expectLost(time.Second, 0, 0, "after its repair")
+	})
+}
+
+func TestAnObjectThatLacksBlobsInSeveralVolumesCountsOnce(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("spread", l.store(1, 2))
+		l.put("other", l.store(2))
+		clear(l.volumes.files)
+		startWatching(l).expectLost(0, 2, 3, "without any volume")
 	})
 }
 
@@ -113,7 +122,7 @@ func TestAVolumeThatCannotBeListedLeavesTheLossUnknown(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 		w.change(func() { delete(w.fails, 1) })
-		w.expectLost(3*time.Second, 1, "once it can be listed")
+		w.expectLost(3*time.Second, 1, 1, "once it can be listed")
 	})
 }
 
@@ -122,10 +131,10 @@ func TestTheWatcherOfAnIdleStoreScansAndWritesNothing(t *testing.T) {
 		l.put("object", l.store(1, 2))
 		delete(l.volumes.files, 2)
 		w := startWatching(l)
-		w.expectLost(0, 1, "at first")
+		w.expectLost(0, 1, 1, "at first")
 		w.listings.Store(0)
 		w.decided.Raise()
-		w.expectLost(2*time.Hour, 1, "later")
+		w.expectLost(2*time.Hour, 1, 1, "later")
 		if listings, writes := w.listings.Load(), l.names.writes.Load(); listings+writes > 0 {
 			t.Errorf("%d listings, %d writes", listings, writes)
 		}
@@ -137,11 +146,11 @@ func TestALostBlobThatGetsItsNameLaterIsFoundWhenTheFloorRises(t *testing.T) {
 		underWay := l.store(1)
 		delete(l.volumes.files, 1)
 		w := startWatching(l)
-		w.expectLost(0, 0, "at first")
+		w.expectLost(0, 0, 0, "at first")
 		l.put("late", underWay)
 		for range 2 {
 			l.must(names.Command{NoteCeiling: &names.NoteCeiling{Ceiling: 2}})
 		}
-		w.expectLost(2*time.Hour, 1, "after the floor has risen")
+		w.expectLost(2*time.Hour, 1, 1, "after the floor has risen")
 	})
 }

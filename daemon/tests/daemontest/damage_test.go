@@ -249,7 +249,7 @@ func TestALockedObjectThatIsDamagedOnItsLastCopyCostsNoOtherAndIsRestored(t *tes
 		l.Nodes[2].Start()
 
 		awaitCopies(l.Cluster, id, other)
-		d.await(wholeLine, 0, "objects are lost", "they lack 1 piece ")
+		d.await(wholeLine, 0, "objects are lost", "lack of 1 piece ")
 		d.await("weedd s3 check", 1, "photos/held")
 		l.expect(n, "/other", other)
 		h.restore(0, "s3:// --repair")

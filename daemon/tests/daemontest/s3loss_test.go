@@ -64,16 +64,16 @@ func TestAForgottenVolumeIsNotHealthyUntilItsLossIsRepairedOrAccepted(t *testing
 		n.Start()
 		d.await("weedd forget "+id.String(), 2, "2 objects of S3 (2 in photos) cannot be read without")
 		d.await("weedd forget --yes "+id.String(), 0)
-		d.awaitUnhealthy("objects are lost", "they lack 3 pieces", "run weedd restore DIR s3:// --repair, where DIR", "weedd s3 check --accept-loss")
+		d.awaitUnhealthy("objects are lost", "lack of 3 pieces", "run weedd restore DIR s3:// --repair, where DIR", "weedd s3 check --accept-loss")
 		d.awaitPage(n, "/", "Objects are lost")
 		d.awaitPage(n, "/metrics", "weedd_s3_lost_blobs 3\n")
 		n.Kill()
 		n.Start()
-		d.awaitUnhealthy("they lack 3 pieces")
+		d.awaitUnhealthy("lack of 3 pieces")
 
 		h.restore(0, "s3:// --repair")
 		l.expect(n, "/saved", saved)
-		d.awaitUnhealthy("they lack 2 pieces")
+		d.awaitUnhealthy("lack of 2 pieces")
 		h.run(3, h.backupLine(), "photos/held")
 		d.await(d.AwaitProblemOfType("objects-lost").Command, 0, "accepted: blob", "photos/held")
 		h.run(0, h.backupLine(), "photos/held", "that loss was accepted")
@@ -100,7 +100,7 @@ func TestACompactionHidesNoDamagedBlob(t *testing.T) {
 		if status, body, err := n.Do(http.MethodPost, "/admin/scrub", nil); err != nil || status/100 != 2 {
 			t.Fatalf("scrub: %d %s %v", status, body, err)
 		}
-		d.await(wholeLine, 0, "they lack 1 piece ")
+		d.await(wholeLine, 0, "lack of 1 piece ")
 		l.must(n, http.MethodDelete, "/other", nil)
 		l.Await("a compaction", func() error {
 			_, _, err := n.Master(http.MethodPost, "/vol/vacuum?garbageThreshold=0.1")
@@ -110,7 +110,7 @@ func TestACompactionHidesNoDamagedBlob(t *testing.T) {
 			return nil
 		})
 		time.Sleep(20 * time.Second) // the names check the new generation
-		d.awaitUnhealthy("they lack 1 piece ")
+		d.awaitUnhealthy("lack of 1 piece ")
 	})
 }
 
@@ -140,7 +140,7 @@ func TestTheStatusKnowsOfDamagedBlobsAndOfACopyThatWentBackInTime(t *testing.T) 
 			t.Fatal(err)
 		}
 		n.Start()
-		d.awaitUnhealthy("they lack 1 piece ", "the masters know of no backup")
+		d.awaitUnhealthy("lack of 1 piece ", "the masters know of no backup")
 		l.must(gateway, http.MethodDelete, "/newer", nil)
 		d.await(wholeLine, 0, "  healthy")
 
@@ -150,10 +150,10 @@ func TestTheStatusKnowsOfDamagedBlobsAndOfACopyThatWentBackInTime(t *testing.T) 
 			t.Fatalf("scrub: %d %s %v", status, body, err)
 		}
 		d.await(wholeLine, 0, "not known yet")
-		d.awaitUnhealthy("they lack 1 piece ")
+		d.awaitUnhealthy("lack of 1 piece ")
 		n.Stop()
 		n.Start()
-		d.awaitUnhealthy("they lack 1 piece ")
+		d.awaitUnhealthy("lack of 1 piece ")
 		h := newBackupHost(t, l.Cluster)
 		h.run(3, h.backupLine(), "photos/damaged")
 		d.await("weedd s3 check --accept-loss", 0, "photos/damaged")
