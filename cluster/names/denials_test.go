@@ -82,3 +82,19 @@ func TestADenialThatNoRequestCanMeetIsRefusedOnlyInANewPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestADenialOfPublicBucketsMustCoverTheActionThatDecidesThem(t *testing.T) {
+	for actions, want := range map[string]bool{
+		`"s3:CreateBucket"`:                      false,
+		`["s3:CreateBucket", "s3:PutObject"]`:    false,
+		`["s3:CreateBucket", "s3:PutBucketAcl"]`: true,
+		`"s3:PutObject"`:                         true,
+		`"s3:*"`:                                 true,
+	} {
+		text := `{"Statement": {"Effect": "Deny", "Action": ` + actions + `, "Resource": "*", "Condition": {"StringLike": {"s3:x-amz-acl": "public-*"}}}}`
+		err := names.CheckNewKeyPolicy(names.KeyPolicy{Name: "private", Text: text})
+		if (err == nil) != want || err != nil && !strings.Contains(err.Error(), "deny s3:PutBucketAcl too") {
+			t.Errorf("%s: %v", actions, err)
+		}
+	}
+}

@@ -74,7 +74,7 @@ type Query struct {
 
 	KeyPage KeyPage // of ListKeys
 
-	// NothingHidden refuses a GetBucket if a policy denies the caller any listing, whatever its prefix and delimiter.
+	// NothingHidden refuses a GetBucket if a policy denies the caller any listing, whatever its parameters.
 	NothingHidden bool
 }
 

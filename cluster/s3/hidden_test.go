@@ -46,6 +46,7 @@ func TestAPreviewOfRulesIsRefusedByAnyDenialOnListings(t *testing.T) {
 			{"ListBucket", `"StringLike": {"s3:prefix": "secret/*"}`, true},
 			{"ListBucketVersions", `"StringEquals": {"s3:prefix": ""}`, true},
 			{"ListBucketMultipartUploads", `"StringEquals": {"s3:delimiter": ""}`, true},
+			{"ListBucket", `"NumericGreaterThan": {"s3:max-keys": "0"}`, true},
 			{"ListBucket*", `"StringLike": {"s3:prefix": "secret/*"}, "IpAddress": {"aws:SourceIp": "203.0.113.0/24"}`, false},
 			{"DeleteBucket", "", false},
 		} {

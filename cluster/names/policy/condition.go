@@ -158,7 +158,7 @@ func (c Condition) holds(r *Request, deny bool) bool {
 	values := c.values(r)
 	found := len(values) > 0
 	switch {
-	case c.Fact == existingTag && r.AnyStoredTags, (c.Fact == prefix || c.Fact == delimiter) && r.AnyListing:
+	case c.Fact == existingTag && r.AnyStoredTags, (c.Fact == prefix || c.Fact == delimiter || c.Fact == maxKeys) && r.AnyListing:
 		return deny
 	case !found && r.mayYetHave(c.Fact):
 		return !deny

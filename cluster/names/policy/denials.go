@@ -62,6 +62,10 @@ func (s *Statement) checkMeetable(sample Variables, checkBucketName func(string)
 	}
 	for _, c := range s.Conditions {
 		neverHolds := func(a Action) bool { return !c.Fact.appliesTo(a) && !c.holds(&Request{Action: a}, s.Deny) }
+		// Amazon gives CreateBucket this key. Here the ACL of a new bucket is decided as PutBucketAcl alone.
+		if c.Fact == cannedACL && slices.Contains(actions, CreateBucket) && neverHolds(CreateBucket) && !slices.Contains(actions, PutBucketACL) {
+			return fmt.Errorf("%s lacks the condition key %s; deny %s too, which a new bucket with an ACL needs", CreateBucket, factNames[c.Fact], PutBucketACL)
+		}
 		actions = slices.DeleteFunc(actions, neverHolds)
 		if len(actions) == 0 {
 			return fmt.Errorf("none of its actions has the condition key %s", factNames[c.Fact])

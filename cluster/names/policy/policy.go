@@ -63,7 +63,7 @@ type Request struct {
 	// allowed with all tags.
 	AnyStoredTags bool
 
-	// AnyListing does the same for the prefix and the delimiter.
+	// AnyListing does the same for the prefix, the delimiter and max-keys.
 	AnyListing bool
 
 	// ExactTagNames makes the case of a tag's name count, as it did in protocol version 3.
