@@ -407,6 +407,6 @@ func (b S3BucketUsage) IsNearQuota() bool { return b.QuotaUsed >= NearQuota }
 const (
 	NoKeyRisk   = "the store has no cluster key, so whoever reaches the internal port, such as another user of this host, can join it and read every object"
 	NoKeyAdvice = "create a key as weedd's user, with (umask 077; head -c 32 /dev/urandom | base64 >cluster.key)" + Then +
-		"give each node a copy, named in cluster_key or WEEDD_CLUSTER_KEY, and remove the setting insecure" + Then +
-		"stop all nodes, and start them again"
+		"give each node a copy, with its full path in cluster_key or WEEDD_CLUSTER_KEY, and remove the setting insecure" + Then +
+		"stop all nodes, and start them again; the admin's token changes, so renew any copy of admin.token"
 )

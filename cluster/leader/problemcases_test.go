@@ -164,7 +164,7 @@ var nodeCases = []problemCase{
 		l.gossip("a", func(n *cluster.Node) { n.Stranger = "x" })
 		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Stranger = "" }) }
 	}},
-	{is: "no-cluster-key", says: "named in cluster_key", cause: func(t *testing.T) (*lab, func()) {
+	{is: "no-cluster-key", says: "path in cluster_key", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t)
 		l.lacksKey = true
 		l.elect()
