@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/names"
 	"weedd/cluster/s3/collector"
 	"weedd/cluster/s3/lifecycle"
 	"weedd/cluster/s3/objects"
@@ -83,11 +84,22 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		volumeServer := caller{t, d, c.HTTP, c.Nodes[0].Self.VolumeHTTP}
 		callFileRoutes(master, volumeServer)
 		callS3Routes(master)
+		callForWarnings(master, c.Nodes[0].Names())
 		callOperatorRoutes(master, volumeServer)
 	})
 	for _, name := range unseenProperties("", d.Components.Schemas) {
 		t.Errorf("openapi.json describes %s, which neither a response nor a Go type has", name)
 	}
+}
+
+// callForWarnings shows a policy that an earlier release may have stored, and that no route accepts.
+func callForWarnings(master caller, store names.Store) {
+	idle := names.KeyPolicy{Name: "idle", Text: `{"Statement":{"Effect":"Deny","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::photos"}}`}
+	master.call(200, "POST /cluster/s3/keys", `{"action":"add","name":"old","access_key":"OLD","secret":"long-enough"}`)
+	if _, err := store.Do(master.t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutKeyPolicy: &names.PutKeyPolicy{Key: "old", Policy: idle}}); err != nil {
+		master.t.Fatal(err)
+	}
+	master.call(200, "POST /cluster/s3/key-policies", `{"action":"show","key":"old"}`)
 }
 
 func callFileRoutes(master, volumeServer caller) {
