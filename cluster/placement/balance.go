@@ -215,7 +215,7 @@ func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 // is stable, its copies in sync are listed as movable. It reports whether all copies were reported.
 func (b *balancer) countStoredCopies(vol *Volume) (all bool) {
 	e, all := vol.Entry, true
-	movable := e.State != volume.StateNew && e.State != volume.StateExpired && !vol.MovedRecently && b.needsNothing(vol)
+	movable := e.State != volume.StateNew && e.State != volume.StateExpired && b.needsNothing(vol)
 	movable = movable && !vol.hasBadFiles() // the old copy would be set aside, and free no space (rule R14)
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
 		r := vol.reportWithDir(h)
@@ -334,7 +334,9 @@ func (b *balancer) pickForRelief(from, to *disk) (best *movableCopy) {
 	excessBytes := int64((usedShare - highWatermark) * float64(from.fs.totalBytes))
 	var movableBytes int64
 	for _, c := range from.copies {
-		movableBytes += c.size
+		if !c.vol.MovedRecently {
+			movableBytes += c.size
+		}
 	}
 	if movableBytes < excessBytes/10 { // all moves together would hardly help: something else fills the disk
 		return nil
@@ -374,7 +376,7 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 			break
 		}
 		overshoots := c.size > equalizing && !halvesImbalance(c.size, from, to)
-		if c.moved || overshoots {
+		if c.moved || c.vol.MovedRecently || overshoots {
 			continue
 		}
 		movableBytes += c.size
@@ -430,7 +432,7 @@ func (b *balancer) isBarred(from *disk, s *candidate) bool {
 // for another volume, or the next uploads would fill it and send a copy back.
 func (b *balancer) mayMove(c *movableCopy, from, to *disk) bool {
 	fits := to.fsUsageWith(c.size) <= max(highWatermark, from.fsUsageWith(-c.size)) && to.spareWith(c.size+c.indexBytes) >= max(c.size, to.fs.largestCopy)
-	return !c.moved && (from.fs == to.fs || fits) && b.mayHoldInstead(to.node, c)
+	return !c.moved && !c.vol.MovedRecently && (from.fs == to.fs || fits) && b.mayHoldInstead(to.node, c)
 }
 
 // mayHoldInstead reports whether the copy c may move to node s: the volume's placement must

@@ -18,6 +18,7 @@ const (
 
 // smallStore is a cluster on small disks, one on each node. Its disks are full as those of real volume servers are.
 type smallStore struct {
+	isQuick bool // it fills within the time for which a moved volume rests
 	placement.View
 	t         *testing.T
 	random    *rand.Rand
@@ -104,7 +105,7 @@ func (s *smallStore) move(m cluster.ViewMove) {
 		s.t.Fatalf("a copy joins another: %+v", m)
 	}
 	vol.Copies[i].Node, vol.Copies[i].Report.Dir, vol.Entry.InSync[i].Node = m.To, m.ToDir, m.To
-	vol.Entry.Primary = vol.Entry.InSync[0].Node
+	vol.Entry.Primary, vol.MovedRecently = vol.Entry.InSync[0].Node, s.isQuick
 	s.take(m.From, -m.Bytes)
 	s.take(m.To, m.Bytes)
 	s.moves++
@@ -142,9 +143,9 @@ func (s *smallStore) checkIsFull() {
 
 func TestVolumesMoveUntilSmallDisksAreFullTogether(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range uint64(120) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			s := &smallStore{t: t, random: rand.New(rand.NewPCG(seed, 0))}
+			s := &smallStore{t: t, random: rand.New(rand.NewPCG(seed/2, 0)), isQuick: seed%2 == 1}
 			s.placement = volume.Placement(s.random.IntN(3))
 			for range s.placement.Copies() + s.random.IntN(3) {
 				s.addDisk()

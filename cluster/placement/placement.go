@@ -97,7 +97,7 @@ type Volume struct {
 	// SinceLastWrite is the time since the newest record in it was appended, 0 when that is not
 	// known or there is none. Both are by the slowest clock of the cluster.
 	SinceCreated, SinceLastWrite time.Duration
-	MovedRecently                bool // it has moved recently, so PlanBalance leaves it in place
+	MovedRecently                bool // it has moved recently, so PlanBalance moves it only off a full disk
 
 	atRest bool // it is summed up in View.Resting, too
 }
