@@ -53,11 +53,24 @@ func replaceGivingUp(problems []cluster.ViewProblem, step string) {
 	}
 }
 
-// neededCopies returns those of the copies that a volume needs to be read again. Of several that would do, it takes the newest.
+// neededCopies returns those of the copies that a volume needs to be read again. Of several that would do, it takes
+// one that is in sync, or else the newest.
 func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.FormerCopy) {
 	present := a.presentCopies()
-	newestFirst := func(x, y cluster.FormerCopy) int { return compareCopies(reportOf(y), reportOf(x)) }
-	for _, c := range slices.SortedStableFunc(slices.Values(former), newestFirst) {
+	isInSync := func(r *volume.CopyReport) bool {
+		vol := findVolume(a.observed, r.Volume)
+		return vol != nil && slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return h.Copy == r.Copy })
+	}
+	bestFirst := func(x, y cluster.FormerCopy) int {
+		switch xInSync, yInSync := isInSync(reportOf(x)), isInSync(reportOf(y)); {
+		case xInSync == yInSync:
+			return compareCopies(reportOf(y), reportOf(x))
+		case xInSync:
+			return -1
+		}
+		return 1
+	}
+	for _, c := range slices.SortedStableFunc(slices.Values(former), bestFirst) {
 		vol := findVolume(a.observed, c.Volume)
 		if vol == nil || vol.Entry.Spec.Collection != c.Collection || vol.Entry.Restoring != nil {
 			continue
@@ -65,9 +78,10 @@ func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.Fo
 		e := vol.Entry
 		available, _ := a.alive.show(vol).Available()
 		isLed := available > 0 && !e.Unsure
-		c.Outdated = !isLed && !slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Copy == c.Copy })
+		c.Outdated = !isLed && !isInSync(reportOf(c))
 		mayReturn := slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { _, ok := a.expectedBack(h.Node); return ok })
-		if addsData(c, e, isLed, present[c.Volume]) && !(c.Outdated && mayReturn) {
+		hasBetter := mayReturn || c.Shards.Data == 0 && slices.ContainsFunc(needed, func(n cluster.FormerCopy) bool { return n.Volume == c.Volume && n.Shards.Data == 0 })
+		if addsData(c, e, isLed, present[c.Volume]) && !(c.Outdated && hasBetter) {
 			needed, present[c.Volume] = append(needed, c), append(present[c.Volume], reportOf(c))
 		}
 	}
@@ -101,6 +115,9 @@ func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volu
 	}
 	var shards uint32
 	for _, r := range present {
+		if r.Copy == c.Copy && r.State == volume.CopyHealthy && !isLed && !e.Unsure {
+			continue // an interrupted rescue has brought it, and has yet to put it into use
+		}
 		isWhole := r.Shards.Data == 0 || r.Whole > 0
 		if r.Copy == c.Copy || isWhole && compareCopies(r, reportOf(c)) >= 0 {
 			return false
@@ -119,7 +136,7 @@ func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volu
 }
 
 func reportOf(c cluster.FormerCopy) *volume.CopyReport {
-	return &volume.CopyReport{Copy: c.Copy, Generation: c.Generation, Size: c.Size, Shards: c.Shards}
+	return &volume.CopyReport{Volume: c.Volume, Copy: c.Copy, Generation: c.Generation, Size: c.Size, Shards: c.Shards}
 }
 
 // compareCopies is positive if x has later writes than y.

@@ -364,3 +364,13 @@ func TestALookNamesTheTroubleAndChangesNothing(t *testing.T) {
 		t.Error("a lack of descriptors is blamed on the disk")
 	}
 }
+
+func TestAFormerDiskThatIsMountedReadOnlyCountsAsReplaced(t *testing.T) {
+	t.Parallel()
+	roster := fourDisks()
+	former := member(5, roster)
+	former.Trouble = cluster.DiskReadOnly
+	if state, _ := roster.stateOfStranger(former); state != cluster.DiskReplaced {
+		t.Errorf("it is %s", state)
+	}
+}

@@ -167,6 +167,8 @@ func (r *Roster) stateOfMember(m Member, s *Sight) (cluster.DiskState, string) {
 
 func (r *Roster) stateOfStranger(s Sight) (cluster.DiskState, string) {
 	switch m, isMember := r.Member(s.Node); {
+	case r.IsFormer(s): // it may be mounted read-only
+		return cluster.DiskReplaced, "it was replaced or removed"
 	case s.Trouble != "":
 		return s.Trouble, s.Why
 	case isMember:
@@ -175,8 +177,6 @@ func (r *Roster) stateOfStranger(s Sight) (cluster.DiskState, string) {
 		return cluster.DiskBlank, "it is not part of the store"
 	case s.Roster == nil || s.Node == "":
 		return cluster.DiskForeign, "its label or its id is lost"
-	case s.Roster.Set == r.Set:
-		return cluster.DiskReplaced, "it was replaced or removed"
 	}
 	return cluster.DiskForeign, "it belongs to another store"
 }

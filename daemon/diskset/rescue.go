@@ -82,10 +82,14 @@ func completeCopy(files vfs.FS, c *cluster.FormerCopy) error {
 	return err
 }
 
-// Rescue copies c to the one of the disks that has the most room, and no copy of its volume. It returns that disk.
+// Rescue copies c to the one of the disks that has the most room, and no copy of its volume. It returns that disk, or
+// the one that has got c from an interrupted rescue.
 func Rescue(ctx context.Context, c cluster.FormerCopy, disks []cluster.HostDisk) (to cluster.HostDisk, err error) {
 	var mostFree uint64
 	for _, d := range disks {
+		if hasGot(d.Path, c) {
+			return d, nil
+		}
 		has, err := volumedir.FilesOf(vfs.OS{}, baseOf(c, d.Path))
 		if space, _ := (vfs.OS{}).Space(NodeDir(d.Path)); err == nil && len(has) == 0 && space.Free > mostFree {
 			to, mostFree = d, space.Free
@@ -110,6 +114,13 @@ func Rescue(ctx context.Context, c cluster.FormerCopy, disks []cluster.HostDisk)
 	}
 	defer node.Close()
 	return to, stage(ctx, from, names, node, filepath.Join(rescuedDir, c.Copy.String()))
+}
+
+// hasGot reports whether the disk at path has all of c: still in rescuedDir, or among its volumes.
+func hasGot(path string, c cluster.FormerCopy) bool {
+	isStaged, _ := vfs.Exists(vfs.OS{}, filepath.Join(NodeDir(path), rescuedDir, c.Copy.String()))
+	id, _, err := format.ReadCopyFile(vfs.OS{}, baseOf(c, path), c.Volume)
+	return isStaged || err == nil && id == c.Copy
 }
 
 func openBelow(disk, dir string) (*os.Root, error) {

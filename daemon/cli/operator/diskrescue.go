@@ -25,7 +25,9 @@ func newDiskRescueCommand() *cobra.Command {
 removed, and use them again. Mount it at a free path of the key disks first. It is only
 read, and does not become part of the store. Each disk that gets data pauses for a moment.
 
-If a copy on it is outdated, the command says what that lacks, and takes it only with --yes.` + diskHelp,
+If a copy on it is outdated, the command says what that lacks, and takes it only with --yes.
+That is final: a newer copy that turns up later is not taken. After an interruption, run the
+command again.` + diskHelp,
 		Example: "  mount -o ro /dev/sdf /srv/weedd/disk9 && weedd disk rescue /srv/weedd/disk9",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.rescue(cmd, absoluteIfPath(args[0]), yes)
@@ -51,12 +53,13 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 		copies = slices.DeleteFunc(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path != path })
 	}
 	if len(copies) == 0 {
-		return fmt.Errorf("%s is not known to have data that the store lacks; weedd status names each disk that has", path)
+		return fmt.Errorf("%s is not known to have data that the store can take back; weedd status names each disk that has. "+
+			"A volume that was forgotten, or goes on from an outdated copy, is not taken back, but weedd volume export reads its files", path)
 	}
 	var failures error
 	if o.tellOfOutdated(cmd, copies) && !takesOutdated {
 		copies = slices.DeleteFunc(copies, func(c cluster.FormerCopy) bool { return c.Outdated })
-		failures = command.UsageError("the outdated copies were not taken; if a disk with newer ones can be read, mount that too; otherwise add --yes")
+		failures = command.UsageError("the outdated copies were not taken; if a disk with newer ones can be read, mount that first, since it is not taken afterwards; otherwise add --yes")
 	}
 	working := slices.DeleteFunc(a.Members(), cluster.HostDisk.IsFaulty)
 	taken := map[cluster.HostDisk][]volume.ID{}

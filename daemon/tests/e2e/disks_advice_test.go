@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/diskset"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/base/testkit"
@@ -410,6 +411,8 @@ func onlyCopyReturns(p *patient) {
 	p.isNotTold("weedd forget", "delete its directory")
 	files := "cd " + p.data + " && find disk8 disk9 -type f -exec cksum {} + | sort"
 	before := p.run(files)
+	p.beginRescue()
+	p.told(rescue.Command)
 	p.run(rescue.Command)
 	p.objects.verify()
 	p.isWell()
@@ -418,6 +421,19 @@ func onlyCopyReturns(p *patient) {
 	}
 	p.isNotTold("weedd disk rescue")
 	p.refuses("is not known to have data", "disk", "rescue", p.disk(9), "--master", p.master())
+}
+
+// beginRescue does what a rescue does that is interrupted twice: after its copying, and after its disk has restarted.
+func (p *patient) beginRescue() {
+	p.t.Helper()
+	host := p.status().Disks
+	to := must(diskset.Rescue(p.t.Context(), host.Former[0], host.Members()))(p.t)
+	others := slices.DeleteFunc(host.Members(), func(d cluster.HostDisk) bool { return d == to })
+	if again := must(diskset.Rescue(p.t.Context(), host.Former[0], append(others, to)))(p.t); again != to {
+		p.t.Errorf("the copy went to %s, and then to %s", to.Path, again.Path)
+	}
+	must(diskset.Call(p.t.Context(), must(strconv.Atoi(p.ports[0]))(p.t), diskset.Request{Restart: to.Path}))(p.t)
+	p.told("is left over and not served")
 }
 
 func outdatedCopyReturns(p *patient) {
@@ -442,7 +458,7 @@ func outdatedCopyReturns(p *patient) {
 			p.confirm(problem.Command)
 		}
 	}
-	p.told("objects of S3 cannot be read: they lack 5 pieces")
+	p.told("5 objects of S3 cannot be read")
 	p.objects.stored = p.objects.stored[:early]
 	p.isWell()
 	p.told(first[0], "keep its files")
