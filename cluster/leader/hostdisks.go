@@ -122,6 +122,8 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 	switch faulty := len(v.Disks.Faulty()); {
 	case d.State == cluster.DiskReplaced && mayBeNeeded:
 		return withFirstStep(p, "keep its files while the store may lack data; weedd volume export can read them")
+	case d.State == cluster.DiskDuplicate && mayBeNeeded:
+		return withFirstStep(p, "keep it while the store may lack data; if it is the original of an older clone that is in use, stop weedd, unmount that clone, and start weedd")
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.State != cluster.DiskBlank:

@@ -36,6 +36,7 @@ var adviceStories = map[string]func(*patient){
 	"a removed disk has an outdated copy":       outdatedCopyReturns,
 	"a replaced disk has missing shards":        shardsReturn,
 	"strangers, faults and an old clone":        strangersAndClones,
+	"the original of a clone has the only copy": originalReturns,
 }
 
 // adviceSources have the problems and the advice of a host with disks. A story must see each sentence and command in them.
@@ -489,6 +490,31 @@ func shardsReturn(p *patient) {
 	rescue := p.told("weedd disk rescue")
 	p.isNotTold("weedd forget", "delete its directory")
 	p.run(rescue.Command)
+	p.isWell()
+}
+
+func originalReturns(p *patient) {
+	p.begin(5, true)
+	_, holders := p.holders()
+	p.stop()
+	clone := filepath.Join(filepath.Dir(p.data), "clone")
+	p.run("cp -a " + holders[0] + " " + clone)
+	p.startWhole()
+	p.write(5)
+	p.stop()
+	original := p.unplug(holders[0])
+	p.unplug(holders[1])
+	p.plug(clone, holders[0])
+	p.start()
+	p.told("5 objects of S3 cannot be read")
+	p.plug(original, p.disk(8))
+	p.told(p.disk(8), "stop weedd, unmount that clone, and start weedd")
+	p.stop()
+	p.unplug(holders[0])
+	check(p.t, os.Remove(holders[0]))
+	p.start()
+	awaitReady(p.t, p.node)
+	p.run(p.told("weedd disk replace " + holders[1]).Command)
 	p.isWell()
 }
 
