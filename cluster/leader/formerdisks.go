@@ -115,7 +115,7 @@ func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volu
 	}
 	var shards uint32
 	for _, r := range present {
-		if r.Copy == c.Copy && r.State == volume.CopyHealthy && !isLed && !e.Unsure {
+		if r.Copy == c.Copy && r.State == volume.CopyHealthy && c.Shards.Data == 0 && !isLed && !e.Unsure {
 			continue // an interrupted rescue has brought it, and has yet to put it into use
 		}
 		isWhole := r.Shards.Data == 0 || r.Whole > 0

@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -24,6 +25,7 @@ func newDiskRescueCommand() *cobra.Command {
 		Long: `Copy the volumes and shards that no disk of the store has from a disk that was replaced or
 removed, and use them again. Mount it at a free path of the key disks first. It is only
 read, and does not become part of the store. Each disk that gets data pauses for a moment.
+Shards that its volumes also need are taken from other such disks that are mounted.
 
 If a copy on it is outdated, the command says what that lacks, and takes it only with --yes.
 That is final: a newer copy that turns up later is not taken. After an interruption, run the
@@ -50,7 +52,7 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 	}
 	var copies []cluster.FormerCopy
 	if v.Disks != nil && v.Disks.Set == a.Set {
-		copies = slices.DeleteFunc(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path != path })
+		copies = copiesToTake(v.Disks.Former, path)
 	}
 	if len(copies) == 0 {
 		return fmt.Errorf("%s is not known to have data that the store can take back; weedd status names each disk that has. "+
@@ -62,22 +64,61 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 		failures = command.UsageError("the outdated copies were not taken; if a disk with newer ones can be read, mount that first, since it is not taken afterwards; otherwise add --yes")
 	}
 	working := slices.DeleteFunc(a.Members(), cluster.HostDisk.IsFaulty)
-	taken := map[cluster.HostDisk][]volume.ID{}
+	taken := map[volume.ID][]cluster.HostDisk{}
 	for _, c := range copies {
-		command.Lines(cmd.ErrOrStderr()).Linef("copying volume %d", c.Volume)
-		if to, err := diskset.Rescue(cmd.Context(), c, working); err != nil {
+		command.Lines(cmd.ErrOrStderr()).Linef("copying volume %d from %s", c.Volume, c.Path)
+		free := slices.DeleteFunc(slices.Clone(working), func(d cluster.HostDisk) bool { return slices.Contains(taken[c.Volume], d) })
+		if to, err := o.takeCopy(cmd, c, free); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("volume %d: %w", c.Volume, err))
 		} else {
-			taken[to] = append(taken[to], c.Volume)
+			taken[c.Volume] = append(taken[c.Volume], to)
 		}
 	}
-	for to, ids := range taken {
-		failures = errors.Join(failures, o.useRescued(cmd, to, ids))
+	if err := errors.Join(failures, o.useRescued(cmd, taken)); err != nil {
+		return err
 	}
-	if failures != nil {
-		return failures
+	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(len(taken), "volume"), path))
+}
+
+// copiesToTake returns the needed copies at path, and what their volumes need from other disks, since shards help only together.
+func copiesToTake(needed []cluster.FormerCopy, path string) []cluster.FormerCopy {
+	isAtPath := map[volume.ID]bool{}
+	for _, c := range needed {
+		isAtPath[c.Volume] = isAtPath[c.Volume] || c.Path == path
 	}
-	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(len(copies), "volume"), path))
+	return slices.DeleteFunc(slices.Clone(needed), func(c cluster.FormerCopy) bool { return !isAtPath[c.Volume] })
+}
+
+// takeCopy copies c to one of the disks, and returns that.
+func (o *diskRequester) takeCopy(cmd *cobra.Command, c cluster.FormerCopy, disks []cluster.HostDisk) (cluster.HostDisk, error) {
+	v, err := o.viewOfVolume(cmd, c.Volume)
+	if err != nil {
+		return cluster.HostDisk{}, err
+	}
+	return diskset.Rescue(cmd.Context(), c, disksThatKeep(c, v.Volumes[0].Entry, disks))
+}
+
+// disksThatKeep returns the disks on which c would not be set aside. A node that is to build shards of the volume does that
+// to any other copy, unless this has those very shards.
+func disksThatKeep(c cluster.FormerCopy, e volume.Entry, disks []cluster.HostDisk) []cluster.HostDisk {
+	return slices.DeleteFunc(slices.Clone(disks), func(d cluster.HostDisk) bool {
+		h, _, isHolder := e.Holder(d.Node)
+		return isHolder && h.Copy != c.Copy && c.Shards.Data > 0 && e.Coding.Shards(h.Copy)&^c.Shards.Here != 0
+	})
+}
+
+// viewOfVolume returns a view that lists one volume.
+func (o *diskRequester) viewOfVolume(cmd *cobra.Command, id volume.ID) (cluster.View, error) {
+	c, err := o.client(cmd.Context())
+	if err != nil {
+		return cluster.View{}, err
+	}
+	defer c.Close()
+	v, err := c.Summary(cmd.Context(), cluster.ViewQuery{Volumes: []volume.ID{id}, Limit: 1})
+	if err == nil && len(v.Volumes) == 0 {
+		err = volume.ErrNoVolume
+	}
+	return v, err
 }
 
 // tellOfOutdated says what the outdated ones among the copies lack, and reports whether there are any.
@@ -104,13 +145,23 @@ func (o *diskRequester) tellOfOutdated(cmd *cobra.Command, copies []cluster.Form
 // rescueWithin is how long the leader may take to use the copies that a disk has got.
 const rescueWithin = time.Minute
 
-// useRescued lets a disk find the copies that it has got, and waits until their volumes can be read.
-func (o *diskRequester) useRescued(cmd *cobra.Command, disk cluster.HostDisk, ids []volume.ID) (failures error) {
-	if _, err := o.call(cmd.Context(), diskset.Request{Restart: disk.Path}); err != nil {
-		return err
+// useRescued lets the disks find the copies that they have got, and waits until those volumes can be read.
+func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]cluster.HostDisk) (failures error) {
+	ids, isRestarted := slices.Sorted(maps.Keys(taken)), map[string]bool{}
+	for _, id := range ids {
+		for _, disk := range taken[id] {
+			if isRestarted[disk.Path] {
+				continue
+			}
+			isRestarted[disk.Path] = true
+			if _, err := o.call(cmd.Context(), diskset.Request{Restart: disk.Path}); err != nil {
+				return err
+			}
+		}
 	}
 	until := time.Now().Add(rescueWithin)
 	for _, id := range ids {
+		disk := taken[id][0]
 		err := o.continueWith(cmd, id, disk.Node)
 		for err != nil && time.Now().Before(until) && pace.Sleep(cmd.Context(), statusInterval) {
 			err = o.continueWith(cmd, id, disk.Node)
@@ -125,23 +176,19 @@ func (o *diskRequester) useRescued(cmd *cobra.Command, disk cluster.HostDisk, id
 // continueWith returns nil if a volume can be read. It promotes the copy on node if the volume has none in sync. Shards, and the copies of a
 // volume that waits since a recovery, are taken into use by the leader itself.
 func (o *diskRequester) continueWith(cmd *cobra.Command, id volume.ID, node cluster.NodeID) error {
-	c, err := o.client(cmd.Context())
+	v, err := o.viewOfVolume(cmd, id)
 	if err != nil {
-		return err
-	}
-	defer c.Close()
-	v, err := c.Summary(cmd.Context(), cluster.ViewQuery{Volumes: []volume.ID{id}, Limit: 1})
-	if err != nil || len(v.Volumes) == 0 {
 		return err
 	}
 	vol := v.Volumes[0]
 	available, _ := vol.Available()
+	isUnreported := func(c cluster.ViewCopy) bool { return c.Report == nil && c.State != cluster.CopyAway }
 	switch shards, isCoded := vol.Shards(); {
 	case vol.Entry.Unsure:
 		return errors.New("it waits since the masters were recovered")
 	case available == 0:
 		_, err = o.request(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: string(node)}})
-	case isCoded && !shards.Readable:
+	case isCoded && (!shards.Readable || slices.ContainsFunc(vol.Copies, isUnreported)): // the count takes those on trust
 		err = errors.New("it has too few shards")
 	}
 	return err
