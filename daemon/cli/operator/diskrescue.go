@@ -159,18 +159,23 @@ func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]clu
 			}
 		}
 	}
-	until := time.Now().Add(rescueWithin)
-	for _, id := range ids {
-		disk := taken[id][0]
-		err := o.continueWith(cmd, id, disk.Node)
-		for err != nil && time.Now().Before(until) && pace.Sleep(cmd.Context(), statusInterval) {
-			err = o.continueWith(cmd, id, disk.Node)
-		}
-		if err != nil {
-			failures = errors.Join(failures, fmt.Errorf("volume %d is on %s now, but cannot be read yet; weedd status says what it needs: %w", id, disk.Path, err))
+	if len(ids) > 0 {
+		command.Lines(cmd.ErrOrStderr()).Linef("waiting up to %v until they can be read", rescueWithin)
+	}
+	for until := time.Now().Add(rescueWithin); ; { // in turns, so that a volume with too few shards holds up no other
+		failures = nil
+		ids = slices.DeleteFunc(ids, func(id volume.ID) bool {
+			disk := taken[id][0]
+			err := o.continueWith(cmd, id, disk.Node)
+			if err != nil {
+				failures = errors.Join(failures, fmt.Errorf("volume %d is on %s now, but cannot be read yet; weedd status says what it needs: %w", id, disk.Path, err))
+			}
+			return err == nil
+		})
+		if failures == nil || time.Now().After(until) || !pace.Sleep(cmd.Context(), statusInterval) {
+			return failures
 		}
 	}
-	return failures
 }
 
 // continueWith returns nil if a volume can be read. It promotes the copy on node if the volume has none in sync. Shards, and the copies of a
