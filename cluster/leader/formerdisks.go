@@ -47,8 +47,24 @@ func awaitsReports(v *cluster.View) bool {
 // replaceGivingUp puts a step in the place of all advice to forget a volume, or to go on with a copy that lacks data.
 func replaceGivingUp(problems []cluster.ViewProblem, step string) {
 	for i, p := range problems {
-		if advice := p.First + p.Command; strings.Contains(advice, "weedd forget") || strings.Contains(advice, "weedd promote") {
+		if givesUpCopies(p) {
 			problems[i].First, problems[i].Command, problems[i].On = step, "", ""
+		}
+	}
+}
+
+func givesUpCopies(p cluster.ViewProblem) bool {
+	advice := p.First + p.Command
+	return strings.Contains(advice, "weedd forget") || strings.Contains(advice, "weedd promote")
+}
+
+// adviseOnDuplicate puts a step before all advice to give data up, since the disk at path may be the original of a clone that is
+// in use. Only the operator can tell: once a clone has run, its label is the newer one.
+func adviseOnDuplicate(problems []cluster.ViewProblem, path string) {
+	step := path + " has the id of a disk that is in use; if that disk is only an older clone of it, stop weedd, unmount the clone, start weedd, and see the status again"
+	for i, p := range problems {
+		if givesUpCopies(p) || problemType(p.Type) == objectsLost {
+			problems[i].First = strings.TrimSuffix(step+cluster.Then+p.First, cluster.Then)
 		}
 	}
 }

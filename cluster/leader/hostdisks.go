@@ -38,7 +38,10 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	}
 	for _, d := range v.Disks.Disks {
 		if d.OldClone {
-			problems = append(problems, infoProblem(diskCloned, "disk %s is an old clone, and has taken the place of its original, which is dead or missing; it gets what it lacks from the other disks", d.Path))
+			problems = append(problems, infoProblem(diskCloned, "disk %s is an old clone that has taken the place of its original, unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
+		}
+		if d.State == cluster.DiskDuplicate {
+			adviseOnDuplicate(others, d.Path)
 		}
 		switch {
 		case d.IsFaulty():
@@ -120,10 +123,8 @@ func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
 func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cluster.ViewProblem {
 	p := infoProblem(diskUnused, "%s is not used: %s", d.Path, d.Why)
 	switch faulty := len(v.Disks.Faulty()); {
-	case d.State == cluster.DiskReplaced && mayBeNeeded:
+	case (d.State == cluster.DiskReplaced || d.State == cluster.DiskDuplicate) && mayBeNeeded:
 		return withFirstStep(p, "keep its files while the store may lack data; weedd volume export can read them")
-	case d.State == cluster.DiskDuplicate && mayBeNeeded:
-		return withFirstStep(p, "keep it while the store may lack data; if it is the original of an older clone that is in use, stop weedd, unmount that clone, and start weedd")
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.State != cluster.DiskBlank:

@@ -508,7 +508,7 @@ func originalReturns(p *patient) {
 	p.start()
 	p.told("5 objects of S3 cannot be read")
 	p.plug(original, p.disk(8))
-	p.told(p.disk(8), "stop weedd, unmount that clone, and start weedd")
+	p.told("5 objects of S3 cannot be read", p.disk(8), "stop weedd, unmount the clone, start weedd")
 	p.stop()
 	p.unplug(holders[0])
 	check(p.t, os.Remove(holders[0]))
