@@ -58,10 +58,11 @@ func givesUpCopies(p cluster.ViewProblem) bool {
 	return strings.Contains(advice, "weedd forget") || strings.Contains(advice, "weedd promote")
 }
 
-// adviseOnDuplicate puts a step before all advice to give data up, since the disk at path may be the original of a clone that is
-// in use. Only the operator can tell: once a clone has run, its label is the newer one.
-func adviseOnDuplicate(problems []cluster.ViewProblem, path string) {
-	step := path + " has the id of a disk that is in use; if that disk is only an older clone of it, stop weedd, unmount the clone, start weedd, and see the status again"
+// adviseOnDuplicate puts a step before all advice to give data up, since a disk and its clone may each have writes that the other
+// lacks. The one in use may go only once its writes have a second copy.
+func adviseOnDuplicate(problems []cluster.ViewProblem, d cluster.HostDisk) {
+	step := d.Path + " may have this data, since " + d.Why + "; unless you have tried it, first bring back or replace each faulty disk, and let the other volumes be rebuilt; " +
+		"only after that stop weedd, unmount the one of the two that is in use, start weedd, and see the status again"
 	for i, p := range problems {
 		if givesUpCopies(p) || problemType(p.Type) == objectsLost {
 			problems[i].First = strings.TrimSuffix(step+cluster.Then+p.First, cluster.Then)

@@ -41,7 +41,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 			problems = append(problems, infoProblem(diskCloned, "disk %s is an old clone that has taken the place of its original, unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
 		}
 		if d.State == cluster.DiskDuplicate {
-			adviseOnDuplicate(others, d.Path)
+			adviseOnDuplicate(others, d)
 		}
 		switch {
 		case d.IsFaulty():

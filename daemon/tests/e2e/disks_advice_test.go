@@ -508,13 +508,15 @@ func originalReturns(p *patient) {
 	p.start()
 	p.told("5 objects of S3 cannot be read")
 	p.plug(original, p.disk(8))
-	p.told("5 objects of S3 cannot be read", p.disk(8), "stop weedd, unmount the clone, start weedd")
+	p.told("5 objects of S3 cannot be read", p.disk(8), "unmount the one of the two that is in use")
+	p.undoDrains()
+	p.run(p.told("weedd disk replace " + holders[1]).Command)
+	p.awaitWhole()
 	p.stop()
 	p.unplug(holders[0])
 	check(p.t, os.Remove(holders[0]))
 	p.start()
 	awaitReady(p.t, p.node)
-	p.run(p.told("weedd disk replace " + holders[1]).Command)
 	p.isWell()
 }
 
