@@ -144,7 +144,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -tags e2e ./daemon/tests/bench/
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
-	$(GO) test -tags e2e -timeout 20m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
+	$(GO) test -tags e2e -timeout 30m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/disasters/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/

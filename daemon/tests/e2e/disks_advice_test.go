@@ -60,7 +60,6 @@ var adviceElsewhere = map[string]string{
 
 // advice runs all stories, and then looks for advice that none has met.
 func advice(t *testing.T, binary string) {
-	t.Parallel()
 	var mu sync.Mutex
 	var printed []string
 	t.Cleanup(func() {

@@ -119,11 +119,11 @@ func TestE2E(t *testing.T) {
 	run("an upload outlives the leader", uploadOutlivesLeader)
 	run("clients of S3 are served", s3Clients)
 	run("the file browser, with a large folder", largeFolder)
+	run("the advice of a host with disks works as printed", advice)
 
 	// These call t.Parallel, and run last.
 	run("volumes go into shards, and outlive a host there", coding)
 	run("disks of one host are replaced, added, removed and swapped", severalDisks)
-	run("the advice of a host with disks works as printed", advice)
 	run("a store of 0.4.0 is converted, and then survives a disk", converting)
 	run("a host with disks is upgraded, and goes back", upgradingDisks)
 	run("the disks of 0.5.0 open whole", openingReleasedDisks)

@@ -255,8 +255,7 @@ func failingOver(t *testing.T, inLondon, inParis string) {
 
 	wantEqual()
 	paris.wantReadOnly()
-	onlyParisIsOld := strings.HasPrefix(inParis, inLondon+"-") // see buildRelease
-	if said := london.admin("s3", "target", "compare", "paris"); strings.Contains(said, cluster.UnprovedNote) != onlyParisIsOld {
+	if said := london.admin("s3", "target", "compare", "paris"); strings.Contains(said, cluster.UnprovedNote) { // only a replica before 0.5.0 proves nothing
 		t.Errorf("the comparison says:\n%s", said)
 	}
 	kept := london.history()
