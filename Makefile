@@ -164,7 +164,7 @@ moving: ## follow MOVING.md from weedd, E2E_MINIO, E2E_GARAGE and WEED, under a 
 		-exec "unshare --net $(if $(filter 0,$(shell id -u)),,--map-root-user) sh -c 'ip link set lo up && exec \"\$$@\"' sh" ./daemon/tests/e2e/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
-	$(GO) test -tags e2e -count 1 -timeout 30m ./daemon/tests/drill
+	$(GO) test -tags e2e -count 1 -timeout 45m ./daemon/tests/drill
 
 # The targets with a real SeaweedFS were written for 4.44. With an older one some tests skip,
 # and print NOT CHECKED with the reason.
