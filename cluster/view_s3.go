@@ -107,11 +107,11 @@ func (s ViewS3) storeFacts() []ViewFact {
 	if addresses := s.Addresses(); len(addresses) > 0 {
 		at = strings.Join(slices.Compact(addresses), ", ") // the masters of a host with disks share a port
 	}
-	names := fmt.Sprintf("%d of %s up to date", s.CountCurrent(), volume.Count(len(s.Members), "master"))
+	metadata := fmt.Sprintf("%d of %s up to date", s.CountCurrent(), volume.Count(len(s.Members), "master"))
 	if i := slices.IndexFunc(s.Members, func(m NamesMember) bool { return m.ID == s.Leader }); i >= 0 {
-		names = fmt.Sprintf("%s leads, %s, %s on its disk", s.Members[i].Address, names, Bytes(s.Members[i].Size))
+		metadata = fmt.Sprintf("%s leads, %s, %s on its disk", s.Members[i].Address, metadata, Bytes(s.Members[i].Size))
 	}
-	facts := []ViewFact{{"S3", at}, {"metadata", names}}
+	facts := []ViewFact{{"S3", at}, {"metadata", metadata}}
 	if c := s.Contents; c != nil {
 		facts = append(facts, ViewFact{"objects", fmt.Sprintf("%d in %s, %s; %s of deleted data not yet freed", c.Objects, volume.Count(c.Buckets, "bucket"), Bytes(c.Bytes), Bytes(c.GarbageBytes))})
 		if c.ActiveKey != "" {

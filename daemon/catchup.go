@@ -16,7 +16,7 @@ func (d *Daemon) newCatchUp() *catchUpCheck {
 	}
 	return &catchUpCheck{
 		self: d.dir.Node(), roles: d.cfg.Roles, copies: copies,
-		nodeReasons: d.Reasons, ownReasons: d.ownReasons, summary: d.client.Summary, names: d.viewNames,
+		nodeReasons: d.Reasons, ownReasons: d.ownReasons, summary: d.client.Summary, metadata: d.viewMetadata,
 	}
 }
 
@@ -33,10 +33,10 @@ func (d *Daemon) ownReasons() []string {
 	return d.volume.server.Ready()
 }
 
-// viewNames returns the state of the names; nil without the master role, and while S3 is not in use.
-func (d *Daemon) viewNames() *cluster.ViewS3 {
+// viewMetadata returns the state of the names; nil without the master role, and while S3 is not in use.
+func (d *Daemon) viewMetadata() *cluster.ViewS3 {
 	if d.master == nil {
 		return nil
 	}
-	return d.master.names.View()
+	return d.master.metadata.View()
 }

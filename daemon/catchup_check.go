@@ -32,7 +32,7 @@ type catchUpCheck struct {
 	nodeReasons func() []string // of /readyz
 	ownReasons  func() []string // those of them that no other node can cause
 	summary     func(context.Context, cluster.ViewQuery) (cluster.View, error)
-	names       func() *cluster.ViewS3 // nil for a node that has no part in the names
+	metadata    func() *cluster.ViewS3 // nil for a node that has no part in the names
 
 	caughtUp  atomic.Bool
 	heardOnce sync.Once
@@ -73,7 +73,7 @@ func (c *catchUpCheck) reasons(ctx context.Context) []string {
 	if err != nil {
 		return []string{"the leading master has not answered"}
 	}
-	reasons := slices.Concat(c.masterLacks(view), c.namesLack(), c.copiesLack(view))
+	reasons := slices.Concat(c.masterLacks(view), c.metadataLacks(), c.copiesLack(view))
 	if len(reasons) == 0 {
 		c.caughtUp.Store(true)
 	}
@@ -89,20 +89,20 @@ func (c *catchUpCheck) masterLacks(view cluster.View) []string {
 	return []string{"this master has no vote yet"}
 }
 
-// namesLack returns a reason if this master does not have the current names of S3 yet, or no vote
+// metadataLacks returns a reason if this master does not have the current names of S3 yet, or no vote
 // on them.
-func (c *catchUpCheck) namesLack() []string {
-	names := c.names()
-	if names == nil {
+func (c *catchUpCheck) metadataLacks() []string {
+	metadata := c.metadata()
+	if metadata == nil {
 		return nil
 	}
 	isCurrent := func(m cluster.NamesMember) bool { return m.ID == c.self && m.Voter && m.Current }
 	switch {
-	case names.WaitsForSections():
+	case metadata.WaitsForSections():
 		return nil
-	case !names.IsServed():
+	case !metadata.IsServed():
 		return []string{"the metadata of S3 is not served yet"}
-	case !slices.ContainsFunc(names.Members, isCurrent):
+	case !slices.ContainsFunc(metadata.Members, isCurrent):
 		return []string{"this master's metadata of S3 is catching up"}
 	}
 	return nil

@@ -16,11 +16,11 @@ import (
 
 // world is what the node "self" finds. It begins as a whole cluster, with volume 7 on "self" and "other".
 type world struct {
-	check   catchUpCheck
-	reasons []string
-	view    cluster.View
-	viewErr error
-	names   *cluster.ViewS3
+	check    catchUpCheck
+	reasons  []string
+	view     cluster.View
+	viewErr  error
+	metadata *cluster.ViewS3
 }
 
 func newWorld(t *testing.T) *world {
@@ -34,7 +34,7 @@ func newWorld(t *testing.T) *world {
 			Nodes:   []cluster.ViewNode{{Node: volume.Node{ID: "self"}, Alive: true}, {Node: volume.Node{ID: "other"}}},
 			Volumes: []cluster.ViewVolume{{Entry: volume.Entry{Volume: 7, State: volume.StateOpen, Spec: volume.Spec{Placement: twice}}}},
 		},
-		names: &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "other", Members: []cluster.NamesMember{
+		metadata: &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "other", Members: []cluster.NamesMember{
 			{ID: "self", S3: "a:9000", Alive: true, Voter: true, Current: true},
 			{ID: "other", S3: "b:9000", Alive: true, Voter: true, Current: true},
 		}}},
@@ -45,7 +45,7 @@ func newWorld(t *testing.T) *world {
 		nodeReasons: func() []string { return w.reasons },
 		ownReasons:  func() []string { return nil },
 		summary:     func(context.Context, cluster.ViewQuery) (cluster.View, error) { return w.view, w.viewErr },
-		names:       func() *cluster.ViewS3 { return w.names },
+		metadata:    func() *cluster.ViewS3 { return w.metadata },
 	}
 	return w
 }
@@ -75,13 +75,13 @@ func TestWhatANodeWaitsFor(t *testing.T) {
 		"its vote":         {func(w *world) { w.view.Masters[0].Voter = false }, "no vote"},
 		"its first report": {func(w *world) { w.view.Nodes[0].LastReportMS = -1 }, "no report"},
 
-		"its names":                 {func(w *world) { w.names.Members[0].Current = false }, "metadata of S3 is catching up"},
-		"its vote in the names":     {func(w *world) { w.names.Members[0].Voter = false }, "metadata of S3 is catching up"},
-		"the founding of the names": {func(w *world) { w.names.Phase = cluster.NamesWaiting }, "not served"},
-		"not for another's names":   {func(w *world) { w.names.Members[1] = cluster.NamesMember{Voter: true} }, ""},
-		"not for names without S3":  {func(w *world) { w.names = nil }, ""},
+		"its names":                 {func(w *world) { w.metadata.Members[0].Current = false }, "metadata of S3 is catching up"},
+		"its vote in the names":     {func(w *world) { w.metadata.Members[0].Voter = false }, "metadata of S3 is catching up"},
+		"the founding of the names": {func(w *world) { w.metadata.Phase = cluster.NamesWaiting }, "not served"},
+		"not for another's names":   {func(w *world) { w.metadata.Members[1] = cluster.NamesMember{Voter: true} }, ""},
+		"not for names without S3":  {func(w *world) { w.metadata = nil }, ""},
 		"not for the restart that turns S3 on": {func(w *world) {
-			w.names.Phase, w.names.Members[1].S3 = cluster.NamesWaiting, ""
+			w.metadata.Phase, w.metadata.Members[1].S3 = cluster.NamesWaiting, ""
 		}, ""},
 
 		"its copy":                       {func(w *world) { w.setCopies(joining, available) }, copies},
@@ -141,7 +141,7 @@ func TestANodeWaitsOnlyBrieflyForACopyThatHasNoPlace(t *testing.T) {
 func TestOnlyItsOwnTroubleCountsOnceANodeHasCaughtUp(t *testing.T) {
 	w := newWorld(t)
 	w.get("/readyz?caught_up")
-	w.reasons, w.names.Leader = []string{"no master leads"}, ""
+	w.reasons, w.metadata.Leader = []string{"no master leads"}, ""
 	if got := w.get("/readyz?caught_up"); got.Code != http.StatusOK {
 		t.Errorf("without the others: %d %s", got.Code, got.Body)
 	}

@@ -84,9 +84,9 @@ type Options struct {
 	// MinFree replaces the free space that a disk keeps besides the room for a compaction, so that tests
 	// can scale their disks down; 0 is the default.
 	MinFree uint64
-	// NamesNearlyFull replaces the measurement of the disk with the names of S3, which is not on FS, for
+	// MetadataNearlyFull replaces the measurement of the disk with the names of S3, which is not on FS, for
 	// tests. May be nil.
-	NamesNearlyFull func() bool
+	MetadataNearlyFull func() bool
 	// Now is this host's clock, as far as the masters' time goes, for tests; nil is time.Now.
 	Now func() time.Time
 	// Protocol is the protocol version that the node tells the others, for tests of upgrades; 0 is this build's.

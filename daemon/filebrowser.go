@@ -25,13 +25,13 @@ func (g laterGateway) ServeAdminKey(w http.ResponseWriter, r *http.Request, next
 	g.d.s3.gateway.ServeAdminKey(w, r, next)
 }
 
-// newFileBrowser returns the file browser of the master's port.
-func (d *Daemon) newFileBrowser() filebrowser.Browser {
+// newConsole returns the file browser of the master's port.
+func (d *Daemon) newConsole() filebrowser.Console {
 	if d.s3 == nil {
-		return filebrowser.Browser{}
+		return filebrowser.Console{}
 	}
 	s3 := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.s3.gateway.ServeHTTP(w, r) })
-	signIn := signin.New(sts.Service{Names: d.master.store, Issuers: d.issuers, Now: d.access.Now}, d.master.audit)
+	signIn := signin.New(sts.Service{Metadata: d.master.store, Issuers: d.issuers, Now: d.access.Now}, d.master.audit)
 	return filebrowser.New(filebrowser.Options{
 		Gateway: laterGateway{front.TracedAs(d.tracer, s3, s3Route), d}, Port: portOf(d.s3.listener), PublicURL: d.cfg.S3.PublicURL, Now: d.access.Now,
 		Providers: signIn.Providers(), SignIn: signIn.Serve,

@@ -53,12 +53,12 @@ func (d *Daemon) FinishRequests() {
 	wg.Wait()
 }
 
-// LeadsNames reports whether the node led the names of S3 a few seconds ago.
-func (d *Daemon) LeadsNames() bool {
+// LeadsMetadata reports whether the node led the names of S3 a few seconds ago.
+func (d *Daemon) LeadsMetadata() bool {
 	if d.master == nil {
 		return false
 	}
-	v := d.master.names.View()
+	v := d.master.metadata.View()
 	return v != nil && v.Leader == d.dir.Node()
 }
 

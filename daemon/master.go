@@ -29,8 +29,8 @@ import (
 // masterRole is the master role of one daemon, with its ports.
 type masterRole struct {
 	*masterrole.Role
-	names    *namesrole.Role
-	store    names.Store // see wrapNames
+	metadata *namesrole.Role
+	store    names.Store // see wrapMetadata
 	blobs    blobCollector
 	courier  *feed.Courier
 	audit    *audit.Log
@@ -58,7 +58,7 @@ func (d *Daemon) openMaster() (err error) {
 	m.Role, err = masterrole.Open(masterrole.Options{
 		Config: d.cfg, Dir: d.dir, FS: d.opts.FS, Clock: d.clock, Mesh: d.mesh, Port: d.port, Dialer: d.dialer(), Log: d.log,
 		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster, HostDisks: d.opts.HostDisks, DiskStalls: d.diskStalls,
-		CheckRemoval: func(ctx context.Context, master string) error { return m.names.CheckRemoval(ctx, master) },
+		CheckRemoval: func(ctx context.Context, master string) error { return m.metadata.CheckRemoval(ctx, master) },
 	})
 	if err != nil {
 		return err
@@ -74,16 +74,16 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m.keys = keyring.Open(d.cfg.S3.EncryptionKey, d.log)
 	d.issuers = issuer.NewSet(issuer.Options{Issuers: d.cfg.S3.Issuers, Now: d.access.Now, Dial: vnet.DialFunc(d.opts.Net), Log: d.log})
 	d.startAudit()
-	d.startNames()
+	d.startMetadata()
 	nodes := d.newBulkNodes()
 	d.closers.push(nodes.Close)
 	s := masterrole.Services{
 		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc, Ping: d.nodes.Ping, AskDisks: d.nodes.AskDisks, IsVacant: d.isVacant, OnLoneWrite: d.loneWrites.add,
-		ViewS3: func() *cluster.ViewS3 { return m.names.View().WithoutObjectNames() },
+		ViewS3: func() *cluster.ViewS3 { return m.metadata.View().WithoutObjectNames() },
 		API: masterhttp.Options{
 			Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 			Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, DialFiles: d.dialHTTP, Stopping: d.stopping,
-			Bulk: nodes.Node, S3: d.adminRoutes(), Browser: d.newFileBrowser(), IsOnDisks: d.isOnDisks,
+			Bulk: nodes.Node, S3: d.adminRoutes(), Console: d.newConsole(), IsOnDisks: d.isOnDisks,
 		},
 	}
 	if m.grpc != nil {
@@ -94,7 +94,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	if d.s3 != nil && d.s3.console != nil {
 		d.s3.console.http = d.newHTTPServer(onlyConsole(routes), false)
 	}
-	m.restored = d.newBlobStore(m.names.StoreID)
+	m.restored = d.newBlobStore(m.metadata.StoreID)
 	m.rewrites.Blobs = m.restored
 	d.closers.push(m.EndRequests)
 }
@@ -109,7 +109,7 @@ func (m *masterRole) serve(ctx context.Context) error {
 		return errors.Join(m.http.Close(), m.grpc.close()) // after a planned stop nothing is left to abort
 	})
 	g.Go(func() error { return m.Run(ctx) })
-	m.names.Run(ctx)
+	m.metadata.Run(ctx)
 	return g.Wait()
 }
 

@@ -60,7 +60,7 @@ func (d *Daemon) registerMetrics() {
 	if m := d.master; m != nil {
 		d.registerWaiting("volume", m.Waiting)
 		d.metrics.MustRegister(m.Collectors()...)
-		d.metrics.MustRegister(m.names.Collectors()...)
+		d.metrics.MustRegister(m.metadata.Collectors()...)
 	}
 }
 

@@ -16,15 +16,15 @@ import (
 
 // RecoverOptions say what Recover does.
 type RecoverOptions struct {
-	Without    []volume.NodeID // volume servers that are lost, too
-	NamesOnly  bool            // the catalog still has its majority
-	EmptyNames bool            // no master has the names of S3 any more
+	Without       []volume.NodeID // volume servers that are lost, too
+	MetadataOnly  bool            // the catalog still has its majority
+	EmptyMetadata bool            // no master has the names of S3 any more
 }
 
 // Recovered describes the result of Recover. A group that was not recovered is nil.
 type Recovered struct {
 	*masterrole.Recovered
-	Names *namesrole.Recovered `json:"names,omitempty"`
+	Metadata *namesrole.Recovered `json:"names,omitempty"`
 }
 
 // Recover makes a stopped master the only member of the catalog's group, and of that of the names.
@@ -38,31 +38,31 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 		return done, err
 	}
 	defer dir.Close()
-	var names *namesrole.Recovery
-	planNames := func(have *catalog.Names) (err error) {
-		names, err = namesrole.PlanRecovery(cfg, have, o.EmptyNames)
+	var metadata *namesrole.Recovery
+	planMetadata := func(have *catalog.Metadata) (err error) {
+		metadata, err = namesrole.PlanRecovery(cfg, have, o.EmptyMetadata)
 		return err
 	}
-	if o.NamesOnly {
-		err = planNames(nil)
+	if o.MetadataOnly {
+		err = planMetadata(nil)
 	} else {
-		done.Recovered, err = masterrole.Recover(cfg, o.Without, func(cat *catalog.Catalog) error { return planNames(new(cat.Names())) })
+		done.Recovered, err = masterrole.Recover(cfg, o.Without, func(cat *catalog.Catalog) error { return planMetadata(new(cat.Metadata())) })
 	}
-	if err != nil || names == nil {
+	if err != nil || metadata == nil {
 		return done, err
 	}
-	recovered, err := names.Run()
+	recovered, err := metadata.Run()
 	if err != nil && done.Recovered != nil {
 		err = fmt.Errorf("the catalog was recovered, but not the names: %w", err)
 	}
-	done.Names = &recovered
+	done.Metadata = &recovered
 	return done, err
 }
 
 // PreviewRecovery says what Recover would do with the names of S3, and changes nothing. The result is nil
 // if the master has never had any.
 func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*namesrole.Recovered, error) {
-	if !namesrole.HasNames(cfg) {
+	if !namesrole.HasMetadata(cfg) {
 		return nil, nil
 	}
 	dir, err := datadir.Open(fs, cfg.Data)
@@ -70,7 +70,7 @@ func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*namesrole
 		return nil, err
 	}
 	defer dir.Close()
-	plan, err := namesrole.PlanRecovery(cfg, nil, o.EmptyNames)
+	plan, err := namesrole.PlanRecovery(cfg, nil, o.EmptyMetadata)
 	if err != nil {
 		return nil, err
 	}

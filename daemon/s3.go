@@ -33,7 +33,7 @@ type s3Port struct {
 
 	declared declaration.Declaration
 	applier  *declaration.Applier
-	names    names.Store // see wrapNames
+	metadata names.Store // see wrapMetadata
 
 	memory    int64           // of the process
 	downloads *membudget.Gate // that of the volume server, if the node is one
@@ -72,7 +72,7 @@ func (d *Daemon) listenS3() error {
 
 // startS3 connects the gateway with the names and the volumes. The master role must have been started.
 func (d *Daemon) startS3() {
-	p, role := d.s3, d.master.names
+	p, role := d.s3, d.master.metadata
 	tlsConfig, authorityKey := d.certs.HTTP(cluster.RoleMaster)
 	p.blobs = d.newBlobStore(role.StoreID)
 	p.downloads = membudget.NewGate(0, 0, nil)
@@ -80,9 +80,9 @@ func (d *Daemon) startS3() {
 		p.downloads = d.volume.api.ReadMemory()
 	}
 	p.gateway = s3.New(s3.Options{
-		Names: p.names, Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
+		Metadata: p.metadata, Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
 		PublicURL: d.cfg.S3.PublicURL, Stopping: p.leaving, History: d.history, Audit: d.master.audit, Log: d.log,
-		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads}, Issuers: d.issuers, Note: d.auditedNames().Note,
+		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads}, Issuers: d.issuers, Note: d.auditedMetadata().Note,
 
 		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2, CheckKeys: role.CheckKeys, Site: replicaSite{d.master.rewrites, d},
 	})

@@ -20,32 +20,32 @@ import (
 	"weedd/volume/bulk/bulkhttp"
 )
 
-func (d *Daemon) auditedNames() s3admin.Audited {
+func (d *Daemon) auditedMetadata() s3admin.Audited {
 	return s3admin.Audited{Store: d.master.store, Log: d.master.audit, Note: masterrole.SeatOf(d.master.Role).NoteRequest}
 }
 
 // adminRoutes returns all routes with which admins manage S3. Before they are served, the master must get its blobs.
 func (d *Daemon) adminRoutes() []s3admin.Route {
-	m, audited := d.master, d.auditedNames()
+	m, audited := d.master, d.auditedMetadata()
 	routes := s3admin.Routes(s3admin.Options{
-		Names: audited, Blobs: func() blobs.Store { return m.restored }, Volumes: d.reservedVolumes, Masters: m.names, Issuers: d.issuers, Now: d.clock.Now,
-		Targets: s3admin.TargetOptions{Test: d.testTarget, Open: d.openTarget, View: m.names.View, Now: d.clock.Now, Dial: vnet.DialFunc(d.opts.Net)},
+		Metadata: audited, Blobs: func() blobs.Store { return m.restored }, Volumes: d.reservedVolumes, Masters: m.metadata, Issuers: d.issuers, Now: d.clock.Now,
+		Targets: s3admin.TargetOptions{Test: d.testTarget, Open: d.openTarget, View: m.metadata.View, Now: d.clock.Now, Dial: vnet.DialFunc(d.opts.Net)},
 	})
-	m.rewrites = &rewrite.Store{Names: audited, IsHeldElsewhere: m.names.IsHeldElsewhere}
+	m.rewrites = &rewrite.Store{Metadata: audited, IsHeldElsewhere: m.metadata.IsHeldElsewhere}
 	master := admincall.Master{
-		Store: m.rewrites, Record: audited.Record, IsUnanimous: m.names.IsUnanimous,
-		Snapshot: func(ctx context.Context) (admincall.Snapshot, error) { return m.names.Snapshot(ctx) },
+		Store: m.rewrites, Record: audited.Record, IsUnanimous: m.metadata.IsUnanimous,
+		Snapshot: func(ctx context.Context) (admincall.Snapshot, error) { return m.metadata.Snapshot(ctx) },
 		Compact:  func(ctx context.Context, c cluster.Compact) error { return m.Master().Compact(ctx, c) },
 	}
 	h := bulkhttp.Handler{Log: d.log, Stopping: d.stopping}
-	return append(routes, master.Routes(h, admincall.NamesCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)...)
+	return append(routes, master.Routes(h, admincall.MetadataCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)...)
 }
 
 // isVacant reports whether a volume has no file, or only garbage of S3.
 func (d *Daemon) isVacant(ctx context.Context, e volume.Entry) (bool, error) {
 	volumes := collector.Collection{Name: e.Spec.Collection, Master: d.master.Master(), Node: d.master.blobs.node}
-	if e.Spec.Collection == volume.ReservedCollection(d.master.names.StoreID()) {
-		return collector.Store{Names: d.master.store, Volumes: volumes}.HasOnlyGarbage(ctx, e.Volume)
+	if e.Spec.Collection == volume.ReservedCollection(d.master.metadata.StoreID()) {
+		return collector.Store{Metadata: d.master.store, Volumes: volumes}.HasOnlyGarbage(ctx, e.Volume)
 	}
 	hasFiles, err := volumes.HasFiles(ctx, e.Volume)
 	return err == nil && !hasFiles, err

@@ -54,7 +54,7 @@ func (d *Daemon) startCollector() {
 
 // collectBlobs deletes the garbage of S3 until ctx ends. It runs while this master leads the names.
 func (d *Daemon) collectBlobs(ctx context.Context, storeID string) {
-	d.master.blobs.Run(ctx, collector.Store{Names: d.master.store, Volumes: d.reservedVolumes(storeID)})
+	d.master.blobs.Run(ctx, collector.Store{Metadata: d.master.store, Volumes: d.reservedVolumes(storeID)})
 }
 
 // reservedVolumes returns the collection of a store.

@@ -33,7 +33,7 @@ func (d *Daemon) newApplier(store names.Store) *declaration.Applier {
 		d.log.Warn("a declared policy has a denial without effect", "problem", warning)
 	}
 	return declaration.NewApplier(declaration.Options{
-		Declaration: d.s3.declared, Names: store, Note: d.noteDeclared, Log: d.log,
+		Declaration: d.s3.declared, Metadata: store, Note: d.noteDeclared, Log: d.log,
 		HasLeader: func() bool { return len(d.master.Reasons()) == 0 },
 	})
 }
@@ -42,5 +42,5 @@ func (d *Daemon) newApplier(store names.Store) *declaration.Applier {
 // the log, the events and the audit log.
 func (d *Daemon) noteDeclared(ctx context.Context, change names.Report) {
 	d.log.Info("the declaration was applied", "change", change.Event)
-	d.auditedNames().Record(cluster.WithRequester(ctx, d.cfg.Address), change)
+	d.auditedMetadata().Record(cluster.WithRequester(ctx, d.cfg.Address), change)
 }

@@ -24,7 +24,7 @@ func (d *Daemon) startCourier() {
 // deliverFeeds serves the targets until ctx ends. It runs while this master leads the names.
 func (d *Daemon) deliverFeeds(ctx context.Context) {
 	m := d.master
-	m.courier.Run(ctx, feed.Names{Store: m.store, Changed: m.names.FeedChanged})
+	m.courier.Run(ctx, feed.Metadata{Store: m.store, Changed: m.metadata.FeedChanged})
 }
 
 // senders has the constructor for each of names.TargetKinds. None of them sends anything yet.
@@ -36,7 +36,7 @@ var senders = map[names.TargetKind]func(mirror.Source, names.Target) (feed.Sende
 
 // openTarget returns the Sender of a target that has its plain secret.
 func (d *Daemon) openTarget(t names.Target) (feed.Sender, error) {
-	return senders[t.Kind](mirror.Source{Names: d.master.store, Blobs: d.master.restored, Dial: vnet.DialFunc(d.opts.Net)}, t)
+	return senders[t.Kind](mirror.Source{Metadata: d.master.store, Blobs: d.master.restored, Dial: vnet.DialFunc(d.opts.Net)}, t)
 }
 
 // targetTestLimit is longer than a webhook may take, and shorter than a command waits before it blames the master.
@@ -68,15 +68,15 @@ type replicaSite struct {
 }
 
 // Steady implements secondsite.Site.
-func (s replicaSite) Steady() time.Duration { return s.d.master.names.Steady() }
+func (s replicaSite) Steady() time.Duration { return s.d.master.metadata.Steady() }
 
 // Inventory implements secondsite.Site. A blob is also lost if no master has its key of encryption.
 func (s replicaSite) Inventory(ctx context.Context) (secondsite.Inventory, error) {
 	m := s.d.master
 	isKeyLost := func(b names.Blob) bool {
-		return b.IsSealed() && !m.keys.Keys().Has(b.Seal.Key) && !m.names.IsHeldElsewhere(b.Seal.Key)
+		return b.IsSealed() && !m.keys.Keys().Has(b.Seal.Key) && !m.metadata.IsHeldElsewhere(b.Seal.Key)
 	}
-	stored, err := s.d.collectionOf(m.names.StoreID()).Inventory(ctx)
+	stored, err := s.d.collectionOf(m.metadata.StoreID()).Inventory(ctx)
 	return func(ctx context.Context, blobs []names.Blob) (bool, error) {
 		if slices.ContainsFunc(blobs, isKeyLost) {
 			return true, nil

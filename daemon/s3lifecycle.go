@@ -10,9 +10,9 @@ import (
 	"weedd/daemon/masterrole"
 )
 
-// newNamesLeader returns the function that runs while this master leads the names. It applies the
+// newMetadataLeader returns the function that runs while this master leads the names. It applies the
 // lifecycle rules, watches for lost blobs, delivers the feeds, and collects the garbage.
-func (d *Daemon) newNamesLeader(watcher *collector.Watcher) func(ctx context.Context, storeID string) {
+func (d *Daemon) newMetadataLeader(watcher *collector.Watcher) func(ctx context.Context, storeID string) {
 	rules := lifecycle.NewExpirer(lifecycle.ExpirerOptions{Now: d.clock.Now, Log: d.log})
 	d.metrics.MustRegister(rules.Collectors()...)
 	decided := func() <-chan struct{} {

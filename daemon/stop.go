@@ -83,11 +83,11 @@ const leaveTime = 300 * time.Millisecond
 
 // handOver gives this node's volumes and its leaderships to other nodes.
 func (d *Daemon) handOver(ctx context.Context) {
-	var names sync.WaitGroup // by itself, so that trouble there delays nothing else (rule N11)
-	defer names.Wait()
+	var metadata sync.WaitGroup // by itself, so that trouble there delays nothing else (rule N11)
+	defer metadata.Wait()
 	if d.master != nil {
-		names.Go(func() {
-			if err := d.master.names.HandOver(ctx); err != nil {
+		metadata.Go(func() {
+			if err := d.master.metadata.HandOver(ctx); err != nil {
 				d.log.Warn("leadership of the names could not be handed over", "err", err)
 			}
 		})

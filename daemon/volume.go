@@ -60,10 +60,10 @@ func (d *Daemon) diskStalls() bool { return d.volume != nil && d.volume.store.Is
 // minFree is how much space a disk keeps free besides the room for a compaction: with less, it is full.
 const minFree = 64 << 20
 
-// headroomOfNames returns a function that says how many bytes of a file system the volumes must
+// headroomOfMetadata returns a function that says how many bytes of a file system the volumes must
 // leave free for the names of S3, or nil without S3. On the disk with the names that is a quarter
 // more than their own reserve. So the volumes are full first, which is what makes garbage go early.
-func (d *Daemon) headroomOfNames() func(vfs.Space) uint64 {
+func (d *Daemon) headroomOfMetadata() func(vfs.Space) uint64 {
 	if !d.cfg.HasS3() {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (d *Daemon) openVolume() (err error) {
 	v.store, err = store.Open(store.Options{
 		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: cmp.Or(d.opts.MinFree, minFree), MaxOpen: cmp.Or(d.opts.VolumeFiles, d.conns.VolumeFiles()),
 		Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, Log: d.log, Now: d.clock.Now,
-		Headroom: d.headroomOfNames(),
+		Headroom: d.headroomOfMetadata(),
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
@@ -191,8 +191,8 @@ type scrubber struct {
 
 // Scrub implements volumehttp.Scrubber. A scrub of everything includes a master's names of S3.
 func (b scrubber) Scrub(ids ...volume.ID) (int, error) {
-	if names := b.daemon.Names(); names != nil && len(ids) == 0 {
-		names.Scrub()
+	if metadata := b.daemon.Metadata(); metadata != nil && len(ids) == 0 {
+		metadata.Scrub()
 	}
 	return b.ScrubNow(ids...)
 }

@@ -118,7 +118,7 @@ func (d *Daemon) reload(load func() config.Config) {
 	d.certs.Check(time.Now())
 	if d.master != nil {
 		d.master.Reload(cfg)
-		d.master.names.Reload(cfg)
+		d.master.metadata.Reload(cfg)
 		d.master.keys.SetPath(cfg.S3.EncryptionKey)
 		d.master.audit.SetPath(cfg.S3.AuditLog)
 		d.master.restored.SetLimits(blobLimits(cfg))

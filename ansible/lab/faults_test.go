@@ -151,11 +151,11 @@ func milliseconds(n float64) time.Duration { return time.Duration(n * float64(ti
 func (x *story) fault(f hostFault, seed uint64) *probe.Report {
 	leader := x.leader()
 	who := map[string]int{"LEADER": leader, "FIRST": (leader + 1) % len(hosts), "SECOND": (leader + 2) % len(hosts)}
-	names := x.namesLeader()
-	if names == who["SECOND"] {
+	metadata := x.metadataLeader()
+	if metadata == who["SECOND"] {
 		who["FIRST"], who["SECOND"] = who["SECOND"], who["FIRST"]
 	}
-	x.t.Logf("%s: the leader also leads the names: %v", f.name, names == leader)
+	x.t.Logf("%s: the leader also leads the names: %v", f.name, metadata == leader)
 	opt := probe.Options{Replication: "001", For: x.faultTime(), Steady: x.faultTime() / 4, Seed: seed, S3: &probe.S3Options{Key: appKey, Bucket: bucket},
 		Progress: func(step string) { x.t.Log(step) }}
 	if os.Getenv("HOSTS_FAULT_TIME") == "" {

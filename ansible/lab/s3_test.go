@@ -158,8 +158,8 @@ func (x *story) startObjectLoad(at []string) (stop, verify func()) {
 	}
 }
 
-// namesLeader is the index of the host that leads the names; -1 if that is not known.
-func (x *story) namesLeader() int {
+// metadataLeader is the index of the host that leads the names; -1 if that is not known.
+func (x *story) metadataLeader() int {
 	v, err := x.view(0)
 	if err != nil || v.S3 == nil {
 		return -1

@@ -42,7 +42,7 @@ type Catalog struct {
 	inherited    Inherited
 	restoredFrom []string // sorted; other clusters whose backups were restored here
 	lives        []life   // sorted by volume
-	names        Names
+	metadata     Metadata
 
 	encryptionKey string // see EncryptionKey
 }
@@ -126,8 +126,8 @@ type Command struct {
 	PrepareRestore *PrepareRestore `json:"prepare_restore,omitempty"`
 	Restore        *Restore        `json:"restore,omitempty"`
 
-	Names *NamesChange `json:"names,omitempty"`
-	Use   *Use         `json:"use,omitempty"`
+	Metadata *MetadataChange `json:"names,omitempty"`
+	Use      *Use            `json:"use,omitempty"`
 }
 
 // Use records that the names of S3 are about to get a command of a protocol version. It changes
@@ -247,7 +247,7 @@ func Decode(b []byte) (Command, error) {
 	}
 	known := 0
 	for _, set := range []bool{cmd.Found != nil, cmd.Keys != nil, cmd.Grow != nil, cmd.Change != nil, cmd.Delete != nil, cmd.Adopt != nil, cmd.Drain != nil, cmd.Replicate != nil, cmd.TakeOver != nil,
-		cmd.PrepareRestore != nil, cmd.Restore != nil, cmd.Names != nil, cmd.Use != nil} {
+		cmd.PrepareRestore != nil, cmd.Restore != nil, cmd.Metadata != nil, cmd.Use != nil} {
 		if set {
 			known++
 		}
@@ -308,8 +308,8 @@ func (c *Catalog) Apply(cmd Command) (*Catalog, Result) {
 		res = next.prepareRestore(*cmd.PrepareRestore)
 	case cmd.Restore != nil:
 		res = next.restore(*cmd.Restore)
-	case cmd.Names != nil:
-		res = next.changeNames(*cmd.Names)
+	case cmd.Metadata != nil:
+		res = next.changeMetadata(*cmd.Metadata)
 	case cmd.Use != nil: // its only effect is the version, which was raised above
 	default:
 		res.Err = ErrNewer
@@ -609,14 +609,14 @@ type snapshot struct {
 	Inherited    Inherited     `json:"inherited,omitzero"`
 	RestoredFrom []string      `json:"restored_from,omitempty"`
 	Lives        []life        `json:"lives,omitempty"`
-	Names        Names         `json:"names,omitzero"`
+	Metadata     Metadata      `json:"names,omitzero"`
 
 	EncryptionKey string `json:"encryption_key,omitempty"`
 }
 
 // Write writes the catalog for Read.
 func (c *Catalog) Write(w io.Writer) error {
-	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited, c.restoredFrom, c.lives, c.names, c.encryptionKey})
+	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited, c.restoredFrom, c.lives, c.metadata, c.encryptionKey})
 	if err != nil {
 		return fmt.Errorf("write catalog snapshot: %w", err)
 	}
@@ -643,7 +643,7 @@ func Read(r io.Reader) (_ *Catalog, err error) {
 	return &Catalog{
 		version: uint8(s.Format), cluster: s.Cluster, ceiling: s.Ceiling, maxVolume: s.MaxVolume,
 		deleted: s.Deleted, forgotten: s.Forgotten, volumes: s.Volumes, drains: s.Drains, waived: s.Waived,
-		replications: s.Replications, inherited: s.Inherited, restoredFrom: s.RestoredFrom, lives: s.Lives, names: s.Names,
+		replications: s.Replications, inherited: s.Inherited, restoredFrom: s.RestoredFrom, lives: s.Lives, metadata: s.Metadata,
 		encryptionKey: s.EncryptionKey,
 	}, nil
 }
@@ -667,5 +667,5 @@ func (s *snapshot) check() error {
 		}
 		last = e.Volume
 	}
-	return errors.Join(checkDrains(s.Drains), checkReplications(s.Replications), checkRestored(s.RestoredFrom, s.Lives), s.Names.check())
+	return errors.Join(checkDrains(s.Drains), checkReplications(s.Replications), checkRestored(s.RestoredFrom, s.Lives), s.Metadata.check())
 }

@@ -83,8 +83,8 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 		created = append(created, e)
 		// The volume has blobs of S3, whose store of names was recovered before the volume came back. The sweep
 		// of unnamed blobs must spare these too, as it does all keys below Spare (rule N10).
-		if c.names.Opened && c.names.HasCollection(e.Spec.Collection) {
-			c.names.Spare = c.ceiling
+		if c.metadata.Opened && c.metadata.HasCollection(e.Spec.Collection) {
+			c.metadata.Spare = c.ceiling
 		}
 	}
 	c.volumes = slices.Concat(c.volumes, created)
@@ -98,8 +98,8 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 func (c *Catalog) skipLostKeys(volumes []TakenVolume) {
 	gaveOutNoKeys := c.ceiling == 1 // as in a new catalog
 	// Opening the names of S3 may raise the ceiling too. But a cluster without volumes has made no file ids.
-	onlyNamesRaisedCeiling := !gaveOutNoKeys && c.Unused() && c.names.Founding != 0
-	if onlyNamesRaisedCeiling {
+	onlyMetadataRaisedCeiling := !gaveOutNoKeys && c.Unused() && c.metadata.Founding != 0
+	if onlyMetadataRaisedCeiling {
 		gaveOutNoKeys = true
 		c.ceiling += keysAhead // KeyFloor rises with it, so masters discard the blocks of keys that they hold
 	}

@@ -38,12 +38,12 @@ var laterFeatures = []Feature{
 	{"change.changes.next.restoring", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Restoring != nil })},
 	{"change.changes.next.origin", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return e.Origin != "" })},
 	{"change.changes.next.abandoned", RestoreVersion, "restoring a backup", anyNextEntry(func(e volume.Entry) bool { return len(e.Abandoned) > 0 })},
-	{"names", NamesVersion, "buckets and objects of S3", func(c Command) bool { return c.Names != nil }},
+	{"names", MetadataVersion, "buckets and objects of S3", func(c Command) bool { return c.Metadata != nil }},
 	{"restore.volumes.reuse", ReuseVersion, "restoring into a cluster that has stored something", func(c Command) bool {
 		return c.Restore != nil && slices.ContainsFunc(c.Restore.Volumes, func(v RestoredVolume) bool { return v.Reuse })
 	}},
 	{"use", 4, "repairing and accepting losses of S3", func(c Command) bool { return c.Use != nil }},
-	{"names.encryption_key", 4, "encrypting the objects of S3", func(c Command) bool { return c.Names != nil && c.Names.EncryptionKey != "" }},
+	{"names.encryption_key", 4, "encrypting the objects of S3", func(c Command) bool { return c.Metadata != nil && c.Metadata.EncryptionKey != "" }},
 	{"change.changes.cancel_coding", 5, "cancelling the erasure coding of a volume that lacks copies", func(c Command) bool {
 		return c.Change != nil && slices.ContainsFunc(c.Change.Changes, func(ch Change) bool { return ch.CancelCoding })
 	}},

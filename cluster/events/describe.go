@@ -61,8 +61,8 @@ func describeCommand(before, after *catalog.Catalog, cmd catalog.Command) []clus
 		}
 	case cmd.Replicate != nil:
 		s.describeReplication(before, after, *cmd.Replicate)
-	case cmd.Names != nil:
-		s.describeNames(before.Names(), after.Names())
+	case cmd.Metadata != nil:
+		s.describeMetadata(before.Metadata(), after.Metadata())
 	}
 	for i, n := range s.notes {
 		s.notes[i] = normalized(n)

@@ -82,7 +82,7 @@ func Open(opt Options) *Log {
 	if err := errors.Join(oldErr, newErr); err != nil {
 		opt.Log.Warn("cannot read the event log; earlier events are missing", "err", err)
 	}
-	l.updateNamesLocked()
+	l.updateMetadataLocked()
 	l.file = newFile(opt, end, l.onRotate)
 	return l
 }
@@ -209,7 +209,7 @@ func (l *Log) recordAddressesLocked(addresses map[volume.NodeID]string, overwrit
 		if overwrite {
 			l.renameFormerDisksLocked(addresses)
 		}
-		l.updateNamesLocked()
+		l.updateMetadataLocked()
 		l.file.write(line{Nodes: l.nodes})
 	}
 }
@@ -223,7 +223,7 @@ func (l *Log) renameFormerDisksLocked(present map[volume.NodeID]string) {
 	}
 }
 
-func (l *Log) updateNamesLocked() {
+func (l *Log) updateMetadataLocked() {
 	var v cluster.View
 	for id, addr := range l.nodes {
 		v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id, URL: addr}})

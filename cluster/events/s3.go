@@ -7,7 +7,7 @@ import (
 	"weedd/cluster/catalog"
 )
 
-func (s *noteBuilder) describeNames(before, after catalog.Names) {
+func (s *noteBuilder) describeMetadata(before, after catalog.Metadata) {
 	switch {
 	case before == after:
 	case after.Store == "":

@@ -94,8 +94,8 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	if n.Name != "" || tail != nil {
 		tail = append(appendText(nil, n.Name), tail...)
 	}
-	if n.S3HTTP != "" || n.NamesID != "" || tail != nil {
-		tail = append(binary.AppendUvarint(appendText(appendText(nil, shortAddr(n.S3HTTP, host)), n.NamesID), n.Founding), tail...)
+	if n.S3HTTP != "" || n.MetadataID != "" || tail != nil {
+		tail = append(binary.AppendUvarint(appendText(appendText(nil, shortAddr(n.S3HTTP, host)), n.MetadataID), n.Founding), tail...)
 	}
 	least := len(b) + 1 + len(ports) // without the two hosts, whose empty texts take a byte each
 	if tail != nil {
@@ -147,7 +147,7 @@ func withLongestFields(n cluster.Node) cluster.Node {
 		n.RaftID = long
 	}
 	if n.S3HTTP != "" {
-		n.NamesID, n.Founding = long, math.MaxUint64
+		n.MetadataID, n.Founding = long, math.MaxUint64
 	}
 	return n
 }
@@ -216,7 +216,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 		n.Denied = r.text()
 	}
 	if s3, id, founding := r.text(), r.text(), r.number(); !r.bad { // else it has no part in S3
-		n.S3HTTP, n.NamesID, n.Founding = fullAddr(s3, host), id, founding
+		n.S3HTTP, n.MetadataID, n.Founding = fullAddr(s3, host), id, founding
 		n.Name, n.LoneWrites, n.Floating = r.text(), r.number(), r.text()
 	}
 	return n, started, nil

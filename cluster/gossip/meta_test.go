@@ -16,7 +16,7 @@ func TestAPartInS3IsAnnouncedAtTheEnd(t *testing.T) {
 	for rack := 380; rack < maxMeta; rack++ {
 		plain := cluster.Node{ID: "x", Gossip: "10.0.0.1:7946", Internal: "10.0.0.1:9332", Rack: strings.Repeat("r", rack), Stranger: "10.0.0.4", Denied: "10.0.0.5"}
 		want := plain
-		want.S3HTTP, want.NamesID, want.Founding = "10.0.0.1:9000", strings.Repeat("a", 24), 1001
+		want.S3HTTP, want.MetadataID, want.Founding = "10.0.0.1:9000", strings.Repeat("a", 24), 1001
 		b, err := encodeMeta(want, 1)
 		if err != nil {
 			continue

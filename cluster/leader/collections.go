@@ -63,7 +63,7 @@ func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.I
 	}
 	defer func() { <-t.growLock }()
 	cat, _ := t.opt.Log.Catalog()
-	switch have := cat.Names(); {
+	switch have := cat.Metadata(); {
 	case have.HasCollection(name):
 		return nil, fmt.Errorf("%w, %s; delete buckets instead", volume.ErrReserved, name)
 	case have.MayNeed(name):

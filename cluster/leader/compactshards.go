@@ -111,7 +111,7 @@ func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster
 		}
 	}
 	for _, vol := range view.Volumes {
-		if r := primaryReport(vol); r != nil && r.Lost > 0 && !adv.isLeftToNames(vol.Entry) {
+		if r := primaryReport(vol); r != nil && r.Lost > 0 && !adv.isLeftToMetadata(vol.Entry) {
 			out = append(out, withDownServers(adv.view, returnEndsLoss, adv.lostFilesProblem(r, vol.Entry))...)
 		}
 	}

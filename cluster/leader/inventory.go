@@ -78,8 +78,8 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 		Volumes: []cluster.InventoryVolume{}}
 	// This is read before the volumes. A node that reports in between is then listed, and not silently left out.
 	inv.Unheard = t.topo.Unreported(cat, now)
-	if names := cat.Names(); names.Opened {
-		inv.Store = names.Store // the id of the store of S3's names
+	if metadata := cat.Metadata(); metadata.Opened {
+		inv.Store = metadata.Store // the id of the store of S3's names
 	}
 	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
 	if len(ids) == 0 {

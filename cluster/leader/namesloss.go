@@ -11,15 +11,15 @@ import (
 
 // Problems of names that are lost. Each lasts until the operator accepts the loss, by its command.
 const (
-	sweepSpares  problemType = "sweep-spares"
-	namesDropped problemType = "names-dropped"
-	s3LeftOver   problemType = "s3-left-over"
+	sweepSpares     problemType = "sweep-spares"
+	metadataDropped problemType = "names-dropped"
+	s3LeftOver      problemType = "s3-left-over"
 )
 
-// namesLossProblems reports each loss of S3's names that an operator has not accepted yet, in the present store or
+// metadataLossProblems reports each loss of S3's names that an operator has not accepted yet, in the present store or
 // of an earlier one. It is called only while the names are served, because weedd recover may yet make an earlier
 // store the present one.
-func namesLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
+func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	losses, headline := v.S3.Losses(), "metadata may be lost"
 	isCertain := func(l cluster.NamesLoss) bool { return l.Dropped != "" || l.Store != v.S3.Store }
 	if slices.ContainsFunc(losses, isCertain) {
@@ -46,7 +46,7 @@ func presentLossProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) clus
 	p := warnProblem(sweepSpares, "since a recovery, the metadata of S3 may lack its newest changes; %s", paused)
 	if loss.Dropped != "" {
 		until := loss.At.UTC().Format("2006-01-02 15:04 MST")
-		p = warnProblem(namesDropped, "the metadata of S3 has lost changes from before %s: %s; %s", until, loss.Dropped, paused)
+		p = warnProblem(metadataDropped, "the metadata of S3 has lost changes from before %s: %s; %s", until, loss.Dropped, paused)
 	}
 	var steps []string
 	if len(loss.Keys) > 0 {

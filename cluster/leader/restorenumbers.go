@@ -31,7 +31,7 @@ func (t *term) freeNumbers(ctx context.Context, r cluster.Restore) (yielding map
 	yielding = map[volume.ID]bool{}
 	cat, _ := t.opt.Log.Catalog()
 	for _, e := range rivalsOf(cat, r) {
-		if r.DryRun && cat.Names().HasCollection(e.Spec.Collection) { // it holds blobs of S3
+		if r.DryRun && cat.Metadata().HasCollection(e.Spec.Collection) { // it holds blobs of S3
 			yielding[e.Volume] = true
 			continue
 		}

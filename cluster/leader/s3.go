@@ -12,22 +12,22 @@ import (
 
 // Problems of S3.
 const (
-	s3Waiting        problemType = "s3-waiting"
-	s3Unserved       problemType = "s3-unserved"
-	s3NoPort         problemType = "s3-no-port"
-	namesLost        problemType = "names-lost"
-	namesStopped     problemType = "names-member-stopped"
-	namesBehind      problemType = "names-member-behind"
-	namesDiskFull    problemType = "names-disk-full"
-	namesOnOneHost   problemType = "names-on-one-host"
-	namesAhead       problemType = "names-time-ahead"
-	sweepStopped     problemType = "sweep-stopped"
-	sweepIncomplete  problemType = "sweep-incomplete"
-	garbageOverdue   problemType = "garbage-overdue"
-	nearQuota        problemType = "bucket-near-quota"
-	importUnfinished problemType = "import-unfinished"
-	auditDrops       problemType = "audit-log-drops"
-	issuerFails      problemType = "issuer-fails"
+	s3Waiting         problemType = "s3-waiting"
+	s3Unserved        problemType = "s3-unserved"
+	s3NoPort          problemType = "s3-no-port"
+	metadataLost      problemType = "names-lost"
+	metadataStopped   problemType = "names-member-stopped"
+	metadataBehind    problemType = "names-member-behind"
+	metadataDiskFull  problemType = "names-disk-full"
+	metadataOnOneHost problemType = "names-on-one-host"
+	metadataAhead     problemType = "names-time-ahead"
+	sweepStopped      problemType = "sweep-stopped"
+	sweepIncomplete   problemType = "sweep-incomplete"
+	garbageOverdue    problemType = "garbage-overdue"
+	nearQuota         problemType = "bucket-near-quota"
+	importUnfinished  problemType = "import-unfinished"
+	auditDrops        problemType = "audit-log-drops"
+	issuerFails       problemType = "issuer-fails"
 )
 
 const (
@@ -43,7 +43,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	if s == nil {
 		return nil
 	}
-	problems := namesMemberProblems(v)
+	problems := metadataMemberProblems(v)
 	if !s.IsServed() {
 		return append(problems, unservedProblem(s))
 	}
@@ -52,7 +52,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		problems = append(problems, withFirstStep(p, "start a master that has it; or add the section [s3] to the configuration of a master, and restart weedd there"))
 	}
 	problems = append(problems, withDownServers(v, returnEndsLoss, lostObjectProblems(v)...)...)
-	problems = append(problems, namesHostProblems(v)...)
+	problems = append(problems, metadataHostProblems(v)...)
 	problems = append(problems, targetProblems(s.Targets)...)
 	if s.Contents != nil {
 		problems = append(problems, s3ContentsProblems(v)...)
@@ -60,7 +60,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
 		problems = append(problems, importProblems(s.Contents.Usage)...)
 	}
-	return append(problems, withDownServers(v, returnHelpsSalvage, namesLossProblems(v)...)...)
+	return append(problems, withDownServers(v, returnHelpsSalvage, metadataLossProblems(v)...)...)
 }
 
 // unservedProblem says why the names are not served. Waiting for the first founding is no error, so
@@ -70,7 +70,7 @@ func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 	var p cluster.ViewProblem
 	switch {
 	case s.Phase == cluster.NamesLost:
-		p = errorProblem(namesLost, "S3 is not served: %s", why)
+		p = errorProblem(metadataLost, "S3 is not served: %s", why)
 	case s.Phase == cluster.NamesWaiting && len(s.Leftovers) == 0: // before the first founding
 		p = warnProblem(s3Waiting, "S3 is not served yet: %s", strings.Replace(why, "S3 begins", "it begins", 1))
 	case time.Duration(s.UnservedSeconds)*time.Second < cluster.ElectionPatience: // it may only be an election
@@ -81,21 +81,21 @@ func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 	return withFirstStep(p, "%s", advice)
 }
 
-// namesMemberProblems reports the trouble of each master that keeps the names of S3. It skips masters that are
+// metadataMemberProblems reports the trouble of each master that keeps the names of S3. It skips masters that are
 // down, which have a problem already.
-func namesMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
+func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	for _, m := range v.S3.Members {
 		if slices.ContainsFunc(v.Masters, func(o cluster.ViewMaster) bool { return o.ID == m.ID && m.ID != "" && !o.Alive }) || isOnFaultyDisk(v, m.ID) {
 			continue
 		}
-		if p, ok := namesMemberProblem(v.S3, m); ok {
+		if p, ok := metadataMemberProblem(v.S3, m); ok {
 			problems = append(problems, p)
 		}
 		if m.Damage != "" {
-			problems = append(problems, namesDamageProblem(v, m))
+			problems = append(problems, metadataDamageProblem(v, m))
 		}
 		if m.Full {
-			problems = append(problems, namesDiskProblem(v.S3, m))
+			problems = append(problems, metadataDiskProblem(v.S3, m))
 		}
 		if m.AuditTrouble != "" {
 			p := warnProblem(auditDrops, "master %s: the audit log of S3 is incomplete: %s", m.Address, m.AuditTrouble)
@@ -109,28 +109,28 @@ func namesMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	return problems
 }
 
-// namesMemberProblem reports a member of the names that has stopped, lags behind, has no vote yet, or is no
+// metadataMemberProblem reports a member of the names that has stopped, lags behind, has no vote yet, or is no
 // known master. It returns false if there is nothing to report.
-func namesMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.ViewProblem, ok bool) {
+func metadataMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.ViewProblem, ok bool) {
 	switch {
 	case m.ID != "" && m.Error != "":
-		p = errorProblem(namesStopped, "master %s has stopped keeping the metadata of S3: %s", m.Address, m.Error)
+		p = errorProblem(metadataStopped, "master %s has stopped keeping the metadata of S3: %s", m.Address, m.Error)
 		return withFirstStep(p, "remove the cause that weedd doctor shows on its host; it rejoins by itself, and replaces damaged metadata from the other masters if they have a leader"), true
 	case !s.IsServed() || m.Voter && m.Current:
 		return p, false
 	case m.ID == "":
-		p = warnProblem(namesBehind, "the metadata of S3 still counts %s toward its majority: %s", m.Address, cmp.Or(m.Error, "it has not been seen"))
+		p = warnProblem(metadataBehind, "the metadata of S3 still counts %s toward its majority: %s", m.Address, cmp.Or(m.Error, "it has not been seen"))
 	case !m.Voter:
-		p = warnProblem(namesBehind, "master %s does not count toward the majority for S3 until its metadata has caught up", m.Address)
+		p = warnProblem(metadataBehind, "master %s does not count toward the majority for S3 until its metadata has caught up", m.Address)
 	default:
-		p = warnProblem(namesBehind, "master %s is behind with the metadata of S3", m.Address)
+		p = warnProblem(metadataBehind, "master %s is behind with the metadata of S3", m.Address)
 	}
 	return withFirstStep(p, "stop no other master until that is over; if it lasts, weedd doctor on its host checks the disk and the network"), true
 }
 
-// namesDiskProblem reports a member whose disk is nearly full. That is an error if the voters that are up and
+// metadataDiskProblem reports a member whose disk is nearly full. That is an error if the voters that are up and
 // have space are no majority, because writes are then refused.
-func namesDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.ViewProblem {
+func metadataDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.ViewProblem {
 	voters, withSpace := 0, 0
 	for _, m := range s.Members {
 		if !m.Voter {
@@ -141,16 +141,16 @@ func namesDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.ViewP
 			withSpace++
 		}
 	}
-	p := warnProblem(namesDiskFull, "master %s: the disk with the metadata of S3 is nearly full", full.Address)
+	p := warnProblem(metadataDiskFull, "master %s: the disk with the metadata of S3 is nearly full", full.Address)
 	if withSpace <= voters/2 {
-		p = errorProblem(namesDiskFull, "%s, so new objects are refused", p.What)
+		p = errorProblem(metadataDiskFull, "%s, so new objects are refused", p.What)
 	}
 	return withFirstStep(p, "free space on the disk of its data directory, or enlarge that disk")
 }
 
-// namesHostProblems warns if the loss of one host would leave the names of S3 without a majority. A cluster on
+// metadataHostProblems warns if the loss of one host would leave the names of S3 without a majority. A cluster on
 // a single host gets no warning, because it cannot do better.
-func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
+func metadataHostProblems(v *cluster.View) []cluster.ViewProblem {
 	hosts, masters := map[string]bool{}, map[string]int{}
 	for _, n := range v.Nodes {
 		if n.URL != "" {
@@ -167,7 +167,7 @@ func namesHostProblems(v *cluster.View) []cluster.ViewProblem {
 	for _, m := range v.Masters {
 		host := hostOf(m.Address)
 		if elsewhere := len(v.Masters) - masters[host]; len(hosts) > 1 && elsewhere <= len(v.Masters)/2 {
-			p := warnProblem(namesOnOneHost, "one host down would stop S3: its metadata has no majority without %s", host)
+			p := warnProblem(metadataOnOneHost, "one host down would stop S3: its metadata has no majority without %s", host)
 			if host == diskHost(v) && elsewhere >= cluster.MetadataCopies-1 {
 				return []cluster.ViewProblem{withCommand(p, host, "weedd disk masters 1")}
 			}
@@ -198,7 +198,7 @@ func s3ContentsProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 		problems = append(problems, p)
 	}
 	if ahead := time.Duration(c.AheadSeconds) * time.Second; ahead > aheadPatience {
-		p := warnProblem(namesAhead, "the clock of S3 is %v ahead, because the masters' clocks once were: new objects get that time, their retentions last longer, and deleted data is not freed", ahead.Round(time.Minute))
+		p := warnProblem(metadataAhead, "the clock of S3 is %v ahead, because the masters' clocks once were: new objects get that time, their retentions last longer, and deleted data is not freed", ahead.Round(time.Minute))
 		problems = append(problems, withCommand(withFirstStep(p, "make sure with weedd doctor that the masters' clocks are right now"), "", "weedd s3 reset-time"))
 	}
 	return problems

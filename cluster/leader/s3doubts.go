@@ -67,10 +67,10 @@ func sumOfLostKeys(troubled placement.View) (sum uint64) {
 	return sum
 }
 
-// isLeftToNames reports whether e holds blobs of S3's present store, and the leader of the names checks them.
+// isLeftToMetadata reports whether e holds blobs of S3's present store, and the leader of the names checks them.
 // That leader then reports damaged files instead of this one, because only it knows whether they are garbage
 // or an accepted loss.
-func (a *adviser) isLeftToNames(e *volume.Entry) bool {
+func (a *adviser) isLeftToMetadata(e *volume.Entry) bool {
 	return a.view.S3.LostBlobs() != nil && e.Spec.Collection == volume.ReservedCollection(a.view.S3.Store)
 }
 

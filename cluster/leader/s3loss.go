@@ -9,8 +9,8 @@ import (
 
 // Problems of data that S3 has lost.
 const (
-	objectsLost  problemType = "objects-lost"
-	namesDamaged problemType = "names-damaged"
+	objectsLost     problemType = "objects-lost"
+	metadataDamaged problemType = "names-damaged"
 )
 
 // lostObjectProblems reports objects that lack blobs. It is a warning: no copy of those is left that a
@@ -33,10 +33,10 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
 }
 
-// namesDamageProblem reports a master that has found damage in its database of S3's names, and runs on until it
+// metadataDamageProblem reports a master that has found damage in its database of S3's names, and runs on until it
 // needs a damaged row. The advice depends on whether the other masters have the names intact.
-func namesDamageProblem(v *cluster.View, damaged cluster.NamesMember) cluster.ViewProblem {
-	p := withHeadline(warnProblem(namesDamaged, "master %s has damage in the metadata of S3: %s", damaged.Address, damaged.Damage), "the metadata of S3 is damaged")
+func metadataDamageProblem(v *cluster.View, damaged cluster.NamesMember) cluster.ViewProblem {
+	p := withHeadline(warnProblem(metadataDamaged, "master %s has damage in the metadata of S3: %s", damaged.Address, damaged.Damage), "the metadata of S3 is damaged")
 	intact := slices.DeleteFunc(slices.Clone(v.S3.Members), func(m cluster.NamesMember) bool { return m.ID == damaged.ID || m.Damage != "" })
 	switch {
 	case v.S3.CanDoWithout(damaged.ID):

@@ -178,7 +178,7 @@ func replicationCommand(seen placement.View, collection string) (command string,
 }
 
 // soleRoleProblems reports a role that only one of several hosts has. In a cluster without S3 that role is the
-// master. With S3 it is the port of S3, and namesHostProblems reports on the masters. Ports are judged only while S3
+// master. With S3 it is the port of S3, and metadataHostProblems reports on the masters. Ports are judged only while S3
 // is served and all its masters take part, because the port of a master that is down is not known.
 func soleRoleProblems(v *cluster.View) []cluster.ViewProblem {
 	masterHosts, portHosts := map[string]bool{}, map[string]bool{}

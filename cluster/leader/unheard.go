@@ -10,7 +10,7 @@ import (
 // giveUpData lists the problems whose advice gives up data that some volume server may still have.
 var giveUpData = []problemType{
 	volumeUnreadable, volumesUnsure, shardsTooFew, shardsDamaged, recordsDamaged, filesLost, drainStuck, unknownCopy,
-	objectsLost, sweepStopped, sweepSpares, namesDropped, s3LeftOver,
+	objectsLost, sweepStopped, sweepSpares, metadataDropped, s3LeftOver,
 }
 
 // withUnheardServers takes back the advice to give up data, while a volume server is up and has not reported all its

@@ -316,7 +316,7 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 		return []cluster.ViewProblem{a.adviseOnAwaited(p, at)}
 	}
 	if ids := strings.Fields(r.BadFiles); len(ids) > 0 { // the report names file ids
-		if len(ids) == r.Damaged && a.isLeftToNames(e) { // ids covers all damage, and they are blobs of S3
+		if len(ids) == r.Damaged && a.isLeftToMetadata(e) { // ids covers all damage, and they are blobs of S3
 			return a.blockingBlobProblems(p, node, e)
 		}
 		return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, ids)) // the entry forgets a holder once it is replaced

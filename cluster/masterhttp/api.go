@@ -96,7 +96,7 @@ type Options struct {
 	Bulk     func(cluster.NodeID) bulkhttp.Node
 	Stopping <-chan struct{} // closed when a planned stop begins; may be nil
 	S3       []s3admin.Route // for admins
-	Browser  filebrowser.Browser
+	Console  filebrowser.Console
 	// IsOnDisks reports whether this master's host has a store on several disks; nil is false.
 	IsOnDisks func() bool
 
@@ -201,13 +201,13 @@ func (a *API) route() {
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
 	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)
-	a.handle("/ui/files", a.opts.Browser.ServePage, read)
-	a.handle("/ui/files/", a.opts.Browser.ServePage, read)
+	a.handle("/ui/files", a.opts.Console.ServePage, read)
+	a.handle("/ui/files/", a.opts.Console.ServePage, read)
 	a.handle("/ui/files/:asset", a.handleAsset, read)
-	a.fixed.POST("/ui/files/s3", a.relay(a.opts.Browser.Relay))
-	a.fixed.POST("/ui/files/session", a.relay(a.opts.Browser.RelaySignIn))
-	a.fixed.POST("/ui/files/admin", a.relay(a.opts.Browser.RelayForAdminKeys(a.forAdminKeys())))
-	a.fixed.POST("/ui/files/signin", a.wrap(web.Other, a.requireAllowed(a.opts.Browser.SignIn)))
+	a.fixed.POST("/ui/files/s3", a.relay(a.opts.Console.Relay))
+	a.fixed.POST("/ui/files/session", a.relay(a.opts.Console.RelaySignIn))
+	a.fixed.POST("/ui/files/admin", a.relay(a.opts.Console.RelayForAdminKeys(a.forAdminKeys())))
+	a.fixed.POST("/ui/files/signin", a.wrap(web.Other, a.requireAllowed(a.opts.Console.SignIn)))
 	a.handle("/healthz", a.handleHealthz, read)
 	a.handle("/readyz", a.handleReadyz, read)
 	for _, method := range read {

@@ -136,9 +136,9 @@ func newWalk(t *testing.T) *walk {
 func s3Routes() []s3admin.Route {
 	store := namestest.New()
 	backups := admincall.Master{}.Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)},
-		admincall.NamesCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)
-	names := s3admin.Audited{Store: store, Note: func(context.Context, string) {}}
-	o := s3admin.Options{Names: names, Blobs: func() s3blobs.Store { return nil }, Masters: noMasters{}, Issuers: &issuer.Set{}, Now: time.Now}
+		admincall.MetadataCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)
+	metadata := s3admin.Audited{Store: store, Note: func(context.Context, string) {}}
+	o := s3admin.Options{Metadata: metadata, Blobs: func() s3blobs.Store { return nil }, Masters: noMasters{}, Issuers: &issuer.Set{}, Now: time.Now}
 	return append(s3admin.Routes(o), backups...)
 }
 

@@ -31,5 +31,5 @@ func (a *API) handleAsset(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Path == "/ui/files/cluster" {
 		return emptyPage.Send(w, r, http.StatusOK, nil)
 	}
-	return a.opts.Browser.ServeAsset(w, r)
+	return a.opts.Console.ServeAsset(w, r)
 }

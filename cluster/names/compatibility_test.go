@@ -43,8 +43,8 @@ var fieldsByUse = map[string]string{
 	"writes of sessions":          "Caller.Session",
 }
 
-// namesUses returns the words for the fields of allFeatures that came with a version.
-func namesUses(t *testing.T, version uint8) (uses []string) {
+// metadataUses returns the words for the fields of allFeatures that came with a version.
+func metadataUses(t *testing.T, version uint8) (uses []string) {
 	for _, f := range allFeatures() {
 		if f.version != version {
 			continue
@@ -91,7 +91,7 @@ func TestThePageListsAllThatEndsTheWayBack(t *testing.T) {
 		return strings.Join(slices.Compact(uses), "; ")
 	}
 	for version := uint8(2); version <= cluster.ProtocolVersion; version++ {
-		row := fmt.Sprintf("| %d | %s | %s | %s |", version, cluster.FirstRelease(version).Number, cell(catalogUses(version)), cell(namesUses(t, version)))
+		row := fmt.Sprintf("| %d | %s | %s | %s |", version, cluster.FirstRelease(version).Number, cell(catalogUses(version)), cell(metadataUses(t, version)))
 		row = strings.Join(strings.Fields(row), " ")
 		if !strings.Contains(string(page), "\n"+row+"\n") {
 			t.Errorf("the table in COMPATIBILITY.md must have the row\n%s", row)

@@ -70,14 +70,14 @@ func TestAPolicySeesTheConnectionAndNoHeader(t *testing.T) {
 func TestAnAnonymousWriteReachesTheLogOnlyIfAPolicyMayAllowIt(t *testing.T) {
 	l := newLab(t)
 	l.ann.send("PUT /bucket?policy", policyOf("Allow PutObject /in/*")).is(204)
-	before := l.names.commands.Load()
+	before := l.metadata.commands.Load()
 	for _, op := range allOperations() {
 		method, rest, _ := strings.Cut(op.request, " ")
 		if target, _, _ := strings.Cut(rest, " "); op.handle != nil && method != "GET" && method != "HEAD" && op.name != "PostObject" {
 			l.anonymous.send(method+" "+target, "").fails(s3error.AccessDenied)
 		}
 	}
-	if n := l.names.commands.Load() - before; n != 0 {
+	if n := l.metadata.commands.Load() - before; n != 0 {
 		t.Errorf("%d commands were sent", n)
 	}
 	l.anonymous.send("PUT /bucket/in/k", "bytes").is(200)

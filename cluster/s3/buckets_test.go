@@ -51,7 +51,7 @@ func TestEveryOperationChecksARight(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.ann.send("PUT /bucket/key", "private").is(200)
-	key, _ := l.names.AddKey("writer")
+	key, _ := l.metadata.AddKey("writer")
 	l.command(names.Command{Bucket: names.BucketRef{Name: "bucket"}, Grant: &names.Grant{Key: "writer", Right: rights.Write}})
 	for _, op := range allOperations() {
 		method, _, _ := strings.Cut(op.request, " ")

@@ -56,7 +56,7 @@ func (g *Gateway) ServeSignIn(rw http.ResponseWriter, hr *http.Request) {
 func (g *Gateway) ServeAdminKey(rw http.ResponseWriter, hr *http.Request, next http.Handler) {
 	g.runForConsole(rw, hr, "Manage", func(w *response, r *s3request.Request) error {
 		r.Caller.Manages = true
-		if _, err := g.names.Ask(r.Context(), names.Query{Caller: r.Caller, Secret: &r.Caller.AccessKey}); err != nil {
+		if _, err := g.metadata.Ask(r.Context(), names.Query{Caller: r.Caller, Secret: &r.Caller.AccessKey}); err != nil {
 			return err
 		}
 		next.ServeHTTP(w, r.HTTP.WithContext(s3request.WithSigner(r.Context(), r)))

@@ -143,7 +143,7 @@ func (s endlessListing) Ask(ctx context.Context, q names.Query) (names.Answer, e
 
 func TestTooLargeAnArchiveIsRefusedBeforeItBegins(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(o *Options) { o.Names = endlessListing{o.Names} })
+	l := newLab(t, func(o *Options) { o.Metadata = endlessListing{o.Metadata} })
 	l.ann.send("GET /bucket?weedd-archive", "").fails(s3error.InvalidRequest, "at most 200000 objects")
 }
 

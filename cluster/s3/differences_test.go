@@ -32,7 +32,7 @@ func TestAnObjectInPartsHasTheTimeOfItsCompletion(t *testing.T) {
 		path := "/bucket/k?uploadId=" + upload.UploadId
 		l.ann.send("PUT "+path+"&partNumber=1", "without a checksum").is(200)
 		etag := fmt.Sprintf("%x", md5.Sum([]byte("without a checksum")))
-		l.names.Advance(time.Hour)
+		l.metadata.Advance(time.Hour)
 		l.ann.send("POST "+path, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></CompleteMultipartUpload>").is(200)
 		l.ann.send("HEAD /bucket/k", "").has("Last-Modified: Sat, 01 Jan 2000 01:00:00 GMT")
 	})

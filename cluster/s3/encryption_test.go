@@ -59,7 +59,7 @@ func TestABucketsEncryptionIsReadAsItWasPut(t *testing.T) {
 
 func TestWithoutAKeyEncryptionIsRefusedWithTheSettingToAdd(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(o *Options) { o.Names = olderMaster{o.Names} })
+	l := newLab(t, func(o *Options) { o.Metadata = olderMaster{o.Metadata} })
 	l.ann.send("PUT /bucket/k", "bytes").is(200).has(sse)
 	for _, refusal := range []reply{
 		l.ann.putEncryption(byAES256),

@@ -24,7 +24,7 @@ func TestEachRequestCausesItsEvent(t *testing.T) {
 		l.ann.send("PUT /bucket/a?tagging", "<Tagging><TagSet></TagSet></Tagging>").is(200)
 		l.ann.send("DELETE /bucket/a?tagging", "").is(204)
 
-		answer, err := l.names.Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, Changes: &names.ChangePage{Target: watch.Ref()}})
+		answer, err := l.metadata.Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, Changes: &names.ChangePage{Target: watch.Ref()}})
 		got := map[string][]names.Event{}
 		for _, c := range answer.Changes {
 			got[c.Key] = append(got[c.Key], c.Event)

@@ -35,7 +35,7 @@ import (
 
 // Options are what a Gateway is made of. It needs Names, Blobs and Log.
 type Options struct {
-	Names     names.Store
+	Metadata  names.Store
 	Blobs     blobs.Store
 	Pictures  objects.Resizer
 	Domains   []string // a host BUCKET.DOMAIN names a bucket
@@ -59,17 +59,17 @@ type Options struct {
 
 // Gateway is the http.Handler of the S3 port. Safe for concurrent use.
 type Gateway struct {
-	opts    Options
-	names   *clientCalls
-	domains domains
-	router  *router
-	keys    *keyCache
-	signing signature.SigningKeys
-	sts     sts.Service
-	pauses  pauses
-	memory  *membudget.Gate
-	frame   web.Frame
-	metrics *metrics
+	opts     Options
+	metadata *clientCalls
+	domains  domains
+	router   *router
+	keys     *keyCache
+	signing  signature.SigningKeys
+	sts      sts.Service
+	pauses   pauses
+	memory   *membudget.Gate
+	frame    web.Frame
+	metrics  *metrics
 
 	getObject s3request.Handler // for web sites
 	dataUsage route
@@ -77,17 +77,17 @@ type Gateway struct {
 
 // New returns a gateway. It has no goroutines of its own.
 func New(o Options) *Gateway {
-	store := &clientCalls{store: o.Names}
+	store := &clientCalls{store: o.Metadata}
 	return &Gateway{
-		opts:    o,
-		names:   store,
-		domains: newDomains(o.Domains),
-		router:  newRouter(operations(store, o.Blobs, o.Pictures, o.Site)),
-		keys:    newKeyCache(store),
-		sts:     sts.Service{Names: store, Issuers: cmp.Or(o.Issuers, &issuer.Set{}), Now: o.Access.Now},
-		memory:  membudget.NewGate(0, 0, nil),
-		frame:   web.Frame{Log: o.Log, History: o.History, Metrics: web.NewMetrics("s3", web.Read, web.Write, web.Delete)},
-		metrics: newMetrics(),
+		opts:     o,
+		metadata: store,
+		domains:  newDomains(o.Domains),
+		router:   newRouter(operations(store, o.Blobs, o.Pictures, o.Site)),
+		keys:     newKeyCache(store),
+		sts:      sts.Service{Metadata: store, Issuers: cmp.Or(o.Issuers, &issuer.Set{}), Now: o.Access.Now},
+		memory:   membudget.NewGate(0, 0, nil),
+		frame:    web.Frame{Log: o.Log, History: o.History, Metrics: web.NewMetrics("s3", web.Read, web.Write, web.Delete)},
+		metrics:  newMetrics(),
 
 		getObject: objects.New(store, o.Blobs, o.Pictures).Get,
 		dataUsage: route{operation: operation{name: "MinIODataUsage", handle: minioadmin.UsageHandler(store)}},
@@ -103,12 +103,12 @@ type Limits struct {
 
 // SetLimits may be called at any time.
 func (g *Gateway) SetLimits(l Limits) {
-	g.names.limit.Store(int64(l.HeldRequests))
+	g.metadata.limit.Store(int64(l.HeldRequests))
 	g.memory.Set(l.Documents, l.Hold)
 }
 
 // Waiting returns how many requests wait for the names.
-func (g *Gateway) Waiting() int64 { return g.names.waiting.Load() }
+func (g *Gateway) Waiting() int64 { return g.metadata.waiting.Load() }
 
 // Collectors returns the gateway's metrics.
 func (g *Gateway) Collectors() []prometheus.Collector {
@@ -231,13 +231,13 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	}
 	who, err := newClaimant(r.Claim, r.Now())
 	if err != nil {
-		return cmp.Or(allowOrigin(w, r, g.names), err) // a page must learn that its session has expired
+		return cmp.Or(allowOrigin(w, r, g.metadata), err) // a page must learn that its session has expired
 	}
 	// The pause comes before the CORS rules, because reading those is a call to the leader.
 	if err := g.checkPause(w, r, who); err != nil {
 		return err
 	}
-	if err := allowOrigin(w, r, g.names); err != nil {
+	if err := allowOrigin(w, r, g.metadata); err != nil {
 		return err
 	}
 	if err := op.check(r); err != nil {
@@ -262,9 +262,9 @@ func (g *Gateway) serveUnresolved(w *response, r *s3request.Request, why error) 
 	}
 	if r.HTTP.Method == http.MethodOptions {
 		w.operation = "OptionsObject"
-		return preflight(w, r, g.names)
+		return preflight(w, r, g.metadata)
 	}
-	return cmp.Or(allowOrigin(w, r, g.names), why)
+	return cmp.Or(allowOrigin(w, r, g.metadata), why)
 }
 
 // admit refuses the requests that no key could make acceptable.
@@ -278,7 +278,7 @@ func (g *Gateway) admit(w *response, r *http.Request) error {
 	case web.WantsServiceWorker(r) && !w.isWebsite:
 		return s3error.New(s3error.AccessDenied, "An object cannot be a service worker, which could intercept requests for other objects.")
 	}
-	return g.names.admit()
+	return g.metadata.admit()
 }
 
 // resolve parses the address and the signature of r, fills in its query, claim and anonymous caller,
@@ -310,13 +310,13 @@ func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route, who 
 			return err
 		}
 		r.ChargeCaller()
-		if err := checkExpectedOwner(r, g.names); err != nil {
+		if err := checkExpectedOwner(r, g.metadata); err != nil {
 			return err
 		}
-		if err := checkAnonymousWrite(r, op, g.names); err != nil {
+		if err := checkAnonymousWrite(r, op, g.metadata); err != nil {
 			return err
 		}
-		if err := mirror.RefuseLoop(r, g.names); err != nil {
+		if err := mirror.RefuseLoop(r, g.metadata); err != nil {
 			return err
 		}
 		return op.handle(w, r)

@@ -83,7 +83,7 @@ func TestSecretsAreCachedAndRevokingIsImmediate(t *testing.T) {
 	for range 3 {
 		l.ann.send("GET /bucket", "").is(200)
 	}
-	if n := l.names.secrets.Load(); n != 1 {
+	if n := l.metadata.secrets.Load(); n != 1 {
 		t.Errorf("the secret was fetched %d times", n)
 	}
 	setSecret := func(secret string) client {
@@ -129,9 +129,9 @@ func TestAnonymousRequestsSendNoCommandsToAPrivateBucket(t *testing.T) {
 			continue
 		}
 		r := l.anonymous.requestFor(op)
-		before := l.names.commands.Load()
-		if got := l.serve(r); got.Code != 403 || l.names.commands.Load() != before {
-			t.Errorf("%s: %d commands, and %d %s", op.name, l.names.commands.Load()-before, got.Code, got.Body)
+		before := l.metadata.commands.Load()
+		if got := l.serve(r); got.Code != 403 || l.metadata.commands.Load() != before {
+			t.Errorf("%s: %d commands, and %d %s", op.name, l.metadata.commands.Load()-before, got.Code, got.Body)
 		}
 	}
 	l.anonymous.send("PUT /new", "").fails(s3error.AccessDenied)
@@ -213,7 +213,7 @@ func TestErrorsOfTheClusterGetTheCodesOfS3(t *testing.T) {
 func TestOnlyKeysAndMonitorsAreToldTheStateOfTheCluster(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, func(o *Options) { o.Access.Monitor = []netip.Prefix{netip.MustParsePrefix("127.0.0.2/32")} })
-	l.names.before = func(context.Context) error { return fmt.Errorf("%w: node n1 is away", volume.ErrUnavailable) }
+	l.metadata.before = func(context.Context) error { return fmt.Errorf("%w: node n1 is away", volume.ErrUnavailable) }
 	l.anonymous.send("GET /bucket/k", "").fails(s3error.ServiceUnavailable).lacks("n1")
 	l.ann.send("GET /bucket/k", "").fails(s3error.ServiceUnavailable, "n1")
 	monitor := l.anonymous.request("GET /bucket/k", "")
@@ -224,7 +224,7 @@ func TestOnlyKeysAndMonitorsAreToldTheStateOfTheCluster(t *testing.T) {
 func TestAPanicIsAnErrorOfS3(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	l.names.before = func(context.Context) error { panic("a bug") }
+	l.metadata.before = func(context.Context) error { panic("a bug") }
 	l.ann.send("GET /bucket", "").fails(s3error.InternalError).lacks("a bug")
 	if !strings.Contains(l.log.String(), "a bug") {
 		t.Errorf("the log has %s", &l.log)
@@ -249,7 +249,7 @@ func TestAResponseThatHasBegunIsBrokenOff(t *testing.T) {
 func TestTheLogHasNoSignatures(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	l.names.before = func(context.Context) error { return errors.New("a fault") }
+	l.metadata.before = func(context.Context) error { return errors.New("a fault") }
 	inURL, inHeader := l.anonymous.request("GET /bucket/a%0Ab", ""), l.ann.request("GET /bucket/k", "")
 	l.ann.signer.Presign(inURL, time.Now(), time.Hour)
 	l.serve(inURL).fails(s3error.InternalError)
@@ -303,7 +303,7 @@ func TestHealthFailsWhileTheGatewayCannotServe(t *testing.T) {
 		l.anonymous.send("GET http://bucket.example.org/_health", "").fails(s3error.AccessDenied)
 
 		electionTakes := func(d time.Duration) {
-			l.names.before = func(ctx context.Context) error {
+			l.metadata.before = func(ctx context.Context) error {
 				select {
 				case <-time.After(d):
 					return nil
@@ -328,7 +328,7 @@ func TestOnlySoManyRequestsWaitForTheNames(t *testing.T) {
 		l := newLab(t)
 		l.gateway.SetLimits(Limits{HeldRequests: 3})
 		elected := make(chan struct{})
-		l.names.before = func(context.Context) error { <-elected; return nil }
+		l.metadata.before = func(context.Context) error { <-elected; return nil }
 		var held sync.WaitGroup
 		for range 3 {
 			held.Go(func() { l.ann.send("GET /bucket", "").is(200) })
@@ -455,7 +455,7 @@ func TestACachedSecretOfAnEarlierStoreIsRefused(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.ann.send("GET /", "").is(200)
-	l.names.Store = namestest.New()
+	l.metadata.Store = namestest.New()
 	key := names.Key{Name: "ann", AccessKey: l.ann.signer.AccessKey, Secret: "another"}
 	l.command(names.Command{PutKey: &names.PutKey{Key: key}})
 	l.ann.send("GET /", "").fails(s3error.SignatureDoesNotMatch)

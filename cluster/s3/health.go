@@ -34,18 +34,18 @@ func isMinIOCheck(r *http.Request, at address) bool {
 // which MinIO is checked count as health checks, unless this store has a bucket named minio.
 func (g *Gateway) healthCheck(r *http.Request, at address) http.Handler {
 	if at.isHealth() {
-		return health{names: g.opts.Names, checkKeys: g.opts.CheckKeys, stopping: g.opts.Stopping}
+		return health{metadata: g.opts.Metadata, checkKeys: g.opts.CheckKeys, stopping: g.opts.Stopping}
 	}
 	if !isMinIOCheck(r, at) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), healthWait)
 	defer cancel()
-	_, err := g.opts.Names.Ask(ctx, names.Query{Bucket: names.BucketRef{Name: minioBucket}, CORS: &struct{}{}}) // anybody may ask that
-	if err == nil {                                                                                             // the bucket exists
+	_, err := g.opts.Metadata.Ask(ctx, names.Query{Bucket: names.BucketRef{Name: minioBucket}, CORS: &struct{}{}}) // anybody may ask that
+	if err == nil {                                                                                                // the bucket exists
 		return nil
 	}
-	return health{names: g.opts.Names, checkKeys: g.opts.CheckKeys, stopping: g.opts.Stopping, unreadable: s3error.CodeOf(err) != s3error.NoSuchBucket}
+	return health{metadata: g.opts.Metadata, checkKeys: g.opts.CheckKeys, stopping: g.opts.Stopping, unreadable: s3error.CodeOf(err) != s3error.NoSuchBucket}
 }
 
 // healthWait is how long a check waits for the leader of the names. An election is shorter, so it
@@ -54,7 +54,7 @@ const healthWait = 3 * time.Second
 
 // health tells a balancer whether to send requests here. It needs no key.
 type health struct {
-	names      names.Store
+	metadata   names.Store
 	checkKeys  func(*names.Summary) error // may be nil
 	stopping   <-chan struct{}
 	unreadable bool // the names have just failed, so it does not wait for them again
@@ -90,7 +90,7 @@ func (h health) check(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthWait)
 	defer cancel()
-	answer, err := h.names.Ask(ctx, names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
+	answer, err := h.metadata.Ask(ctx, names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
 	if err != nil {
 		return errUnreadable
 	}

@@ -21,7 +21,7 @@ func TestTheHealthChecksOfMinIOAnswerUnlessABucketHasThatName(t *testing.T) {
 		l.anonymous.send("GET http://minio.example.org/health/live", "").fails(s3error.NoSuchBucket)
 		l.ann.send("GET /minio/health/live", "").fails(s3error.NoSuchBucket)
 
-		l.names.before = func(ctx context.Context) error {
+		l.metadata.before = func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
 		}
@@ -30,7 +30,7 @@ func TestTheHealthChecksOfMinIOAnswerUnlessABucketHasThatName(t *testing.T) {
 		if took := time.Since(began); took != healthWait {
 			t.Errorf("the check took %v", took)
 		}
-		l.names.before = nil
+		l.metadata.before = nil
 
 		l.ann.send("PUT /minio", "").is(200)
 		l.ann.send("PUT /minio/health/live", "an object", "X-Amz-Acl: public-read").is(200)

@@ -62,7 +62,7 @@ func (r reply) texts(element string) (texts []string) {
 
 func (l *lab) storedKey(name string) names.Key {
 	l.t.Helper()
-	answer, err := l.names.Store.Ask(context.Background(), names.Query{Caller: names.Caller{Admin: true}, GetKey: &name})
+	answer, err := l.metadata.Store.Ask(context.Background(), names.Query{Caller: names.Caller{Admin: true}, GetKey: &name})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func (m *meddler) Do(ctx context.Context, c names.Command) (result names.Result,
 
 func newMeddledLab(t *testing.T) (*lab, *meddler) {
 	m := &meddler{}
-	return newLab(t, func(o *Options) { m.Store, o.Names = o.Names, m }), m
+	return newLab(t, func(o *Options) { m.Store, o.Metadata = o.Metadata, m }), m
 }
 
 func TestTaggingAUserUndoesNoChangeOfAnotherAdmin(t *testing.T) {
@@ -231,7 +231,7 @@ func TestOnlyAnAdminKeyItselfCallsIAM(t *testing.T) {
 		t.Fatalf("the console's session is no admin: %v", err)
 	}
 	console := client{l, signature.Signer{AccessKey: signedIn.AccessKey, Secret: signedIn.Secret, Token: signedIn.Token}}
-	commands := l.names.commands.Load()
+	commands := l.metadata.commands.Load()
 	for _, action := range []string{"CreateUser", "CreateAccessKey", "GetUser", "ListUsers", "ListMFADevices", "DeleteLoginProfile"} {
 		l.ann.iam(action).fails(s3error.AccessDenied, "weedd s3 key add NAME --admin")
 		session.iam(action).fails(s3error.AccessDenied, "temporary credentials cannot call IAM")
@@ -240,7 +240,7 @@ func TestOnlyAnAdminKeyItselfCallsIAM(t *testing.T) {
 		forger.iam(action).fails(s3error.SignatureDoesNotMatch)
 		l.serve(root.queryRequest("sts", formOf(queryapi.IAM, action, nil))).fails(s3error.AuthorizationHeaderMalformed, "/iam/")
 	}
-	if l.names.commands.Load() != commands {
+	if l.metadata.commands.Load() != commands {
 		t.Error("a refused call has sent a command")
 	}
 
@@ -254,7 +254,7 @@ func TestOnlyAnAdminKeyItselfCallsIAM(t *testing.T) {
 // A leader of 0.4.0 cannot decode a query that has Caller.Manages.
 func TestAnOlderLeaderCanRefuseIAM(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(o *Options) { o.Names = olderLeader{o.Names} })
+	l := newLab(t, func(o *Options) { o.Metadata = olderLeader{o.Metadata} })
 	l.ann.iam("CreateUser", app).fails(s3error.AccessDenied, "once all masters have 0.5.0")
 }
 

@@ -159,8 +159,8 @@ func (s onlyPages) Ask(ctx context.Context, q names.Query) (names.Answer, error)
 
 func TestIAMAndSignInReadTheKeysInPages(t *testing.T) {
 	t.Parallel()
-	l, provider := newTrustingLab(t, func(o *Options) { o.Names = onlyPages{o.Names} })
-	l.names.AddKey("a-first")
+	l, provider := newTrustingLab(t, func(o *Options) { o.Metadata = onlyPages{o.Metadata} })
+	l.metadata.AddKey("a-first")
 	root := l.adminKey()
 	root.iam("ListUsers").is(200, "<UserName>a-first<", "<UserName>root<")
 	root.iam("GetAccessKeyLastUsed", l.bob.accessKeyID()).is(200, "<UserName>bob<")

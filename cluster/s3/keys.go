@@ -13,14 +13,14 @@ const maxCachedKeys = 4096
 // keyCache checks signatures against the secrets that it has fetched from the leader. A stale
 // secret gives no access: the leader checks the key's serial with each command and query.
 type keyCache struct {
-	names names.Store
+	metadata names.Store
 
 	mu   sync.RWMutex
 	keys map[string]*names.Key // by access key
 }
 
 func newKeyCache(store names.Store) *keyCache {
-	return &keyCache{names: store, keys: map[string]*names.Key{}}
+	return &keyCache{metadata: store, keys: map[string]*names.Key{}}
 }
 
 // authenticate makes who the caller of r, if its signature is right. It tries the cached secret first, but that may
@@ -51,7 +51,7 @@ func (c *keyCache) authenticateAtLeader(r *s3request.Request, who claimant) erro
 	if accessKey == "" {
 		return nil
 	}
-	answer, err := c.names.Ask(r.Context(), names.Query{Secret: &accessKey})
+	answer, err := c.metadata.Ask(r.Context(), names.Query{Secret: &accessKey})
 	if err != nil {
 		return err
 	}

@@ -20,28 +20,28 @@ import (
 
 // lab is a gateway on stores in memory. The key "ann" owns the bucket "bucket".
 type lab struct {
-	t       testing.TB
-	gateway *Gateway
-	names   *watchedNames
-	blobs   *blobstest.Store
-	log     strings.Builder
+	t        testing.TB
+	gateway  *Gateway
+	metadata *watchedMetadata
+	blobs    *blobstest.Store
+	log      strings.Builder
 
 	ann, bob, anonymous client
 }
 
-// watchedNames counts the calls of a gateway, and lets a test fail them.
-type watchedNames struct {
+// watchedMetadata counts the calls of a gateway, and lets a test fail them.
+type watchedMetadata struct {
 	*namestest.Store
 	secrets, commands atomic.Int64
 	before            func(context.Context) error // nil for no fault
 }
 
-func (w *watchedNames) Do(ctx context.Context, c names.Command) (names.Result, error) {
+func (w *watchedMetadata) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	w.commands.Add(1)
 	return w.Store.Do(ctx, c)
 }
 
-func (w *watchedNames) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+func (w *watchedMetadata) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	if q.Secret != nil {
 		w.secrets.Add(1)
 	} else if w.before != nil {
@@ -53,17 +53,17 @@ func (w *watchedNames) Ask(ctx context.Context, q names.Query) (names.Answer, er
 }
 
 func newLab(t testing.TB, change ...func(*Options)) *lab {
-	l := &lab{t: t, names: &watchedNames{Store: namestest.New()}, blobs: &blobstest.Store{}}
+	l := &lab{t: t, metadata: &watchedMetadata{Store: namestest.New()}, blobs: &blobstest.Store{}}
 	o := Options{
-		Names: l.names, Blobs: l.blobs, Domains: []string{"example.org", "S3.example.org"},
+		Metadata: l.metadata, Blobs: l.blobs, Domains: []string{"example.org", "S3.example.org"},
 		Log: slog.New(slog.NewTextHandler(&l.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	for _, f := range change {
 		f(&o)
 	}
 	l.gateway = New(o)
-	ann, caller := l.names.AddKey("ann")
-	bob, _ := l.names.AddKey("bob")
+	ann, caller := l.metadata.AddKey("ann")
+	bob, _ := l.metadata.AddKey("bob")
 	l.ann, l.bob, l.anonymous = l.clientOf(ann), l.clientOf(bob), client{lab: l}
 	l.command(names.Command{Caller: caller, Bucket: names.BucketRef{Name: "bucket"}, CreateBucket: &names.CreateBucket{}})
 	return l
@@ -73,7 +73,7 @@ func newLab(t testing.TB, change ...func(*Options)) *lab {
 func (l *lab) command(c names.Command) {
 	l.t.Helper()
 	c.Caller.Admin = c.Caller.AccessKey == ""
-	if _, err := l.names.Store.Do(context.Background(), c); err != nil {
+	if _, err := l.metadata.Store.Do(context.Background(), c); err != nil {
 		l.t.Fatal(err)
 	}
 }

@@ -132,7 +132,7 @@ func TestACallForMinIOsAdminsIsRefusedWithAdviceAndStoresNothing(t *testing.T) {
 	const library = "User-Agent: MinIO (linux; amd64) madmin-go/3.0.70 mc/DEVELOPMENT"
 	l := newLab(t)
 	l.ann.send("PUT /minio", "").is(200)
-	before := l.names.commands.Load()
+	before := l.metadata.commands.Load()
 	calls := map[string]string{
 		"GET /minio/admin/v3/info":                       "weedd status",
 		"PUT /minio/admin/v3/add-user?accessKey=bob":     "weedd s3 key add",
@@ -155,7 +155,7 @@ func TestACallForMinIOsAdminsIsRefusedWithAdviceAndStoresNothing(t *testing.T) {
 		}
 	}
 	l.ann.send("PUT /minio/admin/v3/of-a-later-release", "{}", library).is(501, "weedd s3 --help")
-	if l.names.commands.Load() != before {
+	if l.metadata.commands.Load() != before {
 		t.Error("a call has changed the names")
 	}
 	for _, key := range []string{"/minio/admin", "/minio/admin/v3/notes.txt", "/minio/admin/v1/info", "http://bucket.example.org/minio/admin/v3/info", "http://minio.example.org/admin/v3/info"} {

@@ -24,7 +24,7 @@ func (l *lab) addWebhook(name string) {
 // announced returns the keys in the feed of a webhook.
 func (l *lab) announced(webhook string) (keys []string) {
 	page := &names.ChangePage{Target: names.TargetRef{Name: webhook}}
-	a, err := l.names.Store.Ask(l.t.Context(), names.Query{Caller: names.Caller{Admin: true}, Changes: page})
+	a, err := l.metadata.Store.Ask(l.t.Context(), names.Query{Caller: names.Caller{Admin: true}, Changes: page})
 	if err != nil {
 		l.t.Fatal(err)
 	}

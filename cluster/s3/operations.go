@@ -106,7 +106,7 @@ func operations(store names.Store, blobStore blobs.Store, resizer objects.Resize
 		{name: "ListWebhooks", request: "GET /bucket?weedd-webhooks", handle: b.ListWebhooks},
 		{name: "PreviewRewind", request: "GET /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters},
 		{name: "Rewind", request: "POST /bucket?weedd-rewind", handle: o.Rewind, reads: objects.RewindParameters, needs: policy.PutObject},
-		{name: "Replicate", request: "POST /bucket?weedd-replica", handle: secondsite.Receiver{Names: store, Blobs: blobStore, Site: site}.Serve, kind: web.Write, reads: []string{secondsite.KeyParameter}, needs: policy.ReplicateObject},
+		{name: "Replicate", request: "POST /bucket?weedd-replica", handle: secondsite.Receiver{Metadata: store, Blobs: blobStore, Site: site}.Serve, kind: web.Write, reads: []string{secondsite.KeyParameter}, needs: policy.ReplicateObject},
 
 		// Settings that no bucket has.
 		{name: "GetBucketAccelerateConfiguration", request: "GET /bucket?accelerate", handle: b.GetDefault("AccelerateConfiguration")},

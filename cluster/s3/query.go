@@ -39,7 +39,7 @@ func (g *Gateway) serveIAM(w *response, r *s3request.Request, call *queryapi.Cal
 		return err
 	}
 	w.operation = call.Action
-	err := iam.Answer(w, r, g.names, call)
+	err := iam.Answer(w, r, g.metadata, call)
 	if change := w.calls.change; change.made && g.opts.Note != nil {
 		address, _, _ := net.SplitHostPort(r.HTTP.RemoteAddr)
 		g.opts.Note(cluster.WithRequester(r.Context(), address), fmt.Sprintf("%s (through IAM, with admin key %q)", change.event, r.CallerName))

@@ -22,7 +22,7 @@ func TestBytesOverTheQuotaAreRefusedBeforeTheyAreRead(t *testing.T) {
 		l.ann.send("PUT /bucket/a", "12345").is(200)
 		l.ann.send(part("1"), "12345").is(200)
 	}
-	commands := l.names.commands.Load()
+	commands := l.metadata.commands.Load()
 	for _, line := range []string{"PUT /bucket/a", "PUT /bucket/b", part("1"), part("2")} {
 		r := l.ann.request(line, "123456")
 		r.Body = io.NopCloser(iotest.ErrReader(errors.New("the body was read")))
@@ -32,7 +32,7 @@ func TestBytesOverTheQuotaAreRefusedBeforeTheyAreRead(t *testing.T) {
 		l.ann.send(line, "", "X-Amz-Copy-Source: /bucket/a").fails(s3error.QuotaExceeded)
 	}
 	l.bob.send("PUT /bucket/b", "123456").fails(s3error.AccessDenied)
-	if sent := l.names.commands.Load() - commands; sent != 0 {
+	if sent := l.metadata.commands.Load() - commands; sent != 0 {
 		t.Errorf("%d refused commands were sent to the log", sent)
 	}
 }

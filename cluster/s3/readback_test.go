@@ -92,7 +92,7 @@ func (o olderMaster) Do(ctx context.Context, c names.Command) (names.Result, err
 
 func TestRulesAndTagsCanBeSetBesideAnOlderMaster(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(o *Options) { o.Names = olderMaster{o.Names} })
+	l := newLab(t, func(o *Options) { o.Metadata = olderMaster{o.Metadata} })
 	putRule(l, ruleOf("<Filter/>", afterADay), byClass).is(200).has(forAllClasses)
 	l.ann.send("GET /bucket?lifecycle", "").is(200, ruleOf("<Filter><Prefix></Prefix></Filter>", afterADay))
 	l.ann.send("PUT /tagged", withTags).fails(s3error.UnsupportedArgument, "PutBucketTagging")

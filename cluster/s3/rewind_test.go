@@ -33,12 +33,12 @@ type rewindLab struct {
 	before func(names.Command) error // each command of a rewind; nil for no fault
 }
 
-type rewindNames struct {
+type rewindMetadata struct {
 	names.Store
 	lab *rewindLab
 }
 
-func (n rewindNames) Do(ctx context.Context, c names.Command) (names.Result, error) {
+func (n rewindMetadata) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	if !c.UndoableTo.IsZero() {
 		time.Sleep(n.lab.delay)
 		if err := n.lab.fault(c); err != nil {
@@ -60,7 +60,7 @@ func (l *rewindLab) fault(c names.Command) error {
 func inRewindLab(t *testing.T, test func(*testing.T, *rewindLab), change ...func(*Options)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &rewindLab{delay: time.Microsecond}
-		l.lab = newLab(t, append(change, func(o *Options) { o.Names = rewindNames{o.Names, l} })...)
+		l.lab = newLab(t, append(change, func(o *Options) { o.Metadata = rewindMetadata{o.Metadata, l} })...)
 		l.update(names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
 		time.Sleep(time.Millisecond) // a time without a fraction would cover its second
 		test(t, l)
@@ -144,7 +144,7 @@ func (l *rewindLab) describe(key string) string {
 
 func (l *rewindLab) versions() []names.Object {
 	var all []names.Object
-	err := names.Export(l.names.Snapshot(), func(item names.Item) error {
+	err := names.Export(l.metadata.Snapshot(), func(item names.Item) error {
 		if item.Object != nil {
 			all = append(all, *item.Object)
 		}
@@ -385,7 +385,7 @@ func TestARewindThatCouldNotBeUndoneIsRefused(t *testing.T) {
 		l.before = nil
 
 		l.update(names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
-		l.names.SetTime(time.Now().Add(time.Hour))
+		l.metadata.SetTime(time.Now().Add(time.Hour))
 		l.ann.rewind("POST", at).is(t, "k failed The store's time stands still")
 		l.ann.send("GET /bucket/k", "").is(200, "the only copy")
 	})

@@ -102,7 +102,7 @@ func TestWhatIsNotSupportedChangesNothing(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.ann.send("PUT /bucket/k", "bytes").is(200)
-	before := l.names.commands.Load()
+	before := l.metadata.commands.Load()
 	for request, code := range map[string]s3error.Code{
 		"PUT /bucket/k?new":                      s3error.NotImplemented,
 		"PUT /bucket/k?new=1":                    s3error.NotImplemented,
@@ -154,7 +154,7 @@ func TestWhatIsNotSupportedChangesNothing(t *testing.T) {
 		parts := strings.Split(request, "|")
 		l.ann.send(parts[0], "", parts[1:]...).fails(code)
 	}
-	if n := l.names.commands.Load() - before; n != 0 {
+	if n := l.metadata.commands.Load() - before; n != 0 {
 		t.Errorf("%d commands were sent", n)
 	}
 	l.ann.send("GET /bucket/k?1369230987&download&website=x&versionId=null", "").is(200, "bytes")

@@ -164,14 +164,14 @@ func TestNoSessionOfSTSIsAnAdmin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stored, _ := l.names.Store.Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, GetKey: &key.Name})
+		stored, _ := l.metadata.Store.Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, GetKey: &key.Name})
 		caller := names.Caller{AccessKey: key.AccessKey, Serial: stored.Key.Serial, Session: &token.Session, Manages: true}
-		if _, err := l.names.Store.Ask(t.Context(), names.Query{Caller: caller, ListKeys: &struct{}{}}); err == nil || !strings.Contains(err.Error(), "never an admin") {
+		if _, err := l.metadata.Store.Ask(t.Context(), names.Query{Caller: caller, ListKeys: &struct{}{}}); err == nil || !strings.Contains(err.Error(), "never an admin") {
 			t.Errorf("%s: %v", parameter, err)
 		}
 	}
 	key.Trust = trustIn(provider, "ci")
-	if _, err := l.names.Store.Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutKey: &names.PutKey{Key: key, Replace: true}}); err == nil {
+	if _, err := l.metadata.Store.Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutKey: &names.PutKey{Key: key, Replace: true}}); err == nil {
 		t.Error("an admin key has got a trust rule")
 	}
 }

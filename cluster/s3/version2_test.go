@@ -22,7 +22,7 @@ func (c client) url2(method, path string) string {
 // A URL that is valid with and without a subresource would be one for two operations.
 func TestURLOfVersion2HasNoUnsignedSubresource(t *testing.T) {
 	l := newLab(t)
-	for _, op := range operations(l.names, l.blobs, objects.Resizer{}, nil) {
+	for _, op := range operations(l.metadata, l.blobs, objects.Resizer{}, nil) {
 		method, rest, _ := strings.Cut(op.request, " ")
 		target, _, _ := strings.Cut(rest, " ")
 		path, query, _ := strings.Cut(target, "?")

@@ -60,12 +60,12 @@ func (g *Gateway) serveWebsite(w *response, r *s3request.Request, at address) er
 	r.Caller = anonymousCaller(r.HTTP)
 	r.ChargeCaller()
 	if r.HTTP.Method == http.MethodOptions {
-		return preflight(w, r, g.names)
+		return preflight(w, r, g.metadata)
 	}
 	if !isRead(r.HTTP) {
 		return s3error.New(s3error.MethodNotAllowed, "A web site can only be read.")
 	}
-	answer, err := g.names.Ask(r.Context(), names.Query{Bucket: r.BucketRef(), CORS: &struct{}{}})
+	answer, err := g.metadata.Ask(r.Context(), names.Query{Bucket: r.BucketRef(), CORS: &struct{}{}})
 	if s3error.CodeOf(err) == s3error.NoSuchBucket || err == nil && answer.Bucket.Website == (names.Website{}) {
 		return s3error.New(s3error.NoSuchWebsiteConfiguration, "The host names the bucket %q, which does not exist or has no website configuration.", r.Bucket)
 	}
@@ -108,7 +108,7 @@ func (g *Gateway) sendPage(w *response, r *s3request.Request, site names.Website
 		return err
 	}
 	index := &names.GetObject{Key: r.Key + "/" + site.Index, Only: &names.Span{}}
-	_, indexErr := g.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetObject: index})
+	_, indexErr := g.metadata.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetObject: index})
 	if isAbsent(indexErr) {
 		return err
 	}
@@ -126,7 +126,7 @@ func (g *Gateway) sendPage(w *response, r *s3request.Request, site names.Website
 // says that only to callers who may list, as Amazon's does.
 func (g *Gateway) checkExists(r *s3request.Request) error {
 	page := &names.GetObject{Key: r.Key, Only: &names.Span{}}
-	_, err := g.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetObject: page, ForVisitor: true})
+	_, err := g.metadata.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetObject: page, ForVisitor: true})
 	return err
 }
 

@@ -42,9 +42,9 @@ func (c client) browse(line string, headers ...string) reply {
 func TestAWebsiteIsPutReadAndDeleted(t *testing.T) {
 	l := newLab(t)
 	l.ann.send("GET /bucket?website", "").fails(s3error.NoSuchWebsiteConfiguration)
-	before := l.names.commands.Load()
+	before := l.metadata.commands.Load()
 	l.ann.send("DELETE /bucket?website", "").is(204)
-	if l.names.commands.Load() != before {
+	if l.metadata.commands.Load() != before {
 		t.Error("deleting no site has sent a command, which an older master would not know")
 	}
 	l.ann.send("PUT /bucket?website", withErrors).is(200)
@@ -151,7 +151,7 @@ func TestAFaultOfTheClusterIsNoMissingPage(t *testing.T) {
 	l := newSiteLab(t)
 	for failing := range 5 { // the setting, the object, the folder's index, whether the object exists, the error document
 		asked := 0
-		l.names.before = func(context.Context) error {
+		l.metadata.before = func(context.Context) error {
 			asked++
 			if asked == failing+1 {
 				return volume.ErrUnavailable

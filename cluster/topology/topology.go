@@ -422,7 +422,7 @@ func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 	p.SupportsRestore = n.info.Version >= catalog.RestoreVersion
 	p.Reported = n.hasReported()
 	p.Ready = p.Alive && n.hasReported() && n.info.Ready
-	p.PredatesS3 = p.Ready && n.info.Version < catalog.NamesVersion
+	p.PredatesS3 = p.Ready && n.info.Version < catalog.MetadataVersion
 	p.RefusesDamage = p.Ready && n.info.Version < copiesDamageVersion
 	return p
 }

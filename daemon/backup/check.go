@@ -71,7 +71,7 @@ func (d *Dir) Check(ctx context.Context, progress func(done, total int64)) (Repo
 	if err := c.checkTextFiles(); err != nil {
 		return Report{}, err
 	}
-	if err := c.checkNames(ctx); err != nil {
+	if err := c.checkMetadata(ctx); err != nil {
 		return Report{}, err
 	}
 	for _, step := range []func(context.Context, volume.ID, *Segments) error{c.measure, c.checkVolume} {
@@ -118,36 +118,36 @@ func (c *checker) checkTextFiles() error {
 }
 
 // checkNames reads the files of names, and notes the runs that have no intact one.
-func (c *checker) checkNames(ctx context.Context) error {
-	files, err := c.dir.namesFiles()
+func (c *checker) checkMetadata(ctx context.Context) error {
+	files, err := c.dir.metadataFiles()
 	if err != nil {
 		return err
 	}
 	users := map[string][]int32{}
 	for i, r := range c.refs.runs {
-		if r.Names != nil {
-			users[r.Names.Sum] = append(users[r.Names.Sum], int32(i))
-			if _, ok := files[r.Names.Sum]; !ok { // it is checked also if it has no file
-				files[r.Names.Sum] = nil
+		if r.Metadata != nil {
+			users[r.Metadata.Sum] = append(users[r.Metadata.Sum], int32(i))
+			if _, ok := files[r.Metadata.Sum]; !ok { // it is checked also if it has no file
+				files[r.Metadata.Sum] = nil
 			}
 		}
 	}
 	for _, sum := range slices.Sorted(maps.Keys(files)) {
-		if err := c.checkNamesTwins(ctx, sum, files[sum], users[sum]); err != nil {
+		if err := c.checkMetadataTwins(ctx, sum, files[sum], users[sum]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkNamesTwins reports the damaged ones among the files of names that have one sum. If none is
+// checkMetadataTwins reports the damaged ones among the files of names that have one sum. If none is
 // intact, the runs that need the sum are hurt; users are their indexes in refs.runs.
-func (c *checker) checkNamesTwins(ctx context.Context, sum string, twins []namesFile, users []int32) error {
-	intact, bad, err := c.dir.verifyNames(ctx, twins)
+func (c *checker) checkMetadataTwins(ctx context.Context, sum string, twins []metadataFile, users []int32) error {
+	intact, bad, err := c.dir.verifyMetadata(ctx, twins)
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(bad, func(_ namesFile, err error) bool { return isMissing(err) }) // a prune has removed it
+	maps.DeleteFunc(bad, func(_ metadataFile, err error) bool { return isMissing(err) }) // a prune has removed it
 	var hurt []uint64
 	for i := 0; i < len(users) && intact == ""; i++ {
 		run, err := c.existingRuns(use{first: users[i], last: users[i]}) // one run or none
@@ -157,7 +157,7 @@ func (c *checker) checkNamesTwins(ctx context.Context, sum string, twins []names
 		hurt = append(hurt, run...)
 	}
 	if len(bad) == 0 && len(hurt) > 0 { // there is no file at all
-		bad[""] = missingNames(sum)
+		bad[""] = missingMetadata(sum)
 	}
 	for _, f := range slices.Sorted(maps.Keys(bad)) {
 		damage := newDamage(0, bad[f])

@@ -29,9 +29,9 @@ import (
 // The versions of the files that this build writes, and the highest that it reads.
 const (
 	Format = 1
-	// namesFormat is that of a run with names. A build that would restore it without them, or without
+	// metadataFormat is that of a run with names. A build that would restore it without them, or without
 	// their versions, locks and policies, refuses it. Format 2 had names without those.
-	namesFormat = 3
+	metadataFormat = 3
 	// sealedFormat is that of a run with sealed blobs or secrets, which an older build would take for damage.
 	sealedFormat = 4
 	// newerKeysFormat is that of a run with keys that an older build would leave out, such as those with policies.
@@ -40,12 +40,12 @@ const (
 
 // The names in a backup directory.
 const (
-	markerFile    = "weedd-backup"
-	lockFile      = "weedd-backup.lock"
-	runsFolder    = "runs"
-	volumesFolder = "volumes"
-	namesFolder   = "names"
-	tempFolder    = "tmp"
+	markerFile     = "weedd-backup"
+	lockFile       = "weedd-backup.lock"
+	runsFolder     = "runs"
+	volumesFolder  = "volumes"
+	metadataFolder = "names"
+	tempFolder     = "tmp"
 )
 
 // The errors of a backup directory.

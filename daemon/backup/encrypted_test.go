@@ -88,11 +88,11 @@ func TestNoPlainByteIsEverWritten(t *testing.T) {
 		}
 		must(t, s.Close())
 		mustBackUp(t, fs, 9, log)
-		r := backUpNames(t, fs, sampleNames)
+		r := backUpMetadata(t, fs, sampleMetadata)
 
 		wantBytes(t, fs, log)
 		wantFiles(t, openLog(t, fs, log), log)
-		if lines, err := readNames(t, open(t, fs), r); lines != sampleNames || err != nil {
+		if lines, err := readMetadata(t, open(t, fs), r); lines != sampleMetadata || err != nil {
 			t.Errorf("the names are %q: %v", lines, err)
 		}
 		if report := check(t, fs); report.Damaged != 0 || report.Segments != 2 {
@@ -162,7 +162,7 @@ func TestDamageIsNeverAWrongKey(t *testing.T) {
 	disk, log := faultfs.New(1), newTestLog(7, 0).put(1, "a")
 	fs := keyed(disk, newKey(t))
 	mustBackUp(t, fs, 9, log)
-	backUpNames(t, fs, sampleNames)
+	backUpMetadata(t, fs, sampleMetadata)
 	for path, content := range disk.Files() {
 		content = slices.Clone(content)
 		step := 19 // each open costs a key exchange

@@ -27,10 +27,10 @@ func (s stored) add(file string, size int64) { s.Sizes[groupOf(file)] += size + 
 
 // groupOf returns the files whose sizes are summed: the segments of a volume, or twins of names.
 func groupOf(file string) string {
-	if folder := filepath.Dir(file); folder != namesFolder {
+	if folder := filepath.Dir(file); folder != metadataFolder {
 		return folder
 	}
-	return file[:len(namesFolder+"/")+12]
+	return file[:len(metadataFolder+"/")+12]
 }
 
 func markOf(file string) uint32 { return needle.Checksum([]byte(file)) }
@@ -144,15 +144,15 @@ func (d *Dir) readStored(r Run) (files stored, err error) {
 // listParts lists all files of names and all segments, with their sizes.
 func (in *Inspection) listParts() (parts []storedPart, err error) {
 	d := in.dir
-	names, err := d.namesFiles()
+	metadata, err := d.metadataFiles()
 	if err != nil {
 		return nil, err
 	}
-	for _, sum := range slices.Sorted(maps.Keys(names)) {
+	for _, sum := range slices.Sorted(maps.Keys(metadata)) {
 		p := storedPart{sum: markOf(sum)}
-		for _, f := range names[sum] {
+		for _, f := range metadata[sum] {
 			p.twins = append(p.twins, storedFile{path: f.path(), verify: func(ctx context.Context, _ bool) error {
-				return d.readNamesFile(ctx, f, func(string, []byte) error { return nil })
+				return d.readMetadataFile(ctx, f, func(string, []byte) error { return nil })
 			}})
 		}
 		parts = append(parts, p)
@@ -235,13 +235,13 @@ func (in *Inspection) Assess() (lacking int, err error) {
 	for _, u := range in.refs.unreadable {
 		runs[u.Number], parts[u.File] = u.Began, true
 	}
-	names, err := in.dir.namesFiles()
+	metadata, err := in.dir.metadataFiles()
 	if err != nil {
 		return 0, err
 	}
 	for _, r := range in.refs.runs {
-		if r.Names != nil && !slices.ContainsFunc(names[r.Names.Sum], func(f namesFile) bool { return !in.dir.damaged[f.path()] }) {
-			runs[r.Number], parts[r.Names.Sum] = r.Began, true
+		if r.Metadata != nil && !slices.ContainsFunc(metadata[r.Metadata.Sum], func(f metadataFile) bool { return !in.dir.damaged[f.path()] }) {
+			runs[r.Number], parts[r.Metadata.Sum] = r.Began, true
 		}
 	}
 	clear(in.hurt)

@@ -17,7 +17,7 @@ type Loss struct {
 // were whole.
 func (l Loss) follows(r Run) bool {
 	shown := slices.ContainsFunc(r.Losses, func(o Loss) bool { return o.Store == l.Store && o.At.Equal(l.At) })
-	return r.Names != nil && r.Names.Store == l.Store && !shown && (l.At.IsZero() || !r.Began.After(l.At))
+	return r.Metadata != nil && r.Metadata.Store == l.Store && !shown && (l.At.IsZero() || !r.Began.After(l.At))
 }
 
 // BeforeLosses returns the last run before each loss of names that is still open, as far as the newest
@@ -25,7 +25,7 @@ func (l Loss) follows(r Run) bool {
 func BeforeLosses(runs []Run) (before []Run) {
 	var open []Loss
 	for _, r := range runs {
-		if r.Names != nil {
+		if r.Metadata != nil {
 			open = slices.Clone(r.Losses)
 		}
 	}
@@ -43,24 +43,24 @@ func BeforeLosses(runs []Run) (before []Run) {
 // run lacks. It goes back from the newest run, and stops at one that lacks nothing or whose loss
 // was accepted. runs are oldest first.
 func beforeLostBytes(runs []Run) (before []Run) {
-	var later *Names
+	var later *Metadata
 	for _, r := range slices.Backward(runs) {
-		if r.Names == nil {
+		if r.Metadata == nil {
 			continue
 		}
-		if later != nil && later.lacksOtherBytesThan(r.Names) {
+		if later != nil && later.lacksOtherBytesThan(r.Metadata) {
 			before = append(before, r)
 		}
-		if !r.Names.Missing.Any() || r.Accepted {
+		if !r.Metadata.Missing.Any() || r.Accepted {
 			break
 		}
-		later = r.Names
+		later = r.Metadata
 	}
 	return before
 }
 
 // lacksOtherBytesThan reports whether n lacks the bytes of an object that other may have. Long lists are cut, so the counts matter too.
-func (n *Names) lacksOtherBytesThan(other *Names) bool {
+func (n *Metadata) lacksOtherBytesThan(other *Metadata) bool {
 	otherMayHave := func(url string) bool { return !slices.Contains(other.Missing.Files, url) }
 	return n.Missing.Count > other.Missing.Count || slices.ContainsFunc(n.Missing.Files, otherMayHave)
 }

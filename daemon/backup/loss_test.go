@@ -13,13 +13,13 @@ import (
 func TestNoPolicyPushesOutTheLastRunBeforeAnOpenLoss(t *testing.T) {
 	t.Parallel()
 	run := func(store string, withoutBytes int, losses ...Loss) Run {
-		return Run{Names: &Names{Store: store, Missing: bulk.Missing{Count: withoutBytes}}, Losses: losses}
+		return Run{Metadata: &Metadata{Store: store, Missing: bulk.Missing{Count: withoutBytes}}, Losses: losses}
 	}
 	lacking := func(urls ...string) Run {
-		return Run{Names: &Names{Store: "a", Missing: bulk.Missing{Count: len(urls), Files: urls}}}
+		return Run{Metadata: &Metadata{Store: "a", Missing: bulk.Missing{Count: len(urls), Files: urls}}}
 	}
 	incomplete := func(r Run) Run { r.Missing = []string{"a volume"}; return r }
-	whole, after, unread := run("a", 0), run("a", 0, Loss{Store: "a"}), incomplete(Run{NamesUnread: true})
+	whole, after, unread := run("a", 0), run("a", 0, Loss{Store: "a"}), incomplete(Run{MetadataUnread: true})
 	first, second := Loss{"a", epoch.AddDate(0, 0, 2)}, Loss{"a", epoch.AddDate(0, 0, 4)} // run n begins on day n
 	for name, c := range map[string]struct {
 		runs []Run
@@ -39,17 +39,17 @@ func TestNoPolicyPushesOutTheLastRunBeforeAnOpenLoss(t *testing.T) {
 			fs := faultfs.New(1)
 			s := create(t, fs)
 			for i, r := range c.runs {
-				if r.Names != nil {
-					names := *r.Names
+				if r.Metadata != nil {
+					metadata := *r.Metadata
 					var err error
-					names.Sum, err = s.AddNames(t.Context(), func(w io.Writer) error {
+					metadata.Sum, err = s.AddMetadata(t.Context(), func(w io.Writer) error {
 						_, err := w.Write(appendLine(nil, "key", []byte("{}")))
 						return err
 					})
 					must(t, err)
-					r.Names = &names
+					r.Metadata = &metadata
 				}
-				w, err := s.BeginRun(r.Names)
+				w, err := s.BeginRun(r.Metadata)
 				must(t, err)
 				r.Began = epoch.AddDate(0, 0, i+1)
 				_, err = w.Commit(r)

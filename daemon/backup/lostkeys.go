@@ -8,10 +8,10 @@ import (
 
 // NeededKeys returns the encryption keys of the run, without those whose loss was accepted.
 func (r Run) NeededKeys() []seal.KeyID {
-	if r.Names == nil {
+	if r.Metadata == nil {
 		return nil
 	}
-	return without(r.Names.EncryptionKeys, r.AcceptedKeys)
+	return without(r.Metadata.EncryptionKeys, r.AcceptedKeys)
 }
 
 // LostKeys returns the NeededKeys that are not among held. If that is nil, none is known to be lost.
@@ -49,7 +49,7 @@ func (p Retention) applyWithKeys(runs []Run, backups []Candidate) (reasons [][]s
 			if firstWith < 0 {
 				firstWith = i
 			}
-		case r.Names != nil:
+		case r.Metadata != nil:
 			lastWithout, firstWith = i, -1
 		}
 	}

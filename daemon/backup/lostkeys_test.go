@@ -17,11 +17,11 @@ func TestALostKeyMakesAPruneKeepMoreAndNeverLess(t *testing.T) {
 		return ids
 	}
 	run := func(needed, held string) Run {
-		return Run{Names: &Names{EncryptionKeys: keys(needed)}, HeldKeys: keys(held)}
+		return Run{Metadata: &Metadata{EncryptionKeys: keys(needed)}, HeldKeys: keys(held)}
 	}
 	incomplete := func(r Run) Run { r.Missing = []string{"a volume"}; return r }
 	accepting := func(r Run, lost string) Run { r.AcceptedKeys = keys(lost); return r }
-	plain, ofOlderRelease, unread := Run{Names: &Names{}}, Run{Names: &Names{EncryptionKeys: keys("b")}}, incomplete(Run{NamesUnread: true})
+	plain, ofOlderRelease, unread := Run{Metadata: &Metadata{}}, Run{Metadata: &Metadata{EncryptionKeys: keys("b")}}, incomplete(Run{MetadataUnread: true})
 	before, rotated, resealed, lost := run("a", "a"), run("ab", "ab"), run("b", "ab"), run("b", "a")
 	for name, c := range map[string]struct {
 		runs       []Run

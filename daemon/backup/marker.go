@@ -115,15 +115,15 @@ func (d *Dir) keyOfFiles(keys []*Key) (*Key, error) {
 // storedFiles returns all runs, files of names and segments.
 func (d *Dir) storedFiles() (files []string, _ error) {
 	runs, runsErr := d.runNames()
-	names, namesErr := d.namesFiles()
+	metadata, metadataErr := d.metadataFiles()
 	ids, volumesErr := d.volumeIDs()
-	if err := errors.Join(runsErr, namesErr, volumesErr); err != nil {
+	if err := errors.Join(runsErr, metadataErr, volumesErr); err != nil {
 		return nil, err
 	}
 	for _, r := range runs {
 		files = append(files, r.File())
 	}
-	for _, twins := range names {
+	for _, twins := range metadata {
 		files = append(files, twins[0].path())
 	}
 	for _, id := range ids {

@@ -21,8 +21,8 @@ import (
 	"weedd/volume/bulk"
 )
 
-// Names is what a run has of S3. Its JSON is part of the format.
-type Names struct {
+// Metadata is what a run has of S3. Its JSON is part of the format.
+type Metadata struct {
 	Store   string `json:"store"` // its id
 	Sum     string `json:"sum"`   // the SHA-256 of the lines in the file of names
 	Keys    int    `json:"keys"`
@@ -41,68 +41,68 @@ type Names struct {
 }
 
 // format returns the lowest format of a run that can have these names.
-func (n *Names) format() int {
+func (n *Metadata) format() int {
 	switch {
 	case n.NewerKeys > 0:
 		return newerKeysFormat
 	case len(n.EncryptionKeys) > 0:
 		return sealedFormat
 	}
-	return namesFormat
+	return metadataFormat
 }
 
-// namesFile is the name of a file of names. Files with the same sum are twins.
-type namesFile string
+// metadataFile is the name of a file of names. Files with the same sum are twins.
+type metadataFile string
 
-var namesFilePattern = regexp.MustCompile(`^[0-9a-f]{64}-[0-9a-f]{8}\.gz$`)
+var metadataFilePattern = regexp.MustCompile(`^[0-9a-f]{64}-[0-9a-f]{8}\.gz$`)
 
-func (f namesFile) sum() string  { return string(f[:2*sha256.Size]) }
-func (f namesFile) path() string { return filepath.Join(namesFolder, string(f)) }
+func (f metadataFile) sum() string  { return string(f[:2*sha256.Size]) }
+func (f metadataFile) path() string { return filepath.Join(metadataFolder, string(f)) }
 
-// namesFiles returns the files of names, by their sums.
-func (d *Dir) namesFiles() (map[string][]namesFile, error) {
-	list, err := d.list(namesFolder)
+// metadataFiles returns the files of names, by their sums.
+func (d *Dir) metadataFiles() (map[string][]metadataFile, error) {
+	list, err := d.list(metadataFolder)
 	if err != nil {
 		return nil, err
 	}
-	files := map[string][]namesFile{}
+	files := map[string][]metadataFile{}
 	for _, name := range slices.Sorted(slices.Values(list)) {
-		if f := namesFile(name); namesFilePattern.MatchString(name) {
+		if f := metadataFile(name); metadataFilePattern.MatchString(name) {
 			files[f.sum()] = append(files[f.sum()], f)
 		}
 	}
 	return files, nil
 }
 
-func missingNames(sum string) error { return damaged(namesFile(sum+"-*.gz").path(), whyMissing) }
+func missingMetadata(sum string) error { return damaged(metadataFile(sum+"-*.gz").path(), whyMissing) }
 
-// ReadNames calls visit for each line of a run's names, in constant memory. The value holds until
+// ReadMetadata calls visit for each line of a run's names, in constant memory. The value holds until
 // visit returns. Each line has passed its checksum. ErrDamaged says that the rest is lost.
-func (d *Dir) ReadNames(ctx context.Context, n *Names, visit func(kind string, value []byte) error) error {
-	files, err := d.namesFiles()
+func (d *Dir) ReadMetadata(ctx context.Context, n *Metadata, visit func(kind string, value []byte) error) error {
+	files, err := d.metadataFiles()
 	if err != nil {
 		return err
 	}
 	twins := files[n.Sum]
 	if len(twins) == 0 {
-		return missingNames(n.Sum)
+		return missingMetadata(n.Sum)
 	}
 	best := twins[0]
 	if len(twins) > 1 {
-		intact, _, err := d.verifyNames(ctx, twins)
+		intact, _, err := d.verifyMetadata(ctx, twins)
 		if err != nil {
 			return err
 		}
 		best = cmp.Or(intact, best)
 	}
-	return d.readNamesFile(ctx, best, visit)
+	return d.readMetadataFile(ctx, best, visit)
 }
 
-// verifyNames reads twins. It returns one that is intact, or "", and what is wrong with the others.
-func (d *Dir) verifyNames(ctx context.Context, twins []namesFile) (intact namesFile, bad map[namesFile]error, _ error) {
-	bad = map[namesFile]error{}
+// verifyMetadata reads twins. It returns one that is intact, or "", and what is wrong with the others.
+func (d *Dir) verifyMetadata(ctx context.Context, twins []metadataFile) (intact metadataFile, bad map[metadataFile]error, _ error) {
+	bad = map[metadataFile]error{}
 	for _, f := range twins {
-		switch err := d.readNamesFile(ctx, f, func(string, []byte) error { return nil }); {
+		switch err := d.readMetadataFile(ctx, f, func(string, []byte) error { return nil }); {
 		case err == nil:
 			intact = f
 		case errors.Is(err, ErrDamaged):
@@ -114,9 +114,9 @@ func (d *Dir) verifyNames(ctx context.Context, twins []namesFile) (intact namesF
 	return intact, bad, nil
 }
 
-// readNamesFile calls visit for each line of one file of names. At the end it checks the lines
+// readMetadataFile calls visit for each line of one file of names. At the end it checks the lines
 // against the sum in the file's name.
-func (d *Dir) readNamesFile(ctx context.Context, name namesFile, visit func(kind string, value []byte) error) error {
+func (d *Dir) readMetadataFile(ctx context.Context, name metadataFile, visit func(kind string, value []byte) error) error {
 	f, err := d.openFile(name.path())
 	if err != nil {
 		return readError(name.path(), err)
@@ -169,50 +169,50 @@ func (f *failedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// AddNames stores the lines that write writes as a file of names, and returns their sum. Each line
+// AddMetadata stores the lines that write writes as a file of names, and returns their sum. Each line
 // is a kind, a blank and a value. If the directory has them intact, it gets no new file. An error of
 // write is returned as it is.
-func (s *Session) AddNames(ctx context.Context, write func(io.Writer) error) (sum string, err error) {
+func (s *Session) AddMetadata(ctx context.Context, write func(io.Writer) error) (sum string, err error) {
 	t, err := s.newTemp()
 	if err != nil {
 		return "", err
 	}
 	defer t.discard()
-	w := newNamesWriter(t)
+	w := newMetadataWriter(t)
 	if err := write(w); err != nil {
 		return "", err
 	}
 	if sum, err = w.finish(); err != nil {
 		return "", err
 	}
-	if err := s.mkdir(namesFolder); err != nil {
+	if err := s.mkdir(metadataFolder); err != nil {
 		return "", err
 	}
-	files, err := s.namesFiles()
+	files, err := s.metadataFiles()
 	if err != nil {
 		return "", err
 	}
-	if intact, _, err := s.verifyNames(ctx, files[sum]); err != nil || intact != "" {
-		s.noteUnsynced(namesFolder) // a killed run may have written it
+	if intact, _, err := s.verifyMetadata(ctx, files[sum]); err != nil || intact != "" {
+		s.noteUnsynced(metadataFolder) // a killed run may have written it
 		return sum, err
 	}
-	return sum, s.publishPart(t, namesFile(fmt.Sprintf("%s-%08x.gz", sum, uint32(random64()))).path())
+	return sum, s.publishPart(t, metadataFile(fmt.Sprintf("%s-%08x.gz", sum, uint32(random64()))).path())
 }
 
-// namesWriter gives lines their checksums, and compresses them.
-type namesWriter struct {
+// metadataWriter gives lines their checksums, and compresses them.
+type metadataWriter struct {
 	zip     *gzip.Writer
 	sum     hash.Hash
 	partial []byte // the beginning of a line
 	line    []byte
 }
 
-func newNamesWriter(t *tempFile) *namesWriter {
+func newMetadataWriter(t *tempFile) *metadataWriter {
 	zip, _ := gzip.NewWriterLevel(tempWriter{t}, gzip.BestSpeed) // the level is valid
-	return &namesWriter{zip: zip, sum: sha256.New()}
+	return &metadataWriter{zip: zip, sum: sha256.New()}
 }
 
-func (w *namesWriter) Write(p []byte) (int, error) {
+func (w *metadataWriter) Write(p []byte) (int, error) {
 	for piece := range bytes.Lines(p) {
 		w.partial = append(w.partial, piece...)
 		if len(w.partial)+lineSumSize >= maxLine {
@@ -233,7 +233,7 @@ func (w *namesWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (w *namesWriter) finish() (sum string, err error) {
+func (w *metadataWriter) finish() (sum string, err error) {
 	if len(w.partial) > 0 {
 		return "", errors.New("the last line of the names has no end")
 	}

@@ -16,33 +16,33 @@ import (
 	"weedd/volume/bulk"
 )
 
-const sampleNames = "key {\"name\":\"app\"}\nbucket {\"name\":\"photos\"}\n"
+const sampleMetadata = "key {\"name\":\"app\"}\nbucket {\"name\":\"photos\"}\n"
 
-// backUpNames writes a run that has only names.
-func backUpNames(t *testing.T, fs vfs.FS, lines string) Run {
+// backUpMetadata writes a run that has only names.
+func backUpMetadata(t *testing.T, fs vfs.FS, lines string) Run {
 	t.Helper()
-	return backUpStore(t, fs, Names{}, lines)
+	return backUpStore(t, fs, Metadata{}, lines)
 }
 
-// backUpStore is backUpNames for a store with an id and counts.
-func backUpStore(t *testing.T, fs vfs.FS, names Names, lines string) Run {
+// backUpStore is backUpMetadata for a store with an id and counts.
+func backUpStore(t *testing.T, fs vfs.FS, metadata Metadata, lines string) Run {
 	t.Helper()
 	s := create(t, fs)
-	sum, err := s.AddNames(t.Context(), func(w io.Writer) error {
+	sum, err := s.AddMetadata(t.Context(), func(w io.Writer) error {
 		_, err := io.Copy(w, iotest.HalfReader(strings.NewReader(lines)))
 		return err
 	})
 	must(t, err)
-	names.Sum = sum
-	w, err := s.BeginRun(&names)
+	metadata.Sum = sum
+	w, err := s.BeginRun(&metadata)
 	must(t, err)
 	r, err := w.Commit(Run{Began: epoch})
 	must(t, errors.Join(err, s.Close()))
 	return r
 }
 
-func readNames(t *testing.T, d *Dir, r Run) (lines string, err error) {
-	err = d.ReadNames(t.Context(), r.Names, func(kind string, value []byte) error {
+func readMetadata(t *testing.T, d *Dir, r Run) (lines string, err error) {
+	err = d.ReadMetadata(t.Context(), r.Metadata, func(kind string, value []byte) error {
 		lines += fmt.Sprintf("%s %s\n", kind, value)
 		return nil
 	})
@@ -57,10 +57,10 @@ func TestARunWithNamesStaysReadable(t *testing.T) {
 	runs, _, err := d.Runs()
 	must(t, err)
 	fs := faultfs.New(1)
-	written := backUpNames(t, fs, sampleNames)
-	want := &Names{"0123456789abcdef", written.Names.Sum, 1, 2, 3, 4, 5, 0, bulk.Missing{Count: 1, Files: []string{"s3://photos/a"}}, nil, 0}
-	if lines, err := readNames(t, d, runs[0]); err != nil || lines != sampleNames || !reflect.DeepEqual(runs[0].Names, want) || runs[0].Complete() {
-		t.Errorf("%+v has %q, %v", runs[0].Names, lines, err)
+	written := backUpMetadata(t, fs, sampleMetadata)
+	want := &Metadata{"0123456789abcdef", written.Metadata.Sum, 1, 2, 3, 4, 5, 0, bulk.Missing{Count: 1, Files: []string{"s3://photos/a"}}, nil, 0}
+	if lines, err := readMetadata(t, d, runs[0]); err != nil || lines != sampleMetadata || !reflect.DeepEqual(runs[0].Metadata, want) || runs[0].Complete() {
+		t.Errorf("%+v has %q, %v", runs[0].Metadata, lines, err)
 	}
 	if file := string(fs.Files()[dirPath+"/"+written.File()]); !strings.HasPrefix(file[lineSumSize:], "weedd-run 3\n") {
 		t.Errorf("a build without versions would accept %q", file)
@@ -70,20 +70,20 @@ func TestARunWithNamesStaysReadable(t *testing.T) {
 func TestRunsShareNamesUntilAPrune(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	first, again, other := backUpNames(t, fs, sampleNames), backUpNames(t, fs, sampleNames), backUpNames(t, fs, "")
+	first, again, other := backUpMetadata(t, fs, sampleMetadata), backUpMetadata(t, fs, sampleMetadata), backUpMetadata(t, fs, "")
 	if first.Added == 0 || again.Added != 0 {
 		t.Errorf("the runs have added %d and %d bytes", first.Added, again.Added)
 	}
 	for _, keep := range []int{2, 1} {
 		_, err := prune(t, fs, keep)
-		if files := filesIn(fs, namesFolder); err != nil || len(files) != keep {
+		if files := filesIn(fs, metadataFolder); err != nil || len(files) != keep {
 			t.Errorf("%d runs have %v: %v", keep, files, err)
 		}
 	}
-	if lines, err := readNames(t, open(t, fs), other); lines != "" || err != nil {
+	if lines, err := readMetadata(t, open(t, fs), other); lines != "" || err != nil {
 		t.Errorf("%q, %v", lines, err)
 	}
-	must(t, fs.Remove(filesIn(fs, namesFolder)[0]))
+	must(t, fs.Remove(filesIn(fs, metadataFolder)[0]))
 	plan, err := prune(t, fs, 1)
 	if r := check(t, fs); err != nil || plan.Runs[0].Good || !slices.Equal(r.HurtRuns, []uint64{3}) {
 		t.Errorf("without its names: %+v, %+v, %v", plan, r, err)
@@ -93,16 +93,16 @@ func TestRunsShareNamesUntilAPrune(t *testing.T) {
 func TestDamagedNamesGiveOnlyTrueLinesAndGetATwin(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	r := backUpNames(t, fs, sampleNames)
-	path := filesIn(fs, namesFolder)[0]
+	r := backUpMetadata(t, fs, sampleMetadata)
+	path := filesIn(fs, metadataFolder)[0]
 	intact := slices.Clone(fs.Files()[path])
 	for i := range intact {
 		flipped := slices.Clone(intact)
 		flipped[i] ^= 1
 		for _, b := range [][]byte{flipped, intact[:i]} {
 			must(t, vfs.Write(fs, path, b))
-			lines, err := readNames(t, open(t, fs), r)
-			if !strings.HasPrefix(sampleNames, lines) || !errors.Is(err, ErrDamaged) && (err != nil || lines != sampleNames) {
+			lines, err := readMetadata(t, open(t, fs), r)
+			if !strings.HasPrefix(sampleMetadata, lines) || !errors.Is(err, ErrDamaged) && (err != nil || lines != sampleMetadata) {
 				t.Fatalf("with damage at byte %d: %q, %v", i, lines, err)
 			}
 		}
@@ -110,15 +110,15 @@ func TestDamagedNamesGiveOnlyTrueLinesAndGetATwin(t *testing.T) {
 	if report := check(t, fs); !slices.Equal(report.HurtRuns, []uint64{1}) {
 		t.Errorf("%+v", report)
 	}
-	backUpNames(t, fs, sampleNames)
+	backUpMetadata(t, fs, sampleMetadata)
 	if report := check(t, fs); len(report.HurtRuns) > 0 || !report.Damage[0].Twin {
 		t.Errorf("%+v", report)
 	}
-	if lines, err := readNames(t, open(t, fs), r); lines != sampleNames || err != nil {
+	if lines, err := readMetadata(t, open(t, fs), r); lines != sampleMetadata || err != nil {
 		t.Errorf("with a twin: %q, %v", lines, err)
 	}
 	_, err := prune(t, fs, 2)
-	if files := filesIn(fs, namesFolder); err != nil || len(files) != 1 || files[0] == path {
+	if files := filesIn(fs, metadataFolder); err != nil || len(files) != 1 || files[0] == path {
 		t.Errorf("the prune has left %v: %v", files, err)
 	}
 }
@@ -137,29 +137,29 @@ func TestFindAbsentNamesWhatALogLacks(t *testing.T) {
 
 func TestAPruneKeepsTheLastNamesOfAnEarlierStore(t *testing.T) {
 	t.Parallel()
-	store := func(id string, keys, buckets int, objects int64) Names {
-		return Names{Store: id, Keys: keys, Buckets: buckets, Objects: objects}
+	store := func(id string, keys, buckets int, objects int64) Metadata {
+		return Metadata{Store: id, Keys: keys, Buckets: buckets, Objects: objects}
 	}
-	incomplete := func(n Names) Names { n.Missing.Count = 1; return n }
+	incomplete := func(n Metadata) Metadata { n.Missing.Count = 1; return n }
 	lost, empty, restored := store("lost", 2, 3, 100), store("new", 0, 0, 0), store("new", 2, 3, 100)
 	for name, tt := range map[string]struct {
-		runs []Names
+		runs []Metadata
 		want []uint64
 	}{
-		"the new store is empty":           {[]Names{lost, lost, empty, empty}, []uint64{2, 4}},
-		"clients have written a little":    {[]Names{lost, store("new", 2, 3, 5)}, []uint64{1, 2}},
-		"it lacks a key":                   {[]Names{lost, store("new", 1, 3, 100)}, []uint64{1, 2}},
-		"it lacks a bucket":                {[]Names{lost, store("new", 2, 2, 100)}, []uint64{1, 2}},
-		"it has been restored":             {[]Names{lost, empty, restored}, []uint64{3}},
-		"it was restored, and has shrunk":  {[]Names{lost, restored, empty}, []uint64{3}},
-		"no good run has what it restored": {[]Names{lost, empty, incomplete(restored)}, []uint64{1, 2, 3}},
-		"the last names are incomplete":    {[]Names{lost, lost, incomplete(lost), incomplete(lost), empty}, []uint64{2, 4, 5}},
-		"two stores were lost":             {[]Names{lost, store("second", 1, 1, 1), empty}, []uint64{1, 2, 3}},
-		"clients have emptied the store":   {[]Names{lost, store("lost", 0, 0, 0)}, []uint64{2}},
+		"the new store is empty":           {[]Metadata{lost, lost, empty, empty}, []uint64{2, 4}},
+		"clients have written a little":    {[]Metadata{lost, store("new", 2, 3, 5)}, []uint64{1, 2}},
+		"it lacks a key":                   {[]Metadata{lost, store("new", 1, 3, 100)}, []uint64{1, 2}},
+		"it lacks a bucket":                {[]Metadata{lost, store("new", 2, 2, 100)}, []uint64{1, 2}},
+		"it has been restored":             {[]Metadata{lost, empty, restored}, []uint64{3}},
+		"it was restored, and has shrunk":  {[]Metadata{lost, restored, empty}, []uint64{3}},
+		"no good run has what it restored": {[]Metadata{lost, empty, incomplete(restored)}, []uint64{1, 2, 3}},
+		"the last names are incomplete":    {[]Metadata{lost, lost, incomplete(lost), incomplete(lost), empty}, []uint64{2, 4, 5}},
+		"two stores were lost":             {[]Metadata{lost, store("second", 1, 1, 1), empty}, []uint64{1, 2, 3}},
+		"clients have emptied the store":   {[]Metadata{lost, store("lost", 0, 0, 0)}, []uint64{2}},
 	} {
 		fs := faultfs.New(1)
-		for i, names := range tt.runs {
-			backUpStore(t, fs, names, fmt.Sprintf("key %d\n", i))
+		for i, metadata := range tt.runs {
+			backUpStore(t, fs, metadata, fmt.Sprintf("key %d\n", i))
 		}
 		_, err := prune(t, fs, 1)
 		must(t, err)
@@ -168,7 +168,7 @@ func TestAPruneKeepsTheLastNamesOfAnEarlierStore(t *testing.T) {
 		for _, r := range runs {
 			got = append(got, r.Number)
 		}
-		if err != nil || !slices.Equal(got, tt.want) || len(filesIn(fs, namesFolder)) != len(got) {
+		if err != nil || !slices.Equal(got, tt.want) || len(filesIn(fs, metadataFolder)) != len(got) {
 			t.Errorf("%s: the runs %v stay, want %v; %v", name, got, tt.want, err)
 		}
 	}

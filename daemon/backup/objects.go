@@ -45,7 +45,7 @@ func URL(bucket, key string) string {
 
 func (s Scope) String() string { return URL(s.Bucket, s.Prefix) }
 
-// Visitor gets what VisitNames finds. What has no function is skipped.
+// Visitor gets what VisitMetadata finds. What has no function is skipped.
 type Visitor struct {
 	Mark   func(names.Mark)
 	Key    func(*names.Key, []names.KeyPolicy) error
@@ -74,25 +74,25 @@ func (o *Object) URL() string {
 
 var errPastScope = errors.New("the rest is outside the scope")
 
-// VisitNames visits all marks, keys and targets, and then each bucket in the scope followed by its objects in the scope, in
+// VisitMetadata visits all marks, keys and targets, and then each bucket in the scope followed by its objects in the scope, in
 // the order of their names. The versions of a key come newest first. It holds one of them at a time.
 // ErrDamaged says that the rest is lost.
-func VisitNames(ctx context.Context, dir *Dir, n *Names, scope Scope, visit Visitor) error {
-	r := &namesVisit{scope: scope, visit: visit}
-	if err := dir.ReadNames(ctx, n, r.readLine); err != errPastScope {
+func VisitMetadata(ctx context.Context, dir *Dir, n *Metadata, scope Scope, visit Visitor) error {
+	r := &metadataVisit{scope: scope, visit: visit}
+	if err := dir.ReadMetadata(ctx, n, r.readLine); err != errPastScope {
 		return err
 	}
 	return nil
 }
 
-type namesVisit struct {
+type metadataVisit struct {
 	scope   Scope
 	visit   Visitor
-	decoder s3backup.NamesDecoder
+	decoder s3backup.MetadataDecoder
 	bucket  string
 }
 
-func (r *namesVisit) readLine(kind string, value []byte) error {
+func (r *metadataVisit) readLine(kind string, value []byte) error {
 	switch item, err := r.decoder.Decode(kind, value); {
 	case err != nil:
 		return fmt.Errorf("%w: in its names, %v", ErrDamaged, err)
@@ -113,7 +113,7 @@ func (r *namesVisit) readLine(kind string, value []byte) error {
 
 // beginBucket visits a bucket that is in the scope. It returns errPastScope once no later line can
 // matter, since the buckets are sorted by name.
-func (r *namesVisit) beginBucket(b *names.Bucket) error {
+func (r *metadataVisit) beginBucket(b *names.Bucket) error {
 	r.bucket = b.Name
 	selected := r.scope.Bucket == "" || r.scope.Bucket == b.Name
 	if !selected || r.visit.Object == nil {
@@ -130,7 +130,7 @@ func (r *namesVisit) beginBucket(b *names.Bucket) error {
 
 // readObject visits an object that is in the scope. It returns errPastScope after the last one,
 // since the objects are sorted by key.
-func (r *namesVisit) readObject(o *Object) error {
+func (r *metadataVisit) readObject(o *Object) error {
 	switch s := r.scope; {
 	case o.Key < s.Prefix:
 		return nil

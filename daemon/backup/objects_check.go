@@ -24,7 +24,7 @@ func CheckObjects(ctx context.Context, dir *Dir, report *Report) (all []LostObje
 	}
 	for i, run := range runs {
 		at, hurt := slices.BinarySearch(report.HurtRuns, run.Number)
-		if run.Names == nil || !hurt && i < len(runs)-1 {
+		if run.Metadata == nil || !hurt && i < len(runs)-1 {
 			continue
 		}
 		missing, err := findLost(ctx, dir, run, report.Damage)
@@ -32,7 +32,7 @@ func CheckObjects(ctx context.Context, dir *Dir, report *Report) (all []LostObje
 		case errors.Is(err, ErrDamaged): // the report has that
 		case err != nil:
 			return nil, err
-		case missing.Count > run.Names.Missing.Count && isThere(dir, run):
+		case missing.Count > run.Metadata.Missing.Count && isThere(dir, run):
 			all = append(all, LostObjects{run.Number, missing})
 			if !hurt {
 				report.HurtRuns = slices.Insert(report.HurtRuns, at, run.Number)
@@ -67,5 +67,5 @@ func findLost(ctx context.Context, dir *Dir, run Run, damage []Damage) (bulk.Mis
 			}
 		}
 	}
-	return FindMissing(ctx, dir, run.Names, volumes, lost, nil)
+	return FindMissing(ctx, dir, run.Metadata, volumes, lost, nil)
 }

@@ -16,17 +16,17 @@ const batchBlobs = 2 << 20
 
 // FindMissing returns the objects that lack a blob in volumes, or that have a blob among lost. It
 // reads only indexes. each, if not nil, is called for those blobs, volume by volume.
-func FindMissing(ctx context.Context, dir *Dir, n *Names, volumes map[volume.ID]Volume, lost map[volume.FileID]bool, each func(volume.FileID)) (bulk.Missing, error) {
-	return findMissing(ctx, &blobCheck{dir: dir, names: n, volumes: volumes, lost: lost, each: each}, batchBlobs)
+func FindMissing(ctx context.Context, dir *Dir, n *Metadata, volumes map[volume.ID]Volume, lost map[volume.FileID]bool, each func(volume.FileID)) (bulk.Missing, error) {
+	return findMissing(ctx, &blobCheck{dir: dir, metadata: n, volumes: volumes, lost: lost, each: each}, batchBlobs)
 }
 
 // blobCheck looks up the blobs of objects, which it knows by their places in the names.
 type blobCheck struct {
-	dir     *Dir
-	names   *Names
-	volumes map[volume.ID]Volume
-	lost    map[volume.FileID]bool
-	each    func(volume.FileID) // may be nil
+	dir      *Dir
+	metadata *Metadata
+	volumes  map[volume.ID]Volume
+	lost     map[volume.FileID]bool
+	each     func(volume.FileID) // may be nil
 
 	batch   []blobUse
 	count   int     // of missing objects
@@ -42,7 +42,7 @@ type blobUse struct {
 // places of the missing objects, and reads the names a second time for their URLs.
 func findMissing(ctx context.Context, c *blobCheck, batch int) (bulk.Missing, error) {
 	var place int64
-	err := VisitNames(ctx, c.dir, c.names, Scope{}, Visitor{Object: func(o *Object) error {
+	err := VisitMetadata(ctx, c.dir, c.metadata, Scope{}, Visitor{Object: func(o *Object) error {
 		for _, part := range o.Blobs {
 			for _, b := range part {
 				c.batch = append(c.batch, blobUse{b.ID, place})
@@ -116,7 +116,7 @@ func (c *blobCheck) lookUp(ctx context.Context, uses []blobUse, missing map[int6
 func (c *blobCheck) nameMissing(ctx context.Context) (bulk.Missing, error) {
 	m := bulk.Missing{Count: c.count}
 	var place int64
-	err := VisitNames(ctx, c.dir, c.names, Scope{}, Visitor{Object: func(o *Object) error {
+	err := VisitMetadata(ctx, c.dir, c.metadata, Scope{}, Visitor{Object: func(o *Object) error {
 		if place == c.missing[len(m.Files)] {
 			m.Files = append(m.Files, o.URL())
 		}

@@ -21,14 +21,14 @@ import (
 )
 
 // store writes names with an object for each BUCKET/KEY. No volume has their blobs.
-func store(t testing.TB, fs vfs.FS, path string, objects []string) (*Dir, *Names) {
+func store(t testing.TB, fs vfs.FS, path string, objects []string) (*Dir, *Metadata) {
 	s, err := Create(fs, path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum, err := s.AddNames(t.Context(), func(w io.Writer) (err error) {
+	sum, err := s.AddMetadata(t.Context(), func(w io.Writer) (err error) {
 		buffered := bufio.NewWriter(w)
-		lines, last := s3backup.NewNamesEncoder(buffered), ""
+		lines, last := s3backup.NewMetadataEncoder(buffered), ""
 		for i, object := range objects {
 			bucket, key, _ := strings.Cut(object, "/")
 			if bucket != last {
@@ -44,7 +44,7 @@ func store(t testing.TB, fs vfs.FS, path string, objects []string) (*Dir, *Names
 	if err = errors.Join(err, s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	return s.Dir, &Names{Sum: sum}
+	return s.Dir, &Metadata{Sum: sum}
 }
 
 func TestAURLSelectsItsObjects(t *testing.T) {
@@ -65,7 +65,7 @@ func TestAURLSelectsItsObjects(t *testing.T) {
 		scope, err := ParseURL(url)
 		if err != nil {
 			got = []string{"refused"}
-		} else if err = VisitNames(t.Context(), dir, n, scope, Visitor{
+		} else if err = VisitMetadata(t.Context(), dir, n, scope, Visitor{
 			Bucket: func(b *names.Bucket) error { got = append(got, b.Name); return nil },
 			Object: func(o *Object) error { got = append(got, o.Bucket+"/"+o.Key); return nil },
 		}); err != nil {
@@ -87,7 +87,7 @@ func manyObjects(n int) (objects []string) {
 func TestMissingObjectsAreCountedAcrossBatches(t *testing.T) {
 	objects := manyObjects(bulk.MaxMissing + 10)
 	dir, n := store(t, faultfs.New(1), "/b", objects)
-	m, err := findMissing(t.Context(), &blobCheck{dir: dir, names: n}, 300)
+	m, err := findMissing(t.Context(), &blobCheck{dir: dir, metadata: n}, 300)
 	if err != nil || m.Count != len(objects) || !slices.EqualFunc(m.Files, objects[:bulk.MaxMissing], func(url, o string) bool { return url == urlScheme+o }) {
 		t.Errorf("%d are missing, of which %d are named: %v", m.Count, len(m.Files), err)
 	}

@@ -74,10 +74,10 @@ func (s *Session) Prune(ctx context.Context, policy Retention) (*Plan, error) {
 }
 
 type pruner struct {
-	dir   *Dir
-	refs  *references
-	plan  *Plan
-	names map[string][]namesFile
+	dir      *Dir
+	refs     *references
+	plan     *Plan
+	metadata map[string][]metadataFile
 }
 
 // newPruner decides which runs stay: those that the policy keeps, those that have something of S3
@@ -91,15 +91,15 @@ func (d *Dir) newPruner(ctx context.Context, policy Retention) (*pruner, error) 
 		return nil, err
 	}
 	p := &pruner{dir: d, refs: refs, plan: &Plan{Unreadable: refs.unreadable}}
-	if p.names, err = d.namesFiles(); err != nil {
+	if p.metadata, err = d.metadataFiles(); err != nil {
 		return nil, err
 	}
 	beforeLosses, hurt := BeforeLosses(refs.runs), KnownHurt(refs.runs)
 	backups := make([]Candidate, len(refs.runs))
 	for i, r := range refs.runs {
 		afterLoss := len(r.Losses) > 0 || len(beforeLosses) > 0 && r.Number > beforeLosses[0].Number // a loss may be noticed late
-		lacksNames := r.Names != nil && len(p.names[r.Names.Sum]) == 0
-		isDamaged := p.isUnreadable(r) || lacksNames || slices.Contains(hurt, r.Number)
+		lacksMetadata := r.Metadata != nil && len(p.metadata[r.Metadata.Sum]) == 0
+		isDamaged := p.isUnreadable(r) || lacksMetadata || slices.Contains(hurt, r.Number)
 		backups[i] = Candidate{Time: r.Began, Good: r.Sufficient() && !afterLoss && !isDamaged}
 	}
 	for _, id := range refs.volumes {
@@ -114,7 +114,7 @@ func (d *Dir) newPruner(ctx context.Context, policy Retention) (*pruner, error) 
 			reasons = append(reasons, "last before a loss in S3")
 		}
 		if len(reasons) == 0 && lastOfStore[i] {
-			reasons = append(reasons, "last of S3's store "+refs.runs[i].Names.Store)
+			reasons = append(reasons, "last of S3's store "+refs.runs[i].Metadata.Store)
 		}
 		if p.isUnreadable(refs.runs[i]) {
 			reasons = append(reasons, "damaged")
@@ -130,14 +130,14 @@ func (d *Dir) newPruner(ctx context.Context, policy Retention) (*pruner, error) 
 func (p *pruner) lastRunsOfStores(backups []Candidate) []bool {
 	last := make([]bool, len(backups))
 	seen, seenGood := map[string]bool{}, map[string]bool{}
-	var laterGood []*Names
+	var laterGood []*Metadata
 	for i, r := range slices.Backward(p.refs.runs) {
-		n, good := r.Names, backups[i].Good
-		if n == nil || len(p.names[n.Sum]) == 0 {
+		n, good := r.Metadata, backups[i].Good
+		if n == nil || len(p.metadata[n.Sum]) == 0 {
 			continue
 		}
 		if !seen[n.Store] || good && !seenGood[n.Store] {
-			last[i] = !slices.ContainsFunc(laterGood, func(l *Names) bool { return l.Keys >= n.Keys && l.Buckets >= n.Buckets && l.Objects >= n.Objects })
+			last[i] = !slices.ContainsFunc(laterGood, func(l *Metadata) bool { return l.Keys >= n.Keys && l.Buckets >= n.Buckets && l.Objects >= n.Objects })
 		}
 		seen[n.Store] = true
 		if good {
@@ -209,7 +209,7 @@ func (p *pruner) sweep(ctx context.Context, remove func(file string) error) erro
 			_ = remove(volumeFolder(id)) // it stays if it holds other files
 		}
 	}
-	return p.sweepNames(ctx, remove)
+	return p.sweepMetadata(ctx, remove)
 }
 
 // free counts a file that can go, and calls remove for it.
@@ -226,25 +226,25 @@ func (p *pruner) free(file string, remove func(file string) error) error {
 	return nil
 }
 
-// sweepNames frees the files of names that no run needs, and damaged ones that have an intact twin.
-func (p *pruner) sweepNames(ctx context.Context, remove func(file string) error) error {
+// sweepMetadata frees the files of names that no run needs, and damaged ones that have an intact twin.
+func (p *pruner) sweepMetadata(ctx context.Context, remove func(file string) error) error {
 	needed := map[string]bool{}
 	for _, d := range p.plan.Runs {
-		if d.Keep && d.Run.Names != nil {
-			needed[d.Run.Names.Sum] = true
+		if d.Keep && d.Run.Metadata != nil {
+			needed[d.Run.Metadata.Sum] = true
 		}
 	}
-	for _, sum := range slices.Sorted(maps.Keys(p.names)) {
-		garbage := p.names[sum]
+	for _, sum := range slices.Sorted(maps.Keys(p.metadata)) {
+		garbage := p.metadata[sum]
 		if needed[sum] {
 			if len(garbage) == 1 {
 				continue
 			}
-			intact, bad, err := p.dir.verifyNames(ctx, garbage)
+			intact, bad, err := p.dir.verifyMetadata(ctx, garbage)
 			if err != nil {
 				return err
 			}
-			garbage = slices.DeleteFunc(garbage, func(f namesFile) bool { return intact == "" || bad[f] == nil })
+			garbage = slices.DeleteFunc(garbage, func(f metadataFile) bool { return intact == "" || bad[f] == nil })
 		}
 		for _, f := range garbage {
 			if err := p.free(f.path(), remove); err != nil {

@@ -33,8 +33,8 @@ type Run struct {
 	Replications []cluster.CollectionReplication `json:"replications,omitempty"`
 	// Missing says in sentences what the run lacks, apart from what its volumes say.
 	Missing []string `json:"missing,omitempty"`
-	// NamesUnread says that the cluster had S3, but that its names could not be read. Missing says why.
-	NamesUnread bool `json:"s3_unread,omitempty"`
+	// MetadataUnread says that the cluster had S3, but that its names could not be read. Missing says why.
+	MetadataUnread bool `json:"s3_unread,omitempty"`
 	// Losses say that the cluster itself lacked names. The run may be complete all the same, but is not good.
 	Losses []Loss `json:"s3_losses,omitempty"`
 	// Accepted says that the run lacks only blobs of S3 whose loss the operator had accepted.
@@ -51,8 +51,8 @@ type Run struct {
 	// Number counts the runs of the directory from 1. It orders them, since clocks may go back.
 	Number uint64 `json:"number"`
 	Totals
-	Added int64  `json:"added"`        // bytes of the segments and the names that it wrote
-	Names *Names `json:"s3,omitempty"` // nil if the cluster had no S3, or its names could not be read
+	Added    int64     `json:"added"`        // bytes of the segments and the names that it wrote
+	Metadata *Metadata `json:"s3,omitempty"` // nil if the cluster had no S3, or its names could not be read
 }
 
 // Totals sums up the volumes of a run.
@@ -109,7 +109,7 @@ func (v Volume) Complete() bool { return !v.Missing.Any() && v.CarriedFrom.IsZer
 
 // Complete reports whether the run had all files when it was written.
 func (r Run) Complete() bool {
-	return len(r.Missing) == 0 && r.IncompleteVolumes == 0 && (r.Names == nil || !r.Names.Missing.Any())
+	return len(r.Missing) == 0 && r.IncompleteVolumes == 0 && (r.Metadata == nil || !r.Metadata.Missing.Any())
 }
 
 // Sufficient reports whether the run had all files but those that the operator had given up.
@@ -296,8 +296,8 @@ func (d *Dir) eachVolume(r Run, do func(Volume) bool) error {
 
 // RunWriter writes a run file, with constant memory. Safe for concurrent use.
 type RunWriter struct {
-	session *Session
-	names   *Names
+	session  *Session
+	metadata *Metadata
 
 	mu     iolock.Mutex
 	file   *tempFile
@@ -306,17 +306,17 @@ type RunWriter struct {
 }
 
 // BeginRun starts a run file. names is nil for a run without S3; otherwise its Sum is from
-// AddNames. The caller must call Commit or Abort.
-func (s *Session) BeginRun(names *Names) (*RunWriter, error) {
+// AddMetadata. The caller must call Commit or Abort.
+func (s *Session) BeginRun(metadata *Metadata) (*RunWriter, error) {
 	t, err := s.newTemp()
 	if err != nil {
 		return nil, err
 	}
 	format := Format
-	if names != nil {
-		format = names.format()
+	if metadata != nil {
+		format = metadata.format()
 	}
-	return &RunWriter{session: s, names: names, file: t, err: t.write(firstLine(runFileKind, format))}, nil
+	return &RunWriter{session: s, metadata: metadata, file: t, err: t.write(firstLine(runFileKind, format))}, nil
 }
 
 // Add adds a volume, which must be the only one with its id. Its Log must be zero, one of
@@ -356,7 +356,7 @@ func (w *RunWriter) Commit(r Run) (Run, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.session
-	r.Began, r.Ended, r.Totals, r.Names = r.Began.UTC(), r.Ended.UTC(), w.totals, w.names
+	r.Began, r.Ended, r.Totals, r.Metadata = r.Began.UTC(), r.Ended.UTC(), w.totals, w.metadata
 	s.mu.Lock()
 	r.Number, r.Added = s.number, s.added
 	s.mu.Unlock()

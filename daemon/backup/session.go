@@ -159,7 +159,7 @@ func (s *Session) resume() error {
 	for _, id := range ids {
 		s.unsynced[volumeFolder(id)] = true
 	}
-	s.unsynced[volumesFolder], s.unsynced[runsFolder], s.unsynced[namesFolder] = true, true, true
+	s.unsynced[volumesFolder], s.unsynced[runsFolder], s.unsynced[metadataFolder] = true, true, true
 	return err
 }
 

@@ -109,14 +109,14 @@ func reportText(r doctor.Report, verbose bool) string {
 
 // dirFacts holds everything known about a directory.
 type dirFacts struct {
-	Dir   doctor.Dir
-	Home  datadir.Summary
-	Names doctor.Names
-	Sight diskset.Sight // only for the directory of a disk's node
+	Dir      doctor.Dir
+	Home     datadir.Summary
+	Metadata doctor.Metadata
+	Sight    diskset.Sight // only for the directory of a disk's node
 }
 
 func inspectDir(path string) dirFacts {
-	facts := dirFacts{Dir: doctor.InspectDir(path, volumedir.MarkerName), Home: datadir.Inspect(path), Names: doctor.InspectNames(filepath.Join(path, datadir.NamesDir))}
+	facts := dirFacts{Dir: doctor.InspectDir(path, volumedir.MarkerName), Home: datadir.Inspect(path), Metadata: doctor.InspectMetadata(filepath.Join(path, datadir.MetadataDir))}
 	if disk := filepath.Dir(path); path == diskset.NodeDir(disk) {
 		facts.Sight, _ = diskset.Look(vfs.OS{}, disk) // this process has descriptors and memory to spare
 		facts.Sight.Place = diskset.PlaceOf(disk)
@@ -219,7 +219,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 			defer close(seen)
 			var data dirFacts
 			f.Dirs, data = inspectDirs(ctx, cfg, inspect)
-			home, f.Names = data.Home, data.Names
+			home, f.Metadata = data.Home, data.Metadata
 		})
 		all.Go(func() {
 			queryErr = queryNodes(ctx, cfg, func() datadir.Summary { <-seen; return home }, &f)

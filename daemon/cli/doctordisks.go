@@ -58,7 +58,7 @@ func inspectDisks(ctx context.Context, cfg config.Config, inspect dirInspector, 
 			f.Dirs = append(f.Dirs, found[i].Dir)
 		}
 		if s.Trouble == "" && isMember && !asked.Master {
-			asked, home, f.Names = m, found[i].Home, found[i].Names
+			asked, home, f.Metadata = m, found[i].Home, found[i].Metadata
 		}
 	}
 	if asked.Node != "" && cfg.ClusterKey != "" { // without a key there are no other hosts

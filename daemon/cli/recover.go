@@ -86,7 +86,7 @@ command line or the configuration is invalid, or --yes is missing.`,
   weedd recover --names
   weedd recover --names --yes`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if o.NamesOnly && len(without) > 0 {
+			if o.MetadataOnly && len(without) > 0 {
 				return command.UsageError("--without is about volumes, which --names leaves alone")
 			}
 			env := command.EnvOf(cmd.Context())
@@ -104,7 +104,7 @@ command line or the configuration is invalid, or --yes is missing.`,
 				fmt.Fprint(cmd.ErrOrStderr(), previewRecovery(env.FS, cfg, o))
 			}
 			switch {
-			case !yes && o.NamesOnly:
+			case !yes && o.MetadataOnly:
 				return command.UsageError("this discards the other masters' metadata of S3; add --yes if a majority has lost it (see weedd recover --help)")
 			case !yes:
 				return command.UsageError("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")
@@ -132,8 +132,8 @@ command line or the configuration is invalid, or --yes is missing.`,
 	addConfigFlag(cmd, &path)
 	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses, names or node ids of volume servers that are permanently lost")
 	cmd.Flags().StringVar(&disk, "disk", "", "on a host with several disks, the `path` of the one whose master continues")
-	cmd.Flags().BoolVar(&o.NamesOnly, "names", false, "recover only the metadata of S3")
-	cmd.Flags().BoolVar(&o.EmptyNames, "empty-names", false, "start with no buckets, objects or access keys, because no master has the metadata of S3")
+	cmd.Flags().BoolVar(&o.MetadataOnly, "names", false, "recover only the metadata of S3")
+	cmd.Flags().BoolVar(&o.EmptyMetadata, "empty-names", false, "start with no buckets, objects or access keys, because no master has the metadata of S3")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
@@ -181,8 +181,8 @@ func describeRecovered(r daemon.Recovered) string {
 	if r.Recovered != nil {
 		b.WriteString(describeRecoveredCatalog(*r.Recovered))
 	}
-	if r.Names != nil {
-		b.WriteString(describeRecoveredNames(*r.Names))
+	if r.Metadata != nil {
+		b.WriteString(describeRecoveredMetadata(*r.Metadata))
 	}
 	b.WriteString("now start the daemon; weedd status shows the progress\n")
 	return b.String()
@@ -197,14 +197,14 @@ func previewRecovery(fs vfs.FS, cfg config.Config, o daemon.RecoverOptions) stri
 	case r == nil:
 		return ""
 	}
-	text := "nothing was changed; with --yes, " + describeRecoveredNames(*r)
-	if !o.NamesOnly {
+	text := "nothing was changed; with --yes, " + describeRecoveredMetadata(*r)
+	if !o.MetadataOnly {
 		text += "  which objects will lack their bytes cannot be known beforehand; weedd status reports them afterwards\n"
 	}
 	return text
 }
 
-func describeRecoveredNames(r namesrole.Recovered) string {
+func describeRecoveredMetadata(r namesrole.Recovered) string {
 	const waysBack = "  a backup brings objects back (weedd restore), and weedd s3 salvage copies those that have lost only their metadata\n"
 	if r.Emptied {
 		text := "S3 begins again without buckets, objects and access keys, unless another master still has them\n" +

@@ -25,7 +25,7 @@ type Facts struct {
 	Joins        []Join
 	Dirs         []Dir
 	BadDisks     []Finding // about the paths in the key disks that are not among Dirs
-	Names        Names
+	Metadata     Metadata
 	Uncertified  []string // host names of s3.domains that the certificate lacks
 	Floating     Floating
 	Limits       Limits

@@ -47,7 +47,7 @@ func checkOpenFiles(f Facts, found *findings) {
 	}
 	need := uint64(filesPerVolume*volumes + spareFiles)
 	if f.usesS3() {
-		need += namesFiles
+		need += metadataFiles
 	}
 	limit, where := f.Limits.MaxFiles, "ulimit -Hn"
 	if f.Unit.Name != "" && !f.Runs {

@@ -12,8 +12,8 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// Names is the directory with the names of S3. The zero value means that there is none.
-type Names struct {
+// Metadata is the directory with the names of S3. The zero value means that there is none.
+type Metadata struct {
 	Path string      `json:"path,omitempty"`
 	Mode fs.FileMode `json:"mode,omitempty"`
 	Size uint64      `json:"size,omitempty"` // 0 if this user may not read it
@@ -21,10 +21,10 @@ type Names struct {
 }
 
 // usesS3 reports whether the node has names, or will. A master keeps them even without the section.
-func (f Facts) usesS3() bool { return f.S3 || f.Names.Path != "" }
+func (f Facts) usesS3() bool { return f.S3 || f.Metadata.Path != "" }
 
-// namesFiles is how many files the names may keep open.
-const namesFiles = 1000
+// metadataFiles is how many files the names may keep open.
+const metadataFiles = 1000
 
 func checkS3(f Facts, found *findings) {
 	for _, d := range f.Dirs {
@@ -32,7 +32,7 @@ func checkS3(f Facts, found *findings) {
 			found.fail(fmt.Sprintf("files in %s cannot have hard links, which the metadata of S3 needs: %s", d.Path, d.Link), "use another file system, such as ext4 or xfs")
 		}
 	}
-	n := f.Names
+	n := f.Metadata
 	if n.Mode&0o077 != 0 {
 		found.warn(fmt.Sprintf("%s has the secrets of S3's keys, and is open to other users (mode %04o)", n.Path, n.Mode), "chmod 700 "+volume.ShellQuote(n.Path))
 	}
@@ -45,13 +45,13 @@ func checkS3(f Facts, found *findings) {
 	}
 }
 
-// InspectNames gathers the facts about the directory of the names. It hangs if the disk does.
-func InspectNames(path string) Names {
+// InspectMetadata gathers the facts about the directory of the names. It hangs if the disk does.
+func InspectMetadata(path string) Metadata {
 	info, err := os.Stat(path)
 	if err != nil {
-		return Names{}
+		return Metadata{}
 	}
-	n := Names{Path: path, Mode: info.Mode().Perm()}
+	n := Metadata{Path: path, Mode: info.Mode().Perm()}
 	room, err := vfs.OS{}.Space(path)
 	if err != nil {
 		return n

@@ -15,14 +15,14 @@ import (
 func TestInspectNamesCountsLinkedFilesOnce(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "names")
-	if n := InspectNames(dir); n != (Names{}) {
+	if n := InspectMetadata(dir); n != (Metadata{}) {
 		t.Errorf("without the directory: %+v", n)
 	}
 	rows := filepath.Join(dir, "member", "rows")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(rows), 0o700), os.Chmod(dir, 0o750), os.WriteFile(rows, make([]byte, 1000), 0o600), os.Link(rows, rows+".checkpoint")); err != nil {
 		t.Fatal(err)
 	}
-	if n := InspectNames(dir); n.Size != 1000 || n.Mode != 0o750 || n.Free == 0 {
+	if n := InspectMetadata(dir); n.Size != 1000 || n.Mode != 0o750 || n.Free == 0 {
 		t.Errorf("%+v", n)
 	}
 }

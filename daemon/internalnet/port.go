@@ -52,7 +52,7 @@ type Port struct {
 	raft     *protoListener
 	grpc     *protoListener
 	http     *protoListener
-	names    atomic.Pointer[protoListener] // nil before ListenNames
+	metadata atomic.Pointer[protoListener] // nil before ListenMetadata
 	ctx      context.Context
 	stop     context.CancelFunc
 	limit    atomic.Pointer[func(net.Conn) bool]
@@ -96,11 +96,11 @@ func (p *Port) GRPC() net.Listener { return p.grpc }
 // other nodes.
 func (p *Port) HTTP() net.Listener { return p.http }
 
-// ListenNames returns a new listener for ProtoNames connections, in place of the last one. Such
+// ListenMetadata returns a new listener for ProtoMetadata connections, in place of the last one. Such
 // connections are refused while none is open.
-func (p *Port) ListenNames() net.Listener {
+func (p *Port) ListenMetadata() net.Listener {
 	l := newProtoListener(p.Addr())
-	if last := p.names.Swap(l); last != nil {
+	if last := p.metadata.Swap(l); last != nil {
 		last.Close()
 	}
 	return l
@@ -114,7 +114,7 @@ func (p *Port) Close() error {
 	p.raft.Close()
 	p.grpc.Close()
 	p.http.Close()
-	if l := p.names.Load(); l != nil {
+	if l := p.metadata.Load(); l != nil {
 		l.Close()
 	}
 	p.wg.Wait()
@@ -209,8 +209,8 @@ func (p *Port) handshake(conn *vnet.TLSConn) {
 		to = p.grpc
 	case ProtoHTTP:
 		to = p.http
-	case ProtoNames:
-		to = p.names.Load()
+	case ProtoMetadata:
+		to = p.metadata.Load()
 	}
 	if to == nil { // no names here, or no ALPN at all; a wrong one fails the handshake
 		conn.Close()

@@ -30,8 +30,8 @@ const (
 	ProtoRaft Proto = "weedd-raft"
 	ProtoGRPC Proto = "weedd-grpc"
 	ProtoHTTP Proto = "weedd-http"
-	// ProtoNames is the raft of the names of S3. Its preamble names the store and the founding.
-	ProtoNames Proto = "weedd-names"
+	// ProtoMetadata is the raft of the names of S3. Its preamble names the store and the founding.
+	ProtoMetadata Proto = "weedd-names"
 )
 
 // ErrPeer says that the peer is not trusted, or is another node than the one asked for.
@@ -244,7 +244,7 @@ func (t *Trust) serverConfig() *tls.Config {
 	conf := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.certificate(), nil },
-		NextProtos:             []string{string(ProtoRaft), string(ProtoGRPC), string(ProtoHTTP), string(ProtoNames)},
+		NextProtos:             []string{string(ProtoRaft), string(ProtoGRPC), string(ProtoHTTP), string(ProtoMetadata)},
 		ClientAuth:             tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true, // a resumed session would skip the verification
 		VerifyConnection: func(cs tls.ConnectionState) error {

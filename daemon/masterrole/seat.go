@@ -46,9 +46,9 @@ func (s Seat) Masters() (masters []cluster.Node) {
 			n = s.m.seen.master(mem.RaftID)
 			n.Internal = mem.Addr // this master may have been away when it moved
 		}
-		if n.NamesID == "" {
+		if n.MetadataID == "" {
 			last := s.m.seen.member(mem.RaftID)
-			n.NamesID, n.Founding = last.NamesID, last.Founding
+			n.MetadataID, n.Founding = last.MetadataID, last.Founding
 		}
 		n.Internal, n.MasterHTTP = cmp.Or(n.Internal, mem.Addr), cmp.Or(n.MasterHTTP, mem.Addr)
 		masters = append(masters, n)

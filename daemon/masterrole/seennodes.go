@@ -51,7 +51,7 @@ type seenNode struct {
 
 	Name          string        `json:"name,omitempty"`
 	Internal      string        `json:"internal,omitempty"`
-	NamesID       string        `json:"names_id,omitempty"`
+	MetadataID    string        `json:"names_id,omitempty"`
 	Founding      uint64        `json:"founding,omitempty"`
 	FormerRaftIDs []string      `json:"former_raft_ids,omitempty"`
 	Successor     volume.NodeID `json:"successor,omitempty"` // see noteSuccession
@@ -98,7 +98,7 @@ func (s *seenNodes) find(is func(seenNode) bool) cluster.Node {
 	for _, n := range *s.nodes.Load() {
 		if is(n) {
 			return cluster.Node{ID: n.ID, Name: n.Name, RaftID: n.RaftID, MasterHTTP: n.Master, VolumeHTTP: n.Volume, Version: n.Version,
-				Internal: n.Internal, NamesID: n.NamesID, Founding: n.Founding}
+				Internal: n.Internal, MetadataID: n.MetadataID, Founding: n.Founding}
 		}
 	}
 	return cluster.Node{}
@@ -191,8 +191,8 @@ func withMembers(nodes []seenNode, members []cluster.Node) []seenNode {
 func (n *seenNode) update(m cluster.Node) {
 	n.Name, n.Internal, n.Master, n.Volume, n.Version = m.Name, m.Internal, cmp.Or(m.MasterHTTP, n.Master), m.VolumeHTTP, m.Version
 	n.Displaced = n.Displaced && !m.Alive
-	if m.NamesID != "" {
-		n.NamesID, n.Founding = m.NamesID, m.Founding
+	if m.MetadataID != "" {
+		n.MetadataID, n.Founding = m.MetadataID, m.Founding
 	}
 	if m.RaftID == "" || m.RaftID == n.RaftID {
 		return

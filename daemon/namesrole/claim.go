@@ -58,10 +58,10 @@ func (c claimer) claimAll(ctx context.Context) error {
 }
 
 // current waits until the catalog here has caught up with its leader, and returns what it says about the names.
-func (c claimer) current(ctx context.Context) (catalog.Names, error) {
+func (c claimer) current(ctx context.Context) (catalog.Metadata, error) {
 	err := c.catalog.CatchUp(ctx)
 	cat, _ := c.catalog.Catalog()
-	return cat.Names(), err
+	return cat.Metadata(), err
 }
 
 // claimRecovered makes a recovered directory the present founding. It sets the directory aside if the
@@ -84,7 +84,7 @@ func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 			_, err := c.dirs.setAside(d)
 			return err
 		}
-		if err := c.peers.change(ctx, catalog.NamesChange{Step: catalog.RecoverNames, Store: d.store, Founding: d.founding, Founder: c.self}); err != nil {
+		if err := c.peers.change(ctx, catalog.MetadataChange{Step: catalog.RecoverMetadata, Store: d.store, Founding: d.founding, Founder: c.self}); err != nil {
 			return err
 		}
 		if _, err := c.current(ctx); err != nil {
@@ -96,7 +96,7 @@ func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 }
 
 // whyNotRecover returns why the recovered names in d must not replace those that the catalog knows, or "" if they may.
-func (c claimer) whyNotRecover(ctx context.Context, have catalog.Names, d dir) string {
+func (c claimer) whyNotRecover(ctx context.Context, have catalog.Metadata, d dir) string {
 	switch {
 	case have.Opened && have.Store != d.store:
 		return "the cluster has another store, " + have.Store
@@ -117,7 +117,7 @@ func (c claimer) whyNotRecover(ctx context.Context, have catalog.Names, d dir) s
 }
 
 // haveMajority reports whether the members that have answered have a leader, or can elect one.
-func haveMajority(have catalog.Names, reports []report) bool {
+func haveMajority(have catalog.Metadata, reports []report) bool {
 	voters, running := mostAdvanced(have, reports).Voters, 0
 	for _, r := range reports {
 		if r.leads(have) {
@@ -148,10 +148,10 @@ func (c claimer) abandonStore(ctx context.Context, request dir) error {
 		c.log.Error("the names of S3 are not emptied, because a master has them; if they have no leader, run weedd recover --names there", "peer", best.node.MasterHTTP)
 		return nil
 	}
-	if have.Store == "" && strandedNames(have, reports) == "" {
+	if have.Store == "" && strandedMetadata(have, reports) == "" {
 		return nil // there is nothing to give up
 	}
-	change := catalog.NamesChange{Step: catalog.AbandonNames, Store: have.Store, Founding: max(have.Founding+1, request.founding)}
+	change := catalog.MetadataChange{Step: catalog.AbandonMetadata, Store: have.Store, Founding: max(have.Founding+1, request.founding)}
 	if err := c.peers.change(ctx, change); err != nil {
 		c.log.Error("the names of S3 may not have been emptied; if weedd status still says that they are lost, run weedd recover again", "err", err)
 		return nil
@@ -166,7 +166,7 @@ const startPatience = 10
 
 // othersReports asks the other masters for their reports. It asks up to startPatience times, until each
 // has answered and runs its member, because all may be starting at once, and gossip may not show them yet.
-func (c claimer) othersReports(ctx context.Context, have catalog.Names) []report {
+func (c claimer) othersReports(ctx context.Context, have catalog.Metadata) []report {
 	missing := func(r report) bool { return !r.answered || have.Opened && !r.runs(have) }
 	for asked := 1; ; asked++ {
 		others := slices.DeleteFunc(c.catalog.Masters(), func(n cluster.Node) bool { return n.ID == c.self })

@@ -29,7 +29,7 @@ import (
 // The name is all that ties files to a founding, so one rename changes that atomically.
 type dirs struct{ root string }
 
-func dirsOf(cfg config.Config) dirs { return dirs{filepath.Join(cfg.Data, datadir.NamesDir)} }
+func dirsOf(cfg config.Config) dirs { return dirs{filepath.Join(cfg.Data, datadir.MetadataDir)} }
 
 // dir is one directory in dirs that is not set aside.
 type dir struct {

@@ -35,7 +35,7 @@ func (r *Role) RememberKey(ctx context.Context, id seal.KeyID) error {
 }
 
 func (p *peers) rememberKey(ctx context.Context, id seal.KeyID) error {
-	return p.change(ctx, catalog.NamesChange{Step: catalog.EncryptNames, EncryptionKey: id.String()})
+	return p.change(ctx, catalog.MetadataChange{Step: catalog.EncryptMetadata, EncryptionKey: id.String()})
 }
 
 // keepEncrypting runs before a store opens, and gives the active key to whichever of the names and the

@@ -43,13 +43,13 @@ type founder struct {
 func (f *founder) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		cat, changed := f.catalog.Catalog()
-		if cat.Names().Opened {
+		if cat.Metadata().Opened {
 			await(ctx, noLimit, changed, nil)
 			continue
 		}
 		nodes, moved := f.gossip.Watch()
 		if lead, ok := f.catalog.Leader(); ok && lead.ID == f.self && f.isDue(ctx, cat, nodes) {
-			f.found(ctx, cat.Names())
+			f.found(ctx, cat.Metadata())
 		}
 		await(ctx, checkInterval, moved, nil)
 	}
@@ -59,7 +59,7 @@ func (f *founder) run(ctx context.Context) {
 // none may lead the names or have names that the catalog does not know. If a founding is under way, it
 // must have been without a leader for longer than f.patience.
 func (f *founder) isDue(ctx context.Context, cat *catalog.Catalog, nodes []cluster.Node) bool {
-	masters, have := f.catalog.Masters(), cat.Names()
+	masters, have := f.catalog.Masters(), cat.Metadata()
 	if have.Founding != f.watched {
 		f.watched, f.ledAt = have.Founding, time.Now()
 	}
@@ -68,7 +68,7 @@ func (f *founder) isDue(ctx context.Context, cat *catalog.Catalog, nodes []clust
 		return false
 	}
 	reports := f.peers.reports(ctx, masters)
-	if slices.ContainsFunc(reports, func(r report) bool { return !r.answered || r.leads(have) }) || strandedNames(have, reports) != "" {
+	if slices.ContainsFunc(reports, func(r report) bool { return !r.answered || r.leads(have) }) || strandedMetadata(have, reports) != "" {
 		f.ledAt = time.Now()
 		return false
 	}
@@ -76,10 +76,10 @@ func (f *founder) isDue(ctx context.Context, cat *catalog.Catalog, nodes []clust
 }
 
 // found proposes a new store, with this master as its founder.
-func (f *founder) found(ctx context.Context, have catalog.Names) {
+func (f *founder) found(ctx context.Context, have catalog.Metadata) {
 	store := newStoreID()
 	f.proposed.Store(&store)
-	err := f.peers.change(ctx, catalog.NamesChange{Step: catalog.FoundNames, Store: store, Founding: have.Founding + 1, Founder: f.self})
+	err := f.peers.change(ctx, catalog.MetadataChange{Step: catalog.FoundMetadata, Store: store, Founding: have.Founding + 1, Founder: f.self})
 	if err != nil {
 		f.log.Debug("the names could not be founded yet", "err", err)
 		return
@@ -108,7 +108,7 @@ func newStoreID() string {
 func foundingWaitsFor(cat *catalog.Catalog, masters, nodes []cluster.Node) string {
 	var old, down, without []string
 	for _, n := range nodes {
-		if n.Version < catalog.NamesVersion && (n.Alive || holdsCopies(cat, n.ID)) {
+		if n.Version < catalog.MetadataVersion && (n.Alive || holdsCopies(cat, n.ID)) {
 			old = append(old, addressOf(n))
 		}
 	}
@@ -132,9 +132,9 @@ func foundingWaitsFor(cat *catalog.Catalog, masters, nodes []cluster.Node) strin
 	return ""
 }
 
-// strandedNames returns advice for the operator if masters have names although the catalog knows of no founding,
+// strandedMetadata returns advice for the operator if masters have names although the catalog knows of no founding,
 // and otherwise "". The catalog has then been lost, and a new store would hide what can still be recovered.
-func strandedNames(have catalog.Names, reports []report) string {
+func strandedMetadata(have catalog.Metadata, reports []report) string {
 	var holders []string
 	for _, r := range reports {
 		if have.Founding == 0 && r.HasDirs {

@@ -33,7 +33,7 @@ func (c leaderless) Propose(context.Context, catalog.Command) (catalog.Result, e
 
 func TestTheGatePassesOnlyAVersionThatTheCatalogHasRecorded(t *testing.T) {
 	const next = names.FirstVersion + 1
-	before := catalogAfter(t, catalog.FoundNames, catalog.OpenNames)
+	before := catalogAfter(t, catalog.FoundMetadata, catalog.OpenMetadata)
 	after, _ := before.Apply(catalog.Command{Use: &catalog.Use{Version: next}})
 	upgraded, old, unseen := cluster.Node{Version: next}, cluster.Node{Version: names.FirstVersion, MasterHTTP: "old:9333"}, cluster.Node{}
 	for name, c := range map[string]struct {
@@ -73,18 +73,18 @@ func TestTheLeaderTellsTheGateWhichMasterItWaitsFor(t *testing.T) {
 	}
 }
 
-// olderNames keeps the last command. Like a leader of the first version, it cannot read a referer.
-type olderNames struct {
+// olderMetadata keeps the last command. Like a leader of the first version, it cannot read a referer.
+type olderMetadata struct {
 	names.Store
 	sent *names.Command
 }
 
-func (s olderNames) Do(_ context.Context, c names.Command) (names.Result, error) {
+func (s olderMetadata) Do(_ context.Context, c names.Command) (names.Result, error) {
 	*s.sent = c
 	return names.Result{}, nil
 }
 
-func (s olderNames) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+func (s olderMetadata) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	if q.Caller.Referer != "" || q.WithFolders || q.ForVisitor || q.WithMetadata || q.OnlyListable {
 		return names.Answer{}, volume.ErrBadRequest
 	}
@@ -101,7 +101,7 @@ func TestTheGateAsksForTheRevisionOnlyWhereItMattersAndAllKnowIt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	before := catalogAfter(t, catalog.FoundNames, catalog.OpenNames)
+	before := catalogAfter(t, catalog.FoundMetadata, catalog.OpenMetadata)
 	after, _ := before.Apply(catalog.Command{Use: &catalog.Use{Version: names.RevisedVersion}})
 	// A command that tries to record the version fails in the last cluster, which has no leader.
 	clusters := []leaderless{{now: after}, {now: before, masters: []cluster.Node{{Version: names.FirstVersion}}}, {now: before}}
@@ -120,7 +120,7 @@ func TestTheGateAsksForTheRevisionOnlyWhereItMattersAndAllKnowIt(t *testing.T) {
 			var got [3]uint8
 			for i, cat := range clusters {
 				var sent names.Command
-				g := gate{olderNames{store, &sent}, &peers{catalog: cat}, func() time.Duration { return time.Second }}
+				g := gate{olderMetadata{store, &sent}, &peers{catalog: cat}, func() time.Duration { return time.Second }}
 				if _, err := g.Do(t.Context(), c.command); err == nil {
 					got[i] = sent.Version()
 				}
@@ -131,7 +131,7 @@ func TestTheGateAsksForTheRevisionOnlyWhereItMattersAndAllKnowIt(t *testing.T) {
 		})
 	}
 	for i, want := range []error{volume.ErrBadRequest, nil} {
-		g := gate{Store: olderNames{Store: store}, peers: &peers{catalog: clusters[i]}}
+		g := gate{Store: olderMetadata{Store: store}, peers: &peers{catalog: clusters[i]}}
 		if _, err := g.Ask(t.Context(), names.Query{Caller: browser, Bucket: open, CORS: &struct{}{}}); !errors.Is(err, want) {
 			t.Errorf("a query with a referer in cluster %d: %v, want %v", i, err, want)
 		}
@@ -139,14 +139,14 @@ func TestTheGateAsksForTheRevisionOnlyWhereItMattersAndAllKnowIt(t *testing.T) {
 }
 
 func TestAnOlderLeaderListsBucketsWithoutFolders(t *testing.T) {
-	g := gate{Store: olderNames{Store: namestest.New()}}
+	g := gate{Store: olderMetadata{Store: namestest.New()}}
 	if _, err := g.Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, ListBuckets: &names.Page{}, WithFolders: true}); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestAnOlderLeaderServesSitesButNoListingThatWouldBeWrong(t *testing.T) {
-	g := gate{Store: olderNames{Store: namestest.New()}}
+	g := gate{Store: olderMetadata{Store: namestest.New()}}
 	for _, c := range []struct {
 		query names.Query
 		want  s3error.Code
@@ -174,7 +174,7 @@ func (s *askedLast) Ask(_ context.Context, q names.Query) (names.Answer, error) 
 
 func TestNotificationsAreAskedForAsAnOlderLeaderExpects(t *testing.T) {
 	store := new(askedLast)
-	g := gate{Store: store, peers: &peers{catalog: leaderless{now: catalogAfter(t, catalog.FoundNames, catalog.OpenNames)}}}
+	g := gate{Store: store, peers: &peers{catalog: leaderless{now: catalogAfter(t, catalog.FoundMetadata, catalog.OpenMetadata)}}}
 	_, err := g.Ask(t.Context(), names.Query{GetBucket: new(policy.GetBucketNotification)})
 	if err != nil || *store.query.GetBucket != policy.ListBucket {
 		t.Errorf("the leader is asked for %s: %v", *store.query.GetBucket, err)
@@ -185,7 +185,7 @@ func TestNoSessionBeginsWhileAMasterIsTooOld(t *testing.T) {
 	store := namestest.New()
 	key, caller := store.AddKey("app")
 	caller.Session = &names.Session{}
-	mixed := leaderless{now: catalogAfter(t, catalog.FoundNames, catalog.OpenNames), masters: []cluster.Node{{Version: names.FirstVersion}}}
+	mixed := leaderless{now: catalogAfter(t, catalog.FoundMetadata, catalog.OpenMetadata), masters: []cluster.Node{{Version: names.FirstVersion}}}
 	g := gate{Store: store, peers: &peers{catalog: mixed}, hold: func() time.Duration { return time.Minute }}
 	_, err := g.Ask(t.Context(), names.Query{Caller: caller, Secret: &key.AccessKey})
 	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); !tooOld {

@@ -40,7 +40,7 @@ func (t *term) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		whole := t.becameWhole.Wait()
 		cat, changed := t.catalog.Catalog()
-		have := cat.Names()
+		have := cat.Metadata()
 		switch {
 		case have.Founding != t.founding:
 			return
@@ -72,7 +72,7 @@ func (t *term) keepMembers(ctx context.Context) {
 // open applies a first command, and then has the catalog mark the store as open. After a recovery that
 // command records which blobs the sweep must spare (rule N10). Otherwise it only puts the store's id
 // into the rows, so that an empty store differs from one that is lost.
-func (t *term) open(ctx context.Context, have catalog.Names) error {
+func (t *term) open(ctx context.Context, have catalog.Metadata) error {
 	if !have.Opened {
 		if err := t.allowJournals(ctx); err != nil {
 			return fmt.Errorf("record the protocol version: %w", err)
@@ -93,7 +93,7 @@ func (t *term) open(ctx context.Context, have catalog.Names) error {
 	if err := t.keepEncrypting(ctx, answer.Summary.ActiveKey); err != nil {
 		return fmt.Errorf("keep encryption on: %w", err)
 	}
-	change := catalog.NamesChange{Step: catalog.OpenNames, Store: have.Store, Founding: have.Founding, Spared: have.Spare, Floor: answer.Summary.Floor}
+	change := catalog.MetadataChange{Step: catalog.OpenMetadata, Store: have.Store, Founding: have.Founding, Spared: have.Spare, Floor: answer.Summary.Floor}
 	if err := t.peers.change(ctx, change); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (t *term) allowJournals(ctx context.Context) error {
 }
 
 // workWhileOpen runs the leader's work until the catalog says something else of the names.
-func (t *term) workWhileOpen(ctx context.Context, have catalog.Names) {
+func (t *term) workWhileOpen(ctx context.Context, have catalog.Metadata) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -123,7 +123,7 @@ func (t *term) workWhileOpen(ctx context.Context, have catalog.Names) {
 	}
 	for ctx.Err() == nil {
 		cat, changed := t.catalog.Catalog()
-		if cat.Names() != have {
+		if cat.Metadata() != have {
 			return
 		}
 		await(ctx, noLimit, changed, nil)

@@ -144,7 +144,7 @@ func (r *Role) IsUnanimous(ctx context.Context) bool {
 	cat, _ := r.opts.Catalog.Catalog()
 	reports := r.peers.reports(ctx, r.opts.Catalog.Masters())
 	const anyIndex = 0 // a member that only lags has nothing to add
-	s := describe(cat.Names(), reports, anyIndex)
+	s := describe(cat.Metadata(), reports, anyIndex)
 	doubts := func(rep report) bool { return !rep.Compared || rep.Error != "" }
 	return s.Phase == cluster.NamesOpen && s.IsWhole() && !slices.ContainsFunc(reports, doubts)
 }

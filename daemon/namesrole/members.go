@@ -29,12 +29,12 @@ type plan struct {
 // nodes has all nodes that gossip shows. A member is removed only if it belongs to no master and does not run.
 func planMembers(founding uint64, members []consensus.Member, masters, nodes []cluster.Node) (p plan) {
 	runs := func(raftID string) bool {
-		return slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && namesID(n, founding) == raftID })
+		return slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && metadataID(n, founding) == raftID })
 	}
 	masters = slices.Clone(masters)
 	for i, n := range masters {
-		if !runs(n.NamesID) && !slices.ContainsFunc(members, func(m consensus.Member) bool { return m.RaftID == n.NamesID }) {
-			masters[i].NamesID = "" // gossip only remembers this raft id; the master may have had another since
+		if !runs(n.MetadataID) && !slices.ContainsFunc(members, func(m consensus.Member) bool { return m.RaftID == n.MetadataID }) {
+			masters[i].MetadataID = "" // gossip only remembers this raft id; the master may have had another since
 		}
 	}
 	for _, m := range members {
@@ -45,7 +45,7 @@ func planMembers(founding uint64, members []consensus.Member, masters, nodes []c
 	}
 	p.whole = len(p.remove) == 0
 	for _, n := range masters {
-		want := consensus.Member{RaftID: namesID(n, founding), Addr: n.Internal}
+		want := consensus.Member{RaftID: metadataID(n, founding), Addr: n.Internal}
 		i := slices.IndexFunc(members, func(m consensus.Member) bool { return isMember(n, founding, m) })
 		p.whole = p.whole && i >= 0 && members[i].Voter && members[i].Addr == want.Addr
 		switch {
@@ -61,18 +61,18 @@ func planMembers(founding uint64, members []consensus.Member, masters, nodes []c
 	return p
 }
 
-// namesID returns the raft id that a node announces for a founding; "" for none.
-func namesID(n cluster.Node, founding uint64) string {
+// metadataID returns the raft id that a node announces for a founding; "" for none.
+func metadataID(n cluster.Node, founding uint64) string {
 	if n.Founding != founding {
 		return ""
 	}
-	return n.NamesID
+	return n.MetadataID
 }
 
 // isMember reports whether n is the master of m. One whose raft id is not known is
 // recognised by its address.
 func isMember(n cluster.Node, founding uint64, m consensus.Member) bool {
-	if id := namesID(n, founding); id != "" {
+	if id := metadataID(n, founding); id != "" {
 		return id == m.RaftID
 	}
 	return n.Internal == m.Addr
@@ -84,7 +84,7 @@ func findMember(nodes []cluster.Node, founding uint64, m consensus.Member) (foun
 	for _, n := range nodes {
 		switch {
 		case n.Roles&cluster.RoleMaster == 0 || !isMember(n, founding, m):
-		case namesID(n, founding) != "":
+		case metadataID(n, founding) != "":
 			return n
 		case m.Addr != "" && !found.Alive:
 			found = n

@@ -12,7 +12,7 @@ func TestTheMembersOfTheNamesFollowThoseOfTheCatalog(t *testing.T) {
 	t.Parallel()
 	const founding = 5
 	up := func(id, addr string) cluster.Node {
-		return cluster.Node{Alive: true, Internal: addr, NamesID: id, Founding: founding}
+		return cluster.Node{Alive: true, Internal: addr, MetadataID: id, Founding: founding}
 	}
 	self, other := consensus.Member{RaftID: "a", Addr: "A", Voter: true}, consensus.Member{RaftID: "b", Addr: "B", Voter: true}
 	learner := consensus.Member{RaftID: "b", Addr: "B"}
@@ -30,12 +30,12 @@ func TestTheMembersOfTheNamesFollowThoseOfTheCatalog(t *testing.T) {
 		"one that is down is not promoted":  {members{learner}, nodes{{Internal: "B"}}, nil, "[] [] [] false"},
 		"one that gossip forgot stays":      {members{other}, nodes{{Internal: "B"}}, nil, "[] [] [] true"},
 		"one that is starting stays":        {members{other}, nodes{{Alive: true, Internal: "B"}}, nil, "[] [] [] true"},
-		"an id of another founding is none": {nil, nodes{{Alive: true, Internal: "B", NamesID: "b", Founding: 4}}, nil, "[] [] [] false"},
+		"an id of another founding is none": {nil, nodes{{Alive: true, Internal: "B", MetadataID: "b", Founding: 4}}, nil, "[] [] [] false"},
 		"a new id replaces the old one":     {members{other}, nodes{up("c", "B")}, nil, "[{b B true}] [{c B false}] [] false"},
 		"a new address is recorded":         {members{other}, nodes{up("b", "C")}, nil, "[] [{b C false}] [] false"},
-		"one that starts elsewhere stays":   {members{other}, nodes{{Alive: true, Internal: "C", NamesID: "b", Founding: founding}}, nil, "[] [{b C false}] [] false"},
+		"one that starts elsewhere stays":   {members{other}, nodes{{Alive: true, Internal: "C", MetadataID: "b", Founding: founding}}, nil, "[] [{b C false}] [] false"},
 		"also if nobody remembers it":       {members{other}, nodes{{Alive: true, Internal: "C"}}, nil, "[] [] [] false"},
-		"an outdated id removes nobody":     {members{other}, nodes{{Internal: "B", NamesID: "old", Founding: founding}}, nil, "[] [] [] true"},
+		"an outdated id removes nobody":     {members{other}, nodes{{Internal: "B", MetadataID: "old", Founding: founding}}, nil, "[] [] [] true"},
 		"a removed master goes":             {members{other}, nil, nil, "[{b B true}] [] [] false"},
 		"one that lost its catalog stays":   {members{other}, nil, nodes{up("b", "B")}, "[] [] [] true"},
 	} {
@@ -52,7 +52,7 @@ func TestAMemberIsNotTakenForAnEarlierMasterAtItsAddress(t *testing.T) {
 	earlier := cluster.Node{ID: "earlier", Roles: cluster.RoleMaster, Internal: "B"}
 	nowhere := cluster.Node{ID: "nowhere", Roles: cluster.RoleMaster}
 	starting := cluster.Node{ID: "starting", Roles: cluster.RoleMaster, Internal: "B", Alive: true}
-	running := cluster.Node{ID: "running", Roles: cluster.RoleMaster, Internal: "B", Alive: true, NamesID: "b", Founding: 5}
+	running := cluster.Node{ID: "running", Roles: cluster.RoleMaster, Internal: "B", Alive: true, MetadataID: "b", Founding: 5}
 	for _, tt := range []struct {
 		nodes []cluster.Node
 		addr  string

@@ -19,9 +19,9 @@ import (
 const service = "weedd.NamesRole"
 
 const (
-	methodReport peercall.Method[reportRequest, report]         = service + "/Report"
-	methodChange peercall.Method[catalog.NamesChange, struct{}] = service + "/Change"
-	methodUse    peercall.Method[catalog.Use, useResponse]      = service + "/Use"
+	methodReport peercall.Method[reportRequest, report]            = service + "/Report"
+	methodChange peercall.Method[catalog.MetadataChange, struct{}] = service + "/Change"
+	methodUse    peercall.Method[catalog.Use, useResponse]         = service + "/Use"
 )
 
 const (
@@ -52,17 +52,17 @@ type report struct {
 	SignIns *signIns `json:"sign_ins,omitempty"` // nil from an older release
 
 	// The rest is about its running member, if it has one.
-	Founding uint64  `json:"founding,omitempty"`
-	RaftID   string  `json:"raft_id,omitempty"`
-	Leads    bool    `json:"leads,omitempty"`
-	Follows  bool    `json:"follows,omitempty"`  // it has heard the leader within maxLag, or leads
-	Compared bool    `json:"compared,omitempty"` // its log with that of the present leader
-	HasNames bool    `json:"has_names,omitempty"`
-	Voters   []voter `json:"voters,omitempty"` // as it knows them
-	Applied  uint64  `json:"applied,omitempty"`
-	Size     int64   `json:"size,omitempty"`
-	Full     bool    `json:"full,omitempty"`
-	Damage   string  `json:"damage,omitempty"`
+	Founding    uint64  `json:"founding,omitempty"`
+	RaftID      string  `json:"raft_id,omitempty"`
+	Leads       bool    `json:"leads,omitempty"`
+	Follows     bool    `json:"follows,omitempty"`  // it has heard the leader within maxLag, or leads
+	Compared    bool    `json:"compared,omitempty"` // its log with that of the present leader
+	HasMetadata bool    `json:"has_names,omitempty"`
+	Voters      []voter `json:"voters,omitempty"` // as it knows them
+	Applied     uint64  `json:"applied,omitempty"`
+	Size        int64   `json:"size,omitempty"`
+	Full        bool    `json:"full,omitempty"`
+	Damage      string  `json:"damage,omitempty"`
 
 	Logged   consensus.Position  `json:"log_end,omitzero"`
 	Contents *cluster.S3Contents `json:"contents,omitempty"` // if it leads
@@ -82,11 +82,13 @@ type voter struct {
 }
 
 // runs reports whether the master has a running member of the present founding.
-func (r report) runs(have catalog.Names) bool { return r.RaftID != "" && r.Founding == have.Founding }
+func (r report) runs(have catalog.Metadata) bool {
+	return r.RaftID != "" && r.Founding == have.Founding
+}
 
-func (r report) leads(have catalog.Names) bool { return r.runs(have) && r.Leads }
+func (r report) leads(have catalog.Metadata) bool { return r.runs(have) && r.Leads }
 
-func (r report) hasNames(have catalog.Names) bool { return r.runs(have) && r.HasNames }
+func (r report) hasMetadata(have catalog.Metadata) bool { return r.runs(have) && r.HasMetadata }
 
 // mayRecover reports whether the master has damaged names of which something may remain. An older
 // release does not tell.
@@ -104,8 +106,8 @@ func (r report) kept() uint64 {
 func register(to grpc.ServiceRegistrar, cat Catalog, own func(context.Context, reportRequest) report) {
 	peercall.Register(to, service, []grpc.MethodDesc{
 		methodReport.Handler(func(ctx context.Context, req reportRequest) (report, error) { return own(ctx, req), nil }),
-		methodChange.Handler(func(ctx context.Context, change catalog.NamesChange) (struct{}, error) {
-			res, err := cat.Propose(ctx, catalog.Command{Names: &change})
+		methodChange.Handler(func(ctx context.Context, change catalog.MetadataChange) (struct{}, error) {
+			res, err := cat.Propose(ctx, catalog.Command{Metadata: &change})
 			if err != nil {
 				return struct{}{}, err
 			}
@@ -123,7 +125,7 @@ type peers struct {
 }
 
 // change has the catalog's leader apply a change.
-func (p *peers) change(ctx context.Context, change catalog.NamesChange) error {
+func (p *peers) change(ctx context.Context, change catalog.MetadataChange) error {
 	lead, ok := p.catalog.Leader()
 	if !ok {
 		return &cluster.NotLeaderError{}
@@ -162,7 +164,7 @@ func (p *peers) ask(ctx context.Context, masters []cluster.Node, req reportReque
 }
 
 // leaderOf returns the report of the leader.
-func leaderOf(have catalog.Names, reports []report) (report, bool) {
+func leaderOf(have catalog.Metadata, reports []report) (report, bool) {
 	i := slices.IndexFunc(reports, func(r report) bool { return r.leads(have) })
 	if i < 0 {
 		return report{}, false

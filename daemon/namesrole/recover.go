@@ -49,7 +49,7 @@ type Recovery struct {
 // PlanRecovery plans to continue with the names of this stopped master, or with empty to give them up.
 // It changes nothing. If the catalog is recovered too, have is what that says about the names, and
 // otherwise nil. It returns nil if there is nothing to do.
-func PlanRecovery(cfg config.Config, have *catalog.Names, empty bool) (*Recovery, error) {
+func PlanRecovery(cfg config.Config, have *catalog.Metadata, empty bool) (*Recovery, error) {
 	r := &Recovery{dirs: dirsOf(cfg), addr: cfg.InternalAddr()}
 	if have != nil && have.Store == "" && !empty {
 		return nil, nil
@@ -103,7 +103,7 @@ func (r *Recovery) chooseSource(store string) error {
 }
 
 // HasNames reports whether a master has ever had names of S3.
-func HasNames(cfg config.Config) bool {
+func HasMetadata(cfg config.Config) bool {
 	found, _ := dirsOf(cfg).list()
 	return len(found) > 0
 }

@@ -173,11 +173,11 @@ func (r *Role) CheckServed(ctx context.Context) error {
 
 // isOff reports whether there is no store, and no master that wants one.
 func (r *Role) isOff() bool {
-	if cat, _ := r.opts.Catalog.Catalog(); r.opts.Config.HasS3() || cat.Names().Store != "" {
+	if cat, _ := r.opts.Catalog.Catalog(); r.opts.Config.HasS3() || cat.Metadata().Store != "" {
 		return false
 	}
 	nodes, _ := r.opts.Gossip.Watch()
-	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && (n.S3HTTP != "" || n.NamesID != "") })
+	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && (n.S3HTTP != "" || n.MetadataID != "") })
 }
 
 // Reload applies limits that can change live.
@@ -185,8 +185,8 @@ func (r *Role) Reload(cfg config.Config) { r.hold.Store(int64(cfg.Limits.Hold)) 
 
 // StoreID returns the id of the store; "" until it has been opened.
 func (r *Role) StoreID() string {
-	if cat, _ := r.opts.Catalog.Catalog(); cat.Names().Opened {
-		return cat.Names().Store
+	if cat, _ := r.opts.Catalog.Catalog(); cat.Metadata().Opened {
+		return cat.Metadata().Store
 	}
 	return ""
 }
@@ -211,7 +211,7 @@ func (r *Role) Run(ctx context.Context) {
 func (r *Role) awaitUse(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		cat, changed := r.opts.Catalog.Catalog()
-		if r.opts.Config.HasS3() || cat.Names().Founding != 0 {
+		if r.opts.Config.HasS3() || cat.Metadata().Founding != 0 {
 			return true
 		}
 		await(ctx, noLimit, changed, nil)
@@ -241,7 +241,7 @@ func (r *Role) follow(ctx context.Context) {
 		member := r.changed.Wait()
 		cat, decided := r.opts.Catalog.Catalog()
 		nodes, moved := r.opts.Gossip.Watch()
-		have := cat.Names()
+		have := cat.Metadata()
 		state := namegroup.State{Founding: namegroup.Founding{Store: have.Store, Number: have.Founding}, NotOpen: whyClosed(cat, r.opts.Catalog.Masters, nodes)}
 		if have.Store == "" || errors.Is(state.NotOpen, errOvertaken) {
 			state.Founding = namegroup.Founding{}
@@ -272,7 +272,7 @@ var (
 
 // whyClosed says why the names are not served; nil if they are.
 func whyClosed(cat *catalog.Catalog, masters func() []cluster.Node, nodes []cluster.Node) error {
-	have := cat.Names()
+	have := cat.Metadata()
 	switch {
 	case isOvertaken(cat, nodes):
 		return errOvertaken
@@ -290,7 +290,7 @@ func whyClosed(cat *catalog.Catalog, masters func() []cluster.Node, nodes []clus
 // isOvertaken reports whether a master runs a later founding than the catalog's. Masters that return
 // after a recovery can elect a leader of their old catalog, and then learn of it only from gossip.
 func isOvertaken(cat *catalog.Catalog, nodes []cluster.Node) bool {
-	have := cat.Names()
+	have := cat.Metadata()
 	return have.Opened && slices.ContainsFunc(nodes, func(n cluster.Node) bool {
 		return n.Alive && n.ClusterID == cat.ClusterID() && n.Founding > have.Founding
 	})
@@ -326,19 +326,19 @@ func (r *Role) openMember(f namegroup.Founding, onDamage func()) (*namegroup.Mem
 		MastersOnHost: r.opts.MastersOnHost,
 		UsesVersion:   func(version uint8) bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= version },
 		Raft: consensus.Options{
-			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenNames(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
+			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenMetadata(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
 			DiskStalls: r.opts.DiskStalls,
 			MayJournal: func() bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= cluster.JournalVersion },
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-				return r.opts.Dialer.Dial(ctx, internalnet.ProtoNames, addr, "")
+				return r.opts.Dialer.Dial(ctx, internalnet.ProtoMetadata, addr, "")
 			},
 			Resolve: func(raftID string) (string, bool) { n := nodeOf(raftID, ""); return n.Internal, n.Internal != "" },
 			// Never by address: the answer is kept for as long as that member leads.
 			NodeID:  func(raftID, _ string) cluster.NodeID { return nodeOf(raftID, "").ID },
-			Version: func(raftID, addr string) uint8 { return max(nodeOf(raftID, addr).Version, catalog.NamesVersion) },
+			Version: func(raftID, addr string) uint8 { return max(nodeOf(raftID, addr).Version, catalog.MetadataVersion) },
 			Stopped: func(raftID, addr string) bool {
 				n := nodeOf(raftID, addr)
-				return n.Stopping || n.Alive && n.NamesID == ""
+				return n.Stopping || n.Alive && n.MetadataID == ""
 			},
 		},
 	})

@@ -12,11 +12,11 @@ import (
 
 const testStore = "0123456789abcdef"
 
-func catalogAfter(t *testing.T, steps ...catalog.NamesStep) *catalog.Catalog {
+func catalogAfter(t *testing.T, steps ...catalog.MetadataStep) *catalog.Catalog {
 	t.Helper()
 	cat, res := catalog.New().Apply(catalog.Command{Found: &catalog.Found{Cluster: "ours"}})
 	for _, step := range steps {
-		cat, res = cat.Apply(catalog.Command{Names: &catalog.NamesChange{Step: step, Store: testStore, Founding: 1, Founder: "a"}})
+		cat, res = cat.Apply(catalog.Command{Metadata: &catalog.MetadataChange{Step: step, Store: testStore, Founding: 1, Founder: "a"}})
 		if res.Err != nil {
 			t.Fatal(res.Err)
 		}
@@ -26,7 +26,7 @@ func catalogAfter(t *testing.T, steps ...catalog.NamesStep) *catalog.Catalog {
 
 func TestWhyTheNamesAreNotServed(t *testing.T) {
 	t.Parallel()
-	none, open := catalogAfter(t), catalogAfter(t, catalog.FoundNames, catalog.OpenNames)
+	none, open := catalogAfter(t), catalogAfter(t, catalog.FoundMetadata, catalog.OpenMetadata)
 	for name, tt := range map[string]struct {
 		cat    *catalog.Catalog
 		change func(master, server *cluster.Node)
@@ -38,7 +38,7 @@ func TestWhyTheNamesAreNotServed(t *testing.T) {
 		"a master is down":                 {none, func(m, _ *cluster.Node) { m.Alive = false }, "start m:9333"},
 		"a volume server is old":           {none, func(_, s *cluster.Node) { s.Version = 2 }, "upgrade s:8080"},
 		"an old, empty server has left":    {none, func(_, s *cluster.Node) { s.Version, s.Alive = 2, false }, "being created"},
-		"a recovery is not on file yet":    {catalogAfter(t, catalog.RecoverNames), func(_, _ *cluster.Node) {}, "being recovered"},
+		"a recovery is not on file yet":    {catalogAfter(t, catalog.RecoverMetadata), func(_, _ *cluster.Node) {}, "being recovered"},
 		"a master was recovered elsewhere": {open, func(m, _ *cluster.Node) { m.Founding = 1001 }, "newer metadata"},
 		"another cluster counts its own":   {open, func(m, _ *cluster.Node) { m.Founding, m.ClusterID = 1001, "theirs" }, "<nil>"},
 	} {
@@ -69,10 +69,10 @@ func TestOnlyDirectoriesInUseAreRecognised(t *testing.T) {
 func TestTheNewestNamesAreThoseOfTheLatestTerm(t *testing.T) {
 	t.Parallel()
 	member := func(id string, term, index uint64) report {
-		return report{answered: true, Founding: 1, RaftID: id, HasNames: true, Logged: consensus.Position{Term: term, Index: index}}
+		return report{answered: true, Founding: 1, RaftID: id, HasMetadata: true, Logged: consensus.Position{Term: term, Index: index}}
 	}
 	reports := []report{member("cut off", 2, 90), member("behind", 3, 20), member("newest", 3, 21)}
-	if best := mostAdvanced(catalog.Names{Founding: 1}, reports); best.RaftID != "newest" {
+	if best := mostAdvanced(catalog.Metadata{Founding: 1}, reports); best.RaftID != "newest" {
 		t.Errorf("%+v", best)
 	}
 }

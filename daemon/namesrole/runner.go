@@ -82,7 +82,7 @@ func (r *runner) runMember(ctx context.Context) error {
 			return err
 		}
 	}
-	r.role.opts.Gossip.SetSelf(func(n *cluster.Node) { n.NamesID, n.Founding = group.RaftID(), r.founding.Number })
+	r.role.opts.Gossip.SetSelf(func(n *cluster.Node) { n.MetadataID, n.Founding = group.RaftID(), r.founding.Number })
 	r.failure.Store(nil)
 	r.member.Store(m)
 	r.role.changed.Raise()
@@ -151,7 +151,7 @@ func (r *runner) setOthersAside(ctx context.Context, group *consensus.Group) {
 
 func (r *runner) votesInOpenStore(group *consensus.Group) bool {
 	cat, _ := r.role.opts.Catalog.Catalog()
-	return cat.Names().IsOpen() && isVoter(group)
+	return cat.Metadata().IsOpen() && isVoter(group)
 }
 
 func isVoter(group *consensus.Group) bool {
@@ -194,6 +194,6 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 		}
 	}
 	// After a start, a voter may have all its names in the log until a leader has them applied.
-	rep.HasNames = rep.Applied > 0 || isVoter(group)
+	rep.HasMetadata = rep.Applied > 0 || isVoter(group)
 	return rep
 }

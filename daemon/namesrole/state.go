@@ -27,7 +27,7 @@ func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator b
 	}
 	cat, _ := r.opts.Catalog.Catalog()
 	nodes, _ := r.opts.Gossip.Watch()
-	have, masters := cat.Names(), r.opts.Catalog.Masters()
+	have, masters := cat.Metadata(), r.opts.Catalog.Masters()
 	reports := r.peers.reports(ctx, masters)
 	lead, _ := leaderOf(have, reports)
 	if slices.ContainsFunc(reports, func(r report) bool { return r.runs(have) && r.Follows && r.Applied < lead.Applied }) {
@@ -42,7 +42,7 @@ func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator b
 	case isOvertaken(cat, nodes):
 		s.Phase, s.WaitsFor = cluster.NamesUnknown, errOvertaken.Error()
 	case !have.Opened:
-		obstacle := cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedNames(have, reports))
+		obstacle := cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedMetadata(have, reports))
 		s.WaitsFor = cmp.Or(obstacle, s.WaitsFor)
 		needsOperator = obstacle != "" && allRun(masters)
 	case s.Leader == "" && !mastersLed: // recovering the names alone would not help
@@ -58,7 +58,7 @@ func allRun(masters []cluster.Node) bool {
 // describe turns the masters' reports into the state of the names. It matches each master with a
 // voter, as the leader or else the most advanced member knows them, and lists the voters that are left
 // over too. A follower counts as current if it has applied the index current.
-func describe(have catalog.Names, reports []report, current uint64) cluster.NamesState {
+func describe(have catalog.Metadata, reports []report, current uint64) cluster.NamesState {
 	s := cluster.NamesState{Store: have.Store, Founding: have.Founding}
 	best := mostAdvanced(have, reports)
 	lead, led := leaderOf(have, reports)
@@ -78,10 +78,10 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 			m.Keys = &cluster.EncryptionKeys{IDs: seal.Texts(keys), Unsaved: seal.Texts(r.UnsavedKeys)}
 		}
 		m.KeyFileTrouble, m.FailingIssuer = r.KeyFileTrouble, r.failingIssuer()
-		id := namesID(r.node, have.Founding)
+		id := metadataID(r.node, have.Founding)
 		if r.runs(have) {
 			id = r.RaftID
-			m.HasNames, m.Applied, m.Size, m.Full = r.HasNames, r.Applied, r.Size, r.Full
+			m.HasNames, m.Applied, m.Size, m.Full = r.HasMetadata, r.Applied, r.Size, r.Full
 			m.Lag = applied - r.Applied
 			m.Current = led && r.Follows && r.Applied >= current
 		}
@@ -104,17 +104,17 @@ func describe(have catalog.Names, reports []report, current uint64) cluster.Name
 }
 
 // phaseOf returns the phase, and why the names are not served.
-func phaseOf(have catalog.Names, reports []report, led bool) (cluster.NamesPhase, string) {
-	mayHaveNames := func(r report) bool { return !r.runs(have) || r.HasNames }
-	mayHaveNamesAtHand := func(r report) bool { return r.answered && mayHaveNames(r) }
+func phaseOf(have catalog.Metadata, reports []report, led bool) (cluster.NamesPhase, string) {
+	mayHaveMetadata := func(r report) bool { return !r.runs(have) || r.HasMetadata }
+	mayHaveMetadataAtHand := func(r report) bool { return r.answered && mayHaveMetadata(r) }
 	switch {
 	case have.Store == "":
 		return cluster.NamesWaiting, "the leader is about to create the metadata"
 	case !have.Opened:
 		return cluster.NamesFounding, "the new metadata is ready once all masters have a copy"
-	case len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveNames):
+	case len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveMetadata):
 		return cluster.NamesLost, lostAdvice(reports)
-	case !led && len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveNamesAtHand):
+	case !led && len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveMetadataAtHand):
 		return cluster.NamesOpen, "the metadata has no leader, and no running master has it; start the masters that are down; " +
 			"if those are permanently lost, " + lostAdvice(reports)
 	case !led:
@@ -146,9 +146,9 @@ func recoverAdvice(best report) string {
 }
 
 // mostAdvanced returns the report of the master with the newest names; the zero report if none has any.
-func mostAdvanced(have catalog.Names, reports []report) (best report) {
+func mostAdvanced(have catalog.Metadata, reports []report) (best report) {
 	for _, r := range reports {
-		if r.hasNames(have) && (!best.answered || r.Logged.After(best.Logged)) {
+		if r.hasMetadata(have) && (!best.answered || r.Logged.After(best.Logged)) {
 			best = r
 		}
 	}
@@ -160,7 +160,7 @@ func mostAdvanced(have catalog.Names, reports []report) (best report) {
 // back, or the only one that has them.
 func (r *Role) CheckRemoval(ctx context.Context, master string) error {
 	cat, _ := r.opts.Catalog.Catalog()
-	have := cat.Names()
+	have := cat.Metadata()
 	if !have.Opened {
 		return nil
 	}
@@ -169,7 +169,7 @@ func (r *Role) CheckRemoval(ctx context.Context, master string) error {
 		return nil
 	}
 	advice := recoverAdvice(mostAdvanced(have, reports))
-	if !slices.ContainsFunc(reports, func(r report) bool { return r.hasNames(have) }) {
+	if !slices.ContainsFunc(reports, func(r report) bool { return r.hasMetadata(have) }) {
 		advice = "if it is permanently lost, see --empty-names in weedd recover --help"
 	}
 	return fmt.Errorf("%w: the metadata of S3 has no majority without master %s; start it; %s", volume.ErrBadRequest, master, advice)

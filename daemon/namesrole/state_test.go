@@ -9,9 +9,9 @@ import (
 )
 
 func TestAdviceForNamesWithoutALeaderSaysWhereToRecover(t *testing.T) {
-	have := catalog.Names{Store: "s", Founding: 1, Opened: true}
+	have := catalog.Metadata{Store: "s", Founding: 1, Opened: true}
 	empty := report{node: cluster.Node{MasterHTTP: "empty:9333"}, answered: true, Founding: 1, RaftID: "e"}
-	intact := report{node: cluster.Node{MasterHTTP: "intact:9333"}, answered: true, Founding: 1, RaftID: "i", HasNames: true}
+	intact := report{node: cluster.Node{MasterHTTP: "intact:9333"}, answered: true, Founding: 1, RaftID: "i", HasMetadata: true}
 	damaged := report{node: cluster.Node{MasterHTTP: "damaged:9333"}, answered: true, Founding: 1, RaftID: "d", Error: "damaged"}
 	starting := report{node: cluster.Node{MasterHTTP: "starting:9333"}, answered: true}
 	down := report{node: cluster.Node{MasterHTTP: "down:9333"}}

@@ -34,7 +34,7 @@ type passLab struct {
 }
 
 func newPassLab(t *testing.T, h habits, versioning names.Versioning) *passLab {
-	l := &passLab{fakeSource: newFakeSource(t, h, versioning), store: &rewrite.Store{Names: namestest.New(), Blobs: new(blobstest.Store)}}
+	l := &passLab{fakeSource: newFakeSource(t, h, versioning), store: &rewrite.Store{Metadata: namestest.New(), Blobs: new(blobstest.Store)}}
 	l.source, l.client = l.open(), importcall.Client{Client: l.call}
 	var err error
 	l.bucket, err = l.client.Begin(t.Context(), "photos", "http://source", names.CreateBucket{})
@@ -72,7 +72,7 @@ func (l *passLab) call(ctx context.Context, c admincall.Call) error {
 		}
 		f := importcall.Calls[c.Name]
 		if f == nil {
-			f = admincall.NamesCalls[c.Name]
+			f = admincall.MetadataCalls[c.Name]
 		}
 		result, err := f(ctx, admincall.Master{Store: l.store, IsUnanimous: func(context.Context) bool { return true }}, in, c.Out)
 		if err != nil {
@@ -124,7 +124,7 @@ func (l *passLab) settle() Result {
 func (l *passLab) stored() (versions []names.Object) {
 	ask := func(q names.Query) names.Answer {
 		q.Caller, q.Bucket = admincall.Admin, names.BucketRef{Name: "photos"}
-		answer, err := l.store.Names.Ask(l.t.Context(), q)
+		answer, err := l.store.Metadata.Ask(l.t.Context(), q)
 		l.must(err)
 		return answer
 	}
@@ -146,7 +146,7 @@ func (l *passLab) stored() (versions []names.Object) {
 func (l *passLab) bytesOf(o names.Object) []byte {
 	var body bytes.Buffer
 	for _, p := range o.Parts {
-		answer, err := l.store.Names.Ask(l.t.Context(), names.Query{Caller: admincall.Admin, GetBlobs: &names.GetBlobs{Contents: []names.ContentID{p.Content}}})
+		answer, err := l.store.Metadata.Ask(l.t.Context(), names.Query{Caller: admincall.Admin, GetBlobs: &names.GetBlobs{Contents: []names.ContentID{p.Content}}})
 		l.must(err)
 		for _, b := range answer.Blobs[0] {
 			l.must(l.store.ReadBlob(l.t.Context(), &body, b))

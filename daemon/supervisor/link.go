@@ -58,7 +58,7 @@ type report struct {
 	Trouble  string // why its node does not use the disk
 	Failure  string // why its node ends
 
-	LeadsNames       bool
+	LeadsMetadata    bool
 	MastersElsewhere []string
 }
 

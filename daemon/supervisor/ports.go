@@ -120,7 +120,7 @@ func (w *worker) fitnessFor(p port) int {
 		return running
 	case !r.Ready || r.Trouble != "":
 		return sound
-	case r.LeadsNames && p.forMasters:
+	case r.LeadsMetadata && p.forMasters:
 		return leading
 	}
 	return ready

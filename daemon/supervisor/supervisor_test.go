@@ -135,10 +135,10 @@ func TestConnectionsGoToTheFittestNodes(t *testing.T) {
 		return w
 	}
 	fittestFirst := []*worker{
-		with(func(w *worker) { w.report.LeadsNames = true }),
+		with(func(w *worker) { w.report.LeadsMetadata = true }),
 		with(func(*worker) {}),
 		with(func(w *worker) { w.report.Ready = false }),
-		with(func(w *worker) { w.report.LeadsNames, w.report.Sight.Trouble = true, cluster.DiskHanging }),
+		with(func(w *worker) { w.report.LeadsMetadata, w.report.Sight.Trouble = true, cluster.DiskHanging }),
 	}
 	never := []*worker{
 		with(func(w *worker) { w.report.IsMaster = false }),

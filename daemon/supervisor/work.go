@@ -217,10 +217,10 @@ func (w *work) noteNode() {
 	w.mu.Unlock()
 	if node != nil {
 		ready, trouble := len(node.Reasons()) == 0, node.DiskTrouble()
-		leads, masters := node.LeadsNames(), node.MastersElsewhere()
+		leads, masters := node.LeadsMetadata(), node.MastersElsewhere()
 		w.change(func() {
 			w.report.Ready, w.report.Trouble = ready, trouble
-			w.report.LeadsNames, w.report.MastersElsewhere = leads, masters
+			w.report.LeadsMetadata, w.report.MastersElsewhere = leads, masters
 		})
 	}
 }

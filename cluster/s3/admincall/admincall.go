@@ -177,15 +177,15 @@ func decodeWithLength[M names.Message](in io.Reader) (none M, _ error) {
 // ErrNotAllowed refuses a message that its call is not meant for.
 var ErrNotAllowed = fmt.Errorf("%w: neither a backup nor a restore sends this message", volume.ErrBadRequest)
 
-// NamesCalls pass on a query or a command.
-var NamesCalls = map[string]Func{queryCall: WithMessage(query), commandCall: WithMessage(command)}
+// MetadataCalls pass on a query or a command.
+var MetadataCalls = map[string]Func{queryCall: WithMessage(query), commandCall: WithMessage(command)}
 
 func query(ctx context.Context, m Master, q names.Query, _ io.Reader, _ io.Writer) (any, error) {
 	if q.TargetSecret != nil {
 		return nil, ErrNotAllowed
 	}
 	q.Caller = Admin
-	answer, err := m.Names.Ask(ctx, q)
+	answer, err := m.Metadata.Ask(ctx, q)
 	if !m.LostKey(err).IsZero() { // the access key comes without its secret, since a restore may be the way back
 		err = nil
 	}
@@ -212,7 +212,7 @@ func command(ctx context.Context, m Master, c names.Command, _ io.Reader, _ io.W
 	if c.UpdateObject != nil {
 		c.Via = names.ViaRestore
 	}
-	return ReplyWith(m.Names.Do(ctx, c))
+	return ReplyWith(m.Metadata.Do(ctx, c))
 }
 
 // ContentOf returns the content that a command of a restore brings, or nil.

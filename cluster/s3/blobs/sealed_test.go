@@ -214,7 +214,7 @@ func newStore(t *testing.T, fileSize int64, holder volume.NodeID, parts [][]byte
 	}
 	object := names.Object{Key: "k", Size: size, Meta: names.Meta{ACL: rights.PublicRead}}
 	do(names.Command{RestoreObject: &names.RestoreObject{Object: object, Upload: upload.ID}})
-	return store{s3.New(s3.Options{Names: rows, Blobs: l.Cluster, Log: slog.New(slog.DiscardHandler)}), append(s.edges, size)}
+	return store{s3.New(s3.Options{Metadata: rows, Blobs: l.Cluster, Log: slog.New(slog.DiscardHandler)}), append(s.edges, size)}
 }
 
 // get returns the response to a range, without the headers in which stores may differ.

@@ -21,7 +21,7 @@ import (
 
 // Handlers has an s3request.Handler for each operation. Safe for concurrent use.
 type Handlers struct {
-	names names.Store
+	metadata names.Store
 }
 
 // New returns the handlers of a store.
@@ -29,7 +29,7 @@ func New(store names.Store) *Handlers { return &Handlers{store} }
 
 // get returns the bucket of r, if the caller may do act.
 func (h *Handlers) get(r *s3request.Request, act policy.Action) (*names.Bucket, error) {
-	answer, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: &act})
+	answer, err := h.metadata.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: &act})
 	return answer.Bucket, err
 }
 
@@ -48,7 +48,7 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), CreateBucket: &create})
+	_, err = h.metadata.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), CreateBucket: &create})
 	inDefaultRegion := create.Region == ""
 	if s3error.CodeOf(err) == s3error.BucketAlreadyOwnedByYou && inDefaultRegion && create.Tags == nil {
 		err = h.createAgain(r, create, err) // nil if the bucket is as requested, and else the same refusal
@@ -135,7 +135,7 @@ func (h *Handlers) Head(w http.ResponseWriter, r *s3request.Request) error {
 	} else {
 		q.GetBucket = new(policy.ListBucket)
 	}
-	answer, err := h.names.Ask(r.Context(), q)
+	answer, err := h.metadata.Ask(r.Context(), q)
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (h *Handlers) Head(w http.ResponseWriter, r *s3request.Request) error {
 
 // Delete is DeleteBucket.
 func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
-	if _, err := h.names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), DeleteBucket: &struct{}{}}); err != nil {
+	if _, err := h.metadata.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: r.BucketRef(), DeleteBucket: &struct{}{}}); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
@@ -216,7 +216,7 @@ func (h *Handlers) listBuckets(r *s3request.Request, after string, limit int) (l
 	region := r.Query.Get("bucket-region")
 	for {
 		page := names.Page{Prefix: r.Query.Get("prefix"), After: after, Limit: names.MaxPage}
-		answer, err := r.List(h.names, names.Query{ListBuckets: &page, WithFolders: isForConsole(r)}, page.Limit)
+		answer, err := r.List(h.metadata, names.Query{ListBuckets: &page, WithFolders: isForConsole(r)}, page.Limit)
 		if err != nil {
 			return list, err
 		}

@@ -38,7 +38,7 @@ func (h *Handlers) listPage(r *s3request.Request, after string, query func(names
 	l.page = names.Page{Prefix: r.Query.Get("prefix"), Delimiter: r.Query.Get("delimiter"), After: after, Limit: min(max(l.maxKeys, 1), names.MaxPage)}
 	q := query(l.page)
 	q.WithMetadata = l.withMetadata
-	if l.Answer, err = r.List(h.names, q, l.page.Limit); err != nil {
+	if l.Answer, err = r.List(h.metadata, q, l.page.Limit); err != nil {
 		return nil, err
 	}
 	if l.maxKeys == 0 { // the client wants no keys; the query for one has only checked its right

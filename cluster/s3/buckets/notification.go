@@ -40,7 +40,7 @@ func (h *Handlers) ListWebhooks(w http.ResponseWriter, r *s3request.Request) err
 	if _, err := h.get(r, policy.PutBucketNotification); err != nil {
 		return err
 	}
-	targets, err := names.ListTargets(r.Context(), h.names)
+	targets, err := names.ListTargets(r.Context(), h.metadata)
 	if err != nil {
 		return err
 	}

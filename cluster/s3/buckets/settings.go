@@ -43,7 +43,7 @@ func (h *Handlers) Get(s Setting) s3request.Handler {
 func (h *Handlers) Put(s Setting) s3request.Handler {
 	return func(w http.ResponseWriter, r *s3request.Request) error {
 		read := func(b *names.Bucket) (names.UpdateBucket, error) { return s.read(r, b) }
-		return s3request.UpdateBucket(w, r, h.names, s.put, cmp.Or(s.putStatus, http.StatusOK), read)
+		return s3request.UpdateBucket(w, r, h.metadata, s.put, cmp.Or(s.putStatus, http.StatusOK), read)
 	}
 }
 
@@ -66,7 +66,7 @@ func (h *Handlers) Remove(s Setting) s3request.Handler {
 				return nil
 			}
 		}
-		return s3request.UpdateBucket(w, r, h.names, act, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) { return s.none, nil })
+		return s3request.UpdateBucket(w, r, h.metadata, act, http.StatusNoContent, func(*names.Bucket) (names.UpdateBucket, error) { return s.none, nil })
 	}
 }
 

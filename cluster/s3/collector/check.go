@@ -21,11 +21,11 @@ const (
 	// Sweeping is the operator's consent. It ends the sparing after a recovery (rule N10), and deletes the
 	// orphans however many they are.
 	Sweeping Phase = "sweep"
-	// CheckingNames looks for the blob of each row, and CheckingBlobs for the row of each blob. They change
+	// CheckingMetadata looks for the blob of each row, and CheckingBlobs for the row of each blob. They change
 	// nothing, and read only the indexes of volumes; the scrub reads the bytes.
-	CheckingNames Phase = "names"
-	CheckingBlobs Phase = "blobs"
-	// Accepting takes the place of CheckingNames. It also records that the operator accepts the loss of
+	CheckingMetadata Phase = "names"
+	CheckingBlobs    Phase = "blobs"
+	// Accepting takes the place of CheckingMetadata. It also records that the operator accepts the loss of
 	// the missing blobs. That removes nothing, so a restore can still repair their objects.
 	Accepting Phase = "accept"
 	// Foreseeing stands alone. It lists the blobs that would be missing without the cursor's volume.
@@ -117,7 +117,7 @@ func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
 		}
 	}
 	w := &walk{store: s, volumes: ids, oneVolume: from.Phase == Foreseeing, step: Step{Volumes: len(ids), Next: &from}}
-	if from.Phase == CheckingNames || from.Phase == Accepting {
+	if from.Phase == CheckingMetadata || from.Phase == Accepting {
 		if w.damaged, err = s.Volumes.Damaged(ctx); err != nil {
 			return Step{}, fmt.Errorf("ask what the scrub has found: %w", err)
 		}
@@ -187,10 +187,10 @@ func (w *walk) advance(ctx context.Context) (err error) {
 	var id volume.ID // of the page's volume
 	switch at.Phase {
 	case Sweeping:
-		nextPhase := &Cursor{Phase: CheckingNames}
+		nextPhase := &Cursor{Phase: CheckingMetadata}
 		id, err = w.scanPage(ctx, at, nextPhase, w.sweep)
-	case CheckingNames, Accepting, Foreseeing:
-		id, err = w.checkNames(ctx, at)
+	case CheckingMetadata, Accepting, Foreseeing:
+		id, err = w.checkMetadata(ctx, at)
 	case CheckingBlobs:
 		id, err = w.scanPage(ctx, at, nil, w.countUnnamed) // nil: no phase follows
 	default:
@@ -244,7 +244,7 @@ func (w *walk) countUnnamed(_ context.Context, _ volume.ID, page scannedPage) er
 // checkNames checks one page of the rows that S3's metadata has for its blobs, from the cursor at, and only as far as
 // they are of one volume. It counts the rows, records the blobs that are in use but lost, and moves w's cursor behind
 // the page. It returns that volume, also with an error about it; 0 if no row is left or none could be read.
-func (w *walk) checkNames(ctx context.Context, at Cursor) (volume.ID, error) {
+func (w *walk) checkMetadata(ctx context.Context, at Cursor) (volume.ID, error) {
 	after := volume.FileID{Volume: at.Volume, Key: at.Key}
 	rows, err := w.store.rows(ctx, names.BlobRows{After: after, Limit: names.MaxPage, Bare: w.bare})
 	switch {
@@ -327,7 +327,7 @@ func (s *Step) addMissing(row names.BlobRow) {
 func (s Store) rows(ctx context.Context, page names.BlobRows) ([]names.BlobRow, error) {
 	a, err := s.ask(ctx, names.Query{BlobRows: &page})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %v", errNames, err)
+		return nil, fmt.Errorf("%w: %v", errMetadata, err)
 	}
 	return a.BlobRows, nil
 }

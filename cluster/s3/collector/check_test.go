@@ -36,8 +36,8 @@ func TestCheckSortsAllBlobs(t *testing.T) {
 		delete(l.volumes.files[2], large[2100].ID.Key)
 		delete(l.volumes.files, 3)
 		l.volumes.files[5][small[2].ID.Key] = needle.LostSize
-		l.names.asked = func(names.Query) { time.Sleep(time.Second) } // so that there are many steps
-		got := l.walk(collector.CheckingNames)
+		l.metadata.asked = func(names.Query) { time.Sleep(time.Second) } // so that there are many steps
+		got := l.walk(collector.CheckingMetadata)
 		want := collector.Counts{Named: amount(2503), Missing: amount(3), Garbage: amount(2), Orphans: amount(3), Young: amount(1)}
 		missing := []collector.Missing{
 			{Bucket: "photos", Key: "large", Blob: large[2100].ID.String(), Size: blobSize},
@@ -55,7 +55,7 @@ func TestCheckNamesTheObjectOfADamagedBlob(t *testing.T) {
 		blob := l.put("a", l.store(1, 1))[1].ID
 		l.volumes.damaged = map[volume.FileID]bool{{Volume: 1, Key: blob.Key}: true}
 		want := []collector.Missing{{Bucket: "photos", Key: "a", Blob: blob.String(), Size: blobSize}}
-		if got := l.walk(collector.CheckingNames); !slices.Equal(got.Missing, want) {
+		if got := l.walk(collector.CheckingMetadata); !slices.Equal(got.Missing, want) {
 			t.Errorf("got %+v", got)
 		}
 	})
@@ -65,12 +65,12 @@ func TestCheckSkipsAVolumeThatFails(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.put("a", l.store(1, 2))
 		l.volumes.fails[1] = volume.ErrUnavailable
-		got := l.walk(collector.CheckingNames)
+		got := l.walk(collector.CheckingMetadata)
 		if got.Counts != (collector.Counts{Named: amount(1)}) || len(got.Skipped) != 2 || got.Skipped[0].Volume != 1 || got.Skipped[1].Volume != 1 {
 			t.Errorf("got %+v", got)
 		}
-		l.names.refuses = func(names.Query) bool { return true }
-		for phase, want := range map[collector.Phase]error{collector.CheckingNames: volume.ErrUnavailable, collector.CheckingBlobs: volume.ErrUnavailable, "": volume.ErrBadRequest} {
+		l.metadata.refuses = func(names.Query) bool { return true }
+		for phase, want := range map[collector.Phase]error{collector.CheckingMetadata: volume.ErrUnavailable, collector.CheckingBlobs: volume.ErrUnavailable, "": volume.ErrBadRequest} {
 			if _, err := l.Step(t.Context(), collector.Cursor{Phase: phase}); !errors.Is(err, want) {
 				t.Errorf("phase %q without names: %v", phase, err)
 			}
@@ -81,11 +81,11 @@ func TestCheckSkipsAVolumeThatFails(t *testing.T) {
 func TestAnObjectThatIsDeletedDuringTheCheckIsNotMissing(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		l.put("a", l.store(1))
-		l.names.asked = func(names.Query) {
+		l.metadata.asked = func(names.Query) {
 			l.remove("a")
 			clear(l.volumes.files[1])
 		}
-		if got := l.walk(collector.CheckingNames); got.Counts != (collector.Counts{Named: amount(1)}) {
+		if got := l.walk(collector.CheckingMetadata); got.Counts != (collector.Counts{Named: amount(1)}) {
 			t.Errorf("got %+v", got)
 		}
 	})
@@ -144,7 +144,7 @@ func TestAnAcceptedLossStaysListedAndHidesNoOther(t *testing.T) {
 			t.Errorf("accepting: %+v", got)
 		}
 		l.volumes.change(func() { delete(l.volumes.files[2], later[0].ID.Key) })
-		got := l.walk(collector.CheckingNames)
+		got := l.walk(collector.CheckingMetadata)
 		if c := got.Counts; c.Accepted.Blobs != names.MaxPage+1 || c.Missing.Blobs != 1 || len(got.Missing) != names.MaxPage+2 || l.summary().Usage.Objects != 2 {
 			t.Errorf("after another loss: %+v, %d listed", c, len(got.Missing))
 		}

@@ -53,18 +53,18 @@ type Space struct {
 
 // Store is the two halves of one store.
 type Store struct {
-	Names   names.Store
-	Volumes Volumes
+	Metadata names.Store
+	Volumes  Volumes
 }
 
 func (s Store) ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	q.Caller.Admin = true
-	return s.Names.Ask(ctx, q)
+	return s.Metadata.Ask(ctx, q)
 }
 
 func (s Store) do(ctx context.Context, c names.Command) error {
 	c.Caller.Admin = true
-	_, err := s.Names.Do(ctx, c)
+	_, err := s.Metadata.Do(ctx, c)
 	return err
 }
 

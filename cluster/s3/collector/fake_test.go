@@ -111,8 +111,8 @@ func (v *fakeVolumes) Delete(ctx context.Context, d volume.Deletions) ([]volume.
 	return out, nil
 }
 
-// fakeNames adds faults and counts to the names.
-type fakeNames struct {
+// fakeMetadata adds faults and counts to the names.
+type fakeMetadata struct {
 	*namestest.Store
 	writes  atomic.Int64
 	mu      sync.Mutex
@@ -120,12 +120,12 @@ type fakeNames struct {
 	asked   func(names.Query) // is called after each answer
 }
 
-func (n *fakeNames) Do(ctx context.Context, c names.Command) (names.Result, error) {
+func (n *fakeMetadata) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	n.writes.Add(1)
 	return n.Store.Do(ctx, c)
 }
 
-func (n *fakeNames) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+func (n *fakeMetadata) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	n.mu.Lock()
 	refused, asked := n.refuses != nil && n.refuses(q), n.asked
 	n.mu.Unlock()
@@ -157,7 +157,7 @@ var (
 type lab struct {
 	collector.Store
 	t         *testing.T
-	names     *fakeNames
+	metadata  *fakeMetadata
 	volumes   *fakeVolumes
 	collector *collector.Collector
 }
@@ -165,10 +165,10 @@ type lab struct {
 func inLab(t *testing.T, test func(*testing.T, *lab)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := &lab{t: t, names: &fakeNames{Store: namestest.New()},
+		l := &lab{t: t, metadata: &fakeMetadata{Store: namestest.New()},
 			volumes:   &fakeVolumes{ceiling: 1, files: map[volume.ID]map[volume.Key]int32{}, fails: map[volume.ID]error{}, deletes: map[volume.ID]int{}},
 			collector: collector.New(collector.Options{GarbageAfter: garbageAfter, Now: time.Now, Log: slog.New(slog.DiscardHandler)})}
-		l.Store = collector.Store{Names: l.names, Volumes: l.volumes}
+		l.Store = collector.Store{Metadata: l.metadata, Volumes: l.volumes}
 		l.must(names.Command{CreateBucket: &names.CreateBucket{}, Bucket: photos})
 		test(t, l)
 	})
@@ -195,7 +195,7 @@ func (l *lab) pass(d time.Duration) {
 
 func (l *lab) do(c names.Command) error {
 	c.Caller = admin
-	_, err := l.names.Store.Do(l.t.Context(), c)
+	_, err := l.metadata.Store.Do(l.t.Context(), c)
 	return err
 }
 
@@ -251,7 +251,7 @@ func (l *lab) remove(key string) {
 }
 
 func (l *lab) summary() names.Summary {
-	a, err := l.names.Store.Ask(l.t.Context(), names.Query{Caller: admin, Summary: new(struct{})})
+	a, err := l.metadata.Store.Ask(l.t.Context(), names.Query{Caller: admin, Summary: new(struct{})})
 	if err != nil {
 		l.t.Fatal(err)
 	}

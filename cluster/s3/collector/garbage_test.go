@@ -185,11 +185,11 @@ func TestAnIdleCollectorWritesNothing(t *testing.T) {
 		stop := l.start()
 		l.put("a", l.store(1))
 		l.pass(day)
-		before := l.names.writes.Load()
+		before := l.metadata.writes.Load()
 		l.volumes.change(func() { l.volumes.listed = func() { t.Error("it has swept again") } })
 		l.pass(2 * day)
-		if l.names.writes.Load() != before {
-			t.Errorf("it has written %d commands", l.names.writes.Load()-before)
+		if l.metadata.writes.Load() != before {
+			t.Errorf("it has written %d commands", l.metadata.writes.Load()-before)
 		}
 		stop()
 		if l.collector.State() != (collector.State{}) {

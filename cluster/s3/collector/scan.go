@@ -26,8 +26,8 @@ func (p scannedPage) isLast() bool { return p.next == 0 }
 // hasUnnamed reports whether any file of the page has no row.
 func (p scannedPage) hasUnnamed() bool { return len(p.young)+len(p.spared)+len(p.orphans) > 0 }
 
-// errNames marks a failure of the names, which says nothing about a volume.
-var errNames = fmt.Errorf("%w: the names cannot be read", volume.ErrUnavailable)
+// errMetadata marks a failure of the names, which says nothing about a volume.
+var errMetadata = fmt.Errorf("%w: the names cannot be read", volume.ErrUnavailable)
 
 // scan compares a page of a volume with the names. A volume that is gone has no files.
 func (s Store) scan(ctx context.Context, id volume.ID, from volume.Key) (page scannedPage, err error) {
@@ -44,7 +44,7 @@ func (s Store) scan(ctx context.Context, id volume.ID, from volume.Key) (page sc
 
 // isAboutVolume reports whether err concerns one volume, so that work on others can go on.
 func isAboutVolume(ctx context.Context, err error) bool {
-	return ctx.Err() == nil && !errors.Is(err, errNames)
+	return ctx.Err() == nil && !errors.Is(err, errMetadata)
 }
 
 // classify asks the names which of a volume's files have no row, and sorts those by their keys: from before a
@@ -59,7 +59,7 @@ func (s Store) classify(ctx context.Context, id volume.ID, files []blobpeer.File
 		}
 		a, err := s.ask(ctx, names.Query{Unnamed: &names.Unnamed{Volume: id, Keys: keys}}) // floor and rows are from one snapshot
 		if err != nil {
-			return page, fmt.Errorf("%w: %v", errNames, err)
+			return page, fmt.Errorf("%w: %v", errMetadata, err)
 		}
 		slices.Sort(a.Unnamed)
 		for _, f := range batch {

@@ -47,13 +47,13 @@ func TestAnUploadThatTheFloorOvertakesFails(t *testing.T) {
 func TestAFailedQueryIsNoMissingRow(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		named, orphan := l.put("a", l.store(1)), l.store(1)
-		l.names.refuses = func(q names.Query) bool { return q.Unnamed != nil }
+		l.metadata.refuses = func(q names.Query) bool { return q.Unnamed != nil }
 		defer l.start()()
 		l.pass(day)
 		l.expectStored("while the names fail", named, orphan)
-		l.names.mu.Lock()
-		l.names.refuses = nil
-		l.names.mu.Unlock()
+		l.metadata.mu.Lock()
+		l.metadata.refuses = nil
+		l.metadata.mu.Unlock()
 		l.pass(time.Hour + time.Minute)
 		l.expectStored("afterwards", named)
 	})
@@ -107,7 +107,7 @@ func TestAfterARecoveryOldBlobsWaitForTheOperator(t *testing.T) {
 		defer l.start()()
 		l.pass(2 * day)
 		l.expectStored("without consent", old)
-		if got := l.walk(collector.CheckingNames).Counts; got.Spared.Blobs != 2 || !l.collector.State().Spares {
+		if got := l.walk(collector.CheckingMetadata).Counts; got.Spared.Blobs != 2 || !l.collector.State().Spares {
 			t.Errorf("the check reports %+v, the collector %+v", got, l.collector.State())
 		}
 		l.expectStored("after a check", old)

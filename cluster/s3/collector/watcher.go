@@ -217,10 +217,10 @@ func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.File
 	if !f.due && !mayBeMended {
 		return nil
 	}
-	w := &walk{store: t.store, damaged: damaged, oneVolume: true, bare: true, step: Step{Next: &Cursor{Phase: CheckingNames, Volume: id}}}
+	w := &walk{store: t.store, damaged: damaged, oneVolume: true, bare: true, step: Step{Next: &Cursor{Phase: CheckingMetadata, Volume: id}}}
 	var owners []uint64
 	for elsewhere := t.loss.Blobs - f.lost.Blobs; w.step.Next != nil; {
-		if _, err := w.checkNames(ctx, *w.step.Next); err != nil {
+		if _, err := w.checkMetadata(ctx, *w.step.Next); err != nil {
 			return err
 		}
 		for _, m := range w.step.Missing {

@@ -49,7 +49,7 @@ func (w *watchLab) Keys(ctx context.Context, id volume.ID, from volume.Key) (blo
 func startWatching(l *lab) *watchLab {
 	w := &watchLab{fakeVolumes: l.volumes, lab: l, doubt: "a", epochs: map[volume.ID]volume.Epoch{}}
 	var running sync.WaitGroup
-	running.Go(func() { w.watcher.Run(l.t.Context(), l.names, w, w.decided.Wait, slog.New(slog.DiscardHandler)) })
+	running.Go(func() { w.watcher.Run(l.t.Context(), l.metadata, w, w.decided.Wait, slog.New(slog.DiscardHandler)) })
 	l.t.Cleanup(running.Wait)
 	return w
 }
@@ -135,7 +135,7 @@ func TestTheWatcherOfAnIdleStoreScansAndWritesNothing(t *testing.T) {
 		w.listings.Store(0)
 		w.decided.Raise()
 		w.expectLost(2*time.Hour, 1, 1, "later")
-		if listings, writes := w.listings.Load(), l.names.writes.Load(); listings+writes > 0 {
+		if listings, writes := w.listings.Load(), l.metadata.writes.Load(); listings+writes > 0 {
 			t.Errorf("%d listings, %d writes", listings, writes)
 		}
 	})

@@ -32,7 +32,7 @@ var admin = names.Caller{Admin: true}
 // Options are the parts of an Applier.
 type Options struct {
 	Declaration
-	Names     names.Store
+	Metadata  names.Store
 	HasLeader func() bool // of the masters
 	Note      func(context.Context, names.Report)
 	Log       *slog.Logger
@@ -129,7 +129,7 @@ func (a *Applier) apply(ctx context.Context) (err error) {
 			a.settled.Store(true)
 		}
 	}()
-	answer, err := a.opts.Names.Ask(ctx, names.Query{Caller: admin, Marks: new(struct{})})
+	answer, err := a.opts.Metadata.Ask(ctx, names.Query{Caller: admin, Marks: new(struct{})})
 	if err != nil && !errors.Is(err, volume.ErrBadRequest) { // an older leader has no marks
 		return err
 	}
@@ -164,7 +164,7 @@ func (a *Applier) declareKey(ctx context.Context, c names.Command, marks []names
 	if slices.Contains(marks, names.KeyMark(c.DeclareKey.AccessKey, c.DeclareKey.Secret)) {
 		return nil
 	}
-	result, err := a.opts.Names.Do(ctx, c)
+	result, err := a.opts.Metadata.Do(ctx, c)
 	if result.Declared != "" {
 		a.opts.Note(ctx, names.Report{Operation: "PutKey", Event: fmt.Sprintf("S3 key %q got the access key and the secret of the configuration", result.Declared)})
 		a.reportOtherAccessKeys(ctx, result.Declared, c.DeclareKey.AccessKey)
@@ -174,7 +174,7 @@ func (a *Applier) declareKey(ctx context.Context, c names.Command, marks []names
 
 func (a *Applier) declareBucket(ctx context.Context, b Bucket, accessKey string) error {
 	c := names.DeclareBucket{Name: b.Name, Policy: b.policy(), AccessKey: accessKey, Versioning: b.Versioning, CORS: b.corsRules()}
-	result, err := a.opts.Names.Do(ctx, names.Command{Caller: admin, DeclareBucket: &c})
+	result, err := a.opts.Metadata.Do(ctx, names.Command{Caller: admin, DeclareBucket: &c})
 	if result.Declared != "" {
 		a.opts.Note(ctx, names.Report{Operation: "CreateBucket", Bucket: b.Name, Event: fmt.Sprintf("Bucket %q was created with the anonymous access %s", b.Name, b.Anonymous)})
 	}

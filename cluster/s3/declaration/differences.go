@@ -29,7 +29,7 @@ func (a *Applier) reportDifferences(ctx context.Context) {
 
 // storedKey returns the key that has the declared access key and secret. It logs if there is none.
 func (a *Applier) storedKey(ctx context.Context, declared *names.Key) *names.Key {
-	answer, err := a.opts.Names.Ask(ctx, names.Query{Secret: &declared.AccessKey})
+	answer, err := a.opts.Metadata.Ask(ctx, names.Query{Secret: &declared.AccessKey})
 	if s3error.CodeOf(err) == s3error.InvalidAccessKeyID || err == nil && answer.Key.Secret != declared.Secret {
 		a.opts.Log.Warn("a declared secret has no effect: it was declared before, and its key has been removed or changed since; declare a new secret to get the key back, or remove the declaration", "key", declared.Name)
 		return nil
@@ -40,7 +40,7 @@ func (a *Applier) storedKey(ctx context.Context, declared *names.Key) *names.Key
 // reportOtherAccessKeys logs those that still work after a key has got a declared secret. Whoever changes a secret
 // that has leaked would expect them to end too.
 func (a *Applier) reportOtherAccessKeys(ctx context.Context, name, declared string) {
-	answer, err := a.opts.Names.Ask(context.WithoutCancel(ctx), names.Query{Caller: admin, GetKey: &name}) // there is no second chance
+	answer, err := a.opts.Metadata.Ask(context.WithoutCancel(ctx), names.Query{Caller: admin, GetKey: &name}) // there is no second chance
 	if err != nil {
 		return
 	}
@@ -66,7 +66,7 @@ func (a *Applier) reportKey(ctx context.Context, c names.Command) {
 	if stored == nil {
 		return
 	}
-	answer, err := a.opts.Names.Ask(ctx, names.Query{Caller: admin, GetKey: &stored.Name})
+	answer, err := a.opts.Metadata.Ask(ctx, names.Query{Caller: admin, GetKey: &stored.Name})
 	if err != nil {
 		return
 	}
@@ -85,7 +85,7 @@ func (a *Applier) reportKey(ctx context.Context, c names.Command) {
 
 func (a *Applier) reportBucket(ctx context.Context, b Bucket) {
 	log := a.opts.Log
-	answer, err := a.opts.Names.Ask(ctx, names.Query{Caller: admin, Bucket: names.BucketRef{Name: b.Name}, GetBucket: new(policy.GetBucketPolicy)})
+	answer, err := a.opts.Metadata.Ask(ctx, names.Query{Caller: admin, Bucket: names.BucketRef{Name: b.Name}, GetBucket: new(policy.GetBucketPolicy)})
 	switch stored := answer.Bucket; {
 	case s3error.CodeOf(err) == s3error.NoSuchBucket:
 		log.Info("a declared bucket has been removed since it was created, and stays removed", "bucket", b.Name)

@@ -35,7 +35,7 @@ var errUnopened = errors.New("its secret cannot be opened")
 type delivery struct {
 	target names.Target // as it was at the start
 	isNew  bool         // the target has had no delivery before
-	store  Names
+	store  Metadata
 	now    func() time.Time
 	health *health
 
@@ -49,7 +49,7 @@ type delivery struct {
 	done   sync.WaitGroup
 }
 
-func (c *Courier) start(ctx context.Context, store Names, t names.Target, isNew bool) *delivery {
+func (c *Courier) start(ctx context.Context, store Metadata, t names.Target, isNew bool) *delivery {
 	d := &delivery{
 		target: t, isNew: isNew, store: store, now: c.opts.Now, health: &health{log: c.opts.Log.With("target", t.Name), turned: make(chan struct{}, 1)},
 		delivered: c.delivered.WithLabelValues(t.Name), failures: c.failures.WithLabelValues(t.Name),

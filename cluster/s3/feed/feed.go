@@ -75,8 +75,8 @@ const (
 
 var admin = names.Caller{Admin: true}
 
-// Names is the names as their leader sees them.
-type Names struct {
+// Metadata is the names as their leader sees them.
+type Metadata struct {
 	names.Store                                     // it gives plain secrets
 	Changed     func(target string) <-chan struct{} // see names.Bell.Changed
 }
@@ -122,7 +122,7 @@ func (c *Courier) Delivery(id names.TargetID) cluster.S3Delivery {
 }
 
 // Run delivers until ctx ends. Calls must not overlap.
-func (c *Courier) Run(ctx context.Context, store Names) {
+func (c *Courier) Run(ctx context.Context, store Metadata) {
 	running := map[names.TargetID]*delivery{}
 	defer c.stopAllBut(running, nil)
 	var known map[names.TargetID]bool // nil until the first answer
@@ -161,7 +161,7 @@ func (c *Courier) stopAllBut(running map[names.TargetID]*delivery, targets []nam
 
 // follow calls read now and after each change of a target, until ctx ends. If read fails or reports that there
 // is more, it is called again without a change.
-func follow(ctx context.Context, store Names, target string, read func() (more bool, err error)) {
+func follow(ctx context.Context, store Metadata, target string, read func() (more bool, err error)) {
 	for ctx.Err() == nil {
 		changed := store.Changed(target)
 		switch more, err := read(); {

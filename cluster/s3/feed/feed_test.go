@@ -340,7 +340,7 @@ func TestEveryChangeArrivesInOrderThroughFaults(t *testing.T) {
 					case 2:
 						l.killLeader()
 					case 3:
-						l.namesDown.Store(r.IntN(3) == 0)
+						l.metadataDown.Store(r.IntN(3) == 0)
 					case 4:
 						pause := r.IntN(4) == 0
 						l.do(names.Command{SteerTarget: &names.SteerTarget{Target: target, Pause: pause, Resume: !pause}})
@@ -351,7 +351,7 @@ func TestEveryChangeArrivesInOrderThroughFaults(t *testing.T) {
 					}
 				}
 				l.answerWith(accept)
-				l.namesDown.Store(false)
+				l.metadataDown.Store(false)
 				l.do(names.Command{SteerTarget: &names.SteerTarget{Target: target, Resume: true}})
 				l.pass(2 * hangLimit)
 				l.wantAllDelivered()

@@ -71,7 +71,7 @@ type lab struct {
 	endTerm func()
 
 	queries, commands, attempts, comparisons atomic.Int64
-	namesDown, noKey                         atomic.Bool
+	metadataDown, noKey                      atomic.Bool
 
 	mu         sync.Mutex
 	answer     answer
@@ -107,7 +107,7 @@ func runLab(t *testing.T, kind names.TargetKind, test func(*lab)) {
 func (l *lab) beginTerm() {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	var term sync.WaitGroup
-	term.Go(func() { l.courier.Run(ctx, Names{Store: l, Changed: l.store.Changed}) })
+	term.Go(func() { l.courier.Run(ctx, Metadata{Store: l, Changed: l.store.Changed}) })
 	l.endTerm = func() {
 		cancel()
 		term.Wait()
@@ -116,9 +116,9 @@ func (l *lab) beginTerm() {
 
 // killLeader ends a term such that its last removal fails, and begins the next.
 func (l *lab) killLeader() {
-	wasDown := l.namesDown.Swap(true)
+	wasDown := l.metadataDown.Swap(true)
 	l.endTerm()
-	l.namesDown.Store(wasDown)
+	l.metadataDown.Store(wasDown)
 	l.beginTerm()
 }
 
@@ -215,7 +215,7 @@ func (l *lab) Write(line []byte) (int, error) {
 
 func (l *lab) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	l.commands.Add(1)
-	if l.namesDown.Load() {
+	if l.metadataDown.Load() {
 		return names.Result{}, volume.ErrUnavailable
 	}
 	return l.store.Do(ctx, c)
@@ -223,7 +223,7 @@ func (l *lab) Do(ctx context.Context, c names.Command) (names.Result, error) {
 
 func (l *lab) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	l.queries.Add(1)
-	if l.namesDown.Load() {
+	if l.metadataDown.Load() {
 		return names.Answer{}, volume.ErrUnavailable
 	}
 	if q.TargetSecret != nil && l.noKey.Load() {

@@ -38,12 +38,12 @@ type Options struct {
 	SignIn    func(http.ResponseWriter, *http.Request) error // nil without the section [s3]
 }
 
-// Browser has the handlers of the file browser's routes. The zero value is that of a master without
+// Console has the handlers of the file browser's routes. The zero value is that of a master without
 // S3. Safe for concurrent use.
-type Browser struct{ opts Options }
+type Console struct{ opts Options }
 
-// New returns a Browser.
-func New(o Options) Browser { return Browser{o} }
+// New returns a Console.
+func New(o Options) Console { return Console{o} }
 
 //go:embed assets/*.js assets/*.css
 var assets embed.FS
@@ -62,7 +62,7 @@ func contentPolicy(nonce string) string {
 }
 
 // ServePage sends the page. It has nothing about the cluster but the addresses of S3 and of the providers.
-func (b Browser) ServePage(w http.ResponseWriter, r *http.Request) error {
+func (b Console) ServePage(w http.ResponseWriter, r *http.Request) error {
 	data := struct {
 		Options
 		Nonce        string
@@ -92,7 +92,7 @@ func (b Browser) ServePage(w http.ResponseWriter, r *http.Request) error {
 }
 
 // SignIn answers the page's calls for a sign-in at a provider.
-func (b Browser) SignIn(w http.ResponseWriter, r *http.Request) error {
+func (b Console) SignIn(w http.ResponseWriter, r *http.Request) error {
 	if b.opts.SignIn == nil {
 		return errNoS3
 	}
@@ -100,7 +100,7 @@ func (b Browser) SignIn(w http.ResponseWriter, r *http.Request) error {
 }
 
 // ServeAsset sends the script or the style sheet that the path ends with.
-func (Browser) ServeAsset(w http.ResponseWriter, r *http.Request) error {
+func (Console) ServeAsset(w http.ResponseWriter, r *http.Request) error {
 	name := path.Base(r.URL.Path)
 	text, err := assets.ReadFile("assets/" + name)
 	switch {

@@ -28,7 +28,7 @@ type onlyS3 struct {
 
 func (g onlyS3) ServeHTTP(w http.ResponseWriter, r *http.Request) { g.serve(w, r) }
 
-func browserOf(gateway http.HandlerFunc) Browser {
+func consoleOf(gateway http.HandlerFunc) Console {
 	return New(Options{Gateway: onlyS3{serve: gateway}, Port: 9000, Now: func() time.Time { return time.UnixMilli(1234) }})
 }
 
@@ -42,7 +42,7 @@ func relayed(request, authorization string) *http.Request {
 func TestTheGatewayGetsTheRequestWithItsTrueConnection(t *testing.T) {
 	var got *http.Request
 	outer := relayed("PUT /photos/a//../%25%3F%20?tagging=", signed)
-	if err := browserOf(func(_ http.ResponseWriter, r *http.Request) { got = r }).Relay(httptest.NewRecorder(), outer); err != nil {
+	if err := consoleOf(func(_ http.ResponseWriter, r *http.Request) { got = r }).Relay(httptest.NewRecorder(), outer); err != nil {
 		t.Fatal(err)
 	}
 	body, _ := io.ReadAll(got.Body)
@@ -55,7 +55,7 @@ func TestTheGatewayGetsTheRequestWithItsTrueConnection(t *testing.T) {
 }
 
 func TestOnlySignedRequestsOfAScriptAreRelayed(t *testing.T) {
-	b := browserOf(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the gateway got %s %s", r.Method, r.URL) })
+	b := consoleOf(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the gateway got %s %s", r.Method, r.URL) })
 	for _, c := range [][2]string{
 		{"", signed}, {"GET", signed}, {"OPTIONS /photos", signed}, {"GET http://photos.example/a", signed}, {"GET *", signed}, {"GET /%zz", signed},
 		{"GET /photos/public", ""}, {"GET /photos/a?X-Amz-Signature=1", ""}, {"GET /photos/a", "Bearer token"},
@@ -75,7 +75,7 @@ func TestNoResponseOfTheRelayCanBeRendered(t *testing.T) {
 		"nothing":  func(http.ResponseWriter) {},
 	} {
 		w := httptest.NewRecorder()
-		err := browserOf(func(w http.ResponseWriter, _ *http.Request) {
+		err := consoleOf(func(w http.ResponseWriter, _ *http.Request) {
 			for name, values := range stored {
 				w.Header()[name] = values
 			}
@@ -99,7 +99,7 @@ func TestNoResponseOfTheRelayCanBeRendered(t *testing.T) {
 func TestAHeadHasABodyOnlyIfItFails(t *testing.T) {
 	for status, want := range map[int]string{http.StatusOK: "", http.StatusForbidden: "text"} {
 		w := httptest.NewRecorder()
-		err := browserOf(func(w http.ResponseWriter, _ *http.Request) {
+		err := consoleOf(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "4")
 			w.WriteHeader(status)
 			_, _ = io.WriteString(w, "text")
@@ -120,7 +120,7 @@ func get(t *testing.T, handle func(http.ResponseWriter, *http.Request) error, pa
 }
 
 func TestEachPageHasANonceOfItsOwn(t *testing.T) {
-	b, scriptSource, seen := browserOf(http.NotFound), regexp.MustCompile(`script-src 'nonce-(\w+)';`), map[string]bool{}
+	b, scriptSource, seen := consoleOf(http.NotFound), regexp.MustCompile(`script-src 'nonce-(\w+)';`), map[string]bool{}
 	for range 2 {
 		page := get(t, b.ServePage, "/ui/files")
 		nonce := scriptSource.FindStringSubmatch(page.Header().Get("Content-Security-Policy"))
@@ -134,7 +134,7 @@ func TestEachPageHasANonceOfItsOwn(t *testing.T) {
 func TestThePageLoadsItsPartsBelowThePathOfAProxy(t *testing.T) {
 	for _, path := range []string{"/ui/files", "/ui/files/"} {
 		var parts []string
-		for _, m := range regexp.MustCompile(`(?:src|href)="([^"]*)"`).FindAllStringSubmatch(get(t, browserOf(http.NotFound).ServePage, path).Body.String(), -1) {
+		for _, m := range regexp.MustCompile(`(?:src|href)="([^"]*)"`).FindAllStringSubmatch(get(t, consoleOf(http.NotFound).ServePage, path).Body.String(), -1) {
 			parts = append(parts, (&url.URL{Path: "/storage" + path}).ResolveReference(&url.URL{Path: m[1]}).Path)
 		}
 		if want := []string{"/storage/ui/files/page.css", "/storage/ui/files/main.js"}; !slices.Equal(parts, want) {
@@ -144,10 +144,10 @@ func TestThePageLoadsItsPartsBelowThePathOfAProxy(t *testing.T) {
 }
 
 func TestWithoutS3ThePageSaysHowToGetIt(t *testing.T) {
-	if page := get(t, Browser{}.ServePage, "/ui/files").Body.String(); !strings.Contains(page, "<code>[s3]</code>") || strings.Contains(page, "<script") {
+	if page := get(t, Console{}.ServePage, "/ui/files").Body.String(); !strings.Contains(page, "<code>[s3]</code>") || strings.Contains(page, "<script") {
 		t.Error(page)
 	}
-	if err := (Browser{}).Relay(httptest.NewRecorder(), relayed("GET /", signed)); err == nil || !strings.Contains(err.Error(), "[s3]") {
+	if err := (Console{}).Relay(httptest.NewRecorder(), relayed("GET /", signed)); err == nil || !strings.Contains(err.Error(), "[s3]") {
 		t.Errorf("a request gets %v", err)
 	}
 }
@@ -161,7 +161,7 @@ func TestEveryScriptIsImportedAndServed(t *testing.T) {
 			return
 		}
 		served[name] = true
-		script := get(t, Browser{}.ServeAsset, "/ui/files/"+name)
+		script := get(t, Console{}.ServeAsset, "/ui/files/"+name)
 		if kind := script.Header().Get("Content-Type"); !strings.HasPrefix(kind, "text/javascript") {
 			t.Errorf("%s: %d, %s", name, script.Code, kind)
 		}
@@ -174,7 +174,7 @@ func TestEveryScriptIsImportedAndServed(t *testing.T) {
 		t.Errorf("of %v, %v are imported: %v", all, served, err)
 	}
 	for _, name := range []string{"page.html", "package.json", "..", "none.js"} {
-		if code := get(t, (Browser{}).ServeAsset, "/ui/files/"+name).Code; code != http.StatusNotFound {
+		if code := get(t, (Console{}).ServeAsset, "/ui/files/"+name).Code; code != http.StatusNotFound {
 			t.Errorf("%s: %d", name, code)
 		}
 	}

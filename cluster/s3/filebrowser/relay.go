@@ -34,23 +34,23 @@ var movedHeaders = []string{"Content-Type", "Content-Disposition", "Content-Enco
 
 // Relay passes a signed request of the page to the gateway, with the address and the TLS of its
 // connection. If it returns an error, it has sent nothing.
-func (b Browser) Relay(w http.ResponseWriter, r *http.Request) error {
+func (b Console) Relay(w http.ResponseWriter, r *http.Request) error {
 	return b.relay(w, r, Gateway.ServeHTTP)
 }
 
 // RelaySignIn is Relay for the request by which a key gets a session.
-func (b Browser) RelaySignIn(w http.ResponseWriter, r *http.Request) error {
+func (b Console) RelaySignIn(w http.ResponseWriter, r *http.Request) error {
 	return b.relay(w, r, Gateway.ServeSignIn)
 }
 
 // RelayForAdminKeys returns a Relay to routes of the master's port, for the requests of admin keys alone.
-func (b Browser) RelayForAdminKeys(routes http.Handler) func(http.ResponseWriter, *http.Request) error {
+func (b Console) RelayForAdminKeys(routes http.Handler) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		return b.relay(w, r, func(g Gateway, w http.ResponseWriter, r *http.Request) { g.ServeAdminKey(w, r, routes) })
 	}
 }
 
-func (b Browser) relay(w http.ResponseWriter, r *http.Request, serve func(Gateway, http.ResponseWriter, *http.Request)) error {
+func (b Console) relay(w http.ResponseWriter, r *http.Request, serve func(Gateway, http.ResponseWriter, *http.Request)) error {
 	if b.opts.Gateway == nil {
 		return errNoS3
 	}

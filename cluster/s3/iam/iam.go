@@ -18,14 +18,14 @@ import (
 // call is a call of an admin key, while it is answered.
 type call struct {
 	*queryapi.Call
-	request *s3request.Request
-	names   names.Store
-	result  *s3request.Document
+	request  *s3request.Request
+	metadata names.Store
+	result   *s3request.Document
 }
 
 // Answer answers a call that has passed CheckAction. It sets the caller of r, for the audit log.
 func Answer(w http.ResponseWriter, r *s3request.Request, store names.Store, query *queryapi.Call) error {
-	c, a := &call{Call: query, request: r, names: store, result: query.Result()}, actions[query.Action]
+	c, a := &call{Call: query, request: r, metadata: store, result: query.Result()}, actions[query.Action]
 	if err := c.admit(); err != nil {
 		return err
 	}
@@ -61,12 +61,12 @@ func (c *call) admit() error {
 
 func (c *call) ask(q names.Query) (names.Answer, error) {
 	q.Caller = c.request.Caller
-	return c.names.Ask(c.request.Context(), q)
+	return c.metadata.Ask(c.request.Context(), q)
 }
 
 func (c *call) do(command names.Command) error {
 	command.Caller = c.request.Caller
-	_, err := c.names.Do(c.request.Context(), command)
+	_, err := c.metadata.Do(c.request.Context(), command)
 	return err
 }
 

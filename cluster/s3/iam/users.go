@@ -41,7 +41,7 @@ func getUser(c *call) error {
 
 // allUsers returns the keys without their tags.
 func (c *call) allUsers() (names.Answer, error) {
-	return names.ListKeys(c.request.Context(), c.names, c.request.Caller, names.KeyPage{WithoutTags: true})
+	return names.ListKeys(c.request.Context(), c.metadata, c.request.Caller, names.KeyPage{WithoutTags: true})
 }
 
 func listUsers(c *call) error {

@@ -35,8 +35,8 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	r := new(rig)
 	calls := maps.Clone(Calls)
-	maps.Copy(calls, admincall.NamesCalls)
-	m := admincall.Master{Store: &rewrite.Store{Names: namestest.New(), Blobs: &r.blobs}, IsUnanimous: func(context.Context) bool { return r.unanimous }}
+	maps.Copy(calls, admincall.MetadataCalls)
+	m := admincall.Master{Store: &rewrite.Store{Metadata: namestest.New(), Blobs: &r.blobs}, IsUnanimous: func(context.Context) bool { return r.unanimous }}
 	client := Client{func(ctx context.Context, c admincall.Call) error {
 		in := io.Reader(bytes.NewReader(c.Head))
 		if c.In != nil {

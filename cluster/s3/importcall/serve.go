@@ -70,12 +70,12 @@ var unknownMD5 [md5.Size]byte
 // do sends a step to the names. It asks the other masters only for a step that ends locks, which never brings blobs.
 func do(ctx context.Context, m admincall.Master, c names.Command) (names.Result, error) {
 	c.Import.Unanimous = c.Import.Step == names.AbortImport && m.IsUnanimous(ctx)
-	result, err := m.Names.Do(ctx, c)
+	result, err := m.Metadata.Do(ctx, c)
 	if s3error.CodeOf(err) != s3error.ImportNeedsAllMasters || !m.IsUnanimous(ctx) {
 		return result, err
 	}
 	confirmed := *c.Import
 	confirmed.Unanimous = true
 	c.Import = &confirmed
-	return m.Names.Do(ctx, c)
+	return m.Metadata.Do(ctx, c)
 }

@@ -24,7 +24,7 @@ func (h *Handlers) DryRun(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	found, next, err := PreviewStep(r.Context(), h.names, bucket, scan)
+	found, next, err := PreviewStep(r.Context(), h.metadata, bucket, scan)
 	if err != nil {
 		return err
 	}
@@ -45,14 +45,14 @@ func (h *Handlers) fullyListedBucket(r *s3request.Request) (names.BucketRef, err
 	q := names.Query{Caller: r.Caller, Bucket: r.BucketRef()}
 	for _, act := range []policy.Action{policy.PutLifecycleConfiguration, policy.ListBucketVersions, policy.ListBucketMultipartUploads} {
 		q.GetBucket = &act
-		a, err := h.names.Ask(r.Context(), q)
+		a, err := h.metadata.Ask(r.Context(), q)
 		if err != nil {
 			return q.Bucket, err
 		}
 		q.Bucket.ID = a.Bucket.ID
 	}
 	q.NothingHidden = true
-	_, err := h.names.Ask(r.Context(), q)
+	_, err := h.metadata.Ask(r.Context(), q)
 	if errors.Is(err, volume.ErrBadRequest) { // a leader before 0.6.0 cannot tell
 		return q.Bucket, nil
 	}

@@ -18,7 +18,7 @@ import (
 
 // Handlers has an s3request.Handler for each operation. Safe for concurrent use.
 type Handlers struct {
-	names names.Store
+	metadata names.Store
 }
 
 // New returns the handlers of a store.
@@ -26,7 +26,7 @@ func New(store names.Store) *Handlers { return &Handlers{store} }
 
 // Get is GetBucketLifecycleConfiguration.
 func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
-	a, err := h.names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: new(policy.GetLifecycleConfiguration)})
+	a, err := h.metadata.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetBucket: new(policy.GetLifecycleConfiguration)})
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (h *Handlers) Delete(w http.ResponseWriter, r *s3request.Request) error {
 // replace sets the rules, and answers with status. read is called once the caller is known to be
 // allowed that.
 func (h *Handlers) replace(w http.ResponseWriter, r *s3request.Request, status int, read func() ([]s3rules.LifecycleRule, error)) error {
-	return s3request.UpdateBucket(w, r, h.names, policy.PutLifecycleConfiguration, status, func(*names.Bucket) (names.UpdateBucket, error) {
+	return s3request.UpdateBucket(w, r, h.metadata, policy.PutLifecycleConfiguration, status, func(*names.Bucket) (names.UpdateBucket, error) {
 		rules, err := read()
 		return names.UpdateBucket{Lifecycle: &rules}, err
 	})

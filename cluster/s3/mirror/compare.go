@@ -79,9 +79,9 @@ type Page struct {
 // Comparison compares a bucket with its copy, and is the feed.Comparer of the Sender that embeds it. It walks the source
 // and asks the target for each object, and then the other way round. So it relies on no order of the target's listing.
 type Comparison struct {
-	Names  names.Store
-	Target names.Target
-	Remote Remote
+	Metadata names.Store
+	Target   names.Target
+	Remote   Remote
 	// An object that differs counts as Changed if it was written after Began, or during the step. With zero, none does.
 	Began time.Time
 }
@@ -134,7 +134,7 @@ func (c Comparison) listSource(ctx context.Context, position string) (_ []names.
 	} else {
 		q.ListObjects = &page
 	}
-	answer, err := c.Names.Ask(ctx, q)
+	answer, err := c.Metadata.Ask(ctx, q)
 	if err != nil || !answer.More {
 		return answer.Objects, inTarget, err
 	}
@@ -152,7 +152,7 @@ func (c Comparison) find(ctx context.Context, objects []names.Object) (found []n
 				refs[i].Version = o.Version
 			}
 		}
-		answer, err := c.Names.Ask(ctx, names.Query{Caller: admin, Bucket: c.Target.Bucket, FindVersions: &refs})
+		answer, err := c.Metadata.Ask(ctx, names.Query{Caller: admin, Bucket: c.Target.Bucket, FindVersions: &refs})
 		if err != nil {
 			return nil, err
 		}
@@ -190,7 +190,7 @@ func (c Comparison) Compare(ctx context.Context, t names.Target) error {
 		if err != nil {
 			return err
 		}
-		if err := requeueWhenRoom(ctx, c.Names, requeue); err != nil || requeue.Ends {
+		if err := requeueWhenRoom(ctx, c.Metadata, requeue); err != nil || requeue.Ends {
 			return err
 		}
 	}
@@ -200,7 +200,7 @@ func (c Comparison) Compare(ctx context.Context, t names.Target) error {
 func (c Comparison) CompareStep(ctx context.Context, t names.Target) error {
 	requeue, err := c.advance(ctx, t.Revision, new(t.Feed.NextStep()))
 	if err == nil {
-		_, err = c.Names.Do(ctx, names.Command{Caller: admin, Requeue: requeue})
+		_, err = c.Metadata.Do(ctx, names.Command{Caller: admin, Requeue: requeue})
 	}
 	if s3error.CodeOf(err) == s3error.SlowDown {
 		return nil

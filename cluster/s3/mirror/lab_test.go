@@ -50,16 +50,16 @@ func wantText(t *testing.T, got any, want string) {
 type site struct {
 	*testing.T
 	*s3.Gateway
-	names  *namestest.Store
-	blobs  *blobstest.Store
-	signer signature.Signer
-	bucket string
+	metadata *namestest.Store
+	blobs    *blobstest.Store
+	signer   signature.Signer
+	bucket   string
 }
 
 func newSite(t *testing.T, bucket string) *site {
-	s := &site{T: t, names: namestest.New(), blobs: &blobstest.Store{}, bucket: bucket}
-	s.Gateway = s3.New(s3.Options{Names: s.names, Blobs: s.blobs, Log: slog.New(slog.DiscardHandler)})
-	key, _ := s.names.AddKey("app")
+	s := &site{T: t, metadata: namestest.New(), blobs: &blobstest.Store{}, bucket: bucket}
+	s.Gateway = s3.New(s3.Options{Metadata: s.metadata, Blobs: s.blobs, Log: slog.New(slog.DiscardHandler)})
+	key, _ := s.metadata.AddKey("app")
 	s.signer = signature.Signer{AccessKey: key.AccessKey, Secret: key.Secret}
 	s.send("PUT", "", "", "")
 	return s
@@ -103,7 +103,7 @@ func (s *site) putParts(key string, parts ...string) {
 func (s *site) ask(q names.Query) names.Answer {
 	s.Helper()
 	q.Caller = admin
-	answer, err := s.names.Ask(s.Context(), q)
+	answer, err := s.metadata.Ask(s.Context(), q)
 	must(s.T, err)
 	return answer
 }
@@ -111,7 +111,7 @@ func (s *site) ask(q names.Query) names.Answer {
 func (s *site) do(c names.Command) {
 	s.Helper()
 	c.Caller = admin
-	_, err := s.names.Do(s.Context(), c)
+	_, err := s.metadata.Do(s.Context(), c)
 	must(s.T, err)
 }
 
@@ -151,7 +151,7 @@ func inLab(t *testing.T, test func(l *lab)) {
 		server := &http.Server{Handler: l.proxy, BaseContext: func(net.Listener) context.Context { return t.Context() }}
 		go server.Serve(listener)
 		defer server.Close()
-		l.source = mirror.Source{Names: l.here.names, Blobs: l.here.blobs, Dial: host.DialContext}
+		l.source = mirror.Source{Metadata: l.here.metadata, Blobs: l.here.blobs, Dial: host.DialContext}
 		l.target = names.Target{
 			Name: "far", Kind: names.Mirror, URL: "http://10.0.0.1", Bucket: names.BucketRef{Name: "photos"}, RemoteBucket: "copy",
 			AccessKey: l.there.signer.AccessKey, Secret: l.there.signer.Secret,
@@ -203,7 +203,7 @@ func (l *lab) lead() (stop func()) {
 	open := func(t names.Target) (feed.Sender, error) { return mirror.New(l.source, t) }
 	var running sync.WaitGroup
 	running.Go(func() {
-		feed.New(feed.Options{Open: open, Now: time.Now, Log: slog.New(slog.DiscardHandler)}).Run(ctx, feed.Names{Store: l.here.names, Changed: l.here.names.Changed})
+		feed.New(feed.Options{Open: open, Now: time.Now, Log: slog.New(slog.DiscardHandler)}).Run(ctx, feed.Metadata{Store: l.here.metadata, Changed: l.here.metadata.Changed})
 	})
 	return func() {
 		cancel()
@@ -213,7 +213,7 @@ func (l *lab) lead() (stop func()) {
 
 // compare returns the verdicts of a whole comparison, by their keys.
 func (l *lab) compare() (map[string]mirror.Verdict, error) {
-	c := mirror.Comparison{Names: l.here.names, Target: l.stored(), Remote: l.mirror, Began: l.here.ask(names.Query{Summary: new(struct{})}).Summary.Now}
+	c := mirror.Comparison{Metadata: l.here.metadata, Target: l.stored(), Remote: l.mirror, Began: l.here.ask(names.Query{Summary: new(struct{})}).Summary.Now}
 	verdicts := map[string]mirror.Verdict{}
 	for position := ""; ; {
 		page, err := c.Step(l.Context(), position)

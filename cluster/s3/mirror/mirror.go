@@ -33,7 +33,7 @@ type Mirror struct {
 func New(source Source, t names.Target) (*Mirror, error) {
 	client, err := source.Connect(t)
 	m := &Mirror{source: source, client: client}
-	m.Comparison = Comparison{Names: source.Names, Target: t, Remote: m}
+	m.Comparison = Comparison{Metadata: source.Metadata, Target: t, Remote: m}
 	return m, err
 }
 
@@ -178,7 +178,7 @@ func sourceName(ctx context.Context, store names.Store, bucket string) (string, 
 
 // Test implements feed.Sender. It leaves nothing in the bucket.
 func (m *Mirror) Test(ctx context.Context) error {
-	source, err := sourceName(ctx, m.Names, m.Target.Bucket.Name)
+	source, err := sourceName(ctx, m.Metadata, m.Target.Bucket.Name)
 	if err != nil {
 		return err
 	}

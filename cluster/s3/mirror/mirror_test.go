@@ -398,7 +398,7 @@ func TestWhateverFailsTheMirrorCatchesUp(t *testing.T) {
 
 func (l *lab) changeAtRandom(random *rand.Rand) {
 	key, value := oddKeys[random.IntN(len(oddKeys))], fmt.Sprint(random.IntN(3))
-	_, absence := l.here.names.Ask(l.Context(), names.Query{Caller: admin, Bucket: l.target.Bucket, GetObject: &names.GetObject{Key: key}})
+	_, absence := l.here.metadata.Ask(l.Context(), names.Query{Caller: admin, Bucket: l.target.Bucket, GetObject: &names.GetObject{Key: key}})
 	exists := absence == nil
 	switch choice := random.IntN(6); {
 	case choice == 0:

@@ -16,7 +16,7 @@ import (
 // leadFilled stores objects at different times, and leads until the mirror has them.
 func (l *lab) leadFilled(count int) (stop func()) {
 	for i := range count {
-		l.here.names.SetTime(time.Now())
+		l.here.metadata.SetTime(time.Now())
 		l.here.put(fmt.Sprintf("%04d", i), "")
 		<-time.After(time.Millisecond)
 	}
@@ -28,7 +28,7 @@ func (l *lab) leadFilled(count int) (stop func()) {
 
 func (l *lab) pass(d time.Duration) {
 	for ; d > 0; d -= time.Minute {
-		l.here.names.SetTime(time.Now())
+		l.here.metadata.SetTime(time.Now())
 		<-time.After(min(d, time.Minute))
 	}
 }

@@ -21,9 +21,9 @@ var admin = names.Caller{Admin: true}
 
 // Source is the cluster whose buckets are copied.
 type Source struct {
-	Names names.Store
-	Blobs blobs.Store
-	Dial  func(ctx context.Context, network, addr string) (net.Conn, error) // as in s3client.Options
+	Metadata names.Store
+	Blobs    blobs.Store
+	Dial     func(ctx context.Context, network, addr string) (net.Conn, error) // as in s3client.Options
 }
 
 // Connect returns the client of a target's bucket. The target has its plain secret.
@@ -38,7 +38,7 @@ func (s Source) Connect(t names.Target) (*s3client.Client, error) {
 // Ask asks about the bucket of a target, for a delivery. It fails while the target is paused (rule N21).
 func (s Source) Ask(ctx context.Context, t names.Target, q names.Query) (names.Answer, error) {
 	q.Caller, q.Bucket, q.ForTarget = admin, t.Bucket, t.Ref()
-	return s.Names.Ask(ctx, q)
+	return s.Metadata.Ask(ctx, q)
 }
 
 // PartRequest returns a PUT with the plain bytes of a part. source is an answer to GetObject with all parts.
@@ -79,7 +79,7 @@ func (s Source) partRequests(ctx context.Context, source names.Answer, cutAnew b
 func (s Source) writePart(ctx context.Context, w io.Writer, source names.Answer, index int, offset, length int64) (err error) {
 	part := source.Object.Parts[index]
 	if index >= len(source.Blobs) {
-		source, err = s.Names.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{part.Content}}})
+		source, err = s.Metadata.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{part.Content}}})
 		index = 0
 	}
 	if err == nil {

@@ -27,7 +27,7 @@ func (c Comparison) SpotCheck(ctx context.Context, t names.Target, check func(co
 	if err != nil {
 		return "", err
 	}
-	feeds, err := c.Names.Ask(ctx, names.Query{Caller: admin, Changes: &names.ChangePage{Target: t.Ref(), Limit: 1}})
+	feeds, err := c.Metadata.Ask(ctx, names.Query{Caller: admin, Changes: &names.ChangePage{Target: t.Ref(), Limit: 1}})
 	if err != nil {
 		return "", err
 	}

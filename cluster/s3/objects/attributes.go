@@ -20,7 +20,7 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 	if !request.wanted["ObjectParts"] { // then it needs no parts, and no memory for them
 		get.Only, rows = noParts(), 0
 	}
-	answer, err := r.List(h.names, names.Query{GetObject: &get}, rows)
+	answer, err := r.List(h.metadata, names.Query{GetObject: &get}, rows)
 	if err != nil {
 		return err
 	}

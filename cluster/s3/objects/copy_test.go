@@ -102,7 +102,7 @@ func TestCopyOntoItselfMovesNoBytes(t *testing.T) {
 func TestCopyOntoItselfStartsAgainAfterAnOverwrite(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		overwriteBefore := func(run func(func())) {
-			f.names.beforeDo.set(func(c names.Command) error {
+			f.metadata.beforeDo.set(func(c names.Command) error {
 				if c.UpdateObject != nil {
 					run(func() { f.send("PUT /photos/a", "new", "x-amz-tagging: new").want(200) })
 				}

@@ -54,7 +54,7 @@ func parseCopySource(text string) (copySource, error) {
 // askSource returns the source of a copy if the caller may do act to it, and if
 // the conditions on the source hold.
 func (h *Handlers) askSource(r *s3request.Request, source copySource, only *names.Span, act policy.Action) (names.Answer, error) {
-	answer, err := h.names.Ask(r.Context(), names.Query{
+	answer, err := h.metadata.Ask(r.Context(), names.Query{
 		Caller: r.Caller, Bucket: names.BucketRef{Name: source.bucket},
 		GetObject: &names.GetObject{Key: source.key, Version: source.version, Blobs: true, Action: act, Only: only},
 	})

@@ -21,7 +21,7 @@ func (f *fixture) useKey(n byte) { f.do(names.Command{UseKey: &names.UseKey{ID: 
 // wantKeys checks the first bytes of the ids of the keys that seal an object's blobs; 0 stands for plain ones.
 func (f *fixture) wantKeys(key string, want ...byte) {
 	f.t.Helper()
-	answer, err := f.names.Store.Ask(f.t.Context(), names.Query{Caller: admin, Bucket: names.BucketRef{Name: "photos"}, GetObject: &names.GetObject{Key: key, Blobs: true}})
+	answer, err := f.metadata.Store.Ask(f.t.Context(), names.Query{Caller: admin, Bucket: names.BucketRef{Name: "photos"}, GetObject: &names.GetObject{Key: key, Blobs: true}})
 	var got []byte
 	for _, blob := range slices.Concat(answer.Blobs...) {
 		got = append(got, blob.Seal.Key[0])
@@ -143,7 +143,7 @@ func TestAnUploadInFlightGetsTheNewKey(t *testing.T) {
 		f.blobs.beforeRead.set(f.blobs.Discard) // the collector is quicker
 		f.send("PUT /photos/late", "hello").wantError(503, "ServiceUnavailable")
 		f.send("PUT /photos/late", "hello").want(200, sealed)
-		if err := names.Verify(f.names.Snapshot()); err != nil {
+		if err := names.Verify(f.metadata.Snapshot()); err != nil {
 			t.Error(err)
 		}
 	})

@@ -67,7 +67,7 @@ func TestUploadOfTooManyBlobsIsTheClientsError(t *testing.T) {
 
 func TestFailedQueryStoresNothing(t *testing.T) {
 	eachWrite(t, func(t *testing.T, f *fixture, write *http.Request, _ func() bool) {
-		f.names.beforeAsk.set(func(q names.Query) error {
+		f.metadata.beforeAsk.set(func(q names.Query) error {
 			if q.Secret != nil {
 				return nil
 			}
@@ -91,9 +91,9 @@ func TestBlobsOfACommandAreNeverDiscarded(t *testing.T) {
 		{s3error.New(s3error.PreconditionFailed, "refused"), 412},
 	} {
 		eachWrite(t, func(t *testing.T, f *fixture, write *http.Request, stored func() bool) {
-			f.names.afterDo.set(func(names.Command) error { return c.err })
+			f.metadata.afterDo.set(func(names.Command) error { return c.err })
 			f.roundTrip(write).want(c.status, "ETag: ")
-			f.names.afterDo.set(nil)
+			f.metadata.afterDo.set(nil)
 			f.wantBlobs(6)
 			if !stored() {
 				t.Error("the write has not taken effect")

@@ -43,7 +43,7 @@ var admin = names.Caller{Admin: true}
 // blob has at most four bytes.
 type fixture struct {
 	t         *testing.T
-	names     *hookedNames
+	metadata  *hookedMetadata
 	blobs     *hookedBlobs
 	log       *testkit.Log
 	logText   *testkit.Source
@@ -61,7 +61,7 @@ func inFixture(t *testing.T, test func(t *testing.T, f *fixture)) {
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, names: &hookedNames{Store: namestest.New()}, blobs: &hookedBlobs{Store: &blobstest.Store{BlobSize: 4}}, log: testkit.NewLog(t)}
+	f := &fixture{t: t, metadata: &hookedMetadata{Store: namestest.New()}, blobs: &hookedBlobs{Store: &blobstest.Store{BlobSize: 4}}, log: testkit.NewLog(t)}
 	f.logText = f.log.Source("gateway")
 	network := faultnet.New(1)
 	listener, err := network.Host(netip.MustParseAddrPort(gatewayAddress).Addr()).Listen(gatewayAddress, net.KeepAliveConfig{})
@@ -69,7 +69,7 @@ func newFixture(t *testing.T) *fixture {
 		t.Fatal(err)
 	}
 	resizer := objects.Resizer{Editor: picture.NewEditor(pictureMemory), Downloads: membudget.NewGate(0, 0, &f.downloads)}
-	gateway := s3.New(s3.Options{Names: f.names, Blobs: f.blobs, Pictures: resizer, Access: access.Rules{Clock: f.mastersTime}, Log: slog.New(f.logText.Handler(slog.LevelInfo))})
+	gateway := s3.New(s3.Options{Metadata: f.metadata, Blobs: f.blobs, Pictures: resizer, Access: access.Rules{Clock: f.mastersTime}, Log: slog.New(f.logText.Handler(slog.LevelInfo))})
 	// The gateway gets a copy, as in the daemon: the server finds "Expect" by its own request's body.
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { gateway.ServeHTTP(w, r.WithContext(r.Context())) })}
 	go server.Serve(listener)
@@ -87,7 +87,7 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) mastersTime() time.Time { return time.Now().Add(time.Duration(f.behind.Load())) }
 
 func (f *fixture) addClient(name string) client {
-	key, _ := f.names.AddKey(name)
+	key, _ := f.metadata.AddKey(name)
 	return client{t: f.t, transport: f.transport, signer: signature.Signer{AccessKey: key.AccessKey, Secret: key.Secret}}
 }
 
@@ -95,7 +95,7 @@ func (f *fixture) addClient(name string) client {
 func (f *fixture) do(c names.Command) names.Result {
 	f.t.Helper()
 	c.Caller, c.Bucket = admin, names.BucketRef{Name: "photos"}
-	result, err := f.names.Store.Do(f.t.Context(), c)
+	result, err := f.metadata.Store.Do(f.t.Context(), c)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -149,14 +149,14 @@ func (h *hook[F]) get() F {
 	return h.f
 }
 
-// hookedNames fails a call if its hook returns an error.
-type hookedNames struct {
+// hookedMetadata fails a call if its hook returns an error.
+type hookedMetadata struct {
 	*namestest.Store
 	beforeAsk         hook[func(names.Query) error]
 	beforeDo, afterDo hook[func(names.Command) error]
 }
 
-func (n *hookedNames) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
+func (n *hookedMetadata) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	if f := n.beforeAsk.get(); f != nil {
 		if err := f(q); err != nil {
 			return names.Answer{}, err
@@ -165,7 +165,7 @@ func (n *hookedNames) Ask(ctx context.Context, q names.Query) (names.Answer, err
 	return n.Store.Ask(ctx, q)
 }
 
-func (n *hookedNames) Do(ctx context.Context, c names.Command) (names.Result, error) {
+func (n *hookedMetadata) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	if f := n.beforeDo.get(); f != nil {
 		if err := f(c); err != nil {
 			return names.Result{}, err

@@ -171,8 +171,8 @@ func TestRequestsMoveOnlyThePartsThatTheyNeed(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		f.putInParts("a", manyParts()...)
 		upload := f.createUpload("b")
-		f.names.beforeAsk.set(func(q names.Query) error {
-			if answer, _ := f.names.Store.Ask(t.Context(), q); answer.Object != nil && len(answer.Object.Parts) > 2 {
+		f.metadata.beforeAsk.set(func(q names.Query) error {
+			if answer, _ := f.metadata.Store.Ask(t.Context(), q); answer.Object != nil && len(answer.Object.Parts) > 2 {
 				return s3error.New(s3error.InternalError, "the answer has %d parts", len(answer.Object.Parts))
 			}
 			return nil
@@ -191,7 +191,7 @@ func TestFailedQueryForLaterBlobsBreaksTheResponseOff(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		f.log.Expect("response interrupted")
 		f.putInParts("a", manyParts()...)
-		f.names.beforeAsk.set(func(q names.Query) error {
+		f.metadata.beforeAsk.set(func(q names.Query) error {
 			if q.GetBlobs != nil {
 				return volume.ErrUnavailable
 			}

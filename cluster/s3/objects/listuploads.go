@@ -22,7 +22,7 @@ func (h *Handlers) ListUploads(w http.ResponseWriter, r *s3request.Request) erro
 	if page.After != "" { // S3 ignores an upload's id without its key
 		list.AfterID = r.Query.Get("upload-id-marker")
 	}
-	answer, err := r.List(h.names, names.Query{ListUploads: &list}, page.Limit)
+	answer, err := r.List(h.metadata, names.Query{ListUploads: &list}, page.Limit)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (h *Handlers) ListParts(w http.ResponseWriter, r *s3request.Request) error 
 		return err
 	}
 	list := names.ListParts{Upload: uploadOf(r), After: after, Limit: min(limit, names.MaxPage)}
-	answer, err := r.List(h.names, names.Query{ListParts: &list}, list.Limit)
+	answer, err := r.List(h.metadata, names.Query{ListParts: &list}, list.Limit)
 	if err != nil {
 		return err
 	}

@@ -137,7 +137,7 @@ func TestOnlyGovernanceYieldsToTheHeaderThatBypassesIt(t *testing.T) {
 		f.send("GET "+a+"&retention", "").wantElements("Mode", "COMPLIANCE").wantElements("RetainUntilDate", in2001)
 		f.send("DELETE "+a, "", bypass).wantError(403, "AccessDenied")
 		f.send("PUT "+a+"&legal-hold", legalHold("ON")).want(200)
-		f.names.Advance(2 * 365 * 24 * time.Hour)
+		f.metadata.Advance(2 * 365 * 24 * time.Hour)
 		f.send("DELETE "+a, "", bypass).wantError(403, "AccessDenied")
 		f.send("PUT "+a+"&legal-hold", legalHold("OFF")).want(200)
 		f.send("GET "+a+"&legal-hold", "").wantElements("Status", "OFF")

@@ -16,7 +16,7 @@ import (
 
 // Handlers has one s3request.Handler for each operation. It is safe for concurrent use.
 type Handlers struct {
-	names    names.Store
+	metadata names.Store
 	blobs    blobs.Store
 	pictures Resizer
 	archives *membudget.Gate
@@ -24,19 +24,19 @@ type Handlers struct {
 
 // New returns the handlers for these stores.
 func New(nameStore names.Store, blobStore blobs.Store, resizer Resizer) *Handlers {
-	return &Handlers{names: nameStore, blobs: blobStore, pictures: resizer, archives: membudget.NewGate(archiveMemory, 0, nil)}
+	return &Handlers{metadata: nameStore, blobs: blobStore, pictures: resizer, archives: membudget.NewGate(archiveMemory, 0, nil)}
 }
 
 // ask sends a query about the bucket of r, for its caller.
 func (h *Handlers) ask(r *s3request.Request, q names.Query) (names.Answer, error) {
 	q.Caller, q.Bucket = r.Caller, r.BucketRef()
-	return h.names.Ask(r.Context(), q)
+	return h.metadata.Ask(r.Context(), q)
 }
 
 // do sends a command for the caller of r.
 func (h *Handlers) do(r *s3request.Request, bucket names.BucketRef, c names.Command) (names.Result, error) {
 	c.Caller, c.Bucket = r.Caller, bucket
-	return h.names.Do(r.Context(), c)
+	return h.metadata.Do(r.Context(), c)
 }
 
 // writableBucket returns the bucket of r if its caller may do act there; the key is "" if it is not

@@ -224,12 +224,12 @@ func race(f *fixture, writers []string, prepare func(data string) *http.Request)
 	}
 	var arrived, done sync.WaitGroup
 	arrived.Add(len(writers))
-	f.names.beforeDo.set(func(names.Command) error {
+	f.metadata.beforeDo.set(func(names.Command) error {
 		arrived.Done()
 		arrived.Wait()
 		return nil
 	})
-	defer f.names.beforeDo.set(nil)
+	defer f.metadata.beforeDo.set(nil)
 	responses := make([]response, len(writers))
 	for i, r := range requests {
 		done.Go(func() { responses[i] = f.roundTrip(r) })

@@ -16,7 +16,7 @@ func (h *Handlers) checkRoom(r *s3request.Request, b *names.Bucket, room names.R
 	if room.FitsInto(b) {
 		return nil
 	}
-	_, err := h.names.Ask(r.Context(), names.Query{Caller: names.Caller{Admin: true}, Bucket: exactBucket(b), Room: new(room)})
+	_, err := h.metadata.Ask(r.Context(), names.Query{Caller: names.Caller{Admin: true}, Bucket: exactBucket(b), Room: new(room)})
 	return err
 }
 

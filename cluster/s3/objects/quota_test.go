@@ -24,7 +24,7 @@ func TestUploadOfUnknownLengthEndsAtTheQuota(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		f.setQuota(1000)
 		part := "PUT " + f.createUpload("a") + "&partNumber=1"
-		f.names.beforeDo.set(func(names.Command) error {
+		f.metadata.beforeDo.set(func(names.Command) error {
 			t.Error("an upload was stored up to its end")
 			return nil
 		})
@@ -42,7 +42,7 @@ func TestReplacementOfUnknownLengthHasTheRoomOfTheOldObject(t *testing.T) {
 		data := strings.Repeat("x", 10<<20)
 		f.setQuota(int64(len(data)))
 		var queries atomic.Int64
-		f.names.beforeAsk.set(func(q names.Query) error {
+		f.metadata.beforeAsk.set(func(q names.Query) error {
 			if q.Room != nil {
 				queries.Add(1)
 			}
@@ -55,7 +55,7 @@ func TestReplacementOfUnknownLengthHasTheRoomOfTheOldObject(t *testing.T) {
 			}
 		}
 
-		f.names.beforeAsk.set(func(q names.Query) error {
+		f.metadata.beforeAsk.set(func(q names.Query) error {
 			if q.Room != nil {
 				return volume.ErrUnavailable
 			}

@@ -23,16 +23,16 @@ const (
 // reader reads the bytes of one version of an object. It asks for blobs by their content, never by
 // the object's key, so an overwrite cannot make it mix versions.
 type reader struct {
-	names  names.Store
-	blobs  blobs.Store
-	object *names.Object
-	start  int64          // of the first of object.Parts, which may be only some of its parts
-	first  [][]names.Blob // of the first of these, which came with the object
+	metadata names.Store
+	blobs    blobs.Store
+	object   *names.Object
+	start    int64          // of the first of object.Parts, which may be only some of its parts
+	first    [][]names.Blob // of the first of these, which came with the object
 }
 
 // newReader returns the reader of the object in an answer to GetObject.
 func (h *Handlers) newReader(answer names.Answer) *reader {
-	return &reader{names: h.names, blobs: h.blobs, object: answer.Object, start: answer.Skipped, first: answer.Blobs}
+	return &reader{metadata: h.metadata, blobs: h.blobs, object: answer.Object, start: answer.Skipped, first: answer.Blobs}
 }
 
 // copyTo writes a range of the object to w. It finds the part in which the range begins, and then
@@ -82,7 +82,7 @@ func (r *reader) blobsFrom(ctx context.Context, index int, needed int64) ([][]na
 		}
 	}
 	// The query names neither caller nor bucket: a download that was allowed to begin may finish.
-	answer, err := r.names.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: contents}})
+	answer, err := r.metadata.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: contents}})
 	return answer.Blobs, err
 }
 

@@ -124,7 +124,7 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 // readTime notes the store's time and key, and checks the time to return to. All that the step finds is dated
 // no later than the former, and names.Command.UndoableTo has all that it writes dated later.
 func (w *rewinder) readTime() error {
-	answer, err := w.names.Ask(w.r.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
+	answer, err := w.metadata.Ask(w.r.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ type keyHistory struct {
 // the next step. But if it has filled the page, further pages are read until its version of that time is found.
 func (w *rewinder) listKeys() (keys []keyHistory, more bool, err error) {
 	list := names.ListVersions{Page: names.Page{Prefix: w.Prefix, After: w.After, Limit: names.MaxPage}}
-	page, err := w.r.List(w.names, names.Query{ListVersions: &list}, names.MaxPage)
+	page, err := w.r.List(w.metadata, names.Query{ListVersions: &list}, names.MaxPage)
 	if err != nil {
 		return nil, false, err
 	}

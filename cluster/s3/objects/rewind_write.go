@@ -119,7 +119,7 @@ func (w *rewinder) copyInParts(bucket *names.Bucket, source names.Answer, condit
 	defer func() {
 		if err != nil { // also after the client has gone; if this fails too, the upload stays open like any other
 			abort := names.Command{Caller: w.r.Caller, Bucket: exactBucket(w.bucket), AbortUpload: &complete.Upload}
-			_, _ = w.names.Do(context.WithoutCancel(w.r.Context()), abort)
+			_, _ = w.metadata.Do(context.WithoutCancel(w.r.Context()), abort)
 		}
 	}()
 	var offset int64

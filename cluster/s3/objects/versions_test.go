@@ -165,7 +165,7 @@ func TestACopyOntoItselfKeepsTheVersionIfVersioningBeginsMeanwhile(t *testing.T)
 	inFixture(t, func(t *testing.T, f *fixture) {
 		f.send("PUT /photos/a", "x", "X-Amz-Meta-N: 1").want(200)
 		f.send("PUT /photos/a", "", fromA+"?versionId=null").wantError(400, "InvalidRequest")
-		f.names.beforeDo.set(func(names.Command) error {
+		f.metadata.beforeDo.set(func(names.Command) error {
 			f.do(names.Command{UpdateBucket: &names.UpdateBucket{Versioning: new(names.VersioningEnabled)}})
 			return nil
 		})

@@ -25,8 +25,8 @@ import (
 
 // Store is a master's access to the names and the blobs. All fields are needed.
 type Store struct {
-	Names names.Store
-	Blobs blobs.Store
+	Metadata names.Store
+	Blobs    blobs.Store
 	// IsHeldElsewhere reports whether another master has an encryption key that this one lacks.
 	IsHeldElsewhere func(seal.KeyID) bool
 }
@@ -36,7 +36,7 @@ var admin = names.Caller{Admin: true}
 // Write stores bytes as the names demand them now. It asks each time: with a remembered answer, plain bytes
 // would reach the disks after encryption was turned on.
 func (s *Store) Write(ctx context.Context, origin blobs.Origin, r io.Reader, size int64) ([]names.Blob, error) {
-	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	answer, err := s.Metadata.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (s *Store) Repair(ctx context.Context, id names.ContentID, r io.Reader) err
 }
 
 func (s *Store) namedContent(ctx context.Context, id names.ContentID) (*names.NamedContent, error) {
-	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, GetContent: &id})
+	answer, err := s.Metadata.Ask(ctx, names.Query{Caller: admin, GetContent: &id})
 	if errors.Is(err, volume.ErrBadRequest) {
 		return nil, s3error.New(s3error.InvalidRequest, "Giving an object new blobs waits for the upgrade of all masters.")
 	}
@@ -120,7 +120,7 @@ func (s *Store) swap(ctx context.Context, old *names.NamedContent, r io.Reader) 
 		return err
 	}
 	swap := &names.SwapBlobs{Key: old.Key, Version: old.Version, Old: old.Part.Content, New: content}
-	_, err = s.Names.Do(ctx, names.Command{Caller: admin, Bucket: names.BucketRef{Name: old.Bucket}, SwapBlobs: swap})
+	_, err = s.Metadata.Do(ctx, names.Command{Caller: admin, Bucket: names.BucketRef{Name: old.Bucket}, SwapBlobs: swap})
 	if waits, ok := errors.AsType[*cluster.UpgradeError](err); ok { // the command has not left this master
 		s.Blobs.Discard(written)
 		return s3error.New(s3error.InvalidRequest, "Giving an object new blobs %v.", waits)

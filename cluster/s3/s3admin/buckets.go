@@ -239,7 +239,7 @@ func (s server) dryRun(ctx context.Context, run DryRun) (step DryRunStep, err er
 		}
 	}
 	var next *names.ScanCursor
-	step.Preview, next, err = lifecycle.PreviewStep(ctx, s.Names, names.BucketRef{Name: run.Bucket}, scan)
+	step.Preview, next, err = lifecycle.PreviewStep(ctx, s.Metadata, names.BucketRef{Name: run.Bucket}, scan)
 	if next != nil {
 		step.Next = positional.Append(nil, next)
 	}
@@ -252,6 +252,6 @@ func (s server) rewind(w http.ResponseWriter, r *http.Request) error {
 	return withBody(func(ctx context.Context, ask objects.Rewind) (objects.RewindStep, error) {
 		defer progress.Watch(ctx, time.Now)() // a large object takes minutes, and each call for it has a limit of its own
 		asAdmin := &s3request.Request{HTTP: r, Bucket: ask.Bucket, Caller: names.Caller{Admin: true}, Explain: explain, Now: s.Now}
-		return objects.New(s.Names, s.Blobs(), objects.Resizer{}).RewindStep(asAdmin, ask)
+		return objects.New(s.Metadata, s.Blobs(), objects.Resizer{}).RewindStep(asAdmin, ask)
 	})(w, r)
 }

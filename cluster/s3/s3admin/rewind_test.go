@@ -44,7 +44,7 @@ func TestTheCommandWaitsForALongCopy(t *testing.T) {
 
 		ctx, cancel := progress.Limit(t.Context(), 20*time.Second)
 		defer cancel()
-		o := Options{Names: Audited{Store: store}, Blobs: func() blobs.Store { return slowBlobs{&blobstest.Store{}} }, Now: time.Now}
+		o := Options{Metadata: Audited{Store: store}, Blobs: func() blobs.Store { return slowBlobs{&blobstest.Store{}} }, Now: time.Now}
 		w := httptest.NewRecorder()
 		err := server{Options: o}.rewind(w, httptest.NewRequestWithContext(ctx, http.MethodPost, RewindPath, strings.NewReader(body)))
 		if err != nil || !strings.Contains(w.Body.String(), `"undelete"`) {

@@ -33,13 +33,13 @@ type Route struct {
 
 // Options is what the routes need of their master.
 type Options struct {
-	Names   Audited // the only store that a route gets, so that none can forget the audit log
-	Blobs   func() blobs.Store
-	Volumes func(storeID string) collector.Volumes
-	Masters Masters
-	Issuers *issuer.Set
-	Now     func() time.Time // the masters' time
-	Targets TargetOptions
+	Metadata Audited // the only store that a route gets, so that none can forget the audit log
+	Blobs    func() blobs.Store
+	Volumes  func(storeID string) collector.Volumes
+	Masters  Masters
+	Issuers  *issuer.Set
+	Now      func() time.Time // the masters' time
+	Targets  TargetOptions
 }
 
 // server answers the routes. Each topic has a file, which lists its routes.
@@ -50,7 +50,7 @@ type server struct {
 
 // Routes returns all routes.
 func Routes(o Options) []Route {
-	s := server{admin{o.Names}, o}
+	s := server{admin{o.Metadata}, o}
 	return slices.Concat(s.keyRoutes(), s.bucketRoutes(), s.storeRoutes(), s.encryptionRoutes(), s.targetRoutes())
 }
 

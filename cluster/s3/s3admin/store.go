@@ -30,7 +30,7 @@ func (s server) check(ctx context.Context, from collector.Cursor) (collector.Ste
 	if err != nil {
 		return collector.Step{}, err
 	}
-	return collector.Store{Names: s.Names, Volumes: s.Volumes(a.Summary.Store)}.Step(ctx, from)
+	return collector.Store{Metadata: s.Metadata, Volumes: s.Volumes(a.Summary.Store)}.Step(ctx, from)
 }
 
 // TimeReset is the store's time before and after a reset.

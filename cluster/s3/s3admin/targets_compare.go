@@ -79,6 +79,6 @@ func (s targets) compareStep(ctx context.Context, t names.Target, r CompareReque
 	if t.Kind.CopiesVersions() {
 		step.Stored += usage.OldVersions + usage.DeleteMarkers
 	}
-	step.Page, err = mirror.Comparison{Names: s.store, Target: t, Remote: sender.(mirror.Remote), Began: step.Began}.Step(ctx, r.Position)
+	step.Page, err = mirror.Comparison{Metadata: s.store, Target: t, Remote: sender.(mirror.Remote), Began: step.Began}.Step(ctx, r.Position)
 	return step, failure(t, err)
 }

@@ -15,7 +15,7 @@ import (
 
 const exportCall = "export"
 
-// Export writes the lines of a NamesEncoder to w. They are of one moment, after the call began.
+// Export writes the lines of a MetadataEncoder to w. They are of one moment, after the call began.
 func Export(ctx context.Context, send admincall.Client, w io.Writer) (e Exported, err error) {
 	err = send(ctx, admincall.Call{Name: exportCall, Out: w, Result: &e})
 	return e, err
@@ -98,19 +98,19 @@ func export(ctx context.Context, m admincall.Master, _ io.Reader, out io.Writer)
 	}
 	defer rows.Close()
 	m.Disclose(ctx, "The metadata of S3 was exported, as for a backup, with the secrets of all keys and targets")
-	exported, err := writeNames(rows, out)
+	exported, err := writeMetadata(rows, out)
 	if err != nil {
 		return nil, fmt.Errorf("%w: export the names: %v", volume.ErrUnavailable, err) // another master may do better
 	}
 	return exported, nil
 }
 
-func writeNames(rows names.Reader, out io.Writer) (Exported, error) {
+func writeMetadata(rows names.Reader, out io.Writer) (Exported, error) {
 	answer, err := names.Ask(rows, names.Query{Caller: admincall.Admin, Summary: &struct{}{}})
 	if err != nil {
 		return Exported{}, err
 	}
-	exported, lines := Exported{Store: answer.Summary.Store}, NewNamesEncoder(out)
+	exported, lines := Exported{Store: answer.Summary.Store}, NewMetadataEncoder(out)
 	err = names.Export(rows, func(item names.Item) error {
 		exported.count(item)
 		return lines.Encode(item)

@@ -61,7 +61,7 @@ func encodeBucket(b *names.Bucket) bucketLine {
 	}
 }
 
-func (d *NamesDecoder) beginBucket(b *bucketLine) (*names.Item, error) {
+func (d *MetadataDecoder) beginBucket(b *bucketLine) (*names.Item, error) {
 	d.bucket, d.skipping = b.Name, false
 	return &names.Item{Bucket: &names.Bucket{
 		Name: b.Name, ID: b.ID, Owner: b.Owner, Grants: convertGrants[rights.Right](b.Grants), Created: b.Created, Region: string(b.Region), ACL: b.ACL,

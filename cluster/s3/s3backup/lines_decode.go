@@ -12,20 +12,20 @@ import (
 	"weedd/volume"
 )
 
-// NamesDecoder turns the lines of a NamesEncoder into items again. Those lack the serials of keys, the ids of targets,
+// MetadataDecoder turns the lines of a MetadataEncoder into items again. Those lack the serials of keys, the ids of targets,
 // whether a policy is public, and the content ids and times of parts. The zero value is ready to use.
-type NamesDecoder struct {
+type MetadataDecoder struct {
 	bucket   string
 	skipping bool
 	pending  *names.Item // an object whose parts are still to come
 }
 
 // SkipObjects makes Decode pass over the objects of the latest bucket, at next to no cost.
-func (d *NamesDecoder) SkipObjects() { d.skipping = true }
+func (d *MetadataDecoder) SkipObjects() { d.skipping = true }
 
 // Decode reads one line. It returns an item once that is whole, and else nil. It skips kinds of lines
 // and fields that it does not know.
-func (d *NamesDecoder) Decode(kind string, value []byte) (item *names.Item, err error) {
+func (d *MetadataDecoder) Decode(kind string, value []byte) (item *names.Item, err error) {
 	switch {
 	case d.skipping && (kind == objectKind || kind == partKind): // the caller has no use for the objects of this bucket
 	case kind == partKind:
@@ -85,7 +85,7 @@ func decodeTarget(t *targetLine) (*names.Item, error) {
 
 // beginObject returns the item of an object's line. For an object in parts it returns nil, and keeps
 // the item until addPart has read the lines of all its parts.
-func (d *NamesDecoder) beginObject(line *objectLine) (*names.Item, error) {
+func (d *MetadataDecoder) beginObject(line *objectLine) (*names.Item, error) {
 	if d.bucket == "" || line.Bucket != d.bucket || line.Parts < 0 || line.Parts > names.MaxParts {
 		return nil, errors.New("it does not follow its bucket, or has too many parts")
 	}
@@ -115,7 +115,7 @@ func (d *NamesDecoder) beginObject(line *objectLine) (*names.Item, error) {
 }
 
 // addPart adds a part to the pending object, and returns that object's item after its last part.
-func (d *NamesDecoder) addPart(line *partLine) (*names.Item, error) {
+func (d *MetadataDecoder) addPart(line *partLine) (*names.Item, error) {
 	item := d.pending
 	if item == nil {
 		return nil, errors.New("it follows no object that lacks parts")

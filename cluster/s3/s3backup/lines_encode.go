@@ -9,20 +9,22 @@ import (
 	"weedd/cluster/s3/s3client"
 )
 
-// NamesEncoder writes items, in the order of names.Export, as the lines in which a backup holds the
+// MetadataEncoder writes items, in the order of names.Export, as the lines in which a backup holds the
 // names of S3. Each line is a kind, a blank and a JSON object; daemon/docs/internals/BACKUP-FORMAT.md
 // lists the fields. The same names always give the same lines.
-type NamesEncoder struct {
+type MetadataEncoder struct {
 	w      io.Writer
 	json   *json.Encoder
 	bucket string // of the objects that follow
 }
 
-// NewNamesEncoder returns a NamesEncoder. It makes small writes, so w should have a buffer.
-func NewNamesEncoder(w io.Writer) *NamesEncoder { return &NamesEncoder{w: w, json: json.NewEncoder(w)} }
+// NewMetadataEncoder returns a MetadataEncoder. It makes small writes, so w should have a buffer.
+func NewMetadataEncoder(w io.Writer) *MetadataEncoder {
+	return &MetadataEncoder{w: w, json: json.NewEncoder(w)}
+}
 
 // Encode writes the lines of one item.
-func (e *NamesEncoder) Encode(item names.Item) error {
+func (e *MetadataEncoder) Encode(item names.Item) error {
 	switch {
 	case item.Mark != nil:
 		return e.writeLine(markKind, markLine{*item.Mark})
@@ -39,7 +41,7 @@ func (e *NamesEncoder) Encode(item names.Item) error {
 	return e.writeObject(item.Object, item.Blobs)
 }
 
-func (e *NamesEncoder) writeLine(kind string, value any) error {
+func (e *MetadataEncoder) writeLine(kind string, value any) error {
 	if _, err := io.WriteString(e.w, kind+" "); err != nil {
 		return err
 	}
@@ -48,7 +50,7 @@ func (e *NamesEncoder) writeLine(kind string, value any) error {
 
 // writeObject writes the line of a version. Each part of a multipart object follows on a line of its
 // own, so that even the largest object makes no long line.
-func (e *NamesEncoder) writeObject(o *names.Object, blobs [][]names.Blob) error {
+func (e *MetadataEncoder) writeObject(o *names.Object, blobs [][]names.Blob) error {
 	line := objectLine{
 		Bucket: e.bucket, Key: o.Key, Size: o.Size, ETag: o.ETag, Checksum: checksumField(o.Checksum), Modified: o.Modified, Owner: o.Owner,
 		Headers: encodePairs(o.Meta.Headers), User: encodePairs(o.Meta.User), Tags: encodePairs(o.Meta.Tags), ACL: o.Meta.ACL, Parts: o.PartCount,

@@ -85,7 +85,7 @@ func golden() []names.Item {
 }
 
 func decodeAll(text string) (items []names.Item, err error) {
-	var d NamesDecoder
+	var d MetadataDecoder
 	for line := range strings.Lines(text) {
 		kind, value, _ := strings.Cut(line, " ")
 		item, err := d.Decode(kind, []byte(value))
@@ -109,7 +109,7 @@ func readGolden(t testing.TB) string {
 
 func TestTheLinesStayAsTheyAre(t *testing.T) {
 	var written bytes.Buffer
-	e := NewNamesEncoder(&written)
+	e := NewMetadataEncoder(&written)
 	for _, item := range golden() {
 		if err := e.Encode(item); err != nil {
 			t.Fatal(err)
@@ -192,7 +192,7 @@ func TestAnUnfinishedImportReturnsWithoutTheRightToDelete(t *testing.T) {
 		{Source: source, Finished: time.Unix(1, 0)}: {},
 	} {
 		line := encodeBucket(&names.Bucket{Name: "photos", Import: saved})
-		if item, err := new(NamesDecoder).beginBucket(&line); err != nil || item.Bucket.Import != want {
+		if item, err := new(MetadataDecoder).beginBucket(&line); err != nil || item.Bucket.Import != want {
 			t.Errorf("%+v returns as %+v, %v", saved, item.Bucket.Import, err)
 		}
 	}

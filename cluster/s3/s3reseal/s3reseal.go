@@ -75,7 +75,7 @@ func Secrets(ctx context.Context, send admincall.Client) (r ResealedSecrets, err
 
 func resealSecrets(ctx context.Context, m admincall.Master) (r ResealedSecrets, err error) {
 	defer progress.Watch(ctx, time.Now)() // each call to the names has a limit of its own
-	r.Sealed, r.Unopened, err = keyring.ResealSecrets(ctx, deferring{m.Names, m})
+	r.Sealed, r.Unopened, err = keyring.ResealSecrets(ctx, deferring{m.Metadata, m})
 	return r, err
 }
 
@@ -100,7 +100,7 @@ func Compact(ctx context.Context, send admincall.Client) error {
 }
 
 func compact(ctx context.Context, m admincall.Master, _ io.Reader, _ io.Writer) (any, error) {
-	answer, err := m.Names.Ask(ctx, names.Query{Caller: admincall.Admin, Summary: new(struct{})})
+	answer, err := m.Metadata.Ask(ctx, names.Query{Caller: admincall.Admin, Summary: new(struct{})})
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func storeContent(ctx context.Context, m admincall.Master, c names.Command, in i
 		return admincall.Reply{Refusal: s3error.New(s3error.BadDigest, "The bytes that have arrived do not have the MD5 of the object.")}, nil
 	}
 	c.Caller = admincall.Admin
-	return admincall.ReplyWith(m.Names.Do(ctx, c))
+	return admincall.ReplyWith(m.Metadata.Do(ctx, c))
 }
 
 // Reading is what a master has found when it read the blobs of a content. The zero value says that it
@@ -96,7 +96,7 @@ func verify(ctx context.Context, m admincall.Master, q names.Query, _ io.Reader,
 	if q.GetBlobs == nil || len(q.GetBlobs.Contents) != 1 {
 		return nil, admincall.ErrNotAllowed
 	}
-	answer, err := m.Names.Ask(ctx, q)
+	answer, err := m.Metadata.Ask(ctx, q)
 	if s3error.CodeOf(err) == s3error.InternalError { // the content was collected as garbage, so its object has changed
 		return Reading{Lost: true}, nil
 	}
@@ -132,7 +132,7 @@ func vacate(ctx context.Context, m admincall.Master, q names.Query, _ io.Reader,
 	}
 	q.Caller = admincall.Admin
 	for id := q.BlobRows.After.Volume; q.BlobRows.After.Volume == id; { // page by page, until a page ends in a later volume
-		answer, err := m.Names.Ask(ctx, q)
+		answer, err := m.Metadata.Ask(ctx, q)
 		if err == nil {
 			err = moveAll(ctx, m, answer.BlobRows, id)
 		}

@@ -23,7 +23,7 @@ import (
 // clientOf calls s without HTTP.
 func clientOf(s *rewrite.Store) Client {
 	calls := maps.Clone(Calls)
-	maps.Copy(calls, admincall.NamesCalls)
+	maps.Copy(calls, admincall.MetadataCalls)
 	return Client{func(ctx context.Context, c admincall.Call) error {
 		in := io.Reader(bytes.NewReader(c.Head))
 		if c.In != nil {
@@ -40,7 +40,7 @@ func clientOf(s *rewrite.Store) Client {
 
 func TestOnlyBytesWithTheirMD5GetAName(t *testing.T) {
 	stored, bucket := new(blobstest.Store), names.BucketRef{Name: "photos"}
-	client := clientOf(&rewrite.Store{Names: namestest.New(), Blobs: stored})
+	client := clientOf(&rewrite.Store{Metadata: namestest.New(), Blobs: stored})
 	if _, err := client.Do(t.Context(), names.Command{Bucket: bucket, CreateBucket: &names.CreateBucket{}}); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestOnlyBytesWithTheirMD5GetAName(t *testing.T) {
 }
 
 func TestMessagesThatNoRestoreSendsAreRefused(t *testing.T) {
-	client := clientOf(&rewrite.Store{Names: namestest.New(), Blobs: new(blobstest.Store)})
+	client := clientOf(&rewrite.Store{Metadata: namestest.New(), Blobs: new(blobstest.Store)})
 	blobs := names.Content{Blobs: []names.Blob{{ID: volume.FileID{Volume: 1, Key: 1}, Size: 1}}}
 	for _, c := range []names.Command{
 		{}, {Collected: &names.Collected{}}, {NoteCeiling: &names.NoteCeiling{}}, {DeleteObjects: &names.DeleteObjects{}},
@@ -74,7 +74,7 @@ func TestMessagesThatNoRestoreSendsAreRefused(t *testing.T) {
 
 func TestTagsThatARestoreBringsBackCauseNoEvent(t *testing.T) {
 	store, bucket := namestest.New(), names.BucketRef{Name: "photos"}
-	client := clientOf(&rewrite.Store{Names: store, Blobs: new(blobstest.Store)})
+	client := clientOf(&rewrite.Store{Metadata: store, Blobs: new(blobstest.Store)})
 	watch := names.Target{Name: "watch", Kind: names.Watch, Bucket: bucket}
 	for _, c := range []names.Command{
 		{Bucket: bucket, CreateBucket: &names.CreateBucket{}},

@@ -52,7 +52,7 @@ func TestASwapProvesThatTheBytesAreTheSame(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, stored, store, bucket := t.Context(), &blobstest.Store{BlobSize: 64}, namestest.New(), names.BucketRef{Name: "vault"}
-			client := clientOf(&rewrite.Store{Names: store, Blobs: stored})
+			client := clientOf(&rewrite.Store{Metadata: store, Blobs: stored})
 			content := names.Content{MD5: md5.Sum(original), Checksum: c.checksum}
 			content.Blobs, _ = stored.Write(ctx, blobs.Origin{}, bytes.NewReader(original), -1)
 			_, created := client.Do(ctx, names.Command{Bucket: bucket, CreateBucket: &names.CreateBucket{Lock: true}})

@@ -104,7 +104,7 @@ func copyBlobs(ctx context.Context, m admincall.Master, c names.Command, _ io.Re
 	}
 	content.MD5 = [md5.Size]byte(sum.Sum(nil))
 	c.Caller = admincall.Admin
-	return admincall.ReplyWith(m.Names.Do(ctx, c))
+	return admincall.ReplyWith(m.Metadata.Do(ctx, c))
 }
 
 // unreadable returns the result of a call whose read has failed.

@@ -63,7 +63,7 @@ func (h Receiver) partsOf(ctx context.Context, b *names.Bucket, o names.Object) 
 // lostAmong returns those parts that lack a blob.
 func (h Receiver) lostAmong(ctx context.Context, inventory Inventory, parts []names.Part) (lost []names.Part, _ error) {
 	for _, part := range parts {
-		a, err := h.Names.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{part.Content}}})
+		a, err := h.Metadata.Ask(ctx, names.Query{GetBlobs: &names.GetBlobs{Contents: []names.ContentID{part.Content}}})
 		if err != nil {
 			return nil, err
 		}

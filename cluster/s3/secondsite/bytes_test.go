@@ -24,7 +24,7 @@ func (s site) Inventory(context.Context) (secondsite.Inventory, error) {
 }
 
 func (s site) Repair(ctx context.Context, id names.ContentID, r io.Reader) error {
-	return (&rewrite.Store{Names: s.names, Blobs: s.blobs}).Repair(ctx, id, r)
+	return (&rewrite.Store{Metadata: s.metadata, Blobs: s.blobs}).Repair(ctx, id, r)
 }
 
 func (s site) blobsOf(key string) [][]names.Blob {

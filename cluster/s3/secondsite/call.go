@@ -77,7 +77,7 @@ func (s *Sender) storeID(ctx context.Context) (string, error) {
 	if known := s.store.Load(); known != nil {
 		return *known, nil
 	}
-	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
+	answer, err := s.Metadata.Ask(ctx, names.Query{Caller: admin, Summary: new(struct{})})
 	if err != nil {
 		return "", err
 	}

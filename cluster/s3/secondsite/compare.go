@@ -132,7 +132,7 @@ func (s *Sender) Conflicts(ctx context.Context, cursor string) (page ConflictPag
 	for i, o := range theirs {
 		refs[i].Key = o.Key
 	}
-	ours, err := s.Names.Ask(ctx, names.Query{Caller: admin, Bucket: s.Target.Bucket, FindVersions: &refs})
+	ours, err := s.Metadata.Ask(ctx, names.Query{Caller: admin, Bucket: s.Target.Bucket, FindVersions: &refs})
 	if err != nil {
 		return page, err
 	}

@@ -19,15 +19,15 @@ import (
 
 // Receiver is the replica's end.
 type Receiver struct {
-	Names names.Store
-	Blobs blobs.Store
-	Site  Site // with nil it proves nothing
+	Metadata names.Store
+	Blobs    blobs.Store
+	Site     Site // with nil it proves nothing
 }
 
 // Serve answers the operation.
 func (h Receiver) Serve(w http.ResponseWriter, r *s3request.Request) error {
 	precheck := &names.Precheck{Action: policy.ReplicateObject, Key: r.Query.Get(KeyParameter)}
-	allowed, err := h.Names.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: precheck})
+	allowed, err := h.Metadata.Ask(r.Context(), names.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: precheck})
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (h Receiver) Serve(w http.ResponseWriter, r *s3request.Request) error {
 // ask asks about a bucket as an admin. The caller has checked the source's right.
 func (h Receiver) ask(ctx context.Context, b *names.Bucket, q names.Query) (names.Answer, error) {
 	q.Caller, q.Bucket = admin, names.BucketRef{Name: b.Name, ID: b.ID}
-	return h.Names.Ask(ctx, q)
+	return h.Metadata.Ask(ctx, q)
 }
 
 var admin = names.Caller{Admin: true}
@@ -102,7 +102,7 @@ func (h Receiver) change(r *s3request.Request, b *names.Bucket, c *names.Replica
 	}
 	// A GET sends these headers, so a source must not choose others than an upload can.
 	c.Object.Meta.Headers = slices.DeleteFunc(c.Object.Meta.Headers, func(p names.Pair) bool { return !objects.IsMetaHeader(p.Name) })
-	result, err := h.Names.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: names.BucketRef{Name: b.Name, ID: b.ID}, Replicate: c})
+	result, err := h.Metadata.Do(r.Context(), names.Command{Caller: r.Caller, Bucket: names.BucketRef{Name: b.Name, ID: b.ID}, Replicate: c})
 	resp = response{Has: result.Object != nil, Upload: result.UploadID}
 	if resp.Upload != "" && c.Object.PartCount > 0 {
 		resp.Parts, err = h.storedParts(r.Context(), b, names.UploadRef{Key: c.Object.Key, ID: resp.Upload})

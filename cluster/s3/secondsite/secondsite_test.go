@@ -223,8 +223,8 @@ func TestConflictsNameTheVersionThatBecomesCurrent(t *testing.T) {
 	start, seconds := time.Now().Add(time.Minute), 0
 	tick := func() {
 		seconds++
-		here.names.SetTime(start.Add(time.Duration(seconds) * time.Second))
-		there.names.SetTime(start.Add(time.Duration(seconds) * time.Second))
+		here.metadata.SetTime(start.Add(time.Duration(seconds) * time.Second))
+		there.metadata.SetTime(start.Add(time.Duration(seconds) * time.Second))
 	}
 	for i := range names.MaxFoundVersions { // the conflicts are on the second page
 		here.put(fmt.Sprint(i), "")

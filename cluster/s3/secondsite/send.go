@@ -31,7 +31,7 @@ type Sender struct {
 func NewSender(source mirror.Source, t names.Target) (*Sender, error) {
 	client, err := source.Connect(t)
 	s := &Sender{source: source, client: client, store: new(atomic.Pointer[string])}
-	s.Comparison = mirror.Comparison{Names: source.Names, Target: t, Remote: s}
+	s.Comparison = mirror.Comparison{Metadata: source.Metadata, Target: t, Remote: s}
 	return s, err
 }
 

@@ -34,15 +34,15 @@ var (
 
 // site is a store in memory with the bucket "photos".
 type site struct {
-	t     *testing.T
-	names *namestest.Store
-	blobs *blobstest.Store
+	t        *testing.T
+	metadata *namestest.Store
+	blobs    *blobstest.Store
 }
 
 func newSite(t *testing.T) site {
 	s := site{t, namestest.New(), &blobstest.Store{}}
 	s.do(names.Command{CreateBucket: &names.CreateBucket{}})
-	t.Cleanup(func() { s.check(names.Verify(s.names.Snapshot())) })
+	t.Cleanup(func() { s.check(names.Verify(s.metadata.Snapshot())) })
 	return s
 }
 
@@ -56,7 +56,7 @@ func (s site) check(err error) {
 func (s site) do(c names.Command) names.Result {
 	s.t.Helper()
 	c.Caller, c.Bucket = admin, photos
-	result, err := s.names.Do(s.t.Context(), c)
+	result, err := s.metadata.Do(s.t.Context(), c)
 	s.check(err)
 	return result
 }
@@ -64,7 +64,7 @@ func (s site) do(c names.Command) names.Result {
 func (s site) ask(q names.Query) names.Answer {
 	s.t.Helper()
 	q.Caller, q.Bucket = admin, photos
-	answer, err := s.names.Ask(s.t.Context(), q)
+	answer, err := s.metadata.Ask(s.t.Context(), q)
 	s.check(err)
 	return answer
 }
@@ -110,7 +110,7 @@ type version struct {
 }
 
 func (s site) versions() (all []version) {
-	s.check(names.Export(s.names.Snapshot(), func(item names.Item) error {
+	s.check(names.Export(s.metadata.Snapshot(), func(item names.Item) error {
 		if item.Object == nil {
 			return nil
 		}
@@ -147,11 +147,11 @@ func newPair(t *testing.T, before ...func(site)) *pair {
 	for _, f := range before {
 		f(p.source)
 	}
-	key, _ := p.replica.names.AddKey("source")
+	key, _ := p.replica.metadata.AddKey("source")
 	p.source.update(names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
 	p.replica.update(names.UpdateBucket{Versioning: new(names.VersioningEnabled), Replica: &names.ReplicaRole{Key: "source"}})
 
-	o := s3.Options{Names: p.replica.names, Blobs: p.replica.blobs, Log: slog.New(slog.DiscardHandler)}
+	o := s3.Options{Metadata: p.replica.metadata, Blobs: p.replica.blobs, Log: slog.New(slog.DiscardHandler)}
 	gateways := map[bool]*s3.Gateway{true: s3.New(o)}
 	o.Site = p.replica
 	gateways[false] = s3.New(o)
@@ -172,7 +172,7 @@ func newPair(t *testing.T, before ...func(site)) *pair {
 }
 
 func (p *pair) connect(t names.Target) *secondsite.Sender {
-	sender, err := secondsite.NewSender(mirror.Source{Names: p.source.names, Blobs: p.source.blobs, Dial: new(net.Dialer).DialContext}, t)
+	sender, err := secondsite.NewSender(mirror.Source{Metadata: p.source.metadata, Blobs: p.source.blobs, Dial: new(net.Dialer).DialContext}, t)
 	p.source.check(err)
 	p.source.t.Cleanup(sender.Close)
 	return sender

@@ -59,7 +59,7 @@ func newLab(t *testing.T) *lab {
 	log := slog.New(slog.NewTextHandler(&l.log, nil))
 	configs := []issuer.Config{{URL: l.provider.URL, Name: "Example", ClientID: issuertest.Audience}, {URL: l.other.URL}}
 	issuers := issuer.NewSet(issuer.Options{Issuers: configs, Now: time.Now, Dial: new(net.Dialer).DialContext, Log: log})
-	l.handler = New(sts.Service{Names: store, Issuers: issuers, Now: time.Now}, nil)
+	l.handler = New(sts.Service{Metadata: store, Issuers: issuers, Now: time.Now}, nil)
 	return l
 }
 
@@ -162,7 +162,7 @@ func TestASignInCarriesTheClaimsThatPoliciesName(t *testing.T) {
 	key := names.Key{Name: "people", AccessKey: "AKpeople", Secret: "secret-of-people"}
 	key.Trust = []names.TrustRule{{Issuer: l.provider.URL, Audience: issuertest.Audience, Claims: []names.Pair{{Name: "sub", Value: "bob"}}}}
 	put := &names.PutKey{Key: key, Policies: []names.KeyPolicy{{Name: "folder", Text: text}}}
-	if _, err := l.handler.sessions.Names.Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutKey: put}); err != nil {
+	if _, err := l.handler.sessions.Metadata.Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutKey: put}); err != nil {
 		t.Fatal(err)
 	}
 	a := l.begin()

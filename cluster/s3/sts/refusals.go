@@ -67,7 +67,7 @@ func (s Service) whyNoRuleAdmits(ctx context.Context, id *issuer.Identity, role 
 // candidates returns the key of a role, or all keys for "".
 func (s Service) candidates(ctx context.Context, role string) ([]names.Key, error) {
 	if role == "" {
-		answer, err := names.ListKeys(ctx, s.Names, admin, names.KeyPage{WithoutTags: true})
+		answer, err := names.ListKeys(ctx, s.Metadata, admin, names.KeyPage{WithoutTags: true})
 		return answer.Keys, err
 	}
 	key, err := s.keyNamed(ctx, role)

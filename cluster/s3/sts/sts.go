@@ -31,9 +31,9 @@ var sessionName = regexp.MustCompile(`^[\w+=,.@-]{2,64}$`)
 
 // Service gives out sessions. All its fields are needed.
 type Service struct {
-	Names   names.Store
-	Issuers *issuer.Set
-	Now     func() time.Time // by which sessions expire
+	Metadata names.Store
+	Issuers  *issuer.Set
+	Now      func() time.Time // by which sessions expire
 }
 
 // Wish describes a session that somebody asks for.
@@ -55,7 +55,7 @@ var admin = names.Caller{Admin: true}
 
 // KeysFor returns the names of the enabled keys whose rules admit id, sorted.
 func (s Service) KeysFor(ctx context.Context, id *issuer.Identity) (keys []string, _ error) {
-	answer, err := names.ListKeys(ctx, s.Names, admin, names.KeyPage{WithoutTags: true})
+	answer, err := names.ListKeys(ctx, s.Metadata, admin, names.KeyPage{WithoutTags: true})
 	for _, key := range answer.Keys {
 		if _, admitted := callerFor(&key, id); admitted {
 			keys = append(keys, key.Name)
@@ -90,7 +90,7 @@ func (s Service) admit(ctx context.Context, id *issuer.Identity, keyName string)
 
 // keyNamed returns nil if there is no such key.
 func (s Service) keyNamed(ctx context.Context, name string) (*names.Key, error) {
-	answer, err := s.Names.Ask(ctx, names.Query{Caller: admin, GetKey: &name})
+	answer, err := s.Metadata.Ask(ctx, names.Query{Caller: admin, GetKey: &name})
 	if s3error.CodeOf(err) == s3error.NoSuchEntity {
 		return nil, nil
 	}
@@ -126,7 +126,7 @@ func (s Service) begin(ctx context.Context, caller names.Caller, holder s3reques
 
 // confirm returns the caller's key, unless the names would refuse any other request of that caller.
 func (s Service) confirm(ctx context.Context, caller names.Caller) (*names.Key, error) {
-	answer, err := s.Names.Ask(ctx, names.Query{Caller: caller, Secret: &caller.AccessKey})
+	answer, err := s.Metadata.Ask(ctx, names.Query{Caller: caller, Secret: &caller.AccessKey})
 	return answer.Key, err
 }
 

@@ -126,14 +126,14 @@ func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved p
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	defer r.s3.release(ctx)
-	saved, err = r.saveWithNames(ctx, inventory.Store, abort)
+	saved, err = r.saveWithMetadata(ctx, inventory.Store, abort)
 	return saved, cmp.Or(context.Cause(ctx), err)
 }
 
-// saveWithNames saves the names of store and then the volumes, and checks that the volumes have the
+// saveWithMetadata saves the names of store and then the volumes, and checks that the volumes have the
 // blobs of all names. abort is called if the hold on the blobs lapses.
-func (r *run) saveWithNames(ctx context.Context, store string, abort context.CancelCauseFunc) (pass, error) {
-	earlier, proven := r.copier.history.newest.Names, r.copier.history.volumes
+func (r *run) saveWithMetadata(ctx context.Context, store string, abort context.CancelCauseFunc) (pass, error) {
+	earlier, proven := r.copier.history.newest.Metadata, r.copier.history.volumes
 	if r.options.Prove.All {
 		earlier = nil // so that the blobs are looked up even if nothing has changed
 	}
@@ -165,7 +165,7 @@ type run struct {
 	began   time.Time // by this host's clock
 	plan    *plan
 	copier  *copier
-	s3      savedNames
+	s3      savedMetadata
 	readers *readerChooser // renewed after a round that has left volumes
 	started bool           // Progress has its estimate
 }
@@ -255,7 +255,7 @@ func (r *run) refresh(ctx context.Context, apply func(cluster.Inventory) error) 
 
 // commit writes the run file.
 func (r *run) commit(ctx context.Context, dir *backup.Session, saved pass) (result Result, err error) {
-	w, err := dir.BeginRun(r.s3.names)
+	w, err := dir.BeginRun(r.s3.metadata)
 	if err != nil {
 		return result, err
 	}
@@ -325,7 +325,7 @@ func (r *run) summary(ctx context.Context) backup.Run {
 		summary.Missing = []string{"any volumes that the masters do not know: " + strings.Join(unheard, ", ")}
 	}
 	summary.Missing = append(summary.Missing, r.s3.missing...)
-	summary.NamesUnread = len(r.s3.missing) > 0
+	summary.MetadataUnread = len(r.s3.missing) > 0
 	return summary
 }
 

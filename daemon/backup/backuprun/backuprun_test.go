@@ -279,7 +279,7 @@ func TestARunThatWaitsForATakeoverSavesItsVolumes(t *testing.T) {
 		}
 		onDisks[2].Entry.Spec.Collection = volume.ReservedCollection("0123456789abcdef")
 		awaitTakeover()
-		if r := c.backUpIncomplete(); r.Volumes != 2 || !r.NamesUnread {
+		if r := c.backUpIncomplete(); r.Volumes != 2 || !r.MetadataUnread {
 			t.Errorf("with a volume of S3: %+v", r)
 		}
 	})
@@ -432,7 +432,7 @@ func TestARunWithVolumesOfS3ButNoStoreIsIncomplete(t *testing.T) {
 	withCluster(t, 2, func(t *testing.T, c *fakeCluster) {
 		collection := volume.ReservedCollection("0123456789abcdef")
 		c.volumes[2].Entry.Spec.Collection = collection
-		if r := c.backUpIncomplete(); !r.NamesUnread || len(r.Missing) != 1 || !strings.Contains(r.Missing[0], collection) || len(c.stored(r)[2]) == 0 {
+		if r := c.backUpIncomplete(); !r.MetadataUnread || len(r.Missing) != 1 || !strings.Contains(r.Missing[0], collection) || len(c.stored(r)[2]) == 0 {
 			t.Errorf("%+v", r)
 		}
 	})

@@ -16,16 +16,16 @@ import (
 // blob behind as garbage. If the operator has accepted the loss of all that are needed, it sets
 // s.accepted: a locked version cannot be deleted, so it would fail every backup until its retention
 // ends.
-func (s *savedNames) judgeGaps(ctx context.Context, store admincall.Client, dir *backup.Dir, saved pass) error {
-	if s.names == nil || len(s.losses) > 0 {
+func (s *savedMetadata) judgeGaps(ctx context.Context, store admincall.Client, dir *backup.Dir, saved pass) error {
+	if s.metadata == nil || len(s.losses) > 0 {
 		return nil
 	}
-	lost, known := saved.lostBlobsOf(s.names.Store)
-	if !known || len(lost) == 0 && !s.names.Missing.Any() {
+	lost, known := saved.lostBlobsOf(s.metadata.Store)
+	if !known || len(lost) == 0 && !s.metadata.Missing.Any() {
 		return nil
 	}
 	rows, anyNamed, allAccepted := &acceptedBlobs{store: store}, false, true
-	_, err := backup.FindMissing(ctx, dir, s.names, saved, lost, func(id volume.FileID) {
+	_, err := backup.FindMissing(ctx, dir, s.metadata, saved, lost, func(id volume.FileID) {
 		anyNamed = true
 		allAccepted = allAccepted && rows.has(ctx, id)
 	})

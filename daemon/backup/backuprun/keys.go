@@ -11,7 +11,7 @@ import (
 // askForKeys returns backup.Run.HeldKeys and AcceptedKeys. Without an answer no key counts as held, so that
 // a prune removes too little rather than too much.
 func (r *run) askForKeys(ctx context.Context) (held, accepted []seal.KeyID) {
-	if r.s3.names == nil || len(r.s3.names.EncryptionKeys) == 0 {
+	if r.s3.metadata == nil || len(r.s3.metadata.EncryptionKeys) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lateCallTimeout)
@@ -20,7 +20,7 @@ func (r *run) askForKeys(ctx context.Context) (held, accepted []seal.KeyID) {
 	if err != nil {
 		r.options.Progress.Notice(fmt.Sprintf("warning: the masters have not said which encryption keys they have: %v", err))
 	}
-	for _, id := range r.s3.names.EncryptionKeys {
+	for _, id := range r.s3.metadata.EncryptionKeys {
 		if slices.Contains(r.options.AcceptedKeys, id) && !slices.Contains(saved, id) {
 			accepted = append(accepted, id)
 		}

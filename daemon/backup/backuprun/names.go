@@ -20,18 +20,18 @@ import (
 // exportAttempts is how often the names are asked for if masters fail in the middle.
 const exportAttempts = 5
 
-// savedNames is the part of a run that S3 adds. The zero value is that of a cluster without S3.
-type savedNames struct {
+// savedMetadata is the part of a run that S3 adds. The zero value is that of a cluster without S3.
+type savedMetadata struct {
 	hold     *hold
-	names    *backup.Names // nil if they could not be read
-	missing  []string      // says so then
+	metadata *backup.Metadata // nil if they could not be read
+	missing  []string         // says so then
 	losses   []backup.Loss
 	accepted bool // see backup.Run.Accepted
 }
 
 // save commits the hold, and then stores the names. If they cannot be read, it notes that in
 // s.missing, and the run goes on without them. It returns only errors that end the run.
-func (s *savedNames) save(ctx context.Context, store admincall.Client, dir *backup.Session, o Options, lapsed context.CancelCauseFunc) error {
+func (s *savedMetadata) save(ctx context.Context, store admincall.Client, dir *backup.Session, o Options, lapsed context.CancelCauseFunc) error {
 	s.hold = newHold(store)
 	patience := max(o.Patience, lateCallTimeout)
 	err := s.hold.begin(ctx, patience, lapsed)
@@ -42,7 +42,7 @@ func (s *savedNames) save(ctx context.Context, store admincall.Client, dir *back
 		err = s.noteLosses(ctx, store)
 	}
 	if err == nil {
-		s.names, err = exportNames(ctx, store, dir, o.Progress)
+		s.metadata, err = exportMetadata(ctx, store, dir, o.Progress)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -56,7 +56,7 @@ func (s *savedNames) save(ctx context.Context, store admincall.Client, dir *back
 
 // noteLosses notes the losses of names that the operator has not accepted. It asks the names themselves,
 // because the view of the masters may be some seconds old.
-func (s *savedNames) noteLosses(ctx context.Context, store admincall.Client) error {
+func (s *savedMetadata) noteLosses(ctx context.Context, store admincall.Client) error {
 	answer, err := store.Ask(ctx, names.Query{Summary: &struct{}{}})
 	if err != nil || !answer.Summary.IsRecovered() {
 		return err
@@ -73,7 +73,7 @@ func (s *savedNames) noteLosses(ctx context.Context, store admincall.Client) err
 
 // noteEarlierStores notes a loss for each store whose blobs are left over, after a takeover or a new
 // beginning with empty names.
-func (s *savedNames) noteEarlierStores(saved pass, present string) {
+func (s *savedMetadata) noteEarlierStores(saved pass, present string) {
 	stores := map[string]bool{}
 	for _, v := range saved.reserved() {
 		if store := volume.StoreOf(v.Spec.Collection); store != present && v.Files > 0 {
@@ -87,26 +87,26 @@ func (s *savedNames) noteEarlierStores(saved pass, present string) {
 
 // noteVolumesWithoutStore notes that S3 is missing if a cluster without a store has volumes of one, as
 // between a takeover and the recovery of the names.
-func (s *savedNames) noteVolumesWithoutStore(saved pass) {
+func (s *savedMetadata) noteVolumesWithoutStore(saved pass) {
 	if ids := slices.Sorted(maps.Keys(saved.reserved())); len(ids) > 0 {
 		s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because the cluster has their collection %s, but serves no names; "+
 			"once the masters have the section [s3], `weedd status` says what S3 waits for", saved[ids[0]].Spec.Collection)}
 	}
 }
 
-// exportNames stores a master's export of the names in the directory. It starts over if the master
+// exportMetadata stores a master's export of the names in the directory. It starts over if the master
 // fails in the middle.
-func exportNames(ctx context.Context, store admincall.Client, dir *backup.Session, progress Progress) (*backup.Names, error) {
+func exportMetadata(ctx context.Context, store admincall.Client, dir *backup.Session, progress Progress) (*backup.Metadata, error) {
 	for attempt := 1; ; attempt++ {
 		var e s3backup.Exported
 		lines := &noticingWriter{progress: progress, noticed: time.Now()}
-		sum, err := dir.AddNames(ctx, func(w io.Writer) (err error) {
+		sum, err := dir.AddMetadata(ctx, func(w io.Writer) (err error) {
 			lines.w = w
 			e, err = s3backup.Export(ctx, store, lines)
 			return err
 		})
 		if err == nil {
-			return &backup.Names{
+			return &backup.Metadata{
 				Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads, Versions: e.Versions,
 				EncryptionKeys: e.EncryptionKeys, NewerKeys: e.NewerKeys,
 			}, nil
@@ -118,8 +118,8 @@ func exportNames(ctx context.Context, store admincall.Client, dir *backup.Sessio
 	}
 }
 
-// namesNoticeEvery is how often a long export says how far it has come.
-const namesNoticeEvery = 15 * time.Second
+// metadataNoticeEvery is how often a long export says how far it has come.
+const metadataNoticeEvery = 15 * time.Second
 
 // noticingWriter counts the names that arrive.
 type noticingWriter struct {
@@ -131,7 +131,7 @@ type noticingWriter struct {
 
 func (n *noticingWriter) Write(p []byte) (int, error) {
 	n.written += int64(len(p))
-	if time.Since(n.noticed) >= namesNoticeEvery {
+	if time.Since(n.noticed) >= metadataNoticeEvery {
 		n.noticed = time.Now()
 		n.progress.Notice(fmt.Sprintf("reading the metadata of S3: %d MiB so far", n.written>>20))
 	}
@@ -146,8 +146,8 @@ const manyObjects = 500_000
 //
 // earlier and proven are the names and the volumes of the run before. If both are unchanged and
 // lacked nothing, the lookup is skipped.
-func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, earlier *backup.Names, proven pass, progress Progress) (err error) {
-	if s.names == nil {
+func (s *savedMetadata) check(ctx context.Context, dir *backup.Dir, saved pass, earlier *backup.Metadata, proven pass, progress Progress) (err error) {
+	if s.metadata == nil {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, lateCallTimeout)
@@ -155,20 +155,20 @@ func (s *savedNames) check(ctx context.Context, dir *backup.Dir, saved pass, ear
 	if err := s.hold.renew(limited); err == errHoldLapsed {
 		return err
 	}
-	if earlier != nil && earlier.Sum == s.names.Sum && !earlier.Missing.Any() && saved.reserved().hasSameLogs(proven.reserved()) {
+	if earlier != nil && earlier.Sum == s.metadata.Sum && !earlier.Missing.Any() && saved.reserved().hasSameLogs(proven.reserved()) {
 		return nil
 	}
-	if all := s.names.Objects + s.names.Versions; all >= manyObjects {
+	if all := s.metadata.Objects + s.metadata.Versions; all >= manyObjects {
 		progress.Notice("looking up the blobs of " + volume.Count(all, "object"))
 	}
-	if s.names.Missing, err = backup.FindMissing(ctx, dir, s.names, saved, nil, nil); err != nil {
+	if s.metadata.Missing, err = backup.FindMissing(ctx, dir, s.metadata, saved, nil, nil); err != nil {
 		return directoryError(err)
 	}
 	return nil
 }
 
 // release ends the hold, if there is one.
-func (s *savedNames) release(ctx context.Context) {
+func (s *savedMetadata) release(ctx context.Context) {
 	if s.hold != nil {
 		s.hold.release(ctx)
 	}

@@ -32,10 +32,10 @@ import (
 
 // The folders of a backup.
 const (
-	runsFolder    = "runs"
-	volumesFolder = "volumes"
-	namesFolder   = "names"
-	tempFolder    = "tmp"
+	runsFolder     = "runs"
+	volumesFolder  = "volumes"
+	metadataFolder = "names"
+	tempFolder     = "tmp"
 )
 
 // parallelUploads run at a time. With the segments that are being written, they bound the spool.

@@ -164,14 +164,14 @@ func (h *host) backUp(logs ...testLog) error {
 			return err
 		}
 		defer func() { err = cmp.Or(err, s.Close()) }()
-		sum, err := s.AddNames(h.Context(), func(w io.Writer) error {
+		sum, err := s.AddMetadata(h.Context(), func(w io.Writer) error {
 			_, err := fmt.Fprintln(w, "volumes", len(logs))
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		w, err := s.BeginRun(&backup.Names{Sum: sum})
+		w, err := s.BeginRun(&backup.Metadata{Sum: sum})
 		if err != nil {
 			return err
 		}

@@ -124,7 +124,7 @@ func (f *FS) forgetListings() {
 func (f *FS) checkNothingVanished() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, top := range []string{namesFolder, volumesFolder} {
+	for _, top := range []string{metadataFolder, volumesFolder} {
 		if len(f.trees[top]) == 0 {
 			continue
 		}

@@ -63,7 +63,7 @@ func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []names
 }
 
 func (r *settingsRestore) restoreMark() names.Mark {
-	return names.RestoreMark(r.selection.run.Names.Store)
+	return names.RestoreMark(r.selection.run.Metadata.Store)
 }
 
 // splitDeclaredKeys returns the declared keys with their secrets, and those that this restore has brought before.

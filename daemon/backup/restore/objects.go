@@ -151,7 +151,7 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 func (s *ObjectSelection) settingsFor(store string) cluster.PrepareRestore {
 	settings := cluster.PrepareRestore{Cluster: s.run.Cluster, Ceiling: s.run.Ceiling, MaxVolume: s.run.MaxVolume}
 	for _, r := range s.run.Replications {
-		if r.Collection == volume.ReservedCollection(s.run.Names.Store) && s.Scope.Bucket == "" {
+		if r.Collection == volume.ReservedCollection(s.run.Metadata.Store) && s.Scope.Bucket == "" {
 			settings.Replications = append(settings.Replications, cluster.CollectionReplication{Collection: volume.ReservedCollection(store), Placement: r.Placement})
 		}
 	}
@@ -172,7 +172,7 @@ type objectRestore struct {
 // restoreAll restores the keys and webhooks, then the buckets with their objects, and last the lifecycle rules
 // and the marks. It takes these last steps also if the rest of the backup's names is damaged.
 func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary, writer *objectWriter) error {
-	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Names.Store}
+	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Metadata.Store}
 	if err := settings.restoreKeys(ctx, summary); err != nil {
 		return err
 	}

@@ -36,8 +36,8 @@ type ObjectSelection struct {
 	activeKey seal.KeyID
 }
 
-// ErrNoNames says that no run has anything of S3.
-var ErrNoNames = notFoundError("the backup has nothing of S3")
+// ErrNoMetadata says that no run has anything of S3.
+var ErrNoMetadata = notFoundError("the backup has nothing of S3")
 
 // SelectObjects returns the scope from the newest run that has an object in it, or else from the newest
 // that has an old version in it, or else its bucket. The error is volume.ErrNotFound if there is none.
@@ -45,10 +45,10 @@ func (s *Source) SelectObjects(ctx context.Context, scope backup.Scope) (*Object
 	var deleted, empty *ObjectSelection
 	searched := map[string]bool{}
 	for _, run := range s.runs {
-		if run.Names == nil || searched[run.Names.Sum] {
+		if run.Metadata == nil || searched[run.Metadata.Sum] {
 			continue
 		}
-		searched[run.Names.Sum] = true
+		searched[run.Metadata.Sum] = true
 		selection, err := s.countObjects(ctx, run, scope)
 		switch {
 		case err != nil:
@@ -65,40 +65,40 @@ func (s *Source) SelectObjects(ctx context.Context, scope backup.Scope) (*Object
 	case chosen != nil:
 		return chosen, s.findVolumes(chosen)
 	case len(searched) == 0:
-		return nil, ErrNoNames
+		return nil, ErrNoMetadata
 	}
 	return nil, notFoundError("the backup has nothing of that name")
 }
 
 // AllObjects returns all that the newest run has of S3; nil for nothing.
 func (s *Source) AllObjects() (*ObjectSelection, error) {
-	if s.runs[0].Names == nil {
+	if s.runs[0].Metadata == nil {
 		return nil, nil
 	}
 	selection := s.allOf(s.runs[0])
 	return selection, s.findVolumes(selection)
 }
 
-// EarlierNames returns the newest run with S3, if the newest of all could not read the names, or has an
+// EarlierMetadata returns the newest run with S3, if the newest of all could not read the names, or has an
 // empty store that has replaced that run's.
-func (s *Source) EarlierNames() (RunID, bool) {
+func (s *Source) EarlierMetadata() (RunID, bool) {
 	newest := s.runs[0]
 	for _, run := range s.runs[1:] {
 		switch {
-		case run.Names == nil:
-		case newest.Names == nil:
-			return idOf(run), newest.NamesUnread
-		case run.Names.Store != newest.Names.Store && hasObjects(run.Names):
-			return idOf(run), !hasObjects(newest.Names)
+		case run.Metadata == nil:
+		case newest.Metadata == nil:
+			return idOf(run), newest.MetadataUnread
+		case run.Metadata.Store != newest.Metadata.Store && hasObjects(run.Metadata):
+			return idOf(run), !hasObjects(newest.Metadata)
 		}
 	}
 	return RunID{}, false
 }
 
-func hasObjects(n *backup.Names) bool { return n.Objects+n.Versions > 0 }
+func hasObjects(n *backup.Metadata) bool { return n.Objects+n.Versions > 0 }
 
 func (s *Source) allOf(run backup.Run) *ObjectSelection {
-	n, selection := run.Names, s.noneOf(run)
+	n, selection := run.Metadata, s.noneOf(run)
 	selection.Buckets, selection.Objects, selection.Versions, selection.Bytes, selection.EncryptionKeys = n.Buckets, n.Objects, n.Versions, n.Bytes, n.EncryptionKeys
 	return selection
 }
@@ -151,12 +151,12 @@ func (s *Source) findVolumes(selection *ObjectSelection) error {
 	return err
 }
 
-// Names returns what the run says of S3 as a whole.
-func (s *ObjectSelection) Names() backup.Names { return *s.run.Names }
+// Metadata returns what the run says of S3 as a whole.
+func (s *ObjectSelection) Metadata() backup.Metadata { return *s.run.Metadata }
 
 // Read visits the keys, and the selected buckets and objects.
 func (s *ObjectSelection) Read(ctx context.Context, visit backup.Visitor) error {
-	return backup.VisitNames(ctx, s.dir, s.run.Names, s.Scope, visit)
+	return backup.VisitMetadata(ctx, s.dir, s.run.Metadata, s.Scope, visit)
 }
 
 // Close closes the files of the backup.

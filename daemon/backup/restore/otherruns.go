@@ -100,12 +100,12 @@ func (s *ObjectSelection) writeBlob(w io.Writer, b names.Blob) error {
 // other blobs when it is restored, repaired or resealed. So only these names may lead to its bytes.
 func (s *ObjectSelection) earlier(yield func(*ObjectSelection) bool) {
 	runs, _, _ := s.dir.Runs()
-	source, searched := &Source{dir: s.dir}, map[string]bool{s.run.Names.Sum: true}
+	source, searched := &Source{dir: s.dir}, map[string]bool{s.run.Metadata.Sum: true}
 	for _, run := range slices.Backward(runs) {
-		if run.Number >= s.run.Number || run.Names == nil || searched[run.Names.Sum] {
+		if run.Number >= s.run.Number || run.Metadata == nil || searched[run.Metadata.Sum] {
 			continue
 		}
-		searched[run.Names.Sum] = true
+		searched[run.Metadata.Sum] = true
 		earlier := source.noneOf(run)
 		earlier.Scope, earlier.activeKey = s.Scope, s.activeKey
 		if !s.activeKey.IsZero() || slices.ContainsFunc(s.EncryptionKeys, s.Keys.Has) { // else nobody has checked that the store may take sealed objects (rule N16)

@@ -67,7 +67,7 @@ func (s *ObjectSelection) LastWith(keys *seal.Keys) (RunID, bool) {
 	runs, _, _ := s.dir.Runs()
 	isMissing := func(id seal.KeyID) bool { return !keys.Has(id) }
 	for _, run := range slices.Backward(runs) {
-		if run.Number < s.run.Number && run.Names != nil && !slices.ContainsFunc(run.Names.EncryptionKeys, isMissing) {
+		if run.Number < s.run.Number && run.Metadata != nil && !slices.ContainsFunc(run.Metadata.EncryptionKeys, isMissing) {
 			return idOf(run), true
 		}
 	}

@@ -48,7 +48,7 @@ func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 	keys, _ := seal.ParseKeys([]byte(strings.Repeat("ab", 32)))
 	encrypt := names.Command{UseKey: &names.UseKey{ID: keys.IDs()[0]}}
 	newStore := func(rows *namestest.Store, commands ...names.Command) emptyStore {
-		store := emptyStore{names: keyring.SealSecrets(rows, func() *seal.Keys { return keys })}
+		store := emptyStore{metadata: keyring.SealSecrets(rows, func() *seal.Keys { return keys })}
 		for _, c := range commands {
 			_, err := store.Do(ctx, c)
 			a.must(err)
@@ -70,12 +70,12 @@ func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 		names.Command{Bucket: photos, Grant: &names.Grant{Key: "bob", Right: rights.Read}},
 		names.Command{Bucket: photos, UpdateBucket: everySetting()},
 	))
-	sum, err := a.session.AddNames(ctx, func(w io.Writer) error { return names.Export(rows.Snapshot(), s3backup.NewNamesEncoder(w).Encode) })
+	sum, err := a.session.AddMetadata(ctx, func(w io.Writer) error { return names.Export(rows.Snapshot(), s3backup.NewMetadataEncoder(w).Encode) })
 	a.must(err)
 
 	for _, opt := range []ObjectOptions{{}, {Overwrite: true}} { // the first adds what a bucket lacks, and the second replaces all
 		store := newStore(namestest.New(), encrypt)
-		selection := &ObjectSelection{Keys: keys, dir: a.session.Dir, run: backup.Run{Names: &backup.Names{Store: "another", Sum: sum}}}
+		selection := &ObjectSelection{Keys: keys, dir: a.session.Dir, run: backup.Run{Metadata: &backup.Metadata{Store: "another", Sum: sum}}}
 		r := &objectRestore{store: patientStore{store}, selection: selection, opt: opt}
 		a.must(r.restoreAll(ctx, &names.Summary{Store: namestest.StoreID}, newObjectWriter(r.store, selection, opt, time.Time{})))
 		if !r.report.IsComplete() || r.report.OtherSettings != nil {

@@ -21,17 +21,17 @@ import (
 // emptyStore is an ObjectStore for a backup that has no objects.
 type emptyStore struct {
 	ObjectStore
-	names names.Store
+	metadata names.Store
 }
 
 func (s emptyStore) Do(ctx context.Context, c names.Command) (names.Result, error) {
 	c.Caller.Admin = true
-	return s.names.Do(ctx, c)
+	return s.metadata.Do(ctx, c)
 }
 
 func (s emptyStore) Ask(ctx context.Context, q names.Query) (names.Answer, error) {
 	q.Caller.Admin = true
-	return s.names.Ask(ctx, q)
+	return s.metadata.Ask(ctx, q)
 }
 
 func TestTargetsReturnPausedAndOnlyWhenWanted(t *testing.T) {
@@ -39,7 +39,7 @@ func TestTargetsReturnPausedAndOnlyWhenWanted(t *testing.T) {
 	keys, _ := seal.ParseKeys([]byte(strings.Repeat("ab", 32)))
 	rules := []names.NotificationRule{{ID: "new", Target: "hook", Events: []string{"s3:ObjectCreated:*"}}}
 	rows := namestest.New()
-	source := emptyStore{names: keyring.SealSecrets(rows, func() *seal.Keys { return keys })}
+	source := emptyStore{metadata: keyring.SealSecrets(rows, func() *seal.Keys { return keys })}
 	for _, c := range []names.Command{
 		{UseKey: &names.UseKey{ID: keys.IDs()[0]}},
 		{Bucket: photos, CreateBucket: &names.CreateBucket{Lock: true}},
@@ -51,12 +51,12 @@ func TestTargetsReturnPausedAndOnlyWhenWanted(t *testing.T) {
 		_, err := source.Do(ctx, c)
 		a.must(err)
 	}
-	sum, err := a.session.AddNames(ctx, func(w io.Writer) error { return names.Export(rows.Snapshot(), s3backup.NewNamesEncoder(w).Encode) })
+	sum, err := a.session.AddMetadata(ctx, func(w io.Writer) error { return names.Export(rows.Snapshot(), s3backup.NewMetadataEncoder(w).Encode) })
 	a.must(err)
 
 	restore := func(store emptyStore, scope backup.Scope, keys *seal.Keys, opt ObjectOptions) (ObjectReport, []names.NotificationRule) {
 		t.Helper()
-		selection := &ObjectSelection{Scope: scope, Keys: keys, dir: a.session.Dir, run: backup.Run{Names: &backup.Names{Store: "another", Sum: sum}}}
+		selection := &ObjectSelection{Scope: scope, Keys: keys, dir: a.session.Dir, run: backup.Run{Metadata: &backup.Metadata{Store: "another", Sum: sum}}}
 		r := &objectRestore{store: patientStore{store}, selection: selection, opt: opt}
 		a.must(r.restoreAll(ctx, &names.Summary{Store: namestest.StoreID}, newObjectWriter(r.store, selection, opt, time.Time{})))
 		answer, err := store.Ask(ctx, names.Query{Bucket: photos, GetBucket: new(policy.GetBucketNotification)})
@@ -79,14 +79,14 @@ func TestTargetsReturnPausedAndOnlyWhenWanted(t *testing.T) {
 		}
 	}
 
-	store := emptyStore{names: namestest.New()}
+	store := emptyStore{metadata: namestest.New()}
 	if report, got := restore(store, backup.Scope{}, nil, ObjectOptions{}); len(report.Problems) != 2 || got != nil {
 		t.Errorf("without the key of encryption: %+v, with the rules %+v", report, got)
 	}
 	wantAll(store, backup.Scope{}, ObjectOptions{})
 	wantAll(store, backup.Scope{}, ObjectOptions{}) // a repetition adds nothing
 
-	store = emptyStore{names: namestest.New()}
+	store = emptyStore{metadata: namestest.New()}
 	if report, got := restore(store, backup.Scope{Bucket: "photos"}, keys, ObjectOptions{}); !slices.Equal(report.TargetsLeftOut, both) || got != nil {
 		t.Errorf("one bucket: %+v, with the rules %+v", report, got)
 	}

@@ -26,7 +26,7 @@ import (
 type Source struct {
 	Inventory cluster.Inventory
 	Lists     func(cluster.NodeID) bulk.Lists
-	Names     names.Store // it is not asked unless Inventory has a store
+	Metadata  names.Store // it is not asked unless Inventory has a store
 }
 
 // Volumes returns the volumes of all stores.
@@ -161,7 +161,7 @@ func (f *search) unnamed(ctx context.Context, collection string, ids []volume.Fi
 		keys[i] = id.Key
 	}
 	if store := f.Inventory.Store; len(ids) > 0 && store != "" && collection == volume.ReservedCollection(store) {
-		a, err := f.Names.Ask(ctx, names.Query{Unnamed: &names.Unnamed{Volume: ids[0].Volume, Keys: keys}})
+		a, err := f.Metadata.Ask(ctx, names.Query{Unnamed: &names.Unnamed{Volume: ids[0].Volume, Keys: keys}})
 		if err != nil {
 			return nil, fmt.Errorf("ask the names which blobs they know; weedd status says what they wait for: %w", err)
 		}

@@ -32,13 +32,13 @@ func (n node) ListFiles(_ context.Context, id volume.ID, q bulk.ListQuery) (bulk
 	return list, nil
 }
 
-// lateNames knows no blob at the first query, and all from then on.
-type lateNames struct {
+// lateMetadata knows no blob at the first query, and all from then on.
+type lateMetadata struct {
 	names.Store
 	asked bool
 }
 
-func (n *lateNames) Ask(_ context.Context, q names.Query) (a names.Answer, err error) {
+func (n *lateMetadata) Ask(_ context.Context, q names.Query) (a names.Answer, err error) {
 	if !n.asked {
 		a.Unnamed = q.Unnamed.Keys
 	}
@@ -112,7 +112,7 @@ func TestAVolumeThatCannotBeSearchedMayHaveMoreParts(t *testing.T) {
 
 func TestAnUploadThatGetsItsNameDuringTheSearchIsLeftOut(t *testing.T) {
 	s := sourceOf(node{labels: []string{`"Write":"A","Last":"true"`}})
-	s.Inventory.Store, s.Names = store, new(lateNames)
+	s.Inventory.Store, s.Metadata = store, new(lateMetadata)
 	if got, _ := find(t, s); len(got) > 0 {
 		t.Errorf("got %q", got)
 	}

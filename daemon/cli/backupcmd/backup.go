@@ -268,7 +268,7 @@ func describeResult(r backuprun.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "backup %d of %s: %s, %s, in %s; added %s in %v\n", r.Number, formatTime(r.Began), volume.Count(int(r.Files), "file"),
 		command.FormatBytes(r.Bytes), volume.Count(r.Volumes, "volume"), command.FormatBytes(r.Added), r.Ended.Sub(r.Began).Round(100*time.Millisecond))
-	if n := r.Names; n != nil {
+	if n := r.Metadata; n != nil {
 		fmt.Fprintf(&b, "of S3: %s, %s, in %s; %s\n", countObjects(n.Objects, n.Versions), command.FormatBytes(n.Bytes), volume.Count(n.Buckets, "bucket"), volume.Count(n.Keys, "access key"))
 		if n.Uploads > 0 {
 			fmt.Fprintf(&b, "left out, as always: %s\n", volume.Count(n.Uploads, "open multipart upload"))
@@ -293,7 +293,7 @@ func describeMissing(run backup.Run, incomplete []backup.Volume) string {
 	for _, what := range run.Missing {
 		fmt.Fprintf(&b, "missing: %s\n", command.EscapeLine(what))
 	}
-	if n := run.Names; n != nil && n.Missing.Any() {
+	if n := run.Metadata; n != nil && n.Missing.Any() {
 		fmt.Fprintf(&b, "missing from S3: the bytes of %s\n", command.EscapeLine(listObjects(n.Missing)))
 	}
 	for _, v := range incomplete[:min(len(incomplete), maxListed)] {
@@ -351,8 +351,8 @@ func runState(r backup.Run) string {
 	case r.Accepted:
 		return "complete, but for an accepted loss"
 	case r.IncompleteVolumes == 0 && len(r.Missing) == 0:
-		return "incomplete: it lacks " + volume.Count(r.Names.Missing.Count, "object")
-	case r.IncompleteVolumes == 0 && r.NamesUnread:
+		return "incomplete: it lacks " + volume.Count(r.Metadata.Missing.Count, "object")
+	case r.IncompleteVolumes == 0 && r.MetadataUnread:
 		return "incomplete: it lacks all of S3"
 	case r.IncompleteVolumes == 0:
 		return "incomplete: it may lack whole volumes"

@@ -115,17 +115,17 @@ func readList(dir *backup.Dir, allDetails bool) (runList, error) {
 }
 
 func objectsCell(r backup.Run) string {
-	if r.Names == nil {
+	if r.Metadata == nil {
 		return "-\t"
 	}
-	return fmt.Sprint(r.Names.Objects, "\t")
+	return fmt.Sprint(r.Metadata.Objects, "\t")
 }
 
 func keysCell(r backup.Run) string {
-	if r.Names == nil {
+	if r.Metadata == nil {
 		return "-\t"
 	}
-	return command.OrDash(strings.Join(seal.Texts(r.Names.EncryptionKeys), ",")) + "\t"
+	return command.OrDash(strings.Join(seal.Texts(r.Metadata.EncryptionKeys), ",")) + "\t"
 }
 
 func (l runList) text() string {
@@ -135,11 +135,11 @@ func (l runList) text() string {
 	} else {
 		table := command.NewTable(&b)
 		heading, objects := "", func(backup.Run) string { return "" }
-		if slices.ContainsFunc(l.Backups, func(r listedRun) bool { return r.Names != nil }) {
+		if slices.ContainsFunc(l.Backups, func(r listedRun) bool { return r.Metadata != nil }) {
 			heading, objects = "OBJECTS\t", objectsCell
 		}
 		keysHeading, keys := "", func(backup.Run) string { return "" }
-		if slices.ContainsFunc(l.Backups, func(r listedRun) bool { return r.Names != nil && len(r.Names.EncryptionKeys) > 0 }) {
+		if slices.ContainsFunc(l.Backups, func(r listedRun) bool { return r.Metadata != nil && len(r.Metadata.EncryptionKeys) > 0 }) {
 			keysHeading, keys = "KEYS\t", keysCell
 		}
 		fmt.Fprintf(table, "BACKUP\tTIME\tVOLUMES\tFILES\t%sSIZE\tADDED\t%sSTATE\n", heading, keysHeading)

@@ -64,7 +64,7 @@ func (l listing) objects(ctx context.Context, url string, filter bulk.Filter, em
 	defer s.Close()
 	linePrinter{l.stderr}.linef("from %s", s.Backup)
 	var page bulk.Page
-	if missing := s.Names().Missing; missing.Any() {
+	if missing := s.Metadata().Missing; missing.Any() {
 		page.Problems = []string{"that backup lacks the bytes of " + listObjects(missing)}
 	}
 	err = s.Read(ctx, backup.Visitor{Object: func(o *backup.Object) error {

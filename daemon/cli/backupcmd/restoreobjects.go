@@ -49,9 +49,9 @@ func selectObjects(cmd *cobra.Command, source *restore.Source, url string, opt r
 	switch {
 	case err == nil:
 		return s, nil
-	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoNames && scope.Prefix != "":
+	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoMetadata && scope.Prefix != "":
 		err = fmt.Errorf("%w; a prefix ends in a slash, and weedd ls %s --backup %s lists the objects", err, backup.URL(scope.Bucket, ""), opt.quotedDir())
-	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoNames:
+	case errors.Is(err, volume.ErrNotFound) && err != restore.ErrNoMetadata:
 		err = fmt.Errorf("%w; weedd ls --backup %s lists the buckets", err, opt.quotedDir())
 	}
 	return nil, command.EscapeError(fmt.Errorf("%s: %w", url, err))
@@ -217,7 +217,7 @@ func (c objectsCommand) selectAll(source *restore.Source) (*restore.ObjectSelect
 
 // restoreAll restores what selectAll has returned, after the volumes of the same run. It returns nil if that is nothing.
 func (c objectsCommand) restoreAll(source *restore.Source, s *restore.ObjectSelection, replication *volume.Placement) (*restore.ObjectReport, error) {
-	if earlier, ok := source.EarlierNames(); ok {
+	if earlier, ok := source.EarlierMetadata(); ok {
 		c.printer().linef("%s has S3; to restore it: %s", earlier, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(earlier.Number)))
 	}
 	if s == nil {
@@ -227,7 +227,7 @@ func (c objectsCommand) restoreAll(source *restore.Source, s *restore.ObjectSele
 	if !errors.Is(err, restore.ErrNoS3) {
 		return &report, err
 	}
-	if keys := s.Names().Keys; s.Buckets+keys > 0 {
+	if keys := s.Metadata().Keys; s.Buckets+keys > 0 {
 		report.Problems = []string{fmt.Sprintf("not restored: %s in %s, and %s; %v. Then run: %s", volume.Count(s.Objects, "object"), volume.Count(s.Buckets, "bucket"),
 			volume.Count(keys, "access key"), err, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(s.Backup.Number)))}
 		c.printer().linef("%s", report.Problems[0])
@@ -254,7 +254,7 @@ func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.
 
 // listLost returns the blobs that weedd s3 check lists as missing.
 func (c objectsCommand) listLost(ctx context.Context) (lost []collector.Missing, err error) {
-	for at := (&collector.Cursor{Phase: collector.CheckingNames}); at != nil && at.Phase == collector.CheckingNames; {
+	for at := (&collector.Cursor{Phase: collector.CheckingMetadata}); at != nil && at.Phase == collector.CheckingMetadata; {
 		var step collector.Step
 		if err := c.cluster.Post(ctx, s3admin.CheckPath, at, &step); err != nil {
 			return nil, err

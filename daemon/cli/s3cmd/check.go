@@ -86,14 +86,14 @@ func (o *checkOptions) run(cmd *cobra.Command) error {
 }
 
 var phaseTitles = map[collector.Phase]string{
-	collector.Sweeping: "sweeping", collector.CheckingNames: "checking names", collector.CheckingBlobs: "checking blobs",
+	collector.Sweeping: "sweeping", collector.CheckingMetadata: "checking names", collector.CheckingBlobs: "checking blobs",
 	collector.Accepting: "accepting the loss",
 }
 
 // walk has the masters do the check in steps, and adds up their results. Without --json it prints
 // missing blobs as they are found.
 func (o *checkOptions) walk(cmd *cobra.Command, c *admin.Cluster, result *checkResult) error {
-	phases := []collector.Phase{collector.CheckingNames, collector.CheckingBlobs}
+	phases := []collector.Phase{collector.CheckingMetadata, collector.CheckingBlobs}
 	switch {
 	case o.sweep:
 		phases = slices.Insert(phases, 0, collector.Sweeping)

@@ -51,7 +51,7 @@ func startMaster(t *testing.T, issuers ...string) *master {
 	}
 	set := issuer.NewSet(o)
 	routes := s3admin.Routes(s3admin.Options{
-		Names: s3admin.Audited{Store: m.store, Note: note}, Masters: oneMaster{issuers: set}, Issuers: set, Now: time.Now, Volumes: func(string) collector.Volumes { return m.volumes },
+		Metadata: s3admin.Audited{Store: m.store, Note: note}, Masters: oneMaster{issuers: set}, Issuers: set, Now: time.Now, Volumes: func(string) collector.Volumes { return m.volumes },
 		Targets: s3admin.TargetOptions{Test: testTarget, Open: openWebhook, View: func() *cluster.ViewS3 { return nil }, Now: time.Now},
 	})
 	for _, route := range routes {

@@ -127,7 +127,7 @@ func (o *salvageOptions) run(cmd *cobra.Command) error {
 
 func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salvageResult, err error) {
 	ctx := cmd.Context()
-	source := salvage.Source{Lists: c.Lists, Names: c.S3()}
+	source := salvage.Source{Lists: c.Lists, Metadata: c.S3()}
 	source.Inventory, err = c.Inventory(ctx)
 	switch {
 	case err != nil || o.bucket == "":

@@ -84,7 +84,7 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		volumeServer := caller{t, d, c.HTTP, c.Nodes[0].Self.VolumeHTTP}
 		callFileRoutes(master, volumeServer)
 		callS3Routes(master)
-		callForWarnings(master, c.Nodes[0].Names())
+		callForWarnings(master, c.Nodes[0].Metadata())
 		callOperatorRoutes(master, volumeServer)
 	})
 	for _, name := range unseenProperties("", d.Components.Schemas) {

@@ -26,8 +26,8 @@ import (
 )
 
 var (
-	disksNames = flag.Int("disks-names", 12_000, "objects with 3 KiB of headers each, with which BenchmarkDisks fills the caches of the names")
-	disksIdle  = flag.Duration("disks-idle", 10*time.Second, "how long it watches the idle host, after as long a rest")
+	disksMetadata = flag.Int("disks-names", 12_000, "objects with 3 KiB of headers each, with which BenchmarkDisks fills the caches of the names")
+	disksIdle     = flag.Duration("disks-idle", 10*time.Second, "how long it watches the idle host, after as long a rest")
 )
 
 // BenchmarkDisks measures one host with several disks, beside the MinIO that E2E_MINIO names. It needs root, for loop devices.
@@ -164,9 +164,9 @@ func weighTwelveDisks(ctx context.Context, b *testing.B, weedd program, env ...s
 	uploads := s.nodes.putLane(keysPrefix, s3Small)
 	plainHead, header := uploads.head, "Content-Disposition: "+strings.Repeat("x", 3<<10)
 	uploads.head = func(buf []byte, i int64) []byte { return withHeader(plainHead(buf, i), header) }
-	reads := s.nodes.readLane(http.MethodGet, keysPrefix, *disksNames, s3Small)
+	reads := s.nodes.readLane(http.MethodGet, keysPrefix, *disksMetadata, s3Small)
 	sendEach(ctx, b, p, uploads)
-	weigh(fmt.Sprintf("after %d small uploads", *disksNames))
+	weigh(fmt.Sprintf("after %d small uploads", *disksMetadata))
 	sendEach(ctx, b, p, reads)
 	weigh("after as many downloads")
 	s.work(ctx, b, figure{method: http.MethodPut, size: s3Large, clients: 12}, 3**figuresTurn)
@@ -190,10 +190,10 @@ func weighTwelveDisks(ctx context.Context, b *testing.B, weedd program, env ...s
 // sendEach sends a request for each of the names, from 48 clients. After an error it repeats the last few.
 func sendEach(ctx context.Context, b *testing.B, p *process, l *lane) {
 	const step = 1000
-	for first := 0; first < *disksNames; first += step {
+	for first := 0; first < *disksMetadata; first += step {
 		must(b, p.retry(ctx, func(ctx context.Context) error {
 			l.count.Store(int64(first))
-			l.limit, l.finite = int64(min(first+step, *disksNames)), true
+			l.limit, l.finite = int64(min(first+step, *disksMetadata)), true
 			_, err := drive(ctx, []*lane{l}, 48, http.StatusOK, startLimit, 0)
 			return err
 		}))

@@ -11,10 +11,10 @@ import (
 // period is what clients have counted in a part of a run, and the state of all nodes at its end.
 type period struct {
 	counts
-	used          []int64       // percent of each disk
-	memory, names int64         // bytes
-	namesLog      int64         // the part of names that is raft's log
-	machine       time.Duration // see speedometer
+	used             []int64       // percent of each disk
+	memory, metadata int64         // bytes
+	metadataLog      int64         // the part of names that is raft's log
+	machine          time.Duration // see speedometer
 
 	// These count from the start of the nodes.
 	diskWrites  int64
@@ -84,7 +84,7 @@ func (r *oldRun) printLastPeriod() {
 		time.Now().Format(time.TimeOnly), len(all)-1, p.readRate(), p.perSecond(p.writes), p.perSecond(p.bytes)/mib, p.failed, p.cured,
 		p.p99(), p.slowestRead.Milliseconds(), p.slowestWrite.Milliseconds(), p.used[0], p.used[1], p.used[2],
 		100*p.stored()/float64(r.capacity), 100*p.garbage()/float64(r.capacity), p.compactions()-before.compactions(), p.expired()-before.expired(),
-		p.memory/mib, p.names/mib, p.namesLog/mib, p.percentOfCore(p.cpu-before.cpu), p.perSecond(p.diskWrites-before.diskWrites)/mib,
+		p.memory/mib, p.metadata/mib, p.metadataLog/mib, p.percentOfCore(p.cpu-before.cpu), p.perSecond(p.diskWrites-before.diskWrites)/mib,
 		p.machine.Microseconds(), p.percentOfCore(p.stolen-before.stolen))
 }
 
@@ -100,7 +100,7 @@ func (r *oldRun) print() {
 	printAim(total.failed == 0, "%d requests have failed (aim 0); a retry has cured %d answers SlowDown", total.failed, total.cured)
 	r.printRounds()
 	r.printLevel("memory", func(p period) int64 { return p.memory })
-	r.printLevel("the names' files", func(p period) int64 { return p.names })
+	r.printLevel("the names' files", func(p period) int64 { return p.metadata })
 	printAim(r.backupErr == nil, "the backup took %.0f s; its error: %v", r.backupTook.Seconds(), r.backupErr)
 	fmt.Printf("%.1f %% of the offered replacements were made: %.1f times the live bytes\n", 100*float64(whole.replaced)/r.offered, float64(whole.bytes)/float64(r.live))
 	fmt.Printf("the slowest read took %d ms, and the slowest write %d ms\n", whole.slowestRead.Milliseconds(), whole.slowestWrite.Milliseconds())

@@ -231,10 +231,10 @@ func (s *oldStore) sample(ctx context.Context) period {
 		all, free := s.disks[i].space()
 		p.used = append(p.used, 100-100*free/max(all, 1))
 		p.diskWrites += s.disks[i].written()
-		p.names += sizeOfFiles(filepath.Join(n.DataDir(), "names"))
+		p.metadata += sizeOfFiles(filepath.Join(n.DataDir(), "names"))
 		logs, _ := filepath.Glob(filepath.Join(n.DataDir(), "names", "*", "member", "raft.db")) // the pattern is valid
 		for _, log := range logs {
-			p.namesLog += sizeOfFiles(log)
+			p.metadataLog += sizeOfFiles(log)
 		}
 		footprint, _ := n.Footprint()
 		p.memory += footprint.Resident

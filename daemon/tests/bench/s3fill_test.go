@@ -48,7 +48,7 @@ func filledNode(b *testing.B, parent, host string, keys int) *benchNode {
 		n := newBenchNode(b, dir+".tmp", s3StoreAt(host), nil)
 		n.createBucket()
 		must(b, testkit.Stop(&n.Process))
-		fillNames(b, n, keys)
+		fillMetadata(b, n, keys)
 		n.restart()
 		n.send(16, uploadedObjects, n.putSmall)
 		n.awaitIdle()
@@ -88,10 +88,10 @@ func cloneDir(from, to string) error {
 	})
 }
 
-// fillNames gives a stopped sole master the rows of the objects that are not uploaded. Pebble's
+// fillMetadata gives a stopped sole master the rows of the objects that are not uploaded. Pebble's
 // levels are then as after long use: nine tenths in the lowest, most of the rest in the next, and
 // the newest rows where the log has put them.
-func fillNames(b *testing.B, n *benchNode, keys int) {
+func fillMetadata(b *testing.B, n *benchNode, keys int) {
 	members, _ := filepath.Glob(filepath.Join(n.DataDir(), "names", "*", "member"))
 	if len(members) != 1 {
 		b.Fatalf("%s has the members %q", n.Dir, members)

@@ -20,14 +20,14 @@ import (
 	"weedd/daemon/tests/warnings"
 )
 
-func withNames(i int, cfg *config.Config) { cfg.Name = fmt.Sprint("store-", i) }
+func withMetadata(i int, cfg *config.Config) { cfg.Name = fmt.Sprint("store-", i) }
 
-func withoutNames(int, *config.Config) {}
+func withoutMetadata(int, *config.Config) {}
 
-// withAndWithoutNames runs a test on two clusters.
-func withAndWithoutNames(t *testing.T, test func(t *testing.T, naming func(int, *config.Config))) {
+// withAndWithoutMetadata runs a test on two clusters.
+func withAndWithoutMetadata(t *testing.T, test func(t *testing.T, naming func(int, *config.Config))) {
 	t.Parallel()
-	for name, naming := range map[string]func(int, *config.Config){"names": withNames, "no names": withoutNames} {
+	for name, naming := range map[string]func(int, *config.Config){"names": withMetadata, "no names": withoutMetadata} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			daemontest.Run(t, func(t *testing.T) { test(t, naming) })
@@ -40,7 +40,7 @@ func startMovable(t *testing.T, hosts int, naming func(int, *config.Config)) (*d
 	t.Helper()
 	c := daemontest.Start(t, hosts, fewVolumes, daemontest.WithS3, naming)
 	fid := c.Nodes[0].MustSubmit("replication=002", []byte("before"))
-	c.AwaitNames()
+	c.AwaitMetadata()
 	c.AwaitWhole()
 	c.Expect(slices.Concat(warnings.Stopped, warnings.AllStopped, warnings.AddressTaken)...)
 	return c, map[string][]byte{fid: []byte("before")}
@@ -89,7 +89,7 @@ func wantAllBack(t *testing.T, c *daemontest.Cluster, files map[string][]byte) {
 	t.Helper()
 	c.AwaitReady()
 	awaitVoters(c)
-	c.AwaitNames()
+	c.AwaitMetadata()
 	c.AwaitWhole()
 	readAll(t, c, files)
 }
@@ -104,7 +104,7 @@ func wantNoMasterRemoved(t *testing.T, c *daemontest.Cluster) {
 }
 
 func TestANodeAtTheAddressOfAStoppedOneReplacesNobody(t *testing.T) {
-	withAndWithoutNames(t, func(t *testing.T, naming func(int, *config.Config)) {
+	withAndWithoutMetadata(t, func(t *testing.T, naming func(int, *config.Config)) {
 		c, files := startMovable(t, 3, naming)
 		down, moved := c.Nodes[1], c.Nodes[2]
 		down.Stop()
@@ -136,7 +136,7 @@ func TestANodeAtTheAddressOfAStoppedOneReplacesNobody(t *testing.T) {
 }
 
 func TestMastersSwapAndRotateTheirAddresses(t *testing.T) {
-	withAndWithoutNames(t, func(t *testing.T, naming func(int, *config.Config)) {
+	withAndWithoutMetadata(t, func(t *testing.T, naming func(int, *config.Config)) {
 		c, files := startMovable(t, 3, naming)
 		for _, nodes := range [][]*daemontest.Node{c.Nodes[1:], c.Nodes} {
 			var addresses []string
@@ -160,7 +160,7 @@ func TestMastersSwapAndRotateTheirAddresses(t *testing.T) {
 func TestAWipedMasterSucceedsItsNameAtAnotherAddress(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 3, withNames)
+		c, files := startMovable(t, 3, withMetadata)
 		wiped := c.Nodes[2]
 		for i := range 2 {
 			old := wiped.Self.ID
@@ -185,7 +185,7 @@ func TestAWipedMasterSucceedsItsNameAtAnotherAddress(t *testing.T) {
 func TestAWipedMasterAtTheAddressOfAStoppedOneSucceedsOnlyItsName(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 5, withNames)
+		c, files := startMovable(t, 5, withMetadata)
 		down, wiped := c.Nodes[3], c.Nodes[4]
 		down.Stop()
 		wiped.Stop()
@@ -204,7 +204,7 @@ func TestAWipedMasterAtTheAddressOfAStoppedOneSucceedsOnlyItsName(t *testing.T) 
 func TestAMasterWithANewRaftDirectoryAtTheAddressOfAStoppedOneReplacesOnlyItself(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, _ := startMovable(t, 5, withoutNames)
+		c, _ := startMovable(t, 5, withoutMetadata)
 		down, damaged := c.Nodes[3], c.Nodes[4]
 		down.Stop()
 		damaged.Stop()
@@ -219,7 +219,7 @@ func TestAMasterWithANewRaftDirectoryAtTheAddressOfAStoppedOneReplacesOnlyItself
 func TestTwoRunningNodesOfOneNameAreReportedAndNeitherIsReplaced(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 3, withNames)
+		c, files := startMovable(t, 3, withMetadata)
 		first := c.Nodes[2]
 		clone := c.Add(3, fewVolumes, daemontest.WithS3, func(_ int, cfg *config.Config) { cfg.Name = first.Config.Name })
 		wantAllBack(t, c, files)
@@ -249,7 +249,7 @@ func TestTwoRunningNodesOfOneNameAreReportedAndNeitherIsReplaced(t *testing.T) {
 func TestANameMayBeAddedAndChanged(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 3, withoutNames)
+		c, files := startMovable(t, 3, withoutMetadata)
 		rename := func(n *daemontest.Node, name string) {
 			n.Stop()
 			n.Config.Name = name

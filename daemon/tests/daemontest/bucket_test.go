@@ -41,7 +41,7 @@ func TestARestoreOutlastsOutagesOfItsBucket(t *testing.T) {
 		run(buckettest.Writer, "backup")
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		ends := map[string]time.Time{}
 		proxy.Inject(func(_ int, r *http.Request) buckettest.Fault {
 			if strings.HasSuffix(r.URL.Path, ".seg") && ends[r.URL.Path].IsZero() {

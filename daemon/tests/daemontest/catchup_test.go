@@ -41,8 +41,8 @@ func wantWholeNow(c *daemontest.Cluster) {
 			c.T.Error(why)
 		}
 	}
-	if names := c.Leader().NamesState(); !names.IsWhole() {
-		c.T.Errorf("the names: %+v", names)
+	if metadata := c.Leader().NamesState(); !metadata.IsWhole() {
+		c.T.Errorf("the names: %+v", metadata)
 	}
 }
 

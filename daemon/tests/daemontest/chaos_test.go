@@ -75,7 +75,7 @@ func TestChaos(t *testing.T) {
 			whole = rng.IntN(2) == 0
 			if whole {
 				c.AwaitInSync()
-				c.AwaitNames()
+				c.AwaitMetadata()
 			}
 			load.Await(rng.IntN(10))
 		}

@@ -73,7 +73,7 @@ func (n *Node) SetEncryptionKeys(keys ...EncryptionKey) {
 // returns the key file of one of them.
 func (c *Cluster) Encrypt(keys ...EncryptionKey) (file string) {
 	c.T.Helper()
-	c.AwaitNames()
+	c.AwaitMetadata()
 	for _, n := range c.Nodes {
 		if n.Config.Has(cluster.RoleMaster) {
 			n.SetEncryptionKeys(keys...)

@@ -50,9 +50,9 @@ func TestAStoreGrowsFromOneHostToThree(t *testing.T) {
 		newHost := func(i int, c *config.Config) { backupSettings(i, c); twoCopies(i, c) }
 		h.c.Add(3, newHost)
 		d.await("weedd status", 0, "one host down would stop S3", "one host down would make files and objects of S3 unreadable")
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.c.Add(3, newHost)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		write("meanwhile")
 		d.AwaitProblemOfType("s3-port-on-one-host")
 		twoCopies(0, &first.Config)

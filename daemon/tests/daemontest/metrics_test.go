@@ -102,10 +102,10 @@ func announceTo(t *testing.T, n *daemontest.Node, bucket, url string, backlogLim
 	t.Helper()
 	rules := []names.NotificationRule{{ID: "all", Target: "app", Events: []string{"s3:ObjectCreated:*"}}}
 	for _, c := range []names.Command{
-		{Caller: namesAdmin, PutTarget: &names.PutTarget{Target: names.Target{Name: "app", Kind: names.Webhook, URL: url, BacklogLimit: backlogLimit}}},
-		{Caller: namesAdmin, Bucket: names.BucketRef{Name: bucket}, UpdateBucket: &names.UpdateBucket{Notifications: &rules}},
+		{Caller: metadataAdmin, PutTarget: &names.PutTarget{Target: names.Target{Name: "app", Kind: names.Webhook, URL: url, BacklogLimit: backlogLimit}}},
+		{Caller: metadataAdmin, Bucket: names.BucketRef{Name: bucket}, UpdateBucket: &names.UpdateBucket{Notifications: &rules}},
 	} {
-		if _, err := n.Names().Do(t.Context(), c); err != nil {
+		if _, err := n.Metadata().Do(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}

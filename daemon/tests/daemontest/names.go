@@ -12,17 +12,17 @@ import (
 // WithS3 gives a master the section [s3].
 func WithS3(_ int, cfg *config.Config) { cfg.S3.HTTP = config.Listen{Port: config.DefaultS3Port} }
 
-// Names returns the names of S3 as this master's gateway has them.
-func (n *Node) Names() names.Store { return n.process.Daemon().Store() }
+// Metadata returns the names of S3 as this master's gateway has them.
+func (n *Node) Metadata() names.Store { return n.process.Daemon().Store() }
 
 // NamesState returns the state of the names as this master finds it.
 func (n *Node) NamesState() cluster.NamesState {
-	return n.process.Daemon().Names().State(context.Background())
+	return n.process.Daemon().Metadata().State(context.Background())
 }
 
-// AwaitNames waits until the names are open at every running master, and have exactly those as
+// AwaitMetadata waits until the names are open at every running master, and have exactly those as
 // members that vote and are current.
-func (c *Cluster) AwaitNames() (s cluster.NamesState) {
+func (c *Cluster) AwaitMetadata() (s cluster.NamesState) {
 	c.T.Helper()
 	var masters []*Node
 	for _, n := range c.Running() {
@@ -42,9 +42,9 @@ func (c *Cluster) AwaitNames() (s cluster.NamesState) {
 	return s
 }
 
-// NamesRows returns the keys and values of all rows of this master's names, one after the other.
-func (n *Node) NamesRows() (all []byte, _ error) {
-	rows, err := n.process.Daemon().Names().Snapshot(context.Background())
+// MetadataRows returns the keys and values of all rows of this master's names, one after the other.
+func (n *Node) MetadataRows() (all []byte, _ error) {
+	rows, err := n.process.Daemon().Metadata().Snapshot(context.Background())
 	if err != nil {
 		return nil, err
 	}

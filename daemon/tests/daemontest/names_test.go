@@ -27,11 +27,11 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-var namesAdmin = names.Caller{Admin: true}
+var metadataAdmin = names.Caller{Admin: true}
 
 func createBucket(t *testing.T, n *daemontest.Node, name string) {
 	t.Helper()
-	if _, err := n.Names().Do(t.Context(), names.Command{Caller: namesAdmin, Bucket: names.BucketRef{Name: name}, CreateBucket: &names.CreateBucket{}}); err != nil {
+	if _, err := n.Metadata().Do(t.Context(), names.Command{Caller: metadataAdmin, Bucket: names.BucketRef{Name: name}, CreateBucket: &names.CreateBucket{}}); err != nil {
 		t.Fatalf("create bucket %s: %v", name, err)
 	}
 }
@@ -39,7 +39,7 @@ func createBucket(t *testing.T, n *daemontest.Node, name string) {
 // putPublicObject creates a bucket that anybody may write to, and puts an object into it.
 func putPublicObject(t *testing.T, c *daemontest.Cluster, n *daemontest.Node, bucket string) {
 	t.Helper()
-	_, err := n.Names().Do(t.Context(), names.Command{Caller: namesAdmin, Bucket: names.BucketRef{Name: bucket}, CreateBucket: &names.CreateBucket{ACL: rights.PublicReadWrite}})
+	_, err := n.Metadata().Do(t.Context(), names.Command{Caller: metadataAdmin, Bucket: names.BucketRef{Name: bucket}, CreateBucket: &names.CreateBucket{ACL: rights.PublicReadWrite}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func requestObject(t *testing.T, c *daemontest.Cluster, n *daemontest.Node, meth
 }
 
 func listBuckets(t *testing.T, n *daemontest.Node) (buckets []string, err error) {
-	answer, err := n.Names().Ask(t.Context(), names.Query{Caller: namesAdmin, ListBuckets: &names.Page{Limit: names.MaxPage}})
+	answer, err := n.Metadata().Ask(t.Context(), names.Query{Caller: metadataAdmin, ListBuckets: &names.Page{Limit: names.MaxPage}})
 	for _, b := range answer.Buckets {
 		buckets = append(buckets, b.Name)
 	}
@@ -75,17 +75,17 @@ func wantBuckets(t *testing.T, c *daemontest.Cluster, want ...string) {
 	}
 }
 
-func namesSummary(t *testing.T, n *daemontest.Node) names.Summary {
+func metadataSummary(t *testing.T, n *daemontest.Node) names.Summary {
 	t.Helper()
-	answer, err := n.Names().Ask(t.Context(), names.Query{Caller: namesAdmin, Summary: new(struct{})})
+	answer, err := n.Metadata().Ask(t.Context(), names.Query{Caller: metadataAdmin, Summary: new(struct{})})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return *answer.Summary
 }
 
-// awaitNamesPhase waits until a master shows a phase, and a reason that has all the texts.
-func awaitNamesPhase(c *daemontest.Cluster, n *daemontest.Node, phase cluster.NamesPhase, says ...string) {
+// awaitMetadataPhase waits until a master shows a phase, and a reason that has all the texts.
+func awaitMetadataPhase(c *daemontest.Cluster, n *daemontest.Node, phase cluster.NamesPhase, says ...string) {
 	c.T.Helper()
 	c.Await(fmt.Sprintf("the names are %s and say %q", phase, says), func() error {
 		s := n.NamesState()
@@ -106,22 +106,22 @@ func loseDirs(t *testing.T, n *daemontest.Node, dirs ...string) {
 	}
 }
 
-func namesFiles(n *daemontest.Node, pattern string) []string {
+func metadataFiles(n *daemontest.Node, pattern string) []string {
 	found, _ := filepath.Glob(filepath.Join(n.Config.Data, "names", pattern))
 	return found
 }
 
-// damageNamesLog changes a text wherever the log of the names has it.
-func damageNamesLog(t *testing.T, n *daemontest.Node, text string) {
+// damageMetadataLog changes a text wherever the log of the names has it.
+func damageMetadataLog(t *testing.T, n *daemontest.Node, text string) {
 	t.Helper()
-	changeNamesLog(t, n, func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(text), []byte(strings.ToUpper(text))) })
+	changeMetadataLog(t, n, func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(text), []byte(strings.ToUpper(text))) })
 }
 
-// changeNamesLog changes both files of the log of the names.
-func changeNamesLog(t *testing.T, n *daemontest.Node, change func([]byte) []byte) {
+// changeMetadataLog changes both files of the log of the names.
+func changeMetadataLog(t *testing.T, n *daemontest.Node, change func([]byte) []byte) {
 	t.Helper()
 	for _, name := range []string{"raft.db", "journal"} {
-		path := namesFiles(n, "*/member/"+name)[0]
+		path := metadataFiles(n, "*/member/"+name)[0]
 		b, err := os.ReadFile(path)
 		if err := errors.Join(err, os.WriteFile(path, change(b), 0o600)); err != nil {
 			t.Fatal(err)
@@ -175,14 +175,14 @@ func TestOneMasterFoundsTheNamesOnce(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
 		n := c.Nodes[0]
 		createBucket(t, n, "first") // waits for the founding
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		if v, err := c.View(); err != nil || v.Oldest.Protocol != cluster.JournalVersion {
 			t.Errorf("status does not say that the way back has ended: %+v, %v", v.Oldest, err)
 		}
 		n.Stop()
 		n.Start()
 		wantBuckets(t, c, "first")
-		if s := c.AwaitNames(); s.Store != founded.Store || s.Founding != 1 {
+		if s := c.AwaitMetadata(); s.Store != founded.Store || s.Founding != 1 {
 			t.Errorf("after a restart: %+v; before: %+v", s, founded)
 		}
 	})
@@ -208,10 +208,10 @@ func TestTheNamesFollowTheMasters(t *testing.T) {
 			n.Start()
 			c.AwaitReady()
 			if i < 2 {
-				awaitNamesPhase(c, n, cluster.NamesWaiting, "[s3]", c.Nodes[2].Self.MasterHTTP)
+				awaitMetadataPhase(c, n, cluster.NamesWaiting, "[s3]", c.Nodes[2].Self.MasterHTTP)
 			}
 		}
-		s := c.AwaitNames()
+		s := c.AwaitMetadata()
 		createBucket(t, c.Nodes[0], "first")
 
 		lead := c.Nodes[slices.IndexFunc(c.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == s.Leader })]
@@ -223,17 +223,17 @@ func TestTheNamesFollowTheMasters(t *testing.T) {
 		c.Expect("a master does not answer")
 		lead.Config.Internal.Port += 100 // it returns at another address
 		lead.Start()
-		c.AwaitNames()
+		c.AwaitMetadata()
 
 		c.Add(3) // without the section
-		c.AwaitNames()
+		c.AwaitMetadata()
 		wantBuckets(t, c, "first")
 
 		// Two of four go. Had the names kept them, they would have no majority now.
 		for _, gone := range c.Nodes[:2] {
 			gone.Kill()
 			c.Await("a master is removed", func() error { return removeMaster(c, gone) })
-			c.AwaitNames()
+			c.AwaitMetadata()
 		}
 		createBucket(t, c.Nodes[3], "second")
 		wantBuckets(t, c, "first", "second")
@@ -244,13 +244,13 @@ func TestAMasterThatLostItsNamesComesBackByItself(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		createBucket(t, c.Nodes[0], "first-bucket")
 		c.Expect(warnings.RaftStateLost...)
 		c.Expect("this master has no usable raft state", "this master has rejoined as a new member")
 		for i, harm := range []func(*daemontest.Node){
 			func(n *daemontest.Node) { loseDirs(t, n, "names") },
-			func(n *daemontest.Node) { damageNamesLog(t, n, "first-bucket") },
+			func(n *daemontest.Node) { damageMetadataLog(t, n, "first-bucket") },
 			func(n *daemontest.Node) {
 				loseDirs(t, n, ".", "../volumes")
 				n.Config.Gossip.Join = []string{c.Nodes[0].Self.Gossip}
@@ -260,12 +260,12 @@ func TestAMasterThatLostItsNamesComesBackByItself(t *testing.T) {
 			harm(c.Nodes[i])
 			c.Nodes[i].Start()
 			c.AwaitReady()
-			if s := c.AwaitNames(); s.Founding != founded.Founding {
+			if s := c.AwaitMetadata(); s.Founding != founded.Founding {
 				t.Fatalf("%+v", s)
 			}
 		}
-		if len(namesFiles(c.Nodes[1], "*/member.damaged-*")) != 1 {
-			t.Errorf("the damaged names were not set aside: %q", namesFiles(c.Nodes[1], "*/*"))
+		if len(metadataFiles(c.Nodes[1], "*/member.damaged-*")) != 1 {
+			t.Errorf("the damaged names were not set aside: %q", metadataFiles(c.Nodes[1], "*/*"))
 		}
 		c.Nodes[0].Kill() // two that have come back are a majority
 		wantBuckets(t, c, "first-bucket")
@@ -297,7 +297,7 @@ func TestNamesThatCannotBeOpenedStopNothingElse(t *testing.T) {
 		if err := os.Remove(obstacle); err != nil {
 			t.Fatal(err)
 		}
-		c.AwaitNames()
+		c.AwaitMetadata()
 		createBucket(t, n, "first")
 	})
 }
@@ -318,7 +318,7 @@ func TestAStoreThatNeverOpenedIsFoundedAgain(t *testing.T) {
 			}
 		}
 		startNodes(c.Nodes...)
-		awaitNamesPhase(c, c.Nodes[0], cluster.NamesFounding)
+		awaitMetadataPhase(c, c.Nodes[0], cluster.NamesFounding)
 		founder := c.Leader()
 		others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *daemontest.Node) bool { return n == founder })
 		loseDirs(t, founder, "names")
@@ -338,12 +338,12 @@ func TestAStoreThatNeverOpenedIsFoundedAgain(t *testing.T) {
 		loseDirs(t, founder, "names")
 		loseDirs(t, others[1], "names")
 		founder.Start()
-		if s := c.AwaitNames(); s.Founding <= first.Founding || s.Store == first.Store {
+		if s := c.AwaitMetadata(); s.Founding <= first.Founding || s.Store == first.Store {
 			t.Errorf("%+v after %+v", s, first)
 		}
 		c.Await("the first founding is set aside", func() error {
-			if len(namesFiles(others[0], first.Store+"-*.aside-*")) != 1 {
-				return fmt.Errorf("%q", namesFiles(others[0], "*"))
+			if len(metadataFiles(others[0], first.Store+"-*.aside-*")) != 1 {
+				return fmt.Errorf("%q", metadataFiles(others[0], "*"))
 			}
 			return nil
 		})
@@ -357,15 +357,15 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)
 		c.Expect(warnings.RaftStateLost...)
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		left, others := c.Nodes[0], c.Nodes[1:]
 		createBucket(t, left, "first")
-		c.AwaitNames()
+		c.AwaitMetadata()
 		swap := func() { // the names of the others, and those in their attics
 			for _, n := range others {
 				n.Kill()
-				names, attic := filepath.Join(n.Config.Data, "names"), filepath.Join(n.Config.Data, "attic")
-				if err := errors.Join(os.MkdirAll(attic, 0o700), os.Rename(names, names+".0"), os.Rename(attic, names), os.Rename(names+".0", attic)); err != nil {
+				metadata, attic := filepath.Join(n.Config.Data, "names"), filepath.Join(n.Config.Data, "attic")
+				if err := errors.Join(os.MkdirAll(attic, 0o700), os.Rename(metadata, metadata+".0"), os.Rename(attic, metadata), os.Rename(metadata+".0", attic)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -374,7 +374,7 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 		startNodes(others...)
 		left.Kill()
 		left.Start() // its names are now only in its log
-		awaitNamesPhase(c, left, cluster.NamesOpen, "no leader", "stop "+left.Self.MasterHTTP, "weedd recover --names")
+		awaitMetadataPhase(c, left, cluster.NamesOpen, "no leader", "stop "+left.Self.MasterHTTP, "weedd recover --names")
 		c.AwaitReady()
 		key := submitFile(c, left) // rule N11
 
@@ -387,12 +387,12 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 			}
 			return nil
 		})
-		if done := recoverNode(t, left, daemon.RecoverOptions{NamesOnly: true}); done.Recovered != nil || done.Names.Store != founded.Store {
+		if done := recoverNode(t, left, daemon.RecoverOptions{MetadataOnly: true}); done.Recovered != nil || done.Metadata.Store != founded.Store {
 			t.Errorf("%+v", done)
 		}
 		left.Start()
-		recovered := c.AwaitNames()
-		if spared := namesSummary(t, left).Spared; spared <= key || recovered.Store != founded.Store || recovered.Founding <= founded.Founding {
+		recovered := c.AwaitMetadata()
+		if spared := metadataSummary(t, left).Spared; spared <= key || recovered.Store != founded.Store || recovered.Founding <= founded.Founding {
 			t.Errorf("the sweep spares keys below %d, but %d was given out; %+v", spared, key, recovered)
 		}
 		createBucket(t, left, "second")
@@ -413,18 +413,18 @@ func TestRecoveredNamesDoNotReplaceNamesThatWork(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
 		c.Expect(warnings.RaftStateLost...)
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		var buckets []string
 		for i, says := range []string{"recovered names of S3 are not used", "names of S3 are not emptied"} {
 			n := c.Nodes[i]
 			n.Kill()
 			buckets = append(buckets, fmt.Sprint("missed-", i))
 			createBucket(t, c.Nodes[2], buckets[i])
-			recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: i == 1})
+			recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: i == 1})
 			c.Expect(says)
 			killNodes(c.Nodes...)
 			startNodes(c.Nodes...) // so the others have no leader yet
-			if s := c.AwaitNames(); s.Founding != founded.Founding || !strings.Contains(n.Log(), says) {
+			if s := c.AwaitMetadata(); s.Founding != founded.Founding || !strings.Contains(n.Log(), says) {
 				t.Fatalf("%+v; the log should say %q", s, says)
 			}
 			wantBuckets(t, c, buckets...)
@@ -438,18 +438,18 @@ func TestBothGroupsAreRecovered(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)
 		c.Expect(warnings.StateLost...)
-		c.AwaitNames()
+		c.AwaitMetadata()
 		left, others := c.Nodes[0], c.Nodes[1:]
 		createBucket(t, left, "first")
 		key := submitFile(c, left)
-		c.AwaitNames()
+		c.AwaitMetadata()
 		killNodes(c.Nodes...)
-		if done := recoverNode(t, left, daemon.RecoverOptions{}); done.Recovered == nil || done.Names == nil {
+		if done := recoverNode(t, left, daemon.RecoverOptions{}); done.Recovered == nil || done.Metadata == nil {
 			t.Fatalf("%+v", done)
 		}
 		left.Start()
 		wantBuckets(t, c, "first")
-		if spared := namesSummary(t, left).Spared; spared <= key {
+		if spared := metadataSummary(t, left).Spared; spared <= key {
 			t.Errorf("the sweep spares keys below %d, but %d was given out", spared, key)
 		}
 		createBucket(t, left, "second")
@@ -457,7 +457,7 @@ func TestBothGroupsAreRecovered(t *testing.T) {
 			loseDirs(t, n, "raft")
 			n.Start()
 		}
-		c.AwaitNames()
+		c.AwaitMetadata()
 		left.Kill()
 		wantBuckets(t, c, "first", "second")
 	})
@@ -472,12 +472,12 @@ func TestTheOnlyMasterHasDamagedNames(t *testing.T) {
 		createBucket(t, n, "first")
 		createBucket(t, n, "damaged-bucket")
 		n.Kill()
-		damageNamesLog(t, n, "damaged-bucket")
+		damageMetadataLog(t, n, "damaged-bucket")
 		n.Start()
-		awaitNamesPhase(c, n, cluster.NamesLost, "stop "+n.Self.MasterHTTP, "weedd recover --names --yes")
+		awaitMetadataPhase(c, n, cluster.NamesLost, "stop "+n.Self.MasterHTTP, "weedd recover --names --yes")
 		c.AwaitReady() // rule N11
 		n.Stop()
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true})
 		n.Start()
 		if got, err := listBuckets(t, n); err != nil || !slices.Contains(got, "first") {
 			t.Errorf("%q, %v", got, err)
@@ -491,7 +491,7 @@ func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
 		n := c.Nodes[0]
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		putPublicObject(t, c, n, "first")
 		collection := volume.ReservedCollection(founded.Store)
 		if status, answer, _ := n.Master("POST", "/col/delete?collection="+collection); status < 400 {
@@ -501,16 +501,16 @@ func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 		loseDirs(t, n, "names")
 		n.Start()
 		time.Sleep(30 * time.Second) // longer than a store that never opened may have no leader
-		awaitNamesPhase(c, n, cluster.NamesLost, "--empty-names")
+		awaitMetadataPhase(c, n, cluster.NamesLost, "--empty-names")
 		n.Stop()
-		for _, o := range []daemon.RecoverOptions{{}, {NamesOnly: true}} {
+		for _, o := range []daemon.RecoverOptions{{}, {MetadataOnly: true}} {
 			if _, err := daemon.Recover(vfs.OS{}, n.Config, o); err == nil || !strings.HasPrefix(err.Error(), "this master has no readable metadata") {
 				t.Errorf("%+v: %v", o, err)
 			}
 		}
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: true})
 		n.Start()
-		if s := c.AwaitNames(); s.Store == founded.Store || !slices.Equal(s.Leftovers, []string{collection}) {
+		if s := c.AwaitMetadata(); s.Store == founded.Store || !slices.Equal(s.Leftovers, []string{collection}) {
 			t.Errorf("the old blobs must be left over, where the new store does not sweep: %+v", s)
 		}
 		if status, answer, err := n.Master("POST", "/col/delete?collection="+collection); err != nil || status >= 300 || len(n.NamesState().Leftovers) > 0 {
@@ -531,7 +531,7 @@ func TestNamesOutliveATakeover(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)
 		c.Expect(warnings.StateLost...)
 		n := c.Nodes[0]
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		putPublicObject(t, c, n, "first")
 		key := submitFile(c, n)
 		n.Stop()
@@ -547,14 +547,14 @@ func TestNamesOutliveATakeover(t *testing.T) {
 			})
 		}
 		takeOver("a cluster is founded", func(t cluster.TakenOver) bool { return t.Founds })
-		awaitNamesPhase(c, n, cluster.NamesWaiting, "metadata of a lost cluster", "weedd recover --names")
+		awaitMetadataPhase(c, n, cluster.NamesWaiting, "metadata of a lost cluster", "weedd recover --names")
 		n.Stop()
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true})
 		n.Start()
 		wantBuckets(t, c, "first")
 		takeOver("the volumes are taken over", func(t cluster.TakenOver) bool { return t.Done })
-		c.AwaitNames()
-		if s := namesSummary(t, n); s.Store != founded.Store || s.Spared <= key {
+		c.AwaitMetadata()
+		if s := metadataSummary(t, n); s.Store != founded.Store || s.Spared <= key {
 			t.Errorf("%+v; key %d was given out", s, key)
 		}
 		requestObject(t, c, n, "GET", "first", "")

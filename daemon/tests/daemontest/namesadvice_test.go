@@ -40,8 +40,8 @@ func (h *s3BackupHost) wantSalvaged(target, want string) {
 	h.wantObject("/salvaged"+target, want)
 }
 
-// saveNames copies the names of a master that does not run. The result puts them back.
-func saveNames(t *testing.T, n *daemontest.Node) (restore func()) {
+// saveMetadata copies the names of a master that does not run. The result puts them back.
+func saveMetadata(t *testing.T, n *daemontest.Node) (restore func()) {
 	dir, saved := filepath.Join(n.Config.Data, "names"), filepath.Join(daemontest.TempDir(t), "saved")
 	if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func saveNames(t *testing.T, n *daemontest.Node) (restore func()) {
 	}
 }
 
-func awaitNamesLeader(t *testing.T, c *daemontest.Cluster, n *daemontest.Node) {
+func awaitMetadataLeader(t *testing.T, c *daemontest.Cluster, n *daemontest.Node) {
 	c.Await("the names have a leader", func() error { _, err := listBuckets(t, n); return err })
 }
 
@@ -64,25 +64,25 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 		daemontest.Run(t, func(t *testing.T) {
 			h := newS3BackupHost(t, 3, twoCopies)
 			c := h.c
-			c.Expect(warnings.NamesLost...)
+			c.Expect(warnings.MetadataLost...)
 			c.Expect("names of S3 have stopped")
 			restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 			revoked := c.AddS3Key("revoked")
 			h.s3("PUT", "/photos/early", "early")
 			h.run(0, h.backupLine())
 			backedUp := time.Now()
-			store := c.AwaitNames().Store
+			store := c.AwaitMetadata().Store
 
 			if sameTerm { // each side elects a leader once after the snapshot
 				killNodes(c.Nodes...)
 			}
 			restored.Kill()
-			restore := saveNames(t, restored)
+			restore := saveMetadata(t, restored)
 			restored.Start()
 			if sameTerm {
 				intact.Start()
 			} else {
-				c.AwaitNames()
+				c.AwaitMetadata()
 				lagging.Kill()
 			}
 			c.Await("an upload", func() error {
@@ -95,7 +95,7 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 			killNodes(intact, restored)
 			restore()
 			startNodes(restored, lagging)
-			awaitNamesLeader(t, c, restored)
+			awaitMetadataLeader(t, c, restored)
 			createBucket(t, restored, "newer")
 			intact.Start()
 
@@ -109,7 +109,7 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 				t.Errorf("nothing is spared, and lifecycle rules go on: %+v", s)
 			}
 			d.await("weedd s3 check", 0, "spared")
-			if aside := namesFiles(intact, "*/member.damaged-*/raft.db"); len(aside) != 1 {
+			if aside := metadataFiles(intact, "*/member.damaged-*/raft.db"); len(aside) != 1 {
 				t.Errorf("set aside: %q", aside)
 			}
 			if status, _, _ := intact.S3(revoked, "GET", "/", nil); status != http.StatusOK {
@@ -128,21 +128,21 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 func TestTheAdviceForLostNamesBringsTheObjectsBack(t *testing.T) {
 	t.Parallel()
 	zeroFirstPages := func(t *testing.T, n *daemontest.Node) {
-		changeNamesLog(t, n, func(b []byte) []byte { clear(b[:16<<10]); return b })
+		changeMetadataLog(t, n, func(b []byte) []byte { clear(b[:16<<10]); return b })
 	}
 	for _, c := range []struct {
 		name           string
 		harm           func(*testing.T, *daemontest.Node)
 		drops, problem string
 	}{
-		{"an entry before the uploads is damaged", func(t *testing.T, n *daemontest.Node) { damageNamesLog(t, n, "secret-of-other") },
+		{"an entry before the uploads is damaged", func(t *testing.T, n *daemontest.Node) { damageMetadataLog(t, n, "secret-of-other") },
 			`of which 1 cannot be read, with 2 uploaded objects (the first: "photos/saved")`, "names-dropped"},
 		{"the log has lost its first pages", zeroFirstPages, "without buckets", "s3-left-over"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			daemontest.Run(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 1)
-				h.c.Expect(warnings.NamesLost...)
+				h.c.Expect(warnings.MetadataLost...)
 				n := h.node()
 				h.c.AddS3Key("other")
 				h.s3("PUT", "/photos/saved", "saved")
@@ -198,21 +198,21 @@ func TestNamesOfTwoMastersThatLoseAnElectionAreReported(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		c, d := h.c, s3Desk{h.c}
-		c.Expect(warnings.NamesLost...)
+		c.Expect(warnings.MetadataLost...)
 		c.Expect("names of S3 have stopped")
 		restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-		c.AwaitNames()
+		c.AwaitMetadata()
 		killNodes(c.Nodes...)
-		restore := saveNames(t, restored)
+		restore := saveMetadata(t, restored)
 		for i := range 4 {
 			startNodes(restored, intact)
-			awaitNamesLeader(t, c, restored)
+			awaitMetadataLeader(t, c, restored)
 			createBucket(t, restored, fmt.Sprint("kept-", i))
 			killNodes(restored, intact)
 		}
 		restore()
 		startNodes(restored, lagging)
-		awaitNamesLeader(t, c, restored)
+		awaitMetadataLeader(t, c, restored)
 		createBucket(t, restored, "dropped")
 		restored.Kill()
 		intact.Start()

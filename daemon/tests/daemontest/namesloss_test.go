@@ -22,7 +22,7 @@ func TestTwoRecoveredMastersDoNotShareAFounding(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)
 		c.Expect(warnings.StateLost...)
 		createBucket(t, c.Nodes[0], "first")
-		c.AwaitNames()
+		c.AwaitMetadata()
 		killNodes(c.Nodes...)
 		for i, bucket := range []string{"lost", "second"} {
 			recoverNode(t, c.Nodes[i], daemon.RecoverOptions{})
@@ -34,7 +34,7 @@ func TestTwoRecoveredMastersDoNotShareAFounding(t *testing.T) {
 		}
 		loseDirs(t, c.Nodes[0], "raft")
 		c.Nodes[0].Start()
-		c.AwaitNames()
+		c.AwaitMetadata()
 		wantBuckets(t, c, "first", "second")
 	})
 }
@@ -46,7 +46,7 @@ func TestObjectsOfNamesThatWaitForARecoveryCannotBeDeleted(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)
 		c.Expect(warnings.StateLost...)
 		n := c.Nodes[0]
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		putPublicObject(t, c, n, "first")
 		n.Stop()
 		loseDirs(t, n, "raft")
@@ -63,9 +63,9 @@ func TestObjectsOfNamesThatWaitForARecoveryCannotBeDeleted(t *testing.T) {
 			t.Fatalf("delete their collection: %d %s", status, answer)
 		}
 		n.Stop()
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true})
 		n.Start()
-		if s := c.AwaitNames(); s.Founding < founded.Founding+1000 {
+		if s := c.AwaitMetadata(); s.Founding < founded.Founding+1000 {
 			t.Errorf("the lost catalog may have used founding %d on other masters", s.Founding)
 		}
 		requestObject(t, c, n, "GET", "first", "")

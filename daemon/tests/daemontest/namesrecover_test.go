@@ -42,7 +42,7 @@ func TestTheFlagsOfRecoverForTheNames(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
 		n := c.Nodes[0]
 		createBucket(t, n, "first")
-		founded := c.AwaitNames()
+		founded := c.AwaitMetadata()
 		n.Stop()
 		typeRecover(t, n, "--names", 2, "metadata of S3; add --yes")
 		typeRecover(t, n, "--names --empty-names", 2, "add --yes")
@@ -55,7 +55,7 @@ func TestTheFlagsOfRecoverForTheNames(t *testing.T) {
 		n.Stop()
 		var done daemon.Recovered
 		out := typeRecover(t, n, "--names --empty-names --yes --json", 0)
-		if err := json.Unmarshal([]byte(out), &done); err != nil || done.Recovered != nil || !done.Names.Emptied || len(done.Names.Aside) != 1 {
+		if err := json.Unmarshal([]byte(out), &done); err != nil || done.Recovered != nil || !done.Metadata.Emptied || len(done.Metadata.Aside) != 1 {
 			t.Errorf("%v:\n%s", err, out)
 		}
 		typeRecover(t, n, "--names --yes", 1, "has no readable metadata", "--empty-names")
@@ -72,16 +72,16 @@ func TestRecoveredNamesDoNotReplaceNewerOnes(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
 		c.Expect(warnings.RaftStateLost...)
 		c.Expect("recovered names of S3 are not used")
-		c.AwaitNames()
+		c.AwaitMetadata()
 		lagging, newest, lost := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 		lagging.Kill()
 		createBucket(t, newest, "missed")
 		lost.Kill()
 		loseDirs(t, lost, "names")
 		lost.Start()
-		awaitNamesPhase(c, lost, cluster.NamesOpen, "no leader", "stop "+newest.Self.MasterHTTP)
+		awaitMetadataPhase(c, lost, cluster.NamesOpen, "no leader", "stop "+newest.Self.MasterHTTP)
 		for range 4 { // a repetition does not make the names look newer
-			recoverNode(t, lagging, daemon.RecoverOptions{NamesOnly: true})
+			recoverNode(t, lagging, daemon.RecoverOptions{MetadataOnly: true})
 		}
 		lagging.Start()
 		c.Await("the recovery is refused", func() error {
@@ -90,11 +90,11 @@ func TestRecoveredNamesDoNotReplaceNewerOnes(t *testing.T) {
 			}
 			return nil
 		})
-		awaitNamesPhase(c, lagging, cluster.NamesOpen, "stop "+newest.Self.MasterHTTP)
+		awaitMetadataPhase(c, lagging, cluster.NamesOpen, "stop "+newest.Self.MasterHTTP)
 		newest.Stop()
-		recoverNode(t, newest, daemon.RecoverOptions{NamesOnly: true})
+		recoverNode(t, newest, daemon.RecoverOptions{MetadataOnly: true})
 		newest.Start()
-		c.AwaitNames()
+		c.AwaitMetadata()
 		wantBuckets(t, c, "missed")
 	})
 }
@@ -125,7 +125,7 @@ func TestS3SaysAtOnceThatItWaitsForAnOperator(t *testing.T) {
 		}
 
 		last.Stop() // the rolling restart goes on, and is slow
-		awaitNamesPhase(d.Cluster, first, cluster.NamesWaiting, "start "+last.Self.MasterHTTP)
+		awaitMetadataPhase(d.Cluster, first, cluster.NamesWaiting, "start "+last.Self.MasterHTTP)
 		time.Sleep(8 * time.Second)
 		added := make(chan string)
 		go func() { _, out := d.try("weedd s3 key add app"); added <- out }()

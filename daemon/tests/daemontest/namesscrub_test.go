@@ -18,27 +18,27 @@ import (
 	"weedd/daemon/tests/warnings"
 )
 
-// fillNamesLog logs so much that each member saves a checkpoint, and so has tables.
-func fillNamesLog(t *testing.T, n *daemontest.Node, bucket string) {
+// fillMetadataLog logs so much that each member saves a checkpoint, and so has tables.
+func fillMetadataLog(t *testing.T, n *daemontest.Node, bucket string) {
 	t.Helper()
 	absent := slices.Repeat([]names.Deletion{{Key: strings.Repeat("k", 1000)}}, 200)
 	for range 170 {
-		if _, err := n.Names().Do(t.Context(), names.Command{Caller: namesAdmin, Bucket: names.BucketRef{Name: bucket}, DeleteObjects: &names.DeleteObjects{Objects: absent}}); err != nil {
+		if _, err := n.Metadata().Do(t.Context(), names.Command{Caller: metadataAdmin, Bucket: names.BucketRef{Name: bucket}, DeleteObjects: &names.DeleteObjects{Objects: absent}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// damageNamesTable changes a byte of a table, and requests a scrub.
-func damageNamesTable(t *testing.T, c *daemontest.Cluster, n *daemontest.Node) {
+// damageMetadataTable changes a byte of a table, and requests a scrub.
+func damageMetadataTable(t *testing.T, c *daemontest.Cluster, n *daemontest.Node) {
 	t.Helper()
 	c.Await("the names have a checkpoint", func() error {
-		if len(namesFiles(n, "*/member/checkpoints/*[0-9]")) == 0 {
-			return fmt.Errorf("there is %q", namesFiles(n, "*/member/*/*"))
+		if len(metadataFiles(n, "*/member/checkpoints/*[0-9]")) == 0 {
+			return fmt.Errorf("there is %q", metadataFiles(n, "*/member/*/*"))
 		}
 		return nil
 	})
-	path := namesFiles(n, "*/member/rows/*.sst")[0]
+	path := metadataFiles(n, "*/member/rows/*.sst")[0]
 	table, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -59,11 +59,11 @@ func TestAMasterGetsTheNamesAnewAfterTheScrubHasFoundDamage(t *testing.T) {
 		d := s3Desk{daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)}
 		damaged, away := d.Nodes[1], d.Nodes[2]
 		createBucket(t, damaged, "first")
-		fillNamesLog(t, damaged, "first")
+		fillMetadataLog(t, damaged, "first")
 		d.Expect("the scrub has found damage", "names of S3 have stopped")
-		d.Expect(slices.Concat(warnings.NamesLost, warnings.Partitioned)...)
+		d.Expect(slices.Concat(warnings.MetadataLost, warnings.Partitioned)...)
 		away.Stop()
-		damageNamesTable(t, d.Cluster, damaged)
+		damageMetadataTable(t, d.Cluster, damaged)
 		d.await("weedd status", 1, damaged.Self.MasterHTTP+" has damage in the metadata", "bring back the other masters")
 		time.Sleep(20 * time.Second)
 		createBucket(t, damaged, "second") // it still gives the majority
@@ -82,16 +82,16 @@ func TestTheOnlyMasterIsToldOfDamageInItsNames(t *testing.T) {
 		data := l.bytes(100)
 		l.must(n, http.MethodPut, "/object", data)
 		h.backUp()
-		fillNamesLog(t, n, "photos")
+		fillMetadataLog(t, n, "photos")
 		l.Expect("the scrub has found damage")
-		damageNamesTable(t, l.Cluster, n)
+		damageMetadataTable(t, l.Cluster, n)
 		d.await(wholeLine, 0, "the metadata of S3 is damaged", "weedd recover --names --empty-names --yes", "weedd restore DIR s3://,")
 		d.awaitPage(n, "/metrics", "weedd_names_damaged 1\n")
 
 		n.Stop()
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: true})
 		n.Start()
-		l.AwaitNames()
+		l.AwaitMetadata()
 		h.restore(0, "s3://")
 		l.expect(n, "/object", data)
 	})

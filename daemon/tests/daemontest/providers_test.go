@@ -43,7 +43,7 @@ func TestBackupsAtEachProvider(t *testing.T) {
 				run("backup check URL")
 
 				h.rebuild(s3BackupSettings)
-				h.c.AwaitNames()
+				h.c.AwaitMetadata()
 				run("restore URL MASTER")
 				h.wantState(want)
 				h.c.WantFiles(h.files)

@@ -31,7 +31,7 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 	self := c.Add(1, func(_ int, cfg *config.Config) { cfg.S3.HTTP = config.Listen{Host: cfg.Address} }).Self
 	c.AwaitReady()
 	c.AwaitReported()
-	c.AwaitNames()
+	c.AwaitMetadata()
 	withVersioning := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "backups"}, CreateBucket: &names.CreateBucket{Lock: true}}
 	c.AddS3Key("london")
 	key := c.AddS3Key("mirror")
@@ -44,7 +44,7 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 		{Caller: withVersioning.Caller, Bucket: names.BucketRef{Name: "copy"}, CreateBucket: &names.CreateBucket{Owner: "mirror"}},
 		{Caller: withVersioning.Caller, PutTarget: &names.PutTarget{Target: offsite}},
 	} {
-		if _, err := c.Leader().Names().Do(t.Context(), command); err != nil {
+		if _, err := c.Leader().Metadata().Do(t.Context(), command); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -97,7 +97,7 @@ func TestTheStoreOfS3OfAReleaseOpensWholeAndItsBackupIsRestored(t *testing.T) {
 			h.admin(0, "target list", "http://127.0.0.1:9/events")
 			h.s3("GET", "/photos?website", "")
 		}
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		wantBackedUp()
 		h.wantObject("/photos/last", "after the backup")
 		h.s3("PUT", "/photos/new", "new")
@@ -106,7 +106,7 @@ func TestTheStoreOfS3OfAReleaseOpensWholeAndItsBackupIsRestored(t *testing.T) {
 		wantAnswers(t, h.c, "s3-answers.txt")
 
 		h.c = h.c.Neighbor().Start(1, daemontest.WithS3, withKey)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.admin(0, "encryption use")
 		if err := h.c.Weedd("restore " + filepath.Join(dir, "backup") + " --encryption-key " + keyFile + " --master " + h.c.MasterList()).Want(0); err != nil {
 			t.Fatal(err)

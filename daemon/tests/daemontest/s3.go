@@ -14,9 +14,9 @@ import (
 // AddS3Key waits for the names, and adds a key that may create buckets.
 func (c *Cluster) AddS3Key(name string) signature.Signer {
 	c.T.Helper()
-	c.AwaitNames()
+	c.AwaitMetadata()
 	key := names.Key{Name: name, AccessKey: "AK" + name, Secret: "secret-of-" + name, MayCreate: true}
-	if _, err := c.Leader().Names().Do(context.Background(), names.Command{Caller: names.Caller{Admin: true}, PutKey: &names.PutKey{Key: key}}); err != nil {
+	if _, err := c.Leader().Metadata().Do(context.Background(), names.Command{Caller: names.Caller{Admin: true}, PutKey: &names.PutKey{Key: key}}); err != nil {
 		c.T.Fatal(err)
 	}
 	return signature.Signer{AccessKey: key.AccessKey, Secret: key.Secret}

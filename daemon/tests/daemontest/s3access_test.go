@@ -18,8 +18,8 @@ func TestGatewaysNeedNoTokensForTheirBlobs(t *testing.T) {
 	Run(t, func(t *testing.T) {
 		c := closed(t, WithS3, func(_ int, cfg *config.Config) { cfg.Limits.FileSize = config.KiB })
 		open := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "open"}, CreateBucket: &names.CreateBucket{ACL: rights.PublicReadWrite}}
-		c.AwaitNames()
-		if _, err := c.Nodes[0].Names().Do(t.Context(), open); err != nil {
+		c.AwaitMetadata()
+		if _, err := c.Nodes[0].Metadata().Do(t.Context(), open); err != nil {
 			t.Fatal(err)
 		}
 		data := bytes.Repeat([]byte("0123456789"), 1000)
@@ -27,7 +27,7 @@ func TestGatewaysNeedNoTokensForTheirBlobs(t *testing.T) {
 			t.Fatalf("put: %d %s", status, answer)
 		}
 		public := rights.PublicRead
-		if _, err := c.Nodes[0].Names().Do(t.Context(), names.Command{Caller: open.Caller, Bucket: open.Bucket, UpdateObject: &names.UpdateObject{Key: "a", ACL: &public}}); err != nil {
+		if _, err := c.Nodes[0].Metadata().Do(t.Context(), names.Command{Caller: open.Caller, Bucket: open.Bucket, UpdateObject: &names.UpdateObject{Key: "a", ACL: &public}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range c.Nodes {

@@ -33,12 +33,12 @@ func (h *s3BackupHost) addAccessKey(id string) signature.Signer {
 	return signature.Signer{AccessKey: id, Secret: "secret-of-" + id}
 }
 
-// withoutNamesLeader runs f while the leader of the names is dead. f gets a function for commands of weedd s3.
-func (h *s3BackupHost) withoutNamesLeader(f func(admin func(args string, says ...string))) {
-	leader := h.namesLeader()
+// withoutMetadataLeader runs f while the leader of the names is dead. f gets a function for commands of weedd s3.
+func (h *s3BackupHost) withoutMetadataLeader(f func(admin func(args string, says ...string))) {
+	leader := h.metadataLeader()
 	leader.Kill()
 	h.c.Await("another leader", func() error {
-		_, err := h.c.Running()[0].Names().Ask(h.t.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: new(struct{})})
+		_, err := h.c.Running()[0].Metadata().Ask(h.t.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: new(struct{})})
 		return err
 	})
 	f(func(args string, says ...string) {
@@ -47,7 +47,7 @@ func (h *s3BackupHost) withoutNamesLeader(f func(admin func(args string, says ..
 	})
 	leader.Start()
 	h.c.AwaitReady()
-	h.c.AwaitNames()
+	h.c.AwaitMetadata()
 }
 
 func TestASecretChangesWithoutAGapAtEveryMaster(t *testing.T) {
@@ -57,19 +57,19 @@ func TestASecretChangesWithoutAGapAtEveryMaster(t *testing.T) {
 		h.wantEverywhere(h.key, http.StatusOK, "")
 		h.admin(0, "key access list app", thisHour)
 		h.wantOldest("0.4.0", "requests, and a list of their uses")
-		h.withoutNamesLeader(func(admin func(string, ...string)) { admin("key access list app", "not since") })
+		h.withoutMetadataLeader(func(admin func(string, ...string)) { admin("key access list app", "not since") })
 
 		// From the second access key on, the uses outlive every master.
 		h.wantEverywhere(h.key, http.StatusOK, "")
 		second := h.addAccessKey("SECOND")
 		time.Sleep(time.Second)
-		h.withoutNamesLeader(func(admin func(string, ...string)) { admin("key access list app", thisHour, "never") })
-		leader := h.namesLeader()
+		h.withoutMetadataLeader(func(admin func(string, ...string)) { admin("key access list app", thisHour, "never") })
+		leader := h.metadataLeader()
 		follower := h.c.Nodes[(slices.Index(h.c.Nodes, leader)+1)%3]
 		if status, answer, err := follower.S3(second, http.MethodGet, "/photos/cat", nil); status != http.StatusOK {
 			t.Fatal(status, string(answer), err)
 		}
-		h.withoutNamesLeader(func(admin func(string, ...string)) {
+		h.withoutMetadataLeader(func(admin func(string, ...string)) {
 			if use := h.lastUse("SECOND"); use.At.IsZero() {
 				t.Errorf("a read just before its leader died is unknown: %+v", use)
 			}
@@ -79,7 +79,7 @@ func TestASecretChangesWithoutAGapAtEveryMaster(t *testing.T) {
 
 		session := h.assumeRole()
 		h.wantEverywhere(session, http.StatusOK, "")
-		h.withoutNamesLeader(func(admin func(string, ...string)) {
+		h.withoutMetadataLeader(func(admin func(string, ...string)) {
 			admin("key access deactivate app " + h.key.AccessKey)
 			h.wantEverywhere(h.key, http.StatusForbidden, "inactive")
 			admin("key access activate app " + h.key.AccessKey)
@@ -107,7 +107,7 @@ func TestASecretChangesWithoutAGapAtEveryMaster(t *testing.T) {
 }
 
 func (h *s3BackupHost) lastUse(accessKey string) names.LastUse {
-	answer, err := h.c.Running()[0].Names().Ask(h.t.Context(), names.Query{Caller: names.Caller{Admin: true}, LastUse: new("")})
+	answer, err := h.c.Running()[0].Metadata().Ask(h.t.Context(), names.Query{Caller: names.Caller{Admin: true}, LastUse: new("")})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func TestAKeyReturnsWithItsAccessKeysAndItsDenials(t *testing.T) {
 		h.admin(0, "key policy put root keep "+denial)
 		h.admin(0, "encryption status --json", `"secrets": 1`, `"secrets": 3`) // that of INACTIVE is plain
 		h.c.Encrypt(daemontest.KeyA, daemontest.KeyB)
-		sealed, _, err := keyring.ResealSecrets(t.Context(), h.node().Names())
+		sealed, _, err := keyring.ResealSecrets(t.Context(), h.node().Metadata())
 		if uses := h.summary().KeysInUse; err != nil || sealed != 4 || len(uses) != 1 || uses.Of(daemontest.KeyB.ID()).Secrets != 4 {
 			t.Fatalf("%d secrets were resealed, %v; in use: %+v", sealed, err, uses)
 		}
@@ -151,7 +151,7 @@ func TestAKeyReturnsWithItsAccessKeysAndItsDenials(t *testing.T) {
 
 		time.Sleep(time.Hour)
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.c.Encrypt(daemontest.KeyA)
 		h.restore(0, keyFile(t, daemontest.KeyB))
 		h.admin(0, "key access list app", "not since")
@@ -178,7 +178,7 @@ func TestWhatIsNewOfKeysWaitsForAllMasters(t *testing.T) {
 				t.Errorf("%s: %+v", args, out)
 			}
 		}
-		_, err := h.node().Names().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, SetAccessKey: &names.SetAccessKey{Key: "app", ID: "AKapp", Inactive: true}})
+		_, err := h.node().Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, SetAccessKey: &names.SetAccessKey{Key: "app", ID: "AKapp", Inactive: true}})
 		if _, waits := errors.AsType[*cluster.UpgradeError](err); !waits {
 			t.Error(err)
 		}

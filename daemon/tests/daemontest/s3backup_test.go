@@ -96,7 +96,7 @@ func (h *s3BackupHost) putInParts(target string, parts ...string) {
 func (h *s3BackupHost) do(c names.Command) {
 	h.t.Helper()
 	c.Caller.Admin = true
-	if _, err := h.node().Names().Do(h.t.Context(), c); err != nil {
+	if _, err := h.node().Metadata().Do(h.t.Context(), c); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -104,7 +104,7 @@ func (h *s3BackupHost) do(c names.Command) {
 func (h *s3BackupHost) ask(q names.Query) names.Answer {
 	h.t.Helper()
 	q.Caller.Admin = true
-	a, err := h.node().Names().Ask(h.t.Context(), q)
+	a, err := h.node().Metadata().Ask(h.t.Context(), q)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -242,7 +242,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		h.expectAsServed(fid)
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "--dry-run", "would restore 5 objects")
 		h.wantState("")
 		line := "restore /b --master " + h.node().Self.MasterHTTP
@@ -497,7 +497,7 @@ func TestBackupAndRestoreOfS3OutliveAMaster(t *testing.T) {
 		}
 		h.wantState(want)
 		first.Start()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.c.AwaitInSync()
 		h.meanwhile(first.Kill)
 		h.run(0, "backup /b --master "+h.c.MasterList(), "of S3: 1 object")

@@ -27,9 +27,9 @@ func TestABackupAfterALossOfNamesHidesNoEarlierOne(t *testing.T) {
 		before, collection := h.backUp(), volume.ReservedCollection(h.summary().Store)
 		n.Stop()
 		loseDirs(t, n, "names")
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: true})
 		n.Start()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.key = h.c.AddS3Key("other")
 		h.s3("PUT", "/films", "")
 		h.s3("PUT", "/films/new", "the new store has as much as the old one")
@@ -45,15 +45,15 @@ func TestABackupAfterALossOfNamesHidesNoEarlierOne(t *testing.T) {
 		h.run(0, "restore /b s3://films"+master, "from backup 3")
 		h.run(0, "restore /b s3://"+master, "from backup 1", "restore /b s3:// --at 3")
 		h.run(0, "collection delete "+collection+" --yes"+master)
-		if after := h.backUp(); after.Names.Objects != 2 || !lastBackup().Equal(after.Began) {
-			t.Errorf("after the loss was accepted: %+v, and the last good backup is that of %v", after.Names, lastBackup())
+		if after := h.backUp(); after.Metadata.Objects != 2 || !lastBackup().Equal(after.Began) {
+			t.Errorf("after the loss was accepted: %+v, and the last good backup is that of %v", after.Metadata, lastBackup())
 		}
 		h.run(0, "backup prune /b --keep-last 1", "removed 2 backups of 3")
 
 		n.Stop()
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true})
 		n.Start()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.run(0, h.backupLine(), "warning: S3 has lost metadata")
 		h.run(0, "backup prune /b --keep-last 1", "removed 0 backups of 2")
 	})

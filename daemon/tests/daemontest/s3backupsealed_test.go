@@ -84,7 +84,7 @@ func TestSealedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 		h.wantState(want)
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.refused("", "needs the encryption keys "+a+", "+b, "--encryption-key")
 		h.refused(both, "the cluster has no encryption", "--decrypt")
 		h.c.Encrypt(daemontest.KeyC)
@@ -101,7 +101,7 @@ func TestSealedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 		h.expectAsServed(fid)
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(3, "--decrypt"+both, "restored 3 objects", "bucket photos lacks the backup's encryption setting")
 		h.wantObject("/photos/large", large)
 		if s := h.summary(); len(s.KeysInUse) > 0 {
@@ -124,7 +124,7 @@ func (h *s3BackupHost) loseMasters() {
 		}
 		return err
 	})
-	h.c.AwaitNames()
+	h.c.AwaitMetadata()
 	h.c.AwaitWhole()
 }
 

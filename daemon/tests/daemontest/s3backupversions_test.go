@@ -92,7 +92,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 		h.run(1, "restore /b s3://photos/null-marker -o -", "only delete markers")
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "--dry-run", "would restore 6 objects and 12 old versions", "lifecycle rules delete restored objects", "--no-lifecycle")
 		h.wantState("")
 		if exit, said := h.runUntil("restore /b --master "+h.c.MasterList(), 1<<20, func(interrupt func()) { interrupt() }); exit == 0 {
@@ -127,7 +127,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 		n.Stop()
 		typeRecover(t, n, "--names --empty-names --yes", 0)
 		n.Start()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.backUp()
 		h.restore(0, "", "restored 0 objects", "weedd restore /b s3:// --at 1")
 

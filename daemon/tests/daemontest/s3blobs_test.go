@@ -56,8 +56,8 @@ func startBlobLab(t *testing.T, roles []cluster.Role, change ...func(*config.Con
 	}
 	l.AwaitReady()
 	l.AwaitReported()
-	l.collection = volume.ReservedCollection(l.AwaitNames().Store)
-	if _, err := l.Nodes[0].Names().Do(t.Context(), names.Command{Caller: namesAdmin, PutKey: &names.PutKey{Key: labKey}}); err != nil {
+	l.collection = volume.ReservedCollection(l.AwaitMetadata().Store)
+	if _, err := l.Nodes[0].Metadata().Do(t.Context(), names.Command{Caller: metadataAdmin, PutKey: &names.PutKey{Key: labKey}}); err != nil {
 		t.Fatal(err)
 	}
 	l.must(l.Nodes[0], http.MethodPut, "", nil)
@@ -132,7 +132,7 @@ func (l *blobLab) beginPut(n *daemontest.Node, path string, data []byte) (finish
 
 func (l *blobLab) blobsOf(key string) []names.Blob {
 	l.t.Helper()
-	a, err := l.Nodes[0].Names().Ask(l.t.Context(), names.Query{Caller: namesAdmin, Bucket: names.BucketRef{Name: "photos"}, GetObject: &names.GetObject{Key: key, Blobs: true}})
+	a, err := l.Nodes[0].Metadata().Ask(l.t.Context(), names.Query{Caller: metadataAdmin, Bucket: names.BucketRef{Name: "photos"}, GetObject: &names.GetObject{Key: key, Blobs: true}})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -171,7 +171,7 @@ func (l *blobLab) raiseFloor() {
 		time.Sleep(3 * time.Second)
 	}
 	l.Await("the floor has risen", func() error {
-		if s := namesSummary(l.t, l.Nodes[0]); s.Floor < ceiling {
+		if s := metadataSummary(l.t, l.Nodes[0]); s.Floor < ceiling {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
@@ -215,7 +215,7 @@ func TestEveryBlobWithoutANameIsGoneAfterTwoDays(t *testing.T) {
 			return err
 		})
 		dying.Start()
-		l.AwaitNames()
+		l.AwaitMetadata()
 		l.AwaitInSync()
 
 		finish = l.beginPut(gateway, "/kept", l.bytes(5*labBlobSize))

@@ -83,7 +83,7 @@ func TestADeclarationIsAppliedOnceWhicheverMasterRestarts(t *testing.T) {
 		one, two := rootWith("one"), rootWith("two")
 		c := daemontest.Start(t, 3, declaring(one, "kept", "gone"))
 		first := c.Nodes[0]
-		answer, err := first.Names().Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
+		answer, err := first.Metadata().Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
 		if err != nil || answer.Summary.Keys != 1 || answer.Summary.Buckets != 2 {
 			t.Fatalf("the ready cluster has %+v, %v", answer.Summary, err)
 		}
@@ -99,7 +99,7 @@ func TestADeclarationIsAppliedOnceWhicheverMasterRestarts(t *testing.T) {
 		wantS3Status(t, first, two, "HEAD /new", http.StatusOK)
 		wantS3Status(t, first, two, "HEAD /gone", http.StatusNotFound)
 
-		if _, err := first.Names().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, DeleteKey: new("declared")}); err != nil {
+		if _, err := first.Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, DeleteKey: new("declared")}); err != nil {
 			t.Fatal(err)
 		}
 		restartDeclaring(c, 1, two, "kept", "newer")
@@ -187,7 +187,7 @@ func declaringKeys(t *testing.T, admin bool, keys ...signature.Signer) func(int,
 
 func wantAdminKeys(t *testing.T, n *daemontest.Node, want ...string) {
 	t.Helper()
-	answer, err := n.Names().Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, ListKeys: &struct{}{}})
+	answer, err := n.Metadata().Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, ListKeys: &struct{}{}})
 	var got []string
 	for _, key := range answer.Keys {
 		if key.Admin {
@@ -229,7 +229,7 @@ func TestDeclaredKeysComeWithTheirPoliciesAndNeverPromoteAKey(t *testing.T) {
 		wantS3Status(t, n, signerOf("AKtaken", "secret-of-taken"), "GET /", http.StatusOK)
 		wantAdminKeys(t, n, "late")
 
-		if _, err := n.Names().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, DeleteKey: new("taken")}); err != nil {
+		if _, err := n.Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, DeleteKey: new("taken")}); err != nil {
 			t.Fatal(err)
 		}
 		for _, warning := range []string{"s3.admin has no effect", "other rights or policies than declared"} {

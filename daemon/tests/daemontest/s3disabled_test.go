@@ -32,7 +32,7 @@ func TestADisabledKeyIsRefusedAtEveryMasterAndAfterARestore(t *testing.T) {
 		h.backUp()
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "")
 		h.wantAtEveryMaster(http.StatusForbidden)
 		h.admin(0, "key list", "disabled", "up to 7", "* (read), photos (own)")

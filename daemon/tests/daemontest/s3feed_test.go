@@ -22,7 +22,7 @@ func TestEventsOutliveTheLeaderOfTheNames(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
 		c.Expect("a target of S3 fails")
-		key, leaderID := c.AddS3Key("app"), c.AwaitNames().Leader
+		key, leaderID := c.AddS3Key("app"), c.AwaitMetadata().Leader
 		i := slices.IndexFunc(c.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == leaderID })
 		leader, other := c.Nodes[i], c.Nodes[(i+1)%3]
 		request := func(method, target, body string, want int) {

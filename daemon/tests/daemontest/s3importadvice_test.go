@@ -56,7 +56,7 @@ func TestAnImportGoesOnAfterARestoreAndOnlyAdds(t *testing.T) {
 		m.backUp()
 		m.node().Kill()
 		m.c = m.old.c.Neighbor().Start(1, s3BackupSettings)
-		m.c.AwaitNames()
+		m.c.AwaitMetadata()
 		m.restore(0, "")
 		if said := m.imports(0, "--json"); strings.Count(said, `"copied": 0`) != 3 || strings.Contains(said, "findings") {
 			t.Errorf("the restored buckets differ from the source: %s", said)

@@ -82,7 +82,7 @@ func TestAnImportFollowsItsSourceAndFinishesOnlyOnceThatIsStill(t *testing.T) {
 		time.Sleep(time.Minute)
 		m.old.c.Nodes[0].Start()
 		m.old.c.AwaitReady()
-		m.old.c.AwaitNames()
+		m.old.c.AwaitMetadata()
 		m.old.s3("PUT", "/later", "")
 		m.old.s3("PUT", "/later/a", "late")
 		m.old.s3("PUT", "/later?tagging", "<Tagging><TagSet><Tag><Key>team</Key><Value>b</Value></Tag></TagSet></Tagging>")

@@ -114,7 +114,7 @@ func TestAnImportOutlastsAFailoverWithEncryptionAndIsAudited(t *testing.T) {
 			t.Errorf("a client's upload: %d %s", status, answer)
 		}
 
-		leaderID := h.c.AwaitNames().Leader
+		leaderID := h.c.AwaitMetadata().Leader
 		leader := h.c.Nodes[slices.IndexFunc(h.c.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == leaderID })]
 		var writers sync.WaitGroup
 		for writer := range 4 {
@@ -170,7 +170,7 @@ func TestAnImportThatABackupBringsBackDeletesNothing(t *testing.T) {
 		h.beginMarked()
 		h.backUp() // of an empty bucket
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "")
 		b := h.beginMarked()
 		o := b.add("cat")
@@ -182,12 +182,12 @@ func TestAnImportThatABackupBringsBackDeletesNothing(t *testing.T) {
 		h.s3("PUT", "/moved/dog", "it stays finished")
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "")
 		h.beginMarked().wantAddsOnly(o)
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.admin(0, "bucket add moved")
 		h.restore(3, "", "bucket moved may lack objects")
 	})
@@ -200,19 +200,19 @@ func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 			backupTest(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 3, twoCopies)
 				c := h.c
-				c.Expect(slices.Concat(warnings.NamesLost, warnings.StateLost, []string{"names of S3 have stopped"})...)
+				c.Expect(slices.Concat(warnings.MetadataLost, warnings.StateLost, []string{"names of S3 have stopped"})...)
 				restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 				b := h.beginMarked()
 				o := b.add("cat")
-				c.AwaitNames()
+				c.AwaitMetadata()
 				if way == "a snapshot of the same term" {
 					killNodes(c.Nodes...)
 				}
 				restored.Kill()
-				restore := saveNames(t, restored)
+				restore := saveMetadata(t, restored)
 				restored.Start()
 				if intact.Running() {
-					c.AwaitNames()
+					c.AwaitMetadata()
 					lagging.Kill()
 				} else {
 					intact.Start()
@@ -229,11 +229,11 @@ func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 				if way == "a recovery" {
 					loseDirs(t, intact, "names")
 					loseDirs(t, lagging, "names")
-					recoverNode(t, restored, daemon.RecoverOptions{NamesOnly: true})
+					recoverNode(t, restored, daemon.RecoverOptions{MetadataOnly: true})
 					startNodes(c.Nodes...)
 				} else {
 					startNodes(restored, lagging)
-					awaitNamesLeader(t, c, restored)
+					awaitMetadataLeader(t, c, restored)
 					if err := b.abort(); s3error.CodeOf(err) != s3error.ImportNeedsAllMasters {
 						t.Fatalf("before the loss is known: %v", err)
 					}
@@ -245,7 +245,7 @@ func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 					}
 					started.Wait()
 				}
-				c.AwaitNames()
+				c.AwaitMetadata()
 				b.wantAddsOnly(o)
 			})
 		})

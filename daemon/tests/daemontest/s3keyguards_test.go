@@ -91,7 +91,7 @@ func TestKeysThatOutgrowAMessageAreListedAndRestoredAtAMasterThatDoesNotLead(t *
 			h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: fmt.Sprint("user", i), AccessKey: fmt.Sprint("AK", i), Secret: "secret", Tags: tags}}})
 		}
 		follower := h.c.Nodes[0]
-		if follower == h.namesLeader() {
+		if follower == h.metadataLeader() {
 			follower = h.c.Nodes[1]
 		}
 		there := " --master " + follower.Self.MasterHTTP

@@ -98,7 +98,7 @@ func TestAKeyIsUsedOnlyOnceEveryMasterHasIt(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		d := s3Desk{daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)}
 		d.Expect(keyFileWarning)
-		d.AwaitNames()
+		d.AwaitMetadata()
 		const use = "weedd s3 encryption use"
 		a, b := daemontest.KeyA.ID().String(), daemontest.KeyB.ID().String()
 		last := d.Nodes[2]
@@ -129,7 +129,7 @@ func TestAKeyIsUsedOnlyOnceEveryMasterHasIt(t *testing.T) {
 
 		last.SetEncryptionKeys(daemontest.KeyA)
 		last.Start()
-		d.AwaitNames()
+		d.AwaitMetadata()
 		d.want(use, 0, "encrypted with key "+a, "--rotate")
 		d.want(use, 0, "is active already")
 		d.await("weedd status", 0, isHealthy, "with key "+a)
@@ -163,7 +163,7 @@ func TestTheBadDaysOfAKey(t *testing.T) {
 		away.Stop() // the majority needs the vote of the master without the key
 		d.want("weedd s3 key set app --request-limit 1000", 0)
 		away.Start()
-		d.AwaitNames()
+		d.AwaitMetadata()
 
 		// The advice is to edit the file, which needs no signal. The new key comes with it.
 		for _, n := range d.Nodes {
@@ -175,7 +175,7 @@ func TestTheBadDaysOfAKey(t *testing.T) {
 		wantObjectStatus(t, wrong, app, http.MethodPut, "new", http.StatusOK)
 
 		late := d.Add(3, daemontest.WithS3, twoCopies, daemontest.WithEncryptionKeys(daemontest.KeyB))
-		d.AwaitNames()
+		d.AwaitMetadata()
 		d.await("weedd status", 1, "lack the encryption key "+a+": "+late.Self.MasterHTTP+" has "+b)
 		awaitBalancer(d.Cluster, late, http.StatusServiceUnavailable, 1)
 		wantS3Status(t, late, app, "GET /photos/new", http.StatusServiceUnavailable) // the secret is sealed with the older key
@@ -278,17 +278,17 @@ func TestNoRecoveryTurnsEncryptionOff(t *testing.T) {
 			n.Stop()
 			recoverNode(t, n, o)
 			n.Start()
-			d.AwaitNames()
-			if active := namesSummary(t, n).ActiveKey; active != daemontest.KeyA.ID() {
+			d.AwaitMetadata()
+			if active := metadataSummary(t, n).ActiveKey; active != daemontest.KeyA.ID() {
 				t.Fatalf("after %+v the active key is %s", o, active)
 			}
 		}
-		recoverWith(daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+		recoverWith(daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: true})
 		recoverWith(daemon.RecoverOptions{})
 		if err := os.Remove(n.Config.S3.EncryptionKey); err != nil {
 			t.Fatal(err)
 		}
-		recoverWith(daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+		recoverWith(daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: true})
 
 		d.await("weedd status", 1, "no master that is up has the active encryption key "+daemontest.KeyA.ID().String())
 		awaitBalancer(d.Cluster, n, http.StatusServiceUnavailable, 1)
@@ -332,7 +332,7 @@ func TestTheGuideToEncryptionWorksAsPrinted(t *testing.T) {
 			t.Fatalf("the file has the keys %v: %v", keys.IDs(), err)
 		}
 		last := keys.IDs()[1]
-		if use := namesSummary(t, n).KeysInUse.Of(last); use.Blobs != 1 || use.Secrets != 1 {
+		if use := metadataSummary(t, n).KeysInUse.Of(last); use.Blobs != 1 || use.Secrets != 1 {
 			t.Errorf("the last key has sealed %+v", use)
 		}
 		wantObjectStatus(t, n, app, http.MethodGet, "old", http.StatusOK)

@@ -73,10 +73,10 @@ func TestTwoOtherHostsOutvoteTheClockOfASoleMaster(t *testing.T) {
 		master.Stop()
 		master.Ahead = 1000 * 24 * time.Hour
 		master.Start()
-		l.AwaitNames()
+		l.AwaitMetadata()
 		time.Sleep(10 * time.Second) // it reads the clocks of both
 		l.must(master, http.MethodPut, "/empty", nil)
-		a, err := master.Names().Ask(t.Context(), names.Query{Caller: namesAdmin, Summary: new(struct{})})
+		a, err := master.Metadata().Ask(t.Context(), names.Query{Caller: metadataAdmin, Summary: new(struct{})})
 		if err != nil || time.Since(a.Summary.Now).Abs() > time.Minute {
 			t.Errorf("the store is %+v, %v", a.Summary, err)
 		}

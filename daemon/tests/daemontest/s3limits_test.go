@@ -200,7 +200,7 @@ func (l limitsLab) audit() {
 
 func (l limitsLab) keepTheLimitUnderAnotherLeader() {
 	l.limitNoisy(1)
-	leader := l.AwaitNames().Leader
+	leader := l.AwaitMetadata().Leader
 	i := slices.IndexFunc(l.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == leader })
 	l.Nodes[i].Stop()
 	n := l.Nodes[(i+1)%3]

@@ -108,8 +108,8 @@ func refuseRemoval(t *testing.T, l *blobLab, o names.Object) {
 		{RestoreObject: &names.RestoreObject{Object: empty}},
 		{RestoreObject: &names.RestoreObject{Object: names.Object{Key: o.Key, Version: o.Version, Place: o.Place, DeleteMarker: true}}},
 	} {
-		c.Caller, c.Bucket = namesAdmin, names.BucketRef{Name: "photos"}
-		result, err := l.Nodes[0].Names().Do(t.Context(), c)
+		c.Caller, c.Bucket = metadataAdmin, names.BucketRef{Name: "photos"}
+		result, err := l.Nodes[0].Metadata().Do(t.Context(), c)
 		if len(result.Refused) != 1 && (err == nil || !strings.Contains(err.Error(), "object lock")) {
 			t.Errorf("%s: %+v, %v", o.Key, result, err)
 		}

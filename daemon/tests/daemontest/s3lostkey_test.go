@@ -163,7 +163,7 @@ func TestTheStatusCallsNoBackupGoodWhoseKeyIsGone(t *testing.T) {
 		for _, n := range h.c.Nodes {
 			n.Stop()
 			n.Start()
-			h.c.AwaitNames()
+			h.c.AwaitMetadata()
 		}
 		p := d.AwaitProblemOfType("backup-key-missing")
 
@@ -197,7 +197,7 @@ func TestEachAdviceToTurnEncryptionOnWorks(t *testing.T) {
 			return h.say(1, "s3 encryption reseal --master "+h.node().Self.MasterHTTP)
 		},
 		"S3": func(h *s3BackupHost) string {
-			_, err := h.node().Names().Do(h.t.Context(), names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "photos"},
+			_, err := h.node().Metadata().Do(h.t.Context(), names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "photos"},
 				UpdateBucket: &names.UpdateBucket{Encryption: &names.BucketEncryption{Algorithm: names.AES256}}})
 			return strings.ReplaceAll(err.Error(), `"`, "`")
 		},
@@ -206,7 +206,7 @@ func TestEachAdviceToTurnEncryptionOnWorks(t *testing.T) {
 			h.s3("PUT", "/photos/cat", "a cat")
 			h.backUp()
 			h.rebuild(s3BackupSettings)
-			h.c.AwaitNames()
+			h.c.AwaitMetadata()
 			h.node().SetEncryptionKeys(daemontest.KeyA)
 			return h.say(1, "restore /b --encryption-key "+keys+" --master "+h.node().Self.MasterHTTP)
 		},
@@ -303,7 +303,7 @@ func TestAMirrorGoesOnOnceItsLostSecretIsGivenAgain(t *testing.T) {
 				h.c.Encrypt(daemontest.KeyB)
 				h.node().Stop()
 				h.c.Nodes[0].Start()
-				h.c.AwaitNames()
+				h.c.AwaitMetadata()
 				h.s3("PUT", "/photos/cat", "a cat")
 				h.run(0, strings.Replace(advice(h), "FILE", file, 1)+" --master "+h.node().Self.MasterHTTP)
 				h.c.Await("the mirror has the object", func() error {

@@ -86,10 +86,10 @@ func (l *markerLab) searchNodes() {
 		n.Start()
 	}
 	l.c.AwaitReady()
-	l.c.AwaitNames()
+	l.c.AwaitMetadata()
 	l.c.AwaitWhole()
 	for _, n := range l.c.Nodes {
-		rows, err := n.NamesRows()
+		rows, err := n.MetadataRows()
 		if err != nil {
 			l.t.Fatal(err)
 		}
@@ -185,7 +185,7 @@ func (l *markerLab) awaitNoGarbage() {
 // runMarkerLab loads a store, shards it, makes a backup, and searches all.
 func runMarkerLab(t *testing.T, keys ...daemontest.EncryptionKey) *markerLab {
 	l := &markerLab{&s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 3, markerSettings))}, map[string]bool{}}
-	l.c.AwaitNames()
+	l.c.AwaitMetadata()
 	if len(keys) > 0 {
 		l.c.Encrypt(keys...)
 	}

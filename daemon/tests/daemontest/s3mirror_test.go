@@ -62,7 +62,7 @@ func TestAMirrorIsComparedAndOutlivesARestore(t *testing.T) {
 		settle()
 		newer := far.folder("")
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "")
 		h.s3("DELETE", "/photos/b", "")
 		target(1, "compare far --heal", "with other bytes at the target: 1", "only at the target: 2", "is paused", "weedd s3 target resume far")

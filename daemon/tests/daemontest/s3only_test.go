@@ -232,7 +232,7 @@ func TestCommandsWorkInAStoreWithS3Alone(t *testing.T) {
 			n.Kill()
 		}
 		h.c = startClosed(t, h.c.Neighbor(), 3, onlyS3(t)).c
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "")
 		h.wantObject("/photos/cat", "a cat")
 	})
@@ -256,7 +256,7 @@ func TestUnderSystemdTheTokenIsInTheRuntimeDirectory(t *testing.T) {
 func TestARefusedCommandSaysHowToGetIn(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := startClosed(t, daemontest.New(t), 3, onlyS3(t), func(i int, c *config.Config) { c.Access.S3Only = i > 0 })
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		carried := tokenPath(h.c.Nodes[1]) + ".copy"
 		if err := errors.Join(os.Rename(tokenPath(h.c.Nodes[1]), carried), os.Remove(tokenPath(h.c.Nodes[2]))); err != nil {
 			t.Fatal(err)
@@ -283,7 +283,7 @@ func TestCommandsNeedNoSettingsForTLS(t *testing.T) {
 		c := daemontest.New(t)
 		c.Expect(warnings.HandOverFailed...)
 		h := startClosed(t, c, 1, onlyS3(t), func(_ int, c *config.Config) { c.TLS = files })
-		c.AwaitNames()
+		c.AwaitMetadata()
 		for _, scheme := range []string{"", "https://"} {
 			for _, line := range []string{"status", "repair", "s3 key list", "backup /b"} {
 				h.run(0, line+" --master "+scheme+h.node().Self.MasterHTTP)

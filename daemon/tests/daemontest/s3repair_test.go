@@ -41,7 +41,7 @@ func (h *s3BackupHost) loseBlobs() {
 		removeCopy(n, id)
 	}
 	n.Start()
-	h.c.AwaitNames()
+	h.c.AwaitMetadata()
 	h.forget(ids...)
 }
 
@@ -98,7 +98,7 @@ func TestARepairBringsNothingElseBack(t *testing.T) {
 		h.node().Stop()
 		flip(t, copyOf(h.c.Nodes[0], large[1][0].ID.Volume), []byte("the end of the object"))
 		h.c.Nodes[0].Start()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(2, "--repair", "s3:// --repair")
 		h.restore(0, "s3:// --repair", "repaired 1 object", "already: 2 objects")
 		h.wantState(want)
@@ -161,7 +161,7 @@ func TestARepairTakesEachObjectFromAnyEarlierBackup(t *testing.T) {
 
 		// Only the earlier backup needs the first key. That must not let its objects into a store without encryption.
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "s3:// --at 2 --decrypt"+keys)
 		h.loseBlobs()
 		h.restore(3, "s3://photos/sealed --repair --skip-missing-keys"+keyFile(t, daemontest.KeyA), "repaired 0 objects")
@@ -226,7 +226,7 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 		wantGet(reader, http.StatusForbidden)
 
 		h.rebuild(s3BackupSettings)
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		var namesakes []signature.Signer
 		for name, accessKey := range map[string]string{"app": "AKapp", "auditor": "AKother1", "reader": "AKother2"} {
 			h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: name, AccessKey: accessKey, Secret: "another-secret"}}})
@@ -269,7 +269,7 @@ func TestARestoreRepairsAnObjectWhoseShardsAreLost(t *testing.T) {
 		for _, n := range h.c.Nodes[:2] {
 			n.Start()
 		}
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(3, "s3:// --repair", "s3://photos/a: its volume 1 cannot be read")
 		h.forget(id)
 		h.restore(0, "s3:// --repair", "repaired 1 object")

@@ -95,7 +95,7 @@ func TestResealingChangesNothingThatAClientSees(t *testing.T) {
 		h.awaitOnlyKey(daemontest.KeyC)
 		h.c.Encrypt(daemontest.KeyC, daemontest.KeyA)
 		h.c.Expect(warnings.Died...)
-		if err := h.resealUntil(func(func()) { h.namesLeader().Kill() }).Want(0); err != nil {
+		if err := h.resealUntil(func(func()) { h.metadataLeader().Kill() }).Want(0); err != nil {
 			t.Fatal(err)
 		}
 		h.awaitOnlyKey(daemontest.KeyA)
@@ -108,7 +108,7 @@ func TestResealingChangesNothingThatAClientSees(t *testing.T) {
 	})
 }
 
-func (h *s3BackupHost) namesLeader() *daemontest.Node {
+func (h *s3BackupHost) metadataLeader() *daemontest.Node {
 	leader := h.node().NamesState().Leader
 	return h.c.Nodes[slices.IndexFunc(h.c.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == leader })]
 }
@@ -176,7 +176,7 @@ func TestResealingGoesOnAtAMasterThatHasTheOldKey(t *testing.T) {
 				addSealed(h)
 				h.c.Encrypt(daemontest.KeyA, daemontest.KeyB)
 				late := h.c.Add(3, s3BackupSettings, twoCopies, daemontest.WithEncryptionKeys(daemontest.KeyB))
-				h.c.AwaitNames()
+				h.c.AwaitMetadata()
 				h.c.AwaitProblemOfType("encryption-key-missing")
 				h.run(0, "s3 encryption reseal --master "+late.Self.MasterHTTP, what)
 			})

@@ -91,7 +91,7 @@ func TestTheDayAfterABadSync(t *testing.T) {
 		h.c.Nodes[0].Stop()
 		h.run(0, undo)
 		h.c.Nodes[0].Start()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.wantFolder("", bad)
 
 		h.s3("PUT", "/photos/2026/cat.jpg", "a new cat")

@@ -49,14 +49,14 @@ func (h *s3BackupHost) salvage(wantExit int, args string, says ...string) string
 	return h.run(wantExit, "s3 salvage --master "+h.node().Self.MasterHTTP+" "+args, says...)
 }
 
-// giveUpNames loses the names of all masters, and founds another store.
-func (h *s3BackupHost) giveUpNames() {
+// giveUpMetadata loses the names of all masters, and founds another store.
+func (h *s3BackupHost) giveUpMetadata() {
 	h.c.Expect(warnings.StateLost...)
 	for _, n := range h.c.Nodes {
 		n.Stop()
 		loseDirs(h.t, n, "names")
 	}
-	recoverNode(h.t, h.c.Nodes[0], daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+	recoverNode(h.t, h.c.Nodes[0], daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: true})
 	for _, n := range h.c.Nodes {
 		n.Start()
 	}
@@ -140,7 +140,7 @@ func TestObjectsAreSalvagedFromTheDisksAlone(t *testing.T) {
 		h.s3("PUT", "/photos/gap?uploadId="+h.beginUpload("/photos/gap")+"&partNumber=2", "no first part")
 		h.salvage(0, "--dry-run", "0 objects without metadata") // the names know garbage and open uploads
 
-		h.giveUpNames()
+		h.giveUpMetadata()
 		h.s3("PUT", "/photos", "")
 		h.s3("PUT", "/photos/plain", "of the new store")
 		before := h.state()
@@ -200,7 +200,7 @@ func TestASalvageSkipsWhatTheNamesKnow(t *testing.T) {
 		h := newSalvageHost(t, 3, twoCopies)
 		h.c.Expect(warnings.StateLost...)
 		h.s3("PUT", "/photos/known", "known")
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.c.Nodes[0].Stop()
 		old := filepath.Join(daemontest.TempDir(t), "names")
 		if err := os.CopyFS(old, os.DirFS(filepath.Join(h.c.Nodes[0].Config.Data, "names"))); err != nil {
@@ -218,11 +218,11 @@ func TestASalvageSkipsWhatTheNamesKnow(t *testing.T) {
 		if err := os.Rename(old, filepath.Join(h.c.Nodes[0].Config.Data, "names")); err != nil {
 			t.Fatal(err)
 		}
-		recoverNode(t, h.c.Nodes[0], daemon.RecoverOptions{NamesOnly: true})
+		recoverNode(t, h.c.Nodes[0], daemon.RecoverOptions{MetadataOnly: true})
 		for _, n := range h.c.Nodes {
 			n.Start()
 		}
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.c.Await("the volume is only in shards", func() error {
 			_, refusal := h.c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
 			v, _ := h.c.View()
@@ -253,7 +253,7 @@ func TestASalvageSaysWhatItCannotReadAndGoesOnAfterAnInterruption(t *testing.T) 
 		h.s3("PUT", "/photos/small", "a small one will rot")
 		h.s3("PUT", "/photos/damaged", numbered(1<<19)+"these bytes will rot"+numbered(1<<18))
 		id := h.ask(names.Query{BlobRows: new(names.BlobRows)}).BlobRows[0].Blob.ID.Volume
-		h.giveUpNames()
+		h.giveUpMetadata()
 		flip(t, copyOf(h.node(), id), []byte("these bytes will rot"))
 		flip(t, copyOf(h.node(), id), []byte("a small one will rot"))
 

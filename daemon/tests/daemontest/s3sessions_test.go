@@ -75,16 +75,16 @@ func TestSessionsAtEveryMaster(t *testing.T) {
 		session = h.exchange(h.c.Nodes[2], token, http.StatusOK)
 		h.backUp()
 		h.c.Encrypt(daemontest.KeyA)
-		if _, _, err := keyring.ResealSecrets(t.Context(), h.node().Names()); err != nil || h.ask(names.Query{Secret: &h.key.AccessKey}).Key.Sealed.Key() != daemontest.KeyA.ID() {
+		if _, _, err := keyring.ResealSecrets(t.Context(), h.node().Metadata()); err != nil || h.ask(names.Query{Secret: &h.key.AccessKey}).Key.Sealed.Key() != daemontest.KeyA.ID() {
 			t.Fatal("the secret is not sealed:", err)
 		}
 		stopProvider()
-		leading := h.c.AwaitNames().Leader
+		leading := h.c.AwaitMetadata().Leader
 		leader := h.c.Nodes[slices.IndexFunc(h.c.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == leading })]
 		leader.Stop()
 		h.wantEverywhere(session, http.StatusOK, "")
 		leader.Start()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.wantEverywhere(session, http.StatusOK, "")
 		endWarning := h.c.Expect("cannot fetch the keys of an issuer")
 		h.exchange(leader, token, http.StatusBadRequest)
@@ -100,7 +100,7 @@ func TestSessionsAtEveryMaster(t *testing.T) {
 		// A restore brings back the rule, and none of its sessions.
 		h.rebuild(func(i int, c *config.Config) { s3BackupSettings(i, c); trusting(i, c) })
 		defer serveAtEveryMaster(t, h.c, provider)()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 		h.restore(0, "")
 		h.wantEverywhere(session, http.StatusBadRequest, "InvalidToken")
 		h.wantEverywhere(h.exchange(h.node(), token, http.StatusOK), http.StatusOK, "")

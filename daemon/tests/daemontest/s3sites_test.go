@@ -128,7 +128,7 @@ func (s *twoSites) snapshot() (restore func()) {
 			s.t.Fatal(err)
 		}
 		n.Start()
-		s.far.c.AwaitNames()
+		s.far.c.AwaitMetadata()
 	}
 	whileStopped(func(host string) error { return os.CopyFS(saved, os.DirFS(host)) })
 	return func() {
@@ -187,7 +187,7 @@ func TestASourceNoticesAReplicaThatWentBackInTime(t *testing.T) {
 				restore()
 				if sourceRestarts {
 					source.Start()
-					s.here.c.AwaitNames()
+					s.here.c.AwaitMetadata()
 				}
 				s.here.s3("PUT", "/photos/newest", "after the restore")
 				s.wantHealed()
@@ -335,7 +335,7 @@ func TestTheAdviceForAReplicaWorks(t *testing.T) {
 		s.here.s3("PUT", "/photos/a", "unsent")
 		s.here.backUp()
 		s.here.rebuild(s3BackupSettings)
-		s.here.c.AwaitNames()
+		s.here.c.AwaitMetadata()
 		s.here.restore(0, "")
 		said = s.at(s.here, 0, "weedd s3 replica conflicts far", "at both") + s.at(s.here, 1, "weedd s3 target test far", "was promoted")
 		s.key = s.far.key

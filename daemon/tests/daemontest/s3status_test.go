@@ -99,7 +99,7 @@ func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 
 		d.Expect("names of S3 have stopped")
 		d.Expect(warnings.RaftStateLost...)
-		breakNames := func(n *daemontest.Node) {
+		breakMetadata := func(n *daemontest.Node) {
 			n.Kill()
 			loseDirs(t, n, "names")
 			if err := os.WriteFile(filepath.Join(n.Config.Data, "names"), nil, 0o600); err != nil {
@@ -107,7 +107,7 @@ func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 			}
 			n.Start()
 		}
-		breakNames(others[0])
+		breakMetadata(others[0])
 		d.await("weedd status", 1, others[0].Self.MasterHTTP+" has stopped keeping the metadata of S3", "not a directory", "2 of 3 masters up to date")
 		loseDirs(t, others[0], "names")
 		d.await(wholeLine, 0, isHealthy, "3 of 3 masters up to date")
@@ -128,7 +128,7 @@ func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 		}
 		others[1].Thaw()
 		left.Stop()
-		recoverNode(t, left, daemon.RecoverOptions{NamesOnly: true})
+		recoverNode(t, left, daemon.RecoverOptions{MetadataOnly: true})
 		left.Start()
 		d.await(d.AwaitProblemOfType("sweep-spares").Command, 0)
 		d.await(wholeLine, 0, isHealthy)
@@ -170,7 +170,7 @@ func TestTheAdviceForLostNamesWorks(t *testing.T) {
 		d.await("weedd status", 1, "not served: all copies of the metadata are lost", "weedd recover --names --empty-names")
 		d.awaitPage(n, "/", "Buckets and objects cannot be used.")
 		n.Stop()
-		recoverNode(t, n, daemon.RecoverOptions{NamesOnly: true, EmptyNames: true})
+		recoverNode(t, n, daemon.RecoverOptions{MetadataOnly: true, EmptyMetadata: true})
 		n.Start()
 		leftover := d.AwaitProblemOfType("s3-left-over")
 		d.await("weedd status", 0, "(earlier S3)")

@@ -41,7 +41,7 @@ func TestOperatorsSeeWhatATargetLacks(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		d := s3Desk{daemontest.Start(t, 3, fewVolumes, twoCopies, daemontest.WithS3)}
 		d.Expect(slices.Concat(warnings.Died, []string{"a target of S3 fails"})...)
-		d.AwaitNames()
+		d.AwaitMetadata()
 		url, sulks := startSulkingReceiver(d.Cluster)
 		putPublicObject(t, d.Cluster, d.Nodes[0], "open")
 		announceTo(t, d.Nodes[0], "open", url, 2)

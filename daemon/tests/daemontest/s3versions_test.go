@@ -94,7 +94,7 @@ func TestVersionsLocksAndPoliciesOutliveTheLeaderOfTheNames(t *testing.T) {
 			return nil
 		})
 
-		id := c.AwaitNames().Leader
+		id := c.AwaitMetadata().Leader
 		isLeader := func(n *daemontest.Node) bool { return n.Self.ID == id }
 		leader := c.Nodes[slices.IndexFunc(c.Nodes, isLeader)]
 		leader.Kill()
@@ -111,7 +111,7 @@ func TestVersionsLocksAndPoliciesOutliveTheLeaderOfTheNames(t *testing.T) {
 		r.expect(403, "GET "+link, "")
 
 		leader.Start()
-		c.AwaitNames()
+		c.AwaitMetadata()
 		r.nodes = c.Nodes
 		r.wantPublic(link, false) // also at the node that has missed the change
 		r.expect(204, "DELETE /vault?policy", "")

@@ -97,7 +97,7 @@ func TestAWatchMissesNothingInAFailoverAndCleansUp(t *testing.T) {
 			}
 			w.await(&w.out, fmt.Sprintf("new/%d 2", round))
 			victim.Start()
-			c.AwaitNames()
+			c.AwaitMetadata()
 		}
 		w.interrupt()
 		if exit := <-w.exit; exit != 0 || strings.Contains(w.errOut.String(), "warning") {
@@ -116,7 +116,7 @@ func TestAWatchMissesNothingInAFailoverAndCleansUp(t *testing.T) {
 		}
 		for i := range names.MaxWatches { // there is room for these only if the command has removed its own
 			watch := names.Target{Name: fmt.Sprint("w", i), Kind: names.Watch, Bucket: names.BucketRef{Name: "photos"}}
-			if _, err := c.Nodes[0].Names().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutTarget: &names.PutTarget{Target: watch}}); err != nil {
+			if _, err := c.Nodes[0].Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutTarget: &names.PutTarget{Target: watch}}); err != nil {
 				t.Fatal(err)
 			}
 		}

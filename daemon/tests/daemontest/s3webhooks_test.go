@@ -179,7 +179,7 @@ func TestTheRoomOfDeletedNamesReturns(t *testing.T) {
 				_, _ = random.Read(text)
 				keys[i].Key = fmt.Sprintf("%x", text)
 			}
-			result, err := h.node().Names().Do(t.Context(), names.Command{Caller: namesAdmin, Bucket: bucket, DeleteObjects: &names.DeleteObjects{Objects: keys}})
+			result, err := h.node().Metadata().Do(t.Context(), names.Command{Caller: metadataAdmin, Bucket: bucket, DeleteObjects: &names.DeleteObjects{Objects: keys}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -92,7 +92,7 @@ func (h *s3BackupHost) upgrade() {
 		n.Stop()
 		n.Start()
 		h.c.AwaitReady()
-		h.c.AwaitNames()
+		h.c.AwaitMetadata()
 	}
 	h.c.AwaitReported()
 }

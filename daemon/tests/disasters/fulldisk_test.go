@@ -399,7 +399,7 @@ func TestTheHoldOfABackupDoesNotGiveWayToAFullDisk(t *testing.T) {
 	inScaledCluster(t, 1, byS3, func(a *application) {
 		hold := func(d time.Duration) {
 			cmd := names.Command{Caller: names.Caller{Admin: true}, Hold: &names.Hold{ID: "backup", For: d}}
-			if _, err := a.c.Nodes[0].Names().Do(context.Background(), cmd); err != nil {
+			if _, err := a.c.Nodes[0].Metadata().Do(context.Background(), cmd); err != nil {
 				a.t.Fatal(err)
 			}
 		}

@@ -201,8 +201,8 @@ var (
 	volumePattern  = regexp.MustCompile(`volume (\d+):`)
 	removePattern  = regexp.MustCompile(`weedd master remove \w+`)
 
-	fullSlotsPattern    = regexp.MustCompile(`([\d.]+):8080 has no space: [^;]* volume slots are used`)
-	recoverNamesPattern = regexp.MustCompile(`weedd recover --names( --empty-names)?`)
+	fullSlotsPattern       = regexp.MustCompile(`([\d.]+):8080 has no space: [^;]* volume slots are used`)
+	recoverMetadataPattern = regexp.MustCompile(`weedd recover --names( --empty-names)?`)
 )
 
 // subject returns the first host and disk that the problem names; nil for none.
@@ -278,12 +278,12 @@ func (a advice) follow() bool {
 		return a.turnOn()
 	case a.Type == "objects-lost":
 		return a.sure() && a.repairObjects()
-	case slices.Contains(namesLossTypes, a.Type):
+	case slices.Contains(metadataLossTypes, a.Type):
 		return a.sure() && a.recoverObjects()
 	case (says("bring back") || says("with all their disks")) && a.mountDisks():
 		return true
-	case recoverNamesPattern.MatchString(a.First):
-		return a.sure() && a.recoverNames()
+	case recoverMetadataPattern.MatchString(a.First):
+		return a.sure() && a.recoverMetadata()
 	case strings.HasPrefix(a.Command, "weedd recover"):
 		return a.sure() && a.recoverMaster()
 	case strings.HasPrefix(a.Command, "weedd takeover"):
@@ -713,9 +713,9 @@ func (a advice) recoverMaster() bool {
 	return true
 }
 
-// recoverNames follows the advice to recover the names alone, on the first of the masters that it names which can read them.
-func (a advice) recoverNames() bool {
-	a.Command = recoverNamesPattern.FindString(a.First)
+// recoverMetadata follows the advice to recover the names alone, on the first of the masters that it names which can read them.
+func (a advice) recoverMetadata() bool {
+	a.Command = recoverMetadataPattern.FindString(a.First)
 	var named []*host
 	for _, ip := range addressPattern.FindAllString(a.First+a.What, -1) {
 		if h := a.hostAt(ip); h != nil && !slices.Contains(named, h) {
@@ -726,16 +726,16 @@ func (a advice) recoverNames() bool {
 		named = a.masters()[:1]
 	}
 	for _, h := range named {
-		lacksNames := false
+		lacksMetadata := false
 		a.restartWith(h, func(h *host) {
-			a.blame(namesLost)
-			lacksNames = strings.Contains(a.recoverOn(h), "--empty-names")
-			if noneHasNames := !slices.ContainsFunc(a.masters(), func(m *host) bool { return !m.lacksNames }); lacksNames && noneHasNames {
+			a.blame(metadataLost)
+			lacksMetadata = strings.Contains(a.recoverOn(h), "--empty-names")
+			if noneHasMetadata := !slices.ContainsFunc(a.masters(), func(m *host) bool { return !m.lacksMetadata }); lacksMetadata && noneHasMetadata {
 				a.recoverOn(h, "--empty-names")
-				lacksNames = false
+				lacksMetadata = false
 			}
 		})
-		if !lacksNames {
+		if !lacksMetadata {
 			break
 		}
 	}
@@ -755,13 +755,13 @@ func (a advice) recoverOn(h *host, flags ...string) (stderr string) {
 		return stderr
 	}
 	if slices.Contains(args, "--empty-names") {
-		h.lacksNames = true
+		h.lacksMetadata = true
 	} else {
 		a.checkDropsAreTold(h, preview, string(stdout))
 	}
 	h.doomedUploads = 0
 	a.site.holdMirror(false)
-	a.allowForgetting(h.namesKeptUntil())
+	a.allowForgetting(h.metadataKeptUntil())
 	return ""
 }
 

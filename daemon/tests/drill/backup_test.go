@@ -48,7 +48,7 @@ type savedRun struct {
 	ended time.Time // by the drill's clock
 	// promised has the states that a file may have in it. It lacks the files that came later.
 	promised map[*file][]content
-	s3       namesPromise
+	s3       metadataPromise
 	isFinal  bool // it was made after the last step
 }
 
@@ -144,7 +144,7 @@ func (b *backups) execLocked(a attempt, args ...string) (stdout []byte, stderr s
 // saveLocked runs weedd backup. The run is nil if none was written.
 func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr string) {
 	w := b.w
-	span, s3 := w.files.beginSpan(), w.beginNamesPromise()
+	span, s3 := w.files.beginSpan(), w.beginMetadataPromise()
 	wasHeld, holds := w.clients.holdUploads.Load(), w.clients.holds.Load()
 	_, stderr, code := b.execLocked(a, w.operator.withMasters(append([]string{"backup", backupDir, "--wait", "10s"}, flags...)...)...)
 	wereCopiesOffline := wasHeld || w.clients.holds.Load() > holds // the command may have waited for a master

@@ -86,8 +86,8 @@ func (w *world) foundAnother(name string, s shape) *world {
 }
 
 func (b *backups) checkRunLocked(run *savedRun, s shape) {
-	s.s3 = run.Names != nil
-	s.sealed = s.s3 && len(run.Names.EncryptionKeys) > 0
+	s.s3 = run.Metadata != nil
+	s.sealed = s.s3 && len(run.Metadata.EncryptionKeys) > 0
 	w, other := b.w, b.w.foundAnother("backup"+run.number(), s)
 	defer other.killAll()
 	if w.shape.tried && run.isFinal && run.s3.hasBucket {

@@ -204,7 +204,7 @@ func loseHost(w *world, h *host, s step) {
 	w.startLater(s.lasts, w.newHost(roles, h.rack))
 	if h.master {
 		w.blame(stateLost)
-		h.noteNamesLost()
+		h.noteMetadataLost()
 	}
 	w.files.assess()
 }
@@ -213,7 +213,7 @@ func loseHost(w *world, h *host, s step) {
 func wipeHost(w *world, h *host, s step) {
 	h.powerOff()
 	h.install()
-	h.noteNamesLost()
+	h.noteMetadataLost()
 	w.startLater(s.lasts, h)
 	w.files.assess()
 }
@@ -222,7 +222,7 @@ func wipeHost(w *world, h *host, s step) {
 func loseDataDir(w *world, h *host, s step) {
 	h.powerOff()
 	h.emptyDataDir()
-	h.noteNamesLost()
+	h.noteMetadataLost()
 	w.startLater(s.lasts, h)
 	w.files.assess()
 }
@@ -254,10 +254,10 @@ func restoreHost(w *world, h *host, s step) {
 	h.reap()
 	w.catalogRestored = w.catalogRestored || h.master && !slices.ContainsFunc(w.present(), func(o *host) bool { return o.master && o != h })
 	h.root = h.snapshot.root.Snapshot(0)
-	w.must(errors.Join(copyDir(h.raftDir(), h.snapshot.raft), copyDir(h.namesDir(), h.snapshot.names)))
+	w.must(errors.Join(copyDir(h.raftDir(), h.snapshot.raft), copyDir(h.metadataDir(), h.snapshot.metadata)))
 	if h.master {
 		w.masterRestoredAt = time.Now()
-		w.allowForgetting(h.snapshot.namesKeptUntil)
+		w.allowForgetting(h.snapshot.metadataKeptUntil)
 	}
 	for i := range h.disks {
 		h.restoreDisk(i)

@@ -89,11 +89,11 @@ func (m *medium) afflict(fs *faultfs.FS) {
 
 // A snapshot is all that a host stores, as a power cut would leave it.
 type snapshot struct {
-	root           *faultfs.FS
-	disks          []*faultfs.FS
-	raft, names    string // directories
-	namesKeptUntil time.Time
-	mayHaveDamage  bool
+	root              *faultfs.FS
+	disks             []*faultfs.FS
+	raft, metadata    string // directories
+	metadataKeptUntil time.Time
+	mayHaveDamage     bool
 }
 
 func takeSnapshot(w *world, h *host, _ step) {
@@ -101,12 +101,12 @@ func takeSnapshot(w *world, h *host, _ step) {
 		h.reap()
 	}
 	synctest.Wait() // no daemon is in the middle of a write to raft's directory
-	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot", names: h.dataDir() + ".names", namesKeptUntil: h.namesKeptUntil()}
+	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot", metadata: h.dataDir() + ".names", metadataKeptUntil: h.metadataKeptUntil()}
 	s.mayHaveDamage = w.chapter.has(damaged)
 	for _, d := range h.disks {
 		s.disks = append(s.disks, d.fs.Snapshot(0))
 	}
-	w.must(errors.Join(copyDir(s.raft, h.raftDir()), copyDir(s.names, h.namesDir())))
+	w.must(errors.Join(copyDir(s.raft, h.raftDir()), copyDir(s.metadata, h.metadataDir())))
 	h.snapshot = s
 }
 

@@ -42,15 +42,15 @@ type host struct {
 	unpoweredSince time.Time // zero unless it has not started since a power cut
 	diskRestored   bool      // a disk went back in time without the ledger, which may have forgotten its copies
 	wasLeftBehind  bool      // it once had no power for so long that its volumes went on without it
-	lacksNames     bool      // in this chapter it has had no names of S3, or damaged ones
-	hasCrashImage  bool      // see freezeNames
+	lacksMetadata  bool      // in this chapter it has had no names of S3, or damaged ones
+	hasCrashImage  bool      // see freezeMetadata
 	doomedUploads  int       // acknowledged ones behind a damaged entry of its log of the names
 
 	member    diskset.Member // if it is a disk of a machine
 	isRetired bool           // it was one, and a label says that it is no longer
 
-	namesNearlyFull atomic.Bool
-	wrongKeys       []string // in place of the lines that all masters should have
+	metadataNearlyFull atomic.Bool
+	wrongKeys          []string // in place of the lines that all masters should have
 
 	process *daemontest.Process   // nil while weedd does not run
 	ended   []*daemontest.Process // whose goroutines may not have returned yet
@@ -72,7 +72,7 @@ func (w *world) newHost(roles string, rack int) *host {
 		}
 	}
 	h.install()
-	h.lacksNames = w.chapter.has(^cause(0)) // a founder misses nothing
+	h.lacksMetadata = w.chapter.has(^cause(0)) // a founder misses nothing
 	w.hosts = append(w.hosts, h)
 	w.announce()
 	return h
@@ -169,7 +169,7 @@ func (h *host) start() {
 	o := daemon.Options{
 		Version: "drill", Memory: 1 << 30, VolumeFiles: h.w.shape.openFiles,
 		Net: h.w.net.Host(h.ip), FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return h.w.now().Add(ahead) },
-		NamesNearlyFull: h.namesNearlyFull.Load,
+		MetadataNearlyFull: h.metadataNearlyFull.Load,
 	}
 	if m != nil {
 		o.HostDisks = func() cluster.HostDisks { return *m.disks.Load() }
@@ -241,17 +241,17 @@ func (h *host) openFiles() int {
 
 // kill ends the process at once. What it has written stays, synced or not.
 func (h *host) kill() {
-	h.freezeNames()
+	h.freezeMetadata()
 	h.halt((*faultnet.Host).Kill, (*faultfs.FS).Kill)
 }
 
 // powerOff silences the host at once. What was not synced may be lost.
 func (h *host) powerOff() {
-	h.freezeNames()
+	h.freezeMetadata()
 	h.cutPower()
 }
 
-// cutPower is powerOff after freezeNames.
+// cutPower is powerOff after freezeMetadata.
 func (h *host) cutPower() {
 	h.boots++
 	if h.unpoweredSince.IsZero() {
@@ -291,5 +291,5 @@ func (h *host) reap() {
 		}
 	}
 	h.ended = nil
-	h.thawNames()
+	h.thawMetadata()
 }

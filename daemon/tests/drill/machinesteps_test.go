@@ -62,7 +62,7 @@ func (m *machine) blackOut(_ *host, s step) {
 	w := m.w
 	w.blame(died | partitioned | powerLost)
 	for _, h := range w.hosts {
-		h.freezeNames()
+		h.freezeMetadata()
 	}
 	for _, h := range w.hosts {
 		h.cutPower()

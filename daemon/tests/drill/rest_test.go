@@ -238,7 +238,7 @@ func (w *world) setFreeSpace(free int64) {
 // leftovers returns an error for each file of a volume on the disks. The tails in cut/ are
 // kept for a week on purpose, and the collection of S3 cannot be deleted.
 func (w *world) leftovers() (err error) {
-	objects := volume.ReservedCollection(w.namesState().Store)
+	objects := volume.ReservedCollection(w.metadataState().Store)
 	for _, h := range w.present() {
 		for _, d := range h.disks {
 			for _, name := range slices.Sorted(maps.Keys(d.fs.Files())) {

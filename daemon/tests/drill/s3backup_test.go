@@ -15,22 +15,22 @@ import (
 
 // This file holds backups to their promise for S3.
 
-// namesPromise is what a run must have of S3, as far as that was known when it began.
-type namesPromise struct {
+// metadataPromise is what a run must have of S3, as far as that was known when it began.
+type metadataPromise struct {
 	began, sureBefore  time.Time
 	hasBucket, hasTeam bool
 	revoked            []credentials
 }
 
-func (w *world) beginNamesPromise() namesPromise {
+func (w *world) beginMetadataPromise() metadataPromise {
 	m := w.objects
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return namesPromise{began: time.Now(), hasBucket: w.s3.ready.Load(), hasTeam: w.team.isActive.Load(), revoked: slices.Clone(m.revoked)}
+	return metadataPromise{began: time.Now(), hasBucket: w.s3.ready.Load(), hasTeam: w.team.isActive.Load(), revoked: slices.Clone(m.revoked)}
 }
 
 // end takes back what the names may have forgotten.
-func (p namesPromise) end(m *objects) namesPromise {
+func (p metadataPromise) end(m *objects) metadataPromise {
 	p.sureBefore = m.sureBefore(p.began)
 	if m.isForgetful() {
 		p.hasBucket, p.hasTeam, p.revoked = false, false, nil
@@ -40,20 +40,20 @@ func (p namesPromise) end(m *objects) namesPromise {
 
 // lacksObject reports whether the run says that it may lack the bytes of an object.
 func (r *savedRun) lacksObject(path string) bool {
-	m := r.Names.Missing
+	m := r.Metadata.Missing
 	return m.Count > len(m.Files) || slices.Contains(m.Files, "s3://"+bucketName+"/"+path)
 }
 
 // checkObjectsAreSaved fails if a run lacks the bytes of objects, although all could be read while it ran.
 func (w *world) checkObjectsAreSaved(run *savedRun) {
-	if run.Names != nil && run.Names.Missing.Any() && w.chapter.promiseSince(run.s3.began, "the backup") >= readsServed {
-		w.fail(checkBackup, "all objects could be read during backup %d, and it lacks these: %v", run.Number, run.Names.Missing.Files)
+	if run.Metadata != nil && run.Metadata.Missing.Any() && w.chapter.promiseSince(run.s3.began, "the backup") >= readsServed {
+		w.fail(checkBackup, "all objects could be read during backup %d, and it lacks these: %v", run.Number, run.Metadata.Missing.Files)
 	}
 }
 
 // checkRestoredS3 compares the cluster into which a run was restored with the model, and with this one.
 func (w *world) checkRestoredS3(run *savedRun, other *world) {
-	if run.Names == nil {
+	if run.Metadata == nil {
 		if run.s3.hasBucket && run.IsComplete {
 			w.fail(checkBackup, "backup %d is complete, and has nothing of S3", run.Number)
 		}
@@ -145,7 +145,7 @@ func (w *world) checkRestoredObjects(run *savedRun, other *world, restored []nam
 				w.fail(checkBackup, "%s has the ETag %q in backup %d, and must have one of %q", f.path(key), etag, run.Number, states)
 			}
 		}
-		if !run.Names.Missing.Any() {
+		if !run.Metadata.Missing.Any() {
 			f.insert(access{isList: true, listed: found[f], result: succeeded, began: run.s3.began, ended: run.ended})
 			if err := f.checkLinearizable(w.journal.began); err != nil {
 				w.fail(checkBackup, "backup %d has no single moment of the names: %v", run.Number, err)

@@ -57,7 +57,7 @@ func (w *world) checkS3(view cluster.View) {
 	w.prepareTargets()
 	w.checkTargets()
 	for _, h := range w.hosts {
-		h.lacksNames = false
+		h.lacksMetadata = false
 	}
 }
 
@@ -71,7 +71,7 @@ func (w *world) checkHistories() {
 
 // readRows calls f with the rows of a master, once they have all that was acknowledged.
 func (w *world) readRows(h *host, f func(namegroup.Snapshot) error) {
-	rows, err := h.process.Daemon().Names().Snapshot(context.Background())
+	rows, err := h.process.Daemon().Metadata().Snapshot(context.Background())
 	if err != nil {
 		w.fail(checkStatus, "the cluster is whole, and %s has no names: %v", h, err)
 	}
@@ -351,7 +351,7 @@ func (w *world) checkS3Rest() {
 	if !w.hasS3 {
 		return
 	}
-	state := w.namesState()
+	state := w.metadataState()
 	collection := volume.ReservedCollection(state.Store)
 	for _, name := range state.Leftovers {
 		w.operator.run("collection", "delete", "--yes", name)

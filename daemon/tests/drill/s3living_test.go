@@ -85,7 +85,7 @@ func (h *host) tryExport() (items []names.Item, ok bool) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), faultDelay)
 	defer cancel()
-	rows, err := h.process.Daemon().Names().Snapshot(ctx)
+	rows, err := h.process.Daemon().Metadata().Snapshot(ctx)
 	if err != nil {
 		return nil, false
 	}

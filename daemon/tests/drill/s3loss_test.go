@@ -28,12 +28,12 @@ var (
 	restorePattern = regexp.MustCompile(`weedd restore DIR s3://( --[a-z-]+)*`)
 	salvagePattern = regexp.MustCompile(`weedd s3 salvage --bucket ([a-z0-9-]+)`)
 
-	// namesLossTypes are the problems that tell of lost names.
-	namesLossTypes = []string{"sweep-spares", "names-dropped", "s3-left-over"}
+	// metadataLossTypes are the problems that tell of lost names.
+	metadataLossTypes = []string{"sweep-spares", "names-dropped", "s3-left-over"}
 )
 
-// hasWholeNames reports whether all masters have the names, and no error comes first.
-func (a advice) hasWholeNames() bool {
+// hasWholeMetadata reports whether all masters have the names, and no error comes first.
+func (a advice) hasWholeMetadata() bool {
 	isError := func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError }
 	return a.view.S3 != nil && a.view.S3.IsWhole() && !slices.ContainsFunc(a.view.Problems, isError)
 }
@@ -80,7 +80,7 @@ func (a advice) repairObjects() bool {
 
 // restoreLocked types the restore that the advice names, if the operator has a backup of S3.
 func (a advice) restoreLocked() (code int) {
-	if !slices.ContainsFunc(a.backups.runs, func(r *savedRun) bool { return r.Names != nil }) {
+	if !slices.ContainsFunc(a.backups.runs, func(r *savedRun) bool { return r.Metadata != nil }) {
 		return 0
 	}
 	line := restorePattern.FindString(a.First)
@@ -131,13 +131,13 @@ func (b *backups) passNightLocked() {
 // readObjectsLocked returns the versions that some runs have with all their bytes.
 func (b *backups) readObjectsLocked(runs ...*savedRun) (all []backup.Object) {
 	for _, run := range runs {
-		if run.Names == nil || run.Names.Missing.Count > len(run.Names.Missing.Files) {
+		if run.Metadata == nil || run.Metadata.Missing.Count > len(run.Metadata.Missing.Files) {
 			continue
 		}
 		dir, err := backup.Open(b.disk, backupDir)
 		b.w.must(err)
-		b.w.must(backup.VisitNames(context.Background(), dir, run.Names, backup.Scope{}, backup.Visitor{Object: func(o *backup.Object) error {
-			if !slices.Contains(run.Names.Missing.Files, o.URL()) {
+		b.w.must(backup.VisitMetadata(context.Background(), dir, run.Metadata, backup.Scope{}, backup.Visitor{Object: func(o *backup.Object) error {
+			if !slices.Contains(run.Metadata.Missing.Files, o.URL()) {
 				all = append(all, *o)
 			}
 			return nil
@@ -162,7 +162,7 @@ func (w *world) findSaved(missing []collector.Missing, saved []backup.Object) (_
 
 // recoverObjects follows the advice after a loss of names: it restores, then salvages, and only then gives up the blobs.
 func (a advice) recoverObjects() bool {
-	if !a.hasWholeNames() {
+	if !a.hasWholeMetadata() {
 		return false
 	}
 	b := a.backups
@@ -171,10 +171,10 @@ func (a advice) recoverObjects() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a.checkNotHealthy()
-	a.checkKeptNames()
+	a.checkKeptMetadata()
 	owed := b.owedAfterLossLocked()
 	b.passNightLocked()
-	if i := slices.IndexFunc(b.runs, func(r *savedRun) bool { return r.Names != nil }); i >= 0 { // deleted objects will return
+	if i := slices.IndexFunc(b.runs, func(r *savedRun) bool { return r.Metadata != nil }); i >= 0 { // deleted objects will return
 		a.allowForgetting(b.runs[i].s3.sureBefore)
 		a.team.hasLoss = true
 	}
@@ -193,8 +193,8 @@ func (a advice) recoverObjects() bool {
 	return true
 }
 
-// checkKeptNames holds the names to what they had to keep, before a restore hides what they have lost.
-func (w *world) checkKeptNames() {
+// checkKeptMetadata holds the names to what they had to keep, before a restore hides what they have lost.
+func (w *world) checkKeptMetadata() {
 	present := w.etagsByFolder()
 	for _, f := range w.objects.list() {
 		w.checkStates(f, present[f], time.Now())
@@ -220,7 +220,7 @@ func (w *world) etagsByFolder() map[*folder]etags {
 func (b *backups) owedAfterLossLocked() []backup.Object {
 	m := b.w.objects
 	for _, run := range slices.Backward(b.runs) {
-		if run.Names != nil && run.s3.hasBucket {
+		if run.Metadata != nil && run.s3.hasBucket {
 			return slices.DeleteFunc(b.readObjectsLocked(run), func(o backup.Object) bool {
 				return o.Bucket != bucketName || m.wasWrittenSince(o.Key, run.s3.began)
 			})

@@ -166,7 +166,7 @@ func (l keyLoss) pruneLocked() {
 		if lacksKey && decision.Good {
 			l.w.fail(checkBackup, "backup %d needs a lost key, and a prune calls it good", run.Number)
 		}
-		kept, hasWay = append(kept, run), hasWay || !lacksKey && run.Names != nil
+		kept, hasWay = append(kept, run), hasWay || !lacksKey && run.Metadata != nil
 	}
 	if !hasWay {
 		l.w.fail(checkBackup, "a prune has removed the last backup that needs no lost key")

@@ -17,15 +17,15 @@ import (
 
 // This file has faults of the disk with the names. They need a whole cluster, so no seed draws them.
 
-// fullNames leaves the names of one master nearly no space for a while. The others are a majority, so S3 must go on
+// fullMetadata leaves the names of one master nearly no space for a while. The others are a majority, so S3 must go on
 // under the lead of one of them.
-func fullNames(w *world, h *host, _ step) {
+func fullMetadata(w *world, h *host, _ step) {
 	if !w.s3.ready.Load() || len(w.masters()) < 3 {
 		return
 	}
 	h = w.master(h)
-	h.namesNearlyFull.Store(true)
-	defer h.namesNearlyFull.Store(false)
+	h.metadataNearlyFull.Store(true)
+	defer h.metadataNearlyFull.Store(false)
 	w.sleep(noticeTime)
 	if w.host(-1) == h {
 		w.fail(checkServed, "the disk with the names is nearly full on %s, and it still leads them after %v", h, noticeTime)
@@ -52,7 +52,7 @@ func damageTable(w *world, h *host, _ step) {
 	w.journal.note("flip a byte of %s", path)
 	table[20] ^= 1
 	w.must(errors.Join(os.Remove(path), os.WriteFile(path, table, 0o600)))
-	h.noteNamesLost()
+	h.noteMetadataLost()
 	w.sleep(firstScrub + noticeTime)
 	view, _ := w.operator.status()
 	if left, _ := os.ReadFile(path); bytes.Equal(left, table) && saysHealthy(view) {
@@ -65,7 +65,7 @@ func (h *host) openTable() string {
 	w := h.w
 	w.growLog(34) // a checkpoint is due after 32 MiB
 	w.await("the names get no checkpoint", func() error {
-		if len(h.namesFiles("checkpoints/*[0-9]")) == 0 {
+		if len(h.metadataFiles("checkpoints/*[0-9]")) == 0 {
 			return errors.New(h.String())
 		}
 		return nil
@@ -77,7 +77,7 @@ func (h *host) openTable() string {
 		_, err := sumOfRows(rows)
 		return err
 	})
-	return h.namesFiles("rows/*.sst")[0]
+	return h.metadataFiles("rows/*.sst")[0]
 }
 
 // damageLog stores some objects, kills the only master, and damages the entry of the first one in its log. A recovery
@@ -96,7 +96,7 @@ func damageLog(w *world, h *host, _ step) {
 	h.kill()
 	h.reap()
 	first := []byte(f.path(0))
-	for _, path := range slices.Concat(h.namesFiles("raft.db"), h.namesFiles("journal")) {
+	for _, path := range slices.Concat(h.metadataFiles("raft.db"), h.metadataFiles("journal")) {
 		log, err := os.ReadFile(path)
 		w.must(err)
 		w.journal.note("damage the entry of %s in %s", first, path)
@@ -112,18 +112,18 @@ func damageJournal(w *world, h *host, s step) {
 	h = w.master(h)
 	h.kill()
 	h.reap()
-	found := h.namesFiles("journal")
+	found := h.metadataFiles("journal")
 	if len(found) == 0 {
 		w.fail(checkStatus, "%s has no journal", h)
 		return
 	}
 	journal, err := os.ReadFile(found[0])
 	w.must(errors.Join(err, os.WriteFile(found[0], make([]byte, len(journal)), 0o600)))
-	h.noteNamesLost()
+	h.noteMetadataLost()
 	w.sleep(s.lasts)
 	h.start()
 	w.await("the damaged journal is not set aside", func() error {
-		if len(h.namesFiles("../member.damaged-*/journal")) == 0 {
+		if len(h.metadataFiles("../member.damaged-*/journal")) == 0 {
 			return errors.New(h.String())
 		}
 		return nil

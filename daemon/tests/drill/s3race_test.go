@@ -22,9 +22,9 @@ const collectionTime = 2*garbageAfter + 2*time.Second
 
 // stalls are what happens while a backup stands still. Each may be nil.
 type stalls struct {
-	operator    *operator
-	beforeNames func() // it has listed the volumes, and has not asked for the names
-	afterNames  func() // it has the names, and has saved no volume
+	operator       *operator
+	beforeMetadata func() // it has listed the volumes, and has not asked for the names
+	afterMetadata  func() // it has the names, and has saved no volume
 
 	before, after sync.Once
 	isExporting   atomic.Bool
@@ -44,8 +44,8 @@ type stalledConn struct {
 }
 
 func (c stalledConn) Write(p []byte) (int, error) {
-	if c.beforeNames != nil && bytes.Contains(p, []byte(admincall.Path)) {
-		c.before.Do(c.beforeNames)
+	if c.beforeMetadata != nil && bytes.Contains(p, []byte(admincall.Path)) {
+		c.before.Do(c.beforeMetadata)
 	}
 	if bytes.Contains(p, []byte(admincall.Path+"/export")) {
 		c.isExporting.Store(true)
@@ -53,9 +53,9 @@ func (c stalledConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// hang holds the sync of the names on the backup disk until afterNames has returned.
+// hang holds the sync of the names on the backup disk until afterMetadata has returned.
 func (s *stalls) hang(op faultfs.Op) <-chan struct{} {
-	if s.afterNames == nil || op.Kind != faultfs.Sync || !s.isExporting.Load() {
+	if s.afterMetadata == nil || op.Kind != faultfs.Sync || !s.isExporting.Load() {
 		return nil
 	}
 	var done chan struct{}
@@ -63,7 +63,7 @@ func (s *stalls) hang(op faultfs.Op) <-chan struct{} {
 		done = make(chan struct{})
 		go func() {
 			defer close(done)
-			s.afterNames()
+			s.afterMetadata()
 		}()
 	})
 	return done
@@ -79,7 +79,7 @@ func deleteDuringBackup(w *world, _ *host, s step) {
 		defer b.mu.Unlock()
 		c.put(gateway, f, access{key: 0}, s3Request{body: bodies[0]})
 		c.put(gateway, f, access{key: 1}, s3Request{body: bodies[1]})
-		b.saveLocked(attempt{limit: commandLimit, stalls: &stalls{operator: w.operator, afterNames: func() {
+		b.saveLocked(attempt{limit: commandLimit, stalls: &stalls{operator: w.operator, afterMetadata: func() {
 			c.delete(gateway, f, access{key: 0})
 			c.put(gateway, f, access{key: 1}, s3Request{body: bodies[2]})
 			time.Sleep(collectionTime)
@@ -108,7 +108,7 @@ func growDuringBackup(w *world, _ *host, s step) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.saveLocked(attempt{limit: impatience})
-	b.saveLocked(attempt{limit: commandLimit, stalls: &stalls{operator: w.operator, beforeNames: func() {
+	b.saveLocked(attempt{limit: commandLimit, stalls: &stalls{operator: w.operator, beforeMetadata: func() {
 		for _, id := range open {
 			w.operator.run("readonly", id)
 		}

@@ -160,7 +160,7 @@ func (s *site) holdMirror(isDue bool) {
 
 // releaseMirror is called when the operator agrees that the mirror follows again.
 func (s *site) releaseMirror() {
-	founding := s.source.namesState().Founding
+	founding := s.source.metadataState().Founding
 	if s.hold != nil && (s.hold.isDue || founding != s.founding) {
 		s.journal.note("compare the mirror with the %d objects that it had when its source went back in time", len(s.hold.objects))
 		have := s.mirrored()

@@ -24,13 +24,13 @@ import (
 
 // This file has the steps that concern only S3, and what the other faults do to the names.
 
-func (h *host) namesDir() string    { return filepath.Join(h.dataDir(), "names") }
+func (h *host) metadataDir() string { return filepath.Join(h.dataDir(), "names") }
 func (h *host) gatewayPort() int    { return 9000 + h.member.Slot }
 func (h *host) gatewayAddr() string { return fmt.Sprint(h.ip, ":", h.gatewayPort()) }
 
-// namesFiles returns the paths in the directory of the member that match a pattern.
-func (h *host) namesFiles(pattern string) []string {
-	paths, err := filepath.Glob(filepath.Join(h.namesDir(), "*", "member", pattern))
+// metadataFiles returns the paths in the directory of the member that match a pattern.
+func (h *host) metadataFiles(pattern string) []string {
+	paths, err := filepath.Glob(filepath.Join(h.metadataDir(), "*", "member", pattern))
 	h.w.must(err)
 	return paths
 }
@@ -39,45 +39,45 @@ func (w *world) masters() []*host {
 	return slices.DeleteFunc(w.present(), func(h *host) bool { return !h.master })
 }
 
-// namesState returns the state of the names as the first master that runs finds it.
-func (w *world) namesState() cluster.NamesState {
+// metadataState returns the state of the names as the first master that runs finds it.
+func (w *world) metadataState() cluster.NamesState {
 	for _, h := range w.masters() {
 		if h.responsive() && h.process.Daemon() != nil {
-			return h.process.Daemon().Names().State(context.Background())
+			return h.process.Daemon().Metadata().State(context.Background())
 		}
 	}
 	return cluster.NamesState{}
 }
 
-// freezeNames copies the files of the names at the moment of a crash. They are on the real file system,
-// where the dead daemon could still flush what it had in memory. thawNames undoes all that.
-func (h *host) freezeNames() {
+// freezeMetadata copies the files of the names at the moment of a crash. They are on the real file system,
+// where the dead daemon could still flush what it had in memory. thawMetadata undoes all that.
+func (h *host) freezeMetadata() {
 	if h.master && h.w.hasS3 && h.process != nil {
 		synctest.Wait()
-		h.w.must(copyDir(h.namesDir()+".crash", h.namesDir()))
+		h.w.must(copyDir(h.metadataDir()+".crash", h.metadataDir()))
 		h.hasCrashImage = true
 	}
 }
 
-func (h *host) thawNames() {
+func (h *host) thawMetadata() {
 	if h.hasCrashImage {
-		h.w.must(os.RemoveAll(h.namesDir()))
-		if err := os.Rename(h.namesDir()+".crash", h.namesDir()); !errors.Is(err, os.ErrNotExist) {
+		h.w.must(os.RemoveAll(h.metadataDir()))
+		if err := os.Rename(h.metadataDir()+".crash", h.metadataDir()); !errors.Is(err, os.ErrNotExist) {
 			h.w.must(err)
 		}
 		h.hasCrashImage = false
 	}
 }
 
-// noteNamesLost records that a host has no names any more, or none yet. All is lost if no master has any.
+// noteMetadataLost records that a host has no names any more, or none yet. All is lost if no master has any.
 // Enough masters without state may found a cluster while the others are down. That has none of the names.
-func (h *host) noteNamesLost() {
-	h.lacksNames = true
+func (h *host) noteMetadataLost() {
+	h.lacksMetadata = true
 	stateless := slices.DeleteFunc(h.w.masters(), (*host).hasState)
 	if h.master && h.w.hasS3 && len(stateless) >= strings.Count(h.w.shape.hosts, "m") {
 		h.w.allowForgetting(h.w.chapter.firstFaultOrNow().Add(-replicationLag))
 	}
-	if h.master && h.w.hasS3 && !slices.ContainsFunc(h.w.masters(), func(o *host) bool { return !o.lacksNames }) {
+	if h.master && h.w.hasS3 && !slices.ContainsFunc(h.w.masters(), func(o *host) bool { return !o.lacksMetadata }) {
 		h.w.allowForgetting(time.Time{})
 	}
 }
@@ -91,9 +91,9 @@ func (w *world) allowForgetting(since time.Time) {
 // replicationLag is how far a master of a whole cluster may be behind.
 const replicationLag = 2 * time.Second
 
-// namesKeptUntil returns a time before which this master has got every acknowledged change.
-func (h *host) namesKeptUntil() time.Time {
-	if h.lacksNames {
+// metadataKeptUntil returns a time before which this master has got every acknowledged change.
+func (h *host) metadataKeptUntil() time.Time {
+	if h.lacksMetadata {
 		return time.Time{}
 	}
 	return h.w.chapter.firstFaultOrNow().Add(-replicationLag)
@@ -129,26 +129,26 @@ func closeS3(w *world, _ *host, s step) {
 	w.later(s.lasts, "S3 has its ports again", func() { restartAll(false) })
 }
 
-// loseNames removes the directory of the names from a master, from all but that one, or from all.
-func loseNames(w *world, h *host, s step) {
+// loseMetadata removes the directory of the names from a master, from all but that one, or from all.
+func loseMetadata(w *world, h *host, s step) {
 	h = w.master(h)
 	for _, other := range w.masters() {
 		if choose(s.pick, other == h, other == h, other != h, true) {
 			other.kill()
 			other.reap()
-			w.must(os.RemoveAll(other.namesDir()))
-			other.noteNamesLost()
+			w.must(os.RemoveAll(other.metadataDir()))
+			other.noteMetadataLost()
 			w.startLater(min(s.lasts, 3*time.Second), other)
 		}
 	}
 }
 
-// damageNames destroys a part of the files of a master's names.
-func damageNames(w *world, h *host, s step) {
+// damageMetadata destroys a part of the files of a master's names.
+func damageMetadata(w *world, h *host, s step) {
 	h = w.master(h)
 	h.kill()
 	h.reap()
-	for _, path := range h.namesFiles(choose(s.pick, "raft.db", "rows/MANIFEST-*", "raft-id")) {
+	for _, path := range h.metadataFiles(choose(s.pick, "raft.db", "rows/MANIFEST-*", "raft-id")) {
 		w.journal.note("destroy %s", path)
 		if info, err := os.Stat(path); err == nil && s.pick/3%2 == 0 {
 			w.must(os.WriteFile(path, randomData(w.s3.random, int(info.Size())), 0o600))
@@ -156,7 +156,7 @@ func damageNames(w *world, h *host, s step) {
 			w.must(os.Remove(path))
 		}
 	}
-	h.noteNamesLost()
+	h.noteMetadataLost()
 	w.startLater(min(s.lasts, 3*time.Second), h)
 }
 
@@ -190,14 +190,14 @@ func outrunMaster(w *world, h *host, _ step) {
 	})
 }
 
-// leadNames lets the leaders of the names hand over until a master leads, if that is possible.
-func leadNames(w *world, h *host, _ step) {
+// leadMetadata lets the leaders of the names hand over until a master leads, if that is possible.
+func leadMetadata(w *world, h *host, _ step) {
 	for range 20 {
 		leader := w.host(-1)
 		if leader == w.master(h) || !leader.responsive() || leader.process.Daemon() == nil {
 			return
 		}
-		w.journal.note("%s hands the names over: %v", leader, leader.process.Daemon().Names().HandOver(context.Background()))
+		w.journal.note("%s hands the names over: %v", leader, leader.process.Daemon().Metadata().HandOver(context.Background()))
 		w.sleep(300 * time.Millisecond)
 	}
 }
@@ -211,7 +211,7 @@ func depose(w *world, _ *host, s step) {
 	if !c.ready.Load() || len(others) < 2 || !old.responsive() || old.process.Daemon() == nil {
 		return
 	}
-	f, gateway, leader := w.objects.newFolder(), choose(s.pick, others...).gatewayAddr(), old.process.Daemon().Names()
+	f, gateway, leader := w.objects.newFolder(), choose(s.pick, others...).gatewayAddr(), old.process.Daemon().Metadata()
 	if !c.put(gateway, f, access{}, s3Request{body: drawBody(c.random)}) {
 		return
 	}
@@ -294,7 +294,7 @@ func damageObject(w *world, _ *host, s step) {
 
 // changeBucket gives the collection of the objects shards, or another replication.
 func changeBucket(w *world, _ *host, s step) {
-	store := w.namesState().Store
+	store := w.metadataState().Store
 	if store == "" {
 		return
 	}

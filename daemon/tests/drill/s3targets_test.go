@@ -226,7 +226,7 @@ var comparePattern = regexp.MustCompile(`weedd s3 target compare \w+`)
 func (a advice) mendTarget() bool {
 	switch a.Type {
 	case "target-paused":
-		hasLoss := slices.ContainsFunc(a.view.Problems, func(p cluster.ViewProblem) bool { return slices.Contains(namesLossTypes, p.Type) })
+		hasLoss := slices.ContainsFunc(a.view.Problems, func(p cluster.ViewProblem) bool { return slices.Contains(metadataLossTypes, p.Type) })
 		if hasLoss || !a.sure() {
 			return false
 		}
@@ -239,7 +239,7 @@ func (a advice) mendTarget() bool {
 	case "target-extra":
 		return a.typeIn(comparePattern.FindString(a.First) + " --remove-extra --yes")
 	case "target-behind", "target-rejects", "target-incomplete":
-		return a.site != nil && a.hasWholeNames() && a.site.removeCause(a)
+		return a.site != nil && a.hasWholeMetadata() && a.site.removeCause(a)
 	}
 	return a.Command != "" && a.typeIn(a.Command)
 }

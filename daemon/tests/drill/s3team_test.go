@@ -179,7 +179,7 @@ func (t *team) checkLater() {
 }
 
 func (t *team) checkRestored(run *savedRun, other *world) {
-	if !run.s3.hasTeam || run.Names.Missing.Any() {
+	if !run.s3.hasTeam || run.Metadata.Missing.Any() {
 		return
 	}
 	for _, f := range t.judged() {

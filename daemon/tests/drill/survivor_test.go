@@ -28,7 +28,7 @@ func (a advice) returnToSurvivor() bool {
 	}
 	for _, h := range members {
 		h.leaveCluster()
-		a.must(os.RemoveAll(h.namesDir()))
+		a.must(os.RemoveAll(h.metadataDir()))
 		h.start()
 	}
 	a.sleep(noticeTime)
@@ -48,7 +48,7 @@ func (a advice) emptyMasters() bool {
 	}
 	for _, h := range a.masters() {
 		h.emptyDataDir()
-		h.noteNamesLost()
+		h.noteMetadataLost()
 		h.start()
 	}
 	a.files.assess()

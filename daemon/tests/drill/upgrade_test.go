@@ -22,7 +22,7 @@ func upgrade(w *world, _ *host, _ step) {
 		w.sleep(3 * time.Second)
 	}
 	for _, h := range w.masters() {
-		if len(h.namesFiles("journal")) > 0 {
+		if len(h.metadataFiles("journal")) > 0 {
 			w.fail(checkStatus, "%s has begun a journal while the cluster can go back", h)
 		}
 	}

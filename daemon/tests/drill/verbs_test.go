@@ -26,10 +26,10 @@ const (
 	restored                      // a disk went back in time
 	stateLost                     // a data directory was lost
 	wrongClock
-	namesLost // a master's names of S3 were lost or damaged
-	powerLost // a record that was never acknowledged may be torn where no checksum shows it
-	moved     // a host has got another address, perhaps that of another host
-	lacksKey  // a master lacks a key of encryption
+	metadataLost // a master's names of S3 were lost or damaged
+	powerLost    // a record that was never acknowledged may be torn where no checksum shows it
+	moved        // a host has got another address, perhaps that of another host
+	lacksKey     // a master lacks a key of encryption
 )
 
 var verbs = []verb{
@@ -96,15 +96,15 @@ var verbs = []verb{
 	{"depose", 0, partitioned, depose},
 	{"kill-upload", 0, died, killUpload},
 	{"add-master", 0, operated | stopped, addMaster},
-	{"lose-names", 0, died | namesLost, loseNames},
-	{"damage-names", 0, died | namesLost, damageNames},
-	{"damage-log", 0, died | namesLost, damageLog},
-	{"damage-journal", 0, died | namesLost, damageJournal},
-	{"damage-table", 0, stopped | namesLost, damageTable},
-	{"full-names", 0, 0, fullNames},
+	{"lose-names", 0, died | metadataLost, loseMetadata},
+	{"damage-names", 0, died | metadataLost, damageMetadata},
+	{"damage-log", 0, died | metadataLost, damageLog},
+	{"damage-journal", 0, died | metadataLost, damageJournal},
+	{"damage-table", 0, stopped | metadataLost, damageTable},
+	{"full-names", 0, 0, fullMetadata},
 	{"damage-object", 0, damaged, damageObject},
 	{"outrun-master", 0, died, outrunMaster},
-	{"lead-names", 0, stopped, leadNames},
+	{"lead-names", 0, stopped, leadMetadata},
 	{"delete-locked", 0, 0, deleteLocked},
 	{"restore-locked", 0, 0, restoreLocked},
 	{"damage-locked", 0, damaged, damageLocked},

@@ -12,20 +12,20 @@ import (
 const disaster = damaged | restored | stateLost
 
 // entriesDropped is logged by a master whose names have entries that a restored leader lacks.
-var entriesDropped = slices.Concat(warnings.NamesLost, []string{"this master's names of S3 have stopped"})
+var entriesDropped = slices.Concat(warnings.MetadataLost, []string{"this master's names of S3 have stopped"})
 
 // explainedBy has the warnings and errors that each cause explains. Every other one fails the story.
 var explainedBy = map[cause][]string{
-	operated:    warnings.Operated,
-	stopped:     warnings.Stopped,
-	died:        warnings.Died,
-	partitioned: warnings.Partitioned,
-	diskTrouble: slices.Concat(warnings.DiskTrouble, warnings.RecordDamaged), // what a backup cannot read is repaired
-	damaged:     warnings.Damaged,
-	restored:    slices.Concat(warnings.Restored, entriesDropped),
-	stateLost:   slices.Concat(warnings.StateLost, []string{"the recovered names of S3 are not used"}), // the others still have theirs
-	namesLost:   slices.Concat(warnings.NamesLost, []string{"the scrub has found damage in this master's names"}),
-	powerLost:   warnings.CopyDiffers,
-	moved:       warnings.AddressTaken,
-	wrongClock:  warnings.WrongClock,
+	operated:     warnings.Operated,
+	stopped:      warnings.Stopped,
+	died:         warnings.Died,
+	partitioned:  warnings.Partitioned,
+	diskTrouble:  slices.Concat(warnings.DiskTrouble, warnings.RecordDamaged), // what a backup cannot read is repaired
+	damaged:      warnings.Damaged,
+	restored:     slices.Concat(warnings.Restored, entriesDropped),
+	stateLost:    slices.Concat(warnings.StateLost, []string{"the recovered names of S3 are not used"}), // the others still have theirs
+	metadataLost: slices.Concat(warnings.MetadataLost, []string{"the scrub has found damage in this master's names"}),
+	powerLost:    warnings.CopyDiffers,
+	moved:        warnings.AddressTaken,
+	wrongClock:   warnings.WrongClock,
 }

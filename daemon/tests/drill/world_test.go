@@ -200,7 +200,7 @@ func (w *world) awaitFounding() {
 		view.Problems = slices.DeleteFunc(view.Problems, func(p cluster.ViewProblem) bool {
 			return p.Type == "names-on-one-host" || p.Type == "masters-on-one-host" || p.Type == "upgrade-awaited" && w.shape.protocol > 0
 		})
-		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 && (!w.hasS3 || w.namesState().Phase == cluster.NamesOpen) {
+		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 && (!w.hasS3 || w.metadataState().Phase == cluster.NamesOpen) {
 			if w.hasS3 && w.shape.sealed {
 				w.beginSealed()
 			}
@@ -240,7 +240,7 @@ func (w *world) host(number int) *host {
 		return hosts[(number-1)%len(hosts)]
 	}
 	if number < 0 {
-		if h := w.hostWithID(string(w.namesState().Leader)); h != nil {
+		if h := w.hostWithID(string(w.metadataState().Leader)); h != nil {
 			return h
 		}
 	}

@@ -82,7 +82,7 @@ func faults(t *testing.T, binary string) {
 		t.Run(f.name, func(t *testing.T) {
 			victim, others := leaderOf(t, nodes[0], nodes)
 			if !f.leader {
-				if leadsNames(t, others[1]) {
+				if leadsMetadata(t, others[1]) {
 					slices.Reverse(others)
 				}
 				victim, others = others[0], []*node{victim, others[1]}
@@ -124,7 +124,7 @@ func startWithS3(t *testing.T, nodes [3]*node, env ...string) signature.Signer {
 	return key
 }
 
-func leadsNames(t *testing.T, n *node) bool {
+func leadsMetadata(t *testing.T, n *node) bool {
 	v, err := view(t.Context(), n)
 	return err == nil && v.S3 != nil && slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool { return m.ID == v.S3.Leader && m.Address == n.master() })
 }

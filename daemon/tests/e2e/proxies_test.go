@@ -135,7 +135,7 @@ func behindProxies(t *testing.T, binary string) {
 
 		// A follower dies, so that no request depends on how long an election takes.
 		leader, followers := leaderOf(t, nodes[0], nodes)
-		if leadsNames(t, followers[0]) {
+		if leadsMetadata(t, followers[0]) {
 			slices.Reverse(followers)
 		}
 		b.outlives(followers[0], p.losesWrites)

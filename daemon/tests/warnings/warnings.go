@@ -128,7 +128,7 @@ var (
 		"this master has promised itself to node",
 	)
 	// NamesLost is for a master whose names of S3 were lost or damaged.
-	NamesLost = with(RaftStateLost, "this master has no usable raft state", "its damaged raft state was set aside")
+	MetadataLost = with(RaftStateLost, "this master has no usable raft state", "its damaged raft state was set aside")
 	// Restored is for a disk that went back in time.
 	Restored = with(StateLost, "decisions of the masters were lost",
 		"stopped by a failure", // the master that had them
