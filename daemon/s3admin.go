@@ -18,6 +18,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/vnet"
 	"weedd/volume/bulk/bulkhttp"
+	"weedd/volume/web"
 )
 
 func (d *Daemon) auditedMetadata() s3admin.Audited {
@@ -25,7 +26,7 @@ func (d *Daemon) auditedMetadata() s3admin.Audited {
 }
 
 // adminRoutes returns all routes with which admins manage S3. Before they are served, the master must get its blobs.
-func (d *Daemon) adminRoutes() []s3admin.Route {
+func (d *Daemon) adminRoutes() []web.Route {
 	m, audited := d.master, d.auditedMetadata()
 	routes := s3admin.Routes(s3admin.Options{
 		Metadata: audited, Blobs: func() blobs.Store { return m.restored }, Volumes: d.reservedVolumes, Masters: m.metadata, Issuers: d.issuers, Now: d.clock.Now,

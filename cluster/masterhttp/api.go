@@ -28,8 +28,6 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/master"
 	"weedd/cluster/placement"
-	"weedd/cluster/s3/filebrowser"
-	"weedd/cluster/s3/s3admin"
 	"weedd/volume"
 	"weedd/volume/base/membudget"
 	"weedd/volume/bulk/bulkhttp"
@@ -72,6 +70,16 @@ type Group interface {
 	Stats() map[string]string
 }
 
+// Console answers the routes below /ui/files. Safe for concurrent use.
+type Console interface {
+	ServePage(w http.ResponseWriter, r *http.Request) error
+	ServeAsset(w http.ResponseWriter, r *http.Request) error
+	SignIn(w http.ResponseWriter, r *http.Request) error
+	Relay(w http.ResponseWriter, r *http.Request) error
+	RelaySignIn(w http.ResponseWriter, r *http.Request) error
+	RelayForAdminKeys(routes http.Handler) func(http.ResponseWriter, *http.Request) error
+}
+
 // Options configure an API. The comments say what zero values mean.
 type Options struct {
 	Master        Master
@@ -95,8 +103,8 @@ type Options struct {
 	// Bulk returns the bulk calls of a node. They fail if it cannot be reached.
 	Bulk     func(cluster.NodeID) bulkhttp.Node
 	Stopping <-chan struct{} // closed when a planned stop begins; may be nil
-	S3       []s3admin.Route // for admins
-	Console  filebrowser.Console
+	S3       []web.Route     // for admins
+	Console  Console
 	// IsOnDisks reports whether this master's host has a store on several disks; nil is false.
 	IsOnDisks func() bool
 
@@ -237,7 +245,7 @@ func (a *API) routeFiles() {
 }
 
 // s3Views are the routes of Options.S3 whose GET changes nothing.
-var s3Views = []string{s3admin.KeysPath, s3admin.BucketsPath, s3admin.EncryptionPath, s3admin.TargetsPath, s3admin.SignInsPath}
+var s3Views = []string{"/cluster/s3/keys", "/cluster/s3/buckets", "/cluster/s3/encryption", "/cluster/s3/targets", "/cluster/s3/sign-ins"}
 
 // routeKinds are the routes with counters of their own; all others count as web.Other.
 var routeKinds = map[string]web.RequestKind{"/submit": web.Submit, "/dir/assign": web.Assign, "/dir/lookup": web.Lookup}

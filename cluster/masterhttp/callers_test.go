@@ -133,7 +133,7 @@ func newWalk(t *testing.T) *walk {
 }
 
 // s3Routes returns the routes that the daemon adds for S3.
-func s3Routes() []s3admin.Route {
+func s3Routes() []web.Route {
 	store := namestest.New()
 	backups := admincall.Master{}.Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)},
 		admincall.MetadataCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)

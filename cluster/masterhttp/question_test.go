@@ -14,8 +14,8 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/placement"
-	"weedd/cluster/s3/s3admin"
 	"weedd/volume"
+	"weedd/volume/web"
 	"weedd/volume/web/access"
 )
 
@@ -64,7 +64,7 @@ func (a *actor) Operate(ctx context.Context, op cluster.Operation) (cluster.Outc
 // newActor makes a master that also has /new, an action by GET whose author has not thought of browsers.
 func newActor(t *testing.T, rules access.Rules) *actor {
 	a := new(actor)
-	careless := s3admin.Route{Method: "GET", Path: "/new", Handle: func(http.ResponseWriter, *http.Request) error {
+	careless := web.Route{Method: "GET", Path: "/new", Handle: func(http.ResponseWriter, *http.Request) error {
 		a.acted++
 		return nil
 	}}

@@ -64,3 +64,9 @@ func WriteEmpty(w http.ResponseWriter, status int) {
 	}
 	w.WriteHeader(status)
 }
+
+// Route is a handler that one package writes and another serves. An error of Handle is one of package volume.
+type Route struct {
+	Method, Path string
+	Handle       func(http.ResponseWriter, *http.Request) error
+}

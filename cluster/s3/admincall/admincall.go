@@ -22,6 +22,7 @@ import (
 	"weedd/cluster/s3/s3admin"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
+	"weedd/volume/web"
 )
 
 // Path begins the path of each call.
@@ -117,10 +118,10 @@ func (m Master) Disclose(ctx context.Context, what string) {
 type Func func(context.Context, Master, io.Reader, io.Writer) (any, error)
 
 // Routes returns a route for each call in some tables.
-func (m Master) Routes(h bulkhttp.Handler, tables ...map[string]Func) (routes []s3admin.Route) {
+func (m Master) Routes(h bulkhttp.Handler, tables ...map[string]Func) (routes []web.Route) {
 	for _, calls := range tables {
 		for name, call := range calls {
-			routes = append(routes, s3admin.Route{Method: http.MethodPost, Path: Path + "/" + name, Handle: func(w http.ResponseWriter, r *http.Request) error {
+			routes = append(routes, web.Route{Method: http.MethodPost, Path: Path + "/" + name, Handle: func(w http.ResponseWriter, r *http.Request) error {
 				h.ServeFunc(w, r, func(ctx context.Context, in io.Reader, out io.Writer) (any, error) { return call(ctx, m, in, out) })
 				return nil
 			}})

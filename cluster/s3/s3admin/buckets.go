@@ -20,6 +20,7 @@ import (
 	"weedd/cluster/s3/s3request"
 	"weedd/volume"
 	"weedd/volume/base/progress"
+	"weedd/volume/web"
 )
 
 // The paths of the routes for buckets.
@@ -30,8 +31,8 @@ const (
 	RewindPath    = "/cluster/s3/rewind"
 )
 
-func (s server) bucketRoutes() []Route {
-	return []Route{
+func (s server) bucketRoutes() []web.Route {
+	return []web.Route{
 		{http.MethodGet, BucketsPath, withoutBody(s.listBuckets)},
 		{http.MethodPost, BucketsPath, withBody(s.changeBucket)},
 		{http.MethodPost, ReplicaPath, withBody(s.changeReplica)},

@@ -10,6 +10,7 @@ import (
 	"weedd/cluster/names"
 	"weedd/cluster/names/seal"
 	"weedd/volume"
+	"weedd/volume/web"
 )
 
 // EncryptionPath shows the keys of encryption, and chooses the active one.
@@ -63,8 +64,8 @@ type Masters interface {
 	AskForSignIns(ctx context.Context) []MasterSignIns
 }
 
-func (s server) encryptionRoutes() []Route {
-	return []Route{
+func (s server) encryptionRoutes() []web.Route {
+	return []web.Route{
 		{http.MethodGet, EncryptionPath, withoutBody(s.encryption)},
 		{http.MethodPost, EncryptionPath, withBody(s.useKey)},
 	}

@@ -14,6 +14,7 @@ import (
 	"weedd/cluster/names/rights"
 	"weedd/cluster/names/s3error"
 	"weedd/volume"
+	"weedd/volume/web"
 )
 
 // The paths of the routes for keys.
@@ -25,8 +26,8 @@ const (
 	ExplainTokenPath = "/cluster/s3/explain-token"
 )
 
-func (s server) keyRoutes() []Route {
-	return []Route{
+func (s server) keyRoutes() []web.Route {
+	return []web.Route{
 		{http.MethodGet, KeysPath, withoutBody(s.listKeys)},
 		{http.MethodPost, KeysPath, withBody(s.changeKey)},
 		{http.MethodPost, AccessKeysPath, withBody(s.changeAccessKey)},

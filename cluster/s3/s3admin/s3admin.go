@@ -25,12 +25,6 @@ import (
 	"weedd/volume/web"
 )
 
-// Route is one route for admins. An error of Handle is one of package volume.
-type Route struct {
-	Method, Path string
-	Handle       func(http.ResponseWriter, *http.Request) error
-}
-
 // Options is what the routes need of their master.
 type Options struct {
 	Metadata Audited // the only store that a route gets, so that none can forget the audit log
@@ -49,7 +43,7 @@ type server struct {
 }
 
 // Routes returns all routes.
-func Routes(o Options) []Route {
+func Routes(o Options) []web.Route {
 	s := server{admin{o.Metadata}, o}
 	return slices.Concat(s.keyRoutes(), s.bucketRoutes(), s.storeRoutes(), s.encryptionRoutes(), s.targetRoutes())
 }

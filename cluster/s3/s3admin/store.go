@@ -7,6 +7,7 @@ import (
 
 	"weedd/cluster/names"
 	"weedd/cluster/s3/collector"
+	"weedd/volume/web"
 )
 
 // The paths of the routes about the whole store.
@@ -16,8 +17,8 @@ const (
 	listPath      = "/cluster/s3/list"
 )
 
-func (s server) storeRoutes() []Route {
-	return []Route{
+func (s server) storeRoutes() []web.Route {
+	return []web.Route{
 		{http.MethodPost, CheckPath, withBody(s.check)},
 		{http.MethodPost, ResetTimePath, withBody(s.resetTime)},
 		{http.MethodPost, listPath, withoutBody(s.list)}, // over plain HTTP, a browser does not say which page has sent a GET

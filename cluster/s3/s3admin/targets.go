@@ -19,6 +19,7 @@ import (
 	"weedd/cluster/s3/feed"
 	"weedd/cluster/s3/s3client"
 	"weedd/volume"
+	"weedd/volume/web"
 )
 
 // The paths of the routes for targets and watches.
@@ -52,9 +53,9 @@ type targets struct {
 	TargetOptions
 }
 
-func (s server) targetRoutes() []Route {
+func (s server) targetRoutes() []web.Route {
 	t := targets{s.admin, s.Targets}
-	return []Route{
+	return []web.Route{
 		{http.MethodGet, TargetsPath, withoutBody(t.list)},
 		{http.MethodPost, TargetsPath, withBody(t.change)},
 		{http.MethodPost, ConflictsPath, withBody(t.conflicts)},
