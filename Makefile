@@ -38,7 +38,7 @@ TESTERS = $(shell expr $$(nproc) + 1)
 
 # The race detector skips these packages: their goroutines, if any, share nothing. A file of
 # tests that gains nothing from the detector has the build constraint !race.
-SEQUENTIAL = cluster/catalog cluster/names cluster/placement cluster/topology daemon/cli/volumecmd daemon/config \
+SEQUENTIAL = cluster/catalog daemon/s3/metadata cluster/placement cluster/topology daemon/cli/volumecmd daemon/config \
 	daemon/tests/copysim daemon/tests/repo volume volume/chunked volume/picture volume/store/format
 
 test_files = $(shell grep -rlE --include='*_test.go' '$(1)' cluster daemon volume)
@@ -192,7 +192,7 @@ check-ansible: ## lint playbooks and scripts; configs/ is what the playbooks giv
 	yamllint --strict --config-file ansible/.yamllint packaging/helm/*.yaml
 	cd ansible && ansible-playbook --syntax-check $$(ls *.yml | grep -vx galaxy.yml) >/dev/null
 	shellcheck ansible/lab/lab ansible/lab/e2e ansible/roles/weedd/files/certificates .ci/run .ci/fuzz .ci/check-js
-	shellcheck daemon/s3import/minioiam/testdata/users.sh daemon/tests/e2e/testdata/s3/*.sh
+	shellcheck daemon/s3/upkeep/s3import/minioiam/testdata/users.sh daemon/tests/e2e/testdata/s3/*.sh
 	@dir=$$(mktemp -d) && trap 'rm -rf $$dir' EXIT && $(HOST_CONFIGS)=$$dir >/dev/null && for file in $$dir/*; do \
 		cmp $$file configs/$${file##*/} || { echo 'configs/ is out of date: make generate' >&2; exit 1; }; done && \
 		$(HOST_CONFIGS)=$$dir -e '{"weedd_settings": {"access": {"allow": ["10.0.0.0/8"]}}}' >/dev/null && \

@@ -12,16 +12,16 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/masterpeer"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/audit"
-	"weedd/cluster/s3/blobs"
-	"weedd/cluster/s3/feed"
-	"weedd/cluster/s3/issuer"
-	"weedd/cluster/s3/keyring"
-	"weedd/cluster/s3/rewrite"
 	"weedd/daemon/front"
 	"weedd/daemon/masterrole"
-	"weedd/daemon/namesrole"
+	"weedd/daemon/s3/access/audit"
+	"weedd/daemon/s3/access/issuer"
+	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/keyring"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metarole"
+	"weedd/daemon/s3/targets/feed"
+	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/volume"
 	"weedd/volume/base/vnet"
 )
@@ -29,8 +29,8 @@ import (
 // masterRole is the master role of one daemon, with its ports.
 type masterRole struct {
 	*masterrole.Role
-	metadata *namesrole.Role
-	store    names.Store // see wrapMetadata
+	metadata *metarole.Role
+	store    metadata.Store // see wrapMetadata
 	blobs    blobCollector
 	courier  *feed.Courier
 	audit    *audit.Log

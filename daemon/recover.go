@@ -9,7 +9,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/masterrole"
-	"weedd/daemon/namesrole"
+	"weedd/daemon/s3/metadata/metarole"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 )
@@ -24,7 +24,7 @@ type RecoverOptions struct {
 // Recovered describes the result of Recover. A group that was not recovered is nil.
 type Recovered struct {
 	*masterrole.Recovered
-	Metadata *namesrole.Recovered `json:"names,omitempty"`
+	Metadata *metarole.Recovered `json:"names,omitempty"`
 }
 
 // Recover makes a stopped master the only member of the catalog's group, and of that of the names.
@@ -38,9 +38,9 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 		return done, err
 	}
 	defer dir.Close()
-	var metadata *namesrole.Recovery
+	var metadata *metarole.Recovery
 	planMetadata := func(have *catalog.Metadata) (err error) {
-		metadata, err = namesrole.PlanRecovery(cfg, have, o.EmptyMetadata)
+		metadata, err = metarole.PlanRecovery(cfg, have, o.EmptyMetadata)
 		return err
 	}
 	if o.MetadataOnly {
@@ -61,8 +61,8 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 
 // PreviewRecovery says what Recover would do with the names of S3, and changes nothing. The result is nil
 // if the master has never had any.
-func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*namesrole.Recovered, error) {
-	if !namesrole.HasMetadata(cfg) {
+func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*metarole.Recovered, error) {
+	if !metarole.HasMetadata(cfg) {
 		return nil, nil
 	}
 	dir, err := datadir.Open(fs, cfg.Data)
@@ -70,7 +70,7 @@ func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*namesrole
 		return nil, err
 	}
 	defer dir.Close()
-	plan, err := namesrole.PlanRecovery(cfg, nil, o.EmptyMetadata)
+	plan, err := metarole.PlanRecovery(cfg, nil, o.EmptyMetadata)
 	if err != nil {
 		return nil, err
 	}

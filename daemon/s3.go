@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3"
-	"weedd/cluster/s3/audit"
-	"weedd/cluster/s3/blobs"
-	"weedd/cluster/s3/declaration"
-	"weedd/cluster/s3/objects"
 	"weedd/daemon/config"
 	"weedd/daemon/front"
+	"weedd/daemon/s3/access/audit"
+	"weedd/daemon/s3/api"
+	"weedd/daemon/s3/api/objects"
+	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/volume/base/membudget"
 )
 
@@ -24,7 +24,7 @@ import (
 type s3Port struct {
 	listener net.Listener
 	http     *front.HTTP
-	gateway  *s3.Gateway
+	gateway  *api.Gateway
 	blobs    *blobs.Cluster
 	leaving  chan struct{} // closed when the health check shall fail
 
@@ -33,7 +33,7 @@ type s3Port struct {
 
 	declared declaration.Declaration
 	applier  *declaration.Applier
-	metadata names.Store // see wrapMetadata
+	metadata metadata.Store // see wrapMetadata
 
 	memory    int64           // of the process
 	downloads *membudget.Gate // that of the volume server, if the node is one
@@ -79,7 +79,7 @@ func (d *Daemon) startS3() {
 	if d.volume != nil {
 		p.downloads = d.volume.api.ReadMemory()
 	}
-	p.gateway = s3.New(s3.Options{
+	p.gateway = api.New(api.Options{
 		Metadata: p.metadata, Blobs: p.blobs, Domains: d.cfg.S3.Domains, Access: d.access, AuthorityKey: authorityKey,
 		PublicURL: d.cfg.S3.PublicURL, Stopping: p.leaving, History: d.history, Audit: d.master.audit, Log: d.log,
 		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads}, Issuers: d.issuers, Note: d.auditedMetadata().Note,
@@ -128,7 +128,7 @@ func (d *Daemon) startAudit() {
 // s3Route returns what a trace shows instead of a request's path, or "" for a health check, which
 // starts no trace.
 func s3Route(r *http.Request) string {
-	if r.URL.Path == s3.HealthPath {
+	if r.URL.Path == api.HealthPath {
 		return ""
 	}
 	return "/:bucket/:key"
@@ -136,7 +136,7 @@ func s3Route(r *http.Request) string {
 
 // setLimits applies the limits that can change live.
 func (p *s3Port) setLimits(cfg config.Config) {
-	p.gateway.SetLimits(s3.Limits{HeldRequests: cfg.Limits.HeldRequests, Documents: p.memory / documentShare, Hold: cfg.Limits.Hold})
+	p.gateway.SetLimits(api.Limits{HeldRequests: cfg.Limits.HeldRequests, Documents: p.memory / documentShare, Hold: cfg.Limits.Hold})
 	p.downloads.Set(cfg.Limits.Downloads.Of(p.memory), cfg.Limits.Hold)
 	p.blobs.SetLimits(blobLimits(cfg))
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"weedd/cluster/catalog"
-	"weedd/cluster/s3/blobs"
-	"weedd/cluster/s3/collector"
 	"weedd/daemon/config"
 	"weedd/daemon/masterrole"
+	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/upkeep/collector"
 	"weedd/volume"
 	"weedd/volume/blobpeer"
 	"weedd/volume/volumepeer"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/declaration"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/volume/base/textfile"
 )
 
@@ -25,7 +25,7 @@ func strayNotes(d declaration.Declaration) (notes []string) {
 }
 
 // newApplier returns what adds the keys and the buckets that the configuration declares.
-func (d *Daemon) newApplier(store names.Store) *declaration.Applier {
+func (d *Daemon) newApplier(store metadata.Store) *declaration.Applier {
 	for _, note := range strayNotes(d.s3.declared) {
 		d.log.Warn(note)
 	}
@@ -40,7 +40,7 @@ func (d *Daemon) newApplier(store names.Store) *declaration.Applier {
 
 // noteDeclared records a change that the declaration has made, as an admin's change is recorded: in
 // the log, the events and the audit log.
-func (d *Daemon) noteDeclared(ctx context.Context, change names.Report) {
+func (d *Daemon) noteDeclared(ctx context.Context, change metadata.Report) {
 	d.log.Info("the declaration was applied", "change", change.Event)
 	d.auditedMetadata().Record(cluster.WithRequester(ctx, d.cfg.Address), change)
 }

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/feed"
-	"weedd/cluster/s3/mirror"
-	"weedd/cluster/s3/rewrite"
-	"weedd/cluster/s3/secondsite"
-	"weedd/cluster/s3/webhook"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/feed"
+	"weedd/daemon/s3/targets/mirror"
+	"weedd/daemon/s3/targets/secondsite"
+	"weedd/daemon/s3/targets/webhook"
+	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/volume/base/vnet"
 )
 
@@ -27,15 +27,15 @@ func (d *Daemon) deliverFeeds(ctx context.Context) {
 	m.courier.Run(ctx, feed.Metadata{Store: m.store, Changed: m.metadata.FeedChanged})
 }
 
-// senders has the constructor for each of names.TargetKinds. None of them sends anything yet.
-var senders = map[names.TargetKind]func(mirror.Source, names.Target) (feed.Sender, error){
-	names.Webhook: func(s mirror.Source, t names.Target) (feed.Sender, error) { return webhook.New(t, s.Dial) },
-	names.Mirror:  func(s mirror.Source, t names.Target) (feed.Sender, error) { return mirror.New(s, t) },
-	names.Replica: func(s mirror.Source, t names.Target) (feed.Sender, error) { return secondsite.NewSender(s, t) },
+// senders has the constructor for each of metadata.TargetKinds. None of them sends anything yet.
+var senders = map[metadata.TargetKind]func(mirror.Source, metadata.Target) (feed.Sender, error){
+	metadata.Webhook: func(s mirror.Source, t metadata.Target) (feed.Sender, error) { return webhook.New(t, s.Dial) },
+	metadata.Mirror:  func(s mirror.Source, t metadata.Target) (feed.Sender, error) { return mirror.New(s, t) },
+	metadata.Replica: func(s mirror.Source, t metadata.Target) (feed.Sender, error) { return secondsite.NewSender(s, t) },
 }
 
 // openTarget returns the Sender of a target that has its plain secret.
-func (d *Daemon) openTarget(t names.Target) (feed.Sender, error) {
+func (d *Daemon) openTarget(t metadata.Target) (feed.Sender, error) {
 	return senders[t.Kind](mirror.Source{Metadata: d.master.store, Blobs: d.master.restored, Dial: vnet.DialFunc(d.opts.Net)}, t)
 }
 
@@ -43,7 +43,7 @@ func (d *Daemon) openTarget(t names.Target) (feed.Sender, error) {
 const targetTestLimit = 17 * time.Second
 
 // testTarget returns an error unless a target would take changes from this master. It need not be stored.
-func (d *Daemon) testTarget(ctx context.Context, t names.Target) error {
+func (d *Daemon) testTarget(ctx context.Context, t metadata.Target) error {
 	if t.Feed.BucketGone {
 		return fmt.Errorf("its bucket %s was deleted, and no other of that name is copied; this removes the target: weedd s3 target remove %s", t.Bucket.Name, t.Name)
 	}
@@ -73,11 +73,11 @@ func (s replicaSite) Steady() time.Duration { return s.d.master.metadata.Steady(
 // Inventory implements secondsite.Site. A blob is also lost if no master has its key of encryption.
 func (s replicaSite) Inventory(ctx context.Context) (secondsite.Inventory, error) {
 	m := s.d.master
-	isKeyLost := func(b names.Blob) bool {
+	isKeyLost := func(b metadata.Blob) bool {
 		return b.IsSealed() && !m.keys.Keys().Has(b.Seal.Key) && !m.metadata.IsHeldElsewhere(b.Seal.Key)
 	}
 	stored, err := s.d.collectionOf(m.metadata.StoreID()).Inventory(ctx)
-	return func(ctx context.Context, blobs []names.Blob) (bool, error) {
+	return func(ctx context.Context, blobs []metadata.Blob) (bool, error) {
 		if slices.ContainsFunc(blobs, isKeyLost) {
 			return true, nil
 		}

@@ -3,9 +3,9 @@ package daemon
 import (
 	"testing"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/feed"
-	"weedd/cluster/s3/mirror"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/feed"
+	"weedd/daemon/s3/targets/mirror"
 )
 
 func TestEveryKindOfTargetHasItsSender(t *testing.T) {
@@ -15,12 +15,12 @@ func TestEveryKindOfTargetHasItsSender(t *testing.T) {
 			t.Errorf("a %s is not in names.TargetKinds", kind)
 		}
 	}
-	for kind := range names.TargetKinds {
+	for kind := range metadata.TargetKinds {
 		if senders[kind] == nil {
 			t.Errorf("a %s is not in senders", kind)
 			continue
 		}
-		target := names.Target{Kind: kind, URL: "https://far.test", RemoteBucket: "copy", AccessKey: "key", Secret: "secret"}
+		target := metadata.Target{Kind: kind, URL: "https://far.test", RemoteBucket: "copy", AccessKey: "key", Secret: "secret"}
 		sender, err := senders[kind](mirror.Source{}, target)
 		if err != nil {
 			t.Errorf("a %s: %v", kind, err)

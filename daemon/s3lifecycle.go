@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 
-	"weedd/cluster/s3/audit"
-	"weedd/cluster/s3/collector"
-	"weedd/cluster/s3/lifecycle"
 	"weedd/daemon/masterrole"
+	"weedd/daemon/s3/access/audit"
+	"weedd/daemon/s3/upkeep/collector"
+	"weedd/daemon/s3/upkeep/lifecycle"
 )
 
 // newMetadataLeader returns the function that runs while this master leads the names. It applies the

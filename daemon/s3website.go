@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"weedd/cluster/s3"
+	"weedd/daemon/s3/api"
 )
 
 // listenWebsite opens the port, if there is to be one.
@@ -21,14 +21,14 @@ func (d *Daemon) listenWebsite() error {
 }
 
 // websites returns where browsers find the sites.
-func (d *Daemon) websites(hasTLS bool) s3.Websites {
+func (d *Daemon) websites(hasTLS bool) api.Websites {
 	if d.s3.website == nil {
-		return s3.Websites{}
+		return api.Websites{}
 	}
 	if public, err := url.Parse(d.cfg.S3.WebsiteURL); err == nil && public.Host != "" {
-		return s3.Websites{Scheme: public.Scheme, Domain: strings.ToLower(public.Hostname()), Port: public.Port()}
+		return api.Websites{Scheme: public.Scheme, Domain: strings.ToLower(public.Hostname()), Port: public.Port()}
 	}
-	sites := s3.Websites{Scheme: "http", Port: strconv.Itoa(portOf(d.s3.website.listener))}
+	sites := api.Websites{Scheme: "http", Port: strconv.Itoa(portOf(d.s3.website.listener))}
 	if hasTLS {
 		sites.Scheme = "https"
 	}

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"weedd/cluster/s3/keyring"
 	"weedd/daemon/certs"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/data/keyring"
 	"weedd/volume/base/textfile"
 )
 

@@ -16,11 +16,11 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/gossip"
 	"weedd/cluster/masterpeer"
-	"weedd/cluster/names/namedb"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/front"
 	"weedd/daemon/internalnet"
+	"weedd/daemon/s3/metadata/metadb"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/blobpeer"
@@ -72,7 +72,7 @@ func (d *Daemon) headroomOfMetadata() func(vfs.Space) uint64 {
 		if disk.Device == "" || disk.Device != data.Device {
 			return 0
 		}
-		return namedb.Reserve(disk.All, 0) / 4 * 5
+		return metadb.Reserve(disk.All, 0) / 4 * 5
 	}
 }
 

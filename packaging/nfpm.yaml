@@ -63,7 +63,7 @@ contents:
   - {src: ".github/*.md", dst: /usr/share/doc/weedd/.github/, file_info: {mode: 0644}}
   - {src: "ansible/*.md", dst: /usr/share/doc/weedd/ansible/, file_info: {mode: 0644}}
   - {src: "cluster/masterhttp/testdata/page.png", dst: /usr/share/doc/weedd/cluster/masterhttp/testdata/, file_info: {mode: 0644}}
-  - {src: "cluster/s3/filebrowser/testdata/browser.png", dst: /usr/share/doc/weedd/cluster/s3/filebrowser/testdata/, file_info: {mode: 0644}}
+  - {src: "daemon/s3/console/testdata/browser.png", dst: /usr/share/doc/weedd/daemon/s3/console/testdata/, file_info: {mode: 0644}}
   - {src: "configs/*.md", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
   - {src: "configs/*.toml", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
   - {src: daemon/docs/README.md, dst: /usr/share/doc/weedd/daemon/docs/README.md, file_info: {mode: 0644}}
@@ -87,6 +87,7 @@ contents:
   - {src: packaging/keepalived/floating.env, dst: /usr/share/doc/weedd/examples/floating.env, file_info: {mode: 0644}}
 
   # The paths of earlier releases, which released-docs.txt lists.
+  - {src: ../../../../daemon/s3/console/testdata/browser.png, dst: /usr/share/doc/weedd/cluster/s3/filebrowser/testdata/browser.png, type: symlink}
   - {src: docs/guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/RUNNING.md, type: symlink}
   - {src: internals/ADOPTION.md, dst: /usr/share/doc/weedd/daemon/docs/ADOPTION.md, type: symlink}
   - {src: internals/ARCHITECTURE.md, dst: /usr/share/doc/weedd/daemon/docs/ARCHITECTURE.md, type: symlink}

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/probe"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/volume/base/testkit"
 )
 

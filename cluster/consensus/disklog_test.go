@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// checkpointed is a DiskMachine that only has a checkpoint. Package namedb tests whole groups.
+// checkpointed is a DiskMachine that only has a checkpoint. Package metadb tests whole groups.
 type checkpointed struct {
 	DiskMachine
 	newest  Checkpoint

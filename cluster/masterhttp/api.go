@@ -70,16 +70,6 @@ type Group interface {
 	Stats() map[string]string
 }
 
-// Console answers the routes below /ui/files. Safe for concurrent use.
-type Console interface {
-	ServePage(w http.ResponseWriter, r *http.Request) error
-	ServeAsset(w http.ResponseWriter, r *http.Request) error
-	SignIn(w http.ResponseWriter, r *http.Request) error
-	Relay(w http.ResponseWriter, r *http.Request) error
-	RelaySignIn(w http.ResponseWriter, r *http.Request) error
-	RelayForAdminKeys(routes http.Handler) func(http.ResponseWriter, *http.Request) error
-}
-
 // Options configure an API. The comments say what zero values mean.
 type Options struct {
 	Master        Master
@@ -104,7 +94,7 @@ type Options struct {
 	Bulk     func(cluster.NodeID) bulkhttp.Node
 	Stopping <-chan struct{} // closed when a planned stop begins; may be nil
 	S3       []web.Route     // for admins
-	Console  Console
+	Console  Console         // nil: its routes do not exist
 	// IsOnDisks reports whether this master's host has a store on several disks; nil is false.
 	IsOnDisks func() bool
 
@@ -209,13 +199,9 @@ func (a *API) route() {
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
 	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)
-	a.handle("/ui/files", a.opts.Console.ServePage, read)
-	a.handle("/ui/files/", a.opts.Console.ServePage, read)
-	a.handle("/ui/files/:asset", a.handleAsset, read)
-	a.fixed.POST("/ui/files/s3", a.relay(a.opts.Console.Relay))
-	a.fixed.POST("/ui/files/session", a.relay(a.opts.Console.RelaySignIn))
-	a.fixed.POST("/ui/files/admin", a.relay(a.opts.Console.RelayForAdminKeys(a.forAdminKeys())))
-	a.fixed.POST("/ui/files/signin", a.wrap(web.Other, a.requireAllowed(a.opts.Console.SignIn)))
+	if a.opts.Console != nil {
+		a.routeConsole(read)
+	}
 	a.handle("/healthz", a.handleHealthz, read)
 	a.handle("/readyz", a.handleReadyz, read)
 	for _, method := range read {

@@ -20,16 +20,16 @@ import (
 
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
-	"weedd/cluster/names/namestest"
-	"weedd/cluster/s3/admincall"
-	s3blobs "weedd/cluster/s3/blobs"
-	"weedd/cluster/s3/importcall"
-	"weedd/cluster/s3/issuer"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/s3backup"
-	"weedd/cluster/s3/s3reseal"
-	"weedd/cluster/s3/s3restore"
-	"weedd/cluster/s3/s3salvage"
+	"weedd/daemon/s3/access/issuer"
+	s3blobs "weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/metadata/metatest"
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/s3admin"
+	"weedd/daemon/s3/upkeep/s3backup"
+	"weedd/daemon/s3/upkeep/s3reseal"
+	"weedd/daemon/s3/upkeep/s3restore"
+	"weedd/daemon/s3/upkeep/s3salvage"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/volumehttp"
@@ -134,7 +134,7 @@ func newWalk(t *testing.T) *walk {
 
 // s3Routes returns the routes that the daemon adds for S3.
 func s3Routes() []web.Route {
-	store := namestest.New()
+	store := metatest.New()
 	backups := admincall.Master{}.Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)},
 		admincall.MetadataCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)
 	metadata := s3admin.Audited{Store: store, Note: func(context.Context, string) {}}

@@ -19,6 +19,7 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
+	"weedd/daemon/s3/console"
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/volumehttp"
@@ -72,6 +73,7 @@ func options(t testing.TB, c *mastertest.Cluster, g *group) masterhttp.Options {
 
 // uneventful completes o for a master that has no disks, events or traffic.
 func uneventful(o masterhttp.Options) masterhttp.Options {
+	o.Console = console.Console{}
 	o.Disks = func() []volume.DiskReport { return nil }
 	o.WrongKeyHosts = func() []string { return nil }
 	o.Events = func(cluster.EventQuery) []cluster.Event { return []cluster.Event{} }

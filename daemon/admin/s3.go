@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/admincall"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/internal/failover"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/daemon/s3/upkeep/s3admin"
+	"weedd/daemon/s3/upkeep/s3backup"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
 )

@@ -3,7 +3,7 @@ package backup
 import (
 	"slices"
 
-	"weedd/cluster/names/seal"
+	"weedd/daemon/s3/data/seal"
 )
 
 // NeededKeys returns the encryption keys of the run, without those whose loss was accepted.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"weedd/cluster/names/seal"
+	"weedd/daemon/s3/data/seal"
 )
 
 func TestALostKeyMakesAPruneKeepMoreAndNeverLess(t *testing.T) {

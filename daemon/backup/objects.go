@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/s3backup"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3backup"
 )
 
 const urlScheme = "s3://"
@@ -29,7 +29,7 @@ func ParseURL(url string) (Scope, error) {
 		return Scope{}, nil
 	}
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(url, urlScheme), "/")
-	if !IsURL(url) || names.CheckBucketName(bucket) != nil {
+	if !IsURL(url) || metadata.CheckBucketName(bucket) != nil {
 		return Scope{}, fmt.Errorf("%q names no bucket; examples: s3://photos, s3://photos/2026/, s3://photos/cat.jpg", url)
 	}
 	return Scope{bucket, key, key != "" && !strings.HasSuffix(key, "/")}, nil
@@ -47,18 +47,18 @@ func (s Scope) String() string { return URL(s.Bucket, s.Prefix) }
 
 // Visitor gets what VisitMetadata finds. What has no function is skipped.
 type Visitor struct {
-	Mark   func(names.Mark)
-	Key    func(*names.Key, []names.KeyPolicy) error
-	Target func(*names.Target) error
-	Bucket func(*names.Bucket) error
+	Mark   func(metadata.Mark)
+	Key    func(*metadata.Key, []metadata.KeyPolicy) error
+	Target func(*metadata.Target) error
+	Bucket func(*metadata.Bucket) error
 	Object func(*Object) error
 }
 
 // Object is a version or a delete marker in a backup.
 type Object struct {
-	names.Object
+	metadata.Object
 	Bucket string
-	Blobs  [][]names.Blob // for each part
+	Blobs  [][]metadata.Blob // for each part
 }
 
 // IsCurrent reports whether a read without a version id got o.
@@ -113,7 +113,7 @@ func (r *metadataVisit) readLine(kind string, value []byte) error {
 
 // beginBucket visits a bucket that is in the scope. It returns errPastScope once no later line can
 // matter, since the buckets are sorted by name.
-func (r *metadataVisit) beginBucket(b *names.Bucket) error {
+func (r *metadataVisit) beginBucket(b *metadata.Bucket) error {
 	r.bucket = b.Name
 	selected := r.scope.Bucket == "" || r.scope.Bucket == b.Name
 	if !selected || r.visit.Object == nil {

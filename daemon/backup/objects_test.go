@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/s3backup"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3backup"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
@@ -32,12 +32,12 @@ func store(t testing.TB, fs vfs.FS, path string, objects []string) (*Dir, *Metad
 		for i, object := range objects {
 			bucket, key, _ := strings.Cut(object, "/")
 			if bucket != last {
-				last, err = bucket, errors.Join(err, lines.Encode(names.Item{Bucket: &names.Bucket{Name: bucket}}))
+				last, err = bucket, errors.Join(err, lines.Encode(metadata.Item{Bucket: &metadata.Bucket{Name: bucket}}))
 			}
 			sum := md5.Sum([]byte(key))
-			o := &names.Object{Key: key, Size: 1, ETag: hex.EncodeToString(sum[:]), Modified: time.Unix(int64(i), 0), Parts: []names.Part{{MD5: sum}}}
+			o := &metadata.Object{Key: key, Size: 1, ETag: hex.EncodeToString(sum[:]), Modified: time.Unix(int64(i), 0), Parts: []metadata.Part{{MD5: sum}}}
 			id := volume.FileID{Volume: volume.ID(1 + i%3), Key: volume.Key(1 + i), Cookie: volume.Cookie(i * 2654435761)}
-			err = errors.Join(err, lines.Encode(names.Item{Object: o, Blobs: [][]names.Blob{{{ID: id, Size: 1}}}}))
+			err = errors.Join(err, lines.Encode(metadata.Item{Object: o, Blobs: [][]metadata.Blob{{{ID: id, Size: 1}}}}))
 		}
 		return errors.Join(err, buffered.Flush())
 	})
@@ -66,7 +66,7 @@ func TestAURLSelectsItsObjects(t *testing.T) {
 		if err != nil {
 			got = []string{"refused"}
 		} else if err = VisitMetadata(t.Context(), dir, n, scope, Visitor{
-			Bucket: func(b *names.Bucket) error { got = append(got, b.Name); return nil },
+			Bucket: func(b *metadata.Bucket) error { got = append(got, b.Name); return nil },
 			Object: func(o *Object) error { got = append(got, o.Bucket+"/"+o.Key); return nil },
 		}); err != nil {
 			t.Error(err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"weedd/cluster/names/seal"
+	"weedd/daemon/s3/data/seal"
 )
 
 // Retention says how many backups stay. A backup stays if any of the rules keeps it.

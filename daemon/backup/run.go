@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names/seal"
+	"weedd/daemon/s3/data/seal"
 	"weedd/volume"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/vfs"

@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/client"
 	"weedd/daemon/config"
 	"weedd/daemon/probe"
+	"weedd/daemon/s3/access/signature"
 )
 
 type chaosOptions struct {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/s3/minioadmin"
+	"weedd/daemon/s3/api/minioadmin"
 )
 
 func TestTheAdviceForMCAdminNamesCommandsThatExist(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
 	"weedd/daemon/masterrole"
-	"weedd/daemon/namesrole"
+	"weedd/daemon/s3/metadata/metarole"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 )
@@ -204,7 +204,7 @@ func previewRecovery(fs vfs.FS, cfg config.Config, o daemon.RecoverOptions) stri
 	return text
 }
 
-func describeRecoveredMetadata(r namesrole.Recovered) string {
+func describeRecoveredMetadata(r metarole.Recovered) string {
 	const waysBack = "  a backup brings objects back (weedd restore), and weedd s3 salvage copies those that have lost only their metadata\n"
 	if r.Emptied {
 		text := "S3 begins again without buckets, objects and access keys, unless another master still has them\n" +

@@ -10,10 +10,10 @@ import (
 
 	"weedd/daemon/cli/backupcmd"
 	"weedd/daemon/cli/operator"
-	"weedd/daemon/cli/s3cmd"
 	"weedd/daemon/cli/transfer"
 	"weedd/daemon/cli/volumecmd"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/upkeep/s3cmd"
 )
 
 // newRoot returns the root of all commands.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"weedd/cluster/s3/declaration"
+	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/volume"
 	"weedd/volume/base/textfile"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"weedd/cluster/s3/declaration"
+	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/volume/base/textfile"
 )
 

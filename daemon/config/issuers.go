@@ -9,7 +9,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"weedd/cluster/s3/issuer"
+	"weedd/daemon/s3/access/issuer"
 	"weedd/volume"
 )
 

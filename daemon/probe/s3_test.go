@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 )
 
 // fakeS3 is one bucket. It answers correctly, except for its flaw while a fault lasts.

@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"time"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 )
 
 // Signing returns a client like c that signs its requests for S3.

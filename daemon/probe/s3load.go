@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 )
 
 // S3Options says how to probe S3.

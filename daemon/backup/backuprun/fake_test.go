@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/admincall"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 	"weedd/volume/base/vfs/faultfs"
 	"weedd/volume/bulk"

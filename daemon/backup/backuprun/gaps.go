@@ -3,9 +3,9 @@ package backuprun
 import (
 	"context"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/admincall"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )
@@ -83,7 +83,7 @@ func (a *acceptedBlobs) has(ctx context.Context, id volume.FileID) bool {
 func (a *acceptedBlobs) load(ctx context.Context, id volume.ID) {
 	a.volume, a.keys = id, map[volume.Key]bool{}
 	for after := (volume.FileID{Volume: id}); after.Volume == id; {
-		answer, err := a.store.Ask(ctx, names.Query{BlobRows: &names.BlobRows{After: after, Bare: true}})
+		answer, err := a.store.Ask(ctx, metadata.Query{BlobRows: &metadata.BlobRows{After: after, Bare: true}})
 		for _, row := range answer.BlobRows {
 			after = row.Blob.ID
 			if after.Volume == id && row.Accepted {

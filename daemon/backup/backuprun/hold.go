@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/base/pace"
 )
 
@@ -25,21 +25,21 @@ var errHoldLapsed = errors.New("the backup's hold on the objects of S3 has lapse
 
 // hold keeps the blobs of all objects from its beginning on, also if they are replaced or deleted.
 type hold struct {
-	store names.Store
+	store metadata.Store
 	id    string
 
 	stopRenewing context.CancelFunc // nil until it has begun
 	renewing     sync.WaitGroup
 }
 
-func newHold(store names.Store) *hold { return &hold{store: store, id: "backup-" + rand.Text()} }
+func newHold(store metadata.Store) *hold { return &hold{store: store, id: "backup-" + rand.Text()} }
 
 // begin commits the hold, and renews it in the background until release. It calls lapsed if the
 // names refuse a renewal.
 func (h *hold) begin(ctx context.Context, patience time.Duration, lapsed context.CancelCauseFunc) error {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if _, err := h.store.Do(limited, names.Command{Hold: &names.Hold{ID: h.id, For: holdFor}}); err != nil {
+	if _, err := h.store.Do(limited, metadata.Command{Hold: &metadata.Hold{ID: h.id, For: holdFor}}); err != nil {
 		return err
 	}
 	ctx, h.stopRenewing = context.WithCancel(ctx)
@@ -59,7 +59,7 @@ func (h *hold) begin(ctx context.Context, patience time.Duration, lapsed context
 
 // renew extends the hold. It returns errHoldLapsed if the hold has not lasted until now.
 func (h *hold) renew(ctx context.Context) error {
-	_, err := h.store.Do(ctx, names.Command{Hold: &names.Hold{ID: h.id, For: holdFor, Renew: true}})
+	_, err := h.store.Do(ctx, metadata.Command{Hold: &metadata.Hold{ID: h.id, For: holdFor, Renew: true}})
 	if s3error.CodeOf(err) == s3error.PreconditionFailed {
 		return errHoldLapsed
 	}
@@ -74,5 +74,5 @@ func (h *hold) release(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	_, _ = h.store.Do(ctx, names.Command{Hold: &names.Hold{ID: h.id}})
+	_, _ = h.store.Do(ctx, metadata.Command{Hold: &metadata.Hold{ID: h.id}})
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"weedd/cluster/names/seal"
+	"weedd/daemon/s3/data/seal"
 )
 
 // askForKeys returns backup.Run.HeldKeys and AcceptedKeys. Without an answer no key counts as held, so that

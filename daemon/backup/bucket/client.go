@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/s3client"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/targets/s3client"
 	"weedd/volume/base/pace"
 )
 

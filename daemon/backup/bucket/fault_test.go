@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/s3client"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/bucket/buckettest"
+	"weedd/daemon/s3/targets/s3client"
 )
 
 var before, after = []testLog{logOf(1, 3), logOf(2, 3)}, []testLog{logOf(1, 5), logOf(3, 2), logOf(4, 1)}

@@ -9,7 +9,7 @@ import (
 	"path"
 	"strings"
 
-	"weedd/cluster/s3/s3client"
+	"weedd/daemon/s3/targets/s3client"
 )
 
 // maxForeign is how many objects and folders beside a backup are listed.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weedd/cluster/s3/s3client"
+	"weedd/daemon/s3/targets/s3client"
 	"weedd/volume/base/pace"
 	"weedd/volume/base/vfs"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/golang-lru/simplelru"
 
-	"weedd/cluster/s3/s3client"
+	"weedd/daemon/s3/targets/s3client"
 	"weedd/volume/base/iolock"
 )
 

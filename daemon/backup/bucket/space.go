@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/s3/s3client"
+	"weedd/daemon/s3/targets/s3client"
 )
 
 const settingTimeout = 10 * time.Second

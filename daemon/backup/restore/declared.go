@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/policy"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/declaration"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/volume"
 )
 
@@ -21,7 +21,7 @@ import (
 
 // marks is what a restore of all of S3 into another store knows of declarations.
 type marks struct {
-	present, saved []names.Mark
+	present, saved []metadata.Mark
 	unknown        bool // the masters are too old for marks
 	isFirst        bool // the store has only what was declared, and what this restore has brought before
 	restoresKeys   bool
@@ -32,8 +32,8 @@ type marks struct {
 // givesWay may change the backup's version in saved.
 //
 // keys are those that the store has. It returns those that are left.
-func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []names.Key) ([]names.Key, error) {
-	answer, err := r.store.Ask(ctx, names.Query{Marks: new(struct{})})
+func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []metadata.Key) ([]metadata.Key, error) {
+	answer, err := r.store.Ask(ctx, metadata.Query{Marks: new(struct{})})
 	r.marks.unknown = errors.Is(err, volume.ErrBadRequest)
 	if r.marks.unknown {
 		return keys, nil
@@ -54,7 +54,7 @@ func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []names
 			left = append(left, key)
 			continue
 		}
-		err := r.do(ctx, names.Command{DeleteKey: &key.Name})
+		err := r.do(ctx, metadata.Command{DeleteKey: &key.Name})
 		if err != nil && s3error.CodeOf(err) != s3error.NoSuchEntity { // the answer to an earlier attempt may be lost
 			return nil, err
 		}
@@ -62,20 +62,20 @@ func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []names
 	return left, nil
 }
 
-func (r *settingsRestore) restoreMark() names.Mark {
-	return names.RestoreMark(r.selection.run.Metadata.Store)
+func (r *settingsRestore) restoreMark() metadata.Mark {
+	return metadata.RestoreMark(r.selection.run.Metadata.Store)
 }
 
 // splitDeclaredKeys returns the declared keys with their secrets, and those that this restore has brought before.
 // It notes whether these are all.
-func (r *settingsRestore) splitDeclaredKeys(ctx context.Context, keys, saved []names.Key) (declared, restored []names.Key, _ error) {
+func (r *settingsRestore) splitDeclaredKeys(ctx context.Context, keys, saved []metadata.Key) (declared, restored []metadata.Key, _ error) {
 	for _, key := range keys {
-		if areAmong([]names.Key{key}, saved) {
+		if areAmong([]metadata.Key{key}, saved) {
 			restored = append(restored, key)
 			continue
 		}
-		answer, err := r.store.Ask(ctx, names.Query{Secret: &key.AccessKey})
-		if err != nil || !slices.Contains(r.marks.present, names.KeyMark(key.AccessKey, answer.Key.Secret)) {
+		answer, err := r.store.Ask(ctx, metadata.Query{Secret: &key.AccessKey})
+		if err != nil || !slices.Contains(r.marks.present, metadata.KeyMark(key.AccessKey, answer.Key.Secret)) {
 			return nil, nil, err
 		}
 		key.Secret = answer.Key.Secret
@@ -87,12 +87,12 @@ func (r *settingsRestore) splitDeclaredKeys(ctx context.Context, keys, saved []n
 
 // givesWay reports whether a declared key must go: the backup has a key in its place, or knows that it was
 // removed. If the declaration is newer than the backup, that key gets the declared secret.
-func (r *settingsRestore) givesWay(declared names.Key, saved []names.Key) bool {
-	known := slices.Contains(r.marks.saved, names.KeyMark(declared.AccessKey, declared.Secret))
-	isDeclared := func(a names.AccessKey) bool { return a.ID == declared.AccessKey }
-	i := slices.IndexFunc(saved, func(k names.Key) bool { return slices.ContainsFunc(k.AllAccessKeys(), isDeclared) })
+func (r *settingsRestore) givesWay(declared metadata.Key, saved []metadata.Key) bool {
+	known := slices.Contains(r.marks.saved, metadata.KeyMark(declared.AccessKey, declared.Secret))
+	isDeclared := func(a metadata.AccessKey) bool { return a.ID == declared.AccessKey }
+	i := slices.IndexFunc(saved, func(k metadata.Key) bool { return slices.ContainsFunc(k.AllAccessKeys(), isDeclared) })
 	if i < 0 {
-		i = slices.IndexFunc(saved, func(k names.Key) bool { return k.Name == declared.Name })
+		i = slices.IndexFunc(saved, func(k metadata.Key) bool { return k.Name == declared.Name })
 	}
 	switch {
 	case i < 0 && known:
@@ -108,21 +108,21 @@ func (r *settingsRestore) givesWay(declared names.Key, saved []names.Key) bool {
 
 // withDeclaredSecret returns a key of the backup with the secret of a declared key. It keeps its policies, and does not
 // become an admin key. Only the key of s3.access_key also brings its rights, which are all.
-func withDeclaredSecret(saved, declared names.Key) names.Key {
+func withDeclaredSecret(saved, declared metadata.Key) metadata.Key {
 	if declared.Name == declaration.KeyName {
 		saved.MayCreate, saved.AllBuckets, saved.Disabled = declared.MayCreate, declared.AllBuckets, declared.Disabled
 		saved.RequestLimit, saved.BucketLimit, saved.Trust = declared.RequestLimit, declared.BucketLimit, declared.Trust
 		saved.OwnerlessBuckets = declared.OwnerlessBuckets
 	}
-	return saved.WithDeclared(names.AccessKey{ID: declared.AccessKey, Secret: declared.Secret})
+	return saved.WithDeclared(metadata.AccessKey{ID: declared.AccessKey, Secret: declared.Secret})
 }
 
 // isOnlyDeclared reports whether a bucket is there only because it was declared.
-func (r *settingsRestore) isOnlyDeclared(b *names.Bucket) bool {
-	return r.marks.isFirst && isEmpty(b) && slices.Contains(r.marks.present, names.BucketMark(b.Name))
+func (r *settingsRestore) isOnlyDeclared(b *metadata.Bucket) bool {
+	return r.marks.isFirst && isEmpty(b) && slices.Contains(r.marks.present, metadata.BucketMark(b.Name))
 }
 
-func withGrants(b names.Bucket, more map[string]rights.Right) names.Bucket {
+func withGrants(b metadata.Bucket, more map[string]rights.Right) metadata.Bucket {
 	grants := map[string]rights.Right{}
 	maps.Copy(grants, b.Grants)
 	maps.Copy(grants, more)
@@ -137,7 +137,7 @@ func (r *settingsRestore) withdrawBuckets(ctx context.Context) error {
 		return nil
 	}
 	inBackup := map[string]bool{}
-	err := r.selection.Read(ctx, backup.Visitor{Bucket: func(b *names.Bucket) error { inBackup[b.Name] = true; return nil }})
+	err := r.selection.Read(ctx, backup.Visitor{Bucket: func(b *metadata.Bucket) error { inBackup[b.Name] = true; return nil }})
 	if err != nil {
 		return err
 	}
@@ -153,10 +153,10 @@ func (r *settingsRestore) withdrawBuckets(ctx context.Context) error {
 
 // withdrawBucket deletes one bucket if it exists only because it was declared, and holds nothing.
 func (r *settingsRestore) withdrawBucket(ctx context.Context, name string) error {
-	ref := names.BucketRef{Name: name}
-	answer, err := r.store.Ask(ctx, names.Query{Bucket: ref, GetBucket: new(policy.GetBucketACL)})
+	ref := metadata.BucketRef{Name: name}
+	answer, err := r.store.Ask(ctx, metadata.Query{Bucket: ref, GetBucket: new(policy.GetBucketACL)})
 	if err == nil && r.isOnlyDeclared(answer.Bucket) && answer.Bucket.Usage.Uploads == 0 {
-		err = r.do(ctx, names.Command{Bucket: ref, DeleteBucket: new(struct{})})
+		err = r.do(ctx, metadata.Command{Bucket: ref, DeleteBucket: new(struct{})})
 		if err == nil {
 			r.report.Withdrawn = append(r.report.Withdrawn, "bucket "+name)
 		}
@@ -175,5 +175,5 @@ func (r *settingsRestore) finishMarks(ctx context.Context) error {
 	if !m.restoresKeys || m.unknown || len(m.present)+len(m.saved) == 0 {
 		return nil
 	}
-	return r.do(ctx, names.Command{AddMarks: new(append(m.saved, r.restoreMark()))})
+	return r.do(ctx, metadata.Command{AddMarks: new(append(m.saved, r.restoreMark()))})
 }

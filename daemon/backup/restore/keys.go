@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 // ErrNoSuchKey says that ObjectOptions.ReplaceKeys names a key that the backup lacks.
@@ -18,8 +18,8 @@ var ErrNoSuchKey = errors.New("the backup has no access key")
 // restoreKeys adds the backup's keys that the store lacks, if the operator asks for that, or if all
 // of S3 is restored into a store that has no keys of its own. It reports the keys that the store
 // has with another secret, or replaces them if that is asked for.
-func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summary) error {
-	answer, err := names.ListKeys(ctx, r.store, names.Caller{Admin: true}, names.KeyPage{})
+func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Summary) error {
+	answer, err := metadata.ListKeys(ctx, r.store, metadata.Caller{Admin: true}, metadata.KeyPage{})
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summar
 		}
 	}
 	r.keys, r.added, r.namesakes = map[string]bool{}, map[string]bool{}, map[string]bool{}
-	present := map[string]names.Key{}
+	present := map[string]metadata.Key{}
 	for _, k := range answer.Keys {
 		r.keys[k.Name], present[k.Name] = true, k
 	}
@@ -44,11 +44,11 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summar
 	for _, k := range saved {
 		switch {
 		case slices.Contains(r.opt.ReplaceKeys, k.Name):
-			err = r.putKey(ctx, names.PutKey{Key: k, Replace: true}, present[k.Name])
+			err = r.putKey(ctx, metadata.PutKey{Key: k, Replace: true}, present[k.Name])
 		case r.keys[k.Name]:
 			err = r.compareKey(ctx, k, present[k.Name], whole || r.opt.Keys)
 		case wanted:
-			err = r.putKey(ctx, names.PutKey{Key: k}, names.Key{})
+			err = r.putKey(ctx, metadata.PutKey{Key: k}, metadata.Key{})
 		case whole:
 			r.report.KeysLeftOut = append(r.report.KeysLeftOut, k.Name)
 		}
@@ -61,17 +61,17 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *names.Summar
 
 // savedKeys returns the keys of the backup, by name, and notes its marks. It fails if one that is to be
 // replaced is not among them.
-func (r *settingsRestore) savedKeys(ctx context.Context) (saved []names.Key, err error) {
-	r.policies = map[string][]names.KeyPolicy{}
+func (r *settingsRestore) savedKeys(ctx context.Context) (saved []metadata.Key, err error) {
+	r.policies = map[string][]metadata.KeyPolicy{}
 	err = r.selection.Read(ctx, backup.Visitor{
-		Mark: func(m names.Mark) { r.marks.saved = append(r.marks.saved, m) },
-		Key: func(k *names.Key, policies []names.KeyPolicy) error {
+		Mark: func(m metadata.Mark) { r.marks.saved = append(r.marks.saved, m) },
+		Key: func(k *metadata.Key, policies []metadata.KeyPolicy) error {
 			saved, r.policies[k.Name] = append(saved, r.selection.openSecrets(*k)), policies
 			return nil
 		},
 	})
 	for _, name := range r.opt.ReplaceKeys {
-		if err == nil && !slices.ContainsFunc(saved, func(k names.Key) bool { return k.Name == name }) {
+		if err == nil && !slices.ContainsFunc(saved, func(k metadata.Key) bool { return k.Name == name }) {
 			err = fmt.Errorf("%w named %q", ErrNoSuchKey, name)
 		}
 	}
@@ -80,9 +80,9 @@ func (r *settingsRestore) savedKeys(ctx context.Context) (saved []names.Key, err
 
 // areAmong reports whether each of keys was restored from saved, which is sorted by name. Equal
 // times of creation prove it, because only a restore gives a key an earlier time.
-func areAmong(keys, saved []names.Key) bool {
-	return !slices.ContainsFunc(keys, func(k names.Key) bool {
-		i, found := slices.BinarySearchFunc(saved, k, func(a, b names.Key) int { return cmp.Compare(a.Name, b.Name) })
+func areAmong(keys, saved []metadata.Key) bool {
+	return !slices.ContainsFunc(keys, func(k metadata.Key) bool {
+		i, found := slices.BinarySearchFunc(saved, k, func(a, b metadata.Key) int { return cmp.Compare(a.Name, b.Name) })
 		return !found || !saved[i].Created.Equal(k.Created)
 	})
 }
@@ -90,7 +90,7 @@ func areAmong(keys, saved []names.Key) bool {
 // compareKey compares a saved key with the store's key of that name. If their secrets differ, the
 // key was either rotated, or is a namesake that was created anew. With report, it lists the key as
 // one or the other.
-func (r *settingsRestore) compareKey(ctx context.Context, saved, present names.Key, report bool) error {
+func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadata.Key, report bool) error {
 	same, err := r.hasSecretOf(ctx, present, saved)
 	rotated := present.Created.Equal(saved.Created)
 	isLacking := func(name string) bool { return !slices.Contains(present.Policies.Names, name) }
@@ -112,17 +112,17 @@ func (r *settingsRestore) compareKey(ctx context.Context, saved, present names.K
 
 // hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If either
 // secret cannot be opened, the access key alone decides.
-func (r *settingsRestore) hasSecretOf(ctx context.Context, listed, saved names.Key) (bool, error) {
+func (r *settingsRestore) hasSecretOf(ctx context.Context, listed, saved metadata.Key) (bool, error) {
 	if listed.AccessKey != saved.AccessKey || listed.Serial == saved.Serial || saved.Sealed != "" {
 		return listed.AccessKey == saved.AccessKey, nil
 	}
-	answer, err := r.store.Ask(ctx, names.Query{Secret: &listed.AccessKey})
+	answer, err := r.store.Ask(ctx, metadata.Query{Secret: &listed.AccessKey})
 	return err == nil && (answer.Key.Secret == saved.Secret || answer.Key.Secret == ""), err
 }
 
 // putKey stores a key of the backup; present is zero if the store has none of its name. The key's rights
 // return with it, unless only its secret had changed.
-func (r *settingsRestore) putKey(ctx context.Context, put names.PutKey, present names.Key) error {
+func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, present metadata.Key) error {
 	k := put.Key
 	for _, a := range k.AllAccessKeys() {
 		if a.Sealed != "" {
@@ -133,9 +133,9 @@ func (r *settingsRestore) putKey(ctx context.Context, put names.PutKey, present 
 	}
 	put.Policies = r.policies[k.Name]
 	put.Whole = k.IsNewerThanVersion4() || present.IsNewerThanVersion4() // else it would end the way back for nothing
-	err := r.do(ctx, names.Command{PutKey: &put})
+	err := r.do(ctx, metadata.Command{PutKey: &put})
 	if s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
-		if answer, failed := r.store.Ask(ctx, names.Query{Secret: &k.AccessKey}); failed == nil && answer.Key.Name == k.Name && answer.Key.Secret == k.Secret {
+		if answer, failed := r.store.Ask(ctx, metadata.Query{Secret: &k.AccessKey}); failed == nil && answer.Key.Name == k.Name && answer.Key.Secret == k.Secret {
 			err = nil
 		}
 	}
@@ -143,7 +143,7 @@ func (r *settingsRestore) putKey(ctx context.Context, put names.PutKey, present 
 	case err == nil:
 		r.keys[k.Name], r.added[k.Name] = true, !present.Created.Equal(k.Created)
 		r.report.Keys++
-		r.report.Warnings = append(r.report.Warnings, names.DenialWarnings(k.Name, put.Policies)...)
+		r.report.Warnings = append(r.report.Warnings, metadata.DenialWarnings(k.Name, put.Policies)...)
 	case !concernsOneObject(err):
 		return err
 	default:

@@ -6,9 +6,9 @@ import (
 	"reflect"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/policy"
-	"weedd/cluster/names/s3rules"
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/metadata"
 )
 
 // placeholder stands in for a bucket's lifecycle rules until its objects are restored. The rules could
@@ -20,14 +20,14 @@ func isPlaceholder(rules []s3rules.LifecycleRule) bool { return reflect.DeepEqua
 
 // pendingRules are the lifecycle rules that a bucket gets after its objects.
 type pendingRules struct {
-	bucket names.BucketRef
+	bucket metadata.BucketRef
 	rules  []s3rules.LifecycleRule
 }
 
 // postponeLifecycle returns the rules that a bucket has while its objects are restored. If it is to
 // get new rules, that is the placeholder. finishLifecycles later sets the chosen rules, but only
 // after a restore of all the bucket's objects.
-func (r *settingsRestore) postponeLifecycle(bucket names.BucketRef, present, chosen []s3rules.LifecycleRule) []s3rules.LifecycleRule {
+func (r *settingsRestore) postponeLifecycle(bucket metadata.BucketRef, present, chosen []s3rules.LifecycleRule) []s3rules.LifecycleRule {
 	whole, arePresent := r.selection.Scope.Prefix == "", reflect.DeepEqual(present, chosen)
 	if (whole || arePresent) && slices.ContainsFunc(chosen, expiresObjects) {
 		r.report.Expiring = append(r.report.Expiring, bucket.Name)
@@ -51,9 +51,9 @@ func (r *settingsRestore) finishLifecycles(ctx context.Context) error {
 		return nil
 	}
 	for _, pending := range r.unfinished {
-		answer, err := r.store.Ask(ctx, names.Query{Bucket: pending.bucket, GetBucket: new(policy.GetBucketACL)})
+		answer, err := r.store.Ask(ctx, metadata.Query{Bucket: pending.bucket, GetBucket: new(policy.GetBucketACL)})
 		if err == nil && isPlaceholder(answer.Bucket.Lifecycle) {
-			err = r.do(ctx, names.Command{Bucket: pending.bucket, UpdateBucket: &names.UpdateBucket{Lifecycle: &pending.rules}})
+			err = r.do(ctx, metadata.Command{Bucket: pending.bucket, UpdateBucket: &metadata.UpdateBucket{Lifecycle: &pending.rules}})
 		}
 		if err != nil {
 			return fmt.Errorf("the lifecycle rules of bucket %s: %w", pending.bucket.Name, err)

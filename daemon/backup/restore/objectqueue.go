@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"weedd/cluster/names"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
 
@@ -71,7 +71,7 @@ func (q *objectQueue) add(ctx context.Context, o *backup.Object) error {
 	switch {
 	case q.target.isSkipped:
 		q.writer.opt.Progress.Add(o.Size)
-	case q.target.versioning != names.Unversioned:
+	case q.target.versioning != metadata.Unversioned:
 		q.addVersion(ctx, o)
 	default:
 		old, err := q.present.find(ctx, o.Key)
@@ -129,17 +129,17 @@ func (q *objectQueue) addVersion(ctx context.Context, o *backup.Object) {
 
 // objectCursor finds the present objects of a bucket, a page at a time.
 type objectCursor struct {
-	store  names.Store
-	bucket names.BucketRef
+	store  metadata.Store
+	bucket metadata.BucketRef
 	prefix string
 
-	page  []names.Object
+	page  []metadata.Object
 	after string // no key up to this one is asked for again
 	more  bool
 }
 
 // find returns the object with a key, or nil. The keys of the calls must rise.
-func (c *objectCursor) find(ctx context.Context, key string) (*names.Object, error) {
+func (c *objectCursor) find(ctx context.Context, key string) (*metadata.Object, error) {
 	for {
 		for len(c.page) > 0 && c.page[0].Key < key {
 			c.after, c.page = max(c.after, c.page[0].Key), c.page[1:]
@@ -151,7 +151,7 @@ func (c *objectCursor) find(ctx context.Context, key string) (*names.Object, err
 			c.after = key
 			return nil, nil
 		}
-		answer, err := c.store.Ask(ctx, names.Query{Bucket: c.bucket, ListObjects: &names.Page{Prefix: c.prefix, After: c.after, Limit: names.MaxPage}})
+		answer, err := c.store.Ask(ctx, metadata.Query{Bucket: c.bucket, ListObjects: &metadata.Page{Prefix: c.prefix, After: c.after, Limit: metadata.MaxPage}})
 		if err != nil {
 			return nil, fmt.Errorf("list bucket %s: %w", c.bucket.Name, err)
 		}

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/collector"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/collector"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )
@@ -107,7 +107,7 @@ const parallelObjects = 32
 func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelection, opt ObjectOptions) (ObjectReport, error) {
 	r := &objectRestore{store: patientStore{store}, selection: s, opt: opt, lacking: map[versionName]lack{},
 		report: ObjectReport{URL: s.Scope.String(), Backup: s.Backup}}
-	answer, err := store.Ask(ctx, names.Query{Summary: &struct{}{}})
+	answer, err := store.Ask(ctx, metadata.Query{Summary: &struct{}{}})
 	if volume.IsAny(err, volume.ErrBadRequest, admin.ErrUpgrade) {
 		err = fmt.Errorf("%w: %v", ErrNoS3, err)
 	}
@@ -171,7 +171,7 @@ type objectRestore struct {
 
 // restoreAll restores the keys and webhooks, then the buckets with their objects, and last the lifecycle rules
 // and the marks. It takes these last steps also if the rest of the backup's names is damaged.
-func (r *objectRestore) restoreAll(ctx context.Context, summary *names.Summary, writer *objectWriter) error {
+func (r *objectRestore) restoreAll(ctx context.Context, summary *metadata.Summary, writer *objectWriter) error {
 	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Metadata.Store}
 	if err := settings.restoreKeys(ctx, summary); err != nil {
 		return err
@@ -195,7 +195,7 @@ func (r *objectRestore) restoreBuckets(ctx context.Context, settings *settingsRe
 	writes.SetLimit(parallelObjects)
 	queue := &objectQueue{writes: writes, writer: writer, count: r.count}
 	err := r.selection.Read(ctx, backup.Visitor{
-		Bucket: func(b *names.Bucket) error {
+		Bucket: func(b *metadata.Bucket) error {
 			target, err := settings.restoreBucket(ctx, b)
 			queue.beginBucket(target)
 			return err

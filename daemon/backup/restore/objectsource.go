@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3backup"
 	"weedd/volume"
 )
 
@@ -117,9 +117,12 @@ func (s *Source) countObjects(ctx context.Context, run backup.Run, scope backup.
 	selection := s.noneOf(run)
 	selection.Scope = scope
 	err := selection.Read(ctx, backup.Visitor{
-		Key:    func(k *names.Key, _ []names.KeyPolicy) error { selection.EncryptionKeys.AddSecrets(k); return nil },
-		Target: func(t *names.Target) error { selection.EncryptionKeys.Add(t.Sealed.Key()); return nil },
-		Bucket: func(*names.Bucket) error { selection.Buckets++; return nil },
+		Key: func(k *metadata.Key, _ []metadata.KeyPolicy) error {
+			selection.EncryptionKeys.AddSecrets(k)
+			return nil
+		},
+		Target: func(t *metadata.Target) error { selection.EncryptionKeys.Add(t.Sealed.Key()); return nil },
+		Bucket: func(*metadata.Bucket) error { selection.Buckets++; return nil },
 		Object: func(o *backup.Object) error {
 			if o.IsCurrent() {
 				selection.Objects++

@@ -6,50 +6,50 @@ import (
 	"io"
 	"net/http"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/admincall"
-	"weedd/cluster/s3/s3restore"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/daemon/s3/upkeep/s3restore"
 	"weedd/volume"
 )
 
 // ObjectStore is the store of S3 that objects are restored into. s3restore.Client documents it. Safe
 // for concurrent use.
 type ObjectStore interface {
-	names.Store
-	Write(ctx context.Context, c names.Command, content io.Reader, size int64) error
-	Verify(ctx context.Context, id names.ContentID) (s3restore.Reading, error)
+	metadata.Store
+	Write(ctx context.Context, c metadata.Command, content io.Reader, size int64) error
+	Verify(ctx context.Context, id metadata.ContentID) (s3restore.Reading, error)
 }
 
 // patientStore repeats calls while the cluster is unavailable, for the patience.
 type patientStore struct{ store ObjectStore }
 
-// Ask implements names.Store.
-func (s patientStore) Ask(ctx context.Context, q names.Query) (a names.Answer, err error) {
+// Ask implements metadata.Store.
+func (s patientStore) Ask(ctx context.Context, q metadata.Query) (a metadata.Answer, err error) {
 	err = repeat(ctx, func() error { a, err = s.store.Ask(ctx, q); return err })
 	return a, err
 }
 
-// Do implements names.Store.
-func (s patientStore) Do(ctx context.Context, c names.Command) (r names.Result, err error) {
+// Do implements metadata.Store.
+func (s patientStore) Do(ctx context.Context, c metadata.Command) (r metadata.Result, err error) {
 	err = repeat(ctx, func() error { r, err = s.store.Do(ctx, c); return err })
 	return r, err
 }
 
-func (s patientStore) verify(ctx context.Context, id names.ContentID) (found s3restore.Reading, err error) {
+func (s patientStore) verify(ctx context.Context, id metadata.ContentID) (found s3restore.Reading, err error) {
 	err = repeat(ctx, func() error { found, err = s.store.Verify(ctx, id); return err })
 	return found, err
 }
 
 // canRead reports whether a master has just read all blobs of a content. In doubt it reports false.
-func (s patientStore) canRead(ctx context.Context, id names.ContentID) bool {
+func (s patientStore) canRead(ctx context.Context, id metadata.ContentID) bool {
 	found, err := s.verify(ctx, id)
 	return err == nil && found == s3restore.Reading{}
 }
 
 // write sends a command with the size bytes that content writes. They count as progress only if it succeeds.
-func (s patientStore) write(ctx context.Context, c names.Command, size int64, progress Progress, content func(io.Writer) error) error {
+func (s patientStore) write(ctx context.Context, c metadata.Command, size int64, progress Progress, content func(io.Writer) error) error {
 	return repeat(ctx, func() error {
 		sent, err := stream(progress, content, func(r io.Reader) error { return s.store.Write(ctx, c, r, size) })
 		if err != nil {

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 const (
@@ -42,11 +42,11 @@ func newObjectWriter(store patientStore, s *ObjectSelection, opt ObjectOptions, 
 //
 // Except in that last case, the write is conditional on old, so no write of a client is lost (rule
 // N2). If a client comes between, it decides again.
-func (w *objectWriter) restore(ctx context.Context, bucket names.BucketRef, o *backup.Object, old *names.Object, mayReplace bool) (state FileState, err error) {
+func (w *objectWriter) restore(ctx context.Context, bucket metadata.BucketRef, o *backup.Object, old *metadata.Object, mayReplace bool) (state FileState, err error) {
 	progress := &countedProgress{Progress: w.opt.Progress}
 	defer func() { w.opt.Progress.Add(o.Size - progress.counted.Load()) }()
 	for attempt := 1; ; attempt++ {
-		var condition names.Condition
+		var condition metadata.Condition
 		switch {
 		case isSameObject(old, &o.Object):
 			if attempt > 1 { // the answer to its own command was lost
@@ -82,14 +82,14 @@ func isOvertaken(err error) bool {
 }
 
 // isSameObject reports whether present, which may be nil, is the saved one.
-func isSameObject(present, saved *names.Object) bool {
+func isSameObject(present, saved *metadata.Object) bool {
 	return present != nil && present.ETag == saved.ETag && present.Size == saved.Size && present.Modified.Equal(saved.Modified)
 }
 
 // present returns a version of a key, or for "" the current one. It returns nil if there is none, or
 // a delete marker.
-func (w *objectWriter) present(ctx context.Context, bucket names.BucketRef, key string, version names.VersionID) (*names.Object, error) {
-	answer, err := w.store.Ask(ctx, names.Query{Bucket: bucket, GetObject: &names.GetObject{Key: key, Version: version, Only: &names.Span{}}})
+func (w *objectWriter) present(ctx context.Context, bucket metadata.BucketRef, key string, version metadata.VersionID) (*metadata.Object, error) {
+	answer, err := w.store.Ask(ctx, metadata.Query{Bucket: bucket, GetObject: &metadata.GetObject{Key: key, Version: version, Only: &metadata.Span{}}})
 	if isAbsent(err) {
 		return nil, nil
 	}
@@ -99,11 +99,11 @@ func (w *objectWriter) present(ctx context.Context, bucket names.BucketRef, key 
 // isAbsent reports whether a query has found no object, or a delete marker.
 func isAbsent(err error) bool {
 	code := s3error.CodeOf(err)
-	return code == s3error.NoSuchKey || code == s3error.NoSuchVersion || names.MarkerOf(err) != ""
+	return code == s3error.NoSuchKey || code == s3error.NoSuchVersion || metadata.MarkerOf(err) != ""
 }
 
 // restorePresent restores an object whose name the store has. It counts as present only if its bytes are.
-func (w *objectWriter) restorePresent(ctx context.Context, bucket names.BucketRef, o *backup.Object, progress Progress) (FileState, error) {
+func (w *objectWriter) restorePresent(ctx context.Context, bucket metadata.BucketRef, o *backup.Object, progress Progress) (FileState, error) {
 	bytesState, err := w.repair(ctx, bucket, o, o.Version, progress)
 	if err != nil || bytesState == FileNewer {
 		return bytesState, err
@@ -117,7 +117,7 @@ func (w *objectWriter) restorePresent(ctx context.Context, bucket names.BucketRe
 
 // restoreMutable gives a present object the backup's tags, ACL and stronger lock, with Overwrite
 // only. These can change while the object's bytes and time stay the same.
-func (w *objectWriter) restoreMutable(ctx context.Context, bucket names.BucketRef, o *backup.Object) (FileState, error) {
+func (w *objectWriter) restoreMutable(ctx context.Context, bucket metadata.BucketRef, o *backup.Object) (FileState, error) {
 	if !w.opt.Overwrite {
 		return FileUnchanged, nil
 	}
@@ -125,20 +125,20 @@ func (w *objectWriter) restoreMutable(ctx context.Context, bucket names.BucketRe
 	if err != nil || present == nil {
 		return FileUnchanged, err
 	}
-	update := &names.UpdateObject{Key: o.Key, Version: o.Version, Tags: &o.Meta.Tags, ACL: &o.Meta.ACL, Condition: names.Condition{IfMatch: o.ETag}}
+	update := &metadata.UpdateObject{Key: o.Key, Version: o.Version, Tags: &o.Meta.Tags, ACL: &o.Meta.ACL, Condition: metadata.Condition{IfMatch: o.ETag}}
 	update.Retention, update.LegalHold = strongerLock(present.Meta.Lock, o.Meta.Lock, w.began)
 	if update.Retention == nil && update.LegalHold == nil && present.Meta.ACL == o.Meta.ACL && slices.Equal(present.Meta.Tags, o.Meta.Tags) {
 		return FileUnchanged, nil
 	}
 	if !w.opt.DryRun {
-		_, err = w.store.Do(ctx, names.Command{Bucket: bucket, UpdateObject: update})
+		_, err = w.store.Do(ctx, metadata.Command{Bucket: bucket, UpdateObject: update})
 	}
 	return FileRestored, err
 }
 
 // strongerLock returns the parts of a saved lock that keep a version longer than its present one does.
 // The names would refuse a weaker retention, but not the end of a legal hold (rule N12).
-func strongerLock(present, saved names.Lock, now time.Time) (retention *names.Retention, legalHold *bool) {
+func strongerLock(present, saved metadata.Lock, now time.Time) (retention *metadata.Retention, legalHold *bool) {
 	had, has := saved.Retention, present.Retention // the mode may change only once the present retention is over
 	if had.Until.After(now) && had.Until.After(has.Until) && (had.Mode == has.Mode || !has.Until.After(now)) {
 		retention = &had
@@ -151,10 +151,10 @@ func strongerLock(present, saved names.Lock, now time.Time) (retention *names.Re
 
 // write sends o to the store under a condition: in one command, or as a multipart upload if it had
 // parts. It aborts the upload afterwards, unless the whole restore is ending.
-func (w *objectWriter) write(ctx context.Context, bucket names.BucketRef, o *backup.Object, condition names.Condition, progress Progress) error {
-	restored := &names.RestoreObject{Object: o.Object, Condition: condition}
+func (w *objectWriter) write(ctx context.Context, bucket metadata.BucketRef, o *backup.Object, condition metadata.Condition, progress Progress) error {
+	restored := &metadata.RestoreObject{Object: o.Object, Condition: condition}
 	restored.Object.Parts = nil
-	command := names.Command{Bucket: bucket, RestoreObject: restored}
+	command := metadata.Command{Bucket: bucket, RestoreObject: restored}
 	if o.PartCount == 0 {
 		restored.Content = contentOf(o.Parts[0])
 		return w.writeContent(ctx, command, o, 0, progress)
@@ -177,27 +177,29 @@ func (w *objectWriter) write(ctx context.Context, bucket names.BucketRef, o *bac
 	return err
 }
 
-func contentOf(p names.Part) names.Content { return names.Content{MD5: p.MD5, Checksum: p.Checksum} }
+func contentOf(p metadata.Part) metadata.Content {
+	return metadata.Content{MD5: p.MD5, Checksum: p.Checksum}
+}
 
 // writeParts sends the parts that are not stored yet, or have lost their bytes.
-func (w *objectWriter) writeParts(ctx context.Context, bucket names.BucketRef, o *backup.Object, upload string, stored map[int]names.ContentID, progress Progress) error {
+func (w *objectWriter) writeParts(ctx context.Context, bucket metadata.BucketRef, o *backup.Object, upload string, stored map[int]metadata.ContentID, progress Progress) error {
 	parts, ctx := errgroup.WithContext(ctx)
 	parts.SetLimit(parallelParts)
 	for i, p := range o.Parts {
-		put := &names.PutPart{Upload: names.UploadRef{Key: o.Key, ID: upload}, Number: p.Number, Content: contentOf(p)}
+		put := &metadata.PutPart{Upload: metadata.UploadRef{Key: o.Key, ID: upload}, Number: p.Number, Content: contentOf(p)}
 		parts.Go(func() error {
 			if content, found := stored[p.Number]; found && w.store.canRead(ctx, content) {
 				progress.Add(p.Size)
 				return nil
 			}
-			return w.writeContent(ctx, names.Command{Bucket: bucket, PutPart: put}, o, i, progress)
+			return w.writeContent(ctx, metadata.Command{Bucket: bucket, PutPart: put}, o, i, progress)
 		})
 	}
 	return parts.Wait()
 }
 
 // writeContent sends a command with the bytes of o's i-th part.
-func (w *objectWriter) writeContent(ctx context.Context, c names.Command, o *backup.Object, i int, progress Progress) error {
+func (w *objectWriter) writeContent(ctx context.Context, c metadata.Command, o *backup.Object, i int, progress Progress) error {
 	if o.Parts[i].Size >= longLog {
 		if err := w.long.Acquire(ctx, 1); err != nil {
 			return err

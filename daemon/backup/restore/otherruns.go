@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
-	"weedd/cluster/names"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 	"weedd/volume/base/iolock"
 )
@@ -71,7 +71,7 @@ func isLacking(err error) bool {
 }
 
 // writeBlob writes a blob from the selected run, or else from the newest other run that has it.
-func (s *ObjectSelection) writeBlob(w io.Writer, b names.Blob) error {
+func (s *ObjectSelection) writeBlob(w io.Writer, b metadata.Blob) error {
 	writeFrom := func(v *backup.Volume) error {
 		return s.logs.withFile(v, b.ID, func(f *backup.File) error {
 			if f.Size != b.StoredSize() {
@@ -122,11 +122,11 @@ func (s *ObjectSelection) earlier(yield func(*ObjectSelection) bool) {
 // versionName names a version in any run, and in the store.
 type versionName struct {
 	bucket, key string
-	version     names.VersionID
+	version     metadata.VersionID
 }
 
 func nameOf(o *backup.Object) versionName {
-	return versionName{o.Bucket, o.Key, cmp.Or(o.Version, names.NullVersion)}
+	return versionName{o.Bucket, o.Key, cmp.Or(o.Version, metadata.NullVersion)}
 }
 
 // A lack is a version whose bytes are wanted.

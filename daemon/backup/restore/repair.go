@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
 
@@ -40,7 +40,7 @@ func (r *objectRestore) repairAll(ctx context.Context, w *objectWriter) error {
 		return fmt.Errorf("list the lost objects: %w", err)
 	}
 	for _, m := range lost {
-		r.lacking[versionName{m.Bucket, m.Key, cmp.Or(m.Version, names.NullVersion)}] = lack{}
+		r.lacking[versionName{m.Bucket, m.Key, cmp.Or(m.Version, metadata.NullVersion)}] = lack{}
 	}
 	selected := r.repairFrom(ctx, w)
 	if selected != nil && !errors.Is(selected, backup.ErrDamaged) {
@@ -69,7 +69,7 @@ func (r *objectRestore) repairFrom(ctx context.Context, w *objectWriter) error {
 		}
 		writes.Go(func() error {
 			progress := &countedProgress{Progress: r.opt.Progress}
-			state, err := w.repair(ctx, names.BucketRef{Name: o.Bucket}, o, o.Version, progress)
+			state, err := w.repair(ctx, metadata.BucketRef{Name: o.Bucket}, o, o.Version, progress)
 			if isEarlier {
 				progress.takeBack() // the total is that of the selected run
 			} else {
@@ -97,12 +97,12 @@ func (r *objectRestore) isLacking(o *backup.Object) bool {
 
 // repair has a master read a version that has the content of o, and sends the parts that are lost.
 // FileNewer says that the version is gone, or has another content.
-func (w *objectWriter) repair(ctx context.Context, bucket names.BucketRef, o *backup.Object, version names.VersionID, progress Progress) (FileState, error) {
+func (w *objectWriter) repair(ctx context.Context, bucket metadata.BucketRef, o *backup.Object, version metadata.VersionID, progress Progress) (FileState, error) {
 	state := FileUnchanged
 	for i := range o.Parts {
-		partState, err := w.repairPart(ctx, bucket, o, cmp.Or(version, names.NullVersion), i, progress)
+		partState, err := w.repairPart(ctx, bucket, o, cmp.Or(version, metadata.NullVersion), i, progress)
 		for attempt := 1; isOvertaken(err) && attempt < maxDecisions; attempt++ {
-			partState, err = w.repairPart(ctx, bucket, o, cmp.Or(version, names.NullVersion), i, progress)
+			partState, err = w.repairPart(ctx, bucket, o, cmp.Or(version, metadata.NullVersion), i, progress)
 		}
 		if err != nil || partState == FileNewer {
 			return partState, err
@@ -119,9 +119,9 @@ func (w *objectWriter) repair(ctx context.Context, bucket names.BucketRef, o *ba
 
 // repairPart sends o's i-th part again if the store's version has this very part, but has lost its
 // bytes. It returns FileNewer if the version is gone or differs.
-func (w *objectWriter) repairPart(ctx context.Context, bucket names.BucketRef, o *backup.Object, version names.VersionID, i int, progress Progress) (FileState, error) {
-	get := &names.GetObject{Key: o.Key, Version: version, Only: &names.Span{Place: i + 1}, Blobs: true}
-	answer, err := w.store.Ask(ctx, names.Query{Bucket: bucket, GetObject: get})
+func (w *objectWriter) repairPart(ctx context.Context, bucket metadata.BucketRef, o *backup.Object, version metadata.VersionID, i int, progress Progress) (FileState, error) {
+	get := &metadata.GetObject{Key: o.Key, Version: version, Only: &metadata.Span{Place: i + 1}, Blobs: true}
+	answer, err := w.store.Ask(ctx, metadata.Query{Bucket: bucket, GetObject: get})
 	switch {
 	case isAbsent(err), s3error.CodeOf(err) == s3error.NoSuchBucket:
 		return FileNewer, nil
@@ -141,16 +141,16 @@ func (w *objectWriter) repairPart(ctx context.Context, bucket names.BucketRef, o
 	case w.opt.DryRun:
 		return fileRepaired, nil
 	}
-	return fileRepaired, w.writeContent(ctx, names.Command{SwapBlobs: &names.SwapBlobs{Old: content}}, o, i, progress)
+	return fileRepaired, w.writeContent(ctx, metadata.Command{SwapBlobs: &metadata.SwapBlobs{Old: content}}, o, i, progress)
 }
 
 // isLost has a master read the blobs of a content, and reports whether any is lost. If a volume
 // does not answer, the error is a silentError, and later calls do not wait for that volume again.
-func (w *objectWriter) isLost(ctx context.Context, content names.ContentID, blobs []names.Blob) (bool, error) {
+func (w *objectWriter) isLost(ctx context.Context, content metadata.ContentID, blobs []metadata.Blob) (bool, error) {
 	if len(blobs) == 0 {
 		return false, nil
 	}
-	isSilent := func(b names.Blob) bool { _, silent := w.repairs.silent.Load(b.ID.Volume); return silent }
+	isSilent := func(b metadata.Blob) bool { _, silent := w.repairs.silent.Load(b.ID.Volume); return silent }
 	if i := slices.IndexFunc(blobs, isSilent); i >= 0 {
 		return false, &silentError{blobs[i].ID.Volume}
 	}

@@ -8,9 +8,9 @@ import (
 	"io"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/seal"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
 )
 
 // errSkippedKey concerns one object, and is no damage: the backup may have all its bytes (rule N16).
@@ -21,7 +21,7 @@ var errSkippedKey = errors.New("it needs the encryption key")
 var errLostKey = errors.New("which no master has; put that key back, or restore with --repair once a new key is in use")
 
 // writeFile writes the plain bytes of a blob from the file that holds it, and nothing unless all are authentic.
-func (s *ObjectSelection) writeFile(w io.Writer, b names.Blob, f *backup.File) error {
+func (s *ObjectSelection) writeFile(w io.Writer, b metadata.Blob, f *backup.File) error {
 	if !b.IsSealed() {
 		return f.WriteData(w)
 	}
@@ -41,7 +41,7 @@ func (s *ObjectSelection) writeFile(w io.Writer, b names.Blob, f *backup.File) e
 }
 
 // checkKeysOf refuses the blobs of a part if one of their keys is missing.
-func (s *ObjectSelection) checkKeysOf(blobs []names.Blob) error {
+func (s *ObjectSelection) checkKeysOf(blobs []metadata.Blob) error {
 	for _, b := range blobs {
 		if b.IsSealed() && !s.Keys.Has(b.Seal.Key) {
 			return fmt.Errorf("%w %s", errSkippedKey, b.Seal.Key)
@@ -51,7 +51,7 @@ func (s *ObjectSelection) checkKeysOf(blobs []names.Blob) error {
 }
 
 // openSecrets returns k with its plain secrets, which the store seals anew. A secret that cannot be opened stays sealed.
-func (s *ObjectSelection) openSecrets(k names.Key) names.Key {
+func (s *ObjectSelection) openSecrets(k metadata.Key) metadata.Key {
 	all := k.AllAccessKeys()
 	for i, a := range all {
 		if secret, err := s.Keys.OpenSecret(a.Sealed, a.ID); err == nil {

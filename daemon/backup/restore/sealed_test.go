@@ -8,9 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/seal"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
 
@@ -31,7 +31,7 @@ func TestNoByteOfAForgedBlobIsRestored(t *testing.T) {
 		s.Keys, s.volumes = keys, a.volumes
 		write := func(id volume.FileID) (string, error) {
 			var out bytes.Buffer
-			err := s.writeBlob(&out, names.Blob{ID: id, Size: int64(len(plain)), Seal: stamp})
+			err := s.writeBlob(&out, metadata.Blob{ID: id, Size: int64(len(plain)), Seal: stamp})
 			return out.String(), err
 		}
 		if got, err := write(intactID); got != plain || err != nil {

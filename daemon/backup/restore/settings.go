@@ -7,16 +7,16 @@ import (
 	"maps"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/policy"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 // settingsRestore restores access keys and buckets. Unless it is asked to, it brings back no key and no
 // right that an operator may have withdrawn.
 type settingsRestore struct {
-	store     names.Store
+	store     metadata.Store
 	selection *ObjectSelection
 	opt       ObjectOptions
 	report    *ObjectReport
@@ -29,11 +29,11 @@ type settingsRestore struct {
 	marks      marks
 	targets    targets
 
-	policies map[string][]names.KeyPolicy // of the backup, by the name of their key
+	policies map[string][]metadata.KeyPolicy // of the backup, by the name of their key
 }
 
 // do sends a command to the store. In a dry run it does nothing.
-func (r *settingsRestore) do(ctx context.Context, c names.Command) error {
+func (r *settingsRestore) do(ctx context.Context, c metadata.Command) error {
 	if r.opt.DryRun {
 		return nil
 	}
@@ -43,15 +43,15 @@ func (r *settingsRestore) do(ctx context.Context, c names.Command) error {
 
 // targetBucket is a bucket that objects are restored into.
 type targetBucket struct {
-	ref        names.BucketRef
-	versioning names.Versioning
+	ref        metadata.BucketRef
+	versioning metadata.Versioning
 	hadObjects bool
 	isSkipped  bool // it cannot keep the backup's versions or locks
 }
 
 // restoreBucket creates a bucket that the store lacks, and gives it its settings. Its lifecycle rules
 // wait for finishLifecycles.
-func (r *settingsRestore) restoreBucket(ctx context.Context, saved *names.Bucket) (targetBucket, error) {
+func (r *settingsRestore) restoreBucket(ctx context.Context, saved *metadata.Bucket) (targetBucket, error) {
 	if r.selection.Scope.Prefix == "" {
 		r.report.Uploads += saved.Usage.Uploads
 	}
@@ -66,7 +66,7 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *names.Bucket
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("bucket %s may lack objects, because its import from %s was not finished at the time of the backup", saved.Name, saved.Import.Source))
 	}
 	chosen := r.chooseSettings(present, saved)
-	target := targetBucket{ref: names.BucketRef{Name: present.Name, ID: present.ID}, versioning: chosen.Versioning, hadObjects: !isEmpty(present)}
+	target := targetBucket{ref: metadata.BucketRef{Name: present.Name, ID: present.ID}, versioning: chosen.Versioning, hadObjects: !isEmpty(present)}
 	chosen.Lifecycle = r.postponeLifecycle(target.ref, present.Lifecycle, chosen.Lifecycle)
 	if err := r.changeSettings(ctx, target.ref, present, chosen); err != nil {
 		return target, fmt.Errorf("bucket %s: %w", saved.Name, err)
@@ -79,16 +79,16 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *names.Bucket
 	return target, r.restoreCopies(ctx, saved.Name)
 }
 
-func isEmpty(b *names.Bucket) bool {
+func isEmpty(b *metadata.Bucket) bool {
 	return b.Usage.Objects+b.Usage.OldVersions+b.Usage.DeleteMarkers == 0
 }
 
 // lacksToKeep names the setting without which b cannot keep the versions of saved, or returns "".
-func lacksToKeep(b, saved *names.Bucket) string {
+func lacksToKeep(b, saved *metadata.Bucket) string {
 	switch {
 	case saved.Lock != nil && b.Lock == nil:
 		return "object lock"
-	case saved.Versioning != names.Unversioned && b.Versioning == names.Unversioned:
+	case saved.Versioning != metadata.Unversioned && b.Versioning == metadata.Unversioned:
 		return "versioning"
 	}
 	return ""
@@ -96,17 +96,17 @@ func lacksToKeep(b, saved *names.Bucket) string {
 
 // ensureBucket returns the store's bucket with the name of saved, and creates it if there is none.
 // A dry run only returns what it would create.
-func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket) (*names.Bucket, error) {
-	get := names.Query{Bucket: names.BucketRef{Name: saved.Name}, GetBucket: new(policy.GetBucketACL)}
+func (r *settingsRestore) ensureBucket(ctx context.Context, saved *metadata.Bucket) (*metadata.Bucket, error) {
+	get := metadata.Query{Bucket: metadata.BucketRef{Name: saved.Name}, GetBucket: new(policy.GetBucketACL)}
 	answer, err := r.store.Ask(ctx, get)
 	if s3error.CodeOf(err) != s3error.NoSuchBucket {
 		return answer.Bucket, err
 	}
 	r.report.Buckets++
 	if r.opt.DryRun {
-		return &names.Bucket{Name: saved.Name, Created: saved.Created, ACL: saved.ACL, Import: saved.Import}, nil
+		return &metadata.Bucket{Name: saved.Name, Created: saved.Created, ACL: saved.ACL, Import: saved.Import}, nil
 	}
-	err = r.do(ctx, names.Command{Bucket: get.Bucket, CreateBucket: &names.CreateBucket{Region: saved.Region, ACL: saved.ACL, Created: saved.Created, Import: saved.Import}})
+	err = r.do(ctx, metadata.Command{Bucket: get.Bucket, CreateBucket: &metadata.CreateBucket{Region: saved.Region, ACL: saved.ACL, Created: saved.Created, Import: saved.Import}})
 	if err != nil && s3error.CodeOf(err) != s3error.BucketAlreadyExists {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (r *settingsRestore) ensureBucket(ctx context.Context, saved *names.Bucket)
 // An empty bucket that is not the one that was backed up gets the settings that it lacks. This restore
 // has made it, or one that was interrupted, or it was declared for a new cluster. Any bucket gets the
 // rights of the keys that have returned.
-func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Bucket {
+func (r *settingsRestore) chooseSettings(present, saved *metadata.Bucket) metadata.Bucket {
 	gone, whole := r.goneFrom(present), r.selection.Scope.Prefix == ""
 	isNew := isEmpty(present) && (!r.sameStore || present.ID != saved.ID)
 	r.reportGoneKeys(saved, gone, whole || isNew)
@@ -165,15 +165,15 @@ func (r *settingsRestore) chooseSettings(present, saved *names.Bucket) names.Buc
 }
 
 // keepIrreversible gives b what the present bucket can never lose: versioning and object lock.
-func keepIrreversible(b, present *names.Bucket) {
+func keepIrreversible(b, present *metadata.Bucket) {
 	b.Versioning, b.Lock = cmp.Or(b.Versioning, present.Versioning), cmp.Or(b.Lock, present.Lock)
 	if b.Lock != nil || present.Replica.IsReadOnly() {
-		b.Versioning = names.VersioningEnabled
+		b.Versioning = metadata.VersioningEnabled
 	}
 }
 
 // addLackingSettings gives b each setting of saved that it has none of, apart from grants and the ACL.
-func addLackingSettings(b *names.Bucket, saved names.Bucket) {
+func addLackingSettings(b *metadata.Bucket, saved metadata.Bucket) {
 	// Private is a choice, and not the lack of an ACL.
 	saved.ACL = b.ACL
 	if b.ACL != rights.Private && saved.Ownership == rights.BucketOwnerEnforced { // which allows no other ACL
@@ -188,13 +188,13 @@ func addLackingSettings(b *names.Bucket, saved names.Bucket) {
 
 // goneFrom returns a function that tells which keys get none of the backup's rights on a bucket: those that
 // the store lacks, and namesakes that the bucket does not name already.
-func (r *settingsRestore) goneFrom(present *names.Bucket) func(key string) bool {
+func (r *settingsRestore) goneFrom(present *metadata.Bucket) func(key string) bool {
 	named := keysOf(present)
 	return func(key string) bool { return !r.keys[key] || r.namesakes[key] && !slices.Contains(named, key) }
 }
 
 // keysOf returns the keys that a bucket names: in its grants, in its policy, as its owner, or as its source.
-func keysOf(b *names.Bucket) []string {
+func keysOf(b *metadata.Bucket) []string {
 	_, principals := policyWithout(b, func(string) bool { return false })
 	keys := slices.Concat(slices.Collect(maps.Keys(b.Grants)), principals)
 	if b.Owner != "" {
@@ -210,7 +210,7 @@ func keysOf(b *names.Bucket) []string {
 const noKey = "(no key)"
 
 // withoutKeys returns a bucket without the rights of the keys that are gone.
-func withoutKeys(saved *names.Bucket, gone func(key string) bool) names.Bucket {
+func withoutKeys(saved *metadata.Bucket, gone func(key string) bool) metadata.Bucket {
 	b := *saved
 	b.Policy, _ = policyWithout(saved, gone)
 	b.Grants = maps.Clone(b.Grants)
@@ -226,7 +226,7 @@ func withoutKeys(saved *names.Bucket, gone func(key string) bool) names.Bucket {
 
 // reportGoneKeys reports the keys whose rights on a saved bucket cannot be restored. A key that has
 // only its name in common with the backup's is reported only if the bucket's settings are restored.
-func (r *settingsRestore) reportGoneKeys(saved *names.Bucket, gone func(key string) bool, withSettings bool) {
+func (r *settingsRestore) reportGoneKeys(saved *metadata.Bucket, gone func(key string) bool, withSettings bool) {
 	for _, key := range keysOf(saved) {
 		switch {
 		case !r.keys[key]:
@@ -249,7 +249,7 @@ func withName(sorted []string, name string) []string {
 
 // policyWithout returns a bucket's policy as it is once some keys are gone, and all keys that it has named.
 // A policy that this build cannot read stays as it is, for the masters to judge.
-func policyWithout(b *names.Bucket, gone func(key string) bool) (document string, keys []string) {
+func policyWithout(b *metadata.Bucket, gone func(key string) bool) (document string, keys []string) {
 	parsed, err := policy.Parse(b.Name, b.Policy)
 	if err != nil {
 		return b.Policy, nil
@@ -265,7 +265,7 @@ func policyWithout(b *names.Bucket, gone func(key string) bool) (document string
 }
 
 // changeSettings sends what differs between the present settings and the chosen ones.
-func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRef, present *names.Bucket, chosen names.Bucket) error {
+func (r *settingsRestore) changeSettings(ctx context.Context, ref metadata.BucketRef, present *metadata.Bucket, chosen metadata.Bucket) error {
 	if present.HasSettingsOf(&chosen) {
 		return nil
 	}
@@ -273,7 +273,7 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 	// The store may refuse these two, which must not keep the objects and the other settings from returning.
 	encryption, notifications := update.Encryption, update.Notifications
 	update.Encryption, update.Notifications = nil, nil
-	if err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: update}); err != nil {
+	if err := r.do(ctx, metadata.Command{Bucket: ref, UpdateBucket: update}); err != nil {
 		return err
 	}
 	if err := r.changeEncryption(ctx, ref, encryption); err != nil {
@@ -284,7 +284,7 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.keys)) {
 		if right := chosen.Grants[key]; right != present.Grants[key] && key != chosen.Owner {
-			if err := r.do(ctx, names.Command{Bucket: ref, Grant: &names.Grant{Key: key, Right: right}}); err != nil {
+			if err := r.do(ctx, metadata.Command{Bucket: ref, Grant: &metadata.Grant{Key: key, Right: right}}); err != nil {
 				return err
 			}
 		}
@@ -293,11 +293,11 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref names.BucketRe
 }
 
 // changeEncryption sets a bucket's encryption, unless chosen is nil. A store without a key refuses that.
-func (r *settingsRestore) changeEncryption(ctx context.Context, ref names.BucketRef, chosen *names.BucketEncryption) error {
+func (r *settingsRestore) changeEncryption(ctx context.Context, ref metadata.BucketRef, chosen *metadata.BucketEncryption) error {
 	if chosen == nil {
 		return nil
 	}
-	err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: &names.UpdateBucket{Encryption: chosen}})
+	err := r.do(ctx, metadata.Command{Bucket: ref, UpdateBucket: &metadata.UpdateBucket{Encryption: chosen}})
 	if s3error.CodeOf(err) != s3error.NotImplemented {
 		return err
 	}

@@ -8,35 +8,35 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/namestest"
-	"weedd/cluster/names/policy"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/names/s3rules"
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/keyring"
-	"weedd/cluster/s3/s3backup"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/data/keyring"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metatest"
+	"weedd/daemon/s3/upkeep/s3backup"
 )
 
 // everySetting gives the bucket photos each setting that there is.
-func everySetting() *names.UpdateBucket {
-	return &names.UpdateBucket{
+func everySetting() *metadata.UpdateBucket {
+	return &metadata.UpdateBucket{
 		ACL:           new(rights.PublicRead),
 		CORS:          &[]s3rules.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}}},
-		Tags:          &[]names.Pair{{Name: "team", Value: "a"}},
+		Tags:          &[]metadata.Pair{{Name: "team", Value: "a"}},
 		Owner:         new("ann"),
-		Versioning:    new(names.VersioningEnabled),
-		Lock:          &names.BucketLock{Mode: names.Governance, Days: 1},
-		Quota:         &names.Quota{Bytes: 1 << 30},
-		PublicAccess:  &names.PublicAccessChange{Block: &rights.PublicAccessBlock{IgnorePublicACLs: true}},
+		Versioning:    new(metadata.VersioningEnabled),
+		Lock:          &metadata.BucketLock{Mode: metadata.Governance, Days: 1},
+		Quota:         &metadata.Quota{Bytes: 1 << 30},
+		PublicAccess:  &metadata.PublicAccessChange{Block: &rights.PublicAccessBlock{IgnorePublicACLs: true}},
 		Policy:        new(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"}]}`),
 		Lifecycle:     &[]s3rules.LifecycleRule{{ID: "old", ExpireDays: 30}},
 		Ownership:     new(rights.BucketOwnerPreferred),
-		Website:       &names.Website{Index: "index.html"},
-		Encryption:    &names.BucketEncryption{Algorithm: names.AES256},
-		Notifications: &[]names.NotificationRule{{ID: "new", Target: "hook", Events: []string{"s3:ObjectCreated:*"}}},
-		Replica:       &names.ReplicaRole{Key: "bob"},
+		Website:       &metadata.Website{Index: "index.html"},
+		Encryption:    &metadata.BucketEncryption{Algorithm: metadata.AES256},
+		Notifications: &[]metadata.NotificationRule{{ID: "new", Target: "hook", Events: []string{"s3:ObjectCreated:*"}}},
+		Replica:       &metadata.ReplicaRole{Key: "bob"},
 	}
 }
 
@@ -44,10 +44,10 @@ func everySetting() *names.UpdateBucket {
 var madeAnew = []string{"ID", "Usage", "ActiveKey", "Folders", "Import"} // the mark of an import returns changed, and has tests of its own
 
 func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
-	a, ctx, photos := newArchive(t), t.Context(), names.BucketRef{Name: "photos"}
+	a, ctx, photos := newArchive(t), t.Context(), metadata.BucketRef{Name: "photos"}
 	keys, _ := seal.ParseKeys([]byte(strings.Repeat("ab", 32)))
-	encrypt := names.Command{UseKey: &names.UseKey{ID: keys.IDs()[0]}}
-	newStore := func(rows *namestest.Store, commands ...names.Command) emptyStore {
+	encrypt := metadata.Command{UseKey: &metadata.UseKey{ID: keys.IDs()[0]}}
+	newStore := func(rows *metatest.Store, commands ...metadata.Command) emptyStore {
 		store := emptyStore{metadata: keyring.SealSecrets(rows, func() *seal.Keys { return keys })}
 		for _, c := range commands {
 			_, err := store.Do(ctx, c)
@@ -56,28 +56,30 @@ func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 		return store
 	}
 	photosIn := func(store emptyStore) reflect.Value {
-		answer, err := store.Ask(ctx, names.Query{Bucket: photos, GetBucket: new(policy.GetBucketACL)})
+		answer, err := store.Ask(ctx, metadata.Query{Bucket: photos, GetBucket: new(policy.GetBucketACL)})
 		a.must(err)
 		return reflect.ValueOf(*answer.Bucket)
 	}
 
-	rows := namestest.New()
+	rows := metatest.New()
 	saved := photosIn(newStore(rows, encrypt,
-		names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "ann", AccessKey: "AKann", Secret: "secret-of-ann"}}},
-		names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "bob", AccessKey: "AKbob", Secret: "secret-of-bob"}}},
-		names.Command{PutTarget: &names.PutTarget{Target: names.Target{Name: "hook", Kind: names.Webhook, URL: "https://example.org", Secret: "hush"}}},
-		names.Command{Bucket: photos, CreateBucket: &names.CreateBucket{Region: "eu", Created: time.Unix(1, 0)}},
-		names.Command{Bucket: photos, Grant: &names.Grant{Key: "bob", Right: rights.Read}},
-		names.Command{Bucket: photos, UpdateBucket: everySetting()},
+		metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "ann", AccessKey: "AKann", Secret: "secret-of-ann"}}},
+		metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "bob", AccessKey: "AKbob", Secret: "secret-of-bob"}}},
+		metadata.Command{PutTarget: &metadata.PutTarget{Target: metadata.Target{Name: "hook", Kind: metadata.Webhook, URL: "https://example.org", Secret: "hush"}}},
+		metadata.Command{Bucket: photos, CreateBucket: &metadata.CreateBucket{Region: "eu", Created: time.Unix(1, 0)}},
+		metadata.Command{Bucket: photos, Grant: &metadata.Grant{Key: "bob", Right: rights.Read}},
+		metadata.Command{Bucket: photos, UpdateBucket: everySetting()},
 	))
-	sum, err := a.session.AddMetadata(ctx, func(w io.Writer) error { return names.Export(rows.Snapshot(), s3backup.NewMetadataEncoder(w).Encode) })
+	sum, err := a.session.AddMetadata(ctx, func(w io.Writer) error {
+		return metadata.Export(rows.Snapshot(), s3backup.NewMetadataEncoder(w).Encode)
+	})
 	a.must(err)
 
 	for _, opt := range []ObjectOptions{{}, {Overwrite: true}} { // the first adds what a bucket lacks, and the second replaces all
-		store := newStore(namestest.New(), encrypt)
+		store := newStore(metatest.New(), encrypt)
 		selection := &ObjectSelection{Keys: keys, dir: a.session.Dir, run: backup.Run{Metadata: &backup.Metadata{Store: "another", Sum: sum}}}
 		r := &objectRestore{store: patientStore{store}, selection: selection, opt: opt}
-		a.must(r.restoreAll(ctx, &names.Summary{Store: namestest.StoreID}, newObjectWriter(r.store, selection, opt, time.Time{})))
+		a.must(r.restoreAll(ctx, &metadata.Summary{Store: metatest.StoreID}, newObjectWriter(r.store, selection, opt, time.Time{})))
 		if !r.report.IsComplete() || r.report.OtherSettings != nil {
 			t.Errorf("the report is %+v", r.report)
 		}

@@ -5,32 +5,32 @@ import (
 	"fmt"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 // targets is what a restore knows of the targets of feeds.
 type targets struct {
-	wanted  bool                      // those that the store lacks return
-	present map[string]names.Target   // in the store, by name
-	added   map[string]bool           // by this restore
-	copies  map[string][]names.Target // the backup's mirrors and replicas, by the bucket for which they wait
+	wanted  bool                         // those that the store lacks return
+	present map[string]metadata.Target   // in the store, by name
+	added   map[string]bool              // by this restore
+	copies  map[string][]metadata.Target // the backup's mirrors and replicas, by the bucket for which they wait
 }
 
 // restoreWebhooks adds the backup's webhooks that the store lacks, since buckets' rules need them. Targets return
 // if the operator asks for keys, or if all of S3 is restored into another store.
 func (r *settingsRestore) restoreWebhooks(ctx context.Context) error {
-	stored, err := names.ListTargets(ctx, r.store)
+	stored, err := metadata.ListTargets(ctx, r.store)
 	if err != nil {
 		return err
 	}
 	r.targets.wanted = r.opt.Keys || r.selection.Scope.Bucket == "" && !r.sameStore
-	r.targets.present, r.targets.added, r.targets.copies = map[string]names.Target{}, map[string]bool{}, map[string][]names.Target{}
+	r.targets.present, r.targets.added, r.targets.copies = map[string]metadata.Target{}, map[string]bool{}, map[string][]metadata.Target{}
 	for _, t := range stored {
 		r.targets.present[t.Name] = t
 	}
-	return r.selection.Read(ctx, backup.Visitor{Target: func(t *names.Target) error {
+	return r.selection.Read(ctx, backup.Visitor{Target: func(t *metadata.Target) error {
 		if t.Kind.IsChosenByRules() {
 			return r.addTarget(ctx, *t)
 		}
@@ -50,7 +50,7 @@ func (r *settingsRestore) restoreCopies(ctx context.Context, bucket string) erro
 }
 
 // addTarget adds a target of the backup, paused (rule N21), unless the store has one of its name.
-func (r *settingsRestore) addTarget(ctx context.Context, t names.Target) (err error) {
+func (r *settingsRestore) addTarget(ctx context.Context, t metadata.Target) (err error) {
 	switch {
 	case r.targets.present[t.Name].Kind != "":
 		return nil
@@ -66,7 +66,7 @@ func (r *settingsRestore) addTarget(ctx context.Context, t names.Target) (err er
 		}
 		t.Sealed = ""
 	}
-	err = r.do(ctx, names.Command{PutTarget: &names.PutTarget{Target: t, Restored: true}})
+	err = r.do(ctx, metadata.Command{PutTarget: &metadata.PutTarget{Target: t, Restored: true}})
 	if err == nil || s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
 		r.targets.present[t.Name], r.targets.added[t.Name] = t, true
 		r.report.PausedTargets = withName(r.report.PausedTargets, t.Name)
@@ -85,7 +85,7 @@ func (r *settingsRestore) reportRefusal(what string, err error) error {
 }
 
 // withWebhooks returns those notification rules of a bucket whose webhooks the store has, and that it may choose.
-func (t *targets) withWebhooks(bucket string, rules []names.NotificationRule) (kept []names.NotificationRule) {
+func (t *targets) withWebhooks(bucket string, rules []metadata.NotificationRule) (kept []metadata.NotificationRule) {
 	for _, rule := range rules {
 		if hook := t.present[rule.Target]; hook.Kind.IsChosenByRules() && hook.Serves(bucket) {
 			kept = append(kept, rule)
@@ -96,7 +96,7 @@ func (t *targets) withWebhooks(bucket string, rules []names.NotificationRule) (k
 
 // chooseNotifications returns the present rules of a bucket, and the saved ones of the webhooks that have returned. A
 // new bucket without rules gets all.
-func (t *targets) chooseNotifications(present, saved []names.NotificationRule, isNew bool) []names.NotificationRule {
+func (t *targets) chooseNotifications(present, saved []metadata.NotificationRule, isNew bool) []metadata.NotificationRule {
 	chosen := slices.Clone(present)
 	for _, rule := range saved {
 		if isNew && len(present) == 0 || t.added[rule.Target] {
@@ -106,19 +106,19 @@ func (t *targets) chooseNotifications(present, saved []names.NotificationRule, i
 	return chosen
 }
 
-func (r *settingsRestore) changeNotifications(ctx context.Context, ref names.BucketRef, chosen *[]names.NotificationRule) error {
+func (r *settingsRestore) changeNotifications(ctx context.Context, ref metadata.BucketRef, chosen *[]metadata.NotificationRule) error {
 	if chosen == nil {
 		return nil
 	}
-	err := r.do(ctx, names.Command{Bucket: ref, UpdateBucket: &names.UpdateBucket{Notifications: chosen}})
+	err := r.do(ctx, metadata.Command{Bucket: ref, UpdateBucket: &metadata.UpdateBucket{Notifications: chosen}})
 	return r.reportRefusal("a notification rule of bucket "+ref.Name, err)
 }
 
 // reportPaused adds the mirrors and replicas that the restored objects have paused.
 func (r *settingsRestore) reportPaused(ctx context.Context) error {
-	stored, err := names.ListTargets(ctx, r.store)
+	stored, err := metadata.ListTargets(ctx, r.store)
 	for _, t := range stored {
-		if t.Feed.Paused == names.PausedAfterRestore {
+		if t.Feed.Paused == metadata.PausedAfterRestore {
 			r.report.PausedTargets = withName(r.report.PausedTargets, t.Name)
 		}
 	}

@@ -4,24 +4,24 @@ import (
 	"context"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 // uploadMark is the metadata of the uploads that restores make. Their objects get the backup's instead.
-var uploadMark = names.Pair{Name: "weedd-restore", Value: "unfinished"}
+var uploadMark = metadata.Pair{Name: "weedd-restore", Value: "unfinished"}
 
 // restoreUpload is the multipart upload by which an object keeps the boundaries of its parts.
 type restoreUpload struct {
-	store  names.Store
-	bucket names.BucketRef
+	store  metadata.Store
+	bucket metadata.BucketRef
 	object *backup.Object
 }
 
 // open returns an upload that an interrupted restore has left, with the contents of its parts by
 // number, or else a new one.
-func (u restoreUpload) open(ctx context.Context) (id string, stored map[int]names.ContentID, err error) {
+func (u restoreUpload) open(ctx context.Context) (id string, stored map[int]metadata.ContentID, err error) {
 	left, err := u.list(ctx)
 	if err != nil {
 		return "", nil, err
@@ -32,22 +32,22 @@ func (u restoreUpload) open(ctx context.Context) (id string, stored map[int]name
 			return ref.ID, stored, err
 		}
 	}
-	create := &names.CreateUpload{Key: u.object.Key, Meta: names.Meta{User: []names.Pair{uploadMark}}}
-	result, err := u.store.Do(ctx, names.Command{Bucket: u.bucket, CreateUpload: create})
+	create := &metadata.CreateUpload{Key: u.object.Key, Meta: metadata.Meta{User: []metadata.Pair{uploadMark}}}
+	result, err := u.store.Do(ctx, metadata.Command{Bucket: u.bucket, CreateUpload: create})
 	return result.UploadID, nil, err
 }
 
 // list returns the open uploads that restores have begun for the key. They have no owner, because
 // an admin made them, and carry uploadMark.
-func (u restoreUpload) list(ctx context.Context) (refs []names.UploadRef, err error) {
+func (u restoreUpload) list(ctx context.Context) (refs []metadata.UploadRef, err error) {
 	key := u.object.Key
-	answer, err := u.store.Ask(ctx, names.Query{Bucket: u.bucket, ListUploads: &names.ListUploads{Page: names.Page{Prefix: key, Limit: names.MaxPage}}})
+	answer, err := u.store.Ask(ctx, metadata.Query{Bucket: u.bucket, ListUploads: &metadata.ListUploads{Page: metadata.Page{Prefix: key, Limit: metadata.MaxPage}}})
 	for _, listed := range answer.Uploads {
 		if listed.Key != key || listed.Owner != "" {
 			continue
 		}
-		ref := names.UploadRef{Key: key, ID: listed.ID}
-		switch whole, err := u.store.Ask(ctx, names.Query{Bucket: u.bucket, GetUpload: &ref}); {
+		ref := metadata.UploadRef{Key: key, ID: listed.ID}
+		switch whole, err := u.store.Ask(ctx, metadata.Query{Bucket: u.bucket, GetUpload: &ref}); {
 		case s3error.CodeOf(err) == s3error.NoSuchUpload:
 		case err != nil:
 			return nil, err
@@ -59,10 +59,10 @@ func (u restoreUpload) list(ctx context.Context) (refs []names.UploadRef, err er
 }
 
 // storedParts returns the contents of an upload's parts, and nil if one of them is not of the object.
-func (u restoreUpload) storedParts(ctx context.Context, ref names.UploadRef) (map[int]names.ContentID, error) {
-	stored, wanted := map[int]names.ContentID{}, u.object.Parts
-	for page := (names.ListParts{Upload: ref, Limit: names.MaxPage}); ; {
-		answer, err := u.store.Ask(ctx, names.Query{Bucket: u.bucket, ListParts: &page})
+func (u restoreUpload) storedParts(ctx context.Context, ref metadata.UploadRef) (map[int]metadata.ContentID, error) {
+	stored, wanted := map[int]metadata.ContentID{}, u.object.Parts
+	for page := (metadata.ListParts{Upload: ref, Limit: metadata.MaxPage}); ; {
+		answer, err := u.store.Ask(ctx, metadata.Query{Bucket: u.bucket, ListParts: &page})
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (u restoreUpload) storedParts(ctx context.Context, ref names.UploadRef) (ma
 	}
 }
 
-func isSamePart(a, b names.Part) bool {
+func isSamePart(a, b metadata.Part) bool {
 	return a.Number == b.Number && a.Size == b.Size && a.MD5 == b.MD5 && a.Checksum.Algorithm == b.Checksum.Algorithm
 }
 
@@ -89,7 +89,7 @@ func isSamePart(a, b names.Part) bool {
 func (u restoreUpload) abortAll(ctx context.Context) error {
 	left, err := u.list(ctx)
 	for _, ref := range left {
-		if _, err := u.store.Do(ctx, names.Command{Bucket: u.bucket, AbortUpload: &ref}); err != nil && s3error.CodeOf(err) != s3error.NoSuchUpload {
+		if _, err := u.store.Do(ctx, metadata.Command{Bucket: u.bucket, AbortUpload: &ref}); err != nil && s3error.CodeOf(err) != s3error.NoSuchUpload {
 			return err
 		}
 	}

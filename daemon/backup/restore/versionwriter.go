@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 // versionWriter writes single versions into a bucket that has or had versioning. It adds those that
@@ -24,11 +24,11 @@ var errOtherNullVersion = s3error.New(s3error.PreconditionFailed, "the bucket ha
 // now is not.
 func (w versionWriter) restore(ctx context.Context, saved *backup.Object) (FileState, error) {
 	o := *saved
-	o.Version = cmp.Or(o.Version, names.NullVersion) // it was saved before the bucket got versioning
+	o.Version = cmp.Or(o.Version, metadata.NullVersion) // it was saved before the bucket got versioning
 	if o.DeleteMarker {
 		return w.restoreMarker(ctx, &o)
 	}
-	var old *names.Object
+	var old *metadata.Object
 	var err error
 	if w.bucket.hadObjects {
 		if old, err = w.objects.present(ctx, w.bucket.ref, o.Key, o.Version); err != nil {
@@ -36,7 +36,7 @@ func (w versionWriter) restore(ctx context.Context, saved *backup.Object) (FileS
 		}
 	}
 	// Only a null version can differ. It is replaced where a client's write would replace it.
-	mayReplace := o.IsCurrent() && w.bucket.versioning == names.VersioningSuspended
+	mayReplace := o.IsCurrent() && w.bucket.versioning == metadata.VersioningSuspended
 	state, err := w.objects.restore(ctx, w.bucket.ref, &o, old, mayReplace)
 	switch {
 	case err != nil:
@@ -52,8 +52,8 @@ func (w versionWriter) restore(ctx context.Context, saved *backup.Object) (FileS
 // restoreMarker adds a delete marker, unless the key has a version of its id. So it deletes nothing.
 func (w versionWriter) restoreMarker(ctx context.Context, o *backup.Object) (FileState, error) {
 	if w.bucket.hadObjects {
-		_, err := w.objects.store.Ask(ctx, names.Query{Bucket: w.bucket.ref, GetObject: &names.GetObject{Key: o.Key, Version: o.Version, Only: &names.Span{}}})
-		if err == nil || names.MarkerOf(err) != "" {
+		_, err := w.objects.store.Ask(ctx, metadata.Query{Bucket: w.bucket.ref, GetObject: &metadata.GetObject{Key: o.Key, Version: o.Version, Only: &metadata.Span{}}})
+		if err == nil || metadata.MarkerOf(err) != "" {
 			return FileUnchanged, nil
 		} else if s3error.CodeOf(err) != s3error.NoSuchVersion {
 			return "", err
@@ -65,8 +65,8 @@ func (w versionWriter) restoreMarker(ctx context.Context, o *backup.Object) (Fil
 	if w.objects.opt.DryRun {
 		return FileRestored, nil
 	}
-	marker := &names.RestoreObject{Object: o.Object, Condition: names.Condition{IfNoneMatch: "*"}}
-	_, err := w.objects.store.Do(ctx, names.Command{Bucket: w.bucket.ref, RestoreObject: marker})
+	marker := &metadata.RestoreObject{Object: o.Object, Condition: metadata.Condition{IfNoneMatch: "*"}}
+	_, err := w.objects.store.Do(ctx, metadata.Command{Bucket: w.bucket.ref, RestoreObject: marker})
 	if s3error.CodeOf(err) == s3error.PreconditionFailed {
 		return FileUnchanged, nil
 	}
@@ -112,7 +112,7 @@ func (w versionWriter) makeCurrent(ctx context.Context, o *backup.Object, state 
 
 // repairCopy repairs the version that is a copy of o. state is the result of restoring o itself,
 // and stays the result if that has changed anything.
-func (w versionWriter) repairCopy(ctx context.Context, o *backup.Object, version names.VersionID, state FileState) (FileState, error) {
+func (w versionWriter) repairCopy(ctx context.Context, o *backup.Object, version metadata.VersionID, state FileState) (FileState, error) {
 	progress := &countedProgress{Progress: w.objects.opt.Progress}
 	defer progress.takeBack() // the bytes of o were counted once
 	copyState, err := w.objects.repair(ctx, w.bucket.ref, o, version, progress)
@@ -123,12 +123,12 @@ func (w versionWriter) repairCopy(ctx context.Context, o *backup.Object, version
 }
 
 // latest returns the newest version or delete marker of a key, or nil.
-func (w versionWriter) latest(ctx context.Context, key string) (*names.Object, error) {
+func (w versionWriter) latest(ctx context.Context, key string) (*metadata.Object, error) {
 	current, err := w.objects.present(ctx, w.bucket.ref, key, "")
 	if current != nil || err != nil {
 		return current, err
 	}
-	answer, err := w.objects.store.Ask(ctx, names.Query{Bucket: w.bucket.ref, ListVersions: &names.ListVersions{Page: names.Page{Prefix: key, Limit: 1}}})
+	answer, err := w.objects.store.Ask(ctx, metadata.Query{Bucket: w.bucket.ref, ListVersions: &metadata.ListVersions{Page: metadata.Page{Prefix: key, Limit: 1}}})
 	if len(answer.Objects) == 0 || answer.Objects[0].Key != key {
 		return nil, err
 	}
@@ -137,18 +137,18 @@ func (w versionWriter) latest(ctx context.Context, key string) (*names.Object, e
 
 // isAbove reports whether present, which may be nil, is a newer version than saved. Ids sort as their
 // versions do.
-func isAbove(present, saved *names.Object) bool {
+func isAbove(present, saved *metadata.Object) bool {
 	switch {
 	case present == nil:
 		return false
-	case saved.Version == names.NullVersion && saved.Place == "":
+	case saved.Version == metadata.NullVersion && saved.Place == "":
 		return !isSameObject(present, saved) && !present.Modified.Before(saved.Modified)
 	}
 	return !isSameObject(present, saved) && cmp.Or(present.Place, present.Version) > cmp.Or(saved.Place, saved.Version)
 }
 
 // isCopy reports whether present, which may be nil, differs from saved only in its time, id and lock.
-func isCopy(present, saved *names.Object) bool {
+func isCopy(present, saved *metadata.Object) bool {
 	if present == nil || present.ETag != saved.ETag || present.Size != saved.Size {
 		return false
 	}
@@ -157,10 +157,10 @@ func isCopy(present, saved *names.Object) bool {
 }
 
 // addCopy writes o as a new version, if latest still is the newest.
-func (w versionWriter) addCopy(ctx context.Context, o backup.Object, latest *names.Object) error {
-	condition := names.Condition{IfNoneMatch: "*"}
+func (w versionWriter) addCopy(ctx context.Context, o backup.Object, latest *metadata.Object) error {
+	condition := metadata.Condition{IfNoneMatch: "*"}
 	if latest != nil && !latest.DeleteMarker {
-		condition = names.Condition{IfMatch: latest.ETag, Modified: &latest.Modified}
+		condition = metadata.Condition{IfMatch: latest.ETag, Modified: &latest.Modified}
 	}
 	o.Version, o.Place, o.Modified = "", "", time.Time{}
 	progress := &countedProgress{Progress: w.objects.opt.Progress}

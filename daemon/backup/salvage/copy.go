@@ -6,14 +6,14 @@ import (
 	"io"
 	"strings"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 )
 
 // Store is the names and the blobs, as s3salvage.Client documents them. Safe for concurrent use.
 type Store interface {
-	names.Store
-	Read(ctx context.Context, w io.Writer, blobs []names.Blob) error
-	Copy(ctx context.Context, c names.Command) error
+	metadata.Store
+	Read(ctx context.Context, w io.Writer, blobs []metadata.Blob) error
+	Copy(ctx context.Context, c metadata.Command) error
 }
 
 // Target is where objects are copied to. Safe for concurrent use.

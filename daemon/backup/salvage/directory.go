@@ -16,8 +16,8 @@ import (
 	"sync"
 	"syscall"
 
-	"weedd/cluster/names"
 	"weedd/daemon/admin"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 )
@@ -153,7 +153,7 @@ func (d *directory) download(ctx context.Context, w io.Writer, o *Object, progre
 			var err error
 			for range maxAttempts {
 				data.Reset()
-				err = d.store.Read(ctx, &data, []names.Blob{blob})
+				err = d.store.Read(ctx, &data, []metadata.Blob{blob})
 				// The client goes on to other masters only until the first byte. So a read that broke off later is repeated here.
 				if !errors.Is(err, admin.ErrNoMaster) || data.Len() == 0 {
 					break

@@ -14,10 +14,10 @@ import (
 	"slices"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/blobs"
 	"weedd/daemon/admin"
+	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )
@@ -26,7 +26,7 @@ import (
 type Source struct {
 	Inventory cluster.Inventory
 	Lists     func(cluster.NodeID) bulk.Lists
-	Metadata  names.Store // it is not asked unless Inventory has a store
+	Metadata  metadata.Store // it is not asked unless Inventory has a store
 }
 
 // Volumes returns the volumes of all stores.
@@ -46,7 +46,7 @@ type Found struct {
 // piece is a blob without a name.
 type piece struct {
 	blobs.Label
-	blob       names.Blob
+	blob       metadata.Blob
 	collection string
 	appended   int64 // nanoseconds since 1970
 }
@@ -100,7 +100,7 @@ func (f *search) searchVolume(ctx context.Context, v cluster.InventoryVolume) er
 		}
 		for i, file := range page.Files {
 			if unnamed[ids[i].Key] {
-				f.add(piece{blob: names.Blob{ID: ids[i], Size: file.Size}, collection: collection}, file.Fault, page.Pairs[i])
+				f.add(piece{blob: metadata.Blob{ID: ids[i], Size: file.Size}, collection: collection}, file.Fault, page.Pairs[i])
 			}
 		}
 		from = page.Next
@@ -117,7 +117,7 @@ func (f *search) add(p piece, fault bulk.Fault, pairs bulk.Pairs) {
 	switch {
 	case fault != "":
 		f.problems = append(f.problems, fmt.Sprintf("blob %s is %s, and its object is not known", p.blob.ID, fault))
-	case err != nil || names.CheckBucketName(p.Bucket) != nil || names.CheckKey(p.Key) != nil:
+	case err != nil || metadata.CheckBucketName(p.Bucket) != nil || metadata.CheckKey(p.Key) != nil:
 		f.problems = append(f.problems, fmt.Sprintf("blob %s has a damaged label, so its object is not known", p.blob.ID))
 	default:
 		p.appended = pairs.AppendedAt
@@ -161,7 +161,7 @@ func (f *search) unnamed(ctx context.Context, collection string, ids []volume.Fi
 		keys[i] = id.Key
 	}
 	if store := f.Inventory.Store; len(ids) > 0 && store != "" && collection == volume.ReservedCollection(store) {
-		a, err := f.Metadata.Ask(ctx, names.Query{Unnamed: &names.Unnamed{Volume: ids[0].Volume, Keys: keys}})
+		a, err := f.Metadata.Ask(ctx, metadata.Query{Unnamed: &metadata.Unnamed{Volume: ids[0].Volume, Keys: keys}})
 		if err != nil {
 			return nil, fmt.Errorf("ask the names which blobs they know; weedd status says what they wait for: %w", err)
 		}

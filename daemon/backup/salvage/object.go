@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 )
 
 // Object is what one upload has left.
@@ -32,7 +32,7 @@ type Object struct {
 // content is what one request has stored.
 type content struct {
 	part     int
-	blobs    []names.Blob
+	blobs    []metadata.Blob
 	size     int64
 	appended int64 // of its latest blob
 	complete bool

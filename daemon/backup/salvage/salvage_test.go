@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )
@@ -34,11 +34,11 @@ func (n node) ListFiles(_ context.Context, id volume.ID, q bulk.ListQuery) (bulk
 
 // lateMetadata knows no blob at the first query, and all from then on.
 type lateMetadata struct {
-	names.Store
+	metadata.Store
 	asked bool
 }
 
-func (n *lateMetadata) Ask(_ context.Context, q names.Query) (a names.Answer, err error) {
+func (n *lateMetadata) Ask(_ context.Context, q metadata.Query) (a metadata.Answer, err error) {
 	if !n.asked {
 		a.Unnamed = q.Unnamed.Keys
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/s3salvage"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3salvage"
 )
 
 // CheckKeys returns the encryption keys that objects are sealed with, sorted into those that the master has and those
@@ -21,7 +21,7 @@ func CheckKeys(ctx context.Context, store Store, objects []Object) (present, mis
 				continue
 			}
 			tried[b.Seal.Key] = true
-			err := store.Read(ctx, io.Discard, []names.Blob{b})
+			err := store.Read(ctx, io.Discard, []metadata.Blob{b})
 			switch _, isMissing := errors.AsType[*seal.MissingKeyError](err); {
 			case isMissing:
 				missing = append(missing, b.Seal.Key)

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/cluster/names/seal"
 	"weedd/daemon/backup"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/data/seal"
 	"weedd/volume"
 )
 

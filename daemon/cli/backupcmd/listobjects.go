@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"weedd/cluster/names"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/filelist"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/bulk"
 )
 
@@ -20,7 +20,7 @@ func (l listing) buckets(ctx context.Context) (all []filelist.Collection, proble
 		return nil, nil, err
 	}
 	defer s.Close()
-	err = s.Read(ctx, backup.Visitor{Bucket: func(b *names.Bucket) error {
+	err = s.Read(ctx, backup.Visitor{Bucket: func(b *metadata.Bucket) error {
 		all = append(all, filelist.Collection{Name: backup.URL(b.Name, ""), Files: uint64(b.Usage.Objects), Bytes: b.Usage.Bytes})
 		return nil
 	}})

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/keyring"
 	"weedd/daemon/backup"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/data/keyring"
+	"weedd/daemon/s3/data/seal"
 )
 
 // parseLostKeys reads --accept-lost-key. Its error does not quote the text, which may be a key.

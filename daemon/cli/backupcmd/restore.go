@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/cluster/names/seal"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/data/seal"
 	"weedd/volume"
 )
 

@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/cluster/s3/collector"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/s3backup"
-	"weedd/cluster/s3/s3restore"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/upkeep/collector"
+	"weedd/daemon/s3/upkeep/s3admin"
+	"weedd/daemon/s3/upkeep/s3backup"
+	"weedd/daemon/s3/upkeep/s3restore"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )

@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/seal"
-	"weedd/cluster/s3/keyring"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/data/keyring"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
 
@@ -96,7 +96,7 @@ func (c objectsCommand) unlock(s *restore.ObjectSelection) error {
 	if err != nil || c.opt.decrypt || !slices.ContainsFunc(s.EncryptionKeys, s.Keys.Has) {
 		return err
 	}
-	answer, err := c.cluster.S3().Ask(c.cmd.Context(), names.Query{Summary: new(struct{})})
+	answer, err := c.cluster.S3().Ask(c.cmd.Context(), metadata.Query{Summary: new(struct{})})
 	if err == nil && !answer.Summary.ActiveKey.IsZero() {
 		return nil
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/cluster/s3/s3restore"
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/upkeep/s3restore"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )

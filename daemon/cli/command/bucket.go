@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/s3admin"
 	"weedd/cluster/summary"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/volume"
 )
 
@@ -29,7 +29,7 @@ func BucketName(given string) string {
 	if scope, err := backup.ParseURL(given); err == nil {
 		return scope.Bucket
 	}
-	if names.CheckBucketName(given) != nil {
+	if metadata.CheckBucketName(given) != nil {
 		return ""
 	}
 	return given

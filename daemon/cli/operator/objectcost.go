@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/collector"
-	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/upkeep/collector"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/volume"
 )
 

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/backup"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/volume/bulk"
 )
 
@@ -45,9 +45,9 @@ func isNoBucket(err error) bool {
 }
 
 func (s clusterSource) objectsOf(ctx context.Context, bucket, prefix string, filter bulk.Filter, emit func(bulk.Page) error) error {
-	next := names.Page{Prefix: prefix, Limit: names.MaxPage}
+	next := metadata.Page{Prefix: prefix, Limit: metadata.MaxPage}
 	for {
-		answer, err := s.cluster.S3().Ask(ctx, names.Query{Bucket: names.BucketRef{Name: bucket}, ListObjects: &next})
+		answer, err := s.cluster.S3().Ask(ctx, metadata.Query{Bucket: metadata.BucketRef{Name: bucket}, ListObjects: &next})
 		if err != nil {
 			return err
 		}

@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/collector"
-	"weedd/cluster/s3/lifecycle"
-	"weedd/cluster/s3/objects"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/secondsite"
+	"weedd/daemon/s3/api/objects"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/secondsite"
+	"weedd/daemon/s3/upkeep/collector"
+	"weedd/daemon/s3/upkeep/lifecycle"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/bulk"
 	"weedd/volume/chunked"
@@ -93,10 +93,10 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 }
 
 // callForWarnings shows a policy that an earlier release may have stored, and that no route accepts.
-func callForWarnings(master caller, store names.Store) {
-	idle := names.KeyPolicy{Name: "idle", Text: `{"Statement":{"Effect":"Deny","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::photos"}}`}
+func callForWarnings(master caller, store metadata.Store) {
+	idle := metadata.KeyPolicy{Name: "idle", Text: `{"Statement":{"Effect":"Deny","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::photos"}}`}
 	master.call(200, "POST /cluster/s3/keys", `{"action":"add","name":"old","access_key":"OLD","secret":"long-enough"}`)
-	if _, err := store.Do(master.t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutKeyPolicy: &names.PutKeyPolicy{Key: "old", Policy: idle}}); err != nil {
+	if _, err := store.Do(master.t.Context(), metadata.Command{Caller: metadata.Caller{Admin: true}, PutKeyPolicy: &metadata.PutKeyPolicy{Key: "old", Policy: idle}}); err != nil {
 		master.t.Fatal(err)
 	}
 	master.call(200, "POST /cluster/s3/key-policies", `{"action":"show","key":"old"}`)

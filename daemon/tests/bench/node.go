@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

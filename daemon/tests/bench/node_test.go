@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/probe"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

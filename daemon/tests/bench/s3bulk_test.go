@@ -19,32 +19,32 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/namestest"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metatest"
 )
 
-// bulkLoad adds the objects with numbers from first up to end to the rows in dir. names.Apply makes
+// bulkLoad adds the objects with numbers from first up to end to the rows in dir. metadata.Apply makes
 // their rows, and Pebble ingests them as one level. That needs 420 bytes of memory for each object,
 // and a fraction of the time that the log would take.
 func bulkLoad(b *testing.B, dir, store string, first, end int) {
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
 	opts := &pebble.Options{DisableWAL: true, DisableAutomaticCompactions: true, ErrorIfNotExists: true}
-	opts.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // as in package namedb
+	opts.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // as in package metadb
 	opts.EnsureDefaults()
 	db, err := pebble.Open(dir, opts)
 	must(b, err)
 	defer func() { must(b, db.Close()) }()
-	rows := &bulkRows{Table: new(namestest.Table), groups: map[string]*[]byte{}}
+	rows := &bulkRows{Table: new(metatest.Table), groups: map[string]*[]byte{}}
 	state, err := db.NewIter(&pebble.IterOptions{UpperBound: []byte("c")}) // the state, the keys and the buckets
 	must(b, err)
 	for state.First(); state.Valid(); state.Next() {
 		rows.Table.Set(bytes.Clone(state.Key()), bytes.Clone(state.Value()))
 	}
 	must(b, state.Close())
-	index, err := names.Applied(rows)
+	index, err := metadata.Applied(rows)
 	must(b, err)
 	for i := first; i < end; i, index = i+objectsPerEntry, index+1 {
-		outcomes, err := names.Apply(rows, index+1, putEntry(store, index, i, end))
+		outcomes, err := metadata.Apply(rows, index+1, putEntry(store, index, i, end))
 		must(b, err)
 		mustSucceed(b, outcomes)
 		if (i-first)%1_000_000 == 0 {
@@ -61,10 +61,10 @@ func bulkLoad(b *testing.B, dir, store string, first, end int) {
 	must(b, db.Flush())
 }
 
-// bulkRows is a names.Batch that collects the rows of new objects, and cannot read them back.
+// bulkRows is a metadata.Batch that collects the rows of new objects, and cannot read them back.
 type bulkRows struct {
-	*namestest.Table                    // the other rows
-	groups           map[string]*[]byte // by a prefix of their keys; each row is two lengths, key and value
+	*metatest.Table                    // the other rows
+	groups          map[string]*[]byte // by a prefix of their keys; each row is two lengths, key and value
 }
 
 func (r *bulkRows) Set(key, value []byte) {

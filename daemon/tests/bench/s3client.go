@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

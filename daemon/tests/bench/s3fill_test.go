@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"weedd/cluster/consensus"
-	"weedd/cluster/names"
-	"weedd/cluster/names/namedb"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metadb"
 	"weedd/volume"
 	"weedd/volume/base/testkit"
 )
@@ -99,7 +99,7 @@ func fillMetadata(b *testing.B, n *benchNode, keys int) {
 	dir := members[0]
 	store, _, _ := strings.Cut(filepath.Base(filepath.Dir(dir)), "-")
 	checkpoint := func() { // the rows get the whole log, and a new log begins after them
-		_, err := namedb.Recover(dir, n.Internal)
+		_, err := metadb.Recover(dir, n.Internal)
 		must(b, err)
 	}
 	next := uploadedObjects
@@ -119,16 +119,16 @@ func fillMetadata(b *testing.B, n *benchNode, keys int) {
 func propose(b *testing.B, dir, store string, first, end int) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(b, err)
-	db, group, err := namedb.Open(consensus.Options{
+	db, group, err := metadb.Open(consensus.Options{
 		Dir: dir, Advertise: listener.Addr().String(), Listener: listener, Log: slog.New(slog.DiscardHandler),
-	}, namedb.UsualCaches)
+	}, metadb.UsualCaches)
 	must(b, err)
 	defer func() { must(b, group.Close()) }()
 	testkit.AwaitTrue(b, "the member leads", group.Leading)
 	for i := first; i < end; i += objectsPerEntry {
-		result, err := group.Propose(b.Context(), 1, names.Encode(putEntry(store, db.Index(), i, end)))
+		result, err := group.Propose(b.Context(), 1, metadata.Encode(putEntry(store, db.Index(), i, end)))
 		must(b, err)
-		outcomes, ok := result.([]names.Outcome)
+		outcomes, ok := result.([]metadata.Outcome)
 		if !ok {
 			b.Fatal(result)
 		}
@@ -137,7 +137,7 @@ func propose(b *testing.B, dir, store string, first, end int) {
 	fmt.Printf("%s: %d keys take %d MiB\n", time.Now().Format(time.TimeOnly), end, db.Size()>>20)
 }
 
-func mustSucceed(b *testing.B, outcomes []names.Outcome) {
+func mustSucceed(b *testing.B, outcomes []metadata.Outcome) {
 	for _, o := range outcomes {
 		if err := o.Err(); err != nil {
 			b.Fatal(err)
@@ -146,8 +146,8 @@ func mustSucceed(b *testing.B, outcomes []names.Outcome) {
 }
 
 // putEntry returns the entry that follows a log index, and adds objects from number first on.
-func putEntry(store string, after uint64, first, end int) names.Entry {
-	e := names.Entry{Store: store, Now: time.Now(), Commands: make([]names.Command, min(objectsPerEntry, end-first))}
+func putEntry(store string, after uint64, first, end int) metadata.Entry {
+	e := metadata.Entry{Store: store, Now: time.Now(), Commands: make([]metadata.Command, min(objectsPerEntry, end-first))}
 	for i := range e.Commands {
 		e.Commands[i] = putCommand(first + i)
 		e.Commands[i].Store, e.Commands[i].After = store, after
@@ -156,16 +156,16 @@ func putEntry(store string, after uint64, first, end int) names.Entry {
 }
 
 // putCommand returns what a gateway would send for an object. Its blob is in a volume that does not exist.
-func putCommand(i int) names.Command {
-	put := &names.PutObject{Key: objectKey(i), Meta: names.Meta{Headers: []names.Pair{{Name: "Content-Type", Value: "image/jpeg"}}}}
+func putCommand(i int) metadata.Command {
+	put := &metadata.PutObject{Key: objectKey(i), Meta: metadata.Meta{Headers: []metadata.Pair{{Name: "Content-Type", Value: "image/jpeg"}}}}
 	put.Content.MD5 = random16()
 	sum := random16()
-	put.Content.Checksum = names.Checksum{Algorithm: "CRC64NVME", Sum: sum[:8]}
+	put.Content.Checksum = metadata.Checksum{Algorithm: "CRC64NVME", Sum: sum[:8]}
 	if i%emptyEvery != 0 {
 		id := volume.FileID{Volume: volume.ID(1000 + i/1_000_000*6 + rand.IntN(6)), Key: volume.Key(i), Cookie: volume.Cookie(rand.Uint32())}
-		put.Content.Blobs = []names.Blob{{ID: id, Size: 1 + rand.Int64N(400_000)}}
+		put.Content.Blobs = []metadata.Blob{{ID: id, Size: 1 + rand.Int64N(400_000)}}
 	}
-	return names.Command{Request: random16(), Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: s3Bucket}, PutObject: put}
+	return metadata.Command{Request: random16(), Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: s3Bucket}, PutObject: put}
 }
 
 func random16() (b [16]byte) {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/base/testkit"
 )
 
@@ -37,7 +37,7 @@ func BenchmarkLargeObject(b *testing.B) {
 	}
 	n := newBenchNode(b, scratchDir(b, dir), at, nil, settings...)
 	n.createBucket()
-	parts, contents := *sizeGiB<<30/partSize, partContents(content(partSize+names.MaxParts))
+	parts, contents := *sizeGiB<<30/partSize, partContents(content(partSize+metadata.MaxParts))
 	began := time.Now()
 	n.uploadParts("/large", parts, contents)
 	uploading := n.cpu()

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/base/testkit"
 )
 
@@ -21,7 +21,7 @@ func BenchmarkRewind(b *testing.B) {
 	_, err := n.call(http.MethodPut, "?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
 	must(b, err)
 	n.send(16, *sizeWrites, n.putSmall)
-	n.uploadParts("/large", *sizeGiB<<30/partSize, content(partSize+names.MaxParts))
+	n.uploadParts("/large", *sizeGiB<<30/partSize, content(partSize+metadata.MaxParts))
 	describeLarge := func() string {
 		res, err := testkit.Do(benchClient, n.request(http.MethodHead, "/large", nil))
 		must(b, err)

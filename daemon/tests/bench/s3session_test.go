@@ -13,7 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

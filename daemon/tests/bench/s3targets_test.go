@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"weedd/cluster/s3/s3admin"
 	"weedd/daemon/probe"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/volume/base/testkit"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/policy"
 	"weedd/daemon/cli"
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -50,12 +50,12 @@ func (l *vaultLab) makeObsoleteBackup() (said string) {
 	return said + l.inVault(0, "backup URL MASTER")
 }
 
-func (l *vaultLab) usage() names.Usage {
-	return l.vault.ask(names.Query{Bucket: names.BucketRef{Name: "photos"}, GetBucket: new(policy.GetBucketACL)}).Bucket.Usage
+func (l *vaultLab) usage() metadata.Usage {
+	return l.vault.ask(metadata.Query{Bucket: metadata.BucketRef{Name: "photos"}, GetBucket: new(policy.GetBucketACL)}).Bucket.Usage
 }
 
-func (l *vaultLab) setQuota(q names.Quota) {
-	l.vault.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, UpdateBucket: &names.UpdateBucket{Quota: &q}})
+func (l *vaultLab) setQuota(q metadata.Quota) {
+	l.vault.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, UpdateBucket: &metadata.UpdateBucket{Quota: &q}})
 }
 
 // advisedIn returns the command that a text advises, without the program's name. It begins with these words.
@@ -73,21 +73,21 @@ func TestAPruneMakesRoomInAFullBucket(t *testing.T) {
 		l := newVaultLab(t)
 		l.makeObsoleteBackup()
 		full := l.usage()
-		l.setQuota(names.Quota{Objects: full.Objects})
+		l.setQuota(metadata.Quota{Objects: full.Objects})
 		l.inVault(1, "backup prune URL --keep-last 1", "too full even for an empty lock", "raise its quota")
 		if now := l.usage(); now != full {
 			t.Fatalf("a prune without its lock has changed the bucket from %+v to %+v", full, now)
 		}
 
-		l.setQuota(names.Quota{Bytes: full.Bytes - 1})
+		l.setQuota(metadata.Quota{Bytes: full.Bytes - 1})
 		l.put("", 50_000)
 		said := l.inVault(1, "backup URL MASTER", "the bucket is full")
 		l.inVault(0, advisedIn(t, said, "backup prune"), "removed 1 backup of 2")
 		l.inVault(0, "backup URL MASTER")
 
-		l.setQuota(names.Quota{})
+		l.setQuota(metadata.Quota{})
 		l.makeObsoleteBackup()
-		l.setQuota(names.Quota{Bytes: l.usage().Bytes})
+		l.setQuota(metadata.Quota{Bytes: l.usage().Bytes})
 		l.put("", 50_000)
 		l.inVault(1, "backup URL MASTER --keep-last 1", "the bucket is full", "removed 3 backups of 4") // as the timer does
 		l.inVault(0, "backup URL MASTER --keep-last 1")

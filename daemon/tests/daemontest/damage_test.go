@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -236,10 +236,10 @@ func TestALockedObjectThatIsDamagedOnItsLastCopyCostsNoOtherAndIsRestored(t *tes
 		l := startBlobLab(t, threeFullNodes, func(cfg *config.Config) { cfg.Master.DefaultReplication, cfg.Master.WritableVolumes = 2, 1 })
 		n, d, h := l.Nodes[0], s3Desk{l.Cluster}, &s3BackupHost{backupHost: newBackupHost(t, l.Cluster)}
 		held, other := l.bytes(1000), l.bytes(1000)
-		h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{}})
+		h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled), Lock: &metadata.BucketLock{}})
 		l.must(n, http.MethodPut, "/held", held)
 		l.must(n, http.MethodPut, "/other", other)
-		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, UpdateObject: &names.UpdateObject{Key: "held", LegalHold: new(true)}})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, UpdateObject: &metadata.UpdateObject{Key: "held", LegalHold: new(true)}})
 		h.backUp()
 		id := l.blobsOf("held")[0].ID.Volume
 		l.Expect(slices.Concat(warnings.RecordDamaged, warnings.DiskGone)...)

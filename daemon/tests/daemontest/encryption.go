@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"weedd/cluster"
-	"weedd/cluster/names/seal"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/data/seal"
 )
 
 // EncryptionKey is a line of a key file.

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -100,10 +100,10 @@ func TestThePageOfMetricsIsRight(t *testing.T) {
 // announceTo adds the webhook "app", and has it get the creations in a bucket.
 func announceTo(t *testing.T, n *daemontest.Node, bucket, url string, backlogLimit int64) {
 	t.Helper()
-	rules := []names.NotificationRule{{ID: "all", Target: "app", Events: []string{"s3:ObjectCreated:*"}}}
-	for _, c := range []names.Command{
-		{Caller: metadataAdmin, PutTarget: &names.PutTarget{Target: names.Target{Name: "app", Kind: names.Webhook, URL: url, BacklogLimit: backlogLimit}}},
-		{Caller: metadataAdmin, Bucket: names.BucketRef{Name: bucket}, UpdateBucket: &names.UpdateBucket{Notifications: &rules}},
+	rules := []metadata.NotificationRule{{ID: "all", Target: "app", Events: []string{"s3:ObjectCreated:*"}}}
+	for _, c := range []metadata.Command{
+		{Caller: metadataAdmin, PutTarget: &metadata.PutTarget{Target: metadata.Target{Name: "app", Kind: metadata.Webhook, URL: url, BacklogLimit: backlogLimit}}},
+		{Caller: metadataAdmin, Bucket: metadata.BucketRef{Name: bucket}, UpdateBucket: &metadata.UpdateBucket{Notifications: &rules}},
 	} {
 		if _, err := n.Metadata().Do(t.Context(), c); err != nil {
 			t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -32,17 +32,17 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 	c.AwaitReady()
 	c.AwaitReported()
 	c.AwaitMetadata()
-	withVersioning := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "backups"}, CreateBucket: &names.CreateBucket{Lock: true}}
+	withVersioning := metadata.Command{Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: "backups"}, CreateBucket: &metadata.CreateBucket{Lock: true}}
 	c.AddS3Key("london")
 	key := c.AddS3Key("mirror")
-	offsite := names.Target{
-		Name: "offsite", Kind: names.Mirror, Bucket: withVersioning.Bucket, URL: "http://" + c.Leader().S3Request(key, "GET", "/", nil).Host,
+	offsite := metadata.Target{
+		Name: "offsite", Kind: metadata.Mirror, Bucket: withVersioning.Bucket, URL: "http://" + c.Leader().S3Request(key, "GET", "/", nil).Host,
 		RemoteBucket: "copy", AccessKey: key.AccessKey, Secret: key.Secret,
 	}
-	for _, command := range []names.Command{
+	for _, command := range []metadata.Command{
 		withVersioning, // only a client of S3 can turn that on
-		{Caller: withVersioning.Caller, Bucket: names.BucketRef{Name: "copy"}, CreateBucket: &names.CreateBucket{Owner: "mirror"}},
-		{Caller: withVersioning.Caller, PutTarget: &names.PutTarget{Target: offsite}},
+		{Caller: withVersioning.Caller, Bucket: metadata.BucketRef{Name: "copy"}, CreateBucket: &metadata.CreateBucket{Owner: "mirror"}},
+		{Caller: withVersioning.Caller, PutTarget: &metadata.PutTarget{Target: offsite}},
 	} {
 		if _, err := c.Leader().Metadata().Do(t.Context(), command); err != nil {
 			t.Fatal(err)

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
 
@@ -65,7 +65,7 @@ func TestObjectsOfATrialMoveOutOfTheWayOfARestore(t *testing.T) {
 			h.wantObject(target, want)
 		}
 		h.c.Await("the garbage in the deleted volumes is collected", func() error {
-			h.do(names.Command{Hold: &names.Hold{ID: "none"}})
+			h.do(metadata.Command{Hold: &metadata.Hold{ID: "none"}})
 			if h.summary().Garbage > 0 {
 				return fmt.Errorf("%+v", h.summary())
 			}
@@ -92,14 +92,14 @@ func TestAVolumeOfATrialStaysWhileAnObjectOrABackupNeedsIt(t *testing.T) {
 		}
 
 		// A backup of the new cluster needs the old blobs.
-		h.do(names.Command{Hold: &names.Hold{ID: "backup", For: time.Hour}})
+		h.do(metadata.Command{Hold: &metadata.Hold{ID: "backup", For: time.Hour}})
 		h.restore(1, "", "while a backup or an upload runs")
 		for _, v := range h.c.Operate(cluster.Operation{Inventory: &cluster.InventoryQuery{}}).Inventory.Volumes {
 			if volume.IsReserved(v.Entry.Spec.Collection) && v.Entry.State == volume.StateReadOnly {
 				t.Errorf("volume %d stays read-only", v.Entry.Volume)
 			}
 		}
-		h.do(names.Command{Hold: &names.Hold{ID: "backup"}})
+		h.do(metadata.Command{Hold: &metadata.Hold{ID: "backup"}})
 
 		h.restore(0, "", "in place of this cluster's own")
 		h.wantObject("/trial/first", "first")

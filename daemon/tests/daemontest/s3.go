@@ -6,8 +6,8 @@ import (
 	"io"
 	"net/http"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/base/testkit"
 )
 
@@ -15,8 +15,8 @@ import (
 func (c *Cluster) AddS3Key(name string) signature.Signer {
 	c.T.Helper()
 	c.AwaitMetadata()
-	key := names.Key{Name: name, AccessKey: "AK" + name, Secret: "secret-of-" + name, MayCreate: true}
-	if _, err := c.Leader().Metadata().Do(context.Background(), names.Command{Caller: names.Caller{Admin: true}, PutKey: &names.PutKey{Key: key}}); err != nil {
+	key := metadata.Key{Name: name, AccessKey: "AK" + name, Secret: "secret-of-" + name, MayCreate: true}
+	if _, err := c.Leader().Metadata().Do(context.Background(), metadata.Command{Caller: metadata.Caller{Admin: true}, PutKey: &metadata.PutKey{Key: key}}); err != nil {
 		c.T.Fatal(err)
 	}
 	return signature.Signer{AccessKey: key.AccessKey, Secret: key.Secret}

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"testing"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/rights"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/metadata"
 )
 
 // Each blob has one copy, so two of the gateways read it from another node.
@@ -17,7 +17,7 @@ func TestGatewaysNeedNoTokensForTheirBlobs(t *testing.T) {
 	t.Parallel()
 	Run(t, func(t *testing.T) {
 		c := closed(t, WithS3, func(_ int, cfg *config.Config) { cfg.Limits.FileSize = config.KiB })
-		open := names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "open"}, CreateBucket: &names.CreateBucket{ACL: rights.PublicReadWrite}}
+		open := metadata.Command{Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: "open"}, CreateBucket: &metadata.CreateBucket{ACL: rights.PublicReadWrite}}
 		c.AwaitMetadata()
 		if _, err := c.Nodes[0].Metadata().Do(t.Context(), open); err != nil {
 			t.Fatal(err)
@@ -27,7 +27,7 @@ func TestGatewaysNeedNoTokensForTheirBlobs(t *testing.T) {
 			t.Fatalf("put: %d %s", status, answer)
 		}
 		public := rights.PublicRead
-		if _, err := c.Nodes[0].Metadata().Do(t.Context(), names.Command{Caller: open.Caller, Bucket: open.Bucket, UpdateObject: &names.UpdateObject{Key: "a", ACL: &public}}); err != nil {
+		if _, err := c.Nodes[0].Metadata().Do(t.Context(), metadata.Command{Caller: open.Caller, Bucket: open.Bucket, UpdateObject: &metadata.UpdateObject{Key: "a", ACL: &public}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range c.Nodes {

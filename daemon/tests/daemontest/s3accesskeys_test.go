@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/keyring"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/data/keyring"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -38,7 +38,7 @@ func (h *s3BackupHost) withoutMetadataLeader(f func(admin func(args string, says
 	leader := h.metadataLeader()
 	leader.Kill()
 	h.c.Await("another leader", func() error {
-		_, err := h.c.Running()[0].Metadata().Ask(h.t.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: new(struct{})})
+		_, err := h.c.Running()[0].Metadata().Ask(h.t.Context(), metadata.Query{Caller: metadata.Caller{Admin: true}, Summary: new(struct{})})
 		return err
 	})
 	f(func(args string, says ...string) {
@@ -106,8 +106,8 @@ func TestASecretChangesWithoutAGapAtEveryMaster(t *testing.T) {
 	})
 }
 
-func (h *s3BackupHost) lastUse(accessKey string) names.LastUse {
-	answer, err := h.c.Running()[0].Metadata().Ask(h.t.Context(), names.Query{Caller: names.Caller{Admin: true}, LastUse: new("")})
+func (h *s3BackupHost) lastUse(accessKey string) metadata.LastUse {
+	answer, err := h.c.Running()[0].Metadata().Ask(h.t.Context(), metadata.Query{Caller: metadata.Caller{Admin: true}, LastUse: new("")})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func TestWhatIsNewOfKeysWaitsForAllMasters(t *testing.T) {
 				t.Errorf("%s: %+v", args, out)
 			}
 		}
-		_, err := h.node().Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, SetAccessKey: &names.SetAccessKey{Key: "app", ID: "AKapp", Inactive: true}})
+		_, err := h.node().Metadata().Do(t.Context(), metadata.Command{Caller: metadata.Caller{Admin: true}, SetAccessKey: &metadata.SetAccessKey{Key: "app", ID: "AKapp", Inactive: true}})
 		if _, waits := errors.AsType[*cluster.UpgradeError](err); !waits {
 			t.Error(err)
 		}

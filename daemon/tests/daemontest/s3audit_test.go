@@ -15,14 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/importcall"
-	"weedd/cluster/s3/s3backup"
-	"weedd/cluster/s3/s3reseal"
-	"weedd/cluster/s3/s3restore"
-	"weedd/cluster/s3/s3salvage"
 	"weedd/daemon/admin"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/s3backup"
+	"weedd/daemon/s3/upkeep/s3reseal"
+	"weedd/daemon/s3/upkeep/s3restore"
+	"weedd/daemon/s3/upkeep/s3salvage"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -40,21 +40,21 @@ type auditedChange struct {
 
 // changesOfAdmins returns a change for each route that can make one. Later ones build on earlier ones.
 func (h *s3BackupHost) changesOfAdmins(c *admin.Cluster) []auditedChange {
-	ctx, photos, calls := h.t.Context(), names.BucketRef{Name: "photos"}, c.S3()
+	ctx, photos, calls := h.t.Context(), metadata.BucketRef{Name: "photos"}, c.S3()
 	post := func(route, operation, body string) auditedChange {
 		return auditedChange{route, operation, func() error { return c.Post(ctx, adminPath+route, json.RawMessage(body), new(any)) }}
 	}
-	restore := func(key string, content names.Content) names.Command {
-		return names.Command{Bucket: photos, RestoreObject: &names.RestoreObject{Object: names.Object{Key: key, Size: 3}, Content: content}}
+	restore := func(key string, content metadata.Content) metadata.Command {
+		return metadata.Command{Bucket: photos, RestoreObject: &metadata.RestoreObject{Object: metadata.Object{Key: key, Size: 3}, Content: content}}
 	}
-	h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+	h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 	h.s3("PUT", "/photos/cat", "cat")
-	blobs := h.ask(names.Query{Bucket: photos, GetObject: &names.GetObject{Key: "cat", Blobs: true}}).Blobs[0]
+	blobs := h.ask(metadata.Query{Bucket: photos, GetObject: &metadata.GetObject{Key: "cat", Blobs: true}}).Blobs[0]
 	beforeDeletion := time.Now().Format(time.RFC3339)
 	time.Sleep(time.Minute)
 	h.s3("DELETE", "/photos/cat", "")
-	mirror := names.Target{Name: "far", Kind: names.Mirror, Bucket: photos, URL: "http://far.test", RemoteBucket: "photos", AccessKey: "AKfar", Secret: "secret-of-far"}
-	h.do(names.Command{PutTarget: &names.PutTarget{Target: mirror, Restored: true}}) // so it is paused
+	mirror := metadata.Target{Name: "far", Kind: metadata.Mirror, Bucket: photos, URL: "http://far.test", RemoteBucket: "photos", AccessKey: "AKfar", Secret: "secret-of-far"}
+	h.do(metadata.Command{PutTarget: &metadata.PutTarget{Target: mirror, Restored: true}}) // so it is paused
 	h.node().SetEncryptionKeys(daemontest.KeyA)
 
 	return []auditedChange{
@@ -71,19 +71,19 @@ func (h *s3BackupHost) changesOfAdmins(c *admin.Cluster) []auditedChange {
 		post("targets/compare", "SteerTarget", `{"name": "far", "heal": true}`),
 		post("targets/watch", "PutTarget", `{"action": "add", "id": "1", "bucket": "photos"}`),
 		{"backup/export", "ExportSecrets", func() error { return errorOf(s3backup.Export(ctx, calls, io.Discard)) }},
-		{"backup/query", "ExportSecrets", func() error { return errorOf(calls.Ask(ctx, names.Query{Secret: &h.key.AccessKey})) }},
+		{"backup/query", "ExportSecrets", func() error { return errorOf(calls.Ask(ctx, metadata.Query{Secret: &h.key.AccessKey})) }},
 		{"backup/command", "UpdateObject", func() error {
-			return errorOf(calls.Do(ctx, names.Command{Bucket: photos, UpdateObject: &names.UpdateObject{Key: "cat", Tags: &[]names.Pair{{Name: "a"}}}}))
+			return errorOf(calls.Do(ctx, metadata.Command{Bucket: photos, UpdateObject: &metadata.UpdateObject{Key: "cat", Tags: &[]metadata.Pair{{Name: "a"}}}}))
 		}},
 		{"backup/content", "RestoreBackup", func() error {
-			return s3restore.Client{Client: calls}.Write(ctx, restore("dog", names.Content{MD5: md5.Sum([]byte("dog"))}), strings.NewReader("dog"), 3)
+			return s3restore.Client{Client: calls}.Write(ctx, restore("dog", metadata.Content{MD5: md5.Sum([]byte("dog"))}), strings.NewReader("dog"), 3)
 		}},
 		{"backup/copy", "RestoreBackup", func() error {
-			return s3salvage.Client{Client: calls}.Copy(ctx, restore("found", names.Content{Blobs: blobs}))
+			return s3salvage.Client{Client: calls}.Copy(ctx, restore("found", metadata.Content{Blobs: blobs}))
 		}},
 		{"backup/vacate", "SwapBlobs", func() error { return s3restore.Client{Client: calls}.Vacate(ctx, blobs[0].ID.Volume) }},
 		{"backup/import", "FinishImport", func() error {
-			b, err := importcall.Client{Client: calls}.Begin(ctx, "moved", "http://minio.test", names.CreateBucket{})
+			b, err := importcall.Client{Client: calls}.Begin(ctx, "moved", "http://minio.test", metadata.CreateBucket{})
 			if err != nil {
 				return err
 			}

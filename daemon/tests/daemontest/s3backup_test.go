@@ -19,12 +19,12 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/policy"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/names/s3rules"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume"
 	"weedd/volume/base/testkit"
@@ -93,7 +93,7 @@ func (h *s3BackupHost) putInParts(target string, parts ...string) {
 	h.s3("POST", target+"?uploadId="+id, "<CompleteMultipartUpload>"+chosen+"</CompleteMultipartUpload>")
 }
 
-func (h *s3BackupHost) do(c names.Command) {
+func (h *s3BackupHost) do(c metadata.Command) {
 	h.t.Helper()
 	c.Caller.Admin = true
 	if _, err := h.node().Metadata().Do(h.t.Context(), c); err != nil {
@@ -101,7 +101,7 @@ func (h *s3BackupHost) do(c names.Command) {
 	}
 }
 
-func (h *s3BackupHost) ask(q names.Query) names.Answer {
+func (h *s3BackupHost) ask(q metadata.Query) metadata.Answer {
 	h.t.Helper()
 	q.Caller.Admin = true
 	a, err := h.node().Metadata().Ask(h.t.Context(), q)
@@ -111,28 +111,28 @@ func (h *s3BackupHost) ask(q names.Query) names.Answer {
 	return a
 }
 
-func (h *s3BackupHost) summary() *names.Summary {
-	return h.ask(names.Query{Summary: &struct{}{}}).Summary
+func (h *s3BackupHost) summary() *metadata.Summary {
+	return h.ask(metadata.Query{Summary: &struct{}{}}).Summary
 }
 
 // state describes all that a restore must bring back, a line for each key, bucket and object.
 func (h *s3BackupHost) state() string {
 	var b strings.Builder
 	lines := json.NewEncoder(&b)
-	for _, listed := range h.ask(names.Query{ListKeys: &struct{}{}}).Keys {
-		key := h.ask(names.Query{Secret: &listed.AccessKey}).Key
+	for _, listed := range h.ask(metadata.Query{ListKeys: &struct{}{}}).Keys {
+		key := h.ask(metadata.Query{Secret: &listed.AccessKey}).Key
 		key.Serial, key.Generation, key.Sealed = 0, 0, ""
 		lines.Encode(key)
 	}
-	for _, listed := range h.ask(names.Query{ListBuckets: &names.Page{}}).Buckets {
-		ref := names.BucketRef{Name: listed.Name}
-		bucket := h.ask(names.Query{Bucket: ref, GetBucket: new(policy.GetBucketACL)}).Bucket
+	for _, listed := range h.ask(metadata.Query{ListBuckets: &metadata.Page{}}).Buckets {
+		ref := metadata.BucketRef{Name: listed.Name}
+		bucket := h.ask(metadata.Query{Bucket: ref, GetBucket: new(policy.GetBucketACL)}).Bucket
 		bucket.ID = 0
 		lines.Encode(bucket)
 		for _, o := range h.versions(ref.Name, "") {
 			var data string
 			if !o.DeleteMarker {
-				o = *h.ask(names.Query{Bucket: ref, GetObject: &names.GetObject{Key: o.Key, Version: o.Version}}).Object
+				o = *h.ask(metadata.Query{Bucket: ref, GetObject: &metadata.GetObject{Key: o.Key, Version: o.Version}}).Object
 				_, data = h.s3("GET", versionPath(ref.Name, o), "")
 			}
 			o.Sealed = false
@@ -147,12 +147,12 @@ func (h *s3BackupHost) state() string {
 }
 
 // versions returns the versions and delete markers of the keys with a prefix, the newest first.
-func (h *s3BackupHost) versions(bucket, prefix string) []names.Object {
-	return h.ask(names.Query{Bucket: names.BucketRef{Name: bucket}, ListVersions: &names.ListVersions{Page: names.Page{Prefix: prefix, Limit: names.MaxPage}}}).Objects
+func (h *s3BackupHost) versions(bucket, prefix string) []metadata.Object {
+	return h.ask(metadata.Query{Bucket: metadata.BucketRef{Name: bucket}, ListVersions: &metadata.ListVersions{Page: metadata.Page{Prefix: prefix, Limit: metadata.MaxPage}}}).Objects
 }
 
-func versionPath(bucket string, o names.Object) string {
-	return "/" + bucket + "/" + o.Key + "?versionId=" + string(cmp.Or(o.Version, names.NullVersion))
+func versionPath(bucket string, o metadata.Object) string {
+	return "/" + bucket + "/" + o.Key + "?versionId=" + string(cmp.Or(o.Version, metadata.NullVersion))
 }
 
 func (h *s3BackupHost) wantState(want string) {
@@ -176,12 +176,12 @@ func (h *s3BackupHost) restore(wantExit int, args string, says ...string) string
 
 // fill stores an object of every kind, and settings of every kind.
 func (h *s3BackupHost) fill() {
-	photos := names.BucketRef{Name: "photos"}
+	photos := metadata.BucketRef{Name: "photos"}
 	h.c.AddS3Key("reader")
-	h.do(names.Command{Bucket: photos, Grant: &names.Grant{Key: "reader", Right: rights.Read}})
-	h.do(names.Command{Bucket: photos, UpdateBucket: &names.UpdateBucket{
-		Tags: &[]names.Pair{{Name: "team", Value: "a"}}, CORS: &[]s3rules.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}, MaxAgeSeconds: new(0)}},
-		Website: &names.Website{Index: "index.html", Error: "404.html"},
+	h.do(metadata.Command{Bucket: photos, Grant: &metadata.Grant{Key: "reader", Right: rights.Read}})
+	h.do(metadata.Command{Bucket: photos, UpdateBucket: &metadata.UpdateBucket{
+		Tags: &[]metadata.Pair{{Name: "team", Value: "a"}}, CORS: &[]s3rules.CORSRule{{Origins: []string{"*"}, Methods: []string{"GET"}, MaxAgeSeconds: new(0)}},
+		Website: &metadata.Website{Index: "index.html", Error: "404.html"},
 	}})
 	h.s3("PUT", "/public", "", "X-Amz-Acl", "public-read")
 	h.s3("PUT", "/photos/empty", "")
@@ -217,7 +217,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		h.s3("PUT", "/photos/2026x", "garbage by the time of the backup")
 		h.backUp()
 		h.fill()
-		part := strings.Repeat("x", names.MinPartSize)
+		part := strings.Repeat("x", metadata.MinPartSize)
 		h.putInParts("/photos/large", part, "the end")
 		want := h.state()
 		h.beginUpload("/photos/open")
@@ -263,7 +263,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		h.restore(0, "s3://photos/2026/", "restored 2 objects") // its volume must not get the number of fid's
 		h.restore(0, "", "restored 1 volume", "restored 3 objects", "left out, with their rights: reader", "s3:// --at 3 --keys")
 		h.restore(0, "s3:// --at 3 --keys", "1 access key")
-		if b := h.ask(names.Query{Bucket: names.BucketRef{Name: "photos"}, GetBucket: new(policy.GetBucketACL)}).Bucket; b.Grants["reader"] != rights.Read || len(b.CORS) != 1 || b.Website.Index == "" {
+		if b := h.ask(metadata.Query{Bucket: metadata.BucketRef{Name: "photos"}, GetBucket: new(policy.GetBucketACL)}).Bucket; b.Grants["reader"] != rights.Read || len(b.CORS) != 1 || b.Website.Index == "" {
 			t.Errorf("the declared bucket is %+v", b)
 		}
 
@@ -310,8 +310,8 @@ func TestRestoreOfABucketAPrefixAndAnObject(t *testing.T) {
 		// What an operator or a client has changed since stays, unless it is asked for.
 		h.s3("PUT", "/photos/2026x", "newer")
 		h.s3("DELETE", "/photos/2026/cat.jpg?tagging", "")
-		h.do(names.Command{DeleteKey: new("reader")})
-		h.do(names.Command{Bucket: names.BucketRef{Name: "public"}, UpdateBucket: &names.UpdateBucket{ACL: new(rights.Private)}})
+		h.do(metadata.Command{DeleteKey: new("reader")})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "public"}, UpdateBucket: &metadata.UpdateBucket{ACL: new(rights.Private)}})
 		changed := h.state()
 		h.restore(3, "--at 2", "left alone: 1 object (s3://photos/2026x)", "and stay: public", "with their rights: reader")
 		h.restore(0, "s3:// --at 2 --overwrite --keys --dry-run", "would restore 2 objects")
@@ -322,7 +322,7 @@ func TestRestoreOfABucketAPrefixAndAnObject(t *testing.T) {
 		h.restore(0, "s3://photos/2026x", "restored 1 object") // the backup's is the newer one now
 		h.wantObject("/photos/2026x", "newer")
 
-		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, Grant: &names.Grant{Key: "reader", Right: rights.None}})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, Grant: &metadata.Grant{Key: "reader", Right: rights.None}})
 		changed = h.state()
 		h.restore(3, "s3://photos --at 2 --keys", "and stay: photos")
 		h.wantState(changed)
@@ -373,8 +373,8 @@ func TestABackupSaysWhatItLacksOfS3(t *testing.T) {
 		h.restore(0, "s3://photos/2026/cat.jpg")
 
 		// The cluster itself has a name without a blob.
-		blob := names.Blob{ID: volume.FileID{Volume: 999, Key: 1 << 50, Cookie: 1}, Size: 1}
-		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, PutObject: &names.PutObject{Key: "hollow", Content: names.Content{Blobs: []names.Blob{blob}}}})
+		blob := metadata.Blob{ID: volume.FileID{Volume: 999, Key: 1 << 50, Cookie: 1}, Size: 1}
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, PutObject: &metadata.PutObject{Key: "hollow", Content: metadata.Content{Blobs: []metadata.Blob{blob}}}})
 		h.run(3, h.backupLine(), "missing from S3: the bytes of 1 object (s3://photos/hollow)", "incomplete: it lacks 1 object")
 		h.run(3, h.backupLine(), "s3://photos/hollow")
 		h.run(0, "backup check /b", "intact")
@@ -387,7 +387,7 @@ func (h *s3BackupHost) skipStoreTime(d time.Duration) {
 	before := h.summary().Now
 	h.c.Skip(d)
 	h.c.Await("the store's time follows", func() error {
-		h.do(names.Command{Hold: &names.Hold{ID: "none"}})
+		h.do(metadata.Command{Hold: &metadata.Hold{ID: "none"}})
 		if now := h.summary().Now; now.Sub(before) < d {
 			return fmt.Errorf("it is %v", now)
 		}

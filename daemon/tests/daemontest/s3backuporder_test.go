@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"weedd/cluster/s3/admincall"
+	"weedd/daemon/s3/upkeep/admincall"
 )
 
 // requestWatch is a connection that calls event before each write that has a text.

@@ -7,19 +7,19 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/policy"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/names/s3rules"
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/metadata"
 )
 
-func (h *s3BackupHost) update(bucket string, c names.UpdateBucket) {
+func (h *s3BackupHost) update(bucket string, c metadata.UpdateBucket) {
 	h.t.Helper()
-	h.do(names.Command{Bucket: names.BucketRef{Name: bucket}, UpdateBucket: &c})
+	h.do(metadata.Command{Bucket: metadata.BucketRef{Name: bucket}, UpdateBucket: &c})
 }
 
-func (h *s3BackupHost) bucket(name string) *names.Bucket {
-	return h.ask(names.Query{Bucket: names.BucketRef{Name: name}, GetBucket: new(policy.GetBucketACL)}).Bucket
+func (h *s3BackupHost) bucket(name string) *metadata.Bucket {
+	return h.ask(metadata.Query{Bucket: metadata.BucketRef{Name: name}, GetBucket: new(policy.GetBucketACL)}).Bucket
 }
 
 // putVersions writes a key several times, a second apart. "" deletes it.
@@ -44,7 +44,7 @@ func (h *s3BackupHost) wantVersions(bucket, prefix string, want int) {
 // fillVersions stores versions of every kind, and then settings that would refuse or change them.
 func (h *s3BackupHost) fillVersions() {
 	h.putVersions("/photos/a", "before versioning")
-	h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+	h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 	h.putVersions("/photos/a", "one", "", "two")
 	h.putVersions("/photos/deleted", "gone", "")
 	h.putVersions("/photos/null", "below")
@@ -52,7 +52,7 @@ func (h *s3BackupHost) fillVersions() {
 		h.putInParts("/photos/parts", part)
 	}
 	h.putVersions("/photos/parts", "on top")
-	h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningSuspended)})
+	h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningSuspended)})
 	h.putVersions("/photos/null", "above")
 	h.putVersions("/photos/null-marker", "replaced", "")
 
@@ -64,15 +64,15 @@ func (h *s3BackupHost) fillVersions() {
 	h.s3("PUT", "/vault/held", "held", "X-Amz-Object-Lock-Legal-Hold", "ON")
 	h.s3("PUT", "/vault/public", "public", "X-Amz-Acl", "public-read")
 	h.c.AddS3Key("auditor")
-	h.update("vault", names.UpdateBucket{
-		Lock: &names.BucketLock{Mode: names.Compliance, Days: 7}, Quota: &names.Quota{Bytes: 1, Objects: 1},
+	h.update("vault", metadata.UpdateBucket{
+		Lock: &metadata.BucketLock{Mode: metadata.Compliance, Days: 7}, Quota: &metadata.Quota{Bytes: 1, Objects: 1},
 		Policy: new(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::vault/*"},` +
 			`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam:::user/auditor"},"Action":"s3:ListBucket","Resource":"arn:aws:s3:::vault"},` +
 			`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::vault/public"}]}`),
 	})
-	h.update("vault", names.UpdateBucket{Ownership: new(rights.BucketOwnerPreferred), PublicAccess: &names.PublicAccessChange{Block: &rights.PublicAccessBlock{BlockPublicACLs: true, BlockPublicPolicy: true}}})
-	h.update("photos", names.UpdateBucket{Lifecycle: &[]s3rules.LifecycleRule{{ID: "markers", ExpireMarkers: true, Prefix: "deleted"}, {ID: "old", OldVersionDays: 30}}})
-	h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "app", MayCreate: true, RequestLimit: 10_000}, Replace: true}})
+	h.update("vault", metadata.UpdateBucket{Ownership: new(rights.BucketOwnerPreferred), PublicAccess: &metadata.PublicAccessChange{Block: &rights.PublicAccessBlock{BlockPublicACLs: true, BlockPublicPolicy: true}}})
+	h.update("photos", metadata.UpdateBucket{Lifecycle: &[]s3rules.LifecycleRule{{ID: "markers", ExpireMarkers: true, Prefix: "deleted"}, {ID: "old", OldVersionDays: 30}}})
+	h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "app", MayCreate: true, RequestLimit: 10_000}, Replace: true}})
 }
 
 func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
@@ -107,7 +107,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 		h.wantState(want)
 
 		// A key that is left out is missing from the policy, until it returns.
-		h.do(names.Command{DeleteKey: new("auditor")})
+		h.do(metadata.Command{DeleteKey: new("auditor")})
 		if out := h.restore(0, "s3://vault", "with their rights: auditor"); strings.Contains(out, "and stay") {
 			t.Errorf("the settings differ: %s", out)
 		}
@@ -115,7 +115,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 		h.wantState(want)
 
 		// Rules that were deleted on purpose stay deleted.
-		h.update("photos", names.UpdateBucket{Lifecycle: new([]s3rules.LifecycleRule)})
+		h.update("photos", metadata.UpdateBucket{Lifecycle: new([]s3rules.LifecycleRule)})
 		h.restore(0, "s3://photos", "and stay: photos")
 		h.restore(0, "s3://photos --overwrite --no-lifecycle")
 		if rules := h.bucket("photos").Lifecycle; rules != nil {
@@ -144,7 +144,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 func TestARestoredMarkerHidesNoObjectUnlessThatIsAskedFor(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
-		h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+		h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 		h.putVersions("/photos/a", "brought back", "")
 		h.putVersions("/photos/b", "old", "")
 		h.backUp()
@@ -166,12 +166,12 @@ func TestARestoreIntoALiveBucketOnlyAddsVersions(t *testing.T) {
 		h.putVersions("/photos/a", "before versioning")
 		h.backUp()
 		h.putVersions("/photos/a", "null")
-		h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{}})
+		h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled), Lock: &metadata.BucketLock{}})
 		h.putVersions("/photos/a", "one", "", "two")
 		h.putVersions("/photos/b", "b")
-		setLock := func(o names.Object, hold bool, days int) {
-			until := names.Retention{Mode: names.Governance, Until: o.Modified.AddDate(0, 0, days)}
-			h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, UpdateObject: &names.UpdateObject{Key: o.Key, Version: o.Version, LegalHold: &hold, Retention: &until, BypassGovernance: true}})
+		setLock := func(o metadata.Object, hold bool, days int) {
+			until := metadata.Retention{Mode: metadata.Governance, Until: o.Modified.AddDate(0, 0, days)}
+			h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, UpdateObject: &metadata.UpdateObject{Key: o.Key, Version: o.Version, LegalHold: &hold, Retention: &until, BypassGovernance: true}})
 		}
 		a, b := h.versions("photos", "a"), h.versions("photos", "b")[0]
 		setLock(a[3], false, 1)

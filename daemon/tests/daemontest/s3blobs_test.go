@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/collector"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/collector"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -35,7 +35,7 @@ type blobLab struct {
 
 const labBlobSize = 32 << 10
 
-var labKey = names.Key{Name: "app", AccessKey: "AKAPP", Secret: "the-secret-of-app", MayCreate: true}
+var labKey = metadata.Key{Name: "app", AccessKey: "AKAPP", Secret: "the-secret-of-app", MayCreate: true}
 
 // startBlobLab starts nodes with those roles.
 func startBlobLab(t *testing.T, roles []cluster.Role, change ...func(*config.Config)) *blobLab {
@@ -57,7 +57,7 @@ func startBlobLab(t *testing.T, roles []cluster.Role, change ...func(*config.Con
 	l.AwaitReady()
 	l.AwaitReported()
 	l.collection = volume.ReservedCollection(l.AwaitMetadata().Store)
-	if _, err := l.Nodes[0].Metadata().Do(t.Context(), names.Command{Caller: metadataAdmin, PutKey: &names.PutKey{Key: labKey}}); err != nil {
+	if _, err := l.Nodes[0].Metadata().Do(t.Context(), metadata.Command{Caller: metadataAdmin, PutKey: &metadata.PutKey{Key: labKey}}); err != nil {
 		t.Fatal(err)
 	}
 	l.must(l.Nodes[0], http.MethodPut, "", nil)
@@ -130,9 +130,9 @@ func (l *blobLab) beginPut(n *daemontest.Node, path string, data []byte) (finish
 	}
 }
 
-func (l *blobLab) blobsOf(key string) []names.Blob {
+func (l *blobLab) blobsOf(key string) []metadata.Blob {
 	l.t.Helper()
-	a, err := l.Nodes[0].Metadata().Ask(l.t.Context(), names.Query{Caller: metadataAdmin, Bucket: names.BucketRef{Name: "photos"}, GetObject: &names.GetObject{Key: key, Blobs: true}})
+	a, err := l.Nodes[0].Metadata().Ask(l.t.Context(), metadata.Query{Caller: metadataAdmin, Bucket: metadata.BucketRef{Name: "photos"}, GetObject: &metadata.GetObject{Key: key, Blobs: true}})
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 )
 
 // followBucketAdvice runs a command that must take photos for a bucket, and then the command that it advises.
@@ -63,14 +63,14 @@ func TestLsListsTheObjectsOfARunningCluster(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		master := " --master " + h.node().Self.MasterHTTP
-		for i := range names.MaxPage + 1 {
+		for i := range metadata.MaxPage + 1 {
 			h.s3("PUT", fmt.Sprintf("/photos/2026/%04d.jpg", i), "")
 		}
 		h.s3("PUT", "/photos/2027/a%E2%80%AEb.png", "large")
 		h.s3("PUT", "/texts", "")
 		h.s3("PUT", "/texts/a", "")
 		for arguments, want := range map[string]int{
-			"s3://": names.MaxPage + 3, "s3://photos/2026/": names.MaxPage + 1, "s3://photos/2026/000": 10, "s3://photos/none/": 0,
+			"s3://": metadata.MaxPage + 3, "s3://photos/2026/": metadata.MaxPage + 1, "s3://photos/2026/000": 10, "s3://photos/none/": 0,
 			"s3://photos --name *1000.jpg": 1, "s3://photos --larger 1": 1,
 		} {
 			if got := strings.Count(h.run(0, "ls "+arguments+master), "\n"); got != want {

@@ -17,11 +17,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/audit"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/admintoken"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/audit"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
 )
@@ -87,7 +87,7 @@ func (c console) signIn() (console, time.Duration) {
 func startWithAdminKey(t *testing.T, hosts int, change ...func(int, *config.Config)) (h *s3BackupHost, boss signature.Signer) {
 	h = startClosed(t, daemontest.New(t), hosts, append(change, onlyS3(t))...)
 	h.key, boss = h.c.AddS3Key("app"), signature.Signer{AccessKey: "AKBOSS", Secret: "secret-of-boss"}
-	h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "boss", AccessKey: boss.AccessKey, Secret: boss.Secret, Admin: true}}})
+	h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "boss", AccessKey: boss.AccessKey, Secret: boss.Secret, Admin: true}}})
 	h.s3("PUT", "/photos", "")
 	return h, boss
 }
@@ -147,7 +147,7 @@ func TestASessionOfTheConsoleHoldsAtEveryMasterUntilItEnds(t *testing.T) {
 
 		admin, _ = h.consoleOf(boss).signIn()
 		atEveryMaster(http.StatusOK, "")
-		h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "boss"}, Replace: true}})
+		h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "boss"}, Replace: true}})
 		atEveryMaster(http.StatusForbidden, "")
 	})
 }
@@ -186,8 +186,8 @@ func TestOnlyAnAdminKeyAndItsSignInManage(t *testing.T) {
 func TestAnAdminKeyReachesOnlyItsRoutes(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h, boss := startWithAdminKey(t, 1)
-		h.do(names.Command{PutTarget: &names.PutTarget{Restored: true, Target: names.Target{
-			Name: "hook", Kind: names.Webhook, URL: "http://hook.test/path-is-hush?query=hush", Secret: "whsec_hush",
+		h.do(metadata.Command{PutTarget: &metadata.PutTarget{Restored: true, Target: metadata.Target{
+			Name: "hook", Kind: metadata.Webhook, URL: "http://hook.test/path-is-hush?query=hush", Secret: "whsec_hush",
 		}}})
 		token, _ := admintoken.Read(tokenPath(h.node()))
 		admin, _ := h.consoleOf(boss).signIn()

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
 )
@@ -83,7 +83,7 @@ func TestADeclarationIsAppliedOnceWhicheverMasterRestarts(t *testing.T) {
 		one, two := rootWith("one"), rootWith("two")
 		c := daemontest.Start(t, 3, declaring(one, "kept", "gone"))
 		first := c.Nodes[0]
-		answer, err := first.Metadata().Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, Summary: &struct{}{}})
+		answer, err := first.Metadata().Ask(t.Context(), metadata.Query{Caller: metadata.Caller{Admin: true}, Summary: &struct{}{}})
 		if err != nil || answer.Summary.Keys != 1 || answer.Summary.Buckets != 2 {
 			t.Fatalf("the ready cluster has %+v, %v", answer.Summary, err)
 		}
@@ -99,7 +99,7 @@ func TestADeclarationIsAppliedOnceWhicheverMasterRestarts(t *testing.T) {
 		wantS3Status(t, first, two, "HEAD /new", http.StatusOK)
 		wantS3Status(t, first, two, "HEAD /gone", http.StatusNotFound)
 
-		if _, err := first.Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, DeleteKey: new("declared")}); err != nil {
+		if _, err := first.Metadata().Do(t.Context(), metadata.Command{Caller: metadata.Caller{Admin: true}, DeleteKey: new("declared")}); err != nil {
 			t.Fatal(err)
 		}
 		restartDeclaring(c, 1, two, "kept", "newer")
@@ -121,16 +121,16 @@ func TestADeclarationDoesNotStopARollingRestartThatTurnsS3On(t *testing.T) {
 func TestARestoreIntoADeclaredStore(t *testing.T) {
 	one, two := rootWith("one"), rootWith("two")
 	app := signature.Signer{AccessKey: "AKapp", Secret: "secret-of-app"}
-	rotate := names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "declared", AccessKey: "root", Secret: "two", AllBuckets: rights.Own}, Replace: true}}
+	rotate := metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "declared", AccessKey: "root", Secret: "two", AllBuckets: rights.Own}, Replace: true}}
 	for name, c := range map[string]struct {
-		before   *names.Command // the backup
+		before   *metadata.Command // the backup
 		declared signature.Signer
 		works    []signature.Signer
 		fails    signature.Signer
 	}{
 		"the same key":        {nil, one, []signature.Signer{app, one}, two},
 		"a newer secret":      {nil, two, []signature.Signer{app, two}, one},
-		"a removed key":       {&names.Command{DeleteKey: new("declared")}, one, []signature.Signer{app}, one},
+		"a removed key":       {&metadata.Command{DeleteKey: new("declared")}, one, []signature.Signer{app}, one},
 		"a rotated key":       {&rotate, one, []signature.Signer{app, two}, one},
 		"another key's place": {nil, app, []signature.Signer{app, one}, two},
 	} {
@@ -160,7 +160,7 @@ func TestARestoreIntoADeclaredStore(t *testing.T) {
 				if c.before != nil && c.before.DeleteKey != nil { // a store without any key gets them back
 					return
 				}
-				h.do(names.Command{DeleteKey: new("app")})
+				h.do(metadata.Command{DeleteKey: new("app")})
 				h.restore(0, "", "left out")
 				wantS3Status(t, h.node(), app, "GET /photos/a", http.StatusForbidden)
 			})
@@ -187,7 +187,7 @@ func declaringKeys(t *testing.T, admin bool, keys ...signature.Signer) func(int,
 
 func wantAdminKeys(t *testing.T, n *daemontest.Node, want ...string) {
 	t.Helper()
-	answer, err := n.Metadata().Ask(t.Context(), names.Query{Caller: names.Caller{Admin: true}, ListKeys: &struct{}{}})
+	answer, err := n.Metadata().Ask(t.Context(), metadata.Query{Caller: metadata.Caller{Admin: true}, ListKeys: &struct{}{}})
 	var got []string
 	for _, key := range answer.Keys {
 		if key.Admin {
@@ -229,7 +229,7 @@ func TestDeclaredKeysComeWithTheirPoliciesAndNeverPromoteAKey(t *testing.T) {
 		wantS3Status(t, n, signerOf("AKtaken", "secret-of-taken"), "GET /", http.StatusOK)
 		wantAdminKeys(t, n, "late")
 
-		if _, err := n.Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, DeleteKey: new("taken")}); err != nil {
+		if _, err := n.Metadata().Do(t.Context(), metadata.Command{Caller: metadata.Caller{Admin: true}, DeleteKey: new("taken")}); err != nil {
 			t.Fatal(err)
 		}
 		for _, warning := range []string{"s3.admin has no effect", "other rights or policies than declared"} {
@@ -262,7 +262,7 @@ func TestARestoreIntoAStoreWithDeclaredKeys(t *testing.T) {
 		rotated, added := signerOf("rotated", "two"), signerOf("added", "one")
 		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, declaringKeys(t, false, same, old, gone)))}
 		wantS3Status(t, h.node(), same, "PUT /photos/a", http.StatusOK)
-		h.do(names.Command{DeleteKey: new("gone")})
+		h.do(metadata.Command{DeleteKey: new("gone")})
 		h.run(0, "backup /b --master "+h.node().Self.MasterHTTP)
 
 		h.rebuild(declaringKeys(t, true, same, rotated, gone, added))

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/tests/daemontest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
 	"weedd/daemon/cli"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -173,7 +173,7 @@ func TestOnlyARealImportEndsTheWayBack(t *testing.T) {
 		m.wantOldest("0.3.0", "a dry run of an import")
 		line, _, _ := strings.Cut(m.line(""), " --master")
 		m.wantWarningFirst(line, "0.3.0", "0.5.0")
-		if buckets := m.ask(names.Query{ListBuckets: &names.Page{}}).Buckets; len(buckets) != 1 {
+		if buckets := m.ask(metadata.Query{ListBuckets: &metadata.Page{}}).Buckets; len(buckets) != 1 {
 			t.Errorf("the store has %v", buckets)
 		}
 	})

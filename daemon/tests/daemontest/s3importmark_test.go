@@ -16,13 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/admincall"
-	"weedd/cluster/s3/importcall"
 	"weedd/daemon"
 	"weedd/daemon/admin"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/daemon/s3/upkeep/importcall"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )
@@ -46,7 +46,7 @@ func (h *s3BackupHost) importClient(warn admin.Warn) importcall.Client {
 
 func (h *s3BackupHost) beginMarked() markedBucket {
 	h.t.Helper()
-	b, err := h.importClient(nil).Begin(h.t.Context(), "moved", formerStore, names.CreateBucket{Owner: "app", Lock: true})
+	b, err := h.importClient(nil).Begin(h.t.Context(), "moved", formerStore, metadata.CreateBucket{Owner: "app", Lock: true})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -73,9 +73,9 @@ func (b markedBucket) want(code s3error.Code, call func() error) {
 }
 
 // add imports a version with a legal hold, whose bytes are its key.
-func (b markedBucket) add(key string) names.Object {
+func (b markedBucket) add(key string) metadata.Object {
 	at, sum := time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), md5.Sum([]byte(key))
-	o := names.Object{Key: key, Size: int64(len(key)), ETag: "of-the-source", Modified: at, Version: names.VersionIDAt(at, 1)}
+	o := metadata.Object{Key: key, Size: int64(len(key)), ETag: "of-the-source", Modified: at, Version: metadata.VersionIDAt(at, 1)}
 	o.Meta.Lock.LegalHold = new(true)
 	b.want("", func() error {
 		return errorOf(b.Write(b.h.t.Context(), importcall.Version{Object: o}, &sum, strings.NewReader(key)))
@@ -85,10 +85,10 @@ func (b markedBucket) add(key string) names.Object {
 
 func (b markedBucket) finish() error { return b.Finish(b.h.t.Context()) }
 
-func (b markedBucket) abort() error { return b.Abort(b.h.t.Context(), func(names.Usage) {}) }
+func (b markedBucket) abort() error { return b.Abort(b.h.t.Context(), func(metadata.Usage) {}) }
 
 // wantAddsOnly checks that o stays, and that the import can go on and be finished.
-func (b markedBucket) wantAddsOnly(o names.Object) {
+func (b markedBucket) wantAddsOnly(o metadata.Object) {
 	b.h.t.Helper()
 	b.want(s3error.ImportAddsOnly, b.abort)
 	b.want(s3error.ImportAddsOnly, func() error { return b.Remove(b.h.t.Context(), o) })
@@ -143,7 +143,7 @@ func TestAnImportOutlastsAFailoverWithEncryptionAndIsAudited(t *testing.T) {
 		for _, o := range versions {
 			h.wantObject(versionPath("moved", o), o.Key)
 		}
-		if len(versions) != 22 || slices.ContainsFunc(versions, func(o names.Object) bool { return !o.Sealed }) {
+		if len(versions) != 22 || slices.ContainsFunc(versions, func(o metadata.Object) bool { return !o.Sealed }) {
 			t.Errorf("%d versions: %+v", len(versions), versions)
 		}
 		time.Sleep(5 * time.Second) // of fake time, in which the logs are written and the view is renewed
@@ -255,12 +255,12 @@ func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 func TestAnImportWaitsForOlderMastersAndWarnsFirst(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
-		if _, err := h.importClient(nil).Begin(t.Context(), "moved", formerStore, names.CreateBucket{}); err == nil || !strings.Contains(err.Error(), "upgrade") {
+		if _, err := h.importClient(nil).Begin(t.Context(), "moved", formerStore, metadata.CreateBucket{}); err == nil || !strings.Contains(err.Error(), "upgrade") {
 			t.Errorf("with an older master: %v", err)
 		}
 		h.upgrade()
 		interrupt := func(context.Context, error) error { return context.Canceled }
-		if _, err := h.importClient(interrupt).Begin(t.Context(), "moved", formerStore, names.CreateBucket{}); !errors.Is(err, context.Canceled) {
+		if _, err := h.importClient(interrupt).Begin(t.Context(), "moved", formerStore, metadata.CreateBucket{}); !errors.Is(err, context.Canceled) {
 			t.Errorf("interrupted at the warning: %v", err)
 		}
 		h.wantOldest("0.3.0", "an import that was refused, and one that was interrupted")

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
 )
@@ -22,7 +22,7 @@ func TestAStoredRestoredOrDeclaredDenialWithoutEffectIsNamed(t *testing.T) {
 		const stored, warning = "a stored policy has a denial without effect", `Policy "keep": Statement 1 has a denial that no request can meet`
 		h := newS3BackupHost(t, 1)
 		h.admin(1, "key policy put app keep "+h.operatorsFile(idleDenial), warning)
-		h.do(names.Command{PutKeyPolicy: &names.PutKeyPolicy{Key: "app", Policy: names.KeyPolicy{Name: "keep", Text: idleDenial}}}) // as 0.5.0 has
+		h.do(metadata.Command{PutKeyPolicy: &metadata.PutKeyPolicy{Key: "app", Policy: metadata.KeyPolicy{Name: "keep", Text: idleDenial}}}) // as 0.5.0 has
 		h.admin(0, "key policy put app keep "+h.operatorsFile(idleDenial), "already", warning)
 		h.admin(0, "key policy list app", warning)
 
@@ -58,7 +58,7 @@ func TestANewDeclaredSecretNamesTheAccessKeysThatStillWork(t *testing.T) {
 			c.S3.Admin = true
 		}))}
 		for _, id := range []string{"THIEF", "-DASH", "INACTIVE"} {
-			h.do(names.Command{AddAccessKey: &names.AddAccessKey{Key: "declared", AccessKey: names.AccessKey{ID: id, Secret: "stolen"}}})
+			h.do(metadata.Command{AddAccessKey: &metadata.AddAccessKey{Key: "declared", AccessKey: metadata.AccessKey{ID: id, Secret: "stolen"}}})
 		}
 		h.admin(0, "key access deactivate declared INACTIVE")
 
@@ -83,12 +83,12 @@ func TestKeysThatOutgrowAMessageAreListedAndRestoredAtAMasterThatDoesNotLead(t *
 	backupTest(t, func(t *testing.T) {
 		const count = 210
 		h := newS3BackupHost(t, 3)
-		var tags []names.Pair
+		var tags []metadata.Pair
 		for i := range 50 {
-			tags = append(tags, names.Pair{Name: strings.Repeat(string(rune(0x1f600+i)), 128), Value: strings.Repeat("\U0001f600", 256)})
+			tags = append(tags, metadata.Pair{Name: strings.Repeat(string(rune(0x1f600+i)), 128), Value: strings.Repeat("\U0001f600", 256)})
 		}
 		for i := range count {
-			h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: fmt.Sprint("user", i), AccessKey: fmt.Sprint("AK", i), Secret: "secret", Tags: tags}}})
+			h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: fmt.Sprint("user", i), AccessKey: fmt.Sprint("AK", i), Secret: "secret", Tags: tags}}})
 		}
 		follower := h.c.Nodes[0]
 		if follower == h.metadataLeader() {
@@ -97,7 +97,7 @@ func TestKeysThatOutgrowAMessageAreListedAndRestoredAtAMasterThatDoesNotLead(t *
 		there := " --master " + follower.Self.MasterHTTP
 		h.run(0, "s3 encryption status"+there)
 		h.run(0, "backup /b"+there)
-		h.do(names.Command{DeleteKey: new("user99")})
+		h.do(metadata.Command{DeleteKey: new("user99")})
 		h.run(0, "restore /b --keys"+there)
 		h.run(0, "s3 key list"+there, "user0 ", "user99 ")
 	})

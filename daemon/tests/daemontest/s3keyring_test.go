@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/keyring"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/data/keyring"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -76,7 +76,7 @@ func TestTwoOtherHostsOutvoteTheClockOfASoleMaster(t *testing.T) {
 		l.AwaitMetadata()
 		time.Sleep(10 * time.Second) // it reads the clocks of both
 		l.must(master, http.MethodPut, "/empty", nil)
-		a, err := master.Metadata().Ask(t.Context(), names.Query{Caller: metadataAdmin, Summary: new(struct{})})
+		a, err := master.Metadata().Ask(t.Context(), metadata.Query{Caller: metadataAdmin, Summary: new(struct{})})
 		if err != nil || time.Since(a.Summary.Now).Abs() > time.Minute {
 			t.Errorf("the store is %+v, %v", a.Summary, err)
 		}

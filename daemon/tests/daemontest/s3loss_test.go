@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )
@@ -47,9 +47,9 @@ func TestAForgottenVolumeIsNotHealthyUntilItsLossIsRepairedOrAccepted(t *testing
 		saved := l.bytes(100)
 		l.must(n, http.MethodPut, "/saved", saved)
 		h.backUp()
-		h.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled), Lock: &names.BucketLock{}})
+		h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled), Lock: &metadata.BucketLock{}})
 		l.must(n, http.MethodPut, "/held", l.bytes(2*labBlobSize))
-		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, UpdateObject: &names.UpdateObject{Key: "held", LegalHold: new(true)}})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, UpdateObject: &metadata.UpdateObject{Key: "held", LegalHold: new(true)}})
 		id := l.blobsOf("held")[0].ID.Volume
 		d.await(wholeLine, 0, isHealthy)
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
 	"weedd/daemon/cli"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/vfs"
 )
@@ -197,8 +197,8 @@ func TestEachAdviceToTurnEncryptionOnWorks(t *testing.T) {
 			return h.say(1, "s3 encryption reseal --master "+h.node().Self.MasterHTTP)
 		},
 		"S3": func(h *s3BackupHost) string {
-			_, err := h.node().Metadata().Do(h.t.Context(), names.Command{Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: "photos"},
-				UpdateBucket: &names.UpdateBucket{Encryption: &names.BucketEncryption{Algorithm: names.AES256}}})
+			_, err := h.node().Metadata().Do(h.t.Context(), metadata.Command{Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: "photos"},
+				UpdateBucket: &metadata.UpdateBucket{Encryption: &metadata.BucketEncryption{Algorithm: metadata.AES256}}})
 			return strings.ReplaceAll(err.Error(), `"`, "`")
 		},
 		"restore": func(h *s3BackupHost) string {

@@ -24,9 +24,9 @@ import (
 	"testing"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -127,13 +127,13 @@ func (l *markerLab) wantNothing() {
 // load stores the marker by every way into the store, with a key that has the secret.
 func (l *markerLab) load() {
 	l.key = signature.Signer{AccessKey: "AKMARKED", Secret: markedSecret}
-	l.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "marked", AccessKey: l.key.AccessKey, Secret: markedSecret, MayCreate: true}}})
+	l.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "marked", AccessKey: l.key.AccessKey, Secret: markedSecret, MayCreate: true}}})
 	l.s3("PUT", "/photos", "", "X-Amz-Acl", "public-read-write")
 	l.s3("PUT", "/photos/replaced", marker)
 	l.s3("PUT", "/photos/replaced", "by "+marker)
-	l.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+	l.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 	l.putVersions("/photos/versions", marker, "", "newest "+marker)
-	l.putInParts("/photos/parts", strings.Repeat(marker, names.MinPartSize/len(marker)), marker)
+	l.putInParts("/photos/parts", strings.Repeat(marker, metadata.MinPartSize/len(marker)), marker)
 	l.s3("PUT", "/photos/large", strings.Repeat(marker, 2<<20/len(marker)+1))
 	l.s3("PUT", "/photos/copy", "", "X-Amz-Copy-Source", "/photos/versions")
 	l.s3("PUT", "/photos/open?partNumber=1&uploadId="+l.beginUpload("/photos/open"), "", "X-Amz-Copy-Source", "/photos/large", "X-Amz-Copy-Source-Range", "bytes=3-99")

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster/names"
 	"weedd/daemon/cli"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -30,7 +30,7 @@ func TestAMirrorIsComparedAndOutlivesARestore(t *testing.T) {
 		settle := func() {
 			t.Helper()
 			h.c.Await("the mirror has caught up", func() error {
-				if f := h.ask(names.Query{Targets: new(struct{})}).Targets[0].Feed; f.Backlog > 0 || f.NeedsComparison() {
+				if f := h.ask(metadata.Query{Targets: new(struct{})}).Targets[0].Feed; f.Backlog > 0 || f.NeedsComparison() {
 					return fmt.Errorf("%+v", f)
 				}
 				return nil

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/api"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -55,10 +55,10 @@ func TestS3ThroughThreeNodes(t *testing.T) {
 
 		// A node that is cut off leaves the balancer. It holds as many requests as its limit says.
 		alone := c.Nodes[2]
-		p.expect(200, alone, "GET", s3.HealthPath, nil)
+		p.expect(200, alone, "GET", api.HealthPath, nil)
 		alone.Reload(func(cfg *config.Config) { cfg.Limits.HeldRequests = 1 })
 		alone.Isolate()
-		p.expect(503, alone, "GET", s3.HealthPath, nil)
+		p.expect(503, alone, "GET", api.HealthPath, nil)
 		var held sync.WaitGroup
 		defer held.Wait()
 		held.Go(func() {
@@ -70,7 +70,7 @@ func TestS3ThroughThreeNodes(t *testing.T) {
 		if got := p.expect(503, alone, "GET", "/photos", nil); !bytes.Contains(got, []byte("SlowDown")) {
 			t.Errorf("the next got %s", got)
 		}
-		p.expect(200, c.Nodes[0], "GET", s3.HealthPath, nil)
+		p.expect(200, c.Nodes[0], "GET", api.HealthPath, nil)
 		p.expect(200, c.Nodes[0], "GET", "/photos/large", nil)
 	})
 }
@@ -168,7 +168,7 @@ func TestAStoppingMasterServesForItsDelay(t *testing.T) {
 				})
 				for time.Since(began) < c.serves-time.Second {
 					time.Sleep(500 * time.Millisecond)
-					p.expect(503, leader, "GET", s3.HealthPath, nil)
+					p.expect(503, leader, "GET", api.HealthPath, nil)
 					res, err := nodes.HTTP.Do(leader.S3Request(p.key, "PUT", "/photos/cat", strings.NewReader("during")))
 					if err != nil {
 						t.Fatal(err)

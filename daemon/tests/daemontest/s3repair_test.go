@@ -12,17 +12,17 @@ import (
 	"testing"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
 // blobsOf returns the blobs of the current version of a key.
-func (h *s3BackupHost) blobsOf(bucket, key string) [][]names.Blob {
-	return h.ask(names.Query{Bucket: names.BucketRef{Name: bucket}, GetObject: &names.GetObject{Key: key, Blobs: true}}).Blobs
+func (h *s3BackupHost) blobsOf(bucket, key string) [][]metadata.Blob {
+	return h.ask(metadata.Query{Bucket: metadata.BucketRef{Name: bucket}, GetObject: &metadata.GetObject{Key: key, Blobs: true}}).Blobs
 }
 
 // loseBlobs removes the files of all volumes of S3 on a single host, and has the volumes forgotten.
@@ -85,12 +85,12 @@ func TestARepairBringsNothingElseBack(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.fill()
-		h.putInParts("/photos/large", strings.Repeat("x", names.MinPartSize), "the end of the object")
+		h.putInParts("/photos/large", strings.Repeat("x", metadata.MinPartSize), "the end of the object")
 		h.backUp()
 		h.s3("DELETE", "/photos/2026/dog.jpg", "")
 		h.s3("DELETE", "/public", "")
 		h.s3("PUT", "/photos/2026x", "newer")
-		h.do(names.Command{DeleteKey: new("reader")})
+		h.do(metadata.Command{DeleteKey: new("reader")})
 		want, large := h.state(), h.blobsOf("photos", "large")
 
 		// Nobody has noticed the damage yet.
@@ -210,8 +210,8 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/a", "a cat")
 		auditor, reader := h.c.AddS3Key("auditor"), h.c.AddS3Key("reader")
-		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, Grant: &names.Grant{Key: "reader", Right: rights.Read}})
-		h.update("photos", names.UpdateBucket{Policy: new(`{"Version":"2012-10-17","Statement":[` +
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, Grant: &metadata.Grant{Key: "reader", Right: rights.Read}})
+		h.update("photos", metadata.UpdateBucket{Policy: new(`{"Version":"2012-10-17","Statement":[` +
 			`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam:::user/auditor"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"}]}`)})
 		h.backUp()
 		wantGet := func(key signature.Signer, want int) {
@@ -221,7 +221,7 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 			}
 		}
 
-		h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: "reader", Secret: "a-rotated-secret"}, Replace: true}})
+		h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "reader", Secret: "a-rotated-secret"}, Replace: true}})
 		h.restore(0, "", "another secret since the backup, and keep it: reader")
 		wantGet(reader, http.StatusForbidden)
 
@@ -229,7 +229,7 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 		h.c.AwaitMetadata()
 		var namesakes []signature.Signer
 		for name, accessKey := range map[string]string{"app": "AKapp", "auditor": "AKother1", "reader": "AKother2"} {
-			h.do(names.Command{PutKey: &names.PutKey{Key: names.Key{Name: name, AccessKey: accessKey, Secret: "another-secret"}}})
+			h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: name, AccessKey: accessKey, Secret: "another-secret"}}})
 			namesakes = append(namesakes, signature.Signer{AccessKey: accessKey, Secret: "another-secret"})
 		}
 		h.restore(1, "--replace-key nobody", `no access key named "nobody"`)

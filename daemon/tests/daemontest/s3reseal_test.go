@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )
@@ -88,7 +88,7 @@ func TestResealingChangesNothingThatAClientSees(t *testing.T) {
 
 		// The key changes again in the middle of a run, and the leader dies in the middle of the next.
 		h.c.Encrypt(daemontest.KeyA, daemontest.KeyC, daemontest.KeyB)
-		out = h.resealUntil(func(func()) { h.do(names.Command{UseKey: &names.UseKey{ID: daemontest.KeyC.ID()}}) })
+		out = h.resealUntil(func(func()) { h.do(metadata.Command{UseKey: &metadata.UseKey{ID: daemontest.KeyC.ID()}}) })
 		if err := out.Want(0, "encrypted with key "+daemontest.KeyC.ID().String()); err != nil {
 			t.Fatal(err)
 		}
@@ -156,7 +156,7 @@ func TestResealingGoesOnAfterWhatItCannotRead(t *testing.T) {
 			t.Error("an object without its key has got other blobs")
 		}
 		h.node().SetEncryptionKeys(daemontest.KeyA, daemontest.KeyB)
-		h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, DeleteObjects: &names.DeleteObjects{Objects: []names.Deletion{{Key: "lost"}}}})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, DeleteObjects: &metadata.DeleteObjects{Objects: []metadata.Deletion{{Key: "lost"}}}})
 		h.admin(0, "encryption reseal", "1 object or part")
 		h.wantObject("/photos/locked-out", "its key is missing")
 	})
@@ -200,10 +200,10 @@ func TestResealingOnASmallDiskWaitsForRoom(t *testing.T) {
 		}
 		c.Encrypt(daemontest.KeyA)
 
-		h.do(names.Command{Hold: &names.Hold{ID: "a backup", For: time.Hour}})
+		h.do(metadata.Command{Hold: &metadata.Hold{ID: "a backup", For: time.Hour}})
 		h.admin(1, "encryption reseal --wait 10s", "the disks are full", "no room for new blobs for 10s", "repeat the command")
 		c.AwaitProblem("that blames the backup", func(p cluster.ViewProblem) bool { return strings.Contains(p.What, "a backup is running") })
-		h.do(names.Command{Hold: &names.Hold{ID: "a backup"}})
+		h.do(metadata.Command{Hold: &metadata.Hold{ID: "a backup"}})
 		h.admin(0, "encryption reseal")
 		if s := h.summary(); s.KeysInUse.Of(daemontest.KeyA.ID()).Bytes < s.Usage.Bytes {
 			t.Errorf("not all is sealed: %+v", s)

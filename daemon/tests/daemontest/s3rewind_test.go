@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 )
 
 var printedRewind = regexp.MustCompile(`(?m)^  weedd (s3 rewind .*)$`)
@@ -30,7 +30,7 @@ func lastRewind(t *testing.T, text string) string {
 
 // folder returns the keys and ETags under a prefix of the bucket photos.
 func (h *s3BackupHost) folder(prefix string) (keys string) {
-	for _, o := range h.ask(names.Query{Bucket: names.BucketRef{Name: "photos"}, ListObjects: &names.Page{Prefix: prefix, Limit: names.MaxPage}}).Objects {
+	for _, o := range h.ask(metadata.Query{Bucket: metadata.BucketRef{Name: "photos"}, ListObjects: &metadata.Page{Prefix: prefix, Limit: metadata.MaxPage}}).Objects {
 		keys += o.Key + " " + o.ETag + "\n"
 	}
 	return keys

@@ -21,11 +21,11 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon"
 	"weedd/daemon/cli"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -103,7 +103,7 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 func (h *s3BackupHost) objectsIn(bucket string) map[string]string {
 	h.run(0, "s3 key set app --read "+bucket+" --master "+h.node().Self.MasterHTTP)
 	objects := map[string]string{}
-	for _, o := range h.ask(names.Query{Bucket: names.BucketRef{Name: bucket}, ListObjects: &names.Page{Limit: names.MaxPage}}).Objects {
+	for _, o := range h.ask(metadata.Query{Bucket: metadata.BucketRef{Name: bucket}, ListObjects: &metadata.Page{Limit: metadata.MaxPage}}).Objects {
 		_, objects[o.Key] = h.s3("GET", objectPath(bucket, o.Key), "")
 	}
 	return objects
@@ -131,7 +131,7 @@ func TestObjectsAreSalvagedFromTheDisksAlone(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		h.s3("DELETE", "/photos/deleted", "")
-		part := numbered(names.MinPartSize)
+		part := numbered(metadata.MinPartSize)
 		upload := "/photos/parts?uploadId=" + h.beginUpload("/photos/parts") + "&partNumber="
 		for _, p := range [][2]string{{"2", "replaced"}, {"1", part}, {"2", "end"}} {
 			h.s3("PUT", upload+p[0], p[1])
@@ -210,7 +210,7 @@ func TestASalvageSkipsWhatTheNamesKnow(t *testing.T) {
 		h.c.AwaitWhole()
 		data := numbered(3<<20 + 1<<19)
 		h.s3("PUT", "/photos/lost", data)
-		id := h.ask(names.Query{BlobRows: new(names.BlobRows)}).BlobRows[1].Blob.ID.Volume
+		id := h.ask(metadata.Query{BlobRows: new(metadata.BlobRows)}).BlobRows[1].Blob.ID.Volume
 		killNodes(h.c.Nodes...)
 		for _, n := range h.c.Nodes {
 			loseDirs(t, n, "names")
@@ -252,7 +252,7 @@ func TestASalvageSaysWhatItCannotReadAndGoesOnAfterAnInterruption(t *testing.T) 
 		h.s3("PUT", upload+"2", "end")
 		h.s3("PUT", "/photos/small", "a small one will rot")
 		h.s3("PUT", "/photos/damaged", numbered(1<<19)+"these bytes will rot"+numbered(1<<18))
-		id := h.ask(names.Query{BlobRows: new(names.BlobRows)}).BlobRows[0].Blob.ID.Volume
+		id := h.ask(metadata.Query{BlobRows: new(metadata.BlobRows)}).BlobRows[0].Blob.ID.Volume
 		h.giveUpMetadata()
 		flip(t, copyOf(h.node(), id), []byte("these bytes will rot"))
 		flip(t, copyOf(h.node(), id), []byte("a small one will rot"))
@@ -275,9 +275,9 @@ func TestASalvageSaysWhatItCannotReadAndGoesOnAfterAnInterruption(t *testing.T) 
 		if exit := cli.Run(ctx, cli.Env{Stdout: io.Discard, Stderr: io.Discard, Dial: dial}, args); exit == 0 || len(filesBelow(t, dir)) > 0 {
 			t.Fatalf("exit code %d, and %d files", exit, len(filesBelow(t, dir)))
 		}
-		h.do(names.Command{Bucket: names.BucketRef{Name: "salvaged"}, CreateBucket: new(names.CreateBucket)})
-		h.do(names.Command{Bucket: names.BucketRef{Name: "salvaged"}, UpdateBucket: &names.UpdateBucket{Tags: &[]names.Pair{{Name: "weedd-salvage", Value: "true"}}}})
-		h.do(names.Command{Bucket: names.BucketRef{Name: "salvaged"}, CreateUpload: &names.CreateUpload{Key: "photos/parts"}})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "salvaged"}, CreateBucket: new(metadata.CreateBucket)})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "salvaged"}, UpdateBucket: &metadata.UpdateBucket{Tags: &[]metadata.Pair{{Name: "weedd-salvage", Value: "true"}}}})
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "salvaged"}, CreateUpload: &metadata.CreateUpload{Key: "photos/parts"}})
 		for _, to := range []string{"--dir " + dir, "--bucket salvaged"} {
 			h.salvage(1, to, "failed: photos/damaged", "cannot be read", "is damaged, and its object is not known", "1 copied, 0 present already, 1 failed", "before you delete anything")
 		}

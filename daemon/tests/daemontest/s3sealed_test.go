@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume"
 )
@@ -43,7 +43,7 @@ func TestSealedAndPlainObjectsShareAVolumeThroughItsLife(t *testing.T) {
 		l.must(l.Nodes[0], http.MethodPut, "/plain", objects["/plain"])
 		finish := l.beginPut(l.Nodes[1], "/during", objects["/during"])
 		l.Encrypt(daemontest.KeyA)
-		if status := finish(); status != http.StatusOK || slices.ContainsFunc(l.blobsOf("during"), func(b names.Blob) bool { return !b.IsSealed() }) {
+		if status := finish(); status != http.StatusOK || slices.ContainsFunc(l.blobsOf("during"), func(b metadata.Blob) bool { return !b.IsSealed() }) {
 			t.Fatalf("the upload during which encryption began has got %d, and the blobs %v", status, l.blobsOf("during"))
 		}
 		l.must(l.Nodes[2], http.MethodPut, "/picture", objects["/picture"])

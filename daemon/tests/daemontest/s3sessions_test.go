@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/issuer"
-	"weedd/cluster/s3/issuer/issuertest"
-	"weedd/cluster/s3/keyring"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/issuer"
+	"weedd/daemon/s3/access/issuer/issuertest"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/data/keyring"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
 )
@@ -75,7 +75,7 @@ func TestSessionsAtEveryMaster(t *testing.T) {
 		session = h.exchange(h.c.Nodes[2], token, http.StatusOK)
 		h.backUp()
 		h.c.Encrypt(daemontest.KeyA)
-		if _, _, err := keyring.ResealSecrets(t.Context(), h.node().Metadata()); err != nil || h.ask(names.Query{Secret: &h.key.AccessKey}).Key.Sealed.Key() != daemontest.KeyA.ID() {
+		if _, _, err := keyring.ResealSecrets(t.Context(), h.node().Metadata()); err != nil || h.ask(metadata.Query{Secret: &h.key.AccessKey}).Key.Sealed.Key() != daemontest.KeyA.ID() {
 			t.Fatal("the secret is not sealed:", err)
 		}
 		stopProvider()

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/cli"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )
@@ -30,7 +30,7 @@ type twoSites struct {
 	key       signature.Signer // of the target
 }
 
-func inTwoSites(t *testing.T, kind names.TargetKind, test func(*twoSites)) {
+func inTwoSites(t *testing.T, kind metadata.TargetKind, test func(*twoSites)) {
 	backupTest(t, func(t *testing.T) {
 		s := &twoSites{t: t, here: newS3BackupHost(t, 1)}
 		s.here.c.Expect(warnings.TargetAway...)
@@ -38,9 +38,9 @@ func inTwoSites(t *testing.T, kind names.TargetKind, test func(*twoSites)) {
 		s.far.key = s.far.c.AddS3Key("app")
 		s.far.s3("PUT", "/photos", "")
 		s.key = s.far.key
-		if kind == names.Replica {
+		if kind == metadata.Replica {
 			s.key = s.far.c.AddS3Key("source")
-			s.here.update("photos", names.UpdateBucket{Versioning: new(names.VersioningEnabled)})
+			s.here.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 			s.at(s.far, 0, "weedd s3 replica accept photos --key source")
 		}
 		for _, key := range []string{"a", "b", "c"} {
@@ -90,8 +90,8 @@ func (s *twoSites) problem(kind, says string) string {
 	return advice(s.here.c.AwaitProblem(kind+" with "+says, func(p cluster.ViewProblem) bool { return p.Type == kind && strings.Contains(advice(p), says) }))
 }
 
-func (s *twoSites) feed() names.Feed {
-	return s.here.ask(names.Query{Targets: new(struct{})}).Targets[0].Feed
+func (s *twoSites) feed() metadata.Feed {
+	return s.here.ask(metadata.Query{Targets: new(struct{})}).Targets[0].Feed
 }
 
 // settle waits until the source says that the target has all.
@@ -137,9 +137,9 @@ func (s *twoSites) snapshot() (restore func()) {
 }
 
 func TestAReplicaGetsItsLostBytesAgain(t *testing.T) {
-	inTwoSites(t, names.Replica, func(s *twoSites) {
+	inTwoSites(t, metadata.Replica, func(s *twoSites) {
 		s.far.c.Encrypt(daemontest.KeyA)
-		s.here.putInParts("/photos/large", strings.Repeat("x", names.MinPartSize), "the end")
+		s.here.putInParts("/photos/large", strings.Repeat("x", metadata.MinPartSize), "the end")
 		s.here.s3("PUT", "/photos/a", strings.Repeat("second", 100<<10))
 		s.settle()
 		s.at(s.here, 0, "weedd s3 target pause far")
@@ -157,7 +157,7 @@ func TestAReplicaGetsItsLostBytesAgain(t *testing.T) {
 }
 
 func TestAReplicaWithAnUnreadableVolumeIsNotCalledComplete(t *testing.T) {
-	inTwoSites(t, names.Replica, func(s *twoSites) {
+	inTwoSites(t, metadata.Replica, func(s *twoSites) {
 		s.far.c.Expect("copy is missing on this node")
 		n, id := s.far.node(), s.far.blobsOf("photos", "b")[0][0].ID.Volume
 		n.Stop()
@@ -175,7 +175,7 @@ func TestAReplicaWithAnUnreadableVolumeIsNotCalledComplete(t *testing.T) {
 func TestASourceNoticesAReplicaThatWentBackInTime(t *testing.T) {
 	for _, sourceRestarts := range []bool{false, true} {
 		t.Run(fmt.Sprint("the source restarts: ", sourceRestarts), func(t *testing.T) {
-			inTwoSites(t, names.Replica, func(s *twoSites) {
+			inTwoSites(t, metadata.Replica, func(s *twoSites) {
 				restore := s.snapshot()
 				s.wantHealed()
 				s.here.s3("PUT", "/photos/lost", "after the snapshot")
@@ -205,7 +205,7 @@ func TestASourceNoticesAReplicaThatWentBackInTime(t *testing.T) {
 }
 
 func TestASourceSaysThatItsIdleReplicaIsGone(t *testing.T) {
-	inTwoSites(t, names.Replica, func(s *twoSites) {
+	inTwoSites(t, metadata.Replica, func(s *twoSites) {
 		n := s.far.node()
 		n.Stop()
 		time.Sleep(4 * time.Minute)
@@ -216,7 +216,7 @@ func TestASourceSaysThatItsIdleReplicaIsGone(t *testing.T) {
 }
 
 func TestAMirrorWhoseBucketIsMadeAgainGetsAll(t *testing.T) {
-	inTwoSites(t, names.Mirror, func(s *twoSites) {
+	inTwoSites(t, metadata.Mirror, func(s *twoSites) {
 		remove := func() {
 			for _, o := range s.far.versions("photos", "") {
 				s.far.s3("DELETE", "/photos/"+o.Key, "")
@@ -239,7 +239,7 @@ func TestAMirrorWhoseBucketIsMadeAgainGetsAll(t *testing.T) {
 }
 
 func TestTheAdviceForAMirrorWorks(t *testing.T) {
-	inTwoSites(t, names.Mirror, func(s *twoSites) {
+	inTwoSites(t, metadata.Mirror, func(s *twoSites) {
 		s.follow(s.here, 0, s.at(s.here, 1, "weedd s3 target test near"), "target list", "far")
 		s.far.s3("DELETE", "/photos/b", "")
 		s.follow(s.here, 1, s.at(s.here, 1, "weedd s3 target compare far"), "target compare", "now sends")
@@ -289,11 +289,11 @@ func TestTheAdviceForAMirrorWorks(t *testing.T) {
 }
 
 func TestATargetGetsItsSecretAgainAsAdvised(t *testing.T) {
-	inTwoSites(t, names.Mirror, func(s *twoSites) {
+	inTwoSites(t, metadata.Mirror, func(s *twoSites) {
 		s.here.c.Encrypt(daemontest.KeyA)
 		s.at(s.here, 0, "weedd s3 encryption reseal")
 		s.here.c.Encrypt(daemontest.KeyA, daemontest.KeyB)
-		s.here.do(names.Command{SteerTarget: &names.SteerTarget{Target: names.TargetRef{Name: "far"}, Compare: true}})
+		s.here.do(metadata.Command{SteerTarget: &metadata.SteerTarget{Target: metadata.TargetRef{Name: "far"}, Compare: true}})
 		s.settle()
 		n := s.here.node()
 		n.Stop()
@@ -310,15 +310,15 @@ func TestATargetGetsItsSecretAgainAsAdvised(t *testing.T) {
 }
 
 func TestTheAdviceForAReplicaWorks(t *testing.T) {
-	inTwoSites(t, names.Replica, func(s *twoSites) {
-		s.here.update("photos", names.UpdateBucket{Lock: &names.BucketLock{}})
+	inTwoSites(t, metadata.Replica, func(s *twoSites) {
+		s.here.update("photos", metadata.UpdateBucket{Lock: &metadata.BucketLock{}})
 		s.here.s3("PUT", "/photos/a?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
 		said := s.follow(s.here, 0, s.problem("target-rejects", "--lock"), "target list")
 		s.follow(s.far, 0, said, "replica accept")
 		s.settle()
 
-		for _, role := range []names.ReplicaRole{{}, {Key: "source", Source: "another store"}} {
-			s.far.update("photos", names.UpdateBucket{Replica: &role})
+		for _, role := range []metadata.ReplicaRole{{}, {Key: "source", Source: "another store"}} {
+			s.far.update("photos", metadata.UpdateBucket{Replica: &role})
 			s.follow(s.far, 0, s.at(s.here, 1, "weedd s3 target test far", "makes the bucket read-only"), "replica accept")
 			s.at(s.here, 0, "weedd s3 target test far")
 		}

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
 )

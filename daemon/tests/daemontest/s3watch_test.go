@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/cli"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )
@@ -106,7 +106,7 @@ func TestAWatchMissesNothingInAFailoverAndCleansUp(t *testing.T) {
 		var got []string
 		for line := range strings.Lines(w.out.String()) {
 			var e s3admin.Event
-			if err := json.Unmarshal([]byte(line), &e); err != nil || e.Event != names.CreatedByPut || e.Principal != "app" {
+			if err := json.Unmarshal([]byte(line), &e); err != nil || e.Event != metadata.CreatedByPut || e.Principal != "app" {
 				t.Fatalf("%s: %v", line, err)
 			}
 			got = append(got, e.Key)
@@ -114,9 +114,9 @@ func TestAWatchMissesNothingInAFailoverAndCleansUp(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		for i := range names.MaxWatches { // there is room for these only if the command has removed its own
-			watch := names.Target{Name: fmt.Sprint("w", i), Kind: names.Watch, Bucket: names.BucketRef{Name: "photos"}}
-			if _, err := c.Nodes[0].Metadata().Do(t.Context(), names.Command{Caller: names.Caller{Admin: true}, PutTarget: &names.PutTarget{Target: watch}}); err != nil {
+		for i := range metadata.MaxWatches { // there is room for these only if the command has removed its own
+			watch := metadata.Target{Name: fmt.Sprint("w", i), Kind: metadata.Watch, Bucket: metadata.BucketRef{Name: "photos"}}
+			if _, err := c.Nodes[0].Metadata().Do(t.Context(), metadata.Command{Caller: metadata.Caller{Admin: true}, PutTarget: &metadata.PutTarget{Target: watch}}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -133,7 +133,7 @@ func TestAWatchSaysWhenItHasMissedSomething(t *testing.T) {
 		}
 		changeWatched(n, t, key, http.MethodPut, "/photos")
 		w := startWatch(c, "photos")
-		time.Sleep(2 * names.WatchLease)
+		time.Sleep(2 * metadata.WatchLease)
 		changeWatched(n, t, key, http.MethodDelete, "/photos/none")
 		changeWatched(n, t, key, http.MethodPut, "/photos/a%0Ab%1B")
 		w.await(&w.out, `app  a\nb\u001b`+"\n")
@@ -143,7 +143,7 @@ func TestAWatchSaysWhenItHasMissedSomething(t *testing.T) {
 
 		w.out.stopped <- struct{}{}
 		changeWatched(n, t, key, http.MethodDelete, "/photos/a%0Ab%1B")
-		time.Sleep(2 * names.WatchLease)
+		time.Sleep(2 * metadata.WatchLease)
 		<-w.out.stopped
 		w.await(&w.errOut, "changes may be missing here\nwatching")
 		changeWatched(n, t, key, http.MethodDelete, "/photos")

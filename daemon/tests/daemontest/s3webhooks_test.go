@@ -20,7 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/notification"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -38,13 +38,13 @@ func startReceiver(c *daemontest.Cluster, handle http.HandlerFunc) {
 
 // announcingBucket makes a bucket with versions, whose events go to the webhook app.
 func (h *s3BackupHost) announcingBucket(name string) {
-	rules := []names.NotificationRule{{Target: "app", Events: []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}}}
+	rules := []metadata.NotificationRule{{Target: "app", Events: []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}}}
 	h.s3("PUT", "/"+name, "")
-	h.update(name, names.UpdateBucket{Versioning: new(names.VersioningEnabled), Notifications: &rules})
+	h.update(name, metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled), Notifications: &rules})
 }
 
-func (h *s3BackupHost) webhook() names.Target {
-	return *h.ask(names.Query{TargetSecret: &names.TargetRef{Name: "app"}}).Target
+func (h *s3BackupHost) webhook() metadata.Target {
+	return *h.ask(metadata.Query{TargetSecret: &metadata.TargetRef{Name: "app"}}).Target
 }
 
 func TestTheAdviceForAWebhookThatRejectsABucketWorks(t *testing.T) {
@@ -133,7 +133,7 @@ func TestWebhooksEndTheWayBackOnlyWhenTheyMust(t *testing.T) {
 		announceTo(t, h.node(), "photos", hookURL, 100)
 		put := func(count int) {
 			for range count {
-				h.do(names.Command{Bucket: names.BucketRef{Name: "photos"}, PutObject: &names.PutObject{Key: "a"}})
+				h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, PutObject: &metadata.PutObject{Key: "a"}})
 			}
 		}
 		h.upgrade()
@@ -170,21 +170,21 @@ func TestTheRoomOfDeletedNamesReturns(t *testing.T) {
 		h.admin(0, "target add app --webhook "+hookURL)
 		h.admin(0, "target pause app")
 		h.announcingBucket("mine")
-		random, bucket := rand.NewChaCha8([32]byte{}), names.BucketRef{Name: "mine"}
-		var markers []names.Deletion
+		random, bucket := rand.NewChaCha8([32]byte{}), metadata.BucketRef{Name: "mine"}
+		var markers []metadata.Deletion
 		for range 8 {
-			keys := make([]names.Deletion, 1000)
+			keys := make([]metadata.Deletion, 1000)
 			for i := range keys {
 				text := make([]byte, 400)
 				_, _ = random.Read(text)
 				keys[i].Key = fmt.Sprintf("%x", text)
 			}
-			result, err := h.node().Metadata().Do(t.Context(), names.Command{Caller: metadataAdmin, Bucket: bucket, DeleteObjects: &names.DeleteObjects{Objects: keys}})
+			result, err := h.node().Metadata().Do(t.Context(), metadata.Command{Caller: metadataAdmin, Bucket: bucket, DeleteObjects: &metadata.DeleteObjects{Objects: keys}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, d := range result.Deleted {
-				markers = append(markers, names.Deletion{Key: keys[d.Index].Key, Version: d.Version})
+				markers = append(markers, metadata.Deletion{Key: keys[d.Index].Key, Version: d.Version})
 			}
 		}
 		wantMiB := func(least, most int64, when string) {
@@ -197,7 +197,7 @@ func TestTheRoomOfDeletedNamesReturns(t *testing.T) {
 		}
 		h.s3("PUT", "/empty", "")
 		for range 35 { // so much log makes a checkpoint due, which keeps the tables
-			h.do(names.Command{Bucket: names.BucketRef{Name: "empty"}, DeleteObjects: &names.DeleteObjects{Objects: markers[:1000]}})
+			h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "empty"}, DeleteObjects: &metadata.DeleteObjects{Objects: markers[:1000]}})
 		}
 		time.Sleep(time.Minute)
 		wantMiB(11, 30, "with markers and a backlog")
@@ -205,7 +205,7 @@ func TestTheRoomOfDeletedNamesReturns(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		wantMiB(5, 8, "without the backlog")
 		for ; len(markers) > 0; markers = markers[1000:] {
-			h.do(names.Command{Bucket: bucket, DeleteObjects: &names.DeleteObjects{Objects: markers[:1000]}})
+			h.do(metadata.Command{Bucket: bucket, DeleteObjects: &metadata.DeleteObjects{Objects: markers[:1000]}})
 		}
 		h.c.Nodes[2].Kill()
 		h.c.Nodes[2].Start()

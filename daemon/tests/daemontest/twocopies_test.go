@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/tests/daemontest"
 )
 

@@ -22,10 +22,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/cli"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
 )
@@ -74,7 +74,7 @@ func TestEveryCommandIsKnownToLookOrNot(t *testing.T) {
 // newStoreOfFirstVersion founds S3 as 0.3.0 would. Its bucket has what makes later releases decide otherwise.
 func newStoreOfFirstVersion(t *testing.T, hosts int) *s3BackupHost {
 	c := daemontest.New(t)
-	c.Protocol = names.FirstVersion
+	c.Protocol = metadata.FirstVersion
 	h := &s3BackupHost{backupHost: newBackupHost(t, c.Start(hosts, s3BackupSettings))}
 	h.key = c.AddS3Key("app")
 	h.s3("PUT", "/photos", "")

@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -398,7 +398,7 @@ func TestAFileThatFitsOnNoDiskIsRefusedSoon(t *testing.T) {
 func TestTheHoldOfABackupDoesNotGiveWayToAFullDisk(t *testing.T) {
 	inScaledCluster(t, 1, byS3, func(a *application) {
 		hold := func(d time.Duration) {
-			cmd := names.Command{Caller: names.Caller{Admin: true}, Hold: &names.Hold{ID: "backup", For: d}}
+			cmd := metadata.Command{Caller: metadata.Caller{Admin: true}, Hold: &metadata.Hold{ID: "backup", For: d}}
 			if _, err := a.c.Nodes[0].Metadata().Do(context.Background(), cmd); err != nil {
 				a.t.Fatal(err)
 			}

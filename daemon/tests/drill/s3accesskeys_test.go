@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
 )
 
 // addSecretChanges changes the secret of a key in a third of the further seeds that have S3. Half of those do so early,

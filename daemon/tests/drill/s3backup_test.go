@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 )
 
 // This file holds backups to their promise for S3.
@@ -74,7 +74,7 @@ func (w *world) checkRestoredS3(run *savedRun, other *world) {
 }
 
 // compareItems compares keys, settings and metadata. Only objects have changed since the run.
-func (w *world) compareItems(run *savedRun, restored []names.Item) {
+func (w *world) compareItems(run *savedRun, restored []metadata.Item) {
 	have, want := w.keptItems(restored, run.s3.began), w.keptItems(w.export(), run.s3.began)
 	for i := range max(len(have), len(want)) {
 		if i >= min(len(have), len(want)) {
@@ -87,7 +87,7 @@ func (w *world) compareItems(run *savedRun, restored []names.Item) {
 }
 
 // keptItems returns what a restore keeps of the keys, the buckets, and the objects that are unchanged since a time.
-func (w *world) keptItems(items []names.Item, since time.Time) (kept []names.Item) {
+func (w *world) keptItems(items []metadata.Item, since time.Time) (kept []metadata.Item) {
 	for _, item := range items {
 		item = w.unseal(item)
 		switch {
@@ -100,7 +100,7 @@ func (w *world) keptItems(items []names.Item, since time.Time) (kept []names.Ite
 				item.Key.Created = time.Time{}
 			}
 		case item.Bucket != nil:
-			item.Bucket.ID, item.Bucket.Usage = 0, names.Usage{}
+			item.Bucket.ID, item.Bucket.Usage = 0, metadata.Usage{}
 			clearChangingSettings(item.Bucket)
 		case w.objects.wasWrittenSince(item.Object.Key, since):
 			continue
@@ -125,7 +125,7 @@ func (m *objects) wasWrittenSince(path string, t time.Time) bool {
 }
 
 // checkRestoredObjects reads all objects. Each folder must be as a listing during the run could have shown it.
-func (w *world) checkRestoredObjects(run *savedRun, other *world, restored []names.Item) {
+func (w *world) checkRestoredObjects(run *savedRun, other *world, restored []metadata.Item) {
 	found, gateway := map[*folder]etags{}, other.addresses.Load().gateways[0]
 	for _, item := range restored {
 		if o := item.Object; o != nil {

@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 // This file is the requests that the team sends to any of its buckets.
@@ -104,7 +104,7 @@ func (p place) versions(prefix string) []version {
 
 // observe returns the state of a bucket that nobody changes.
 func (p place) observe(withLocks bool) (s bucketState) {
-	var versioning struct{ Status names.Versioning }
+	var versioning struct{ Status metadata.Versioning }
 	p.c.w.must(xml.Unmarshal(p.mustSend(s3Request{method: http.MethodGet, path: "?versioning"}).body, &versioning))
 	if r := p.mustSend(s3Request{method: http.MethodGet, path: "?policy"}, s3error.NoSuchBucketPolicy); r.ok() {
 		s.policy = string(r.body)
@@ -137,7 +137,7 @@ type modelBucket struct {
 	name      string
 	check     string
 	withLocks bool
-	quota     names.Quota
+	quota     metadata.Quota
 
 	mu        sync.Mutex
 	histories []*history
@@ -272,7 +272,7 @@ func (b *modelBucket) put(gateway, key string, body []byte, lock versionLock) {
 	}
 }
 
-func writeRule(v version, quota names.Quota) rule {
+func writeRule(v version, quota metadata.Quota) rule {
 	return func(s bucketState, o reply) (bool, bucketState) {
 		right, next := s.adding(v, o)
 		if next.outgrows(s, quota) {

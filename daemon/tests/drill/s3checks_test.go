@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/names/namegroup"
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/collector"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metagroup"
+	"weedd/daemon/s3/upkeep/collector"
 	"weedd/volume"
 )
 
@@ -70,7 +70,7 @@ func (w *world) checkHistories() {
 }
 
 // readRows calls f with the rows of a master, once they have all that was acknowledged.
-func (w *world) readRows(h *host, f func(namegroup.Snapshot) error) {
+func (w *world) readRows(h *host, f func(metagroup.Snapshot) error) {
 	rows, err := h.process.Daemon().Metadata().Snapshot(context.Background())
 	if err != nil {
 		w.fail(checkStatus, "the cluster is whole, and %s has no names: %v", h, err)
@@ -85,14 +85,14 @@ func (w *world) checkMembers() {
 	w.await("the masters never have the same entries of the names", func() error {
 		sums := map[uint64]string{}
 		for _, h := range w.masters() {
-			w.readRows(h, func(rows namegroup.Snapshot) error {
-				index, indexErr := names.Applied(rows)
+			w.readRows(h, func(rows metagroup.Snapshot) error {
+				index, indexErr := metadata.Applied(rows)
 				sum, sumErr := sumOfRows(rows)
 				if other, ok := sums[index]; ok && other != sum {
 					return fmt.Errorf("after entry %d they differ from another master's", index)
 				}
 				sums[index] = sum
-				return errors.Join(indexErr, sumErr, names.Verify(rows))
+				return errors.Join(indexErr, sumErr, metadata.Verify(rows))
 			})
 		}
 		if len(sums) > 1 {
@@ -102,7 +102,7 @@ func (w *world) checkMembers() {
 	})
 }
 
-func sumOfRows(rows names.Reader) (string, error) {
+func sumOfRows(rows metadata.Reader) (string, error) {
 	cursor, err := rows.Scan([]byte{0}, []byte{0xff})
 	if err != nil {
 		return "", err
@@ -115,7 +115,7 @@ func sumOfRows(rows names.Reader) (string, error) {
 }
 
 // export returns all keys and buckets, and the objects of bucketName.
-func (w *world) export() (items []names.Item) {
+func (w *world) export() (items []metadata.Item) {
 	bucket := ""
 	for _, item := range w.exportAll() {
 		if item.Bucket != nil {
@@ -128,9 +128,9 @@ func (w *world) export() (items []names.Item) {
 	return items
 }
 
-func (w *world) exportAll() (items []names.Item) {
-	w.readRows(w.masters()[0], func(rows namegroup.Snapshot) error {
-		return names.Export(rows, func(item names.Item) error { items = append(items, item); return nil })
+func (w *world) exportAll() (items []metadata.Item) {
+	w.readRows(w.masters()[0], func(rows metagroup.Snapshot) error {
+		return metadata.Export(rows, func(item metadata.Item) error { items = append(items, item); return nil })
 	})
 	return items
 }
@@ -208,8 +208,8 @@ func (w *world) deleteLostObjects() {
 }
 
 // blobOwners returns the version that each blob is of.
-func (w *world) blobOwners() map[string]*names.Object {
-	owners := map[string]*names.Object{}
+func (w *world) blobOwners() map[string]*metadata.Object {
+	owners := map[string]*metadata.Object{}
 	for _, item := range w.exportAll() {
 		for _, blob := range slices.Concat(item.Blobs...) {
 			owners[blob.ID.String()] = item.Object
@@ -226,7 +226,7 @@ func (w *world) checkLosses(missing []collector.Missing) {
 }
 
 // checkLoss fails unless a fault explains a missing blob. The object is nil for a part of an upload.
-func (w *world) checkLoss(m collector.Missing, o *names.Object) {
+func (w *world) checkLoss(m collector.Missing, o *metadata.Object) {
 	blob, err := volume.ParseFileID(m.Blob)
 	w.must(err)
 	sent, mayBeCollected := time.Time{}, w.objects.isForgetful()

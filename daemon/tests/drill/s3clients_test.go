@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
 )
 
 // s3Clients are the applications that use S3. Each keeps to one gateway, so that a frozen host does

@@ -19,9 +19,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/namegroup"
-	"weedd/cluster/names/seal"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metagroup"
 	"weedd/volume"
 )
 
@@ -238,7 +238,7 @@ func openRecord(stored content, data, rest []byte) (_ content, isSealed bool) {
 }
 
 // unseal takes from an item all that tells how it is sealed.
-func (w *world) unseal(item names.Item) names.Item {
+func (w *world) unseal(item metadata.Item) metadata.Item {
 	if k := item.Key; k != nil {
 		all := k.AllAccessKeys()
 		for i, a := range all {
@@ -346,8 +346,8 @@ func (w *world) versions() map[string]any {
 func (w *world) retireKeys() {
 	last := len(w.encryption.lines) - 1
 	w.await("the store was resealed, and has plain bytes or needs older keys", func() (err error) {
-		w.readRows(w.masters()[0], func(rows namegroup.Snapshot) error {
-			answer, failure := names.Ask(rows, names.Query{Caller: names.Caller{Admin: true}, Summary: new(struct{})})
+		w.readRows(w.masters()[0], func(rows metagroup.Snapshot) error {
+			answer, failure := metadata.Ask(rows, metadata.Query{Caller: metadata.Caller{Admin: true}, Summary: new(struct{})})
 			if s := answer.Summary; failure == nil && (s.PlainBytes() != 0 || !slices.Equal(s.NeededKeys(), allKeys.IDs()[last:last+1])) {
 				err = fmt.Errorf("%+v", s)
 			}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
 
@@ -79,7 +79,7 @@ func (w *world) readLivingObjects(gateway *host, held []ending) (isServed bool, 
 }
 
 // tryExport returns the names, if h is up, has its keys of encryption, and reaches the leader of the names.
-func (h *host) tryExport() (items []names.Item, ok bool) {
+func (h *host) tryExport() (items []metadata.Item, ok bool) {
 	if !h.responsive() || h.process.Daemon() == nil || h.wrongKeys != nil {
 		return nil, false
 	}
@@ -89,7 +89,7 @@ func (h *host) tryExport() (items []names.Item, ok bool) {
 	if err != nil {
 		return nil, false
 	}
-	err = names.Export(rows, func(item names.Item) error { items = append(items, item); return nil })
+	err = metadata.Export(rows, func(item metadata.Item) error { items = append(items, item); return nil })
 	return items, errors.Join(err, rows.Close()) == nil
 }
 
@@ -127,7 +127,7 @@ func hasLinkFault(held []ending, a, b *host) bool {
 }
 
 // hasObject reports whether some copy has each blob of an object.
-func (s stored) hasObject(item names.Item, body []byte) bool {
+func (s stored) hasObject(item metadata.Item, body []byte) bool {
 	for _, blob := range slices.Concat(item.Blobs...) {
 		if int64(len(body)) < blob.Size || !s.holds(blob.ID, contentOf(body[:blob.Size])) {
 			return false

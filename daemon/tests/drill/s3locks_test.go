@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
 
@@ -30,14 +30,14 @@ const (
 
 // A versionLock is a retention and a legal hold.
 type versionLock struct {
-	mode   names.LockMode
+	mode   metadata.LockMode
 	until  int64 // in seconds since 1970
 	isHeld bool
 }
 
 // retains reports whether the retention is in force at a time.
 func (l versionLock) retains(at time.Time, bypass bool) bool {
-	return at.Before(time.Unix(l.until, 0)) && (l.mode == names.Compliance || !bypass)
+	return at.Before(time.Unix(l.until, 0)) && (l.mode == metadata.Compliance || !bypass)
 }
 
 func (l versionLock) keeps(at time.Time, bypass bool) bool { return l.isHeld || l.retains(at, bypass) }
@@ -60,7 +60,7 @@ func (l versionLock) headers() map[string]string {
 }
 
 func lockOfHeaders(h http.Header) versionLock {
-	l := versionLock{mode: names.LockMode(h.Get("X-Amz-Object-Lock-Mode")), isHeld: h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"}
+	l := versionLock{mode: metadata.LockMode(h.Get("X-Amz-Object-Lock-Mode")), isHeld: h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"}
 	if until, err := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")); err == nil {
 		l.until = until.Unix()
 	}
@@ -70,7 +70,7 @@ func lockOfHeaders(h http.Header) versionLock {
 // readLock needs no bytes of the version.
 func (p place) readLock(v version) (l versionLock) {
 	var lock struct {
-		Mode            names.LockMode
+		Mode            metadata.LockMode
 		RetainUntilDate time.Time
 		Status          string
 	}
@@ -101,7 +101,7 @@ func newLockFeature(w *world) *lockFeature {
 	return &lockFeature{modelBucket{w: w, name: lockBucket, check: checkLocks, withLocks: true}}
 }
 
-func (f *lockFeature) retention(mode names.LockMode, d time.Duration) versionLock {
+func (f *lockFeature) retention(mode metadata.LockMode, d time.Duration) versionLock {
 	return versionLock{mode: mode, until: f.w.now().Add(d).Unix()}
 }
 
@@ -123,8 +123,8 @@ func (f *lockFeature) prepare(gateway string) {
 func (f *lockFeature) act(r *rand.Rand, gateway string) {
 	switch n, v := r.IntN(100), f.someVersion(r); {
 	case n < 25 && !f.isCrowded():
-		lock := oneOf(r, f.retention(names.Compliance, shortRetention), f.retention(names.Compliance, 2*shortRetention),
-			f.retention(names.Governance, shortRetention), f.retention(names.Governance, time.Hour), f.retention(names.Governance, longRetention))
+		lock := oneOf(r, f.retention(metadata.Compliance, shortRetention), f.retention(metadata.Compliance, 2*shortRetention),
+			f.retention(metadata.Governance, shortRetention), f.retention(metadata.Governance, time.Hour), f.retention(metadata.Governance, longRetention))
 		lock.isHeld = r.IntN(5) == 0
 		f.put(gateway, drawKey(r), drawBody(r), lock)
 	case n < 30 && !f.isCrowded():
@@ -136,7 +136,7 @@ func (f *lockFeature) act(r *rand.Rand, gateway string) {
 	case n < 76:
 		f.retain(gateway, v, f.retention(v.lock.mode, shortRetention), r.IntN(3) == 0)
 	case n < 80:
-		q := oneOf(r, s3Request{method: http.MethodDelete}, versioningRequest(names.VersioningSuspended))
+		q := oneOf(r, s3Request{method: http.MethodDelete}, versioningRequest(metadata.VersioningSuspended))
 		f.record(gateway, q, func(s bucketState, o reply) (bool, bucketState) { return o.isLost || !o.ok(), s }, s3error.BucketNotEmpty, s3error.InvalidBucketState)
 	default:
 		f.read(gateway, v)
@@ -211,7 +211,7 @@ func restoreLocked(w *world, _ *host, s step) {
 	p, key := t.at(lockBucket), fmt.Sprintf("restored/%08x", t.random.Uint32())
 	bodies := [][]byte{drawBody(t.random), drawBody(t.random), drawBody(t.random)}
 	put := func(body []byte) (version, bool) {
-		v := version{key: key, etag: t.remember(body), size: len(body), lock: t.locks.retention(names.Governance, time.Hour)}
+		v := version{key: key, etag: t.remember(body), size: len(body), lock: t.locks.retention(metadata.Governance, time.Hour)}
 		r := p.send(s3Request{method: http.MethodPut, path: key, body: body, header: v.lock.headers()})
 		v.id = r.versionID()
 		return v, r.ok() && t.isActive.Load()
@@ -225,7 +225,7 @@ func restoreLocked(w *world, _ *host, s step) {
 			return
 		}
 		run, _ := b.saveLocked(attempt{limit: impatience})
-		second.lock = t.locks.retention(names.Governance, longRetention)
+		second.lock = t.locks.retention(metadata.Governance, longRetention)
 		third, hasThird := put(bodies[2])
 		if run == nil || !run.IsComplete || !hasThird || !p.send(retentionRequest(second, second.lock), s3error.NoSuchVersion).ok() ||
 			!p.send(s3Request{method: http.MethodDelete, path: versionPath(first), header: map[string]string{bypassHeader: "true"}}).ok() {
@@ -249,7 +249,7 @@ func damageLocked(w *world, _ *host, _ step) {
 	if !t.isActive.Load() {
 		return
 	}
-	body, lock := randomData(t.random, 1000), t.locks.retention(names.Governance, longRetention)
+	body, lock := randomData(t.random, 1000), t.locks.retention(metadata.Governance, longRetention)
 	lock.isHeld = true
 	key := "damaged/" + t.remember(body)
 	t.at(lockBucket).send(s3Request{method: http.MethodPut, path: key, body: body, header: lock.headers()})

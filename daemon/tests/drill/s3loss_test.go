@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/collector"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/collector"
 	"weedd/daemon/tests/warnings"
 )
 
@@ -247,13 +247,13 @@ func (a advice) salvage() bool {
 	if !succeeded && strings.Contains(stderr, "with --dir") {
 		succeeded = a.salvageIntoDirectory(owed)
 	}
-	var copies []names.Deletion
+	var copies []metadata.Deletion
 	in := ""
 	for _, item := range a.exportAll() {
 		if item.Bucket != nil {
 			in = item.Bucket.Name
 		} else if item.Object != nil && in == bucket {
-			copies = append(copies, names.Deletion{Key: item.Object.Key})
+			copies = append(copies, metadata.Deletion{Key: item.Object.Key})
 			delete(owed, etagOf(a.objects.body(item.Object.ETag))) // an object in parts has another ETag
 			delete(owed, item.Object.ETag)
 		}
@@ -264,9 +264,9 @@ func (a advice) salvage() bool {
 		}
 		a.journal.note("%s is not salvaged yet", path)
 	}
-	for page := range slices.Chunk(copies, names.MaxPage) {
-		_, err := a.masters()[0].process.Daemon().Store().Do(context.Background(), names.Command{
-			Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: bucket}, DeleteObjects: &names.DeleteObjects{Objects: page},
+	for page := range slices.Chunk(copies, metadata.MaxPage) {
+		_, err := a.masters()[0].process.Daemon().Store().Do(context.Background(), metadata.Command{
+			Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: bucket}, DeleteObjects: &metadata.DeleteObjects{Objects: page},
 		})
 		a.must(err)
 	}

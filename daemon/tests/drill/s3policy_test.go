@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
 )
 
 const policyBucket = "policy"

@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"slices"
 
-	"weedd/cluster/names"
-	"weedd/cluster/s3/s3admin"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3admin"
 )
 
 const quotaBucket = "quota"
@@ -23,20 +23,20 @@ type quotaFeature struct {
 }
 
 func newQuotaFeature(w *world) *quotaFeature {
-	quota := names.Quota{Bytes: 1000, Objects: 4}
+	quota := metadata.Quota{Bytes: 1000, Objects: 4}
 	return &quotaFeature{modelBucket{w: w, name: quotaBucket, check: checkQuota, quota: quota}, w.shape.seed/8%2 == 1}
 }
 
 // outgrows reports whether a state has more than a quota allows, and more than the state before. A restore may have
 // left that one over the quota.
-func (s bucketState) outgrows(before bucketState, quota names.Quota) bool {
+func (s bucketState) outgrows(before bucketState, quota metadata.Quota) bool {
 	u, was := usageOf(s.versions), usageOf(before.versions)
 	tooLarge := quota.Bytes > 0 && u.Bytes > max(quota.Bytes, was.Bytes)
 	tooMany := quota.Objects > 0 && u.Objects+u.OldVersions > max(quota.Objects, was.Objects+was.OldVersions)
 	return tooLarge || tooMany
 }
 
-func usageOf(versions []version) (u names.Usage) {
+func usageOf(versions []version) (u metadata.Usage) {
 	for i, v := range versions {
 		u.Bytes += int64(v.size)
 		switch {
@@ -54,7 +54,7 @@ func usageOf(versions []version) (u names.Usage) {
 func (f *quotaFeature) prepare(gateway string) {
 	f.at(gateway).create(false)
 	if f.hasVersions {
-		f.at(gateway).mustSend(versioningRequest(names.VersioningEnabled))
+		f.at(gateway).mustSend(versioningRequest(metadata.VersioningEnabled))
 	}
 	if !f.w.operator.run("s3", "bucket", "set", f.name, "--quota-bytes", fmt.Sprint(f.quota.Bytes, "B"), "--quota-objects", fmt.Sprint(f.quota.Objects)) {
 		f.w.fail(checkStatus, "the cluster is whole, and takes no quota")
@@ -88,7 +88,7 @@ func checkUsage(t *team) {
 		if b.Name == lifecycleBucket || !slices.ContainsFunc(t.features, func(f feature) bool { return f.bucket() == b.Name }) {
 			continue
 		}
-		shown := names.Usage{Objects: b.Objects, Bytes: b.Bytes, OldVersions: b.OldVersions, DeleteMarkers: b.DeleteMarkers}
+		shown := metadata.Usage{Objects: b.Objects, Bytes: b.Bytes, OldVersions: b.OldVersions, DeleteMarkers: b.DeleteMarkers}
 		listed := usageOf(t.at(b.Name).versions(""))
 		listed.Bytes += t.at(b.Name).bytesOfOpenUploads()
 		if shown != listed {

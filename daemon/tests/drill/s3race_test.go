@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weedd/cluster/s3/admincall"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 	"weedd/volume/base/vfs/faultfs"
 )

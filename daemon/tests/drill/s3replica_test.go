@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/rights"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/base/vnet/faultnet"
 )
 
@@ -38,7 +38,7 @@ var (
 
 type versionKey struct {
 	key string
-	id  names.VersionID
+	id  metadata.VersionID
 }
 
 // replicaFeature writes versions, markers, tags and locks. Each key keeps a version, and locks only grow. So the replica
@@ -71,7 +71,7 @@ func (f *replicaFeature) prepare(gateway string) {
 			p.mustSend(s3Request{method: http.MethodPut, path: escape(key), body: body})
 		}
 	}
-	p.mustSend(versioningRequest(names.VersioningEnabled))
+	p.mustSend(versioningRequest(metadata.VersioningEnabled))
 	p.mustSend(withDocument(http.MethodPut, "?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"))
 }
 
@@ -94,7 +94,7 @@ func (f *replicaFeature) act(r *rand.Rand, gateway string) {
 	case n < 75:
 		p.send(s3Request{method: http.MethodDelete, path: versionPath(v) + "&tagging"}, refusals...)
 	case n < 85:
-		p.send(retentionRequest(v, f.w.team.locks.retention(names.Governance, longRetention)), refusals...)
+		p.send(retentionRequest(v, f.w.team.locks.retention(metadata.Governance, longRetention)), refusals...)
 	case n < 88:
 		p.send(holdRequest(v, true), refusals...)
 	}
@@ -107,7 +107,7 @@ func (f *replicaFeature) write(r *rand.Rand, p place, key string) {
 	case 0, 1:
 		v.etag, q = "", s3Request{method: http.MethodDelete, path: q.path}
 	case 2:
-		q.header = f.w.team.locks.retention(names.Governance, time.Hour).headers()
+		q.header = f.w.team.locks.retention(metadata.Governance, time.Hour).headers()
 	case 3:
 		q.header = map[string]string{"Content-Type": "text/plain", "x-amz-meta-story": "drill", "x-amz-tagging": "kind=kept"}
 	case 4:
@@ -153,16 +153,16 @@ func (w *world) accept() {
 	w.mustRun("s3", "replica", "accept", replicaBucket, "--key", sourceKey.name, "--lock")
 }
 
-func (w *world) replicated() map[versionKey]names.Object {
-	all := map[versionKey]names.Object{}
+func (w *world) replicated() map[versionKey]metadata.Object {
+	all := map[versionKey]metadata.Object{}
 	for _, o := range w.versionsByBucket()[replicaBucket] {
-		all[versionKey{o.Key, cmp.Or(o.Version, names.NullVersion)}] = o
+		all[versionKey{o.Key, cmp.Or(o.Version, metadata.NullVersion)}] = o
 	}
 	return all
 }
 
 // noteVersions fails if the replica has lost a version with bytes, and returns all that it has.
-func (s *site) noteVersions() map[versionKey]names.Object {
+func (s *site) noteVersions() map[versionKey]metadata.Object {
 	have := s.replicated()
 	for v, etag := range s.kept {
 		if have[v].ETag != etag {
@@ -208,7 +208,7 @@ func (s *site) checkReplica() {
 	w.mustRun("s3", "target", "compare", replicaName)
 }
 
-func differInTags(have, want map[versionKey]names.Object) bool {
+func differInTags(have, want map[versionKey]metadata.Object) bool {
 	for v, o := range want {
 		if !slices.Equal(have[v].Meta.Tags, o.Meta.Tags) {
 			return true
@@ -218,7 +218,7 @@ func differInTags(have, want map[versionKey]names.Object) bool {
 }
 
 // whatTravels returns a version without what each site keeps for itself.
-func whatTravels(o names.Object) names.Object {
+func whatTravels(o metadata.Object) metadata.Object {
 	o.Owner, o.Replaced, o.Meta.ACL = "", time.Time{}, rights.Private
 	o.Parts = slices.Clone(o.Parts)
 	for i := range o.Parts {
@@ -249,7 +249,7 @@ func (s *site) removeConflicts() {
 	w := s.source
 	have, p := s.noteVersions(), w.team.at(replicaBucket)
 	for v, o := range w.replicated() {
-		if old, exists := have[v]; exists && old.ETag != o.ETag && v.id == names.NullVersion {
+		if old, exists := have[v]; exists && old.ETag != o.ETag && v.id == metadata.NullVersion {
 			p.mustSend(s3Request{method: http.MethodPut, path: escape(v.key), body: w.objects.body(o.ETag)})
 			w.team.delete(p, &o)
 		}
@@ -267,7 +267,7 @@ func failOver(w *world, _ *host, _ step) {
 	put := func(p place, key string) {
 		body := drawBody(w.team.random)
 		etag := w.team.remember(body)
-		acked[versionKey{key, names.VersionID(p.mustSend(s3Request{method: http.MethodPut, path: key, body: body}).versionID())}] = etag
+		acked[versionKey{key, metadata.VersionID(p.mustSend(s3Request{method: http.MethodPut, path: key, body: body}).versionID())}] = etag
 	}
 	put(first, "at-both")
 	put(first, "at-first")
@@ -278,7 +278,7 @@ func failOver(w *world, _ *host, _ step) {
 	w.awaitProblem("target-promoted", replicaName)
 	s.takeWayBack(first)
 	w.awaitDelivery()
-	for _, have := range []map[versionKey]names.Object{w.replicated(), s.noteVersions()} {
+	for _, have := range []map[versionKey]metadata.Object{w.replicated(), s.noteVersions()} {
 		for v, etag := range acked {
 			if have[v].ETag != etag {
 				w.fail(checkReplica, "%v was acknowledged, and after the way back a site lacks it", v)

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/api/s3error"
 )
 
 // This file sends one request of S3, once.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/base/vnet/faultnet"
 )
 
@@ -47,7 +47,7 @@ type site struct {
 
 // A mirrorHold is what the mirror had when its source went back in time.
 type mirrorHold struct {
-	objects map[string]names.Object
+	objects map[string]metadata.Object
 	isDue   bool // else only if the source has taken the recovered names
 }
 
@@ -103,15 +103,17 @@ func (s *site) check() {
 	s.checkNothingIsPlain()
 }
 
-func byKey(objects []names.Object) map[string]names.Object {
-	all := map[string]names.Object{}
+func byKey(objects []metadata.Object) map[string]metadata.Object {
+	all := map[string]metadata.Object{}
 	for _, o := range objects {
 		all[o.Key] = o
 	}
 	return all
 }
 
-func (s *site) mirrored() map[string]names.Object { return byKey(s.versionsByBucket()[mirrorBucket]) }
+func (s *site) mirrored() map[string]metadata.Object {
+	return byKey(s.versionsByBucket()[mirrorBucket])
+}
 
 // checkMirror allows for a late request only after a fault. A comparison then heals what it has overwritten, and
 // leaves what it has brought back.
@@ -133,7 +135,7 @@ func (s *site) checkMirror() {
 	w.mustRun("s3", "target", "compare", mirrorName)
 }
 
-func (s *site) compareMirror(want map[string]names.Object) error {
+func (s *site) compareMirror(want map[string]metadata.Object) error {
 	have := s.mirrored()
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		a, b := have[key], want[key]
@@ -179,8 +181,8 @@ func limitBacklog(w *world, _ *host, _ step) {
 	for _, t := range w.targets() {
 		if t.Kind.IsCopy() {
 			t.BacklogLimit = 8
-			_, err := w.masters()[0].process.Daemon().Store().Do(context.Background(), names.Command{
-				Caller: names.Caller{Admin: true}, PutTarget: &names.PutTarget{Target: t, Replace: true},
+			_, err := w.masters()[0].process.Daemon().Store().Do(context.Background(), metadata.Command{
+				Caller: metadata.Caller{Admin: true}, PutTarget: &metadata.PutTarget{Target: t, Replace: true},
 			})
 			w.must(err)
 		}

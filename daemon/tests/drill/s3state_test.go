@@ -14,14 +14,14 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 // This file is the model of a whole bucket, with its versions and settings.
 
 const (
-	nullID = string(names.NullVersion)
+	nullID = string(metadata.NullVersion)
 	// unknownID is the id of a version whose response was lost.
 	unknownID = "?"
 )
@@ -48,7 +48,7 @@ func (v version) String() string {
 
 // A bucketState is never changed.
 type bucketState struct {
-	versioning names.Versioning
+	versioning metadata.Versioning
 	policy     string
 	versions   []version // by key, the newest first
 	isOver     bool      // what follows does not matter
@@ -85,7 +85,7 @@ func (s bucketState) replacing(v version) bucketState {
 
 // adding returns the state after a write of v. It reports whether the response has a fitting id.
 func (s bucketState) adding(v version, o reply) (right bool, next bucketState) {
-	switch isEnabled := s.versioning == names.VersioningEnabled; {
+	switch isEnabled := s.versioning == metadata.VersioningEnabled; {
 	case !isEnabled:
 		s, v.id = s.without(v.key, nullID), nullID
 		right = o.isLost || o.versionID() == nullID
@@ -262,10 +262,10 @@ func TestTheModelOfABucketRefusesWhatOneCopyCannotDo(t *testing.T) {
 	done, lost := answer("", ""), reply{isLost: true}
 	a, b, marker := version{key: "k", etag: "a", size: 6}, version{key: "k", etag: "b", size: 5}, version{key: "k"}
 	as := func(v version, id string) version { v.id = id; return v }
-	locked := func(mode names.LockMode, until int64) version {
+	locked := func(mode metadata.LockMode, until int64) version {
 		return version{key: "k", etag: "a", lock: versionLock{mode: mode, until: until}}
 	}
-	put, limited := func(v version) rule { return writeRule(v, names.Quota{}) }, func(v version) rule { return writeRule(v, names.Quota{Bytes: 10}) }
+	put, limited := func(v version) rule { return writeRule(v, metadata.Quota{}) }, func(v version) rule { return writeRule(v, metadata.Quota{Bytes: 10}) }
 	type request struct {
 		rule  rule
 		reply reply
@@ -280,15 +280,15 @@ func TestTheModelOfABucketRefusesWhatOneCopyCannotDo(t *testing.T) {
 		{"an id is given twice", false, []request{{put(a), answer("", "1")}, {put(b), answer("", "1")}}},
 		{"a write in doubt comes late", true, []request{{put(a), lost}, {put(b), answer("", "1")}, {listRule([]version{as(a, "2"), as(b, "1")}), done}}},
 		{"it comes twice", false, []request{{put(a), lost}, {listRule([]version{as(a, "2"), as(a, "1")}), done}}},
-		{"a null version replaces another", true, []request{{versioningRule(names.VersioningSuspended), done}, {put(a), done}, {put(b), done}, {listRule([]version{as(b, nullID)}), done}}},
-		{"a retention has ended", true, []request{{put(locked(names.Compliance, 40)), answer("", "1")}, {removeRule("k", "1", false), done}}},
-		{"compliance is bypassed", false, []request{{put(locked(names.Compliance, 60)), answer("", "1")}, {removeRule("k", "1", true), done}}},
-		{"governance is bypassed", true, []request{{put(locked(names.Governance, 60)), answer("", "1")}, {removeRule("k", "1", true), done}}},
+		{"a null version replaces another", true, []request{{versioningRule(metadata.VersioningSuspended), done}, {put(a), done}, {put(b), done}, {listRule([]version{as(b, nullID)}), done}}},
+		{"a retention has ended", true, []request{{put(locked(metadata.Compliance, 40)), answer("", "1")}, {removeRule("k", "1", false), done}}},
+		{"compliance is bypassed", false, []request{{put(locked(metadata.Compliance, 60)), answer("", "1")}, {removeRule("k", "1", true), done}}},
+		{"governance is bypassed", true, []request{{put(locked(metadata.Governance, 60)), answer("", "1")}, {removeRule("k", "1", true), done}}},
 		{"the quota is exceeded", false, []request{{limited(a), answer("", "1")}, {limited(b), answer("", "2")}}},
 		{"the quota refuses what fits", false, []request{{limited(a), answer(s3error.QuotaExceeded, "")}}},
 		{"a write in doubt explains a refusal", true, []request{{limited(a), lost}, {limited(b), answer(s3error.QuotaExceeded, "")}}},
 	} {
-		h := &history{first: bucketState{versioning: names.VersioningEnabled}}
+		h := &history{first: bucketState{versioning: metadata.VersioningEnabled}}
 		for i, q := range c.requests {
 			at, r := time.Unix(int64(i), 0), map[bool]result{true: inDoubt, false: succeeded}[q.reply.isLost]
 			h.events = append(h.events, &event{rule: q.rule, reply: q.reply, result: r, began: at, ended: at})

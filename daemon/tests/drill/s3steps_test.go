@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 	"weedd/volume/base/vnet/faultnet"
 )
@@ -164,10 +164,10 @@ func damageMetadata(w *world, h *host, s step) {
 // the gateway, whose XML would cost most of the time.
 func (w *world) growLog(entries int) {
 	h := find(w.masters(), (*host).responsive)
-	deletions := slices.Repeat([]names.Deletion{{Key: strings.Repeat("x", 1024)}}, names.MaxPage)
+	deletions := slices.Repeat([]metadata.Deletion{{Key: strings.Repeat("x", 1024)}}, metadata.MaxPage)
 	for range entries {
-		_, err := h.process.Daemon().Store().Do(context.Background(), names.Command{
-			Caller: names.Caller{Admin: true}, Bucket: names.BucketRef{Name: bucketName}, DeleteObjects: &names.DeleteObjects{Objects: deletions},
+		_, err := h.process.Daemon().Store().Do(context.Background(), metadata.Command{
+			Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: bucketName}, DeleteObjects: &metadata.DeleteObjects{Objects: deletions},
 		})
 		w.must(err)
 	}
@@ -269,7 +269,7 @@ func fillBucket(w *world, _ *host, s step) {
 		case 1:
 			w.s3.put(gateway, f, access{key: 2}, s3Request{body: randomData(r, 14*chunkSize-100)})
 		case 2:
-			w.s3.uploadParts(gateway, f, access{key: 2}, completed, randomData(r, names.MinPartSize+16), drawBody(r))
+			w.s3.uploadParts(gateway, f, access{key: 2}, completed, randomData(r, metadata.MinPartSize+16), drawBody(r))
 		}
 	})
 }

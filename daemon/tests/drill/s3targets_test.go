@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
-	"weedd/cluster/names/namegroup"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metagroup"
 	"weedd/daemon/tests/warnings"
 )
 
@@ -59,9 +59,9 @@ func (w *world) writeSecret(name, text string) (path string) {
 }
 
 // targets returns the targets as the names have them.
-func (w *world) targets() (all []names.Target) {
-	w.readRows(w.masters()[0], func(rows namegroup.Snapshot) error {
-		answer, err := names.Ask(rows, names.Query{Caller: names.Caller{Admin: true}, Targets: new(struct{})})
+func (w *world) targets() (all []metadata.Target) {
+	w.readRows(w.masters()[0], func(rows metagroup.Snapshot) error {
+		answer, err := metadata.Ask(rows, metadata.Query{Caller: metadata.Caller{Admin: true}, Targets: new(struct{})})
 		all = answer.Targets
 		return err
 	})
@@ -69,7 +69,7 @@ func (w *world) targets() (all []names.Target) {
 }
 
 func (w *world) hasTarget(name string) bool {
-	return slices.ContainsFunc(w.targets(), func(t names.Target) bool { return t.Name == name })
+	return slices.ContainsFunc(w.targets(), func(t metadata.Target) bool { return t.Name == name })
 }
 
 // mustRun is for a whole cluster.
@@ -101,9 +101,9 @@ const longestKeyPause = 25 * time.Minute
 
 // awaitDelivery waits until the names say that no target lacks anything. The checks that follow hold them to that.
 func (w *world) awaitDelivery() {
-	var behind []names.Target
+	var behind []metadata.Target
 	caughtUp := func(int) bool {
-		behind = slices.DeleteFunc(w.targets(), func(t names.Target) bool { return t.Feed.Backlog == 0 && !t.Feed.NeedsComparison() })
+		behind = slices.DeleteFunc(w.targets(), func(t metadata.Target) bool { return t.Feed.Backlog == 0 && !t.Feed.NeedsComparison() })
 		return len(behind) == 0
 	}
 	done := w.persist(recoveryLimit, caughtUp, 0)
@@ -158,7 +158,7 @@ func (w *world) removeTargets() {
 func (w *world) checkRestoredTargets(run *savedRun, other *world) {
 	restored := other.targets()
 	for _, t := range restored {
-		if t.Feed.Paused != names.PausedAfterRestore || t.Kind == names.Webhook && t.Feed.Backlog > 0 {
+		if t.Feed.Paused != metadata.PausedAfterRestore || t.Kind == metadata.Webhook && t.Feed.Backlog > 0 {
 			w.fail(checkBackup, "backup %d restores the target %s with this feed: %+v", run.Number, t.Name, t.Feed)
 		}
 	}
@@ -168,8 +168,8 @@ func (w *world) checkRestoredTargets(run *savedRun, other *world) {
 }
 
 // versionsByBucket returns all versions and markers, with their metadata.
-func (w *world) versionsByBucket() map[string][]names.Object {
-	all, bucket := map[string][]names.Object{}, ""
+func (w *world) versionsByBucket() map[string][]metadata.Object {
+	all, bucket := map[string][]metadata.Object{}, ""
 	for _, item := range w.exportAll() {
 		if item.Bucket != nil {
 			bucket = item.Bucket.Name

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weedd/cluster/names"
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
 )
 
 var (
@@ -190,7 +190,7 @@ func (t *team) checkRestored(run *savedRun, other *world) {
 }
 
 // clearChangingSettings clears the settings that clients change during a backup. The histories check those.
-func clearChangingSettings(b *names.Bucket) {
+func clearChangingSettings(b *metadata.Bucket) {
 	switch b.Name {
 	case versionBucket:
 		b.Versioning = ""
@@ -204,7 +204,7 @@ func clearChangingSettings(b *names.Bucket) {
 }
 
 // deleteLost deletes a version whose bytes a fault has destroyed. It is nil if it has expired meanwhile.
-func (t *team) deleteLost(bucket string, o *names.Object) {
+func (t *team) deleteLost(bucket string, o *metadata.Object) {
 	if o == nil {
 		return
 	}
@@ -218,7 +218,7 @@ func (t *team) deleteLost(bucket string, o *names.Object) {
 }
 
 // delete deletes a version as its owner can: it ends a legal hold, bypasses governance, and waits for compliance.
-func (t *team) delete(p place, o *names.Object) {
+func (t *team) delete(p place, o *metadata.Object) {
 	v, lock := version{key: o.Key, id: string(o.Version)}, o.Meta.Lock
 	if v.id == "" {
 		v.id = nullID
@@ -226,11 +226,11 @@ func (t *team) delete(p place, o *names.Object) {
 	if lock.LegalHold != nil && *lock.LegalHold {
 		p.mustSend(holdRequest(v, false), s3error.NoSuchVersion)
 	}
-	if lock.Retention.Mode == names.Compliance {
+	if lock.Retention.Mode == metadata.Compliance {
 		t.w.sleep(lock.Retention.Until.Add(storeTimeLag).Sub(t.w.now()))
 	}
 	q := s3Request{method: http.MethodDelete, path: versionPath(v)}
-	if lock.Retention.Mode == names.Governance {
+	if lock.Retention.Mode == metadata.Governance {
 		q.header = map[string]string{bypassHeader: "true"}
 	}
 	p.mustSend(q)

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 
-	"weedd/cluster/names"
+	"weedd/daemon/s3/metadata"
 )
 
 const versionBucket = "versions"
@@ -18,13 +18,13 @@ func newVersionFeature(w *world) *versionFeature {
 	return &versionFeature{modelBucket{w: w, name: versionBucket, check: checkVersions}}
 }
 
-func versioningRequest(to names.Versioning) s3Request {
+func versioningRequest(to metadata.Versioning) s3Request {
 	return withDocument(http.MethodPut, "?versioning", "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", to)
 }
 
 func (f *versionFeature) prepare(gateway string) {
 	f.at(gateway).create(false)
-	f.at(gateway).mustSend(versioningRequest(names.VersioningEnabled))
+	f.at(gateway).mustSend(versioningRequest(metadata.VersioningEnabled))
 	f.beginHistory(gateway)
 }
 
@@ -37,7 +37,7 @@ func (f *versionFeature) act(r *rand.Rand, gateway string) {
 	case n < 50:
 		f.put(gateway, drawKey(r), nil, versionLock{})
 	case n < 60:
-		to := oneOf(r, names.VersioningEnabled, names.VersioningSuspended)
+		to := oneOf(r, metadata.VersioningEnabled, metadata.VersioningSuspended)
 		f.record(gateway, versioningRequest(to), versioningRule(to))
 	case n < 70:
 		f.read(gateway, version{key: drawKey(r)})
@@ -48,7 +48,7 @@ func (f *versionFeature) act(r *rand.Rand, gateway string) {
 	}
 }
 
-func versioningRule(to names.Versioning) rule {
+func versioningRule(to metadata.Versioning) rule {
 	return func(s bucketState, _ reply) (bool, bucketState) {
 		s.versioning = to
 		return true, s

@@ -27,8 +27,8 @@ import (
 	"filippo.io/age"
 	"golang.org/x/sync/errgroup"
 
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/backup/bucket/buckettest"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

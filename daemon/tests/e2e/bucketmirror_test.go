@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/mirror"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/backup/bucket/buckettest"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/targets/mirror"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/volume/base/testkit"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/probe"
+	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/testkit"
 )

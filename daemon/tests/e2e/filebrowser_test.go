@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

@@ -26,8 +26,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

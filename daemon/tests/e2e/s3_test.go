@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/issuer/issuertest"
+	"weedd/daemon/s3/access/issuer/issuertest"
 	"weedd/volume/base/testkit"
 )
 

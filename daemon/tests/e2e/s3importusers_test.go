@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/admin"
-	"weedd/daemon/s3import/minioiam"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/upkeep/s3admin"
+	"weedd/daemon/s3/upkeep/s3import/minioiam"
 )
 
 // question is a request that both stores get. None changes what a later one may do.

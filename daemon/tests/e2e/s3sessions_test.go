@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"weedd/cluster/s3/issuer/issuertest"
+	"weedd/daemon/s3/access/issuer/issuertest"
 )
 
 // withToken returns a script that runs another with the three variables of a pod or a workflow, and

@@ -25,8 +25,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/s3admin"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/testkit"
 )

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/names"
 	"weedd/daemon/probe"
+	"weedd/daemon/s3/metadata"
 	"weedd/volume/base/testkit"
 )
 
@@ -119,7 +119,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 		Steady: time.Second, For: time.Second, Recover: wholeWithin, Progress: func(step string) { t.Log(step) }}
 	var objects *releasedObjects
 	ports := int32(1) // that a stop closes under load
-	if release.Protocol >= names.FirstVersion {
+	if release.Protocol >= metadata.FirstVersion {
 		objects = storeObjects(t, release, nodes)
 		opt.S3 = &probe.S3Options{Key: objects.key, Bucket: "chaos", Rate: 10}
 		objects.restoreWith(t, binary)

@@ -18,8 +18,8 @@ import (
 	"filippo.io/age"
 
 	"weedd/cluster"
-	"weedd/cluster/s3/signature"
 	"weedd/daemon/probe"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 	"weedd/volume/base/testkit"
 )
 

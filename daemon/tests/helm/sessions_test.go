@@ -16,7 +16,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
 )
 
 const (

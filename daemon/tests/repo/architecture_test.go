@@ -24,10 +24,10 @@ var layers = []layer{
 	{name: "basics", packages: []string{
 		"volume/base/iolock", "volume/base/progress", "volume/base/pace", "volume/base/vfs", "volume/base/vnet", "volume/base/trace",
 		"volume/base/textfile", "cluster/summary", "volume/needle", "volume/erasure",
-		"volume/base/membudget", "volume/bulk", "cluster/names/positional", "cluster/names/checksum", "cluster/names/s3error",
-		"cluster/names/policy", "cluster/names/rights", "cluster/names/s3rules", "cluster/names/seal",
+		"volume/base/membudget", "volume/bulk", "daemon/s3/metadata/positional", "daemon/s3/data/checksum", "daemon/s3/api/s3error",
+		"daemon/s3/access/policy", "daemon/s3/access/rights", "daemon/s3/api/s3rules", "daemon/s3/data/seal",
 	}},
-	{name: "the names of S3", packages: []string{"cluster/names", "cluster/names/lastuse", "cluster/names/requestlimit"}},
+	{name: "the names of S3", packages: []string{"daemon/s3/metadata", "daemon/s3/access/lastuse", "daemon/s3/access/requestlimit"}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/reader", "volume/store/snapshot", "volume/store/ledger",
@@ -38,24 +38,24 @@ var layers = []layer{
 	{name: "roles", closed: true, packages: []string{"volume/server", "cluster/master", "cluster/leader", "cluster/ring"}},
 	{name: "parts of protocols", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
 		"volume/web/access", "volume/web", "volume/web/upload", "volume/chunked", "volume/picture",
-		"volume/base/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp", "cluster/s3/s3request", "cluster/s3/queryapi",
-		"cluster/s3/feed", "cluster/s3/signature", "cluster/s3/s3client", "cluster/s3/issuer", "cluster/s3/filebrowser", "daemon/admintoken", "daemon/internal/failover",
+		"volume/base/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp", "daemon/s3/api/s3request", "daemon/s3/access/queryapi",
+		"daemon/s3/targets/feed", "daemon/s3/access/signature", "daemon/s3/targets/s3client", "daemon/s3/access/issuer", "daemon/s3/console", "daemon/admintoken", "daemon/internal/failover",
 	}},
 	{name: "listings", closed: true, skips: []string{"engine", "parts of the volume role", "roles"}, packages: []string{"volume/lister", "volume/blobpeer"}},
-	{name: "parts of S3", closed: true, packages: []string{"cluster/s3/blobs", "cluster/s3/collector", "cluster/s3/audit", "cluster/s3/declaration", "cluster/s3/keyring"}},
+	{name: "parts of S3", closed: true, packages: []string{"daemon/s3/data/blobs", "daemon/s3/upkeep/collector", "daemon/s3/access/audit", "daemon/s3/upkeep/declaration", "daemon/s3/data/keyring"}},
 	{name: "operations of S3", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
-		"cluster/s3/buckets", "cluster/s3/objects", "cluster/s3/s3admin", "cluster/s3/minioadmin",
-		"cluster/s3/rewrite", "cluster/s3/admincall", "cluster/s3/s3backup", "cluster/s3/s3restore", "cluster/s3/s3salvage", "cluster/s3/s3reseal", "cluster/s3/importcall",
-		"cluster/s3/sts", "cluster/s3/iam", "cluster/s3/mirror", "cluster/s3/secondsite", "cluster/s3/webhook", "cluster/s3/lifecycle", "cluster/s3/signin",
+		"daemon/s3/api/buckets", "daemon/s3/api/objects", "daemon/s3/upkeep/s3admin", "daemon/s3/api/minioadmin",
+		"daemon/s3/upkeep/rewrite", "daemon/s3/upkeep/admincall", "daemon/s3/upkeep/s3backup", "daemon/s3/upkeep/s3restore", "daemon/s3/upkeep/s3salvage", "daemon/s3/upkeep/s3reseal", "daemon/s3/upkeep/importcall",
+		"daemon/s3/access/sts", "daemon/s3/access/iam", "daemon/s3/targets/mirror", "daemon/s3/targets/secondsite", "daemon/s3/targets/webhook", "daemon/s3/upkeep/lifecycle", "daemon/s3/access/signin",
 	}},
 	{name: "edges", closed: true, packages: []string{
 		"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "cluster/masterhttp", "cluster/mastergrpc",
 		"cluster/masterpeer", "cluster/events", "cluster/consensus", "cluster/gossip", "daemon/config", "daemon/datadir",
-		"daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "cluster/s3",
+		"daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/s3/api",
 	}},
-	{name: "the group of the names", packages: []string{"cluster/names/namedb", "cluster/names/namegroup"}},
+	{name: "the group of the names", packages: []string{"daemon/s3/metadata/metadb", "daemon/s3/metadata/metagroup"}},
 	{name: "parts of a node", closed: true, skips: []string{"parts of the engine", "engine", "parts of the volume role"}, packages: []string{
-		"daemon/certs", "daemon/front", "daemon/masterrole", "daemon/namesrole",
+		"daemon/certs", "daemon/front", "daemon/masterrole", "daemon/s3/metadata/metarole",
 	}},
 	{name: "the disks of a host", packages: []string{"daemon/diskset"}},
 	{name: "checks of a host", packages: []string{"daemon/doctor"}},
@@ -63,10 +63,10 @@ var layers = []layer{
 	{name: "several processes", packages: []string{"daemon/supervisor"}},
 	{name: "what backups build on", closed: true, skips: node, packages: []string{"daemon/admin", "daemon/backup", "daemon/backup/bucket"}},
 	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backup/backuprun", "daemon/backup/restore", "daemon/backup/salvage"}},
-	{name: "imports", skips: node, packages: []string{"daemon/s3import/minioiam", "daemon/s3import"}},
+	{name: "imports", skips: node, packages: []string{"daemon/s3/upkeep/s3import/minioiam", "daemon/s3/upkeep/s3import"}},
 	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/command", "daemon/cli/filelist"}},
 	{name: "groups of commands", closed: true, skips: node, packages: []string{
-		"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/cli/s3cmd",
+		"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/s3/upkeep/s3cmd",
 	}},
 	{name: "the command line", packages: []string{"daemon/cli"}},
 	{name: "programs", closed: true, packages: []string{"daemon/weedd", "daemon/cabundle", "volume/volumepb/generate"}},
@@ -75,8 +75,8 @@ var layers = []layer{
 		"volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/cli/clitest", "ansible/lab",
 		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest", "daemon/tests/disasters",
 		"daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi", "daemon/tests/helm", "daemon/tests/interop",
-		"daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings", "cluster/names/namestest",
-		"cluster/s3/blobs/blobstest", "daemon/backup/bucket/buckettest", "cluster/s3/issuer/issuertest", "daemon/tests/scale",
+		"daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings", "daemon/s3/metadata/metatest",
+		"daemon/s3/data/blobs/blobstest", "daemon/backup/bucket/buckettest", "daemon/s3/access/issuer/issuertest", "daemon/tests/scale",
 	}},
 }
 
@@ -89,7 +89,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft":           {"cluster/consensus"},
 	"github.com/hashicorp/raft-boltdb/v2": {"cluster/consensus"},
 	"go.etcd.io/bbolt":                    {"cluster/consensus"},
-	"github.com/cockroachdb/pebble/v2":    {"cluster/names/namedb"},
+	"github.com/cockroachdb/pebble/v2":    {"daemon/s3/metadata/metadb"},
 	"github.com/hashicorp/memberlist":     {"cluster/gossip"},
 	"github.com/klauspost/reedsolomon":    {"volume/erasure"},
 	"github.com/spf13/viper":              {"daemon/config"},
@@ -101,19 +101,19 @@ var owners = map[string][]string{
 	"go.opentelemetry.io/otel":            {"volume/base/trace"},
 	"github.com/spf13/cobra": {
 		"daemon/cli", "daemon/cli/command", "daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/cli/clitest",
-		"daemon/cli/s3cmd",
+		"daemon/s3/upkeep/s3cmd",
 	},
 	"google.golang.org/grpc": {
 		"volume/base/peercall", "volume/volumepeer", "cluster/masterpeer", "daemon/internalnet",
 		"volume/volumepb", "volume/volumegrpc", "cluster/masterpb", "cluster/mastergrpc", "daemon/front",
-		"daemon/masterrole", "daemon/doctor", "daemon", "daemon/tests/daemontest", "cluster/names/namegroup", "daemon/namesrole",
+		"daemon/masterrole", "daemon/doctor", "daemon", "daemon/tests/daemontest", "daemon/s3/metadata/metagroup", "daemon/s3/metadata/metarole",
 		"daemon/tests/scale",
 	},
 }
 
 // silent packages only hold types and decisions. The same input gives the same output, so
 // they can be fuzzed, simulated and replayed.
-var silent = []string{"volume", "cluster", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/summary", "volume/needle", "cluster/names/rights"}
+var silent = []string{"volume", "cluster", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/summary", "volume/needle", "daemon/s3/access/rights"}
 
 // loud packages of the standard library access the outside world.
 var loud = []string{"net", "net/http", "os", "os/exec", "syscall", "log", "log/slog"}

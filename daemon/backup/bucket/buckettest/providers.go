@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"weedd/cluster/names/s3error"
+	"weedd/daemon/s3/api/s3error"
 )
 
 const (

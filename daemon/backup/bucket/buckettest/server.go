@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"weedd/cluster/names/s3error"
-	"weedd/cluster/s3/signature"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/api/s3error"
 )
 
 // What a Server knows. The access key Reader may only read.

@@ -1,0 +1,85 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/daemon/s3/api/s3rules"
+)
+
+// CheckDenials refuses a policy of a key that has a denial which no request could meet, since its author would rely on
+// it. ParseOfKey must go on accepting these, because keys have them. Its faults are left to it.
+func CheckDenials(d Document, checkBucketName func(string) error) error {
+	parsed, claims, err := ParseOfKey([]Document{d})
+	if err != nil {
+		return nil
+	}
+	const anyValue = "abc" // it suits the name of a bucket
+	sample := Variables{Username: anyValue}
+	for _, claim := range claims {
+		sample.Claims = append(sample.Claims, s3rules.Pair{Name: claim, Value: anyValue})
+	}
+	for i, s := range parsed.Statements {
+		if !s.Deny || s.hasOnlyIdleActions() { // nobody can do those anyway
+			continue
+		}
+		if err := s.checkMeetable(sample, checkBucketName); err != nil {
+			return malformed("Policy %q: Statement %d has a denial that no request can meet: %v.", d.Name, i+1, err)
+		}
+	}
+	return nil
+}
+
+// checkMeetable is parser.checkApplies for a statement that may be about any bucket.
+func (s *Statement) checkMeetable(sample Variables, checkBucketName func(string) error) error {
+	var onStore, onBucket, onObjects bool
+	for _, resource := range s.Resources.Members {
+		pattern, _ := sample.expand(resource, literal)
+		if !s.Resources.Not && !mayBeInBucket(pattern, checkBucketName) {
+			return fmt.Errorf("no bucket can have the name in the resource %.100q; write %sBUCKET or %[2]sBUCKET/*", arn+resource, arn)
+		}
+		_, key, hasSlash := strings.Cut(pattern, "/")
+		onStore = onStore || matches(pattern, "")
+		onBucket = onBucket || !hasSlash
+		onObjects = onObjects || key != "" || strings.Contains(pattern, "*")
+	}
+	if s.Resources.Not { // it covers the rest, unless it names everything
+		onStore, onBucket, onObjects = !onStore, !onStore, !onStore
+	}
+	isUncovered := func(a Action) bool {
+		covers := onBucket
+		if a.OnObject() {
+			covers = onObjects
+		} else if a == ListAllMyBuckets {
+			covers = onStore
+		}
+		return !covers || !s.Actions.has(strings.ToLower(string(a)))
+	}
+	actions := slices.DeleteFunc(append(allActions(), CreateBucket, ListAllMyBuckets), isUncovered)
+	if len(actions) == 0 {
+		return fmt.Errorf("none of its actions applies to its resources; a bucket is %sBUCKET, and its objects are %[1]sBUCKET/*", arn)
+	}
+	for _, c := range s.Conditions {
+		neverHolds := func(a Action) bool { return !c.Fact.appliesTo(a) && !c.holds(&Request{Action: a}, s.Deny) }
+		// Amazon gives CreateBucket this key. Here the ACL of a new bucket is decided as PutBucketAcl alone.
+		if c.Fact == cannedACL && slices.Contains(actions, CreateBucket) && neverHolds(CreateBucket) && !slices.Contains(actions, PutBucketACL) {
+			return fmt.Errorf("%s lacks the condition key %s; deny %s too, which a new bucket with an ACL needs", CreateBucket, factNames[c.Fact], PutBucketACL)
+		}
+		actions = slices.DeleteFunc(actions, neverHolds)
+		if len(actions) == 0 {
+			return fmt.Errorf("none of its actions has the condition key %s", factNames[c.Fact])
+		}
+	}
+	return nil
+}
+
+// mayBeInBucket reports whether what a resource has before its first wildcard can begin with the name of a bucket.
+func mayBeInBucket(pattern string, checkBucketName func(string) error) bool {
+	head := literalHead(pattern)
+	name, _, isWhole := strings.Cut(head, "/")
+	if isWhole || head == pattern {
+		return checkBucketName(name) == nil
+	}
+	return checkBucketName(name) == nil || checkBucketName(name+"a") == nil || checkBucketName(name+"abc") == nil
+}

@@ -1,0 +1,51 @@
+package policy
+
+import (
+	"slices"
+
+	"weedd/daemon/s3/api/s3error"
+)
+
+// OfKey is all policies of one key, parsed. Bind must give its variables their values before it is evaluated.
+type OfKey struct {
+	Policy           // the statements of all
+	Origins []Origin // for each statement
+}
+
+// Origin says where a statement of a key stands.
+type Origin struct {
+	Policy string // its name
+	Number int    // within that policy, from 1
+}
+
+// Document is the JSON of a policy, with its name.
+type Document struct {
+	Name, Text string
+}
+
+// ParseOfKey reads the policies of a key. They are like that of a session, but may have variables. It also returns the
+// claims that these name, sorted. The limits of one policy hold for all together. The caller bounds the size.
+func ParseOfKey(documents []Document) (all *OfKey, claims []string, _ error) {
+	all = &OfKey{}
+	p := &parser{session: true, ofKey: true}
+	for _, d := range documents {
+		parsed, err := p.policy(d.Text)
+		if err != nil {
+			return nil, nil, malformed("Policy %q: %s", d.Name, err.(*s3error.Error).Message)
+		}
+		for i, s := range parsed.Statements {
+			all.Statements = append(all.Statements, s)
+			all.Origins = append(all.Origins, Origin{d.Name, i + 1})
+		}
+	}
+	slices.Sort(p.claims)
+	return all, p.claims, all.checkFoldersApart()
+}
+
+// idleActions have no operation in weedd, so it changes nothing to allow or deny them. Amazon's examples of
+// policies for users have them for the sake of its console.
+var idleActions = []string{"s3:getaccountpublicaccessblock", "s3:listaccesspoints"}
+
+func (s *Statement) hasOnlyIdleActions() bool {
+	return !s.Actions.Not && !slices.ContainsFunc(s.Actions.Members, func(action string) bool { return !slices.Contains(idleActions, action) })
+}

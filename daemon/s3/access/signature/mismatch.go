@@ -1,0 +1,53 @@
+package signature
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"weedd/daemon/s3/api/s3error"
+)
+
+// mismatch returns the error for a wrong signature.
+func (c *Claim) mismatch() error {
+	advice := "Check the secret key, and that no proxy changes the host, the path or a signed header."
+	if change := probableChange(c.sent, c.signedHeaders); change != "" {
+		advice = "If the secret key is right, a proxy has probably " + change + "."
+	}
+	err := s3error.New(s3error.SignatureDoesNotMatch, "The signature does not match the one that the server computed. %s", advice).
+		With("AWSAccessKeyId", c.AccessKey).With("StringToSign", c.withoutToken(c.texts[0])).With("SignatureProvided", c.signature)
+	if c.canonical != "" {
+		return err.With("CanonicalRequest", c.withoutToken(c.canonical))
+	}
+	return err
+}
+
+// withoutToken hides the token of a session in a text that was signed. Clients log errors.
+func (c *Claim) withoutToken(text string) string {
+	if token := c.SessionToken(); token != "" {
+		return strings.ReplaceAll(text, token, "(hidden)")
+	}
+	return text
+}
+
+// probableChange says what a proxy seems to have done to the signed headers of r; "" if nothing
+// points to one. It only words an error, so it may believe any header.
+func probableChange(r *http.Request, signed []string) string {
+	if len(signed) == 0 {
+		return ""
+	}
+	for _, name := range signed {
+		if sentValues(r, name) == nil && removedValue(r, name) == "" {
+			return fmt.Sprintf("removed the signed header %.64q", name)
+		}
+	}
+	if asked := r.Header.Get("X-Forwarded-Host"); asked != "" && asked != r.Host {
+		return fmt.Sprintf("changed the signed header Host from %.100q to %.100q", asked, r.Host)
+	}
+	// Amazon's SDK for Go signs "identity", and caches put their own encodings there.
+	if encodings := r.Header.Get("Accept-Encoding"); encodings != "identity" && slices.Contains(signed, "accept-encoding") {
+		return fmt.Sprintf("changed the signed header Accept-Encoding to %.64q. Let it pass that header unchanged, or let the client not sign it (rclone: --s3-sign-accept-encoding=false)", encodings)
+	}
+	return ""
+}

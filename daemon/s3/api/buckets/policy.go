@@ -1,0 +1,66 @@
+package buckets
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strconv"
+
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/metadata"
+)
+
+// Policy is the bucket policy. It is no XML, so GetPolicy shows it.
+var Policy = Setting{put: policy.PutBucketPolicy, delete: policy.DeleteBucketPolicy, putStatus: http.StatusNoContent,
+	read: readPolicy, none: metadata.UpdateBucket{Policy: new("")}}
+
+// GetPolicy is GetBucketPolicy. It returns the text that was put.
+func (h *Handlers) GetPolicy(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, policy.GetBucketPolicy)
+	if err != nil {
+		return err
+	}
+	if b.Policy == "" {
+		return s3error.New(s3error.NoSuchBucketPolicy, "The bucket has no policy.").With("BucketName", b.Name)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(b.Policy)))
+	w.WriteHeader(http.StatusOK)
+	_, err = io.WriteString(w, b.Policy)
+	return err
+}
+
+// readPolicy reads a policy from the body. It refuses one that is no valid JSON, because it can say
+// where the fault is, which the names do not. They check all the rest.
+func readPolicy(r *s3request.Request, _ *metadata.Bucket) (metadata.UpdateBucket, error) {
+	document, err := r.Document(policy.MaxSize, signature.BodyOptions{})
+	switch {
+	case s3error.CodeOf(err) == s3error.MaxMessageLengthExceeded:
+		return metadata.UpdateBucket{}, s3error.New(s3error.MalformedPolicy, "A policy may have at most %d bytes.", policy.MaxSize)
+	case err != nil:
+		return metadata.UpdateBucket{}, err
+	case hasOtherEncoding(document):
+		return metadata.UpdateBucket{}, s3error.New(s3error.MalformedPolicy, "The policy has a byte order mark, or is in UTF-16. Save it as UTF-8 without a byte order mark.")
+	}
+	return metadata.UpdateBucket{Policy: new(string(document))}, policy.CheckSyntax(string(document))
+}
+
+// hasOtherEncoding reports whether a document has a byte order mark or is in UTF-16, as Windows writes
+// files. Such a policy is not converted, since it must be read back as it was put.
+func hasOtherEncoding(document []byte) bool {
+	return bytes.HasPrefix(document, []byte("\ufeff")) || bytes.IndexByte(document[:min(len(document), 4)], 0) >= 0
+}
+
+// GetPolicyStatus is GetBucketPolicyStatus. A public ACL counts too, unless it is ignored.
+func (h *Handlers) GetPolicyStatus(w http.ResponseWriter, r *s3request.Request) error {
+	b, err := h.get(r, policy.GetBucketPolicyStatus)
+	if err != nil {
+		return err
+	}
+	publicACL := b.ACL != rights.Private && (b.PublicAccess == nil || !b.PublicAccess.IgnorePublicACLs)
+	return s3request.NewDocument("PolicyStatus").Bool("IsPublic", b.PublicPolicy || publicACL).Send(w, http.StatusOK)
+}

@@ -1,0 +1,23 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+
+	"weedd/daemon/s3/api/minioadmin"
+	"weedd/daemon/s3/api/s3request"
+)
+
+// serveMinIOAdmin answers a call of MinIO's API for admins. Its address has no bucket, so it cannot reach an object.
+func (g *Gateway) serveMinIOAdmin(w *response, r *s3request.Request, at address) error {
+	if at.minioCall == minioadmin.DataUsage && r.HTTP.Method == http.MethodGet {
+		return g.serve(w, r, at)
+	}
+	w.operation = "MinIOAdmin"
+	return cmp.Or(g.admit(w, r.HTTP), at.minioCall.Refusal())
+}
+
+func sendMinIOError(w *response, r *s3request.Request, err error) {
+	refusal, status := prepareError(w, r, err)
+	_ = minioadmin.SendError(w, status, refusal, r.ID) // if that fails, nobody is left to tell
+}

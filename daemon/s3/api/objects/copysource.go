@@ -1,0 +1,153 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/metadata"
+	"weedd/volume/web"
+)
+
+const (
+	sourceHeader      = "X-Amz-Copy-Source"
+	sourcePrefix      = sourceHeader + "-"
+	sourceRangeHeader = sourcePrefix + "Range"
+)
+
+// copySource names the version that is copied.
+type copySource struct {
+	bucket, key string
+	version     metadata.VersionID // "" for the current one
+}
+
+// parseCopySource reads [/]bucket/key[?versionId=ID]. A plus is a space, as at Amazon.
+func parseCopySource(text string) (copySource, error) {
+	if strings.HasPrefix(text, "arn:") {
+		return copySource{}, s3error.New(s3error.NotImplemented, "weedd does not support access points. Name the source as bucket/key.")
+	}
+	encoded, id, hasVersion := strings.Cut(text, "?versionId=")
+	path, err := url.QueryUnescape(encoded)
+	bucket, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	if err != nil || bucket == "" || key == "" {
+		return copySource{}, s3request.InvalidArgument("x-amz-copy-source", text, "must be bucket/key, encoded as in a URL")
+	}
+	source := copySource{bucket: bucket, key: key}
+	if hasVersion {
+		source.version, err = s3request.ParseVersion("x-amz-copy-source", []string{id})
+	}
+	return source, cmp.Or(err, metadata.CheckKey(key))
+}
+
+// askSource returns the source of a copy if the caller may do act to it, and if
+// the conditions on the source hold.
+func (h *Handlers) askSource(r *s3request.Request, source copySource, only *metadata.Span, act policy.Action) (metadata.Answer, error) {
+	answer, err := h.metadata.Ask(r.Context(), metadata.Query{
+		Caller: r.Caller, Bucket: metadata.BucketRef{Name: source.bucket},
+		GetObject: &metadata.GetObject{Key: source.key, Version: source.version, Blobs: true, Action: act, Only: only},
+	})
+	if err != nil {
+		return answer, sourceError(err)
+	}
+	if expected := r.Header("X-Amz-Source-Expected-Bucket-Owner"); expected != "" && expected != answer.Bucket.Owner {
+		return answer, s3error.New(s3error.AccessDenied, "The source's bucket does not belong to the owner in x-amz-source-expected-bucket-owner.")
+	}
+	unchanged, err := checkReadConditions(r.HTTP.Header, sourcePrefix, answer.Object)
+	switch { // where a download would get Not Modified, a copy fails
+	case !unchanged:
+		return answer, err
+	case r.Header(sourcePrefix+ifNoneMatch) != "":
+		return answer, conditionFailed(sourcePrefix+ifNoneMatch, answer.Object)
+	}
+	return answer, conditionFailed(sourcePrefix+ifModifiedSince, answer.Object)
+}
+
+// sourceError returns the error for a source that cannot be read. It drops the details about a delete
+// marker, because they would become headers, which a client takes to describe the target.
+func sourceError(err error) error {
+	switch code := s3error.CodeOf(err); code {
+	case s3error.MethodNotAllowed:
+		return s3error.New(s3error.InvalidRequest, "The source of a copy must not be a delete marker.")
+	case s3error.NoSuchKey:
+		return s3error.New(code, "%v", err)
+	}
+	return err
+}
+
+// setSourceVersion names the version that a copy reads.
+func setSourceVersion(header http.Header, source *metadata.Object) {
+	if source.Version != "" {
+		header.Set(sourcePrefix+"Version-Id", string(source.Version))
+	}
+}
+
+// parseSourceRange returns the bytes to copy, or nil for all. Unlike a Range, the header must have
+// both ends.
+func parseSourceRange(text string) (*metadata.Span, error) {
+	if text == "" {
+		return nil, nil
+	}
+	ends, isBytes := strings.CutPrefix(text, "bytes=")
+	firstText, lastText, _ := strings.Cut(ends, "-")
+	first, firstErr := strconv.ParseUint(firstText, 10, 62) // with 62 bits, no sum of these overflows
+	last, lastErr := strconv.ParseUint(lastText, 10, 62)
+	if !isBytes || firstErr != nil || lastErr != nil || first > last {
+		return nil, s3request.InvalidArgument("x-amz-copy-source-range", text, "must have the form bytes=first-last")
+	}
+	return &metadata.Span{Start: int64(first), Length: int64(last-first) + 1}, nil
+}
+
+// rangeToCopy returns the bytes that span selects in a source of this size, or all for nil. It refuses
+// a range that ends beyond the source, or that is too long for one request.
+func rangeToCopy(span *metadata.Span, size int64) (web.Range, error) {
+	want := web.Range{Length: size}
+	if span != nil {
+		want = web.Range{Start: span.Start, Length: span.Length}
+	}
+	switch end := want.Start + want.Length; {
+	case end > size:
+		return want, s3error.New(s3error.InvalidRange, "The range ends at byte %d, but the source has only %d bytes.", end-1, size)
+	case want.Length > metadata.MaxPutSize:
+		return want, s3error.New(s3error.InvalidRequest, "One request may copy at most %d bytes (5 GiB). Copy a larger object in parts.", metadata.MaxPutSize)
+	}
+	return want, nil
+}
+
+// storeCopy reads a range of the source and stores it as new blobs, since no two contents may share
+// one (rule N5). It computes the MD5 and the checksum on the way. If the range is one whole part, the
+// MD5 must be the one that was stored for it.
+func (h *Handlers) storeCopy(ctx context.Context, origin blobs.Origin, source metadata.Answer, want web.Range, algorithm checksum.Algorithm) (metadata.Content, error) {
+	from, to := io.Pipe()
+	etagHash, checksumHash := md5.New(), algorithm.New()
+	readCtx, stopReading := context.WithCancel(ctx)
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		to.CloseWithError(h.newReader(source).copyTo(readCtx, io.MultiWriter(to, etagHash, checksumHash), want))
+	})
+	stored, err := h.blobs.Write(ctx, origin, from, want.Length)
+	stopReading()
+	from.Close()
+	reading.Wait()
+	if err != nil {
+		return metadata.Content{}, err
+	}
+	sum := metadata.Checksum{Algorithm: string(algorithm), Sum: checksumHash.Sum(nil)}
+	content := metadata.Content{Blobs: stored, MD5: [16]byte(etagHash.Sum(nil)), Checksum: sum}
+	if parts := source.Object.Parts; len(parts) == 1 && want.Length == parts[0].Size && content.MD5 != parts[0].MD5 {
+		h.blobs.Discard(stored)
+		return metadata.Content{}, fmt.Errorf("copy object %q: its bytes have the MD5 %x, but were stored with %x", source.Object.Key, content.MD5, parts[0].MD5)
+	}
+	return content, nil
+}

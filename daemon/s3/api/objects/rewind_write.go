@@ -1,0 +1,141 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"reflect"
+
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/metadata"
+	"weedd/volume/web"
+)
+
+// readVersion returns a listed version with its metadata and its parts. It needs the rights that the source of a copy does.
+func (w *rewinder) readVersion(listed *metadata.Object, only *metadata.Span) (metadata.Answer, error) {
+	return w.ask(w.r, metadata.Query{GetObject: &metadata.GetObject{Key: listed.Key, Version: listed.Version, Blobs: true, Action: policy.GetObjectTagging, Only: only}})
+}
+
+// metaOf returns the metadata with which a version comes back. Its lock stays behind, since it could keep the copy
+// for years. So does an ACL that the bucket no longer accepts.
+func (w *rewinder) metaOf(version *metadata.Object) metadata.Meta {
+	meta, block := version.Meta, w.bucket.PublicAccess
+	meta.Lock = metadata.Lock{}
+	if w.bucket.Ownership == rights.BucketOwnerEnforced || block != nil && block.BlockPublicACLs {
+		meta.ACL = rights.Private
+	}
+	return meta
+}
+
+// isCopyOf reports whether two versions have the same bytes and metadata. This is how a repeated rewind knows
+// what it has done already.
+func (w *rewinder) isCopyOf(a, b *metadata.Object) (bool, error) {
+	if a.ETag != b.ETag || a.Size != b.Size {
+		return false, nil
+	}
+	first, firstErr := w.readVersion(a, noParts())
+	second, secondErr := w.readVersion(b, noParts())
+	if err := cmp.Or(firstErr, secondErr); err != nil {
+		return false, err
+	}
+	return reflect.DeepEqual(w.metaOf(first.Object), w.metaOf(second.Object)), nil
+}
+
+// whileUnchanged returns the condition that the key is still as it was listed.
+func (k keyHistory) whileUnchanged() metadata.Condition {
+	if k.latest.DeleteMarker {
+		return metadata.Condition{IfNoneMatch: "*"}
+	}
+	return metadata.Condition{IfMatch: k.latest.ETag}
+}
+
+// send sends a command that has no blobs.
+func (w *rewinder) send(c metadata.Command) (metadata.Result, error) {
+	c.UndoableTo = w.began
+	return w.do(w.r, exactBucket(w.bucket), c)
+}
+
+// sendContent sends the command that hands over the blobs of a content.
+func (w *rewinder) sendContent(bucket *metadata.Bucket, origin blobs.Origin, content metadata.Content, command func(metadata.Content) metadata.Command) error {
+	_, err := w.commit(w.r, bucket, origin, content, func(content metadata.Content) metadata.Command {
+		c := command(content)
+		c.UndoableTo = w.began
+		return c
+	})
+	return err
+}
+
+func (w *rewinder) addMarker(k keyHistory) error {
+	deletion := metadata.Deletion{Key: k.latest.Key, Condition: k.whileUnchanged()}
+	result, err := w.send(metadata.Command{DeleteObjects: &metadata.DeleteObjects{Objects: []metadata.Deletion{deletion}}})
+	if len(result.Refused) > 0 {
+		return s3error.New(s3error.Code(result.Refused[0].Code), "%s", result.Refused[0].Message)
+	}
+	return err
+}
+
+// bringBack makes a copy of the version of that time the current one.
+func (w *rewinder) bringBack(k keyHistory) error {
+	var allParts *metadata.Span
+	source, err := w.readVersion(k.then, allParts)
+	if err != nil {
+		return err
+	}
+	old := source.Object
+	if err := w.checkRoom(w.r, source.Bucket, metadata.Room{Key: old.Key, Size: old.Size}); err != nil {
+		return err
+	}
+	bucket := new(*w.bucket) // a copy for each key, since commit may change it
+	bucket.ActiveKey = w.activeKey
+	if old.PartCount > 0 {
+		return w.copyInParts(bucket, source, k.whileUnchanged())
+	}
+	origin := originIn(bucket, old.Key)
+	content, err := w.copyRange(source, origin, web.Range{Length: old.Size})
+	if err != nil {
+		return err
+	}
+	put := putRequest{PutObject: metadata.PutObject{Key: old.Key, Meta: w.metaOf(old), Condition: k.whileUnchanged()}, via: metadata.ViaCopy}
+	return w.sendContent(bucket, origin, content, put.command)
+}
+
+func (w *rewinder) copyRange(source metadata.Answer, origin blobs.Origin, want web.Range) (metadata.Content, error) {
+	return w.storeCopy(w.r.Context(), origin, source, want, cmp.Or(checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm))
+}
+
+// copyInParts copies a version as an upload with the same parts. So it may have any size, and keeps its ETag.
+func (w *rewinder) copyInParts(bucket *metadata.Bucket, source metadata.Answer, condition metadata.Condition) (err error) {
+	old := source.Object
+	kind := metadata.Checksum{Algorithm: old.Checksum.Algorithm, Composite: old.Checksum.Composite}
+	created, err := w.send(metadata.Command{CreateUpload: &metadata.CreateUpload{Key: old.Key, Meta: w.metaOf(old), Checksum: kind}})
+	if err != nil {
+		return err
+	}
+	complete := metadata.CompleteUpload{Upload: metadata.UploadRef{Key: old.Key, ID: created.UploadID}, Condition: condition}
+	defer func() {
+		if err != nil { // also after the client has gone; if this fails too, the upload stays open like any other
+			abort := metadata.Command{Caller: w.r.Caller, Bucket: exactBucket(w.bucket), AbortUpload: &complete.Upload}
+			_, _ = w.metadata.Do(context.WithoutCancel(w.r.Context()), abort)
+		}
+	}()
+	var offset int64
+	for _, part := range old.Parts {
+		target := partTarget{bucket: bucket, upload: complete.Upload, number: part.Number}
+		content, err := w.copyRange(source, target.origin(), web.Range{Start: offset, Length: part.Size})
+		if err != nil {
+			return err
+		}
+		if err := w.sendContent(bucket, target.origin(), content, target.command); err != nil {
+			return err
+		}
+		// The completion names the MD5 that was stored, so it fails if the bytes have changed.
+		complete.Parts = append(complete.Parts, metadata.ChosenPart{Number: part.Number, ETag: hex.EncodeToString(part.MD5[:]), Checksum: content.Checksum})
+		offset += part.Size
+	}
+	_, err = w.send(metadata.Command{CompleteUpload: &complete})
+	return err
+}

@@ -1,0 +1,152 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/hex"
+	"net/http"
+
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/lifecycle"
+)
+
+func uploadOf(r *s3request.Request) metadata.UploadRef {
+	return metadata.UploadRef{Key: r.Key, ID: r.Query.Get("uploadId")}
+}
+
+// bucketToUpload returns the bucket in which r begins or completes an upload, if its caller may do that,
+// and if it asks for no encryption that the store lacks.
+func (h *Handlers) bucketToUpload(r *s3request.Request) (*metadata.Bucket, error) {
+	b, err := h.writableBucket(r, policy.PutObject, r.Key)
+	if err != nil {
+		return nil, err
+	}
+	return b, h.admitEncryption(r, b, r.Key, r.HTTP.Header)
+}
+
+// CreateUpload answers CreateMultipartUpload.
+func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) error {
+	meta, metaErr := parseMeta(r.HTTP.Header)
+	sum, checksumErr := parseUploadChecksum(r.HTTP.Header)
+	if err := cmp.Or(metaErr, checksumErr); err != nil {
+		return err
+	}
+	bucket, err := h.bucketToUpload(r)
+	if err != nil {
+		return err
+	}
+	result, err := h.do(r, exactBucket(bucket), metadata.Command{CreateUpload: &metadata.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum}})
+	if err != nil {
+		return err
+	}
+	lifecycle.SetAbortDate(w.Header(), result.Aborts)
+	promiseEncryption(w.Header(), bucket)
+	if sum.Algorithm != "" {
+		w.Header().Set(algorithmHeader, sum.Algorithm)
+		setChecksumType(w.Header(), sum)
+	}
+	return s3request.NewDocument("InitiateMultipartUploadResult").Text("Bucket", r.Bucket).Text("Key", r.Key).Text("UploadId", result.UploadID).Send(w, http.StatusOK)
+}
+
+// PutPart answers UploadPart.
+func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
+	target, err := h.askPartTarget(r)
+	if err != nil {
+		return err
+	}
+	body, err := r.Body(signature.BodyOptions{Algorithm: target.algorithm})
+	if err != nil {
+		return err
+	}
+	content, err := h.storeBody(r, target.bucket, target.origin(), body, defaultAlgorithm)
+	if err != nil {
+		return err
+	}
+	if _, err := h.commit(r, target.bucket, target.origin(), content, target.command); err != nil {
+		return err
+	}
+	setETag(w.Header(), hex.EncodeToString(content.MD5[:]))
+	promiseEncryption(w.Header(), target.bucket)
+	setChecksumHeader(w.Header(), content.Checksum, 0)
+	w.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// partTarget is the place of a new part.
+type partTarget struct {
+	bucket    *metadata.Bucket
+	upload    metadata.UploadRef
+	number    int
+	algorithm checksum.Algorithm // of the upload; "" for none
+}
+
+// askPartTarget returns the bucket, upload and part number that r names, if the upload is open, the
+// caller may write to it, and the request's headers agree with it.
+func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
+	number, err := parsePartNumber(r)
+	if err != nil {
+		return partTarget{}, err
+	}
+	upload := uploadOf(r)
+	answer, err := h.ask(r, metadata.Query{GetUpload: &upload})
+	if err != nil {
+		return partTarget{}, err
+	}
+	if err := h.admitEncryption(r, answer.Bucket, r.Key, r.HTTP.Header); err != nil {
+		return partTarget{}, err
+	}
+	if err := checkAgreement(r.HTTP.Header, answer.Upload); err != nil {
+		return partTarget{}, err
+	}
+	return partTarget{answer.Bucket, upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
+}
+
+// repeatsBeginning reports whether a part or a completion has a header that checkAgreement compares.
+func repeatsBeginning(header http.Header) bool {
+	return cmp.Or(header.Get(algorithmHeader), header.Get(checksumTypeHeader), header.Get("X-Amz-Acl")) != ""
+}
+
+// checkAgreement refuses a part or a completion that asks for another kind of checksum, or another
+// ACL, than its upload was created with. Neither can change any more.
+func checkAgreement(header http.Header, upload *metadata.Upload) error {
+	algorithm, algorithmErr := parseAlgorithm(header)
+	kind, kindErr := parseChecksumType(header)
+	canned := header.Get("X-Amz-Acl")
+	acl, aclErr := s3request.ParseCannedACL(canned)
+	if err := cmp.Or(algorithmErr, kindErr, aclErr); err != nil {
+		return err
+	}
+	switch begun := upload.Checksum; {
+	case canned != "" && acl != upload.Meta.ACL:
+		return s3error.New(s3error.InvalidRequest, "The upload was created with the ACL %s, but this request has %s.", cmp.Or(string(upload.Meta.ACL), "private"), canned)
+	case begun.Algorithm == "":
+		return nil
+	case algorithm != "" && string(algorithm) != begun.Algorithm:
+		return s3error.New(s3error.InvalidRequest, "The upload was created with %s checksums, but this request has %s.", begun.Algorithm, algorithm)
+	case kind != "" && kind != checksumType(begun):
+		return s3error.New(s3error.BadDigest, "The upload was created with the checksum type %s, but this request has %s.", checksumType(begun), kind)
+	}
+	return nil
+}
+
+func (t partTarget) origin() blobs.Origin {
+	return blobs.Origin{Bucket: t.bucket.Name, Key: t.upload.Key, Upload: t.upload.ID, Part: t.number, SealWith: t.bucket.ActiveKey}
+}
+
+func (t partTarget) command(content metadata.Content) metadata.Command {
+	return metadata.Command{PutPart: &metadata.PutPart{Upload: t.upload, Number: t.number, Content: content}}
+}
+
+// AbortUpload answers AbortMultipartUpload.
+func (h *Handlers) AbortUpload(w http.ResponseWriter, r *s3request.Request) error {
+	if _, err := h.do(r, r.BucketRef(), metadata.Command{AbortUpload: new(uploadOf(r))}); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,64 @@
+package metadata
+
+import (
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3error"
+)
+
+// listBuckets returns a page of the buckets that the caller may see: all, or those on which its key has a right, or
+// which its policies show. It leaves out those from which a policy shuts the caller out.
+func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error) {
+	p := *q.ListBuckets
+	addsNamed := q.WithFolders || q.OnlyListable // a bucket's own policy may show it too
+	if !who.Admin && !who.HasKey() {
+		return a, s3error.New(s3error.AccessDenied, "Access denied: a request to list buckets must be signed.")
+	}
+	if err := rights.NewAccessOutside(who, "", true).Require(rights.Attempt{Action: policy.ListAllMyBuckets}); err != nil {
+		return a, err
+	}
+	a.MayNotCreate = q.WithFolders && who.MayCreateNone()
+	seesAll := who.Admin || who.AllBuckets != rights.None || who.IsAllowedByKey(policy.ListAllMyBuckets, "")
+	table, filters := []byte{bucketTable}, !seesAll
+	if filters && who.Policies == nil && !addsNamed { // the rows of its rights name all that it sees
+		table, filters = rightKey(who.Name, ""), false
+	}
+	first, size := string(table)+p.Prefix, 0
+	for row := range r.between([]byte(max(first, string(table)+p.After+"\x00")), prefixEnd([]byte(first))) {
+		name := string(row[len(table):])
+		isSeen := !filters || who.IsShown(name) || r.has(rightKey(who.Name, name))
+		if !isSeen && !(addsNamed && r.has(principalKey(who.Name, name))) {
+			continue
+		}
+		in := accessTo(r, who, &bucket{name, need[bucketRow](r, textKey(bucketTable, name))})
+		b := listedBucket(r, &in, q.WithFolders)
+		switch {
+		case in.HasPolicy() && in.IsShutOut(MaxPage):
+		case q.OnlyListable && !in.mayList():
+		case q.WithFolders && !isSeen && len(b.Folders) == 0: // its policy names the key, but gives it no folder
+		case len(a.Buckets) == limitOrMax(p.Limit) || size > maxPageBytes:
+			a.More = true
+			return a, nil
+		default:
+			a.Buckets = append(a.Buckets, *b)
+			size += encodedSize(b)
+		}
+	}
+	return a, nil
+}
+
+// mayList reports whether HeadBucket would answer the caller.
+func (a *access) mayList() bool {
+	return a.authorizeQuery(&Query{GetBucket: new(policy.ListBucket)}) == nil
+}
+
+func listedBucket(r *reader, a *access, withFolders bool) *Bucket {
+	b := a.bucket.brief()
+	switch {
+	case a.Who.Admin:
+		b.Grants, b.Tags = r.grants(b.ID), r.settings(b.ID).Tags // the other settings would make a page too large
+	case withFolders:
+		b.Folders = a.Folders(MaxPage)
+	}
+	return b
+}

@@ -1,0 +1,176 @@
+package metarole
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/daemon/s3/data/seal"
+	"weedd/volume"
+)
+
+// State asks the masters for their part in the names. It needs no leader of either group. It makes
+// no call while S3 is not in use, and takes some seconds if a master does not answer.
+func (r *Role) State(ctx context.Context) cluster.NamesState {
+	s, _ := r.state(ctx)
+	return s
+}
+
+// state asks the masters and returns the state of the names. It also reports whether only an operator
+// can end what they wait for. That does not hold for a master that is away, since it may be restarting.
+func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator bool) {
+	if r.isOff() {
+		return cluster.NamesState{Phase: cluster.NamesOff}, false
+	}
+	cat, _ := r.opts.Catalog.Catalog()
+	nodes, _ := r.opts.Gossip.Watch()
+	have, masters := cat.Metadata(), r.opts.Catalog.Masters()
+	reports := r.peers.reports(ctx, masters)
+	lead, _ := leaderOf(have, reports)
+	if slices.ContainsFunc(reports, func(r report) bool { return r.runs(have) && r.Follows && r.Applied < lead.Applied }) {
+		reports = r.peers.ask(ctx, masters, reportRequest{Await: lead.Applied}) // under load, every follower is a little behind
+	}
+	s := describe(have, reports, lead.Applied)
+	s.Leftovers = slices.DeleteFunc(cat.Collections(), func(name string) bool { return !volume.IsReserved(name) || have.HasCollection(name) })
+	_, mastersLed := r.opts.Catalog.Leader()
+	switch {
+	case !r.caughtUp.Load() && (r.opts.Config.HasS3() || have.Founding != 0): // otherwise Run does not try yet
+		s.Phase, s.WaitsFor = cluster.NamesUnknown, errStarting.Error()
+	case isOvertaken(cat, nodes):
+		s.Phase, s.WaitsFor = cluster.NamesUnknown, errOvertaken.Error()
+	case !have.Opened:
+		obstacle := cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedMetadata(have, reports))
+		s.WaitsFor = cmp.Or(obstacle, s.WaitsFor)
+		needsOperator = obstacle != "" && allRun(masters)
+	case s.Leader == "" && !mastersLed: // recovering the names alone would not help
+		s.WaitsFor = "neither the cluster nor the metadata has a leader: a majority of the masters must run"
+	}
+	return s, needsOperator || s.Phase == cluster.NamesLost
+}
+
+func allRun(masters []cluster.Node) bool {
+	return len(masters) > 0 && !slices.ContainsFunc(masters, func(n cluster.Node) bool { return !n.Alive || n.Stopping })
+}
+
+// describe turns the masters' reports into the state of the names. It matches each master with a
+// voter, as the leader or else the most advanced member knows them, and lists the voters that are left
+// over too. A follower counts as current if it has applied the index current.
+func describe(have catalog.Metadata, reports []report, current uint64) cluster.NamesState {
+	s := cluster.NamesState{Store: have.Store, Founding: have.Founding}
+	best := mostAdvanced(have, reports)
+	lead, led := leaderOf(have, reports)
+	voters := best.Voters
+	if led {
+		s.Leader, s.Contents, s.Targets, voters = lead.node.ID, lead.Contents, lead.Targets, lead.Voters
+	}
+	var applied uint64
+	for _, r := range reports {
+		if r.runs(have) {
+			applied = max(applied, r.Applied)
+		}
+	}
+	for _, r := range reports {
+		m := cluster.NamesMember{ID: r.node.ID, Address: r.node.MasterHTTP, S3: r.node.S3HTTP, Alive: r.answered, Error: r.Error, AuditTrouble: r.AuditTrouble, Damage: r.Damage}
+		if keys := slices.Concat(r.Keys, r.UnsavedKeys); len(keys) > 0 {
+			m.Keys = &cluster.EncryptionKeys{IDs: seal.Texts(keys), Unsaved: seal.Texts(r.UnsavedKeys)}
+		}
+		m.KeyFileTrouble, m.FailingIssuer = r.KeyFileTrouble, r.failingIssuer()
+		id := metadataID(r.node, have.Founding)
+		if r.runs(have) {
+			id = r.RaftID
+			m.HasNames, m.Applied, m.Size, m.Full = r.HasMetadata, r.Applied, r.Size, r.Full
+			m.Lag = applied - r.Applied
+			m.Current = led && r.Follows && r.Applied >= current
+		}
+		i := slices.IndexFunc(voters, func(v voter) bool { return v.RaftID == id })
+		if i < 0 && (id == "" || !r.answered) { // what is remembered of it may be out of date
+			i = slices.IndexFunc(voters, func(v voter) bool { return v.Addr == r.node.Internal })
+		}
+		if i >= 0 {
+			m.Voter = true
+			voters = slices.Concat(voters[:i], voters[i+1:])
+		}
+		s.Members = append(s.Members, m)
+	}
+	for _, v := range voters { // they count for the majority until the leader has removed them
+		s.Members = append(s.Members, cluster.NamesMember{Address: v.Addr, Voter: true, Error: "its master was removed, or has lost its metadata"})
+	}
+	slices.SortFunc(s.Members, func(a, b cluster.NamesMember) int { return cmp.Compare(a.Address, b.Address) })
+	s.Phase, s.WaitsFor = phaseOf(have, reports, led)
+	return s
+}
+
+// phaseOf returns the phase, and why the names are not served.
+func phaseOf(have catalog.Metadata, reports []report, led bool) (cluster.NamesPhase, string) {
+	mayHaveMetadata := func(r report) bool { return !r.runs(have) || r.HasMetadata }
+	mayHaveMetadataAtHand := func(r report) bool { return r.answered && mayHaveMetadata(r) }
+	switch {
+	case have.Store == "":
+		return cluster.NamesWaiting, "the leader is about to create the metadata"
+	case !have.Opened:
+		return cluster.NamesFounding, "the new metadata is ready once all masters have a copy"
+	case len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveMetadata):
+		return cluster.NamesLost, lostAdvice(reports)
+	case !led && len(reports) > 0 && !slices.ContainsFunc(reports, mayHaveMetadataAtHand):
+		return cluster.NamesOpen, "the metadata has no leader, and no running master has it; start the masters that are down; " +
+			"if those are permanently lost, " + lostAdvice(reports)
+	case !led:
+		return cluster.NamesOpen, "the metadata has no leader; a majority of the masters that keep it must run; " + recoverAdvice(mostAdvanced(have, reports))
+	case !have.IsOpen():
+		return cluster.NamesRecovering, "the metadata is ready once its recovery is recorded"
+	}
+	return cluster.NamesOpen, ""
+}
+
+// lostAdvice says what to do when no master has intact names.
+func lostAdvice(reports []report) string {
+	var best report
+	for _, r := range reports {
+		if r.mayRecover() && (best.Error == "" || r.kept() > best.kept()) {
+			best = r
+		}
+	}
+	if best.Error != "" {
+		return "no master has intact metadata; to continue with what can be read, stop " + best.node.MasterHTTP + ", and run weedd recover --names --yes there; " +
+			"without --yes it only says how much it would drop"
+	}
+	return "no master has the metadata any more; to start again without it, stop one master, run weedd recover --names --empty-names --yes there, " +
+		"start it, and then restore a backup"
+}
+
+func recoverAdvice(best report) string {
+	return "if a majority has permanently lost it, stop " + cmp.Or(best.node.MasterHTTP, "a master that has it") + ", and run weedd recover --names --yes there"
+}
+
+// mostAdvanced returns the report of the master with the newest names; the zero report if none has any.
+func mostAdvanced(have catalog.Metadata, reports []report) (best report) {
+	for _, r := range reports {
+		if r.hasMetadata(have) && (!best.answered || r.Logged.After(best.Logged)) {
+			best = r
+		}
+	}
+	return best
+}
+
+// CheckRemoval returns an error unless the names can do without a master that is down. They can
+// while the others have a majority. Otherwise that master may be what gives them their majority
+// back, or the only one that has them.
+func (r *Role) CheckRemoval(ctx context.Context, master string) error {
+	cat, _ := r.opts.Catalog.Catalog()
+	have := cat.Metadata()
+	if !have.Opened {
+		return nil
+	}
+	reports := r.peers.reports(ctx, r.opts.Catalog.Masters())
+	if haveMajority(have, reports) {
+		return nil
+	}
+	advice := recoverAdvice(mostAdvanced(have, reports))
+	if !slices.ContainsFunc(reports, func(r report) bool { return r.hasMetadata(have) }) {
+		advice = "if it is permanently lost, see --empty-names in weedd recover --help"
+	}
+	return fmt.Errorf("%w: the metadata of S3 has no majority without master %s; start it; %s", volume.ErrBadRequest, master, advice)
+}

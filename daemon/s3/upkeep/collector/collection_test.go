@@ -1,0 +1,39 @@
+package collector_test
+
+import (
+	"context"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/daemon/s3/upkeep/collector"
+	"weedd/volume"
+)
+
+// outlined is a master that has only an outline.
+type outlined struct {
+	collector.Master
+	view cluster.View
+}
+
+func (m outlined) Outline(context.Context) (cluster.View, error) { return m.view, nil }
+
+func TestSpaceCountsEachUsableDiskOnce(t *testing.T) {
+	disk := func(device string, kind volume.DiskType) volume.DiskReport {
+		return volume.DiskReport{Device: device, Disk: kind, AllB: 1000, FreeB: 100}
+	}
+	view := cluster.View{
+		Nodes: []cluster.ViewNode{
+			{Alive: true, Disks: []volume.DiskReport{disk("a", ""), disk("a", ""), disk("b", "ssd")}},
+			{Alive: true, Disks: []volume.DiskReport{disk("", ""), disk("", "")}}, // their devices are not known
+			{Disks: []volume.DiskReport{{AllB: 1000, Full: true}}},
+		},
+		Volumes: []cluster.ViewVolume{
+			{Entry: volume.Entry{Spec: volume.Spec{Collection: "blobs", Placement: 1}}},
+			{Entry: volume.Entry{Spec: volume.Spec{Collection: "other", Disk: "ssd"}}},
+		},
+	}
+	c := collector.Collection{Name: "blobs", Master: outlined{view: view}}
+	if got, want := c.Space(t.Context()), (collector.Space{All: 1500, Free: 150}); got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}

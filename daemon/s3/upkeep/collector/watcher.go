@@ -1,0 +1,243 @@
+package collector
+
+import (
+	"context"
+	"fmt"
+	"hash/maphash"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/s3/metadata"
+	"weedd/volume"
+	"weedd/volume/base/pace"
+)
+
+// Watched is what a Watcher needs of a collection.
+type Watched interface {
+	Volumes
+	// Doubt returns cluster.ViewS3.Doubt, and what Damaged would return at the same moment.
+	Doubt(ctx context.Context) (string, map[volume.FileID]bool, error)
+	// Entries returns those of the volumes that List would return.
+	Entries(ctx context.Context) (map[volume.ID]volume.Entry, error)
+}
+
+const (
+	// A Watcher asks for the doubt after quietPause, or after busyPause while it has work or objects
+	// lack blobs. It asks settlePause after a change of the catalog, and never more often.
+	quietPause  = 10 * time.Second
+	busyPause   = 2 * time.Second
+	settlePause = 250 * time.Millisecond
+	// floorPause is how often it reads the floor while no object lacks a blob.
+	floorPause = time.Hour
+	// recountRest is how many times longer than its check a volume rests before writes to the names
+	// have it checked again.
+	recountRest = 10
+	// maxOwners is up to how many lost blobs their objects are counted too. Each takes memory.
+	maxOwners = 100_000
+)
+
+// Watcher counts the blobs that objects lack. It checks all volumes when it starts and when the floor
+// has risen, and otherwise only those that may have changed. It writes nothing. It outlives terms.
+// Safe for concurrent use.
+type Watcher struct {
+	loss atomic.Pointer[cluster.S3Loss]
+}
+
+// Loss returns what w has found in this term.
+func (w *Watcher) Loss() *cluster.S3Loss {
+	if loss := w.loss.Load(); loss != nil {
+		return loss
+	}
+	return new(cluster.S3Loss)
+}
+
+// Run watches a store until ctx ends. decided returns a channel that is closed at the next change of
+// the catalog. Calls must not overlap.
+func (w *Watcher) Run(ctx context.Context, store metadata.Store, volumes Watched, decided func() <-chan struct{}, log *slog.Logger) {
+	defer w.loss.Store(nil)
+	t := &tally{store: Store{store, volumes}, volumes: volumes, found: map[volume.ID]*finding{}, publish: w.loss.Store, seed: maphash.MakeSeed()}
+	for ctx.Err() == nil {
+		changed, pause := decided(), quietPause
+		err := t.update(ctx)
+		if err != nil && ctx.Err() == nil {
+			log.Debug("cannot check the blobs of all objects now", "err", err)
+		}
+		if err != nil || t.loss.Blobs > 0 {
+			pause = busyPause
+		}
+		select {
+		case <-ctx.Done():
+		case <-pace.AfterTick(pause):
+		case <-changed: // more changes may follow, and one check serves them all
+			pace.Sleep(ctx, settlePause)
+		}
+	}
+}
+
+// tally is the knowledge of one term.
+type tally struct {
+	store   Store
+	volumes Watched
+	publish func(*cluster.S3Loss)
+	seed    maphash.Seed
+
+	found     map[volume.ID]*finding // for each volume that has rows
+	listed    bool                   // found has the stamps that go with doubt
+	doubt     string
+	summary   metadata.Summary
+	summaryAt time.Time
+	loss      cluster.S3Loss
+}
+
+// finding is the result of the last check of a volume.
+type finding struct {
+	stamp     stamp
+	due       bool // it must be checked again
+	lost      Amount
+	owners    []uint64 // for each lost blob, a hash of its object's name
+	index     uint64   // of the names before the check
+	restUntil time.Time
+}
+
+// stamp changes whenever a volume may have lost blobs, or got them back.
+type stamp struct {
+	epoch  volume.Epoch // 0 if the volume is gone
+	damage volume.Key   // the sum of the damaged keys
+}
+
+// update asks the leading master whether volumes may have lost blobs, and checks the volumes that are due. A
+// volume that fails stays due, and the others go on. The loss counts as known only once all have been checked.
+func (t *tally) update(ctx context.Context) error {
+	doubt, damaged, err := t.volumes.Doubt(ctx)
+	if err != nil {
+		return fmt.Errorf("ask the leading master: %w", err)
+	}
+	if doubt != t.doubt { // this token changes whenever volumes may have lost blobs
+		t.doubt, t.listed = doubt, false
+	}
+	if err := t.readSummary(ctx); err != nil {
+		return err
+	}
+	if !t.listed {
+		if err := t.list(ctx, damaged); err != nil {
+			return err
+		}
+	}
+	var failed error
+	for _, id := range slices.Sorted(maps.Keys(t.found)) {
+		if err := t.check(ctx, id, damaged); err != nil {
+			failed = fmt.Errorf("volume %d: %w", id, err)
+		}
+	}
+	if failed == nil {
+		t.loss.Known, t.loss.Checked, t.loss.Objects = true, doubt, t.countObjects()
+		t.publish(new(t.loss))
+	}
+	return failed
+}
+
+// countObjects counts the objects that lack blobs, each once. It returns 0 unless it knows those of all lost blobs.
+func (t *tally) countObjects() int {
+	var owners []uint64
+	for _, f := range t.found {
+		owners = append(owners, f.owners...)
+	}
+	if int64(len(owners)) < t.loss.Blobs {
+		return 0
+	}
+	slices.Sort(owners)
+	return len(slices.Compact(owners))
+}
+
+// readSummary reads the summary of the names, but only once in each floorPause while nothing is lost
+// or in doubt. When the floor has risen, it makes all volumes due: an upload that was under way during
+// a loss gets the rows for its lost blobs only afterwards.
+func (t *tally) readSummary(ctx context.Context) error {
+	if t.listed && t.loss.Blobs == 0 && time.Since(t.summaryAt) < floorPause {
+		return nil
+	}
+	summary, err := t.store.summary(ctx)
+	if err != nil {
+		return err
+	}
+	if summary.Floor != t.summary.Floor {
+		t.listed = false
+		for _, f := range t.found {
+			f.due = true
+		}
+	}
+	t.summary, t.summaryAt = summary, time.Now()
+	return nil
+}
+
+// list finds the volumes that have rows of blobs, by reading one row of each. It makes a volume due for a check if it
+// is new, if its epoch or its damage has changed, or if it has only one copy, since that can lose writes without a
+// new epoch.
+func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool) error {
+	entries, err := t.volumes.Entries(ctx)
+	if err != nil {
+		return fmt.Errorf("list the volumes: %w", err)
+	}
+	damage := map[volume.ID]volume.Key{}
+	for id := range damaged {
+		damage[id.Volume] += id.Key // the sum only serves to notice a change
+	}
+	for next := volume.ID(1); next != 0; { // 0 follows the highest id
+		rows, err := t.store.rows(ctx, metadata.BlobRows{After: volume.FileID{Volume: next}, Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(rows) == 0 {
+			break
+		}
+		id := rows[0].Blob.ID.Volume
+		now := stamp{epoch: entries[id].Epoch, damage: damage[id]}
+		if f := t.found[id]; f == nil {
+			t.found[id] = &finding{stamp: now, due: true}
+		} else if f.stamp != now || len(entries[id].InSync) == 1 {
+			f.stamp, f.due = now, true
+		}
+		next = id + 1
+	}
+	t.listed = true
+	return nil
+}
+
+// check counts the lost blobs of one volume, and publishes the new total of all volumes. It does so if the volume is
+// due. A volume with lost blobs is also counted again once it has rested and S3's metadata has changed, since that
+// change may have repaired or deleted their objects, or accepted the loss.
+func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.FileID]bool) error {
+	f, began := t.found[id], time.Now()
+	metadataChanged := f.index != t.summary.Index
+	mayBeMended := f.lost.Blobs > 0 && metadataChanged && !began.Before(f.restUntil)
+	if !f.due && !mayBeMended {
+		return nil
+	}
+	w := &walk{store: t.store, damaged: damaged, oneVolume: true, bare: true, step: Step{Next: &Cursor{Phase: CheckingMetadata, Volume: id}}}
+	var owners []uint64
+	for elsewhere := t.loss.Blobs - f.lost.Blobs; w.step.Next != nil; {
+		if _, err := w.checkMetadata(ctx, *w.step.Next); err != nil {
+			return err
+		}
+		for _, m := range w.step.Missing {
+			if !m.Accepted && elsewhere+int64(len(owners)) < maxOwners {
+				owners = append(owners, maphash.Comparable(t.seed, Missing{Bucket: m.Bucket, Key: m.Key, Version: m.Version}))
+			}
+		}
+		w.step.Missing = nil // the list could have millions
+	}
+	lost := w.step.Counts.Missing
+	if lost != f.lost {
+		t.loss.Objects = 0 // until update has counted them again
+	}
+	t.loss.Blobs += lost.Blobs - f.lost.Blobs
+	t.loss.Bytes += lost.Bytes - f.lost.Bytes
+	t.publish(new(t.loss))
+	// The volume rests for a multiple of the time that its check took, so that frequent writes cause little work.
+	*f = finding{stamp: f.stamp, lost: lost, owners: owners, index: t.summary.Index, restUntil: time.Now().Add(recountRest * time.Since(began))}
+	return nil
+}

@@ -1,0 +1,156 @@
+package collector_test
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/collector"
+	"weedd/volume"
+	"weedd/volume/blobpeer"
+)
+
+// watchLab runs a Watcher on the volumes of a lab, and plays the leading master.
+type watchLab struct {
+	*fakeVolumes
+	*lab
+	watcher  collector.Watcher
+	doubt    string
+	epochs   map[volume.ID]volume.Epoch
+	decided  cluster.Signal
+	listings atomic.Int64
+}
+
+func (w *watchLab) Doubt(ctx context.Context) (doubt string, damaged map[volume.FileID]bool, _ error) {
+	w.change(func() { doubt, damaged = w.doubt, w.damaged })
+	return doubt, damaged, nil
+}
+
+func (w *watchLab) Entries(context.Context) (map[volume.ID]volume.Entry, error) {
+	entries := map[volume.ID]volume.Entry{}
+	w.change(func() {
+		for id := range w.files {
+			entries[id] = volume.Entry{Epoch: 1 + w.epochs[id]}
+		}
+	})
+	return entries, nil
+}
+
+func (w *watchLab) Keys(ctx context.Context, id volume.ID, from volume.Key) (blobpeer.KeyPage, error) {
+	w.listings.Add(1)
+	return w.fakeVolumes.Keys(ctx, id, from)
+}
+
+func startWatching(l *lab) *watchLab {
+	w := &watchLab{fakeVolumes: l.volumes, lab: l, doubt: "a", epochs: map[volume.ID]volume.Epoch{}}
+	var running sync.WaitGroup
+	running.Go(func() { w.watcher.Run(l.t.Context(), l.metadata, w, w.decided.Wait, slog.New(slog.DiscardHandler)) })
+	l.t.Cleanup(running.Wait)
+	return w
+}
+
+// decide makes a change that raises the doubt.
+func (w *watchLab) decide(change func()) {
+	w.change(func() { change(); w.doubt += "a" })
+	w.decided.Raise()
+}
+
+func (w *watchLab) expectLost(within time.Duration, objects int, blobs int64, when string) {
+	w.t.Helper()
+	w.pass(within)
+	want := cluster.S3Loss{Objects: objects, Blobs: blobs, Bytes: blobs * blobSize, Known: true, Checked: w.doubt}
+	if got := *w.watcher.Loss(); got != want {
+		w.t.Fatalf("%s: %+v, want %+v", when, got, want)
+	}
+}
+
+func TestTheWatcherFollowsEachKindOfLossAndItsEnd(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("before", l.storeMany(1, metadata.MaxPage+1))
+		l.put("forgotten", l.store(2, 4))
+		promoted, damaged, garbage := l.put("promoted", l.store(3)), l.put("damaged", l.store(4)), l.discard(l.store(3))
+		delete(l.volumes.files, 1)
+		w := startWatching(l)
+		w.expectLost(0, 1, metadata.MaxPage+1, "at the start of a term")
+		l.remove("before")
+		w.expectLost(3*time.Second, 0, 0, "after a deletion")
+
+		w.listings.Store(0)
+		w.decide(func() { delete(w.files, 2) })
+		w.expectLost(time.Second, 1, 1, "after forget")
+		if n := w.listings.Load(); n != 1 {
+			t.Errorf("%d listings for one volume", n)
+		}
+		w.decide(func() {
+			delete(w.files[3], promoted[0].ID.Key)
+			delete(w.files[3], garbage[0].ID.Key)
+			w.epochs[3]++
+		})
+		w.expectLost(time.Second, 2, 2, "after promote")
+		l.walk(collector.Accepting)
+		w.expectLost(3*time.Second, 0, 0, "after the loss was accepted")
+
+		w.decide(func() { w.damaged = map[volume.FileID]bool{{Volume: 4, Key: damaged[0].ID.Key}: true} })
+		w.expectLost(time.Second, 1, 1, "with damage")
+		w.decide(func() { w.damaged = nil })
+		w.expectLost(time.Second, 0, 0, "after its repair")
+	})
+}
+
+func TestAnObjectThatLacksBlobsInSeveralVolumesCountsOnce(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("spread", l.store(1, 2))
+		l.put("other", l.store(2))
+		clear(l.volumes.files)
+		startWatching(l).expectLost(0, 2, 3, "without any volume")
+	})
+}
+
+func TestAVolumeThatCannotBeListedLeavesTheLossUnknown(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("object", l.store(1, 2))
+		l.volumes.fails[1] = volume.ErrUnavailable
+		delete(l.volumes.files, 2)
+		w := startWatching(l)
+		w.pass(time.Minute)
+		if got := w.watcher.Loss(); got.Known || got.Blobs != 1 {
+			t.Errorf("%+v", got)
+		}
+		w.change(func() { delete(w.fails, 1) })
+		w.expectLost(3*time.Second, 1, 1, "once it can be listed")
+	})
+}
+
+func TestTheWatcherOfAnIdleStoreScansAndWritesNothing(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("object", l.store(1, 2))
+		delete(l.volumes.files, 2)
+		w := startWatching(l)
+		w.expectLost(0, 1, 1, "at first")
+		w.listings.Store(0)
+		w.decided.Raise()
+		w.expectLost(2*time.Hour, 1, 1, "later")
+		if listings, writes := w.listings.Load(), l.metadata.writes.Load(); listings+writes > 0 {
+			t.Errorf("%d listings, %d writes", listings, writes)
+		}
+	})
+}
+
+func TestALostBlobThatGetsItsNameLaterIsFoundWhenTheFloorRises(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		underWay := l.store(1)
+		delete(l.volumes.files, 1)
+		w := startWatching(l)
+		w.expectLost(0, 0, 0, "at first")
+		l.put("late", underWay)
+		for range 2 {
+			l.must(metadata.Command{NoteCeiling: &metadata.NoteCeiling{Ceiling: 2}})
+		}
+		w.expectLost(2*time.Hour, 1, 1, "after the floor has risen")
+	})
+}

@@ -1,0 +1,93 @@
+// Package declaration gives the store what the configuration declares. That is keys and buckets.
+// The names apply each of them once (metadata.Mark), so every master sends its own at every start.
+package declaration
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/metadata"
+)
+
+// KeyName is the name of the key of s3.access_key. Since it is always the same, another access key replaces
+// the one before.
+const KeyName = "declared"
+
+// Declaration is what a configuration asks for.
+type Declaration struct {
+	Key     *metadata.Key // that of s3.access_key; nil for none; see NewKey
+	Keys    []Key         // those of a Document
+	Buckets []Bucket
+}
+
+// NewKey returns the key of s3.access_key, which may do everything in S3.
+func NewKey(accessKey, secret string) (*metadata.Key, error) {
+	key := metadata.Key{Name: KeyName, AccessKey: accessKey, Secret: secret, MayCreate: true, AllBuckets: rights.Own}
+	return &key, metadata.CheckAccessKey(key)
+}
+
+// Bucket is a declared bucket.
+type Bucket struct {
+	Name       string     `toml:"name"`
+	Anonymous  string     `toml:"anonymous"` // a key of anonymousActions
+	Versioning bool       `toml:"versioning"`
+	CORS       []CORSRule `toml:"cors"`
+}
+
+// anonymousActions has what everybody may do, by the words of `mc anonymous set`.
+var anonymousActions = map[string][]string{
+	"none":     nil,
+	"download": downloadActions,
+	"upload":   uploadActions,
+	"public":   slices.Concat(downloadActions, uploadActions),
+}
+
+var (
+	downloadActions = []string{"s3:GetBucketLocation", "s3:ListBucket", "s3:GetObject"}
+	uploadActions   = []string{"s3:ListBucketMultipartUploads", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"}
+)
+
+// ParseBuckets reads items such as "photos" and "site:download".
+func ParseBuckets(items []string) ([]Bucket, error) {
+	var buckets []Bucket
+	for _, item := range items {
+		name, word, _ := strings.Cut(item, ":")
+		if err := metadata.CheckBucketName(name); err != nil {
+			return nil, err
+		}
+		if word == "" || word == "private" {
+			word = "none"
+		}
+		if _, known := anonymousActions[word]; !known {
+			return nil, fmt.Errorf("%.80q has an unknown policy; after the colon, write what everybody may do: none, download, upload or public", item)
+		}
+		if slices.ContainsFunc(buckets, func(b Bucket) bool { return b.Name == name }) {
+			return nil, fmt.Errorf("%q is listed twice; remove one", name)
+		}
+		buckets = append(buckets, Bucket{Name: name, Anonymous: word})
+	}
+	return buckets, nil
+}
+
+// policy returns the bucket's policy, "" for none.
+func (b Bucket) policy() string {
+	actions := anonymousActions[b.Anonymous]
+	if len(actions) == 0 {
+		return ""
+	}
+	const format = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":["*"]},"Action":["%s"],"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[2]s/*"]}]}`
+	return fmt.Sprintf(format, strings.Join(actions, `","`), b.Name)
+}
+
+// isContradictedBy reports whether policy, which the bucket has now, is exactly what another word for
+// anonymous access would declare. A policy that the operator has written contradicts nothing.
+func (b Bucket) isContradictedBy(policy string) bool {
+	for word := range anonymousActions {
+		if word != b.Anonymous && (Bucket{Name: b.Name, Anonymous: word}).policy() == policy {
+			return true
+		}
+	}
+	return false
+}

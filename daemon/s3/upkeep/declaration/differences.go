@@ -1,0 +1,99 @@
+package declaration
+
+import (
+	"context"
+	"slices"
+
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/metadata"
+	"weedd/volume"
+)
+
+// reportDifferences logs where the store is not as declared, since the operator may expect it to be.
+func (a *Applier) reportDifferences(ctx context.Context) {
+	if key := a.opts.Key; key != nil {
+		if stored := a.storedKey(ctx, key); stored != nil && key.Admin && !stored.Admin {
+			a.opts.Log.Warn("s3.admin has no effect, because a key that exists never becomes an admin key; add one with weedd s3 key add NAME --admin", "key", stored.Name)
+		}
+	}
+	for _, key := range a.opts.Keys {
+		a.reportKey(ctx, key.command())
+	}
+	for _, b := range a.opts.Buckets {
+		a.reportBucket(ctx, b)
+	}
+}
+
+// storedKey returns the key that has the declared access key and secret. It logs if there is none.
+func (a *Applier) storedKey(ctx context.Context, declared *metadata.Key) *metadata.Key {
+	answer, err := a.opts.Metadata.Ask(ctx, metadata.Query{Secret: &declared.AccessKey})
+	if s3error.CodeOf(err) == s3error.InvalidAccessKeyID || err == nil && answer.Key.Secret != declared.Secret {
+		a.opts.Log.Warn("a declared secret has no effect: it was declared before, and its key has been removed or changed since; declare a new secret to get the key back, or remove the declaration", "key", declared.Name)
+		return nil
+	}
+	return answer.Key
+}
+
+// reportOtherAccessKeys logs those that still work after a key has got a declared secret. Whoever changes a secret
+// that has leaked would expect them to end too.
+func (a *Applier) reportOtherAccessKeys(ctx context.Context, name, declared string) {
+	answer, err := a.opts.Metadata.Ask(context.WithoutCancel(ctx), metadata.Query{Caller: admin, GetKey: &name}) // there is no second chance
+	if err != nil {
+		return
+	}
+	for _, other := range answer.Key.AccessKeys() {
+		if other.ID != declared && !other.Inactive {
+			a.opts.Log.Warn("a key has got a new declared secret, but another of its access keys still works, with all its rights; if the old secret has leaked, remove that one too",
+				"key", name, "admin", answer.Key.Admin, "command", removalOf(name, other.ID))
+		}
+	}
+}
+
+// removalOf returns the command that removes an access key.
+func removalOf(name, id string) string {
+	operands := name + " " + volume.ShellQuote(id)
+	if name[0] == '-' || id[0] == '-' {
+		operands = "-- " + operands
+	}
+	return "weedd s3 key access remove " + operands
+}
+
+func (a *Applier) reportKey(ctx context.Context, c metadata.Command) {
+	declared, stored := c.DeclareKey, a.storedKey(ctx, c.DeclareKey)
+	if stored == nil {
+		return
+	}
+	answer, err := a.opts.Metadata.Ask(ctx, metadata.Query{Caller: admin, GetKey: &stored.Name})
+	if err != nil {
+		return
+	}
+	same := stored.Admin == declared.Admin && stored.MayCreate == declared.MayCreate && stored.RequestLimit == declared.RequestLimit &&
+		slices.Equal(answer.Policies, c.DeclaredAccess.Policies)
+	for bucket, right := range answer.Rights {
+		same = same && (right == c.DeclaredAccess.Rights[bucket] || declared.MayCreate && right == rights.Own) // it owns the buckets that it creates
+	}
+	for bucket := range c.DeclaredAccess.Rights {
+		same = same && answer.Rights[bucket] != rights.None
+	}
+	if !same {
+		a.opts.Log.Warn("a key has other rights or policies than declared, and keeps them; change the declaration, or the key with weedd s3 key set or weedd s3 key policy", "key", stored.Name)
+	}
+}
+
+func (a *Applier) reportBucket(ctx context.Context, b Bucket) {
+	log := a.opts.Log
+	answer, err := a.opts.Metadata.Ask(ctx, metadata.Query{Caller: admin, Bucket: metadata.BucketRef{Name: b.Name}, GetBucket: new(policy.GetBucketPolicy)})
+	switch stored := answer.Bucket; {
+	case s3error.CodeOf(err) == s3error.NoSuchBucket:
+		log.Info("a declared bucket has been removed since it was created, and stays removed", "bucket", b.Name)
+	case err != nil:
+	case b.isContradictedBy(stored.Policy):
+		log.Warn("a bucket has another policy than declared, and keeps it; change the declaration, or the policy with aws s3api put-bucket-policy or delete-bucket-policy",
+			"bucket", b.Name, "declared", b.Anonymous)
+	case b.Versioning && stored.Versioning != metadata.VersioningEnabled, len(b.CORS) > 0 && !s3rules.EqualCORS(stored.CORS, b.corsRules()):
+		log.Warn("a bucket lacks its declared versioning or CORS rules, and stays so; change the declaration, or the bucket with weedd s3 bucket set", "bucket", b.Name)
+	}
+}

@@ -1,0 +1,31 @@
+package s3cmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/admin"
+	"weedd/daemon/s3/upkeep/s3reseal"
+)
+
+func newCompactCommand() *cobra.Command {
+	var o common
+	cmd := &cobra.Command{
+		Use:   "compact",
+		Short: "Free the disk space of deleted objects now",
+		Long: `Rewrite every volume that contains data of deleted objects, however little, and wait until
+that is done. Without this command, a volume is rewritten once its share of deleted data
+reaches master.garbage_threshold. When an object is deleted, overwritten or encrypted
+again, its old data first stays for the time in s3.garbage_after. This command does not
+remove it earlier.
+
+An erasure-coded volume is converted back to full copies when it is rewritten. A volume is
+skipped unless all its copies are in sync, so run this while "weedd status --whole"
+succeeds.` + adminHelp,
+		Example: `  weedd s3 compact`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return o.call(cmd, func(c *admin.Cluster) error { return s3reseal.Compact(cmd.Context(), c.S3()) })
+		},
+	}
+	o.cluster.Add(cmd)
+	return cmd
+}

@@ -1,0 +1,154 @@
+package s3cmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/admin"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/targets/s3client"
+	"weedd/daemon/s3/upkeep/s3import/minioiam"
+)
+
+const importHelp = `Copy all buckets of MinIO or another S3, or only those that you name: their settings, and
+every version and delete marker with its time, ETag, metadata, tags and lock. All bytes are
+verified. The source is only read, and its applications may go on using it. With --iam,
+MinIO's users come too, with their secrets and policies.
+
+  1. --dry-run says how much there is, whether it fits, and what will not come.
+  2. Without a flag, the command copies. You can interrupt and repeat it. --follow repeats
+     it until you press Ctrl-C. Clients can read the new buckets, but not change them.
+  3. Stop the applications that write, and run it with --finish. That makes a last pass,
+     shows the locks and what lifecycle rules would delete, and asks. Then the buckets take
+     writes, and no import can ever change them again.
+
+Until then, --abort deletes the new buckets, with their locked versions. A bucket that weedd
+already has is left alone. The report goes to standard output, and progress to standard error.
+
+Run this command on a master's host, or on a host listed in access.admin.
+
+Exit codes: 0 on success; 1 if a bucket, a version or a user could not come, if it does not
+fit, or if the source still changes at --finish; 2 if no master could answer or the command
+line is wrong.`
+
+// maxParallel bounds --parallel, since each transfer has buffers here and at a master.
+const maxParallel = 256
+
+type importOptions struct {
+	common
+	credentials, ca, region, iam  string
+	dryRun, follow, finish, abort bool
+	asIs, yes, list               bool
+	parallel                      int
+}
+
+func newImportCommand() *cobra.Command {
+	var o importOptions
+	cmd := &cobra.Command{
+		Use:   "import URL [BUCKET]...",
+		Short: "Copy buckets from MinIO or another S3, with versions, locks and users",
+		Long:  importHelp,
+		Example: `  weedd s3 import https://minio.example.org:9000 --credentials old.ini --dry-run
+  weedd s3 import https://minio.example.org:9000 --credentials old.ini --iam iam.zip --follow
+  weedd s3 import https://minio.example.org:9000 --credentials old.ini --iam iam.zip --finish >report.txt
+
+  # only two buckets, and then undo one:
+  weedd s3 import http://garage.example.org:3900 photos logs --credentials old.ini
+  weedd s3 import http://garage.example.org:3900 logs --abort`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := o.prepare(cmd, args[0], args[1:])
+			if err != nil {
+				return command.UsageError("%w", err)
+			}
+			return o.call(cmd, func(c *admin.Cluster) error { return r.run(c) })
+		},
+	}
+	o.addFlags(cmd)
+	f := cmd.Flags()
+	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with a key that may read all at the source (default: as for aws)")
+	f.StringVar(&o.ca, "ca", "", "PEM `file` with the CA certificates that verify the source (default: AWS_CA_BUNDLE, or the host's)")
+	f.StringVar(&o.region, "region", "", "`region` of the source (default: as for aws, or the one that the source names)")
+	f.StringVar(&o.iam, "iam", "", "zip `file` of \"mc admin cluster iam export\", whose users and service accounts become keys")
+	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing, and report what would happen")
+	f.BoolVar(&o.follow, "follow", false, "keep copying what changes, until Ctrl-C")
+	f.BoolVar(&o.finish, "finish", false, "make the last pass, and open the buckets for writes")
+	f.BoolVar(&o.asIs, "as-is", false, "with --finish: make no last pass, as when the source is gone")
+	f.BoolVar(&o.abort, "abort", false, "delete the buckets whose import is not finished")
+	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&o.list, "list", false, "print each version that does not come or differs to standard error, and not only examples")
+	f.IntVar(&o.parallel, "parallel", 32, "`number` of versions that are copied at a time")
+	return cmd
+}
+
+// prepare checks the command line, and reads its files. It sends no request.
+func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []string) (*importRun, error) {
+	switch modes := command.CountIf([]bool{o.dryRun, o.follow, o.finish, o.abort}, func(set bool) bool { return set }); {
+	case modes > 1:
+		return nil, errors.New("give only one of --dry-run, --follow, --finish and --abort")
+	case o.asIs && !o.finish:
+		return nil, errors.New("--as-is needs --finish")
+	case o.parallel < 1 || o.parallel > maxParallel:
+		return nil, fmt.Errorf("--parallel must be between 1 and %d", maxParallel)
+	}
+	endpoint, err := parseSource(address)
+	if err != nil {
+		return nil, err
+	}
+	r := &importRun{importOptions: o, cmd: cmd, meter: command.NewMeter(cmd.ErrOrStderr(), "copying")}
+	r.Server.Endpoint, r.Parallel = endpoint, o.parallel
+	for _, name := range buckets {
+		r.Names = append(r.Names, strings.TrimSuffix(strings.TrimPrefix(name, "s3://"), "/"))
+	}
+	if o.abort || o.asIs {
+		return r, nil
+	}
+	if cmd.Flags().Changed("iam") {
+		if err := command.CheckPrivate(o.iam); err != nil {
+			return nil, fmt.Errorf("--iam: %w", err)
+		}
+		if r.users, err = minioiam.Read(o.iam); err != nil {
+			return nil, fmt.Errorf("--iam: %w", err)
+		}
+	}
+	r.Server, err = o.serverOptions(command.EnvOf(cmd.Context()), endpoint)
+	return r, err
+}
+
+// parseSource returns the one spelling of an address by which a bucket remembers its source. No error quotes the
+// address, which may have a secret.
+func parseSource(address string) (string, error) {
+	u, err := url.Parse(address)
+	switch {
+	case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
+		return "", errors.New("the source must be the URL of a server, such as https://minio.example.org:9000")
+	case u.User != nil:
+		return "", errors.New("the URL must have no credentials; give them with --credentials FILE")
+	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
+		return "", fmt.Errorf("the URL must name only the server; name buckets after it, as in: weedd s3 import %s://%s BUCKET", u.Scheme, u.Host)
+	}
+	usualPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
+	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), usualPort), nil
+}
+
+func (o *importOptions) serverOptions(env command.Env, endpoint string) (s3client.Options, error) {
+	p, err := command.ReadProfile(env, o.credentials)
+	if err != nil {
+		return s3client.Options{}, err
+	}
+	server := s3client.Options{
+		Endpoint: endpoint, VirtualHost: p.VirtualHost, Dial: env.Dial,
+		Signer: signature.Signer{AccessKey: p.AccessKey, Secret: p.Secret, Token: p.SessionToken, Region: cmp.Or(o.region, p.Region)},
+	}
+	if o.ca != "" {
+		server.CA, err = command.ReadCA("--ca", o.ca)
+	} else {
+		server.CA, err = command.ReadProfileCA(env)
+	}
+	return server, err
+}

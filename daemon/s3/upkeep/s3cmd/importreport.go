@@ -1,0 +1,196 @@
+package s3cmd
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/upkeep/s3import"
+	"weedd/daemon/s3/upkeep/s3import/minioiam"
+	"weedd/volume"
+)
+
+// importReport is the output of s3 import --json.
+type importReport struct {
+	Source  string             `json:"source"`
+	DryRun  bool               `json:"dry_run"`
+	Began   time.Time          `json:"began"`
+	Ended   time.Time          `json:"ended"`
+	Buckets []*s3import.Bucket `json:"buckets"`
+	Notes   []s3import.Note    `json:"notes,omitempty"` // about all buckets
+	Users   *minioiam.Result   `json:"users,omitempty"`
+	Room    *s3import.Room     `json:"room,omitempty"` // of a dry run
+
+	LastPassSeconds int64  `json:"last_pass_seconds,omitempty"` // an estimate
+	Error           string `json:"error,omitempty"`             // why the exit code is not 0
+}
+
+// failure returns what an operator must look at. Before the last pass, versions that change meanwhile are normal.
+func (r *importReport) failure() error {
+	var failed, left int64
+	for _, b := range r.Buckets {
+		if b.Error != "" {
+			failed++
+		}
+		left += b.Left
+		for _, f := range b.Findings {
+			if f.Kind == s3import.Failed {
+				left += f.Count
+			}
+		}
+	}
+	switch {
+	case failed > 0:
+		return fmt.Errorf("%s failed, or %s left alone; the report says why", volume.Count(failed, "bucket"), volume.Agree(int(failed), "was", "were"))
+	case left > 0:
+		return fmt.Errorf("%s could not be brought; the report says why", volume.Count(left, "version"))
+	case r.Users != nil && r.Users.Problems() > 0:
+		return fmt.Errorf("%s could not come as at the source; the report says why", volume.Count(r.Users.Problems(), "user"))
+	case r.Room != nil && !r.Room.Fits:
+		return errors.New("the cluster has too little room; add disks or hosts, or import fewer buckets")
+	}
+	return nil
+}
+
+func (r *importReport) text() string {
+	var b strings.Builder
+	title, copied := "Import", "COPIED\tREMOVED"
+	if r.DryRun {
+		title, copied = "Dry run of an import", "TO COPY\tTO REMOVE"
+	}
+	fmt.Fprintf(&b, "%s from %s, %s to %s\n\n", title, r.Source, r.Began.Format(time.RFC3339), r.Ended.Format(time.RFC3339))
+	table := command.NewTable(&b)
+	fmt.Fprintf(table, "BUCKET\tSTATE\tVERSIONS\tMARKERS\tSIZE\t%s\tLEFT OUT\tSETTINGS\n", copied)
+	var details []string
+	for _, k := range r.Buckets {
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%d (%s)\t%d\t%d\t%s\n", command.EscapeLine(k.Name), k.State, k.Versions, k.Markers, command.FormatBytes(k.Bytes),
+			k.Copied, command.FormatBytes(k.CopiedBytes), k.Removed, k.Left, command.OrDash(strings.Join(k.Settings, ", ")))
+		details = append(details, detailsOf(k)...)
+	}
+	table.Flush()
+	addSection(&b, "Buckets", details)
+	notes := noteLines(r.Buckets)
+	for _, n := range r.Notes {
+		notes = append(notes, n.Topic+": "+n.Text)
+	}
+	addSection(&b, "What does not come, or behaves differently", notes)
+	if r.Users != nil {
+		addSection(&b, "Users", userLines(r.Users, r.DryRun))
+	}
+	if r.Room != nil {
+		addSection(&b, "Room", []string{describeRoom(*r.Room)})
+	}
+	if r.Error != "" {
+		addSection(&b, "Result", []string{r.Error})
+	}
+	return b.String()
+}
+
+func addSection(b *strings.Builder, heading string, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(b, "\n%s:\n", heading)
+	}
+	for _, line := range lines {
+		fmt.Fprintln(b, " ", command.EscapeLine(line))
+	}
+}
+
+// detailsOf returns the lines about one bucket.
+func detailsOf(b *s3import.Bucket) (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, b.Name+": "+fmt.Sprintf(format, args...)) }
+	if b.Error != "" {
+		add("%s", b.Error)
+	}
+	if !b.Finished.IsZero() {
+		add("finished at %s", b.Finished.Format(time.RFC3339))
+	}
+	if !b.RetainedUntil.IsZero() {
+		add("the longest retention lasts until %s, in the mode %s", b.RetainedUntil.Format(time.RFC3339), b.RetentionMode)
+	}
+	if b.LegalHolds > 0 {
+		add("%s", volume.Count(b.LegalHolds, "legal hold"))
+	}
+	for _, t := range b.Expiring {
+		if t.Count > 0 {
+			add("once it is finished, lifecycle rule %s deletes %s (%s)", t.Rule, volume.Count(t.Count, expiryNouns[t.Kind]), command.FormatBytes(t.Bytes))
+		}
+	}
+	if b.Expiring != nil && len(b.Expiring) == 0 {
+		add("its lifecycle rules have nothing to delete now")
+	}
+	for _, f := range b.Findings {
+		add("%s. %s", volume.Count(f.Count, "version"), f.Kind.Explain())
+		for _, example := range f.Examples {
+			lines = append(lines, "    "+describeFinding(b.Name, example))
+		}
+		if unlisted := f.Count - int64(len(f.Examples)); unlisted > 0 {
+			lines = append(lines, fmt.Sprintf("    and %d more; --list prints all", unlisted))
+		}
+	}
+	return lines
+}
+
+func describeFinding(bucket string, f s3import.Finding) string {
+	text := bucket + "/" + f.Key
+	if f.Version != "" {
+		text += ", version " + f.Version
+	}
+	return strings.TrimSuffix(text+": "+f.Detail, ": ")
+}
+
+// noteLines returns a line for each note, with all buckets that have it.
+func noteLines(buckets []*s3import.Bucket) (lines []string) {
+	var notes []s3import.Note
+	concerned := map[s3import.Note][]string{}
+	for _, b := range buckets {
+		for _, n := range b.Notes {
+			if concerned[n] == nil {
+				notes = append(notes, n)
+			}
+			concerned[n] = append(concerned[n], b.Name)
+		}
+	}
+	for _, n := range notes {
+		lines = append(lines, fmt.Sprintf("%s of %s: %s", n.Topic, strings.Join(slices.Compact(concerned[n]), ", "), n.Text))
+	}
+	return lines
+}
+
+// userLines returns the keys by their outcome, and then all notes.
+func userLines(users *minioiam.Result, dryRun bool) (lines []string) {
+	keys, notes := map[string][]string{}, slices.Clone(users.Notes)
+	for _, key := range users.Keys {
+		if dryRun && key.Outcome == minioiam.Added {
+			key.Outcome = "to add"
+		}
+		keys[key.Outcome] = append(keys[key.Outcome], key.Name)
+		for _, note := range key.Notes {
+			notes = append(notes, "key "+key.Name+": "+note)
+		}
+	}
+	for _, outcome := range slices.Sorted(maps.Keys(keys)) {
+		lines = append(lines, outcome+": "+strings.Join(keys[outcome], ", "))
+	}
+	return append(lines, notes...)
+}
+
+func describeRoom(r s3import.Room) string {
+	verdict := "That fits."
+	if !r.Fits {
+		verdict = "That does not fit, with each copy on another host and a tenth left free."
+	}
+	return fmt.Sprintf("%s in %s need %s, and %s are free. %s",
+		command.FormatBytes(r.Bytes), volume.Count(r.Copies, "copy"), command.FormatBytes(r.Bytes*int64(r.Copies)), command.FormatBytes(r.Free), verdict)
+}
+
+func describeChanges(c s3import.Counts) string {
+	text := fmt.Sprintf("copied %d (%s), removed %d, updated %d", c.Copied, command.FormatBytes(c.CopiedBytes), c.Removed, c.Updated)
+	if c.Unsettled > 0 {
+		text += fmt.Sprintf(", %d to try again", c.Unsettled)
+	}
+	return text
+}

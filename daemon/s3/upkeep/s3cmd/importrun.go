@@ -1,0 +1,299 @@
+package s3cmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/admin"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/s3import"
+	"weedd/daemon/s3/upkeep/s3import/minioiam"
+	"weedd/volume"
+	"weedd/volume/base/pace"
+)
+
+const (
+	followPause    = 10 * time.Second // between two rounds of --follow
+	importLineTime = 30 * time.Second // between two lines of progress
+)
+
+// importRun is one run of weedd s3 import.
+type importRun struct {
+	*importOptions
+	s3import.Import
+	cmd    *cobra.Command
+	admin  *admin.Cluster
+	meter  *command.Meter
+	users  *minioiam.Export // nil without --iam
+	report importReport
+
+	rounds int // that --follow has completed
+}
+
+// run does the work, and prints the report, also of work that has failed.
+func (r *importRun) run(c *admin.Cluster) error {
+	ctx := r.cmd.Context()
+	r.admin, r.Store = c, importcall.Client{Client: c.S3()}
+	r.report = importReport{Source: r.Server.Endpoint, DryRun: r.dryRun, Began: time.Now().UTC().Truncate(time.Second)}
+	if r.list {
+		r.Found = func(bucket string, f s3import.Finding) {
+			r.meter.Noticef("%s: %s", f.Kind, describeFinding(bucket, f))
+		}
+	}
+	choose := r.Select
+	if r.abort || r.asIs {
+		choose = r.SelectBegun
+	}
+	if err := choose(ctx); err != nil {
+		return err
+	}
+	if len(r.Buckets) == 0 && (r.abort || r.asIs) {
+		return fmt.Errorf("no bucket is being imported from %s; weedd status shows the unfinished imports", r.Server.Endpoint)
+	}
+	hasWork := len(r.Open()) > 0 || r.users != nil
+	err := r.work(ctx)
+	switch {
+	case ctx.Err() != nil && r.follow && r.rounds > 0: // that is how it ends
+		err = nil
+	case ctx.Err() != nil && err != nil:
+		err = errors.New("interrupted; the same command goes on with it")
+	case err == nil && !hasWork && !r.finish && len(r.Buckets) > 0:
+		err = errors.New("nothing was done, because an import changes neither a finished bucket, nor one that it has not created")
+	}
+	if command.ExitCode(err) == command.ExitUsage { // the operator has seen all, and has not agreed
+		return err
+	}
+	r.complete()
+	err = cmp.Or(err, r.report.failure())
+	if err != nil {
+		r.report.Error = err.Error()
+	}
+	return cmp.Or(r.print(r.cmd, r.report, r.report.text()+r.nextStep()), err)
+}
+
+func (r *importRun) work(ctx context.Context) error {
+	switch {
+	case len(r.Open()) == 0:
+		return r.addUsers(ctx)
+	case r.abort:
+		return r.abortAll(ctx)
+	case r.asIs:
+		return r.askAndFinish(ctx)
+	}
+	// The last pass is to be short, so it does without a survey if it can.
+	if !r.finish || slices.ContainsFunc(r.Open(), func(b *s3import.Bucket) bool { return b.State == s3import.New }) {
+		if err := r.survey(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.addUsers(ctx); err != nil || r.dryRun { // first, because the policy of a bucket may name them
+		return err
+	}
+	switch err := r.copy(ctx); {
+	case err != nil:
+		return err
+	case r.follow:
+		return r.keepFollowing(ctx)
+	case !r.finish:
+		return nil
+	}
+	if r.LastPass() > 0 {
+		r.meter.Noticef("the last pass will take about %v", r.LastPass())
+	}
+	if err := r.watched("last pass", func() error { return r.Settle(ctx) }); err != nil {
+		return fmt.Errorf("no bucket was finished: %w", err)
+	}
+	return r.askAndFinish(ctx)
+}
+
+// survey counts what there is to copy. Unless it is a dry run, it says what does not come, and asks if there is no room.
+func (r *importRun) survey(ctx context.Context) error {
+	round := s3import.Survey
+	if r.dryRun {
+		round = s3import.DryRun
+	}
+	var sum s3import.Counts
+	err := r.watched("counting", func() (err error) {
+		sum, err = r.Run(ctx, round)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	room, err := s3import.MeasureRoom(ctx, r.admin, sum.CopiedBytes)
+	if err != nil {
+		return err
+	}
+	if r.dryRun {
+		r.report.Room = &room
+		return nil
+	}
+	for _, line := range noteLines(r.Buckets) {
+		r.meter.Notice(line)
+	}
+	r.meter.Noticef("%s to copy. %s", volume.Count(sum.Copied, "version"), describeRoom(room))
+	if !room.Fits {
+		if err := command.Consent(r.cmd, r.yes, "import all the same"); err != nil {
+			return err
+		}
+	}
+	if room.Bytes > 0 {
+		r.meter.Start(room.Bytes)
+	}
+	return nil
+}
+
+func (r *importRun) addUsers(ctx context.Context) error {
+	if r.users == nil {
+		return nil
+	}
+	return s3import.Repeat(ctx, func() error {
+		result, err := r.users.Apply(ctx, r.Store, r.dryRun)
+		r.report.Users = &result
+		return err
+	})
+}
+
+// copy makes one round, and says what it has changed and what has failed.
+func (r *importRun) copy(ctx context.Context) error {
+	var sum s3import.Counts
+	err := r.watched("copying", func() (err error) {
+		sum, err = r.Run(ctx, s3import.Copy)
+		return err
+	})
+	r.meter.Done()
+	if err != nil || !r.follow {
+		return err
+	}
+	for _, b := range r.Buckets {
+		if b.Error != "" {
+			r.meter.Noticef("bucket %s: %s", b.Name, b.Error)
+		}
+	}
+	r.rounds++
+	if sum.Changes()+sum.Unsettled > 0 || r.rounds == 1 {
+		line := time.Now().Format(time.TimeOnly) + ": " + describeChanges(sum)
+		if r.LastPass() > 0 {
+			line += fmt.Sprintf("; --finish would take about %v", r.LastPass())
+		}
+		r.meter.Notice(line)
+	}
+	return nil
+}
+
+// keepFollowing repeats rounds until the context ends. It outlasts a source or a cluster that is down.
+func (r *importRun) keepFollowing(ctx context.Context) error {
+	for len(r.Open()) > 0 {
+		if !pace.Sleep(ctx, followPause) {
+			return ctx.Err()
+		}
+		err := r.Select(ctx)
+		if err == nil {
+			err = r.copy(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
+			r.meter.Noticef("%v; trying again in %v", err, followPause)
+		}
+	}
+	return nil
+}
+
+// askAndFinish shows what finishing makes final, and finishes if the operator agrees.
+func (r *importRun) askAndFinish(ctx context.Context) error {
+	if err := r.Preview(ctx); err != nil {
+		return fmt.Errorf("no bucket was finished: %w", err)
+	}
+	if !r.yes {
+		r.complete()
+		fmt.Fprintln(r.cmd.ErrOrStderr(), r.report.text())
+		action := "finish " + volume.Count(len(r.Open()), "bucket") + " for good"
+		if r.asIs {
+			action += ", without what has not been copied yet"
+		}
+		if command.Consent(r.cmd, false, action) != nil {
+			return command.UsageError("no bucket was finished; to %s, answer yes at a terminal, or add --yes", action)
+		}
+	}
+	if !r.yes && !r.asIs { // the answer may have taken long
+		if err := r.watched("last look", func() error { return r.Recheck(ctx) }); err != nil {
+			return fmt.Errorf("no bucket was finished: %w", err)
+		}
+	}
+	return r.Finish(ctx)
+}
+
+func (r *importRun) abortAll(ctx context.Context) error {
+	for _, b := range r.Open() {
+		r.meter.Noticef("bucket %s has %s (%s)", b.Name, volume.Count(b.Versions, "version"), command.FormatBytes(b.Bytes))
+	}
+	if err := command.Consent(r.cmd, r.yes, "delete "+volume.Count(len(r.Open()), "bucket")+" from weedd, with any locked versions"); err != nil {
+		return err
+	}
+	return r.watched("deleting", func() error { return r.Abort(ctx) })
+}
+
+// watched shows the progress of work.
+func (r *importRun) watched(what string, work func() error) error {
+	ctx, stop := context.WithCancel(r.cmd.Context())
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop()
+	r.Progress = new(s3import.Progress)
+	watcher.Go(func() {
+		for shown, printed := int64(0), time.Now(); pace.Sleep(ctx, time.Second/2); {
+			now := r.Progress.Counts()
+			r.meter.Add(now.CopiedBytes - shown)
+			shown = now.CopiedBytes
+			if time.Since(printed) < importLineTime {
+				continue
+			}
+			printed = time.Now()
+			if what == "counting" {
+				r.meter.Noticef("%s: %s so far (%s)", what, volume.Count(now.Versions, "version"), command.FormatBytes(now.Bytes))
+			} else {
+				r.meter.Noticef("%s: compared %d, %s", what, now.Versions+now.Markers, describeChanges(now))
+			}
+		}
+	})
+	return work()
+}
+
+// complete gives the report what the import knows by now.
+func (r *importRun) complete() {
+	r.report.Ended, r.report.Buckets = time.Now().UTC().Truncate(time.Second), append([]*s3import.Bucket{}, r.Buckets...)
+	r.report.LastPassSeconds, r.report.Notes = 0, nil
+	if r.abort || r.asIs {
+		return
+	}
+	if !r.finish {
+		r.report.LastPassSeconds = int64(r.LastPass().Seconds())
+	}
+	r.report.Notes = r.Notes(r.users != nil)
+}
+
+// nextStep returns advice for the end of the report.
+func (r *importRun) nextStep() string {
+	if r.report.LastPassSeconds == 0 {
+		return ""
+	}
+	words := slices.Concat([]string{"s3", "import", r.Server.Endpoint}, r.Names)
+	for _, flag := range []string{"credentials", "ca", "region", "iam"} {
+		if r.cmd.Flags().Changed(flag) {
+			words = append(words, "--"+flag, r.cmd.Flag(flag).Value.String())
+		}
+	}
+	if r.dryRun {
+		return fmt.Sprintf("\nThis dry run has changed nothing. At the end, writers will have to pause for about %v. This copies while they go on:\n  %s\n",
+			r.LastPass(), r.cluster.CommandLine(r.cmd, append(words, "--follow")...))
+	}
+	return fmt.Sprintf("\nThe buckets take no writes yet. Stop the applications that write to the source, and finish. That will take about %v:\n  %s\n",
+		r.LastPass(), r.cluster.CommandLine(r.cmd, append(words, "--finish")...))
+}

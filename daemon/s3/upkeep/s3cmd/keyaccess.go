@@ -1,0 +1,188 @@
+package s3cmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3admin"
+)
+
+func newKeyAccessCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "access",
+		Short: "Change a key's secret without a gap",
+		Long: `A key can have up to 20 access keys, each with its own secret, and all with the key's rights.
+To change a secret, add an access key and give it to the clients. Once the list shows that
+the old one is no longer used, deactivate or remove it.`,
+		Example: `  weedd s3 key access add app
+  weedd s3 key access list app
+  weedd s3 key access remove app OLD_ACCESS_KEY`,
+	}
+	cmd.AddCommand(
+		newAccessAddCommand(),
+		newAccessListCommand(),
+		changingAccessKey(s3admin.Set, new(false), "is inactive", &cobra.Command{
+			Use:   "deactivate NAME ACCESS_KEY",
+			Short: "Refuse the requests of one access key, until it is activated",
+			Long: `Deactivate one access key of a key. Every master refuses its requests at once, including its
+presigned URLs. The temporary credentials that it has begun become invalid permanently.` + adminHelp,
+			Example: `  weedd s3 key access deactivate app OLD_ACCESS_KEY`,
+		}),
+		changingAccessKey(s3admin.Set, new(true), "is active", &cobra.Command{
+			Use:     "activate NAME ACCESS_KEY",
+			Short:   "Let an inactive access key work again",
+			Long:    `Activate one access key of a key. It works with the secret that it had.` + adminHelp,
+			Example: `  weedd s3 key access activate app OLD_ACCESS_KEY`,
+		}),
+		changingAccessKey(s3admin.Remove, nil, "was removed", &cobra.Command{
+			Use:   "remove NAME ACCESS_KEY",
+			Short: "Remove one access key of a key",
+			Long: `Remove one access key of a key. Every master refuses its requests at once, and those of the
+temporary credentials that it has begun. The key keeps its rights, its buckets and its
+other access keys. You can safely repeat the command.` + adminHelp,
+			Example: `  weedd s3 key access remove app OLD_ACCESS_KEY`,
+		}),
+	)
+	return cmd
+}
+
+// changingAccessKey gives cmd the work of an action, after which the access key is as result says.
+func changingAccessKey(action s3admin.Action, active *bool, result string, cmd *cobra.Command) *cobra.Command {
+	var o common
+	o.addFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var done s3admin.ChangedKey
+		if err := o.post(cmd, s3admin.AccessKeysPath, s3admin.AccessKeyChange{Action: action, Key: args[0], AccessKey: args[1], Active: active}, &done); err != nil {
+			return err
+		}
+		if action == s3admin.Remove && !done.Changed {
+			return o.print(cmd, done, fmt.Sprintf("there is no access key %s; nothing was removed\n", args[1]))
+		}
+		return o.print(cmd, done, fmt.Sprintf("access key %s of key %s %s\n", args[1], args[0], result))
+	}
+	return cmd
+}
+
+// addedAccessKey is the output of add --json.
+type addedAccessKey struct {
+	changedKey
+	AccessKey string `json:"access_key"`
+}
+
+func newAccessAddCommand() *cobra.Command {
+	var o common
+	var own ownSecret
+	cmd := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Give a key a further access key",
+		Long: `Give a key a further access key, and print it with its secret, as export lines for a shell.
+The secret is never shown again. The key's other access keys go on working.
+
+To choose the access key and its secret yourself, give --access-key and --secret-file. No
+secret is printed then, and you can safely repeat the command.` + adminHelp,
+		Example: `  weedd s3 key access add app
+  weedd s3 key access add app --access-key APP02 --secret-file app.secret`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a, err := own.read()
+			if err != nil {
+				return err
+			}
+			isDrawn := a.ID == ""
+			if isDrawn {
+				a = metadata.NewAccessKey()
+			}
+			done := addedAccessKey{AccessKey: a.ID}
+			change := s3admin.AccessKeyChange{Action: s3admin.Add, Key: args[0], AccessKey: a.ID, Secret: a.Secret}
+			if err := o.post(cmd, s3admin.AccessKeysPath, change, &done.ChangedKey); err != nil {
+				return err
+			}
+			if isDrawn {
+				done.Secret, done.Changed = a.Secret, true // also if a lost attempt has done the work
+				return o.printSecret(cmd, done, fmt.Sprintf("key %s got a further access key", args[0]), a)
+			}
+			if done.Changed {
+				warnOfSecret(cmd, a.Secret, "access key "+a.ID, "weedd s3 key access add "+args[0])
+			}
+			return o.print(cmd, done, outcome("access key", a.ID, s3admin.Add, done.Changed))
+		},
+	}
+	o.addFlags(cmd)
+	own.addFlags(cmd)
+	return cmd
+}
+
+func newAccessListCommand() *cobra.Command {
+	var o common
+	cmd := &cobra.Command{
+		Use:   "list [NAME]",
+		Short: "List access keys, and when each was last used",
+		Long: `List the access keys of one key, or of all, with the hour in which each was last used at any
+master. A request with temporary credentials counts for the access key that began them.
+
+"not since" means that earlier uses are unknown. Until the cluster uses a feature of 0.5.0,
+such as a second access key, the masters forget all uses when their leader changes.` + adminHelp,
+		Example: `  weedd s3 key access list app
+  weedd s3 key access list --json`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var list s3admin.KeyList
+			if err := o.get(cmd, s3admin.KeysPath, &list); err != nil {
+				return err
+			}
+			if len(args) > 0 {
+				list.Keys = slices.DeleteFunc(list.Keys, func(k s3admin.Key) bool { return k.Name != args[0] })
+				if len(list.Keys) == 0 {
+					return command.WithExitCode(command.ExitProblems, fmt.Errorf("there is no key %q; weedd s3 key list shows the keys", args[0]))
+				}
+			}
+			return o.print(cmd, list, accessKeyTable(list))
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+const minuteInUTC = "2006-01-02 15:04 UTC"
+
+func accessKeyTable(list s3admin.KeyList) string {
+	var b strings.Builder
+	table := command.NewTable(&b)
+	fmt.Fprintln(table, "KEY\tACCESS KEY\tSTATE\tCREATED\tLAST USED")
+	for _, k := range list.Keys {
+		for _, a := range accessKeysOf(k) {
+			state := "active"
+			if !a.Active {
+				state = "inactive"
+			} else if k.Disabled {
+				state = "disabled"
+			}
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", k.Name, a.ID, state, a.Created.Format(time.DateOnly), describeLastUse(a))
+		}
+	}
+	table.Flush()
+	return b.String()
+}
+
+func accessKeysOf(k s3admin.Key) []s3admin.AccessKey {
+	if k.AccessKeys == nil { // an older master sends none
+		return []s3admin.AccessKey{{ID: k.AccessKey, Active: true, Created: k.Created}}
+	}
+	return k.AccessKeys
+}
+
+func describeLastUse(a s3admin.AccessKey) string {
+	switch {
+	case !a.LastUsed.IsZero():
+		return fmt.Sprintf("%s %02d:00-%02[2]d:59 UTC", a.LastUsed.Format(time.DateOnly), a.LastUsed.Hour())
+	case a.KnownSince.IsZero():
+		return "unknown"
+	case a.KnownSince.After(a.Created):
+		return "not since " + a.KnownSince.Add(time.Minute-1).Format(minuteInUTC) // rounded up, so that it stays true
+	}
+	return "never"
+}

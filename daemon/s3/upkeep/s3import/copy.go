@@ -1,0 +1,206 @@
+package s3import
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/hex"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/importcall"
+)
+
+// longTransfer is the size from which fewer transfers run at a time, since each takes buffers of a master.
+const longTransfer = 4 << 20
+
+// isSame reports whether weedd's version is the listed one, leaving aside its tags and lock.
+func isSame(stored, listed *metadata.Object) bool {
+	return compareOrder(stored, listed) == 0 && stored.DeleteMarker == listed.DeleteMarker &&
+		stored.ETag == listed.ETag && stored.Size == listed.Size && stored.Modified.Equal(listed.Modified)
+}
+
+// bring makes weedd's version with the id of v the same as v. stored is that version, or nil.
+func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (err error) {
+	if stored != nil && r.Bucket.Import.AddsOnly && !isSame(stored, &v.Object) { // before any bytes are read
+		return s3error.New(s3error.ImportAddsOnly, "The source has replaced it.")
+	}
+	t := &transfer{run: r, version: v, condition: conditionOn(v, stored)}
+	if v.DeleteMarker {
+		return r.change(ctx, Counts{Copied: 1}, func() error {
+			_, err := r.Bucket.Write(ctx, t.target(), nil, nil)
+			return err
+		})
+	}
+	t.isDescribed, err = r.describe(ctx, v)
+	if err != nil {
+		return err
+	}
+	switch {
+	case stored == nil:
+		err = t.copy(ctx)
+	case !isSame(stored, &v.Object):
+		err = r.unlock(ctx, *stored)
+		if err == nil {
+			err = t.copy(ctx)
+		}
+	case t.isDescribed && !haveSameDetails(stored.Meta, v.Meta):
+		err = r.change(ctx, Counts{Updated: 1}, func() error { return r.Bucket.Update(ctx, v.Object) })
+	}
+	if err == nil {
+		r.noteDetails(v)
+	}
+	return err
+}
+
+// unlock lets a null version be replaced by itself at another place.
+func (r *run) unlock(ctx context.Context, stored metadata.Object) error {
+	if stored.Meta.Lock == (metadata.Lock{}) {
+		return nil
+	}
+	stored.Meta.Lock = metadata.Lock{}
+	return r.change(ctx, Counts{}, func() error { return r.Bucket.Update(ctx, stored) })
+}
+
+// conditionOn returns the condition for writing v, so that a slow request or a second run cannot bring older bytes back.
+func conditionOn(v *version, stored *metadata.Object) metadata.Condition {
+	switch {
+	case hasID(&v.Object):
+		return metadata.Condition{}
+	case stored == nil || stored.DeleteMarker:
+		return metadata.Condition{IfNoneMatch: "*"}
+	}
+	return metadata.Condition{IfMatch: stored.ETag, Modified: &stored.Modified}
+}
+
+// change makes a call that changes the store, unless the pass only counts. It counts the effect if that succeeds.
+func (r *run) change(ctx context.Context, effect Counts, call func() error) error {
+	if !r.CountOnly {
+		if err := Repeat(ctx, call); err != nil {
+			return err
+		}
+	}
+	r.count(effect)
+	return nil
+}
+
+// transfer is the copying of one version that has bytes.
+type transfer struct {
+	*run
+	*version
+	condition   metadata.Condition
+	isDescribed bool // its tags are known
+}
+
+func (t *transfer) target() importcall.Version {
+	return importcall.Version{Object: t.Object, Condition: t.condition}
+}
+
+func (t *transfer) copy(ctx context.Context) (err error) {
+	sum, parts := parseETag(t.ETag)
+	switch {
+	case t.CountOnly:
+		t.count(Counts{CopiedBytes: t.Size})
+	case parts > 0 || t.Size > metadata.MaxPutSize:
+		err = t.copyParts(ctx, sum, parts)
+	default:
+		err = t.copyWhole(ctx, sum)
+	}
+	if err == nil {
+		t.count(Counts{Copied: 1})
+	}
+	return err
+}
+
+// parseETag returns the MD5 that an ETag seems to have, or nil, and its number of parts, or 0.
+func parseETag(etag string) (sum *[md5.Size]byte, parts int) {
+	digits, suffix, _ := strings.Cut(etag, "-")
+	if b, err := hex.DecodeString(digits); err == nil && len(b) == md5.Size {
+		sum = (*[md5.Size]byte)(b)
+	}
+	if n, err := strconv.Atoi(suffix); err == nil && n > 0 && n <= metadata.MaxParts {
+		parts = n
+	}
+	return sum, parts
+}
+
+// hasOpaqueETag reports whether an answer is about a version whose ETag only looks like an MD5.
+func hasOpaqueETag(header http.Header) bool {
+	return strings.HasPrefix(header.Get("X-Amz-Server-Side-Encryption"), "aws:kms")
+}
+
+// copyWhole copies the version in one piece, which the master stores only if it has the MD5 in the ETag. If that is no
+// MD5, the bytes must have that of another read.
+func (t *transfer) copyWhole(ctx context.Context, ofETag *[md5.Size]byte) error {
+	whole, isOpaque := span{size: t.Size}, ofETag == nil
+	write := func(sum *[md5.Size]byte) error {
+		return t.send(ctx, whole, func(d *download) error {
+			isOpaque = isOpaque || hasOpaqueETag(d.Header)
+			if isOpaque && sum == ofETag {
+				return errOpaque
+			}
+			if err := t.takeHeader(ctx, d.Header); err != nil {
+				return err
+			}
+			_, err := t.Bucket.Write(ctx, t.target(), sum, d)
+			return err
+		})
+	}
+	if err := write(ofETag); s3error.CodeOf(err) != s3error.BadDigest {
+		return err
+	}
+	sum, err := t.Source.digest(ctx, &t.Object, whole)
+	if err != nil {
+		return err
+	}
+	if err := write(&sum); err != nil {
+		return err
+	}
+	if !isOpaque && sum != *ofETag {
+		t.note(OtherETag, &t.Object, "")
+	}
+	return nil
+}
+
+var errOpaque = s3error.New(s3error.BadDigest, "The ETag is no MD5.")
+
+// takeHeader gives the version the metadata, the lock and the checksum in an answer about all its bytes.
+func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err error) {
+	tags := t.Meta.Tags
+	if count := header.Get("X-Amz-Tagging-Count"); !t.isDescribed && count != "" && count != "0" {
+		if tags, err = t.readTags(ctx, t.version); err != nil {
+			return err
+		}
+	}
+	t.Checksum = checksumOf(header)
+	return t.setMeta(t.version, header, tags)
+}
+
+// send gives a span of the source's bytes to write, anew as long as either side fails in a way that may pass.
+func (t *transfer) send(ctx context.Context, of span, write func(*download) error) error {
+	if of.size >= longTransfer {
+		if err := t.long.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer t.long.Release(1)
+	}
+	return Repeat(ctx, func() error {
+		d, err := t.Source.read(ctx, &t.Object, of)
+		if err != nil {
+			return err
+		}
+		defer d.Body.Close()
+		var sent atomic.Int64
+		d.moved = func(n int64) {
+			sent.Add(n)
+			t.count(Counts{CopiedBytes: n})
+		}
+		if err = write(d); err != nil {
+			t.count(Counts{CopiedBytes: -sent.Load()})
+		}
+		return err
+	})
+}

@@ -1,0 +1,136 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"weedd/daemon/s3/api/objects"
+	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/s3client"
+)
+
+// probe fails unless the credentials may read tags and locks. Without those rights, answers just leave them out.
+func (r *run) probe(ctx context.Context, v *version) error {
+	type need struct{ query, rights string }
+	needs := []need{{"tagging", "s3:GetObjectTagging and s3:GetObjectVersionTagging"}}
+	if r.Locked {
+		needs = append(needs, need{"retention", "s3:GetObjectRetention"}, need{"legal-hold", "s3:GetObjectLegalHold"})
+	}
+	for _, need := range needs {
+		err := r.Source.Get(ctx, v.Key, about(&v.Object, need.query, ""), nil)
+		switch refusal := refusalOf(err); {
+		case refusal.Status == http.StatusForbidden:
+			return fmt.Errorf("the credentials need %s at the source, or tags and locks would be lost (%v)", need.rights, err)
+		case refusal.Status == http.StatusNotImplemented, refusal.Code == "NotImplemented":
+			r.lacksTags = r.lacksTags || need.query == "tagging"
+		case err != nil && refusal.Code == "": // the source has not answered
+			return err
+		}
+	}
+	return nil
+}
+
+// describe fills v.Meta, if the listing has all for it, or else if the source is to be asked. It reports whether it did.
+func (r *run) describe(ctx context.Context, v *version) (bool, error) {
+	if v.header != nil {
+		tags, err := s3request.ParseTagHeader(v.tags)
+		if err != nil {
+			return false, unstorableError{err}
+		}
+		return true, r.setMeta(v, v.header, tags)
+	}
+	if r.timing.undescribed.Add(1) > sampleSize && !r.Thorough {
+		return false, nil
+	}
+	began := time.Now()
+	resp, err := r.Source.head(ctx, http.MethodHead, &v.Object)
+	if err != nil {
+		return false, err
+	}
+	tags, err := r.readTags(ctx, v) // not each source counts them in a header
+	if err != nil {
+		return false, err
+	}
+	r.timing.asked.Add(1)
+	r.timing.asking.Add(int64(time.Since(began)))
+	return true, r.setMeta(v, resp.Header, tags)
+}
+
+func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, err error) {
+	if r.lacksTags {
+		return nil, nil
+	}
+	var document struct {
+		Tags []struct{ Key, Value string } `xml:"TagSet>Tag"`
+	}
+	err = r.Source.Get(ctx, v.Key, about(&v.Object, "tagging", ""), &document)
+	if s3client.HasCode(err, "NoSuchTagSet") {
+		return nil, nil
+	}
+	for _, tag := range document.Tags {
+		tags = append(tags, metadata.Pair{Name: tag.Key, Value: tag.Value})
+	}
+	return tags, err
+}
+
+// setMeta sets v.Meta from the headers of an answer, and its tags.
+func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) error {
+	if header.Get("X-Amz-Server-Side-Encryption-Customer-Algorithm") != "" {
+		return errCustomerKey
+	}
+	v.isEncrypted = header.Get(s3request.EncryptionHeader) != ""
+	v.Meta = objects.MetaOfAnswer(header)
+	v.Meta.Tags = slices.SortedFunc(slices.Values(tags), func(a, b metadata.Pair) int { return cmp.Compare(a.Name, b.Name) })
+	upper := http.Header{} // MinIO keeps the case that the client chose
+	for _, name := range s3request.LockHeaders() {
+		upper.Set(name, strings.ToUpper(header.Get(name)))
+	}
+	lock, err := s3request.ParseLock(upper)
+	if r.Locked { // otherwise the headers bind nobody
+		v.Meta.Lock = lock
+	}
+	if err := cmp.Or(err, metadata.CheckMeta(v.Meta)); err != nil {
+		return unstorableError{err}
+	}
+	return nil
+}
+
+// noteDetails notes the lock of a version that has come, and how it differs.
+func (r *run) noteDetails(v *version) {
+	r.noteLock(v.Meta.Lock)
+	isWide := func(c rune) bool { return c > unicode.MaxASCII }
+	if i := slices.IndexFunc(v.Meta.User, func(p metadata.Pair) bool { return strings.ContainsFunc(p.Value, isWide) }); i >= 0 {
+		r.note(EncodedMetadata, &v.Object, v.Meta.User[i].Name)
+	}
+	if v.isEncrypted && r.StoresPlain {
+		r.note(Decrypted, &v.Object, "")
+	}
+	if v.class != "" && v.class != "STANDARD" {
+		r.note(OtherClass, &v.Object, v.class)
+	}
+}
+
+func isHeld(l metadata.Lock) bool { return l.LegalHold != nil && *l.LegalHold }
+
+// haveSameDetails reports whether two versions agree in all that can change in place.
+func haveSameDetails(a, b metadata.Meta) bool {
+	return slices.Equal(a.Tags, b.Tags) && a.Lock.Equal(b.Lock)
+}
+
+// checksumOf returns the checksum in an answer, if it has one.
+func checksumOf(header http.Header) metadata.Checksum {
+	for _, algorithm := range checksum.Algorithms() {
+		if sum, parts, ok := algorithm.DecodeComposite(header.Get(algorithm.Header())); ok {
+			return metadata.Checksum{Algorithm: string(algorithm), Sum: sum, Composite: parts > 0}
+		}
+	}
+	return metadata.Checksum{}
+}

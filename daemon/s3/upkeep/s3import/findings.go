@@ -1,0 +1,177 @@
+package s3import
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"weedd/daemon/s3/metadata"
+)
+
+// Kind says what is the matter with a version.
+type Kind string
+
+// Versions of these kinds count as left.
+const (
+	Unstorable  Kind = "unstorable"
+	CustomerKey Kind = "customer-key"
+	Archived    Kind = "archived"
+	Kept        Kind = "kept"
+)
+
+// Versions of these kinds count as unsettled.
+const (
+	Changed     Kind = "changed"
+	Failed      Kind = "failed"
+	Unlisted    Kind = "unlisted"
+	SourceEmpty Kind = "source-empty"
+)
+
+// Versions of these kinds come, with a difference. The last two are found only by the pass that copies the version.
+const (
+	OtherClass      Kind = "other-class"
+	Decrypted       Kind = "decrypted"
+	EncodedMetadata Kind = "encoded-metadata"
+	OtherLatest     Kind = "other-latest"
+	OtherParts      Kind = "other-parts"
+	OtherETag       Kind = "other-etag"
+)
+
+var explanations = map[Kind]string{
+	Unstorable:  "These do not come, because they are beyond a limit of weedd. An older version may show in their place.",
+	CustomerKey: "These do not come, because only their application has their encryption key (SSE-C). An older version may show in their place.",
+	Archived:    "These do not come, because they are in an archive. Restore them at the source, and import again.",
+	Kept:        "These stay as they are, because an import only adds to a bucket that was restored or recovered.",
+
+	Changed:     "These changed while they were read. The next pass brings them.",
+	Failed:      "These could not be read from the source. The next pass tries again.",
+	Unlisted:    "The source has versions that its listing left out. weedd keeps its copies, but may lack others.",
+	SourceEmpty: "The source lists nothing, so nothing was removed. If its bucket is meant to be empty, undo the import with --abort and begin again.",
+
+	OtherClass:      "These have another storage class or tier at the source, and become STANDARD. Those in an archive must be restored there first.",
+	Decrypted:       "The source encrypts these, but weedd stores them in plain. To keep them encrypted, first turn encryption on; see weedd s3 encryption --help.",
+	EncodedMetadata: "These have metadata that is not ASCII. weedd returns it encoded by RFC 2047, as Amazon does.",
+	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one.",
+	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
+	OtherETag:       "These came as the source returned them twice, but their ETags are not their MD5s. They may be damaged at the source.",
+}
+
+// Explain returns what the kind means for the operator.
+func (k Kind) Explain() string { return explanations[k] }
+
+// Finding is a version that does not come, has not come yet, or differs.
+type Finding struct {
+	Kind    Kind   `json:"kind"`
+	Key     string `json:"key"`
+	Version string `json:"version,omitempty"` // the source's id
+	Detail  string `json:"detail,omitempty"`
+}
+
+const maxExamples = 10
+
+// Findings are those of one kind.
+type Findings struct {
+	Kind     Kind      `json:"kind"`
+	Count    int64     `json:"count"`
+	Examples []Finding `json:"examples"` // the first few
+}
+
+// Counts say how far passes have got.
+type Counts struct {
+	// What the source has listed. Versions do not include the markers.
+	Versions int64 `json:"versions"`
+	Markers  int64 `json:"delete_markers"`
+	Bytes    int64 `json:"bytes"`
+
+	Copied      int64 `json:"copied"`       // versions and markers
+	CopiedBytes int64 `json:"copied_bytes"` // grows during a transfer, and shrinks if that fails
+	Removed     int64 `json:"removed"`
+	Updated     int64 `json:"updated"` // in their tags or locks
+
+	Left      int64 `json:"left"`      // no pass can bring them
+	Unsettled int64 `json:"unsettled"` // another pass is needed
+}
+
+func (c *Counts) add(more Counts) {
+	c.Versions += more.Versions
+	c.Markers += more.Markers
+	c.Bytes += more.Bytes
+	c.Copied += more.Copied
+	c.CopiedBytes += more.CopiedBytes
+	c.Removed += more.Removed
+	c.Updated += more.Updated
+	c.Left += more.Left
+	c.Unsettled += more.Unsettled
+}
+
+// Progress adds up the counts of passes while they run. Safe for concurrent use.
+type Progress struct {
+	mu     sync.Mutex
+	counts Counts
+}
+
+// Counts returns the sums so far.
+func (p *Progress) Counts() Counts {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.counts
+}
+
+func (p *Progress) add(more Counts) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.counts.add(more)
+}
+
+// tally collects the result of a pass. Safe for concurrent use.
+type tally struct {
+	shared *Progress     // may be nil
+	tell   func(Finding) // may be nil
+
+	mu     sync.Mutex
+	result Result
+}
+
+func (t *tally) count(more Counts) {
+	if t.shared != nil {
+		t.shared.add(more)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.result.add(more)
+}
+
+func (t *tally) note(kind Kind, o *metadata.Object, detail string) {
+	switch kind {
+	case Unstorable, CustomerKey, Archived, Kept:
+		t.count(Counts{Left: 1})
+	case Changed, Failed, Unlisted, SourceEmpty:
+		t.count(Counts{Unsettled: 1})
+	}
+	f := Finding{Kind: kind, Key: o.Key, Version: o.SourceID, Detail: detail}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	i, found := slices.BinarySearchFunc(t.result.Findings, kind, func(f Findings, k Kind) int { return cmp.Compare(f.Kind, k) })
+	if !found {
+		t.result.Findings = slices.Insert(t.result.Findings, i, Findings{Kind: kind})
+	}
+	same := &t.result.Findings[i]
+	same.Count++
+	if len(same.Examples) < maxExamples {
+		same.Examples = append(same.Examples, f)
+	}
+	if t.tell != nil {
+		t.tell(f)
+	}
+}
+
+func (t *tally) noteLock(l metadata.Lock) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if l.Retention.Until.After(t.result.LongestRetention.Until) {
+		t.result.LongestRetention = l.Retention
+	}
+	if isHeld(l) {
+		t.result.LegalHolds++
+	}
+}

@@ -1,0 +1,120 @@
+package s3import
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/lifecycle"
+	"weedd/volume"
+	"weedd/volume/base/pace"
+)
+
+// quietTime is how long the source must at least be without changes, before its buckets are finished.
+const quietTime = 5 * time.Second
+
+// Changes returns how many versions the passes have changed, or would.
+func (c Counts) Changes() int64 { return c.Copied + c.Removed + c.Updated }
+
+// Settle makes the last pass, after one that has copied all. It fails unless that finds nothing more to copy.
+func (m *Import) Settle(ctx context.Context) error {
+	if !pace.Sleep(ctx, quietTime) {
+		return ctx.Err()
+	}
+	if err := m.Select(ctx); err != nil { // the objects of a new bucket are changes too
+		return err
+	}
+	sum, err := m.Run(ctx, last)
+	if err == nil && sum.Updated > 0 && sum.Changes() == sum.Updated { // tags and locks may have changed long ago
+		sum, err = m.Run(ctx, last)
+	}
+	return m.checkQuiet(sum, err)
+}
+
+// Recheck fails if the source has changed since Settle.
+func (m *Import) Recheck(ctx context.Context) error {
+	return m.checkQuiet(m.Run(ctx, Copy))
+}
+
+// checkQuiet judges all buckets together, because an application that still runs may write to any.
+func (m *Import) checkQuiet(sum Counts, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case sum.Changes() > 0:
+		return fmt.Errorf("the source still changes, in %s; stop the applications that write to it, and run this command again", volume.Count(sum.Changes(), "version"))
+	case sum.Unsettled > 0:
+		return fmt.Errorf("the last pass could not settle %s; the report says why; if that cannot be mended, --finish --as-is keeps what has come", volume.Count(sum.Unsettled, "version"))
+	}
+	return m.checkNoneFailed()
+}
+
+func (m *Import) checkNoneFailed() error {
+	open := m.Open()
+	if i := slices.IndexFunc(open, func(b *Bucket) bool { return b.Error != "" }); i >= 0 {
+		return fmt.Errorf("bucket %s has failed; mend that, or name the other buckets after the URL", open[i].Name)
+	}
+	return nil
+}
+
+// Preview finds what the lifecycle rules of the open buckets would delete now.
+func (m *Import) Preview(ctx context.Context) error {
+	err := m.each(ctx, func(b *Bucket) error {
+		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil || len(b.stored.Lifecycle) == 0 {
+			return err
+		}
+		b.Expiring = lifecycle.Totals{}
+		for scan := (metadata.Scan{At: time.Now().UTC()}); ; {
+			var step lifecycle.Preview
+			var next *metadata.ScanCursor
+			err := Repeat(ctx, func() (err error) {
+				step, next, err = lifecycle.PreviewStep(ctx, m.Store, metadata.BucketRef{Name: b.Name}, scan)
+				return err
+			})
+			for _, item := range step.Due {
+				b.Expiring.Add(item)
+			}
+			if next == nil {
+				return err
+			}
+			scan.From = *next
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return m.checkNoneFailed()
+}
+
+// Finish opens the buckets that Preview has seen to clients, for good.
+func (m *Import) Finish(ctx context.Context) error {
+	return m.each(ctx, func(b *Bucket) error {
+		err := Repeat(ctx, func() error { return b.stored.Finish(ctx) })
+		if err == nil {
+			b.State, b.Finished = Finished, time.Now().UTC().Truncate(time.Second)
+		}
+		return err
+	})
+}
+
+// Abort deletes the open buckets. Its progress counts their versions as removed.
+func (m *Import) Abort(ctx context.Context) error {
+	return m.each(ctx, func(b *Bucket) error {
+		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {
+			return err
+		}
+		progress := func(left metadata.Usage) {
+			removed := b.Versions + b.Markers - left.Objects - left.OldVersions - left.DeleteMarkers
+			m.Progress.add(Counts{Removed: removed - b.Removed})
+			b.Removed = removed
+		}
+		err := Repeat(ctx, func() error { return b.stored.Abort(ctx, progress) })
+		if err == nil {
+			progress(metadata.Usage{})
+			b.State = Aborted
+		}
+		return err
+	})
+}

@@ -1,0 +1,280 @@
+package s3import
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/daemon/admin"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/s3client"
+	"weedd/daemon/s3/upkeep/importcall"
+)
+
+// Import brings buckets of one source. Its methods are called one at a time.
+type Import struct {
+	Server   s3client.Options // without a bucket
+	Store    importcall.Client
+	Names    []string                       // of the buckets; none for all
+	Parallel int                            // as in Pass
+	Found    func(bucket string, f Finding) // may be nil
+
+	Progress *Progress // must be set before a pass or Abort
+
+	Buckets []*Bucket // sorted by name
+
+	isMinIO   bool
+	activeKey seal.KeyID
+}
+
+// Select adds the buckets that Buckets lacks: those that are named, or else all of the source, and all whose import has begun.
+func (m *Import) Select(ctx context.Context) error {
+	created, err := m.listSource(ctx)
+	if err != nil {
+		return err
+	}
+	answer, err := m.Store.Ask(ctx, metadata.Query{Summary: &struct{}{}})
+	if err != nil {
+		return err
+	}
+	m.activeKey = answer.Summary.ActiveKey
+	return m.add(ctx, created)
+}
+
+// SelectBegun is Select without the source.
+func (m *Import) SelectBegun(ctx context.Context) error {
+	err := m.add(ctx, nil)
+	for _, b := range m.Buckets {
+		if b.State == New {
+			b.leaveAlone("weedd has no such bucket")
+		}
+	}
+	return err
+}
+
+// listSource returns when each bucket of the source was created.
+func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
+	o := m.Server
+	o.VirtualHost = false
+	server, err := OpenSource(o)
+	if err != nil {
+		return nil, err
+	}
+	defer server.Close()
+	var list struct {
+		XMLName xml.Name `xml:"ListAllMyBucketsResult"`
+		Owner   string   `xml:"Owner>DisplayName"`
+		Buckets []struct {
+			Name         string
+			CreationDate time.Time
+		} `xml:"Buckets>Bucket"`
+	}
+	switch err := server.Get(ctx, "", nil, &list); {
+	case s3client.HasCode(err, "AccessDenied") && len(m.Names) > 0:
+	case s3client.HasCode(err, "AccessDenied"):
+		return nil, fmt.Errorf("the credentials are wrong, or may not list the buckets of the source; if so, name the buckets after the URL (%w)", err)
+	case err != nil:
+		return nil, fmt.Errorf("list the buckets of the source: %w", server.Explain(err))
+	}
+	m.isMinIO = list.Owner == "minio" // a proxy replaces the header Server
+	created := map[string]time.Time{}
+	for _, b := range list.Buckets {
+		created[b.Name] = b.CreationDate
+	}
+	return created, nil
+}
+
+func (m *Import) add(ctx context.Context, created map[string]time.Time) error {
+	stored, err := m.listStore(ctx)
+	if err != nil {
+		return err
+	}
+	chosen := slices.Clone(m.Names)
+	if len(chosen) == 0 {
+		for name := range created {
+			chosen = append(chosen, name)
+		}
+		for name, b := range stored {
+			if b.Import.IsOpen() && b.Import.Source == m.Server.Endpoint {
+				chosen = append(chosen, name)
+			}
+		}
+	}
+	for _, name := range chosen {
+		i, known := slices.BinarySearchFunc(m.Buckets, name, func(b *Bucket, name string) int { return strings.Compare(b.Name, name) })
+		if !known {
+			m.Buckets = slices.Insert(m.Buckets, i, newBucket(name, created[name], stored[name], m.Server.Endpoint))
+		}
+	}
+	return nil
+}
+
+func (m *Import) listStore(ctx context.Context) (map[string]*metadata.Bucket, error) {
+	stored := map[string]*metadata.Bucket{}
+	for page, more := (metadata.Page{Limit: metadata.MaxPage}), true; more; {
+		answer, err := m.Store.Ask(ctx, metadata.Query{ListBuckets: &page})
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range answer.Buckets {
+			stored[b.Name], page.After = &b, b.Name
+		}
+		more = answer.More
+	}
+	return stored, nil
+}
+
+// Open returns the buckets that the import may still change.
+func (m *Import) Open() []*Bucket {
+	return slices.DeleteFunc(slices.Clone(m.Buckets), func(b *Bucket) bool { return b.State != New && b.State != Importing })
+}
+
+// each does something for each open bucket, and notes in it whether that has failed. It stops at an error that
+// concerns all buckets.
+func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
+	for _, b := range m.Open() {
+		err := do(b)
+		b.Error = ""
+		switch code := s3error.CodeOf(err); {
+		case err == nil:
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(err, admin.ErrNoMaster):
+			return err
+		case code == s3error.BucketAlreadyExists, code == s3error.NoSuchImport, code == s3error.NoSuchBucket: // by another run
+			b.leaveAlone(reason(err))
+		case errors.Is(err, errNoBucket) && b.State == Importing:
+			b.Error = errNoBucket.Error() + " any more; keep the copy with --finish --as-is, or delete it with --abort"
+		default:
+			b.Error = reason(err)
+		}
+	}
+	return nil
+}
+
+// Round says what kind of pass each bucket gets.
+type Round int
+
+// The rounds.
+const (
+	Survey Round = iota // counts what there is to copy
+	DryRun              // also looks at each version
+	Copy
+	last // also compares the tags and the lock of each version
+)
+
+func (r Round) onlyCounts() bool { return r == Survey || r == DryRun }
+func (r Round) isThorough() bool { return r == DryRun || r == last }
+
+// Run reads the settings of each open bucket, and makes a pass. It returns the sums of these passes.
+func (m *Import) Run(ctx context.Context, round Round) (sum Counts, _ error) {
+	err := m.each(ctx, func(b *Bucket) error {
+		counts, err := m.pass(ctx, b, round)
+		sum.add(counts)
+		return err
+	})
+	return sum, err
+}
+
+func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, error) {
+	o := m.Server
+	o.Bucket = b.Name
+	source, err := OpenSource(o)
+	if err != nil {
+		return Counts{}, err
+	}
+	defer source.Close()
+	s := &settings{Bucket: metadata.Bucket{Name: b.Name, ActiveKey: m.activeKey}, isMinIO: m.isMinIO}
+	if err := s.read(ctx, source, m.Server); err != nil {
+		return Counts{}, err
+	}
+	if source.isImporting(ctx) { // a copy never differs from itself
+		return Counts{}, errors.New("the source's bucket is itself being imported, so its address probably leads to this weedd; let it lead to the old server until the import is finished")
+	}
+	b.Settings, b.Notes = s.topics, s.notes
+	if err := Repeat(ctx, func() error { return m.prepare(ctx, b, s, round) }); err != nil {
+		return Counts{}, err
+	}
+	p := Pass{
+		Source: source, Store: m.Store, Bucket: b.stored, Versioned: s.Versioning != metadata.Unversioned, Locked: s.Lock != nil,
+		StoresPlain: m.activeKey.IsZero(), CountOnly: round.onlyCounts(), Thorough: round.isThorough(), Parallel: m.Parallel, Progress: m.Progress,
+	}
+	if m.Found != nil {
+		p.Found = func(f Finding) { m.Found(b.Name, f) }
+	}
+	result, err := p.Run(ctx)
+	b.record(result, round, err == nil)
+	return result.Counts, err
+}
+
+// prepare opens weedd's bucket. Unless the round only counts, it creates that, and gives it the settings.
+func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Round) (err error) {
+	switch {
+	case b.State == Importing:
+		err = m.open(ctx, b)
+	case !round.onlyCounts():
+		b.stored, err = m.Store.Begin(ctx, b.Name, m.Server.Endpoint, metadata.CreateBucket{Created: b.created})
+	}
+	if err != nil || b.stored == nil {
+		return err
+	}
+	b.State = Importing
+	if b.stored.Versioning != metadata.Unversioned && s.Versioning == metadata.Unversioned || b.stored.Lock != nil && s.Lock == nil {
+		return errors.New("the source's bucket has lost its versioning or its object lock, so it must be another one; delete the copy with --abort, and begin again")
+	}
+	change, differs := s.updateOf(&b.stored.Bucket)
+	isApplied := b.applied != nil && b.applied.HasSettingsOf(&s.Bucket) // weedd respells a policy that names missing keys
+	if round.onlyCounts() || !differs || isApplied {
+		return nil
+	}
+	if err := b.stored.Configure(ctx, change); err != nil {
+		return err
+	}
+	b.applied = &s.Bucket
+	return m.open(ctx, b)
+}
+
+// open reads weedd's bucket anew. It refuses any other than the one of this import.
+func (m *Import) open(ctx context.Context, b *Bucket) error {
+	stored, err := m.Store.Open(ctx, b.Name)
+	if err != nil {
+		return err
+	}
+	if !stored.Import.IsOpen() || stored.Import.Source != m.Server.Endpoint {
+		return s3error.New(s3error.NoSuchImport, "another command has ended its import meanwhile")
+	}
+	b.stored = stored
+	return nil
+}
+
+// Notes returns what concerns all buckets.
+func (m *Import) Notes(withUsers bool) []Note {
+	notes := []Note{{"owners", "The buckets get no owner. A key needs a policy, or a right: weedd s3 key set NAME --write BUCKET"}}
+	if m.isMinIO && !withUsers {
+		notes = append(notes, Note{"users", "They come only with --iam FILE. This writes the file: mc admin cluster iam export ALIAS"})
+	}
+	if m.isMinIO {
+		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys do not come."})
+	}
+	return append(notes, Note{"objects", "The ACLs of objects are not read. All objects become private, unless a policy says otherwise."},
+		Note{"server", "Keys, their rights, quotas and all else that the source keeps outside S3 are not read."})
+}
+
+// LastPass estimates how long the passes of Finish take, if little is left to copy. It returns 0 unless each
+// open bucket has had a dry run, or was copied to its end.
+func (m *Import) LastPass() time.Duration {
+	total, open := quietTime, m.Open()
+	if len(open) == 0 || slices.ContainsFunc(open, func(b *Bucket) bool { return !b.isMeasured }) {
+		return 0
+	}
+	for _, b := range open {
+		total += b.lastPass
+	}
+	return total.Round(time.Second)
+}

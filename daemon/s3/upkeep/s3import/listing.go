@@ -1,0 +1,212 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"errors"
+	"hash/fnv"
+	"maps"
+	"net/http"
+	"net/url"
+	"time"
+
+	"weedd/daemon/s3/metadata"
+)
+
+// version is a version or a delete marker that the source has listed, with the id and place that it gets in weedd.
+type version struct {
+	metadata.Object
+	class  string      // of storage
+	header http.Header // what describes it, if the listing has that
+	tags   string      // with header, as in x-amz-tagging
+
+	isEncrypted bool // by the source; known with its Meta
+	isMisplaced bool // it is called the latest, but is not the first of its key, as after racing writes at SeaweedFS
+}
+
+// hasID reports whether a version is neither the null version, nor in a bucket without versioning. Its bytes never change.
+func hasID(o *metadata.Object) bool { return o.Version != "" && o.Version != metadata.NullVersion }
+
+// page is a page of ListObjectVersions or of ListObjectsV2.
+type page struct {
+	XMLName      xml.Name
+	IsTruncated  *bool
+	EncodingType string
+	// Entries has versions and markers in one sequence, since their times do not tell their order. It also has
+	// all other elements.
+	Entries []entry `xml:",any"`
+
+	NextKeyMarker, NextContinuationToken string
+	NextVersionIDMarker                  string `xml:"NextVersionIdMarker"`
+}
+
+type entry struct {
+	XMLName                 xml.Name
+	Key, ETag, StorageClass string
+	VersionID               string `xml:"VersionId"`
+	IsLatest                bool
+	Size                    int64
+	LastModified            time.Time
+
+	// MinIO adds these for metadata=true. Others may copy the last two, but leave out the lock.
+	Internal     *struct{}
+	UserTags     string
+	UserMetadata struct {
+		Items []struct {
+			XMLName xml.Name
+			Value   string `xml:",chardata"`
+		} `xml:",any"`
+	}
+}
+
+var errBrokenListing = &sourceError{errors.New("the source's listing breaks off, or is not one of S3"), true}
+
+// listing reads the versions of the source page by page.
+type listing struct {
+	source    *Source
+	versioned bool
+	query     url.Values // for the next page; nil after the last
+
+	last      metadata.Object // the version before the next
+	lastPlace time.Time
+	// restarted gets a key that the source has begun to list anew. The rest of its versions are left out.
+	restarted func(*metadata.Object)
+	skipping  bool
+}
+
+func (s *Source) list(versioned bool, prefix string, restarted func(*metadata.Object)) *listing {
+	query := url.Values{"encoding-type": {"url"}, "prefix": {prefix}, "list-type": {"2"}}
+	if versioned {
+		query = url.Values{"encoding-type": {"url"}, "prefix": {prefix}, "versions": {""}}
+	}
+	return &listing{source: s, versioned: versioned, query: query, restarted: restarted}
+}
+
+func (l *listing) hasMore() bool { return l.query != nil }
+
+// next returns the versions of the next page.
+func (l *listing) next(ctx context.Context) (versions []*version, err error) {
+	p, err := fetch(ctx, func() (*page, error) { return l.read(ctx) })
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range p.Entries {
+		if kind := e.XMLName.Local; kind != "Version" && kind != "DeleteMarker" && kind != "Contents" {
+			continue
+		}
+		if e.Key, err = p.decode(e.Key); err != nil {
+			return nil, err
+		}
+		// MinIO repeats a key if the version is gone with which a page has ended.
+		isRestart := len(versions) == 0 && e.IsLatest && e.VersionID != "null" // SeaweedFS calls an old null version the latest
+		isRepeated := e.Key == l.last.Key && (l.skipping || isRestart || !l.versioned)
+		if isRepeated && !l.skipping {
+			l.restarted(&l.last)
+		}
+		l.skipping = isRepeated
+		if !isRepeated {
+			versions = append(versions, l.versionOf(e))
+		}
+	}
+	return versions, l.advance(p)
+}
+
+// read makes one attempt at the next page. It first asks for metadata too. A server may refuse that, and
+// MinIO answers with broken XML if an item has an odd name.
+func (l *listing) read(ctx context.Context) (*page, error) {
+	described := maps.Clone(l.query)
+	described.Set("metadata", "true")
+	p := new(page)
+	err := l.source.getOnce(ctx, "", described, p)
+	if err != nil {
+		p = new(page)
+		err = l.source.getOnce(ctx, "", l.query, p)
+	}
+	isOtherKind := l.versioned && p.XMLName.Local == "ListBucketResult" // a server that ignores ?versions
+	if err == nil && (p.IsTruncated == nil || isOtherKind) {
+		err = errBrokenListing
+	}
+	return p, err
+}
+
+func (p *page) decode(key string) (string, error) {
+	if p.EncodingType != "url" {
+		return key, nil
+	}
+	key, err := url.QueryUnescape(key)
+	if err != nil {
+		return "", errBrokenListing
+	}
+	return key, nil
+}
+
+// advance makes the query for the page after p.
+func (l *listing) advance(p *page) error {
+	if !*p.IsTruncated {
+		l.query = nil
+		return nil
+	}
+	before := l.query.Encode()
+	marker, err := p.decode(p.NextKeyMarker)
+	for name, value := range map[string]string{"key-marker": marker, "version-id-marker": p.NextVersionIDMarker, "continuation-token": p.NextContinuationToken} {
+		l.query.Del(name)
+		if value != "" {
+			l.query.Set(name, value)
+		}
+	}
+	if err != nil || marker+p.NextContinuationToken == "" || l.query.Encode() == before {
+		return errBrokenListing
+	}
+	return nil
+}
+
+// versionOf returns the version of the next entry. Its place is its time, but at least a microsecond below the version
+// before it. So weedd keeps the order of the listing, and all passes give a version the same id, unless a newer one
+// comes or goes whose time is not later.
+func (l *listing) versionOf(e entry) *version {
+	v := &version{class: e.StorageClass, tags: e.UserTags}
+	v.Key, v.Modified = e.Key, e.LastModified.UTC()
+	v.DeleteMarker = e.XMLName.Local == "DeleteMarker"
+	if !v.DeleteMarker {
+		v.Size, v.ETag = e.Size, unquoted(e.ETag)
+	}
+	if e.Internal != nil {
+		v.header = http.Header{}
+		for _, item := range e.UserMetadata.Items {
+			v.header.Add(item.XMLName.Local, item.Value)
+		}
+	}
+	place := v.Modified.Truncate(time.Microsecond)
+	if place.Before(earliestPlace) {
+		place = earliestPlace
+	}
+	if v.Key == l.last.Key {
+		v.Replaced = l.last.Modified
+		v.isMisplaced = e.IsLatest && e.VersionID != "null" // SeaweedFS calls each null version so
+		if !place.Before(l.lastPlace) {
+			place = l.lastPlace.Add(-time.Microsecond)
+		}
+	}
+	if l.versioned {
+		v.SourceID = cmp.Or(e.VersionID, string(metadata.NullVersion))
+		v.Version, v.Place = idAt(place, v.SourceID)
+	}
+	l.last, l.lastPlace = v.Object, place
+	return v
+}
+
+var (
+	earliestPlace = time.Unix(3600, 0)                            // leaves room below versions that have no real time
+	latestPlace   = time.Date(10_000, 1, 2, 0, 0, 0, 0, time.UTC) // after each time that a listing can spell
+)
+
+// idAt returns the id in weedd of the source's version, and for the null version its place.
+func idAt(place time.Time, sourceID string) (id, nullPlace metadata.VersionID) {
+	if sourceID == string(metadata.NullVersion) {
+		return metadata.NullVersion, metadata.VersionIDAt(place, 0) // where it is if it came before the bucket got versioning
+	}
+	serial := fnv.New64a()
+	serial.Write([]byte(sourceID))
+	return metadata.VersionIDAt(place, serial.Sum64()), ""
+}

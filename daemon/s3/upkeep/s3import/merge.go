@@ -1,0 +1,180 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"weedd/daemon/s3/metadata"
+)
+
+// merge walks through the listings of both sides together, and starts the work for each version. Only its own
+// goroutine uses it.
+type merge struct {
+	*run
+	stored storedListing
+	strays strays
+
+	furthest  metadata.Object // the listed version that comes last in weedd's order
+	nullOfKey string          // the key of the last null version that was listed
+	hasProbed bool
+}
+
+func newMerge(r *run) *merge {
+	return &merge{run: r, stored: storedListing{run: r, more: r.Bucket != nil}, strays: strays{run: r, waiting: map[versionRef]metadata.Object{}}}
+}
+
+// compareOrder compares two versions in the order of weedd's listing: by key, the newest first.
+func compareOrder(a, b *metadata.Object) int {
+	return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(cmp.Or(b.Place, b.Version), cmp.Or(a.Place, a.Version)))
+}
+
+func (m *merge) walk(ctx context.Context) error {
+	restarted := func(o *metadata.Object) { m.note(Changed, o, "the source listed its key twice") }
+	for listed := m.Source.list(m.Versioned, "", restarted); listed.hasMore(); {
+		began := time.Now()
+		versions, err := listed.next(ctx)
+		m.timing.listing += time.Since(began)
+		if err != nil {
+			return fmt.Errorf("list the source: %w", err)
+		}
+		for _, v := range versions {
+			if err := cmp.Or(ctx.Err(), m.take(ctx, v)); err != nil {
+				return err
+			}
+		}
+	}
+	if m.furthest.Key == "" {
+		first, err := m.stored.peek(ctx)
+		if first != nil {
+			m.note(SourceEmpty, first, "")
+		}
+		return err
+	}
+	if _, err := m.passStored(ctx, nil); err != nil {
+		return err
+	}
+	return m.strays.finish(ctx)
+}
+
+// take starts the work for a version that the source has listed.
+func (m *merge) take(ctx context.Context, v *version) (err error) {
+	if v.DeleteMarker {
+		m.count(Counts{Markers: 1})
+	} else {
+		m.count(Counts{Versions: 1, Bytes: v.Size})
+	}
+	if err := checkStorable(v); err != nil {
+		m.note(Unstorable, &v.Object, err.Error())
+		return nil
+	}
+	if v.isMisplaced {
+		m.note(OtherLatest, &v.Object, "")
+	}
+	if !m.hasProbed && !v.DeleteMarker {
+		m.hasProbed = true
+		if err := m.probe(ctx, v); err != nil {
+			return err
+		}
+	}
+	var stored *metadata.Object
+	if compareOrder(&v.Object, &m.furthest) > 0 {
+		m.furthest = v.Object
+		stored, err = m.passStored(ctx, &v.Object)
+		if v.Version == metadata.NullVersion { // it replaces the stored one, wherever that is
+			m.strays.forget(&v.Object)
+			m.nullOfKey = v.Key
+		}
+	} else { // out of order, as SeaweedFS lists a/b before a-b
+		stored, err = m.find(ctx, &v.Object)
+		if stored != nil {
+			m.strays.listedLate(stored)
+		}
+	}
+	if err != nil || stored != nil && v.DeleteMarker && isSame(stored, &v.Object) {
+		return err
+	}
+	mayHaveMoved := stored == nil && v.Version == metadata.NullVersion && m.stored.last != nil
+	m.start(ctx, &v.Object, func() (err error) {
+		if mayHaveMoved {
+			if stored, err = m.find(ctx, &v.Object); err != nil {
+				return err
+			}
+		}
+		return m.bring(ctx, v, stored)
+	})
+	return nil
+}
+
+func checkStorable(v *version) error {
+	if v.Size > metadata.MaxObjectSize {
+		return fmt.Errorf("it has %d bytes; the limit is %d", v.Size, int64(metadata.MaxObjectSize))
+	}
+	return metadata.CheckKey(v.Key)
+}
+
+// passStored goes through weedd's listing up to the place of o, or for nil to its end. It returns the version at
+// that place, if there is one. Those before it are strays.
+func (m *merge) passStored(ctx context.Context, o *metadata.Object) (*metadata.Object, error) {
+	for {
+		next, err := m.stored.peek(ctx)
+		if next == nil || o != nil && compareOrder(next, o) > 0 {
+			return nil, err
+		}
+		m.stored.page = m.stored.page[1:]
+		switch {
+		case o != nil && compareOrder(next, o) == 0:
+			return next, nil
+		case next.Version == metadata.NullVersion && next.Key == m.nullOfKey: // the listed one replaces it
+		default:
+			if err := m.strays.add(ctx, next); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// find returns weedd's version with the key and the id of o, or nil.
+func (r *run) find(ctx context.Context, o *metadata.Object) (*metadata.Object, error) {
+	if r.Bucket == nil {
+		return nil, nil
+	}
+	query := metadata.Query{Bucket: metadata.BucketRef{Name: r.Bucket.Name}, FindVersions: &[]metadata.VersionRef{{Key: o.Key, Version: o.Version}}}
+	answer, err := fetch(ctx, func() (metadata.Answer, error) { return r.Store.Ask(ctx, query) })
+	if err != nil || answer.Objects[0].Key == "" {
+		return nil, err
+	}
+	return &answer.Objects[0], nil
+}
+
+// storedListing reads the versions of weedd page by page. A pass writes only at places that it has passed, so it
+// does not meet what it has written.
+type storedListing struct {
+	*run
+	page []metadata.Object // what is left of it
+	last *metadata.Object  // the next page follows it
+	more bool
+}
+
+// peek returns the next version, or nil at the end and with an error.
+func (l *storedListing) peek(ctx context.Context) (*metadata.Object, error) {
+	for len(l.page) == 0 && l.more {
+		began := time.Now()
+		err := Repeat(ctx, func() (err error) {
+			l.page, l.more, err = l.Bucket.List(ctx, l.last)
+			return err
+		})
+		l.timing.listing += time.Since(began)
+		if err != nil {
+			return nil, err
+		}
+		if len(l.page) > 0 {
+			l.last = &l.page[len(l.page)-1]
+		}
+	}
+	if len(l.page) == 0 {
+		return nil, nil
+	}
+	return &l.page[0], nil
+}

@@ -1,0 +1,123 @@
+// Package minioiam turns MinIO's export of its users into keys that have no more rights than these had.
+package minioiam
+
+import (
+	"archive/zip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"weedd/daemon/s3/metadata"
+)
+
+// maxSize bounds the archive, and each file in it. That is enough for more keys than a store can have.
+const maxSize = 64 << 20
+
+// assets is what mc admin cluster iam export writes. All maps are by name.
+type assets struct {
+	policies map[string]document
+	users    map[string]user
+	groups   map[string]group
+	accounts map[string]serviceAccount
+
+	userPolicies, groupPolicies map[string]mapping
+	stsUsers, stsGroups         map[string]mapping // of LDAP and OpenID Connect
+}
+
+type document struct {
+	Version   string
+	Statement []json.RawMessage
+}
+
+type user struct{ SecretKey, Status string }
+
+type group struct {
+	Status  string
+	Members []string
+}
+
+type mapping struct {
+	Policy string // names, with commas between them
+}
+
+type serviceAccount struct {
+	Parent, SecretKey, Status string
+	Groups                    []string
+	Claims                    map[string]any
+	SessionPolicy             *document
+	Expiration                time.Time // none is the year 1 or 1970
+}
+
+// Read reads an export, and translates it. Its errors quote nothing of the content, which has secrets.
+func Read(path string) (*Export, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	a, err := readAssets(path, info)
+	if err != nil {
+		return nil, fmt.Errorf("%s is no usable export of MinIO's users: %w; make one with: mc admin cluster iam export ALIAS", path, err)
+	}
+	return translate(a), nil
+}
+
+func readAssets(path string, info os.FileInfo) (*assets, error) {
+	switch {
+	case !info.Mode().IsRegular():
+		return nil, errors.New("it is no regular file")
+	case info.Size() > maxSize:
+		return nil, fmt.Errorf("it has more than %d MiB", maxSize>>20)
+	}
+	archive, err := zip.OpenReader(path)
+	if err != nil {
+		return nil, err
+	}
+	defer archive.Close()
+	var a assets
+	for _, file := range []struct {
+		name     string
+		content  any
+		optional bool // no denial is lost without it
+	}{
+		{"users.json", &a.users, false},
+		{"policies.json", &a.policies, false},
+		{"groups.json", &a.groups, false},
+		{"svcaccts.json", &a.accounts, false},
+		{"user_mappings.json", &a.userPolicies, false},
+		{"group_mappings.json", &a.groupPolicies, false},
+		{"stsuser_mappings.json", &a.stsUsers, true},
+		{"stsgroup_mappings.json", &a.stsGroups, true},
+	} {
+		name := "iam-assets/" + file.name
+		switch err := readJSON(archive, name, file.content); {
+		case errors.Is(err, os.ErrNotExist) && file.optional:
+		case errors.Is(err, os.ErrNotExist):
+			return nil, fmt.Errorf("it lacks %s", name)
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	if len(a.users) > metadata.MaxAccessKeys || len(a.accounts) > metadata.MaxAccessKeys*metadata.MaxAccessKeysOfKey {
+		return nil, fmt.Errorf("it has more users or service accounts than fit into the %d keys of a store", metadata.MaxAccessKeys)
+	}
+	return &a, nil
+}
+
+func readJSON(archive *zip.ReadCloser, name string, content any) error {
+	file, err := archive.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err != nil || info.Size() > maxSize { // package zip reads no more than that size
+		return fmt.Errorf("it has more than %d MiB", maxSize>>20)
+	}
+	text, err := io.ReadAll(file)
+	if err == nil && json.Unmarshal(text, content) != nil {
+		return errors.New("it is not the JSON that MinIO writes")
+	}
+	return err
+}

@@ -1,0 +1,395 @@
+package minioiam
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	namespolicy "weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/metadata/metatest"
+)
+
+// lab is a store with the buckets photos and web-logs.
+type lab struct {
+	*testing.T
+	*metatest.Store
+	commands int // that may still pass; negative for all
+}
+
+var errInterrupted = errors.New("interrupted")
+
+func newLab(t *testing.T) *lab {
+	l := &lab{t, metatest.New(), -1}
+	for _, name := range []string{"photos", "web-logs"} {
+		l.do(metadata.Command{Bucket: metadata.BucketRef{Name: name}, CreateBucket: &metadata.CreateBucket{}})
+	}
+	return l
+}
+
+// Do loses the answer to the last command that may pass.
+func (l *lab) Do(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	if l.commands == 0 {
+		l.Fatalf("a command was sent: %s", c.PutKey.Key.Name)
+	}
+	result, err := l.Store.Do(ctx, c)
+	l.commands--
+	if l.commands == 0 {
+		return result, errInterrupted
+	}
+	return result, err
+}
+
+func (l *lab) check(err error) {
+	l.Helper()
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
+func (l *lab) do(c metadata.Command) {
+	l.Helper()
+	c.Caller = admin
+	_, err := l.Store.Do(l.Context(), c)
+	l.check(err)
+}
+
+func (l *lab) ask(q metadata.Query) metadata.Answer {
+	l.Helper()
+	q.Caller = admin
+	answer, err := l.Ask(l.Context(), q)
+	l.check(err)
+	return answer
+}
+
+func (l *lab) apply(path string, dryRun bool) Result {
+	l.Helper()
+	e, err := Read(path)
+	l.check(err)
+	result, err := e.Apply(l.Context(), l, dryRun)
+	l.check(err)
+	return result
+}
+
+func (l *lab) enable(name string) {
+	key := *l.ask(metadata.Query{GetKey: &name}).Key
+	key.Disabled = false
+	l.do(metadata.Command{PutKey: &metadata.PutKey{Key: key, Replace: true}})
+}
+
+// expect checks requests such as "GetObject photos/a". One that begins with ! must be refused. A listing's prefix follows a ?.
+func (l *lab) expect(keyName, requests string) {
+	l.Helper()
+	for request := range strings.SplitSeq(requests, ", ") {
+		text, refused := strings.CutPrefix(request, "!")
+		action, path, _ := strings.Cut(text, " ")
+		path, prefix, _ := strings.Cut(path, "?")
+		bucket, key, _ := strings.Cut(path, "/")
+		q := metadata.Explain{KeyName: keyName, Action: namespolicy.Action("s3:" + action), Key: key, Address: "127.0.0.1", Page: metadata.Page{Prefix: prefix}}
+		if e := l.ask(metadata.Query{Bucket: metadata.BucketRef{Name: bucket}, Explain: &q}).Explanation; e.Allowed == refused {
+			l.Errorf("%s: %s: %s", keyName, request, e.Reason)
+		}
+	}
+}
+
+const realExport = "testdata/iam.zip"
+
+func (r Result) key(name string) Key {
+	if i := slices.IndexFunc(r.Keys, func(k Key) bool { return k.Name == name }); i >= 0 {
+		return r.Keys[i]
+	}
+	return Key{}
+}
+
+// importedUsers in daemon/tests/e2e compares such requests with a real MinIO.
+func TestKeysMayDoWhatTheirUsersMight(t *testing.T) {
+	l := newLab(t)
+	result := l.apply(realExport, false)
+	for _, c := range []struct{ key, outcome, requests string }{
+		{"writer", Added, "PutObject photos/a, CreateBucket new, DeleteBucket photos, GetObjectAcl photos/a, !PutObjectAcl photos/a, !PutBucketAcl photos, !PutBucketWebsite photos"},
+		{"boss", Added, "PutBucketPolicy photos"},
+		{"reader", Added, "GetObject photos/a, GetObjectVersion photos/a, !ListBucket photos, !PutObject photos/a, !CreateBucket new"},
+		{nameFor("reader 2"), Added, "GetObject photos/a, !PutObject photos/a"},
+		{nameFor(`corp\ann`), Added, "GetObject photos/a"},
+		{"doctor", Added, "!GetObject photos/a"},
+		{"nobody", Added, "!GetObject photos/a, !CreateBucket new"},
+		{"former", Added, "!GetObject photos/a"},
+		{"ann", Added, "PutObject photos/ann/a, ListBucket photos?ann/x, !ListBucket photos, !GetObject photos/anna, !PutObjectAcl photos/ann/a"},
+		{"slash", Added, "ListBucket photos, ListBucketVersions photos, !ListBucket web-logs"},
+		{"member", Added, "ListBucket photos, PutObject web-logs/a, !GetObject web-logs/a"},
+		{"creator", Added, "CreateBucket new-1, !CreateBucket other"},
+		{"suffix", Added, "!ListBucket web-logs"},
+		{"suffixes", Added, "ListBucket web-logs, GetObject web-logs/a, !ListBucket photos"},
+		{"versions", Added, "GetObject photos/a, !DeleteObjectVersion photos/a, !PutObjectVersionTagging photos/a"},
+		{"near", Added, "GetObject photos/a, !PutObject photos/a"},
+		{"keeper", Added, "GetObject photos/a, !GetObjectVersion photos/secret/a, !DeleteObjectVersion photos/a, !PutObjectVersionTagging photos/a, !PutBucketPolicy photos"},
+		{"blind", Added, "ListBucket web-logs, !ListBucket photos, !DeleteBucket photos"},
+		{"historian", Added, "DeleteObject photos/a, !DeleteObjectVersion photos/a"},
+		{"agent", Disabled, "PutObject web-logs/a, !PutObject photos/a"},
+		{"lapsed", Disabled, "GetObject photos/a, !PutObject photos/a"},
+		{"ann-narrow", Disabled, "GetObject photos/ann/a, ListBucket photos?ann/, !PutObject photos/ann/a, !GetObject photos/a, !ListBucket photos"},
+		{"keeper-narrow", Disabled, "GetObject photos/a, !GetObject photos/secret/a, !DeleteObject photos/a, !GetObject web-logs/a"},
+		{"keeper-expiring", Disabled, "PutObject photos/a, !DeleteObject photos/a"},
+		{"root-narrow", Disabled, "DeleteObject photos/a, !PutObject photos/a"},
+		{"root-app", Disabled, "DeleteBucket photos"},
+	} {
+		key := l.ask(metadata.Query{GetKey: &c.key}).Key
+		if got := result.key(c.key); got.Outcome != c.outcome || key.Disabled != (c.outcome == Disabled || c.key == "former") || key.Admin {
+			t.Errorf("%s: %+v; disabled: %v", c.key, got, key.Disabled)
+		}
+		if c.outcome == Disabled {
+			l.enable(c.key)
+		}
+		l.expect(c.key, c.requests)
+	}
+}
+
+func TestApplicationsKeepTheirSecretsAndTheReportHasNone(t *testing.T) {
+	l := newLab(t)
+	result := l.apply(realExport, false)
+	for accessKey, name := range map[string]string{
+		"ann": "ann", "ann-app": "ann", "ann-off": "ann", "former-app": "former", "reader-19": "reader", "reader-21": nameFor("reader 2"),
+		`corp\ann`: nameFor(`corp\ann`), "juergen-app": nameFor("jürgen"),
+	} {
+		key := l.ask(metadata.Query{Secret: &accessKey}).Key
+		if key.Name != name || key.Secret != "made-up-"+accessKey || key.Inactive != (accessKey == "ann-off") {
+			t.Errorf("%s belongs to %+v", accessKey, key)
+		}
+	}
+	report := fmt.Sprint(result)
+	for _, want := range []string{
+		"umlaut refused", "A secret must have", "An access key must have", "root user", "admin:*", "s3:ListenBucketNotification",
+		"aws:UserAgent", "weedd s3 key enable agent", `disabled group "closed"`, "valid until 2027", "matches the bucket itself", `not imported, such as "photos"`,
+	} {
+		if !strings.Contains(report, want) {
+			t.Errorf("the report lacks %q", want)
+		}
+	}
+	if strings.Contains(report, "made-up") || result.Problems() != 9 || t.Failed() {
+		t.Errorf("%d problems: %s", result.Problems(), report)
+	}
+}
+
+func TestAKeyDoesNotOwnTheBucketsThatItCreates(t *testing.T) {
+	l := newLab(t)
+	l.apply(realExport, false)
+	key := l.ask(metadata.Query{Secret: new("creator")}).Key
+	caller := metadata.Caller{AccessKey: key.AccessKey, Serial: key.Serial}
+	_, err := l.Do(t.Context(), metadata.Command{Caller: caller, Bucket: metadata.BucketRef{Name: "new-1"}, CreateBucket: &metadata.CreateBucket{}})
+	l.check(err)
+	l.expect("creator", "PutObject new-1/a, !GetObject new-1/a, !PutBucketPolicy new-1")
+}
+
+func TestDryInterruptedAndRepeatedRunsAgree(t *testing.T) {
+	l := newLab(t)
+	l.commands = 0
+	dry := l.apply(realExport, true)
+	whole := newLab(t).apply(realExport, false)
+	if !reflect.DeepEqual(dry, whole) {
+		t.Errorf("dry: %v\nreal: %v", dry, whole)
+	}
+	e, err := Read(realExport)
+	l.check(err)
+	for range e.keys {
+		l.commands = 1
+		if _, err := e.Apply(t.Context(), l, false); !errors.Is(err, errInterrupted) {
+			t.Fatal(err)
+		}
+	}
+	for i, key := range l.apply(realExport, false).Keys {
+		if want := dry.Keys[i]; key.Outcome != strings.Replace(want.Outcome, Added, Unchanged, 1) || !slices.Equal(key.Notes, want.Notes) {
+			t.Errorf("got %v, after %v", key, want)
+		}
+	}
+	l.enable("agent")
+	if key := l.apply(realExport, false).key("agent"); key.Outcome != Unchanged {
+		t.Errorf("after its review: %v", key)
+	}
+}
+
+func TestExistingKeysStayAsTheyAre(t *testing.T) {
+	l := newLab(t)
+	existing := map[string]metadata.Key{
+		"doctor":  {Name: "doctor", AccessKey: "doctor", Secret: "another"},
+		"writer":  {Name: "writer", AccessKey: "writer", Secret: "made-up-writer"},
+		"nobody":  {Name: "nobody", AccessKey: "nobody", Secret: "made-up-nobody", MayCreate: true},
+		"dropbox": {Name: "dropbox", AccessKey: "other", Secret: "made-up-dropbox"},
+		"ann":     {Name: "mine", AccessKey: "ann-app", Secret: "another"},
+	}
+	before := map[string]metadata.Answer{}
+	for name, key := range existing {
+		l.do(metadata.Command{PutKey: &metadata.PutKey{Key: key}})
+		before[name] = l.ask(metadata.Query{Secret: &key.AccessKey})
+	}
+	dry, result := l.apply(realExport, true), l.apply(realExport, false)
+	for name, key := range existing {
+		if got := result.key(name); got.Outcome != Exists || !reflect.DeepEqual(got, dry.key(name)) {
+			t.Errorf("%v; in the dry run %v", got, dry.key(name))
+		}
+		if after := l.ask(metadata.Query{Secret: &key.AccessKey}); !reflect.DeepEqual(after.Key, before[name].Key) {
+			t.Errorf("%s has changed to %+v", name, after.Key)
+		}
+	}
+}
+
+// exportWith writes an export with the user u, who has the policies p and readwrite. files replace its own; "" leaves one out.
+func exportWith(t *testing.T, files map[string]string) string {
+	var b bytes.Buffer
+	archive := zip.NewWriter(&b)
+	for name, text := range map[string]string{
+		"users": `{"u": {"secretKey": "made-up-u", "status": "enabled"}}`, "user_mappings": `{"u": {"policy": "p,readwrite"}}`,
+		"policies": "{}", "groups": "{}", "svcaccts": "{}", "group_mappings": "{}", "stsuser_mappings": "{}",
+	} {
+		if given, replaces := files[name]; replaces {
+			text = given
+		}
+		if text != "" {
+			w, _ := archive.Create("iam-assets/" + name + ".json")
+			w.Write([]byte(strings.ReplaceAll(text, "@", arn)))
+		}
+	}
+	archive.Close()
+	return fileWith(t, b.Bytes())
+}
+
+func fileWith(t *testing.T, content []byte) string {
+	path := filepath.Join(t.TempDir(), "iam.zip")
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+const allowAll = `{"Effect": "Allow", "Action": ["s3:*"], "Resource": ["@*"]}`
+
+func TestWhatHasNoTranslationAllowsLess(t *testing.T) {
+	const denyPuts, allowGets = allowAll + `, {"Effect": "Deny", "Action": ["s3:PutObject"], `, `{"Effect": "Allow", "Action": ["s3:GetObject"], `
+	for _, c := range []struct{ statements, outcome, report, requests string }{
+		{`{"Effect": "Allow", "NotAction": ["s3:GetObject"], "Resource": ["@*"]}`, Added, "does not exist", "PutObject photos/a, !GetObjectVersion photos/a, !PutObjectAcl photos/a"},
+		{`{"Effect": "Allow", "Action": ["s3:*"], "NotResource": ["@photos/*"]}`, Added, "", "ListBucket web-logs, !ListBucket photos"},
+		{`{"Effect": "Allow", "Action": ["s3:*"], "Resource": ["@*-logs/*"]}`, Added, "may not", "GetObject web-logs/a, !GetObject photos/my-logs"},
+		{`{"Effect": "Allow", "Action": ["s3:*"], "Resource": ["@web*/*"]}`, Added, "", "ListBucket web-logs"},
+		{allowGets + `"Resource": ["@photos/${jwt:sub}/*"]}`, Added, "left out", "!GetObject photos/u/a"},
+		{allowGets + `"Resource": ["@*"], "Condition": {"StringNotEquals": {"s3:ExistingObjectTag/a": ["b"]}}}`, Added, "left out", "!GetObject photos/a"},
+		{allowAll + `, {"Effect": "Deny", "Action": ["s3:*"], "NotResource": ["@photos/*"]}`, Added, "", "ListBucket photos, !ListBucket web-logs"},
+		{allowAll + `, {"Effect": "Deny", "Action": ["s3:*"], "Resource": ["@*-logs/*"]}`, Added, "", "ListBucket photos, !ListBucket web-logs"},
+		{allowAll + `, {"Effect": "Deny", "Action": ["s3:*"], "Resource": ["@photos?"]}`, Added, "", "!ListBucket photos"},
+		{allowAll + `, {"Effect": "Deny", "Action": ["sts:AssumeRole"]}`, Disabled, "sessions", "PutObject photos/a"},
+		{denyPuts + `"Resource": ["@photos/${ldap:user}/*"]}`, Disabled, "variable", "GetObject photos/a, !PutObject web-logs/a"},
+		{denyPuts + `"Resource": ["@*a?b*"]}`, Disabled, "between two *", "!PutObject photos/a"},
+		{denyPuts + `"Resource": ["@*"], "Unless": 1}`, Disabled, "form", "!GetObject photos/a"},
+		{strings.Repeat(allowAll+",", 200) + allowAll, Disabled, "do not fit", "!GetObject photos/a"},
+	} {
+		l := newLab(t)
+		result := l.apply(exportWith(t, map[string]string{"policies": `{"p": {"Statement": [` + c.statements + `]}}`}), false)
+		if result.key("u").Outcome != c.outcome || !strings.Contains(fmt.Sprint(result), c.report) {
+			t.Errorf("%.200s: %v", c.statements, result)
+		}
+		l.enable("u")
+		l.expect("u", c.requests)
+	}
+}
+
+func TestIdentitiesOfOtherProvidersAreReported(t *testing.T) {
+	l := newLab(t)
+	result := l.apply(exportWith(t, map[string]string{
+		"stsuser_mappings": `{"uid=ann": {"policy": "readwrite"}}`, "group_mappings": `{"cn=staff": {"policy": "readwrite"}}`,
+		"svcaccts": `{"ldap": {"parent": "uid=ann", "secretKey": "made-up", "status": "on", "claims": {"ldapUser": "uid=ann"}},
+			"oidc": {"parent": "Xy", "secretKey": "made-up", "status": "on", "claims": {"sub": "ann"}},
+			"left": {"parent": "u", "secretKey": "made-up", "status": "on", "groups": ["former"]}}`,
+	}), false)
+	notes := strings.Join(result.Notes, "\n")
+	if result.Problems() != 3 || len(l.ask(metadata.Query{ListKeys: &struct{}{}}).Keys) != 1 || !strings.Contains(notes, "uid=ann") || !strings.Contains(notes, "cn=staff") {
+		t.Error(result)
+	}
+}
+
+func TestAnotherExportOfTheSameUsersGivesTheSamePolicies(t *testing.T) {
+	text := func(a, b string) string {
+		const form = `{"Effect": "Allow", "Action": ["s3:%sObject", "s3:%sObject"], "Resource": ["%[3]s%[1]s/*", "%[3]s%[2]s/*"], "Condition": {"StringLike": {"s3:prefix": [%[1]q, %[2]q]}}}`
+		return textOf(translatePolicy("p", document{Statement: []json.RawMessage{fmt.Appendf(nil, form, a, b, arn)}}, "u").statements)
+	}
+	if one, other := text("Get", "Put"), text("Put", "Get"); one != other || !strings.Contains(one, "prefix") {
+		t.Errorf("%s\n%s", one, other)
+	}
+}
+
+func TestWhatIsNoExportIsRefused(t *testing.T) {
+	good, _ := os.ReadFile(realExport)
+	flipped := bytes.Clone(good)
+	flipped[100] ^= 1
+	var bomb bytes.Buffer
+	archive := zip.NewWriter(&bomb)
+	archive.CreateRaw(&zip.FileHeader{Name: "iam-assets/users.json", Method: zip.Deflate, UncompressedSize64: 1 << 40})
+	archive.Close()
+	huge := fileWith(t, nil)
+	if err := os.Truncate(huge, maxSize+1); err != nil {
+		t.Fatal(err)
+	}
+	var crowd strings.Builder
+	for i := range metadata.MaxAccessKeys {
+		fmt.Fprintf(&crowd, `"u%d": {}, `, i)
+	}
+	for path, want := range map[string]string{
+		exportWith(t, map[string]string{"users": "{" + crowd.String() + `"u": {}}`}): "more users",
+
+		t.TempDir():                     "no regular file",
+		huge:                            "more than 64 MiB",
+		fileWith(t, bomb.Bytes()):       "more than 64 MiB",
+		fileWith(t, []byte("made-up")):  "not a valid zip",
+		fileWith(t, good[:len(good)/2]): "not a valid zip",
+		fileWith(t, flipped):            "policies.json",
+		exportWith(t, map[string]string{"groups": ""}):                                   "lacks iam-assets/groups.json",
+		exportWith(t, map[string]string{"svcaccts": `{"a": {"expiration": "made-up"}}`}): "not the JSON",
+	} {
+		if _, err := Read(path); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "made-up") {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+// A missing action would be allowed by each s3:*, whatever it means at MinIO.
+func TestTheTableHasEachActionOfWeedd(t *testing.T) {
+	source, err := os.ReadFile("../../../../../daemon/s3/access/policy/action.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{string(namespolicy.CreateBucket), string(namespolicy.ListAllMyBuckets), laterAction}
+	for _, rest := range strings.Split(string(source), ` Action = "`)[1:] {
+		action, _, _ := strings.Cut(rest, `"`)
+		want = append(want, action)
+	}
+	slices.Sort(want)
+	if !slices.Equal(allActions, want) {
+		t.Errorf("the table has %v\nweedd has %v", allActions, want)
+	}
+}
+
+func TestAUserWhomALaterExportLacksIsReported(t *testing.T) {
+	l := newLab(t)
+	const says = "not in the export, and stay as they are: "
+	if notes := strings.Join(l.apply(realExport, false).Notes, "\n"); strings.Contains(notes, says) {
+		t.Error(notes)
+	}
+	_, list, _ := strings.Cut(strings.Join(l.apply(exportWith(t, nil), false).Notes, "\n"), says)
+	if !strings.Contains(list, "writer") {
+		t.Errorf("%q", list)
+	}
+}
+
+func TestADenialThatNoRequestCanMeetIsImportedWithAWarning(t *testing.T) {
+	const policies = `{"p": {"Statement": [{"Effect": "Deny", "Action": ["s3:DeleteObject"], "Resource": ["@photos"]}]}}`
+	key := newLab(t).apply(exportWith(t, map[string]string{"policies": policies}), false).key("u")
+	if key.Outcome != Added || !strings.Contains(fmt.Sprint(key.Notes), `Policy "p": Statement 1 has a denial that no request can meet`) {
+		t.Errorf("%+v", key)
+	}
+}

@@ -1,0 +1,177 @@
+package minioiam
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"weedd/daemon/s3/metadata"
+)
+
+const (
+	allow = "Allow"
+	deny  = "Deny"
+	arn   = "arn:aws:s3:::"
+)
+
+// statement is one of MinIO, or its translation. A translation lists all its actions in Action.
+type statement struct {
+	Sid                   string `json:",omitempty"`
+	Effect                string
+	Action, NotAction     []string   `json:",omitempty"`
+	Resource, NotResource []string   `json:",omitempty"`
+	Condition             conditions `json:",omitempty"`
+}
+
+// conditions has the values by operator and key.
+type conditions map[string]map[string][]any
+
+// sameConditionKeys mean the same in both stores. Those of tags and headers do not.
+var sameConditionKeys = []string{"aws:SourceIp", "aws:SecureTransport", "s3:prefix", "s3:delimiter", "s3:max-keys"}
+
+// policy is a translated policy.
+type policy struct {
+	name       string // at MinIO
+	statements []statement
+	notes      []string // what has changed
+	doubts     []string // why its key must be disabled
+}
+
+// translatePolicy returns what a policy means for a user. It leaves out an allowance that has no translation, and widens such a denial.
+func translatePolicy(name string, d document, username string) policy {
+	p := policy{name: name}
+	quoted, _ := json.Marshal(username)
+	spelled := string(quoted[1 : len(quoted)-1])
+	variables := strings.NewReplacer("${aws:username}", spelled, "${aws:userid}", spelled)
+	for i, text := range d.Statement {
+		p.add(fmt.Sprintf("Statement %d of policy %q", i+1, name), variables.Replace(string(text)))
+	}
+	return p
+}
+
+// add translates one statement. where begins the sentences about it.
+func (p *policy) add(where, text string) {
+	var source statement
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.DisallowUnknownFields()
+	decoder.UseNumber()
+	err := decoder.Decode(&source)
+	s := statement{Effect: source.Effect, Action: actionsOf(source), Condition: source.Condition}
+	if err != nil || s.Effect != allow && s.Effect != deny || len(source.Resource) > 0 && len(source.NotResource) > 0 {
+		p.statements = append(p.statements, statement{Effect: deny, Action: allActions, Resource: []string{"*"}})
+		p.doubts = append(p.doubts, where+" has a form that weedd does not know, so it denies everything here.")
+		return
+	}
+	p.noteUnknownActions(where, source)
+	if len(s.Action) == 0 {
+		return
+	}
+	s.Resource = p.resources(where, source.Resource, s.Effect == allow)
+	s.NotResource = p.resources(where, source.NotResource, s.Effect == deny)
+	switch err := s.check(); {
+	case err == nil:
+		p.statements = append(p.statements, s)
+	case s.Effect == allow:
+		p.notes = append(p.notes, fmt.Sprintf("%s is left out, so its keys may do less: %v.", where, err))
+	default:
+		s.Condition = nil
+		if s.check() != nil {
+			s.Resource, s.NotResource = []string{"*"}, nil
+		}
+		p.statements = append(p.statements, s)
+		p.doubts = append(p.doubts, fmt.Sprintf("%s is a denial that cannot be translated, so it denies more here: %v.", where, err))
+	}
+}
+
+func (p *policy) noteUnknownActions(where string, source statement) {
+	unknown := slices.DeleteFunc(slices.Sorted(slices.Values(source.Action)), func(pattern string) bool { return !isUnknown(pattern) })
+	if len(unknown) > 0 {
+		p.notes = append(p.notes, fmt.Sprintf("%s loses %q, since no policy of weedd has such actions.", where, unknown))
+	}
+	if source.Effect == deny && anyMatches(unknown, "sts:AssumeRole") {
+		p.doubts = append(p.doubts, where+" denies sessions, but here each key can begin one with its own rights.")
+	}
+}
+
+// resources translates a list of resources. MinIO compares them with BUCKET/ where weedd compares them with BUCKET.
+// If grants is set, the result matches no more than the list did, and otherwise no less.
+func (p *policy) resources(where string, patterns []string, grants bool) (translated []string) {
+	for _, pattern := range slices.Sorted(slices.Values(patterns)) {
+		path := strings.TrimPrefix(pattern, arn)
+		matchedNoBucket := hasWildcard(path) && !strings.Contains(path, "/") && !strings.HasSuffix(path, "*")
+		if grants && matchedNoBucket && !slices.Contains(patterns, pattern+"/*") {
+			p.notes = append(p.notes, fmt.Sprintf("%s loses the resource %q, which matches no bucket at MinIO.", where, pattern))
+			continue
+		}
+		if pattern == "*" {
+			pattern = arn + "*"
+		}
+		translated = append(translated, pattern)
+		head := strings.TrimRight(path, "*")
+		if !strings.HasSuffix(head, "/") && !strings.HasSuffix(head, "?") {
+			continue
+		}
+		bucket := head[:len(head)-1]
+		addsObjects := hasWildcard(bucket) && path != strings.TrimSuffix(bucket, "*")+"*/*"
+		if strings.Contains(bucket, "/") || slices.Contains(patterns, arn+bucket) {
+			continue
+		}
+		if grants && addsObjects {
+			p.notes = append(p.notes, fmt.Sprintf("%s has %q, which at MinIO also matches buckets. Here its keys may not list these unless you add %q.", where, pattern, arn+bucket))
+			continue
+		}
+		translated = append(translated, arn+bucket)
+		p.notes = append(p.notes, fmt.Sprintf("%s also gets the resource %q, because at MinIO %q matches the bucket itself, as for ListBucket.", where, arn+bucket, pattern))
+	}
+	return translated
+}
+
+func hasWildcard(pattern string) bool { return strings.ContainsAny(pattern, "*?") }
+
+// check refuses a translation that weedd would refuse, or would read otherwise than MinIO.
+func (s statement) check() error {
+	for _, operator := range slices.Sorted(maps.Keys(s.Condition)) {
+		for _, key := range slices.Sorted(maps.Keys(s.Condition[operator])) {
+			if !slices.Contains(sameConditionKeys, key) || operator == "Null" {
+				return fmt.Errorf("weedd does not evaluate %.100q on %.100q as MinIO does", operator, key)
+			}
+		}
+	}
+	text := textOf([]statement{s})
+	if strings.Contains(text, "${") {
+		return errors.New("it has a variable other than the user's name")
+	}
+	if err := metadata.CheckKeyPolicies([]metadata.KeyPolicy{{Name: "p", Text: text}}); err != nil {
+		_, reason, _ := strings.Cut(err.Error(), "Statement 1: ")
+		return errors.New(strings.TrimSuffix(cmp.Or(reason, err.Error()), "."))
+	}
+	return nil
+}
+
+// textOf returns the policy that has some translations. It does not depend on the order in which MinIO has exported its sets.
+func textOf(statements []statement) string {
+	statements = slices.Clone(statements)
+	for i := range statements {
+		s := &statements[i]
+		if len(s.Action) == len(allActions) {
+			s.Action = []string{"s3:*"}
+		} else if slices.Contains(s.Action, laterAction) {
+			s.Action, s.NotAction = nil, slices.DeleteFunc(slices.Clone(allActions), in(s.Action))
+		}
+		for _, byKey := range s.Condition {
+			for _, values := range byKey {
+				slices.SortFunc(values, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+			}
+		}
+	}
+	list, _ := json.Marshal(statements)
+	return fmt.Sprintf(`{"Version":"2012-10-17","Statement":%s}`, list)
+}
+
+func in(list []string) func(string) bool {
+	return func(text string) bool { return slices.Contains(list, text) }
+}

@@ -1,0 +1,156 @@
+package s3import
+
+import (
+	"context"
+	"crypto/md5"
+	"net/http"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/importcall"
+)
+
+const (
+	parallelParts = 8 // of one version
+	// chosenPartSize is about the largest part of a version whose own parts are not known.
+	chosenPartSize = 1 << 30
+)
+
+// part is a part of a version. Its number is its place, from 1.
+type part struct {
+	span
+	checksum metadata.Checksum
+	md5      [md5.Size]byte // of what the master has stored
+}
+
+// copyParts copies the version as an upload, and goes on with one that was interrupted. It completes that only if the
+// MD5s of the stored parts give the ETag, or else are those of another read.
+func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count int) error {
+	whole, err := t.Source.head(ctx, http.MethodHead, &t.Object)
+	if err != nil {
+		return err
+	}
+	if err := t.takeHeader(ctx, whole.Header); err != nil {
+		return err
+	}
+	parts, err := t.partsAtSource(ctx, count)
+	if err != nil {
+		return err
+	}
+	isRecut := parts == nil
+	if isRecut {
+		parts = chooseParts(t.Size, count)
+		if t.Checksum.Composite {
+			t.Checksum = metadata.Checksum{}
+		}
+	}
+	t.PartCount = len(parts)
+	u, err := fetch(ctx, func() (*importcall.Upload, error) { return t.Bucket.Upload(ctx, t.target()) })
+	if err != nil {
+		return err
+	}
+	isVerified := func() bool { return ofETag != nil && digestOfParts(parts) == *ofETag }
+	err = forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error {
+		if stored, ok := u.Stored[number]; ok && stored.Size == p.size {
+			p.md5 = stored.MD5
+			t.count(Counts{CopiedBytes: p.size})
+			return nil
+		}
+		return t.writePart(ctx, u, number, p, nil)
+	})
+	if err == nil && !isVerified() {
+		err = forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error { return t.verifyPart(ctx, u, number, p) })
+	}
+	if err == nil {
+		err = Repeat(ctx, func() error { return u.Complete(ctx) })
+	}
+	switch {
+	case kindOf(err) == Changed: // no pass would go on with it
+		_ = u.Abort(ctx) // or else the end of the import does that
+	case err != nil:
+	case isRecut:
+		t.note(OtherParts, &t.Object, "")
+	case !isVerified() && ofETag != nil && !hasOpaqueETag(whole.Header):
+		t.note(OtherETag, &t.Object, "")
+	}
+	return err
+}
+
+// partsAtSource returns the parts that the version has at the source, or nil if that does not tell them, or they do
+// not fit. Their numbers may have had gaps, for example.
+func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, _ error) {
+	var start int64
+	for method := http.MethodHead; len(parts) < count; {
+		resp, err := t.Source.head(ctx, method, &t.Object, "partNumber", strconv.Itoa(len(parts)+1))
+		switch {
+		case refusalOf(err).Code != "" && !mayPass(err):
+			return nil, nil
+		case err != nil:
+			return nil, err
+		case method == http.MethodHead && count > 1 && resp.ContentLength == t.Size: // SeaweedFS heeds the number only for GET
+			method = http.MethodGet
+			continue
+		case resp.ContentLength < 0 || resp.ContentLength > min(metadata.MaxPutSize, t.Size-start):
+			return nil, nil
+		}
+		p := part{span: span{start, resp.ContentLength}}
+		if sum := checksumOf(resp.Header); !sum.Composite {
+			p.checksum = sum
+		}
+		parts = append(parts, p)
+		start += p.size
+	}
+	if start != t.Size {
+		return nil, nil
+	}
+	return parts, nil
+}
+
+// chooseParts cuts a version into even parts, as many as its ETag says if that is enough.
+func chooseParts(size int64, count int) []part {
+	parts := make([]part, max(int64(count), (size+chosenPartSize-1)/chosenPartSize))
+	n := int64(len(parts))
+	for i := range n {
+		start, end := size*i/n, size*(i+1)/n
+		parts[i].span = span{start, end - start}
+	}
+	return parts
+}
+
+func forEachPart(ctx context.Context, parts []part, do func(ctx context.Context, number int, p *part) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelParts)
+	for i := range parts {
+		group.Go(func() error { return do(ctx, i+1, &parts[i]) })
+	}
+	return group.Wait()
+}
+
+// writePart stores a part, and notes its MD5. That must be want, unless this is nil.
+func (t *transfer) writePart(ctx context.Context, u *importcall.Upload, number int, p *part, want *[md5.Size]byte) error {
+	return t.send(ctx, p.span, func(d *download) (err error) {
+		p.md5, err = u.WritePart(ctx, number, p.size, p.checksum, want, d)
+		return err
+	})
+}
+
+// verifyPart reads a stored part from the source again. If that differs, a third read must agree with the second, and
+// replaces the part.
+func (t *transfer) verifyPart(ctx context.Context, u *importcall.Upload, number int, p *part) error {
+	sum, err := t.Source.digest(ctx, &t.Object, p.span)
+	if err != nil || sum == p.md5 {
+		return err
+	}
+	t.count(Counts{CopiedBytes: -p.size})
+	return t.writePart(ctx, u, number, p, &sum)
+}
+
+func digestOfParts(parts []part) [md5.Size]byte {
+	var sums []byte
+	for _, p := range parts {
+		sums = append(sums, p.md5[:]...)
+	}
+	return md5.Sum(sums)
+}

@@ -1,0 +1,47 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/volume/base/pace"
+)
+
+// patience is how long a call is repeated after its first failure.
+const patience = 2 * time.Minute
+
+// Repeat calls the source or the store until that succeeds, fails in a way that will not pass, or has failed for the
+// patience.
+func Repeat(ctx context.Context, call func() error) error {
+	var firstFailure time.Time
+	for pause := time.Duration(0); ; {
+		err := call()
+		if !mayPass(err) {
+			return err
+		}
+		firstFailure = cmp.Or(firstFailure, time.Now())
+		pause = pace.NextPause(pause, 20*time.Millisecond, 5*time.Second)
+		if time.Since(firstFailure) > patience || !pace.Sleep(ctx, pause) {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+	}
+}
+
+// fetch is Repeat for a call with a result.
+func fetch[T any](ctx context.Context, call func() (T, error)) (result T, err error) {
+	err = Repeat(ctx, func() error {
+		result, err = call()
+		return err
+	})
+	return result, err
+}
+
+func mayPass(err error) bool {
+	if e, ok := errors.AsType[*sourceError](err); ok {
+		return e.mayPass
+	}
+	return err != nil && admincall.IsPassing(err)
+}

@@ -1,0 +1,54 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/s3client"
+)
+
+// noteHabits notes differences that are in no setting. A source that refuses these requests gets no note.
+func (s *settings) noteHabits(ctx context.Context, source *Source) {
+	if s.Versioning != metadata.Unversioned {
+		s.topic = "versioning"
+		s.note("Versions get new ids. An application that has stored ids will not find its versions by them.")
+	}
+	if len(s.CORS) == 0 && source.allowsEveryOrigin(ctx) {
+		s.topic = "CORS"
+		s.note("The source allows every origin, and weedd allows none. If web pages use the bucket, give it rules after the import: weedd s3 bucket set BUCKET --cors FILE")
+	}
+	var open struct{ Upload []struct{} }
+	if source.Get(ctx, "", url.Values{"uploads": {""}}, &open) == nil && len(open.Upload) > 0 {
+		s.topic = "uploads"
+		s.note("The source has uploads that are not completed. These do not come.") // MinIO lists those of all buckets
+	}
+}
+
+// allowsEveryOrigin reports whether the source would let the page of a stranger use the bucket.
+func (s *Source) allowsEveryOrigin(ctx context.Context) bool {
+	request := s3client.Request{Method: http.MethodGet, Query: url.Values{"location": {""}}, Header: http.Header{"Origin": {"https://origin.invalid"}}}
+	header, _ := s.client.Do(ctx, request, nil)
+	return header.Get("Access-Control-Allow-Origin") != ""
+}
+
+// noteQuota asks the API of MinIO's admins, since S3 has no quotas.
+func (s *settings) noteQuota(ctx context.Context, server s3client.Options) {
+	server.Bucket, server.VirtualHost = "minio", false
+	api, err := OpenSource(server)
+	if err != nil { // the same options have opened the bucket
+		return
+	}
+	defer api.Close()
+	var document []byte
+	var limit struct{ Quota, Size int64 } // older releases have only the first
+	s.topic = "quota"
+	if api.Get(ctx, "admin/v3/get-bucket-quota", url.Values{"bucket": {s.Name}}, &document) != nil || json.Unmarshal(document, &limit) != nil {
+		s.note("Quotas do not come, and the source does not show whether there is one.")
+	} else if size := cmp.Or(limit.Size, limit.Quota); size > 0 {
+		s.note("The quota does not come. Set it after the import: weedd s3 bucket set %s --quota-bytes %dB", s.Name, size)
+	}
+}

@@ -1,0 +1,127 @@
+package s3import
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/daemon/s3/access/policy"
+)
+
+// takePolicy takes each statement wholly, or not at all. If a denial cannot come, no allowance does.
+func (s *settings) takePolicy(document []byte) (bool, error) {
+	statements, err := statementsOf(document)
+	if err != nil {
+		return false, err
+	}
+	var taken, denials []json.RawMessage
+	isWhole := true
+	for _, text := range statements {
+		var head struct{ Effect string }
+		_ = json.Unmarshal(text, &head) // whatever is no allowance counts as a denial
+		denies := head.Effect != "Allow"
+		statement, err := s.translate(text)
+		isWhole = isWhole && bytes.Equal(statement, text)
+		if err != nil {
+			s.lacksGuard = s.lacksGuard || denies
+			s.note("No part of this statement comes. %s The statement: %s", strings.TrimPrefix(reason(err), "Statement 1: "), text)
+			continue
+		}
+		taken = append(taken, statement)
+		if denies {
+			denials = append(denials, statement)
+		}
+	}
+	if s.lacksGuard && len(denials) < len(taken) {
+		s.note("No statement that allows comes, because something that restricts access does not. The policy: %s", policyOf(statements...))
+		taken, isWhole = denials, false
+	}
+	if len(taken) == 0 {
+		return false, nil
+	}
+	if !isWhole {
+		document = policyOf(taken...)
+	}
+	if _, err := policy.Parse(s.Name, string(document)); err != nil {
+		return false, err
+	}
+	if len(document) > policy.MaxSize {
+		return false, sentence(fmt.Sprintf("It has %d bytes; the limit is %d.", len(document), policy.MaxSize))
+	}
+	s.Policy = string(document)
+	return true, nil
+}
+
+// statementsOf returns the statements of a policy, each in one line.
+func statementsOf(document []byte) (statements []json.RawMessage, _ error) {
+	var line bytes.Buffer
+	if err := json.Compact(&line, document); err != nil {
+		return nil, err
+	}
+	var d struct{ Statement json.RawMessage }
+	if err := json.Unmarshal(line.Bytes(), &d); err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(d.Statement, &statements) != nil { // one needs no list
+		return []json.RawMessage{d.Statement}, nil
+	}
+	return statements, nil
+}
+
+func policyOf(statements ...json.RawMessage) []byte {
+	document, _ := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": statements}) // they were read as JSON
+	return document
+}
+
+// translate returns the statement that allows no more in weedd than text does at the source.
+func (s *settings) translate(text json.RawMessage) (json.RawMessage, error) {
+	parsed, err := policy.Parse(s.Name, string(policyOf(text)))
+	if err != nil {
+		return nil, err
+	}
+	statement, users := parsed.Statements[0], strings.Join(parsed.Keys(), ", ")
+	switch {
+	case users != "" && !statement.Deny:
+		return nil, sentence("It allows something to " + users + ", and keys of these names may belong to somebody else here. If they are right, put it again after the import.")
+	case !statement.Deny:
+		return text, nil
+	case users != "":
+		s.note("A denial names %s. It applies only to keys that have these names when the import is finished.", users)
+	}
+	if !s.isMinIO {
+		return text, nil
+	}
+	s.note("MinIO applies a denial only to anonymous requests, but weedd to all keys too. If applications need what it denies, change the policy after the import: %s", text)
+	return s.widen(text, statement)
+}
+
+// widen makes a denial cover what it does at MinIO. There the plain actions decide about versions too, and BUCKET/* also
+// matches the bucket itself.
+func (s *settings) widen(text json.RawMessage, denial policy.Statement) (json.RawMessage, error) {
+	var statement map[string]any
+	if err := json.Unmarshal(text, &statement); err != nil {
+		return nil, err
+	}
+	add := func(element, value string) {
+		values, isList := statement[element].([]any)
+		if !isList {
+			values = []any{statement[element]}
+		}
+		statement[element] = append(values, value)
+	}
+	for _, name := range denial.Actions.Members {
+		switch action, _ := policy.ParseAction(name); {
+		case denial.Actions.Not: // it covers whatever it does not name
+		case action == policy.ListBucket:
+			add("Action", string(policy.ListBucketVersions))
+		case action.OnVersion() != action:
+			add("Action", string(action.OnVersion()))
+		}
+	}
+	if !denial.Resources.Not && slices.Contains(denial.Resources.Members, s.Name+"/*") {
+		add("Resource", "arn:aws:s3:::"+s.Name)
+	}
+	return json.Marshal(statement)
+}

@@ -1,0 +1,226 @@
+package s3import
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/s3client"
+)
+
+// answers are those of a source, by the query. One that begins with a status is a refusal with that code.
+type answers map[string]string
+
+func readSettings(t *testing.T, isMinIO bool, a answers) (*settings, error) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if origin := a["origin"]; r.Header.Get("Origin") != "" && origin != "" {
+			w.Header().Set("Access-Control-Allow-Origin", origin)
+		}
+		answer, known := a[slices.Collect(maps.Keys(r.URL.Query()))[0]]
+		if !known {
+			answer = "404 NoSuchConfiguration"
+		}
+		first, code, _ := strings.Cut(answer, " ")
+		if status, err := strconv.Atoi(first); err == nil {
+			w.WriteHeader(status)
+			answer = "<Error><Code>" + code + "</Code></Error>"
+		}
+		fmt.Fprint(w, answer)
+	}))
+	defer server.Close()
+	o := s3client.Options{Endpoint: server.URL, Bucket: "photos"}
+	source, err := OpenSource(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	s := &settings{Bucket: metadata.Bucket{Name: "photos"}, isMinIO: isMinIO}
+	if a["active key"] != "" {
+		s.ActiveKey = seal.KeyID{1}
+	}
+	if _, known := a["bucket"]; !known {
+		a["bucket"] = `{"quota":0}`
+	}
+	return s, s.read(t.Context(), source, o)
+}
+
+// wantNotes checks that each note has the text at its place.
+func wantNotes(t *testing.T, s *settings, want ...string) {
+	t.Helper()
+	if !slices.EqualFunc(s.notes, want, func(n Note, text string) bool { return strings.Contains(n.Topic+": "+n.Text, text) }) {
+		t.Errorf("the notes are %q, want %q", s.notes, want)
+	}
+}
+
+func aclOf(grants ...string) string {
+	document := "<AccessControlPolicy><AccessControlList><Grant><Grantee><ID>me</ID></Grantee><Permission>FULL_CONTROL</Permission></Grant>"
+	for _, permission := range grants {
+		document += "<Grant><Grantee><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee><Permission>" + permission + "</Permission></Grant>"
+	}
+	return document + "</AccessControlList></AccessControlPolicy>"
+}
+
+func TestEachSettingComesOrGetsANote(t *testing.T) {
+	t.Parallel()
+	const (
+		listing   = "<ListBucketResult><Name>photos</Name></ListBucketResult>"
+		enabled   = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+		encrypted = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>" +
+			"</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"
+		locked = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>" +
+			"<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Years>7</Years></DefaultRetention></Rule></ObjectLockConfiguration>"
+	)
+	for name, c := range map[string]struct {
+		answers answers
+		want    metadata.Bucket
+		notes   []string
+	}{
+		"the ways to have none": {answers: answers{
+			"versioning": "<VersioningConfiguration/>", "policy": "501 NotImplemented", "website": listing, "notification": listing, "cors": "",
+			"ownershipControls": "<OwnershipControls><Rule><ObjectOwnership/></Rule></OwnershipControls>", "acl": aclOf(),
+			"logging": "<BucketLoggingStatus><!--<LoggingEnabled>x</LoggingEnabled>--></BucketLoggingStatus>",
+		}},
+		"excluded prefixes": {
+			answers{"versioning": strings.Replace(enabled, "</Status>", "</Status><ExcludeFolders>true</ExcludeFolders>", 1)},
+			metadata.Bucket{Versioning: metadata.VersioningEnabled}, []string{"ExcludeFolders", "new ids"},
+		},
+		"a lock": {
+			answers{"versioning": enabled, "object-lock": locked},
+			metadata.Bucket{Versioning: metadata.VersioningEnabled, Lock: &metadata.BucketLock{Mode: "COMPLIANCE", Years: 7}}, []string{"new ids"},
+		},
+		"a lock whose default is too long": {
+			answers{"object-lock": strings.Replace(locked, "7", "700", 1)},
+			metadata.Bucket{Versioning: metadata.VersioningEnabled, Lock: &metadata.BucketLock{}}, []string{"default retention does not", "new ids"},
+		},
+		"a public ACL":      {answers{"acl": aclOf("READ")}, metadata.Bucket{ACL: rights.PublicRead}, nil},
+		"an ACL for writes": {answers{"acl": aclOf("READ", "WRITE")}, metadata.Bucket{}, []string{"bucket set photos --acl public-read-write"}},
+		"an odd ACL":        {answers{"acl": aclOf("READ_ACP")}, metadata.Bucket{}, []string{"ACL: This setting does not come"}},
+		"a hidden block": {
+			answers{"acl": aclOf("READ"), "publicAccessBlock": "403 AccessDenied"}, metadata.Bucket{}, []string{"refuses to show", "restricts access"},
+		},
+		"tags": {
+			answers{"tagging": "<Tagging><TagSet><Tag><Key>b</Key><Value>2</Value></Tag><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>"},
+			metadata.Bucket{Tags: []metadata.Pair{{Name: "a", Value: "1"}, {Name: "b", Value: "2"}}}, nil,
+		},
+		"a site": {
+			answers{"website": "<WebsiteConfiguration><IndexDocument><Suffix>i.html</Suffix></IndexDocument></WebsiteConfiguration>"},
+			metadata.Bucket{Website: metadata.Website{Index: "i.html"}}, []string{"no policy comes"},
+		},
+		"encryption":        {answers{"encryption": encrypted, "active key": "yes"}, metadata.Bucket{Encryption: metadata.BucketEncryption{Algorithm: "AES256"}}, nil},
+		"encryption is off": {answers{"encryption": encrypted}, metadata.Bucket{}, []string{"in plain"}},
+		"what never comes": {
+			answers{
+				"notification": "<NotificationConfiguration><QueueConfiguration><Queue>q</Queue></QueueConfiguration></NotificationConfiguration>",
+				"replication":  "<ReplicationConfiguration><Role>r</Role></ReplicationConfiguration>", "origin": "*", "location": "<LocationConstraint/>",
+				"uploads": "<ListMultipartUploadsResult><Upload/><Upload/></ListMultipartUploadsResult>", "bucket": `{"quota":0,"size":4096}`,
+			},
+			metadata.Bucket{}, []string{"notifications:", "replication:", "every origin", "not completed", "set photos --quota-bytes 4096B"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, err := readSettings(t, true, c.answers)
+			if err != nil || !s.HasSettingsOf(&c.want) {
+				t.Errorf("got %+v, %v; want %+v", s.Bucket, err, c.want)
+			}
+			wantNotes(t, s, c.notes...)
+		})
+	}
+}
+
+func TestABucketWhoseVersionsOrLocksAreHiddenIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, query := range []string{"versioning", "object-lock"} {
+		for _, answer := range []string{"403 AccessDenied", "404 NoSuchBucket", "<html>a proxy</html>"} {
+			if _, err := readSettings(t, false, answers{query: answer}); err == nil {
+				t.Errorf("%s: %s is accepted", query, answer)
+			}
+		}
+	}
+}
+
+func TestALifecycleRuleComesWhollyOrNotAtAll(t *testing.T) {
+	t.Parallel()
+	document := "<LifecycleConfiguration>"
+	for _, rule := range []string{
+		"<ID>all</ID>", "<Prefix>old/</Prefix>",
+		"<ID>tier</ID><Filter/><Transition><Days>1</Days><StorageClass>COLD</StorageClass></Transition>",
+		"<ID>odd</ID><Filter><Suffix>.tmp</Suffix></Filter>",
+	} {
+		document += "<Rule><Status>Enabled</Status><Expiration><Days>9</Days></Expiration>" + rule + "</Rule>"
+	}
+	s, err := readSettings(t, false, answers{"lifecycle": document + "</LifecycleConfiguration>"})
+	var got []string
+	for _, r := range s.Lifecycle {
+		got = append(got, fmt.Sprintln(r.ID, r.Prefix, r.ExpireDays, r.WithoutFilter))
+	}
+	if want := []string{"all  9 false\n", "imported-2 old/ 9 false\n"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("the rules are %q, %v; want %q", got, err, want)
+	}
+	wantNotes(t, s, "<ID>tier</ID>", "<ID>odd</ID>", "rest until")
+}
+
+func TestNoRightGrowsByABucketPolicy(t *testing.T) {
+	t.Parallel()
+	statement := func(effect, principal, action, key, more string) string {
+		return fmt.Sprintf(`{"Effect": %q, "Principal": {"AWS": %q}, "Action": %q, "Resource": "arn:aws:s3:::photos/%s"%s}`, effect, principal, action, key, more)
+	}
+	const unknown = `, "Condition": {"StringEquals": {"aws:SourceVpc": "v"}}`
+	public := statement("Allow", "*", "s3:Get*", "*", "")
+	listing := strings.Replace(statement("Allow", "*", "s3:ListBucket", "", ""), "photos/", "photos", 1)
+	requests := map[string]policy.Request{
+		"cat": {Action: policy.GetObject, Key: "cat"}, "secret": {Action: policy.GetObject, Key: "secret"},
+		"old-secret": {Action: policy.GetObjectVersion, Key: "secret"}, "put": {Action: policy.PutObject, Key: "cat", Principal: "alice"},
+		"list": {Action: policy.ListBucket},
+	}
+	for name, c := range map[string]struct {
+		isMinIO    bool
+		statements []string
+		allowed    string
+		notes      []string
+	}{
+		"public":                 {false, nil, "cat old-secret secret", nil},
+		"a denial":               {false, []string{statement("Deny", "*", "s3:GetObject", "secret", "")}, "cat old-secret", nil},
+		"a denial of MinIO":      {true, []string{statement("Deny", "*", "s3:GetObject", "secret", "")}, "cat", []string{"only to anonymous"}},
+		"a wide denial of MinIO": {true, []string{statement("Deny", "*", "s3:*", "*", ""), listing}, "", []string{"only to anonymous"}},
+		"a wide denial":          {false, []string{statement("Deny", "*", "s3:*", "*", ""), listing}, "list", nil},
+		"a denial for a key":     {false, []string{statement("Deny", "alice", "s3:PutObject", "*", "")}, "cat old-secret secret", []string{"names alice"}},
+		"an unknown allowance":   {false, []string{statement("Allow", "*", "s3:PutObject", "*", unknown)}, "cat old-secret secret", []string{"SourceVpc"}},
+		"a namesake":             {false, []string{statement("Allow", "arn:aws:iam::1:user/alice", "s3:PutObject", "*", "")}, "cat old-secret secret", []string{"somebody else"}},
+		"an unknown denial": {
+			false, []string{statement("Deny", "*", "s3:GetObject", "secret", unknown)}, "", []string{"SourceVpc", "No statement that allows", "ACL public-read does not come"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			document := `{"Version": "2012-10-17", "Statement": [` + strings.Join(append(c.statements, public), ", ") + "]}"
+			s, err := readSettings(t, c.isMinIO, answers{"policy": document, "acl": aclOf("READ")})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var allowed []string
+			parsed, _ := policy.Parse("photos", s.Policy) // nil without one
+			for _, name := range slices.Sorted(maps.Keys(requests)) {
+				r := requests[name]
+				r.Bucket = "photos"
+				if parsed == nil {
+					break
+				}
+				if i := parsed.Evaluate(&r); i != policy.NoStatement && !parsed.Statements[i].Deny {
+					allowed = append(allowed, name)
+				}
+			}
+			if got := strings.Join(allowed, " "); got != c.allowed || c.notes == nil && s.Policy != document {
+				t.Errorf("%s allows %q, want %q", s.Policy, got, c.allowed)
+			}
+			wantNotes(t, s, c.notes...)
+		})
+	}
+}

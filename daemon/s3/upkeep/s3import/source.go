@@ -1,0 +1,149 @@
+package s3import
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/s3client"
+)
+
+// maxSetting bounds a document that is returned as it is.
+const maxSetting = 16 << 20
+
+// Source is a bucket of the S3 that is imported, or its server. It can only be read. Safe for concurrent use.
+type Source struct {
+	client   *s3client.Client
+	answered atomic.Bool // so its address is right, and silence is worth waiting out
+}
+
+// OpenSource sends no request yet. Without a bucket it is for the list of buckets. The caller must call Close.
+func OpenSource(o s3client.Options) (*Source, error) {
+	o.ReadOnly = true
+	client, err := s3client.New(o)
+	if err != nil {
+		return nil, err
+	}
+	return &Source{client: client}, nil
+}
+
+// Close closes the connections.
+func (s *Source) Close() { s.client.Close() }
+
+// Explain puts an error of the source in the operator's words. It returns any other as it is.
+func (s *Source) Explain(err error) error {
+	if _, ok := errors.AsType[*sourceError](err); ok {
+		return s.client.Explain(err)
+	}
+	return err
+}
+
+// Get reads a document of XML, or into a *[]byte any document. It repeats what may pass. The key is "" for the bucket.
+func (s *Source) Get(ctx context.Context, key string, query url.Values, document any) error {
+	return Repeat(ctx, func() error { return s.getOnce(ctx, key, query, document) })
+}
+
+func (s *Source) getOnce(ctx context.Context, key string, query url.Values, document any) error {
+	request := s3client.Request{Method: http.MethodGet, Key: key, Query: query}
+	raw, ok := document.(*[]byte)
+	if !ok {
+		_, err := s.client.Do(ctx, request, document)
+		return s.outcome(err)
+	}
+	resp, err := s.client.Send(ctx, request)
+	if err == nil {
+		defer resp.Body.Close()
+		*raw, err = io.ReadAll(io.LimitReader(resp.Body, maxSetting))
+	}
+	return s.outcome(err)
+}
+
+// isImporting reports whether the bucket is an unfinished import of a weedd. A source that refuses to say is taken for another.
+func (s *Source) isImporting(ctx context.Context) bool {
+	header, _ := fetch(ctx, func() (http.Header, error) {
+		header, err := s.client.Do(ctx, s3client.Request{Method: http.MethodHead}, nil)
+		return header, s.outcome(err)
+	})
+	return header.Get("X-Weedd-Importing") != ""
+}
+
+// about returns the query that names a version at the source, with the given names and values.
+func about(o *metadata.Object, pairs ...string) url.Values {
+	query := url.Values{}
+	if o.SourceID != "" {
+		query.Set("versionId", o.SourceID)
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		query.Set(pairs[i], pairs[i+1])
+	}
+	return query
+}
+
+// sourceError is an error of the source, and not of the store.
+type sourceError struct {
+	error
+	mayPass bool
+}
+
+func (e *sourceError) Unwrap() error { return e.error }
+
+var (
+	errChanged     = &sourceError{error: errors.New("the source now has another object than it has listed")}
+	errCustomerKey = &sourceError{error: errors.New("it is encrypted with a key of its application")}
+)
+
+// outcome returns the error of a request as a *sourceError, or nil.
+func (s *Source) outcome(err error) error {
+	if err == nil {
+		s.answered.Store(true)
+		return nil
+	}
+	if refusal, ok := errors.AsType[*s3client.Refusal](err); ok {
+		return &sourceError{err, refusal.MayPass()}
+	}
+	return &sourceError{err, s.answered.Load() && !errors.Is(err, s3client.ErrNotS3)}
+}
+
+// refusalOf returns the source's refusal, or an empty one for any other error.
+func refusalOf(err error) *s3client.Refusal {
+	if refusal, ok := errors.AsType[*s3client.Refusal](err); ok {
+		return refusal
+	}
+	return &s3client.Refusal{}
+}
+
+// isMissing reports whether the source itself, and no proxy, says that it lacks a version.
+func isMissing(err error) bool {
+	return s3client.HasCode(err, "NoSuchKey") || s3client.HasCode(err, "NoSuchVersion")
+}
+
+// isMarker reports whether the source has refused to read a version because that is a delete marker.
+func isMarker(err error) bool {
+	refusal := refusalOf(err)
+	return refusal.Header.Get("X-Amz-Delete-Marker") == "true" || refusal.Code == "MethodNotAllowed"
+}
+
+// kind returns the finding for a version that could not be read, or "" if no other can be read either.
+func (e *sourceError) kind() Kind {
+	refusal := refusalOf(e)
+	switch refusal.Code {
+	case "NoSuchBucket", "InvalidAccessKeyId", "ExpiredToken":
+		return ""
+	case "InvalidObjectState":
+		return Archived
+	case "InvalidRange", "InvalidPartNumber": // it was replaced by a shorter one
+		return Changed
+	}
+	switch {
+	case e == errChanged, isMissing(e), isMarker(e):
+		return Changed
+	case e == errCustomerKey, refusal.Status == http.StatusBadRequest && strings.Contains(strings.ToLower(refusal.Message), "encrypt"): // S3 has no code for it
+		return CustomerKey
+	}
+	return Failed
+}

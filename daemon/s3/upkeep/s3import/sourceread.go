@@ -1,0 +1,105 @@
+package s3import
+
+import (
+	"context"
+	"crypto/md5"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/s3client"
+)
+
+// open asks for a version, with further names and values for the query. It fails with errChanged unless the answer is
+// about the version as it was listed. So all answers for one version fit together. The caller closes the body.
+func (s *Source) open(ctx context.Context, method string, o *metadata.Object, header http.Header, query ...string) (*http.Response, error) {
+	resp, err := s.client.Send(ctx, s3client.Request{Method: method, Key: o.Key, Query: about(o, query...), Header: header})
+	if err = s.outcome(err); err != nil {
+		return nil, err
+	}
+	modified, undated := http.ParseTime(resp.Header.Get("Last-Modified"))
+	isRewritten := !hasID(o) && undated == nil && modified.Sub(o.Modified).Abs() >= time.Second
+	if isRewritten || unquoted(resp.Header.Get("Etag")) != o.ETag {
+		resp.Body.Close()
+		return nil, errChanged
+	}
+	return resp, nil
+}
+
+func unquoted(etag string) string { return strings.Trim(etag, `"`) }
+
+var withChecksum = http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
+
+// head returns the answer about a version, without a body. It repeats what may pass.
+func (s *Source) head(ctx context.Context, method string, o *metadata.Object, query ...string) (*http.Response, error) {
+	resp, err := fetch(ctx, func() (*http.Response, error) { return s.open(ctx, method, o, withChecksum, query...) })
+	if method == http.MethodHead && refusalOf(err).Status != 0 && !mayPass(err) {
+		return s.head(ctx, http.MethodGet, o, query...) // only a body says why
+	}
+	if err == nil {
+		resp.Body.Close()
+	}
+	return resp, err
+}
+
+// span is some bytes of a version.
+type span struct{ start, size int64 }
+
+// read opens a span of a version.
+func (s *Source) read(ctx context.Context, o *metadata.Object, of span) (*download, error) {
+	header := withChecksum
+	if of.size < o.Size {
+		header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", of.start, of.start+of.size-1)}}
+	}
+	if of.size == 0 && o.Size > 0 { // an empty part, which no range can name
+		return &download{Response: &http.Response{Body: http.NoBody}}, nil
+	}
+	resp, err := s.open(ctx, http.MethodGet, o, header)
+	if err != nil {
+		return nil, err
+	}
+	if resp.ContentLength >= 0 && resp.ContentLength != of.size {
+		resp.Body.Close()
+		return nil, &sourceError{error: fmt.Errorf("the source sends %d bytes in place of %d", resp.ContentLength, of.size)}
+	}
+	return &download{Response: resp, left: of.size}, nil
+}
+
+// digest returns the MD5 of a span. It repeats what may pass.
+func (s *Source) digest(ctx context.Context, o *metadata.Object, of span) ([md5.Size]byte, error) {
+	return fetch(ctx, func() (sum [md5.Size]byte, err error) {
+		d, err := s.read(ctx, o, of)
+		if err != nil {
+			return sum, err
+		}
+		defer d.Body.Close()
+		hash := md5.New()
+		_, err = io.Copy(hash, d)
+		return [md5.Size]byte(hash.Sum(nil)), err
+	})
+}
+
+// download reads the body of an answer. Its errors are the source's, and a body that ends early is one.
+type download struct {
+	*http.Response
+	left  int64
+	moved func(n int64) // may be nil
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.Body.Read(p)
+	d.left -= int64(n)
+	if d.moved != nil {
+		d.moved(int64(n))
+	}
+	if err == io.EOF && d.left != 0 {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil && err != io.EOF {
+		err = &sourceError{err, true}
+	}
+	return n, err
+}
