@@ -1,7 +1,3 @@
-// This test sends one request at a time, so the race detector has nothing to find.
-
-//go:build !race
-
 package server_test
 
 import (

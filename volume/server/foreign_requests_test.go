@@ -1,8 +1,6 @@
 // These tests send one request at a time. TestShardsOverManyNodes runs the same goroutines
 // under the race detector.
 
-//go:build !race
-
 package server_test
 
 import (

@@ -1,7 +1,3 @@
-// These tests send one request at a time, so the race detector has nothing to find.
-
-//go:build !race
-
 package server_test
 
 import (

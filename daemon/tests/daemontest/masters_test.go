@@ -1,7 +1,5 @@
 // raft races with itself when an address changes.
 
-//go:build !race
-
 package daemontest_test
 
 import (

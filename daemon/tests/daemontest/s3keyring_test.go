@@ -1,5 +1,3 @@
-//go:build !race
-
 package daemontest_test
 
 import (

@@ -1,5 +1,3 @@
-//go:build !race
-
 package mastersim
 
 // usual is how many seeds TestSeeds runs by default.

@@ -1,5 +1,3 @@
-//go:build !race
-
 // These tests let days pass, which takes a minute under the race detector. The daemons' tests run the patrol under it.
 
 package mirror_test
