@@ -2,6 +2,7 @@ package masterhttp_test
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -9,7 +10,10 @@ import (
 	"testing"
 )
 
-// daemon/docs/reference/HTTP.md has an entry for each route with its methods, and no others. daemontest runs its
+// onlyInOpenAPI matches the routes behind the console and the commands of admins.
+var onlyInOpenAPI = regexp.MustCompile(`^master \w+ /(cluster/(s3/|nodes/|self|operation|thumbnail|collection)|ui/files)`)
+
+// daemon/docs/reference/HTTP.md has an entry for each other route with its methods, and no others. daemontest runs its
 // examples.
 func TestTheReferenceHasEveryRoute(t *testing.T) {
 	t.Parallel()
@@ -17,7 +21,8 @@ func TestTheReferenceHasEveryRoute(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	entries, role := map[string]bool{}, ""
+	entries, role := openAPIEntries(t), ""
+	maps.DeleteFunc(entries, func(entry string, _ bool) bool { return !onlyInOpenAPI.MatchString(entry) })
 	quoted := regexp.MustCompile("`(/[^`]*)`")
 	for line := range strings.Lines(string(b)) {
 		switch {
@@ -41,6 +46,11 @@ func TestTheReferenceHasEveryRoute(t *testing.T) {
 // and no others. daemon/tests/apidocs compares its schemas with responses.
 func TestOpenAPIHasEveryRoute(t *testing.T) {
 	t.Parallel()
+	checkRoutes(t, openAPIEntries(t))
+}
+
+func openAPIEntries(t *testing.T) map[string]bool {
+	t.Helper()
 	b, err := os.ReadFile("../../daemon/docs/reference/openapi.json")
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +82,7 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 			}
 		}
 	}
-	checkRoutes(t, entries)
+	return entries
 }
 
 // checkRoutes checks that the routers of both roles have these entries and no others. An entry
