@@ -113,7 +113,8 @@ contents:
   - {src: internals/MAINTAINING.md, dst: /usr/share/doc/weedd/daemon/docs/MAINTAINING.md, type: symlink}
   - {src: internals/MASTERS.md, dst: /usr/share/doc/weedd/daemon/docs/MASTERS.md, type: symlink}
   - {src: reference/METRICS.md, dst: /usr/share/doc/weedd/daemon/docs/METRICS.md, type: symlink}
-  - {src: internals/NAMES.md, dst: /usr/share/doc/weedd/daemon/docs/NAMES.md, type: symlink}
+  - {src: internals/METADATA.md, dst: /usr/share/doc/weedd/daemon/docs/NAMES.md, type: symlink}
+  - {src: METADATA.md, dst: /usr/share/doc/weedd/daemon/docs/internals/NAMES.md, type: symlink}
   - {src: internals/NETWORK.md, dst: /usr/share/doc/weedd/daemon/docs/NETWORK.md, type: symlink}
   - {src: internals/PACKAGES.md, dst: /usr/share/doc/weedd/daemon/docs/PACKAGES.md, type: symlink}
   - {src: reference/FIGURES.md, dst: /usr/share/doc/weedd/daemon/docs/PERFORMANCE.md, type: symlink}
@@ -160,5 +161,6 @@ contents:
   - {src: reference/TARGETS.md, dst: /usr/share/doc/weedd/daemon/docs/TARGETS.md, type: symlink}
   - {src: guide/VERSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/VERSIONS.md, type: symlink}
   - {src: guide/WEBSITES.md, dst: /usr/share/doc/weedd/daemon/docs/WEBSITES.md, type: symlink}
+  - {src: internals/METADATA.md, dst: /usr/share/doc/weedd/daemon/docs/METADATA.md, type: symlink}
   # DISKS.md is taken above, so the pages of the guide link to theirs as ../guide/DISKS.md.
   - {src: reference/HOST-DISKS.md, dst: /usr/share/doc/weedd/daemon/docs/HOST-DISKS.md, type: symlink}

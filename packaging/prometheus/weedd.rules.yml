@@ -296,7 +296,7 @@ groups:
         annotations:
           summary: "S3 is not served"
           description: >-
-            The names of S3 have no majority, or are lost. No bucket or object can be used; files with ids still can.
+            The metadata of S3 has no majority, or is lost. No bucket or object can be used; files with ids still can.
           command: "weedd status"
 
       - alert: WeeddS3HasNoPort
@@ -309,7 +309,7 @@ groups:
             The objects are there, but no master that is up has the section [s3].
           command: "weedd status"
 
-      # The metric is absent while a new leader of the names checks the objects.
+      # The metric is absent while a new leader of the metadata checks the objects.
       - alert: WeeddObjectsLost
         expr: max by (cluster) (weedd_s3_lost_blobs) > 0
         for: 2m
@@ -326,7 +326,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The names of S3 are damaged on {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }}"
+          summary: "The metadata of S3 is damaged on {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }}"
           description: >-
             That master cannot get them anew, because the others need it. It stops when it needs a damaged row.
           command: "weedd status"
@@ -361,7 +361,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to S3 fail"
           description: >-
-            The names or a copy cannot be reached, a limit is exceeded, or disks are full. The labels operation and
+            The metadata or a copy cannot be reached, a limit is exceeded, or disks are full. The labels operation and
             code of weedd_s3_requests_total say more.
           command: "weedd status; journalctl -u weedd -p warning -n 50 # on the hosts of the masters"
 
@@ -373,9 +373,9 @@ groups:
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: "A master is up, but does not keep the names of S3"
+          summary: "A master is up, but does not keep the metadata of S3"
           description: >-
-            Its disk fails, or it cannot catch up. Only {{ $value }} masters have the newest names, so S3 may not
+            Its disk fails, or it cannot catch up. Only {{ $value }} masters have the newest metadata, so S3 may not
             survive the loss of another.
           command: "weedd status; weedd doctor # on the host that the status names"
 
@@ -384,9 +384,9 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The data directory of {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }} is too full for more names of S3"
+          summary: "The data directory of {{ $labels.instance }}{{ with $labels.mount }} ({{ . }}){{ end }} is too full for more metadata of S3"
           description: >-
-            New objects are refused if that master leads the names, or no majority forms without it. Reads and
+            New objects are refused if that master leads the metadata, or no majority forms without it. Reads and
             deletions continue. Free some space, or enlarge the disk.
           command: "weedd doctor # on that host"
 
@@ -401,7 +401,7 @@ groups:
           summary: "S3 does not delete the blobs that have no name"
           description: >-
             The sweep waits for your consent, a volume refuses deletions, or the store's time is ahead. If the sweep
-            has stopped without a recovery, names may have been lost.
+            has stopped without a recovery, metadata may have been lost.
           command: "weedd status; weedd s3 check"
 
       - alert: WeeddBucketNearQuota
@@ -415,7 +415,7 @@ groups:
             uploads, or raise the quota.
           command: "weedd s3 bucket list"
 
-      # The age is kept in the names, so it outlasts a change of their leader. It also rises while a target fails,
+      # The age is kept in the metadata, so it outlasts a change of its leader. It also rises while a target fails,
       # rejects a key, or is paused.
       - alert: WeeddTargetBehind
         expr: max by (cluster, target, kind) (weedd_s3_target_oldest_seconds) > 15 * 60

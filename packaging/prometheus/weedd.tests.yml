@@ -90,9 +90,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, mount: /2}
             exp_annotations:
-              summary: The data directory of a (/2) is too full for more names of S3
+              summary: The data directory of a (/2) is too full for more metadata of S3
               description: >-
-                New objects are refused if that master leads the names, or no majority forms without it. Reads and
+                New objects are refused if that master leads the metadata, or no majority forms without it. Reads and
                 deletions continue. Free some space, or enlarge the disk.
               command: "weedd doctor # on that host"
     promql_expr_test:
@@ -495,7 +495,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="WeeddS3Errors",cluster="failing"}', value: 1}
 
-  - name: members and disks of the names
+  - name: members and disks of the metadata
     interval: 1m
     input_series:
       - {series: 'weedd_names_served{cluster="behind"}', values: "1x40"}
@@ -570,7 +570,7 @@ tests:
           - {labels: '{alertname="WeeddS3KeepsGarbage",cluster="overdue"}', value: 1}
           - {labels: '{alertname="WeeddS3KeepsGarbage",cluster="ahead"}', value: 1}
 
-  # The leader of the names changes after ten minutes, and its successor is scraped two minutes later.
+  # The leader of the metadata changes after ten minutes, and its successor is scraped two minutes later.
   - name: targets
     interval: 1m
     input_series:

@@ -119,7 +119,7 @@ spec:
                         - {key: ca.crt, path: backup-ca.crt}
                         {{- end }}
                   {{- if and (eq $command "restore") $.Values.encryption.secretName }}
-                  - secret: # a backup copies sealed objects as they are, and only a restore opens them
+                  - secret: # a backup copies encrypted objects as they are, and only a restore decrypts them
                       name: {{ quote $.Values.encryption.secretName }}
                       items:
                         - {key: s3-encryption.key, path: s3-encryption.key}
