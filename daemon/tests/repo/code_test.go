@@ -147,23 +147,13 @@ func (c *goCode) idlePatterns(line string) (idle []string) {
 	return idle
 }
 
-// Every package has one job. The map of the packages and the package comment say it in the same words.
-func TestTheMapHasTheJobOfEveryPackage(t *testing.T) {
+// The package comments are the map of the packages: PACKAGES.md has the command that prints them.
+func TestEveryPackageSaysItsJob(t *testing.T) {
 	t.Parallel()
-	const page = "daemon/docs/internals/PACKAGES.md"
-	s, jobs := projectSource(t), map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` \\| (.+) \\|$").FindAllStringSubmatch(s.texts[page], -1) {
-		jobs[row[1]] = row[2]
-	}
+	s := projectSource(t)
 	for _, p := range listPackages(t) {
-		job, comment := jobs[p.ImportPath], s.code.comments[p.ImportPath]
-		switch {
-		case job == "":
-			t.Errorf("%s has no row in %s", p.ImportPath, page)
-		case strings.Contains(job, " and "):
-			t.Errorf("%s has two jobs: it %s", p.ImportPath, job)
-		case !strings.HasPrefix(packageCommentRE.ReplaceAllString(comment, ""), job):
-			t.Errorf("%s says that %s %s, but its package comment begins with %.100q", page, p.ImportPath, job, comment)
+		if s.code.comments[p.ImportPath] == "" {
+			t.Errorf(`%s has no comment that begins with "Package NAME" or "Command NAME", and says its job`, p.ImportPath)
 		}
 	}
 }

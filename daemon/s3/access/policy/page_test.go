@@ -25,7 +25,7 @@ func TestTheExampleOfTheGuideIsValid(t *testing.T) {
 }
 
 func TestTheExampleForAKeyIsValid(t *testing.T) {
-	_, example, _ := strings.Cut(readPage(t, "reference/S3-ACCESS.md"), "## Policies of a key")
+	_, example, _ := strings.Cut(readPage(t, "guide/ACCESS.md"), "## A policy for a key")
 	_, example, _ = strings.Cut(example, "```json")
 	example, _, _ = strings.Cut(example, "```")
 	if _, err := bound(example, Variables{}); err != nil {
