@@ -146,7 +146,7 @@ e2e: ## test the built program: three processes, kill -9, all of Go's source as 
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
 	$(GO) test -tags e2e -timeout 30m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
-	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/disasters/
+	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/daemontest/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
 
 e2e-helm: ## the Helm chart on a real control plane of Kubernetes, its pods in namespaces; needs root
@@ -230,7 +230,7 @@ chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
 
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/tests/e2e/
-	$(GO) test -tags e2e -v -timeout 30m -count 1 -run TestFaults ./daemon/tests/disasters/
+	$(GO) test -tags e2e -v -timeout 30m -count 1 -run TestFaults ./daemon/tests/daemontest/
 
 console: ## every view of the console in Chromium and Firefox, and its times with a folder of 100,000 objects
 	E2E_EVERY_VIEW=1 $(GO) test -tags e2e -v -timeout 30m -count 1 -run '^TestE2E$$/the_file_browser' ./daemon/tests/e2e/

@@ -35,7 +35,7 @@ type problemCase struct {
 
 // A problem must end when its command is typed. If a person has to do something first, the
 // problem must say so. A problem without a command ends by itself, or by what its text asks for.
-// Package disasters types such commands into the real program.
+// The tests of package daemontest type such commands into the real program.
 func TestEveryProblemEndsAsItSays(t *testing.T) {
 	t.Parallel()
 	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, backupCases, restoreCases, soleRoleCases, s3Cases, s3LossCases, loneWriteCases, targetCases, floatingCases, diskCases)

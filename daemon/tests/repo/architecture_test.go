@@ -73,7 +73,7 @@ var layers = []layer{
 	{name: "for tests", packages: []string{
 		"volume/base/vfs/faultfs", "volume/base/vnet/faultnet", "volume/base/testkit", "volume/volumetest",
 		"volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/cli/clitest", "ansible/lab",
-		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest", "daemon/tests/disasters",
+		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest",
 		"daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi", "daemon/tests/helm", "daemon/tests/interop",
 		"daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings", "daemon/s3/metadata/metatest",
 		"daemon/s3/data/blobs/blobstest", "daemon/backup/bucket/buckettest", "daemon/s3/access/issuer/issuertest", "daemon/tests/scale",

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package disasters_test
+package daemontest_test
 
 import "testing"
 

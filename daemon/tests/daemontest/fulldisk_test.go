@@ -1,4 +1,4 @@
-package disasters_test
+package daemontest_test
 
 import (
 	"bytes"
