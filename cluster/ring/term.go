@@ -25,19 +25,21 @@ const (
 // Term is one term of a leader. Its methods record what happens; Newest, Clients and Public return
 // the result. It is not safe for concurrent use.
 type Term struct {
-	began     time.Time
-	masters   []volume.NodeID
-	heldBy    map[volume.NodeID]Held // what masters last said they hold
-	idle      map[volume.NodeID]bool // masters without clients, because they know of this term or have ended
-	allIdleAt time.Time              // when all were first known to be idle; zero while one may still have clients
-	clients   map[clientKey]*client
+	began    time.Time
+	masters  []volume.NodeID
+	heldBy   map[volume.NodeID]Held // what masters last said they hold
+	idle     map[volume.NodeID]bool // masters without clients, because they know of this term or have ended
+	returnBy time.Time              // when the last leader's clients are dropped, unless they have connected
+	clients  map[clientKey]*client
 
 	resumed  bool // newest follows every roster that was ever public
 	newest   Held
-	storedAt time.Time // when a majority was known to hold newest; zero until then
+	stored   bool      // a majority is known to hold newest
+	storedAt time.Time // when that became known
 	public   Roster
 
-	dueAt, firstChangeAt time.Time // when the next roster is made, and when its first change came; zero for none
+	changed              bool      // clients have come or gone since the last roster was made
+	dueAt, firstChangeAt time.Time // if so: when the next roster is made, and when the first of them did
 }
 
 type client struct {
@@ -48,7 +50,7 @@ type client struct {
 // NewTerm begins the term with that number in raft. What this node itself holds is passed to
 // RecordHeld, as for other masters.
 func NewTerm(term uint64, now time.Time) *Term {
-	return &Term{began: now, newest: Held{Term: term}, heldBy: map[volume.NodeID]Held{},
+	return &Term{began: now, returnBy: now.Add(noticeTime), newest: Held{Term: term}, heldBy: map[volume.NodeID]Held{},
 		idle: map[volume.NodeID]bool{}, clients: map[clientKey]*client{}}
 }
 
@@ -114,8 +116,8 @@ func (t *Term) Leave(c Client, now time.Time) {
 // scheduleRoster makes the next roster due once changes have paused for debounce, and at most maxDebounce
 // after the first of them.
 func (t *Term) scheduleRoster(now time.Time) {
-	if t.dueAt.IsZero() {
-		t.firstChangeAt = now
+	if !t.changed {
+		t.changed, t.firstChangeAt = true, now
 	}
 	t.dueAt = earlier(now.Add(debounce), t.firstChangeAt.Add(maxDebounce))
 }
@@ -150,11 +152,11 @@ func (t *Term) Tick(now time.Time, masters []volume.NodeID, led time.Time) (agai
 	if t.public.Number == t.newest.Roster.Number {
 		return again
 	}
-	if t.storedAt.IsZero() && 2*t.count(t.newest.same) > len(masters) {
-		t.storedAt = now
+	if !t.stored && 2*t.count(t.newest.same) > len(masters) {
+		t.stored, t.storedAt = true, now
 	}
 	// Any later leader is elected after a majority held the roster, so it will find it.
-	if !t.storedAt.IsZero() && !led.Before(t.storedAt) {
+	if t.stored && !led.Before(t.storedAt) {
 		t.public = t.newest.Roster
 		return again
 	}
@@ -164,10 +166,11 @@ func (t *Term) Tick(now time.Time, masters []volume.NodeID, led time.Time) (agai
 // dropLost removes the clients of the last leader that have not connected to this one in time. They have
 // returnTime once no other master can still have them, and noticeTime at most.
 func (t *Term) dropLost(now time.Time) {
-	if t.allIdleAt.IsZero() && !slices.ContainsFunc(t.masters, func(m volume.NodeID) bool { return !t.idle[m] }) {
-		t.allIdleAt = now
+	mayHaveClients := func(m volume.NodeID) bool { return !t.idle[m] }
+	if !slices.ContainsFunc(t.masters, mayHaveClients) {
+		t.returnBy = earlier(t.returnBy, now.Add(returnTime))
 	}
-	if now.Before(t.began.Add(noticeTime)) && (t.allIdleAt.IsZero() || now.Before(t.allIdleAt.Add(returnTime))) {
+	if now.Before(t.returnBy) {
 		return
 	}
 	for id, c := range t.clients {
@@ -180,19 +183,20 @@ func (t *Term) dropLost(now time.Time) {
 
 // renewRoster makes the next roster if it is due, and returns when to check again.
 func (t *Term) renewRoster(now time.Time) (again time.Time) {
-	if t.dueAt.IsZero() {
+	if !t.changed {
 		return now.Add(debounce)
 	}
+	// Without an earlier roster, nobody knows which clients to expect. So the first one waits until all could have connected.
 	if first := t.began.Add(returnTime); t.newest.Roster.Number == 0 && t.dueAt.Before(first) {
-		t.dueAt = first // no master knows which clients there were before
+		t.dueAt = first
 	}
 	if now.Before(t.dueAt) {
 		return t.dueAt
 	}
-	t.dueAt = time.Time{}
+	t.changed = false
 	all, _ := t.Clients()
 	if next := t.newest.Roster.next(all, now.UnixNano()); next.Number != t.newest.Roster.Number {
-		t.newest.Roster, t.storedAt = next, time.Time{}
+		t.newest.Roster, t.stored = next, false
 	}
 	return now.Add(debounce)
 }
