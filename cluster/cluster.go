@@ -60,8 +60,8 @@ type Node struct {
 	DataCenter string
 	Rack       string
 	S3HTTP     string // host:port at which it serves S3; "" without the section [s3]
-	MetadataID string // its raft id among the names of S3; "" while it has none
-	Founding   uint64 // of the names, to which MetadataID belongs
+	MetadataID string // its raft id in the group of S3's metadata; "" while it has none
+	Founding   uint64 // of the metadata, to which MetadataID belongs
 	Stranger   string // a host whose gossip it receives, but with another cluster key or none; "" for no such host
 	Denied     string // a host whose deletes over gRPC it has refused lately; "" for no such host
 	LoneWrites uint64 // writes that it has lately acknowledged with one copy, where the replication asks for more

@@ -28,7 +28,7 @@ const (
 	EventVolume   = "volume"   // something was decided about whole volumes
 	EventDrain    = "drain"    // drains of nodes and directories
 	EventOperator = "operator" // an operator made a request
-	EventS3       = "s3"       // the names of S3 were founded or recovered, or their leader or members changed
+	EventS3       = "s3"       // the metadata of S3 was founded or recovered, or its leader or members changed
 	EventProblem  = "problem"  // any other problem that began or ended
 )
 

@@ -17,11 +17,11 @@ type HostDisks struct {
 	Trial bool       `json:"trial,omitempty"` // its paths may share a device
 	Disks []HostDisk `json:"disks"`           // first the store's own, then whatever else is at the configured paths
 
-	// Converting is the old node of a store that has not been converted yet. The promises do not hold while it is set.
+	// Converting is the single node that the host ran before it got one for each disk. Until it is "", a dead disk can lose data.
 	Converting NodeID `json:"converting,omitempty"`
 	// AcceptsOneCopy says that master.require_two_copies is off. Only a master on that host sets it.
 	AcceptsOneCopy bool `json:"accepts_one_copy,omitempty"`
-	// Former lists what is on the mounted disks that were replaced or removed. A leader's view has only what no member has.
+	// Former lists what is on the mounted disks that were replaced or removed. A leader's view lists only what the store's disks lack.
 	Former []FormerCopy `json:"former_copies,omitempty"`
 }
 
@@ -35,8 +35,8 @@ type FormerCopy struct {
 	Size       int64         `json:"size"`            // of its log
 	Shards     volume.Shards `json:"shards,omitzero"` // zero if it has the whole volume
 
-	Written  int64 `json:"written,omitempty"`  // it has all that was written until this second since 1970
-	Outdated bool  `json:"outdated,omitempty"` // later writes would be lost with it; only a leader knows
+	Written  int64 `json:"written,omitempty"`  // in seconds since 1970; the copy has all that was written until then
+	Outdated bool  `json:"outdated,omitempty"` // the copy may lack later writes to the volume; only a leader sets it
 }
 
 // HostDisk is a disk of the store, or a configured path that has none.
@@ -54,7 +54,7 @@ type HostDisk struct {
 	DeviceUnknown bool `json:"device_unknown,omitempty"`
 
 	Replaces NodeID `json:"replaces,omitempty"`  // the node of the disk whose place it has taken
-	OldClone bool   `json:"old_clone,omitempty"` // it has the id of a disk that is out of use, and is behind that
+	OldClone bool   `json:"old_clone,omitempty"` // it has the id of a disk that is out of use, but older contents
 }
 
 // DiskState says how a HostDisk is.
@@ -111,7 +111,7 @@ func (h *HostDisks) Members() []HostDisk {
 	return slices.DeleteFunc(slices.Clone(h.Disks), func(d HostDisk) bool { return !d.IsMember() })
 }
 
-// Faulty returns those of them that are faulty. h may be nil.
+// Faulty returns the disks of the store that are faulty. h may be nil.
 func (h *HostDisks) Faulty() []HostDisk {
 	return slices.DeleteFunc(h.Members(), func(d HostDisk) bool { return !d.IsFaulty() })
 }
@@ -126,8 +126,8 @@ func (h HostDisks) Has(node NodeID) bool {
 	return node != "" && node == h.Converting
 }
 
-// ProblemsWithoutLeader says what to do while no master leads, if all masters are on these disks. There are so many votes, and
-// the disks in left have one each, and are not faulty.
+// ProblemsWithoutLeader says what to do while no master leads, if all masters are on these disks. votes is the number of
+// voting masters, and left lists the disks that have such a master and are not faulty.
 func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProblem {
 	p := ViewProblem{Severity: SeverityError, What: fmt.Sprintf("no master leads: %d of the %d disks with the metadata %s in use", len(left), votes, volume.Agree(len(left), "is", "are"))}
 	mayReturn := slices.ContainsFunc(h.Faulty(), func(d HostDisk) bool { return d.Master })

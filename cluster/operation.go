@@ -111,7 +111,7 @@ type RemoveVoter struct {
 	Master string `json:"master"` // its node id, its address as the view shows it, or its raft id
 }
 
-// Finalize asks to use the leader's protocol version from now on, which ends the way back to
+// Finalize asks to use the leader's protocol version from now on, which rules out a downgrade to
 // older releases. It is refused while a master is older.
 type Finalize struct{}
 

@@ -79,7 +79,7 @@ func VersionText(version string) string {
 }
 
 // ProtocolVersion is the version of the internal protocols, and of the commands of catalog and
-// names, that this build speaks. Anything newer than version 1 is used only once every master
+// metadata, that this build speaks. Anything newer than version 1 is used only once every master
 // announces a version that supports it; see daemon/docs/reference/COMPATIBILITY.md.
 const ProtocolVersion = 6
 
@@ -106,6 +106,6 @@ func (e *UpgradeError) Old() []string {
 // Is makes an UpgradeError match volume.ErrUnavailable.
 func (e *UpgradeError) Is(target error) bool { return target == volume.ErrUnavailable }
 
-// JournalVersion is the first protocol version whose masters can read a journal of the names of S3. They begin
+// JournalVersion is the first protocol version whose masters can read a journal of the metadata of S3. They begin
 // one only after the catalog has used that version (rule N23).
 const JournalVersion = 4

@@ -7,7 +7,7 @@ import (
 	"weedd/volume"
 )
 
-// This file lets a view speak of disks. The addresses of their nodes mean nothing to an operator.
+// On a host with one node for each disk, an operator knows mount points, not the nodes' addresses. This file shows a view in those terms.
 
 // IsOneHost reports whether the view has volume servers, and all of them and all masters are on one host.
 func (v View) IsOneHost() bool {

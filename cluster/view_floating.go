@@ -12,8 +12,8 @@ type ViewFloating struct {
 	Holders []string `json:"holders,omitempty"` // the own addresses of those masters' hosts, sorted; one if all is well
 }
 
-// FloatingAddresses returns those that the living nodes announce, sorted. What a node announced before it
-// was lost from sight does not count.
+// FloatingAddresses returns the floating addresses that living nodes announce, sorted. A node that is down
+// does not count as a holder, whatever it last announced.
 func FloatingAddresses(nodes []Node) (out []ViewFloating) {
 	holders := map[string][]string{}
 	for _, n := range nodes {

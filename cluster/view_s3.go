@@ -12,13 +12,13 @@ import (
 // ViewS3 is what a master knows of S3. It may be some seconds old.
 type ViewS3 struct {
 	NamesState
-	// UnservedSeconds is for how long this master has found that the names are not served.
+	// UnservedSeconds is for how long this master has found that the metadata is not served.
 	UnservedSeconds int64 `json:"unserved_seconds,omitempty"`
 	// Doubt changes whenever objects may have lost blobs. Only the leading master sets it.
 	Doubt string `json:"doubt,omitempty"`
 }
 
-// S3Contents is what the leader of the names says about the store.
+// S3Contents is what the leader of the metadata says about the store.
 type S3Contents struct {
 	Buckets      int64 `json:"buckets"`
 	Keys         int64 `json:"keys"`
@@ -32,20 +32,20 @@ type S3Contents struct {
 	GarbageHeld bool `json:"garbage_held,omitempty"`
 	// AheadSeconds is by how much the store's time is ahead of the masters' time.
 	AheadSeconds int64 `json:"ahead_seconds,omitempty"`
-	// Recovered says that names may have been lost, so the sweep spares what was stored before.
+	// Recovered says that a part of the metadata may have been lost, so the sweep spares what was stored before.
 	Recovered bool `json:"recovered,omitempty"`
 	// Losses describes that, as far as it is known. See ViewS3.Losses.
 	Losses []NamesLoss `json:"losses,omitempty"`
-	// ActiveKey is the id of the key that seals new objects; "" while encryption is off.
+	// ActiveKey is the id of the key that encrypts new objects; "" while encryption is off.
 	ActiveKey string `json:"active_key,omitempty"`
-	// NeededKeys are the ids of that key, and of all that blobs or secrets are sealed with.
+	// NeededKeys are the ids of that key, and of all that blobs or secrets are encrypted with.
 	NeededKeys []string `json:"needed_keys,omitempty"`
 	// Usage may be 20 s older than the rest.
 	Usage S3Usage `json:"usage,omitzero"`
 	S3Sweep
 }
 
-// S3Sweep is what the leader of the names has found among the blobs.
+// S3Sweep is what the leader of the metadata has found among the blobs.
 type S3Sweep struct {
 	Lost *S3Loss `json:"lost,omitempty"` // nil if it is of an older build
 
@@ -54,15 +54,15 @@ type S3Sweep struct {
 	Unswept     string `json:"unswept,omitempty"`     // a volume that could not be swept, and why
 }
 
-// IsServed reports whether the names answer requests.
+// IsServed reports whether the metadata answers requests.
 func (s ViewS3) IsServed() bool { return s.Phase == NamesOpen && s.Leader != "" }
 
-// ElectionPatience is how long the names may be unserved before that is an error. Requests wait
+// ElectionPatience is how long the metadata may be unserved before that is an error. Requests wait
 // meanwhile, and a start or an election takes less.
 const ElectionPatience = 10 * time.Second
 
-// IsPending reports whether the names have been unserved so briefly that they may only be starting, or electing a
-// leader. They may even be served already, because s is not quite new. s may be nil.
+// IsPending reports whether the metadata has been unserved so briefly that it may only be starting, or electing a
+// leader. It may even be served already, because s is not quite new. s may be nil.
 func (s *ViewS3) IsPending() bool {
 	if s == nil || s.IsServed() || s.Phase == NamesWaiting || s.Phase == NamesLost {
 		return false
@@ -148,7 +148,7 @@ func (v View) CollectionNote(collection string) string {
 	return "S3"
 }
 
-// NamesPhase is where the names of S3 are in their life.
+// NamesPhase is where the metadata of S3 is in its life.
 type NamesPhase string
 
 // The phases.
@@ -159,41 +159,41 @@ const (
 	NamesFounding   NamesPhase = "founding"   // the founder admits the other masters
 	NamesRecovering NamesPhase = "recovering" // the store is about to open after weedd recover
 	NamesOpen       NamesPhase = "open"       // it is served while it has a leader
-	NamesLost       NamesPhase = "lost"       // it was open, and no master has its names any more
+	NamesLost       NamesPhase = "lost"       // it was open, and no master has its metadata any more
 )
 
-// NamesState is the state of the names of S3, as one master finds it by asking the others.
+// NamesState is the state of the metadata of S3, as one master finds it by asking the others.
 type NamesState struct {
 	Phase    NamesPhase `json:"phase"`
 	Store    string     `json:"store,omitempty"`
 	Founding uint64     `json:"founding,omitempty"`
-	// WaitsFor says why the names are not served, and what helps; "" if they are.
+	// WaitsFor says why the metadata is not served, and what helps; "" if it is.
 	WaitsFor string        `json:"waits_for,omitempty"`
 	Leader   NodeID        `json:"leader,omitempty"`
 	Members  []NamesMember `json:"members,omitempty"` // the masters, and voters that are none any more; by address
 	// Leftovers are the collections of earlier stores. Nothing sweeps them; an operator may delete them.
 	Leftovers []string `json:"leftovers,omitempty"`
-	// Contents is nil while the names have no leader.
+	// Contents is nil while the metadata has no leader.
 	Contents *S3Contents `json:"contents,omitempty"`
-	// Targets are sorted by name. While the names have no leader, a ViewS3 has them as they last were.
+	// Targets are sorted by name. While the metadata has no leader, a ViewS3 has them as they last were.
 	Targets []S3Target `json:"targets,omitempty"`
 }
 
-// NamesMember is one master's part in the names.
+// NamesMember is one master's part in the metadata.
 type NamesMember struct {
 	ID      NodeID `json:"id,omitempty"`
 	Address string `json:"address"`      // of the master
 	S3      string `json:"s3,omitempty"` // where it serves S3; "" without the section
 	Alive   bool   `json:"alive"`        // it has answered
 	Voter   bool   `json:"voter"`
-	// HasNames says that it has intact names, which weedd recover could continue with.
+	// HasNames says that it has intact metadata, which weedd recover could continue with.
 	HasNames bool   `json:"has_names"`
 	Applied  uint64 `json:"applied"` // the index of the last log entry in its rows
 	Lag      uint64 `json:"lag"`     // log entries that it is behind the most advanced member
 	// Current says that it follows the leader, and has nearly all of its entries.
 	Current bool   `json:"current"`
 	Size    int64  `json:"size"`           // bytes on its disk
-	Full    bool   `json:"full,omitempty"` // its disk is too full for more names
+	Full    bool   `json:"full,omitempty"` // its disk is too full for more metadata
 	Error   string `json:"error,omitempty"`
 	// Damage is what the scrub has found in its rows. It goes on with them while the others need it.
 	Damage string `json:"damage,omitempty"`
@@ -242,7 +242,7 @@ func (m NamesMember) DescribeKeys() string {
 	return m.Address + " has " + strings.Join(m.Keys.IDs, " and ")
 }
 
-// CanDoWithout reports whether the names keep a majority without the member id. Only voters that are current
+// CanDoWithout reports whether the metadata keeps a majority without the member id. Only voters that are current
 // and undamaged count towards it.
 func (s NamesState) CanDoWithout(id NodeID) bool {
 	voters, others := 0, 0
@@ -268,8 +268,8 @@ func (s NamesState) WaitsForSections() bool {
 	return s.Phase == NamesWaiting && slices.ContainsFunc(s.Members, lacksSection)
 }
 
-// IsWhole reports whether the names are as safe as they can be, so that a master may be stopped:
-// they are not in use, or all masters vote and are current.
+// IsWhole reports whether the metadata is as safe as it can be, so that a master may be stopped:
+// it is not in use, or all masters vote and are current.
 func (s NamesState) IsWhole() bool {
 	if s.Phase == NamesOff || s.WaitsForSections() {
 		return true
@@ -277,10 +277,10 @@ func (s NamesState) IsWhole() bool {
 	return s.Phase == NamesOpen && s.Leader != "" && !slices.ContainsFunc(s.Members, func(m NamesMember) bool { return !m.Voter || !m.Current })
 }
 
-// NamesLoss is a loss of names of S3 that the operator has not accepted yet (rule N10).
+// NamesLoss is a loss of metadata of S3 that the operator has not accepted yet (rule N10).
 type NamesLoss struct {
 	Store string `json:"store"`
-	// At is the time up to which the names were whole. It is zero if that is not known.
+	// At is the time up to which the metadata was complete. It is zero if that is not known.
 	At time.Time `json:"at,omitzero"`
 	// Dropped describes the changes that are known to be lost; "" if none is known.
 	Dropped string `json:"dropped,omitempty"`
@@ -289,13 +289,13 @@ type NamesLoss struct {
 }
 
 // Follows reports whether the loss may have happened after a backup of that store began. Such a backup may
-// have the lost names.
+// have the lost metadata.
 func (l NamesLoss) Follows(store string, began time.Time) bool {
 	return store == l.Store && (l.At.IsZero() || !began.After(l.At))
 }
 
 // Losses returns the losses of the present store, and one loss for each earlier store whose objects are left
-// over. The losses of the present store are known only while the names have a leader. s may be nil.
+// over. The losses of the present store are known only while the metadata has a leader. s may be nil.
 func (s *ViewS3) Losses() (losses []NamesLoss) {
 	if s == nil {
 		return nil
@@ -326,7 +326,7 @@ type S3Loss struct {
 }
 
 // LostBlobs returns what objects are known to lack. It returns nil while S3 is not served, or an older build
-// leads its names. s may be nil.
+// leads its metadata. s may be nil.
 func (s *ViewS3) LostBlobs() *S3Loss {
 	if s == nil || s.Contents == nil {
 		return nil

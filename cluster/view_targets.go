@@ -34,7 +34,7 @@ type S3Target struct {
 // PausedByOperator is the cause of a pause that somebody has asked for.
 const PausedByOperator = "by an operator"
 
-// S3Delivery describes the failures that the present leader of the names has seen at a target.
+// S3Delivery describes the failures that the present leader of the metadata has seen at a target.
 type S3Delivery struct {
 	LastError      string `json:"last_error,omitempty"`
 	FailingSeconds int64  `json:"failing_seconds,omitempty"` // for how long it has taken no change; 0 while it does

@@ -17,8 +17,8 @@ func ReservedCollection(store string) string { return reservedPrefix + store }
 // StoreOf returns the id of the S3 store whose blobs a reserved collection holds.
 func StoreOf(collection string) string { return strings.TrimPrefix(collection, reservedPrefix) }
 
-// IsReserved reports whether a collection holds the blobs of an S3 store. Only the names read, write
-// and delete its files (rule N7). Every node knows it by its name alone.
+// IsReserved reports whether a collection holds the blobs of an S3 store. Only S3 itself reads, writes
+// and deletes its files (rule N7). Every node knows it by its name alone.
 func IsReserved(collection string) bool {
 	store, ok := strings.CutPrefix(collection, reservedPrefix)
 	return ok && len(store) == storeIDLength && strings.Trim(store, "0123456789abcdef") == ""

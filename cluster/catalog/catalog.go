@@ -130,7 +130,7 @@ type Command struct {
 	Use      *Use            `json:"use,omitempty"`
 }
 
-// Use records that the names of S3 are about to get a command of a protocol version. It changes
+// Use records that the metadata of S3 is about to get a command of a protocol version. It changes
 // only Catalog.Version, so from then on no older master is admitted.
 type Use struct {
 	Version uint8 `json:"version"`
@@ -592,7 +592,7 @@ func checkCompaction(old, next *volume.Entry, by volume.Holder, refuse func(rule
 // snapshot is the catalog's form on disk. Format is the catalog's Version, so that a build
 // refuses a snapshot that it could read only in part. A new field here must result from a
 // command, or a command's field, that is listed in laterFeatures, and must be omitted
-// while it is empty. So a cluster that has used nothing new can go back to the previous
+// while it is empty. So a cluster that has used nothing new can be downgraded to the previous
 // version.
 type snapshot struct {
 	Format    int             `json:"format"`

@@ -61,7 +61,7 @@ func TestAStoreThatWasOpenedIsNeverFoundedAgain(t *testing.T) {
 }
 
 // Rule N10.
-func TestRecoveredNamesStayClosedUntilTheySpareAllKeys(t *testing.T) {
+func TestRecoveredMetadataStaysClosedUntilItSparesAllKeys(t *testing.T) {
 	t.Parallel()
 	c := applyAll(t, catalog.Command{Keys: &catalog.Keys{Count: 500}}, metadataStep(catalog.RecoverMetadata, storeA, 7))
 	wantClosedThenOpen := func(above, floor volume.Key) {
@@ -82,8 +82,8 @@ func TestRecoveredNamesStayClosedUntilTheySpareAllKeys(t *testing.T) {
 	wantClosedThenOpen(9000, 1<<50)
 }
 
-// Rule R26. The names are recovered first, and their floor raises the ceiling of the new cluster.
-func TestAClusterBeginsWithATakeoverAlsoAfterItsNamesWereRecovered(t *testing.T) {
+// Rule R26. The metadata is recovered first, and its floor raises the ceiling of the new cluster.
+func TestAClusterBeginsWithATakeoverAlsoAfterItsMetadataWasRecovered(t *testing.T) {
 	t.Parallel()
 	open := catalog.MetadataChange{Step: catalog.OpenMetadata, Store: storeA, Founding: 7, Spared: 1, Floor: 4000}
 	before := applyAll(t, metadataStep(catalog.RecoverMetadata, storeA, 7), catalog.Command{Metadata: &open})
@@ -93,7 +93,7 @@ func TestAClusterBeginsWithATakeoverAlsoAfterItsNamesWereRecovered(t *testing.T)
 	}
 }
 
-func TestEncryptionKeyOutlivesTheNames(t *testing.T) {
+func TestEncryptionKeyOutlivesTheMetadata(t *testing.T) {
 	t.Parallel()
 	encrypt := catalog.Command{Metadata: &catalog.MetadataChange{Step: catalog.EncryptMetadata, EncryptionKey: "k"}}
 	c := applyAll(t, metadataStep(catalog.FoundMetadata, storeA, 1), encrypt, metadataStep(catalog.AbandonMetadata, storeA, 2), metadataStep(catalog.FoundMetadata, storeB, 3))

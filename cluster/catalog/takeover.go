@@ -81,8 +81,8 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 			return Result{Err: err}
 		}
 		created = append(created, e)
-		// The volume has blobs of S3, whose store of names was recovered before the volume came back. The sweep
-		// of unnamed blobs must spare these too, as it does all keys below Spare (rule N10).
+		// The volume has blobs of S3, whose metadata was recovered before the volume came back. The sweep
+		// of orphans must spare these blobs too, as it does all keys below Spare (rule N10).
 		if c.metadata.Opened && c.metadata.HasCollection(e.Spec.Collection) {
 			c.metadata.Spare = c.ceiling
 		}
@@ -97,7 +97,7 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 // cluster has given out none yet. Otherwise it is the value from an earlier takeover, or 1.
 func (c *Catalog) skipLostKeys(volumes []TakenVolume) {
 	gaveOutNoKeys := c.ceiling == 1 // as in a new catalog
-	// Opening the names of S3 may raise the ceiling too. But a cluster without volumes has made no file ids.
+	// Opening the metadata of S3 may raise the ceiling too. But a cluster without volumes has made no file ids.
 	onlyMetadataRaisedCeiling := !gaveOutNoKeys && c.Unused() && c.metadata.Founding != 0
 	if onlyMetadataRaisedCeiling {
 		gaveOutNoKeys = true

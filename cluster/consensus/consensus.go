@@ -120,7 +120,7 @@ type Options struct {
 	CommitEvery       time.Duration // how soon after its last entry a leader tells the others that it is committed; 50 ms
 	SnapshotEvery     time.Duration // how often to check whether a snapshot is due; 2 min; a DiskMachine needs none
 	SnapshotThreshold uint64        // commands since the last one that make it due; 8192
-	TrailingLogs      uint64        // commands kept behind a snapshot, for members that were away for a short time; 8192, with a DiskMachine 65536
+	TrailingLogs      uint64        // commands kept behind a snapshot, for members that were down for a short time; 8192, with a DiskMachine 65536
 
 	// Stores replace the files in Dir, if given. Tests use disks that hang, and that lose unsynced
 	// writes in a crash.

@@ -16,7 +16,7 @@ import (
 // Limits of the log of a DiskMachine. Options has those in entries.
 const (
 	checkpointBytes = 32 << 20  // this much after the newest checkpoint makes another due, so a start replays about as much
-	trailingBytes   = 64 << 20  // kept for members that were away for a short time
+	trailingBytes   = 64 << 20  // kept for members that were down for a short time
 	catchUpBytes    = 512 << 20 // kept for a member that answers, and is behind
 	deleteAtOnce    = 4096      // entries; new ones wait meanwhile
 )
@@ -93,7 +93,7 @@ func (l *diskLog) checkpointDue() bool {
 }
 
 // trim deletes the entries that are in the newest checkpoint, and that no member is likely to need. It keeps
-// a tail for members that were away for a short time. It keeps more, up to catchUpBytes, for the slowest
+// a tail for members that were down for a short time. It keeps more, up to catchUpBytes, for the slowest
 // member that answers, whose log ends at slowest. Without those entries, that member would need the next
 // checkpoint as soon as it has installed one.
 func (l *diskLog) trim(slowest uint64) error {

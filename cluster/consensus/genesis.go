@@ -398,7 +398,7 @@ func (g *Genesis) founders(nodes []cluster.Node, p Proposal) (list []Founder, wh
 }
 
 // otherClusterID returns the id of a cluster in sight other than but and those that p admits,
-// "" for none. Dead nodes count: the members of that cluster may only be away.
+// "" for none. Dead nodes count: the members of that cluster may only be down.
 func otherClusterID(nodes []cluster.Node, self cluster.NodeID, p Proposal, but string) string {
 	for _, n := range nodes {
 		if n.ID != self && !p.admits(n.ClusterID) && n.ClusterID != but {

@@ -207,7 +207,7 @@ func (g *Group) hasWaiting() bool {
 	return t != nil && t.waiting.Load() > 0
 }
 
-// doubtsDisk reports whether this leader's disk may hang, and another could lead. An upload commits its name only
+// doubtsDisk reports whether this leader's disk may hang, and another could lead. An upload commits its object only
 // after its blob is stored. If the test began with that commit, the upload would wait for two elections in a row.
 func (g *Group) doubtsDisk() bool {
 	return g.opt.DiskStalls != nil && g.opt.DiskStalls() && len(g.otherVoters()) > 0

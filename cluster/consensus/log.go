@@ -24,7 +24,7 @@ const repeatAfter = 30 * time.Second
 const maxStaleConns = 6
 
 // perCall are raft's messages about single failed calls to a member, several a second while it is
-// away. The transport reports such a member once (logSink.noteCall).
+// down. The transport reports such a member once (logSink.noteCall).
 var perCall = map[string]bool{
 	"failed to heartbeat to":                  true,
 	"failed to appendEntries to":              true,

@@ -253,7 +253,7 @@ type step struct {
 
 // admissions lists what the leader of clusterID should do about the masters that gossip shows, in
 // order. It refuses masters that do not know protocol version used, because they could not read
-// the log. Masters that are away are left alone: the group shrinks only on request. A master that
+// the log. Masters that are down are left alone: the group shrinks only on request. A master that
 // lost its raft directory comes back under a new raft id; replaces says which member it was, and that
 // one is removed first. A master that is a member already replaces nobody, whatever its address.
 func admissions(clusterID string, used uint8, self string, members []Member, nodes []cluster.Node, replaces func(cluster.Node, Member) bool) []step {

@@ -29,7 +29,7 @@ var (
 
 // TestSeeds runs real groups while single messages are delayed, dropped and reordered, single calls to
 // disks stall or fail, members crash, and elections are called. Odd seeds have a Machine like the catalog,
-// and even seeds a DiskMachine like the names. Those begin their journals at random times, and half of their crashes
+// and even seeds a DiskMachine like the metadata of S3. Those begin their journals at random times, and half of their crashes
 // are power cuts, which may tear a record. It checks:
 //
 //   - One member at most sends entries or heartbeats in a term, and only that member makes its entries.
@@ -479,7 +479,7 @@ func (h *simHost) read(ctx context.Context, confirm func(context.Context) error)
 	}
 }
 
-// readInTerm reads as the leader of the names does: for its own clients, and for those of other members.
+// readInTerm reads as the leader of the metadata does: for its own clients, and for those of other members.
 func (h *simHost) readInTerm(ctx context.Context, l *Leadership) {
 	h.w.repeat(ctx, func(ctx context.Context) {
 		h.read(ctx, func(ctx context.Context) error {

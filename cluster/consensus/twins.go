@@ -6,11 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A member that went back in time can elect a second leader of one term. Raft takes the entries of the two for equal,
-// and only their times tell such twins apart. With a DiskMachine, the history finds them.
+// A member whose disk was rolled back forgets its vote, and can elect a second leader of one term. The two leaders then
+// append different entries with the same index and term, called twins. Raft takes them for equal, so this file tells them
+// apart by the times at which they were appended. A group with a DiskMachine compares the members' histories instead.
 
-// withPreviousTime returns a call that also says when its previous entry was appended, since a member may have none of
-// the call's own entries. The time is in the field Leader, which raft ignores if the header has an address.
+// withPreviousTime adds to a call the time at which the entry before its own was appended. That may be the only one that the
+// receiver can compare. The time is in the field Leader, which raft ignores if the header has an address.
 func (g *Group) withPreviousTime(request raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	var previous raft.Log
 	if g.disk == nil && g.stores.GetLog(request.PrevLogEntry, &previous) == nil && previous.Term == request.PrevLogTerm {
@@ -19,8 +20,8 @@ func (g *Group) withPreviousTime(request raft.AppendEntriesRequest) *raft.Append
 	return &request
 }
 
-// findTwin reports whether this member has a twin of an entry that a call has or follows. It returns the index from which
-// this member's entries are the other leader's.
+// findTwin reports whether this member has a twin of one of a call's entries, or of the entry before them. It returns
+// the index from which this member's entries come from the other leader of that term.
 func (in *inbox) findTwin(request *raft.AppendEntriesRequest) (from uint64, found bool) {
 	g := in.group
 	if g.disk != nil || request.Term < g.raft.CurrentTerm() {

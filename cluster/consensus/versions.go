@@ -9,7 +9,7 @@ import (
 )
 
 // Members of different builds share one log. A command that a later protocol version introduced
-// waits until every member has that version, including members that are away, because each of them
+// waits until every member has that version, including members that are down, because each of them
 // will have to apply it. After the first such command no member of an older version is admitted.
 
 // Allows returns nil if commands of this protocol version may be proposed now. Otherwise the error

@@ -8,8 +8,8 @@ import (
 	"weedd/volume"
 )
 
-// observeCutTails notes once each tail with intact records that recovery has cut off on a volume server. Most are
-// writes that a power cut has interrupted, so the note only informs.
+// observeCutTails adds one event for each end of a log that recovery has cut off although it had intact records. Most such
+// records are unacknowledged writes that a power cut has interrupted, so the event warns only if they could not be kept.
 func (l *Log) observeCutTails(n cluster.ViewNode) {
 	const what = "after a crash, intact records were cut off behind a bad one; unless files are missing, they were never acknowledged. "
 	topic := fmt.Sprintf("cut %s ", n.ID)

@@ -21,7 +21,7 @@ func (s *noteBuilder) describeMetadata(before, after catalog.Metadata) {
 	}
 }
 
-// ObserveS3 notes which master leads the names, and which masters vote there. s may be nil.
+// ObserveS3 notes which master leads the metadata, and which masters vote there. s may be nil.
 func (l *Log) ObserveS3(s *cluster.ViewS3) {
 	if s == nil || !s.IsServed() {
 		return

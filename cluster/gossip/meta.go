@@ -40,9 +40,9 @@ const longestID = 40
 //	a host with another key, if there is room              text
 //	gRPC ports of master and volume server, 0 for none     uvarints
 //	a host whose deletes are refused, if there is room     text
-//	S3's address, the raft id among the names              texts; only if it has either, or a later field
-//	the founding of the names                              uvarint; likewise
-//	its name                                               text; likewise
+//	S3's address, the raft id in the metadata's group      texts; only if it has either, or a later field
+//	the founding of the metadata                           uvarint; likewise
+//	the node's name                                        text; likewise
 //	its lone writes                                        uvarint; likewise, and 0 if there is no room for more
 //	its floating address                                   text; only if it has one
 //

@@ -37,12 +37,12 @@ type block struct {
 }
 
 // isOlder reports whether b has keys left, and is older than age by this host's clock or by the masters' time.
-// The latter counts because the floor of S3's names follows it, also when it jumps.
+// The latter counts because the floor of S3's metadata follows it, also when it jumps.
 func (k *keyAllocator) isOlder(b block, age time.Duration) bool {
 	return keysLeft(b.Block) > 0 && max(time.Since(b.askedAt), k.now().Round(0).Sub(b.askedAtMasters)) > age
 }
 
-// blobKeysLast is how long a block of keys is used for S3's blobs. The names refuse keys below their
+// blobKeysLast is how long a block of keys is used for S3's blobs. The metadata refuses keys below its
 // floor, which follows the ceiling with a delay of many hours (rule N6).
 const blobKeysLast = time.Hour
 

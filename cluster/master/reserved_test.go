@@ -37,7 +37,7 @@ func TestClientsGetNothingInAReservedCollection(t *testing.T) {
 	})
 }
 
-// The floor of the names may rise to any ceiling that is more than an hour old.
+// The floor of the metadata may rise to any ceiling that is more than an hour old.
 func TestKeysOfBlobsAreAboveTheCeilingOfAnHourAgo(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"idle", "busy", "the masters' time jumps"} {

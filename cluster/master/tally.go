@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// leadDivisor bounds by which share the uploads at a node may put its disks ahead of the others. That is less
-	// than the difference from which the balancer moves copies.
+	// A gateway prefers volumes that its own node leads, which could fill that node first. So it does that only while the
+	// node's lead over others is at most the largest count divided by leadDivisor. The balancer ignores so small a difference.
 	leadDivisor = 32
 	// tallyWindow is the count at which all counts are halved, so that the distant past fades.
 	tallyWindow = 16 << 30
-	// A master tells the leader its counts when they reach the allowed lead divided by untoldDivisor, and
-	// at least minUntold. So what the others do not know yet stays small, at any speed.
+	// A master sends its new counts to the leader when they reach the allowed lead divided by untoldDivisor, and
+	// at least minUntold. So the bytes that other masters do not know of stay few, however fast the uploads are.
 	untoldDivisor = 4
 	minUntold     = 64 << 10
 	tellTimeout   = time.Second
@@ -46,6 +46,7 @@ func largestCount(t Tally) (bytes int64) {
 	return bytes
 }
 
+// allowedLead returns by how many bytes the nodes of a local volume may be ahead of those of another, and still be preferred.
 func allowedLead(t Tally) int64 { return largestCount(t) / leadDivisor }
 
 // tallyKeeper has the tally as far as this master knows it. That of the leader is complete, because the others
@@ -60,7 +61,7 @@ type tallyKeeper struct {
 	streakTally *tallySnapshot // known, when the streak with that seed began
 }
 
-// snapshot returns the tally for one upload. The uploads of a streak get the same, and so choose the same volume.
+// snapshot returns the tally for one upload. Uploads with one seed (see streaks) get the same, and so choose the same volume.
 func (k *tallyKeeper) snapshot(seed uint64) *tallySnapshot {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -87,7 +87,7 @@ type refusal struct {
 	leaderless bool // no master led, as opposed to a leader that has refused
 }
 
-// holds reports whether asking again in the state c would be of no use.
+// holds reports whether the refusal still applies in the state c, so that asking the leader again would be of no use.
 func (r refusal) holds(c *choices, knowsLeader bool) bool {
 	if r.leaderless {
 		return r.state.cat == c.cat && !knowsLeader
@@ -95,8 +95,8 @@ func (r refusal) holds(c *choices, knowsLeader bool) bool {
 	return r.state == c && time.Since(r.at) < refusalLasts
 }
 
-// judgePlace turns err, the result of a growth for two copies in the state c, into errNoPlace if the leader has
-// refused, or if there was none. It remembers that for the next uploads.
+// judgePlace takes the result err of asking the leader, in the state c, for a volume with two copies in sync. It returns
+// errNoPlace if the leader has refused or no master has led, and remembers that for the next uploads. Otherwise it returns err.
 func (m *Master) judgePlace(growth context.Context, key growKey, c *choices, err error) error {
 	leaderless := errors.Is(growth.Err(), context.DeadlineExceeded) && !m.knowsLeader()
 	refused := volume.IsAny(err, volume.ErrUnsatisfiable, volume.ErrNoSpace)
@@ -130,7 +130,7 @@ func (m *Master) knownRefusal(req Request, c *choices) error {
 
 func (m *Master) knowsLeader() bool { return m.opt.Decisions != nil && m.opt.Decisions.Leads() != "" }
 
-// explainNoPlace makes of errNoPlace an error for clients, which tells them to try again, unless the disks are full.
+// explainNoPlace turns errNoPlace into an error that tells clients to try again, unless the disks are full.
 func explainNoPlace(err error) error {
 	if !errors.Is(err, errNoPlace) || errors.Is(err, volume.ErrNoSpace) {
 		return err

@@ -8,15 +8,16 @@ import (
 	"weedd/volume/web"
 )
 
-// adminKeyRoutes are all that an admin key of S3 may use of this port. None operates the cluster, or makes a master
-// connect to an address. The names check each change once more.
+// adminKeyRoutes are the only routes of this port that an admin key of S3 may use. None operates the cluster, or
+// makes a master connect to an address. When the metadata applies a change, it checks the key's rights again.
 var adminKeyRoutes = []string{
 	"GET /ui/index.html", "GET /cluster/view",
 	"POST /cluster/s3/list", "POST /cluster/s3/keys", "POST /cluster/s3/access-keys", "POST /cluster/s3/key-policies",
 	"POST /cluster/s3/buckets", "POST /cluster/s3/explain",
 }
 
-// forAdminKeys returns a handler with those routes alone. They lack the checks by address and token.
+// forAdminKeys returns a handler that serves only adminKeyRoutes. It checks neither the client's address nor the
+// admin's token, so its caller must have authenticated the admin key.
 func (a *API) forAdminKeys() http.Handler {
 	handlers := map[string]handler{"GET /ui/index.html": a.handlePage, "GET /cluster/view": a.handleView}
 	for _, route := range a.opts.S3 {

@@ -26,7 +26,7 @@ func (a *API) handleEvents(w http.ResponseWriter, r *http.Request) error {
 }
 
 // withRequester wraps handlers that change the cluster, so that the events show who asked for the change.
-// It also notes whether the client keeps the way back.
+// It also notes whether the client wants a downgrade to stay possible.
 func withRequester(h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		host, _, err := net.SplitHostPort(r.RemoteAddr)

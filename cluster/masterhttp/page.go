@@ -109,7 +109,7 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 		v = summary.Of(cluster.View{}, cluster.ViewQuery{})
 		d.ViewErr = err.Error()
 		known := a.opts.Known()
-		v.S3 = known.S3 // the names may be served all the same
+		v.S3 = known.S3 // the metadata may be served all the same
 		if known.Disks != nil {
 			v.Disks, v.Masters, v.Nodes, v.Problems = known.Disks, known.Masters, known.Nodes, known.Problems
 		}

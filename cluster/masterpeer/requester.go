@@ -15,7 +15,7 @@ const (
 )
 
 // withRequester makes outgoing calls carry the address of the client that has caused them, and
-// whether it keeps the way back.
+// whether that client wants a downgrade to stay possible.
 func withRequester(ctx context.Context) context.Context {
 	if cluster.KeepsWayBack(ctx) {
 		ctx = metadata.AppendToOutgoingContext(ctx, keepWayBackKey, "1")

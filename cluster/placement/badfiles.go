@@ -7,7 +7,7 @@ import (
 )
 
 // New copies get a damaged record of the primary as it is (rule R32). A copy that the entry has forgotten, because
-// its node or disk was away, may have the only good bytes.
+// its node or disk was down, may have the only good bytes.
 
 // hasBadFiles reports whether the primary has files that no holder which is up can repair.
 func (vol *Volume) hasBadFiles() bool {
@@ -15,7 +15,7 @@ func (vol *Volume) hasBadFiles() bool {
 	return r != nil && r.BadFiles != "" && r.Generation == vol.Entry.Generation
 }
 
-// AwaitsGoodBytes reports whether vol has damaged files that a node or directory which is away may still repair.
+// AwaitsGoodBytes reports whether vol has damaged files that a node or directory which is down may still repair.
 // That takes the same offsets, so the volume should not be compacted meanwhile.
 func AwaitsGoodBytes(v View, vol *Volume) bool {
 	if !vol.hasBadFiles() {

@@ -6,8 +6,8 @@ import (
 )
 
 // A disk is full before its last byte is used: it keeps a minimum free, and the room to compact its largest volume.
-// On a small disk that is far more than a tenth. Copies move off a full disk, and no move fills one. So such
-// moves end, and they end only when no other disk has the space for a volume that would help.
+// So a small disk can be full while its share of used bytes gives the balancer no reason to act. This file moves copies
+// off full disks. No such move makes another disk full, so copies cannot move back and forth.
 
 // indexBytesPerFile is what a file takes at most in .idx and in the image of the index.
 const indexBytesPerFile = 32
@@ -24,7 +24,7 @@ func (d *disk) missingBytes() int64 {
 	if !d.fs.isFull {
 		return 0
 	}
-	atLeast := 1 - d.fs.pendingFreeBytes // its node knows better than the estimate
+	atLeast := 1 - d.fs.pendingFreeBytes // the node reports the disk as full, even if spareWith finds room
 	return max(-d.spareWith(0), atLeast, 0)
 }
 

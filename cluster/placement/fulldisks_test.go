@@ -31,7 +31,7 @@ func (s *smallStore) addDisk() {
 	n := node("a/r/"+id, 0)
 	size := uint64([]int{512, 600, 600, 1000, 2000, 5000}[s.random.IntN(6)]) * mib
 	minFree := uint64(64 * mib)
-	if s.random.IntN(2) == 0 { // it has the names of S3
+	if s.random.IntN(2) == 0 { // it has the metadata of S3
 		minFree = min(size/8, 320*mib)
 	}
 	n.Disks = []volume.DiskReport{{Dir: "/" + id, Max: 1000, AllB: size, FreeB: size - s.random.Uint64N(size/5), MinFreeB: minFree + fullMargin}}

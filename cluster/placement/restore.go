@@ -89,7 +89,7 @@ func (p *restorePlanner) trialAdvice(collection string) string {
 	case !p.req.Reuse:
 		return ""
 	case p.cat.Metadata().HasCollection(collection):
-		return "its blobs must stay while a backup or an upload runs, and for a day if they have no name; repeat the restore later, or else "
+		return "its blobs must stay while a backup or an upload runs, and for a day if no object refers to them; repeat the restore later, or else "
 	case collection == "":
 		return fmt.Sprintf("if they were only a trial, delete them with weedd ls %s | weedd rm - and repeat the restore; or else ", volume.ShellQuote(volume.NoCollection))
 	}

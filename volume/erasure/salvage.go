@@ -15,7 +15,7 @@ const pageSize = 4 << 10
 var errTooFew = errors.New("too few shards can be used")
 
 // Salvage reads the best bytes that the shards still have. It is for a reader that gives up
-// what it cannot read, so it never accepts less because a node is slow or away. Every
+// what it cannot read, so it never accepts less because a node is slow or down. Every
 // shard that it asks must respond with its bytes, or that these are damaged. For the same
 // shards it reads the same bytes on every node.
 //

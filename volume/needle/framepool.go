@@ -10,7 +10,7 @@ import (
 type framePool struct {
 	mu     sync.Mutex
 	unused []weak.Pointer[Frame] // the one that was used last is at the end
-	recent sync.Pool             // never read: it keeps a frame until the second collection after its use
+	recent sync.Pool             // never read; it keeps the weak pointers valid until the second garbage collection after a frame's use
 }
 
 // get returns the frame that was used last; nil if there is none.

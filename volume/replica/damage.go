@@ -8,9 +8,9 @@ import (
 )
 
 // A follower refuses a damaged record. If the primary cannot repair it, a joining copy gets what it lacks in pieces,
-// which it appends whatever their bytes are (rule R32). Each is announced by a message, and follows in batches.
+// which it appends whatever their bytes are (rule R32). A message announces each piece, and batches carry its bytes.
 
-// maxFruitlessWelcomes is how often a joining copy attaches with the same end before it gets pieces. That takes
+// maxFruitlessWelcomes is how often a joining copy attaches without its log having grown before it gets pieces. That takes
 // about ten seconds, in which another copy may repair the primary.
 const maxFruitlessWelcomes = 15
 
@@ -24,12 +24,12 @@ func (p *peer) compareLocked(m *Message, own comparison) (same bool, err error) 
 	}
 	p.fruitlessWelcomes++
 	isStuck := p.fruitlessWelcomes > maxFruitlessWelcomes
-	isStuckInDamage := isStuck && m.TakesPieces && own.hasDamage // it is replaced, by a copy that needs no comparison
+	isStuckInDamage := isStuck && m.TakesPieces && own.hasDamage // the follower then counts as different, and a new copy replaces it
 	if own.err != nil && !isStuckInDamage {
 		return false, own.err
 	}
 	coding := r.core.Entry().Coding
-	needsShards := coding != nil && m.End < coding.End // these have repairs of their own
+	needsShards := coding != nil && m.End < coding.End // what is in shards is repaired from other shards, not by pieces
 	p.needsPieces = m.TakesPieces && !inSync && m.End < r.core.end && !needsShards && (own.hasDamage || isStuck || r.copyDiffered)
 	p.pieceEnd = m.End
 	r.copyDiffered = r.copyDiffered || !own.same
@@ -65,7 +65,7 @@ func (p *peer) announcePiece(stream uint64, from int64) (*Message, error) {
 }
 
 // completeLength returns how many of the bytes b, which belong at the offset at, the follower can append: whole
-// records, or the whole piece. The primary has committed so many bytes, so a record ends there.
+// records, or the whole piece. committed is the primary's committed length, so no valid record crosses it.
 func (f *followerStream) completeLength(b []byte, at, committed int64) (int, error) {
 	if f.piece != nil {
 		if at+int64(len(b)) < f.piece.End {

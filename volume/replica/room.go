@@ -60,7 +60,7 @@ func (r *Replica) submitPut(ctx context.Context, n int64, createOnly bool, newOp
 
 // awaitClosing waits for the leader to close a volume that is open but has reached its size limit, and reports whether
 // it was closed meanwhile. Otherwise a fast writer would fill a small disk with one volume before the leader hears of
-// it. All uploads share one pause of maxClosingPause for each version of the entry, because the leader may be away, or
+// it. All uploads share one pause of maxClosingPause for each version of the entry, because the leader may be down, or
 // of a build that knows no such limit.
 func (r *Replica) awaitClosing(ctx context.Context) (closed bool) {
 	if r.Entry().State != volume.StateOpen || !r.opts.Log.ReachedLimit() {

@@ -39,7 +39,7 @@ func (p *peer) traceAckLocked(ack *Message) {
 	}
 }
 
-// startCatchUpSpanLocked starts a trace of filling a copy that is new or was away.
+// startCatchUpSpanLocked starts a trace of filling a copy that is new or was down.
 func (p *peer) startCatchUpSpanLocked() {
 	if p.catchUpSpan != nil || p.backlogEnd <= p.nextOffset || slices.Contains(p.primary.core.Entry().InSync, p.holder) {
 		return

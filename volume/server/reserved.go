@@ -13,8 +13,8 @@ import (
 	"weedd/volume/store"
 )
 
-// GetBlob is Get for a blob of S3, whose name proves that it was acknowledged, and which never changes. So a hit needs
-// neither a primary nor a copy in sync, and its record may be pending (rule R12). After a miss, Get finds the error.
+// GetBlob is Get for a blob of S3. A blob never changes, and an object refers to it only after it was acknowledged. So any
+// copy that has it may serve it, even from a pending record (rule R12). If this node's copy cannot, GetBlob calls Get.
 func (s *Server) GetBlob(ctx context.Context, id volume.FileID) (*needle.Needle, error) {
 	served, err := s.opts.Store.Served(id.Volume)
 	if err != nil || !volume.IsReserved(served.Spec().Collection) {
@@ -50,7 +50,7 @@ func (s *Server) hasOutdatedShards(v *store.Volume) bool {
 		return false
 	}
 	e, epochs := s.router.NewestEntry(v.ID()), v.Epochs()
-	if e.Coding == nil { // no other node is asked
+	if e.Coding == nil { // the read then uses no shards of other nodes
 		return false
 	}
 	others := holders.ShardRequest{Generation: e.Generation, End: e.Coding.End, Data: e.Coding.Data, Parity: e.Coding.Parity}

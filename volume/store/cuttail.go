@@ -14,8 +14,8 @@ import (
 	"weedd/volume/store/volumedir"
 )
 
-// Recovery cannot tell a torn record from one that was acknowledged and damaged since. So if intact records follow
-// it, recovery keeps all that it cuts off, and the operator is told, unless another copy brings them back.
+// Recovery cuts a log off at a bad record, but cannot tell a torn record from one that was acknowledged and damaged since. So if
+// the tail that it cuts off has intact records, it saves the tail. The operator is told, unless another copy brings them back.
 
 // returnPatience is how long a replicated copy has to get its cut records back from another.
 const returnPatience = time.Minute

@@ -12,9 +12,9 @@ import (
 	"weedd/volume/store/format"
 )
 
-// A copy derives its rows and checksums from the records that it appends, and so refuses a damaged one. In a piece
-// they come from the source, which noted them when the records were intact. The new copy is then what the source is:
-// the log as it was appended, with damage that can be found, and repaired in place (rule R32).
+// A copy derives its rows and checksums from the records that it appends, and so refuses a damaged one. A piece carries
+// the rows and checksums that the source noted while the records were intact. So a new copy can take a damaged log, and
+// like the source it can later find the damage and repair it in place (rule R32).
 
 // Piece describes the whole records of a log between Start and End, without relying on their bytes.
 type Piece struct {
@@ -115,8 +115,8 @@ func (p Piece) pendingRows(earlier uint64) (rows []pendingRow, err error) {
 	return rows, nil
 }
 
-// SettleDamage makes a checkpoint if AppendPiece has appended damage that none covers as committed. Recovery could
-// take it for a torn tail, and cannot compute its sums (rule R4). Once one covers it, the copy is scrubbed.
+// SettleDamage makes a checkpoint while damaged records from AppendPiece lie beyond the committed length of the last one. Recovery
+// could take them for a torn tail, and cannot compute their sums (rule R4). Once a checkpoint covers them, it has the copy scrubbed.
 func (v *Volume) SettleDamage() error {
 	end := v.scrubber.unsettled.Load()
 	if end == 0 {

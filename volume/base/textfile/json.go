@@ -16,7 +16,7 @@ func CheckJSON(text []byte) error {
 	if json.Valid(text) {
 		return checkUTF8(text)
 	}
-	// With this byte at the end, the decoder stops at a byte also if the text ends too early.
+	// The appended zero is invalid anywhere in JSON. So the error's offset is that of a bad byte even if the text just ends too early.
 	broken, _ := errors.AsType[*json.SyntaxError](json.Unmarshal(append(slices.Clip(text), 0), new(json.RawMessage)))
 	at := int(broken.Offset) - 1
 	found, _ := utf8.DecodeRune(text[at:])

@@ -28,7 +28,7 @@ func ReadSecret(path string) (string, error) {
 	}
 	text := strings.TrimSpace(string(Normalize(data)))
 	if !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
-		return text, nil // even if it begins like another format
+		return text, nil // printable ASCII is accepted, even if Decode would take its first bytes for another file format
 	}
 	if _, err := Decode(data); err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)

@@ -10,7 +10,7 @@ import (
 )
 
 // AllShards reads the shards of a volume from any copy except the one that this node serves. That includes copies that
-// are left over. No entry lists those, so it asks all nodes, and is only for the last attempt at a repair.
+// no entry lists any more. To find those it asks all nodes, so it is only for the last attempt at a repair.
 func (hc *Client) AllShards(id volume.ID) erasure.Remote { return allShards{hc, id} }
 
 type allShards struct {

@@ -86,7 +86,7 @@ func (hc *Client) ForeignRecord(ctx context.Context, id volume.ID, src volume.So
 }
 
 // FetchRecord reads a record from another copy of e, to repair the copy here. The copies in sync are asked
-// first. Unless the volume has forked or is in shards, joining copies follow: one that was away may have the only
+// first. Unless the volume has forked or is in shards, joining copies follow: one that was down may have the only
 // good bytes, and cannot join without the repair.
 //
 // The error is volume.ErrCorrupt if every copy that has the record found it damaged. It is store.ErrOthersDown

@@ -171,7 +171,7 @@ func (hc *Client) avoidSlowNode(n volume.Node, req ShardRequest) {
 			case <-tick:
 			}
 			if !hc.opts.Peers.Alive(n.ID) {
-				break // gossip knows now that the node is away, and will notice when it is back
+				break // gossip knows now that the node is down, and will notice when it is back
 			}
 			ctx, cancel := context.WithTimeout(hc.ctx, slowShardRead)
 			_, err := hc.opts.Remote.Shards(ctx, n, req)

@@ -22,7 +22,7 @@ import (
 // index and a journal of deletions. A file is deleted once its key is in so many journals
 // that the other nodes have too few shards to read it. A reader asks nodes that have
 // enough shards together, so at least one of them knows of the deletion. That is why a
-// node that was away, or frozen, can serve again without learning anything first.
+// node that was down, or frozen, can serve again without learning anything first.
 
 const (
 	extraResponseGrace = 20 * time.Millisecond // for holders whose response is not needed
@@ -404,7 +404,7 @@ func (fs *ForeignShards) DeleteMany(ctx context.Context, v *foreign.Volume, d vo
 
 // deleteOne deletes a file of a volume in shards, and returns the size of the record's body. Each attempt finds
 // the holders, checks the file against rule, and spreads the deletion. If the file was deleted before, that
-// deletion is made final and the error is volume.ErrNotFound. A holder that is away learns of the deletion
+// deletion is made final and the error is volume.ErrNotFound. A holder that is down learns of the deletion
 // later; see Run.
 func (fs *ForeignShards) deleteOne(ctx context.Context, v *foreign.Volume, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
 	id := volume.FileID{Volume: v.ID(), Key: f.Key, Cookie: f.Cookie}

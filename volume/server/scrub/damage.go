@@ -70,7 +70,7 @@ func (b badPlaces) addTo(rep volume.CopyReport, v store.Served) volume.CopyRepor
 	slices.SortFunc(files, func(a, b volume.FileID) int { return cmp.Compare(a.Key, b.Key) })
 	var names []string
 	limit := maxNamedFiles
-	if volume.IsReserved(v.Spec().Collection) { // blobs of S3: only those that are named count as lost to their objects
+	if volume.IsReserved(v.Spec().Collection) { // blobs of S3: only those that the report lists count as lost to their objects
 		limit = maxNamedBlobs
 	}
 	for _, id := range files[:min(len(files), limit)] {

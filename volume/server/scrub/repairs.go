@@ -50,7 +50,7 @@ func (sc *Scrubber) RunRepairs(ctx context.Context) {
 			backoff = repairRetryMin
 			retry.Reset(backoff)
 		case <-retry.C:
-			failed := sc.failedRepairs() // the node with good bytes may have been away
+			failed := sc.failedRepairs() // the node with good bytes may have been down
 			for _, q := range failed {
 				sc.queueRepair(q)
 			}

@@ -16,7 +16,7 @@ import (
 // A tail that recovery has cut off may have the only bytes of acknowledged files, so it outlasts TailRetention. The
 // newest of these stay until an operator deletes them: at most maxKept, in at most a fraction of the disk.
 const (
-	keptSuffix  = "-kept" // of their folders. It is no time, so earlier releases leave them alone
+	keptSuffix  = "-kept" // of their folders; earlier releases expire only folders whose names end in a time
 	maxKept     = 100
 	keptDivisor = 64
 )
@@ -63,7 +63,7 @@ type KeptTail struct {
 	dat vfs.Info
 }
 
-// KeptTails lists those that can be read in dir, the newest first.
+// KeptTails lists the kept tails that can be read in dir, the newest first.
 func KeptTails(fs vfs.FS, dir string) (list []KeptTail) {
 	parent := filepath.Join(dir, tailsName)
 	names, _ := fs.ReadDir(parent)

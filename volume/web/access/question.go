@@ -14,7 +14,7 @@ import (
 )
 
 // A browser sends GET for a link, a redirect, an image or a prefetch, and no header tells whether its user wants
-// that. So its GET runs no admin's action. It gets a page that asks, and the page's button sends POST.
+// that. So a browser's GET runs no admin's action. It gets a page that asks for confirmation, whose button sends POST.
 
 // questions are the actions that SeaweedFS's clients request by GET, by their paths.
 var questions = map[string]string{
@@ -31,7 +31,7 @@ func (a *Rules) checkAction(r *http.Request, checkCaller func(*http.Request) err
 	if !isRead(r) || !isFromBrowser(r) || namesOtherSite(r) {
 		return cmp.Or(a.checkSite(r), checkCaller(r))
 	}
-	if err := cmp.Or(a.checkHost(r), checkCaller(r)); err != nil { // the button would be refused
+	if err := cmp.Or(a.checkHost(r), checkCaller(r)); err != nil { // a confirmation would be refused too, so none is asked for
 		return err
 	}
 	return fmt.Errorf("%w. In a terminal, use: %s", errUnconfirmed, curlCommand(r))
@@ -48,7 +48,7 @@ type questionData struct {
 	Params      url.Values
 }
 
-// Ask sends the page that asks, if r was refused with err only for want of a confirmation. The status is that of a
+// Ask sends the page that asks for confirmation, if r was refused with err only for want of a confirmation. The status is that of a
 // refusal, since nothing was done. Ask returns err if it has not responded.
 func Ask(w http.ResponseWriter, r *http.Request, err error) error {
 	if !needsQuestion(r, err) || !strings.Contains(r.Header.Get("Accept"), "text/html") {
@@ -64,7 +64,7 @@ func needsQuestion(r *http.Request, err error) bool {
 	return errors.Is(err, errUnconfirmed) && questions[r.URL.Path] != ""
 }
 
-// IsAnswer reports whether r comes from the button of the page that asks. Its form must have been parsed.
+// IsAnswer reports whether r comes from the button of the page that Ask sends. Its form must have been parsed.
 func IsAnswer(r *http.Request) bool { return r.PostForm.Has("confirmed") }
 
 // SendResult responds to the button with a page that says what was done.
