@@ -18,14 +18,14 @@ import (
 	"weedd/daemon/tests/warnings"
 )
 
-func withMetadata(i int, cfg *config.Config) { cfg.Name = fmt.Sprint("store-", i) }
+func withNames(i int, cfg *config.Config) { cfg.Name = fmt.Sprint("store-", i) }
 
-func withoutMetadata(int, *config.Config) {}
+func withoutNames(int, *config.Config) {}
 
-// withAndWithoutMetadata runs a test on two clusters.
-func withAndWithoutMetadata(t *testing.T, test func(t *testing.T, naming func(int, *config.Config))) {
+// withAndWithoutNames runs a test on two clusters.
+func withAndWithoutNames(t *testing.T, test func(t *testing.T, naming func(int, *config.Config))) {
 	t.Parallel()
-	for name, naming := range map[string]func(int, *config.Config){"names": withMetadata, "no names": withoutMetadata} {
+	for name, naming := range map[string]func(int, *config.Config){"names": withNames, "no names": withoutNames} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			daemontest.Run(t, func(t *testing.T) { test(t, naming) })
@@ -76,9 +76,9 @@ func wantOnlyDown(t *testing.T, c *daemontest.Cluster, down *daemontest.Node) (v
 	if !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == down.Self.ID && n.ReplacedBy == "" }) {
 		t.Errorf("the stopped volume server was replaced: %+v", v.Nodes)
 	}
-	members := c.Leader().NamesState().Members
+	members := c.Leader().MetadataState().Members
 	if len(members) != len(v.Masters) || slices.ContainsFunc(members, func(m cluster.NamesMember) bool { return !m.Voter }) {
-		t.Errorf("the names have lost a vote: %+v", members)
+		t.Errorf("the metadata has lost a vote: %+v", members)
 	}
 	return v
 }
@@ -102,7 +102,7 @@ func wantNoMasterRemoved(t *testing.T, c *daemontest.Cluster) {
 }
 
 func TestANodeAtTheAddressOfAStoppedOneReplacesNobody(t *testing.T) {
-	withAndWithoutMetadata(t, func(t *testing.T, naming func(int, *config.Config)) {
+	withAndWithoutNames(t, func(t *testing.T, naming func(int, *config.Config)) {
 		c, files := startMovable(t, 3, naming)
 		down, moved := c.Nodes[1], c.Nodes[2]
 		down.Stop()
@@ -134,7 +134,7 @@ func TestANodeAtTheAddressOfAStoppedOneReplacesNobody(t *testing.T) {
 }
 
 func TestMastersSwapAndRotateTheirAddresses(t *testing.T) {
-	withAndWithoutMetadata(t, func(t *testing.T, naming func(int, *config.Config)) {
+	withAndWithoutNames(t, func(t *testing.T, naming func(int, *config.Config)) {
 		c, files := startMovable(t, 3, naming)
 		for _, nodes := range [][]*daemontest.Node{c.Nodes[1:], c.Nodes} {
 			var addresses []string
@@ -158,7 +158,7 @@ func TestMastersSwapAndRotateTheirAddresses(t *testing.T) {
 func TestAWipedMasterSucceedsItsNameAtAnotherAddress(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 3, withMetadata)
+		c, files := startMovable(t, 3, withNames)
 		wiped := c.Nodes[2]
 		for i := range 2 {
 			old := wiped.Self.ID
@@ -183,7 +183,7 @@ func TestAWipedMasterSucceedsItsNameAtAnotherAddress(t *testing.T) {
 func TestAWipedMasterAtTheAddressOfAStoppedOneSucceedsOnlyItsName(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 5, withMetadata)
+		c, files := startMovable(t, 5, withNames)
 		down, wiped := c.Nodes[3], c.Nodes[4]
 		down.Stop()
 		wiped.Stop()
@@ -202,7 +202,7 @@ func TestAWipedMasterAtTheAddressOfAStoppedOneSucceedsOnlyItsName(t *testing.T) 
 func TestAMasterWithANewRaftDirectoryAtTheAddressOfAStoppedOneReplacesOnlyItself(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, _ := startMovable(t, 5, withoutMetadata)
+		c, _ := startMovable(t, 5, withoutNames)
 		down, damaged := c.Nodes[3], c.Nodes[4]
 		down.Stop()
 		damaged.Stop()
@@ -217,7 +217,7 @@ func TestAMasterWithANewRaftDirectoryAtTheAddressOfAStoppedOneReplacesOnlyItself
 func TestTwoRunningNodesOfOneNameAreReportedAndNeitherIsReplaced(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 3, withMetadata)
+		c, files := startMovable(t, 3, withNames)
 		first := c.Nodes[2]
 		clone := c.Add(3, fewVolumes, daemontest.WithS3, func(_ int, cfg *config.Config) { cfg.Name = first.Config.Name })
 		wantAllBack(t, c, files)
@@ -247,7 +247,7 @@ func TestTwoRunningNodesOfOneNameAreReportedAndNeitherIsReplaced(t *testing.T) {
 func TestANameMayBeAddedAndChanged(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c, files := startMovable(t, 3, withoutMetadata)
+		c, files := startMovable(t, 3, withoutNames)
 		rename := func(n *daemontest.Node, name string) {
 			n.Stop()
 			n.Config.Name = name

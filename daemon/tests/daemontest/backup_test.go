@@ -258,7 +258,7 @@ func TestABackupCopiesNothingAgainAfterCodingOrMoving(t *testing.T) {
 		h.delete(cold)
 		h.c.Nodes[slices.IndexFunc(h.c.Nodes, func(n *daemontest.Node) bool { return len(h.holders(single)) == 1 && n != h.holders(single)[0] })].Kill()
 		h.disk = faultfs.New(1)
-		h.backUp() // all of it from shards, some of which are away
+		h.backUp() // all of it from shards, some of which are on a host that is down
 	})
 }
 
@@ -298,7 +298,7 @@ func TestABackupOfSeaweedFSsShardsAddsOnlyTombstones(t *testing.T) {
 		c.Nodes[2].Kill()
 		h.delete(codedFiles[1])
 		if r := h.backUp(); r.Added == 0 || r.Added > 500 {
-			t.Errorf("a deletion while a host is away added %d bytes", r.Added)
+			t.Errorf("a deletion while a host is down added %d bytes", r.Added)
 		}
 	})
 }

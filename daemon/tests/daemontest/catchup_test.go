@@ -39,8 +39,8 @@ func wantWholeNow(c *daemontest.Cluster) {
 			c.T.Error(why)
 		}
 	}
-	if metadata := c.Leader().NamesState(); !metadata.IsWhole() {
-		c.T.Errorf("the names: %+v", metadata)
+	if state := c.Leader().MetadataState(); !state.IsWhole() {
+		c.T.Errorf("the metadata: %+v", state)
 	}
 }
 

@@ -50,8 +50,8 @@ func overShards(t *testing.T, repairAfter time.Duration) (c *daemontest.Cluster,
 }
 
 // A volume whose shards are spread over nodes can be found, read and deleted from at
-// every node. This works with one node away, which learns of the deletions later. With
-// two nodes away, its files are not reported as missing.
+// every node. This works with one node down, which learns of the deletions later. With
+// two nodes down, its files are not reported as missing.
 func TestShardsSpreadOverNodes(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -83,7 +83,7 @@ func TestShardsSpreadOverNodes(t *testing.T) {
 				wantRead(t, n, fid, content[fid])
 			}
 		}
-		c.Await("status tells of the shards that are away", func() error {
+		c.Await("status tells of the shards that are unreachable", func() error {
 			v, err := c.View()
 			if !strings.Contains(fmt.Sprint(v.Problems), "4 of its 14 shards are missing") {
 				return fmt.Errorf("%v, %v", v.Problems, err)
@@ -101,7 +101,7 @@ func TestShardsSpreadOverNodes(t *testing.T) {
 			wantStatus(t, n, http.MethodGet, codedFiles[0], http.StatusNotFound, "")
 			wantRead(t, n, codedFiles[1], content[codedFiles[1]])
 		}
-		c.Await("the node that was away has journalled the deletion", func() error {
+		c.Await("the node that was down has journalled the deletion", func() error {
 			if b, err := os.ReadFile(filepath.Join(dirs[2], "30.ecj")); err != nil || !bytes.HasPrefix(b, []byte{7: 1}) {
 				return fmt.Errorf("%x, %v", b, err)
 			}

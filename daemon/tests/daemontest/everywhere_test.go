@@ -49,14 +49,14 @@ func TestWhatAnOperationAnsweredHoldsAtEveryNode(t *testing.T) {
 			t.Errorf("away: %q; %s and %s are", away, gone.Self.MasterHTTP, gone.Self.VolumeHTTP)
 		}
 		if took := time.Since(began); took >= leader.Config.Limits.Hold {
-			t.Errorf("a node that is away was waited for for %v", took)
+			t.Errorf("a node that is down was waited for for %v", took)
 		}
 		o.isGone(fid)
 		// A master waits only 2 s for the leader's decisions. TCP retransmits them 1.4 and 3 s after
 		// the cut, so the cut ends shortly before the latter.
 		time.Sleep(time.Until(began.Add(2700 * time.Millisecond)))
 		gone.Reconnect()
-		c.Await("the node that was away hears the leader", func() error {
+		c.Await("the node that was down hears the leader", func() error {
 			var raft struct {
 				Contact string `json:"last_contact"`
 			}

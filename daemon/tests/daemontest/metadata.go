@@ -12,15 +12,15 @@ import (
 // WithS3 gives a master the section [s3].
 func WithS3(_ int, cfg *config.Config) { cfg.S3.HTTP = config.Listen{Port: config.DefaultS3Port} }
 
-// Metadata returns the names of S3 as this master's gateway has them.
+// Metadata returns the metadata of S3 as this master's gateway has it.
 func (n *Node) Metadata() metadata.Store { return n.process.Daemon().Store() }
 
-// NamesState returns the state of the names as this master finds it.
-func (n *Node) NamesState() cluster.NamesState {
+// MetadataState returns the state of the metadata as this master finds it.
+func (n *Node) MetadataState() cluster.NamesState {
 	return n.process.Daemon().Metadata().State(context.Background())
 }
 
-// AwaitMetadata waits until the names are open at every running master, and have exactly those as
+// AwaitMetadata waits until the metadata is open at every running master, and has exactly those as
 // members that vote and are current.
 func (c *Cluster) AwaitMetadata() (s cluster.NamesState) {
 	c.T.Helper()
@@ -31,8 +31,8 @@ func (c *Cluster) AwaitMetadata() (s cluster.NamesState) {
 		}
 	}
 	for _, n := range masters {
-		c.Await("the names are whole", func() error {
-			s = n.NamesState()
+		c.Await("the metadata is whole", func() error {
+			s = n.MetadataState()
 			if s.Phase != cluster.NamesOpen || !s.IsWhole() || len(s.Members) != len(masters) {
 				return fmt.Errorf("%+v", s)
 			}
@@ -42,7 +42,7 @@ func (c *Cluster) AwaitMetadata() (s cluster.NamesState) {
 	return s
 }
 
-// MetadataRows returns the keys and values of all rows of this master's names, one after the other.
+// MetadataRows returns the keys and values of all rows of this master's metadata, one after the other.
 func (n *Node) MetadataRows() (all []byte, _ error) {
 	rows, err := n.process.Daemon().Metadata().Snapshot(context.Background())
 	if err != nil {

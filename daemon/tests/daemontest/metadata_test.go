@@ -85,8 +85,8 @@ func metadataSummary(t *testing.T, n *daemontest.Node) metadata.Summary {
 // awaitMetadataPhase waits until a master shows a phase, and a reason that has all the texts.
 func awaitMetadataPhase(c *daemontest.Cluster, n *daemontest.Node, phase cluster.NamesPhase, says ...string) {
 	c.T.Helper()
-	c.Await(fmt.Sprintf("the names are %s and say %q", phase, says), func() error {
-		s := n.NamesState()
+	c.Await(fmt.Sprintf("the metadata is %s and says %q", phase, says), func() error {
+		s := n.MetadataState()
 		if s.Phase != phase || slices.ContainsFunc(says, func(text string) bool { return !strings.Contains(s.WaitsFor, text) }) {
 			return fmt.Errorf("%+v", s)
 		}
@@ -109,13 +109,13 @@ func metadataFiles(n *daemontest.Node, pattern string) []string {
 	return found
 }
 
-// damageMetadataLog changes a text wherever the log of the names has it.
+// damageMetadataLog changes a text wherever the log of the metadata has it.
 func damageMetadataLog(t *testing.T, n *daemontest.Node, text string) {
 	t.Helper()
 	changeMetadataLog(t, n, func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(text), []byte(strings.ToUpper(text))) })
 }
 
-// changeMetadataLog changes both files of the log of the names.
+// changeMetadataLog changes both files of the log of the metadata.
 func changeMetadataLog(t *testing.T, n *daemontest.Node, change func([]byte) []byte) {
 	t.Helper()
 	for _, name := range []string{"raft.db", "journal"} {
@@ -167,7 +167,7 @@ func submitFile(c *daemontest.Cluster, n *daemontest.Node) volume.Key {
 	return id.Key
 }
 
-func TestOneMasterFoundsTheNamesOnce(t *testing.T) {
+func TestOneMasterFoundsTheMetadataOnce(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
@@ -175,7 +175,7 @@ func TestOneMasterFoundsTheNamesOnce(t *testing.T) {
 		createBucket(t, n, "first") // waits for the founding
 		founded := c.AwaitMetadata()
 		if v, err := c.View(); err != nil || v.Oldest.Protocol != cluster.JournalVersion {
-			t.Errorf("status does not say that the way back has ended: %+v, %v", v.Oldest, err)
+			t.Errorf("status does not say that a downgrade is ruled out: %+v, %v", v.Oldest, err)
 		}
 		n.Stop()
 		n.Start()
@@ -187,18 +187,18 @@ func TestOneMasterFoundsTheNamesOnce(t *testing.T) {
 }
 
 // S3 is turned on in a running cluster, one master at a time. Then masters stop, come and go.
-func TestTheNamesFollowTheMasters(t *testing.T) {
+func TestTheMetadataFollowsTheMasters(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3)
 		began := time.Now()
-		if _, err := listBuckets(t, c.Nodes[0]); !errors.Is(err, volume.ErrBadRequest) || time.Since(began) > 0 || c.Nodes[0].NamesState().Phase != cluster.NamesOff {
+		if _, err := listBuckets(t, c.Nodes[0]); !errors.Is(err, volume.ErrBadRequest) || time.Since(began) > 0 || c.Nodes[0].MetadataState().Phase != cluster.NamesOff {
 			t.Errorf("without S3: %v after %v", err, time.Since(began))
 		}
 		for i, n := range c.Nodes {
 			for _, n := range c.Nodes {
 				if _, err := os.Stat(filepath.Join(n.Config.Data, "names")); !errors.Is(err, fs.ErrNotExist) {
-					t.Fatalf("a directory of names while %d masters have [s3]: %v", i, err)
+					t.Fatalf("a directory of metadata while %d masters have [s3]: %v", i, err)
 				}
 			}
 			n.Stop()
@@ -215,7 +215,7 @@ func TestTheNamesFollowTheMasters(t *testing.T) {
 		lead := c.Nodes[slices.IndexFunc(c.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == s.Leader })]
 		lead.Stop()
 		other := c.Nodes[slices.IndexFunc(c.Nodes, (*daemontest.Node).Running)]
-		if s := other.NamesState(); s.Leader == "" || s.IsWhole() {
+		if s := other.MetadataState(); s.Leader == "" || s.IsWhole() {
 			t.Errorf("right after the leader's planned stop: %+v", s)
 		}
 		c.Expect("a master does not answer")
@@ -227,7 +227,7 @@ func TestTheNamesFollowTheMasters(t *testing.T) {
 		c.AwaitMetadata()
 		wantBuckets(t, c, "first")
 
-		// Two of four go. Had the names kept them, they would have no majority now.
+		// Two of four go. Had the metadata's group kept them, it would have no majority now.
 		for _, gone := range c.Nodes[:2] {
 			gone.Kill()
 			c.Await("a master is removed", func() error { return removeMaster(c, gone) })
@@ -238,7 +238,7 @@ func TestTheNamesFollowTheMasters(t *testing.T) {
 	})
 }
 
-func TestAMasterThatLostItsNamesComesBackByItself(t *testing.T) {
+func TestAMasterThatLostItsMetadataComesBackByItself(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
@@ -263,15 +263,15 @@ func TestAMasterThatLostItsNamesComesBackByItself(t *testing.T) {
 			}
 		}
 		if len(metadataFiles(c.Nodes[1], "*/member.damaged-*")) != 1 {
-			t.Errorf("the damaged names were not set aside: %q", metadataFiles(c.Nodes[1], "*/*"))
+			t.Errorf("the damaged metadata was not set aside: %q", metadataFiles(c.Nodes[1], "*/*"))
 		}
 		c.Nodes[0].Kill() // two that have come back are a majority
 		wantBuckets(t, c, "first-bucket")
 	})
 }
 
-// Rule N11. The names of one master cannot be opened, so the store does not open either.
-func TestNamesThatCannotBeOpenedStopNothingElse(t *testing.T) {
+// Rule N11. The metadata of one master cannot be opened, so the store does not open either.
+func TestMetadataThatCannotBeOpenedStopsNothingElse(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.New(t)
@@ -286,7 +286,7 @@ func TestNamesThatCannotBeOpenedStopNothingElse(t *testing.T) {
 		n := c.Nodes[0]
 		submitFile(c, n)
 		c.Await("the founding has failed, and is repeated", func() error {
-			if s := n.NamesState(); s.Phase != cluster.NamesFounding || s.Founding < 2 || !strings.Contains(s.Members[0].Error, "not a directory") {
+			if s := n.MetadataState(); s.Phase != cluster.NamesFounding || s.Founding < 2 || !strings.Contains(s.Members[0].Error, "not a directory") {
 				return fmt.Errorf("%+v", s)
 			}
 			return nil
@@ -323,7 +323,7 @@ func TestAStoreThatNeverOpenedIsFoundedAgain(t *testing.T) {
 		loseDirs(t, others[0], "names")
 		var first cluster.NamesState
 		c.Await("two masters vote", func() error {
-			first = founder.NamesState()
+			first = founder.MetadataState()
 			if len(slices.DeleteFunc(slices.Clone(first.Members), func(m cluster.NamesMember) bool { return !m.Voter })) != 2 {
 				return fmt.Errorf("%+v", first)
 			}
@@ -348,9 +348,9 @@ func TestAStoreThatNeverOpenedIsFoundedAgain(t *testing.T) {
 	})
 }
 
-// Rule N10. Two masters lose their names, and the third is recovered. Later the two get their old
+// Rule N10. Two masters lose their metadata, and the third is recovered. Later the two get their old
 // directories back, which are a majority of the old founding.
-func TestTheNamesAloneAreRecovered(t *testing.T) {
+func TestTheMetadataAloneIsRecovered(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)
@@ -359,11 +359,11 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 		left, others := c.Nodes[0], c.Nodes[1:]
 		createBucket(t, left, "first")
 		c.AwaitMetadata()
-		swap := func() { // the names of the others, and those in their attics
+		swap := func() { // the metadata of the others, and that in their attics
 			for _, n := range others {
 				n.Kill()
-				metadata, attic := filepath.Join(n.Config.Data, "names"), filepath.Join(n.Config.Data, "attic")
-				if err := errors.Join(os.MkdirAll(attic, 0o700), os.Rename(metadata, metadata+".0"), os.Rename(attic, metadata), os.Rename(metadata+".0", attic)); err != nil {
+				dir, attic := filepath.Join(n.Config.Data, "names"), filepath.Join(n.Config.Data, "attic")
+				if err := errors.Join(os.MkdirAll(attic, 0o700), os.Rename(dir, dir+".0"), os.Rename(attic, dir), os.Rename(dir+".0", attic)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -371,13 +371,13 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 		swap()
 		startNodes(others...)
 		left.Kill()
-		left.Start() // its names are now only in its log
+		left.Start() // its metadata is now only in its log
 		awaitMetadataPhase(c, left, cluster.NamesOpen, "no leader", "stop "+left.Self.MasterHTTP, "weedd recover --names")
 		c.AwaitReady()
 		key := submitFile(c, left) // rule N11
 
 		left.Kill()
-		c.Await("the only master with names is not removed", func() error {
+		c.Await("the only master with metadata is not removed", func() error {
 			if err := removeMaster(c, left); err == nil {
 				t.Fatal("it was removed")
 			} else if !strings.Contains(err.Error(), "metadata of S3 has no majority") {
@@ -406,7 +406,7 @@ func TestTheNamesAloneAreRecovered(t *testing.T) {
 	})
 }
 
-func TestRecoveredNamesDoNotReplaceNamesThatWork(t *testing.T) {
+func TestRecoveredMetadataDoesNotReplaceMetadataThatWorks(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
@@ -430,7 +430,7 @@ func TestRecoveredNamesDoNotReplaceNamesThatWork(t *testing.T) {
 	})
 }
 
-// Rule N10. The other two masters return as new members, with their old names still on disk.
+// Rule N10. The other two masters return as new members, with their old metadata still on disk.
 func TestBothGroupsAreRecovered(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -461,7 +461,7 @@ func TestBothGroupsAreRecovered(t *testing.T) {
 	})
 }
 
-func TestTheOnlyMasterHasDamagedNames(t *testing.T) {
+func TestTheOnlyMasterHasDamagedMetadata(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
@@ -484,7 +484,7 @@ func TestTheOnlyMasterHasDamagedNames(t *testing.T) {
 }
 
 // Rule N10.
-func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
+func TestLostMetadataIsNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
@@ -511,7 +511,7 @@ func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 		if s := c.AwaitMetadata(); s.Store == founded.Store || !slices.Equal(s.Leftovers, []string{collection}) {
 			t.Errorf("the old blobs must be left over, where the new store does not sweep: %+v", s)
 		}
-		if status, answer, err := n.Master("POST", "/col/delete?collection="+collection); err != nil || status >= 300 || len(n.NamesState().Leftovers) > 0 {
+		if status, answer, err := n.Master("POST", "/col/delete?collection="+collection); err != nil || status >= 300 || len(n.MetadataState().Leftovers) > 0 {
 			t.Errorf("delete the old collection: %d %s, %v", status, answer, err)
 		}
 		createBucket(t, n, "second")
@@ -521,9 +521,9 @@ func TestLostNamesAreNotFoundedAgainUntilTheOperatorSaysSo(t *testing.T) {
 	})
 }
 
-// The catalog is lost, but the names are not. A new store would hide them. They are recovered
+// The catalog is lost, but the metadata is not. A new store would hide it. It is recovered
 // before the new catalog knows of any key (rule N10).
-func TestNamesOutliveATakeover(t *testing.T) {
+func TestMetadataOutlivesATakeover(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)

@@ -38,7 +38,7 @@ func (h *s3BackupHost) wantSalvaged(target, want string) {
 	h.wantObject("/salvaged"+target, want)
 }
 
-// saveMetadata copies the names of a master that does not run. The result puts them back.
+// saveMetadata copies the metadata of a master that does not run. The result puts it back.
 func saveMetadata(t *testing.T, n *daemontest.Node) (restore func()) {
 	dir, saved := filepath.Join(n.Config.Data, "names"), filepath.Join(daemontest.TempDir(t), "saved")
 	if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
@@ -52,11 +52,11 @@ func saveMetadata(t *testing.T, n *daemontest.Node) (restore func()) {
 }
 
 func awaitMetadataLeader(t *testing.T, c *daemontest.Cluster, n *daemontest.Node) {
-	c.Await("the names have a leader", func() error { _, err := listBuckets(t, n); return err })
+	c.Await("the metadata has a leader", func() error { _, err := listBuckets(t, n); return err })
 }
 
-// Rule N15. One master's names go back in time, and elect a leader with a master that was behind.
-func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
+// Rule N15. One master's metadata is rolled back, and that master elects a leader with one that was behind.
+func TestMetadataThatARestoredMasterHasLostIsReportedAndSpared(t *testing.T) {
 	t.Parallel()
 	for _, sameTerm := range []bool{false, true} {
 		daemontest.Run(t, func(t *testing.T) {
@@ -122,8 +122,8 @@ func TestNamesThatARestoredMasterHasLostAreReportedAndSpared(t *testing.T) {
 	}
 }
 
-// A sole master has one object in a backup and a newer one. Whatever befalls its names, the status leads to both.
-func TestTheAdviceForLostNamesBringsTheObjectsBack(t *testing.T) {
+// A sole master has one object in a backup and a newer one. Whatever befalls its metadata, the status leads to both.
+func TestTheAdviceForLostMetadataBringsTheObjectsBack(t *testing.T) {
 	t.Parallel()
 	zeroFirstPages := func(t *testing.T, n *daemontest.Node) {
 		changeMetadataLog(t, n, func(b []byte) []byte { clear(b[:16<<10]); return b })
@@ -191,7 +191,7 @@ func TestTheAdviceAfterATakeoverBringsTheObjectsBack(t *testing.T) {
 
 // The intact master has the later term, and wins the election when it returns. So the two others stop, and
 // what they have taken meanwhile is the loss.
-func TestNamesOfTwoMastersThatLoseAnElectionAreReported(t *testing.T) {
+func TestMetadataOfTwoMastersThatLoseAnElectionIsReported(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)

@@ -13,7 +13,7 @@ import (
 )
 
 // Rule N10. A master is recovered and fails again, so another is recovered. The first then returns as the
-// help says: without its catalog, but with its names.
+// help says: without its catalog, but with its metadata.
 func TestTwoRecoveredMastersDoNotShareAFounding(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -37,8 +37,8 @@ func TestTwoRecoveredMastersDoNotShareAFounding(t *testing.T) {
 	})
 }
 
-// The volumes are taken over before the names are recovered, so for a while their collection has no store.
-func TestObjectsOfNamesThatWaitForARecoveryCannotBeDeleted(t *testing.T) {
+// The volumes are taken over before the metadata is recovered, so for a while their collection has no store.
+func TestObjectsWhoseMetadataWaitsForARecoveryCannotBeDeleted(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)

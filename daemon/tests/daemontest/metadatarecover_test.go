@@ -34,7 +34,7 @@ func typeRecover(t *testing.T, n *daemontest.Node, flags string, wantExit int, s
 	return out.Text()
 }
 
-func TestTheFlagsOfRecoverForTheNames(t *testing.T) {
+func TestTheFlagsOfRecoverForTheMetadata(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 1, daemontest.WithS3)
@@ -63,8 +63,8 @@ func TestTheFlagsOfRecoverForTheNames(t *testing.T) {
 	})
 }
 
-// One master misses a bucket, and then another loses its names. The first is recovered by mistake.
-func TestRecoveredNamesDoNotReplaceNewerOnes(t *testing.T) {
+// One master misses a bucket, and then another loses its metadata. The first is recovered by mistake.
+func TestRecoveredMetadataDoesNotReplaceNewerMetadata(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
@@ -78,7 +78,7 @@ func TestRecoveredNamesDoNotReplaceNewerOnes(t *testing.T) {
 		loseDirs(t, lost, "names")
 		lost.Start()
 		awaitMetadataPhase(c, lost, cluster.NamesOpen, "no leader", "stop "+newest.Self.MasterHTTP)
-		for range 4 { // a repetition does not make the names look newer
+		for range 4 { // a repetition does not make the metadata look newer
 			recoverNode(t, lagging, daemon.RecoverOptions{MetadataOnly: true})
 		}
 		lagging.Start()

@@ -30,7 +30,7 @@ func fillMetadataLog(t *testing.T, n *daemontest.Node, bucket string) {
 // damageMetadataTable changes a byte of a table, and requests a scrub.
 func damageMetadataTable(t *testing.T, c *daemontest.Cluster, n *daemontest.Node) {
 	t.Helper()
-	c.Await("the names have a checkpoint", func() error {
+	c.Await("the metadata has a checkpoint", func() error {
 		if len(metadataFiles(n, "*/member/checkpoints/*[0-9]")) == 0 {
 			return fmt.Errorf("there is %q", metadataFiles(n, "*/member/*/*"))
 		}
@@ -51,7 +51,7 @@ func damageMetadataTable(t *testing.T, c *daemontest.Cluster, n *daemontest.Node
 	}
 }
 
-func TestAMasterGetsTheNamesAnewAfterTheScrubHasFoundDamage(t *testing.T) {
+func TestAMasterGetsTheMetadataAnewAfterTheScrubHasFoundDamage(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		d := s3Desk{daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)}
@@ -72,7 +72,7 @@ func TestAMasterGetsTheNamesAnewAfterTheScrubHasFoundDamage(t *testing.T) {
 	})
 }
 
-func TestTheOnlyMasterIsToldOfDamageInItsNames(t *testing.T) {
+func TestTheOnlyMasterIsToldOfDamageInItsMetadata(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		l := startBlobLab(t, oneFullNode, singleCopies)

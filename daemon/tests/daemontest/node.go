@@ -191,7 +191,7 @@ func (n *Node) setLinks(l faultnet.Link) {
 	}
 }
 
-// expectUnreachable declares what a killed or isolated node explains. It may stay away, so later
+// expectUnreachable declares what a killed or isolated node explains. It may stay down, so later
 // planned stops may find nobody to take over.
 func (c *Cluster) expectUnreachable() {
 	c.Expect(slices.Concat(warnings.Unreachable, warnings.HandOverFailed)...)

@@ -77,8 +77,8 @@ func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 	})
 }
 
-// 0.4.0 wrote the node in s3.tar.gz, and the backup beside it. Its names are in the journal. It has encryption with a
-// made-up key, a disabled access key, a web site, and a paused webhook with a backlog.
+// 0.4.0 wrote the node in s3.tar.gz, and the backup beside it. Its metadata is in the journal. It has a
+// made-up encryption key, a disabled key, a web site, and a paused webhook with a backlog.
 func TestTheStoreOfS3OfAReleaseOpensWholeAndItsBackupIsRestored(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		dir := unpack(t, "s3.tar.gz")

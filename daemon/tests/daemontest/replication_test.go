@@ -17,7 +17,7 @@ import (
 
 // Files get more copies, copies elsewhere, and fewer copies, while they are written,
 // replaced, read and deleted at every node. No request fails. New files follow the new
-// setting, and so do the files on disk, even on a node that was away.
+// setting, and so do the files on disk, even on a node that was down.
 func TestTheReplicationOfACollectionIsChangedUnderLoad(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-// AddS3Key waits for the names, and adds a key that may create buckets.
+// AddS3Key waits for the metadata, and adds a key that may create buckets.
 func (c *Cluster) AddS3Key(name string) signature.Signer {
 	c.T.Helper()
 	c.AwaitMetadata()

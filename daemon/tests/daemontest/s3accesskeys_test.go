@@ -31,7 +31,7 @@ func (h *s3BackupHost) addAccessKey(id string) signature.Signer {
 	return signature.Signer{AccessKey: id, Secret: "secret-of-" + id}
 }
 
-// withoutMetadataLeader runs f while the leader of the names is dead. f gets a function for commands of weedd s3.
+// withoutMetadataLeader runs f while the leader of the metadata is dead. f gets a function for commands of weedd s3.
 func (h *s3BackupHost) withoutMetadataLeader(f func(admin func(args string, says ...string))) {
 	leader := h.metadataLeader()
 	leader.Kill()

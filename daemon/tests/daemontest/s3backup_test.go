@@ -351,7 +351,7 @@ func TestABackupSaysWhatItLacksOfS3(t *testing.T) {
 		h.fill()
 		h.backUp()
 
-		// The names are damaged, and the next backup repairs them.
+		// The metadata is damaged, and the next backup repairs it.
 		h.damage("/b/names/", func(b []byte) { b[len(b)/2] ^= 1 })
 		h.run(3, "backup check /b", "names/", "backup 1 has lost")
 		h.backUp()
@@ -370,7 +370,7 @@ func TestABackupSaysWhatItLacksOfS3(t *testing.T) {
 		h.run(0, h.backupLine()+" --verify", "repaired 1")
 		h.restore(0, "s3://photos/2026/cat.jpg")
 
-		// The cluster itself has a name without a blob.
+		// The cluster itself has an object without a blob.
 		blob := metadata.Blob{ID: volume.FileID{Volume: 999, Key: 1 << 50, Cookie: 1}, Size: 1}
 		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, PutObject: &metadata.PutObject{Key: "hollow", Content: metadata.Content{Blobs: []metadata.Blob{blob}}}})
 		h.run(3, h.backupLine(), "missing from S3: the bytes of 1 object (s3://photos/hollow)", "incomplete: it lacks 1 object")
@@ -447,7 +447,7 @@ func (h *s3BackupHost) backUpWithFaults(at string, times int64) (exit int, said 
 	return out.Exit, out.Text()
 }
 
-func TestABackupSavesTheVolumesIfTheNamesCannotBeRead(t *testing.T) {
+func TestABackupSavesTheVolumesIfTheMetadataCannotBeRead(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/a", "one")

@@ -8,8 +8,8 @@ import (
 	"weedd/volume"
 )
 
-// The timer goes on after names were lost. Its backups must not take the place of the one that has them.
-func TestABackupAfterALossOfNamesHidesNoEarlierOne(t *testing.T) {
+// The timer goes on after the metadata was lost. Its backups must not take the place of the one that has the metadata.
+func TestABackupAfterALossOfMetadataHidesNoEarlierOne(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		n := h.node()

@@ -44,7 +44,7 @@ func (h *s3BackupHost) runFormats() map[string]string {
 	return formats
 }
 
-func TestSealedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
+func TestEncryptedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		a, b := daemontest.KeyA.ID().String(), daemontest.KeyB.ID().String()
 		h := newS3BackupHost(t, 1)
@@ -126,7 +126,7 @@ func (h *s3BackupHost) loseMasters() {
 	h.c.AwaitWhole()
 }
 
-func TestSealedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
+func TestEncryptedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1)
 		want := map[string]string{"photos/plain": "plain", "photos/older": "sealed with the first key", "photos/large": numbered(1<<20 + 65_536)}
@@ -156,8 +156,8 @@ func TestSealedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
 	})
 }
 
-// The backup is older than the key, so it is the way back.
-func TestARestoreGoesOnAfterWhatALostKeyHasSealed(t *testing.T) {
+// The backup is older than the key, so it can bring the objects back.
+func TestARestoreGoesOnAfterWhatALostKeyHasEncrypted(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1, declaring(rootWith("declared-before-encryption")))
 		h.s3("PUT", "/photos/deleted", "deleted")

@@ -120,7 +120,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 			t.Errorf("the bucket has the rules %+v", rules)
 		}
 
-		// The names are given up, and a backup of the empty store is made.
+		// The metadata is given up, and a backup of the empty store is made.
 		n := h.node()
 		n.Stop()
 		typeRecover(t, n, "--names --empty-names --yes", 0)

@@ -143,7 +143,7 @@ func (l *blobLab) weedd(line string) (exit int, stdout, stderr string) {
 	return out.Exit, out.Stdout, out.Stderr
 }
 
-// awaitCounts waits until weedd s3 check finds that many blobs with a name, that many young ones, and no others.
+// awaitCounts waits until weedd s3 check finds that many blobs that an object refers to, that many young ones, and no others.
 func (l *blobLab) awaitCounts(named, young int64) {
 	l.t.Helper()
 	l.Await("the check finds what it should", func() error {
@@ -180,7 +180,7 @@ func (l *blobLab) holders(id volume.ID) []*daemontest.Node {
 	return slices.DeleteFunc(slices.Clone(l.Nodes), func(n *daemontest.Node) bool { return copyOf(n, id) == "" })
 }
 
-func TestEveryBlobWithoutANameIsGoneAfterTwoDays(t *testing.T) {
+func TestEveryBlobThatNoObjectRefersToIsGoneAfterTwoDays(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		l := startBlobLab(t, threeFullNodes)

@@ -238,7 +238,7 @@ func TestTheAuditLogNamesTheAdminKey(t *testing.T) {
 	})
 }
 
-func TestSigningInKeepsTheWayBack(t *testing.T) {
+func TestSigningInRulesOutNoDowngrade(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		wantNoSession := func(when string) {

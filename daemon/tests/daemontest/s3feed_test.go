@@ -15,7 +15,7 @@ import (
 	"weedd/daemon/tests/daemontest"
 )
 
-func TestEventsOutliveTheLeaderOfTheNames(t *testing.T) {
+func TestEventsOutliveTheLeaderOfTheMetadata(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)

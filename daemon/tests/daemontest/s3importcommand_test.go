@@ -163,7 +163,7 @@ func TestAnImportLeavesOtherBucketsAloneAndCanBeUndone(t *testing.T) {
 	})
 }
 
-func TestOnlyARealImportEndsTheWayBack(t *testing.T) {
+func TestOnlyARealImportRulesOutADowngrade(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		m := newMove(t, newStoreOfFirstVersion(t, 1))
 		m.upgrade()

@@ -191,7 +191,7 @@ func TestAnImportThatABackupBringsBackDeletesNothing(t *testing.T) {
 	})
 }
 
-// Rule N12. The names lose the finish of an import, and the write of a client after it.
+// Rule N12. The metadata loses the finish of an import, and the write of a client after it.
 func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 	for _, way := range []string{"a recovery", "a snapshot", "a snapshot of the same term"} {
 		t.Run(way, func(t *testing.T) {

@@ -176,7 +176,7 @@ func TestTheBadDaysOfAKey(t *testing.T) {
 		d.AwaitMetadata()
 		d.await("weedd status", 1, "lack the encryption key "+a+": "+late.Self.MasterHTTP+" has "+b)
 		awaitBalancer(d.Cluster, late, http.StatusServiceUnavailable, 1)
-		wantS3Status(t, late, app, "GET /photos/new", http.StatusServiceUnavailable) // the secret is sealed with the older key
+		wantS3Status(t, late, app, "GET /photos/new", http.StatusServiceUnavailable) // the secret is encrypted with the older key
 
 		for _, n := range d.Nodes {
 			n.SetEncryptionKeys(daemontest.KeyC, daemontest.KeyB)
@@ -240,7 +240,7 @@ func TestNoFileOfAMasterHoldsASecretOnceEncryptionIsOn(t *testing.T) {
 		d.want("weedd s3 key remove declared", 0)
 		d.Expect("a declared secret has no effect")
 		restartDeclaring(d.Cluster, 0, keys[3])
-		wantS3Status(t, n, keys[3], "GET /", http.StatusForbidden) // a sealed declaration, too, is applied once
+		wantS3Status(t, n, keys[3], "GET /", http.StatusForbidden) // an encrypted declaration, too, is applied once
 
 		n.Stop()
 		keys = append(keys, signerOf("shop", "the-secret-of-a-declaration"))
@@ -262,7 +262,7 @@ func TestNoFileOfAMasterHoldsASecretOnceEncryptionIsOn(t *testing.T) {
 	})
 }
 
-// The catalog is lost, then the names, and in the end the key itself.
+// The catalog is lost, then the metadata, and in the end the key itself.
 func TestNoRecoveryTurnsEncryptionOff(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {

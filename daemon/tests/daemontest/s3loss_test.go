@@ -107,7 +107,7 @@ func TestACompactionHidesNoDamagedBlob(t *testing.T) {
 			}
 			return nil
 		})
-		time.Sleep(20 * time.Second) // the names check the new generation
+		time.Sleep(20 * time.Second) // the blobs are checked in the new generation
 		d.awaitUnhealthy("lack of 1 piece ")
 	})
 }

@@ -198,7 +198,7 @@ func runMarkerLab(t *testing.T, keys ...daemontest.EncryptionKey) *markerLab {
 	return l
 }
 
-func TestNoFileOfASealedStoreHasItsBytesOrSecrets(t *testing.T) {
+func TestNoFileOfAnEncryptedStoreHasItsBytesOrSecrets(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		l := runMarkerLab(t, daemontest.KeyA)
 		l.wantNothing()
@@ -226,7 +226,7 @@ func TestAPlainStoreShowsItsBytesUntilItIsResealedAndCompacted(t *testing.T) {
 		l.awaitOnlyKey(daemontest.KeyA)
 		l.admin(0, "compact")
 		l.searchNodes()
-		delete(l.found, "secret in journal") // the log of the names
+		delete(l.found, "secret in journal") // the log of the metadata
 		delete(l.found, "secret in .db")
 		delete(l.found, "secret in .sst")
 		l.wantNothing()

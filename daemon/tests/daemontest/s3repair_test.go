@@ -167,7 +167,7 @@ func TestARepairTakesEachObjectFromAnyEarlierBackup(t *testing.T) {
 	})
 }
 
-// Names that have gone back in time have such objects, too.
+// Metadata that was rolled back has such objects, too.
 func TestARepairFindsAnObjectThatTheNewestBackupDoesNotName(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)

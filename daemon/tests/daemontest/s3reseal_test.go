@@ -49,7 +49,7 @@ func (c tappedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// awaitOnlyKey waits until all that is stored, garbage included, is sealed with one key.
+// awaitOnlyKey waits until all that is stored, garbage included, is encrypted with one key.
 func (h *s3BackupHost) awaitOnlyKey(key daemontest.EncryptionKey) {
 	h.t.Helper()
 	h.c.Await("only one key is in use", func() error {
@@ -107,7 +107,7 @@ func TestResealingChangesNothingThatAClientSees(t *testing.T) {
 }
 
 func (h *s3BackupHost) metadataLeader() *daemontest.Node {
-	leader := h.node().NamesState().Leader
+	leader := h.node().MetadataState().Leader
 	return h.c.Nodes[slices.IndexFunc(h.c.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == leader })]
 }
 

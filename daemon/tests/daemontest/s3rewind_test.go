@@ -76,7 +76,7 @@ func TestTheDayAfterABadSync(t *testing.T) {
 		h.wantObject("/photos/2026x", "ransom")
 		h.run(0, apply, "nothing to change")
 
-		// The undo is interrupted, and is repeated while the first master is away.
+		// The undo is interrupted, and is repeated while the first master is down.
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {

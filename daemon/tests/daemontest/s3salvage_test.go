@@ -47,7 +47,7 @@ func (h *s3BackupHost) salvage(wantExit int, args string, says ...string) string
 	return h.run(wantExit, "s3 salvage --master "+h.node().Self.MasterHTTP+" "+args, says...)
 }
 
-// giveUpMetadata loses the names of all masters, and founds another store.
+// giveUpMetadata loses the metadata of all masters, and founds another store.
 func (h *s3BackupHost) giveUpMetadata() {
 	h.c.Expect(warnings.StateLost...)
 	for _, n := range h.c.Nodes {
@@ -136,7 +136,7 @@ func TestObjectsAreSalvagedFromTheDisksAlone(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		h.s3("PUT", "/photos/gap?uploadId="+h.beginUpload("/photos/gap")+"&partNumber=2", "no first part")
-		h.salvage(0, "--dry-run", "0 objects without metadata") // the names know garbage and open uploads
+		h.salvage(0, "--dry-run", "0 objects without metadata") // the metadata knows garbage and open uploads
 
 		h.giveUpMetadata()
 		h.s3("PUT", "/photos", "")
@@ -192,8 +192,8 @@ func TestObjectsAreSalvagedFromTheDisksAlone(t *testing.T) {
 	})
 }
 
-// The names of the present store are older than its blobs. Those are in shards, of which a host is down.
-func TestASalvageSkipsWhatTheNamesKnow(t *testing.T) {
+// The metadata of the present store is older than its blobs. Those are in shards, of which a host is down.
+func TestASalvageSkipsWhatTheMetadataKnows(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newSalvageHost(t, 3, twoCopies)
 		h.c.Expect(warnings.StateLost...)

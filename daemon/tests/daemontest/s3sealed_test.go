@@ -27,7 +27,7 @@ func (l *blobLab) entryOf(id volume.ID) volume.Entry {
 	return volume.Entry{}
 }
 
-func TestSealedAndPlainObjectsShareAVolumeThroughItsLife(t *testing.T) {
+func TestEncryptedAndPlainObjectsShareAVolumeThroughItsLife(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		l := startBlobLab(t, threeFullNodes, func(cfg *config.Config) {

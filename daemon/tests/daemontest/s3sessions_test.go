@@ -69,7 +69,7 @@ func TestSessionsAtEveryMaster(t *testing.T) {
 		h.admin(0, "key enable app")
 		h.wantEverywhere(session, http.StatusForbidden, "its key was disabled")
 
-		// Neither a sealed secret nor the loss of the provider and of the leader ends a session.
+		// Neither an encrypted secret nor the loss of the provider and of the leader ends a session.
 		session = h.exchange(h.c.Nodes[2], token, http.StatusOK)
 		h.backUp()
 		h.c.Encrypt(daemontest.KeyA)

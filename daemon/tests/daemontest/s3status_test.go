@@ -60,7 +60,7 @@ const (
 	wholeLine = "weedd status --whole"
 )
 
-// S3 is turned on by a rolling restart, used, and hurt by one disk. Then its names lose their majority.
+// S3 is turned on by a rolling restart, used, and hurt by one disk. Then its metadata loses its majority.
 func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -83,7 +83,7 @@ func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 		d.await("weedd s3 bucket add photos --owner app", 0)
 		putPublicObject(t, d.Cluster, left, "open")
 		requestObject(t, d.Cluster, left, "PUT", "open", "replaced")
-		collection := volume.ReservedCollection(left.NamesState().Store)
+		collection := volume.ReservedCollection(left.MetadataState().Store)
 		d.await("weedd status", 0, "1 in 2 buckets, 8 B; 9 B of deleted data", collection+" (S3)", "would make objects of S3 unreadable")
 		d.await(d.AwaitProblemOfType("single-copies").Command, 0)
 		d.awaitPage(left, "/", "<dt>Objects</dt><dd>1 in 2 buckets", collection+` <span class="soft">(S3)</span>`)
@@ -134,7 +134,7 @@ func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 	})
 }
 
-// A node is ready before its names have a leader (rule N11), and the status learns of that leader later still.
+// A node is ready before its metadata has a leader (rule N11), and the status learns of that leader later still.
 func TestARestartIsNotReportedAsAnOutageOfS3(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestARestartIsNotReportedAsAnOutageOfS3(t *testing.T) {
 	})
 }
 
-func TestTheAdviceForLostNamesWorks(t *testing.T) {
+func TestTheAdviceForLostMetadataWorks(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		d := s3Desk{daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)}

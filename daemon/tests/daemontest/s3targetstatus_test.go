@@ -45,7 +45,7 @@ func TestOperatorsSeeWhatATargetLacks(t *testing.T) {
 		announceTo(t, d.Nodes[0], "open", url, 2)
 		put := func() { requestObject(t, d.Cluster, d.Running()[0], "PUT", "open", "an object") }
 		leader := func() *daemontest.Node {
-			id := d.Running()[0].NamesState().Leader
+			id := d.Running()[0].MetadataState().Leader
 			return d.Nodes[slices.IndexFunc(d.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == id })]
 		}
 		d.await("weedd status", 0, isHealthy, "webhook app: no backlog")
@@ -64,7 +64,7 @@ func TestOperatorsSeeWhatATargetLacks(t *testing.T) {
 		first.Kill()
 		for _, n := range d.Running() {
 			d.Await("the next leader reports the same age, and its own error", func() error {
-				if s := n.NamesState(); len(s.Targets) != 1 || s.Targets[0].OldestSeconds < 60 || s.Targets[0].LastError == "" {
+				if s := n.MetadataState(); len(s.Targets) != 1 || s.Targets[0].OldestSeconds < 60 || s.Targets[0].LastError == "" {
 					return fmt.Errorf("%+v", s.Targets)
 				}
 				return nil

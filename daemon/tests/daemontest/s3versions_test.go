@@ -71,7 +71,7 @@ func readPolicy(effect string) string {
 	return `{"Statement": {"Effect": "` + effect + `", "Principal": "*", "Action": "s3:GetObjectVersion", "Resource": "arn:aws:s3:::vault/*"}}`
 }
 
-func TestVersionsLocksAndPoliciesOutliveTheLeaderOfTheNames(t *testing.T) {
+func TestVersionsLocksAndPoliciesOutliveTheLeaderOfTheMetadata(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		const bypass = "X-Amz-Bypass-Governance-Retention: true"

@@ -79,7 +79,7 @@ func TestTheAdviceForAWebhookThatRejectsABucketWorks(t *testing.T) {
 	})
 }
 
-func TestTheSettingsOfAWebhookAreSealedAndRestored(t *testing.T) {
+func TestTheSettingsOfAWebhookAreEncryptedAndRestored(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		var signatures atomic.Int64
@@ -118,7 +118,7 @@ func TestTheSettingsOfAWebhookAreSealedAndRestored(t *testing.T) {
 	})
 }
 
-func TestWebhooksEndTheWayBackOnlyWhenTheyMust(t *testing.T) {
+func TestWebhooksRuleOutADowngradeOnlyWhenTheyMust(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		c := daemontest.New(t)
 		c.Protocol = 4
@@ -147,7 +147,7 @@ func TestWebhooksEndTheWayBackOnlyWhenTheyMust(t *testing.T) {
 	})
 }
 
-// tableBytes returns the bytes of the names' tables below dir. A file with two names counts once.
+// tableBytes returns the bytes of the metadata's tables below dir. A file with two names counts once.
 func tableBytes(dir string) (total int64) {
 	sizes := map[string]int64{}
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
@@ -162,7 +162,7 @@ func tableBytes(dir string) (total int64) {
 	return total
 }
 
-func TestTheRoomOfDeletedNamesReturns(t *testing.T) {
+func TestTheRoomOfDeletedMetadataReturns(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3)
 		h.admin(0, "target add app --webhook "+hookURL)

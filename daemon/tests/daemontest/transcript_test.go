@@ -168,9 +168,9 @@ func (s *stage) set(what string) {
 		s.servers["volume2"].Start()
 		s.c.AwaitReady()
 		s.c.AwaitInSync()
-		// Files deleted while it was away stay deleted.
+		// Files deleted while it was down stay deleted.
 		if status, _, err := s.servers["volume2"].Do("GET", "/"+s.p.FIDs["r"]+"_5", nil); err != nil || status != 404 {
-			t.Errorf("a file that was deleted while a copy was away: %d %v", status, err)
+			t.Errorf("a file that was deleted while a copy was down: %d %v", status, err)
 		}
 	case "wait 63 seconds":
 		s.c.Skip(63 * time.Second)

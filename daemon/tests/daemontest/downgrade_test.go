@@ -44,12 +44,12 @@ var looking = map[string]int{
 var notLooking = []string{
 	// These change something.
 	"put", "rm", "upload", "bench", "chaos", "drain", "readonly", "master", "s3 key", "s3 bucket", "s3 compact", "s3 reset-time",
-	"s3 import", // TestOnlyARealImportEndsTheWayBack has its dry run
+	"s3 import", // TestOnlyARealImportRulesOutADowngrade has its dry run
 	"s3 encryption use", "s3 encryption reseal", "s3 replica accept", "s3 replica promote",
 	"s3 target add", "s3 target set", "s3 target pause", "s3 target resume", "s3 target remove", "s3 target drop",
 	// These work on this host, or send only plain reads.
 	"run", "server", "weed", "recover", "config", "version", "volume", "backup check", "backup list", "backup prune", "doctor", "ready", "token", "download",
-	"disk", "work-on-disk", // the e2e test of a conversion goes back to 0.4.0 after its dry run
+	"disk", "work-on-disk", // the e2e test of a conversion downgrades to 0.4.0 after its dry run
 }
 
 func TestEveryCommandIsKnownToLookOrNot(t *testing.T) {
@@ -103,7 +103,7 @@ func (h *backupHost) wantOldest(release, after string) {
 	}
 }
 
-func TestNothingThatOnlyLooksEndsTheWayBack(t *testing.T) {
+func TestNothingThatOnlyLooksRulesOutADowngrade(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		fid := h.put("collection=pics", 100)
@@ -126,7 +126,7 @@ func TestNothingThatOnlyLooksEndsTheWayBack(t *testing.T) {
 		h.readByS3(h.assumeRole())
 		h.wantOldest("0.3.0", "the reads of a session")
 
-		// The command of 0.4.0 does not ask to keep the way back.
+		// The command of 0.4.0 does not ask to keep a downgrade possible.
 		watch := []byte(`{"action":"add","id":"1","bucket":"photos"}`)
 		r, err := testkit.Send(h.c.HTTP, http.MethodPost, "http://"+h.node().Self.MasterHTTP+"/cluster/s3/targets/watch", watch)
 		if err != nil || !strings.Contains(string(r.Body), "no watch was begun") {
@@ -220,7 +220,7 @@ func (w *interruptingWriter) Write(p []byte) (int, error) {
 }
 
 // wantWarningFirst runs a command at a master that does not lead, if there is one, and interrupts it at its
-// warning. The way back must then be as it was.
+// warning. The same downgrades must then be possible as before.
 func (h *backupHost) wantWarningFirst(line, oldest, needed string) {
 	h.t.Helper()
 	at := h.c.Leader()
@@ -237,7 +237,7 @@ func (h *backupHost) wantWarningFirst(line, oldest, needed string) {
 	h.wantOldest(oldest, "the interrupted weedd "+line)
 }
 
-func TestACommandOfS3SaysFirstThatItEndsTheWayBack(t *testing.T) {
+func TestACommandOfS3SaysFirstThatItRulesOutADowngrade(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 3)
 		h.admin(0, "key add site --create-buckets=false")
@@ -263,7 +263,7 @@ func TestACommandOfS3SaysFirstThatItEndsTheWayBack(t *testing.T) {
 }
 
 // The bytes of a repair are a stream, which the command must send again.
-func TestARepairSaysFirstThatItEndsTheWayBack(t *testing.T) {
+func TestARepairSaysFirstThatItRulesOutADowngrade(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		h.backUp()
@@ -275,7 +275,7 @@ func TestARepairSaysFirstThatItEndsTheWayBack(t *testing.T) {
 	})
 }
 
-func TestACommandForVolumesSaysFirstThatItEndsTheWayBack(t *testing.T) {
+func TestACommandForVolumesSaysFirstThatItRulesOutADowngrade(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		small := func(_ int, c *config.Config) { c.Master.VolumeSizeLimit = config.MiB }
 		h := newBackupHost(t, daemontest.Start(t, 3, backupSettings, small))
