@@ -2,6 +2,7 @@ package daemontest_test
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
@@ -18,26 +20,55 @@ import (
 	"weedd/daemon/tests/daemontest"
 )
 
-var metricRow = regexp.MustCompile("(?m)^\\| `(\\w+)` \\| ([cgh]) \\| ([^|]*)\\|")
+const metricsPage = "../../docs/reference/METRICS.md"
 
-// metricsOfPage returns the type and labels of each metric in daemon/docs/reference/METRICS.md.
-func metricsOfPage(t *testing.T) map[string]string {
-	t.Helper()
-	b, err := os.ReadFile("../../docs/reference/METRICS.md")
-	if err != nil {
-		t.Fatal(err)
+var (
+	update    = flag.Bool("update", false, "write the rows of METRICS.md anew")
+	metricRow = regexp.MustCompile("(?m)^\\| `(\\w+)` \\| [cgh] \\|.*\n")
+)
+
+// metricsOfPage returns the names of the metrics that have a row.
+func metricsOfPage(page string) (metrics []string) {
+	for _, row := range metricRow.FindAllStringSubmatch(page, -1) {
+		metrics = append(metrics, row[1])
 	}
-	page := map[string]string{}
-	for _, row := range metricRow.FindAllStringSubmatch(string(b), -1) {
-		labels := strings.FieldsFunc(row[3], func(r rune) bool { return strings.ContainsRune(" ,`", r) })
-		slices.Sort(labels)
-		page[row[1]] = fmt.Sprint(row[2], labels)
+	return metrics
+}
+
+// rowOfMetric returns a metric's name, type, labels and help text as a row of the page.
+func rowOfMetric(f *dto.MetricFamily) string {
+	labels := map[string]bool{}
+	for _, m := range f.GetMetric() {
+		for _, l := range m.GetLabel() {
+			labels["`"+l.GetName()+"`"] = true
+		}
 	}
-	return page
+	kind := strings.ToLower(f.GetType().String()[:1])
+	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", f.GetName(), kind, strings.Join(slices.Sorted(maps.Keys(labels)), ", "), f.GetHelp())
+}
+
+// withRowsOf returns the page with the rows of these metrics written anew. Each row keeps its place,
+// so that the page can group them by topic. A new metric of weedd comes before the next one in the alphabet.
+func withRowsOf(page string, families map[string]*dto.MetricFamily) string {
+	listed := slices.Sorted(slices.Values(metricsOfPage(page)))
+	added := map[string]string{} // new rows, by the metric whose row follows them
+	for _, name := range slices.Sorted(maps.Keys(families)) {
+		next, isListed := slices.BinarySearch(listed, name)
+		if !isListed && strings.HasPrefix(name, "weedd_") {
+			added[listed[min(next, len(listed)-1)]] += rowOfMetric(families[name])
+		}
+	}
+	return metricRow.ReplaceAllStringFunc(page, func(row string) string {
+		name := metricRow.FindStringSubmatch(row)[1]
+		if f, ok := families[name]; ok {
+			row = rowOfMetric(f)
+		}
+		return added[name] + row
+	})
 }
 
 // notHere lists metrics that a node shows only with certificates, drains, shards, quotas, request
-// limits, gRPC clients, a floating address, or the key disks.
+// limits, gRPC clients, a floating address, or the key disks. Their rows are written by hand.
 var notHere = []string{
 	"weedd_certificates_end_seconds", "weedd_grpc_call_seconds", "weedd_grpc_calls_total", "weedd_floating_address_held", "weedd_disk_state",
 	"weedd_master_drain_bytes", "weedd_master_drain_copies", "weedd_master_drain_done", "weedd_volume_coding_total",
@@ -45,7 +76,7 @@ var notHere = []string{
 }
 
 // daemon/docs/reference/METRICS.md lists exactly the metrics of a node with both roles and S3. Their names
-// follow Prometheus's rules.
+// follow Prometheus's rules. "make generate" runs this test with -update, which writes the rows.
 func TestThePageOfMetricsIsRight(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
@@ -56,14 +87,18 @@ func TestThePageOfMetricsIsRight(t *testing.T) {
 		if _, err := c.Nodes[0].Read(fid); err != nil {
 			t.Fatal(err)
 		}
-		page, text := metricsOfPage(t), []byte(nil)
+		stored, err := os.ReadFile(metricsPage)
+		if err != nil {
+			t.Fatal(err)
+		}
+		page, text := string(stored), []byte(nil)
 		c.Await("all metrics of the page", func() (err error) { // some appear only when the leader has counted
 			if _, text, err = c.Nodes[0].Master("GET", "/metrics"); err != nil {
 				return err
 			}
-			for name := range page {
+			for _, name := range metricsOfPage(page) {
 				if !bytes.Contains(text, []byte("# TYPE "+name+" ")) && !slices.Contains(notHere, name) {
-					return fmt.Errorf("%s is not there", name)
+					return fmt.Errorf("%s is not there; if it was removed, remove its row", name)
 				}
 			}
 			return nil
@@ -73,16 +108,15 @@ func TestThePageOfMetricsIsRight(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for name, f := range families {
-			labels := map[string]bool{}
-			for _, m := range f.GetMetric() {
-				for _, l := range m.GetLabel() {
-					labels[l.GetName()] = true
-				}
+		if generated := withRowsOf(page, families); *update {
+			if err := os.WriteFile(metricsPage, []byte(generated), 0o644); err != nil {
+				t.Fatal(err)
 			}
-			is := fmt.Sprint(strings.ToLower(f.GetType().String()[:1]), slices.Sorted(maps.Keys(labels)))
-			if page[name] != is && (strings.HasPrefix(name, "weedd_") || page[name] != "") {
-				t.Errorf("%s is %s, and daemon/docs/reference/METRICS.md has %q", name, is, page[name])
+		} else {
+			for line := range strings.Lines(generated) {
+				if !strings.Contains(page, line) {
+					t.Errorf("METRICS.md is out of date: make generate. It lacks\n%s", line)
+				}
 			}
 		}
 		problems, err := promlint.New(bytes.NewReader(text)).Lint()
