@@ -5,7 +5,7 @@ VERSION     ?= $(shell packaging/version)
 CONFIG      ?= configs/one-node.toml
 FUZZTIME    ?= 30s
 FUZZERS     ?= 2
-CHAOSTIME   ?= 60s
+E2ETIME     ?= 30m
 FAULTTIME   ?= 30s
 SOAKTIME    ?= 10m
 ARCHES      ?= amd64 arm64
@@ -26,9 +26,6 @@ HOST_CONFIGS = ansible-playbook -i ansible/inventory/hosts.yml ansible/configs.y
 
 PROTOS = cluster/masterpb/master.proto volume/volumepb/volume.proto
 
-# The race detector needs a C compiler; without one the tests run all the same.
-RACE := $(shell command -v $$($(GO) env CC) >/dev/null 2>&1 && echo -race)
-
 # By default the detector sleeps for a second at the end of each package, and clears its memory
 # by mapping it anew, which costs more in page faults than it saves.
 RACE_OPTIONS = atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824
@@ -36,23 +33,18 @@ RACE_OPTIONS = atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824
 # One package more than processors is tested at a time, because some tests wait.
 TESTERS = $(shell expr $$(nproc) + 1)
 
-# The race detector skips these packages: their goroutines, if any, share nothing. A file of
-# tests that gains nothing from the detector has the build constraint !race.
-SEQUENTIAL = cluster/catalog daemon/s3/metadata cluster/placement cluster/topology daemon/cli/volumecmd daemon/config \
-	daemon/tests/copysim daemon/tests/repo volume volume/chunked volume/picture volume/store/format
+# $(call packages_with,REGEXP) lists the packages in whose Go files it occurs.
+packages_with = $(sort $(dir $(shell grep -rlE --include='*.go' '$(1)' ./cluster ./daemon ./volume)))
 
-test_files = $(shell grep -rlE --include='*_test.go' '$(1)' cluster daemon volume)
+# The package named first begins first: it takes the longest.
+CLUSTERS = ./daemon/tests/daemontest/
 
-# These packages do less under the detector, so all their tests also run without it.
-TWICE = $(dir $(call test_files,^//go:build race|"-race"))
-
-# The files whose tests run without the detector, those tests, and their packages. All others run only with it.
-PLAIN_FILES = $(wildcard $(SEQUENTIAL:%=%/*_test.go) $(TWICE:%=%*_test.go)) $(call test_files,^//go:build .*!race)
-PLAIN_TESTS = $(shell grep -hoP '^func \K(Test|Fuzz|Example)\w*' $(PLAIN_FILES) | sort -u | paste -sd '|')
-PLAIN_PACKAGES = ./daemon/tests/daemontest $(addprefix ./,$(sort $(dir $(PLAIN_FILES))))
+# By default the detector runs the short tests of the packages that start goroutines.
+RACE_PACKAGES = $(call packages_with,^\s*go |\.Go\W)
+RACE_FLAGS    = -short
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check ci generate packages image release publish check-packages check-workflows e2e e2e-helm buckets moving drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-address host-disks host-procedures host-seaweedfs check-ansible check-python check-js chaos faults repair-load console many-copies old-store soak bench figures scale fuzz protections protections-share clean
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -63,20 +55,17 @@ run: build ## build and start one node on loopback, data in ./data
 build: ## build ./weedd, one static binary
 	$(COMPILE) -o weedd ./daemon/weedd
 
-# The package named first begins first: it takes the longest. The race detector gets one processor
-# for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
 # With its usual setting the garbage collector would take a quarter of the time of many tests, and of the linker.
-test: export GOGC = 400
-test: ## run the tests, with the race detector where there is a C compiler
-ifeq ($(RACE),)
-	$(GO) test -timeout 10m ./daemon/tests/daemontest ./...
-	@echo 'no C compiler: the race detector was not used' >&2
-else
-	@echo 'the tests that the race detector leaves out:'
-	@$(GO) test -p $(TESTERS) -timeout 10m -run '^($(PLAIN_TESTS))$$' $(PLAIN_PACKAGES)
-	CGO_ENABLED=1 GORACE='$(RACE_OPTIONS)' $(GO) test -race -p $(TESTERS) -cpu 1 -timeout 10m ./daemon/tests/daemontest \
-		$$(CGO_ENABLED=1 $(GO) list -race ./... | grep -vxF $(SEQUENTIAL:%=-e weedd/%))
-endif
+test test-long race: export GOGC = 400
+test: ## every package's own tests, and a cluster test for each promise of the README
+	$(GO) test -short -p $(TESTERS) -timeout 10m $(CLUSTERS) ./...
+
+test-long: ## the tests that make test shortens or leaves out: the other clusters, and the long seeded runs
+	$(GO) test -p $(TESTERS) -timeout 20m $(CLUSTERS) $(call packages_with,testing\.Short)
+
+# The detector gets one processor for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
+race: ## make test for the concurrent packages, with the race detector; needs a C compiler
+	CGO_ENABLED=1 GORACE='$(RACE_OPTIONS)' $(GO) test -race $(RACE_FLAGS) -p $(TESTERS) -cpu 1 -timeout 2h $(CLUSTERS) $(RACE_PACKAGES)
 
 check: build ## gofmt, vet, staticcheck, build, the released Go API, generated files up to date
 	@files="$$(gofmt -l .)"; if [ -n "$$files" ]; then echo "not formatted (gofmt -w):" >&2; echo "$$files" >&2; exit 1; fi
@@ -94,9 +83,19 @@ check: build ## gofmt, vet, staticcheck, build, the released Go API, generated f
 ci: ## all that must pass before a change goes in; installs what it needs, and checks most as root
 	.ci/run
 
-generate: build ## write the generated files anew (in configs/, and the code of .proto files)
+nightly: ## all other tests, which a release needs too; takes hours and needs root; PARTS='fuzz soak' selects some
+	.ci/nightly $(PARTS)
+
+lint: ## the linters and type checkers of all languages but Go; needs shellcheck, yamllint, actionlint, ruff, mypy, eslint and tsc
+	.ci/lint
+
+site: ## render the manual in dist/site, and fail on a dead link; installs MkDocs with micromamba or conda
+	packaging/site/build.py
+
+generate: build ## write the generated files anew (in configs/, the code of .proto files, and the tables of metrics)
 	./weedd config default > configs/default.toml
 	$(GO) run ./volume/volumepb/generate . $(PROTOS)
+	$(GO) test -count 1 -run TestThePageOfMetricsIsRight $(CLUSTERS) -update
 	@if command -v ansible-playbook >/dev/null; then $(HOST_CONFIGS)=$(CURDIR)/configs; \
 		else echo 'ansible-playbook is not installed: configs/host-*.toml are left as they are' >&2; fi
 
@@ -144,7 +143,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -tags e2e ./daemon/tests/bench/
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
-	$(GO) test -tags e2e -timeout 30m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
+	$(GO) test -tags e2e -timeout $(E2ETIME) -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/daemontest/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
@@ -155,12 +154,14 @@ e2e-helm: ## the Helm chart on a real control plane of Kubernetes, its pods in n
 buckets: ## backups and mirrors in the buckets of weedd, E2E_MINIO and E2E_GARAGE: faults, outages, requests and speed
 	$(GO) test -tags e2e -v -timeout 1h -count 1 -parallel 4 -run TestBucket ./daemon/tests/e2e/
 
+provider: ## Terraform's provider for AWS manages buckets and keys; E2E_AWS_PROVIDER is its directory
+	$(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2EProvider ./daemon/tests/e2e/
+
 # The servers get a network of their own, so that they reach nobody.
 SOURCES = .
-QUICK   =
 
 moving: ## follow MOVING.md from weedd, E2E_MINIO, E2E_GARAGE and WEED, under a writer and kill -9; SOURCES=MinIO selects one
-	$(GO) test -tags e2e -v $(if $(QUICK),-short) -timeout 1h -count 1 -run 'TestMoving/($(SOURCES))' \
+	$(GO) test -tags e2e -v -timeout 1h -count 1 -run 'TestMoving/($(SOURCES))' \
 		-exec "unshare --net $(if $(filter 0,$(shell id -u)),,--map-root-user) sh -c 'ip link set lo up && exec \"\$$@\"' sh" ./daemon/tests/e2e/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
@@ -186,31 +187,14 @@ host-procedures: ## follow the procedures of ansible/README.md that e2e-hosts le
 host-seaweedfs: weed ## migrate.yml and back, below SeaweedFS's running filer; needs root and WEED=/path/weed
 	HOSTS_SLACK=3 ansible/lab/e2e TestFiler
 
-check-ansible: ## lint playbooks and scripts; configs/ is what the playbooks give to the hosts
+check-ansible: ## lint and test the playbooks; configs/ is what the playbooks give to the hosts
 	python3 -B -m unittest discover --start-directory ansible/tests & \
-		(cd ansible && yamllint --strict . && ansible-lint --offline -p); linted=$$?; wait $$! && exit $$linted
-	yamllint --strict --config-file ansible/.yamllint packaging/helm/*.yaml
+		(cd ansible && ansible-lint --offline -p); linted=$$?; wait $$! && exit $$linted
 	cd ansible && ansible-playbook --syntax-check $$(ls *.yml | grep -vx galaxy.yml) >/dev/null
-	shellcheck ansible/lab/lab ansible/lab/e2e ansible/roles/weedd/files/certificates .ci/run .ci/fuzz .ci/check-js
-	shellcheck daemon/s3/upkeep/s3import/minioiam/testdata/users.sh daemon/tests/e2e/testdata/s3/*.sh
 	@dir=$$(mktemp -d) && trap 'rm -rf $$dir' EXIT && $(HOST_CONFIGS)=$$dir >/dev/null && for file in $$dir/*; do \
 		cmp $$file configs/$${file##*/} || { echo 'configs/ is out of date: make generate' >&2; exit 1; }; done && \
 		$(HOST_CONFIGS)=$$dir -e '{"weedd_settings": {"access": {"allow": ["10.0.0.0/8"]}}}' >/dev/null && \
 		grep -q '^allow = \["10.0.0.0/8"\]$$' $$dir/host-*.toml || { echo 'a section of weedd_settings is not in the file' >&2; exit 1; }
-
-check-workflows: ## lint the workflows and the form in .github; needs actionlint and yamllint
-	actionlint .github/workflows/*.yml
-	yamllint --strict --config-file ansible/.yamllint .github
-
-# Add each new Python file here.
-TYPED_PYTHON = daemon/tests/e2e/testdata/s3/moving.py ansible/lab/roundtrip.py ansible/roles/weedd/filter_plugins/floating_address.py ansible/lab/sitecustomize.py
-
-check-python: ## lint the Python files that have types, and check those; needs ruff and mypy
-	ruff check --no-cache $(TYPED_PYTHON)
-	mypy --strict --cache-dir /dev/null $(TYPED_PYTHON)
-
-check-js: ## lint the scripts that .ci/older-scripts does not list, and check their types; needs eslint and tsc
-	.ci/check-js
 
 # Exact times are checked by host-faults, which has the machine to itself.
 e2e-hosts: ## try the playbooks on three systemd hosts made on this machine (ansible/lab); needs root
@@ -225,15 +209,9 @@ host-address: ## what each fault of its holder, and each playbook, costs clients
 host-disks: ## what each fault of a disk costs clients of a host with several, with the package, the image and Ansible; needs root
 	HOSTS_SLACK=$${HOSTS_SLACK:-1} ansible/lab/e2e TestDisksPackage TestDisksImage TestDisksUnit TestDisksAnsible
 
-chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
-	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -cpu 1 -v -count 1 -timeout 30m -run TestChaos ./daemon/tests/daemontest/
-
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/tests/e2e/
 	$(GO) test -tags e2e -v -timeout 30m -count 1 -run TestFaults ./daemon/tests/daemontest/
-
-console: ## every view of the console in Chromium and Firefox, and its times with a folder of 100,000 objects
-	E2E_EVERY_VIEW=1 $(GO) test -tags e2e -v -timeout 30m -count 1 -run '^TestE2E$$/the_file_browser' ./daemon/tests/e2e/
 
 many-copies: ## what a volume server with 10,000 copies and 4,096 descriptors costs; MANY='-servers 2' replicates them
 	$(GO) test -tags e2e -v -timeout 1h -run - -bench ManyCopies -benchtime 1x ./daemon/tests/bench $(MANY)
@@ -266,16 +244,6 @@ fuzz: ## fuzz every target for FUZZTIME (30s), FUZZERS (2) at once
 
 protections: ## take protections out of the code in turn, and see their tests fail; ONLY=R14 selects some
 	$(GO) test -v -count 1 -timeout 0 -run TestProtectionsAreMissed ./daemon/tests/repo -protections '$(or $(ONLY),.)'
-
-# The files of a commit select the share, so a merge or a new message that changes no file keeps it.
-# Of CI's two minutes, five seconds are left for stopping.
-COMMIT       = HEAD
-SHARESECONDS = 115
-LIST         =
-
-protections-share: ## the protections that CI takes out for COMMIT (HEAD), for SHARESECONDS (115); LIST=1 only names them
-	$(GO) test -v -count 1 -timeout 0 -run TestProtectionsAreMissed ./daemon/tests/repo -protections . $(if $(LIST),-protections.list) \
-		-protections.share '$(or $(shell git rev-parse --quiet --verify '$(COMMIT)^{tree}'),$(COMMIT))' -protections.until $$(($$(date +%s) + $(SHARESECONDS)))
 
 clean: ## remove what was built; ./data is left alone
 	rm -rf weedd dist

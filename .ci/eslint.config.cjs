@@ -1,5 +1,5 @@
 'use strict';
-// The rules of make check-js. Scripts of tests run in node, and pass functions to a page.
+// The rules of make lint. Scripts of tests run in node, and pass functions to a page.
 const js = require('@eslint/js');
 const globals = require('globals');
 

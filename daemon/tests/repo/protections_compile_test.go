@@ -75,6 +75,9 @@ func (c *typeChecker) check(changedFile, text string) error {
 }
 
 func TestProtectionsCompile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("checks the types of a package for each protection")
+	}
 	t.Parallel()
 	s := projectSource(t)
 	all := runnableProtections(t, s)

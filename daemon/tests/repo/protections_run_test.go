@@ -3,7 +3,6 @@ package repo
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -20,52 +19,11 @@ import (
 	"time"
 )
 
-var (
-	takeOut  = flag.String("protections", "", "take out the protections whose titles match this regexp")
-	shareOf  = flag.String("protections.share", "", "take out only the share that this text selects")
-	stopAt   = flag.Int64("protections.until", 0, "stop at this Unix time, and name what was not run; 0 is never")
-	onlyList = flag.Bool("protections.list", false, "only list the selected protections")
-)
+var takeOut = flag.String("protections", "", "take out the protections whose titles match this regexp")
 
-const (
-	// shareSize is how many protections a share has.
-	shareSize = 12
-	// attempts is how often tests must pass without a protection before it counts as not missed. A test that
-	// notices a change in half of its runs passes them all less than once in a million times.
-	attempts = 20
-)
-
-// drawnTests are the packages whose tests depend on the order in which Go runs the goroutines of whole clusters.
-var drawnTests = []string{"daemon/tests/drill", "daemon/tests/mastersim"}
-
-func (p protection) dependsOnChance() bool {
-	return p.chance != "" || slices.Contains(drawnTests, p.dir)
-}
-
-// share returns the protections that seed selects. None of them depends on chance.
-func share(all []protection, seed string) []protection {
-	rank := func(p protection) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(seed+p.String()))) }
-	all = slices.DeleteFunc(slices.Clone(all), protection.dependsOnChance)
-	slices.SortFunc(all, func(a, b protection) int { return cmp.Compare(rank(a), rank(b)) })
-	return all[:min(shareSize, len(all))]
-}
-
-func TestSharesReachEveryProtectionThatNeedsNoLuck(t *testing.T) {
-	t.Parallel()
-	all := []protection{{title: "a race", chance: "two goroutines must meet"}, {title: "a story", dir: "daemon/tests/drill"}}
-	for i := range 3 * shareSize {
-		all = append(all, protection{title: fmt.Sprint(i)})
-	}
-	reached := map[string]bool{}
-	for seed := range 30 {
-		for _, p := range share(all, fmt.Sprint(seed)) {
-			reached[p.title] = true
-		}
-	}
-	if len(reached) != 3*shareSize || reached["a race"] || reached["a story"] {
-		t.Errorf("30 shares have reached %v", reached)
-	}
-}
+// attempts is how often tests must pass without a protection before it counts as not missed. A test that
+// notices a change in half of its runs passes them all less than once in a million times.
+const attempts = 20
 
 // One of the tests must fail while a protection is out. The files of the project stay as they are.
 func TestProtectionsAreMissed(t *testing.T) {
@@ -73,30 +31,18 @@ func TestProtectionsAreMissed(t *testing.T) {
 		t.Skip("make protections runs this")
 	}
 	s := projectSource(t)
-	interruptible, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx := interruptible
-	if *stopAt != 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, time.Unix(*stopAt, 0))
-		defer cancel()
-	}
 	for _, p := range selectedProtections(t, s) {
-		if *onlyList {
-			fmt.Println(p)
-			continue
-		}
 		t.Run(p.title, func(t *testing.T) {
 			switch err := p.takeOut(ctx, t, s); {
-			case errors.Is(err, context.DeadlineExceeded):
-				t.Skipf("NOT CHECKED: the protection %s: the time was up", p)
 			case errors.Is(err, errSkipped):
 				t.Skipf("NOT CHECKED: the protection %s: %v", p, err)
 			case err != nil:
 				t.Errorf("%s: %v", p, err)
 			}
 		})
-		if interruptible.Err() != nil {
+		if ctx.Err() != nil {
 			t.Fatal("interrupted")
 		}
 	}
@@ -108,11 +54,7 @@ func selectedProtections(t *testing.T, s *source) []protection {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := runnableProtections(t, s)
-	if *shareOf != "" {
-		all = share(all, *shareOf)
-	}
-	all = slices.DeleteFunc(all, func(p protection) bool { return !chosen.MatchString(p.title) })
+	all := slices.DeleteFunc(runnableProtections(t, s), func(p protection) bool { return !chosen.MatchString(p.title) })
 	if len(all) == 0 {
 		t.Fatalf("no protection that can be run matches %q", chosen)
 	}
@@ -149,7 +91,7 @@ func (p protection) takeOut(ctx context.Context, t *testing.T, s *source) error 
 		switch {
 		case err != nil && failureRE.MatchString(output):
 			if attempt > 0 {
-				t.Logf("the tests have passed %d times before one failed: make them surer, or add a line \"chance\"", attempt)
+				t.Logf("the tests have passed %d times before one failed: make them surer", attempt)
 			}
 			return nil
 		case err != nil:

@@ -25,7 +25,7 @@ type testFunc struct{ dir, file, name string }
 var (
 	targetRE  = regexp.MustCompile(`^([a-z][\w-]*):`)
 	topTestRE = regexp.MustCompile(`(?m)^func (Test\w*)\(\w+ \*testing\.T\)`)
-	ciStepRE  = regexp.MustCompile(`(?m)^ *(?:run|beside|apart|yielding|by_hand) ([\w -]+)$`)
+	stepRE    = regexp.MustCompile(`(?m)(?:^ *|\{ )(?:run|beside|yielding|try) ([a-z][\w-]*)`)
 )
 
 // root is the root of the repository.
@@ -114,14 +114,51 @@ func testFuncs(t *testing.T) (all []testFunc) {
 	return all
 }
 
-// A test that no target selects never fails, and neither does a target that selects nothing.
-func TestEveryTestBelongsToATarget(t *testing.T) {
-	commands, tests := selections(projectFile(t, "Makefile")), testFuncs(t)
-	for _, f := range tests {
+// tierTargets returns the targets that make ci and make nightly run. make test is among them.
+func tierTargets(t *testing.T) []string {
+	t.Helper()
+	return matches(stepRE, projectFile(t, ".ci/run")+projectFile(t, ".ci/nightly"))
+}
+
+// A test that no tier runs never fails.
+func TestEveryTestBelongsToATier(t *testing.T) {
+	t.Parallel()
+	targets := tierTargets(t)
+	commands := slices.DeleteFunc(selections(projectFile(t, "Makefile")), func(s selection) bool { return !slices.Contains(targets, s.target) })
+	for _, f := range testFuncs(t) {
 		if !slices.ContainsFunc(commands, func(s selection) bool { return s.selects(t, f) }) {
-			t.Errorf("no target of the Makefile selects %s in %s/%s", f.name, f.dir, f.file)
+			t.Errorf("neither make ci nor make nightly runs %s in %s/%s", f.name, f.dir, f.file)
 		}
 	}
+}
+
+func TestTheTiersNameTargetsThatExist(t *testing.T) {
+	t.Parallel()
+	makefile := projectFile(t, "Makefile")
+	for _, target := range tierTargets(t) {
+		if !strings.Contains(makefile, "\n"+target+":") {
+			t.Errorf("a script in .ci names %s, which is no target of the Makefile", target)
+		}
+	}
+}
+
+// A part that is missing in one of the lists would never run.
+func TestEveryPartOfNightlyRuns(t *testing.T) {
+	t.Parallel()
+	script := projectFile(t, ".ci/nightly")
+	parts := matches(regexp.MustCompile(`(?m)^part_(\w+)\(\)`), script)
+	if list := "all_parts=(" + strings.Join(parts, " ") + ")"; !strings.Contains(script, list) {
+		t.Errorf(".ci/nightly should have %s", list)
+	}
+	if list := "part: [" + strings.Join(parts, ", ") + "]"; !strings.Contains(projectFile(t, ".github/workflows/nightly.yml"), list) {
+		t.Errorf("nightly.yml should have %s", list)
+	}
+}
+
+// A command that selects nothing never fails.
+func TestEveryTargetSelectsATest(t *testing.T) {
+	t.Parallel()
+	commands, tests := selections(projectFile(t, "Makefile")), testFuncs(t)
 	for _, s := range commands {
 		if s.run.String() == "-" { // it runs only benchmarks
 			continue
@@ -135,28 +172,10 @@ func TestEveryTestBelongsToATarget(t *testing.T) {
 	}
 }
 
-func TestCIRunsOrNamesEveryTargetWithTests(t *testing.T) {
-	var known []string
-	for _, m := range ciStepRE.FindAllStringSubmatch(projectFile(t, ".ci/run"), -1) {
-		known = append(known, strings.Fields(m[1])...)
-	}
-	makefile := projectFile(t, "Makefile")
-	for _, s := range selections(makefile) {
-		if !slices.Contains(known, s.target) {
-			t.Errorf(".ci/run neither runs make %s nor names it with by_hand", s.target)
-		}
-	}
-	for _, target := range known {
-		if !strings.Contains(makefile, "\n"+target+":") {
-			t.Errorf(".ci/run names %s, which is no target of the Makefile", target)
-		}
-	}
-}
-
 var (
 	workflowStepRE = regexp.MustCompile(`(?m)^[ -]*run:(.*)$`)
 	// makeStepRE leaves no room for an expression of the forge, which would put names of tags or branches into a script.
-	makeStepRE = regexp.MustCompile(`^ (?:sudo env "PATH=\$PATH" )?make ([a-z][\w-]*)(?: [A-Z]+=\w+)*$`)
+	makeStepRE = regexp.MustCompile(`^ (?:sudo (?:--preserve-env=[A-Z,]+ )?env "PATH=\$PATH" )?make ([a-z][\w-]*)(?: [A-Z]+=\w+)*$`)
 )
 
 // Whatever a workflow does can then be tried without a forge.
