@@ -21,7 +21,7 @@ import (
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metarole"
 	"weedd/daemon/s3/targets/feed"
-	"weedd/daemon/s3/upkeep/rewrite"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 	"weedd/volume/base/vnet"
 )
@@ -29,17 +29,17 @@ import (
 // masterRole is the master role of one daemon, with its ports.
 type masterRole struct {
 	*masterrole.Role
-	metadata *metarole.Role
-	store    metadata.Store // see wrapMetadata
-	blobs    blobCollector
-	courier  *feed.Courier
-	audit    *audit.Log
-	keys     *keyring.File // of encryption
-	rewrites *rewrite.Store
-	restored *blobs.Cluster // takes the bytes of objects from backups and rewinds, also without the section [s3]
-	listener net.Listener
-	http     *front.HTTP
-	grpc     *grpcPort // nil without the port
+	metadata   *metarole.Role
+	store      metadata.Store // see wrapMetadata
+	blobs      blobCollector
+	courier    *feed.Courier
+	audit      *audit.Log
+	keys       *keyring.File // of encryption
+	adminCalls *admincall.Master
+	restored   *blobs.Cluster // takes the bytes of objects from backups and rewinds, also without the section [s3]
+	listener   net.Listener
+	http       *front.HTTP
+	grpc       *grpcPort // nil without the port
 }
 
 // listenMaster opens the public port.
@@ -95,7 +95,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 		d.s3.console.http = d.newHTTPServer(onlyConsole(routes), false)
 	}
 	m.restored = d.newBlobStore(m.metadata.StoreID)
-	m.rewrites.Blobs = m.restored
+	m.adminCalls.Blobs = m.restored
 	d.closers.push(m.EndRequests)
 }
 

@@ -84,7 +84,7 @@ func (d *Daemon) startS3() {
 		PublicURL: d.cfg.S3.PublicURL, Stopping: p.leaving, History: d.history, Audit: d.master.audit, Log: d.log,
 		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads}, Issuers: d.issuers, Note: d.auditedMetadata().Note,
 
-		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2, CheckKeys: role.CheckKeys, Site: replicaSite{d.master.rewrites, d},
+		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2, CheckKeys: role.CheckKeys, Site: replicaSite{d.master.adminCalls, d},
 	})
 	p.setLimits(d.cfg)
 	p.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(d.refuseOwnBackups(p.gateway)), s3Route), d.log)

@@ -8,13 +8,8 @@ import (
 	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/daemon/s3/upkeep/collector"
-	"weedd/daemon/s3/upkeep/importcall"
-	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/s3/upkeep/s3backup"
-	"weedd/daemon/s3/upkeep/s3reseal"
-	"weedd/daemon/s3/upkeep/s3restore"
-	"weedd/daemon/s3/upkeep/s3salvage"
 	"weedd/volume"
 	"weedd/volume/base/vnet"
 	"weedd/volume/bulk/bulkhttp"
@@ -32,14 +27,13 @@ func (d *Daemon) adminRoutes() []web.Route {
 		Metadata: audited, Blobs: func() blobs.Store { return m.restored }, Volumes: d.reservedVolumes, Masters: m.metadata, Issuers: d.issuers, Now: d.clock.Now,
 		Targets: s3admin.TargetOptions{Test: d.testTarget, Open: d.openTarget, View: m.metadata.View, Now: d.clock.Now, Dial: vnet.DialFunc(d.opts.Net)},
 	})
-	m.rewrites = &rewrite.Store{Metadata: audited, IsHeldElsewhere: m.metadata.IsHeldElsewhere}
-	master := admincall.Master{
-		Store: m.rewrites, Record: audited.Record, IsUnanimous: m.metadata.IsUnanimous,
+	m.adminCalls = &admincall.Master{
+		Metadata: audited, IsHeldElsewhere: m.metadata.IsHeldElsewhere, Record: audited.Record, IsUnanimous: m.metadata.IsUnanimous,
 		Snapshot: func(ctx context.Context) (admincall.Snapshot, error) { return m.metadata.Snapshot(ctx) },
 		Compact:  func(ctx context.Context, c cluster.Compact) error { return m.Master().Compact(ctx, c) },
 	}
 	h := bulkhttp.Handler{Log: d.log, Stopping: d.stopping}
-	return append(routes, master.Routes(h, admincall.MetadataCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)...)
+	return append(routes, m.adminCalls.Routes(h, s3backup.Calls)...)
 }
 
 // isVacant reports whether a volume has no file, or only garbage of S3.

@@ -11,7 +11,7 @@ import (
 	"weedd/daemon/s3/targets/mirror"
 	"weedd/daemon/s3/targets/secondsite"
 	"weedd/daemon/s3/targets/webhook"
-	"weedd/daemon/s3/upkeep/rewrite"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume/base/vnet"
 )
 
@@ -63,8 +63,8 @@ func (d *Daemon) testTarget(ctx context.Context, t metadata.Target) error {
 
 // replicaSite is this cluster as the site of replicas.
 type replicaSite struct {
-	*rewrite.Store // it repairs
-	d              *Daemon
+	*admincall.Master // it repairs
+	d                 *Daemon
 }
 
 // Steady implements secondsite.Site.

@@ -24,12 +24,8 @@ import (
 	s3blobs "weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/metadata/metatest"
 	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/importcall"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/s3/upkeep/s3backup"
-	"weedd/daemon/s3/upkeep/s3reseal"
-	"weedd/daemon/s3/upkeep/s3restore"
-	"weedd/daemon/s3/upkeep/s3salvage"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/volumehttp"
@@ -135,8 +131,7 @@ func newWalk(t *testing.T) *walk {
 // s3Routes returns the routes that the daemon adds for S3.
 func s3Routes() []web.Route {
 	store := metatest.New()
-	backups := admincall.Master{}.Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)},
-		admincall.MetadataCalls, s3backup.Calls, s3restore.Calls, s3salvage.Calls, s3reseal.Calls, importcall.Calls)
+	backups := new(admincall.Master).Routes(bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)}, s3backup.Calls)
 	metadata := s3admin.Audited{Store: store, Note: func(context.Context, string) {}}
 	o := s3admin.Options{Metadata: metadata, Blobs: func() s3blobs.Store { return nil }, Masters: noMasters{}, Issuers: &issuer.Set{}, Now: time.Now}
 	return append(s3admin.Routes(o), backups...)

@@ -10,16 +10,15 @@ import (
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/s3restore"
 	"weedd/volume"
 )
 
-// ObjectStore is the store of S3 that objects are restored into. s3restore.Client documents it. Safe
+// ObjectStore is the store of S3 that objects are restored into. admincall.Client documents it. Safe
 // for concurrent use.
 type ObjectStore interface {
 	metadata.Store
 	Write(ctx context.Context, c metadata.Command, content io.Reader, size int64) error
-	Verify(ctx context.Context, id metadata.ContentID) (s3restore.Reading, error)
+	Verify(ctx context.Context, id metadata.ContentID) (admincall.Reading, error)
 }
 
 // patientStore repeats calls while the cluster is unavailable, for the patience.
@@ -37,7 +36,7 @@ func (s patientStore) Do(ctx context.Context, c metadata.Command) (r metadata.Re
 	return r, err
 }
 
-func (s patientStore) verify(ctx context.Context, id metadata.ContentID) (found s3restore.Reading, err error) {
+func (s patientStore) verify(ctx context.Context, id metadata.ContentID) (found admincall.Reading, err error) {
 	err = repeat(ctx, func() error { found, err = s.store.Verify(ctx, id); return err })
 	return found, err
 }
@@ -45,7 +44,7 @@ func (s patientStore) verify(ctx context.Context, id metadata.ContentID) (found 
 // canRead reports whether a master has just read all blobs of a content. In doubt it reports false.
 func (s patientStore) canRead(ctx context.Context, id metadata.ContentID) bool {
 	found, err := s.verify(ctx, id)
-	return err == nil && found == s3restore.Reading{}
+	return err == nil && found == admincall.Reading{}
 }
 
 // write sends a command with the size bytes that content writes. They count as progress only if it succeeds.

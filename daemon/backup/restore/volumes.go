@@ -22,7 +22,7 @@ type VolumeOptions struct {
 	Unproven bool
 	DryRun   bool
 	Progress Progress
-	// Vacate moves the objects of S3 out of a volume, as s3restore.Client.Vacate does.
+	// Vacate moves the objects of S3 out of a volume, as admincall.Client.Vacate does.
 	Vacate func(context.Context, volume.ID) error
 }
 

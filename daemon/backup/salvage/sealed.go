@@ -7,7 +7,7 @@ import (
 
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/s3salvage"
+	"weedd/daemon/s3/upkeep/admincall"
 )
 
 // CheckKeys returns the encryption keys that objects are sealed with, sorted into those that the master has and those
@@ -25,7 +25,7 @@ func CheckKeys(ctx context.Context, store Store, objects []Object) (present, mis
 			switch _, isMissing := errors.AsType[*seal.MissingKeyError](err); {
 			case isMissing:
 				missing = append(missing, b.Seal.Key)
-			case err == nil, errors.Is(err, s3salvage.ErrUnreadable):
+			case err == nil, errors.Is(err, admincall.ErrUnreadable):
 				present = append(present, b.Seal.Key)
 			default:
 				return nil, nil, err

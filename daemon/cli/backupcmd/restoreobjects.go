@@ -18,7 +18,6 @@ import (
 	"weedd/daemon/s3/upkeep/collector"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/s3/upkeep/s3backup"
-	"weedd/daemon/s3/upkeep/s3restore"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )
@@ -238,7 +237,7 @@ func (c objectsCommand) restoreAll(source *restore.Source, s *restore.ObjectSele
 // restore restores a selection, and closes it.
 func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.Placement) (restore.ObjectReport, error) {
 	defer s.Close()
-	report, err := restore.Objects(c.cmd.Context(), c.cluster, s3restore.Client{Client: c.cluster.S3()}, s, restore.ObjectOptions{
+	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
 		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, ReplaceKeys: c.opt.replaceKeys,
 		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, ListLost: c.listLost, DryRun: c.opt.dryRun, Progress: c.progress,
 	})

@@ -13,7 +13,6 @@ import (
 
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
-	"weedd/daemon/s3/upkeep/s3restore"
 	"weedd/volume"
 	"weedd/volume/bulk"
 )
@@ -51,7 +50,7 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	if err != nil {
 		return err
 	}
-	choices := restore.VolumeOptions{Unproven: opt.unproven, DryRun: opt.dryRun, Progress: progress, Vacate: s3restore.Client{Client: c.S3()}.Vacate}
+	choices := restore.VolumeOptions{Unproven: opt.unproven, DryRun: opt.dryRun, Progress: progress, Vacate: c.S3().Vacate}
 	if opt.replication != "" {
 		placement, _ := volume.ParsePlacement(opt.replication) // check has accepted it
 		choices.Replication = &placement

@@ -16,11 +16,7 @@ import (
 	"weedd/daemon/admin"
 	"weedd/daemon/config"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/importcall"
 	"weedd/daemon/s3/upkeep/s3backup"
-	"weedd/daemon/s3/upkeep/s3reseal"
-	"weedd/daemon/s3/upkeep/s3restore"
-	"weedd/daemon/s3/upkeep/s3salvage"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -74,21 +70,21 @@ func (h *s3BackupHost) changesOfAdmins(c *admin.Cluster) []auditedChange {
 			return errorOf(calls.Do(ctx, metadata.Command{Bucket: photos, UpdateObject: &metadata.UpdateObject{Key: "cat", Tags: &[]metadata.Pair{{Name: "a"}}}}))
 		}},
 		{"backup/content", "RestoreBackup", func() error {
-			return s3restore.Client{Client: calls}.Write(ctx, restore("dog", metadata.Content{MD5: md5.Sum([]byte("dog"))}), strings.NewReader("dog"), 3)
+			return calls.Write(ctx, restore("dog", metadata.Content{MD5: md5.Sum([]byte("dog"))}), strings.NewReader("dog"), 3)
 		}},
 		{"backup/copy", "RestoreBackup", func() error {
-			return s3salvage.Client{Client: calls}.Copy(ctx, restore("found", metadata.Content{Blobs: blobs}))
+			return calls.Copy(ctx, restore("found", metadata.Content{Blobs: blobs}))
 		}},
-		{"backup/vacate", "SwapBlobs", func() error { return s3restore.Client{Client: calls}.Vacate(ctx, blobs[0].ID.Volume) }},
+		{"backup/vacate", "SwapBlobs", func() error { return calls.Vacate(ctx, blobs[0].ID.Volume) }},
 		{"backup/import", "FinishImport", func() error {
-			b, err := importcall.Client{Client: calls}.Begin(ctx, "moved", "http://minio.test", metadata.CreateBucket{})
+			b, err := calls.BeginImport(ctx, "moved", "http://minio.test", metadata.CreateBucket{})
 			if err != nil {
 				return err
 			}
 			return b.Finish(ctx)
 		}},
 		post("encryption", "UseEncryptionKey", `{}`),
-		{"backup/reseal", "ResealSecret", func() error { return errorOf(s3reseal.Secrets(ctx, calls)) }},
+		{"backup/reseal", "ResealSecret", func() error { return errorOf(calls.ResealSecrets(ctx)) }},
 	}
 }
 

@@ -20,7 +20,6 @@ import (
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/importcall"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 )
@@ -29,22 +28,22 @@ const formerStore = "http://minio.test:9000"
 
 // markedBucket is the bucket "moved", as an import has it. It has object lock.
 type markedBucket struct {
-	*importcall.Bucket
+	*admincall.ImportedBucket
 	h *s3BackupHost
 }
 
-func (h *s3BackupHost) importClient(warn admin.Warn) importcall.Client {
+func (h *s3BackupHost) importClient(warn admin.Warn) admincall.Client {
 	c, err := admin.New(admin.Options{Masters: strings.Split(h.c.MasterList(), ","), Dial: h.c.Dial, Warn: warn})
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(c.Close)
-	return importcall.Client{Client: c.S3()}
+	return c.S3()
 }
 
 func (h *s3BackupHost) beginMarked() markedBucket {
 	h.t.Helper()
-	b, err := h.importClient(nil).Begin(h.t.Context(), "moved", formerStore, metadata.CreateBucket{Owner: "app", Lock: true})
+	b, err := h.importClient(nil).BeginImport(h.t.Context(), "moved", formerStore, metadata.CreateBucket{Owner: "app", Lock: true})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -76,7 +75,7 @@ func (b markedBucket) add(key string) metadata.Object {
 	o := metadata.Object{Key: key, Size: int64(len(key)), ETag: "of-the-source", Modified: at, Version: metadata.VersionIDAt(at, 1)}
 	o.Meta.Lock.LegalHold = new(true)
 	b.want("", func() error {
-		return errorOf(b.Write(b.h.t.Context(), importcall.Version{Object: o}, &sum, strings.NewReader(key)))
+		return errorOf(b.Write(b.h.t.Context(), admincall.ImportedVersion{Object: o}, &sum, strings.NewReader(key)))
 	})
 	return o
 }
@@ -253,12 +252,12 @@ func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 func TestAnImportWaitsForOlderMastersAndWarnsFirst(t *testing.T) {
 	backupTest(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
-		if _, err := h.importClient(nil).Begin(t.Context(), "moved", formerStore, metadata.CreateBucket{}); err == nil || !strings.Contains(err.Error(), "upgrade") {
+		if _, err := h.importClient(nil).BeginImport(t.Context(), "moved", formerStore, metadata.CreateBucket{}); err == nil || !strings.Contains(err.Error(), "upgrade") {
 			t.Errorf("with an older master: %v", err)
 		}
 		h.upgrade()
 		interrupt := func(context.Context, error) error { return context.Canceled }
-		if _, err := h.importClient(interrupt).Begin(t.Context(), "moved", formerStore, metadata.CreateBucket{}); !errors.Is(err, context.Canceled) {
+		if _, err := h.importClient(interrupt).BeginImport(t.Context(), "moved", formerStore, metadata.CreateBucket{}); !errors.Is(err, context.Canceled) {
 			t.Errorf("interrupted at the warning: %v", err)
 		}
 		h.wantOldest("0.3.0", "an import that was refused, and one that was interrupted")

@@ -45,7 +45,7 @@ var layers = []layer{
 	{name: "parts of S3", closed: true, packages: []string{"daemon/s3/data/blobs", "daemon/s3/upkeep/collector", "daemon/s3/access/audit", "daemon/s3/upkeep/declaration", "daemon/s3/data/keyring"}},
 	{name: "operations of S3", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
 		"daemon/s3/api/buckets", "daemon/s3/api/objects", "daemon/s3/upkeep/s3admin", "daemon/s3/api/minioadmin",
-		"daemon/s3/upkeep/rewrite", "daemon/s3/upkeep/admincall", "daemon/s3/upkeep/s3backup", "daemon/s3/upkeep/s3restore", "daemon/s3/upkeep/s3salvage", "daemon/s3/upkeep/s3reseal", "daemon/s3/upkeep/importcall",
+		"daemon/s3/upkeep/admincall", "daemon/s3/upkeep/s3backup",
 		"daemon/s3/access/sts", "daemon/s3/access/iam", "daemon/s3/targets/mirror", "daemon/s3/targets/secondsite", "daemon/s3/targets/webhook", "daemon/s3/upkeep/lifecycle", "daemon/s3/access/signin",
 	}},
 	{name: "edges", closed: true, packages: []string{

@@ -12,7 +12,7 @@ import (
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/mirror"
 	"weedd/daemon/s3/targets/secondsite"
-	"weedd/daemon/s3/upkeep/rewrite"
+	"weedd/daemon/s3/upkeep/admincall"
 )
 
 func (s site) Steady() time.Duration { return time.Hour }
@@ -24,7 +24,7 @@ func (s site) Inventory(context.Context) (secondsite.Inventory, error) {
 }
 
 func (s site) Repair(ctx context.Context, id metadata.ContentID, r io.Reader) error {
-	return (&rewrite.Store{Metadata: s.metadata, Blobs: s.blobs}).Repair(ctx, id, r)
+	return (&admincall.Master{Metadata: s.metadata, Blobs: s.blobs}).Repair(ctx, id, r)
 }
 
 func (s site) blobsOf(key string) [][]metadata.Blob {

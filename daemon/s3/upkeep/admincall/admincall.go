@@ -1,8 +1,9 @@
-// Package admincall carries an admin's calls that work on the names of S3 directly. Backups, restores, salvages,
-// reseals and imports each add their own calls to the two here, which pass on a query or a command.
+// Package admincall carries an admin's calls that work on the metadata and the blobs of S3 directly. Client sends them, and
+// Master serves them. Two calls pass on a query or a command. Restores, salvages, re-encryption and imports have calls of their own,
+// each in the file of that job. Package s3backup adds the export.
 //
 // They are calls of package bulkhttp on the master's port, which checks who is an admin. A request's
-// body is the length of a message in 4 bytes, and that message in the encoding of package names. A
+// body is the length of a message in 4 bytes, and that message in the encoding of package metadata. A
 // content follows it, after its length in 8 bytes.
 package admincall
 
@@ -17,8 +18,8 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/volume"
 	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/web"
@@ -27,10 +28,19 @@ import (
 // Path begins the path of each call.
 const Path = "/cluster/s3/backup"
 
-const (
-	queryCall   = "query"
-	commandCall = "command"
-)
+// Calls is a master's side of each call, by its name.
+var Calls = map[string]Func{
+	"query":   withMessage((*Master).query),
+	"command": withMessage((*Master).command),
+	"content": withMessage((*Master).restoreContent),
+	"verify":  withMessage((*Master).verify),
+	"vacate":  withMessage((*Master).vacate),
+	"read":    withMessage((*Master).readBlobs),
+	"copy":    withMessage((*Master).copyBlobs),
+	"reseal":  withMessage((*Master).reseal),
+	"compact": (*Master).compact,
+	"import":  withMessage((*Master).importStep),
+}
 
 // Call is one call, in the form in which it is sent.
 type Call struct {
@@ -46,33 +56,32 @@ type Call struct {
 type Client func(context.Context, Call) error
 
 // Ask implements metadata.Store.
-func (send Client) Ask(ctx context.Context, q metadata.Query) (metadata.Answer, error) {
-	return Exchange[metadata.Answer](ctx, send, Call{Name: queryCall, Head: Head(q)})
+func (client Client) Ask(ctx context.Context, q metadata.Query) (metadata.Answer, error) {
+	return exchange[metadata.Answer](ctx, client, Call{Name: "query", Head: headOf(q)})
 }
 
 // Do implements metadata.Store, for the commands of backups and restores that bring no blobs.
-func (send Client) Do(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	return Exchange[metadata.Result](ctx, send, Call{Name: commandCall, Head: Head(c)})
+func (client Client) Do(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	return exchange[metadata.Result](ctx, client, Call{Name: "command", Head: headOf(c)})
 }
 
-// Head returns a message as the beginning of a request's body.
-func Head[M metadata.Message](m M) []byte {
+// headOf returns a message as the beginning of a request's body.
+func headOf[M metadata.Message](m M) []byte {
 	b := metadata.Encode(m)
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
 }
 
-// Exchange sends a call, and returns the message in its reply, or the refusal of the names as the error.
-func Exchange[M metadata.Message](ctx context.Context, send Client, call Call) (m M, err error) {
-	var r Reply
+// exchange sends a call, and returns the message in its reply, or the metadata's refusal as the error.
+func exchange[M metadata.Message](ctx context.Context, client Client, call Call) (m M, err error) {
+	var r reply
 	call.Result = &r
-	if err := send(ctx, call); err != nil {
+	if err := client(ctx, call); err != nil {
 		return m, err
 	}
-	return MessageOf[M](r)
+	return messageOf[M](r)
 }
 
-// MessageOf returns the message in a reply, or the refusal of the names as the error.
-func MessageOf[M metadata.Message](r Reply) (m M, err error) {
+func messageOf[M metadata.Message](r reply) (m M, err error) {
 	if r.Refusal != nil {
 		return m, r.Refusal
 	}
@@ -88,17 +97,20 @@ func IsPassing(err error) bool {
 		s3error.CodeOf(err) != "" && s3error.CodeOf(err).Status() == http.StatusServiceUnavailable
 }
 
-// Admin is the caller of all that a master sends to the names for these calls.
+// Admin is the caller of all that a master sends to the metadata for these calls.
 var Admin = metadata.Caller{Admin: true}
 
-// Master is what the calls need of their master.
+// Master serves the calls. Its fields are what they need of the master that it belongs to.
 type Master struct {
-	*rewrite.Store
-	Record func(context.Context, metadata.Report) // as s3admin.Audited does
+	Metadata metadata.Store
+	Blobs    blobs.Store
+	// IsHeldElsewhere reports whether another master has an encryption key that this one lacks.
+	IsHeldElsewhere func(seal.KeyID) bool
+	Record          func(context.Context, metadata.Report) // as s3admin.Audited does
 	// Snapshot returns rows that have all that was acknowledged before the call.
 	Snapshot func(context.Context) (Snapshot, error)
 	Compact  func(context.Context, cluster.Compact) error
-	// IsUnanimous reports whether all masters confirm that the names have lost no entry without recording it.
+	// IsUnanimous reports whether all masters confirm that the metadata has lost no entry without recording it.
 	IsUnanimous func(context.Context) bool
 }
 
@@ -109,19 +121,19 @@ type Snapshot interface {
 }
 
 // Disclose must be called with a sentence before secrets are sent.
-func (m Master) Disclose(ctx context.Context, what string) {
+func (m *Master) Disclose(ctx context.Context, what string) {
 	m.Record(ctx, metadata.Report{Operation: "ExportSecrets", Event: what})
 }
 
 // Func is a master's side of a call. It gets the streams of the request and the response, and returns the result.
-type Func func(context.Context, Master, io.Reader, io.Writer) (any, error)
+type Func func(*Master, context.Context, io.Reader, io.Writer) (any, error)
 
-// Routes returns a route for each call in some tables.
-func (m Master) Routes(h bulkhttp.Handler, tables ...map[string]Func) (routes []web.Route) {
-	for _, calls := range tables {
+// Routes returns a route for each of Calls, and for each of more.
+func (m *Master) Routes(h bulkhttp.Handler, more map[string]Func) (routes []web.Route) {
+	for _, calls := range []map[string]Func{Calls, more} {
 		for name, call := range calls {
 			routes = append(routes, web.Route{Method: http.MethodPost, Path: Path + "/" + name, Handle: func(w http.ResponseWriter, r *http.Request) error {
-				h.ServeFunc(w, r, func(ctx context.Context, in io.Reader, out io.Writer) (any, error) { return call(ctx, m, in, out) })
+				h.ServeFunc(w, r, func(ctx context.Context, in io.Reader, out io.Writer) (any, error) { return call(m, ctx, in, out) })
 				return nil
 			}})
 		}
@@ -129,25 +141,29 @@ func (m Master) Routes(h bulkhttp.Handler, tables ...map[string]Func) (routes []
 	return routes
 }
 
-// Reply is the result of a query or a command.
-type Reply struct {
+// reply is the result of a call that ends with a query or a command.
+type reply struct {
 	Message []byte         `json:"message,omitempty"`
 	Refusal *s3error.Error `json:"refusal,omitempty"`
+	MD5     []byte         `json:"md5,omitempty"` // of the bytes that a step of an import has brought
+	// Unreadable says why a salvage could not read a blob. That does not fail the call, since another master would do no better.
+	Unreadable string     `json:"unreadable,omitempty"`
+	MissingKey seal.KeyID `json:"missing_key,omitzero"` // if that is the cause
 }
 
-// ReplyWith returns the reply for the outcome of a query or a command. A refusal travels in the reply,
+// replyWith returns the reply for the outcome of a query or a command. A refusal travels in the reply,
 // and any other error fails the call.
-func ReplyWith[M metadata.Message](m M, err error) (any, error) {
+func replyWith[M metadata.Message](m M, err error) (reply, error) {
 	if refusal, ok := errors.AsType[*s3error.Error](err); ok {
-		return Reply{Refusal: refusal}, nil
+		return reply{Refusal: refusal}, nil
 	}
-	return Reply{Message: metadata.Encode(m)}, err
+	return reply{Message: metadata.Encode(m)}, err
 }
 
-// WithMessage makes a call of serve, which gets the message at the start of the request's body, and the rest of that
+// withMessage makes a call of serve, which gets the message at the start of the request's body, and the rest of that
 // body. Any fault in the message is a bad request.
-func WithMessage[M metadata.Message](serve func(context.Context, Master, M, io.Reader, io.Writer) (any, error)) Func {
-	return func(ctx context.Context, master Master, in io.Reader, out io.Writer) (any, error) {
+func withMessage[M metadata.Message](serve func(*Master, context.Context, M, io.Reader, io.Writer) (any, error)) Func {
+	return func(master *Master, ctx context.Context, in io.Reader, out io.Writer) (any, error) {
 		m, err := decodeWithLength[M](in)
 		switch {
 		case errors.Is(err, volume.ErrUnavailable):
@@ -155,7 +171,7 @@ func WithMessage[M metadata.Message](serve func(context.Context, Master, M, io.R
 		case err != nil:
 			return nil, fmt.Errorf("%w: this master cannot read the message; run the same build of weedd as it does: %v", volume.ErrBadRequest, err)
 		}
-		return serve(ctx, master, m, in, out)
+		return serve(master, ctx, m, in, out)
 	}
 }
 
@@ -174,49 +190,53 @@ func decodeWithLength[M metadata.Message](in io.Reader) (none M, _ error) {
 	return metadata.Decode[M](b)
 }
 
-// ErrNotAllowed refuses a message that its call is not meant for.
-var ErrNotAllowed = fmt.Errorf("%w: neither a backup nor a restore sends this message", volume.ErrBadRequest)
+// readSize reads the length of the content that follows a message.
+func readSize(in io.Reader) (size int64, ok bool) {
+	err := binary.Read(in, binary.BigEndian, &size)
+	return size, err == nil && size >= 0 && size <= metadata.MaxPutSize
+}
 
-// MetadataCalls pass on a query or a command.
-var MetadataCalls = map[string]Func{queryCall: WithMessage(query), commandCall: WithMessage(command)}
+// errNotAllowed refuses a message that its call is not meant for.
+var errNotAllowed = fmt.Errorf("%w: neither a backup nor a restore sends this message", volume.ErrBadRequest)
 
-func query(ctx context.Context, m Master, q metadata.Query, _ io.Reader, _ io.Writer) (any, error) {
+// query passes on any query but that for the secret of a target.
+func (m *Master) query(ctx context.Context, q metadata.Query, _ io.Reader, _ io.Writer) (any, error) {
 	if q.TargetSecret != nil {
-		return nil, ErrNotAllowed
+		return nil, errNotAllowed
 	}
 	q.Caller = Admin
 	answer, err := m.Metadata.Ask(ctx, q)
-	if !m.LostKey(err).IsZero() { // the access key comes without its secret, since a restore may be the way back
+	if !m.lostKey(err).IsZero() { // the key is sent without its secret, since a restore may be the only way to replace that secret
 		err = nil
 	}
 	if answer.Key != nil && answer.Key.Secret != "" {
 		m.Disclose(ctx, fmt.Sprintf("The secret of S3 key %q was exported, as for a restore", answer.Key.Name))
 	}
-	return ReplyWith(answer, err)
+	return replyWith(answer, err)
 }
 
-// command sends a command of a backup or a restore to the names, as an admin. It refuses all other
-// kinds, and any command that names blobs: those could belong to another object.
-func command(ctx context.Context, m Master, c metadata.Command, _ io.Reader, _ io.Writer) (any, error) {
+// command sends a command of a backup or a restore to the metadata, as an admin. It refuses all other
+// kinds, and any command that refers to blobs: those could belong to another object.
+func (m *Master) command(ctx context.Context, c metadata.Command, _ io.Reader, _ io.Writer) (any, error) {
 	switch {
 	case c.Hold != nil, c.PutKey != nil, c.PutTarget != nil, c.CreateBucket != nil, c.UpdateBucket != nil, c.Grant != nil:
 	case c.AddMarks != nil, c.DeleteKey != nil, c.DeleteBucket != nil: // a restore may remove what the configuration has declared
 	case c.RestoreObject != nil, c.UpdateObject != nil, c.CreateUpload != nil, c.AbortUpload != nil:
 	default:
-		return nil, ErrNotAllowed
+		return nil, errNotAllowed
 	}
-	if content, _ := ContentOf(&c); content != nil && len(content.Blobs) > 0 {
-		return nil, ErrNotAllowed
+	if content, _ := contentOf(&c); content != nil && len(content.Blobs) > 0 {
+		return nil, errNotAllowed
 	}
 	c.Caller = Admin
 	if c.UpdateObject != nil {
 		c.Via = metadata.ViaRestore
 	}
-	return ReplyWith(m.Metadata.Do(ctx, c))
+	return replyWith(m.Metadata.Do(ctx, c))
 }
 
-// ContentOf returns the content that a command of a restore brings, or nil.
-func ContentOf(c *metadata.Command) (*metadata.Content, blobs.Origin) {
+// contentOf returns the content that a command of a restore brings, or nil.
+func contentOf(c *metadata.Command) (*metadata.Content, blobs.Origin) {
 	switch {
 	case c.RestoreObject != nil:
 		return &c.RestoreObject.Content, blobs.Origin{Bucket: c.Bucket.Name, Key: c.RestoreObject.Object.Key}

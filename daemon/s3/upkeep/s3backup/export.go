@@ -21,7 +21,7 @@ func Export(ctx context.Context, send admincall.Client, w io.Writer) (e Exported
 	return e, err
 }
 
-// Calls is a master's side of the calls.
+// Calls is a master's side of Export.
 var Calls = map[string]admincall.Func{exportCall: export}
 
 // Exported counts what an export has.
@@ -91,7 +91,7 @@ func (s *KeySet) AddBlobs(parts ...[]metadata.Blob) {
 }
 
 // export writes all names from one snapshot.
-func export(ctx context.Context, m admincall.Master, _ io.Reader, out io.Writer) (any, error) {
+func export(m *admincall.Master, ctx context.Context, _ io.Reader, out io.Writer) (any, error) {
 	rows, err := m.Snapshot(ctx)
 	if err != nil {
 		return nil, err

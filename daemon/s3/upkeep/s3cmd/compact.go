@@ -4,7 +4,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/admin"
-	"weedd/daemon/s3/upkeep/s3reseal"
 )
 
 func newCompactCommand() *cobra.Command {
@@ -23,7 +22,7 @@ skipped unless all its copies are in sync, so run this while "weedd status --who
 succeeds.` + adminHelp,
 		Example: `  weedd s3 compact`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return o.call(cmd, func(c *admin.Cluster) error { return s3reseal.Compact(cmd.Context(), c.S3()) })
+			return o.call(cmd, func(c *admin.Cluster) error { return c.S3().Compact(cmd.Context()) })
 		},
 	}
 	o.cluster.Add(cmd)

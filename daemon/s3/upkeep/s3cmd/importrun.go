@@ -13,7 +13,6 @@ import (
 
 	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
-	"weedd/daemon/s3/upkeep/importcall"
 	"weedd/daemon/s3/upkeep/s3import"
 	"weedd/daemon/s3/upkeep/s3import/minioiam"
 	"weedd/volume"
@@ -41,7 +40,7 @@ type importRun struct {
 // run does the work, and prints the report, also of work that has failed.
 func (r *importRun) run(c *admin.Cluster) error {
 	ctx := r.cmd.Context()
-	r.admin, r.Store = c, importcall.Client{Client: c.S3()}
+	r.admin, r.Store = c, c.S3()
 	r.report = importReport{Source: r.Server.Endpoint, DryRun: r.dryRun, Began: time.Now().UTC().Truncate(time.Second)}
 	if r.list {
 		r.Found = func(bucket string, f s3import.Finding) {

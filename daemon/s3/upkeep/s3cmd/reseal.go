@@ -17,7 +17,6 @@ import (
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/s3reseal"
 	"weedd/volume"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/pace"
@@ -144,7 +143,7 @@ func (r *resealing) run(ctx context.Context, store admincall.Client) error {
 
 // pass goes through the blobs by volume. So whole volumes become garbage, whose compaction needs no room.
 func (r *resealing) pass(ctx context.Context, summary *metadata.Summary) error {
-	secrets, err := s3reseal.Secrets(ctx, r.store)
+	secrets, err := r.store.ResealSecrets(ctx)
 	if err != nil {
 		return err
 	}
@@ -226,7 +225,7 @@ func (r *resealing) reseal(ctx context.Context, id metadata.ContentID, advance i
 // resealWhenThereIsRoom repeats a call while the disks are full. Each content that was resealed before has left
 // garbage, which the masters then collect early. One call repeats at a time, or each might take the room that another needs.
 func (r *resealing) resealWhenThereIsRoom(ctx context.Context, id metadata.ContentID) (size int64, err error) {
-	size, err = s3reseal.Content(ctx, r.store, id)
+	size, err = r.store.Reseal(ctx, id)
 	if !errors.Is(err, volume.ErrNoSpace) {
 		return size, err
 	}
@@ -234,7 +233,7 @@ func (r *resealing) resealWhenThereIsRoom(ctx context.Context, id metadata.Conte
 	defer r.waiting.Unlock()
 	r.toldOfWait.Do(func() { r.progress.Notice("the disks are full; waiting for the room of old blobs") })
 	for began := time.Now(); ; {
-		size, err = s3reseal.Content(ctx, r.store, id)
+		size, err = r.store.Reseal(ctx, id)
 		switch {
 		case !errors.Is(err, volume.ErrNoSpace):
 			return size, err

@@ -17,7 +17,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/s3salvage"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 )
 
@@ -134,7 +134,7 @@ func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salv
 	case source.Inventory.Store == "":
 		err = errors.New("S3 is not open, so no bucket can be made; see weedd status, or copy into a directory with --dir")
 	default:
-		err = salvage.CheckBucket(ctx, s3salvage.Client{Client: c.S3()}, o.bucket)
+		err = salvage.CheckBucket(ctx, c.S3(), o.bucket)
 	}
 	if err != nil {
 		return result, err
@@ -143,7 +143,7 @@ func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salv
 	defer progress.Done()
 	found, err := source.Find(ctx, func() { progress.Add(1) })
 	if err == nil && !o.dryRun {
-		err = o.checkKeys(ctx, s3salvage.Client{Client: c.S3()}, found.Objects)
+		err = o.checkKeys(ctx, c.S3(), found.Objects)
 	}
 	result = salvageResult{make([]salvagedObject, len(found.Objects)), append([]string{}, found.Problems...)}
 	for i := range found.Objects {
@@ -153,7 +153,7 @@ func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salv
 }
 
 // checkKeys refuses to begin if an encryption key is missing, or if a bucket would keep as plain bytes what was sealed.
-func (o *salvageOptions) checkKeys(ctx context.Context, store s3salvage.Client, objects []salvage.Object) error {
+func (o *salvageOptions) checkKeys(ctx context.Context, store admincall.Client, objects []salvage.Object) error {
 	present, missing, err := salvage.CheckKeys(ctx, store, objects)
 	if len(missing) > 0 && !o.skipMissingKeys {
 		return fmt.Errorf("nothing was copied: the master lacks the %s %s; add what is missing to the file of s3.encryption_key, or leave out what needs a missing key with --skip-missing-keys",
@@ -171,9 +171,9 @@ func (o *salvageOptions) checkKeys(ctx context.Context, store s3salvage.Client, 
 
 func (o *salvageOptions) openTarget(ctx context.Context, c *admin.Cluster) (salvage.Target, error) {
 	if o.bucket != "" {
-		return salvage.OpenBucket(ctx, s3salvage.Client{Client: c.S3()}, o.bucket)
+		return salvage.OpenBucket(ctx, c.S3(), o.bucket)
 	}
-	return salvage.OpenDirectory(s3salvage.Client{Client: c.S3()}, o.dir)
+	return salvage.OpenDirectory(c.S3(), o.dir)
 }
 
 // copyAll notes in each object what has become of it. It goes on after one that cannot be read.
@@ -209,7 +209,7 @@ func (s *salvagedObject) copyTo(ctx context.Context, target salvage.Target, prog
 	})
 	progress.Add(left)
 	switch {
-	case errors.Is(err, s3salvage.ErrUnreadable):
+	case errors.Is(err, admincall.ErrUnreadable):
 		s.State, s.Error = salvageFailed, err.Error()
 	case errors.Is(err, volume.ErrNoSpace):
 		return fmt.Errorf("copy %s: %w; make room and repeat this, or copy to another disk with --dir", command.EscapeLine(s.Name()), err)

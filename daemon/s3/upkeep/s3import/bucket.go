@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/daemon/s3/upkeep/lifecycle"
 )
 
@@ -44,10 +44,10 @@ type Bucket struct {
 
 	Expiring lifecycle.Totals `json:"expiring,omitempty"` // what its rules delete once it is finished; see Import.Preview
 
-	created    time.Time          // at the source; may be zero
-	stored     *importcall.Bucket // nil until it is opened
-	applied    *metadata.Bucket   // the settings that this run has last given it; may be nil
-	done       Counts             // the sums of all passes
+	created    time.Time                 // at the source; may be zero
+	stored     *admincall.ImportedBucket // nil until it is opened
+	applied    *metadata.Bucket          // the settings that this run has last given it; may be nil
+	done       Counts                    // the sums of all passes
 	lastPass   time.Duration
 	isMeasured bool // lastPass is known
 }

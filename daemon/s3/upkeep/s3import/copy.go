@@ -11,7 +11,7 @@ import (
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/admincall"
 )
 
 // longTransfer is the size from which fewer transfers run at a time, since each takes buffers of a master.
@@ -95,8 +95,8 @@ type transfer struct {
 	isDescribed bool // its tags are known
 }
 
-func (t *transfer) target() importcall.Version {
-	return importcall.Version{Object: t.Object, Condition: t.condition}
+func (t *transfer) target() admincall.ImportedVersion {
+	return admincall.ImportedVersion{Object: t.Object, Condition: t.condition}
 }
 
 func (t *transfer) copy(ctx context.Context) (err error) {

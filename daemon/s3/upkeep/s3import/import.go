@@ -14,13 +14,13 @@ import (
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
-	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/admincall"
 )
 
 // Import brings buckets of one source. Its methods are called one at a time.
 type Import struct {
 	Server   s3client.Options // without a bucket
-	Store    importcall.Client
+	Store    admincall.Client
 	Names    []string                       // of the buckets; none for all
 	Parallel int                            // as in Pass
 	Found    func(bucket string, f Finding) // may be nil
@@ -219,7 +219,7 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Roun
 	case b.State == Importing:
 		err = m.open(ctx, b)
 	case !round.onlyCounts():
-		b.stored, err = m.Store.Begin(ctx, b.Name, m.Server.Endpoint, metadata.CreateBucket{Created: b.created})
+		b.stored, err = m.Store.BeginImport(ctx, b.Name, m.Server.Endpoint, metadata.CreateBucket{Created: b.created})
 	}
 	if err != nil || b.stored == nil {
 		return err
@@ -242,7 +242,7 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Roun
 
 // open reads weedd's bucket anew. It refuses any other than the one of this import.
 func (m *Import) open(ctx context.Context, b *Bucket) error {
-	stored, err := m.Store.Open(ctx, b.Name)
+	stored, err := m.Store.OpenBucket(ctx, b.Name)
 	if err != nil {
 		return err
 	}

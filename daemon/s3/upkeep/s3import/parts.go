@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/admincall"
 )
 
 const (
@@ -47,7 +47,7 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count 
 		}
 	}
 	t.PartCount = len(parts)
-	u, err := fetch(ctx, func() (*importcall.Upload, error) { return t.Bucket.Upload(ctx, t.target()) })
+	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) { return t.Bucket.Upload(ctx, t.target()) })
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func forEachPart(ctx context.Context, parts []part, do func(ctx context.Context,
 }
 
 // writePart stores a part, and notes its MD5. That must be want, unless this is nil.
-func (t *transfer) writePart(ctx context.Context, u *importcall.Upload, number int, p *part, want *[md5.Size]byte) error {
+func (t *transfer) writePart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part, want *[md5.Size]byte) error {
 	return t.send(ctx, p.span, func(d *download) (err error) {
 		p.md5, err = u.WritePart(ctx, number, p.size, p.checksum, want, d)
 		return err
@@ -138,7 +138,7 @@ func (t *transfer) writePart(ctx context.Context, u *importcall.Upload, number i
 
 // verifyPart reads a stored part from the source again. If that differs, a third read must agree with the second, and
 // replaces the part.
-func (t *transfer) verifyPart(ctx context.Context, u *importcall.Upload, number int, p *part) error {
+func (t *transfer) verifyPart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part) error {
 	sum, err := t.Source.digest(ctx, &t.Object, p.span)
 	if err != nil || sum == p.md5 {
 		return err

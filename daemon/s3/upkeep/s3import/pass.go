@@ -16,7 +16,7 @@ import (
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/importcall"
+	"weedd/daemon/s3/upkeep/admincall"
 )
 
 // maxOutages is how many versions may fail for the whole patience, before the source counts as down.
@@ -26,7 +26,7 @@ const maxOutages = 64
 type Pass struct {
 	Source *Source
 	Store  metadata.Store
-	Bucket *importcall.Bucket // nil if it does not exist yet, which needs CountOnly
+	Bucket *admincall.ImportedBucket // nil if it does not exist yet, which needs CountOnly
 
 	Versioned bool // the bucket has or had versioning, on both sides
 	Locked    bool // it has object lock, likewise

@@ -230,7 +230,7 @@ func TestObjectThatIsReplacedBetweenItsPartsIsNotStored(t *testing.T) {
 			}
 		}
 		l.expect(l.run(), map[Kind]int64{Changed: 1})
-		if b, _ := l.client.Open(t.Context(), "photos"); b.Usage != (metadata.Usage{}) {
+		if b, _ := l.client.OpenBucket(t.Context(), "photos"); b.Usage != (metadata.Usage{}) {
 			t.Errorf("the bucket has %+v", b.Usage)
 		}
 		l.settle()

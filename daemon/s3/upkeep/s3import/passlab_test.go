@@ -16,17 +16,15 @@ import (
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metatest"
 	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/importcall"
-	"weedd/daemon/s3/upkeep/rewrite"
 )
 
 // passLab has a fake source, and the real names as the store.
 type passLab struct {
 	*fakeSource
 	source *Source
-	store  *rewrite.Store
-	client importcall.Client
-	bucket *importcall.Bucket
+	store  *admincall.Master
+	client admincall.Client
+	bucket *admincall.ImportedBucket
 	locked bool
 
 	// around, unless nil, gets each call of the store, and the function that carries it out.
@@ -34,10 +32,10 @@ type passLab struct {
 }
 
 func newPassLab(t *testing.T, h habits, versioning metadata.Versioning) *passLab {
-	l := &passLab{fakeSource: newFakeSource(t, h, versioning), store: &rewrite.Store{Metadata: metatest.New(), Blobs: new(blobstest.Store)}}
-	l.source, l.client = l.open(), importcall.Client{Client: l.call}
+	l := &passLab{fakeSource: newFakeSource(t, h, versioning), store: &admincall.Master{Metadata: metatest.New(), Blobs: new(blobstest.Store), IsUnanimous: func(context.Context) bool { return true }}}
+	l.source, l.client = l.open(), l.call
 	var err error
-	l.bucket, err = l.client.Begin(t.Context(), "photos", "http://source", metadata.CreateBucket{})
+	l.bucket, err = l.client.BeginImport(t.Context(), "photos", "http://source", metadata.CreateBucket{})
 	l.must(err)
 	l.setVersioning(versioning)
 	return l
@@ -70,11 +68,7 @@ func (l *passLab) call(ctx context.Context, c admincall.Call) error {
 		if c.In != nil {
 			in = io.MultiReader(in, c.In)
 		}
-		f := importcall.Calls[c.Name]
-		if f == nil {
-			f = admincall.MetadataCalls[c.Name]
-		}
-		result, err := f(ctx, admincall.Master{Store: l.store, IsUnanimous: func(context.Context) bool { return true }}, in, c.Out)
+		result, err := admincall.Calls[c.Name](l.store, ctx, in, c.Out)
 		if err != nil {
 			return err
 		}
@@ -149,7 +143,7 @@ func (l *passLab) bytesOf(o metadata.Object) []byte {
 		answer, err := l.store.Metadata.Ask(l.t.Context(), metadata.Query{Caller: admincall.Admin, GetBlobs: &metadata.GetBlobs{Contents: []metadata.ContentID{p.Content}}})
 		l.must(err)
 		for _, b := range answer.Blobs[0] {
-			l.must(l.store.ReadBlob(l.t.Context(), &body, b))
+			l.must(l.store.Blobs.Read(l.t.Context(), &body, []metadata.Blob{b}, 0, b.Size))
 		}
 	}
 	return body.Bytes()

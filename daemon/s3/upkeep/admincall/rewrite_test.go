@@ -1,4 +1,4 @@
-package s3restore
+package admincall
 
 import (
 	"bytes"
@@ -14,8 +14,6 @@ import (
 	"weedd/daemon/s3/data/blobs/blobstest"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metatest"
-	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/volume"
 )
 
@@ -52,12 +50,12 @@ func TestASwapProvesThatTheBytesAreTheSame(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, stored, store, bucket := t.Context(), &blobstest.Store{BlobSize: 64}, metatest.New(), metadata.BucketRef{Name: "vault"}
-			client := clientOf(&rewrite.Store{Metadata: store, Blobs: stored})
+			client := clientOf(&Master{Metadata: store, Blobs: stored})
 			content := metadata.Content{MD5: md5.Sum(original), Checksum: c.checksum}
 			content.Blobs, _ = stored.Write(ctx, blobs.Origin{}, bytes.NewReader(original), -1)
 			_, created := client.Do(ctx, metadata.Command{Bucket: bucket, CreateBucket: &metadata.CreateBucket{Lock: true}})
 			put := &metadata.PutObject{Key: "a", Content: content, Meta: metadata.Meta{Lock: metadata.Lock{LegalHold: new(true)}}}
-			_, wasPut := store.Do(ctx, metadata.Command{Caller: admincall.Admin, Bucket: bucket, PutObject: put})
+			_, wasPut := store.Do(ctx, metadata.Command{Caller: Admin, Bucket: bucket, PutObject: put})
 			get := metadata.Query{Bucket: bucket, GetObject: &metadata.GetObject{Key: "a", Blobs: true}}
 			before, err := client.Ask(ctx, get)
 			if err := errors.Join(created, wasPut, err); err != nil {

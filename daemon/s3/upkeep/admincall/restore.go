@@ -1,5 +1,4 @@
-// Package s3restore carries the calls with which a restore brings back the bytes of objects.
-package s3restore
+package admincall
 
 import (
 	"context"
@@ -14,70 +13,56 @@ import (
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/volume"
 )
-
-const (
-	contentCall = "content"
-	verifyCall  = "verify"
-	vacateCall  = "vacate"
-)
-
-// Client sends the calls of a restore.
-type Client struct{ admincall.Client }
 
 // Write sends a RestoreObject or a PutPart together with the size bytes of r, which the master stores as its blobs.
 // The command's content must have their MD5, and no blobs. It also sends a SwapBlobs, of which only Old is needed.
 func (client Client) Write(ctx context.Context, c metadata.Command, r io.Reader, size int64) error {
-	_, err := admincall.Exchange[metadata.Result](ctx, client.Client, admincall.Call{Name: contentCall, Head: binary.BigEndian.AppendUint64(admincall.Head(c), uint64(size)), In: r})
+	_, err := exchange[metadata.Result](ctx, client, Call{Name: "content", Head: binary.BigEndian.AppendUint64(headOf(c), uint64(size)), In: r})
 	return err
 }
 
 // Verify has the master read all blobs of a content.
 func (client Client) Verify(ctx context.Context, id metadata.ContentID) (found Reading, err error) {
 	q := metadata.Query{GetBlobs: &metadata.GetBlobs{Contents: []metadata.ContentID{id}}}
-	err = client.Client(ctx, admincall.Call{Name: verifyCall, Head: admincall.Head(q), Result: &found})
+	err = client(ctx, Call{Name: "verify", Head: headOf(q), Result: &found})
 	return found, err
 }
 
 // Vacate has the master move all objects and open uploads out of a volume that is read-only.
 func (client Client) Vacate(ctx context.Context, id volume.ID) error {
 	q := metadata.Query{BlobRows: &metadata.BlobRows{After: volume.FileID{Volume: id}}}
-	_, err := admincall.Exchange[metadata.Result](ctx, client.Client, admincall.Call{Name: vacateCall, Head: admincall.Head(q)})
+	_, err := exchange[metadata.Result](ctx, client, Call{Name: "vacate", Head: headOf(q)})
 	return err
 }
 
-// Calls is a master's side of the calls.
-var Calls = map[string]admincall.Func{contentCall: admincall.WithMessage(storeContent), verifyCall: admincall.WithMessage(verify), vacateCall: admincall.WithMessage(vacate)}
-
-// storeContent stores the bytes that follow a command as new blobs, and sends the command with them, if they have the MD5
+// restoreContent stores the bytes that follow a command as new blobs, and sends the command with them, if they have the MD5
 // that it states (rule N1). For a SwapBlobs it repairs that content with the bytes instead.
-func storeContent(ctx context.Context, m admincall.Master, c metadata.Command, in io.Reader, _ io.Writer) (any, error) {
-	var size int64
-	if binary.Read(in, binary.BigEndian, &size) != nil || size < 0 || size > metadata.MaxPutSize {
-		return nil, admincall.ErrNotAllowed
+func (m *Master) restoreContent(ctx context.Context, c metadata.Command, in io.Reader, _ io.Writer) (any, error) {
+	size, ok := readSize(in)
+	if !ok {
+		return nil, errNotAllowed
 	}
 	if c.SwapBlobs != nil {
-		return admincall.ReplyWith(metadata.Result{}, m.Repair(ctx, c.SwapBlobs.Old, in))
+		return replyWith(metadata.Result{}, m.Repair(ctx, c.SwapBlobs.Old, in))
 	}
-	content, origin := admincall.ContentOf(&c)
+	content, origin := contentOf(&c)
 	if content == nil {
-		return nil, admincall.ErrNotAllowed
+		return nil, errNotAllowed
 	}
 	sum := md5.New()
-	written, err := m.Write(ctx, origin, io.TeeReader(in, sum), size)
+	written, err := m.write(ctx, origin, io.TeeReader(in, sum), size)
 	if err != nil {
 		return nil, err
 	}
 	content.Blobs = written
 	if [md5.Size]byte(sum.Sum(nil)) != content.MD5 {
 		m.Blobs.Discard(content.Blobs)
-		return admincall.Reply{Refusal: s3error.New(s3error.BadDigest, "The bytes that have arrived do not have the MD5 of the object.")}, nil
+		return reply{Refusal: s3error.New(s3error.BadDigest, "The bytes that have arrived do not have the MD5 of the object.")}, nil
 	}
-	c.Caller = admincall.Admin
-	return admincall.ReplyWith(m.Metadata.Do(ctx, c))
+	c.Caller = Admin
+	return replyWith(m.Metadata.Do(ctx, c))
 }
 
 // Reading is what a master has found when it read the blobs of a content. The zero value says that it
@@ -90,11 +75,11 @@ type Reading struct {
 	LostKey seal.KeyID `json:"lost_key,omitzero"`
 }
 
-// verify reads all blobs of the one content that a query names, as a client's download would. The Reading says whether
+// verify reads all blobs of the one content that a query asks for, as a client's download would. The Reading says whether
 // any bytes are lost, or names the first volume of which no copy has answered.
-func verify(ctx context.Context, m admincall.Master, q metadata.Query, _ io.Reader, _ io.Writer) (any, error) {
+func (m *Master) verify(ctx context.Context, q metadata.Query, _ io.Reader, _ io.Writer) (any, error) {
 	if q.GetBlobs == nil || len(q.GetBlobs.Contents) != 1 {
-		return nil, admincall.ErrNotAllowed
+		return nil, errNotAllowed
 	}
 	answer, err := m.Metadata.Ask(ctx, q)
 	if s3error.CodeOf(err) == s3error.InternalError { // the content was collected as garbage, so its object has changed
@@ -105,13 +90,13 @@ func verify(ctx context.Context, m admincall.Master, q metadata.Query, _ io.Read
 	}
 	var found Reading
 	for _, b := range answer.Blobs[0] {
-		err := m.ReadBlob(ctx, io.Discard, b)
-		switch lostKey := m.LostKey(err); {
+		err := m.readBlob(ctx, io.Discard, b)
+		switch lostKey := m.lostKey(err); {
 		case !lostKey.IsZero():
 			return Reading{LostKey: lostKey}, nil
-		case rewrite.IsLost(err):
+		case isLost(err):
 			found.Lost = true
-		case errors.Is(err, volume.ErrUnavailable) && !rewrite.IsKeyMissing(err):
+		case errors.Is(err, volume.ErrUnavailable) && !isKeyMissing(err):
 			return Reading{Silent: b.ID.Volume}, ctx.Err() // an error only if the silence is due to this request's end
 		case err != nil:
 			return nil, err
@@ -120,32 +105,32 @@ func verify(ctx context.Context, m admincall.Master, q metadata.Query, _ io.Read
 	return found, nil
 }
 
-// parallelMoves are the contents that move at a time.
+// parallelMoves is how many contents move at a time.
 const parallelMoves = 8
 
 // vacate empties a volume of the blobs that are in use: each content that has a blob there gets new ones. The request
 // is a query for the rows of the blob table, which are sorted by volume, from the start of that volume. The volume must
 // be read-only, so that the new blobs go to others.
-func vacate(ctx context.Context, m admincall.Master, q metadata.Query, _ io.Reader, _ io.Writer) (any, error) {
+func (m *Master) vacate(ctx context.Context, q metadata.Query, _ io.Reader, _ io.Writer) (any, error) {
 	if q.BlobRows == nil {
-		return nil, admincall.ErrNotAllowed
+		return nil, errNotAllowed
 	}
-	q.Caller = admincall.Admin
+	q.Caller = Admin
 	for id := q.BlobRows.After.Volume; q.BlobRows.After.Volume == id; { // page by page, until a page ends in a later volume
 		answer, err := m.Metadata.Ask(ctx, q)
 		if err == nil {
-			err = moveAll(ctx, m, answer.BlobRows, id)
+			err = m.moveAll(ctx, answer.BlobRows, id)
 		}
 		if err != nil || !answer.More {
-			return admincall.ReplyWith(metadata.Result{}, err)
+			return replyWith(metadata.Result{}, err)
 		}
 		q.BlobRows.After = answer.BlobRows[len(answer.BlobRows)-1].Blob.ID
 	}
-	return admincall.ReplyWith(metadata.Result{}, nil)
+	return replyWith(metadata.Result{}, nil)
 }
 
 // moveAll moves each content that has one of these rows in the volume id, unless it is garbage.
-func moveAll(ctx context.Context, m admincall.Master, rows []metadata.BlobRow, id volume.ID) error {
+func (m *Master) moveAll(ctx context.Context, rows []metadata.BlobRow, id volume.ID) error {
 	moves, ctx := errgroup.WithContext(ctx)
 	moves.SetLimit(parallelMoves)
 	begun := map[metadata.ContentID]bool{}
@@ -155,7 +140,7 @@ func moveAll(ctx context.Context, m admincall.Master, rows []metadata.BlobRow, i
 		}
 		begun[row.Content] = true
 		moves.Go(func() error {
-			_, err := m.Move(ctx, row.Content)
+			_, err := m.move(ctx, row.Content)
 			return err
 		})
 	}

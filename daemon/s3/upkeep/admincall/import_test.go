@@ -1,14 +1,10 @@
-package importcall
+package admincall
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -18,8 +14,6 @@ import (
 	"weedd/daemon/s3/data/blobs/blobstest"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metatest"
-	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/volume"
 )
 
@@ -27,30 +21,16 @@ const source = "https://minio.test"
 
 // rig is a master without HTTP, with an importing bucket that has object lock.
 type rig struct {
-	*Bucket
+	*ImportedBucket
 	blobs     blobstest.Store
 	unanimous bool
 }
 
 func newRig(t *testing.T) *rig {
 	r := new(rig)
-	calls := maps.Clone(Calls)
-	maps.Copy(calls, admincall.MetadataCalls)
-	m := admincall.Master{Store: &rewrite.Store{Metadata: metatest.New(), Blobs: &r.blobs}, IsUnanimous: func(context.Context) bool { return r.unanimous }}
-	client := Client{func(ctx context.Context, c admincall.Call) error {
-		in := io.Reader(bytes.NewReader(c.Head))
-		if c.In != nil {
-			in = io.MultiReader(in, c.In)
-		}
-		result, err := calls[c.Name](ctx, m, in, c.Out)
-		if err != nil {
-			return err
-		}
-		b, _ := json.Marshal(result)
-		return json.Unmarshal(b, c.Result)
-	}}
+	client := clientOf(&Master{Metadata: metatest.New(), Blobs: &r.blobs, IsUnanimous: func(context.Context) bool { return r.unanimous }})
 	var err error
-	r.Bucket, err = client.Begin(t.Context(), "photos", source, metadata.CreateBucket{Lock: true})
+	r.ImportedBucket, err = client.BeginImport(t.Context(), "photos", source, metadata.CreateBucket{Lock: true})
 	want(t, "", err)
 	return r
 }
@@ -65,9 +45,9 @@ func want(t *testing.T, code s3error.Code, err error) {
 func errorOf[T any](_ T, err error) error { return err }
 
 // held returns a version with a legal hold.
-func held(key string, second, size int64) Version {
+func held(key string, second, size int64) ImportedVersion {
 	at := time.Unix(second, 0).UTC()
-	return Version{Object: metadata.Object{Key: key, Size: size, ETag: "etag", Modified: at, Version: metadata.VersionIDAt(at, 7), Meta: metadata.Meta{Lock: metadata.Lock{LegalHold: new(true)}}}}
+	return ImportedVersion{Object: metadata.Object{Key: key, Size: size, ETag: "etag", Modified: at, Version: metadata.VersionIDAt(at, 7), Meta: metadata.Meta{Lock: metadata.Lock{LegalHold: new(true)}}}}
 }
 
 func TestOnlyBytesWithTheStatedMD5AreImported(t *testing.T) {
@@ -132,7 +112,7 @@ func TestAListingAndAnAbortCoverAllPages(t *testing.T) {
 	var left []int64
 	want(t, "", r.Abort(ctx, func(u metadata.Usage) { left = append(left, u.CountedObjects()) }))
 	want(t, "", r.Abort(ctx, func(metadata.Usage) {}))
-	want(t, s3error.NoSuchBucket, errorOf(r.client.Open(ctx, "photos")))
+	want(t, s3error.NoSuchBucket, errorOf(r.client.OpenBucket(ctx, "photos")))
 	if !slices.Equal(left, []int64{3}) {
 		t.Errorf("the progress was %v", left)
 	}
@@ -144,7 +124,7 @@ func TestOnlyTheMasterSaysThatAllMastersConfirm(t *testing.T) {
 	for _, step := range []metadata.ImportStep{metadata.RemoveImported, metadata.AbortImport} {
 		_, err := r.do(t.Context(), metadata.Import{Step: step, Object: v.Object, Unanimous: true})
 		want(t, s3error.ImportNeedsAllMasters, err)
-		if !admincall.IsPassing(err) {
+		if !IsPassing(err) {
 			t.Error("the caller would not wait for the masters")
 		}
 	}
@@ -152,14 +132,14 @@ func TestOnlyTheMasterSaysThatAllMastersConfirm(t *testing.T) {
 
 func TestOnlyAnUnfinishedImportOfTheSameSourceGoesOn(t *testing.T) {
 	r, ctx := newRig(t), t.Context()
-	if again, err := r.client.Begin(ctx, "photos", source, metadata.CreateBucket{}); err != nil || again.ID != r.ID {
+	if again, err := r.client.BeginImport(ctx, "photos", source, metadata.CreateBucket{}); err != nil || again.ID != r.ID {
 		t.Errorf("%+v, %v", again, err)
 	}
-	want(t, s3error.BucketAlreadyExists, errorOf(r.client.Begin(ctx, "photos", "https://other.test", metadata.CreateBucket{})))
+	want(t, s3error.BucketAlreadyExists, errorOf(r.client.BeginImport(ctx, "photos", "https://other.test", metadata.CreateBucket{})))
 	want(t, "", r.Finish(ctx))
 	want(t, "", errorOf(r.client.Do(ctx, metadata.Command{Bucket: metadata.BucketRef{Name: "ordinary"}, CreateBucket: &metadata.CreateBucket{}})))
 	for _, name := range []string{"photos", "ordinary"} {
-		want(t, s3error.BucketAlreadyExists, errorOf(r.client.Begin(ctx, name, source, metadata.CreateBucket{})))
+		want(t, s3error.BucketAlreadyExists, errorOf(r.client.BeginImport(ctx, name, source, metadata.CreateBucket{})))
 	}
 }
 
@@ -170,7 +150,7 @@ func TestMessagesThatNoImportSendsAreRefused(t *testing.T) {
 	for i, err := range []error{
 		bytesWithoutUse, errorOf(r.do(ctx, metadata.Import{Step: metadata.ImportVersion, Content: foreign})),
 		errorOf(r.client.Do(ctx, metadata.Command{Bucket: r.ref(), Import: &metadata.Import{Step: metadata.AbortImport, Source: source, Unanimous: true}})),
-		r.client.Client(ctx, admincall.Call{Name: stepCall, Head: append(admincall.Head(metadata.Command{Hold: &metadata.Hold{}}), make([]byte, 8)...)}),
+		r.client(ctx, Call{Name: "import", Head: append(headOf(metadata.Command{Hold: &metadata.Hold{}}), make([]byte, 8)...)}),
 	} {
 		if !errors.Is(err, volume.ErrBadRequest) {
 			t.Errorf("message %d: %v", i, err)

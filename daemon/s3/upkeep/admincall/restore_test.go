@@ -1,4 +1,4 @@
-package s3restore
+package admincall
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"maps"
 	"strings"
 	"testing"
 
@@ -15,32 +14,28 @@ import (
 	"weedd/daemon/s3/data/blobs/blobstest"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metatest"
-	"weedd/daemon/s3/upkeep/admincall"
-	"weedd/daemon/s3/upkeep/rewrite"
 	"weedd/volume"
 )
 
-// clientOf calls s without HTTP.
-func clientOf(s *rewrite.Store) Client {
-	calls := maps.Clone(Calls)
-	maps.Copy(calls, admincall.MetadataCalls)
-	return Client{func(ctx context.Context, c admincall.Call) error {
+// clientOf calls m without HTTP.
+func clientOf(m *Master) Client {
+	return func(ctx context.Context, c Call) error {
 		in := io.Reader(bytes.NewReader(c.Head))
 		if c.In != nil {
 			in = io.MultiReader(in, c.In)
 		}
-		result, err := calls[c.Name](ctx, admincall.Master{Store: s}, in, c.Out)
+		result, err := Calls[c.Name](m, ctx, in, c.Out)
 		if err != nil {
 			return err
 		}
 		b, _ := json.Marshal(result)
 		return json.Unmarshal(b, c.Result)
-	}}
+	}
 }
 
-func TestOnlyBytesWithTheirMD5GetAName(t *testing.T) {
+func TestOnlyBytesWithTheirMD5AreRestored(t *testing.T) {
 	stored, bucket := new(blobstest.Store), metadata.BucketRef{Name: "photos"}
-	client := clientOf(&rewrite.Store{Metadata: metatest.New(), Blobs: stored})
+	client := clientOf(&Master{Metadata: metatest.New(), Blobs: stored})
 	if _, err := client.Do(t.Context(), metadata.Command{Bucket: bucket, CreateBucket: &metadata.CreateBucket{}}); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +50,7 @@ func TestOnlyBytesWithTheirMD5GetAName(t *testing.T) {
 }
 
 func TestMessagesThatNoRestoreSendsAreRefused(t *testing.T) {
-	client := clientOf(&rewrite.Store{Metadata: metatest.New(), Blobs: new(blobstest.Store)})
+	client := clientOf(&Master{Metadata: metatest.New(), Blobs: new(blobstest.Store)})
 	blobs := metadata.Content{Blobs: []metadata.Blob{{ID: volume.FileID{Volume: 1, Key: 1}, Size: 1}}}
 	for _, c := range []metadata.Command{
 		{}, {Collected: &metadata.Collected{}}, {NoteCeiling: &metadata.NoteCeiling{}}, {DeleteObjects: &metadata.DeleteObjects{}},
@@ -65,8 +60,8 @@ func TestMessagesThatNoRestoreSendsAreRefused(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
-	for _, head := range []string{"", "\xff\xff\xff\xff", "\x00\x00\x00\x02x", "\x00\x00\x00\x01\x09", string(admincall.Head(metadata.Command{Hold: &metadata.Hold{}}))} {
-		if err := client.Client(t.Context(), admincall.Call{Name: contentCall, Head: []byte(head)}); !errors.Is(err, volume.ErrBadRequest) {
+	for _, head := range []string{"", "\xff\xff\xff\xff", "\x00\x00\x00\x02x", "\x00\x00\x00\x01\x09", string(headOf(metadata.Command{Hold: &metadata.Hold{}}))} {
+		if err := client(t.Context(), Call{Name: "content", Head: []byte(head)}); !errors.Is(err, volume.ErrBadRequest) {
 			t.Errorf("%q: %v", head, err)
 		}
 	}
@@ -74,7 +69,7 @@ func TestMessagesThatNoRestoreSendsAreRefused(t *testing.T) {
 
 func TestTagsThatARestoreBringsBackCauseNoEvent(t *testing.T) {
 	store, bucket := metatest.New(), metadata.BucketRef{Name: "photos"}
-	client := clientOf(&rewrite.Store{Metadata: store, Blobs: new(blobstest.Store)})
+	client := clientOf(&Master{Metadata: store, Blobs: new(blobstest.Store)})
 	watch := metadata.Target{Name: "watch", Kind: metadata.Watch, Bucket: bucket}
 	for _, c := range []metadata.Command{
 		{Bucket: bucket, CreateBucket: &metadata.CreateBucket{}},

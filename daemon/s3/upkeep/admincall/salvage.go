@@ -1,0 +1,105 @@
+package admincall
+
+import (
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+
+	"weedd/daemon/s3/data/seal"
+	"weedd/daemon/s3/metadata"
+	"weedd/volume"
+)
+
+// ErrUnreadable says that no copy of a blob could be read. It concerns one object, whatever its cause.
+var ErrUnreadable = errors.New("its bytes cannot be read")
+
+// Read writes the bytes of blobs to w.
+func (client Client) Read(ctx context.Context, w io.Writer, blobs []metadata.Blob) error {
+	c := metadata.Command{PutPart: &metadata.PutPart{Content: metadata.Content{Blobs: blobs}}}
+	return client.salvage(ctx, Call{Name: "read", Head: headOf(c), Out: w})
+}
+
+// Copy sends a RestoreObject or a PutPart whose content has blobs that no object refers to. The master
+// stores copies of them for the command, because the metadata refuses blobs from below its floor (rule N6).
+func (client Client) Copy(ctx context.Context, c metadata.Command) error {
+	return client.salvage(ctx, Call{Name: "copy", Head: headOf(c)})
+}
+
+func (client Client) salvage(ctx context.Context, call Call) error {
+	var r reply
+	call.Result = &r
+	switch err := client(ctx, call); {
+	case err != nil:
+		return err
+	case !r.MissingKey.IsZero():
+		return fmt.Errorf("%w: %w", ErrUnreadable, &seal.MissingKeyError{ID: r.MissingKey})
+	case r.Unreadable != "":
+		return fmt.Errorf("%w: %s", ErrUnreadable, r.Unreadable)
+	case r.Refusal != nil:
+		return r.Refusal
+	}
+	return nil
+}
+
+// readBlobs writes the bytes of the blobs of a command's content to out. It does not send the command.
+func (m *Master) readBlobs(ctx context.Context, c metadata.Command, _ io.Reader, out io.Writer) (any, error) {
+	content, _ := contentOf(&c)
+	if content == nil {
+		return nil, errNotAllowed
+	}
+	if err := m.Blobs.Read(ctx, out, content.Blobs, 0, sizeOf(content.Blobs)); err != nil {
+		return unreadable(ctx, err)
+	}
+	return reply{}, nil
+}
+
+// copyBlobs reads the blobs of a command's content, stores their bytes as new blobs, and sends the
+// command with those and their MD5.
+func (m *Master) copyBlobs(ctx context.Context, c metadata.Command, _ io.Reader, _ io.Writer) (any, error) {
+	content, origin := contentOf(&c)
+	if content == nil {
+		return nil, errNotAllowed
+	}
+	source, size := content.Blobs, sizeOf(content.Blobs)
+	r, w := io.Pipe()
+	read := make(chan error)
+	go func() {
+		err := m.stream(ctx, w, source, size)
+		w.CloseWithError(err)
+		read <- err
+	}()
+	sum := md5.New()
+	var err error
+	content.Blobs, err = m.write(ctx, origin, io.TeeReader(r, sum), size)
+	r.Close() // ends the reading, with ErrClosedPipe, if the writing has failed
+	if readErr := <-read; readErr != nil && !errors.Is(readErr, io.ErrClosedPipe) {
+		return unreadable(ctx, readErr)
+	}
+	if err != nil {
+		return nil, err
+	}
+	content.MD5 = [md5.Size]byte(sum.Sum(nil))
+	c.Caller = Admin
+	return replyWith(m.Metadata.Do(ctx, c))
+}
+
+// unreadable returns the result of a call whose read has failed.
+func unreadable(ctx context.Context, err error) (any, error) {
+	if ctx.Err() != nil || volume.IsAny(err, volume.ErrBusy, volume.ErrClosed) { // this master has failed, and not the blob
+		return nil, fmt.Errorf("%w: %v", volume.ErrUnavailable, err)
+	}
+	r := reply{Unreadable: err.Error()}
+	if missing, ok := errors.AsType[*seal.MissingKeyError](err); ok {
+		r.MissingKey = missing.ID
+	}
+	return r, nil
+}
+
+func sizeOf(blobs []metadata.Blob) (size int64) {
+	for _, b := range blobs {
+		size += b.Size
+	}
+	return size
+}
