@@ -33,7 +33,7 @@ func (d *Daemon) ownReasons() []string {
 	return d.volume.server.Ready()
 }
 
-// viewMetadata returns the state of the names; nil without the master role, and while S3 is not in use.
+// viewMetadata returns the state of the metadata; nil without the master role, and while S3 is not in use.
 func (d *Daemon) viewMetadata() *cluster.ViewS3 {
 	if d.master == nil {
 		return nil

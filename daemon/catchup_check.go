@@ -32,7 +32,7 @@ type catchUpCheck struct {
 	nodeReasons func() []string // of /readyz
 	ownReasons  func() []string // those of them that no other node can cause
 	summary     func(context.Context, cluster.ViewQuery) (cluster.View, error)
-	metadata    func() *cluster.ViewS3 // nil for a node that has no part in the names
+	metadata    func() *cluster.ViewS3 // nil for a node that has no part in the metadata
 
 	caughtUp  atomic.Bool
 	heardOnce sync.Once
@@ -89,8 +89,8 @@ func (c *catchUpCheck) masterLacks(view cluster.View) []string {
 	return []string{"this master has no vote yet"}
 }
 
-// metadataLacks returns a reason if this master does not have the current names of S3 yet, or no vote
-// on them.
+// metadataLacks returns a reason if this master does not have the current metadata of S3 yet, or no vote
+// on it.
 func (c *catchUpCheck) metadataLacks() []string {
 	metadata := c.metadata()
 	if metadata == nil {

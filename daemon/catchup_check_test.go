@@ -75,11 +75,11 @@ func TestWhatANodeWaitsFor(t *testing.T) {
 		"its vote":         {func(w *world) { w.view.Masters[0].Voter = false }, "no vote"},
 		"its first report": {func(w *world) { w.view.Nodes[0].LastReportMS = -1 }, "no report"},
 
-		"its names":                 {func(w *world) { w.metadata.Members[0].Current = false }, "metadata of S3 is catching up"},
-		"its vote in the names":     {func(w *world) { w.metadata.Members[0].Voter = false }, "metadata of S3 is catching up"},
-		"the founding of the names": {func(w *world) { w.metadata.Phase = cluster.NamesWaiting }, "not served"},
-		"not for another's names":   {func(w *world) { w.metadata.Members[1] = cluster.NamesMember{Voter: true} }, ""},
-		"not for names without S3":  {func(w *world) { w.metadata = nil }, ""},
+		"its metadata":                 {func(w *world) { w.metadata.Members[0].Current = false }, "metadata of S3 is catching up"},
+		"its vote in the metadata":     {func(w *world) { w.metadata.Members[0].Voter = false }, "metadata of S3 is catching up"},
+		"the founding of the metadata": {func(w *world) { w.metadata.Phase = cluster.NamesWaiting }, "not served"},
+		"not for another's metadata":   {func(w *world) { w.metadata.Members[1] = cluster.NamesMember{Voter: true} }, ""},
+		"not for metadata without S3":  {func(w *world) { w.metadata = nil }, ""},
 		"not for the restart that turns S3 on": {func(w *world) {
 			w.metadata.Phase, w.metadata.Members[1].S3 = cluster.NamesWaiting, ""
 		}, ""},

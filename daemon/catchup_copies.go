@@ -65,7 +65,7 @@ func (c *catchUpCheck) awaits(v cluster.ViewVolume, down map[cluster.NodeID]clus
 	case own >= 0:
 		return isComing(v.Copies[own])
 	}
-	unplaced := len(v.Copies) < v.Entry.Copies() // as in a volume that was made while this node was away
+	unplaced := len(v.Copies) < v.Entry.Copies() // as in a volume that was made while this node was down
 	return unplaced && time.Since(c.heardAt) < placementWait
 }
 

@@ -25,7 +25,7 @@ func (g laterGateway) ServeAdminKey(w http.ResponseWriter, r *http.Request, next
 	g.d.s3.gateway.ServeAdminKey(w, r, next)
 }
 
-// newConsole returns the file browser of the master's port.
+// newConsole returns the console of the master's port.
 func (d *Daemon) newConsole() console.Console {
 	if d.s3 == nil {
 		return console.Console{}

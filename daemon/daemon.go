@@ -84,7 +84,7 @@ type Options struct {
 	// MinFree replaces the free space that a disk keeps besides the room for a compaction, so that tests
 	// can scale their disks down; 0 is the default.
 	MinFree uint64
-	// MetadataNearlyFull replaces the measurement of the disk with the names of S3, which is not on FS, for
+	// MetadataNearlyFull replaces the measurement of the disk with the metadata of S3, which is not on FS, for
 	// tests. May be nil.
 	MetadataNearlyFull func() bool
 	// Now is this host's clock, as far as the masters' time goes, for tests; nil is time.Now.

@@ -53,7 +53,7 @@ func (d *Daemon) FinishRequests() {
 	wg.Wait()
 }
 
-// LeadsMetadata reports whether the node led the names of S3 a few seconds ago.
+// LeadsMetadata reports whether the node led the metadata of S3 a few seconds ago.
 func (d *Daemon) LeadsMetadata() bool {
 	if d.master == nil {
 		return false

@@ -12,7 +12,7 @@ import (
 	"weedd/daemon/s3/upkeep/collector"
 )
 
-// startMetadata makes this master's part in the names of S3. Every master has one, with or without the
+// startMetadata makes this master's part in the metadata of S3. Every master has one, with or without the
 // section [s3].
 func (d *Daemon) startMetadata() {
 	m := d.master
@@ -36,19 +36,19 @@ func (d *Daemon) startMetadata() {
 	d.wrapMetadata()
 }
 
-// wrapMetadata puts the wrappers around the names. It begins with the innermost, which a client's command passes last.
+// wrapMetadata puts the wrappers around the metadata. It begins with the innermost, which a client's command passes last.
 func (d *Daemon) wrapMetadata() {
 	m := d.master
 	store := m.metadata.Client()
 	// Nothing may change a command after the gate, since its fields decide which masters can decode it.
 	store = m.metadata.GateVersions(store)
-	// The gate may wait for the masters, and end the way back to an older release. Neither is of use while S3 cannot answer.
+	// The gate may wait for the masters, and rule out a downgrade. Neither is of use while S3 cannot answer.
 	store = guarded{store, m.metadata.CheckServed}
-	// Secrets are plain outside of this one. Sealing sets fields that older masters lack, so it must come before the gate.
+	// Secrets are plain outside of this one. Encryption sets fields that older masters lack, so it must come before the gate.
 	store = keyring.SealSecrets(store, m.keys.Keys)
 	m.store = store // the master's own work starts here, and so do admins' commands, through s3admin.Audited
 	if d.s3 != nil {
-		// Only clients wait for the declared key and buckets. The declaration has a plain secret, so it must pass the sealing.
+		// Only clients wait for the declared key and buckets. The declaration has a plain secret, so it must pass the encryption.
 		d.s3.applier = d.newApplier(store)
 		d.s3.metadata = guarded{store, d.s3.applier.Settle}
 		// s3.New adds the outermost wrapper. That counts the waits in all others for limits.held_requests, and sees only
@@ -78,10 +78,10 @@ func (g guarded) Ask(ctx context.Context, q metadata.Query) (metadata.Answer, er
 	return g.store.Ask(ctx, q)
 }
 
-// Store returns the names of S3 as this master's own work uses them.
+// Store returns the metadata of S3 as this master's own work uses them.
 func (d *Daemon) Store() metadata.Store { return d.master.store }
 
-// Metadata returns this master's part in the names of S3; nil without the master role.
+// Metadata returns this master's part in the metadata of S3; nil without the master role.
 func (d *Daemon) Metadata() *metarole.Role {
 	if d.master == nil {
 		return nil

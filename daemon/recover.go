@@ -18,7 +18,7 @@ import (
 type RecoverOptions struct {
 	Without       []volume.NodeID // volume servers that are lost, too
 	MetadataOnly  bool            // the catalog still has its majority
-	EmptyMetadata bool            // no master has the names of S3 any more
+	EmptyMetadata bool            // no master has the metadata of S3 any more
 }
 
 // Recovered describes the result of Recover. A group that was not recovered is nil.
@@ -27,8 +27,8 @@ type Recovered struct {
 	Metadata *metarole.Recovered `json:"names,omitempty"`
 }
 
-// Recover makes a stopped master the only member of the catalog's group, and of that of the names.
-// If it refuses the names, it leaves the catalog as it is.
+// Recover makes a stopped master the only member of the catalog's group, and of the metadata's.
+// If it refuses to recover the metadata, it leaves the catalog as it is.
 func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, err error) {
 	if !cfg.Has(cluster.RoleMaster) {
 		return done, errors.New("this node is not configured as a master: run recover on the host of a surviving master")
@@ -53,13 +53,13 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 	}
 	recovered, err := metadata.Run()
 	if err != nil && done.Recovered != nil {
-		err = fmt.Errorf("the catalog was recovered, but not the names: %w", err)
+		err = fmt.Errorf("the catalog was recovered, but not the metadata: %w", err)
 	}
 	done.Metadata = &recovered
 	return done, err
 }
 
-// PreviewRecovery says what Recover would do with the names of S3, and changes nothing. The result is nil
+// PreviewRecovery says what Recover would do with the metadata of S3, and changes nothing. The result is nil
 // if the master has never had any.
 func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*metarole.Recovered, error) {
 	if !metarole.HasMetadata(cfg) {

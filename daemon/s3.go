@@ -70,7 +70,7 @@ func (d *Daemon) listenS3() error {
 	return errors.Join(d.listenWebsite(), d.listenConsole())
 }
 
-// startS3 connects the gateway with the names and the volumes. The master role must have been started.
+// startS3 connects the gateway with the metadata and the volumes. The master role must have been started.
 func (d *Daemon) startS3() {
 	p, role := d.s3, d.master.metadata
 	tlsConfig, authorityKey := d.certs.HTTP(cluster.RoleMaster)

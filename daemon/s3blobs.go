@@ -40,7 +40,7 @@ func blobLimits(cfg config.Config) blobs.Limits {
 }
 
 // blobCollector is a master's part in the garbage of S3. Every master has one, since any may lead the
-// names.
+// metadata.
 type blobCollector struct {
 	*collector.Collector
 	node func(volume.NodeID) blobpeer.Node
@@ -52,7 +52,7 @@ func (d *Daemon) startCollector() {
 	d.metrics.MustRegister(c.Collectors()...)
 }
 
-// collectBlobs deletes the garbage of S3 until ctx ends. It runs while this master leads the names.
+// collectBlobs deletes the garbage of S3 until ctx ends. It runs while this master leads the metadata.
 func (d *Daemon) collectBlobs(ctx context.Context, storeID string) {
 	d.master.blobs.Run(ctx, collector.Store{Metadata: d.master.store, Volumes: d.reservedVolumes(storeID)})
 }

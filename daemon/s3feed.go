@@ -15,13 +15,13 @@ import (
 	"weedd/volume/base/vnet"
 )
 
-// startCourier makes this master's part in the feeds of S3. Every master has one, since any may lead the names.
+// startCourier makes this master's part in the feeds of S3. Every master has one, since any may lead the metadata.
 func (d *Daemon) startCourier() {
 	d.master.courier = feed.New(feed.Options{Open: d.openTarget, Now: d.clock.Now, Log: d.log})
 	d.metrics.MustRegister(d.master.courier.Collectors()...)
 }
 
-// deliverFeeds serves the targets until ctx ends. It runs while this master leads the names.
+// deliverFeeds serves the targets until ctx ends. It runs while this master leads the metadata.
 func (d *Daemon) deliverFeeds(ctx context.Context) {
 	m := d.master
 	m.courier.Run(ctx, feed.Metadata{Store: m.store, Changed: m.metadata.FeedChanged})

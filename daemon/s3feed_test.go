@@ -12,7 +12,7 @@ func TestEveryKindOfTargetHasItsSender(t *testing.T) {
 	t.Parallel()
 	for kind := range senders {
 		if !kind.IsPermanent() {
-			t.Errorf("a %s is not in names.TargetKinds", kind)
+			t.Errorf("a %s is not in metadata.TargetKinds", kind)
 		}
 	}
 	for kind := range metadata.TargetKinds {

@@ -10,7 +10,7 @@ import (
 	"weedd/daemon/s3/upkeep/lifecycle"
 )
 
-// newMetadataLeader returns the function that runs while this master leads the names. It applies the
+// newMetadataLeader returns the function that runs while this master leads the metadata. It applies the
 // lifecycle rules, watches for lost blobs, delivers the feeds, and collects the garbage.
 func (d *Daemon) newMetadataLeader(watcher *collector.Watcher) func(ctx context.Context, storeID string) {
 	rules := lifecycle.NewExpirer(lifecycle.ExpirerOptions{Now: d.clock.Now, Log: d.log})

@@ -88,7 +88,7 @@ func (d *Daemon) handOver(ctx context.Context) {
 	if d.master != nil {
 		metadata.Go(func() {
 			if err := d.master.metadata.HandOver(ctx); err != nil {
-				d.log.Warn("leadership of the names could not be handed over", "err", err)
+				d.log.Warn("leadership of the metadata could not be handed over", "err", err)
 			}
 		})
 	}

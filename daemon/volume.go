@@ -61,8 +61,8 @@ func (d *Daemon) diskStalls() bool { return d.volume != nil && d.volume.store.Is
 const minFree = 64 << 20
 
 // headroomOfMetadata returns a function that says how many bytes of a file system the volumes must
-// leave free for the names of S3, or nil without S3. On the disk with the names that is a quarter
-// more than their own reserve. So the volumes are full first, which is what makes garbage go early.
+// leave free for the metadata of S3, or nil without S3. On the disk with the metadata that is a quarter
+// more than its own reserve. So the volumes are full first, which is what makes garbage go early.
 func (d *Daemon) headroomOfMetadata() func(vfs.Space) uint64 {
 	if !d.cfg.HasS3() {
 		return nil
@@ -189,7 +189,7 @@ type scrubber struct {
 	daemon *Daemon
 }
 
-// Scrub implements volumehttp.Scrubber. A scrub of everything includes a master's names of S3.
+// Scrub implements volumehttp.Scrubber. A scrub of everything includes a master's metadata of S3.
 func (b scrubber) Scrub(ids ...volume.ID) (int, error) {
 	if metadata := b.daemon.Metadata(); metadata != nil && len(ids) == 0 {
 		metadata.Scrub()

@@ -15,7 +15,7 @@ import (
 const backupDir = "/var/backups/weedd"
 
 // restore makes a backup with the packaged service and a second one with the playbook. Then it loses
-// the cluster as a whole, and goes back to the second backup as README.md says.
+// the cluster as a whole, and restores the second backup as README.md says.
 func (x *story) restore() {
 	x.typed(hosts[0], "systemctl is-enabled weedd-backup.timer && systemctl is-active weedd-backup.timer")
 	x.typed(hosts[1], "! systemctl is-active weedd-backup.timer")

@@ -27,7 +27,7 @@ import (
 
 // hostFault is one thing that happens to a host or between hosts. Its commands are
 // the lab's, with LEADER, FIRST and SECOND for the leader's host and the followers'. If a follower
-// leads the names of S3, that is FIRST.
+// leads the metadata of S3, that is FIRST.
 type hostFault struct {
 	name         string
 	explains     []string      // warnings in the logs of the daemons
@@ -155,7 +155,7 @@ func (x *story) fault(f hostFault, seed uint64) *probe.Report {
 	if metadata == who["SECOND"] {
 		who["FIRST"], who["SECOND"] = who["SECOND"], who["FIRST"]
 	}
-	x.t.Logf("%s: the leader also leads the names: %v", f.name, metadata == leader)
+	x.t.Logf("%s: the leader also leads the metadata: %v", f.name, metadata == leader)
 	opt := probe.Options{Replication: "001", For: x.faultTime(), Steady: x.faultTime() / 4, Seed: seed, S3: &probe.S3Options{Key: appKey, Bucket: bucket},
 		Progress: func(step string) { x.t.Log(step) }}
 	if os.Getenv("HOSTS_FAULT_TIME") == "" {

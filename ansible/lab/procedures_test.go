@@ -221,7 +221,7 @@ func (x *story) wipedHost() {
 	x.onlyThese()
 }
 
-// tooOld tries to go back to the first release, which knows neither shards nor S3.
+// tooOld tries to downgrade to the first release, which knows neither shards nor S3.
 func (x *story) tooOld() {
 	before, good := x.state(), x.version
 	x.version = "old"
@@ -246,7 +246,7 @@ func (x *story) lostState() {
 	x.typed(hosts[0], "weedd takeover --yes")
 	x.mustPlay("site.yml")
 	x.uploadsEverywhere()
-	x.keepObjects() // the old ones have lost their names
+	x.keepObjects() // the old ones have lost their metadata
 }
 
 // lostQuorum loses the volume in shards, too: only two of its six shards are left. The lab

@@ -158,7 +158,7 @@ func (x *story) startObjectLoad(at []string) (stop, verify func()) {
 	}
 }
 
-// metadataLeader is the index of the host that leads the names; -1 if that is not known.
+// metadataLeader is the index of the host that leads the metadata; -1 if that is not known.
 func (x *story) metadataLeader() int {
 	v, err := x.view(0)
 	if err != nil || v.S3 == nil {

@@ -50,7 +50,7 @@ RESULTS = {
     "Run weedd config check": {"stdout": "3\n2"},
     "Look for the firewall unit": {"stat": {"exists": True}},
     "Look for a timer for backups that Ansible has set up": {"stat": {"exists": False}},
-    "Look for the names of S3": {"stat": {"exists": False}},
+    "Look for the metadata of S3": {"stat": {"exists": False}},
     "Find out which data directories exist": {"stat": {"exists": True}},
     "Read when weedd started and when its files changed": {"stdout": "ActiveState=active\nExecMainStartTimestamp=@20\nchanged=10"},
     "Find out whether weedd is running": {"stdout": "active"},

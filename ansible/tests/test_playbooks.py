@@ -240,7 +240,7 @@ class AllPlaybooks(Case):
                 self.assertTrue(run.did(aim), run.output)
                 self.assertNotIn("DEPRECATION", run.output)
                 # Only a host that was drained loses the names of S3, and only once it is no master.
-                erased = [(before["name"], task["on"]) for before, task in zip(run.tasks, run.tasks[1:]) if task["name"] == "Delete the names of S3"]
+                erased = [(before["name"], task["on"]) for before, task in zip(run.tasks, run.tasks[1:]) if task["name"] == "Delete the metadata of S3"]
                 self.assertEqual(erased, [("Remove the leaving hosts from the masters", "d")] if line.startswith("decommission") else [])
 
 

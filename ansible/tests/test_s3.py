@@ -74,7 +74,7 @@ class Playbooks(unittest.TestCase):
 
     def test_going_back_to_seaweedfs_is_refused(self):
         run = Run(parts=["migrate_back_check"], results={
-            "Read the record of SeaweedFS's processes": {"before": [{}]}, "Look for the names of S3": {"stat": {"exists": True}}})
+            "Read the record of SeaweedFS's processes": {"before": [{}]}, "Look for the metadata of S3": {"stat": {"exists": True}}})
         self.assertFalse(run.ok)
         self.assertIn("-e weedd_s3_abandon=true", run.output)
 

@@ -67,7 +67,7 @@ func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.I
 	case have.HasCollection(name):
 		return nil, fmt.Errorf("%w, %s; delete buckets instead", volume.ErrReserved, name)
 	case have.MayNeed(name):
-		return nil, fmt.Errorf("%w, %s; the names of its objects may yet be recovered, so it can be deleted only once S3 has a new store; see weedd status", volume.ErrReserved, name)
+		return nil, fmt.Errorf("%w, %s; the metadata of its objects may yet be recovered, so it can be deleted only once S3 has a new store; see weedd status", volume.ErrReserved, name)
 	}
 	for _, e := range cat.Volumes() {
 		if e.Spec.Collection == name {

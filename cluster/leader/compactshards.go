@@ -102,7 +102,7 @@ func (m *manualCompaction) stillWants(r placement.Rewrite) bool {
 }
 
 // rewriteProblems reports volumes with damaged shards, and the files that such damage has cost. Lost blobs of S3
-// are left to the leader of S3's names, which knows whether they matter.
+// are left to the leader of S3's metadata, which knows whether they matter.
 func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster.ViewProblem) {
 	noThreshold, noRequest := 0.0, math.Inf(1) // so that garbage is no reason for a rewrite
 	for _, r := range placement.PlanRewrites(view, t.opt.Placement, noThreshold, noRequest) {
@@ -135,7 +135,7 @@ func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) clust
 	case refused != nil:
 		p.What += fmt.Sprintf(", which %v", refused)
 		return withFirstStep(p, "upgrade all masters")
-	case r.Awaited.Node != "": // a node or a disk that is away may still save files
+	case r.Awaited.Node != "": // a node or a disk that is down may still save files
 		p.What += ", but " + r.Waits + "; until then another failure may cost the whole volume"
 		return a.adviseOnAwaited(p, r.Awaited)
 	case r.Waits != "":

@@ -79,7 +79,7 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 	// This is read before the volumes. A node that reports in between is then listed, and not silently left out.
 	inv.Unheard = t.topo.Unreported(cat, now)
 	if metadata := cat.Metadata(); metadata.Opened {
-		inv.Store = metadata.Store // the id of the store of S3's names
+		inv.Store = metadata.Store // the id of the store of S3's metadata
 	}
 	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
 	if len(ids) == 0 {

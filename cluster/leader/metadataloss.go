@@ -9,15 +9,15 @@ import (
 	"weedd/volume"
 )
 
-// Problems of names that are lost. Each lasts until the operator accepts the loss, by its command.
+// Problems of metadata that is lost. Each lasts until the operator accepts the loss, by its command.
 const (
 	sweepSpares     problemType = "sweep-spares"
 	metadataDropped problemType = "names-dropped"
 	s3LeftOver      problemType = "s3-left-over"
 )
 
-// metadataLossProblems reports each loss of S3's names that an operator has not accepted yet, in the present store or
-// of an earlier one. It is called only while the names are served, because weedd recover may yet make an earlier
+// metadataLossProblems reports each loss of S3's metadata that an operator has not accepted yet, in the present store or
+// of an earlier one. It is called only while the metadata is served, because weedd recover may yet make an earlier
 // store the present one.
 func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	losses, headline := v.S3.Losses(), "metadata may be lost"
@@ -39,7 +39,7 @@ func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	return slices.Compact(problems) // each recovery is a loss of its own, with the same advice
 }
 
-// presentLossProblem reports a loss of names in the present store. Its steps revoke the access keys that work
+// presentLossProblem reports a loss of metadata in the present store. Its steps revoke the keys that work
 // again, restore what can be restored, and then accept the loss.
 func presentLossProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) cluster.ViewProblem {
 	const paused = "lifecycle rules are paused, and older data that belongs to no object is kept"

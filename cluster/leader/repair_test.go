@@ -188,7 +188,7 @@ func TestADrainGoesOnUnderEveryLeaderUntilItIsDone(t *testing.T) {
 	})
 }
 
-// A host got a new data directory: b was there before c, and is away.
+// A host got a new data directory: b was there before c, and is down.
 func TestAnAddressIsThatOfTheNodeThatIsThereNow(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := newLab(t, "a", "b", "c")

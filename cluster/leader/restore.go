@@ -127,7 +127,7 @@ func checkRestore(r cluster.Restore) error {
 		case badCollection != nil || badDisk != nil:
 			return fmt.Errorf("volume %d: %w", v.Volume, cmp.Or(badCollection, badDisk))
 		case volume.IsReserved(v.Spec.Collection): // rule N7
-			return fmt.Errorf("%w: volume %d holds objects of S3, which are restored by their names", volume.ErrBadRequest, v.Volume)
+			return fmt.Errorf("%w: volume %d holds objects of S3, which are restored by bucket and key", volume.ErrBadRequest, v.Volume)
 		case v.Volume == 0 || seen[v.Volume] || v.Origin == "" || disk != v.Spec.Disk || v.Restoring.Log.End < catalog.MinLog:
 			return fmt.Errorf("%w: volume %d is listed twice, or lacks its number, origin, disk type or log", volume.ErrBadRequest, v.Volume)
 		}

@@ -63,7 +63,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	return append(problems, withDownServers(v, returnHelpsSalvage, metadataLossProblems(v)...)...)
 }
 
-// unservedProblem says why the names are not served. Waiting for the first founding is no error, so
+// unservedProblem says why the metadata is not served. Waiting for the first founding is no error, so
 // that the masters can get the section [s3] one after another.
 func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 	why, advice, _ := strings.Cut(s.WaitsFor, "; ") // it reads "reason; advice"
@@ -81,7 +81,7 @@ func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 	return withFirstStep(p, "%s", advice)
 }
 
-// metadataMemberProblems reports the trouble of each master that keeps the names of S3. It skips masters that are
+// metadataMemberProblems reports the trouble of each master that keeps the metadata of S3. It skips masters that are
 // down, which have a problem already.
 func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	for _, m := range v.S3.Members {
@@ -109,7 +109,7 @@ func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	return problems
 }
 
-// metadataMemberProblem reports a member of the names that has stopped, lags behind, has no vote yet, or is no
+// metadataMemberProblem reports a member of the metadata's raft group that has stopped, lags behind, has no vote yet, or is no
 // known master. It returns false if there is nothing to report.
 func metadataMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.ViewProblem, ok bool) {
 	switch {
@@ -148,7 +148,7 @@ func metadataDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.Vi
 	return withFirstStep(p, "free space on the disk of its data directory, or enlarge that disk")
 }
 
-// metadataHostProblems warns if the loss of one host would leave the names of S3 without a majority. A cluster on
+// metadataHostProblems warns if the loss of one host would leave the metadata of S3 without a majority. A cluster on
 // a single host gets no warning, because it cannot do better.
 func metadataHostProblems(v *cluster.View) []cluster.ViewProblem {
 	hosts, masters := map[string]bool{}, map[string]int{}

@@ -21,7 +21,7 @@ var s3Cases = []problemCase{
 	{is: "s3-unserved", when: "for long", says: "weedd recover --names", cause: withS3(leaderless(10))},
 	{is: "s3-no-port", says: "add the section [s3]", cause: withS3(withoutPorts)},
 	{is: "names-lost", says: "--empty-names", cause: withS3(func(s *cluster.ViewS3) {
-		s.Phase, s.Leader, s.WaitsFor = cluster.NamesLost, "", "no master has the names any more; run weedd recover --names --empty-names"
+		s.Phase, s.Leader, s.WaitsFor = cluster.NamesLost, "", "no master has the metadata any more; run weedd recover --names --empty-names"
 	})},
 	{is: "names-member-stopped", says: "input/output error; remove the cause", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Error = "input/output error" })},
 	{is: "names-member-behind", says: "m2:9333 is behind", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Current = false })},
@@ -108,11 +108,11 @@ func withoutPorts(s *cluster.ViewS3) {
 
 func leaderless(seconds int64) func(*cluster.ViewS3) {
 	return func(s *cluster.ViewS3) {
-		s.Leader, s.UnservedSeconds, s.WaitsFor = "", seconds, "the names have no leader; run weedd recover --names"
+		s.Leader, s.UnservedSeconds, s.WaitsFor = "", seconds, "the metadata has no leader; run weedd recover --names"
 	}
 }
 
-// withS3 is the cause of a problem that ends when the names are whole again.
+// withS3 is the cause of a problem that ends when the metadata is whole again.
 func withS3(harm func(*cluster.ViewS3)) func(*testing.T) (*lab, func()) {
 	return func(t *testing.T) (*lab, func()) {
 		l, s := newLab(t, "a"), wholeS3()

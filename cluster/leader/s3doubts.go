@@ -12,7 +12,7 @@ import (
 )
 
 // s3Doubts counts the events of a term after which objects of S3 may lack blobs. The leader of the
-// names checks the objects, which takes a while. The view is not healthy until it has.
+// metadata checks the objects, which takes a while. The view is not healthy until it has.
 type s3Doubts struct{ events atomic.Uint64 }
 
 // note counts an event of the volume e, if it holds blobs of S3. Call it after proposing the decision, so that
@@ -67,14 +67,14 @@ func sumOfLostKeys(troubled placement.View) (sum uint64) {
 	return sum
 }
 
-// isLeftToMetadata reports whether e holds blobs of S3's present store, and the leader of the names checks them.
+// isLeftToMetadata reports whether e holds blobs of S3's present store, and the leader of the metadata checks them.
 // That leader then reports damaged files instead of this one, because only it knows whether they are garbage
 // or an accepted loss.
 func (a *adviser) isLeftToMetadata(e *volume.Entry) bool {
 	return a.view.S3.LostBlobs() != nil && e.Spec.Collection == volume.ReservedCollection(a.view.S3.Store)
 }
 
-// isOfEarlierStore reports whether e holds blobs of S3 whose names were given up.
+// isOfEarlierStore reports whether e holds blobs of S3 whose metadata was given up.
 func (a *adviser) isOfEarlierStore(e *volume.Entry) bool {
 	return slices.ContainsFunc(a.view.S3.Losses(), func(l cluster.NamesLoss) bool {
 		return l.Store != a.view.S3.Store && e.Spec.Collection == volume.ReservedCollection(l.Store)

@@ -7,7 +7,7 @@ import (
 	"weedd/cluster"
 )
 
-// Problems of the keys that seal objects.
+// Problems of the keys that encrypt objects.
 const (
 	encryptionKeyMissing problemType = "encryption-key-missing"
 	encryptionKeyUnsaved problemType = "encryption-key-unsaved"
@@ -34,7 +34,7 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 			problems = append(problems, withFirstStep(p, "fix the file in s3.encryption_key; the user weedd must be able to read it"))
 		}
 	}
-	// Whoever has given every master a key believes that objects are sealed, above all after a loss of all masters.
+	// Whoever has given every master a key believes that objects are encrypted, above all after a loss of all masters.
 	hasNoKey := func(m cluster.NamesMember) bool { return m.Keys == nil }
 	if s.Contents.ActiveKey == "" && !slices.ContainsFunc(s.Members, hasNoKey) {
 		p := warnProblem(encryptionOff, "encryption is off, although every master has a key: new objects are stored unencrypted")

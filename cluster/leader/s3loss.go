@@ -33,8 +33,8 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
 }
 
-// metadataDamageProblem reports a master that has found damage in its database of S3's names, and runs on until it
-// needs a damaged row. The advice depends on whether the other masters have the names intact.
+// metadataDamageProblem reports a master that has found damage in its database of S3's metadata, and runs on until it
+// needs a damaged row. The advice depends on whether the other masters have the metadata intact.
 func metadataDamageProblem(v *cluster.View, damaged cluster.NamesMember) cluster.ViewProblem {
 	p := withHeadline(warnProblem(metadataDamaged, "master %s has damage in the metadata of S3: %s", damaged.Address, damaged.Damage), "the metadata of S3 is damaged")
 	intact := slices.DeleteFunc(slices.Clone(v.S3.Members), func(m cluster.NamesMember) bool { return m.ID == damaged.ID || m.Damage != "" })

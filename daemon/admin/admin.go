@@ -53,7 +53,7 @@ type Cluster struct {
 	http    *admintoken.Transport
 	masters *masterList
 	warn    Warn
-	// streamWarned says that a call with a stream was refused for the way back, and that its warning was given.
+	// streamWarned says that a call with a stream was refused because it rules out a downgrade, and that its warning was given.
 	streamWarned atomic.Bool
 }
 

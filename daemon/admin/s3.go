@@ -30,7 +30,7 @@ func (c *Cluster) S3() admincall.Client {
 }
 
 // warnOfStream returns the Warn for a call with a stream, which only its caller can send again. So the call fails
-// with volume.ErrUnavailable after the warning, and later ones no longer keep the way back.
+// with volume.ErrUnavailable after the warning, and later ones may rule out a downgrade.
 func (c *Cluster) warnOfStream() Warn {
 	if c.warn == nil || c.streamWarned.Load() {
 		return nil

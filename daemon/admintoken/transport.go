@@ -54,7 +54,7 @@ func NewTransport(base *http.Transport, tokens Tokens) *Transport {
 
 // RoundTrip implements http.RoundTripper. It sends the token to a server that has proven that it
 // has it. Any other server gets the request without the token first, and is challenged only if it
-// refuses. A request whose context keeps the way back gets the header for that.
+// refuses. A request whose context is from cluster.KeepWayBack gets the header that says so.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if cluster.KeepsWayBack(r.Context()) {
 		r = r.Clone(r.Context())

@@ -60,7 +60,7 @@ func (r *Report) add(d *Damage) {
 	}
 }
 
-// Check reads every run, file of names and segment, each once. Damage is in the report, and no error. Files
+// Check reads every run, file of metadata and segment, each once. Damage is in the report, and no error. Files
 // that a run or a prune adds or removes meanwhile are left out. progress may be nil.
 func (d *Dir) Check(ctx context.Context, progress func(done, total int64)) (Report, error) {
 	refs, err := d.readReferences(ctx)
@@ -117,7 +117,7 @@ func (c *checker) checkTextFiles() error {
 	return nil
 }
 
-// checkNames reads the files of names, and notes the runs that have no intact one.
+// checkMetadata reads the files of metadata, and notes the runs that have no intact one.
 func (c *checker) checkMetadata(ctx context.Context) error {
 	files, err := c.dir.metadataFiles()
 	if err != nil {
@@ -140,7 +140,7 @@ func (c *checker) checkMetadata(ctx context.Context) error {
 	return nil
 }
 
-// checkMetadataTwins reports the damaged ones among the files of names that have one sum. If none is
+// checkMetadataTwins reports the damaged ones among the files of metadata that have one sum. If none is
 // intact, the runs that need the sum are hurt; users are their indexes in refs.runs.
 func (c *checker) checkMetadataTwins(ctx context.Context, sum string, twins []metadataFile, users []int32) error {
 	intact, bad, err := c.dir.verifyMetadata(ctx, twins)

@@ -1,7 +1,7 @@
 // Package backup keeps backups in a directory. It knows no network.
 //
 // A directory holds the logs of volumes, byte for byte, in segment files. A run file names one prefix
-// of a log for each volume, and a file with the names of S3. No file is ever changed.
+// of a log for each volume, and a file with the metadata of S3. No file is ever changed.
 // daemon/docs/internals/BACKUP-FORMAT.md draws every byte.
 //
 // A Dir only reads, and needs neither a lock nor a disk that can be written. A Session holds the lock,
@@ -29,10 +29,10 @@ import (
 // The versions of the files that this build writes, and the highest that it reads.
 const (
 	Format = 1
-	// metadataFormat is that of a run with names. A build that would restore it without them, or without
-	// their versions, locks and policies, refuses it. Format 2 had names without those.
+	// metadataFormat is that of a run with the metadata of S3. It makes older builds refuse the run, since they would
+	// leave out the metadata, or, if they know only format 2, its versions, locks and policies.
 	metadataFormat = 3
-	// sealedFormat is that of a run with sealed blobs or secrets, which an older build would take for damage.
+	// sealedFormat is that of a run with encrypted blobs or secrets, which an older build would take for damage.
 	sealedFormat = 4
 	// newerKeysFormat is that of a run with keys that an older build would leave out, such as those with policies.
 	newerKeysFormat = 5

@@ -26,7 +26,7 @@ const (
 // would blame the key for a damaged header.
 var errNotAuthentic = fmt.Errorf("it is not as the backup's key has encrypted it: %w", syscall.EBADMSG)
 
-// openFile opens a run, a file of names or a segment for reading, by one goroutine at a time. Its errors and
+// openFile opens a run, a file of metadata or a segment for reading, by one goroutine at a time. Its errors and
 // those of the file are for readError.
 func (d *Dir) openFile(file string) (vfs.File, error) {
 	stored, err := d.fs.OpenFile(d.join(file), os.O_RDONLY)

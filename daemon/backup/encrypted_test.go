@@ -93,7 +93,7 @@ func TestNoPlainByteIsEverWritten(t *testing.T) {
 		wantBytes(t, fs, log)
 		wantFiles(t, openLog(t, fs, log), log)
 		if lines, err := readMetadata(t, open(t, fs), r); lines != sampleMetadata || err != nil {
-			t.Errorf("the names are %q: %v", lines, err)
+			t.Errorf("the metadata is %q: %v", lines, err)
 		}
 		if report := check(t, fs); report.Damaged != 0 || report.Segments != 2 {
 			t.Errorf("%+v", report)

@@ -25,7 +25,7 @@ type stored struct {
 // add counts a file. Its name counts as a byte, so that an empty one does too.
 func (s stored) add(file string, size int64) { s.Sizes[groupOf(file)] += size + 1 }
 
-// groupOf returns the files whose sizes are summed: the segments of a volume, or twins of names.
+// groupOf returns the files whose sizes are summed: the segments of a volume, or the twins of a file of metadata.
 func groupOf(file string) string {
 	if folder := filepath.Dir(file); folder != metadataFolder {
 		return folder
@@ -35,7 +35,7 @@ func groupOf(file string) string {
 
 func markOf(file string) uint32 { return needle.Checksum([]byte(file)) }
 
-// storedPart is the twins of a segment, the newest first, or those of a file of names.
+// storedPart is the twins of a segment, the newest first, or those of a file of metadata.
 type storedPart struct {
 	sum   uint32 // see Proof.next
 	twins []storedFile
@@ -141,7 +141,7 @@ func (d *Dir) readStored(r Run) (files stored, err error) {
 	return files, damaged(r.File(), "has bad lines")
 }
 
-// listParts lists all files of names and all segments, with their sizes.
+// listParts lists all files of metadata and all segments, with their sizes.
 func (in *Inspection) listParts() (parts []storedPart, err error) {
 	d := in.dir
 	metadata, err := d.metadataFiles()

@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Loss is a loss of names of S3 that the operator had not accepted when a run began. Its JSON is part
+// Loss is a loss of S3's metadata that the operator had not accepted when a run began. Its JSON is part
 // of the format.
 type Loss struct {
-	Store string    `json:"store"`       // that has lost names; an earlier one has lost all
-	At    time.Time `json:"at,omitzero"` // up to which the names were whole; zero if that is not known
+	Store string    `json:"store"`       // that has lost metadata; an earlier one has lost all
+	At    time.Time `json:"at,omitzero"` // up to which the metadata was whole; zero if that is not known
 }
 
-// follows reports whether the loss came after the run r, so that r still has the lost names: r is
-// of the same store, does not list the loss itself, and began by the time up to which the names
-// were whole.
+// follows reports whether the loss came after the run r, so that r still has the lost metadata: r is
+// of the same store, does not list the loss itself, and began by the time up to which the metadata
+// was whole.
 func (l Loss) follows(r Run) bool {
 	shown := slices.ContainsFunc(r.Losses, func(o Loss) bool { return o.Store == l.Store && o.At.Equal(l.At) })
 	return r.Metadata != nil && r.Metadata.Store == l.Store && !shown && (l.At.IsZero() || !r.Began.After(l.At))
 }
 
-// BeforeLosses returns the last run before each loss of names that is still open, as far as the newest
-// run with names knows. Both lists are oldest first.
+// BeforeLosses returns the last run before each loss of metadata that is still open, as far as the newest
+// run with metadata knows. Both lists are oldest first.
 func BeforeLosses(runs []Run) (before []Run) {
 	var open []Loss
 	for _, r := range runs {

@@ -25,7 +25,7 @@ func TestNoPolicyPushesOutTheLastRunBeforeAnOpenLoss(t *testing.T) {
 		runs []Run
 		want []uint64
 	}{
-		"names are lost":           {[]Run{whole, whole, after, after}, []uint64{2, 4}},
+		"metadata is lost":         {[]Run{whole, whole, after, after}, []uint64{2, 4}},
 		"the loss is accepted":     {[]Run{whole, after, whole}, []uint64{3}},
 		"no run is good":           {[]Run{incomplete(whole), incomplete(whole), after, after, unread}, []uint64{2, 4, 5}},
 		"the loss is noticed late": {[]Run{whole, whole, whole, run("a", 0, first)}, []uint64{2, 4}},

@@ -41,7 +41,7 @@ func HeldKeys(runs []Run) []seal.KeyID {
 // a run go which would stay otherwise (rule R33).
 func (p Retention) applyWithKeys(runs []Run, backups []Candidate) (reasons [][]string) {
 	ifKeysTurnUp, held := p.Apply(backups), HeldKeys(runs)
-	lastWithout, firstWith := -1, -1 // among the runs with names, if the newest of them needs a lost key
+	lastWithout, firstWith := -1, -1 // among the runs with metadata, if the newest of them needs a lost key
 	for i, r := range runs {
 		switch {
 		case len(r.LostKeys(held))+len(r.LostKeys(p.HostKeys)) > 0:
@@ -59,7 +59,7 @@ func (p Retention) applyWithKeys(runs []Run, backups []Candidate) (reasons [][]s
 		case i == lastWithout && firstWith >= 0:
 			reasons[i] = append(reasons[i], "last that needs no lost key")
 		case len(reasons[i]) > 0:
-		case i == firstWith: // the key has sealed the least of it
+		case i == firstWith: // the key has encrypted the least of it
 			reasons[i] = []string{"first that needs a lost key"}
 		case len(ifKeysTurnUp[i]) > 0:
 			reasons[i] = []string{"its key may turn up"}

@@ -112,7 +112,7 @@ func (d *Dir) keyOfFiles(keys []*Key) (*Key, error) {
 	return nil, fmt.Errorf("%w: the key opens no file of %s, whose file %s is missing or damaged; the backup may have another key, or none", ErrKey, d.path, markerFile)
 }
 
-// storedFiles returns all runs, files of names and segments.
+// storedFiles returns all runs, files of metadata and segments.
 func (d *Dir) storedFiles() (files []string, _ error) {
 	runs, runsErr := d.runNames()
 	metadata, metadataErr := d.metadataFiles()

@@ -24,7 +24,7 @@ import (
 // Metadata is what a run has of S3. Its JSON is part of the format.
 type Metadata struct {
 	Store   string `json:"store"` // its id
-	Sum     string `json:"sum"`   // the SHA-256 of the lines in the file of names
+	Sum     string `json:"sum"`   // the SHA-256 of the lines in the file of metadata
 	Keys    int    `json:"keys"`
 	Buckets int    `json:"buckets"`
 	Objects int64  `json:"objects"`
@@ -34,13 +34,13 @@ type Metadata struct {
 	Versions int64 `json:"versions,omitempty"`
 	// Missing are the objects whose blobs the run lacks, as s3://BUCKET/KEY.
 	Missing bulk.Missing `json:"missing,omitzero"`
-	// EncryptionKeys are those that its blobs and secrets are sealed with.
+	// EncryptionKeys are those that its blobs and secrets are encrypted with.
 	EncryptionKeys []seal.KeyID `json:"encryption_keys,omitempty"`
 	// NewerKeys are those of Keys that releases before 0.5.0 cannot restore.
 	NewerKeys int `json:"newer_keys,omitempty"`
 }
 
-// format returns the lowest format of a run that can have these names.
+// format returns the lowest format of a run that can have this metadata.
 func (n *Metadata) format() int {
 	switch {
 	case n.NewerKeys > 0:
@@ -51,7 +51,7 @@ func (n *Metadata) format() int {
 	return metadataFormat
 }
 
-// metadataFile is the name of a file of names. Files with the same sum are twins.
+// metadataFile is the name of a file of metadata. Files with the same sum are twins.
 type metadataFile string
 
 var metadataFilePattern = regexp.MustCompile(`^[0-9a-f]{64}-[0-9a-f]{8}\.gz$`)
@@ -59,7 +59,7 @@ var metadataFilePattern = regexp.MustCompile(`^[0-9a-f]{64}-[0-9a-f]{8}\.gz$`)
 func (f metadataFile) sum() string  { return string(f[:2*sha256.Size]) }
 func (f metadataFile) path() string { return filepath.Join(metadataFolder, string(f)) }
 
-// metadataFiles returns the files of names, by their sums.
+// metadataFiles returns the files of metadata, by their sums.
 func (d *Dir) metadataFiles() (map[string][]metadataFile, error) {
 	list, err := d.list(metadataFolder)
 	if err != nil {
@@ -76,7 +76,7 @@ func (d *Dir) metadataFiles() (map[string][]metadataFile, error) {
 
 func missingMetadata(sum string) error { return damaged(metadataFile(sum+"-*.gz").path(), whyMissing) }
 
-// ReadMetadata calls visit for each line of a run's names, in constant memory. The value holds until
+// ReadMetadata calls visit for each line of a run's metadata, in constant memory. The value holds until
 // visit returns. Each line has passed its checksum. ErrDamaged says that the rest is lost.
 func (d *Dir) ReadMetadata(ctx context.Context, n *Metadata, visit func(kind string, value []byte) error) error {
 	files, err := d.metadataFiles()
@@ -114,7 +114,7 @@ func (d *Dir) verifyMetadata(ctx context.Context, twins []metadataFile) (intact 
 	return intact, bad, nil
 }
 
-// readMetadataFile calls visit for each line of one file of names. At the end it checks the lines
+// readMetadataFile calls visit for each line of one file of metadata. At the end it checks the lines
 // against the sum in the file's name.
 func (d *Dir) readMetadataFile(ctx context.Context, name metadataFile, visit func(kind string, value []byte) error) error {
 	f, err := d.openFile(name.path())
@@ -169,7 +169,7 @@ func (f *failedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// AddMetadata stores the lines that write writes as a file of names, and returns their sum. Each line
+// AddMetadata stores the lines that write writes as a file of metadata, and returns their sum. Each line
 // is a kind, a blank and a value. If the directory has them intact, it gets no new file. An error of
 // write is returned as it is.
 func (s *Session) AddMetadata(ctx context.Context, write func(io.Writer) error) (sum string, err error) {
@@ -216,7 +216,7 @@ func (w *metadataWriter) Write(p []byte) (int, error) {
 	for piece := range bytes.Lines(p) {
 		w.partial = append(w.partial, piece...)
 		if len(w.partial)+lineSumSize >= maxLine {
-			return 0, fmt.Errorf("a line of the names is %w", volume.ErrTooLarge)
+			return 0, fmt.Errorf("a line of the metadata is %w", volume.ErrTooLarge)
 		}
 		text, whole := bytes.CutSuffix(w.partial, []byte("\n"))
 		if !whole {
@@ -235,7 +235,7 @@ func (w *metadataWriter) Write(p []byte) (int, error) {
 
 func (w *metadataWriter) finish() (sum string, err error) {
 	if len(w.partial) > 0 {
-		return "", errors.New("the last line of the names has no end")
+		return "", errors.New("the last line of the metadata has no end")
 	}
 	return hex.EncodeToString(w.sum.Sum(nil)), w.zip.Close()
 }

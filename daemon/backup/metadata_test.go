@@ -18,7 +18,7 @@ import (
 
 const sampleMetadata = "key {\"name\":\"app\"}\nbucket {\"name\":\"photos\"}\n"
 
-// backUpMetadata writes a run that has only names.
+// backUpMetadata writes a run that has only metadata.
 func backUpMetadata(t *testing.T, fs vfs.FS, lines string) Run {
 	t.Helper()
 	return backUpStore(t, fs, Metadata{}, lines)
@@ -50,7 +50,7 @@ func readMetadata(t *testing.T, d *Dir, r Run) (lines string, err error) {
 }
 
 // The directory testdata/v2 is released data, and is never made anew.
-func TestARunWithNamesStaysReadable(t *testing.T) {
+func TestARunWithMetadataStaysReadable(t *testing.T) {
 	t.Parallel()
 	d, err := Open(vfs.OS{}, "testdata/v2")
 	must(t, err)
@@ -67,7 +67,7 @@ func TestARunWithNamesStaysReadable(t *testing.T) {
 	}
 }
 
-func TestRunsShareNamesUntilAPrune(t *testing.T) {
+func TestRunsShareMetadataUntilAPrune(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	first, again, other := backUpMetadata(t, fs, sampleMetadata), backUpMetadata(t, fs, sampleMetadata), backUpMetadata(t, fs, "")
@@ -86,11 +86,11 @@ func TestRunsShareNamesUntilAPrune(t *testing.T) {
 	must(t, fs.Remove(filesIn(fs, metadataFolder)[0]))
 	plan, err := prune(t, fs, 1)
 	if r := check(t, fs); err != nil || plan.Runs[0].Good || !slices.Equal(r.HurtRuns, []uint64{3}) {
-		t.Errorf("without its names: %+v, %+v, %v", plan, r, err)
+		t.Errorf("without its metadata: %+v, %+v, %v", plan, r, err)
 	}
 }
 
-func TestDamagedNamesGiveOnlyTrueLinesAndGetATwin(t *testing.T) {
+func TestDamagedMetadataGivesOnlyTrueLinesAndGetsATwin(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	r := backUpMetadata(t, fs, sampleMetadata)
@@ -135,7 +135,7 @@ func TestFindAbsentNamesWhatALogLacks(t *testing.T) {
 	}
 }
 
-func TestAPruneKeepsTheLastNamesOfAnEarlierStore(t *testing.T) {
+func TestAPruneKeepsTheLastMetadataOfAnEarlierStore(t *testing.T) {
 	t.Parallel()
 	store := func(id string, keys, buckets int, objects int64) Metadata {
 		return Metadata{Store: id, Keys: keys, Buckets: buckets, Objects: objects}
@@ -153,7 +153,7 @@ func TestAPruneKeepsTheLastNamesOfAnEarlierStore(t *testing.T) {
 		"it has been restored":             {[]Metadata{lost, empty, restored}, []uint64{3}},
 		"it was restored, and has shrunk":  {[]Metadata{lost, restored, empty}, []uint64{3}},
 		"no good run has what it restored": {[]Metadata{lost, empty, incomplete(restored)}, []uint64{1, 2, 3}},
-		"the last names are incomplete":    {[]Metadata{lost, lost, incomplete(lost), incomplete(lost), empty}, []uint64{2, 4, 5}},
+		"the last metadata is incomplete":  {[]Metadata{lost, lost, incomplete(lost), incomplete(lost), empty}, []uint64{2, 4, 5}},
 		"two stores were lost":             {[]Metadata{lost, store("second", 1, 1, 1), empty}, []uint64{1, 2, 3}},
 		"clients have emptied the store":   {[]Metadata{lost, store("lost", 0, 0, 0)}, []uint64{2}},
 	} {

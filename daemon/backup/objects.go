@@ -95,7 +95,7 @@ type metadataVisit struct {
 func (r *metadataVisit) readLine(kind string, value []byte) error {
 	switch item, err := r.decoder.Decode(kind, value); {
 	case err != nil:
-		return fmt.Errorf("%w: in its names, %v", ErrDamaged, err)
+		return fmt.Errorf("%w: in its metadata, %v", ErrDamaged, err)
 	case item == nil:
 	case item.Mark != nil && r.visit.Mark != nil:
 		r.visit.Mark(*item.Mark)

@@ -20,7 +20,7 @@ func FindMissing(ctx context.Context, dir *Dir, n *Metadata, volumes map[volume.
 	return findMissing(ctx, &blobCheck{dir: dir, metadata: n, volumes: volumes, lost: lost, each: each}, batchBlobs)
 }
 
-// blobCheck looks up the blobs of objects, which it knows by their places in the names.
+// blobCheck looks up the blobs of objects, which it knows by their places in the metadata.
 type blobCheck struct {
 	dir      *Dir
 	metadata *Metadata
@@ -39,7 +39,7 @@ type blobUse struct {
 }
 
 // findMissing looks up the blobs of all objects, about batch of them at a time. It keeps only the
-// places of the missing objects, and reads the names a second time for their URLs.
+// places of the missing objects, and reads the metadata a second time for their URLs.
 func findMissing(ctx context.Context, c *blobCheck, batch int) (bulk.Missing, error) {
 	var place int64
 	err := VisitMetadata(ctx, c.dir, c.metadata, Scope{}, Visitor{Object: func(o *Object) error {
@@ -112,7 +112,7 @@ func (c *blobCheck) lookUp(ctx context.Context, uses []blobUse, missing map[int6
 	return log.FindAbsent(ctx, ids, note)
 }
 
-// nameMissing reads the names again, to turn the places in c.missing into URLs.
+// nameMissing reads the metadata again, to turn the places in c.missing into URLs.
 func (c *blobCheck) nameMissing(ctx context.Context) (bulk.Missing, error) {
 	m := bulk.Missing{Count: c.count}
 	var place int64

@@ -20,7 +20,7 @@ import (
 	"weedd/volume/bulk"
 )
 
-// store writes names with an object for each BUCKET/KEY. No volume has their blobs.
+// store writes metadata with an object for each BUCKET/KEY. No volume has their blobs.
 func store(t testing.TB, fs vfs.FS, path string, objects []string) (*Dir, *Metadata) {
 	s, err := Create(fs, path)
 	if err != nil {
@@ -93,8 +93,8 @@ func TestMissingObjectsAreCountedAcrossBatches(t *testing.T) {
 	}
 }
 
-// BenchmarkNames encodes, stores and reads the names of many objects.
-func BenchmarkNames(b *testing.B) {
+// BenchmarkMetadata encodes, stores and reads the metadata of many objects.
+func BenchmarkMetadata(b *testing.B) {
 	objects := manyObjects(100_000)
 	for b.Loop() {
 		fs := faultfs.New(1)

@@ -15,7 +15,7 @@ import (
 // Plan is what a prune does.
 type Plan struct {
 	Runs     []Decision // oldest first
-	Segments int        // with files of names: those that no run needs afterwards, and damaged ones that have an intact twin
+	Segments int        // with files of metadata: those that no run needs afterwards, and damaged ones that have an intact twin
 	Bytes    int64      // of these
 	// Unreadable are the run files that cannot be read wholly. They stay, and so do all segments,
 	// because nobody knows which of them they need.
@@ -124,7 +124,7 @@ func (d *Dir) newPruner(ctx context.Context, policy Retention) (*pruner, error) 
 	return p, nil
 }
 
-// lastRunsOfStores marks the last run that has the names of each store, and the last good one. A store that
+// lastRunsOfStores marks the last run that has the metadata of each store, and the last good one. A store that
 // was lost or given up is followed by an empty one, whose runs are good and would push these out. So only a
 // later good run that has as much, as after a restore, replaces them.
 func (p *pruner) lastRunsOfStores(backups []Candidate) []bool {
@@ -226,7 +226,7 @@ func (p *pruner) free(file string, remove func(file string) error) error {
 	return nil
 }
 
-// sweepMetadata frees the files of names that no run needs, and damaged ones that have an intact twin.
+// sweepMetadata frees the files of metadata that no run needs, and damaged ones that have an intact twin.
 func (p *pruner) sweepMetadata(ctx context.Context, remove func(file string) error) error {
 	needed := map[string]bool{}
 	for _, d := range p.plan.Runs {

@@ -33,9 +33,9 @@ type Run struct {
 	Replications []cluster.CollectionReplication `json:"replications,omitempty"`
 	// Missing says in sentences what the run lacks, apart from what its volumes say.
 	Missing []string `json:"missing,omitempty"`
-	// MetadataUnread says that the cluster had S3, but that its names could not be read. Missing says why.
+	// MetadataUnread says that the cluster had S3, but that its metadata could not be read. Missing says why.
 	MetadataUnread bool `json:"s3_unread,omitempty"`
-	// Losses say that the cluster itself lacked names. The run may be complete all the same, but is not good.
+	// Losses say that the cluster itself lacked metadata. The run may be complete all the same, but is not good.
 	Losses []Loss `json:"s3_losses,omitempty"`
 	// Accepted says that the run lacks only blobs of S3 whose loss the operator had accepted.
 	Accepted bool `json:"s3_accepted,omitempty"`
@@ -51,8 +51,8 @@ type Run struct {
 	// Number counts the runs of the directory from 1. It orders them, since clocks may go back.
 	Number uint64 `json:"number"`
 	Totals
-	Added    int64     `json:"added"`        // bytes of the segments and the names that it wrote
-	Metadata *Metadata `json:"s3,omitempty"` // nil if the cluster had no S3, or its names could not be read
+	Added    int64     `json:"added"`        // bytes of the segments and the metadata that it wrote
+	Metadata *Metadata `json:"s3,omitempty"` // nil if the cluster had no S3, or its metadata could not be read
 }
 
 // Totals sums up the volumes of a run.
@@ -305,7 +305,7 @@ type RunWriter struct {
 	err    error // the first one; it ends the run
 }
 
-// BeginRun starts a run file. names is nil for a run without S3; otherwise its Sum is from
+// BeginRun starts a run file. metadata is nil for a run without S3; otherwise its Sum is from
 // AddMetadata. The caller must call Commit or Abort.
 func (s *Session) BeginRun(metadata *Metadata) (*RunWriter, error) {
 	t, err := s.newTemp()

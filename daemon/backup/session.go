@@ -287,7 +287,7 @@ func (s *Session) publish(t *tempFile, file string) error {
 	return nil
 }
 
-// publishPart publishes a segment or a file of names, and counts it.
+// publishPart publishes a segment or a file of metadata, and counts it.
 func (s *Session) publishPart(t *tempFile, file string) error {
 	if err := s.publish(t, file); err != nil {
 		return err
@@ -299,7 +299,7 @@ func (s *Session) publishPart(t *tempFile, file string) error {
 	return nil
 }
 
-// newTemp begins a run, a file of names or a segment.
+// newTemp begins a run, a file of metadata or a segment.
 func (s *Session) newTemp() (*tempFile, error) {
 	t, err := s.newPlainTemp()
 	if err != nil || s.key == nil {

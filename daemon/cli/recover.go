@@ -54,7 +54,7 @@ You can run the command again to add another server.
   4. Start the other hosts, or new ones, as masters. They join automatically.
   5. Run "weedd status" to see what the volumes are still waiting for.
 
-With S3, the metadata (buckets, the list of objects, and access keys) is recovered too,
+With S3, the metadata (buckets, the list of objects, and keys) is recovered too,
 from this master's copy. That copy may lack the newest changes: uploaded objects can
 vanish, and deleted objects and revoked keys can come back. Without --yes, the command
 only says how much it would drop. Afterwards "weedd status" shows how to get objects back,
@@ -67,7 +67,7 @@ automatically. Run it on the master that "weedd status" names. If a running mast
 newer metadata, the recovered master logs that when it starts, and sets its own aside.
 
 The command refuses a master whose metadata cannot be read at all. If no master has any,
-add --empty-names. S3 then starts again without buckets and access keys, ready for
+add --empty-names. S3 then starts again without buckets and keys, ready for
 "weedd restore". The volumes of the old objects stay untouched until you delete their
 collection.
 
@@ -133,7 +133,7 @@ command line or the configuration is invalid, or --yes is missing.`,
 	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses, names or node ids of volume servers that are permanently lost")
 	cmd.Flags().StringVar(&disk, "disk", "", "on a host with several disks, the `path` of the one whose master continues")
 	cmd.Flags().BoolVar(&o.MetadataOnly, "names", false, "recover only the metadata of S3")
-	cmd.Flags().BoolVar(&o.EmptyMetadata, "empty-names", false, "start with no buckets, objects or access keys, because no master has the metadata of S3")
+	cmd.Flags().BoolVar(&o.EmptyMetadata, "empty-names", false, "start with no buckets, objects or keys, because no master has the metadata of S3")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
@@ -207,7 +207,7 @@ func previewRecovery(fs vfs.FS, cfg config.Config, o daemon.RecoverOptions) stri
 func describeRecoveredMetadata(r metarole.Recovered) string {
 	const waysBack = "  a backup brings objects back (weedd restore), and weedd s3 salvage copies those that have lost only their metadata\n"
 	if r.Emptied {
-		text := "S3 begins again without buckets, objects and access keys, unless another master still has them\n" +
+		text := "S3 begins again without buckets, objects and keys, unless another master still has them\n" +
 			"  the volumes of the old objects stay until you delete their collection\n" + waysBack
 		for _, dir := range r.Aside {
 			text += "  set aside: " + dir + "\n"

@@ -30,7 +30,7 @@ Most other commands ask the master on this host, or the one that --master names.
 		Example: `  # start one node with S3, which only this host can reach:
   WEEDD_ROLES=master,volume WEEDD_ADDRESS=127.0.0.1 WEEDD_DATA=./weedd-data WEEDD_S3_HTTP=9000 weedd run
 
-  # in another terminal, create an access key and a bucket, and use any S3 client:
+  # in another terminal, create a key and a bucket, and use any S3 client:
   eval "$(weedd s3 key add app)"
   weedd s3 bucket add photos --owner app
   aws --endpoint-url http://localhost:9000 s3 cp cat.jpg s3://photos/

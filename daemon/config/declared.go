@@ -12,7 +12,7 @@ import (
 	"weedd/volume/base/textfile"
 )
 
-// The keys of the declared access key. secretVariable has no key, because a file of configuration is
+// The settings of the declared key of S3. secretVariable has no setting in the file, because that is
 // often readable by everybody.
 const (
 	accessKeyKey   = "s3.access_key"

@@ -24,7 +24,7 @@ const (
 type S3 struct {
 	HTTP          Listen        `mapstructure:"http"`            // the zero value is no gateway; Load sets it if the section is given
 	Domains       []string      `mapstructure:"domains"`         // a host BUCKET.DOMAIN names a bucket
-	PublicURL     string        `mapstructure:"public_url"`      // where the links of the file browser lead; "" for the page's host
+	PublicURL     string        `mapstructure:"public_url"`      // where the links of the console lead; "" for the page's host
 	Console       Listen        `mapstructure:"console"`         // a port with only the console; the zero value is none
 	Website       Listen        `mapstructure:"website"`         // the port of web sites; the zero value is none
 	WebsiteURL    string        `mapstructure:"website_url"`     // a site is at BUCKET and a dot before its host; may be ""
@@ -37,7 +37,7 @@ type S3 struct {
 	Admin         bool          `mapstructure:"admin"`           // the key of AccessKey is an admin key, if it is new
 	Declaration   string        `mapstructure:"declaration"`     // a file with more keys and buckets, or its text; see ReadDeclaration
 	SignatureV2   bool          `mapstructure:"signature_v2"`    // accept signatures of version 2
-	EncryptionKey string        `mapstructure:"encryption_key"`  // a file with the keys that seal objects; "" for none
+	EncryptionKey string        `mapstructure:"encryption_key"`  // a file with the keys that encrypt objects; "" for none
 	Issuers       []Issuer      `mapstructure:"issuers"`         // whose tokens can get sessions
 
 	SecretKey Secret   `mapstructure:"-"` // from a variable, in place of SecretKeyFile; see ReadSecret

@@ -23,7 +23,7 @@ const (
 	ClusterFile     = "cluster-id"     // the cluster that this directory belongs to
 	MembersFile     = "members"        // addresses of nodes, kept by gossip
 	RaftDir         = "raft"           // raft's own state
-	MetadataDir     = "names"          // the names of S3, kept by masters
+	MetadataDir     = "names"          // the metadata of S3, kept by masters
 	stuckFile       = "raft-stuck"     // marks that the last run ended because raft could not commit
 	disksFile       = "disks"          // volume directories in use
 	CopiesFile      = "copies"         // ledger of all copies ever made on this node

@@ -12,7 +12,7 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// Metadata is the directory with the names of S3. The zero value means that there is none.
+// Metadata is the directory with the metadata of S3. The zero value means that there is none.
 type Metadata struct {
 	Path string      `json:"path,omitempty"`
 	Mode fs.FileMode `json:"mode,omitempty"`
@@ -20,10 +20,10 @@ type Metadata struct {
 	Free uint64      `json:"free,omitempty"`
 }
 
-// usesS3 reports whether the node has names, or will. A master keeps them even without the section.
+// usesS3 reports whether the node has metadata, or will. A master keeps it even without the section.
 func (f Facts) usesS3() bool { return f.S3 || f.Metadata.Path != "" }
 
-// metadataFiles is how many files the names may keep open.
+// metadataFiles is how many files the metadata may keep open.
 const metadataFiles = 1000
 
 func checkS3(f Facts, found *findings) {
@@ -45,7 +45,7 @@ func checkS3(f Facts, found *findings) {
 	}
 }
 
-// InspectMetadata gathers the facts about the directory of the names. It hangs if the disk does.
+// InspectMetadata gathers the facts about the directory of the metadata. It hangs if the disk does.
 func InspectMetadata(path string) Metadata {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func TestInspectNamesCountsLinkedFilesOnce(t *testing.T) {
+func TestInspectMetadataCountsLinkedFilesOnce(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "names")
 	if n := InspectMetadata(dir); n != (Metadata{}) {

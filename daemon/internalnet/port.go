@@ -212,7 +212,7 @@ func (p *Port) handshake(conn *vnet.TLSConn) {
 	case ProtoMetadata:
 		to = p.metadata.Load()
 	}
-	if to == nil { // no names here, or no ALPN at all; a wrong one fails the handshake
+	if to == nil { // this node keeps no metadata, or no ALPN at all; a wrong one fails the handshake
 		conn.Close()
 		return
 	}

@@ -30,7 +30,7 @@ const (
 	ProtoRaft Proto = "weedd-raft"
 	ProtoGRPC Proto = "weedd-grpc"
 	ProtoHTTP Proto = "weedd-http"
-	// ProtoMetadata is the raft of the names of S3. Its preamble names the store and the founding.
+	// ProtoMetadata is the raft of the metadata of S3. Its preamble names the store and the founding.
 	ProtoMetadata Proto = "weedd-names"
 )
 

@@ -17,7 +17,7 @@ const (
 	nodesInterval  = 250 * time.Millisecond
 	nodesWatchTime = 3 * time.Second
 	// quietInterval is the pause between those checks while nothing changes. With S3 it is
-	// quietS3Interval, because the state of the names changes without a signal.
+	// quietS3Interval, because the state of the metadata changes without a signal.
 	quietInterval   = 10 * time.Second
 	quietS3Interval = 2 * time.Second
 	// problemsInterval is the shortest pause between checks for problems. The pause is at
@@ -25,7 +25,7 @@ const (
 	problemsInterval = 10 * time.Second
 	// eventsInterval is how often a master asks the others for new events.
 	eventsInterval = 2 * time.Second
-	// eventsOverlap is how far before its newest event a master that was away asks for
+	// eventsOverlap is how far before its newest event a master that was down asks for
 	// events.
 	eventsOverlap = 10 * time.Minute
 )

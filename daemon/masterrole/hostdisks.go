@@ -25,7 +25,7 @@ func (m *Role) viewDisks() *cluster.HostDisks {
 }
 
 // successor returns the node that has succeeded id; "" for none. The labels of a host's disks know that even if this master
-// has never met the old node, or was away when the new one came.
+// has never met the old node, or was down when the new one came.
 func (m *Role) successor(id volume.NodeID) volume.NodeID {
 	if host := m.viewDisks(); host != nil {
 		for _, d := range host.Disks {

@@ -5,7 +5,7 @@
 //	role.go          open, start, run, hand over
 //	catalog.go       the catalog as raft's state machine; recover.go rewrites it offline
 //	members.go       raft's members matched with gossip's nodes, and the calls to them
-//	seat.go          the catalog and its members, as the names of S3 need them
+//	seat.go          the catalog and its members, as the metadata of S3 needs them
 //	service.go       the calls of other nodes to this master
 //	events.go        what goes into the event log
 //	rings.go         SeaweedFS's filers and their lock rings

@@ -8,7 +8,7 @@ import (
 	"weedd/cluster/catalog"
 )
 
-// Seat is this master's place in the catalog's group, for the names of S3. They follow the
+// Seat is this master's place in the catalog's group, for the metadata of S3, which follows the
 // catalog's decisions and its members.
 type Seat struct{ m *Role }
 
@@ -37,14 +37,14 @@ func (s Seat) Leader() (cluster.Node, bool) {
 
 // Masters lists the members of the catalog's group, with what gossip knows or this master remembers
 // of each. Each has an internal and a public address; if the public one is unknown, the internal
-// one stands in. A member that announces no raft id for the names gets the last one that it did
+// one stands in. A member that announces no raft id for the metadata gets the last one that it did
 // announce.
 func (s Seat) Masters() (masters []cluster.Node) {
 	for _, mem := range s.m.group.Members() {
 		n, ok := s.m.memberNode(mem.RaftID, mem.Addr)
 		if !ok {
 			n = s.m.seen.master(mem.RaftID)
-			n.Internal = mem.Addr // this master may have been away when it moved
+			n.Internal = mem.Addr // this master may have been down when it moved
 		}
 		if n.MetadataID == "" {
 			last := s.m.seen.member(mem.RaftID)

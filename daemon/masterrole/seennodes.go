@@ -24,7 +24,7 @@ const (
 	// maxFormerRaftIDs is how many lost raft directories of a node are remembered.
 	maxFormerRaftIDs = 8
 	// gossipWarmUp is how long gossip needs after a start to meet the masters that are up. One of
-	// them may have gone back to an older release while this one was down.
+	// them may have been downgraded to an older release while this one was down.
 	gossipWarmUp = 2 * time.Second
 )
 

@@ -18,7 +18,7 @@ import (
 const rivalTimeout = time.Second
 
 // noteSuccession marks the node that a newcomer succeeds, if there is one. A newcomer that is
-// returning has joined the cluster while this master was away, so this master cannot know whom it
+// returning has joined the cluster while this master was down, so this master cannot know whom it
 // succeeded then. The node that fits is only marked as displaced.
 func noteSuccession(nodes []seenNode, newcomer cluster.Node) {
 	switch i := predecessor(nodes, newcomer); {

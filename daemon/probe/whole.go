@@ -11,13 +11,13 @@ import (
 )
 
 // checkComplete returns an error unless every volume has all its copies in sync, and every master
-// the names of S3.
+// the metadata of S3.
 func checkComplete(v cluster.View) error {
 	if v.Leader.Address == "" {
 		return errors.New("no master leads")
 	}
 	if v.S3 != nil && !v.S3.IsWhole() {
-		return errors.New("not every master has the current names of S3")
+		return errors.New("not every master has the current metadata of S3")
 	}
 	for _, vol := range v.Volumes {
 		e := vol.Entry

@@ -6,8 +6,8 @@
 // volume is described later, by a copy that has everything acknowledged until then. The run file comes
 // last. All volumes are described before any is copied, so that they are of nearly the same moment.
 //
-// With S3, a hold and then the names come before the inventory that lists the volumes. So every blob that
-// a name needs is in a listed volume, and stays there until the last pass has ended.
+// With S3, a hold and then the metadata come before the inventory that lists the volumes. So every blob that
+// an object needs is in a listed volume, and stays there until the last pass has ended.
 //
 // A pass saves every volume once. Further passes save what has changed meanwhile, until one has the
 // chunks of all its manifests. They leave out the volumes of S3, whose first pass has all blobs that are needed.
@@ -115,7 +115,7 @@ func Run(ctx context.Context, c Cluster, dir *backup.Session, o Options) (Result
 	return result, err
 }
 
-// saveAll saves the names, if the cluster has any, and then the volumes.
+// saveAll saves the metadata, if the cluster has any, and then the volumes.
 func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved pass, err error) {
 	r.plan = newPlan(inventory)
 	if inventory.Store == "" {
@@ -130,8 +130,8 @@ func (r *run) saveAll(ctx context.Context, inventory cluster.Inventory) (saved p
 	return saved, cmp.Or(context.Cause(ctx), err)
 }
 
-// saveWithMetadata saves the names of store and then the volumes, and checks that the volumes have the
-// blobs of all names. abort is called if the hold on the blobs lapses.
+// saveWithMetadata saves the metadata of store and then the volumes, and checks that the volumes have the
+// blobs of all objects. abort is called if the hold on the blobs lapses.
 func (r *run) saveWithMetadata(ctx context.Context, store string, abort context.CancelCauseFunc) (pass, error) {
 	earlier, proven := r.copier.history.newest.Metadata, r.copier.history.volumes
 	if r.options.Prove.All {

@@ -427,7 +427,7 @@ func TestADamagedRunFileDoesNotStopTheNextRun(t *testing.T) {
 	})
 }
 
-// After a takeover the volumes of S3 are back before its names.
+// After a takeover the volumes of S3 are back before its metadata.
 func TestARunWithVolumesOfS3ButNoStoreIsIncomplete(t *testing.T) {
 	withCluster(t, 2, func(t *testing.T, c *fakeCluster) {
 		collection := volume.ReservedCollection("0123456789abcdef")

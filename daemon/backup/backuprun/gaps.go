@@ -12,7 +12,7 @@ import (
 
 // judgeGaps decides whether the blobs that saved lacks make the run bad.
 //
-// If no name needs any of them, it clears Missing in saved: a repaired object leaves its damaged
+// If no object needs any of them, it clears Missing in saved: a repaired object leaves its damaged
 // blob behind as garbage. If the operator has accepted the loss of all that are needed, it sets
 // s.accepted: a locked version cannot be deleted, so it would fail every backup until its retention
 // ends.
@@ -63,14 +63,14 @@ func (p pass) lostBlobsOf(store string) (lost map[volume.FileID]bool, known bool
 	return lost, true
 }
 
-// acceptedBlobs asks the names which blobs of a volume are an accepted loss.
+// acceptedBlobs asks the metadata which blobs of a volume are an accepted loss.
 type acceptedBlobs struct {
 	store  admincall.Client
 	volume volume.ID // that was asked for last
 	keys   map[volume.Key]bool
 }
 
-// has reports whether the loss of a blob is accepted. It is false if the names do not answer.
+// has reports whether the loss of a blob is accepted. It is false if the metadata does not answer.
 func (a *acceptedBlobs) has(ctx context.Context, id volume.FileID) bool {
 	if id.Volume != a.volume {
 		a.load(ctx, id.Volume)
@@ -78,7 +78,7 @@ func (a *acceptedBlobs) has(ctx context.Context, id volume.FileID) bool {
 	return a.keys[id.Key]
 }
 
-// load asks the names, page by page, for the accepted losses in one volume. After an error it keeps
+// load asks the metadata, page by page, for the accepted losses in one volume. After an error it keeps
 // those that it has got.
 func (a *acceptedBlobs) load(ctx context.Context, id volume.ID) {
 	a.volume, a.keys = id, map[volume.Key]bool{}

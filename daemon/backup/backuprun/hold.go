@@ -21,7 +21,7 @@ const (
 
 // errHoldLapsed says that S3 may have deleted blobs that the run needs.
 var errHoldLapsed = errors.New("the backup's hold on the objects of S3 has lapsed, because it could not be renewed for " + holdFor.String() +
-	", or because the names were recovered; run the backup again")
+	", or because the metadata was recovered; run the backup again")
 
 // hold keeps the blobs of all objects from its beginning on, also if they are replaced or deleted.
 type hold struct {
@@ -35,7 +35,7 @@ type hold struct {
 func newHold(store metadata.Store) *hold { return &hold{store: store, id: "backup-" + rand.Text()} }
 
 // begin commits the hold, and renews it in the background until release. It calls lapsed if the
-// names refuse a renewal.
+// metadata refuses a renewal.
 func (h *hold) begin(ctx context.Context, patience time.Duration, lapsed context.CancelCauseFunc) error {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

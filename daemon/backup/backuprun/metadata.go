@@ -17,7 +17,7 @@ import (
 	"weedd/volume"
 )
 
-// exportAttempts is how often the names are asked for if masters fail in the middle.
+// exportAttempts is how often the metadata is asked for if masters fail in the middle.
 const exportAttempts = 5
 
 // savedMetadata is the part of a run that S3 adds. The zero value is that of a cluster without S3.
@@ -29,8 +29,8 @@ type savedMetadata struct {
 	accepted bool // see backup.Run.Accepted
 }
 
-// save commits the hold, and then stores the names. If they cannot be read, it notes that in
-// s.missing, and the run goes on without them. It returns only errors that end the run.
+// save commits the hold, and then stores the metadata. If that cannot be read, it notes that in
+// s.missing, and the run goes on without it. It returns only errors that end the run.
 func (s *savedMetadata) save(ctx context.Context, store admincall.Client, dir *backup.Session, o Options, lapsed context.CancelCauseFunc) error {
 	s.hold = newHold(store)
 	patience := max(o.Patience, lateCallTimeout)
@@ -48,13 +48,13 @@ func (s *savedMetadata) save(ctx context.Context, store admincall.Client, dir *b
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil && !endsRun(err):
-		s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because their names cannot be read: %v", err)}
+		s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because their metadata cannot be read: %v", err)}
 		return nil
 	}
 	return err
 }
 
-// noteLosses notes the losses of names that the operator has not accepted. It asks the names themselves,
+// noteLosses notes the losses of metadata that the operator has not accepted. It asks the metadata itself,
 // because the view of the masters may be some seconds old.
 func (s *savedMetadata) noteLosses(ctx context.Context, store admincall.Client) error {
 	answer, err := store.Ask(ctx, metadata.Query{Summary: &struct{}{}})
@@ -72,7 +72,7 @@ func (s *savedMetadata) noteLosses(ctx context.Context, store admincall.Client) 
 }
 
 // noteEarlierStores notes a loss for each store whose blobs are left over, after a takeover or a new
-// beginning with empty names.
+// beginning with empty metadata.
 func (s *savedMetadata) noteEarlierStores(saved pass, present string) {
 	stores := map[string]bool{}
 	for _, v := range saved.reserved() {
@@ -86,15 +86,15 @@ func (s *savedMetadata) noteEarlierStores(saved pass, present string) {
 }
 
 // noteVolumesWithoutStore notes that S3 is missing if a cluster without a store has volumes of one, as
-// between a takeover and the recovery of the names.
+// between a takeover and the recovery of the metadata.
 func (s *savedMetadata) noteVolumesWithoutStore(saved pass) {
 	if ids := slices.Sorted(maps.Keys(saved.reserved())); len(ids) > 0 {
-		s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because the cluster has their collection %s, but serves no names; "+
+		s.missing = []string{fmt.Sprintf("the buckets, objects and keys of S3, because the cluster has their collection %s, but serves no metadata; "+
 			"once the masters have the section [s3], `weedd status` says what S3 waits for", saved[ids[0]].Spec.Collection)}
 	}
 }
 
-// exportMetadata stores a master's export of the names in the directory. It starts over if the master
+// exportMetadata stores a master's export of the metadata in the directory. It starts over if the master
 // fails in the middle.
 func exportMetadata(ctx context.Context, store admincall.Client, dir *backup.Session, progress Progress) (*backup.Metadata, error) {
 	for attempt := 1; ; attempt++ {
@@ -121,7 +121,7 @@ func exportMetadata(ctx context.Context, store admincall.Client, dir *backup.Ses
 // metadataNoticeEvery is how often a long export says how far it has come.
 const metadataNoticeEvery = 15 * time.Second
 
-// noticingWriter counts the names that arrive.
+// noticingWriter counts the bytes of metadata that arrive.
 type noticingWriter struct {
 	w        io.Writer
 	progress Progress
@@ -144,7 +144,7 @@ const manyObjects = 500_000
 // check makes sure that the hold has lasted, and notes the objects whose blobs saved lacks. A hold
 // that cannot be renewed just now is no error, since every blob is looked up.
 //
-// earlier and proven are the names and the volumes of the run before. If both are unchanged and
+// earlier and proven are the metadata and the volumes of the run before. If both are unchanged and
 // lacked nothing, the lookup is skipped.
 func (s *savedMetadata) check(ctx context.Context, dir *backup.Dir, saved pass, earlier *backup.Metadata, proven pass, progress Progress) (err error) {
 	if s.metadata == nil {

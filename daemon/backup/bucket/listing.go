@@ -119,7 +119,7 @@ func (f *FS) forgetListings() {
 	clear(f.trees)
 }
 
-// checkNothingVanished lists the segments and the names again, and fails if one is gone that a run may
+// checkNothingVanished lists the segments and the files of metadata again, and fails if one is gone that a run may
 // be about to name. A lifecycle rule can do that, or a server that loses uploads.
 func (f *FS) checkNothingVanished() error {
 	f.mu.Lock()

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoSuchKey says that ObjectOptions.ReplaceKeys names a key that the backup lacks.
-var ErrNoSuchKey = errors.New("the backup has no access key")
+var ErrNoSuchKey = errors.New("the backup has no key")
 
 // restoreKeys adds the backup's keys that the store lacks, if the operator asks for that, or if all
 // of S3 is restored into a store that has no keys of its own. It reports the keys that the store
@@ -132,7 +132,7 @@ func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, prese
 		}
 	}
 	put.Policies = r.policies[k.Name]
-	put.Whole = k.IsNewerThanVersion4() || present.IsNewerThanVersion4() // else it would end the way back for nothing
+	put.Whole = k.IsNewerThanVersion4() || present.IsNewerThanVersion4() // otherwise it would needlessly rule out a downgrade
 	err := r.do(ctx, metadata.Command{PutKey: &put})
 	if s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
 		if answer, failed := r.store.Ask(ctx, metadata.Query{Secret: &k.AccessKey}); failed == nil && answer.Key.Name == k.Name && answer.Key.Secret == k.Secret {

@@ -170,7 +170,7 @@ type objectRestore struct {
 }
 
 // restoreAll restores the keys and webhooks, then the buckets with their objects, and last the lifecycle rules
-// and the marks. It takes these last steps also if the rest of the backup's names is damaged.
+// and the marks. It takes these last steps also if the rest of the backup's metadata is damaged.
 func (r *objectRestore) restoreAll(ctx context.Context, summary *metadata.Summary, writer *objectWriter) error {
 	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Metadata.Store}
 	if err := settings.restoreKeys(ctx, summary); err != nil {
@@ -202,7 +202,7 @@ func (r *objectRestore) restoreBuckets(ctx context.Context, settings *settingsRe
 		},
 		Object: func(o *backup.Object) error { return queue.add(ctx, o) },
 	})
-	flushed := queue.flush(ctx) // also if the rest of the names is lost
+	flushed := queue.flush(ctx) // also if the rest of the metadata is lost
 	return cmp.Or(writes.Wait(), flushed, err)
 }
 

@@ -22,7 +22,7 @@ type ObjectSelection struct {
 	Buckets        int
 	Objects, Bytes int64
 	Versions       int64 // old ones and delete markers; Bytes includes theirs
-	// EncryptionKeys are those that its objects and the run's secrets are sealed with. The caller sets Keys. What
+	// EncryptionKeys are those that its objects and the run's secrets are encrypted with. The caller sets Keys. What
 	// needs a key that is not among them is left out, and reported.
 	EncryptionKeys s3backup.KeySet
 	Keys           *seal.Keys
@@ -79,7 +79,7 @@ func (s *Source) AllObjects() (*ObjectSelection, error) {
 	return selection, s.findVolumes(selection)
 }
 
-// EarlierMetadata returns the newest run with S3, if the newest of all could not read the names, or has an
+// EarlierMetadata returns the newest run with S3, if the newest of all could not read the metadata, or has an
 // empty store that has replaced that run's.
 func (s *Source) EarlierMetadata() (RunID, bool) {
 	newest := s.runs[0]
@@ -108,8 +108,8 @@ func (s *Source) noneOf(run backup.Run) *ObjectSelection {
 	return &ObjectSelection{Backup: idOf(run), dir: s.dir, run: run, logs: &logPool{dir: s.dir, unproven: true}}
 }
 
-// countObjects returns the selection of a scope in one run, with its counts. Damaged names are an
-// error only before the first object; after it the counts go as far as the names can be read.
+// countObjects returns the selection of a scope in one run, with its counts. Damaged metadata is an
+// error only before the first object; after it the counts go as far as the metadata can be read.
 func (s *Source) countObjects(ctx context.Context, run backup.Run, scope backup.Scope) (*ObjectSelection, error) {
 	if scope.Bucket == "" {
 		return s.allOf(run), nil

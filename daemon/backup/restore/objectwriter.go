@@ -137,7 +137,7 @@ func (w *objectWriter) restoreMutable(ctx context.Context, bucket metadata.Bucke
 }
 
 // strongerLock returns the parts of a saved lock that keep a version longer than its present one does.
-// The names would refuse a weaker retention, but not the end of a legal hold (rule N12).
+// The metadata would refuse a weaker retention, but not the end of a legal hold (rule N12).
 func strongerLock(present, saved metadata.Lock, now time.Time) (retention *metadata.Retention, legalHold *bool) {
 	had, has := saved.Retention, present.Retention // the mode may change only once the present retention is over
 	if had.Until.After(now) && had.Until.After(has.Until) && (had.Mode == has.Mode || !has.Until.After(now)) {

@@ -96,8 +96,8 @@ func (s *ObjectSelection) writeBlob(w io.Writer, b metadata.Blob) error {
 	return lack
 }
 
-// earlier yields the selection's scope in each earlier run that has other names, the newest first. An object gets
-// other blobs when it is restored, repaired or resealed. So only these names may lead to its bytes.
+// earlier yields the selection's scope in each earlier run that has other metadata, the newest first. An object gets
+// other blobs when it is restored, repaired or re-encrypted. So perhaps only earlier metadata can lead to its bytes.
 func (s *ObjectSelection) earlier(yield func(*ObjectSelection) bool) {
 	runs, _, _ := s.dir.Runs()
 	source, searched := &Source{dir: s.dir}, map[string]bool{s.run.Metadata.Sum: true}
@@ -108,7 +108,7 @@ func (s *ObjectSelection) earlier(yield func(*ObjectSelection) bool) {
 		searched[run.Metadata.Sum] = true
 		earlier := source.noneOf(run)
 		earlier.Scope, earlier.activeKey = s.Scope, s.activeKey
-		if !s.activeKey.IsZero() || slices.ContainsFunc(s.EncryptionKeys, s.Keys.Has) { // else nobody has checked that the store may take sealed objects (rule N16)
+		if !s.activeKey.IsZero() || slices.ContainsFunc(s.EncryptionKeys, s.Keys.Has) { // else nobody has checked that the store may take encrypted objects (rule N16)
 			earlier.Keys = s.Keys
 		}
 		more := yield(earlier)

@@ -50,7 +50,7 @@ func (s *ObjectSelection) checkKeysOf(blobs []metadata.Blob) error {
 	return nil
 }
 
-// openSecrets returns k with its plain secrets, which the store seals anew. A secret that cannot be opened stays sealed.
+// openSecrets returns k with its plain secrets, which the store encrypts anew. A secret that cannot be decrypted stays as it is.
 func (s *ObjectSelection) openSecrets(k metadata.Key) metadata.Key {
 	all := k.AllAccessKeys()
 	for i, a := range all {
@@ -62,7 +62,7 @@ func (s *ObjectSelection) openSecrets(k metadata.Key) metadata.Key {
 	return k.WithFirst(all[0])
 }
 
-// LastWith returns the newest earlier run with names that needs no other encryption keys than these.
+// LastWith returns the newest earlier run with metadata that needs no other encryption keys than these.
 func (s *ObjectSelection) LastWith(keys *seal.Keys) (RunID, bool) {
 	runs, _, _ := s.dir.Runs()
 	isMissing := func(id seal.KeyID) bool { return !keys.Has(id) }

@@ -13,7 +13,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// settingsRestore restores access keys and buckets. Unless it is asked to, it brings back no key and no
+// settingsRestore restores keys and buckets. Unless it is asked to, it brings back no key and no
 // right that an operator may have withdrawn.
 type settingsRestore struct {
 	store     metadata.Store

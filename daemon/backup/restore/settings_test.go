@@ -88,7 +88,7 @@ func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 			switch want, got := saved.Field(i), restored.Field(i); {
 			case slices.Contains(madeAnew, field.Name):
 			case want.IsZero():
-				t.Errorf("the saved bucket lacks %s: everySetting must set it, and the names must store and load it", field.Name)
+				t.Errorf("the saved bucket lacks %s: everySetting must set it, and the metadata must store and load it", field.Name)
 			case !reflect.DeepEqual(got.Interface(), want.Interface()):
 				t.Errorf("with Overwrite %t, %s came back as %+v, and not as %+v", opt.Overwrite, field.Name, got, want)
 			}

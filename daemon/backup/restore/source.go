@@ -17,7 +17,7 @@ import (
 type Source struct {
 	dir  *backup.Dir
 	runs []backup.Run // newest first; not empty
-	// beforeLosses are the last runs before the open losses of names, oldest first. It is empty if a run was chosen.
+	// beforeLosses are the last runs before the open losses of metadata, oldest first. It is empty if a run was chosen.
 	beforeLosses []backup.Run
 }
 
@@ -74,7 +74,7 @@ func NewSource(dir *backup.Dir, at At) (*Source, error) {
 	return s, nil
 }
 
-// BeforeLosses returns a source for the last run before each open loss of names, oldest first.
+// BeforeLosses returns a source for the last run before each open loss of metadata, oldest first.
 func (s *Source) BeforeLosses() (sources []*Source) {
 	for _, run := range s.beforeLosses {
 		sources = append(sources, &Source{dir: s.dir, runs: []backup.Run{run}})

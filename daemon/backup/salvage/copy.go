@@ -9,7 +9,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// Store is the names and the blobs, as admincall.Client documents them. Safe for concurrent use.
+// Store is the metadata and the blobs, as admincall.Client documents them. Safe for concurrent use.
 type Store interface {
 	metadata.Store
 	Read(ctx context.Context, w io.Writer, blobs []metadata.Blob) error

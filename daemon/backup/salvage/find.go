@@ -1,7 +1,7 @@
-// Package salvage copies the objects of S3 whose names are missing.
+// Package salvage copies the objects of S3 whose metadata is missing.
 //
 // Each blob's record has a label with its bucket, its key and its place. Find lists the labels of all
-// blobs that the names do not know, and puts objects together by them. It holds the labels in memory, and
+// blobs that the metadata does not know, and puts objects together by them. It holds the labels in memory, and
 // no bytes. Copy writes an object to a Target. Nothing is deleted or replaced, so both may be repeated.
 package salvage
 
@@ -43,7 +43,7 @@ type Found struct {
 	Problems []string
 }
 
-// piece is a blob without a name.
+// piece is a blob that no object refers to.
 type piece struct {
 	blobs.Label
 	blob       metadata.Blob
@@ -80,7 +80,7 @@ func (s Source) Find(ctx context.Context, searched func()) (Found, error) {
 // volumeError says that one volume has failed, and not the masters.
 type volumeError struct{ error }
 
-// searchVolume lists the blobs of a volume, page by page, and adds those that have no name.
+// searchVolume lists the blobs of a volume, page by page, and adds those that no object refers to.
 func (f *search) searchVolume(ctx context.Context, v cluster.InventoryVolume) error {
 	collection := v.Entry.Spec.Collection
 	for from := volume.Key(0); ; {
@@ -153,8 +153,8 @@ func (f *search) listPage(ctx context.Context, v cluster.InventoryVolume, from v
 	return best, nil
 }
 
-// unnamed returns the keys of those blobs of one volume that have no row. The names know only blobs
-// of their own store.
+// unnamed returns the keys of those blobs of one volume that have no row. The metadata knows only blobs
+// of its own store.
 func (f *search) unnamed(ctx context.Context, collection string, ids []volume.FileID) (map[volume.Key]bool, error) {
 	keys := make([]volume.Key, len(ids))
 	for i, id := range ids {
@@ -163,7 +163,7 @@ func (f *search) unnamed(ctx context.Context, collection string, ids []volume.Fi
 	if store := f.Inventory.Store; len(ids) > 0 && store != "" && collection == volume.ReservedCollection(store) {
 		a, err := f.Metadata.Ask(ctx, metadata.Query{Unnamed: &metadata.Unnamed{Volume: ids[0].Volume, Keys: keys}})
 		if err != nil {
-			return nil, fmt.Errorf("ask the names which blobs they know; weedd status says what they wait for: %w", err)
+			return nil, fmt.Errorf("ask the metadata which blobs it knows; weedd status says what it waits for: %w", err)
 		}
 		keys = a.Unnamed
 	}
@@ -174,7 +174,7 @@ func (f *search) unnamed(ctx context.Context, collection string, ids []volume.Fi
 	return unnamed, nil
 }
 
-// dropNamedSince drops the pieces of the uploads that were under way during the search, and have their names by now.
+// dropNamedSince drops the pieces of the uploads that were under way during the search, and are objects by now.
 func (f *search) dropNamedSince(ctx context.Context) error {
 	kept := f.pieces[:0]
 	for ofVolume := range runs(f.pieces, func(a, b piece) bool { return a.blob.ID.Volume == b.blob.ID.Volume }) {

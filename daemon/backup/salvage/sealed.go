@@ -10,7 +10,7 @@ import (
 	"weedd/daemon/s3/upkeep/admincall"
 )
 
-// CheckKeys returns the encryption keys that objects are sealed with, sorted into those that the master has and those
+// CheckKeys returns the encryption keys that objects are encrypted with, sorted into those that the master has and those
 // that it lacks. It finds out by reading one blob for each key, which also works without a store.
 func CheckKeys(ctx context.Context, store Store, objects []Object) (present, missing []seal.KeyID, _ error) {
 	tried := map[seal.KeyID]bool{}

@@ -46,7 +46,7 @@ backup continues when a host fails. If a volume stays unreadable, the backup kee
 DIR already has of it, and says what is missing. An interrupted backup does not harm
 earlier ones, and the next one continues where it stopped.
 
-With S3, a backup also contains the buckets, objects and access keys, as they were at one
+With S3, a backup also contains the buckets, objects and keys, as they were at one
 moment. It leaves out unfinished multipart uploads.
 
 Each backup also checks the earlier ones. It looks for files in DIR that are missing or
@@ -269,7 +269,7 @@ func describeResult(r backuprun.Result) string {
 	fmt.Fprintf(&b, "backup %d of %s: %s, %s, in %s; added %s in %v\n", r.Number, formatTime(r.Began), volume.Count(int(r.Files), "file"),
 		command.FormatBytes(r.Bytes), volume.Count(r.Volumes, "volume"), command.FormatBytes(r.Added), r.Ended.Sub(r.Began).Round(100*time.Millisecond))
 	if n := r.Metadata; n != nil {
-		fmt.Fprintf(&b, "of S3: %s, %s, in %s; %s\n", countObjects(n.Objects, n.Versions), command.FormatBytes(n.Bytes), volume.Count(n.Buckets, "bucket"), volume.Count(n.Keys, "access key"))
+		fmt.Fprintf(&b, "of S3: %s, %s, in %s; %s\n", countObjects(n.Objects, n.Versions), command.FormatBytes(n.Bytes), volume.Count(n.Buckets, "bucket"), volume.Count(n.Keys, "key"))
 		if n.Uploads > 0 {
 			fmt.Fprintf(&b, "left out, as always: %s\n", volume.Count(n.Uploads, "open multipart upload"))
 		}

@@ -67,7 +67,7 @@ type listedRun struct {
 	Complete bool `json:"complete"`
 	backup.Run
 	Incomplete []backup.Volume `json:"incomplete,omitempty"`
-	BeforeLoss bool            `json:"before_loss,omitempty"` // it is the last before a loss of names that is still open
+	BeforeLoss bool            `json:"before_loss,omitempty"` // it is the last before a loss of metadata that is still open
 	// LostKeys are the encryption keys that it needs, and that no master had at the last backup.
 	LostKeys []seal.KeyID `json:"lost_keys,omitempty"`
 	Damaged  bool         `json:"damaged,omitempty"` // a later backup has found it so

@@ -44,7 +44,7 @@ at the last backup, or that is not in this host's key file. While the newest bac
 such a key, two more are kept: the last one that needs none, and the one after it.
 
 If S3 has started again with empty metadata, the last backup of the old metadata is kept
-until a later good backup has as many access keys, buckets and objects. To remove it
+until a later good backup has as many keys, buckets and objects. To remove it
 sooner, delete its file in DIR/runs/.
 
 ` + placeHelp + `

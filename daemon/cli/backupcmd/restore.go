@@ -65,7 +65,7 @@ locks. An object that has changed since the backup stays as it is, unless you gi
 Lifecycle rules are restored last, and then delete whatever has expired; --no-lifecycle
 leaves them out.
 
-Access keys are restored if you restore all of S3 into a cluster that has no keys, or if
+The keys of S3 are restored if you restore all of S3 into a cluster that has no keys, or if
 you give --keys. If the cluster has a key of the same name, that key keeps its secret,
 unless you name it with --replace-key.
 
@@ -146,8 +146,8 @@ for a wrong command line.`,
 	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "" is the unnamed one`)
 	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's)")
 	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files and objects that have changed, and the settings of named buckets")
-	f.BoolVar(&opt.keys, "keys", false, "also restore the access keys of S3 that the cluster lacks, even revoked ones")
-	f.StringArrayVar(&opt.replaceKeys, "replace-key", nil, "give the access key of this name the backup's secret and rights; may be repeated")
+	f.BoolVar(&opt.keys, "keys", false, "also restore the keys of S3 that the cluster lacks, even revoked ones")
+	f.StringArrayVar(&opt.replaceKeys, "replace-key", nil, "give the key of this name the backup's access keys and rights; may be repeated")
 	f.BoolVar(&opt.noLifecycle, "no-lifecycle", false, "restore buckets without their lifecycle rules, which may delete old objects at once")
 	f.BoolVar(&opt.repair, "repair", false, "only repair objects that have lost data; bring back nothing that was deleted")
 	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file or object here instead; - is standard output")
@@ -173,7 +173,7 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 			"To take a collection back in time, delete it first with weedd collection delete; " +
 			"to replace its files, pipe weedd ls COLLECTION --backup DIR into weedd restore DIR - --overwrite; for the objects of S3, name s3://")
 	case slices.ContainsFunc(o.collections, volume.IsReserved):
-		return errors.New("that collection holds the objects of S3, which are restored by their names; give s3:// instead of --collection")
+		return errors.New("that collection holds the objects of S3, which are restored by bucket and key; give s3:// instead of --collection")
 	case given("replace-key") && withoutS3:
 		return errors.New("--replace-key is for S3; example: weedd restore /mnt/backup s3:// --replace-key app")
 	case o.keys && withoutS3:

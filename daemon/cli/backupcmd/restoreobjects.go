@@ -22,7 +22,7 @@ import (
 	"weedd/volume/bulk"
 )
 
-var errObjectsIncomplete = command.WithExitCode(exitIncomplete, errors.New("the restore is incomplete: objects or access keys are missing, or differ from the backup"))
+var errObjectsIncomplete = command.WithExitCode(exitIncomplete, errors.New("the restore is incomplete: objects or keys are missing, or differ from the backup"))
 
 // checkURLs refuses operands that are not all buckets, prefixes or objects.
 func checkURLs(urls []string, toFile bool) error {
@@ -99,7 +99,7 @@ func writeObject(cmd *cobra.Command, s *restore.ObjectSelection, o *backup.Objec
 }
 
 // selectBeforeLosses chooses the backups from which to restore a URL. newest is the selection from
-// the newest backup, which lacks any names that S3 has lost. So if the last backups before the open
+// the newest backup, which lacks any metadata that S3 has lost. So if the last backups before the open
 // losses have something of the URL, it closes newest and returns their selections instead. A single
 // object and a repair always use newest.
 func selectBeforeLosses(cmd *cobra.Command, source *restore.Source, newest *restore.ObjectSelection, url string, opt restoreOptions) ([]*restore.ObjectSelection, error) {
@@ -201,7 +201,7 @@ func (c objectsCommand) adviseS3Alone(source *restore.Source) {
 	}
 }
 
-// selectAll returns all of S3, ready to be restored. It returns nil if the run has no names, or if only some
+// selectAll returns all of S3, ready to be restored. It returns nil if the run has no metadata, or if only some
 // collections are asked for.
 func (c objectsCommand) selectAll(source *restore.Source) (*restore.ObjectSelection, error) {
 	if len(c.opt.collections) > 0 {
@@ -228,7 +228,7 @@ func (c objectsCommand) restoreAll(source *restore.Source, s *restore.ObjectSele
 	}
 	if keys := s.Metadata().Keys; s.Buckets+keys > 0 {
 		report.Problems = []string{fmt.Sprintf("not restored: %s in %s, and %s; %v. Then run: %s", volume.Count(s.Objects, "object"), volume.Count(s.Buckets, "bucket"),
-			volume.Count(keys, "access key"), err, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(s.Backup.Number)))}
+			volume.Count(keys, "key"), err, c.advise("restore", c.opt.dir, "s3://", "--at", fmt.Sprint(s.Backup.Number)))}
 		c.printer().linef("%s", report.Problems[0])
 	}
 	return &report, nil
@@ -314,7 +314,7 @@ func (c objectsCommand) printCounts(r restore.ObjectReport) {
 		restored, repaired = "would restore", "would repair"
 	}
 	if !c.opt.repair {
-		p.linef("%s %s, %s; %s; %s", restored, countObjects(r.Objects, r.Versions), command.FormatBytes(r.Bytes), volume.Count(r.Buckets, "bucket"), volume.Count(r.Keys, "access key"))
+		p.linef("%s %s, %s; %s; %s", restored, countObjects(r.Objects, r.Versions), command.FormatBytes(r.Bytes), volume.Count(r.Buckets, "bucket"), volume.Count(r.Keys, "key"))
 	}
 	if c.opt.repair || r.Repaired > 0 {
 		p.linef("%s %s that had lost bytes", repaired, volume.Count(r.Repaired, "object"))
@@ -337,17 +337,17 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		p.linef("declared in the configuration, but removed before the backup, and so removed here too: %s", nameSome(r.Withdrawn, len(r.Withdrawn)))
 	}
 	if len(r.KeysLeftOut) > 0 {
-		p.linef("access keys that were left out, with their rights: %s", nameSome(r.KeysLeftOut, len(r.KeysLeftOut)))
+		p.linef("keys that were left out, with their rights: %s", nameSome(r.KeysLeftOut, len(r.KeysLeftOut)))
 		p.linef("  to restore all keys that the cluster lacks, even revoked ones: %s", again("--keys"))
 	}
 	if len(r.RotatedKeys) > 0 {
-		p.linef("access keys that have got another secret since the backup, and keep it: %s", nameSome(r.RotatedKeys, len(r.RotatedKeys)))
+		p.linef("keys that have got another secret since the backup, and keep it: %s", nameSome(r.RotatedKeys, len(r.RotatedKeys)))
 		p.linef("  to give one its old secret back, even if that has leaked: %s", again("--replace-key", "NAME"))
 	}
 	if len(r.OtherKeys) == 0 {
 		return
 	}
-	p.linef("access keys that were not restored, because the cluster has other keys of their names: %s", nameSome(r.OtherKeys, len(r.OtherKeys)))
+	p.linef("keys that were not restored, because the cluster has other keys of their names: %s", nameSome(r.OtherKeys, len(r.OtherKeys)))
 	if len(r.WithoutRights) > 0 {
 		p.linef("  buckets that do not give the cluster's keys the ownership, grants or policy of the backup's: %s", nameSome(r.WithoutRights, len(r.WithoutRights)))
 	}

@@ -23,7 +23,7 @@ import (
 // usualEncryptionKey is the file of keys on a master that gets it as a credential of systemd, and so has no setting.
 const usualEncryptionKey = "/etc/weedd/s3-encryption.key"
 
-// sealedOptions are the flags of a restore for sealed objects and secrets.
+// sealedOptions are the flags of a restore for encrypted objects and secrets.
 type sealedOptions struct {
 	encryptionKey            string
 	skipMissingKeys, decrypt bool
@@ -90,7 +90,7 @@ func nameKeys(ids []seal.KeyID) string {
 	return volume.Agree(len(ids), "encryption key ", "encryption keys ") + strings.Join(seal.Texts(ids), ", ")
 }
 
-// unlock gives a selection its keys. It refuses a store that would keep as plain bytes what was sealed.
+// unlock gives a selection its keys. It refuses a store that would keep unencrypted what was encrypted.
 func (c objectsCommand) unlock(s *restore.ObjectSelection) error {
 	err := c.opt.readKeys(c.cmd, s, s.EncryptionKeys)
 	if err != nil || c.opt.decrypt || !slices.ContainsFunc(s.EncryptionKeys, s.Keys.Has) {

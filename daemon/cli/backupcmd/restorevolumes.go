@@ -24,7 +24,7 @@ type volumesReport struct {
 	restore.VolumeReport
 	// Earlier is a backup with volumes that these lack.
 	Earlier *restore.EarlierRun `json:"earlier,omitempty"`
-	// S3 is nil unless the whole backup is restored, and has names.
+	// S3 is nil unless the whole backup is restored, and has metadata.
 	S3 *restore.ObjectReport `json:"s3,omitempty"`
 }
 

@@ -32,7 +32,7 @@ func (f *AdminFlags) Add(cmd *cobra.Command) {
 }
 
 // Connect returns a client with the network and the certificates of the running command. It waits
-// for a master if none answers, and says so. It warns before it ends the way back.
+// for a master if none answers, and says so. It warns before a request rules out a downgrade.
 func (f *AdminFlags) Connect(ctx context.Context, stderr io.Writer) (*admin.Cluster, error) {
 	return f.connect(ctx, admin.Options{Notice: func(line string) { fmt.Fprintln(stderr, line) }, Warn: WarnOfWayBack(stderr)})
 }

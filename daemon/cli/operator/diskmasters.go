@@ -94,7 +94,7 @@ func hasSeat(v cluster.View, node cluster.NodeID) bool {
 	return slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.ID == node })
 }
 
-// isSoundMaster reports whether a node votes in the groups of the catalog and of the names, and is up to date.
+// isSoundMaster reports whether a node votes in the groups of the catalog and of the metadata, and is up to date.
 func isSoundMaster(v cluster.View, node cluster.NodeID) bool {
 	votes := slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.ID == node && m.Voter && m.Alive })
 	return votes && (v.S3 == nil || slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool {

@@ -35,7 +35,7 @@ func touchesS3(out cluster.Outcome) bool {
 	return out.More > 0 || slices.ContainsFunc(out.Volumes, func(x cluster.Explanation) bool { return volume.IsReserved(x.Entry.Spec.Collection) })
 }
 
-// findObjectCost counts the objects of S3 that have bytes in the volumes. If the names do not
+// findObjectCost counts the objects of S3 that have bytes in the volumes. If the metadata does not
 // answer within the command's timeout, the result says that it is incomplete.
 func (o *requester) findObjectCost(cmd *cobra.Command, ids []volume.ID) *objectCost {
 	ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)

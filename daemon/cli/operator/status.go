@@ -270,7 +270,7 @@ func unreadyReasons(ctx context.Context, c *client.Client) (why []error) {
 	return why
 }
 
-// forgiveDroppedEvents makes warnings of those errors, for --whole. A receiver that is away must not hold up restarts.
+// forgiveDroppedEvents makes warnings of those errors, for --whole. A receiver that is down must not hold up restarts.
 func forgiveDroppedEvents(problems []cluster.ViewProblem) []cluster.ViewProblem {
 	for i, p := range problems {
 		if p.Type == "target-dropped" {

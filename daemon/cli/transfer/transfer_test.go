@@ -201,7 +201,7 @@ func TestToolsStopWhenTheLocalDiskIsFull(t *testing.T) {
 	}
 }
 
-// clusterDown returns the error of a client whose masters are all away.
+// clusterDown returns the error of a client whose masters are all down.
 func clusterDown(t *testing.T) error {
 	c, err := client.New(client.Options{Masters: []string{"127.0.0.1:1"}, Patience: 100 * time.Millisecond})
 	if err != nil {

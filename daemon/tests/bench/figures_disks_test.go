@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	disksMetadata = flag.Int("disks-names", 12_000, "objects with 3 KiB of headers each, with which BenchmarkDisks fills the caches of the names")
+	disksMetadata = flag.Int("disks-metadata", 12_000, "objects with 3 KiB of headers each, with which BenchmarkDisks fills the caches of the metadata")
 	disksIdle     = flag.Duration("disks-idle", 10*time.Second, "how long it watches the idle host, after as long a rest")
 )
 

@@ -13,7 +13,7 @@ type period struct {
 	counts
 	used             []int64       // percent of each disk
 	memory, metadata int64         // bytes
-	metadataLog      int64         // the part of names that is raft's log
+	metadataLog      int64         // the part of metadata that is raft's log
 	machine          time.Duration // see speedometer
 
 	// These count from the start of the nodes.
@@ -72,9 +72,9 @@ func (r *oldRun) total() counts {
 	return sumOf(all...)
 }
 
-const periodHeading = `"live" and "garbage" (of S3, not yet deleted) are shares of the disks. Memory, names, CPU and "to disks" are sums of the nodes.
+const periodHeading = `"live" and "garbage" (of S3, not yet deleted) are shares of the disks. Memory, meta (S3's metadata), CPU and "to disks" are sums of the nodes.
 "machine" is the processor time of some fixed work, and "stolen" what its host has kept from it. Both CPU and that are shares of one core.
-  time       reads writes MiB/s failed Slow-  p99 slowest ms   disks  live garb- compac- expi- memory names (log)  CPU to disks machine stolen
+  time       reads writes MiB/s failed Slow-  p99 slowest ms   disks  live garb- compac- expi- memory  meta (log)  CPU to disks machine stolen
                 /s     /s               Down   ms  read write       %     % age %   tions   red    MiB   MiB   MiB    %    MiB/s      µs      %`
 
 func (r *oldRun) printLastPeriod() {
@@ -100,7 +100,7 @@ func (r *oldRun) print() {
 	printAim(total.failed == 0, "%d requests have failed (aim 0); a retry has cured %d answers SlowDown", total.failed, total.cured)
 	r.printRounds()
 	r.printLevel("memory", func(p period) int64 { return p.memory })
-	r.printLevel("the names' files", func(p period) int64 { return p.metadata })
+	r.printLevel("the metadata's files", func(p period) int64 { return p.metadata })
 	printAim(r.backupErr == nil, "the backup took %.0f s; its error: %v", r.backupTook.Seconds(), r.backupErr)
 	fmt.Printf("%.1f %% of the offered replacements were made: %.1f times the live bytes\n", 100*float64(whole.replaced)/r.offered, float64(whole.bytes)/float64(r.live))
 	fmt.Printf("the slowest read took %d ms, and the slowest write %d ms\n", whole.slowestRead.Milliseconds(), whole.slowestWrite.Milliseconds())
@@ -143,7 +143,7 @@ func machineTime(periods []period) (seconds float64) {
 }
 
 // printLevel compares the peak of a size in the last periods with that before them, since sizes rise and fall with checkpoints
-// and flushes. The names' log needs most of a run to reach its limit in entries, and longer if a slow machine makes them larger.
+// and flushes. The metadata's log needs most of a run to reach its limit in entries, and longer if a slow machine makes them larger.
 func (r *oldRun) printLevel(what string, size func(period) int64) {
 	peak := func(periods []period) (most int64) {
 		for _, p := range periods {

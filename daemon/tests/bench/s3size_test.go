@@ -95,14 +95,14 @@ func (n *benchNode) killDuringWrites() {
 func (n *benchNode) measureJoin(second *benchNode) {
 	began, before := time.Now(), n.cpu()
 	second.Start(n.b)
-	testkit.AwaitWithin(n.b, time.Hour, "the second master has the names", func() error {
+	testkit.AwaitWithin(n.b, time.Hour, "the second master has the metadata", func() error {
 		must(n.b, second.Ended())
 		if !strings.Contains(second.Tail(), "the names were replaced by a checkpoint") {
 			return errors.New("its log does not say so")
 		}
 		return nil
 	})
-	fmt.Printf("a second master has the names after %.1f s: %.1f s of processor time, %s; the first: %.1f s, %s\n",
+	fmt.Printf("a second master has the metadata after %.1f s: %.1f s of processor time, %s; the first: %.1f s, %s\n",
 		time.Since(began).Seconds(), second.cpu().Seconds(), second.usage(), (n.cpu() - before).Seconds(), n.usage())
 }
 

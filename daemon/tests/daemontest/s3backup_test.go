@@ -228,7 +228,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 				t.Errorf("during the backup: %+v", s)
 			}
 		})
-		h.run(0, h.backupLine(), "of S3: 5 objects", "2 buckets; 2 access keys", "1 open multipart upload")
+		h.run(0, h.backupLine(), "of S3: 5 objects", "2 buckets; 2 keys", "1 open multipart upload")
 		if s := h.summary(); s.Holds != 0 {
 			t.Errorf("%d holds after the backup", s.Holds)
 		}
@@ -236,7 +236,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		h.run(0, "backup list /b", "OBJECTS")
 
 		h.rebuild(backupSettings)
-		h.restore(3, "", "restored 1 volume", "not restored: 5 objects in 2 buckets, and 2 access keys", "[s3]", "weedd restore /b s3:// --at 2")
+		h.restore(3, "", "restored 1 volume", "not restored: 5 objects in 2 buckets, and 2 keys", "[s3]", "weedd restore /b s3:// --at 2")
 		h.expectAsServed(fid)
 
 		h.rebuild(s3BackupSettings)
@@ -260,7 +260,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		h.s3("PUT", "/photos", "")
 		h.restore(0, "s3://photos/2026/", "restored 2 objects") // its volume must not get the number of fid's
 		h.restore(0, "", "restored 1 volume", "restored 3 objects", "left out, with their rights: reader", "s3:// --at 3 --keys")
-		h.restore(0, "s3:// --at 3 --keys", "1 access key")
+		h.restore(0, "s3:// --at 3 --keys", "1 key")
 		if b := h.ask(metadata.Query{Bucket: metadata.BucketRef{Name: "photos"}, GetBucket: new(policy.GetBucketACL)}).Bucket; b.Grants["reader"] != rights.Read || len(b.CORS) != 1 || b.Website.Index == "" {
 			t.Errorf("the declared bucket is %+v", b)
 		}
@@ -456,7 +456,7 @@ func TestABackupSavesTheVolumesIfTheMetadataCannotBeRead(t *testing.T) {
 		}
 		h.put("", 100)
 		for _, at := range []string{`{"store":`, `{"message":`} { // each export fails; no hold is confirmed
-			if exit, said := h.backUpWithFaults(at, 1000); exit != 3 || !strings.Contains(said, "it lacks all of S3") || !strings.Contains(said, "names cannot be read") {
+			if exit, said := h.backUpWithFaults(at, 1000); exit != 3 || !strings.Contains(said, "it lacks all of S3") || !strings.Contains(said, "metadata cannot be read") {
 				t.Fatalf("exit code %d: %s", exit, said)
 			}
 		}

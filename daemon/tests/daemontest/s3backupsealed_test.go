@@ -92,7 +92,7 @@ func TestEncryptedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 			t.Fatalf("a refused restore has made %d volumes: %v", len(view.Volumes), err)
 		}
 		h.restore(3, "--skip-missing-keys"+onlyB, "restored 2 objects", "s3://older/a: it needs the encryption key "+a, "key first is left out")
-		h.restore(0, "--keys"+both, "restored 1 object", "1 access key")
+		h.restore(0, "--keys"+both, "restored 1 object", "1 key")
 		h.wantState(want)
 		h.s3("GET", "/photos?encryption", "")
 		h.awaitOnlyKey(daemontest.KeyC)

@@ -230,13 +230,13 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 			h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: name, AccessKey: accessKey, Secret: "another-secret"}}})
 			namesakes = append(namesakes, signature.Signer{AccessKey: accessKey, Secret: "another-secret"})
 		}
-		h.restore(1, "--replace-key nobody", `no access key named "nobody"`)
+		h.restore(1, "--replace-key nobody", `no key named "nobody"`)
 		h.restore(3, "s3://photos --json", `"other_keys":["app","auditor","reader"]`, `"without_rights":["photos"]`)
 		said := h.restore(3, "--keys", "other keys of their names: app auditor reader", "of the backup's: photos")
 		for _, key := range namesakes {
 			wantGet(key, http.StatusForbidden)
 		}
-		h.follow(0, said, "to restore them with their rights", "3 access keys")
+		h.follow(0, said, "to restore them with their rights", "3 keys")
 		for _, key := range []signature.Signer{h.key, auditor, reader} {
 			wantGet(key, http.StatusOK)
 		}

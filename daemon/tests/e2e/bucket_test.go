@@ -258,7 +258,7 @@ func inTurns(injected map[string]int) func(int, *http.Request) buckettest.Fault 
 	}
 }
 
-// outliveAllHosts backs up sealed objects and a file with age, through faults, and restores them into a new cluster.
+// outliveAllHosts backs up encrypted objects and a file with age, through faults, and restores them into a new cluster.
 func outliveAllHosts(direct s3Server, binary string) {
 	t := direct.T
 	target, proxy := direct.behindProxy()
@@ -352,7 +352,7 @@ func outliveAllHosts(direct s3Server, binary string) {
 	}
 }
 
-// TestBucketOutage is run by hand. The bucket is away for five minutes in the middle of a backup, with a full
+// TestBucketOutage is run by hand. The bucket is down for five minutes in the middle of a backup, with a full
 // spool and streams from the node that stand still, and again in the middle of a restore.
 func TestBucketOutage(t *testing.T) {
 	t.Parallel()

@@ -128,7 +128,7 @@ func mirrorThroughFaults(direct s3Server, binary, server string) {
 	direct.compare(sets[0])
 	direct.compare(sets[1])
 
-	// The target is away during some changes, and the source is killed in the middle of an upload.
+	// The target is down during some changes, and the source is killed in the middle of an upload.
 	proxy.Inject(func(int, *http.Request) buckettest.Fault { return buckettest.Reset })
 	m.store(sets[2])
 	film := [][]byte{bytes.Repeat([]byte("film"), 1400<<10), []byte("end")}

@@ -60,7 +60,7 @@ func (l *ledger) wantNoFailure(during string) {
 	}
 }
 
-// converting has the release store sealed objects and files on three disks, and converts them under load. All processes are
+// converting has the release store encrypted objects and files on three disks, and converts them under load. All processes are
 // killed twice on the way.
 func converting(t *testing.T, binary string) {
 	t.Parallel()
@@ -107,7 +107,7 @@ func converting(t *testing.T, binary string) {
 	if made, _ := filepath.Glob(h.data + "/disk*/weedd-node"); len(made) > 0 {
 		t.Fatalf("before the conversion there are %v", made)
 	}
-	restart(h.stop, func() { h.binary = released; h.edit(newKeys, "") }) // the way back is open
+	restart(h.stop, func() { h.binary = released; h.edit(newKeys, "") }) // a downgrade is still possible
 	restart(h.stop, func() { h.binary = binary; h.edit(oldData, newKeys+oldData) })
 	h.awaitWhole()
 

@@ -118,7 +118,7 @@ func TestE2E(t *testing.T) {
 	run("a node that joins takes its share", sharing)
 	run("an upload outlives the leader", uploadOutlivesLeader)
 	run("clients of S3 are served", s3Clients)
-	run("the file browser, with a large folder", largeFolder)
+	run("the console, with a large folder", largeFolder)
 	run("the advice of a host with disks works as printed", advice)
 
 	// These call t.Parallel, and run last.
@@ -143,9 +143,9 @@ func TestE2E(t *testing.T) {
 	run("the lane is switched, and left, without a lost request", laneUnderLoad)
 	run("commands of SeaweedFS work as typed", typing)
 	run("the page, in a browser", pages)
-	run("the file browser", fileBrowser)
-	run("the file browser has one sign-in", oneSignIn)
-	run("the file browser, for admins and for a key with one folder", consoleViews)
+	run("the console", consoleScenario)
+	run("the console has one sign-in", oneSignIn)
+	run("the console, for admins and for a key with one folder", consoleViews)
 	run("people sign in at a provider, and a web site cannot act for them", signingIn)
 }
 

@@ -40,7 +40,7 @@ func faultTime(t *testing.T) time.Duration {
 // processFault is a fault that happens to one of three nodes.
 type processFault struct {
 	name   string
-	leader bool // the leader is hit, otherwise a follower: the leader of the names, if that is one
+	leader bool // the leader is hit, otherwise a follower: the leader of the metadata, if that is one
 	inject func(ctx context.Context, victim *node) error
 	heal   func(ctx context.Context, victim *node) error
 }

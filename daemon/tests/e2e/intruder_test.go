@@ -29,14 +29,14 @@ type intrusion struct {
 	env                []string
 }
 
-// outlivingAnIntruder follows the pages as they are printed: the recipe, the backup, the way back, and the
+// outlivingAnIntruder follows the pages as they are printed: the recipe, the backup, the restore, and the
 // reading with age alone. The vault is the MinIO whose program E2E_MINIO names, or else a weedd.
 func outlivingAnIntruder(t *testing.T, binary string) {
 	t.Parallel()
 	x := &intrusion{t: t, lost: loneNode(t, binary), vault: loneNode(t, binary), fresh: loneNode(t, binary), home: t.TempDir()}
 	x.env = append((&s3Cluster{nodes: [3]*node{x.lost, x.vault, x.fresh}}).environment(t), "HOME="+x.home, "TMPDIR="+t.TempDir())
 	if out, err := x.try(x.lost, "command -v aws; command -v rclone; command -v age"); err != nil {
-		notChecked(t, "the way back from an intruder: it needs aws, rclone and age, and has found only: "+out)
+		notChecked(t, "the restore after an intruder: it needs aws, rclone and age, and has found only: "+out)
 	}
 	owner, nightly := x.followRecipe()
 	page := strings.NewReplacer("ACCESS-KEY", nightly.AccessKeyID, "SECRET", nightly.SecretAccessKey)

@@ -118,7 +118,7 @@ func proxiesByHand(t *testing.T, binary string) {
 		if p.file == haproxy.file {
 			browser := running.connect(t, "https://"+s3Domain+":9001", key)
 			if r, err := browser.do(browser.request(http.MethodGet, "/ui/files", "")); r.status != http.StatusOK {
-				t.Errorf("the file browser: %d %.200s %v", r.status, r.body, err)
+				t.Errorf("the console: %d %.200s %v", r.status, r.body, err)
 			}
 		}
 		loads = append(loads, &proxyLoad{t: t, bucket: "/" + p.command[0], client: running.connect(t, secureURL, key)})

@@ -31,7 +31,7 @@ const s3Domain = "s3.weedd.test"
 // sitePort is that of web sites, which are under s3Domain too.
 const sitePort = "9088"
 
-// s3Cluster is three nodes with S3, and one access key. The last node has TLS.
+// s3Cluster is three nodes with S3, and one key. The last node has TLS.
 type s3Cluster struct {
 	nodes             [3]*node
 	certificate       string // the file with that of the last node, which has signed it itself

@@ -228,9 +228,9 @@ func (m *moving) write() (stop func()) {
 	return stop
 }
 
-// leader returns the master that leads the names.
+// leader returns the master that leads the metadata.
 func (m *moving) leader() (leader *node) {
-	testkit.Await(m, "the names have a leader", func() error {
+	testkit.Await(m, "the metadata has a leader", func() error {
 		var v cluster.View
 		out, _ := m.command("weedd status --json").Output() // an unfinished import is a problem
 		if err := json.Unmarshal(out, &v); err != nil || v.S3 == nil {

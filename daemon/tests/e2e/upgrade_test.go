@@ -166,7 +166,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 				objects.addVersion(t, n, 1000)
 				objects.check(t, n)
 			}
-			if objects != nil && to.binary == binary && i == 0 { // the refusals must also leave the way back open
+			if objects != nil && to.binary == binary && i == 0 { // the refusals must also leave a downgrade possible
 				isRefused(t, n, "upgrade", "finalize", "--yes")
 				if release.Protocol < sealingVersion {
 					isRefused(t, n, nodes[2].master()+" runs a release without encryption", "s3", "encryption", "use")
@@ -217,7 +217,7 @@ func isRefused(t *testing.T, n *node, text string, args ...string) {
 	}
 }
 
-// finalizing upgrades the nodes once more, and ends the way back. Only then do the masters begin their journals.
+// finalizing upgrades the nodes once more, and rules out a downgrade. Only then do the masters begin their journals.
 func finalizing(t *testing.T, nodes [3]*node, binary string, objects *releasedObjects) {
 	hasJournal := func(n *node) bool {
 		found, _ := filepath.Glob(filepath.Join(n.data, "names", "*", "member", "journal"))

@@ -58,7 +58,7 @@ func (b *bucket) do(method string, object int64, body []byte) ([]byte, error) {
 	return fetch(b.http, req)
 }
 
-// contentOf is too large to be kept among the names.
+// contentOf is too large to be kept in the metadata.
 func contentOf(object int64) []byte { return bytes.Repeat(fmt.Appendf(nil, "%07d ", object), 8<<10) }
 
 func (b *bucket) read(object int64) error {

@@ -23,8 +23,8 @@ var (
 
 	// CompactionInterrupted is for any stop, also a planned one.
 	CompactionInterrupted = []string{"compaction abandoned", "volume not compacted"}
-	// HandOverFailed is for a planned stop while the nodes that could take over are away.
-	HandOverFailed = []string{"not all volumes could be handed over", "leadership of the masters could not be handed over", "leadership of the names could not be handed over"}
+	// HandOverFailed is for a planned stop while the nodes that could take over are down.
+	HandOverFailed = []string{"not all volumes could be handed over", "leadership of the masters could not be handed over", "leadership of the metadata could not be handed over"}
 	// MajorityStopped is for planned stops that leave the masters without a majority. A master that hands
 	// nothing over stops so fast that gossip may tell of its leaving before it tells of its plan.
 	MajorityStopped = with(HandOverFailed, noQuorum, cannotReconcile, masterAway)
@@ -127,9 +127,9 @@ var (
 		"a master is not admitted", // it belongs to the cluster whose masters were lost
 		"this master has promised itself to node",
 	)
-	// NamesLost is for a master whose names of S3 were lost or damaged.
+	// MetadataLost is for a master whose metadata of S3 was lost or damaged.
 	MetadataLost = with(RaftStateLost, "this master has no usable raft state", "its damaged raft state was set aside")
-	// Restored is for a disk that went back in time.
+	// Restored is for a disk that was rolled back.
 	Restored = with(StateLost, "decisions of the masters were lost",
 		"stopped by a failure", // the master that had them
 		noChecksum,             // a restored log ends within the shards, of which too few may be up

@@ -8,7 +8,7 @@ import re
 
 DOCUMENTATION = """
 module: weedd_s3
-short_description: Adds and changes access keys and buckets of S3
+short_description: Adds and changes keys and buckets of S3
 description:
   - Keys and buckets that are not named stay as they are. No bucket is ever removed.
   - Secrets reach weedd on its standard input, and are masked in all output.

@@ -80,7 +80,7 @@ argument_specs:
           - It must be the same for all hosts. Releases before 0.4.0 refuse either value.
         type: bool
       weedd_s3_keys:
-        description: Access keys of S3. Those that are not listed stay as they are.
+        description: Keys of S3. Those that are not listed stay as they are.
         type: list
         elements: dict
         options:

@@ -10,7 +10,7 @@
     fail_msg: There is no /etc/weedd/seaweedfs.json, so migrate.yml did not start weedd on this host.
     quiet: true
 
-- name: Look for the names of S3
+- name: Look for the metadata of S3
   ansible.builtin.stat:
     path: /var/lib/weedd/names
   register: weedd_names_dir

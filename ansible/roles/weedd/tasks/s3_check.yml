@@ -9,7 +9,7 @@
       and remove weedd_s3_only, weedd_s3_keys, weedd_s3_buckets and the section s3 of weedd_settings.
     quiet: true
 
-- name: Check that each access key has a secret
+- name: Check that each key has a secret
   ansible.builtin.assert:
     that: lookup('ansible.builtin.file', item, errors='ignore') is truthy
     fail_msg: >-

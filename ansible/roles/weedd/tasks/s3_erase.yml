@@ -2,7 +2,7 @@
 # Runs after the leaving hosts were removed from the masters. Until then the others may need them
 # for a majority of the names.
 
-- name: Delete the names of S3
+- name: Delete the metadata of S3
   ansible.builtin.file:
     path: /var/lib/weedd/names
     state: absent

@@ -1,5 +1,5 @@
 'use strict';
-// An owner manages a bucket in the console. filebrowser_test.go starts the cluster, and gives its addresses as input.
+// An owner manages a bucket in the console. console_test.go starts the cluster, and gives its addresses as input.
 // If that names a Firefox, the steps run there, over WebDriver BiDi.
 const assert = require('node:assert/strict');
 const { execFileSync } = require('node:child_process');

@@ -1,5 +1,5 @@
 'use strict';
-// Measures the console with a large folder, which filebrowser_test.go has filled. Object number n has n % 100 bytes.
+// Measures the console with a large folder, which console_test.go has filled. Object number n has n % 100 bytes.
 const assert = require('node:assert/strict');
 const { execFileSync } = require('node:child_process');
 const fs = require('node:fs');

@@ -1,5 +1,5 @@
 'use strict';
-// A day with the file browser. filebrowser_test.go starts the cluster, and gives its addresses as input.
+// A day with the console. console_test.go starts the cluster, and gives its addresses as input.
 const assert = require('node:assert/strict');
 const { randomBytes } = require('node:crypto');
 const fs = require('node:fs');
@@ -295,7 +295,7 @@ const steps = {
     assert.ok((await tab.sharedLink()).startsWith(`https://${setup.secure}:9000/vault/`));
   },
 
-  async 'HAProxy passes the file browser, and nothing for admins'() {
+  async 'HAProxy passes the console, and nothing for admins'() {
     if (!setup.balancer) return;
     await tab.open(`http://${setup.balancer}:9001/#/photos/../`);
     await tab.signIn(setup);

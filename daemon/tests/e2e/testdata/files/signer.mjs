@@ -1,9 +1,9 @@
-// Signs the cases that filebrowser_test.go has signed.
+// Signs the cases that console_test.go has signed.
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { hex, sha256OfBlob } from '../../../../../cluster/s3/filebrowser/assets/sha256.js';
-import { Signer } from '../../../../../cluster/s3/filebrowser/assets/signer.js';
+import { hex, sha256OfBlob } from '../../../../s3/console/assets/sha256.js';
+import { Signer } from '../../../../s3/console/assets/signer.js';
 
 const cases = JSON.parse(readFileSync(0));
 assert.ok(cases.length);

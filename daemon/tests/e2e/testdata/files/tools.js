@@ -1,5 +1,5 @@
 'use strict';
-// What scenario.js works with: tabs of the file browser, and a client of S3 beside them.
+// What scenario.js works with: tabs of the console, and a client of S3 beside them.
 const assert = require('node:assert/strict');
 const http = require('node:http');
 const path = require('node:path');
@@ -8,7 +8,7 @@ const axe = require('axe-core');
 const troubles = []; // of which no tab should have any
 const desktop = { width: 1280, height: 800 }, phone = { width: 375, height: 740 };
 
-// Tab is a page of the file browser.
+// Tab is a page of the console.
 class Tab {
   static async create(browser) {
     const context = await browser.newContext({ viewport: desktop, ignoreHTTPSErrors: true }); // the node has signed its own certificate
@@ -119,7 +119,7 @@ function request(host, port, method, path, headers, body) {
 
 // clientOf returns a function that sends a signed request to the port of S3, which must succeed.
 async function clientOf(host, { accessKey, secret }) {
-  const { Signer } = await import('../../../../../cluster/s3/filebrowser/assets/signer.js');
+  const { Signer } = await import('../../../../s3/console/assets/signer.js');
   const signer = new Signer(accessKey, secret);
   return async (method, path, { query, headers, body } = {}) => {
     const signed = signer.sign({ method, host: `${host}:9000`, path, query, headers }, 'UNSIGNED-PAYLOAD', Date.now());

@@ -22,10 +22,10 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-// fileBrowser runs scenario.js and console.js of testdata/files against one cluster. The first node has plain HTTP, the
+// consoleScenario runs scenario.js and console.js of testdata/files against one cluster. The first node has plain HTTP, the
 // second is behind HAProxy, and the last has TLS. E2E_SCREENSHOTS may name a directory for pictures of the views.
 // With E2E_EVERY_VIEW set, Firefox does all steps too, and each view is audited in both sizes.
-func fileBrowser(t *testing.T, binary string) {
+func consoleScenario(t *testing.T, binary string) {
 	chromium := requireChromium(t)
 	t.Parallel()
 	c := &s3Cluster{nodes: threeHosts(t, binary)}
@@ -116,10 +116,10 @@ func runScript(t *testing.T, script string, input any) {
 	}
 }
 
-// pageSigner compares the file browser's signatures with those of package signature.
+// pageSigner compares the console's signatures with those of package signature.
 func pageSigner(t *testing.T, _ string) {
 	if _, err := exec.LookPath("node"); err != nil {
-		notChecked(t, "the signer of the file browser: node is not installed")
+		notChecked(t, "the signer of the console: node is not installed")
 	}
 	var cases []map[string]any
 	texts := []string{"a", awkwardKey, "../a//./b", "!*'()#?;:@ ", "日本語/🌱", "two  spaces\t\x01", strings.Repeat("long/", 200)}
