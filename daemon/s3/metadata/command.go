@@ -97,6 +97,10 @@ type Command struct {
 	DeclaredAccess DeclaredAccess // of DeclareKey
 
 	Import *Import // for admins
+
+	// PolicyVersion is the protocol version whose actions the policies in this command may name, if that is above
+	// basePolicyVersion. Store.Do sets it to NeededPolicyVersion.
+	PolicyVersion uint8
 }
 
 // commandKind is all that follows from the operation of a command.

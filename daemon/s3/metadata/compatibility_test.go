@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/daemon/s3/access/policy"
 )
 
 // fieldsByUse has the fields of allFeatures under the words that COMPATIBILITY.md has for them.
@@ -62,6 +63,11 @@ func metadataUses(t *testing.T, version uint8) (uses []string) {
 	for kind, row := range TargetKinds {
 		if row.since == version && version > 4 { // fieldsByUse has the first kinds
 			uses = append(uses, "targets of the kind "+string(kind))
+		}
+	}
+	for action, row := range policy.Actions {
+		if row.Since == version && version > basePolicyVersion {
+			uses = append(uses, "policies with "+string(action))
 		}
 	}
 	return uses

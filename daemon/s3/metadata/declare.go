@@ -141,7 +141,7 @@ func declareBucket(w *writer, who rights.Principal, c *DeclareBucket) (Result, e
 		put(w, mark, true)
 		return Result{}, nil
 	}
-	policyChange, err := declaredPolicy(c)
+	policyChange, err := declaredPolicy(w.policyVersion, c)
 	if err := cmp.Or(err, s3rules.CheckCORS(c.CORS)); err != nil {
 		return Result{}, err
 	}
@@ -175,11 +175,11 @@ func storeDeclaredSettings(w *writer, b *bucket, c *DeclareBucket, policyChange 
 }
 
 // declaredPolicy checks the policy of a declared bucket.
-func declaredPolicy(c *DeclareBucket) (accessChange, error) {
+func declaredPolicy(version uint8, c *DeclareBucket) (accessChange, error) {
 	if c.Policy == "" {
 		return accessChange{}, nil
 	}
-	parsed, err := policy.Parse(c.Name, c.Policy)
+	parsed, err := policy.ParseAs(version, c.Name, c.Policy)
 	if err != nil {
 		return accessChange{}, err
 	}

@@ -80,7 +80,7 @@ func TestAnOlderMasterKnowsNoPolicyAboutEncryption(t *testing.T) {
 		`"Action": "s3:PutObject", "Resource": "*", "Condition": {"Null": {"s3:x-amz-server-side-encryption": "true"}}`,
 	} {
 		document := `{"Statement": {"Effect": "Deny", "Principal": "*", ` + statement + `}}`
-		_, err := policy.ParseVersion3(photos.Name, document)
+		_, err := policy.ParseAs(metadata.FirstVersion, photos.Name, document)
 		wantCode(t, err, s3error.MalformedPolicy)
 		equal(t, (&metadata.Command{Bucket: photos, UpdateBucket: &metadata.UpdateBucket{Policy: &document}}).Dependence(), metadata.NeedsRevision)
 	}

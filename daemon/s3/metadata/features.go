@@ -74,7 +74,7 @@ var laterFeatures = append(laterSettings(), []feature{
 
 // Version returns the lowest protocol version that knows all of c.
 func (c *Command) Version() uint8 {
-	version := max(FirstVersion, TargetKinds[c.target().Kind].since)
+	version := max(FirstVersion, c.PolicyVersion, TargetKinds[c.target().Kind].since)
 	for _, name := range operations(c) {
 		version = max(version, commandKinds[name].since)
 	}

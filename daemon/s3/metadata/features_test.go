@@ -101,6 +101,7 @@ func TestEveryLaterFieldOfACommandIsBehindTheGate(t *testing.T) {
 		unseen = slices.DeleteFunc(unseen, isField)
 		i := slices.IndexFunc(later, isField)
 		switch {
+		case field == "Command.PolicyVersion": // its value is its version; see TestAPolicyWaitsUntilAllMastersKnowItsActions
 		case i < 0 && c.Version() == 4 && (slices.Contains(fourth, field) || slices.Contains(first, field)): // within a field of that version
 			return true
 		case slices.Contains(first, field):

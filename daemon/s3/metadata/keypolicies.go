@@ -49,7 +49,7 @@ type keyPolicies struct {
 
 // CheckKeyPolicies refuses policies that no key can have together.
 func CheckKeyPolicies(documents []KeyPolicy) error {
-	_, err := parseKeyPolicies(documents)
+	_, err := parseKeyPolicies(policy.Newest, documents)
 	if s3error.CodeOf(err) != s3error.MalformedPolicy {
 		return err
 	}
@@ -90,7 +90,7 @@ func StoredKeyPolicies(table Reader) iter.Seq2[string, []KeyPolicy] {
 	}
 }
 
-func parseKeyPolicies(documents []KeyPolicy) (p keyPolicies, err error) {
+func parseKeyPolicies(version uint8, documents []KeyPolicy) (p keyPolicies, err error) {
 	p.documents = slices.SortedFunc(slices.Values(documents), func(a, b KeyPolicy) int { return cmp.Compare(a.Name, b.Name) })
 	size := 0
 	for _, d := range p.documents {
@@ -108,7 +108,7 @@ func parseKeyPolicies(documents []KeyPolicy) (p keyPolicies, err error) {
 	if size > policy.MaxSize {
 		return p, s3error.New(s3error.InvalidRequest, "The policies of the key would have %d bytes together; the limit is %d.", size, policy.MaxSize)
 	}
-	p.parsed, p.brief.Claims, err = policy.ParseOfKey(p.documents)
+	p.parsed, p.brief.Claims, err = policy.ParseOfKey(version, p.documents)
 	return p, err
 }
 
@@ -148,7 +148,9 @@ func deleteKeyPolicy(w *writer, c *DeleteKeyPolicy) error {
 
 // setKeyPolicies replaces all policies of a stored key, or changes nothing.
 func setKeyPolicies(w *writer, key Key, documents []KeyPolicy) error {
-	p, err := parseKeyPolicies(documents)
+	// documents may include stored policies, which can need a later version than the command does.
+	stored := Command{PutKey: &PutKey{Policies: w.policiesOf(key)}}
+	p, err := parseKeyPolicies(max(w.policyVersion, stored.NeededPolicyVersion()), documents)
 	key.Policies = p.brief
 	if err := cmp.Or(err, checkOneIssuer(key)); err != nil {
 		return err
@@ -208,7 +210,7 @@ func (v *verifier) policiesOfKey(key Key) {
 	}
 	stored, _ := v.value(v.reach(textKey(keyPolicyTable, key.Name)))
 	stored = bytes.Clone(stored)
-	p, err := parseKeyPolicies(need[[]KeyPolicy](v.reader, v.reach(textKey(keyPolicyTextTable, key.Name))))
+	p, err := parseKeyPolicies(policy.Newest, need[[]KeyPolicy](v.reader, v.reach(textKey(keyPolicyTextTable, key.Name))))
 	agree := err == nil && bytes.Equal(positional.Append(nil, p.parsed), stored) &&
 		slices.Equal(p.brief.Names, key.Policies.Names) && slices.Equal(p.brief.Claims, key.Policies.Claims)
 	v.expect(agree, "the rows of the policies of key %q disagree", key.Name)

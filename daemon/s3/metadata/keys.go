@@ -32,7 +32,7 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 	if err := cmp.Or(checkAccessKey(key, revised || keepsAccessKey), CheckKeySettings(key)); err != nil {
 		return err
 	}
-	policies, err := parseKeyPolicies(c.Policies)
+	policies, err := parseKeyPolicies(w.policyVersion, c.Policies)
 	setsPolicies := len(c.Policies) > 0 || c.Whole
 	key.Policies = old.Policies
 	if setsPolicies {

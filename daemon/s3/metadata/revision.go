@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"slices"
 
 	"weedd/daemon/s3/access/policy"
@@ -28,7 +29,7 @@ func (c *Command) Dependence() Dependence {
 	switch {
 	case c.Caller.Session != nil: // older releases have no sessions
 		return NeedsRevision
-	case c.Import != nil: // it may bring any policy
+	case c.Import != nil, c.PolicyVersion != 0: // it may bring any policy
 		return NeedsRevision
 	case c.UpdateBucket != nil && isLaterPolicy(c.Bucket.Name, orZero(c.UpdateBucket.Policy)): // older releases refuse this policy
 		return NeedsRevision
@@ -46,9 +47,43 @@ func (c *Command) Dependence() Dependence {
 
 // isLaterPolicy reports whether a policy is valid only since RevisedVersion.
 func isLaterPolicy(bucket, document string) bool {
-	_, before := policy.ParseVersion3(bucket, document)
+	_, before := policy.ParseAs(FirstVersion, bucket, document)
 	_, now := policy.Parse(bucket, document)
 	return before != nil && now == nil
+}
+
+// basePolicyVersion is the protocol version whose actions the policies of any command may name.
+const basePolicyVersion = 5
+
+// NeededPolicyVersion returns the value for c.PolicyVersion: the lowest protocol version that judges the policies in c
+// as this build does, or 0 if basePolicyVersion does. Apply reads them as that version, so an entry has the same outcome
+// in every build, even if an older master has proposed it. A pattern such as s3:Get* needs no later version, because
+// it is stored as a pattern. The policy of a session needs none either, because Apply gets it parsed.
+func (c *Command) NeededPolicyVersion() (needed uint8) {
+	verdict := func(version uint8) string { return fmt.Sprint(c.checkPolicies(version)) }
+	for version := uint8(basePolicyVersion); verdict(version) != verdict(policy.Newest); version++ {
+		needed = version + 1
+	}
+	return needed
+}
+
+// checkPolicies returns the error with which a master of that protocol version refuses the policies in c.
+func (c *Command) checkPolicies(version uint8) (err error) {
+	switch {
+	case c.UpdateBucket != nil:
+		_, err = policy.ParseAs(version, c.Bucket.Name, orZero(c.UpdateBucket.Policy))
+	case c.Import != nil:
+		_, err = policy.ParseAs(version, c.Bucket.Name, orZero(c.Import.Settings.Policy))
+	case c.DeclareBucket != nil:
+		_, err = policy.ParseAs(version, c.DeclareBucket.Name, c.DeclareBucket.Policy)
+	case c.PutKey != nil:
+		_, err = parseKeyPolicies(version, c.PutKey.Policies)
+	case c.PutKeyPolicy != nil:
+		_, err = parseKeyPolicies(version, []KeyPolicy{c.PutKeyPolicy.Policy})
+	case c.DeclareKey != nil:
+		_, err = parseKeyPolicies(version, c.DeclaredAccess.Policies)
+	}
+	return err
 }
 
 func isLaterAccessKey(k Key) bool { return !isPlainAccessKey(k.AccessKey) && CheckAccessKey(k) == nil }

@@ -42,7 +42,7 @@ type accessChange struct {
 
 // checkAccessChange checks what c changes of a bucket's public access block, ownership and policy,
 // each against the others as they will be. It stores nothing; accessChange.store does.
-func checkAccessChange(r *reader, a *access, c *UpdateBucket) (change accessChange, err error) {
+func checkAccessChange(w *writer, a *access, c *UpdateBucket) (change accessChange, err error) {
 	row, acl := a.bucket.Access, a.bucket.ACL
 	if c.PublicAccess != nil {
 		row.Block = c.PublicAccess.Block
@@ -55,7 +55,7 @@ func checkAccessChange(r *reader, a *access, c *UpdateBucket) (change accessChan
 	}
 	change.document = c.Policy // nil keeps the policy, and "" deletes it
 	if orZero(c.Policy) != "" {
-		if change.document, change.parsed, err = checkPolicy(r, a, *c.Policy); err != nil {
+		if change.document, change.parsed, err = checkPolicy(w, a, *c.Policy); err != nil {
 			return change, err
 		}
 	}
@@ -73,19 +73,19 @@ func checkAccessChange(r *reader, a *access, c *UpdateBucket) (change accessChan
 // checkPolicy parses a policy, and returns the document to store with its parsed form. Each key that
 // it names must exist, so that a misspelled name is noticed. But an admin may restore a policy without
 // its keys, and these are then marked as deleted in the document.
-func checkPolicy(r *reader, a *access, document string) (*string, *policy.Policy, error) {
+func checkPolicy(w *writer, a *access, document string) (*string, *policy.Policy, error) {
 	if len(document) > policy.MaxSize && !a.Who.Admin || len(document) > maxRestoredPolicy { // marks of deleted keys may have lengthened a restored one
 		return nil, nil, s3error.New(s3error.MalformedPolicy, "The policy has %d bytes; the limit is %d.", len(document), policy.MaxSize)
 	}
-	parse := policy.Parse
+	version := w.policyVersion
 	if a.Who.Unrevised { // the command is decided as before RevisedVersion
-		parse = policy.ParseVersion3
+		version = FirstVersion
 	}
-	parsed, err := parse(a.bucket.name, document)
+	parsed, err := policy.ParseAs(version, a.bucket.name, document)
 	if err != nil {
 		return nil, nil, err
 	}
-	gone := func(name string) bool { return !r.has(textKey(keyNameTable, name)) }
+	gone := func(name string) bool { return !w.has(textKey(keyNameTable, name)) }
 	for _, name := range parsed.Keys() {
 		if !gone(name) {
 			continue

@@ -89,7 +89,7 @@ func updateBucket(w *writer, a *access, c *UpdateBucket) error {
 			}
 		}
 	}
-	accessChange, err := checkAccessChange(w.reader, a, c)
+	accessChange, err := checkAccessChange(w, a, c)
 	role, versioning := cmp.Or(c.Replica, &b.Replica), u.nextVersioning()
 	if err := cmp.Or(role.checkVersioning(b.name, versioning), checkReplicated(w.reader, b, versioning), err); err != nil {
 		return err

@@ -15,12 +15,14 @@ type writer struct {
 
 	entryTime time.Time // it is before state.Now if the masters' clocks once were ahead
 
-	who rights.Principal // of the command that is being carried out
-	via Via              // likewise
+	// Of the command that is being carried out.
+	who           rights.Principal
+	via           Via
+	caller        *Caller
+	policyVersion uint8 // the protocol version as which its policies are read
 
 	woken         []string // for the next Outcome
 	notifications map[BucketID][]NotificationRule
-	caller        *Caller // of the command
 }
 
 func put[T any](w *writer, key []byte, row T) {

@@ -1,10 +1,6 @@
 package policy
 
-import (
-	"maps"
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Action is one thing that a right, an ACL or a policy allows. An operation needs one or several.
 type Action string
@@ -91,43 +87,52 @@ const (
 	ManagesBucket
 )
 
-var classes = classify(map[ActionClass][]Action{
-	ReadsObject:    {GetObject, GetObjectVersion, GetObjectAttributes, GetObjectVersionAttributes},
-	InspectsObject: {GetObjectACL, GetObjectVersionACL, GetObjectTagging, GetObjectVersionTagging, GetObjectRetention, GetObjectLegalHold},
-	WritesObject:   {PutObject, DeleteObject, AbortMultipartUpload, ListMultipartUploadParts, ReplicateObject},
-	ChangesObject: {
-		DeleteObjectVersion, PutObjectACL, PutObjectVersionACL, PutObjectTagging, PutObjectVersionTagging,
-		DeleteObjectTagging, DeleteObjectVersionTagging, PutObjectRetention,
+// Actions has every action that a policy may name, under the protocol version since which masters know it. A new
+// action goes under cluster.ProtocolVersion, and a policy that needs it then waits until all masters have that version.
+var Actions = indexActions(map[uint8]map[ActionClass][]Action{
+	3: {
+		ReadsObject:    {GetObject, GetObjectVersion, GetObjectAttributes, GetObjectVersionAttributes},
+		InspectsObject: {GetObjectACL, GetObjectVersionACL, GetObjectTagging, GetObjectVersionTagging, GetObjectRetention, GetObjectLegalHold},
+		WritesObject:   {PutObject, DeleteObject, AbortMultipartUpload, ListMultipartUploadParts},
+		ChangesObject: {
+			DeleteObjectVersion, PutObjectACL, PutObjectVersionACL, PutObjectTagging, PutObjectVersionTagging,
+			DeleteObjectTagging, DeleteObjectVersionTagging, PutObjectRetention,
+		},
+		UnlocksObject:  {PutObjectLegalHold, BypassGovernanceRetention},
+		ListsBucket:    {ListBucket, ListBucketVersions, ListBucketMultipartUploads, GetBucketLocation},
+		InspectsBucket: {GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration},
+		ManagesBucket: {
+			DeleteBucket, GetBucketACL, PutBucketACL, GetBucketCORS, PutBucketCORS, GetBucketTagging, PutBucketTagging,
+			PutBucketVersioning, PutBucketObjectLockConfiguration, PutLifecycleConfiguration,
+			GetBucketPolicy, PutBucketPolicy, DeleteBucketPolicy, GetBucketPolicyStatus,
+			GetBucketPublicAccessBlock, PutBucketPublicAccessBlock, GetBucketOwnershipControls, PutBucketOwnershipControls,
+		},
 	},
-	UnlocksObject: {PutObjectLegalHold, BypassGovernanceRetention},
-	ListsBucket:   {ListBucket, ListBucketVersions, ListBucketMultipartUploads, GetBucketLocation},
-	InspectsBucket: {
-		GetBucketVersioning, GetBucketObjectLockConfiguration, GetLifecycleConfiguration, GetBucketWebsite,
-		GetEncryptionConfiguration, GetBucketNotification,
-	},
-	ManagesBucket: {
-		DeleteBucket, GetBucketACL, PutBucketACL, GetBucketCORS, PutBucketCORS, GetBucketTagging, PutBucketTagging,
-		PutBucketVersioning, PutBucketObjectLockConfiguration, PutLifecycleConfiguration,
-		GetBucketPolicy, PutBucketPolicy, DeleteBucketPolicy, GetBucketPolicyStatus,
-		GetBucketPublicAccessBlock, PutBucketPublicAccessBlock, GetBucketOwnershipControls, PutBucketOwnershipControls,
-		PutBucketWebsite, DeleteBucketWebsite, PutEncryptionConfiguration, PutBucketNotification,
+	4: {
+		Unknown:        {CreateBucket, ListAllMyBuckets}, // no right on a bucket and no ACL allows them
+		WritesObject:   {ReplicateObject},
+		InspectsBucket: {GetBucketWebsite, GetEncryptionConfiguration, GetBucketNotification},
+		ManagesBucket:  {PutBucketWebsite, DeleteBucketWebsite, PutEncryptionConfiguration, PutBucketNotification},
 	},
 })
 
-// laterActions are those that protocol version 3 lacked.
-var laterActions = []Action{
-	GetBucketWebsite, PutBucketWebsite, DeleteBucketWebsite, GetEncryptionConfiguration, PutEncryptionConfiguration,
-	GetBucketNotification, PutBucketNotification, ReplicateObject,
+// ActionRow is what Actions says of one action.
+type ActionRow struct {
+	Since uint8
+	Class ActionClass
+	Lower string // its name in lower case, as patterns match it
 }
 
-func classify(members map[ActionClass][]Action) map[Action]ActionClass {
-	classes := map[Action]ActionClass{}
-	for class, actions := range members {
-		for _, a := range actions {
-			classes[a] = class
+func indexActions(byVersion map[uint8]map[ActionClass][]Action) map[Action]ActionRow {
+	rows := map[Action]ActionRow{}
+	for since, byClass := range byVersion {
+		for class, actions := range byClass {
+			for _, a := range actions {
+				rows[a] = ActionRow{since, class, strings.ToLower(string(a))}
+			}
 		}
 	}
-	return classes
+	return rows
 }
 
 // OnlyReads reports whether an action changes nothing.
@@ -135,12 +140,9 @@ func (a Action) OnlyReads() bool {
 	return strings.HasPrefix(string(a), "s3:Get") || strings.HasPrefix(string(a), "s3:List")
 }
 
-// allActions returns the actions, sorted.
-func allActions() []Action { return slices.Sorted(maps.Keys(classes)) }
-
 // ParseAction finds an action by its name in any case, with or without "s3:".
 func ParseAction(name string) (Action, bool) {
-	for _, a := range append(allActions(), CreateBucket, ListAllMyBuckets) {
+	for a := range Actions {
 		if strings.EqualFold(name, string(a)) || strings.EqualFold("s3:"+name, string(a)) {
 			return a, true
 		}
@@ -149,7 +151,7 @@ func ParseAction(name string) (Action, bool) {
 }
 
 // Class returns the class of a.
-func (a Action) Class() ActionClass { return classes[a] }
+func (a Action) Class() ActionClass { return Actions[a].Class }
 
 // NeedsNoBucket reports whether a is about no bucket that exists.
 func (a Action) NeedsNoBucket() bool { return a == CreateBucket || a == ListAllMyBuckets }

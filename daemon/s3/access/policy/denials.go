@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,9 +10,10 @@ import (
 )
 
 // CheckDenials refuses a policy of a key that has a denial which no request could meet, since its author would rely on
-// it. ParseOfKey must go on accepting these, because keys have them. Its faults are left to it.
+// it. ParseOfKey must go on accepting such a policy, because stored keys may have one. CheckDenials returns nil for a
+// policy that ParseOfKey refuses.
 func CheckDenials(d Document, checkBucketName func(string) error) error {
-	parsed, claims, err := ParseOfKey([]Document{d})
+	parsed, claims, err := ParseOfKey(Newest, []Document{d})
 	if err != nil {
 		return nil
 	}
@@ -54,9 +56,9 @@ func (s *Statement) checkMeetable(sample Variables, checkBucketName func(string)
 		} else if a == ListAllMyBuckets {
 			covers = onStore
 		}
-		return !covers || !s.Actions.has(strings.ToLower(string(a)))
+		return !covers || !s.Actions.has(Actions[a].Lower)
 	}
-	actions := slices.DeleteFunc(append(allActions(), CreateBucket, ListAllMyBuckets), isUncovered)
+	actions := slices.DeleteFunc(slices.Collect(maps.Keys(Actions)), isUncovered)
 	if len(actions) == 0 {
 		return fmt.Errorf("none of its actions applies to its resources; a bucket is %sBUCKET, and its objects are %[1]sBUCKET/*", arn)
 	}

@@ -32,13 +32,13 @@ func (p *Policy) Folders(keyName, bucket string) (folders []string) {
 // conditions. p may be nil.
 func (p *Policy) Shows(bucket string) bool {
 	return p != nil && slices.ContainsFunc(p.Statements, func(s Statement) bool {
-		return !s.Deny && s.Resources.has(bucket) && (s.Actions.has(lowerActions[ListBucket]) || s.Actions.has(lowerActions[GetBucketLocation]))
+		return !s.Deny && s.Resources.has(bucket) && (s.Actions.has(Actions[ListBucket].Lower) || s.Actions.has(Actions[GetBucketLocation].Lower))
 	})
 }
 
 // OffersCreation reports whether a statement of p allows CreateBucket, for whatever names and conditions. p may be nil.
 func (p *Policy) OffersCreation() bool {
 	return p != nil && slices.ContainsFunc(p.Statements, func(s Statement) bool {
-		return !s.Deny && s.Actions.has(strings.ToLower(string(CreateBucket)))
+		return !s.Deny && s.Actions.has(Actions[CreateBucket].Lower)
 	})
 }

@@ -23,11 +23,12 @@ type Document struct {
 	Name, Text string
 }
 
-// ParseOfKey reads the policies of a key. They are like that of a session, but may have variables. It also returns the
-// claims that these name, sorted. The limits of one policy hold for all together. The caller bounds the size.
-func ParseOfKey(documents []Document) (all *OfKey, claims []string, _ error) {
+// ParseOfKey reads the policies of a key, as a master of that protocol version does. They are like the policy of a
+// session, but may have variables. It also returns the claims that the variables name, sorted. The limits of one policy
+// hold for all together. The caller bounds the size.
+func ParseOfKey(version uint8, documents []Document) (all *OfKey, claims []string, _ error) {
 	all = &OfKey{}
-	p := &parser{session: true, ofKey: true}
+	p := &parser{version: version, session: true, ofKey: true}
 	for _, d := range documents {
 		parsed, err := p.policy(d.Text)
 		if err != nil {
@@ -43,9 +44,14 @@ func ParseOfKey(documents []Document) (all *OfKey, claims []string, _ error) {
 }
 
 // idleActions have no operation in weedd, so it changes nothing to allow or deny them. Amazon's examples of
-// policies for users have them for the sake of its console.
-var idleActions = []string{"s3:getaccountpublicaccessblock", "s3:listaccesspoints"}
+// policies for users have them for the sake of its console. Each has the protocol version since which masters accept it.
+var idleActions = map[string]uint8{"s3:getaccountpublicaccessblock": 5, "s3:listaccesspoints": 5}
 
 func (s *Statement) hasOnlyIdleActions() bool {
-	return !s.Actions.Not && !slices.ContainsFunc(s.Actions.Members, func(action string) bool { return !slices.Contains(idleActions, action) })
+	for _, action := range s.Actions.Members {
+		if _, isIdle := idleActions[action]; !isIdle {
+			return false
+		}
+	}
+	return !s.Actions.Not
 }

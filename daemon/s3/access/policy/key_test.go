@@ -51,7 +51,7 @@ var boundCases = []struct {
 
 // bound returns a policy of a key as it is stored, read again, and bound to values.
 func bound(text string, values Variables) (*Policy, error) {
-	parsed, _, err := ParseOfKey([]Document{{"p", text}})
+	parsed, _, err := ParseOfKey(Newest, []Document{{"p", text}})
 	if err != nil {
 		return nil, err
 	}

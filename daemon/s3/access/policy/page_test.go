@@ -49,8 +49,8 @@ func TestThePageHasAllActionsAndKeys(t *testing.T) {
 			}
 		}
 	}
-	for _, a := range allActions() {
-		if !listed[a] {
+	for a := range Actions {
+		if !listed[a] && !a.NeedsNoBucket() {
 			t.Errorf("the page lacks %s", a)
 		}
 	}

@@ -3,6 +3,7 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -20,20 +21,22 @@ const (
 // arn begins each resource.
 const arn = "arn:aws:s3:::"
 
+// Newest stands for the protocol version of this build, which knows all Actions.
+const Newest = math.MaxUint8
+
 // Parse reads the policy of a bucket. It refuses whatever Evaluate would have to ignore, with the
 // code MalformedPolicy. The caller bounds the size.
-func Parse(bucket, document string) (*Policy, error) {
-	return (&parser{bucket: bucket}).policy(document)
-}
+func Parse(bucket, document string) (*Policy, error) { return ParseAs(Newest, bucket, document) }
 
-// ParseVersion3 is Parse as it was in protocol version 3, which lacked laterActions and some condition keys.
-func ParseVersion3(bucket, document string) (*Policy, error) {
-	return (&parser{bucket: bucket, version3: true}).policy(document)
+// ParseAs is Parse as a master of that protocol version does it, without the actions and condition keys that came later.
+// A policy that one version accepts gets the same result in all later versions.
+func ParseAs(version uint8, bucket, document string) (*Policy, error) {
+	return (&parser{version: version, bucket: bucket}).policy(document)
 }
 
 type parser struct {
+	version                  uint8
 	bucket                   string
-	version3                 bool
 	session                  bool     // the policy is a session's or a key's, and has no bucket
 	ofKey                    bool     // it is a key's
 	claims                   []string // that its variables name
@@ -198,22 +201,11 @@ func (p *parser) checkPattern(pattern string) error {
 	return nil
 }
 
-// lowerActions has the name of each action in lower case.
-var lowerActions = func() map[Action]string {
-	lower := map[Action]string{}
-	for _, a := range allActions() {
-		lower[a] = strings.ToLower(string(a))
-	}
-	return lower
-}()
-
-// anyAction reports whether an action in a set passes a test.
+// anyAction reports whether the set has an action that passes a test, among those that the policy may name.
 func (p *parser) anyAction(set Set, passes func(Action) bool) bool {
-	for a, name := range lowerActions {
-		if p.version3 && slices.Contains(laterActions, a) {
-			continue
-		}
-		if passes(a) && set.has(name) {
+	for a, row := range Actions {
+		mayName := row.Since <= p.version && (p.session || !a.NeedsNoBucket())
+		if mayName && passes(a) && set.has(row.Lower) {
 			return true
 		}
 	}
@@ -226,8 +218,8 @@ func (p *parser) action(n node) (string, error) {
 	if err := p.checkPattern(pattern); err != nil {
 		return "", err
 	}
-	known := p.session && isSessionAction(pattern) || p.ofKey && slices.Contains(idleActions, pattern) ||
-		p.anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true })
+	since, isIdle := idleActions[pattern]
+	known := p.ofKey && isIdle && since <= p.version || p.anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true })
 	if !known {
 		return "", fmt.Errorf("weedd does not evaluate the action %.100q", n.text)
 	}
@@ -311,7 +303,7 @@ func (p *parser) condition(c Condition, operator string, key node) (_ Condition,
 	known := i > 0 // the first name is empty
 	c.Fact, c.Tag = fact(max(i, 0)), tag
 	needsTag := c.Fact.isTag() // the name of a tag follows its key, after a slash
-	tooNew := c.Fact >= referer && p.version3
+	tooNew := c.Fact >= referer && p.version < 4
 	switch {
 	case !known, tooNew, needsTag != hasTag, needsTag && tag == "":
 		return c, fmt.Errorf("weedd does not evaluate the condition key %.100q", key.name)

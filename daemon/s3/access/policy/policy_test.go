@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"regexp"
 	"slices"
@@ -14,6 +15,8 @@ import (
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata/positional"
+
+	"weedd/cluster"
 )
 
 // document makes a policy of one statement that allows everything. Each element replaces the one of its
@@ -288,9 +291,32 @@ func TestAMemoLeavesOnlyTheResourcesToEachKey(t *testing.T) {
 }
 
 // Masters that disagree on whether a policy is valid would store different rows.
-func TestOlderMastersKnowEveryAction(t *testing.T) {
-	const inVersion4 = 57
-	if n := len(allActions()); n != inVersion4 {
-		t.Errorf("there are %d actions, and protocol version 4 knows %d. A policy with a new one must wait until all masters know it; see names.Command.Dependence", n, inVersion4)
+func TestEachActionHasTheVersionSinceWhichMastersKnowIt(t *testing.T) {
+	const path = "testdata/released-actions.txt"
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unseen := strings.Split(strings.TrimSpace(string(text)), "\n")
+	versions := maps.Clone(idleActions)
+	for a, row := range Actions {
+		versions[string(a)] = row.Since
+	}
+	earlier := cluster.EarlierReleases()
+	last := earlier[len(earlier)-1]
+	for action, since := range versions {
+		line := fmt.Sprint(since, " ", action)
+		switch i := slices.Index(unseen, line); {
+		case i >= 0:
+			unseen = slices.Delete(unseen, i, i+1)
+		case since <= last.Protocol:
+			t.Errorf("%s has version %d, but no release is known to have it. A new action needs cluster.ProtocolVersion, which must be above %d. If release %s has the action, add %q to %s",
+				action, since, last.Protocol, last.Number, line, path)
+		case since != cluster.ProtocolVersion:
+			t.Errorf("%s has version %d, and cluster.ProtocolVersion is %d", action, since, cluster.ProtocolVersion)
+		}
+	}
+	if len(unseen) > 0 {
+		t.Errorf("these actions are released, and must keep their versions: %q", unseen)
 	}
 }

@@ -56,7 +56,7 @@ func (p *parser) principal(n node) (string, error) {
 // WithoutKeys returns the document with "deleted:NAME" for each principal whose key is gone. A later
 // key of that name is then a stranger to the policy, also after a restore.
 func WithoutKeys(bucket, document string, gone func(name string) bool) (string, error) {
-	p := &parser{bucket: bucket}
+	p := &parser{version: Newest, bucket: bucket}
 	if _, err := p.policy(document); err != nil {
 		return "", err
 	}

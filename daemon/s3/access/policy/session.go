@@ -17,7 +17,7 @@ const (
 // ParseSession reads a policy that narrows a session. Unlike that of a bucket it names no principal,
 // and its resources may be in any bucket. The caller bounds the size.
 func ParseSession(document string) (*Policy, error) {
-	return (&parser{session: true}).policy(document)
+	return (&parser{version: Newest, session: true}).policy(document)
 }
 
 // servicePrefix matches the beginning of an action in lower case, unless that has a wildcard.
@@ -39,11 +39,6 @@ func withoutOtherServices(statement node) (_ node, isVoid bool) {
 	statement.children = slices.Clone(statement.children)
 	statement.children[i] = node{name: "Action", kind: listKind, children: kept}
 	return statement, len(kept) == 0 && len(actions) > 0
-}
-
-// isSessionAction reports whether a pattern in lower case matches an action that only sessions have.
-func isSessionAction(pattern string) bool {
-	return matches(pattern, strings.ToLower(string(CreateBucket))) || matches(pattern, strings.ToLower(string(ListAllMyBuckets)))
 }
 
 // checkElements refuses a statement that lacks an element, or that is a session's and has a principal.

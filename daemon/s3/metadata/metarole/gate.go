@@ -26,6 +26,7 @@ type gate struct {
 
 // Do implements metadata.Store. While a master is too old for c, the error is a *cluster.UpgradeError.
 func (g gate) Do(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	c.PolicyVersion = c.NeededPolicyVersion()
 	revised, err := g.revises(ctx, &c)
 	if err != nil {
 		return metadata.Result{}, err

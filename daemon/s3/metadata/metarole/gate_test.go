@@ -3,6 +3,7 @@ package metarole
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -190,5 +191,28 @@ func TestNoSessionBeginsWhileAMasterIsTooOld(t *testing.T) {
 	_, err := g.Ask(t.Context(), metadata.Query{Caller: caller, Secret: &key.AccessKey})
 	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); !tooOld {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestTheGateKeepsAPolicyFromAMasterThatLacksItsAction(t *testing.T) {
+	const action, later = "s3:GetBucketFuture", cluster.ProtocolVersion
+	policy.Actions[action] = policy.ActionRow{Since: later, Class: policy.InspectsBucket, Lower: strings.ToLower(action)}
+	defer delete(policy.Actions, action)
+	document := `{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:GetBucketFuture", "Resource": "*"}}`
+	command := metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, UpdateBucket: &metadata.UpdateBucket{Policy: &document}}
+	before, _ := catalogAfter(t, catalog.FoundMetadata, catalog.OpenMetadata).Apply(catalog.Command{Use: &catalog.Use{Version: later - 1}})
+	after, _ := before.Apply(catalog.Command{Use: &catalog.Use{Version: later}})
+	var sent metadata.Command
+	send := func(cat leaderless) error {
+		_, err := gate{olderMetadata{sent: &sent}, &peers{catalog: cat}, func() time.Duration { return time.Second }}.Do(t.Context(), command)
+		return err
+	}
+
+	err := send(leaderless{now: before, masters: []cluster.Node{{Version: later - 1}}})
+	if waits, tooOld := errors.AsType[*cluster.UpgradeError](err); !tooOld || waits.Version != later || sent.UpdateBucket != nil {
+		t.Errorf("with an older master: %v, and sent %+v", err, sent)
+	}
+	if err := send(leaderless{now: after}); err != nil || sent.PolicyVersion != later {
+		t.Errorf("once all masters know it: %v, and sent %+v", err, sent)
 	}
 }

@@ -82,7 +82,7 @@ func (s *Store) Do(ctx context.Context, c metadata.Command) (metadata.Result, er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rand.Read(c.Request[:])
-	c.Store, c.After, c.Revised = StoreID, s.index, true
+	c.Store, c.After, c.Revised, c.PolicyVersion = StoreID, s.index, true, c.NeededPolicyVersion()
 	encoded, err := metadata.EncodeCommand(c)
 	if err != nil {
 		return metadata.Result{}, err
