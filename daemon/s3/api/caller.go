@@ -31,7 +31,7 @@ func anonymousCaller(r *http.Request) metadata.Caller {
 }
 
 // checkAnonymousWrite refuses a write without a signature, unless an ACL or a policy may allow it.
-// The names would refuse the command too, but only after every master has stored it.
+// The metadata would refuse the command too, but only after every master has stored it.
 func checkAnonymousWrite(r *s3request.Request, op *route, store metadata.Store) error {
 	switch {
 	case r.Caller.AccessKey != "", isRead(r.HTTP), op.name == "PostObject": // a form has its signature in its body

@@ -11,7 +11,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// callRecord is what one request has asked of the names. It is also that request's context, so the
+// callRecord is what one request has asked of the metadata. It is also that request's context, so the
 // calls of every handler find it.
 type callRecord struct {
 	context.Context
@@ -44,7 +44,7 @@ func (c *callRecord) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// count reports whether a call to the names counts for the request limit of its key. Only the first signed
+// count reports whether a call to the metadata counts for the request limit of its key. Only the first signed
 // call of a request does. That call comes before any blob is stored or sent, so a refusal wastes no work.
 func (c *callRecord) count(caller metadata.Caller) bool {
 	if caller.AccessKey == "" {
@@ -54,7 +54,7 @@ func (c *callRecord) count(caller metadata.Caller) bool {
 	return !countedBefore
 }
 
-// clientCalls is the names as the handlers get them. It notes each call in the callRecord of its request, and counts the
+// clientCalls is the metadata as the handlers get it. It notes each call in the callRecord of its request, and counts the
 // calls that wait. It refuses none of them, so an upload or a download that has begun is never lost to the limit.
 type clientCalls struct {
 	store          metadata.Store
@@ -64,7 +64,7 @@ type clientCalls struct {
 // admit refuses a new request while too many wait.
 func (s *clientCalls) admit() error {
 	if limit := s.limit.Load(); limit > 0 && s.waiting.Load() >= limit {
-		return s3error.New(s3error.SlowDown, "%d requests already wait for the leader of the names (limits.held_requests).", limit)
+		return s3error.New(s3error.SlowDown, "%d requests already wait for the leader of the metadata (limits.held_requests).", limit)
 	}
 	return nil
 }

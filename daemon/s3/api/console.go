@@ -15,12 +15,13 @@ import (
 	"weedd/volume/web"
 )
 
-// The console also signs requests that are not for S3. Only the master's port leads to them.
+// Besides its requests to S3, the console signs two other kinds: a sign-in, and a request to a route for admins.
+// They arrive only at the master's port.
 
 const (
-	// consoleService is in their signatures, so that none is also one for an object.
+	// consoleService is the service in their signatures, so that none of these is valid for a request to S3.
 	consoleService = "weedd"
-	// maxConsoleBody bounds what is read of a stranger.
+	// maxConsoleBody bounds the body, which is read before the signature is verified.
 	maxConsoleBody = 256 << 10
 )
 
@@ -35,7 +36,7 @@ type consoleSession struct {
 }
 
 // ServeSignIn answers a request that a key has signed with a session of that key. It gives none while the
-// cluster could still go back to a release without sessions, since the session's first write would end that.
+// cluster can still be downgraded to a release without sessions, since the session's first write would rule that out.
 func (g *Gateway) ServeSignIn(rw http.ResponseWriter, hr *http.Request) {
 	g.runForConsole(rw, hr, "SignIn", func(w *response, r *s3request.Request) error {
 		answer := consoleSession{KeyName: r.CallerName}

@@ -131,7 +131,7 @@ func TestAMissingKeyIsNamedToEveryClient(t *testing.T) {
 	l.ann.send("GET /bucket/k", "").is(200, "bytes")
 }
 
-func TestARewindSealsItsCopies(t *testing.T) {
+func TestARewindEncryptsItsCopies(t *testing.T) {
 	t.Parallel()
 	inRewindLab(t, func(t *testing.T, l *rewindLab) {
 		uploads := &modelLab{lab: l.lab}

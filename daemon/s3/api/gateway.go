@@ -1,5 +1,10 @@
-// Package api serves Amazon's S3 protocol. It finds out which operation a request means and who sends
-// it. Packages buckets and objects answer the operations.
+// Package api serves Amazon's S3 protocol over HTTP. Its Gateway is the handler of a master's port for S3, so a client's
+// request begins here.
+//
+// The Gateway finds out which operation a request means (router.go, and the table in operations.go), checks its signature,
+// and calls the operation's handler in package buckets or objects. Requests to STS and IAM go to packages sts and iam.
+// The Gateway stores nothing itself: package metadata has the buckets, objects and keys, and decides what a caller
+// may do, and package blobs has the data.
 package api
 
 import (
@@ -33,7 +38,7 @@ import (
 	"weedd/volume/web/access"
 )
 
-// Options are what a Gateway is made of. It needs Names, Blobs and Log.
+// Options are what a Gateway is made of. It needs Metadata, Blobs and Log.
 type Options struct {
 	Metadata  metadata.Store
 	Blobs     blobs.Store
@@ -96,7 +101,7 @@ func New(o Options) *Gateway {
 
 // Limits bound the load on a gateway. The zero value has none.
 type Limits struct {
-	HeldRequests int           // that wait for the names
+	HeldRequests int           // that wait for the metadata
 	Documents    int64         // bytes of memory for all listings and large documents of requests
 	Hold         time.Duration // how long a request waits for that memory
 }
@@ -107,7 +112,7 @@ func (g *Gateway) SetLimits(l Limits) {
 	g.memory.Set(l.Documents, l.Hold)
 }
 
-// Waiting returns how many requests wait for the names.
+// Waiting returns how many requests wait for the metadata.
 func (g *Gateway) Waiting() int64 { return g.metadata.waiting.Load() }
 
 // Collectors returns the gateway's metrics.
@@ -282,7 +287,7 @@ func (g *Gateway) admit(w *response, r *http.Request) error {
 }
 
 // resolve parses the address and the signature of r, fills in its query, claim and anonymous caller,
-// and returns its operation. It does not verify the signature, and makes no call to the names.
+// and returns its operation. It does not verify the signature, and makes no call to the metadata.
 func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address) (_ *route, err error) {
 	if err := at.check(); err != nil {
 		return nil, err

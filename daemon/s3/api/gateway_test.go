@@ -315,14 +315,14 @@ func TestHealthFailsWhileTheGatewayCannotServe(t *testing.T) {
 		electionTakes(2 * time.Second)
 		l.anonymous.send("GET /_health", "").is(200)
 		electionTakes(4 * time.Second)
-		l.anonymous.send("GET /_health", "").is(503, "names")
+		l.anonymous.send("GET /_health", "").is(503, "metadata")
 		electionTakes(0)
 		close(stopping)
 		l.anonymous.send("GET /_health", "").is(503, "stopping")
 	})
 }
 
-func TestOnlySoManyRequestsWaitForTheNames(t *testing.T) {
+func TestOnlySoManyRequestsWaitForTheMetadata(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)

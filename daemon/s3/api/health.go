@@ -48,7 +48,7 @@ func (g *Gateway) healthCheck(r *http.Request, at address) http.Handler {
 	return health{metadata: g.opts.Metadata, checkKeys: g.opts.CheckKeys, stopping: g.opts.Stopping, unreadable: s3error.CodeOf(err) != s3error.NoSuchBucket}
 }
 
-// healthWait is how long a check waits for the leader of the names. An election is shorter, so it
+// healthWait is how long a check waits for the leader of the metadata. An election is shorter, so it
 // does not take all gateways out of a balancer at once.
 const healthWait = 3 * time.Second
 
@@ -57,7 +57,7 @@ type health struct {
 	metadata   metadata.Store
 	checkKeys  func(*metadata.Summary) error // may be nil
 	stopping   <-chan struct{}
-	unreadable bool // the names have just failed, so it does not wait for them again
+	unreadable bool // the metadata has just failed, so a check does not wait for it again
 }
 
 // ServeHTTP implements http.Handler.
@@ -77,7 +77,7 @@ func (h health) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // errUnreadable has no cause: that may name nodes, and anybody may ask.
-var errUnreadable = errors.New(`the names cannot be read; "weedd status" says why`)
+var errUnreadable = errors.New(`the metadata cannot be read; "weedd status" says why`)
 
 func (h health) check(ctx context.Context) error {
 	select {

@@ -26,7 +26,7 @@ func TestTheHealthChecksOfMinIOAnswerUnlessABucketHasThatName(t *testing.T) {
 			return ctx.Err()
 		}
 		began := time.Now()
-		l.anonymous.send("GET /minio/health/ready", "").is(503, "names")
+		l.anonymous.send("GET /minio/health/ready", "").is(503, "metadata")
 		if took := time.Since(began); took != healthWait {
 			t.Errorf("the check took %v", took)
 		}

@@ -146,7 +146,7 @@ func TestIAMSaysWhyItRefusesANewPolicy(t *testing.T) {
 	put(document).is(200) // it is stored already
 }
 
-// onlyPages is the names at a master for which a list of all keys in one piece is too large.
+// onlyPages is the metadata at a master for which a list of all keys in one piece is too large.
 type onlyPages struct{ metadata.Store }
 
 func (s onlyPages) Ask(ctx context.Context, q metadata.Query) (metadata.Answer, error) {

@@ -69,7 +69,7 @@ func newLab(t testing.TB, change ...func(*Options)) *lab {
 	return l
 }
 
-// command changes the names behind the back of the gateway, as an admin unless c has a caller.
+// command changes the metadata behind the back of the gateway, as an admin unless c has a caller.
 func (l *lab) command(c metadata.Command) {
 	l.t.Helper()
 	c.Caller.Admin = c.Caller.AccessKey == ""

@@ -78,7 +78,7 @@ func TestAListingWithMetadataIsCompleteOrRefused(t *testing.T) {
 	l.bob.send("GET /vault", "").is(200, "tagged")
 }
 
-func TestAPageWithMuchMetadataEndsEarlyAndLosesNothing(t *testing.T) {
+func TestAPageWithMuchUserMetadataEndsEarlyAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	for i := range 150 {
@@ -156,7 +156,7 @@ func TestACallForMinIOsAdminsIsRefusedWithAdviceAndStoresNothing(t *testing.T) {
 	}
 	l.ann.send("PUT /minio/admin/v3/of-a-later-release", "{}", library).is(501, "weedd s3 --help")
 	if l.metadata.commands.Load() != before {
-		t.Error("a call has changed the names")
+		t.Error("a call has changed the metadata")
 	}
 	for _, key := range []string{"/minio/admin", "/minio/admin/v3/notes.txt", "/minio/admin/v1/info", "http://bucket.example.org/minio/admin/v3/info", "http://minio.example.org/admin/v3/info"} {
 		l.ann.send("PUT "+key, "an object").is(200)

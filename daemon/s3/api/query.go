@@ -12,7 +12,7 @@ import (
 	"weedd/daemon/s3/api/s3request"
 )
 
-// serveQuery answers a request to STS or IAM. Its signature covers its body, so it is verified as late as that of a form.
+// serveQuery answers a request to STS or IAM. Its signature covers its body, so it can be verified only after the body is read.
 func (g *Gateway) serveQuery(w *response, r *s3request.Request, _ address) error {
 	if err := g.admit(w, r.HTTP); err != nil {
 		return err
@@ -33,7 +33,7 @@ func (g *Gateway) serveQuery(w *response, r *s3request.Request, _ address) error
 	return g.sts.Answer(w, r, call)
 }
 
-// serveIAM also tells the cluster's events of a change, as the routes for admins do.
+// serveIAM answers a request to IAM. A change also becomes an event of the cluster, as it does at the routes for admins.
 func (g *Gateway) serveIAM(w *response, r *s3request.Request, call *queryapi.Call) error {
 	if err := iam.CheckAction(call.Action); err != nil {
 		return err

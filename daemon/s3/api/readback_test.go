@@ -80,7 +80,7 @@ func TestABucketIsCreatedWithItsTags(t *testing.T) {
 	l.ann.send("HEAD /twice", "").is(404)
 }
 
-// olderMaster refuses the commands that the first release of the names does not know.
+// olderMaster refuses the commands that the first release of the metadata does not know.
 type olderMaster struct{ metadata.Store }
 
 func (o olderMaster) Do(ctx context.Context, c metadata.Command) (metadata.Result, error) {

@@ -98,7 +98,7 @@ type trial struct {
 // allTrials returns one for each operation that weedd has.
 func allTrials(t *testing.T) (trials []trial) {
 	for _, row := range requestLine.FindAllStringSubmatch(readText(t, "testdata/operations.txt"), -1) {
-		if row[4] == "501" || row[1] == "Replicate" { // no right gives that; package names tests it with a session
+		if row[4] == "501" || row[1] == "Replicate" { // no right gives that; package metadata tests it with a session
 			continue
 		}
 		try := trial{name: row[1], sample: samples[row[1]]}

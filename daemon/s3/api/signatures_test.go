@@ -33,7 +33,7 @@ func TestURLIsValidForAWeekAtMost(t *testing.T) {
 	})
 }
 
-func TestUploadWithAWrongLengthOrChecksumGetsNoName(t *testing.T) {
+func TestUploadWithAWrongLengthOrChecksumMakesNoObject(t *testing.T) {
 	l := newLab(t)
 	for _, algorithm := range checksum.Algorithms() {
 		ofNothing := checksum.Format(algorithm.New().Sum(nil), 0)

@@ -28,7 +28,7 @@ func (s Websites) bucketOf(host string) string {
 	return strings.TrimSuffix(name, "."+s.Domain)
 }
 
-// announce tells the file browser where the site of a bucket is, or would be.
+// announce tells the console where the site of a bucket is, or would be.
 func (s Websites) announce(h http.Header, bucket string) {
 	if s.Scheme != "" {
 		host := strings.TrimSuffix(bucket+"."+s.Domain, ".")

@@ -1,6 +1,6 @@
-// Package console is the console on a master's port: a file browser with the settings of buckets.
+// Package console is the console on a master's port: a web page with the objects, the settings of buckets, and the keys.
 //
-// The browser is an ordinary client of S3 that runs in a page, and signs its requests there. This
+// The console is an ordinary client of S3 that runs in a page, and signs its requests there. This
 // package serves that page, and relays its requests to the gateway. It decides no rights.
 // daemon/docs/reference/SECURITY.md has the reasons, and assets/main.js a map of the scripts.
 package console
@@ -38,7 +38,7 @@ type Options struct {
 	SignIn    func(http.ResponseWriter, *http.Request) error // nil without the section [s3]
 }
 
-// Console has the handlers of the file browser's routes. The zero value is that of a master without
+// Console has the handlers of the console's routes. The zero value is that of a master without
 // S3. Safe for concurrent use.
 type Console struct{ opts Options }
 

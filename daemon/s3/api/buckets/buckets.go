@@ -211,7 +211,7 @@ func (h *Handlers) List(w http.ResponseWriter, r *s3request.Request) error {
 func isForConsole(r *s3request.Request) bool { return r.Query.Has("x-weedd-public-by") }
 
 // listBuckets returns up to limit buckets whose names follow after, and whether there are more. It
-// reads pages from the names until it has enough, since it filters them by the region that r asks for.
+// reads pages from the metadata until it has enough, since it filters them by the region that r asks for.
 func (h *Handlers) listBuckets(r *s3request.Request, after string, limit int) (list metadata.Answer, _ error) {
 	region := r.Query.Get("bucket-region")
 	for {

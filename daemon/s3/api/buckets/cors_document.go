@@ -8,7 +8,7 @@ import (
 	"weedd/daemon/s3/api/s3rules"
 )
 
-// parseCORS reads a document CORSConfiguration. The names check the number and the size of the rules.
+// parseCORS reads a document CORSConfiguration. The metadata checks the number and the size of the rules.
 func parseCORS(document []byte) (rules []s3rules.CORSRule, err error) {
 	var configuration struct {
 		XMLName  xml.Name `xml:"CORSConfiguration"`

@@ -10,7 +10,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// Encryption is the encryption configuration. After its deletion the store goes on sealing the bucket's objects.
+// Encryption is the encryption configuration. After its deletion the store goes on encrypting the bucket's objects.
 var Encryption = Setting{get: policy.GetEncryptionConfiguration, put: policy.PutEncryptionConfiguration, isLater: true,
 	show: showEncryption, read: readEncryption, none: metadata.UpdateBucket{Encryption: &metadata.BucketEncryption{}}}
 
@@ -30,7 +30,7 @@ func showEncryption(b *metadata.Bucket) (*s3request.Document, error) {
 	return d, nil
 }
 
-// readEncryption reads the document of PutBucketEncryption. The names check its values.
+// readEncryption reads the document of PutBucketEncryption. The metadata checks its values.
 func readEncryption(r *s3request.Request, b *metadata.Bucket) (change metadata.UpdateBucket, _ error) {
 	var d struct {
 		XMLName xml.Name `xml:"ServerSideEncryptionConfiguration"`
@@ -56,7 +56,7 @@ func readEncryption(r *s3request.Request, b *metadata.Bucket) (change metadata.U
 		return change, s3error.New(s3error.InvalidArgument, "KMSMasterKeyID cannot go with the SSEAlgorithm %s.", metadata.AES256)
 	case e.IsZero():
 		return change, s3error.New(s3error.MalformedXML, "The Rule needs an SSEAlgorithm or an EncryptionType.")
-	case b.ActiveKey.IsZero(): // the names would say so too, but only once all masters know the setting
+	case b.ActiveKey.IsZero(): // the metadata would say so too, but only once all masters know the setting
 		return change, metadata.ErrEncryptionOff()
 	}
 	return metadata.UpdateBucket{Encryption: &e}, nil

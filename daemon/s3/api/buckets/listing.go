@@ -25,7 +25,7 @@ func (h *Handlers) listObjects(r *s3request.Request, after string) (*listing, er
 	return h.listPage(r, after, func(page metadata.Page) metadata.Query { return metadata.Query{ListObjects: &page} })
 }
 
-// listPage reads the parameters that all listings share, and asks the names for the page that follows
+// listPage reads the parameters that all listings share, and asks the metadata for the page that follows
 // the key after. The function query turns that page into the query for objects or for versions.
 func (h *Handlers) listPage(r *s3request.Request, after string, query func(metadata.Page) metadata.Query) (_ *listing, err error) {
 	l := &listing{withMetadata: r.Query.Get("metadata") == "true"}

@@ -13,9 +13,9 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// This file is MinIO's parameter metadata=true, with which a listing has the metadata and the tags of its objects.
+// This file is MinIO's parameter metadata=true, with which a listing has the headers, the user metadata and the tags of its objects.
 
-// elementName matches the names of user metadata that can end the name of an element. Headers allow more.
+// elementName matches the names of user metadata that XML allows in the name of an element. Headers allow more characters.
 var elementName = regexp.MustCompile(`^[a-z0-9._-]+$`)
 
 // checkElementNames refuses a page with user metadata that writeMetadata cannot write.
@@ -30,8 +30,8 @@ func checkElementNames(objects []metadata.Object) error {
 	return nil
 }
 
-// writeMetadata adds the metadata of o to the open element. mc compares names exactly, so they are spelled as at
-// MinIO: those of user metadata and of encryption with capitals, and the others in lower case.
+// writeMetadata adds the headers, the user metadata and the tags of o to the open element. mc compares names exactly, so they are
+// spelled as at MinIO: those of user metadata and of encryption with capitals, and the others in lower case.
 func writeMetadata(d *s3request.Document, o *metadata.Object) {
 	header := http.Header{"Content-Type": {s3request.DefaultContentType}}
 	for _, stored := range o.Meta.Headers {

@@ -69,7 +69,7 @@ type notificationElement struct {
 	Other []xml.Name `xml:",any"`
 }
 
-// readNotification reads a document NotificationConfiguration. The names check the number and the size
+// readNotification reads a document NotificationConfiguration. The metadata checks the number and the size
 // of the rules, their webhooks, and that they do not overlap.
 func readNotification(r *s3request.Request, _ *metadata.Bucket) (change metadata.UpdateBucket, _ error) {
 	var d struct {

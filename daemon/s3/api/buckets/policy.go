@@ -35,7 +35,7 @@ func (h *Handlers) GetPolicy(w http.ResponseWriter, r *s3request.Request) error 
 }
 
 // readPolicy reads a policy from the body. It refuses one that is no valid JSON, because it can say
-// where the fault is, which the names do not. They check all the rest.
+// where the fault is, which the metadata does not. It checks all the rest.
 func readPolicy(r *s3request.Request, _ *metadata.Bucket) (metadata.UpdateBucket, error) {
 	document, err := r.Document(policy.MaxSize, signature.BodyOptions{})
 	switch {

@@ -18,7 +18,7 @@ const (
 	ifUnmodifiedSince = "If-Unmodified-Since"
 )
 
-// parseWriteCondition reads the condition of a write. The names decide it (rule N2).
+// parseWriteCondition reads the condition of a write. The metadata decides it (rule N2).
 func parseWriteCondition(header http.Header) (c metadata.Condition, err error) {
 	if c.IfMatch, err = parseOneETag(ifMatch, header[ifMatch]); err != nil {
 		return c, err

@@ -54,7 +54,7 @@ type copyRequest struct {
 	changes                  bool // more than tags, ACL and lock, which allows a copy onto itself
 }
 
-// parseCopy reads the headers of CopyObject: those of an ordinary upload, the source, and whether the metadata and the
+// parseCopy reads the headers of CopyObject: those of an ordinary upload, the source, and whether the user metadata and the
 // tags are replaced or copied.
 func parseCopy(r *s3request.Request) (c copyRequest, err error) {
 	header := r.HTTP.Header
@@ -91,7 +91,7 @@ func parseDirective(header http.Header, name string) (replace bool, err error) {
 	return directive == "REPLACE", nil
 }
 
-// meta returns the metadata of the copy. An ACL, a lock or a redirect is never copied.
+// meta returns the Meta of the copy. An ACL, a lock or a redirect is never copied.
 func (c copyRequest) meta(source metadata.Meta) metadata.Meta {
 	meta := c.Meta
 	if !c.replaceMeta {
@@ -112,13 +112,13 @@ func (c copyRequest) keepsBytes(target *metadata.Bucket, source metadata.Answer)
 	}
 	sum := source.Object.Checksum
 	keepsChecksum := c.algorithm == "" || string(c.algorithm) == sum.Algorithm && !sum.Composite
-	// An object that is too large to be copied keeps its key, rather than have metadata that cannot change.
+	// An object that is too large to be copied keeps its key, rather than have user metadata that cannot change.
 	mayKeepKey := source.Object.Size > metadata.MaxPutSize && (source.Object.Sealed || s3request.EncryptionAskedBy(c.header) == "")
 	return keepsChecksum && (mayKeepKey || !needsSealing(target, source))
 }
 
 // copyObject makes one attempt at a copy, and returns the new object. Where a copy onto itself can keep its bytes, only
-// the metadata is updated, provided that the object was not replaced meanwhile. Otherwise the bytes are stored as new
+// its Meta is updated, provided that the object was not replaced meanwhile. Otherwise the bytes are stored as new
 // blobs, while the response is kept alive.
 func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c copyRequest) (*metadata.Object, error) {
 	target, err := h.bucketFor(r, c.putRequest)

@@ -177,7 +177,7 @@ func readPlainDeleteList(document []byte) *deleteList {
 }
 
 // deletions returns the deletions of the valid entries, and those entries in the same order. An entry
-// that is not valid gets its refusal here, and is not sent to the names.
+// that is not valid gets its refusal here, and is not sent to the metadata.
 func (l *deleteList) deletions() (deletions []metadata.Deletion, entries []*deleteEntry) {
 	deletions = make([]metadata.Deletion, 0, len(l.Entries))
 	for _, entry := range l.Entries {

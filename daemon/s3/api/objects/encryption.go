@@ -60,7 +60,7 @@ func needsSealing(b *metadata.Bucket, source metadata.Answer) bool {
 	return !source.Object.Sealed || slices.ContainsFunc(slices.Concat(source.Blobs...), hasOtherKey)
 }
 
-// sealAgain copies a content that the names have refused for its key, and returns the new blobs. The old ones
+// sealAgain copies a content that the metadata has refused for its key, and returns the new blobs. The old ones
 // are garbage, which the collector leaves for a while.
 func (h *Handlers) sealAgain(ctx context.Context, origin blobs.Origin, refused metadata.Content) ([]metadata.Blob, error) {
 	part := metadata.Part{MD5: refused.MD5}

@@ -96,7 +96,7 @@ func TestACopyOntoItselfKeepsOnlyBytesThatHaveTheActiveKey(t *testing.T) {
 	})
 }
 
-func TestAnObjectTooLargeToCopyCanStillChangeItsMetadata(t *testing.T) {
+func TestAnObjectTooLargeToCopyCanStillChangeItsUserMetadata(t *testing.T) {
 	t.Parallel()
 	inFixture(t, func(t *testing.T, f *fixture) {
 		const itself, replace = "X-Amz-Copy-Source: photos/a", "X-Amz-Metadata-Directive: REPLACE"

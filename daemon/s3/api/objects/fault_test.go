@@ -45,7 +45,7 @@ func eachWrite(t *testing.T, test func(t *testing.T, f *fixture, write *http.Req
 }
 
 // Rule N1.
-func TestFailedBlobLeavesNeitherNameNorBlob(t *testing.T) {
+func TestFailedBlobLeavesNeitherObjectNorBlob(t *testing.T) {
 	for pass := range 3 {
 		eachWrite(t, func(t *testing.T, f *fixture, write *http.Request, stored func() bool) {
 			f.blobs.FailWrites(pass, volume.ErrNoSpace)
@@ -78,7 +78,7 @@ func TestFailedQueryStoresNothing(t *testing.T) {
 	})
 }
 
-// Rule N4: an earlier attempt of the command may have named the blobs, whatever the last one says.
+// Rule N4: an earlier attempt of the command may have made an object of the blobs, whatever the last one says.
 func TestBlobsOfACommandAreNeverDiscarded(t *testing.T) {
 	for _, c := range []struct {
 		err    error

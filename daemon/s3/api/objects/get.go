@@ -12,7 +12,7 @@ import (
 	"weedd/daemon/s3/upkeep/lifecycle"
 )
 
-// Get answers GetObject and HeadObject. It asks the names only for the parts that the request needs. If the
+// Get answers GetObject and HeadObject. It asks the metadata only for the parts that the request needs. If the
 // query asks for a smaller picture, that picture takes the object's place, also for conditions and ranges.
 func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	get, err := parseGet(r)
@@ -120,7 +120,7 @@ func (g getRequest) setHeaders(header http.Header, object *metadata.Object, sele
 	if g.signed && len(object.Meta.Tags) > 0 {
 		header.Set("X-Amz-Tagging-Count", strconv.Itoa(len(object.Meta.Tags)))
 	}
-	s3request.SetLock(header, object.Meta.Lock) // the names leave out what the caller may not see
+	s3request.SetLock(header, object.Meta.Lock) // the metadata leaves out what the caller may not see
 	if strings.EqualFold(g.header.Get("X-Amz-Checksum-Mode"), "ENABLED") && len(selected.checksum.Sum) > 0 {
 		setChecksumHeader(header, selected.checksum, object.PartCount)
 		setChecksumType(header, object.Checksum)

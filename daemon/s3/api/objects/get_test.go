@@ -142,7 +142,7 @@ func TestStoredPageRunsInASandbox(t *testing.T) {
 	})
 }
 
-// manyParts are more than the names give with an object, and more than a reader asks for at once.
+// manyParts are more than the metadata gives with an object, and more than a reader asks for at once.
 func manyParts() []string {
 	parts := make([]string, 700)
 	for i := range parts {

@@ -8,7 +8,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// This file refuses the writes that MinIO would take for more than they are here.
+// This file refuses the writes that do more at MinIO than they would here.
 
 // checkPurge refuses the deletion of "mc rm --purge", which at MinIO also takes all versions of the key, and all
 // keys below it. It passes where there are none of these, since some programs ask for it in every deletion.

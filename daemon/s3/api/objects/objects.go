@@ -1,5 +1,5 @@
 // Package objects answers the operations of S3 on objects, multipart uploads included. It keeps no
-// state of its own: the names decide rights and conditions, and the blobs hold the bytes.
+// state of its own: the metadata decides rights and conditions, and the blobs hold the bytes.
 package objects
 
 import (

@@ -82,7 +82,7 @@ func FuzzHeaders(f *testing.F) {
 	})
 }
 
-// checkSpanHasTheRange compares the bytes asked of the names with those that the response needs.
+// checkSpanHasTheRange compares the bytes asked of the metadata with those that the response needs.
 func checkSpanHasTheRange(t *testing.T, s selector, size int64) {
 	selected, err := s.selectFrom(metadata.Answer{Object: &metadata.Object{Size: size}})
 	span := s.span(true)

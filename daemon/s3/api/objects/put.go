@@ -102,12 +102,12 @@ func (h *Handlers) storeBody(r *s3request.Request, bucket *metadata.Bucket, orig
 	return metadata.Content{Blobs: stored, MD5: [16]byte(body.MD5()), Checksum: metadata.Checksum{Algorithm: string(algorithm), Sum: sum}}, nil
 }
 
-// commit sends the command that hands the blobs of a content to the names. If the client has gone
+// commit sends the command that hands the blobs of a content to the metadata. If the client has gone
 // before that, it discards them instead. Once the command is sent they are never discarded here,
 // because even an attempt that seems to have failed may have made an object of them (rule N4).
 //
-// If encryption was turned on or rotated during the upload, the names refuse the blobs. commit then notes the
-// new key in bucket and seals the bytes with it, so that the client need not send them again.
+// If encryption was turned on or rotated during the upload, the metadata refuses the blobs. commit then notes the
+// new key in bucket and encrypts the bytes with it, so that the client need not send them again.
 func (h *Handlers) commit(r *s3request.Request, bucket *metadata.Bucket, origin blobs.Origin, content metadata.Content, command func(metadata.Content) metadata.Command) (metadata.Result, error) {
 	for {
 		if err := r.Context().Err(); err != nil {

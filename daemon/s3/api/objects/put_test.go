@@ -50,7 +50,7 @@ func TestChunkingIsNoEncodingOfTheObject(t *testing.T) {
 	})
 }
 
-func TestMetadataThatIsNotASCIIReturnsEncoded(t *testing.T) {
+func TestUserMetadataThatIsNotASCIIReturnsEncoded(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		for sent, want := range map[string]string{"grün 水": "grün 水", "gr\xfcn": "grün", "=?UTF-8?Q?gr=C3=BCn?=": "grün", strings.Repeat("ü", 200): strings.Repeat("ü", 200)} {
 			f.send("PUT /photos/a", "", "x-amz-meta-a: "+sent).want(200)
@@ -80,7 +80,7 @@ func TestChecksumsAreReturnedOnRequest(t *testing.T) {
 }
 
 // Rule N1.
-func TestWrongDigestLeavesNeitherNameNorBlob(t *testing.T) {
+func TestWrongDigestLeavesNeitherObjectNorBlob(t *testing.T) {
 	inFixture(t, func(t *testing.T, f *fixture) {
 		upload := f.createUpload("a")
 		for header, code := range map[string]string{

@@ -9,7 +9,7 @@ import (
 )
 
 // checkRoom refuses an upload that the quota of b has no room for, before its bytes are stored. It
-// asks the names only if the bucket is nearly full, and then as an admin, so the caller's right to
+// asks the metadata only if the bucket is nearly full, and then as an admin, so the caller's right to
 // write must have been checked. An unknown size counts as 0. The command decides again.
 func (h *Handlers) checkRoom(r *s3request.Request, b *metadata.Bucket, room metadata.Room) error {
 	room.Size = max(room.Size, 0)

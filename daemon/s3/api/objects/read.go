@@ -40,7 +40,7 @@ func (h *Handlers) newReader(answer metadata.Answer) *reader {
 func (r *reader) copyTo(ctx context.Context, w io.Writer, want web.Range) error {
 	parts, index, offset := r.object.Parts, 0, want.Start-r.start
 	if offset < 0 {
-		return fmt.Errorf("read object %q: the names gave no part before byte %d", r.object.Key, r.start)
+		return fmt.Errorf("read object %q: the metadata gave no part before byte %d", r.object.Key, r.start)
 	}
 	for index < len(parts) && offset >= parts[index].Size {
 		offset -= parts[index].Size
@@ -67,7 +67,7 @@ func (r *reader) copyTo(ctx context.Context, w io.Writer, want web.Range) error 
 }
 
 // blobsFrom returns the blobs of a batch of parts, one list for each, beginning with the part at index. It uses those
-// that came with the object if it can. Otherwise it asks the names, for no more parts than hold the needed bytes.
+// that came with the object if it can. Otherwise it asks the metadata, for no more parts than hold the needed bytes.
 func (r *reader) blobsFrom(ctx context.Context, index int, needed int64) ([][]metadata.Blob, error) {
 	if index < len(r.first) {
 		return r.first[index:], nil
@@ -90,7 +90,7 @@ func (r *reader) blobsFrom(ctx context.Context, index int, needed int64) ([][]me
 // their total. With a wrong size, every later byte would be sent in the wrong place.
 func checkSizes(parts []metadata.Part, lists [][]metadata.Blob) (total int64, err error) {
 	if len(lists) == 0 || len(lists) > len(parts) {
-		return 0, fmt.Errorf("the names gave the blobs of %d parts where %d are left", len(lists), len(parts))
+		return 0, fmt.Errorf("the metadata gave the blobs of %d parts where %d are left", len(lists), len(parts))
 	}
 	for i, list := range lists {
 		var size int64

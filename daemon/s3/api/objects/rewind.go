@@ -277,12 +277,12 @@ func (h *Handlers) Rewind(w http.ResponseWriter, r *s3request.Request) error {
 	if _, err := h.ask(r, metadata.Query{ListVersions: mayList}); err != nil {
 		return err
 	}
-	if r.HTTP.Method == http.MethodPost { // before any bytes are copied; the names decide each key
+	if r.HTTP.Method == http.MethodPost { // before any bytes are copied; the metadata decides each key
 		bucket, err := h.writableBucket(r, policy.PutObject, "")
 		if err != nil {
 			return err
 		}
-		if !bucket.ActiveKey.IsZero() { // its copies are sealed, which a policy may demand
+		if !bucket.ActiveKey.IsZero() { // its copies are encrypted, which a policy may demand
 			r.Caller.Encryption = metadata.AES256
 		}
 	}

@@ -15,12 +15,12 @@ import (
 	"weedd/volume/web"
 )
 
-// readVersion returns a listed version with its metadata and its parts. It needs the rights that the source of a copy does.
+// readVersion returns a listed version with its Meta and its parts. It needs the rights that the source of a copy does.
 func (w *rewinder) readVersion(listed *metadata.Object, only *metadata.Span) (metadata.Answer, error) {
 	return w.ask(w.r, metadata.Query{GetObject: &metadata.GetObject{Key: listed.Key, Version: listed.Version, Blobs: true, Action: policy.GetObjectTagging, Only: only}})
 }
 
-// metaOf returns the metadata with which a version comes back. Its lock stays behind, since it could keep the copy
+// metaOf returns the Meta with which a version comes back. Its lock stays behind, since it could keep the copy
 // for years. So does an ACL that the bucket no longer accepts.
 func (w *rewinder) metaOf(version *metadata.Object) metadata.Meta {
 	meta, block := version.Meta, w.bucket.PublicAccess

@@ -59,7 +59,7 @@ func (s selector) asksForTail() bool {
 	return strings.HasPrefix(s.header.Get("Range"), "bytes=-")
 }
 
-// span returns which parts to ask the names for, before the object's size is known; nil means all.
+// span returns which parts to ask the metadata for, before the object's size is known; nil means all.
 // Without it, each range of a large download would fetch the rows of thousands of parts. A request
 // without bytes, which is a HEAD, needs at most the one part that it names.
 func (s selector) span(withBytes bool) *metadata.Span {
@@ -98,7 +98,7 @@ func (s selector) selectFrom(answer metadata.Answer) (selection, error) {
 	}
 }
 
-// selectPart returns the bytes of the part that the names have returned for a part number. Parts are counted
+// selectPart returns the bytes of the part that the metadata has returned for a part number. Parts are counted
 // by their place, so that a client can fetch 1 to x-amz-mp-parts-count even if the upload has skipped numbers.
 func selectPart(answer metadata.Answer, number int) (selection, error) {
 	object := answer.Object

@@ -2,7 +2,7 @@ package s3error
 
 import "strings"
 
-// The codes. NoSuchEntity and EntityAlreadyExists are about access keys.
+// The codes. NoSuchEntity and EntityAlreadyExists are about keys, their access keys and their policies.
 const (
 	AccessControlListNotSupported                  Code = "AccessControlListNotSupported"
 	AccessDenied                                   Code = "AccessDenied"

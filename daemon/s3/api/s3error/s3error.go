@@ -1,4 +1,4 @@
-// Package s3error defines the errors of S3. The names and the protocol both use them, so a
+// Package s3error defines the errors of S3. The metadata and the protocol both use them, so a
 // refusal has the same code from the place that decides it to the client.
 package s3error
 

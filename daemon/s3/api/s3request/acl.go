@@ -23,7 +23,7 @@ func ParseCannedACL(text string) (rights.ACL, error) {
 	return "", InvalidArgument("x-amz-acl", text, "must be private, public-read, public-read-write or authenticated-read")
 }
 
-// grant gives a permission to an access key, or to a group.
+// grant gives a permission to a key, or to a group.
 type grant struct {
 	ID         string `xml:"Grantee>ID"`
 	Email      string `xml:"Grantee>EmailAddress"`

@@ -86,7 +86,7 @@ func ParseLock(header http.Header) (lock metadata.Lock, err error) {
 	return lock, nil
 }
 
-// CheckLock refuses a lock for a bucket that cannot keep it. The names would refuse it too, but only
+// CheckLock refuses a lock for a bucket that cannot keep it. The metadata would refuse it too, but only
 // after the bytes are stored.
 func CheckLock(b *metadata.Bucket, lock metadata.Lock) error {
 	if b.Lock == nil && lock != (metadata.Lock{}) {

@@ -26,7 +26,7 @@ func (r *Request) reserve(n int) error {
 // rowSize is the memory of an ordinary row of a listing, in the answer and in the document together.
 const rowSize = 1 << 10
 
-// List asks the names for a page of a listing with at most so many rows, as the caller of r and in its
+// List asks the metadata for a page of a listing with at most so many rows, as the caller of r and in its
 // bucket. It first reserves memory for that many ordinary rows, and afterwards more if their keys are
 // long or they have metadata. The request keeps the memory until it ends.
 func (r *Request) List(store metadata.Store, q metadata.Query, rows int) (metadata.Answer, error) {

@@ -32,7 +32,7 @@ type Request struct {
 	Bucket, Key string // "" if the operation has none
 	Query       url.Values
 	Caller      metadata.Caller
-	CallerName  string // of its access key; "" if it is anonymous
+	CallerName  string // of its key; "" if it is anonymous
 	Holder      Holder // of its session; zero without one
 
 	// Claim is what the request says about its signature.

@@ -11,7 +11,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// ParseTagHeader reads the tags of x-amz-tagging, which has the form of a query. The names check
+// ParseTagHeader reads the tags of x-amz-tagging, which has the form of a query. The metadata checks
 // their number and their length.
 func ParseTagHeader(header string) (tags []metadata.Pair, err error) {
 	for item := range strings.SplitSeq(header, "&") {
@@ -29,7 +29,7 @@ func ParseTagHeader(header string) (tags []metadata.Pair, err error) {
 	return tags, CheckTagText(tags)
 }
 
-// ParseTags reads a document Tagging. The names check the number and the length of the tags.
+// ParseTags reads a document Tagging. The metadata checks the number and the length of the tags.
 func ParseTags(document []byte) (tags []metadata.Pair, err error) {
 	var tagging struct {
 		XMLName xml.Name `xml:"Tagging"`
@@ -52,7 +52,7 @@ func ParseTags(document []byte) (tags []metadata.Pair, err error) {
 	return tags, CheckTagText(tags)
 }
 
-// CheckTagText refuses tags with control characters, most of which no XML parser reads back. The names
+// CheckTagText refuses tags with control characters, most of which no XML parser reads back. The metadata
 // take those, so that tags which are stored can still be copied and restored.
 func CheckTagText(tags []metadata.Pair) error {
 	for _, tag := range tags {

@@ -8,7 +8,7 @@ import (
 )
 
 // UpdateBucket is the common course of a request that changes a bucket's setting. It checks that the caller may do
-// act, calls read for the change, sends that to the names, and answers with status. The check comes first, so that a
+// act, calls read for the change, sends that to the metadata, and answers with status. The check comes first, so that a
 // stranger's document is neither parsed nor written to the log. The bucket that read gets lacks its large settings.
 func UpdateBucket(w http.ResponseWriter, r *Request, store metadata.Store, act policy.Action, status int, read func(*metadata.Bucket) (metadata.UpdateBucket, error)) error {
 	answer, err := store.Ask(r.Context(), metadata.Query{Caller: r.Caller, Bucket: r.BucketRef(), Precheck: &metadata.Precheck{Action: act}})

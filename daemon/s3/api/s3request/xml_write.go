@@ -118,7 +118,7 @@ func (d *Document) ETag(etag string) *Document {
 	return d.endElement(append(text, "&quot;"...), "ETag")
 }
 
-// Owner adds an element that names an access key, such as Owner or Initiator.
+// Owner adds an element that names a key, such as Owner or Initiator.
 func (d *Document) Owner(name, key string) *Document {
 	return d.Open(name).Text("ID", key).Text("DisplayName", key).Close()
 }

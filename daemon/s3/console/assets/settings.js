@@ -61,7 +61,7 @@ export function settingsView(client, bucket) {
         try {
           await run(signal);
         } catch (/** @type {any} */ error) {
-          if (error.status !== 0) await redraw(); // the setting may have changed all the same, but a master that is away would only delay the error
+          if (error.status !== 0) await redraw(); // the setting may have changed all the same, but a master that is down would only delay the error
           throw error;
         }
         await redraw();

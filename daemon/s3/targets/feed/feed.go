@@ -1,4 +1,4 @@
-// Package feed delivers the changes in the feeds of S3's targets. The leader of the names runs a Courier. It
+// Package feed delivers the changes in the feeds of S3's targets. The leader of the metadata runs a Courier. It
 // hands each row to the target's Sender, and deletes the row afterwards. So a change arrives at least once,
 // and after the earlier ones of its key.
 package feed
@@ -21,7 +21,7 @@ import (
 // Sender speaks to one target. Its errors are shown to operators, so they hold no secret.
 type Sender interface {
 	// Send makes one attempt to deliver a change, and limits how long that may hang. Calls overlap, but not for
-	// one key, or for one version if the kind copies versions. An error means that the target is away, unless Reject has made it.
+	// one key, or for one version if the kind copies versions. An error means that the target is down, unless Reject has made it.
 	// It matches volume.ErrOutcomeUnknown if the attempt may still take effect.
 	Send(ctx context.Context, c metadata.Change) error
 	// Test returns an error unless the target would take changes.
@@ -31,7 +31,7 @@ type Sender interface {
 
 // Comparer is a Sender whose target holds a copy. It gets these methods by embedding a mirror.Comparison.
 type Comparer interface {
-	// Compare carries out or continues the comparison that t needs, and notes its end in the names.
+	// Compare carries out or continues the comparison that t needs, and notes its end in the metadata.
 	Compare(ctx context.Context, t metadata.Target) error
 	// CompareStep does one page of a comparison, also if t needs none.
 	CompareStep(ctx context.Context, t metadata.Target) error
@@ -67,15 +67,15 @@ func (e *WaitError) Unwrap() error { return e.Err }
 var ErrPromoted = errors.New("the replica was promoted")
 
 const (
-	// gatherTime lies between two readings of the names, so that under load each serves many changes.
+	// gatherTime lies between two readings of the metadata, so that under load each serves many changes.
 	gatherTime = 20 * time.Millisecond
-	// failurePause follows a call to the names that has failed. They report their own trouble.
+	// failurePause follows a call to the metadata that has failed. The metadata reports its own trouble.
 	failurePause = time.Second
 )
 
 var admin = metadata.Caller{Admin: true}
 
-// Metadata is the names as their leader sees them.
+// Metadata is the metadata as its leader sees it.
 type Metadata struct {
 	metadata.Store                                     // it gives plain secrets
 	Changed        func(target string) <-chan struct{} // see metadata.Bell.Changed
@@ -103,7 +103,7 @@ func New(o Options) *Courier {
 	}
 	return &Courier{
 		opts:      o,
-		delivered: counter("weedd_s3_target_delivered_total", "Changes that this master has delivered to a target, as the leader of the names."),
+		delivered: counter("weedd_s3_target_delivered_total", "Changes that this master has delivered to a target, as the leader of the metadata."),
 		failures:  counter("weedd_s3_target_failures_total", "Attempts of this master to deliver a change that failed. Each is repeated."),
 	}
 }

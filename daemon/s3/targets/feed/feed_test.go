@@ -29,7 +29,7 @@ func TestEventArrivesAtOnceAndThenAllIsSilent(t *testing.T) {
 		queries := l.queries.Load()
 		l.pass(24 * time.Hour)
 		if l.queries.Load() != queries || l.commands.Load() != 1 {
-			t.Error("the names were called while nothing happened")
+			t.Error("the metadata was called while nothing happened")
 		}
 		l.wantLog(0, 0)
 	})
@@ -103,7 +103,7 @@ func TestFailingKeysBlockNoOther(t *testing.T) {
 	}
 }
 
-func TestFewGoodKeysAmongManyThatSeemAwayArriveSoon(t *testing.T) {
+func TestFewGoodKeysAmongManyThatSeemDownArriveSoon(t *testing.T) {
 	runLab(t, metadata.Webhook, func(l *lab) {
 		l.answerWith(onlyFor("bad", fail(errAway)))
 		for _, key := range numbered("good", 50) {
@@ -135,7 +135,7 @@ func TestOneFailingKeyDelaysNoEvent(t *testing.T) {
 	}
 }
 
-func TestTargetThatIsAwayForADay(t *testing.T) {
+func TestTargetThatIsDownForADay(t *testing.T) {
 	runLab(t, metadata.Webhook, func(l *lab) {
 		l.answerWith(fail(errors.New("refused\r\n\x1b[2J" + strings.Repeat("x", 5000))))
 		for hour := range 24 {
@@ -149,7 +149,7 @@ func TestTargetThatIsAwayForADay(t *testing.T) {
 			t.Errorf("the state is %+v", d)
 		}
 		if n := l.commands.Load(); n != 0 {
-			t.Errorf("the names have got %d commands", n)
+			t.Errorf("the metadata has got %d commands", n)
 		}
 		l.answerWith(accept)
 		l.pass(maxProbePause + time.Second)
@@ -158,7 +158,7 @@ func TestTargetThatIsAwayForADay(t *testing.T) {
 	})
 }
 
-func TestBacklogOfATargetThatIsAwayIsNotRead(t *testing.T) {
+func TestBacklogOfATargetThatIsDownIsNotRead(t *testing.T) {
 	runLab(t, metadata.Mirror, func(l *lab) {
 		l.answerWith(fail(errAway))
 		for keys := range slices.Chunk(numbered("k", maxReady+2*metadata.MaxPage), metadata.MaxPage) { // quicker than by put

@@ -20,13 +20,13 @@ const patience = 5 * time.Second
 // health is what goes wrong with one target. It logs when that begins, and when it ends.
 type health struct {
 	log    *slog.Logger
-	turned chan struct{} // woken when the target goes away or returns, or is worth a look for another reason
+	turned chan struct{} // woken when the target goes down or returns, or is worth a look for another reason
 
 	mu         sync.Mutex
 	sendErr    error // the last, while any key fails
 	compareErr error
 	keys       int       // that fail
-	awaySince  time.Time // zero if the target has taken a change since it last seemed away
+	awaySince  time.Time // zero if the target has taken a change since it last seemed down
 	began      time.Time // of the present trouble
 	logged     bool
 	unproved   bool // see Sight
@@ -42,7 +42,7 @@ func (h *health) noteSuccess(keys int) {
 	})
 }
 
-// noteFailure notes an attempt that has failed, and whether that suggests that the target is away.
+// noteFailure notes an attempt that has failed, and whether that suggests that the target is down.
 func (h *health) noteFailure(err error, keys int, away bool) {
 	h.update(func() {
 		h.sendErr, h.keys = err, keys

@@ -62,7 +62,7 @@ func onlyFor(prefix string, a answer) answer {
 	}
 }
 
-// lab is the real names with one target, a Courier, and that target's receiver. It fails the test if a key gets two
+// lab is the real metadata with one target, a Courier, and that target's receiver. It fails the test if a key gets two
 // attempts at once, or a change before an earlier one.
 type lab struct {
 	t       *testing.T

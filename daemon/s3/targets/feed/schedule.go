@@ -53,7 +53,7 @@ type queue int
 
 const (
 	oldest  queue = iota // of the lanes that are ready
-	newest               // of the lanes that are ready; the way past a run of keys that hang, or that fail as if the target were away
+	newest               // of the lanes that are ready; the way past a run of keys that hang, or that fail as if the target were down
 	large                // the lanes with a large object
 	retries              // the lanes that have failed
 	queues
@@ -83,7 +83,7 @@ type schedule struct {
 	turn        queue        // whose probe is next
 	answered    time.Time    // when the target last took a change, or first rejected one
 	streak      int          // keys that have begun to fail since then
-	probe       pace.Backoff // zero unless the target is away
+	probe       pace.Backoff // zero unless the target is down
 	heldUntil   time.Time    // the target has asked to get nothing before then
 }
 

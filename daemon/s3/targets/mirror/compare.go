@@ -12,7 +12,7 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// pageSize bounds the objects of a page, which are held with their metadata.
+// pageSize bounds the objects of a page, which are held with their Meta.
 const pageSize = metadata.MaxFoundVersions
 
 // Verdict says how the target's copy of an object or version relates to the source.
@@ -28,7 +28,7 @@ const (
 	Unlisted   Verdict = "unlisted"       // the server has it, but leaves it out of its listings
 	Untagged   Verdict = "untagged"       // it lacks only its tags, at a server that keeps none
 	Trimmed    Verdict = "trimmed"        // it lacks Expires or its redirect, which the server has dropped
-	Unproved   Verdict = "unproved"       // a replica has its name, and cannot tell whether it has its bytes
+	Unproved   Verdict = "unproved"       // a replica lists it, and cannot tell whether it has its bytes
 	Changed    Verdict = "changed"        // at the source, during the comparison; the feed has that change
 	Extra      Verdict = "extra"          // only the target has it
 )

@@ -52,7 +52,7 @@ func headerOf(o *metadata.Object, withETag bool) http.Header {
 	return header
 }
 
-// metaOf returns the metadata among some headers, without what servers spell in their own ways.
+// metaOf returns those headers that describe an object, without what servers spell in their own ways.
 func metaOf(header http.Header) map[string]string {
 	meta := map[string]string{}
 	for name, values := range header {
@@ -126,7 +126,7 @@ func (m *Mirror) compareTags(ctx context.Context, o *metadata.Object, head http.
 	return OtherMeta, nil
 }
 
-// Check implements Remote. A listing would not show metadata and tags, so it asks for each object.
+// Check implements Remote. A listing would not show headers and tags, so it asks for each object.
 func (m *Mirror) Check(ctx context.Context, objects []metadata.Object) ([]Verdict, error) {
 	if err := m.checkBucket(ctx); err != nil {
 		return nil, err

@@ -161,7 +161,7 @@ func (m *Mirror) abort(ctx context.Context, key, id string) error {
 	return err
 }
 
-// abortEarlier aborts the uploads of a key that a killed leader or an outage has left open. The access key may
+// abortEarlier aborts the uploads of a key that a killed leader or an outage has left open. The mirror's key may
 // lack the right to list them, so a failure stops nothing.
 func (m *Mirror) abortEarlier(ctx context.Context, key string) {
 	var open struct{ Upload []openUpload }

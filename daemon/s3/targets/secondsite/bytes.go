@@ -10,11 +10,11 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// Site is what a replica knows of its cluster beyond the names. Safe for concurrent use.
+// Site is what a replica knows of its cluster beyond the metadata. Safe for concurrent use.
 type Site interface {
-	// Steady returns for how long the cluster can have lost neither names nor bytes.
+	// Steady returns the length of the latest period in which the cluster has certainly lost no metadata and no bytes.
 	Steady() time.Duration
-	// Inventory returns the means to look for blobs during one request. It fails while some cannot be looked for.
+	// Inventory returns a function that looks for blobs during one request. It fails while a volume cannot be read.
 	Inventory(ctx context.Context) (Inventory, error)
 	// Repair gives a content new blobs, if the bytes of r prove to be its own (rule N12).
 	Repair(ctx context.Context, id metadata.ContentID, r io.Reader) error
@@ -77,9 +77,9 @@ func (h Receiver) lostAmong(ctx context.Context, inventory Inventory, parts []me
 }
 
 // mend serves a change of a version that the replica has without all its bytes. It answers an offer as if those parts had
-// never arrived, and repairs a part with the bytes that then come. It reports whether the change has had such a use. Bytes
-// that are not lost stay as they are (rule N22).
-func (h Receiver) mend(ctx context.Context, b *metadata.Bucket, c *metadata.Replicate, body io.Reader, size int64) (resp response, used bool, _ error) {
+// never arrived, and repairs a part with the bytes that then come. It reports whether it has served the change; otherwise
+// the caller must. Bytes that are not lost stay as they are (rule N22).
+func (h Receiver) mend(ctx context.Context, b *metadata.Bucket, c *metadata.Replicate, body io.Reader, size int64) (resp response, served bool, _ error) {
 	parts, err := h.partsOf(ctx, b, c.Object)
 	if c.Step != metadata.OfferVersion {
 		isOther := func(p metadata.Part) bool {

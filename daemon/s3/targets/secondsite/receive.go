@@ -77,13 +77,13 @@ func (h Receiver) read(ctx context.Context, b *metadata.Bucket, req request) (re
 		q = metadata.Query{ListVersions: &metadata.ListVersions{Page: metadata.Page{After: after.Key, Limit: metadata.MaxFoundVersions}, AfterVersion: after.Version}}
 	}
 	a, err := h.ask(ctx, b, q)
-	for i, o := range a.Objects { // the rest of the metadata never changes
+	for i, o := range a.Objects { // the rest of its Meta never changes
 		a.Objects[i].Meta = metadata.Meta{Tags: o.Meta.Tags, Lock: o.Meta.Lock}
 	}
 	return response{Objects: a.Objects, More: a.More, Promoted: b.Replica.Promoted}, err
 }
 
-// change stores the size bytes that come with a change, and has the names carry it out.
+// change stores the size bytes that come with a change, and has the metadata carry it out.
 func (h Receiver) change(r *s3request.Request, b *metadata.Bucket, c *metadata.Replicate, body io.Reader, size int64, proves bool) (resp response, err error) {
 	if err := b.Replica.CheckWrite(b.Name, c.Source); err != nil { // before any bytes are stored
 		return resp, err

@@ -34,7 +34,7 @@ type record struct {
 		Principal *string `json:"principalId,omitempty"` // only in MinIO's exact form
 		Region    *string `json:"region,omitempty"`      // likewise
 	} `json:"requestParameters"`
-	// The names do not know the ids of requests. Receivers' parsers demand the fields, so both have the sequencer.
+	// The metadata does not know the ids of requests. Receivers' parsers demand the fields, so both have the sequencer.
 	ResponseElements struct {
 		RequestID metadata.Sequencer `json:"x-amz-request-id"`
 		HostID    metadata.Sequencer `json:"x-amz-id-2"`
@@ -48,7 +48,7 @@ type record struct {
 	Source *source `json:"source,omitempty"` // only in MinIO's exact form
 }
 
-// source is the caller. The names know only its host.
+// source is the caller. The metadata knows only its host.
 type source struct {
 	Host      string `json:"host"`
 	Port      string `json:"port"`

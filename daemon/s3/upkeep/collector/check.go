@@ -52,9 +52,9 @@ type Step struct {
 // Counts sorts blobs by kind. Those that come or go meanwhile may be left out.
 type Counts struct {
 	Named    Amount `json:"named"`    // of objects and of open uploads, the missing ones included
-	Missing  Amount `json:"missing"`  // they have a name, but are not stored, or known to be damaged
+	Missing  Amount `json:"missing"`  // an object or upload needs them, but they are not stored, or known to be damaged
 	Accepted Amount `json:"accepted"` // the same, but an operator has accepted their loss
-	Garbage  Amount `json:"garbage"`  // they have lost their name, and are deleted after s3.garbage_after
+	Garbage  Amount `json:"garbage"`  // no object refers to them any more; they are deleted after s3.garbage_after
 	// The others have no row. Their bytes include what a record has besides its data.
 	Young   Amount `json:"young"`   // their uploads may still be under way
 	Spared  Amount `json:"spared"`  // they are kept after a recovery, until the operator agrees
@@ -104,7 +104,7 @@ type Skipped struct {
 // stepTime is how long a step begins further pages.
 const stepTime = 2 * time.Second
 
-// Step does a few seconds of an operator's check or sweep, from a cursor on, while names and volumes
+// Step does a few seconds of an operator's check or sweep, from a cursor on, while the metadata and the volumes
 // are in use. It keeps no state, so any master can do the next step, or repeat this one.
 func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
 	ids, err := s.Volumes.List(ctx)

@@ -72,7 +72,7 @@ func TestCheckSkipsAVolumeThatFails(t *testing.T) {
 		l.metadata.refuses = func(metadata.Query) bool { return true }
 		for phase, want := range map[collector.Phase]error{collector.CheckingMetadata: volume.ErrUnavailable, collector.CheckingBlobs: volume.ErrUnavailable, "": volume.ErrBadRequest} {
 			if _, err := l.Step(t.Context(), collector.Cursor{Phase: phase}); !errors.Is(err, want) {
-				t.Errorf("phase %q without names: %v", phase, err)
+				t.Errorf("phase %q without metadata: %v", phase, err)
 			}
 		}
 	})

@@ -1,11 +1,11 @@
-// Package collector deletes the blobs that have no name.
+// Package collector deletes the blobs that no object or open upload refers to.
 //
-// Garbage is content that has lost its name; its blobs are deleted when it is old enough, and then
+// Garbage is content whose object was deleted or replaced; its blobs are deleted when it is old enough, and then
 // its rows. Orphans are blobs that never got a row, because their gateway died. The sweep finds them
-// below the floor, a key under which the names accept no new blob (rule N6). Store.Step does an
-// operator's work: it compares names and blobs, or sweeps with the operator's consent.
+// below the floor, a key under which the metadata accepts no new blob (rule N6). Store.Step does an
+// operator's work: it compares the metadata with the blobs, or sweeps with the operator's consent.
 //
-// The leader of the names runs a Collector. Safety does not rest on that: garbage stays garbage and an
+// The leader of the metadata runs a Collector. Safety does not rest on that: garbage stays garbage and an
 // orphan stays one, so a master that only believes that it leads does no harm.
 package collector
 
@@ -71,7 +71,7 @@ func (s Store) do(ctx context.Context, c metadata.Command) error {
 func (s Store) summary(ctx context.Context) (metadata.Summary, error) {
 	a, err := s.ask(ctx, metadata.Query{Summary: new(struct{})})
 	if err != nil {
-		return metadata.Summary{}, fmt.Errorf("read the names: %w", err)
+		return metadata.Summary{}, fmt.Errorf("read the metadata: %w", err)
 	}
 	return *a.Summary, nil
 }
@@ -83,7 +83,7 @@ type Options struct {
 	Log          *slog.Logger
 }
 
-// Collector does the work of the names' leader on blobs. It outlives terms. Safe for concurrent use.
+// Collector does the work of the metadata's leader on blobs. It outlives terms. Safe for concurrent use.
 type Collector struct {
 	opts    Options
 	metrics metrics
@@ -99,7 +99,7 @@ func New(o Options) *Collector {
 	return c
 }
 
-// pollEvery returns how often the names are asked whether there is work. That writes nothing. It is also the first
+// pollEvery returns how often the metadata is asked whether there is work. That writes nothing. It is also the first
 // pause after work has failed, as it may in a new leader's first seconds.
 func (c *Collector) pollEvery() time.Duration { return min(time.Minute, c.opts.GarbageAfter) }
 
@@ -119,7 +119,7 @@ func (c *Collector) Run(ctx context.Context, store Store) {
 }
 
 // repeat runs step again and again, with a pause before each call, until ctx ends. It logs errors only
-// for debugging, since they come from the names or the catalog, which report their own trouble.
+// for debugging, since they come from the metadata or the catalog, which report their own trouble.
 func (c *Collector) repeat(ctx context.Context, what string, step func(context.Context) error) {
 	for pace.Sleep(ctx, c.pollEvery()) {
 		if err := step(ctx); err != nil && ctx.Err() == nil {

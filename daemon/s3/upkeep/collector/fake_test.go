@@ -111,7 +111,7 @@ func (v *fakeVolumes) Delete(ctx context.Context, d volume.Deletions) ([]volume.
 	return out, nil
 }
 
-// fakeMetadata adds faults and counts to the names.
+// fakeMetadata adds faults and counts to the metadata.
 type fakeMetadata struct {
 	*metatest.Store
 	writes  atomic.Int64

@@ -23,7 +23,7 @@ type floorLoop struct {
 	last  time.Time // of the last note
 }
 
-// step tells the names the catalog's ceiling, which is above all file keys given out. It later becomes the floor,
+// step tells the metadata the catalog's ceiling, which is above all file keys given out. It later becomes the floor,
 // below which the sweep may delete. step does so once an hour, and not if the floor has reached the ceiling.
 func (l *floorLoop) step(ctx context.Context) error {
 	now := l.now()

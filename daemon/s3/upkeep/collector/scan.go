@@ -11,7 +11,7 @@ import (
 	"weedd/volume/blobpeer"
 )
 
-// scannedPage is a page of the files of one volume, compared with the names. Files that have a row are
+// scannedPage is a page of the files of one volume, compared with the metadata. Files that have a row are
 // only counted.
 type scannedPage struct {
 	files   int
@@ -26,10 +26,10 @@ func (p scannedPage) isLast() bool { return p.next == 0 }
 // hasUnnamed reports whether any file of the page has no row.
 func (p scannedPage) hasUnnamed() bool { return len(p.young)+len(p.spared)+len(p.orphans) > 0 }
 
-// errMetadata marks a failure of the names, which says nothing about a volume.
-var errMetadata = fmt.Errorf("%w: the names cannot be read", volume.ErrUnavailable)
+// errMetadata marks a failure of the metadata, which says nothing about a volume.
+var errMetadata = fmt.Errorf("%w: the metadata cannot be read", volume.ErrUnavailable)
 
-// scan compares a page of a volume with the names. A volume that is gone has no files.
+// scan compares a page of a volume with the metadata. A volume that is gone has no files.
 func (s Store) scan(ctx context.Context, id volume.ID, from volume.Key) (page scannedPage, err error) {
 	keys, err := s.Volumes.Keys(ctx, id, from)
 	if err == nil {
@@ -47,7 +47,7 @@ func isAboutVolume(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && !errors.Is(err, errMetadata)
 }
 
-// classify asks the names which of a volume's files have no row, and sorts those by their keys: from before a
+// classify asks the metadata which of a volume's files have no row, and sorts those by their keys: from before a
 // recovery (spared), too old to get a row (orphans), or perhaps still being uploaded (young). The files must be in
 // the order of their keys.
 func (s Store) classify(ctx context.Context, id volume.ID, files []blobpeer.File) (page scannedPage, err error) {

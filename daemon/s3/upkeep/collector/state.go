@@ -10,7 +10,7 @@ import (
 	"weedd/volume"
 )
 
-// State is what a Collector has to report. It is zero on a master that does not lead the names.
+// State is what a Collector has to report. It is zero on a master that does not lead the metadata.
 type State struct {
 	Running bool `json:"running"`
 	// Undeletable are the volumes whose garbage could not be deleted at the last attempt.
@@ -56,16 +56,16 @@ type metrics struct {
 
 func newMetrics(state func() State) metrics {
 	deleted := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "weedd_s3_deleted_blobs_total", Help: "Blobs that this master has deleted as the leader of the names, by kind: garbage or orphan.",
+		Name: "weedd_s3_deleted_blobs_total", Help: "Blobs that this master has deleted as the leader of the metadata, by kind: garbage or orphan.",
 	}, []string{"kind"})
 	gauge := func(name, help string, value func(State) float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(state()) })
 	}
 	return metrics{garbage: deleted.WithLabelValues("garbage"), orphans: deleted.WithLabelValues("orphan"), all: []prometheus.Collector{
 		deleted,
-		gauge("weedd_s3_undeletable_volumes", "Volumes from which the leader of the names could not delete garbage at its last attempt.",
+		gauge("weedd_s3_undeletable_volumes", "Volumes from which the leader of the metadata could not delete garbage at its last attempt.",
 			func(s State) float64 { return float64(s.Undeletable.Volumes) }),
-		gauge("weedd_s3_sweep_waits", "1 at the leader of the names while the sweep waits for the operator's consent.", func(s State) float64 {
+		gauge("weedd_s3_sweep_waits", "1 at the leader of the metadata while the sweep waits for the operator's consent.", func(s State) float64 {
 			if s.StoppedAt > 0 || s.Spares {
 				return 1
 			}

@@ -34,7 +34,7 @@ type sweepLoop struct {
 	retry   pace.Backoff
 }
 
-// step sweeps if that is due. A sweep deletes orphans: files that no metadata names, with keys between the bounds
+// step sweeps if that is due. A sweep deletes orphans: files that have no row, with keys between the bounds
 // spared and floor. It is due when the bounds have changed, or when the operator has deleted the orphans that were too
 // many for the last sweep. A sweep that could not finish is repeated after a pause that grows.
 func (l *sweepLoop) step(ctx context.Context) error {
@@ -95,7 +95,7 @@ func (l *sweepLoop) sweep(ctx context.Context) (complete bool, err error) {
 	}
 	l.metrics.orphans.Add(float64(total))
 	if total > 0 {
-		l.opts.Log.Info("deleted blobs of S3 that never got a name", "blobs", total)
+		l.opts.Log.Info("deleted blobs of S3 that never belonged to an object", "blobs", total)
 	}
 	l.witness = volume.FileID{} // no orphans wait for the operator any more
 	l.updateState(func(s *State) {
@@ -112,7 +112,7 @@ func (l *sweepLoop) stop(c census) {
 	id := slices.Max(slices.Collect(maps.Keys(c.orphans))) // the operator's sweep comes to it last
 	l.witness = volume.FileID{Volume: id, Key: c.orphans[id][len(c.orphans[id])-1].Key}
 	l.updateState(func(s *State) { s.Unswept, s.StoppedAt = c.failures, c.count })
-	l.opts.Log.Warn("the sweep of S3 has stopped, because unusually many blobs have no name; see weedd s3 check", "orphans", c.count, "blobs", c.files)
+	l.opts.Log.Warn("the sweep of S3 has stopped, because unusually many blobs belong to no object; see weedd s3 check", "orphans", c.count, "blobs", c.files)
 }
 
 // census is the orphans of all volumes.

@@ -50,7 +50,7 @@ func TestAFailedQueryIsNoMissingRow(t *testing.T) {
 		l.metadata.refuses = func(q metadata.Query) bool { return q.Unnamed != nil }
 		defer l.start()()
 		l.pass(day)
-		l.expectStored("while the names fail", named, orphan)
+		l.expectStored("while the metadata fails", named, orphan)
 		l.metadata.mu.Lock()
 		l.metadata.refuses = nil
 		l.metadata.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"weedd/volume"
 )
 
-// HasFiles reports whether a volume has a file that is not deleted. It needs no names.
+// HasFiles reports whether a volume has a file that is not deleted. It needs no metadata.
 func (c Collection) HasFiles(ctx context.Context, id volume.ID) (bool, error) {
 	for from := volume.Key(0); ; {
 		page, err := c.Keys(ctx, id, from)

@@ -33,7 +33,7 @@ const (
 	settlePause = 250 * time.Millisecond
 	// floorPause is how often it reads the floor while no object lacks a blob.
 	floorPause = time.Hour
-	// recountRest is how many times longer than its check a volume rests before writes to the names
+	// recountRest is how many times longer than its check a volume rests before writes to the metadata
 	// have it checked again.
 	recountRest = 10
 	// maxOwners is up to how many lost blobs their objects are counted too. Each takes memory.
@@ -99,7 +99,7 @@ type finding struct {
 	due       bool // it must be checked again
 	lost      Amount
 	owners    []uint64 // for each lost blob, a hash of its object's name
-	index     uint64   // of the names before the check
+	index     uint64   // of the metadata before the check
 	restUntil time.Time
 }
 
@@ -153,7 +153,7 @@ func (t *tally) countObjects() int {
 	return len(slices.Compact(owners))
 }
 
-// readSummary reads the summary of the names, but only once in each floorPause while nothing is lost
+// readSummary reads the summary of the metadata, but only once in each floorPause while nothing is lost
 // or in doubt. When the floor has risen, it makes all volumes due: an upload that was under way during
 // a loss gets the rows for its lost blobs only afterwards.
 func (t *tally) readSummary(ctx context.Context) error {

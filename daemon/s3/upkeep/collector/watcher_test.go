@@ -141,7 +141,7 @@ func TestTheWatcherOfAnIdleStoreScansAndWritesNothing(t *testing.T) {
 	})
 }
 
-func TestALostBlobThatGetsItsNameLaterIsFoundWhenTheFloorRises(t *testing.T) {
+func TestALostBlobThatGetsItsRowLaterIsFoundWhenTheFloorRises(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		underWay := l.store(1)
 		delete(l.volumes.files, 1)

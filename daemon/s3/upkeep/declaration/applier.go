@@ -38,7 +38,7 @@ type Options struct {
 	Log       *slog.Logger
 }
 
-// Applier adds what is declared to the names. Safe for concurrent use.
+// Applier adds what is declared to the metadata. Safe for concurrent use.
 type Applier struct {
 	opts    Options
 	settled atomic.Bool // the declaration is applied, or waiting for it is of no use
@@ -114,7 +114,7 @@ func (a *Applier) Settle(ctx context.Context) error {
 	return err
 }
 
-// isLasting reports whether err needs an operator, while the names serve other calls.
+// isLasting reports whether err needs an operator, while the metadata serves other calls.
 func isLasting(err error) bool {
 	_, tooOld := errors.AsType[*cluster.UpgradeError](err)
 	code := s3error.CodeOf(err)

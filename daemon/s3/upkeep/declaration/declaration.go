@@ -1,5 +1,5 @@
 // Package declaration gives the store what the configuration declares. That is keys and buckets.
-// The names apply each of them once (metadata.Mark), so every master sends its own at every start.
+// The metadata applies each of them once (metadata.Mark), so every master sends its own at every start.
 package declaration
 
 import (

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// pollEvery is how often the names are asked whether there is work. That writes nothing.
+	// pollEvery is how often the metadata is asked whether there is work. That writes nothing.
 	pollEvery = time.Minute
 	// After each step the scan rests restFactor times as long as the step took, and at least minRest.
-	// So it yields to clients when the names are busy.
+	// So it yields to clients when the metadata is busy.
 	restFactor = 3
 	minRest    = 10 * time.Millisecond
 )
@@ -29,9 +29,9 @@ type ExpirerOptions struct {
 	Log *slog.Logger
 }
 
-// Expirer deletes what lifecycle rules have made due. The leader of the names runs it, and it outlives
+// Expirer deletes what lifecycle rules have made due. The leader of the metadata runs it, and it outlives
 // terms. It makes one pass over a bucket after its rules change, and one after each midnight in UTC.
-// Safety does not rest on it: the names check each deletion again (rule N13).
+// Safety does not rest on it: the metadata checks each deletion again (rule N13).
 type Expirer struct {
 	opts    ExpirerOptions
 	metrics metrics
@@ -54,7 +54,7 @@ func (e *Expirer) Run(ctx context.Context, store metadata.Store) {
 	for pause := pollEvery; pace.Sleep(ctx, pause); {
 		if !time.Now().Before(nextPoll) {
 			nextPoll = time.Now().Add(pollEvery)
-			if err := s.refresh(ctx); err != nil { // the names report their own trouble
+			if err := s.refresh(ctx); err != nil { // the metadata reports its own trouble
 				e.opts.Log.Debug("cannot read the lifecycle rules now", "err", err)
 			}
 		}
@@ -99,10 +99,10 @@ type metrics struct {
 func newMetrics() metrics {
 	m := metrics{
 		expired: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "weedd_s3_lifecycle_expired_total", Help: "What this master has expired as the leader of the names, by kind: current, old, marker or upload.",
+			Name: "weedd_s3_lifecycle_expired_total", Help: "What this master has expired as the leader of the metadata, by kind: current, old, marker or upload.",
 		}, []string{"kind"}),
 		pending: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "weedd_s3_lifecycle_pending_buckets", Help: "Buckets whose lifecycle rules the leader of the names has yet to apply today.",
+			Name: "weedd_s3_lifecycle_pending_buckets", Help: "Buckets whose lifecycle rules the leader of the metadata has yet to apply today.",
 		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "weedd_s3_lifecycle_failures_total", Help: "Steps of the lifecycle scan that failed. Each is repeated within a minute.",

@@ -8,7 +8,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// noteEvery is after how many steps a pass notes its progress in the names. The next leader repeats a
+// noteEvery is after how many steps a pass notes its progress in the metadata. The next leader repeats a
 // shorter pass.
 const noteEvery = 20
 
@@ -20,12 +20,12 @@ type pass struct {
 	next   *metadata.ScanCursor // nil once it is complete
 
 	steps   int
-	noted   bool // the names have its progress, so they must learn of its end
+	noted   bool // the metadata has its progress, so it must learn of its end
 	expired map[s3rules.ExpiryKind]int64
 	bytes   int64
 }
 
-// notedPass returns the pass whose progress an earlier leader has stored in the names. If none has,
+// notedPass returns the pass whose progress an earlier leader has stored in the metadata. If none has,
 // the pass counts as complete on no day, so requeue begins it.
 func notedPass(l metadata.Lifecycle) *pass {
 	return &pass{bucket: l.Bucket, rules: l.Changed, day: l.Progress.Day, next: l.Progress.Next, noted: true}

@@ -1,5 +1,5 @@
 // Package lifecycle carries out the lifecycle rules of S3. It has their document, their operations, and
-// the headers that announce an expiry. The names decide what is due, and an Expirer deletes it.
+// the headers that announce an expiry. The metadata decides what is due, and an Expirer deletes it.
 package lifecycle
 
 import (

@@ -77,7 +77,7 @@ func (s admin) planAccessKey(ctx context.Context, c AccessKeyChange, key Key) (*
 			return nil, err
 		}
 		added := metadata.AccessKey{ID: c.AccessKey, Secret: c.Secret, Inactive: inactive}
-		// Checked here too, so that a mistake does not end the way back to an older release.
+		// Checked here too, so that a mistake does not rule out a downgrade.
 		return &metadata.Command{AddAccessKey: &metadata.AddAccessKey{Key: c.Key, AccessKey: added}}, metadata.CheckAccessKey(metadata.Key{Name: c.Key}.WithFirst(added))
 	case Set:
 		switch {

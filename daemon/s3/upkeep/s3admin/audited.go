@@ -13,7 +13,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// Audited is the names as all routes for admins get them. It writes each command to the audit log, also one that is
+// Audited is the metadata as all routes for admins get it. It writes each command to the audit log, also one that is
 // refused, and tells the cluster's events of those that have succeeded. metadata.Command.Report has the words for both.
 type Audited struct {
 	metadata.Store

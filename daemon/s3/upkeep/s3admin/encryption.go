@@ -19,7 +19,7 @@ const EncryptionPath = "/cluster/s3/encryption"
 // Encryption is the response to a GET or a POST of EncryptionPath.
 type Encryption struct {
 	ActiveKey  seal.KeyID   `json:"active_key,omitzero"`   // zero while encryption is off
-	NeededKeys []seal.KeyID `json:"needed_keys,omitempty"` // that one, and all that blobs or secrets are sealed with
+	NeededKeys []seal.KeyID `json:"needed_keys,omitempty"` // that one, and all that blobs or secrets are encrypted with
 	Masters    []MasterKeys `json:"masters,omitempty"`
 	Changed    bool         `json:"changed,omitempty"` // by this POST
 
@@ -36,7 +36,7 @@ type KeyUse struct {
 	Secrets int64      `json:"secrets"`
 }
 
-// PlainUse counts what no key has sealed. The number of those blobs is not known.
+// PlainUse counts what no key has encrypted. The number of those blobs is not known.
 type PlainUse struct {
 	Bytes   int64 `json:"bytes"`
 	Secrets int64 `json:"secrets"`
@@ -58,7 +58,7 @@ type KeyChoice struct {
 type Masters interface {
 	// AskForKeys has each master read its file. It also returns those that do not answer.
 	AskForKeys(ctx context.Context) []MasterKeys
-	// RememberKey records the active key where a loss of the names does not reach.
+	// RememberKey records the active key where a loss of the metadata does not reach.
 	RememberKey(ctx context.Context, id seal.KeyID) error
 	// AskForSignIns also returns the masters that do not answer.
 	AskForSignIns(ctx context.Context) []MasterSignIns

@@ -262,7 +262,7 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 	if err := metadata.CheckAccessKey(next); err != nil && c.Secret != "" {
 		return nil, err
 	}
-	if err := metadata.CheckKeySettings(next); err != nil { // here too, so that a mistake does not end the way back to an older release
+	if err := metadata.CheckKeySettings(next); err != nil { // here too, so that a mistake does not rule out a downgrade
 		return nil, err
 	}
 	if isNew {

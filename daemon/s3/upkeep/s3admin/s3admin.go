@@ -62,7 +62,7 @@ func unknownAction(a Action) error {
 	return fmt.Errorf("%w: action %q is none of add, set and remove", volume.ErrBadRequest, a)
 }
 
-// admin is the names with the rights of whoever asks.
+// admin is the metadata with the rights of whoever asks.
 type admin struct{ store metadata.Store }
 
 // callerOf returns the admin key that has signed a request. The master's port admits an unsigned one only of an admin.
@@ -108,7 +108,7 @@ func withBody[In, Out any](f func(context.Context, In) (Out, error)) func(http.R
 	}
 }
 
-// volumeError turns a refusal of the names into the error of package volume that has a like status.
+// volumeError turns a refusal of the metadata into the error of package volume that has a like status.
 func volumeError(err error) error {
 	refusal, ok := errors.AsType[*s3error.Error](err)
 	if !ok {

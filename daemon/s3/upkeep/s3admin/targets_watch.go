@@ -41,7 +41,8 @@ type Event struct {
 	Sequencer metadata.Sequencer `json:"sequencer"`
 }
 
-// watch only looks, but its feed is a target, which releases before 0.4.0 cannot store. So it keeps the way back.
+// watch takes one step of a watch. Its feed is a target, which releases before 0.4.0 cannot store. A command that only looks
+// must not rule out a downgrade, so it is refused while one to such a release is possible.
 func (s targets) watch(ctx context.Context, w Watch) (Watched, error) {
 	out, err := s.stepWatch(cluster.KeepWayBack(ctx), w)
 	if errors.Is(err, volume.ErrWayBack) {

@@ -1,4 +1,4 @@
-// Package s3backup saves the names of S3 as the lines of a backup.
+// Package s3backup saves the metadata of S3 as the lines of a backup.
 package s3backup
 
 import (
@@ -34,7 +34,7 @@ type Exported struct {
 	Uploads int64  `json:"uploads"` // that it leaves out
 	// Versions are the old versions and the delete markers. Objects lacks them, and Bytes has theirs.
 	Versions int64 `json:"versions,omitempty"`
-	// EncryptionKeys are those that its blobs and secrets are sealed with.
+	// EncryptionKeys are those that its blobs and secrets are encrypted with.
 	EncryptionKeys KeySet `json:"encryption_keys,omitempty"`
 	// NewerKeys are those of Keys that releases before 0.5.0 cannot restore.
 	NewerKeys int `json:"newer_keys,omitempty"`
@@ -74,14 +74,14 @@ func (s *KeySet) Add(id seal.KeyID) {
 	}
 }
 
-// AddSecrets adds the keys that the secrets of a key are sealed with.
+// AddSecrets adds the encryption keys that the secrets of a key are encrypted with.
 func (s *KeySet) AddSecrets(key *metadata.Key) {
 	for _, a := range key.AllAccessKeys() {
 		s.Add(a.Sealed.Key())
 	}
 }
 
-// AddBlobs adds the keys that the blobs of some parts are sealed with.
+// AddBlobs adds the encryption keys that the blobs of some parts are encrypted with.
 func (s *KeySet) AddBlobs(parts ...[]metadata.Blob) {
 	for _, part := range parts {
 		for _, b := range part {
@@ -90,7 +90,7 @@ func (s *KeySet) AddBlobs(parts ...[]metadata.Blob) {
 	}
 }
 
-// export writes all names from one snapshot.
+// export writes all metadata from one snapshot.
 func export(m *admincall.Master, ctx context.Context, _ io.Reader, out io.Writer) (any, error) {
 	rows, err := m.Snapshot(ctx)
 	if err != nil {
@@ -100,7 +100,7 @@ func export(m *admincall.Master, ctx context.Context, _ io.Reader, out io.Writer
 	m.Disclose(ctx, "The metadata of S3 was exported, as for a backup, with the secrets of all keys and targets")
 	exported, err := writeMetadata(rows, out)
 	if err != nil {
-		return nil, fmt.Errorf("%w: export the names: %v", volume.ErrUnavailable, err) // another master may do better
+		return nil, fmt.Errorf("%w: export the metadata: %v", volume.ErrUnavailable, err) // another master may do better
 	}
 	return exported, nil
 }

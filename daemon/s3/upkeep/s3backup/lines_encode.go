@@ -10,8 +10,8 @@ import (
 )
 
 // MetadataEncoder writes items, in the order of metadata.Export, as the lines in which a backup holds the
-// names of S3. Each line is a kind, a blank and a JSON object; daemon/docs/internals/BACKUP-FORMAT.md
-// lists the fields. The same names always give the same lines.
+// metadata of S3. Each line is a kind, a blank and a JSON object; daemon/docs/internals/BACKUP-FORMAT.md
+// lists the fields. The same metadata always gives the same lines.
 type MetadataEncoder struct {
 	w      io.Writer
 	json   *json.Encoder

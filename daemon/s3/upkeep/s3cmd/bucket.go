@@ -29,7 +29,7 @@ func newBucketCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bucket",
 		Short: "List, add, change and remove buckets",
-		Long: `Manage buckets as an admin. An access key can also create buckets with any S3 client, and
+		Long: `Manage buckets as an admin. A key can also create buckets with any S3 client, and
 then owns them. "weedd s3 key set" gives other keys access to a bucket.`,
 		Example: `  weedd s3 bucket add photos --owner app
   weedd s3 bucket list`,
@@ -38,7 +38,7 @@ then owns them. "weedd s3 key set" gives other keys access to a bucket.`,
 		listing(s3admin.BucketsPath, bucketTable, &cobra.Command{
 			Use:   "list",
 			Short: "List the buckets",
-			Long: `List all buckets, with their usage, their quotas and the access keys that may use them.
+			Long: `List all buckets, with their usage, their quotas and the keys that may use them.
 SIZE includes old versions, and the parts of unfinished multipart uploads. MARKERS counts
 delete markers. PUBLIC says whether the bucket's policy or its ACL allows anonymous
 access. A single object may also be public through its own ACL.` + adminHelp,
@@ -49,7 +49,7 @@ access. A single object may also be public through its own ACL.` + adminHelp,
 			Use:   "add BUCKET",
 			Short: "Create a bucket",
 			Long: `Create a bucket. The command also succeeds if the bucket already exists with the same
-settings. --owner names the access key that gets full access to it.` + quotaHelp + adminHelp,
+settings. --owner names the key that gets full access to it.` + quotaHelp + adminHelp,
 			Example: `  weedd s3 bucket add photos --owner app
   weedd s3 bucket add logs --owner app --quota-bytes 50GiB`,
 		}),
@@ -135,7 +135,7 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	var quotaObjects int64
 	o.addFlags(cmd)
 	if action != s3admin.Remove {
-		cmd.Flags().StringVar(&owner, "owner", "", "name of the access key that owns the bucket")
+		cmd.Flags().StringVar(&owner, "owner", "", "name of the key that owns the bucket")
 		cmd.Flags().StringVar(&acl, "acl", "", "private, public-read, public-read-write or authenticated-read")
 		cmd.Flags().StringVar(&quotaBytes, "quota-bytes", quotaBytes, "`size` that the bucket may have, as in 500GiB; 0 for no limit")
 		cmd.Flags().Int64Var(&quotaObjects, "quota-objects", 0, "`number` of objects that the bucket may have; 0 for no limit")

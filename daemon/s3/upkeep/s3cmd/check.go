@@ -86,7 +86,7 @@ func (o *checkOptions) run(cmd *cobra.Command) error {
 }
 
 var phaseTitles = map[collector.Phase]string{
-	collector.Sweeping: "sweeping", collector.CheckingMetadata: "checking names", collector.CheckingBlobs: "checking blobs",
+	collector.Sweeping: "sweeping", collector.CheckingMetadata: "checking metadata", collector.CheckingBlobs: "checking blobs",
 	collector.Accepting: "accepting the loss",
 }
 

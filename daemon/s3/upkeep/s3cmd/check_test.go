@@ -56,7 +56,7 @@ func startChecked(t *testing.T, v *oneVolume, more ...metadata.Command) *master 
 	return m
 }
 
-func TestCheckFailsIfANameMayLackItsBlob(t *testing.T) {
+func TestCheckFailsIfAnObjectMayLackItsBlob(t *testing.T) {
 	for want, v := range map[string]*oneVolume{
 		`missing: blob 1,0100000007 (100 B) of photos/a\nb` + "\n": {},
 		"skipped: volume 1: temporarily unavailable\nKIND":         {err: volume.ErrUnavailable},

@@ -158,7 +158,7 @@ var verdictHeadings = []struct {
 	{mirror.Missing, "missing at the target"},
 	{mirror.OtherBytes, "with other bytes at the target"},
 	{mirror.OtherMeta, "with other metadata, tags or lock at the target"},
-	{mirror.Unreadable, "refused by the target; the access key may lack the right to read objects or tags"},
+	{mirror.Unreadable, "refused by the target; its key there may lack the right to read objects or tags"},
 	{mirror.Unlisted, "missing in the target's listings, since another object is named like their prefix"},
 	{mirror.Untagged, "without their tags, since the target keeps none"},
 	{mirror.Trimmed, "without their Expires or website redirect, which the target has not kept"},

@@ -19,7 +19,7 @@ func newExplainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain ACTION BUCKET[/OBJECT]",
 		Short: "Explain why a request to S3 is allowed or denied",
-		Long: `Say whether an access key may perform an action, and what decides that: a right of the
+		Long: `Say whether a key may perform an action, and what decides that: a right of the
 key, an ACL, or a statement in a policy of the key or of the bucket. The answer comes
 from the same code that checks real requests. Nothing is changed.
 
@@ -31,7 +31,7 @@ policies name with --claim.
 
 With --oidc-token and no arguments, say whether an OpenID Connect token is valid, and why
 each rule from "weedd s3 key trust" accepts or rejects it. --key then limits this to the
-rules of one access key.
+rules of one key.
 
 With --sign-ins, list the sign-ins by OpenID Connect that any master has lately refused,
 the newest last, and what each rule has missed. That needs no token.
@@ -95,7 +95,7 @@ Exit codes: 0 if the action is allowed, 1 if it is denied or the question was re
 
 func addQuestionFlags(cmd *cobra.Command, q *s3admin.Question) {
 	f := cmd.Flags()
-	f.StringVar(&q.Key, "key", "", "name of the access key that signs the request")
+	f.StringVar(&q.Key, "key", "", "name of the key that signs the request")
 	f.StringVar(&q.Version, "version-id", "", "version of the object that the request names")
 	f.StringVar(&q.SourceIP, "source-ip", "", "IP address from which the request comes")
 	f.BoolVar(&q.TLS, "tls", false, "the request comes over TLS")

@@ -17,8 +17,8 @@ import (
 )
 
 const importHelp = `Copy all buckets of MinIO or another S3, or only those that you name: their settings, and
-every version and delete marker with its time, ETag, metadata, tags and lock. All bytes are
-verified. The source is only read, and its applications may go on using it. With --iam,
+every version and delete marker with its time, ETag, user metadata, tags and lock. All bytes
+are verified. The source is only read, and its applications may go on using it. With --iam,
 MinIO's users come too, with their secrets and policies.
 
   1. --dry-run says how much there is, whether it fits, and what will not come.
@@ -71,7 +71,7 @@ func newImportCommand() *cobra.Command {
 	}
 	o.addFlags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with a key that may read all at the source (default: as for aws)")
+	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with an access key that may read all at the source (default: as for aws)")
 	f.StringVar(&o.ca, "ca", "", "PEM `file` with the CA certificates that verify the source (default: AWS_CA_BUNDLE, or the host's)")
 	f.StringVar(&o.region, "region", "", "`region` of the source (default: as for aws, or the one that the source names)")
 	f.StringVar(&o.iam, "iam", "", "zip `file` of \"mc admin cluster iam export\", whose users and service accounts become keys")

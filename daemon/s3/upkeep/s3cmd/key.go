@@ -23,24 +23,26 @@ that right on every bucket, including future ones.`
 func newKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "key",
-		Short: "List, add, import, change, disable and remove access keys",
-		Long:  `Manage the access keys with which clients sign their requests. There is no default key.` + rightsHelp,
+		Short: "List, add, import, change, disable and remove keys",
+		Long:  `Manage keys. A key is an account, with a name, rights and policies. Its clients sign their
+requests with one of its access keys, each of which is an id with a secret. There is no
+default key.` + rightsHelp,
 		Example: `  weedd s3 key add app
   weedd s3 key list`,
 	}
 	cmd.AddCommand(
 		listing(s3admin.KeysPath, keyTable, &cobra.Command{
 			Use:   "list",
-			Short: "List the access keys",
-			Long: `List all access keys with their rights, and their trust rules for OpenID Connect. Secrets
-are not shown.` + adminHelp,
+			Short: "List the keys",
+			Long: `List all keys with their rights, and their trust rules for OpenID Connect. Secrets are not
+shown.` + adminHelp,
 			Example: `  weedd s3 key list
   weedd s3 key list --json`,
 		}),
 		changingKey(s3admin.Add, &cobra.Command{
 			Use:   "add NAME",
-			Short: "Add an access key",
-			Long: `Add an access key, and print it with its secret, as export lines for a shell. The secret
+			Short: "Add a key",
+			Long: `Add a key, and print its access key and secret, as export lines for a shell. The secret
 is never shown again. By default the key may create buckets, and owns the ones that it
 creates.
 
@@ -56,8 +58,8 @@ itself every right on every bucket. Only a new key can become an admin key.` + r
 		}),
 		changingKey(s3admin.Set, &cobra.Command{
 			Use:   "set NAME",
-			Short: "Change the rights, the limits or the secret of an access key",
-			Long: `Change an access key. Settings that you do not give stay as they are. The change takes
+			Short: "Change the rights, the limits or the secret of a key",
+			Long: `Change a key. Settings that you do not give stay as they are. The change takes
 effect at once on every master, also for URLs that were presigned earlier.
 
 --request-limit limits the key's requests per second, for all masters together. A request
@@ -73,16 +75,16 @@ fail until they have the new one. To change a secret without that gap, see weedd
 		}),
 		switchingKey(true, &cobra.Command{
 			Use:   "disable NAME",
-			Short: "Refuse all requests of an access key, until it is enabled",
-			Long: `Disable an access key. Every master refuses its requests at once, including its presigned
-URLs. Its temporary credentials become invalid permanently. The key keeps its secret, its
+			Short: "Refuse all requests of a key, until it is enabled",
+			Long: `Disable a key. Every master refuses its requests at once, including its presigned URLs.
+Its temporary credentials become invalid permanently. The key keeps its access keys, its
 rights and its buckets.` + adminHelp,
 			Example: `  weedd s3 key disable app`,
 		}),
 		switchingKey(false, &cobra.Command{
 			Use:   "enable NAME",
-			Short: "Let a disabled access key work again",
-			Long: `Enable an access key. It works as before it was disabled, and so do its presigned URLs. If
+			Short: "Let a disabled key work again",
+			Long: `Enable a key. It works as before it was disabled, and so do its presigned URLs. If
 others may know its secret, first run "weedd s3 key set NAME --rotate".` + adminHelp,
 			Example: `  weedd s3 key enable app`,
 		}),
@@ -93,9 +95,9 @@ others may know its secret, first run "weedd s3 key set NAME --rotate".` + admin
 		newUntrustCommand(),
 		changingKey(s3admin.Remove, &cobra.Command{
 			Use:   "remove NAME",
-			Short: "Remove an access key",
-			Long: `Remove an access key. Every master refuses its requests at once. Its buckets and their
-objects stay, without an owner.` + adminHelp,
+			Short: "Remove a key",
+			Long: `Remove a key, with all its access keys. Every master refuses its requests at once. Its
+buckets and their objects stay, without an owner.` + adminHelp,
 			Example: `  weedd s3 key remove viewer`,
 		}),
 	)
@@ -218,7 +220,7 @@ func changingKey(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	}
 	if action == s3admin.Set {
 		o.buckets[s3admin.None] = f.StringSlice("none", nil, "`buckets` on which the key loses its right")
-		f.BoolVar(&o.rotate, "rotate", false, "replace the access key and the secret by new ones, and print them")
+		f.BoolVar(&o.rotate, "rotate", false, "replace all access keys of the key by a new one, and print it with its secret")
 	} else {
 		f.BoolVar(&o.disabled, "disabled", false, "refuse the key's requests until weedd s3 key enable")
 	}
@@ -304,7 +306,7 @@ func warnOfSecret(cmd *cobra.Command, secret, owner, remedy string) {
 // change returns the request that the flags ask for.
 func (o *keyOptions) change(cmd *cobra.Command, name string) (c s3admin.KeyChange, err error) {
 	if o.own.accessKey != "" && o.own.file != "" && o.rotate {
-		return c, command.UsageError("--rotate makes up a new key; leave it out to set your own")
+		return c, command.UsageError("--rotate makes up a new access key; leave it out to set your own")
 	}
 	a, err := o.own.read()
 	if err != nil {

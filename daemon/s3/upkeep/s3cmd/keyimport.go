@@ -15,8 +15,8 @@ func newKeyImportCommand() *cobra.Command {
 	var o common
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Add many access keys from a CSV file",
-		Long: `Add the access keys in a CSV file, as weedd s3 key add would. The first line names the
+		Short: "Add many keys from a CSV file",
+		Long: `Add the keys in a CSV file, as weedd s3 key add would. The first line names the
 columns, in any order. Commas, semicolons or tabs separate them.
 
   name, access_key, secret      required

@@ -28,7 +28,7 @@ weedd cluster, its source. Run these commands at the replica's site. At the sour
 		changingReplica(s3admin.Accept, &cobra.Command{
 			Use:   "accept BUCKET --key NAME",
 			Short: "Make a bucket a read-only replica",
-			Long: `Make a bucket a replica: make it read-only, turn on its versioning, and let the access key
+			Long: `Make a bucket a replica: make it read-only, turn on its versioning, and let the key
 NAME send it versions from another weedd cluster. That key needs no other rights.
 
 The first cluster that uses the key becomes the source. Other clusters are refused until
@@ -54,7 +54,7 @@ func changingReplica(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	change := s3admin.ReplicaChange{Action: action}
 	o.addFlags(cmd)
 	if action == s3admin.Accept {
-		cmd.Flags().StringVar(&change.Key, "key", "", "`name` of the access key that the source uses")
+		cmd.Flags().StringVar(&change.Key, "key", "", "`name` of the key that the source uses")
 		cmd.Flags().BoolVar(&change.Lock, "lock", false, "turn on object lock permanently; required if the source has object lock")
 		cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	}

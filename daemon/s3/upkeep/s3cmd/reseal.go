@@ -100,7 +100,7 @@ const (
 	roomPause       = 2 * time.Second // between attempts on full disks
 )
 
-// resealing is one run of the command. It keeps nothing for the next, since the names say what is left.
+// resealing is one run of the command. It keeps nothing for the next, since the metadata says what is left.
 type resealing struct {
 	wait     time.Duration
 	progress *command.Meter
@@ -115,7 +115,7 @@ type resealing struct {
 }
 
 // run makes one pass, and another whenever the key has changed meanwhile. One pass for a key is enough,
-// because the names take no new blob that lacks it (rule N16).
+// because the metadata takes no new blob that lacks it (rule N16).
 func (r *resealing) run(ctx context.Context, store admincall.Client) error {
 	r.store = store
 	defer r.progress.Done()

@@ -19,12 +19,12 @@ import (
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "s3",
-		Short: "Manage access keys, buckets, encryption, webhooks and replicas",
+		Short: "Manage keys, buckets, encryption, webhooks and replicas",
 		Long: `Manage S3 as an admin. To upload and download objects, use any S3 client.
 
 The masters serve S3, by default on port 9000, once each of them has an [s3] section in
 its configuration.`,
-		Example: `  # create an access key for this shell, and a bucket that it owns:
+		Example: `  # create a key for this shell, and a bucket that it owns:
   eval "$(weedd s3 key add app)"
   weedd s3 bucket add photos --owner app
   aws --endpoint-url http://localhost:9000 s3 cp cat.jpg s3://photos/

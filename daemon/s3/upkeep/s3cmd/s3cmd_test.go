@@ -26,7 +26,7 @@ import (
 	"weedd/volume/web"
 )
 
-// master serves the routes for admins on names in memory.
+// master serves the routes for admins on metadata in memory.
 type master struct {
 	t     *testing.T
 	store metadata.Store

@@ -24,7 +24,7 @@ import (
 // salvageCaveats is in the help, and is printed before each salvage.
 const salvageCaveats = `Deleted, replaced, refused and unfinished uploads may be among these objects.
 An object that was uploaded in parts may be short: nothing shows how many parts it had.
-Locks, tags, user metadata, version ids and empty objects do not return, nor do access keys
+Locks, tags, user metadata, version ids and empty objects do not return, nor do keys
 and the settings of buckets.`
 
 // parallelCopies objects are copied at a time.
@@ -67,7 +67,7 @@ no master could answer or the command line is wrong.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
 	o.addFlags(cmd)
-	cmd.Flags().StringVar(&o.bucket, "bucket", "", "copy into a new bucket of this `name`; at first no access key has a right on it")
+	cmd.Flags().StringVar(&o.bucket, "bucket", "", "copy into a new bucket of this `name`; at first no key has a right on it")
 	cmd.Flags().StringVar(&o.dir, "dir", "", "copy into this `directory`")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the objects, and copy nothing")
 	cmd.Flags().BoolVar(&o.skipMissingKeys, "skip-missing-keys", false, "skip objects whose encryption key the master lacks")
@@ -152,7 +152,7 @@ func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salv
 	return result, err
 }
 
-// checkKeys refuses to begin if an encryption key is missing, or if a bucket would keep as plain bytes what was sealed.
+// checkKeys refuses to begin if an encryption key is missing, or if a bucket would store unencrypted what was encrypted.
 func (o *salvageOptions) checkKeys(ctx context.Context, store admincall.Client, objects []salvage.Object) error {
 	present, missing, err := salvage.CheckKeys(ctx, store, objects)
 	if len(missing) > 0 && !o.skipMissingKeys {
@@ -270,7 +270,7 @@ func (o *salvageOptions) summarize(r salvageResult) (summary string, failures in
 	if !o.dryRun && len(r.Objects) > 0 {
 		fmt.Fprintf(&b, "%d copied, %d present already, %d failed\n", states[salvageCopied], states[salvagePresent], states[salvageFailed])
 		if o.bucket != "" {
-			fmt.Fprintf(&b, "To let an access key read them: weedd s3 key set KEY --read %s\n", o.bucket)
+			fmt.Fprintf(&b, "To let a key read them: weedd s3 key set KEY --read %s\n", o.bucket)
 		}
 	}
 	return b.String(), len(r.Problems) + states[salvageFailed]

@@ -50,8 +50,8 @@ func newTrustCommand() *cobra.Command {
 	var o ruleOptions
 	cmd := &cobra.Command{
 		Use:   "trust NAME",
-		Short: "Let OpenID Connect tokens get temporary credentials for an access key",
-		Long: `Add a trust rule to an access key. Anybody with an OpenID Connect token that matches the
+		Short: "Let OpenID Connect tokens get temporary credentials for a key",
+		Long: `Add a trust rule to a key. Anybody with an OpenID Connect token that matches the
 rule can then assume the role arn:aws:iam:::role/NAME, and gets temporary credentials with
 the key's rights. The token's issuer must be listed in s3.issuers on the masters.
 
@@ -85,8 +85,8 @@ func newUntrustCommand() *cobra.Command {
 	var o ruleOptions
 	cmd := &cobra.Command{
 		Use:   "untrust NAME",
-		Short: "Remove trust rules from an access key, and end their sessions",
-		Long: `Remove the trust rules of an access key that match all the flags that you give. Without
+		Short: "Remove trust rules from a key, and end their sessions",
+		Long: `Remove the trust rules of a key that match all the flags that you give. Without
 flags, remove all its rules. Temporary credentials that were issued through these rules
 stop working at once, even if you add the rule again.` + adminHelp,
 		Example: `  weedd s3 key untrust ci --subject 'repo:acme/site:*'

@@ -167,7 +167,7 @@ func (t *transfer) copyWhole(ctx context.Context, ofETag *[md5.Size]byte) error 
 
 var errOpaque = s3error.New(s3error.BadDigest, "The ETag is no MD5.")
 
-// takeHeader gives the version the metadata, the lock and the checksum in an answer about all its bytes.
+// takeHeader gives the version the headers, the user metadata, the lock and the checksum in an answer about all its bytes.
 func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err error) {
 	tags := t.Meta.Tags
 	if count := header.Get("X-Amz-Tagging-Count"); !t.isDescribed && count != "" && count != "0" {

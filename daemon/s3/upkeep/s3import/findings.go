@@ -49,8 +49,8 @@ var explanations = map[Kind]string{
 	SourceEmpty: "The source lists nothing, so nothing was removed. If its bucket is meant to be empty, undo the import with --abort and begin again.",
 
 	OtherClass:      "These have another storage class or tier at the source, and become STANDARD. Those in an archive must be restored there first.",
-	Decrypted:       "The source encrypts these, but weedd stores them in plain. To keep them encrypted, first turn encryption on; see weedd s3 encryption --help.",
-	EncodedMetadata: "These have metadata that is not ASCII. weedd returns it encoded by RFC 2047, as Amazon does.",
+	Decrypted:       "The source encrypts these, but weedd stores them unencrypted. To keep them encrypted, first turn encryption on; see weedd s3 encryption --help.",
+	EncodedMetadata: "These have user metadata that is not ASCII. weedd returns it encoded by RFC 2047, as Amazon does.",
 	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one.",
 	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
 	OtherETag:       "These came as the source returned them twice, but their ETags are not their MD5s. They may be damaged at the source.",

@@ -112,7 +112,7 @@ func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 	return versions, l.advance(p)
 }
 
-// read makes one attempt at the next page. It first asks for metadata too. A server may refuse that, and
+// read makes one attempt at the next page. It first adds MinIO's metadata=true. A server may refuse that, and
 // MinIO answers with broken XML if an item has an odd name.
 func (l *listing) read(ctx context.Context) (*page, error) {
 	described := maps.Clone(l.query)

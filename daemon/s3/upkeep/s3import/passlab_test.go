@@ -18,7 +18,7 @@ import (
 	"weedd/daemon/s3/upkeep/admincall"
 )
 
-// passLab has a fake source, and the real names as the store.
+// passLab has a fake source, and the real metadata as the store.
 type passLab struct {
 	*fakeSource
 	source *Source

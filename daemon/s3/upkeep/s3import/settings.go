@@ -270,7 +270,7 @@ func (s *settings) takeTags(change metadata.UpdateBucket) error {
 	return setUnless(s3rules.CheckTags(*change.Tags, s3rules.MaxBucketTags), &s.Tags, change.Tags)
 }
 
-// setUnless takes a value unless the names would refuse it.
+// setUnless takes a value unless the metadata would refuse it.
 func setUnless[T any](refusal error, to, from *T) error {
 	if refusal == nil {
 		*to = *from
@@ -288,7 +288,7 @@ func (s *settings) takeWebsite(change metadata.UpdateBucket) error {
 
 func (s *settings) takeEncryption(document []byte) (bool, error) {
 	if s.ActiveKey.IsZero() {
-		s.note("The source encrypts this bucket, but weedd would store it in plain. %s Do that before the import.", reason(metadata.ErrEncryptionOff()))
+		s.note("The source encrypts this bucket, but weedd would store it unencrypted. %s Do that before the import.", reason(metadata.ErrEncryptionOff()))
 		return false, nil
 	}
 	change, err := buckets.Encryption.Parse(document, &s.Bucket)

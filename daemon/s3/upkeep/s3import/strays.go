@@ -182,7 +182,7 @@ func (s *strays) copiesOf(ctx context.Context, key string, versions []metadata.O
 }
 
 func (r *run) remove(ctx context.Context, o *metadata.Object) error {
-	if r.Bucket.Import.AddsOnly { // the names would refuse, but a dry run does not ask them
+	if r.Bucket.Import.AddsOnly { // the metadata would refuse, but a dry run does not ask it
 		return errStrayStays
 	}
 	return r.change(ctx, Counts{Removed: 1}, func() error { return r.Bucket.Remove(ctx, *o) })
