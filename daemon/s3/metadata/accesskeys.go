@@ -25,7 +25,7 @@ type AccessKey struct {
 	Sealed   seal.Secret // in place of Secret once encryption is on; it opens only for ID
 	Serial   uint64      // as Key.Serial; Apply draws it
 	Inactive bool        // its requests are refused
-	Created  time.Time   // zero in a command for now
+	Created  time.Time   // in a command, zero stands for the present time
 }
 
 // NewAccessKey draws an id and a secret, as long as Amazon's. They need no quotes in a shell, a URL or a file of settings.
@@ -51,7 +51,7 @@ type SetAccessKey struct {
 // DeleteAccessKey deletes an access key, which ends its sessions.
 type DeleteAccessKey struct {
 	Key, ID string
-	Hidden  AccessKey // of NewAccessKey; it takes the place of the key's first access key, if ID is that
+	Hidden  AccessKey // made by NewAccessKey; if ID is the key's first access key, this replaces it
 }
 
 // AccessKeys returns those of k that are not hidden. The first one counts as created with the key.

@@ -8,7 +8,7 @@ import (
 )
 
 // An admin key manages keys and quotas, in calls that have Caller.Manages. In all other calls it is an ordinary key,
-// which no denial spares. This file has all that it may do, and all that may be done to it (rule N25).
+// and every denial applies to it. This file has all that it may do, and all that may be done to it (rule N25).
 
 // checkManages refuses a call with Manages, unless an admin key has signed it, or the console's session of one.
 func (c Caller) checkManages(key Key) error {
@@ -69,8 +69,8 @@ func ErrNoPromotion(name string) error {
 	return s3error.New(s3error.InvalidRequest, "Key %q exists, and cannot become an admin key. Add a new one with weedd s3 key add NAME --admin.", name)
 }
 
-// gainsSecret reports whether key has a secret that old lacks, or one that works and did not in old. A hidden one
-// never works for an admin key, which has no trust rules.
+// gainsSecret reports whether a secret can sign for key that could not for old: it is new or activated, or the key is
+// enabled. Hidden access keys do not count. They sign only the sessions of trust rules, which no admin key has.
 func gainsSecret(old, key Key) bool {
 	before := old.AccessKeys()
 	isGained := func(a AccessKey) bool {

@@ -148,7 +148,7 @@ func (c *Command) inBucket() bool {
 	return commandKinds[name].inBucket != nil
 }
 
-// Blobs returns the uploaded blobs that c hands over to the names. They become garbage if c is refused.
+// Blobs returns the uploaded blobs that c hands over to the metadata. They become garbage if c is refused.
 func (c *Command) Blobs() []Blob {
 	switch {
 	case c.PutObject != nil:

@@ -51,7 +51,7 @@ func answer(r *reader, q *Query) (Answer, error) {
 	}
 	answer, err := answerInBucket(r, &a, q)
 	if err == nil && q.WithMetadata {
-		err = addMetadata(r, &a, &answer)
+		err = addMeta(r, &a, &answer)
 	}
 	if err != nil {
 		return Answer{}, err

@@ -5,7 +5,7 @@ import "sync"
 // AllTargets stands for the list of targets in Bell.Changed. No target has this name.
 const AllTargets = "*"
 
-// Bell tells the leader of the names when a feed has changed. The zero value is ready to use. Safe for concurrent use.
+// Bell tells the leader of the metadata when a feed has changed. The zero value is ready to use. Safe for concurrent use.
 type Bell struct {
 	waits sync.Map // of chan struct{}, by target
 }

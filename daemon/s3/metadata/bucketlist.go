@@ -10,7 +10,7 @@ import (
 // which its policies show. It leaves out those from which a policy shuts the caller out.
 func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error) {
 	p := *q.ListBuckets
-	addsNamed := q.WithFolders || q.OnlyListable // a bucket's own policy may show it too
+	addsNamed := q.WithFolders || q.OnlyListable // these queries add the buckets whose own policy names the key
 	if !who.Admin && !who.HasKey() {
 		return a, s3error.New(s3error.AccessDenied, "Access denied: a request to list buckets must be signed.")
 	}
@@ -20,7 +20,7 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 	a.MayNotCreate = q.WithFolders && who.MayCreateNone()
 	seesAll := who.Admin || who.AllBuckets != rights.None || who.IsAllowedByKey(policy.ListAllMyBuckets, "")
 	table, filters := []byte{bucketTable}, !seesAll
-	if filters && who.Policies == nil && !addsNamed { // the rows of its rights name all that it sees
+	if filters && who.Policies == nil && !addsNamed { // it sees only the buckets on which it has a right, so those rows suffice
 		table, filters = rightKey(who.Name, ""), false
 	}
 	first, size := string(table)+p.Prefix, 0
@@ -33,9 +33,10 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 		in := accessTo(r, who, &bucket{name, need[bucketRow](r, textKey(bucketTable, name))})
 		b := listedBucket(r, &in, q.WithFolders)
 		switch {
-		case in.HasPolicy() && in.IsShutOut(MaxPage):
-		case q.OnlyListable && !in.mayList():
+		case in.HasPolicy() && in.IsShutOut(MaxPage), q.OnlyListable && !in.mayList():
+			continue
 		case q.WithFolders && !isSeen && len(b.Folders) == 0: // its policy names the key, but gives it no folder
+			continue
 		case len(a.Buckets) == limitOrMax(p.Limit) || size > maxPageBytes:
 			a.More = true
 			return a, nil

@@ -8,7 +8,7 @@ import (
 	"weedd/volume"
 )
 
-// Command is one change of the names. Exactly one of its pointers is set, which is its operation.
+// Command is one change of the metadata. Exactly one of its pointers is set, which is its operation.
 type Command struct {
 	// Store.Do sets these three. All attempts of a command must have the same.
 	Request RequestID
@@ -177,7 +177,7 @@ var commandKinds = map[string]commandKind{
 		report: func(c *Command) Report { return Report{Object: c.AbortUpload.Key} },
 	},
 
-	// Access keys.
+	// Keys and their access keys.
 	"PutKey": {managed: true, report: reportPutKey, inStore: func(w *writer, c *Command) (Result, error) {
 		return Result{}, putKey(w, c.PutKey, c.Request, c.Revised)
 	}},
@@ -333,7 +333,7 @@ type Condition struct {
 	Modified    *time.Time // for deletions; to the second
 }
 
-// PutObject stores uploaded blobs as an object. Whatever its answer, the blobs now belong to the names
+// PutObject stores uploaded blobs as an object. Whatever its answer, the blobs now belong to the metadata
 // (rule N4).
 type PutObject struct {
 	Key       string
@@ -412,7 +412,7 @@ type ChosenPart struct {
 	Checksum Checksum
 }
 
-// PutKey adds an access key, or with Replace also changes the one of that name. Its serial
+// PutKey adds a key, or with Replace also changes the one of that name. Its serial
 // changes only if its access key or its secret does. An empty access key and secret keep those
 // that it has.
 type PutKey struct {
@@ -467,7 +467,7 @@ type AcceptLoss struct {
 	Blobs []volume.FileID
 }
 
-// Hold keeps the blobs of all contents that have a name now, until it expires or is released.
+// Hold keeps the blobs of all contents that an object or an upload refers to now, until it expires or is released.
 // The same ID renews it. Renewing a hold that has lapsed is refused.
 type Hold struct {
 	ID    string
@@ -496,7 +496,7 @@ type NoteCeiling struct {
 	MinAge  time.Duration
 }
 
-// Recovered records that the names may lack their newest rows. Until ResumeSweep, no blob with a
+// Recovered records that the metadata may lack its newest rows. Until ResumeSweep, no blob with a
 // key below Ceiling counts as an orphan (rule N10).
 type Recovered struct {
 	Ceiling volume.Key

@@ -45,7 +45,7 @@ func Decode[M Message](b []byte) (M, error) {
 func EncodeCommand(c Command) ([]byte, error) {
 	b := Encode(c)
 	if len(b) > MaxCommandSize {
-		return nil, s3error.New(s3error.MaxMessageLengthExceeded, "The request needs %d bytes in the log of names; the limit is %d.", len(b), MaxCommandSize)
+		return nil, s3error.New(s3error.MaxMessageLengthExceeded, "The request needs %d bytes in the log of the metadata; the limit is %d.", len(b), MaxCommandSize)
 	}
 	return b, nil
 }

@@ -32,7 +32,7 @@ type Outcome struct {
 func (o Outcome) Err() error {
 	switch {
 	case o.Unknown:
-		return fmt.Errorf("%w: the names no longer remember whether this request was carried out", volume.ErrOutcomeUnknown)
+		return fmt.Errorf("%w: the metadata no longer remembers whether this request was carried out", volume.ErrOutcomeUnknown)
 	case o.Refusal != nil:
 		return o.Refusal
 	}

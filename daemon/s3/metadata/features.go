@@ -7,7 +7,7 @@ import (
 	"weedd/daemon/s3/api/s3rules"
 )
 
-// FirstVersion is the protocol version that introduced the names.
+// FirstVersion is the protocol version that introduced the metadata.
 const FirstVersion = 3
 
 // feature is a field, at any depth of Command, that was added after FirstVersion. An older member

@@ -1,7 +1,7 @@
 package metadata
 
 // FeedLimitVersion is the protocol version of Command.LimitFeeds. Until the first such command a feed has only
-// its own limits, and no reserve.
+// its own limits, and no reserve; see fitsReserve.
 const FeedLimitVersion = 5
 
 // reserveShare bounds what one bucket has in the reserve of a webhook, as a part of the whole backlog.
@@ -23,16 +23,17 @@ func backlogBytes(feeds []*feed) (total int64) {
 	return total
 }
 
-// countFeedBytes follows a change of any backlog. Older builds cannot read the sum, so it begins with the limit.
+// countFeedBytes adds a change of one backlog to the sum of all. Older builds cannot decode that sum, so it is kept only
+// once a limit is set.
 func (s *state) countFeedBytes(n int64) {
 	if s.FeedLimit > 0 {
 		s.FeedBytes += n
 	}
 }
 
-// feedRoom returns the bytes up to which a backlog grows now. That is what the backlogs have left of three quarters
-// of their limit, so the largest stops first, and leaves room for the others. The last quarter gives each feed a
-// little, even if the limit has come too late.
+// feedRoom returns the size up to which any one backlog may grow now. It is what all backlogs together have left of
+// three quarters of FeedLimit. So the largest backlog stops first, while the smaller ones still grow. The last quarter
+// is divided among all possible feeds, so that each has some room even if the backlogs were above the limit when it was set.
 func (s *state) feedRoom() int64 {
 	if s.FeedLimit == 0 {
 		return MaxBacklogBytes
@@ -46,8 +47,8 @@ func (f *feed) isBelow(percent int64, s *state) bool {
 	return 100*f.Backlog < percent*f.Limit && 100*f.BacklogBytes < percent*s.feedRoom()
 }
 
-// fitsReserve reports whether a full webhook still takes an event. It takes a few of each bucket, up to twice its
-// limits, so that the bucket which has filled it does not cost the others their events.
+// fitsReserve reports whether a webhook with a full backlog still takes an event, into its reserve. One busy bucket must
+// not cost the others their events. So each bucket may add its reserveShare, until the backlog is at twice its limits.
 func (w *writer) fitsReserve(f *feed, c Change) bool {
 	if w.state.FeedLimit == 0 || !f.Kind.IsChosenByRules() || !f.isBelow(200, &w.state) {
 		return false
@@ -70,9 +71,10 @@ func (w *writer) countBytes(f *feed, c Change, n int64) {
 	}
 }
 
-// IsFeedLimitDue reports whether the leader should commit this limit. Unless the first one is free, because the
-// cluster uses FeedLimitVersion anyway, it is due only shortly before it, or a reserve, would matter.
-func IsFeedLimitDue(table Reader, limit int64, isFree bool) (bool, error) {
+// IsFeedLimitDue reports whether the leader should commit this limit. That command prevents a downgrade to a release
+// before FeedLimitVersion. So unless the cluster uses that version already, the limit is due only once the backlogs
+// have a quarter of it, or that of a webhook is half full.
+func IsFeedLimitDue(table Reader, limit int64, usesVersion bool) (bool, error) {
 	r := &reader{table: table}
 	s := r.state()
 	isClose := max(s.FeedLimit-limit, limit-s.FeedLimit) <= limit/16 // some file systems keep changing their size
@@ -80,7 +82,7 @@ func IsFeedLimitDue(table Reader, limit int64, isFree bool) (bool, error) {
 		return false, r.err
 	}
 	feeds := r.feeds()
-	due := isFree || backlogBytes(feeds) >= limit/4
+	due := usesVersion || backlogBytes(feeds) >= limit/4
 	for _, f := range feeds {
 		due = due || f.Kind.IsChosenByRules() && !f.isBelow(50, &s)
 	}

@@ -13,10 +13,10 @@ import (
 // Command.Import changes its objects. Only CreateBucket sets a mark. The zero value is none.
 type ImportMark struct {
 	Source string // the URL of that store, without credentials
-	// AddsOnly says that the bucket may have had a client's write, so the import may delete nothing (rule N12). It never ends.
+	// AddsOnly says that the bucket may have had a client's write, so the import may delete nothing (rule N12). It is never cleared.
 	AddsOnly bool
 	Aborting bool      // a part of the bucket is deleted already, so it cannot be finished
-	Finished time.Time // zero before
+	Finished time.Time // zero while the import goes on
 }
 
 // IsOpen reports whether the bucket is being imported.
@@ -42,17 +42,15 @@ func (m ImportMark) checkNew() error {
 	return nil
 }
 
-// checkImporting refuses a command that would change the objects of an importing bucket, unless it is of the import, a
-// restore or a repair. Package rights has refused those of clients before.
+// checkImporting refuses a command that would change the objects of an importing bucket, unless it belongs to the
+// import, a restore or a repair. Only commands of admins get here, since package rights refuses those of clients.
 func checkImporting(b *bucket, c *Command) error {
-	switch {
-	case !b.Import.IsOpen(), c.Import != nil, c.SwapBlobs != nil:
-	case c.UpdateBucket != nil, c.Grant != nil, c.DeleteBucket != nil:
-	case c.restores(), c.CreateUpload != nil, c.PutPart != nil, c.AbortUpload != nil:
-	default:
-		return rights.ErrImporting(b.name)
+	isAboutBucket := c.UpdateBucket != nil || c.Grant != nil || c.DeleteBucket != nil
+	isPartOfRestore := c.restores() || c.CreateUpload != nil || c.PutPart != nil || c.AbortUpload != nil
+	if !b.Import.IsOpen() || c.Import != nil || c.SwapBlobs != nil || isAboutBucket || isPartOfRestore {
+		return nil
 	}
-	return nil
+	return rights.ErrImporting(b.name)
 }
 
 // restores reports whether c brings back something that a client may have written.
@@ -77,7 +75,8 @@ func forbidDeletions(w *writer, b *bucket) {
 	}
 }
 
-// doubtImports follows a loss of entries. These may have finished an import, and brought writes of clients.
+// doubtImports forbids every open import to delete, after a loss of entries. The lost entries may have finished such an
+// import, so clients may have written to its bucket.
 func doubtImports(w *writer) {
 	var importing []*bucket
 	for row, value := range w.under(bucketTable) {

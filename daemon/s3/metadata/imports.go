@@ -230,14 +230,14 @@ func (c *Import) remove(s *stack, o *object) error {
 	return err
 }
 
-// finishImport ends the mark, once the uploads of interrupted runs are gone.
+// finishImport aborts the uploads that interrupted runs have left. Once none remains, it marks the import as finished.
 func finishImport(w *writer, b *bucket) Result {
 	discardSomeUploads(w, b)
 	if b.Usage.Uploads > 0 {
 		return Result{More: true}
 	}
 	b.Import.Finished = w.state.Now
-	setLifecycle(w, b, lifecycleRules(w.reader, b)) // the scan takes them for new rules, and begins at once
+	setLifecycle(w, b, lifecycleRules(w.reader, b)) // stored anew, so that the lifecycle scan of the bucket begins at once
 	w.putBucket(b)
 	return Result{}
 }
@@ -267,7 +267,7 @@ func abortImport(w *writer, b *bucket, c *Import) (Result, error) {
 	if len(page) == 0 {
 		return Result{More: true}, nil
 	}
-	return Result{More: true, NextKey: page[len(page)-1].Key}, nil // the next step crosses no tombstones before it
+	return Result{More: true, NextKey: page[len(page)-1].Key}, nil // the next step begins there, and so does not read past the rows deleted so far
 }
 
 // versionsFrom returns the first MaxPage versions and delete markers from a key on.

@@ -11,14 +11,14 @@ import (
 // KeyPage selects a page of Query.ListKeys. The zero value selects all keys, as releases before 0.6.0 ask.
 type KeyPage struct {
 	After string // the name of a key
-	Limit int    // the page may end before it
+	Limit int    // of keys; a page of large keys has fewer
 
-	WithoutTags bool // they may be nearly all of a key
+	WithoutTags bool // tags can be most of a key's size
 	WithUses    bool // adds Answer.LastUses
 }
 
-// ListKeys returns Answer.Keys with all keys, which it reads in pages. A leader before 0.6.0 ignores the wishes
-// of page, and answers in one piece.
+// ListKeys returns Answer.Keys with all keys, which it reads in pages. A leader before 0.6.0 cannot decode page,
+// so it is asked for all keys at once, with tags and without uses.
 func ListKeys(ctx context.Context, store Store, caller Caller, page KeyPage) (Answer, error) {
 	all := Answer{LastUses: map[string]LastUse{}}
 	page.Limit = MaxPage

@@ -12,7 +12,7 @@ import (
 	"weedd/daemon/s3/api/s3rules"
 )
 
-// putKey adds an access key, or with c.Replace changes the one of that name. An empty access key or secret keeps the
+// putKey adds a key, or with c.Replace changes the one of that name. An empty access key or secret keeps the
 // stored one. If either changes, the key gets a new serial, derived from request, so that a secret which a gateway
 // has cached is refused. revised is Command.Revised: without it, a new access key may have only the few characters
 // that older builds allow.
@@ -177,7 +177,7 @@ func newSerial(request RequestID) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// deleteKey deletes an access key. Its buckets lose their owner, and its grants and its places in
+// deleteKey deletes a key. Its buckets lose their owner, and its grants and its places in
 // policies go too, so that a later key of the same name inherits nothing.
 func deleteKey(w *writer, name string) error {
 	key, found := w.keyByName(name)
@@ -229,7 +229,7 @@ func checkGrant(r *reader, b *bucket, c *Grant) error {
 	return nil
 }
 
-// setGrant stores a right in two rows, one sorted by bucket and one by key. NoRight deletes both.
+// setGrant stores a right in two rows, one sorted by bucket and one by key. rights.None deletes both.
 func setGrant(w *writer, b *bucket, keyName string, right rights.Right) {
 	for _, key := range [][]byte{grantKey(b.ID, keyName), rightKey(keyName, b.name)} {
 		if right == rights.None {

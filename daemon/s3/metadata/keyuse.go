@@ -12,7 +12,7 @@ import (
 type KeyUse struct {
 	ID           seal.KeyID
 	Blobs, Bytes int64
-	Secrets      int64 // of access keys and targets
+	Secrets      int64 // of access keys and of targets
 }
 
 // KeyUses has the keys that are in use, sorted by id.

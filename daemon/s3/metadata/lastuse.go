@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// LastUseVersion is the protocol version from which the names store when access keys are used. Until a cluster uses
-// that version for another reason, only its leader's memory has this; see package lastuse.
+// LastUseVersion is the protocol version since which the last use of each access key is stored. Until a cluster needs
+// that version for another reason, the uses are only in its leader's memory; see package lastuse.
 const LastUseVersion = 5
 
 // LastUse is what is known of the requests of an access key, and of its sessions.
 type LastUse struct {
-	At    time.Time // the beginning of the hour of the latest; zero if none is known
-	Since time.Time // those before may be unknown; zero if all may be
+	At    time.Time // the beginning of the hour of the latest request; zero if none is known
+	Since time.Time // all requests since then are known; zero if there is no such time
 }
 
 // NoteUses stores that access keys were used. It skips those that are gone.
 type NoteUses struct {
 	Uses []Use
-	// Since says that all uses from this time on are stored now, and that each later one will be. Only the first
-	// counts. It is zero while more are to come.
+	// Since says that all uses from this time on are stored now, and that each later one will be. The store keeps the
+	// first Since that it gets. If the uses take several commands, it is zero in all but the last.
 	Since time.Time
 }
 
@@ -44,8 +44,8 @@ func noteUses(w *writer, c *NoteUses) {
 	}
 }
 
-// carryUses forgets the uses of the access keys that key has lost. Of those that it has gained, earlier uses are
-// unknown: they may come from a backup.
+// carryUses follows a change from old to key. It deletes the use of each access key that was removed. For each that was
+// added, it notes that uses are known only from now on, because it may come from a backup.
 func carryUses(w *writer, old, key Key) {
 	before, after := old.AllAccessKeys(), key.AllAccessKeys()
 	for _, a := range before {
@@ -53,7 +53,7 @@ func carryUses(w *writer, old, key Key) {
 			w.batch.Delete(textKey(lastUseTable, a.ID))
 		}
 	}
-	if w.state.UsesSince.IsZero() { // older releases may read these rows
+	if w.state.UsesSince.IsZero() { // no uses are stored yet, so the cluster may still downgrade to a release without these rows
 		return
 	}
 	for _, a := range after {
@@ -63,7 +63,7 @@ func carryUses(w *writer, old, key Key) {
 	}
 }
 
-// doubtUses notes that the names may have lost entries, and so uses.
+// doubtUses follows a loss of entries, which may have had uses. It notes that uses are known only from now on.
 func (s *state) doubtUses() {
 	if !s.UsesSince.IsZero() {
 		s.UsesSince = s.Now

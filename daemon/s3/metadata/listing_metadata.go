@@ -18,9 +18,9 @@ func (m *Meta) Size() (n int) {
 	return n
 }
 
-// addMetadata gives each object of a page its Meta. It refuses the page if the caller may not read all of that:
+// addMeta gives each object of a page its Meta. It refuses the page if the caller may not read all of that:
 // a client would take what is left out for absent, and might delete an object because it seems to lack a tag.
-func addMetadata(r *reader, a *access, page *Answer) error {
+func addMeta(r *reader, a *access, page *Answer) error {
 	size := 0
 	for i := range page.Objects {
 		listed := &page.Objects[i]
@@ -37,7 +37,7 @@ func addMetadata(r *reader, a *access, page *Answer) error {
 			continue
 		}
 		listed.Meta = o.Meta
-		if err := a.requireMetadata(listed); err != nil {
+		if err := a.requireMeta(listed); err != nil {
 			return s3error.New(s3error.AccessDenied, "A listing with metadata=true would be incomplete at %.1024q. %s", listed.Key, err.(*s3error.Error).Message)
 		}
 		size += o.Meta.Size()
@@ -45,9 +45,9 @@ func addMetadata(r *reader, a *access, page *Answer) error {
 	return nil
 }
 
-// requireMetadata checks the actions that would read the metadata of o piece by piece. As in a copy, a piece that
-// o lacks needs none, so a caller who may only list and read can mirror a bucket that has no tags or locks.
-func (a *access) requireMetadata(o *Object) error {
+// requireMeta checks that the caller may read o, and its tags, retention and legal hold if it has them. So a caller
+// who may only list and read can mirror a bucket that has no tags or locks.
+func (a *access) requireMeta(o *Object) error {
 	try := rights.Attempt{Key: o.Key, OnVersion: !o.Replaced.IsZero(), Stored: o.Meta.stored()}
 	return cmp.Or(
 		a.requireIf(true, policy.GetObject, try),

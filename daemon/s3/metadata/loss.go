@@ -10,11 +10,11 @@ import (
 // maxLosses bounds the losses in the state, which each entry writes.
 const maxLosses = 8
 
-// Loss describes names that were lost, for the operator.
+// Loss describes metadata that was lost, for the operator.
 type Loss struct {
-	At      time.Time // the names were whole up to then
+	At      time.Time // the metadata was whole up to then
 	Dropped string    // the changes that are known to be lost; "" for none
-	Keys    []string  // access keys whose removal, disabling or new secret is among them
+	Keys    []string  // the names of the keys whose removal, disabling or new secret is among them
 }
 
 // NoteLoss records a loss until ResumeSweep. As after Recovered, no blob with a key below Ceiling counts

@@ -1,4 +1,4 @@
-// Package metadata holds the names of S3 as rows: buckets, objects, access keys and the feeds of targets. It
+// Package metadata holds the metadata of S3 as rows: buckets, objects, keys and the feeds of targets. It
 // decides what a command changes and what a query may see. It knows no HTTP, no raft and no clock, so the
 // same commands give the same rows on every master. The bytes of objects are blobs in ordinary volumes.
 package metadata
@@ -13,7 +13,7 @@ import (
 	"weedd/volume"
 )
 
-// Store is the names as a gateway sees them, wherever their leader is. Both calls are
+// Store is the metadata as a gateway sees it, wherever its leader is. Both calls are
 // linearizable (rule N8), and wait for a leader as long as the node holds requests. A refusal is
 // an *s3error.Error. Other errors match volume.ErrUnavailable or volume.ErrNoSpace if nothing has
 // changed, and volume.ErrOutcomeUnknown if something may have.

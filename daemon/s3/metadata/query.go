@@ -9,7 +9,7 @@ import (
 	"weedd/volume"
 )
 
-// Query is one question to the names. Exactly one of its pointers is set.
+// Query is one question to the metadata. Exactly one of its pointers is set.
 type Query struct {
 	Caller Caller
 	Bucket BucketRef
@@ -197,7 +197,7 @@ type Summary struct {
 	TargetSecrets int64 // how many of them have one
 }
 
-// IsRecovered reports whether the names were recovered or have lost entries, and the operator has not yet
+// IsRecovered reports whether the metadata was recovered or has lost entries, and the operator has not yet
 // agreed to go on. Until then the sweep spares older blobs, and lifecycle rules pause.
 func (s *Summary) IsRecovered() bool { return s.Spared != 0 }
 
@@ -208,7 +208,7 @@ type GarbagePage struct {
 	Limit  int
 }
 
-// Garbage is a content that has lost its name. It never gets one again (rule N5).
+// Garbage is a content that no object or upload refers to any more. None ever does again (rule N5).
 type Garbage struct {
 	Ref   GarbageRef
 	Blobs []Blob

@@ -21,7 +21,7 @@ type reader struct {
 
 func (r *reader) fail(err error) {
 	if r.err == nil && err != nil {
-		r.err = fmt.Errorf("read the rows of names: %w", err)
+		r.err = fmt.Errorf("read the rows of the metadata: %w", err)
 	}
 }
 

@@ -18,7 +18,7 @@ type Report struct {
 	Version   VersionID
 	Event     string // a sentence; "" if the command is no event
 
-	isRoutine bool // the audit log would drown in such lines
+	isRoutine bool // it is too frequent for the audit log
 }
 
 // Report describes c, and says whether it belongs in the audit log if an admin sends it.
@@ -182,7 +182,7 @@ func reportDeleteAccessKey(c *Command) Report {
 	return event("An access key of S3 key %q was removed", c.DeleteAccessKey.Key)
 }
 
-// describeSettings describes those that are not nil.
+// describeSettings describes the settings that c changes.
 func describeSettings(c *UpdateBucket) string {
 	owner, acl := c.Owner, c.ACL
 	var parts []string

@@ -11,8 +11,8 @@ import (
 // for them with Command.Revised, so older entries are decided as before. Queries always get them.
 const RevisedVersion = 4
 
-// Dependence says whether Command.Revised can change the outcome of a command. A cluster's first
-// revised command ends its way back to an older release, so only those that depend on it ask for it.
+// Dependence says whether Command.Revised can change the outcome of a command. After its first revised command a
+// cluster cannot downgrade to a release before RevisedVersion, so only the commands that depend on the flag set it.
 type Dependence uint8
 
 // The kinds of dependence.

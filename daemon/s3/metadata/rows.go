@@ -26,7 +26,7 @@ const (
 	blobTable      = 'f' // volume, file key: blobRow
 	garbageTable   = 'g' // time, content id or upload id: garbageRow
 	grantTable     = 'h' // bucket id, name of a key: Right
-	keyNameTable   = 'k' // name: the access key
+	keyNameTable   = 'k' // name of a key: its first access key
 	runTable       = 'l' // upload id: []run; only while the parts are an object
 	markTable      = 'm' // Mark: true
 	nullTable      = 'n' // bucket id, object key: the rank that its null version has or had as an old one

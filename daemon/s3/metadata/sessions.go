@@ -9,7 +9,7 @@ import (
 )
 
 // A session is a key for a while, perhaps narrowed. It has no row: the gateway checks its token and
-// its expiry, and the names check with each call that the key still stands behind it (rule N18).
+// its expiry, and the metadata checks with each call that the key still stands behind it (rule N18).
 
 // Session is what a caller's token says beside its key.
 type Session struct {

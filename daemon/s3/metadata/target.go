@@ -109,7 +109,7 @@ const (
 	NotPaused           Pause = ""
 	PausedByOperator    Pause = "operator"
 	PausedAfterRestore  Pause = "restore"  // of the target itself, or of objects into its bucket
-	PausedAfterRecovery Pause = "recovery" // or after a loss of names
+	PausedAfterRecovery Pause = "recovery" // or after a loss of metadata
 )
 
 // Feed is the state of a target's changes.
@@ -142,7 +142,7 @@ func (f Feed) NextStep() Comparison {
 // Comparison is a walk over a bucket and its mirror or replica.
 type Comparison struct {
 	Round    uint64 // Feed.Wanted when it began
-	Position string // how far it has come; the names only keep it, up to 4 KiB
+	Position string // how far it has come; the metadata only keeps it, up to 4 KiB
 	// Checked counts what the source has, Lacking what of that was queued, and Extra what only the target has.
 	Checked, Lacking, Extra int64
 	Ended                   time.Time // Apply sets it
@@ -222,7 +222,7 @@ type NotificationRule struct {
 	Events         []string
 	Prefix, Suffix string // of the key
 
-	Element, ARN string // as they were put; the names only keep them
+	Element, ARN string // as they were put; the metadata only keeps them
 	Filter       []Pair // likewise: the prefix and the suffix, still encoded
 }
 

@@ -258,7 +258,7 @@ func steerTarget(w *writer, c *SteerTarget) error {
 	return nil
 }
 
-// pauseCopies pauses the mirrors and replicas among feeds. Their source may have gone back in time, and they may
+// pauseCopies pauses the mirrors and replicas among feeds. Their source may have been rolled back, and they may
 // hold the only copy of what it has lost (rule N21).
 func pauseCopies(w *writer, feeds []*feed, why Pause) {
 	for _, f := range feeds {

@@ -296,7 +296,7 @@ func (v *verifier) garbage() {
 			v.reach(partKey(uploadID(ref.Upload), ref.Part))
 		}
 		_, named := v.nameOf(ref.Content, ownerOf(v.reader, ref.Content))
-		v.expect(!named, "content %d is garbage, but has a name", ref.Content)
+		v.expect(!named, "content %d is garbage, but an object or an upload refers to it", ref.Content)
 		found.add(ref.Since, 1, v.contentSize(ref.Content))
 	}
 	v.expect(found == v.stored.Garbage, "the garbage is %+v, but the store counts %+v", found, v.stored.Garbage)

@@ -97,7 +97,7 @@ func (n *benchNode) measureJoin(second *benchNode) {
 	second.Start(n.b)
 	testkit.AwaitWithin(n.b, time.Hour, "the second master has the metadata", func() error {
 		must(n.b, second.Ended())
-		if !strings.Contains(second.Tail(), "the names were replaced by a checkpoint") {
+		if !strings.Contains(second.Tail(), "the metadata was replaced by a checkpoint") {
 			return errors.New("its log does not say so")
 		}
 		return nil

@@ -95,7 +95,7 @@ func wantAllBack(t *testing.T, c *daemontest.Cluster, files map[string][]byte) {
 func wantNoMasterRemoved(t *testing.T, c *daemontest.Cluster) {
 	t.Helper()
 	for i, n := range c.Nodes {
-		if log := n.Log(); strings.Contains(log, "master removed") || strings.Contains(log, "a master has left the names") {
+		if log := n.Log(); strings.Contains(log, "master removed") || strings.Contains(log, "a master is no member of the metadata") {
 			t.Errorf("node %d has removed a master", i+1)
 		}
 	}

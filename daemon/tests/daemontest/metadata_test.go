@@ -275,7 +275,7 @@ func TestMetadataThatCannotBeOpenedStopsNothingElse(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.New(t)
-		c.Expect("names of S3 have stopped")
+		c.Expect("metadata of S3 has stopped")
 		var obstacle string
 		c.Start(1, daemontest.WithS3, fewVolumes, func(_ int, cfg *config.Config) {
 			obstacle = filepath.Join(cfg.Data, "names")
@@ -305,7 +305,7 @@ func TestAStoreThatNeverOpenedIsFoundedAgain(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.New(t)
-		c.Expect("names of S3 have stopped")
+		c.Expect("metadata of S3 has stopped")
 		c.Expect(warnings.RaftStateLost...)
 		c.Start(3)
 		killNodes(c.Nodes...)
@@ -413,7 +413,7 @@ func TestRecoveredMetadataDoesNotReplaceMetadataThatWorks(t *testing.T) {
 		c.Expect(warnings.RaftStateLost...)
 		founded := c.AwaitMetadata()
 		var buckets []string
-		for i, says := range []string{"recovered names of S3 are not used", "names of S3 are not emptied"} {
+		for i, says := range []string{"recovered metadata of S3 is not used", "metadata of S3 is not emptied"} {
 			n := c.Nodes[i]
 			n.Kill()
 			buckets = append(buckets, fmt.Sprint("missed-", i))

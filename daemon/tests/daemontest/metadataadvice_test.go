@@ -63,7 +63,7 @@ func TestMetadataThatARestoredMasterHasLostIsReportedAndSpared(t *testing.T) {
 			h := newS3BackupHost(t, 3, twoCopies)
 			c := h.c
 			c.Expect(warnings.MetadataLost...)
-			c.Expect("names of S3 have stopped")
+			c.Expect("metadata of S3 has stopped")
 			restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 			revoked := c.AddS3Key("revoked")
 			h.s3("PUT", "/photos/early", "early")
@@ -197,7 +197,7 @@ func TestMetadataOfTwoMastersThatLoseAnElectionIsReported(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		c, d := h.c, s3Desk{h.c}
 		c.Expect(warnings.MetadataLost...)
-		c.Expect("names of S3 have stopped")
+		c.Expect("metadata of S3 has stopped")
 		restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 		c.AwaitMetadata()
 		killNodes(c.Nodes...)

@@ -69,7 +69,7 @@ func TestRecoveredMetadataDoesNotReplaceNewerMetadata(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, daemontest.WithS3)
 		c.Expect(warnings.RaftStateLost...)
-		c.Expect("recovered names of S3 are not used")
+		c.Expect("recovered metadata of S3 is not used")
 		c.AwaitMetadata()
 		lagging, newest, lost := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 		lagging.Kill()
@@ -83,7 +83,7 @@ func TestRecoveredMetadataDoesNotReplaceNewerMetadata(t *testing.T) {
 		}
 		lagging.Start()
 		c.Await("the recovery is refused", func() error {
-			if says := "master " + newest.Self.MasterHTTP + " has newer names"; !strings.Contains(lagging.Log(), says) {
+			if says := "master " + newest.Self.MasterHTTP + " has newer metadata"; !strings.Contains(lagging.Log(), says) {
 				return fmt.Errorf("the log does not say %q", says)
 			}
 			return nil

@@ -58,7 +58,7 @@ func TestAMasterGetsTheMetadataAnewAfterTheScrubHasFoundDamage(t *testing.T) {
 		damaged, away := d.Nodes[1], d.Nodes[2]
 		createBucket(t, damaged, "first")
 		fillMetadataLog(t, damaged, "first")
-		d.Expect("the scrub has found damage", "names of S3 have stopped")
+		d.Expect("the scrub has found damage", "metadata of S3 has stopped")
 		d.Expect(slices.Concat(warnings.MetadataLost, warnings.Partitioned)...)
 		away.Stop()
 		damageMetadataTable(t, d.Cluster, damaged)

@@ -197,7 +197,7 @@ func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 			backupTest(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 3, twoCopies)
 				c := h.c
-				c.Expect(slices.Concat(warnings.MetadataLost, warnings.StateLost, []string{"names of S3 have stopped"})...)
+				c.Expect(slices.Concat(warnings.MetadataLost, warnings.StateLost, []string{"metadata of S3 has stopped"})...)
 				restored, lagging, intact := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 				b := h.beginMarked()
 				o := b.add("cat")

@@ -95,7 +95,7 @@ func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 			t.Errorf("the events have the secret:\n%s", events)
 		}
 
-		d.Expect("names of S3 have stopped")
+		d.Expect("metadata of S3 has stopped")
 		d.Expect(warnings.RaftStateLost...)
 		breakMetadata := func(n *daemontest.Node) {
 			n.Kill()

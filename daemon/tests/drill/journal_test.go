@@ -84,7 +84,7 @@ func (l processLog) Write(line []byte) (int, error) {
 		fmt.Printf("%s%s: a loop does not pause, and logs %s", verdictMark, checkRest, line)
 		os.Exit(1)
 	}
-	if bytes.Contains(line, []byte("the names were replaced by a checkpoint")) {
+	if bytes.Contains(line, []byte("the metadata was replaced by a checkpoint")) {
 		l.installed.Add(1)
 	}
 	isSpared := bytes.Contains(line, []byte("no copy in sync responds")) // its node logs an error, which an absent host explains

@@ -12,7 +12,7 @@ import (
 const disaster = damaged | restored | stateLost
 
 // entriesDropped is logged by a master whose names have entries that a restored leader lacks.
-var entriesDropped = slices.Concat(warnings.MetadataLost, []string{"this master's names of S3 have stopped"})
+var entriesDropped = slices.Concat(warnings.MetadataLost, []string{"this master's metadata of S3 has stopped"})
 
 // explainedBy has the warnings and errors that each cause explains. Every other one fails the story.
 var explainedBy = map[cause][]string{
@@ -23,8 +23,8 @@ var explainedBy = map[cause][]string{
 	diskTrouble:  slices.Concat(warnings.DiskTrouble, warnings.RecordDamaged), // what a backup cannot read is repaired
 	damaged:      warnings.Damaged,
 	restored:     slices.Concat(warnings.Restored, entriesDropped),
-	stateLost:    slices.Concat(warnings.StateLost, []string{"the recovered names of S3 are not used"}), // the others still have theirs
-	metadataLost: slices.Concat(warnings.MetadataLost, []string{"the scrub has found damage in this master's names"}),
+	stateLost:    slices.Concat(warnings.StateLost, []string{"the recovered metadata of S3 is not used"}), // the others still have theirs
+	metadataLost: slices.Concat(warnings.MetadataLost, []string{"the scrub has found damage in this master's metadata"}),
 	powerLost:    warnings.CopyDiffers,
 	moved:        warnings.AddressTaken,
 	wrongClock:   warnings.WrongClock,

@@ -90,7 +90,7 @@ var (
 		"the list of members cannot be saved",
 		"the event log cannot be written",
 		"old entries of the raft log could not be deleted",
-		"this master's names of S3",
+		"this master's metadata of S3",
 		"pebble: ",
 		"cannot move the volume off its read-only disk yet",
 		"stopping without waiting for unfinished disk operations",

@@ -14,8 +14,8 @@ const (
 	inactive = "Inactive"
 )
 
-// createAccessKey is the only action whose answer has a secret. It sets the time itself, so that no query can fail
-// between storing that secret and telling it.
+// createAccessKey is the only action whose answer has a secret. It sets the time of creation itself. To read that
+// back would take a query, whose failure would leave a stored secret that the client never learns.
 func createAccessKey(c *call) error {
 	added := metadata.NewAccessKey()
 	added.Created = c.request.Now()
@@ -60,7 +60,7 @@ func deleteAccessKey(c *call) error {
 	return c.do(metadata.Command{DeleteAccessKey: &metadata.DeleteAccessKey{Key: c.userName(), ID: c.Values.Get("AccessKeyId"), Hidden: metadata.NewAccessKey()}})
 }
 
-// getAccessKeyLastUsed also tells whose an access key is, which Terraform needs to import one.
+// getAccessKeyLastUsed also answers which user has the access key. Terraform needs that to import an access key.
 func getAccessKeyLastUsed(c *call) error {
 	all, err := c.allUsers()
 	if err != nil {

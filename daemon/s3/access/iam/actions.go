@@ -42,7 +42,7 @@ var actions = map[string]action{
 	"ListUserPolicies": {answer: listUserPolicies, needs: "UserName", takes: paging},
 	"DeleteUserPolicy": {answer: deleteUserPolicy, needs: "UserName PolicyName"},
 
-	// What no user has here. Terraform asks for these before it deletes one.
+	// weedd has none of these things. Terraform asks for them before it deletes a user.
 	"ListGroupsForUser":              {answer: listNone("Groups"), needs: "UserName", takes: paging},
 	"ListAttachedUserPolicies":       {answer: listNone("AttachedPolicies"), needs: "UserName", takes: "PathPrefix " + paging},
 	"ListSSHPublicKeys":              {answer: listNone("SSHPublicKeys"), takes: "UserName " + paging},

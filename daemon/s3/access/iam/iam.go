@@ -1,5 +1,5 @@
 // Package iam answers the part of Amazon's IAM that manages users. A user is a key, with its access keys and its inline
-// policies. Only admin keys may call, which the names check with each command and query.
+// policies. Only admin keys may call it. Package metadata checks that again for each command and query.
 package iam
 
 import (
@@ -38,8 +38,8 @@ func Answer(w http.ResponseWriter, r *s3request.Request, store metadata.Store, q
 	return queryapi.Send(w, r, c.result)
 }
 
-// admit refuses every caller but an admin key that has signed itself. It asks only what the leader of any release can
-// answer. Once there is an admin key, all masters know Caller.Manages.
+// admit refuses every caller but an admin key, and refuses the sessions of that too. It sets Caller.Manages only
+// afterwards, because an older leader cannot decode that field. If an admin key exists, all masters can.
 func (c *call) admit() error {
 	if err := c.Authenticate(c.request); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (c *call) user() (metadata.Answer, error) {
 	return c.ask(metadata.Query{GetKey: new(c.userName())})
 }
 
-// codes has IAM's codes for those with which the names refuse a command.
+// codes translates the error codes of package metadata into those of IAM.
 var codes = map[s3error.Code]s3error.Code{
 	s3error.InvalidArgument:    s3error.ValidationError,
 	s3error.InvalidRequest:     s3error.LimitExceeded,

@@ -9,7 +9,8 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// tags returns those of the call, sorted. The names check their number and their length.
+// tags returns the tags in the parameters Tags.member.N.Key and Tags.member.N.Value, sorted by name. It checks their
+// characters. metadata.CheckKeySettings checks their number and their length when they are stored.
 func (c *call) tags() (tags []metadata.Pair, _ error) {
 	for name := range c.Values {
 		if member, isKey := strings.CutSuffix(name, ".Key"); isKey {
@@ -25,7 +26,7 @@ func (c *call) tags() (tags []metadata.Pair, _ error) {
 
 func compareTags(a, b metadata.Pair) int { return strings.Compare(a.Name, b.Name) }
 
-// tagUser adds tags, and replaces those that have their names.
+// tagUser adds tags to a user. A new tag replaces an old one of the same name.
 func tagUser(c *call) error {
 	added, err := c.tags()
 	if err != nil {

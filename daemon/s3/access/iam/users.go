@@ -97,13 +97,13 @@ func updateUser(c *call) error {
 
 // changeUser changes the settings of a key. It begins again if somebody else has changed them meanwhile.
 func (c *call) changeUser(change func(*metadata.Key)) error {
-	const maxAttempts = 20 // each lost one is another admin's success
+	const maxAttempts = 20 // an attempt fails only if another admin's change has succeeded
 	for attempt := 1; ; attempt++ {
 		user, err := c.user()
 		if err != nil {
 			return err
 		}
-		was := user.Key.WithFirst(metadata.AccessKey{}) // so PutKey keeps the one that the key has by then
+		was := user.Key.WithFirst(metadata.AccessKey{}) // without an access key, so that PutKey keeps the stored one
 		key := was
 		change(&key)
 		if key.HasSettingsOf(&was) {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Strangers can cause refusals, so these limits hold for each issuer, and once more for all tokens that none has
-// signed. Then neither forged tokens nor those of a shared issuer crowd out the people of another.
+// Anybody can cause refusals, so they are limited. Each issuer has these limits of its own, and so have all the tokens
+// that no known issuer has signed. A flood of one kind then cannot push out the refusals of another.
 const (
 	maxRefusals = 20
 	logPause    = time.Minute
@@ -41,7 +41,7 @@ type refusals struct {
 	logged time.Time
 }
 
-// add reports whether the log is due for another line.
+// add keeps r in place of its client's earlier refusal. It reports whether logPause has passed since the last line in the log.
 func (rs *refusals) add(r Refusal) (isDue bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -65,7 +65,7 @@ func (rs *refusals) list() []Refusal {
 
 // NoteRefusal keeps r for Refusals, and logs it unless another was logged a moment ago. It sets the time.
 func (s *Set) NoteRefusal(r Refusal) {
-	if s.opts.Log == nil { // the zero value
+	if s.opts.Log == nil { // the zero Set has no issuers, and keeps nothing
 		return
 	}
 	r.Time = s.opts.Now().UTC()

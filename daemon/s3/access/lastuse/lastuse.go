@@ -1,9 +1,9 @@
-// Package lastuse notes when each access key is used. It does so at the leader of the names, which every request
+// Package lastuse notes when each access key is used. It does so at the leader of the metadata, which every request
 // passes, whichever master serves it.
 //
-// The first use in an hour is stored in the names before its request goes on. That command would end the way back to
-// 0.4.0. So until the cluster has ended that for another reason, the uses are only in memory, and are known since the
-// leader's term began.
+// The first use in an hour is stored in the metadata before its request goes on. After that command the cluster could no
+// longer downgrade to 0.4.0. So while it still can, the uses are only in the leader's memory, which knows those since
+// its term began.
 package lastuse
 
 import (
@@ -40,11 +40,11 @@ type Recorder struct {
 	allowed atomic.Bool
 
 	mu       sync.RWMutex
-	latest   map[string]*use // by access key; only those get into it whose secret a gateway has checked
+	latest   map[string]*use // by access key; a gateway has checked the secret of each
 	unstored map[string]*use
 }
 
-// use is the first of an access key in an hour.
+// use is the first request that an access key has signed in an hour.
 type use struct {
 	serial uint64 // an access key that was deleted and added again has another, and has lost its stored use
 	hour   time.Time
@@ -58,7 +58,7 @@ func New(opt Options) *Recorder {
 	return &Recorder{opt: opt, began: opt.Now(), wake: make(chan struct{}, 1), latest: map[string]*use{}, unstored: map[string]*use{}}
 }
 
-// Note notes the access keys of calls, and returns when these may go on.
+// Note notes that the callers have used their access keys. It returns once the new uses are stored, or after maxWait.
 func (r *Recorder) Note(ctx context.Context, callers ...metadata.Caller) {
 	var waiting []*use
 	for _, c := range callers {
@@ -160,7 +160,8 @@ func (r *Recorder) storeAll(ctx context.Context) error {
 	return nil
 }
 
-// Complete adds what is in memory to the stored uses. It drops a use after which others may be unknown.
+// Complete adds the uses in memory to the stored ones. It clears a use from before LastUse.Since, because an unknown
+// use may have followed it.
 func (r *Recorder) Complete(stored map[string]metadata.LastUse) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -33,7 +33,8 @@ func CheckDenials(d Document, checkBucketName func(string) error) error {
 	return nil
 }
 
-// checkMeetable is parser.checkApplies for a statement that may be about any bucket.
+// checkMeetable returns an error if no request can match the resources, actions and conditions of s together. sample has
+// a value for each variable. parser.checkApplies does the same for the policy of one bucket.
 func (s *Statement) checkMeetable(sample Variables, checkBucketName func(string) error) error {
 	var onStore, onBucket, onObjects bool
 	for _, resource := range s.Resources.Members {

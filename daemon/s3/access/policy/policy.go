@@ -1,5 +1,5 @@
 // Package policy evaluates the policy of a bucket, a key or a session. It is pure: the same text and the same request
-// always give the same answer, so the names may use it in Apply.
+// always give the same answer, so metadata.Apply may use it.
 //
 // A Policy is stored in the encoding of package positional. So its structs may only grow at their ends,
 // and its constants keep their values.

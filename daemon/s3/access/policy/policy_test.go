@@ -223,7 +223,7 @@ func TestPatternsMatchAsRegularExpressionsDo(t *testing.T) {
 	}
 }
 
-// The rows of the names hold these bytes.
+// The rows of the metadata hold these bytes.
 func TestTheStoredFormStays(t *testing.T) {
 	p := mustParse(t, document(`"Sid": "s"`, `"Effect": "Deny"`, `"NotPrincipal": {"AWS": "a"}`, `"Condition": {"StringNotLikeIfExists": {"s3:RequestObjectTag/t": "v"}}`))
 	got := fmt.Sprintln(hex.EncodeToString(positional.Append(nil, p)),

@@ -29,7 +29,8 @@ type Variables struct {
 }
 
 // IsValue reports whether a variable may stand for a text. It may not if the text could name more than one folder,
-// or the folder of another: a decoder of JSON gives U+FFFD for all that is no character.
+// or another person's folder. The latter holds for U+FFFD, which a decoder of JSON makes of every invalid character, so
+// that different claims can become the same text.
 func IsValue(text string) bool {
 	return text != "" && text != "." && text != ".." && len(text) <= maxValue && !strings.ContainsAny(text, "/"+string(utf8.RuneError))
 }
@@ -89,7 +90,7 @@ func (p *parser) checkVariables(text string) error {
 var withoutEscapes = strings.NewReplacer("${*}", "_", "${?}", "_").Replace
 
 // Bind replaces the variables in k by their values, which then match only themselves. A variable without a value
-// counts against the caller: it matches everything where that refuses more, and else nothing.
+// counts against the caller: it matches everything where a match leads to a refusal, and nothing elsewhere.
 func (k *OfKey) Bind(v Variables) {
 	for i := range k.Statements {
 		s := &k.Statements[i]
@@ -148,8 +149,8 @@ func (v Variables) expand(text string, spell func(string) string) (expanded stri
 	}
 }
 
-// checkFoldersApart refuses policies that hand out the same folders by two variables. Whoever has one value for the
-// first would reach the folder of whoever has that value for the second.
+// checkFoldersApart refuses policies that hand out the same folders by two variables. With home/${jwt:sub} and
+// home/${jwt:email}, a person whose subject equals another person's email would reach that person's folder.
 func (k *OfKey) checkFoldersApart() error {
 	byParent := map[string]string{}
 	for _, s := range k.Statements {

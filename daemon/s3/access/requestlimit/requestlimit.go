@@ -21,7 +21,7 @@ const requestBurst = time.Second
 // limitDetail is the element of a refusal that has the limit. It tells that refusal from other SlowDowns.
 const limitDetail = "RequestLimit"
 
-// Limiter counts at the leader of the names, which every request passes: for all gateways together, during
+// Limiter counts at the leader of the metadata, which every request passes: for all gateways together, during
 // one term. It is safe for concurrent use.
 type Limiter struct {
 	ask func(context.Context, metadata.Query) (metadata.Answer, error)
@@ -38,7 +38,7 @@ func New(ask func(context.Context, metadata.Query) (metadata.Answer, error)) *Li
 }
 
 // Admit counts a call if it is the first of its request, and refuses it if its key is over the
-// limit. It passes a caller whose key it cannot confirm, since the names refuse that one.
+// limit. It passes a caller whose key it cannot confirm, since package metadata refuses that one.
 func (l *Limiter) Admit(ctx context.Context, c metadata.Caller) error {
 	if !c.CountsForLimit {
 		return nil

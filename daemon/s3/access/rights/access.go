@@ -111,7 +111,7 @@ func (a *Access) Allows(act policy.Action, try Attempt) bool {
 	return a.decide(try).allowed()
 }
 
-// IsDenied reports whether a statement of a policy denies try, which is more than that nothing allows it.
+// IsDenied reports whether a statement of a policy denies try. It is false if try is refused only because nothing allows it.
 func (a *Access) IsDenied(try Attempt) bool { return a.decide(try).denied() }
 
 // Require returns the refusal of try, if it is not allowed. It tells a stranger nothing of the policy's

@@ -120,7 +120,8 @@ func (a *Access) needs(try Attempt) (Right, ACL) {
 }
 
 // inReplica corrects the verdict of rights, policy and ACL for the bucket's role as a replica. The source's key
-// may replicate, and at most read besides. Others change no object, but an owner may end a hold, which the source cannot.
+// may replicate, and at most read besides. Other keys change no object. An owner may still end a legal hold, since the
+// source cannot.
 func (a *Access) inReplica(v verdict) verdict {
 	class := v.action.Class()
 	isSource := a.Who.HasKey() && a.Who.Name == a.bucket.SourceKey
@@ -131,14 +132,15 @@ func (a *Access) inReplica(v verdict) verdict {
 		v.reason = notTheSource
 	case v.action == policy.ReplicateObject && !v.denied():
 		v.reason = bySource
-	case !v.allowed() || !a.bucket.ReadOnly || a.Who.Admin: // package names refuses an admin's writes by their command
+	case !v.allowed() || !a.bucket.ReadOnly || a.Who.Admin:
+		// The verdict stands. Package metadata decides by the command whether an admin may write to a replica.
 	case changesObject, isSource && (class == policy.UnlocksObject || class == policy.ManagesBucket || tidiesUploads):
 		v.reason = readOnlyReplica
 	}
 	return v
 }
 
-// inImport takes from a verdict all but reading, while the bucket is being imported. Package names decides what admins may change.
+// inImport refuses every action but reading while the bucket is being imported. Package metadata decides what admins may change.
 func (a *Access) inImport(v verdict) verdict {
 	if a.bucket.Importing && v.allowed() && !a.Who.Admin && !v.action.OnlyReads() {
 		v.reason = beingImported

@@ -7,10 +7,10 @@ import (
 	"weedd/daemon/s3/api/s3rules"
 )
 
-// This file is about what a caller may do before it is in a bucket: to create one, and to find its buckets and folders.
+// This file decides the requests that have no bucket yet: to create one, and to find the caller's buckets and folders.
 
-// NewAccessOutside returns what who may do where no bucket decides: about none, or about a new one of this name.
-// entitled says whether its key may do that without a policy.
+// NewAccessOutside returns what who may do in a request that no existing bucket decides. bucketName is that of the
+// bucket to create, or "". entitled says whether the caller's key may make the request without a policy.
 func NewAccessOutside(who Principal, bucketName string, entitled bool) *Access {
 	a := &Access{Who: who, bucket: Bucket{Name: bucketName}}
 	if entitled {
@@ -46,8 +46,9 @@ func (a *Access) Folders(pageSize int) []string {
 	return slices.DeleteFunc(slices.Compact(named), func(folder string) bool { return len(folder) > s3rules.MaxKeyLength || isClosed(folder) })
 }
 
-// IsShutOut reports whether policies deny the caller all that would put the bucket into its list of buckets, and leave
-// it neither a folder nor the policy, by which an owner can let itself in again.
+// IsShutOut reports whether policies make the bucket useless to the caller, so that its list of buckets omits it. That
+// takes a denial of both ListBucket and GetBucketLocation. A caller that may list a folder is not shut out, nor is one
+// that may replace the bucket's policy.
 func (a *Access) IsShutOut(pageSize int) bool {
 	top := Attempt{Action: policy.ListBucket, Lists: true, Listing: policy.Listing{Delimiter: "/", MaxKeys: pageSize}}
 	return a.IsDenied(top) && a.IsDenied(Attempt{Action: policy.GetBucketLocation}) &&

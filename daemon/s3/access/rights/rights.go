@@ -1,4 +1,4 @@
-// Package rights decides who may do what in a bucket (rule N14). It is pure, and sees no rows: package names
+// Package rights decides who may do what in a bucket (rule N14). It is pure, and sees no rows: package metadata
 // gives it a caller, a bucket's settings and one action, and it weighs rights, policies and ACLs.
 //
 // Its constants, PublicAccessBlock and Explanation are in the encoding of package positional. So the constants keep
@@ -7,7 +7,7 @@ package rights
 
 import "weedd/daemon/s3/api/s3error"
 
-// Right is what an access key may do with a bucket. Each includes those before it.
+// Right is what a key may do with a bucket. Each includes those before it.
 type Right uint8
 
 // The rights.

@@ -15,10 +15,10 @@ const (
 	adminDuration  = time.Hour
 )
 
-// BeginAtConsole gives a key that has signed in at the console a session. No action of STS leads here, because that of
-// an admin key is an admin too. That of another key has nothing that older masters do not know.
+// BeginAtConsole gives a key that has signed in at the console a session. The session of an admin key is an
+// admin too, so no action of STS may call this. The session of any other key has no field that older masters lack.
 func (s Service) BeginAtConsole(ctx context.Context, caller metadata.Caller) (_ Credentials, isAdmin bool, _ error) {
-	if caller.Session != nil { // it would never end, and one of STS would become an admin
+	if caller.Session != nil { // it could renew itself for ever, and an admin key's session from STS would become an admin
 		return Credentials{}, false, s3error.New(s3error.AccessDenied, "Access denied: a session cannot sign in. Use the key itself.")
 	}
 	key, err := s.confirm(ctx, caller)

@@ -1,4 +1,4 @@
-// Package sts gives out sessions of access keys. A role is a key, and a session is that key for a while,
+// Package sts gives out sessions of keys. A role is a key, and a session is that key for a while,
 // perhaps narrowed by a policy. Nothing is stored for a session, so it works at every master.
 package sts
 
@@ -124,7 +124,7 @@ func (s Service) begin(ctx context.Context, caller metadata.Caller, holder s3req
 	return credentials, nil
 }
 
-// confirm returns the caller's key, unless the names would refuse any other request of that caller.
+// confirm returns the caller's key, or the error with which every request of that caller would be refused.
 func (s Service) confirm(ctx context.Context, caller metadata.Caller) (*metadata.Key, error) {
 	answer, err := s.Metadata.Ask(ctx, metadata.Query{Caller: caller, Secret: &caller.AccessKey})
 	return answer.Key, err

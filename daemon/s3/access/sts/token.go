@@ -86,7 +86,7 @@ func (t *Token) Secret(key *metadata.Key, accessKey string) (string, error) {
 	case !hmac.Equal(mac, t.mac):
 		return "", s3error.New(s3error.InvalidToken, "The session has ended because its key was replaced, or its token was altered.")
 	case accessKey != ownAccessKey:
-		return "", s3error.New(s3error.InvalidToken, "The session token belongs to another access key. To sign with a key alone, unset AWS_SESSION_TOKEN.")
+		return "", s3error.New(s3error.InvalidToken, "The session token belongs to another access key. To sign with an access key alone, unset AWS_SESSION_TOKEN.")
 	}
 	return secret, nil
 }

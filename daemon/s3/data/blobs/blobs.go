@@ -30,12 +30,12 @@ type Store interface {
 var ErrTooLong = errors.New("the body is longer than its stated size")
 
 // Origin is recorded in each blob, with the blob's offset, so that objects can be salvaged
-// without their names.
+// without the metadata.
 type Origin struct {
 	Bucket, Key string
 	Upload      string // "" outside multipart uploads
 	Part        int
 
-	// SealWith is the store's active key, which the names demand of new blobs; zero leaves them plain.
+	// SealWith is the store's active key, which the metadata demands of new blobs; zero leaves them plain.
 	SealWith seal.KeyID
 }

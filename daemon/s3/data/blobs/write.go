@@ -52,7 +52,7 @@ func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size in
 		return nil, body.errTooManyBlobs()
 	}
 	blobs, err := u.storeAll(volume.WithReservedAccess(ctx), body)
-	if now, _ := c.request(); err == nil && now.Spec != req.Spec { // the new store would name blobs outside its collection
+	if now, _ := c.request(); err == nil && now.Spec != req.Spec { // the new store would refer to blobs outside its collection
 		err = fmt.Errorf("%w: the store of S3 was given up during the upload", volume.ErrUnavailable)
 	}
 	if err != nil {

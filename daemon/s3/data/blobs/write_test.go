@@ -229,7 +229,7 @@ func TestOnlyNewUploadsAreRefusedForLackOfMemory(t *testing.T) {
 	})
 }
 
-// An operator may delete the collection of a store that was given up. So the next store must name no
+// An operator may delete the collection of a store that was given up. So the next store must refer to no
 // blob in it.
 func TestAWriteFailsIfItsStoreIsGivenUpMeanwhile(t *testing.T) {
 	t.Parallel()

@@ -1,5 +1,5 @@
 // Package keyring puts a master's keys of encryption to work. It follows their file while that changes, and
-// seals the secrets of access keys and targets on their way to the names.
+// seals the secrets of access keys and targets on their way to the metadata.
 package keyring
 
 import (

@@ -67,7 +67,7 @@ func TestAFileThatGoesWrongLeavesTheKeysFromBefore(t *testing.T) {
 	}
 }
 
-// lab is a store of names, and a master whose keys a test can change.
+// lab is a store of metadata, and a master whose keys a test can change.
 type lab struct {
 	*testing.T
 	rows   *metatest.Store

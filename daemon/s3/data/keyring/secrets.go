@@ -12,7 +12,7 @@ import (
 
 var admin = metadata.Caller{Admin: true}
 
-// SealSecrets returns a store whose callers deal in plain secrets, while the names get only sealed ones
+// SealSecrets returns a store whose callers deal in plain secrets, while the metadata gets only sealed ones
 // once encryption is on (rule N17).
 func SealSecrets(store metadata.Store, keys func() *seal.Keys) metadata.Store {
 	return secrets{store, keys}
@@ -75,7 +75,7 @@ func (s secrets) Do(ctx context.Context, c metadata.Command) (metadata.Result, e
 	return s.store.Do(ctx, c)
 }
 
-// sealPut seals the secret of a PutKey, or leaves it out if the key has it already. The names cannot compare
+// sealPut seals the secret of a PutKey, or leaves it out if the key has it already. Apply cannot compare
 // sealed secrets, and would end the key's sessions as for a new one.
 func (s secrets) sealPut(ctx context.Context, put *metadata.PutKey) error {
 	key, secret := &put.Key, put.Key.Secret
@@ -102,7 +102,7 @@ func (s secrets) seal(ctx context.Context, key *metadata.Key) error {
 	if err != nil || active.IsZero() {
 		return err
 	}
-	if err := metadata.CheckAccessKey(*key); err != nil { // the names will not see the secret
+	if err := metadata.CheckAccessKey(*key); err != nil { // Apply will not see the secret
 		return err
 	}
 	sealer, err := s.keys().Get(active)

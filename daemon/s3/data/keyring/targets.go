@@ -30,7 +30,7 @@ func (s secrets) sealTarget(ctx context.Context, t *metadata.Target) error {
 	if err != nil || active.IsZero() {
 		return err
 	}
-	if err := metadata.CheckTarget(*t); err != nil { // the names will not see the secret
+	if err := metadata.CheckTarget(*t); err != nil { // Apply will not see the secret
 		return err
 	}
 	sealer, err := s.keys().Get(active)

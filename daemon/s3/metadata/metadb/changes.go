@@ -17,7 +17,7 @@ const maxLostKeys = 20
 type Changes struct {
 	Uploads, Deletions, Others int
 	FirstUpload                string     // its bucket and key
-	Keys                       []string   // access keys that were removed or changed
+	Keys                       []string   // the names of the keys that were removed or changed
 	Ceiling                    volume.Key // above the keys of all their blobs
 	Last                       time.Time  // of the last entry
 }

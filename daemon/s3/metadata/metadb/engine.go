@@ -39,7 +39,7 @@ type engine struct {
 }
 
 // errClosed is the error of readers that have outlived their engine.
-var errClosed = fmt.Errorf("%w: the names of this master were closed or replaced", volume.ErrUnavailable)
+var errClosed = fmt.Errorf("%w: the metadata of this master was closed or replaced", volume.ErrUnavailable)
 
 // UsualCaches is the memory for a member's caches. It is allocated as it is needed.
 const UsualCaches = 112 << 20
@@ -119,7 +119,7 @@ func (e *engine) shutDown() (err error) {
 	e.fs.closing.Store(true) // reads of tables fail from now on, which ends a long compaction
 	defer func() {
 		if v := recover(); v != nil {
-			err = fmt.Errorf("close the names: panic: %v", v)
+			err = fmt.Errorf("close the metadata: panic: %v", v)
 		}
 	}()
 	for r := range e.readers {

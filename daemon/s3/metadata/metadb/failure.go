@@ -85,7 +85,7 @@ func (f *failure) err() error {
 	if !f.stopped() {
 		return nil
 	}
-	return fmt.Errorf("%w: the names of this master have stopped: %w", volume.ErrUnavailable, context.Cause(f.ctx))
+	return fmt.Errorf("%w: the metadata of this master has stopped: %w", volume.ErrUnavailable, context.Cause(f.ctx))
 }
 
 // run calls step unless the DB has stopped. An error or a panic of step stops it. If the DB has

@@ -1,4 +1,4 @@
-// Package metadb keeps the rows of package names in Pebble, as the state machine of a
+// Package metadb keeps the rows of package metadata in Pebble, as the state machine of a
 // consensus.Group.
 //
 // Pebble has no log of its own here, since raft has one. So a crash takes the rows back to their
@@ -92,7 +92,7 @@ func open(disk vfs.FS, dir string, caches int, log *slog.Logger) (*DB, error) {
 	}
 	db.caches = caches
 	if err := db.failure.run(db.load); err != nil {
-		return nil, errors.Join(fmt.Errorf("open the names in %s: %w", dir, db.Err()), db.close())
+		return nil, errors.Join(fmt.Errorf("open the metadata in %s: %w", dir, db.Err()), db.close())
 	}
 	return db, nil
 }
@@ -107,7 +107,7 @@ func lockDir(disk vfs.FS, dir string, log *slog.Logger) (*DB, error) {
 		db.lock, err = disk.Lock(db.path(lockFile))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the names in %s: %w", dir, err)
+		return nil, fmt.Errorf("open the metadata in %s: %w", dir, err)
 	}
 	return db, nil
 }
@@ -175,7 +175,7 @@ func (db *DB) install() error {
 	if db.Index() < c.Rows {
 		return damagef("checkpoint %d ends at entry %d instead of %d", c.Index, db.Index(), c.Rows)
 	}
-	db.log.Info("the names were replaced by a checkpoint", "index", c.Index, "bytes", c.streamSize())
+	db.log.Info("the metadata was replaced by a checkpoint", "index", c.Index, "bytes", c.streamSize())
 	return db.removeLeftovers()
 }
 
@@ -241,7 +241,7 @@ func (db *DB) close() error {
 		select {
 		case db.closeErr = <-closed:
 		case <-time.After(closeTimeout):
-			db.closeErr = fmt.Errorf("close the names: the disk of %s hangs", db.dir)
+			db.closeErr = fmt.Errorf("close the metadata: the disk of %s hangs", db.dir)
 		}
 	})
 	return db.closeErr

@@ -35,7 +35,7 @@ func (e *engine) noteDeleted(bytes int64) {
 
 // findGarbage returns a span that is worth a compaction, and for whose new tables the disk has room. It also has
 // recent tombstones flushed, so that a later call finds them.
-func (e *engine) findGarbage() (worst span, found bool) {
+func (e *engine) findGarbage() (garbage span, found bool) {
 	_ = e.use(func() error {
 		if e.deleted.Load() >= minReclaim {
 			e.deleted.Store(0)
@@ -55,13 +55,13 @@ func (e *engine) findGarbage() (worst span, found bool) {
 			}
 			s := spanOf(t)
 			if touched := sizeWithin(tables, s); isWorthwhile(freed, touched) && e.hasRoomFor(touched-min(freed, touched)) {
-				worst, found = s, true
+				garbage, found = s, true
 				break
 			}
 		}
 		return nil
 	})
-	return worst, found
+	return garbage, found
 }
 
 func spanOf(t pebble.SSTableInfo) span {
@@ -78,14 +78,14 @@ func sizeWithin(tables []pebble.SSTableInfo, s span) (size uint64) {
 	return size
 }
 
-// hasRoomFor leaves a margin, since size is an estimate.
+// hasRoomFor reports whether the disk has room for new tables of that size. It asks for twice as much, since size is an estimate.
 func (e *engine) hasRoomFor(size uint64) bool {
 	disk, err := e.fs.GetDiskUsage(e.dir)
 	return err != nil || 2*size < disk.AvailBytes
 }
 
-// restIfTight gives the member time to renew its checkpoint, which keeps what the last compaction has read. Several
-// compactions in a row would otherwise use up the reserve of the disk.
+// restIfTight pauses after a compaction if the disk is nearly full. The tables that the compaction has replaced stay on
+// disk until the member renews its checkpoint, so several compactions in a row would use up the remaining room.
 func (e *engine) restIfTight() {
 	if disk, err := e.fs.GetDiskUsage(e.dir); err == nil && disk.AvailBytes < min(tightRoom, disk.TotalBytes/6) {
 		pace.Sleep(e.ctx, tightRest)

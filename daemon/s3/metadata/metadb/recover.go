@@ -29,7 +29,7 @@ type State struct {
 func inspect(dir string) (State, error) {
 	log, err := consensus.InspectLog(dir)
 	if err != nil {
-		return State{}, fmt.Errorf("read the names in %s: %w", dir, err)
+		return State{}, fmt.Errorf("read the metadata in %s: %w", dir, err)
 	}
 	s := State{RaftID: log.RaftID, LastIndex: log.LastIndex, HasRows: log.HasCommands}
 	dir = consensus.CurrentDir(dir)
@@ -83,7 +83,7 @@ func Recover(dir, addr string) (raftID string, err error) {
 		return "", err
 	}
 	if !remains.Usable {
-		return "", fmt.Errorf("%s has no names that can be read", dir)
+		return "", fmt.Errorf("%s has no metadata that can be read", dir)
 	}
 	return consensus.RecoverDisk(dir, addr, func(dir string) (consensus.DiskMachine, error) {
 		if err := remains.setDamagedAside(dir); err != nil {
@@ -99,7 +99,7 @@ func RecoveredFrom(dir string) (consensus.Position, error) {
 	fs := &guardedFS{FS: vfs.Default, failure: newFailure(vfs.Default, "")}
 	c, _, err := (&checkpoints{fs: fs, dir: fs.PathJoin(dir, checkpointsDir)}).readNewest()
 	if c == nil {
-		return consensus.Position{}, fmt.Errorf("read the recovered names in %s: %w", dir, cmp.Or(err, fs.failure.err(), consensus.ErrDamaged))
+		return consensus.Position{}, fmt.Errorf("read the recovered metadata in %s: %w", dir, cmp.Or(err, fs.failure.err(), consensus.ErrDamaged))
 	}
 	return consensus.Checkpoint{Index: c.Index, Meta: c.Meta}.RecoveredFrom()
 }

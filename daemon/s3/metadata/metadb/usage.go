@@ -25,7 +25,7 @@ func (db *DB) Size() int64 { return db.measure().size }
 // DiskSize returns the size of the disk with the rows; 0 if that is not known.
 func (db *DB) DiskSize() uint64 { return db.measure().disk }
 
-// NearlyFull reports whether the disk should take no more names. Enough is left then for the log,
+// NearlyFull reports whether the disk should take no more metadata. Enough is left then for the log,
 // and for the compactions that deleting needs.
 func (db *DB) NearlyFull() bool { return db.measure().nearlyFull }
 

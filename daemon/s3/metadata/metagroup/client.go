@@ -118,7 +118,7 @@ func (c *Client) Snapshot(ctx context.Context) (Snapshot, error) {
 	}
 	m := c.router.current().Member
 	if m == nil || m.opt.Founding != known.founding {
-		return nil, fmt.Errorf("%w: this master has no copy of S3's names now; ask another master", volume.ErrUnavailable)
+		return nil, fmt.Errorf("%w: this master has no copy of S3's metadata now; ask another master", volume.ErrUnavailable)
 	}
 	return m.snapshotAt(ctx, known.index)
 }

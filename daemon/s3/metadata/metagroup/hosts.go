@@ -128,7 +128,7 @@ func (h *hosts) spaceError() error {
 	if len(full) == 0 || usable > len(h.voters)/2 {
 		return nil
 	}
-	return fmt.Errorf("%w: the disk that holds S3's names is nearly full on the master at %s; free space there, or delete objects", volume.ErrNoSpace, strings.Join(full, " and at "))
+	return fmt.Errorf("%w: the disk that holds S3's metadata is nearly full on the master at %s; free space there, or delete objects", volume.ErrNoSpace, strings.Join(full, " and at "))
 }
 
 // smallestDisk returns the least size among the voters' last reports; 0 if none has one.

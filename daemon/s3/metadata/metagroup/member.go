@@ -1,4 +1,4 @@
-// Package metagroup runs the names on the masters' second raft group. A Member is one master's
+// Package metagroup runs the metadata on the masters' second raft group. A Member is one master's
 // seat. While it leads, it packs the waiting commands into entries, confirms reads, and sets the
 // store's time. A Client is the metadata.Store of a master: it finds the leader, and repeats a
 // request until that has responded.
@@ -56,7 +56,7 @@ type Snapshot interface {
 	Close() error
 }
 
-// Member is this master's seat in the group of the names. It is safe for concurrent use.
+// Member is this master's seat in the group of the metadata. It is safe for concurrent use.
 type Member struct {
 	opt    Options
 	db     *metadb.DB
@@ -123,7 +123,7 @@ func (m *Member) DB() *metadb.DB { return m.db }
 // FeedChanged is metadata.Bell.Changed for the entries that this member commits as the leader.
 func (m *Member) FeedChanged(target string) <-chan struct{} { return m.bell.Changed(target) }
 
-// NearlyFull reports whether this member's disk should take no more names.
+// NearlyFull reports whether this member's disk should take no more metadata.
 func (m *Member) NearlyFull() bool { return m.opt.NearlyFull() }
 
 // SmallestDisk returns the size of the smallest disk that a voter has reported. It is 0 unless this member leads.
@@ -313,12 +313,12 @@ func (m *Member) serveBatch(ctx context.Context, b Batch) ([]Response, error) {
 func (m *Member) snapshotAt(ctx context.Context, index uint64) (Snapshot, error) {
 	for pause := minPause; m.db.Index() < index; pause = pace.NextPause(pause, minPause, maxPause) {
 		if !pace.Sleep(ctx, pause) || m.ctx.Err() != nil {
-			return nil, fmt.Errorf("%w: this master's copy of S3's names is behind: it has entry %d of %d; try again, or ask another master", volume.ErrUnavailable, m.db.Index(), index)
+			return nil, fmt.Errorf("%w: this master's copy of S3's metadata is behind: it has entry %d of %d; try again, or ask another master", volume.ErrUnavailable, m.db.Index(), index)
 		}
 	}
 	s, err := m.db.Snapshot()
 	if err != nil {
-		return nil, fmt.Errorf("%w: read S3's names: %w", volume.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: read S3's metadata: %w", volume.ErrUnavailable, err)
 	}
 	return s, nil
 }

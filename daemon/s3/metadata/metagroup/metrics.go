@@ -2,7 +2,7 @@ package metagroup
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics are the measurements of the names on one master. They outlive its members.
+// Metrics are the measurements of the metadata on one master. They outlive its members.
 type Metrics struct {
 	requests     *prometheus.CounterVec
 	latency      *prometheus.HistogramVec
@@ -22,18 +22,18 @@ func NewMetrics() *Metrics {
 	}
 	return &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "weedd_names_requests_total", Help: "Commands and queries that this master has sent to S3's names, by their result.",
+			Name: "weedd_names_requests_total", Help: "Commands and queries that this master has sent to S3's metadata, by their result.",
 		}, []string{"kind", "result"}),
-		latency: prometheus.NewHistogramVec(seconds("request", "Time that a command or a query to S3's names took on this master, with all its attempts."), []string{"kind"}),
+		latency: prometheus.NewHistogramVec(seconds("request", "Time that a command or a query to S3's metadata took on this master, with all its attempts."), []string{"kind"}),
 		retries: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "weedd_names_retries_total", Help: "Attempts to reach the leader of S3's names that failed and were repeated.",
+			Name: "weedd_names_retries_total", Help: "Attempts to reach the leader of S3's metadata that failed and were repeated.",
 		}),
 		entrySize: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "weedd_names_entry_commands", Help: "Commands in each entry that this master has committed as the leader of S3's names.",
+			Name: "weedd_names_entry_commands", Help: "Commands in each entry that this master has committed as the leader of S3's metadata.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
 		}),
-		commit:       prometheus.NewHistogram(seconds("commit", "Time from proposing an entry of S3's names until a majority has it on disk and the leader has applied it.")),
-		confirmation: prometheus.NewHistogram(seconds("confirmation", "Time that a query waited until a majority had confirmed the leader of S3's names.")),
+		commit:       prometheus.NewHistogram(seconds("commit", "Time from proposing an entry of S3's metadata until a majority has it on disk and the leader has applied it.")),
+		confirmation: prometheus.NewHistogram(seconds("confirmation", "Time that a query waited until a majority had confirmed the leader of S3's metadata.")),
 	}
 }
 

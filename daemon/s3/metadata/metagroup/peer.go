@@ -12,7 +12,7 @@ import (
 	"weedd/volume/base/peercall"
 )
 
-// This file carries the calls of the names between masters. On the server side, Register
+// This file carries the calls of the metadata between masters. On the server side, Register
 // adds a Service to a gRPC server. On the other side, a PeerClient calls one master. Finding the
 // leader and retrying are the caller's job.
 //

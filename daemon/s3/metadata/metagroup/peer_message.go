@@ -12,7 +12,7 @@ import (
 // maxBody keeps a message below the limit of the internal port.
 const maxBody = 15 << 20
 
-// message is a header in one line of JSON, and a body in the exact encoding of package names.
+// message is a header in one line of JSON, and a body in the exact encoding of package metadata.
 type message[H any] struct {
 	header H
 	body   []byte
@@ -50,7 +50,7 @@ func (m *message[H]) Frame() (header, payload []byte) {
 func (m *message[H]) Unframe(b []byte) error {
 	header, body, _ := bytes.Cut(b, []byte{'\n'})
 	if err := json.Unmarshal(header, &m.header); err != nil {
-		return fmt.Errorf("%w: header of a call of the names: %w", volume.ErrBadRequest, err)
+		return fmt.Errorf("%w: header of a call of the metadata: %w", volume.ErrBadRequest, err)
 	}
 	m.body = body
 	return nil
@@ -81,7 +81,7 @@ func decodeRequest(m *message[requestHeader]) (r Request, err error) {
 		err = fmt.Errorf("unknown kind %q", m.header.Kind)
 	}
 	if err != nil {
-		return Request{}, fmt.Errorf("%w: this master cannot read a request to the names (%v); if it is older than the sender, upgrade it", volume.ErrBadRequest, err)
+		return Request{}, fmt.Errorf("%w: this master cannot read a request to the metadata (%v); if it is older than the sender, upgrade it", volume.ErrBadRequest, err)
 	}
 	return r, nil
 }
@@ -109,7 +109,7 @@ func decodeResponse(m *message[responseHeader]) (r Response, err error) {
 		err = fmt.Errorf("unknown kind %q", m.header.Kind)
 	}
 	if err != nil {
-		return Response{}, fmt.Errorf("this master cannot read a response of the names (%v); if it is older than their leader, upgrade it", err)
+		return Response{}, fmt.Errorf("this master cannot read a response of the metadata (%v); if it is older than the leader, upgrade it", err)
 	}
 	return r, nil
 }

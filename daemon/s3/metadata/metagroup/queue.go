@@ -20,13 +20,13 @@ const (
 	largeEntryBytes  = 16 << 10 // about 75 new objects
 )
 
-var errQueueFull = fmt.Errorf("%w: more changes of S3's names wait than the masters' disks can store in time", volume.ErrBusy)
+var errQueueFull = fmt.Errorf("%w: more changes of S3's metadata wait than the masters' disks can store in time", volume.ErrBusy)
 
 // proposal is a command that waits for its entry.
 type proposal struct {
 	ctx        context.Context // of its sender
 	command    []byte
-	changedKey string        // the name of the access key that the command is about, if any
+	changedKey string        // the name of the key that the command is about, if any
 	allowsUses bool          // it changes a key in a way that needs metadata.LastUseVersion
 	time       time.Time     // at which it arrived, as term.now tells it
 	done       chan struct{} // closed once resp or err is set

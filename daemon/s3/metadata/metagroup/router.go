@@ -269,12 +269,12 @@ func (r *router) attemptAtPeer(ctx context.Context, rt route, req Request, tried
 
 // choosePeer returns the master that has failed this request least often. Among equals the leader
 // comes first, then the last relay, and last the leader that raft has lost. Masters that gossip
-// shows as away are tried only if there is no other.
+// shows as down are tried only if there is no other.
 func (r *router) choosePeer(l *leader, tried *attempts) (_ Peer, ok bool) {
 	if l.isKnown() && tried.peers[l.peer].failures == 0 {
 		return l.peer, true
 	}
-	var first, alive, last, away []Peer
+	var first, alive, last, down []Peer
 	if l.isKnown() {
 		first = append(first, l.peer)
 	}
@@ -283,7 +283,7 @@ func (r *router) choosePeer(l *leader, tried *attempts) (_ Peer, ok bool) {
 		switch p := (Peer{Internal: n.Internal, Node: n.ID}); {
 		case n.ID == r.opt.Self || n.Internal == "" || n.Internal == l.peer.Internal: // it cannot be a relay
 		case !n.Alive:
-			away = append(away, p)
+			down = append(down, p)
 		case p.Internal == l.lost.Internal:
 			last = append(last, p)
 		case relay != nil && p == *relay:
@@ -294,7 +294,7 @@ func (r *router) choosePeer(l *leader, tried *attempts) (_ Peer, ok bool) {
 	}
 	peers := slices.Concat(first, alive, last)
 	if len(peers) == 0 {
-		peers = away
+		peers = down
 	}
 	if len(peers) == 0 {
 		return Peer{}, false
@@ -351,9 +351,9 @@ func (a *attempts) failure(ctx context.Context, req *Request) error {
 	if a.reason != nil {
 		reason = strings.TrimPrefix(a.reason.Error(), volume.ErrUnavailable.Error()+": ")
 	}
-	err := fmt.Errorf("%w: S3's names cannot be reached: %s", volume.ErrUnavailable, reason)
+	err := fmt.Errorf("%w: S3's metadata cannot be reached: %s", volume.ErrUnavailable, reason)
 	if req.Repeated {
-		err = fmt.Errorf("%w: S3's names have not confirmed the change: %s", volume.ErrOutcomeUnknown, reason)
+		err = fmt.Errorf("%w: S3's metadata has not confirmed the change: %s", volume.ErrOutcomeUnknown, reason)
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		err = fmt.Errorf("%w: %w", err, ctx.Err())

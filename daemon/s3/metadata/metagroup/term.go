@@ -81,7 +81,7 @@ func storeError(err error) error {
 	if volume.IsAny(err, volume.ErrOutcomeUnknown, volume.ErrUnavailable) {
 		return err
 	}
-	return fmt.Errorf("%w: S3's names: %w", volume.ErrUnavailable, err)
+	return fmt.Errorf("%w: S3's metadata: %w", volume.ErrUnavailable, err)
 }
 
 // serve carries out a command or answers a query, if its key is within its request limit. A refusal is
@@ -200,7 +200,7 @@ func (t *term) writeEntries(next func(context.Context) []*proposal) {
 		outcomes, err := t.commit(t.ctx, now, commands)
 		index := t.db.Index()
 		for i, p := range batch {
-			if p.changedKey != "" { // the access key's request limit must be read anew
+			if p.changedKey != "" { // the key's request limit must be read anew
 				t.limiter.Forget(p.changedKey)
 			}
 			if p.allowsUses && err == nil {

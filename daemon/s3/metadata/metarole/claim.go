@@ -12,7 +12,7 @@ import (
 	"weedd/volume"
 )
 
-// claimer has the catalog accept what weedd recover has left in the directory of the names. It runs
+// claimer has the catalog accept what weedd recover has left in the directory of the metadata. It runs
 // at the start, before any member is opened.
 type claimer struct {
 	self    cluster.NodeID
@@ -30,14 +30,14 @@ func (c claimer) run(ctx context.Context) {
 			return
 		}
 		if transient := errors.Is(err, volume.ErrNotLeader) || ctx.Err() != nil; !transient && !logged {
-			c.log.Warn("the recovery of the names of S3 could not be completed yet", "err", err)
+			c.log.Warn("the recovery of the metadata of S3 could not be completed yet", "err", err)
 			logged = true
 		}
 		await(ctx, checkInterval, nil, nil)
 	}
 }
 
-// claimAll acts on each directory that weedd recover has left: a request for empty names, or recovered names.
+// claimAll acts on each directory that weedd recover has left: a request for empty metadata, or recovered metadata.
 func (c claimer) claimAll(ctx context.Context) error {
 	found, err := c.dirs.list()
 	if err != nil {
@@ -57,15 +57,15 @@ func (c claimer) claimAll(ctx context.Context) error {
 	return nil
 }
 
-// current waits until the catalog here has caught up with its leader, and returns what it says about the names.
+// current waits until the catalog here has caught up with its leader, and returns what it says about the metadata.
 func (c claimer) current(ctx context.Context) (catalog.Metadata, error) {
 	err := c.catalog.CatchUp(ctx)
 	cat, _ := c.catalog.Catalog()
 	return cat.Metadata(), err
 }
 
-// claimRecovered makes a recovered directory the present founding. It sets the directory aside if the
-// names work without it, if a running master has newer ones, or if another master was recovered first.
+// claimRecovered has the catalog name a recovered directory as the present founding. It sets the directory aside if the
+// metadata works without it, if a running master has newer metadata, or if another master was recovered first.
 func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 	have, err := c.current(ctx)
 	if err != nil {
@@ -80,7 +80,7 @@ func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 	}
 	if have.Store != d.store || have.Founding != d.founding || have.Founder != c.self {
 		if why := c.whyNotRecover(ctx, have, d); why != "" {
-			c.log.Error("the recovered names of S3 are not used; this master joins the others instead", "reason", why)
+			c.log.Error("the recovered metadata of S3 is not used; this master joins the others instead", "reason", why)
 			_, err := c.dirs.setAside(d)
 			return err
 		}
@@ -91,27 +91,27 @@ func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 			return err
 		}
 	}
-	c.log.Info("the names of S3 continue from this master's", "store", d.store, "founding", d.founding)
+	c.log.Info("the metadata of S3 continues from this master's", "store", d.store, "founding", d.founding)
 	return c.dirs.rename(d, dir{store: d.store, founding: d.founding}.String())
 }
 
-// whyNotRecover returns why the recovered names in d must not replace those that the catalog knows, or "" if they may.
+// whyNotRecover returns why the recovered metadata in d must not replace the one that the catalog knows, or "" if it may.
 func (c claimer) whyNotRecover(ctx context.Context, have catalog.Metadata, d dir) string {
 	switch {
 	case have.Opened && have.Store != d.store:
 		return "the cluster has another store, " + have.Store
 	case have.Founding >= d.founding:
-		return "the names were founded or recovered again meanwhile"
+		return "the metadata was founded or recovered again meanwhile"
 	case !have.Opened:
 		return ""
 	}
 	reports := c.othersReports(ctx, have)
 	if haveMajority(have, reports) {
-		return "the other masters have a majority of the names"
+		return "the other masters have a majority for the metadata"
 	}
-	own, _ := metadb.RecoveredFrom(c.dirs.memberDir(d)) // names that cannot be read are older than any
+	own, _ := metadb.RecoveredFrom(c.dirs.memberDir(d)) // metadata that cannot be read is older than any
 	if best := mostAdvanced(have, reports); best.Logged.After(own) {
-		return "master " + best.node.MasterHTTP + " has newer names; stop it, and run weedd recover --names --yes there"
+		return "master " + best.node.MasterHTTP + " has newer metadata; stop it, and run weedd recover --names --yes there"
 	}
 	return ""
 }
@@ -130,7 +130,7 @@ func haveMajority(have catalog.Metadata, reports []report) bool {
 	return running > len(voters)/2
 }
 
-// abandonStore carries out the operator's request to give up the store, unless a master still has its names. It removes
+// abandonStore carries out the operator's request to give up the store, unless a master still has its metadata. It removes
 // the request before it changes the catalog: a request that outlived its success would later give up the next store.
 func (c claimer) abandonStore(ctx context.Context, request dir) error {
 	have, err := c.current(ctx)
@@ -145,7 +145,7 @@ func (c claimer) abandonStore(ctx context.Context, request dir) error {
 		return err
 	}
 	if best := mostAdvanced(have, reports); best.answered && have.Opened {
-		c.log.Error("the names of S3 are not emptied, because a master has them; if they have no leader, run weedd recover --names there", "peer", best.node.MasterHTTP)
+		c.log.Error("the metadata of S3 is not emptied, because a master has it; if it has no leader, run weedd recover --names there", "peer", best.node.MasterHTTP)
 		return nil
 	}
 	if have.Store == "" && strandedMetadata(have, reports) == "" {
@@ -153,25 +153,25 @@ func (c claimer) abandonStore(ctx context.Context, request dir) error {
 	}
 	change := catalog.MetadataChange{Step: catalog.AbandonMetadata, Store: have.Store, Founding: max(have.Founding+1, request.founding)}
 	if err := c.peers.change(ctx, change); err != nil {
-		c.log.Error("the names of S3 may not have been emptied; if weedd status still says that they are lost, run weedd recover again", "err", err)
+		c.log.Error("the metadata of S3 may not have been emptied; if weedd status still says that it is lost, run weedd recover again", "err", err)
 		return nil
 	}
-	c.log.Info("the names of S3 were given up; a new store will be founded", "store", have.Store)
+	c.log.Info("the metadata of S3 was given up; a new store will be founded", "store", have.Store)
 	_, err = c.current(ctx)
 	return err
 }
 
-// startPatience is how many times the other masters are asked for their names.
-const startPatience = 10
+// maxReportRounds is how many times othersReports asks the other masters.
+const maxReportRounds = 10
 
-// othersReports asks the other masters for their reports. It asks up to startPatience times, until each
+// othersReports asks the other masters for their reports. It asks up to maxReportRounds times, until each
 // has answered and runs its member, because all may be starting at once, and gossip may not show them yet.
 func (c claimer) othersReports(ctx context.Context, have catalog.Metadata) []report {
 	missing := func(r report) bool { return !r.answered || have.Opened && !r.runs(have) }
 	for asked := 1; ; asked++ {
 		others := slices.DeleteFunc(c.catalog.Masters(), func(n cluster.Node) bool { return n.ID == c.self })
 		reports := c.peers.reports(ctx, others)
-		if asked == startPatience || ctx.Err() != nil || !slices.ContainsFunc(reports, missing) {
+		if asked == maxReportRounds || ctx.Err() != nil || !slices.ContainsFunc(reports, missing) {
 			return reports
 		}
 		await(ctx, checkInterval, nil, nil)

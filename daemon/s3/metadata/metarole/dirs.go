@@ -18,7 +18,7 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// dirs is the directory of the names. Like raft's, it is always on the host's file system. It has:
+// dirs is the directory of the metadata. Like raft's, it is always on the host's file system. It has:
 //
 //	STORE-N/              the member of founding N
 //	STORE-N.recovering/   weedd recover is rewriting it, or was interrupted
@@ -66,7 +66,7 @@ func parseDir(name string) (d dir, ok bool) {
 func (ds dirs) list() (found []dir, err error) {
 	entries, err := os.ReadDir(ds.root)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("list the directories of the names: %w", err)
+		return nil, fmt.Errorf("list the directories of the metadata: %w", err)
 	}
 	for _, e := range entries {
 		if d, ok := parseDir(e.Name()); ok {
@@ -82,14 +82,14 @@ func (ds dirs) path(d dir) string { return filepath.Join(ds.root, d.String()) }
 // memberDir returns where the member keeps its files. It puts damaged ones next to that.
 func (ds dirs) memberDir(d dir) string { return filepath.Join(ds.path(d), "member") }
 
-// create makes a directory durably. Only weedd may read it, because the names hold secrets.
+// create makes a directory durably. Only weedd may read it, because the metadata holds secrets.
 func (ds dirs) create(d dir) error {
 	err := os.MkdirAll(ds.path(d), 0o700)
 	if err == nil {
 		err = errors.Join(ds.sync(), vfs.OS{}.SyncDir(filepath.Dir(ds.root)))
 	}
 	if err != nil {
-		return fmt.Errorf("create the directory of the names: %w", err)
+		return fmt.Errorf("create the directory of the metadata: %w", err)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (ds dirs) sync() error { return vfs.OS{}.SyncDir(ds.root) }
 func (ds dirs) setAside(d dir) (string, error) {
 	name := fmt.Sprintf("%s.aside-%s", d, time.Now().UTC().Format("20060102T150405.000"))
 	if err := ds.rename(d, name); err != nil {
-		return "", fmt.Errorf("set names aside: %w", err)
+		return "", fmt.Errorf("set the metadata aside: %w", err)
 	}
 	return filepath.Join(ds.root, name), nil
 }

@@ -38,8 +38,8 @@ func (p *peers) rememberKey(ctx context.Context, id seal.KeyID) error {
 	return p.change(ctx, catalog.MetadataChange{Step: catalog.EncryptMetadata, EncryptionKey: id.String()})
 }
 
-// keepEncrypting runs before a store opens, and gives the active key to whichever of the names and the
-// catalog has lost it. So neither a recovery nor empty names turn encryption off (rule N17).
+// keepEncrypting runs before a store opens, and copies the id of the active encryption key between the metadata and
+// the catalog, if one has lost it. So neither a recovery nor empty metadata turns encryption off (rule N17).
 func (t *term) keepEncrypting(ctx context.Context, active seal.KeyID) error {
 	if !active.IsZero() {
 		return t.peers.rememberKey(ctx, active)
@@ -56,8 +56,9 @@ func (t *term) keepEncrypting(ctx context.Context, active seal.KeyID) error {
 	return err
 }
 
-// CheckKeys returns an error if a balancer should avoid this master for lack of a key. A key that seals
-// nothing new counts only while another master has it: its loss must not take all masters out of service.
+// CheckKeys returns an error if a balancer should avoid this master for lack of a key. The active key
+// always counts. An older key counts only while another master has it, so that its loss does not take all masters out
+// of service.
 func (r *Role) CheckKeys(s *metadata.Summary) error {
 	for _, id := range slices.DeleteFunc(s.NeededKeys(), r.opts.Keys.Keys().Has) {
 		if id == s.ActiveKey || r.IsHeldElsewhere(id) {

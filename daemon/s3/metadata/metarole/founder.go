@@ -34,9 +34,10 @@ type founder struct {
 	log     *slog.Logger
 
 	proposed atomic.Pointer[string] // the store that this process has proposed, and not yet bootstrapped
-	ledAt    time.Time              // when the present founding began, or last had a leader
-	watched  uint64                 // that founding
-	patience time.Duration
+
+	founding     uint64        // the catalog's, when isDue last looked
+	stalledSince time.Time     // since when it has had no leader, although all masters were ready
+	patience     time.Duration // how long that may last before another founding replaces it
 }
 
 // run founds the store whenever that is due, until ctx ends.
@@ -56,23 +57,23 @@ func (f *founder) run(ctx context.Context) {
 }
 
 // isDue reports whether a store should be founded now. All masters must be ready and must answer, and
-// none may lead the names or have names that the catalog does not know. If a founding is under way, it
+// none may lead the metadata or have metadata that the catalog does not know. If a founding is under way, it
 // must have been without a leader for longer than f.patience.
 func (f *founder) isDue(ctx context.Context, cat *catalog.Catalog, nodes []cluster.Node) bool {
 	masters, have := f.catalog.Masters(), cat.Metadata()
-	if have.Founding != f.watched {
-		f.watched, f.ledAt = have.Founding, time.Now()
+	if have.Founding != f.founding {
+		f.founding, f.stalledSince = have.Founding, time.Now()
 	}
 	if foundingWaitsFor(cat, masters, nodes) != "" {
-		f.ledAt = time.Now()
+		f.stalledSince = time.Now()
 		return false
 	}
 	reports := f.peers.reports(ctx, masters)
 	if slices.ContainsFunc(reports, func(r report) bool { return !r.answered || r.leads(have) }) || strandedMetadata(have, reports) != "" {
-		f.ledAt = time.Now()
+		f.stalledSince = time.Now()
 		return false
 	}
-	return have.Store == "" || time.Since(f.ledAt) > f.patience
+	return have.Store == "" || time.Since(f.stalledSince) > f.patience
 }
 
 // found proposes a new store, with this master as its founder.
@@ -81,14 +82,15 @@ func (f *founder) found(ctx context.Context, have catalog.Metadata) {
 	f.proposed.Store(&store)
 	err := f.peers.change(ctx, catalog.MetadataChange{Step: catalog.FoundMetadata, Store: store, Founding: have.Founding + 1, Founder: f.self})
 	if err != nil {
-		f.log.Debug("the names could not be founded yet", "err", err)
+		f.log.Debug("the metadata could not be founded yet", "err", err)
 		return
 	}
 	f.patience = pace.NextPause(f.patience, foundingPatience, maxFoundingPatience)
-	f.log.Info("the names of S3 are being founded", "store", store, "founding", have.Founding+1)
+	f.log.Info("the metadata of S3 is being founded", "store", store, "founding", have.Founding+1)
 }
 
-// mayBootstrap reports whether this process has founded store. It says so only once.
+// mayBootstrap reports whether this process has founded store. It reports true only once, so that a
+// member which is reopened after it has lost its files does not begin a second group.
 func (f *founder) mayBootstrap(store string) bool {
 	proposed := f.proposed.Load()
 	if proposed == nil || *proposed != store {
@@ -132,7 +134,7 @@ func foundingWaitsFor(cat *catalog.Catalog, masters, nodes []cluster.Node) strin
 	return ""
 }
 
-// strandedMetadata returns advice for the operator if masters have names although the catalog knows of no founding,
+// strandedMetadata returns advice for the operator if masters have metadata although the catalog knows of no founding,
 // and otherwise "". The catalog has then been lost, and a new store would hide what can still be recovered.
 func strandedMetadata(have catalog.Metadata, reports []report) string {
 	var holders []string

@@ -16,7 +16,7 @@ import (
 )
 
 // gate is a metadata.Store that keeps a command out of the log until all members can decode it. The members
-// of the names are the masters. So it first has the catalog record the command's protocol version, which
+// of the metadata are the masters. So it first has the catalog record the command's protocol version, which
 // the catalog does only if all masters have that version, and after which it admits no older master.
 type gate struct {
 	metadata.Store
@@ -43,8 +43,8 @@ func (g gate) Do(ctx context.Context, c metadata.Command) (metadata.Result, erro
 	return g.Store.Do(ctx, c)
 }
 
-// revises reports whether c gets the decisions of metadata.RevisedVersion. Using them ends the cluster's way
-// back to an older release, so until the catalog has recorded that version, only a command whose outcome
+// revises reports whether c gets the decisions of metadata.RevisedVersion. Once it uses them, the cluster cannot
+// downgrade to an earlier release. So until the catalog has recorded that version, only a command whose outcome
 // depends on them asks for it. If a master is too old, a command that can do without is decided the old way.
 func (g gate) revises(ctx context.Context, c *metadata.Command) (bool, error) {
 	switch dependence := c.Dependence(); {
@@ -75,9 +75,10 @@ func (g gate) hasPolicy(ctx context.Context, bucket metadata.BucketRef) (bool, e
 }
 
 // Ask implements metadata.Store. If the leader is too old to decode a query with a referer, it asks again
-// without. Such a leader has no policy that needs one. A session is refused while a master is known
-// to be too old, so that none begins that could read but not write. So it is if ctx keeps the way back, which
-// its first write would end. No query ends the way back.
+// without. Such a leader has no policy that needs one. No query prevents a downgrade.
+//
+// The writes of a session need metadata.RevisedVersion. So that no session begins that could read but not write, its
+// queries are refused while a master is known to be too old, or while ctx demands that a downgrade stays possible.
 func (g gate) Ask(ctx context.Context, q metadata.Query) (metadata.Answer, error) {
 	if q.Caller.Session != nil && !g.hasRecorded(metadata.RevisedVersion) {
 		if err := cmp.Or(g.peers.checkVersions(metadata.RevisedVersion), cluster.CheckWayBack(ctx, metadata.FirstVersion, metadata.RevisedVersion)); err != nil {

@@ -15,7 +15,7 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// term is one term of this master as the leader of the names. It keeps the members, opens the
+// term is one term of this master as the leader of the metadata. It keeps the members, opens the
 // store, and only then runs the leader's other work.
 type term struct {
 	founding uint64
@@ -27,7 +27,7 @@ type term struct {
 	work     func(ctx context.Context, store string) // may be nil
 	log      *slog.Logger
 
-	whole       atomic.Bool // every master votes
+	whole       atomic.Bool // every master votes, and there is no other member
 	becameWhole cluster.Signal
 }
 
@@ -49,7 +49,7 @@ func (t *term) run(ctx context.Context) {
 			continue
 		case have.Opened || t.whole.Load():
 			if err := t.open(ctx, have); err != nil {
-				t.log.Debug("the names could not be opened yet", "err", err)
+				t.log.Debug("the metadata could not be opened yet", "err", err)
 			}
 		}
 		await(ctx, pace.UntilTick(checkInterval), changed, whole)
@@ -97,7 +97,7 @@ func (t *term) open(ctx context.Context, have catalog.Metadata) error {
 	if err := t.peers.change(ctx, change); err != nil {
 		return err
 	}
-	t.log.Info("the names of S3 are open", "store", have.Store, "founding", have.Founding)
+	t.log.Info("the metadata of S3 is open", "store", have.Store, "founding", have.Founding)
 	return nil
 }
 
@@ -110,7 +110,7 @@ func (t *term) allowJournals(ctx context.Context) error {
 	return err
 }
 
-// workWhileOpen runs the leader's work until the catalog says something else of the names.
+// workWhileOpen runs the leader's work until the catalog changes what it says of the metadata.
 func (t *term) workWhileOpen(ctx context.Context, have catalog.Metadata) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -133,7 +133,7 @@ func (t *term) workWhileOpen(ctx context.Context, have catalog.Metadata) {
 // warnOfDenials logs the stored policies of keys that have a denial which no request can meet.
 func (t *term) warnOfDenials(ctx context.Context) {
 	rows, err := t.member.DB().Snapshot()
-	if err != nil { // that failure stops the member, as one of a read does
+	if err != nil { // the member stops at this error, and reports it
 		return
 	}
 	defer rows.Close()

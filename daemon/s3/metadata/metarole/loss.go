@@ -26,7 +26,7 @@ func (ds dirs) lossPath(d dir) string { return filepath.Join(ds.path(d), lossFil
 func (ds dirs) writeLoss(d dir, note metadata.NoteLoss) error {
 	text, _ := json.Marshal(note) // never fails for this type
 	if err := vfs.Replace(vfs.OS{}, ds.lossPath(d), text); err != nil {
-		return fmt.Errorf("note a loss of names: %w", err)
+		return fmt.Errorf("note a loss of metadata: %w", err)
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ type lossReporter struct {
 
 // run has the store record the lossFile in each of its directories, and then removes that file. It
 // returns when none is left, or ctx ends. The directories of earlier foundings count too, since the
-// members that stopped over a loss may have cost the names their majority.
+// members that stopped over a loss may have cost the metadata its majority.
 func (r lossReporter) run(ctx context.Context, store string) {
 	found, _ := r.dirs.list() // the runner meets the same error, and reports it
 	for _, d := range found {
@@ -67,15 +67,15 @@ func (r lossReporter) run(ctx context.Context, store string) {
 			continue
 		}
 		for err := r.record(ctx, note); err != nil; err = r.record(ctx, note) {
-			r.log.Debug("a loss of names could not be recorded yet", "err", err)
+			r.log.Debug("a loss of metadata could not be recorded yet", "err", err)
 			await(ctx, checkInterval, nil, nil)
 			if ctx.Err() != nil {
 				return
 			}
 		}
-		r.log.Info("the store was told that names may be lost", "dropped", note.Loss.Dropped, "keys", note.Loss.Keys)
+		r.log.Info("the store was told that metadata may be lost", "dropped", note.Loss.Dropped, "keys", note.Loss.Keys)
 		if err := errors.Join(os.Remove(r.dirs.lossPath(d)), vfs.OS{}.SyncDir(r.dirs.path(d))); err != nil {
-			r.log.Warn("a loss of names was recorded, and will be again at the next start", "err", err)
+			r.log.Warn("a loss of metadata was recorded, and will be again at the next start", "err", err)
 		}
 	}
 }
@@ -83,7 +83,10 @@ func (r lossReporter) run(ctx context.Context, store string) {
 // record sends a note of a loss to the store. If a master is too old for that command, it sends
 // Recovered instead, which spares the same blobs but does not describe the loss.
 func (r lossReporter) record(ctx context.Context, note metadata.NoteLoss) error {
-	if note.Ceiling != 0 { // the note of a recovery has none, since term.open records that
+	// A note from a fork has a ceiling, below which the sweep must spare all blobs. A note from weedd recover has none and
+	// only describes the loss, because term.open records the ceiling of a recovery.
+	sparesBlobs := note.Ceiling != 0
+	if sparesBlobs {
 		cat, _ := r.catalog.Catalog()
 		note.Ceiling = max(note.Ceiling, cat.Ceiling())
 	}
@@ -92,7 +95,7 @@ func (r lossReporter) record(ctx context.Context, note metadata.NoteLoss) error 
 	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); !tooOld {
 		return err
 	}
-	if note.Ceiling == 0 {
+	if !sparesBlobs {
 		return nil
 	}
 	_, err = r.store.Do(ctx, metadata.Command{Caller: admin, Recovered: &metadata.Recovered{Ceiling: note.Ceiling}})
@@ -101,11 +104,13 @@ func (r lossReporter) record(ctx context.Context, note metadata.NoteLoss) error 
 
 // compareTerms compares the member's log with that of each new leader, until ctx ends (rule N15).
 func (r *runner) compareTerms(ctx context.Context, group *consensus.Group) {
-	defer r.comparedUntil.Store(nil)
+	defer r.comparisonExpired.Store(nil)
 	for ctx.Err() == nil {
 		changed := group.LeaderChanged()
-		if _, leader, known := group.Leader(); !known || leader == group.RaftID() || r.comparedWithLeader(ctx, group) {
-			r.comparedUntil.Store(&changed)
+		_, leader, known := group.Leader()
+		nothingToCompare := !known || leader == group.RaftID()
+		if nothingToCompare || r.comparedWithLeader(ctx, group) {
+			r.comparisonExpired.Store(&changed)
 			await(ctx, noLimit, changed, nil)
 		} else {
 			await(ctx, checkInterval, changed, nil)
@@ -124,14 +129,14 @@ func (r *runner) comparedWithLeader(ctx context.Context, group *consensus.Group)
 	return false
 }
 
-// hasCompared reports whether compareTerms is done with the present leader.
+// hasCompared reports whether the member's log was compared with that of the present leader.
 func (r *runner) hasCompared() bool {
-	leaderChanged := r.comparedUntil.Load()
-	if leaderChanged == nil {
+	expired := r.comparisonExpired.Load()
+	if expired == nil {
 		return false
 	}
 	select {
-	case <-*leaderChanged:
+	case <-*expired:
 		return false
 	default:
 		return true
@@ -139,7 +144,7 @@ func (r *runner) hasCompared() bool {
 }
 
 // IsUnanimous asks all masters, and reports whether each has compared its log with the leader's, and has no loss to report.
-// Otherwise one of them may have entries that the names lack (rule N15).
+// Otherwise one of them may have entries that the metadata lacks (rule N15).
 func (r *Role) IsUnanimous(ctx context.Context) bool {
 	cat, _ := r.opts.Catalog.Catalog()
 	reports := r.peers.reports(ctx, r.opts.Catalog.Masters())

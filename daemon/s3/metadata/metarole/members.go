@@ -16,10 +16,10 @@ const maxLag = time.Second
 // membershipTimeout bounds one change of the members.
 const membershipTimeout = 5 * time.Second
 
-// plan is what makes the members of the names equal to those of the catalog. Its parts are carried
+// plan is what makes the members of the metadata equal to those of the catalog. Its parts are carried
 // out in this order.
 type plan struct {
-	remove  []consensus.Member // their master has left the catalog, or has lost its names
+	remove  []consensus.Member // their master has left the catalog, or has lost its metadata
 	join    []consensus.Member // new ones, and those with a new address
 	promote []consensus.Member
 	whole   bool // nothing is left to do, and every master votes
@@ -38,7 +38,7 @@ func planMembers(founding uint64, members []consensus.Member, masters, nodes []c
 		}
 	}
 	for _, m := range members {
-		// A master that runs is about to be in the catalog's group again, if it is not now.
+		// A member that runs stays even if the catalog lacks its master, which is then about to rejoin the catalog's group.
 		if !runs(m.RaftID) && !slices.ContainsFunc(masters, func(n cluster.Node) bool { return isMember(n, founding, m) }) {
 			p.remove = append(p.remove, m)
 		}
@@ -50,8 +50,9 @@ func planMembers(founding uint64, members []consensus.Member, masters, nodes []c
 		p.whole = p.whole && i >= 0 && members[i].Voter && members[i].Addr == want.Addr
 		switch {
 		case n.Alive && want.RaftID == "" && i < 0:
-			p.remove = nil // it is starting, and may be one of those at a new address
+			p.remove = nil // this master is starting, and may turn out to be a member in p.remove at a new address
 		case !n.Alive || want.RaftID == "":
+			continue // it can neither join nor get a vote until it runs its member
 		case i < 0 || members[i].Addr != want.Addr:
 			p.join = append(p.join, want)
 		case !members[i].Voter:
@@ -93,7 +94,7 @@ func findMember(nodes []cluster.Node, founding uint64, m consensus.Member) (foun
 	return found
 }
 
-// roster changes the members of the names while this master leads them.
+// roster changes the members of the metadata while this master is its leader.
 type roster struct {
 	founding uint64
 	group    *consensus.Group
@@ -118,31 +119,31 @@ func (r roster) update(ctx context.Context) (whole bool) {
 			continue
 		}
 		err := r.group.Remove(ctx, m.RaftID)
-		r.logChange("a master has left the names", m, err)
+		r.logChange("a master is no member of the metadata any more", m, err)
 		if err != nil {
 			return false
 		}
 	}
 	for _, m := range p.join {
 		err := r.group.Join(ctx, m)
-		r.logChange("a master has joined the names, or has a new address", m, err)
+		r.logChange("a master has become a member of the metadata, or has a new address", m, err)
 		if err == nil {
 			p.promote = append(p.promote, m)
 		}
 	}
 	for _, m := range p.promote {
 		if promoted, err := r.group.Promote(ctx, m, maxLag); promoted || err != nil {
-			r.logChange("a master has its vote among the names", m, err)
+			r.logChange("a master has become a voting member of the metadata", m, err)
 		}
 	}
 	return planMembers(r.founding, r.group.Members(), masters, nodes).whole
 }
 
 // logChange logs the outcome of a change of the members. A failure is logged only for debugging: it is
-// tried again soon, and the state of the names shows a member that stays out.
+// tried again soon, and the state of the metadata shows a member that stays out.
 func (r roster) logChange(what string, m consensus.Member, err error) {
 	if err != nil {
-		r.log.Debug("the members of the names could not be changed yet", "peer", m.Addr, "err", err)
+		r.log.Debug("the members of the metadata could not be changed yet", "peer", m.Addr, "err", err)
 		return
 	}
 	r.log.Info(what, "peer", m.Addr)

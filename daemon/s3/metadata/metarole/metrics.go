@@ -6,7 +6,7 @@ import (
 	"weedd/cluster"
 )
 
-// exporter exports the metrics of the names, and none while S3 is not in use.
+// exporter exports the metrics of the metadata, and none while S3 is not in use.
 type exporter struct{ role *Role }
 
 // Describe implements prometheus.Collector. It describes nothing, because the metrics come and go.
@@ -28,17 +28,17 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 	gauge := func(name, help string, value int64) {
 		out <- prometheus.MustNewConstMetric(prometheus.NewDesc("weedd_"+name, help, nil, nil), prometheus.GaugeValue, float64(value))
 	}
-	gauge("names_served", "1 while this master finds that the names of S3 are open and have a leader.", oneIf(v.IsServed()))
+	gauge("names_served", "1 while this master finds that the metadata of S3 is open and has a leader.", oneIf(v.IsServed()))
 	gauge("names_waiting", "1 while S3 is wanted, and its first store has yet to be founded.", oneIf(v.Phase == cluster.NamesWaiting && len(v.Leftovers) == 0))
-	gauge("names_leading", "1 while this master leads the names.", oneIf(v.Leader == self))
-	gauge("names_members", "Members that the names should have.", int64(len(v.Members)))
-	gauge("names_members_current", "Members of the names that vote and are up to date.", int64(v.CountCurrent()))
+	gauge("names_leading", "1 while this master leads the metadata.", oneIf(v.Leader == self))
+	gauge("names_members", "Members that the metadata should have.", int64(len(v.Members)))
+	gauge("names_members_current", "Members of the metadata that vote and are up to date.", int64(v.CountCurrent()))
 	gauge("s3_ports", "Masters that are up and serve S3.", int64(len(v.Addresses())))
 	for _, m := range v.Members {
 		if m.ID == self {
-			gauge("names_bytes", "Bytes that the rows of the names take on this master's disk.", m.Size)
-			gauge("names_disk_full", "1 while this master's disk is too full for more names.", oneIf(m.Full))
-			gauge("names_damaged", "1 while this master runs on names in which the scrub has found damage.", oneIf(m.Damage != ""))
+			gauge("names_bytes", "Bytes that the rows of the metadata take on this master's disk.", m.Size)
+			gauge("names_disk_full", "1 while this master's disk is too full for more metadata.", oneIf(m.Full))
+			gauge("names_damaged", "1 while this master runs on metadata in which the scrub has found damage.", oneIf(m.Damage != ""))
 			if v.Contents != nil {
 				gauge("s3_missing_encryption_keys", "Keys of encryption that the store needs, and this master's file lacks.", countMissing(v.Contents.NeededKeys, m))
 			}
@@ -75,7 +75,7 @@ func oneIf(is bool) int64 {
 	return 0
 }
 
-// Collectors returns the metrics of the names.
+// Collectors returns the metrics of the metadata.
 func (r *Role) Collectors() []prometheus.Collector { return []prometheus.Collector{exporter{r}} }
 
 // collectTargets exports the state of each target.

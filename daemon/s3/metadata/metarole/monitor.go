@@ -11,15 +11,15 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// How long the monitor pauses while the names are whole, and while they are not. It also asks at once
+// How long the monitor pauses while the metadata is whole, and while it is not. It also asks at once
 // when gossip changes.
 const (
 	wholeInterval    = 2 * time.Second
 	troubledInterval = 500 * time.Millisecond
 )
 
-// monitor keeps a recent state of the names in r.latest, so that no view, page or scrape waits for a master. It asks the
-// masters until ctx ends, more often while the names are not whole. It also notes what they wait for as the present
+// monitor keeps a recent state of the metadata in r.latest, so that no view, page or scrape waits for a master. It asks the
+// masters until ctx ends, more often while the metadata is not whole. It also notes what the metadata waits for as the present
 // obstacle. It has no timer while S3 is not in use.
 func (r *Role) monitor(ctx context.Context) {
 	for servedAt := time.Now(); ctx.Err() == nil; {
@@ -37,10 +37,10 @@ func (r *Role) monitor(ctx context.Context) {
 		v := &cluster.ViewS3{NamesState: state}
 		last := r.latest.Load()
 		if last != nil && v.Contents == nil {
-			v.Targets = last.Targets // whoever weighs a failover needs them most now
+			v.Targets = last.Targets // the last known backlogs tell an operator what a failover would lose
 		}
 		if v.IsServed() || last != nil && last.Phase != v.Phase {
-			servedAt = time.Now() // each phase gets its own time
+			servedAt = time.Now() // UnservedSeconds starts anew in each phase
 		}
 		v.UnservedSeconds = int64(time.Since(servedAt) / time.Second)
 		r.latest.Store(v)
@@ -93,8 +93,8 @@ func readContents(db *metadb.DB, buckets *surveyor, o Options) (_ *cluster.S3Con
 	return &c, targets
 }
 
-// isAllGarbageHeld reports whether a backup keeps the collector from making room. Garbage from before the backup
-// can still go, so uploads wait for that instead of failing.
+// isAllGarbageHeld reports whether a running backup keeps the collector from deleting any garbage. Otherwise the collector
+// can still make room, so an upload to a full cluster waits instead of failing.
 func isAllGarbageHeld(rows metadata.Reader, s *metadata.Summary) bool {
 	if s.Holds == 0 {
 		return false

@@ -12,7 +12,7 @@ import (
 // far behind a master that has restarted.
 const obstacleGrace = 5 * time.Second
 
-// obstacle is a reason for which the names are not served, and which only an operator can remove.
+// obstacle is a reason for which the metadata is not served, and which only an operator can remove.
 type obstacle struct {
 	why     string
 	since   time.Time
@@ -32,7 +32,7 @@ type obstacles struct {
 	present atomic.Pointer[obstacle] // nil for none
 }
 
-// note records what the names wait for now. That is an obstacle only if it needs the operator. One
+// note records what the metadata waits for now. That is an obstacle only if it needs the operator. One
 // with the same reason keeps its age, and any other change wakes those who wait in check.
 func (s *obstacles) note(why string, needsOperator bool) {
 	last := s.present.Load()

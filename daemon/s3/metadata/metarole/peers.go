@@ -15,7 +15,7 @@ import (
 	"weedd/volume/base/peercall"
 )
 
-// service is the name of the gRPC service by which the masters agree on the life of the names.
+// service is the name of the gRPC service by which the masters agree on the life of the metadata.
 const service = "weedd.NamesRole"
 
 const (
@@ -39,9 +39,9 @@ type reportRequest struct {
 	Refusals bool `json:"refusals,omitempty"` // asks for those of report.SignIns
 }
 
-// report is what a master says about its part in the names.
+// report is what a master says about its part in the metadata.
 type report struct {
-	HasDirs      bool   `json:"has_dirs,omitempty"` // it runs no founding, but has directories of some
+	HasDirs      bool   `json:"has_dirs,omitempty"` // it runs no member, but has the directory of some founding
 	Error        string `json:"error,omitempty"`
 	AuditTrouble string `json:"audit_trouble,omitempty"`
 
@@ -56,7 +56,7 @@ type report struct {
 	RaftID      string  `json:"raft_id,omitempty"`
 	Leads       bool    `json:"leads,omitempty"`
 	Follows     bool    `json:"follows,omitempty"`  // it has heard the leader within maxLag, or leads
-	Compared    bool    `json:"compared,omitempty"` // its log with that of the present leader
+	Compared    bool    `json:"compared,omitempty"` // it has compared its log with that of the present leader
 	HasMetadata bool    `json:"has_names,omitempty"`
 	Voters      []voter `json:"voters,omitempty"` // as it knows them
 	Applied     uint64  `json:"applied,omitempty"`
@@ -69,7 +69,7 @@ type report struct {
 	Targets  []cluster.S3Target  `json:"targets,omitempty"`  // if it leads
 
 	Terms []consensus.TermStart `json:"terms,omitempty"` // if it leads
-	// Remains is what weedd recover would make of its damaged names; nil if they are intact, or cannot be read.
+	// Remains is what weedd recover would make of its damaged metadata; nil if that is intact, or cannot be read.
 	Remains *consensus.Remains `json:"remains,omitempty"`
 
 	node     cluster.Node
@@ -90,11 +90,11 @@ func (r report) leads(have catalog.Metadata) bool { return r.runs(have) && r.Lea
 
 func (r report) hasMetadata(have catalog.Metadata) bool { return r.runs(have) && r.HasMetadata }
 
-// mayRecover reports whether the master has damaged names of which something may remain. An older
+// mayRecover reports whether the master has damaged metadata of which something may remain. An older
 // release does not tell.
 func (r report) mayRecover() bool { return r.Error != "" && (r.Remains == nil || r.Remains.Usable) }
 
-// kept returns how far a recovery of its damaged names would reach; 0 if that is not known.
+// kept returns how far a recovery of its damaged metadata would reach; 0 if that is not known.
 func (r report) kept() uint64 {
 	if r.Remains == nil {
 		return 0
@@ -134,7 +134,7 @@ func (p *peers) change(ctx context.Context, change catalog.MetadataChange) error
 	return err
 }
 
-// reports asks the masters for their reports, without further wishes.
+// reports asks the masters for their reports, without the optional parts.
 func (p *peers) reports(ctx context.Context, masters []cluster.Node) []report {
 	return p.ask(ctx, masters, reportRequest{})
 }

@@ -18,14 +18,14 @@ const foundingsAhead = 1000
 
 // foundingAfterLoss returns a number for a founding when no catalog has survived to make it unique. It is
 // the time in microseconds, or further ahead of known. If it merely counted on, two masters that are each
-// recovered would get the same number, and each would later take its own names for those of the cluster.
+// recovered would get the same number, and each would later take its own metadata for that of the cluster.
 func foundingAfterLoss(known uint64) uint64 {
 	return max(known+foundingsAhead, uint64(max(time.Now().UnixMicro(), 0)))
 }
 
 // Recovered describes what a Recovery has done.
 type Recovered struct {
-	Store   string   `json:"store,omitempty"` // "" if the names are emptied
+	Store   string   `json:"store,omitempty"` // "" if the metadata is emptied
 	Emptied bool     `json:"emptied,omitempty"`
 	Aside   []string `json:"aside,omitempty"` // directories that were set aside
 	// DroppedEntries are those of this master's log that could not be kept. Dropped describes them.
@@ -35,19 +35,19 @@ type Recovered struct {
 	LogDamaged bool `json:"log_damaged,omitempty"`
 }
 
-// Recovery is the plan to make the names of a stopped master the only ones. Its caller holds the
+// Recovery is the plan to make the metadata of a stopped master the only one. Its caller holds the
 // lock of the data directory. The catalog learns of it when the master starts.
 type Recovery struct {
 	dirs     dirs
 	addr     string // internal
 	found    []dir
-	source   *dir           // nil for empty names
+	source   *dir           // nil for empty metadata
 	remains  metadb.Remains // of source
 	founding uint64
 }
 
-// PlanRecovery plans to continue with the names of this stopped master, or with empty to give them up.
-// It changes nothing. If the catalog is recovered too, have is what that says about the names, and
+// PlanRecovery plans to continue with the metadata of this stopped master, or, if empty is set, to give it up.
+// It changes nothing. If the catalog is recovered too, have is what that says about the metadata, and
 // otherwise nil. It returns nil if there is nothing to do.
 func PlanRecovery(cfg config.Config, have *catalog.Metadata, empty bool) (*Recovery, error) {
 	r := &Recovery{dirs: dirsOf(cfg), addr: cfg.InternalAddr()}
@@ -78,10 +78,10 @@ func PlanRecovery(cfg config.Config, have *catalog.Metadata, empty bool) (*Recov
 	case r.source != nil:
 		return r, nil
 	case have != nil && !have.Opened:
-		return nil, nil // it is founded again
+		return nil, nil // the store was never opened, so the leader simply founds another
 	}
 	return nil, fmt.Errorf("this master has no readable metadata of S3 in %s; run weedd recover on a master that has it, "+
-		"or add --empty-names if none has: all buckets, objects and access keys are then lost", r.dirs.root)
+		"or add --empty-names if none has: all buckets, objects and keys are then lost", r.dirs.root)
 }
 
 // chooseSource picks, among the directories of a store, the usable one that keeps the most entries. That need
@@ -102,7 +102,7 @@ func (r *Recovery) chooseSource(store string) error {
 	return nil
 }
 
-// HasNames reports whether a master has ever had names of S3.
+// HasMetadata reports whether a master has ever had metadata of S3.
 func HasMetadata(cfg config.Config) bool {
 	found, _ := dirsOf(cfg).list()
 	return len(found) > 0
@@ -145,7 +145,7 @@ func (r *Recovery) recoverSource() error {
 	if err := r.dirs.rename(*r.source, work.String()); err != nil {
 		return err
 	}
-	if r.source.suffix != recoveredSuffix { // a second recovery would make them look newer than they are
+	if r.source.suffix != recoveredSuffix { // a second recovery would make the files look newer than they are
 		if err := r.rewrite(work); err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (r *Recovery) rewrite(d dir) error {
 	return err
 }
 
-// withdrawRequests removes earlier requests for empty names.
+// withdrawRequests removes earlier requests for empty metadata.
 func (r *Recovery) withdrawRequests() (err error) {
 	for _, d := range r.found {
 		if d.store == emptyStore {
@@ -177,7 +177,7 @@ func (r *Recovery) withdrawRequests() (err error) {
 	return err
 }
 
-// requestEmpty sets all names of this master aside, and leaves the directory that asks the next start
+// requestEmpty sets all metadata of this master aside, and leaves the directory that asks the next start
 // to give up the store.
 func (r *Recovery) requestEmpty() (Recovered, error) {
 	done := Recovered{Emptied: true}

@@ -1,21 +1,21 @@
-// Package metarole runs a master's member of the names of S3, as the catalog says.
+// Package metarole runs a master's member of the metadata of S3, as the catalog says.
 //
 //	role.go      follow the catalog: which founding runs, and whether it is served
 //	founder.go   the catalog's leader founds the store
 //	runner.go    open the member of one founding, and reopen it after a failure
-//	lead.go      the leader of the names opens the store; members.go keeps its members
+//	lead.go      the leader of the metadata opens the store; members.go keeps its members
 //	room.go      limit the feeds to the disks, and get the room of deleted rows back
-//	store.go     the names for the gateway and for admins
+//	gate.go      keep a command out of the log until all masters can decode it
 //	obstacle.go  refuse requests at once that only an operator can help
 //	dirs.go      the directories, one for each founding
 //	recover.go   weedd recover; claim.go completes it at the next start
-//	loss.go      find and report the names that a restored master has cost
+//	loss.go      find and report the entries that were lost because a master was rolled back
 //	monitor.go   a recent state for operators; metrics.go exports it
 //	peers.go     the calls between masters; state.go sums up their reports
 //
-// encryption.go finds which master has which key, and lets the active one outlive the names.
+// encryption.go finds which master has which key, and lets the active one outlive the metadata.
 //
-// No error of the names leaves this package other than through Store, State and the log (rule N11).
+// No error of the metadata leaves this package other than through Client, State and the log (rule N11).
 package metarole
 
 import (
@@ -65,7 +65,7 @@ type Gossip interface {
 	SetSelf(change func(*cluster.Node))
 }
 
-// Options are the parts of a node that the names need.
+// Options are the parts of a node that the metadata needs.
 type Options struct {
 	Config  config.Config
 	Self    cluster.NodeID
@@ -82,7 +82,7 @@ type Options struct {
 	Issuers *issuer.Set
 	// AuditTrouble says why this master's audit log drops lines. May be nil.
 	AuditTrouble func() string
-	// Lead is the work of the names' leader. It is called only while the store is open, and must
+	// Lead is the work of the metadata's leader. It is called only while the store is open, and must
 	// return when ctx ends. May be nil.
 	Lead func(ctx context.Context, store string)
 	// Sweep says what holds that work up. May be nil.
@@ -103,7 +103,7 @@ const checkInterval = time.Second
 // leader.
 const catchUpRetry = 100 * time.Millisecond
 
-// Role is one master's part in the names. Safe for concurrent use.
+// Role is one master's part in the metadata. Safe for concurrent use.
 type Role struct {
 	opts     Options
 	dirs     dirs
@@ -143,7 +143,7 @@ func New(o Options) *Role {
 	return r
 }
 
-// Client returns the names, wherever their leader is. While they are not open, its errors say why. Send commands only
+// Client returns the metadata, wherever its leader is. While it is not open, its errors say why. Send commands only
 // through GateVersions.
 func (r *Role) Client() metadata.Store { return r.client }
 
@@ -163,7 +163,7 @@ func (r *Role) Snapshot(ctx context.Context) (metagroup.Snapshot, error) {
 	return r.client.Snapshot(ctx)
 }
 
-// CheckServed returns an error if waiting for the names cannot help.
+// CheckServed returns an error if waiting for the metadata cannot help.
 func (r *Role) CheckServed(ctx context.Context) error {
 	if r.isOff() {
 		return fmt.Errorf("%w: S3 is off; add the section [s3] to the configuration of every master", volume.ErrBadRequest)
@@ -234,7 +234,7 @@ func (r *Role) catchUp(ctx context.Context) bool {
 }
 
 // follow runs the member of the founding that the catalog names, and tells the client whether the
-// names are served. It looks again whenever the catalog, gossip or the member changes, until ctx ends.
+// metadata is served. It looks again whenever the catalog, gossip or the member changes, until ctx ends.
 func (r *Role) follow(ctx context.Context) {
 	defer r.switchTo(ctx, metagroup.Founding{})
 	for ctx.Err() == nil {
@@ -260,7 +260,7 @@ func (r *Role) follow(ctx context.Context) {
 	}
 }
 
-// Why the names are not served.
+// Why the metadata is not served.
 var (
 	errNoSection = errors.New("S3 begins once all masters have the section [s3], and this one has none")
 	errStarting  = errors.New("this master has not heard from a leader of the masters since it started")
@@ -270,7 +270,7 @@ var (
 		"and move the directory \"raft\" out of its data directory")
 )
 
-// whyClosed says why the names are not served; nil if they are.
+// whyClosed says why the metadata is not served; nil if it is.
 func whyClosed(cat *catalog.Catalog, masters func() []cluster.Node, nodes []cluster.Node) error {
 	have := cat.Metadata()
 	switch {
@@ -333,7 +333,8 @@ func (r *Role) openMember(f metagroup.Founding, onDamage func()) (*metagroup.Mem
 				return r.opts.Dialer.Dial(ctx, internalnet.ProtoMetadata, addr, "")
 			},
 			Resolve: func(raftID string) (string, bool) { n := nodeOf(raftID, ""); return n.Internal, n.Internal != "" },
-			// Never by address: the answer is kept for as long as that member leads.
+			// The address must not count here: another master may have had it before, and package consensus keeps
+			// the answer for as long as that member leads.
 			NodeID:  func(raftID, _ string) cluster.NodeID { return nodeOf(raftID, "").ID },
 			Version: func(raftID, addr string) uint8 { return max(nodeOf(raftID, addr).Version, catalog.MetadataVersion) },
 			Stopped: func(raftID, addr string) bool {
@@ -353,7 +354,7 @@ func (r *Role) termOf(f metagroup.Founding, m *metagroup.Member) func(context.Co
 	}
 }
 
-// report returns this master's report on its part in the names, for a master that asks.
+// report returns this master's report on its part in the metadata, for a master that asks.
 func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 	if trouble := r.opts.AuditTrouble; trouble != nil {
 		defer func() { rep.AuditTrouble = trouble() }()
@@ -376,7 +377,7 @@ func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 	return report{HasDirs: len(found) > 0}
 }
 
-// HandOver transfers the leadership of the names.
+// HandOver transfers the leadership of the metadata.
 func (r *Role) HandOver(ctx context.Context) error {
 	if m := r.member(); m != nil {
 		return m.HandOver(ctx)

@@ -8,8 +8,8 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// renewCheckpoints replaces the member's checkpoint whenever that keeps the room of deleted rows, until ctx ends. It
-// looks often, since each compaction takes more room until then.
+// renewCheckpoints replaces the member's checkpoint whenever it still holds the tables of deleted rows, until ctx ends.
+// It looks often, because each further compaction takes more of the disk until then.
 func (r *runner) renewCheckpoints(ctx context.Context, m *metagroup.Member) {
 	for pace.Sleep(ctx, pace.UntilTick(checkInterval)) {
 		if !m.DB().IsCheckpointStale() {
@@ -24,8 +24,8 @@ func (r *runner) renewCheckpoints(ctx context.Context, m *metagroup.Member) {
 	}
 }
 
-// limitFeeds commits the limit of all feeds that fits the members' disks, until ctx ends. The first limit ends the way
-// back to 0.4.0. So while that is open, it waits until a backlog is large enough to need one.
+// limitFeeds commits the limit of all feeds that fits the members' disks, until ctx ends. The first limit prevents a
+// downgrade to 0.4.0. So while that is still possible, it waits until a backlog is large enough to need one.
 func (t *term) limitFeeds(ctx context.Context) {
 	admin := metadata.Caller{Admin: true}
 	for seen := uint64(0); pace.Sleep(ctx, pace.UntilTick(checkInterval)); {
@@ -50,11 +50,11 @@ func (t *term) limitFeeds(ctx context.Context) {
 // feedShare is the part of a disk that the feeds get: an eighth. Their rows may be there twice during a compaction.
 const feedShare = 8
 
-func (t *term) isLimitDue(limit int64, isFree bool) (bool, error) {
+func (t *term) isLimitDue(limit int64, usesVersion bool) (bool, error) {
 	rows, err := t.member.DB().Snapshot()
 	if err != nil {
 		return false, err
 	}
 	defer rows.Close()
-	return metadata.IsFeedLimitDue(rows, limit, isFree)
+	return metadata.IsFeedLimitDue(rows, limit, usesVersion)
 }

@@ -14,8 +14,8 @@ import (
 	"weedd/volume/base/pace"
 )
 
-// A member that has failed is reopened after a pause, which doubles from one limit to the other. A
-// member that has run for longer than the greater one starts from the lesser again.
+// A member that has failed is reopened after a pause, which doubles from minReopenPause to maxReopenPause. It starts
+// from minReopenPause again if the member has run for longer than maxReopenPause.
 const (
 	minReopenPause = time.Second
 	maxReopenPause = time.Minute
@@ -33,7 +33,9 @@ type runner struct {
 	lossPending atomic.Bool                       // a loss may not be recorded yet
 	stop        func()                            // closes the member, and waits for that
 
-	comparedUntil atomic.Pointer[<-chan struct{}] // closes when the member's log must be compared again
+	// comparisonExpired is closed once the leader has changed since compareTerms last compared the member's log with
+	// the leader's. It is nil before the first comparison.
+	comparisonExpired atomic.Pointer[<-chan struct{}]
 }
 
 func (r *runner) start(ctx context.Context) {
@@ -55,7 +57,7 @@ func (r *runner) run(ctx context.Context) {
 			pause = minReopenPause
 		}
 		if last := r.failure.Swap(new(err.Error())); last == nil || *last != err.Error() {
-			r.role.opts.Log.Error("this master's names of S3 have stopped, and will be reopened", "err", err, "in", pause)
+			r.role.opts.Log.Error("this master's metadata of S3 has stopped, and will be reopened", "err", err, "in", pause)
 		}
 		await(ctx, pause, nil, nil)
 	}
@@ -119,7 +121,7 @@ func (r *runner) close(m *metagroup.Member) {
 	r.member.Store(nil)
 	r.role.changed.Raise()
 	if err := m.Close(); err != nil {
-		r.role.opts.Log.Warn("this master's names of S3 were not closed in order", "err", err)
+		r.role.opts.Log.Warn("this master's metadata of S3 was not closed in order", "err", err)
 	}
 }
 
@@ -140,11 +142,11 @@ func (r *runner) setOthersAside(ctx context.Context, group *consensus.Group) {
 	for _, d := range others {
 		switch aside, err := r.role.dirs.setAside(d); {
 		case err != nil:
-			r.role.opts.Log.Warn("names of S3 that are no longer in use could not be set aside", "err", err)
+			r.role.opts.Log.Warn("metadata of S3 that is no longer in use could not be set aside", "err", err)
 		case d.founding > r.founding.Number && d.suffix == "":
-			r.role.opts.Log.Warn("names of S3 that the masters do not know were set aside; they may be newer than those in use", "aside", aside)
+			r.role.opts.Log.Warn("metadata of S3 that the masters do not know was set aside; it may be newer than the one in use", "aside", aside)
 		default:
-			r.role.opts.Log.Info("names of S3 that are no longer in use were set aside, and may be deleted", "aside", aside)
+			r.role.opts.Log.Info("metadata of S3 that is no longer in use was set aside, and may be deleted", "aside", aside)
 		}
 	}
 }
@@ -183,7 +185,7 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 		rep.Terms = group.Terms()
 	}
 	if r.lossPending.Load() {
-		rep.Follows = false // the names must not seem whole before the loss shows
+		rep.Follows = false // the metadata must not seem whole before the loss shows
 	}
 	if err := group.StateError(); err != nil {
 		rep.Error, rep.Remains = err.Error(), r.remains.Load()
@@ -193,7 +195,7 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 			rep.Voters = append(rep.Voters, voter{mem.RaftID, mem.Addr})
 		}
 	}
-	// After a start, a voter may have all its names in the log until a leader has them applied.
+	// After a start, a voter may have all its metadata in the log until a leader has it applied.
 	rep.HasMetadata = rep.Applied > 0 || isVoter(group)
 	return rep
 }

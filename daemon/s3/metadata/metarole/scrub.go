@@ -25,7 +25,7 @@ const (
 )
 
 // scrubber verifies the tables of this master's member. It stops a damaged member, which then gets the
-// names anew, but only while the others can do without it. Until then most of its rows are of use.
+// metadata anew. It waits with that until the others can do without this member, because most of its rows are intact.
 type scrubber struct {
 	self   cluster.NodeID
 	period time.Duration // volume.scrub
@@ -52,14 +52,14 @@ func (s *scrubber) run(ctx context.Context, db *metadb.DB) {
 		case err == nil:
 			pause = s.period
 		case errors.Is(err, consensus.ErrDamaged):
-			s.log.Error("the scrub has found damage in this master's names of S3", "err", err)
+			s.log.Error("the scrub has found damage in this master's metadata of S3", "err", err)
 			if s.awaitOthers(ctx) {
 				db.Discard(err)
 				return
 			}
 			pause = time.Second // awaitOthers has waited for scrubRetry already
 		default:
-			s.log.Debug("the names could not be scrubbed", "err", err)
+			s.log.Debug("the metadata could not be scrubbed", "err", err)
 			pause = scrubRetry
 		}
 	}
@@ -100,5 +100,5 @@ func (s *scrubber) found() string {
 	return ""
 }
 
-// Scrub has the tables of this master's names verified now, in the background.
+// Scrub has the tables of this master's metadata verified now, in the background.
 func (r *Role) Scrub() { r.scrubber.requested.Raise() }

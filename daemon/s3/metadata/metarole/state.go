@@ -12,15 +12,15 @@ import (
 	"weedd/volume"
 )
 
-// State asks the masters for their part in the names. It needs no leader of either group. It makes
+// State asks the masters for their part in the metadata. It needs no leader of either group. It makes
 // no call while S3 is not in use, and takes some seconds if a master does not answer.
 func (r *Role) State(ctx context.Context) cluster.NamesState {
 	s, _ := r.state(ctx)
 	return s
 }
 
-// state asks the masters and returns the state of the names. It also reports whether only an operator
-// can end what they wait for. That does not hold for a master that is away, since it may be restarting.
+// state asks the masters and returns the state of the metadata. It also reports whether only an operator
+// can end what it waits for. That does not hold for a master that is down, since it may be restarting.
 func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator bool) {
 	if r.isOff() {
 		return cluster.NamesState{Phase: cluster.NamesOff}, false
@@ -45,7 +45,7 @@ func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator b
 		obstacle := cmp.Or(foundingWaitsFor(cat, masters, nodes), strandedMetadata(have, reports))
 		s.WaitsFor = cmp.Or(obstacle, s.WaitsFor)
 		needsOperator = obstacle != "" && allRun(masters)
-	case s.Leader == "" && !mastersLed: // recovering the names alone would not help
+	case s.Leader == "" && !mastersLed: // recovering the metadata alone would not help
 		s.WaitsFor = "neither the cluster nor the metadata has a leader: a majority of the masters must run"
 	}
 	return s, needsOperator || s.Phase == cluster.NamesLost
@@ -55,10 +55,10 @@ func allRun(masters []cluster.Node) bool {
 	return len(masters) > 0 && !slices.ContainsFunc(masters, func(n cluster.Node) bool { return !n.Alive || n.Stopping })
 }
 
-// describe turns the masters' reports into the state of the names. It matches each master with a
+// describe turns the masters' reports into the state of the metadata. It matches each master with a
 // voter, as the leader or else the most advanced member knows them, and lists the voters that are left
-// over too. A follower counts as current if it has applied the index current.
-func describe(have catalog.Metadata, reports []report, current uint64) cluster.NamesState {
+// over too. A follower counts as current if it has applied currentIndex.
+func describe(have catalog.Metadata, reports []report, currentIndex uint64) cluster.NamesState {
 	s := cluster.NamesState{Store: have.Store, Founding: have.Founding}
 	best := mostAdvanced(have, reports)
 	lead, led := leaderOf(have, reports)
@@ -83,7 +83,7 @@ func describe(have catalog.Metadata, reports []report, current uint64) cluster.N
 			id = r.RaftID
 			m.HasNames, m.Applied, m.Size, m.Full = r.HasMetadata, r.Applied, r.Size, r.Full
 			m.Lag = applied - r.Applied
-			m.Current = led && r.Follows && r.Applied >= current
+			m.Current = led && r.Follows && r.Applied >= currentIndex
 		}
 		i := slices.IndexFunc(voters, func(v voter) bool { return v.RaftID == id })
 		if i < 0 && (id == "" || !r.answered) { // what is remembered of it may be out of date
@@ -103,7 +103,7 @@ func describe(have catalog.Metadata, reports []report, current uint64) cluster.N
 	return s
 }
 
-// phaseOf returns the phase, and why the names are not served.
+// phaseOf returns the phase, and why the metadata is not served.
 func phaseOf(have catalog.Metadata, reports []report, led bool) (cluster.NamesPhase, string) {
 	mayHaveMetadata := func(r report) bool { return !r.runs(have) || r.HasMetadata }
 	mayHaveMetadataAtHand := func(r report) bool { return r.answered && mayHaveMetadata(r) }
@@ -125,7 +125,7 @@ func phaseOf(have catalog.Metadata, reports []report, led bool) (cluster.NamesPh
 	return cluster.NamesOpen, ""
 }
 
-// lostAdvice says what to do when no master has intact names.
+// lostAdvice says what to do when no master has intact metadata.
 func lostAdvice(reports []report) string {
 	var best report
 	for _, r := range reports {
@@ -145,7 +145,7 @@ func recoverAdvice(best report) string {
 	return "if a majority has permanently lost it, stop " + cmp.Or(best.node.MasterHTTP, "a master that has it") + ", and run weedd recover --names --yes there"
 }
 
-// mostAdvanced returns the report of the master with the newest names; the zero report if none has any.
+// mostAdvanced returns the report of the master with the newest metadata; the zero report if none has any.
 func mostAdvanced(have catalog.Metadata, reports []report) (best report) {
 	for _, r := range reports {
 		if r.hasMetadata(have) && (!best.answered || r.Logged.After(best.Logged)) {
@@ -155,9 +155,9 @@ func mostAdvanced(have catalog.Metadata, reports []report) (best report) {
 	return best
 }
 
-// CheckRemoval returns an error unless the names can do without a master that is down. They can
-// while the others have a majority. Otherwise that master may be what gives them their majority
-// back, or the only one that has them.
+// CheckRemoval returns an error unless the metadata can do without a master that is down. It can
+// while the other masters have a majority. Otherwise that master may be needed for a majority, or be the
+// only one that has the metadata.
 func (r *Role) CheckRemoval(ctx context.Context, master string) error {
 	cat, _ := r.opts.Catalog.Catalog()
 	have := cat.Metadata()

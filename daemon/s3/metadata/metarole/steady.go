@@ -8,11 +8,12 @@ import (
 	"weedd/cluster"
 )
 
-// steadiness is since when this master has seen nothing that may have cost the store names or bytes. A start counts as that,
-// since the host may be from a snapshot. It needs no row and no agreement of clocks. Safe for concurrent use.
+// steadiness measures the time since the last event in which the store may have lost metadata or data: a recovery, a
+// loss of entries, or a loss of blobs. The start of this master counts as one, because its host may have been rolled
+// back. The time is only in memory, and needs no agreement of clocks. Safe for concurrent use.
 type steadiness struct {
 	mu    sync.Mutex
-	state string
+	state string // changes with each such event; "" before the first complete view
 	since time.Time
 }
 
@@ -30,7 +31,7 @@ func (s *steadiness) note(v *cluster.ViewS3) {
 	s.state = state
 }
 
-// Steady returns for how long the store can have lost neither names nor bytes. That is above zero.
+// Steady returns how long ago the store may last have lost metadata or data. The result is always above zero.
 func (r *Role) Steady() time.Duration {
 	r.steady.mu.Lock()
 	defer r.steady.mu.Unlock()

@@ -20,11 +20,11 @@ func TestASiteIsSteadyUntilItMayHaveLostSomething(t *testing.T) {
 			isSteady bool
 		}{
 			{"the first check", func() { lost.Checked = "1" }, true},
-			{"a new leader of the names", func() { lost.Checked = "" }, true},
+			{"a new leader of the metadata", func() { lost.Checked = "" }, true},
 			{"its check", func() { lost.Checked = "1" }, true},
 			{"a forgotten volume", func() { lost.Checked = "2" }, false},
 			{"a recovery at another master", func() { v.Founding++ }, false},
-			{"a loss of names", func() { v.Contents.Recovered = true }, false},
+			{"a loss of metadata", func() { v.Contents.Recovered = true }, false},
 		} {
 			<-time.After(time.Minute)
 			step.change()

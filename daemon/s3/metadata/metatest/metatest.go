@@ -1,4 +1,4 @@
-// Package metatest keeps a store of names in memory, for tests. It runs the real metadata.Apply and
+// Package metatest keeps a store of metadata in memory, for tests. It runs the real metadata.Apply and
 // metadata.Ask, and passes everything through the real encoding.
 package metatest
 
