@@ -161,11 +161,11 @@ func (f *search) unnamed(ctx context.Context, collection string, ids []volume.Fi
 		keys[i] = id.Key
 	}
 	if store := f.Inventory.Store; len(ids) > 0 && store != "" && collection == volume.ReservedCollection(store) {
-		a, err := f.Metadata.Ask(ctx, metadata.Query{Unnamed: &metadata.Unnamed{Volume: ids[0].Volume, Keys: keys}})
+		a, err := f.Metadata.Ask(ctx, metadata.Query{Unreferenced: &metadata.Unreferenced{Volume: ids[0].Volume, Keys: keys}})
 		if err != nil {
 			return nil, fmt.Errorf("ask the metadata which blobs it knows; weedd status says what it waits for: %w", err)
 		}
-		keys = a.Unnamed
+		keys = a.Unreferenced
 	}
 	unnamed := make(map[volume.Key]bool, len(keys))
 	for _, key := range keys {

@@ -40,7 +40,7 @@ type lateMetadata struct {
 
 func (n *lateMetadata) Ask(_ context.Context, q metadata.Query) (a metadata.Answer, err error) {
 	if !n.asked {
-		a.Unnamed = q.Unnamed.Keys
+		a.Unreferenced = q.Unreferenced.Keys
 	}
 	n.asked = true
 	return a, nil

@@ -49,7 +49,7 @@ func largestMeta() metadata.Meta {
 	filled := func(name string, size int) []metadata.Pair {
 		return []metadata.Pair{{Name: name, Value: strings.Repeat("v", size-len(name))}}
 	}
-	return metadata.Meta{Tags: longestTags(10), Headers: filled("Content-Type", metadata.MaxHeadersSize), User: filled("user", metadata.MaxMetadataSize)}
+	return metadata.Meta{Tags: longestTags(10), Headers: filled("Content-Type", metadata.MaxHeadersSize), User: filled("user", metadata.MaxUserMetadataSize)}
 }
 
 func TestAllKeysAreListedInAnswersThatFit(t *testing.T) {

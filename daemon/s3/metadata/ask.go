@@ -81,7 +81,7 @@ func answerInStore(r *reader, who rights.Principal, q *Query) (Answer, error) {
 	case q.Room != nil:
 		return Answer{}, checkRoom(r, q.Bucket.Name, q.Room)
 	case q.GetContent != nil:
-		content, err := namedContent(r, *q.GetContent)
+		content, err := referencedContent(r, *q.GetContent)
 		return Answer{Content: content}, err
 	case q.GetKey != nil:
 		return getKey(r, *q.GetKey)
@@ -101,8 +101,8 @@ func answerInStore(r *reader, who rights.Principal, q *Query) (Answer, error) {
 		return listLifecycles(r, *q.Lifecycles), nil
 	case q.Garbage != nil:
 		return listGarbage(r, q.Garbage), nil
-	case q.Unnamed != nil:
-		return findUnnamed(r, q.Unnamed)
+	case q.Unreferenced != nil:
+		return findUnreferenced(r, q.Unreferenced)
 	case q.BlobRows != nil:
 		return listBlobRows(r, q.BlobRows), nil
 	}

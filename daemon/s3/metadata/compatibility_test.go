@@ -87,7 +87,7 @@ func catalogUses(version uint8) (uses []string) {
 	return uses
 }
 
-func TestThePageListsAllThatEndsTheWayBack(t *testing.T) {
+func TestThePageListsAllThatPreventsADowngrade(t *testing.T) {
 	page, err := os.ReadFile("../../../daemon/docs/reference/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)

@@ -211,7 +211,7 @@ func questions(l *lab) []metadata.Query {
 		{ListObjects: &metadata.Page{Delimiter: "/", Limit: 9}}, {GetUpload: &ref},
 		{ListUploads: &metadata.ListUploads{Page: metadata.Page{Limit: 9}}}, {ListParts: &metadata.ListParts{Upload: ref, Limit: 9}},
 		{ListKeys: none}, {Summary: none}, {Garbage: &metadata.GarbagePage{}}, {BlobRows: &metadata.BlobRows{}},
-		{Unnamed: &metadata.Unnamed{Volume: 7, Keys: keysUpTo(l.lastBlob)}},
+		{Unreferenced: &metadata.Unreferenced{Volume: 7, Keys: keysUpTo(l.lastBlob)}},
 	}
 	for i := range queries {
 		queries[i].Bucket, queries[i].Caller = photos, l.owner

@@ -22,7 +22,7 @@ func stamped(n byte, c metadata.Content) metadata.Content {
 	return c
 }
 
-func TestOnlyBlobsWithTheActiveKeyGetAName(t *testing.T) {
+func TestOnlyBlobsWithTheActiveKeyGetARow(t *testing.T) {
 	l := newLab(t)
 	upload := l.upload("parts", metadata.Checksum{}, l.content(1)).Upload
 	stranger := l.addKey("stranger")

@@ -61,7 +61,7 @@ func withoutIDs(items []metadata.Item) []metadata.Item {
 	return items
 }
 
-func TestAnExportRestoresAllNames(t *testing.T) {
+func TestAnExportRestoresAllMetadata(t *testing.T) {
 	source, target := newLab(t), newLab(t)
 	history(source)
 	target.pass(time.Hour)

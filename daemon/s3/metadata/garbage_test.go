@@ -96,10 +96,10 @@ func TestABlobBelowTheFloorNeverGetsARow(t *testing.T) {
 	l.must(l.complete(upload))
 
 	keys := []volume.Key{early.Blobs[0].ID.Key, slow.Blobs[0].ID.Key, slow.Blobs[1].ID.Key}
-	answer := l.ask(metadata.Query{Unnamed: &metadata.Unnamed{Volume: 7, Keys: keys}})
-	equal(t, answer.Unnamed, keys[1:2])
+	answer := l.ask(metadata.Query{Unreferenced: &metadata.Unreferenced{Volume: 7, Keys: keys}})
+	equal(t, answer.Unreferenced, keys[1:2])
 	equal(t, answer.Summary.Floor, keys[2])
-	equal(t, l.ask(metadata.Query{Unnamed: &metadata.Unnamed{Volume: 8, Keys: keys}}).Unnamed, keys)
+	equal(t, l.ask(metadata.Query{Unreferenced: &metadata.Unreferenced{Volume: 8, Keys: keys}}).Unreferenced, keys)
 }
 
 func TestARecoverySparesBlobsAndDistrustsWhatWasLost(t *testing.T) {
@@ -138,7 +138,7 @@ func TestTheCeilingOfALostCatalogNeverBecomesTheFloor(t *testing.T) {
 	equal(t, l.summary().Floor, 800)
 }
 
-func TestAHoldKeepsWhatHadANameWhenItBegan(t *testing.T) {
+func TestAHoldKeepsWhatWasReferencedWhenItBegan(t *testing.T) {
 	l := newLab(t)
 	older, held := l.content(1), l.content(2)
 	l.must(l.put("k", older))
@@ -186,7 +186,7 @@ func TestGarbageComesInPagesWhenItIsOldEnough(t *testing.T) {
 	equal(t, l.garbage(), []metadata.Garbage{all[8], all[10]})
 }
 
-func TestCollectedRemovesNothingThatHasAName(t *testing.T) {
+func TestCollectedRemovesNothingThatIsReferenced(t *testing.T) {
 	l := newLab(t)
 	l.must(l.put("small", l.content(1)))
 	l.must(l.complete(l.largeUpload("deleted", 1)))

@@ -48,8 +48,8 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 		return s3error.New(s3error.EntityAlreadyExists, "Another key has the access key %q.", key.AccessKey)
 	case key.Sealed != "" && key.Sealed == old.Sealed && !keepsAccessKey:
 		return s3error.New(s3error.InvalidArgument, "A sealed secret opens only for its access key. Give the secret with the new one.")
-	case !exists && w.state.Keys >= MaxAccessKeys:
-		return s3error.New(s3error.InvalidRequest, "There are %d keys already, which is the limit.", MaxAccessKeys)
+	case !exists && w.state.Keys >= MaxKeys:
+		return s3error.New(s3error.InvalidRequest, "There are %d keys already, which is the limit.", MaxKeys)
 	}
 	key.Created = w.state.timeOr(key.Created)
 	if exists {

@@ -15,13 +15,13 @@ import (
 
 // The store's own limits. They bound the size of each row, and the work of each command.
 const (
-	MaxBuckets        = 10_000
-	MaxAccessKeys     = 10_000
-	MaxGrants         = 1000    // on one bucket
-	MaxHeadersSize    = 8 << 10 // bytes of the names and values of Meta.Headers
-	MaxAbortedUploads = 10_000  // that the deletion of a bucket aborts
-	MaxHolds          = 32
-	maxUnnamedKeys    = 100_000 // in one query
+	MaxBuckets          = 10_000
+	MaxKeys             = 10_000
+	MaxGrants           = 1000    // on one bucket
+	MaxHeadersSize      = 8 << 10 // bytes of the names and values of Meta.Headers
+	MaxAbortedUploads   = 10_000  // that the deletion of a bucket aborts
+	MaxHolds            = 32
+	maxUnreferencedKeys = 100_000 // in one query
 )
 
 const (
@@ -71,7 +71,7 @@ func CheckKey(key string) error {
 // CheckMeta refuses metadata that is beyond a limit.
 func CheckMeta(m Meta) error {
 	return cmp.Or(
-		checkPairs("user metadata", m.User, MaxMetadataSize),
+		checkPairs("user metadata", m.User, MaxUserMetadataSize),
 		checkPairs("headers to store", m.Headers, MaxHeadersSize),
 		s3rules.CheckTags(m.Tags, s3rules.MaxObjectTags),
 		checkACL(m.ACL))

@@ -47,7 +47,7 @@ func TestEachLimitIsReachedButNotPassed(t *testing.T) {
 		{metadata.MaxPutSize / metadata.MaxBlobSize, s3error.EntityTooLarge, func(n int) metadata.Command {
 			return l.put("k", l.content(slices.Repeat([]int64{metadata.MaxBlobSize}, n)...))
 		}},
-		{metadata.MaxMetadataSize, s3error.MetadataTooLarge, func(n int) metadata.Command {
+		{metadata.MaxUserMetadataSize, s3error.MetadataTooLarge, func(n int) metadata.Command {
 			return withMeta(metadata.Meta{User: []metadata.Pair{{Name: "a", Value: text(n - 1)}}})
 		}},
 		{metadata.MaxHeadersSize, s3error.MetadataTooLarge, func(n int) metadata.Command {
@@ -140,14 +140,14 @@ func TestKeysAndGrantsAreLimited(t *testing.T) {
 		name := fmt.Sprintf("k%05d", i)
 		return metadata.Command{Caller: admin, PutKey: &metadata.PutKey{Key: metadata.Key{Name: name, AccessKey: name, Secret: "s"}}}
 	}
-	commands := make([]metadata.Command, metadata.MaxAccessKeys)
+	commands := make([]metadata.Command, metadata.MaxKeys)
 	for i := range commands {
 		commands[i] = l.stamp(addKey(i))
 	}
 	outcomes, err := metadata.Apply(stateOnly{l.table.Clone()}, l.index+1, l.entry(commands...))
 	wantCode(t, err, "")
-	wantCode(t, outcomes[metadata.MaxAccessKeys-2].Err(), "")
-	wantCode(t, outcomes[metadata.MaxAccessKeys-1].Err(), s3error.InvalidRequest)
+	wantCode(t, outcomes[metadata.MaxKeys-2].Err(), "")
+	wantCode(t, outcomes[metadata.MaxKeys-1].Err(), s3error.InvalidRequest)
 
 	l.fill(metadata.MaxGrants+1, addKey)
 	l.fill(metadata.MaxGrants, func(i int) metadata.Command { return grant(fmt.Sprintf("k%05d", i), rights.Read) })
@@ -213,7 +213,7 @@ func TestAPageReadsOneRowForEachKeyOrPrefix(t *testing.T) {
 	equal(t, l.reads(metadata.Query{ListObjects: &metadata.Page{Limit: 5000}}), metadata.MaxPage+fixed)
 }
 
-func TestMetadataCostsAFewReadsForEachListedVersion(t *testing.T) {
+func TestListingWithMetaCostsAFewReadsForEachVersion(t *testing.T) {
 	cost := func(versions, limit int) int {
 		l := newLab(t)
 		l.must(l.setVersioning(metadata.VersioningEnabled))

@@ -26,13 +26,13 @@ type Store interface {
 
 // S3's limits.
 const (
-	MaxKeyLength    = s3rules.MaxKeyLength // bytes of an object's key
-	MaxMetadataSize = 2 << 10              // bytes of the names and values of user metadata
-	MaxPutSize      = 5 << 30              // of one upload, part or copy
-	MinPartSize     = 5 << 20              // of each part but the last
-	MaxParts        = 10_000
-	MaxObjectSize   = 5 << 40
-	MaxPage         = 1000 // rows in a listing, and keys in one deletion
+	MaxKeyLength        = s3rules.MaxKeyLength // bytes of an object's key
+	MaxUserMetadataSize = 2 << 10              // bytes of the names and values of user metadata
+	MaxPutSize          = 5 << 30              // of one upload, part or copy
+	MinPartSize         = 5 << 20              // of each part but the last
+	MaxParts            = 10_000
+	MaxObjectSize       = 5 << 40
+	MaxPage             = 1000 // rows in a listing, and keys in one deletion
 )
 
 // MaxBlobSize is the plain size of the largest blob.

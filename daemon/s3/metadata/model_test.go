@@ -136,25 +136,25 @@ func (m *model) stepUpload(ref metadata.UploadRef) {
 
 // checkBlobs wants each object to have its blobs, and each other blob to be garbage or a part.
 func (m *model) checkBlobs() {
-	unnamed := maps.Clone(m.stored)
+	unreferenced := maps.Clone(m.stored)
 	for key, contents := range m.objects {
 		got := m.ask(metadata.Query{GetObject: &metadata.GetObject{Key: key, Blobs: true}}).Blobs
 		equal(m.t, len(got), len(contents))
 		for i, c := range contents {
 			equal(m.t, got[i], c.Blobs)
-			maps.DeleteFunc(unnamed, func(b metadata.Blob, _ bool) bool { return slices.Contains(c.Blobs, b) })
+			maps.DeleteFunc(unreferenced, func(b metadata.Blob, _ bool) bool { return slices.Contains(c.Blobs, b) })
 		}
 	}
 	for _, parts := range m.uploads {
 		for _, c := range parts {
-			maps.DeleteFunc(unnamed, func(b metadata.Blob, _ bool) bool { return slices.Contains(c.Blobs, b) })
+			maps.DeleteFunc(unreferenced, func(b metadata.Blob, _ bool) bool { return slices.Contains(c.Blobs, b) })
 		}
 	}
 	garbage := map[metadata.Blob]bool{}
 	for _, b := range m.garbageBlobs() {
 		garbage[b] = true
 	}
-	equal(m.t, garbage, unnamed)
+	equal(m.t, garbage, unreferenced)
 }
 
 // listed returns what all pages from p on must hold. A common prefix has the ID "prefix".

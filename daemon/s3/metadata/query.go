@@ -29,11 +29,11 @@ type Query struct {
 	ListParts   *ListParts
 
 	// Only admins ask these.
-	ListKeys *struct{} // without secrets; see the function ListKeys
-	Summary  *struct{}
-	Garbage  *GarbagePage
-	Unnamed  *Unnamed
-	BlobRows *BlobRows
+	ListKeys     *struct{} // without secrets; see the function ListKeys
+	Summary      *struct{}
+	Garbage      *GarbagePage
+	Unreferenced *Unreferenced
+	BlobRows     *BlobRows
 
 	ListVersions *ListVersions
 	Precheck     *Precheck
@@ -95,10 +95,10 @@ type Answer struct {
 	Parts    []Part   // of ListParts
 	More     bool     // the listing goes on after the greatest key or prefix of this page
 
-	Summary  *Summary     // of Summary, Unnamed and BlobRows
-	Garbage  []Garbage    // of Garbage
-	Unnamed  []volume.Key // of Unnamed
-	BlobRows []BlobRow    // of BlobRows
+	Summary      *Summary     // of Summary, Unreferenced and BlobRows
+	Garbage      []Garbage    // of Garbage
+	Unreferenced []volume.Key // of Unreferenced
+	BlobRows     []BlobRow    // of BlobRows
 
 	Skipped int64 // of GetObject with Only: the bytes in the parts before Object.Parts[0]
 
@@ -106,7 +106,7 @@ type Answer struct {
 	Lifecycles  []Lifecycle         // of Lifecycles
 	Scanned     *Scanned            // of Scan
 
-	Content *NamedContent // of GetContent
+	Content *ReferencedContent // of GetContent
 
 	Rights map[string]rights.Right // of GetKey, by bucket; without Key.AllBuckets
 	Marks  []Mark                  // of Marks, sorted
@@ -214,9 +214,9 @@ type Garbage struct {
 	Blobs []Blob
 }
 
-// Unnamed asks which of a volume's keys have no row. Those among them that are below
+// Unreferenced asks which of a volume's keys have no row. Those among them that are below
 // Summary.Floor, and not below Summary.Spared, are orphans (rule N6).
-type Unnamed struct {
+type Unreferenced struct {
 	Volume volume.ID
 	Keys   []volume.Key
 }
@@ -237,6 +237,6 @@ type BlobRow struct {
 	Accepted    bool      // see AcceptLoss
 }
 
-// IsNamed reports whether the blob belongs to an object or an open upload, and so is not garbage. It is
+// IsReferenced reports whether the blob belongs to an object or an open upload, and so is not garbage. It is
 // false for all rows of a Bare query.
-func (r BlobRow) IsNamed() bool { return r.Bucket != "" }
+func (r BlobRow) IsReferenced() bool { return r.Bucket != "" }

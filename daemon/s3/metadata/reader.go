@@ -262,9 +262,9 @@ func (r *reader) blobs(id ContentID) []Blob {
 	return blobs
 }
 
-// nameOf reports whether a content still belongs to the version or the open upload that it was stored for, and so is not
+// referrerOf reports whether a content still belongs to the version or the open upload that it was stored for, and so is not
 // garbage. It also returns the id of that version, which is "" for an open upload and in a bucket without versioning.
-func (r *reader) nameOf(id ContentID, owner contentOwner) (_ VersionID, named bool) {
+func (r *reader) referrerOf(id ContentID, owner contentOwner) (_ VersionID, named bool) {
 	b, found := r.bucket(owner.Bucket)
 	if !found {
 		return "", false

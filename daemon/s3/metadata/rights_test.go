@@ -45,7 +45,7 @@ func permitted(l *lab, who metadata.Caller) string {
 			metadata.Command{RestoreObject: &metadata.RestoreObject{}}, hold(metadata.Hold{}), collected(), noteCeiling(1),
 			metadata.Command{Recovered: &metadata.Recovered{}}, metadata.Command{ResumeSweep: none},
 			metadata.Query{ListKeys: none}, metadata.Query{Summary: none}, metadata.Query{Garbage: &metadata.GarbagePage{}},
-			metadata.Query{Unnamed: &metadata.Unnamed{}}, metadata.Query{BlobRows: &metadata.BlobRows{}}}},
+			metadata.Query{Unreferenced: &metadata.Unreferenced{}}, metadata.Query{BlobRows: &metadata.BlobRows{}}}},
 	} {
 		var verdicts []bool
 		for _, operation := range g.operations {

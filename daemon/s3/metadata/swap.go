@@ -2,8 +2,8 @@ package metadata
 
 import "weedd/daemon/s3/api/s3error"
 
-// NamedContent is a content with the version, or the open upload, that it belongs to.
-type NamedContent struct {
+// ReferencedContent is a content with the version, or the open upload, that it belongs to.
+type ReferencedContent struct {
 	Bucket, Key string
 	Version     VersionID // "" for an open upload, and in a bucket without versioning
 	Upload      string    // that has brought it; "" unless it is a part
@@ -11,15 +11,15 @@ type NamedContent struct {
 	Blobs       []Blob
 }
 
-// namedContent returns a content with the version or the open upload that it belongs to. It refuses
+// referencedContent returns a content with the version or the open upload that it belongs to. It refuses
 // one that has become garbage.
-func namedContent(r *reader, id ContentID) (*NamedContent, error) {
+func referencedContent(r *reader, id ContentID) (*ReferencedContent, error) {
 	owner, blobs, _ := r.content(id)
-	version, named := r.nameOf(id, owner)
+	version, named := r.referrerOf(id, owner)
 	if !named {
 		return nil, s3error.New(s3error.PreconditionFailed, "The object was replaced or deleted meanwhile.")
 	}
-	c := &NamedContent{Bucket: owner.Bucket, Key: owner.Key, Version: version, Blobs: blobs}
+	c := &ReferencedContent{Bucket: owner.Bucket, Key: owner.Key, Version: version, Blobs: blobs}
 	if owner.isPart() {
 		c.Upload, c.Part = owner.Upload.String(), need[Part](r, partKey(owner.Upload, owner.Part))
 		return c, nil
@@ -34,7 +34,7 @@ func namedContent(r *reader, id ContentID) (*NamedContent, error) {
 // swapBlobs gives a version or a part new blobs with the same size and digests, and makes garbage of the old
 // ones. It removes no version and changes nothing that a client can see, so no lock stops it (rule N12).
 func swapBlobs(w *writer, b *bucket, c *SwapBlobs) error {
-	old, err := namedContent(w.reader, c.Old)
+	old, err := referencedContent(w.reader, c.Old)
 	if err != nil {
 		return err
 	}

@@ -55,15 +55,15 @@ func summarize(r *reader) Answer {
 	return Answer{Summary: s.summary()}
 }
 
-// findUnnamed returns those file keys of q that have no row of a blob, with a summary of the same snapshot.
-func findUnnamed(r *reader, q *Unnamed) (Answer, error) {
-	if len(q.Keys) > maxUnnamedKeys {
-		return Answer{}, s3error.New(s3error.InvalidArgument, "The query names %d keys; the limit is %d.", len(q.Keys), maxUnnamedKeys)
+// findUnreferenced returns those file keys of q that have no row of a blob, with a summary of the same snapshot.
+func findUnreferenced(r *reader, q *Unreferenced) (Answer, error) {
+	if len(q.Keys) > maxUnreferencedKeys {
+		return Answer{}, s3error.New(s3error.InvalidArgument, "The query names %d keys; the limit is %d.", len(q.Keys), maxUnreferencedKeys)
 	}
 	a := summarize(r)
 	for _, key := range q.Keys {
 		if !r.has(blobKey(q.Volume, key)) {
-			a.Unnamed = append(a.Unnamed, key)
+			a.Unreferenced = append(a.Unreferenced, key)
 		}
 	}
 	return a, nil
@@ -83,7 +83,7 @@ func listBlobRows(r *reader, q *BlobRows) Answer {
 		listed := BlobRow{Blob: Blob{ID: id, Size: row.Size, Seal: row.Seal}, Content: row.Content, Accepted: row.Accepted}
 		if !q.Bare {
 			owner := ownerOf(r, row.Content)
-			if version, named := r.nameOf(row.Content, owner); named {
+			if version, named := r.referrerOf(row.Content, owner); named {
 				listed.Bucket, listed.Key, listed.Version = owner.Bucket, owner.Key, version
 			}
 		}

@@ -228,10 +228,10 @@ func (v *verifier) version(b *bucket, key string, o *object) {
 		if o.HasID {
 			owner.Version = o.Rank
 		}
-		v.named(o.onlyPart(), owner)
+		v.referenced(o.onlyPart(), owner)
 		v.expect(o.Blobs == nil || slices.Equal(o.Blobs, v.blobs(o.Content)), "the row of %q in bucket %q has other blobs than its content", key, b.name)
 	default:
-		parts := v.namedParts(owner, o.PartCount, o.Size)
+		parts := v.referencedParts(owner, o.PartCount, o.Size)
 		v.expect(sealedSizeOfParts(parts) == o.SealedBytes, "the row of %q in bucket %q miscounts its sealed parts", key, b.name)
 		runs := need[[]run](v.reader, v.reach(idKey(runTable, o.Upload)))
 		v.expect(slices.Equal(runs, runsOf(parts)), "the runs of %q in bucket %q disagree with its parts", key, b.name)
@@ -242,28 +242,28 @@ func (v *verifier) version(b *bucket, key string, o *object) {
 func (v *verifier) uploads(b *bucket) (usage Usage) {
 	for row, value := range v.under(uploadPrefix(b.ID, "")...) {
 		u := upload{v.reach(row), decode[uploadRow](v.reader, row, value)}
-		v.namedParts(contentOwner{Bucket: b.name, Key: keyOfUpload(row), Upload: u.id()}, u.Parts, u.Bytes)
+		v.referencedParts(contentOwner{Bucket: b.name, Key: keyOfUpload(row), Upload: u.id()}, u.Parts, u.Bytes)
 		usage.add(Usage{Uploads: 1, Bytes: u.Bytes})
 	}
 	return usage
 }
 
-// namedParts checks that an upload has count parts of size bytes in all, each stored for owner, and returns them.
-func (v *verifier) namedParts(owner contentOwner, count int, size int64) []Part {
+// referencedParts checks that an upload has count parts of size bytes in all, each stored for owner, and returns them.
+func (v *verifier) referencedParts(owner contentOwner, count int, size int64) []Part {
 	v.expectIssued(uint64(owner.Upload))
 	parts := v.allParts(owner.Upload, count)
 	var total int64
 	for _, part := range parts {
 		v.reach(partKey(owner.Upload, part.Number))
 		owner.Part = part.Number
-		v.named(part, owner)
+		v.referenced(part, owner)
 		total += part.Size
 	}
 	v.expect(total == size, "the parts of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
 	return parts
 }
 
-func (v *verifier) named(part Part, owner contentOwner) {
+func (v *verifier) referenced(part Part, owner contentOwner) {
 	id := part.Content
 	v.expect(ownerOf(v.reader, id) == owner, "content %d of %q in bucket %q was stored for another owner", id, owner.Key, owner.Bucket)
 	v.expect(v.contentSize(id) == part.Size, "the blobs of %q in bucket %q do not add up to its size", owner.Key, owner.Bucket)
@@ -295,8 +295,8 @@ func (v *verifier) garbage() {
 		if ref.isPart() {
 			v.reach(partKey(uploadID(ref.Upload), ref.Part))
 		}
-		_, named := v.nameOf(ref.Content, ownerOf(v.reader, ref.Content))
-		v.expect(!named, "content %d is garbage, but an object or an upload refers to it", ref.Content)
+		_, isReferenced := v.referrerOf(ref.Content, ownerOf(v.reader, ref.Content))
+		v.expect(!isReferenced, "content %d is garbage, but an object or an upload refers to it", ref.Content)
 		found.add(ref.Since, 1, v.contentSize(ref.Content))
 	}
 	v.expect(found == v.stored.Garbage, "the garbage is %+v, but the store counts %+v", found, v.stored.Garbage)

@@ -155,7 +155,7 @@ func TestResealingGoesOnPastALostKey(t *testing.T) {
 	l.reseal(1, "lost")
 }
 
-func TestTheNamesTakeOnlySecretsThatTheActiveKeyOpens(t *testing.T) {
+func TestTheMetadataTakesOnlySecretsThatTheActiveKeyOpens(t *testing.T) {
 	l := newLab(t)
 	l.use(lineA)
 	app := metadata.Key{Name: "app", AccessKey: "AKapp", Secret: "secret"}

@@ -20,7 +20,7 @@ import (
 // lifeOfMember opens a new member, saves two checkpoints, and installs that of a leader. It stores
 // the index of each checkpoint that is durable.
 func lifeOfMember(disk vfs.FS, c consensus.Checkpoint, stream []byte, durable *atomic.Uint64) (err error) {
-	db, err := open(disk, "/data/names", UsualCaches, quiet)
+	db, err := open(disk, "/data/metadata", UsualCaches, quiet)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func lifeOfMember(disk vfs.FS, c consensus.Checkpoint, stream []byte, durable *a
 // so the rows must not be older (rule N9).
 func expectUsable(t *testing.T, disk vfs.FS, durable uint64, after errorfs.Op) {
 	t.Helper()
-	db, err := open(disk, "/data/names", UsualCaches, quiet)
+	db, err := open(disk, "/data/metadata", UsualCaches, quiet)
 	if err != nil {
 		t.Fatalf("after %+v: %v", after, err)
 	}
@@ -145,7 +145,7 @@ func TestCloseDoesNotWaitForACompaction(t *testing.T) {
 				time.Sleep(read)
 			}
 			return nil
-		})), "/data/names")
+		})), "/data/metadata")
 		for db.engine.Load().db.Metrics().Compact.NumInProgress == 0 {
 			slow.Store(false)
 			must(t, applyUpTo(db, db.Index()+30))

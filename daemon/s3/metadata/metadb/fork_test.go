@@ -189,7 +189,7 @@ func TestFindRemainsForetellsARecovery(t *testing.T) {
 		intact := a.dir
 		for log, toLog := range logs {
 			for table, toTable := range tables {
-				a.dir = filepath.Join(t.TempDir(), "names")
+				a.dir = filepath.Join(t.TempDir(), "metadata")
 				must(t, os.CopyFS(a.dir, os.DirFS(intact)))
 				if table == "shared" {
 					overwrite(t, a.dir, "checkpoints/*/*.sst", zero)

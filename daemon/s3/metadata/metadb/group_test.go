@@ -109,7 +109,7 @@ type member struct {
 }
 
 func (n *network) newMember(t *testing.T, addr string) *member {
-	m := &member{t: t, network: n, disk: unsyncedDisk{vfs.Default}, dir: filepath.Join(t.TempDir(), "names"), addr: addr}
+	m := &member{t: t, network: n, disk: unsyncedDisk{vfs.Default}, dir: filepath.Join(t.TempDir(), "metadata"), addr: addr}
 	m.start()
 	t.Cleanup(func() { m.Close() })
 	return m

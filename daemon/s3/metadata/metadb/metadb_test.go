@@ -149,7 +149,7 @@ func TestPebbleWorksInManyBubbles(t *testing.T) {
 			t.Parallel()
 			for range 2 {
 				synctest.Test(t, func(t *testing.T) {
-					db := openDB(t, vfs.NewMem(), "/names")
+					db := openDB(t, vfs.NewMem(), "/metadata")
 					for range 8 {
 						must(t, errors.Join(applyUpTo(db, db.Index()+5), save(db)))
 						time.Sleep(1000 * time.Hour) // a ticker would take minutes
@@ -166,9 +166,9 @@ func TestPebbleWorksInManyBubbles(t *testing.T) {
 
 func TestEntriesInTheRowsAreSkipped(t *testing.T) {
 	disk := vfs.NewMem()
-	db := openDB(t, disk, "/names")
+	db := openDB(t, disk, "/metadata")
 	must(t, errors.Join(applyUpTo(db, 5), save(db), applyUpTo(db, 7), db.close()))
-	db = openDB(t, disk, "/names")
+	db = openDB(t, disk, "/metadata")
 	if db.Index() != 5 {
 		t.Fatalf("index %d after a restart, want that of the flush", db.Index())
 	}
@@ -184,7 +184,7 @@ func TestEntriesInTheRowsAreSkipped(t *testing.T) {
 
 func TestEntryThatCannotBeAppliedStopsTheDB(t *testing.T) {
 	disk := vfs.NewMem()
-	db := openDB(t, disk, "/names")
+	db := openDB(t, disk, "/metadata")
 	must(t, errors.Join(applyUpTo(db, 3), save(db)))
 	for i, e := range [][]byte{[]byte("\xffof a later build"), numberedEntry(5)} {
 		if err, _ := (machine{db}).Apply(uint64(4+i), time.Time{}, e).(error); !errors.Is(err, volume.ErrOutcomeUnknown) {
@@ -199,7 +199,7 @@ func TestEntryThatCannotBeAppliedStopsTheDB(t *testing.T) {
 		t.Error("a checkpoint has skipped the entry")
 	}
 	must(t, db.close())
-	db = openDB(t, disk, "/names")
+	db = openDB(t, disk, "/metadata")
 	if db.Index() != 3 {
 		t.Errorf("index %d", db.Index())
 	}
@@ -210,7 +210,7 @@ func TestPanicAndFatalErrorStopOnlyTheDB(t *testing.T) {
 		"panic": func(db *DB) { _ = db.engine.Load().write(func(metadata.Batch) error { panic("cause") }) },
 		"fatal": func(db *DB) { engineOptions(db.fs, UsualCaches, quiet).Logger.Fatalf("cause") },
 	} {
-		db := openDB(t, vfs.NewMem(), "/names")
+		db := openDB(t, vfs.NewMem(), "/metadata")
 		cause(db)
 		if db.Err() == nil || !strings.Contains(db.Err().Error(), "cause") || applyUpTo(db, 1) == nil {
 			t.Errorf("%s: %v", name, db.Err())
@@ -221,7 +221,7 @@ func TestPanicAndFatalErrorStopOnlyTheDB(t *testing.T) {
 
 func TestInstallEndsOpenReaders(t *testing.T) {
 	c, stream := streamOf(t, 20)
-	db := openDB(t, vfs.NewMem(), "/names")
+	db := openDB(t, vfs.NewMem(), "/metadata")
 	must(t, applyUpTo(db, 3))
 	s, err := db.Snapshot()
 	must(t, err)
@@ -246,11 +246,11 @@ func TestInstallEndsOpenReaders(t *testing.T) {
 }
 
 func TestCheckpointStaysWhileItIsSent(t *testing.T) {
-	db := openDB(t, vfs.NewMem(), "/names")
+	db := openDB(t, vfs.NewMem(), "/metadata")
 	must(t, errors.Join(applyUpTo(db, 3), save(db)))
 	c, stream, err := machine{db}.Send()
 	must(t, errors.Join(err, applyUpTo(db, 6), save(db)))
-	other := openDB(t, vfs.NewMem(), "/names")
+	other := openDB(t, vfs.NewMem(), "/metadata")
 	must(t, errors.Join(machine{other}.Receive(c, stream), stream.Close(), machine{other}.Install()))
 	if list, _ := db.fs.List(db.path(checkpointsDir)); other.Index() != 3 || fmt.Sprint(list) != "[6]" {
 		t.Errorf("index %d was received; the sender has kept %v", other.Index(), list)
@@ -262,7 +262,7 @@ func TestCheckpointStaysWhileItIsSent(t *testing.T) {
 
 func TestBadStreamIsRefused(t *testing.T) {
 	c, stream := streamOf(t, 6)
-	db := openDB(t, vfs.NewMem(), "/names")
+	db := openDB(t, vfs.NewMem(), "/metadata")
 	for at := 0; at < len(stream); at += 97 {
 		flipped := bytes.Clone(stream)
 		flipped[at] ^= 0x10
@@ -288,7 +288,7 @@ func FuzzHeader(f *testing.F) {
 			return
 		}
 		for _, file := range c.Files {
-			if filepath.Dir(filepath.Join("/names/7", file.Name)) != "/names/7" {
+			if filepath.Dir(filepath.Join("/metadata/7", file.Name)) != "/metadata/7" {
 				t.Errorf("%q is outside the checkpoint", file.Name)
 			}
 		}
@@ -296,7 +296,7 @@ func FuzzHeader(f *testing.F) {
 }
 
 func TestOnlyTheOwnerMayReadTheFiles(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "names")
+	dir := filepath.Join(t.TempDir(), "metadata")
 	db := openDB(t, vfs.Default, dir)
 	must(t, errors.Join(applyUpTo(db, 3), save(db)))
 	if _, err := open(vfs.Default, dir, UsualCaches, quiet); err == nil || errors.Is(err, consensus.ErrDamaged) {
@@ -344,7 +344,7 @@ func TestDamagedCheckpointIsNotSent(t *testing.T) {
 
 func TestWalkOverDeletedRowsIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := openDB(t, vfs.NewMem(), "/names")
+		db := openDB(t, vfs.NewMem(), "/metadata")
 		e := db.engine.Load()
 		must(t, e.write(func(b metadata.Batch) error {
 			for i := range tombstoneLimit + 100 {
@@ -376,7 +376,7 @@ func TestWalkOverDeletedRowsIsNotRepeated(t *testing.T) {
 func TestNearlyFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		db := openDB(t, disk, "/names")
+		db := openDB(t, disk, "/metadata")
 		must(t, errors.Join(applyUpTo(db, 3), save(db)))
 		for free, want := range map[uint64]bool{200 << 20: true, 300 << 20: false} {
 			disk.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: free})

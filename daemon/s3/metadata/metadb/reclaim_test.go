@@ -27,7 +27,7 @@ func TestDeletedRowsGiveTheirRoomBackWithoutFurtherWrites(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			db := openDB(t, vfs.NewMem(), "/names")
+			db := openDB(t, vfs.NewMem(), "/metadata")
 			e := db.engine.Load()
 			must(t, e.write(func(b metadata.Batch) error {
 				for i := range rows {
@@ -58,7 +58,7 @@ func TestCompactionsRestOnlyOnATightDisk(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			disk := vfs.NewMem()
 			disk.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: free})
-			db := openDB(t, disk, "/names")
+			db := openDB(t, disk, "/metadata")
 			rows := db.engine.Load().db
 			for i := range uint64(12) {
 				must(t, errors.Join(applyUpTo(db, i+1), rows.Flush()))

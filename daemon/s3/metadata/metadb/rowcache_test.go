@@ -21,7 +21,7 @@ func deleteObject(n int) metadata.Command {
 }
 
 func openWithBucket(t *testing.T) *DB {
-	db, err := open(vfs.NewMem(), "/names", UsualCaches, quiet)
+	db, err := open(vfs.NewMem(), "/metadata", UsualCaches, quiet)
 	must(t, err)
 	t.Cleanup(func() { must(t, db.close()) })
 	must(t, applyUpTo(db, 1))

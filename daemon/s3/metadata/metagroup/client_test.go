@@ -37,7 +37,7 @@ func wantError(t *testing.T, err, sentinel error, text string) {
 	}
 }
 
-func TestEveryMasterServesTheSameNames(t *testing.T) {
+func TestEveryMasterServesTheSameMetadata(t *testing.T) {
 	withMasters(t, func(t *testing.T, leader, _, _ *master) {
 		for i, writer := range leader.all {
 			writer.mustPut("k", i+1)

@@ -80,7 +80,7 @@ func TestALeaderStaysUnlessOnlyItIsLate(t *testing.T) {
 }
 
 // The backlog of a majority that cannot keep up ends with the requests that wait for it.
-func TestTheNamesRecoverFromOverload(t *testing.T) {
+func TestTheMetadataRecoversFromOverload(t *testing.T) {
 	withMasters(t, func(t *testing.T, leader, second, third *master) {
 		narrow := faultnet.Link{Delay: time.Millisecond, Rate: 8 << 10}
 		leader.degrade(narrow, second, third)

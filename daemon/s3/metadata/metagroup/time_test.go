@@ -25,7 +25,7 @@ type site struct {
 	layout    string
 	wrongHost byte
 	off       time.Duration
-	away      byte // a master
+	down      byte // a master
 	removed   bool // it is no voter either
 }
 
@@ -43,7 +43,7 @@ func (s *site) setClock(ctx context.Context, c *clock.Clock) {
 		if n < 'a' {
 			role = cluster.RoleMaster
 		}
-		nodes = append(nodes, cluster.Node{ID: cluster.NodeID(rune(n)), Roles: role, Internal: fmt.Sprintf("%c:%d", n|0x20, n), Alive: n != s.away})
+		nodes = append(nodes, cluster.Node{ID: cluster.NodeID(rune(n)), Roles: role, Internal: fmt.Sprintf("%c:%d", n|0x20, n), Alive: n != s.down})
 	}
 	c.Set(ctx, "A", nodes, func(_ context.Context, n cluster.Node) (clock.Reading, error) {
 		return clock.Reading{Now: s.clockOf(n.ID[0]).UnixNano()}, nil
@@ -52,10 +52,10 @@ func (s *site) setClock(ctx context.Context, c *clock.Clock) {
 
 func (s *site) voters() (voters []voter) {
 	for _, n := range []byte(s.layout) {
-		if n < 'a' && (n != s.away || !s.removed) {
+		if n < 'a' && (n != s.down || !s.removed) {
 			voters = append(voters, voter{string(rune(n)), n == 'A', func(context.Context) (Health, error) {
-				if n == s.away {
-					return Health{}, errors.New("away")
+				if n == s.down {
+					return Health{}, errors.New("down")
 				}
 				return Health{Clock: s.clockOf(n)}, nil
 			}})
@@ -78,7 +78,7 @@ func TestOneHostsWrongClockNeverSetsTheStoresTime(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		site
-		restarted bool // the leader, after that master went away
+		restarted bool // the leader, after that master went down
 		inDoubt   bool
 	}{
 		{site: site{layout: "Abc"}},
@@ -86,25 +86,25 @@ func TestOneHostsWrongClockNeverSetsTheStoresTime(t *testing.T) {
 		{site: site{layout: "AB"}, inDoubt: true},
 		{site: site{layout: "ABab"}, inDoubt: true},
 		{site: site{layout: "ABc"}},
-		{site: site{layout: "ABc", away: 'B', removed: true}},
+		{site: site{layout: "ABc", down: 'B', removed: true}},
 		{site: site{layout: "ABC"}},
-		{site: site{layout: "ABC", away: 'C'}},
-		{site: site{layout: "ABC", away: 'C', removed: true}},
-		{site: site{layout: "ABCa", away: 'C'}},
-		{site: site{layout: "ABCb", away: 'C'}},
-		{site: site{layout: "ABC", away: 'C'}, restarted: true, inDoubt: true},
-		{site: site{layout: "ABCa", away: 'C', removed: true}, restarted: true, inDoubt: true},
-		{site: site{layout: "ABCd", away: 'C'}, restarted: true},
+		{site: site{layout: "ABC", down: 'C'}},
+		{site: site{layout: "ABC", down: 'C', removed: true}},
+		{site: site{layout: "ABCa", down: 'C'}},
+		{site: site{layout: "ABCb", down: 'C'}},
+		{site: site{layout: "ABC", down: 'C'}, restarted: true, inDoubt: true},
+		{site: site{layout: "ABCa", down: 'C', removed: true}, restarted: true, inDoubt: true},
+		{site: site{layout: "ABCd", down: 'C'}, restarted: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			for _, wrongHost := range []byte("ab") {
 				for _, off := range []time.Duration{farOff, -farOff} {
 					s := &site{layout: c.layout, wrongHost: wrongHost, off: off}
 					if c.restarted {
-						s.away, s.removed = c.away, c.removed
+						s.down, s.removed = c.down, c.removed
 					}
 					leader := leaderOf(t, s)
-					s.away, s.removed = c.away, c.removed
+					s.down, s.removed = c.down, c.removed
 					time.Sleep(time.Minute)
 					s.setClock(t.Context(), leader.clock)
 					now, certain := leader.now(t.Context())
@@ -136,7 +136,7 @@ func TestReadingsOfClocksCountOnlyWhileTheyAreOfThePresentVoters(t *testing.T) {
 	})
 }
 
-func TestARetentionOutlastsOneWrongClockWithAMasterAway(t *testing.T) {
+func TestARetentionOutlastsOneWrongClockWithAMasterDown(t *testing.T) {
 	withMasters(t, func(t *testing.T, leader, second, third *master) {
 		lock := metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled), Lock: &metadata.BucketLock{Mode: metadata.Compliance, Days: 1}}
 		must(t, second.do(metadata.Command{Caller: admin, Bucket: bucket, UpdateBucket: &lock}))

@@ -43,7 +43,7 @@ func TestTheGatePassesOnlyAVersionThatTheCatalogHasRecorded(t *testing.T) {
 		tooOld  bool
 		waits   time.Duration
 	}{
-		"it is recorded, and a master is away": {catalog: leaderless{now: after, masters: []cluster.Node{upgraded, unseen}}},
+		"it is recorded, and a master is down": {catalog: leaderless{now: after, masters: []cluster.Node{upgraded, unseen}}},
 		"a master is too old":                  {catalog: leaderless{now: before, masters: []cluster.Node{upgraded, old}}, want: volume.ErrUnavailable, tooOld: true},
 		"no leader can record it":              {catalog: leaderless{now: before, masters: []cluster.Node{upgraded, upgraded}}, want: volume.ErrUnavailable, waits: time.Minute},
 	} {
@@ -64,7 +64,7 @@ func TestTheGatePassesOnlyAVersionThatTheCatalogHasRecorded(t *testing.T) {
 type refusing struct{ leaderless }
 
 func (refusing) Propose(_ context.Context, cmd catalog.Command) (catalog.Result, error) {
-	return catalog.Result{}, &cluster.UpgradeError{Version: cmd.Version(), Masters: []string{"away:9333"}, Unseen: []string{"away:9333"}}
+	return catalog.Result{}, &cluster.UpgradeError{Version: cmd.Version(), Masters: []string{"down:9333"}, Unseen: []string{"down:9333"}}
 }
 
 func TestTheLeaderTellsTheGateWhichMasterItWaitsFor(t *testing.T) {

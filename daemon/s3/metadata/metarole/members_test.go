@@ -8,7 +8,7 @@ import (
 	"weedd/cluster/consensus"
 )
 
-func TestTheMembersOfTheNamesFollowThoseOfTheCatalog(t *testing.T) {
+func TestTheMembersOfTheMetadataFollowThoseOfTheCatalog(t *testing.T) {
 	t.Parallel()
 	const founding = 5
 	up := func(id, addr string) cluster.Node {

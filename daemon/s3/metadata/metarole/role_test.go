@@ -24,7 +24,7 @@ func catalogAfter(t *testing.T, steps ...catalog.MetadataStep) *catalog.Catalog 
 	return cat
 }
 
-func TestWhyTheNamesAreNotServed(t *testing.T) {
+func TestWhyTheMetadataIsNotServed(t *testing.T) {
 	t.Parallel()
 	none, open := catalogAfter(t), catalogAfter(t, catalog.FoundMetadata, catalog.OpenMetadata)
 	for name, tt := range map[string]struct {
@@ -66,7 +66,7 @@ func TestOnlyDirectoriesInUseAreRecognised(t *testing.T) {
 }
 
 // A leader that was cut off has a long log, whose end nobody has acknowledged.
-func TestTheNewestNamesAreThoseOfTheLatestTerm(t *testing.T) {
+func TestTheNewestMetadataIsThatOfTheLatestTerm(t *testing.T) {
 	t.Parallel()
 	member := func(id string, term, index uint64) report {
 		return report{answered: true, Founding: 1, RaftID: id, HasMetadata: true, Logged: consensus.Position{Term: term, Index: index}}

@@ -8,7 +8,7 @@ import (
 	"weedd/cluster/catalog"
 )
 
-func TestAdviceForNamesWithoutALeaderSaysWhereToRecover(t *testing.T) {
+func TestAdviceForMetadataWithoutALeaderSaysWhereToRecover(t *testing.T) {
 	have := catalog.Metadata{Store: "s", Founding: 1, Opened: true}
 	empty := report{node: cluster.Node{MasterHTTP: "empty:9333"}, answered: true, Founding: 1, RaftID: "e"}
 	intact := report{node: cluster.Node{MasterHTTP: "intact:9333"}, answered: true, Founding: 1, RaftID: "i", HasMetadata: true}

@@ -135,7 +135,7 @@ func (m *Master) moveAll(ctx context.Context, rows []metadata.BlobRow, id volume
 	moves.SetLimit(parallelMoves)
 	begun := map[metadata.ContentID]bool{}
 	for _, row := range rows {
-		if row.Blob.ID.Volume != id || !row.IsNamed() || begun[row.Content] {
+		if row.Blob.ID.Volume != id || !row.IsReferenced() || begun[row.Content] {
 			continue
 		}
 		begun[row.Content] = true

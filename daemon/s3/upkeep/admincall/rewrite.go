@@ -80,14 +80,14 @@ func (p progressWriter) Write(b []byte) (int, error) {
 // Repair gives a content the bytes of r as new blobs. It trusts the sender only with which content is
 // meant, and reads all else from the metadata.
 func (m *Master) Repair(ctx context.Context, id metadata.ContentID, r io.Reader) error {
-	old, err := m.namedContent(ctx, id)
+	old, err := m.referencedContent(ctx, id)
 	if err != nil {
 		return err
 	}
 	return m.swap(ctx, old, r)
 }
 
-func (m *Master) namedContent(ctx context.Context, id metadata.ContentID) (*metadata.NamedContent, error) {
+func (m *Master) referencedContent(ctx context.Context, id metadata.ContentID) (*metadata.ReferencedContent, error) {
 	answer, err := m.Metadata.Ask(ctx, metadata.Query{Caller: Admin, GetContent: &id})
 	if errors.Is(err, volume.ErrBadRequest) {
 		return nil, s3error.New(s3error.InvalidRequest, "Giving an object new blobs waits for the upgrade of all masters.")
@@ -97,7 +97,7 @@ func (m *Master) namedContent(ctx context.Context, id metadata.ContentID) (*meta
 
 // swap stores the bytes of r as new blobs, and has the metadata put them in place of a content's old
 // ones, if they prove to be the same bytes (rule N12).
-func (m *Master) swap(ctx context.Context, old *metadata.NamedContent, r io.Reader) error {
+func (m *Master) swap(ctx context.Context, old *metadata.ReferencedContent, r io.Reader) error {
 	origin := blobs.Origin{Bucket: old.Bucket, Key: old.Key, Upload: old.Upload, Part: old.Part.Number}
 	written, err := m.write(ctx, origin, r, old.Part.Size)
 	if err != nil {
@@ -122,7 +122,7 @@ func (m *Master) swap(ctx context.Context, old *metadata.NamedContent, r io.Read
 
 // compare reads new blobs back, and refuses them unless they equal each old blob that is not lost, with
 // its key. It returns them with their digests, which metadata.Apply compares with the stored ones.
-func (m *Master) compare(ctx context.Context, old *metadata.NamedContent, written []metadata.Blob) (metadata.Content, error) {
+func (m *Master) compare(ctx context.Context, old *metadata.ReferencedContent, written []metadata.Blob) (metadata.Content, error) {
 	content := metadata.Content{Blobs: written}
 	md5Sum, chosenSum := md5.New(), checksum.Algorithm(old.Part.Checksum.Algorithm).New()
 	digests := io.Writer(md5Sum)
@@ -154,7 +154,7 @@ func (m *Master) compare(ctx context.Context, old *metadata.NamedContent, writte
 // move swaps the blobs of a content for a copy of them, and returns their size. That is 0 if the content has become
 // garbage meanwhile. If its bytes cannot be read for good, the refusal names its object.
 func (m *Master) move(ctx context.Context, id metadata.ContentID) (size int64, _ error) {
-	old, err := m.namedContent(ctx, id)
+	old, err := m.referencedContent(ctx, id)
 	if err != nil {
 		return 0, unlessGarbage(err)
 	}
@@ -162,7 +162,7 @@ func (m *Master) move(ctx context.Context, id metadata.ContentID) (size int64, _
 	if err == nil {
 		return old.Part.Size, nil
 	}
-	if _, gone := m.namedContent(ctx, id); gone != nil { // its blobs may have been collected, which is no loss
+	if _, gone := m.referencedContent(ctx, id); gone != nil { // its blobs may have been collected, which is no loss
 		return 0, unlessGarbage(gone)
 	}
 	object := fmt.Sprintf("Object %q of bucket %q", old.Key, old.Bucket)
@@ -186,7 +186,7 @@ func unlessGarbage(err error) error {
 	return err
 }
 
-func (m *Master) swapForCopy(ctx context.Context, old *metadata.NamedContent) error {
+func (m *Master) swapForCopy(ctx context.Context, old *metadata.ReferencedContent) error {
 	r, w := io.Pipe()
 	var reading errgroup.Group
 	reading.Go(func() error {

@@ -264,7 +264,7 @@ func (w *walk) checkMetadata(ctx context.Context, at Cursor) (volume.ID, error) 
 		return id, err
 	}
 	for _, row := range rows {
-		if row.IsNamed() {
+		if row.IsReferenced() {
 			w.step.Counts.Named.add(row.Blob.Size)
 		} else {
 			w.step.Counts.Garbage.add(row.Blob.Size)
@@ -307,7 +307,7 @@ func (w *walk) noteMissing(ctx context.Context, absent map[volume.FileID]bool, a
 		}
 		for _, row := range rows {
 			after = row.Blob.ID
-			if absent[after] && row.IsNamed() {
+			if absent[after] && row.IsReferenced() {
 				w.step.addMissing(row)
 			}
 		}

@@ -57,13 +57,13 @@ func (s Store) classify(ctx context.Context, id volume.ID, files []blobpeer.File
 		for i, f := range batch {
 			keys[i] = f.Key
 		}
-		a, err := s.ask(ctx, metadata.Query{Unnamed: &metadata.Unnamed{Volume: id, Keys: keys}}) // floor and rows are from one snapshot
+		a, err := s.ask(ctx, metadata.Query{Unreferenced: &metadata.Unreferenced{Volume: id, Keys: keys}}) // floor and rows are from one snapshot
 		if err != nil {
 			return page, fmt.Errorf("%w: %v", errMetadata, err)
 		}
-		slices.Sort(a.Unnamed)
+		slices.Sort(a.Unreferenced)
 		for _, f := range batch {
-			switch _, unnamed := slices.BinarySearch(a.Unnamed, f.Key); {
+			switch _, unnamed := slices.BinarySearch(a.Unreferenced, f.Key); {
 			case !unnamed:
 			case f.Key < a.Summary.Spared:
 				page.spared = append(page.spared, f)

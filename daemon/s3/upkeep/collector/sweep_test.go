@@ -47,7 +47,7 @@ func TestAnUploadThatTheFloorOvertakesFails(t *testing.T) {
 func TestAFailedQueryIsNoMissingRow(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		named, orphan := l.put("a", l.store(1)), l.store(1)
-		l.metadata.refuses = func(q metadata.Query) bool { return q.Unnamed != nil }
+		l.metadata.refuses = func(q metadata.Query) bool { return q.Unreferenced != nil }
 		defer l.start()()
 		l.pass(day)
 		l.expectStored("while the metadata fails", named, orphan)

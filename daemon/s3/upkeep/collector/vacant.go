@@ -32,7 +32,7 @@ func (s Store) HasOnlyGarbage(ctx context.Context, id volume.ID) (bool, error) {
 		}
 		from = page.next
 	}
-	isNamed := func(row metadata.BlobRow) bool { return row.Blob.ID.Volume == id && row.IsNamed() }
+	isNamed := func(row metadata.BlobRow) bool { return row.Blob.ID.Volume == id && row.IsReferenced() }
 	for after := (volume.FileID{Volume: id}); after.Volume == id; {
 		rows, err := s.rows(ctx, metadata.BlobRows{After: after})
 		if err != nil || slices.ContainsFunc(rows, isNamed) {

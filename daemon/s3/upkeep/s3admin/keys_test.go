@@ -105,7 +105,7 @@ func TestALeakedAdminKeyCannotOutrunItsRotation(t *testing.T) {
 
 // BenchmarkAddKey adds one key beside many, and removes it.
 func BenchmarkAddKey(b *testing.B) {
-	for _, count := range []int{100, 1000, metadata.MaxAccessKeys - 1} {
+	for _, count := range []int{100, 1000, metadata.MaxKeys - 1} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			store := metatest.New()
 			for i := range count {

@@ -185,7 +185,7 @@ func (r *resealing) resealPage(ctx context.Context, rows []metadata.BlobRow) err
 	for _, row := range rows {
 		switch {
 		case row.Blob.Seal.Key == r.result.Key:
-		case !row.IsNamed() || r.refused[row.Content]:
+		case !row.IsReferenced() || r.refused[row.Content]:
 			r.progress.Add(row.Blob.Size)
 		default:
 			if sizes[row.Content] == 0 {

@@ -128,8 +128,8 @@ func (r *run) add(ctx context.Context, planned plannedKey) (Key, error) {
 				"If that is no longer needed there, remove it with weedd s3 key access remove, and repeat the import.", other, a.ID)}}, nil
 		}
 	}
-	if len(r.present) >= metadata.MaxAccessKeys {
-		return Key{name, Refused, []string{fmt.Sprintf("A store has at most %d keys.", metadata.MaxAccessKeys)}}, nil
+	if len(r.present) >= metadata.MaxKeys {
+		return Key{name, Refused, []string{fmt.Sprintf("A store has at most %d keys.", metadata.MaxKeys)}}, nil
 	}
 	if !r.dryRun {
 		_, err := r.store.Do(ctx, metadata.Command{Caller: admin, PutKey: &planned.PutKey})

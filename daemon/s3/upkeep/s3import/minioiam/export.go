@@ -100,8 +100,8 @@ func readAssets(path string, info os.FileInfo) (*assets, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if len(a.users) > metadata.MaxAccessKeys || len(a.accounts) > metadata.MaxAccessKeys*metadata.MaxAccessKeysOfKey {
-		return nil, fmt.Errorf("it has more users or service accounts than fit into the %d keys of a store", metadata.MaxAccessKeys)
+	if len(a.users) > metadata.MaxKeys || len(a.accounts) > metadata.MaxKeys*metadata.MaxAccessKeysOfKey {
+		return nil, fmt.Errorf("it has more users or service accounts than fit into the %d keys of a store", metadata.MaxKeys)
 	}
 	return &a, nil
 }

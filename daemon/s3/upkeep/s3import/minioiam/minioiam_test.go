@@ -336,7 +336,7 @@ func TestWhatIsNoExportIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	var crowd strings.Builder
-	for i := range metadata.MaxAccessKeys {
+	for i := range metadata.MaxKeys {
 		fmt.Fprintf(&crowd, `"u%d": {}, `, i)
 	}
 	for path, want := range map[string]string{
