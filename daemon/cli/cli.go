@@ -28,7 +28,13 @@ func Run(ctx context.Context, env Env, args []string) (exitCode int) {
 }
 
 // Commands returns the root of all commands, for manual pages and completions.
-func Commands() *cobra.Command { return newRoot(Env{}) }
+func Commands() *cobra.Command {
+	root := newRoot(Env{})
+	for _, cmd := range commandsBelow(root) {
+		explainTerms(cmd)
+	}
+	return root
+}
 
 // execute runs a command line with the Env of the context, prints its error, and returns its exit
 // code. Commands call it to run others.

@@ -134,7 +134,7 @@ func commandLines(text string) (calls [][]string) {
 
 // understood returns what is wrong with the words after "weedd".
 func understood(call []string) error {
-	cmd, args, err := Commands().Find(call)
+	cmd, args, err := newRoot(Env{}).Find(call)
 	if err == nil {
 		err = cmd.ParseFlags(args)
 	}

@@ -22,7 +22,7 @@ func TestLongFlagsWorkWithOneDash(t *testing.T) {
 		"volume export -volume 7 -out - -help": "volume export --volume 7 --out - --help",
 		"weed server -help -master=h":          "weed server -help -master=h",
 	} {
-		if got := strings.Join(withTwoDashes(Commands(), strings.Fields(typed)), " "); got != want {
+		if got := strings.Join(withTwoDashes(newRoot(Env{}), strings.Fields(typed)), " "); got != want {
 			t.Errorf("%s is read as %s", typed, got)
 		}
 	}

@@ -32,7 +32,7 @@ func TestGuessesThatMeanTheSameWork(t *testing.T) {
 		"ls list":             "ls list",
 		"backup ls":           "backup ls",
 	} {
-		cmd, args, err := Commands().Find(strings.Fields(line))
+		cmd, args, err := newRoot(Env{}).Find(strings.Fields(line))
 		if err == nil {
 			err = cmd.ParseFlags(args)
 		}
@@ -86,7 +86,7 @@ func TestGuessesAreNoCommandsButNameSome(t *testing.T) {
 	quoted := regexp.MustCompile("`weedd ([^`]*)`")
 	for _, g := range guesses {
 		for typed := range strings.SplitSeq(g.typed, ", ") {
-			if _, rest, _ := Commands().Find(strings.Fields(typed)); len(rest) == 0 {
+			if _, rest, _ := newRoot(Env{}).Find(strings.Fields(typed)); len(rest) == 0 {
 				t.Errorf("weedd %s is a command", typed)
 			}
 		}

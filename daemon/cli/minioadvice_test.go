@@ -22,7 +22,7 @@ func TestTheAdviceForMCAdminNamesCommandsThatExist(t *testing.T) {
 				t.Errorf("%s: %v", m[0], err)
 			}
 			// A group takes any word, and only fails when it runs.
-			if cmd, _, _ := Commands().Find(words); cmd.HasSubCommands() && !strings.Contains(cmd.Use, " ") {
+			if cmd, _, _ := newRoot(Env{}).Find(words); cmd.HasSubCommands() && !strings.Contains(cmd.Use, " ") {
 				t.Errorf("%s is only the group %s", m[0], cmd.CommandPath())
 			}
 		}

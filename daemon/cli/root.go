@@ -64,8 +64,12 @@ Most other commands ask the master on this host, or the one that --master names.
 		addCompletion(cmd)
 		checkOperands(cmd)
 		acceptDayUnits(cmd)
-		explainTerms(cmd)
 	}
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		explainTerms(cmd) // only here, since doing it for all commands would double the cost of newRoot
+		help(cmd, args)
+	})
 	return root
 }
 

@@ -32,7 +32,7 @@ func explainTerms(cmd *cobra.Command) {
 			lines += fmt.Sprintf("\n    %-15s%s", t.word, t.meaning)
 		}
 	}
-	if lines != "" {
+	if lines != "" && cmd.HasParent() { // the root's description explains its terms itself
 		cmd.Long += "\n\nTerms:\n" + lines
 	}
 }
