@@ -57,7 +57,11 @@ func changeAtRandom(rng *rand.Rand, observed *placement.View, v *cluster.View) {
 
 func TestTheCacheGivesWhatANewCountGives(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	seeds := uint64(20)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var cache censusCache
 		observed, v := hundredHosts(120)

@@ -154,7 +154,7 @@ func TestAVolumeThatIsBeingAdoptedIsReadFromItsSources(t *testing.T) {
 }
 
 func TestAnInventoryComesInPages(t *testing.T) {
-	inLong(t, func(t *testing.T) {
+	in(t, func(t *testing.T) {
 		l := grown(t, 0, "a")
 		l.operate(cluster.Operation{Replication: &cluster.Replication{Collection: "c", Placement: new(volume.Placement(0))}})
 		l.reports("a", func(r *volume.Report) {

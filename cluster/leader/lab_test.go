@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -640,12 +639,11 @@ func in(t *testing.T, f func(t *testing.T)) {
 	synctest.Test(t, f)
 }
 
-// inLong is in for a test that idles for many minutes, or has thousands of volumes. It runs
-// only without the race detector, which sees the same goroutines in the shorter tests.
+// inLong is in for a test that idles for many minutes, or has thousands of volumes. -short skips it.
 func inLong(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("runs without the race detector")
+	if testing.Short() {
+		t.Skip("it simulates many minutes, or thousands of volumes")
 	}
 	in(t, f)
 }

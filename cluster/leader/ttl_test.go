@@ -14,7 +14,7 @@ import (
 
 // From the first write to the drop, by reports alone.
 func TestAVolumeWhoseFilesHaveExpiredIsDeleted(t *testing.T) {
-	inLong(t, func(t *testing.T) {
+	in(t, func(t *testing.T) {
 		l := newLab(t, "n1")
 		spec := volume.Spec{TTL: volume.TTL{Count: 5, Unit: 1}}
 		es, err := l.current().Grow(context.Background(), leader.GrowRequest{Spec: spec, Count: 1})

@@ -55,7 +55,7 @@ func TestFlipEachByte(t *testing.T) {
 	live, _ := replay(log.bytes)
 	for path, content := range fs.Files() {
 		name, isSegment := parseSegmentName(7, strings.TrimPrefix(path, dirPath+"/volumes/7/"))
-		for at := range int64(len(content)) {
+		for at := int64(0); at < int64(len(content)); at += int64(stride()) {
 			fs.Flip(path, at)
 			report, inData := check(t, fs), isSegment && at < name.length()
 			if report.Damaged != 1 || dirPath+"/"+report.Damage[0].File != path || (report.HurtRuns != nil) != (inData || strings.HasSuffix(path, ".run")) {

@@ -169,7 +169,7 @@ func TestDamageIsNeverAWrongKey(t *testing.T) {
 		if path == markerPath {
 			step = 1
 		}
-		for at := 0; at < len(content); at += step {
+		for at := 0; at < len(content); at += step * stride() {
 			flipped := slices.Clone(content)
 			flipped[at] ^= 1
 			for _, bad := range [][]byte{flipped, content[:at]} {

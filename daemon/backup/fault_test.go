@@ -73,6 +73,14 @@ func failFrom(fs *faultfs.FS, i int, fails func(faultfs.Op) error) {
 	})
 }
 
+// stride returns the step of a loop over all operations or bytes. -short takes every seventh.
+func stride() int {
+	if testing.Short() {
+		return 7
+	}
+	return 1
+}
+
 func atEachOperation(t *testing.T, test func(t *testing.T, i int)) {
 	t.Parallel()
 	fs := faultfs.New(1)
@@ -83,7 +91,7 @@ func atEachOperation(t *testing.T, test func(t *testing.T, i int)) {
 			t.Logf("at operation %d", i)
 		}
 	}()
-	for ; i <= fs.Ops(); i++ {
+	for ; i <= fs.Ops(); i += stride() {
 		synctest.Test(t, func(t *testing.T) { test(t, i) }) // the next session may wait for the lease
 	}
 }

@@ -17,7 +17,7 @@ import (
 // Logs grow, are shortened and compacted, and are pruned. Every run that is left returns its own log.
 func TestEveryRunReturnsItsLog(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(8) {
+	for seed := uint64(0); seed < 8; seed += uint64(stride()) {
 		rng, fs := rand.New(rand.NewPCG(seed, 0)), faultfs.New(seed)
 		states, saved := []testLog{newTestLog(7, 0)}, map[uint64]testLog{}
 		for range 12 {

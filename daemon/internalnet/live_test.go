@@ -91,6 +91,9 @@ func send(conn net.Conn, n int) error {
 
 // A reader may pause for longer than a host may be silent.
 func TestAReaderThatPausesGetsEverything(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it pauses for longer than lostAfter, in real time")
+	}
 	t.Parallel()
 	dialed, accepted := ends(t)
 	dialed2, accepted2 := ends(t)

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"hash/crc32"
 	"net/http"
 	"os"
 	"testing"
@@ -27,9 +28,14 @@ var commands = []struct {
 }
 
 // atEachRequest calls try for each command, with the number of each of its requests in turn. try injects
-// faults and runs the command. It must leave the backup as the command does without faults.
+// faults and runs the command. It must leave the backup as the command does without faults. With -short, each test
+// tries only every tenth request, beginning at one that depends on its name.
 func atEachRequest(t *testing.T, try func(h *host, n int, command func(*host) error)) {
 	t.Parallel()
+	first, step := 0, 1
+	if testing.Short() {
+		first, step = int(crc32.ChecksumIEEE([]byte(t.Name()))%10), 10
+	}
 	for i, c := range commands {
 		inLab(t, func(l *lab) {
 			h := l.newHost()
@@ -40,7 +46,7 @@ func atEachRequest(t *testing.T, try func(h *host, n int, command func(*host) er
 			rewind := l.server.Remember()
 			h.proxy.Inject(nil)
 			must(l.T, c.run(h))
-			for n := range h.proxy.Requests() {
+			for n, requests := first, h.proxy.Requests(); n < requests; n += step {
 				rewind()
 				h.notices = nil
 				l.Logf("%s, request %d", c.name, n)

@@ -61,7 +61,7 @@ func requireFirefox(t *testing.T) string {
 // largeFolder measures the console with 100,000 objects in one folder, at one node.
 func largeFolder(t *testing.T, binary string) {
 	if os.Getenv("E2E_EVERY_VIEW") == "" {
-		t.Skip("make console runs it")
+		t.Skip("make nightly runs it, with E2E_EVERY_VIEW=1")
 	}
 	const objects = 100_000
 	chromium, n := requireChromium(t), loneNode(t, binary)

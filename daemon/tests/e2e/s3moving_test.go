@@ -110,15 +110,11 @@ func newMoving(t *testing.T, source string, old s3Server, binary string) *moving
 	if err := os.WriteFile(filepath.Join(m.home, "weedd"), []byte(program), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	objects := "2500"
-	if testing.Short() {
-		objects = "100"
-	}
 	m.env = []string{
 		"PATH=" + m.home + ":" + clientsPath(), "HOME=" + m.home, "LC_ALL=C.UTF-8", "WEED_HTTPS_CLIENT_CA=" + c.certificate, "MC_UPDATE=off",
 		"AWS_ACCESS_KEY_ID=" + bucketKey.AccessKey, "AWS_SECRET_ACCESS_KEY=" + bucketKey.Secret, "AWS_DEFAULT_REGION=" + cmp.Or(old.key.Region, "us-east-1"),
 		"AWS_CA_BUNDLE=" + c.certificate, "AWS_EC2_METADATA_DISABLED=true", "OLD=" + proxy.URL, "NEW=https://" + c.address(1), "SOURCE=" + source,
-		"OBJECTS=" + objects, "TESTDATA=" + must(filepath.Abs("testdata/s3"))(t),
+		"OBJECTS=2500", "TESTDATA=" + must(filepath.Abs("testdata/s3"))(t),
 		"MC_HOST_old=" + strings.Replace(old.url, "://", "://"+bucketKey.AccessKey+":"+bucketKey.Secret+"@", 1),
 	}
 	changes := []string{"https://minio.example.org:9000", proxy.URL, "ROOT-USER", bucketKey.AccessKey, "ROOT-PASSWORD", bucketKey.Secret}
@@ -276,9 +272,7 @@ func (m *moving) follow() {
 	}
 	leader.start()
 	m.run(0, addKey)
-	if !testing.Short() {
-		m.run(exitError, finish+" --yes", "the source still changes")
-	}
+	m.run(exitError, finish+" --yes", "the source still changes")
 	stopWriting()
 
 	m.answerYes(finish)
