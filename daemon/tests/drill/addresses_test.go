@@ -130,7 +130,7 @@ func wipeAndMove(w *world, h *host, s step) {
 // identityView returns the leader's view, unless there is none, or a host may have had a new id.
 func (w *world) identityView() (cluster.View, bool) {
 	view, _ := w.operator.status()
-	return view, view.Leader.Address != "" && !w.chapter.has(stateLost|restored)
+	return view, view.Leader.Address != "" && !w.chapter.has(stateLost|restored) // no excuse: such a host rightly has another id
 }
 
 // hasCopies reports whether the node has a copy that does not expire.

@@ -23,7 +23,7 @@ const (
 	// recoveryLimit is how long the cluster may take to become healthy, and to come to rest.
 	recoveryLimit = 5 * time.Minute
 	// garbageWait is how long the garbage of S3 may stay on a full disk while uploads find room elsewhere: five minutes
-	// for downloads, and one until the collector looks again.
+	// for downloads, and one until the collector looks again (limit 22).
 	garbageWait = 6 * time.Minute
 	// An operator acts on advice that has stood for a while, and takes longer to make sure
 	// before a command that can lose data.
@@ -335,7 +335,7 @@ func (a advice) follow() bool {
 		return true
 	case says("name another node with --keep"):
 		return a.sure() && a.keepLivingCopy()
-	case says("or choose one of the copies") && a.catalogRestored && strings.Contains(a.What, ": cookies "): // an id was issued twice
+	case says("or choose one of the copies") && a.catalogRestored && strings.Contains(a.What, ": cookies "): // an id was issued twice (limits 2 and 9)
 		return a.sure() && a.keepLivingCopy()
 	case says("permanently lost, and add --yes"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
@@ -523,7 +523,7 @@ func (a advice) hostsWithCopiesLeft() (hosts []*host) {
 	return hosts
 }
 
-// usesMountPoint reports whether a daemon stores its copies below an empty mount point. The status cannot know that.
+// usesMountPoint reports whether a daemon stores its copies below an empty mount point. The status cannot know that (limit 12).
 func (w *world) usesMountPoint() bool {
 	return slices.ContainsFunc(w.present(), func(h *host) bool {
 		return slices.ContainsFunc(h.disks, func(d *disk) bool {
@@ -595,7 +595,7 @@ func (a advice) moveDisk() bool {
 // exist only there. The operator has exported those, so the cluster no longer owes them.
 func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) bool) {
 	serving, unproven := a.readDisks(), map[volume.ID]bool{}
-	earlierLife := map[volume.ID]bool{} // such a copy is of no use to a restored volume (R27), even if that is lost
+	earlierLife := map[volume.ID]bool{} // such a copy is of no use to a restored volume (R27), even if that is lost (limit 19)
 	for _, d := range h.disks {
 		files := d.fs.Files()
 		for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -612,7 +612,7 @@ func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) boo
 				displaced := (a.chapter.has(diskTrouble) || h.wasLeftBehind) && slices.ContainsFunc(serving[id], func(c *storedCopy) bool { return c.host == h })
 				// A copy that was dropped, and came back with its disk, could be of another cluster.
 				revived := h.diskRestored && !slices.ContainsFunc(serving[id], func(c *storedCopy) bool { return c.host == h })
-				// A restored catalog gives epochs and generations out again, so they prove nothing.
+				// A restored catalog gives epochs and generations out again, so they prove nothing (limit 9).
 				unproven[id] = unproven[id] || displaced || revived || a.catalogRestored || old.shards != nil || !slices.ContainsFunc(serving[id], func(c *storedCopy) bool {
 					return c.generation == old.generation && c.shards == nil
 				})
@@ -627,7 +627,7 @@ func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) boo
 		if earlierLife[f.id.Volume] || f.chunks != nil && len(earlierLife) > 0 {
 			return true
 		}
-		return a.chapter.has(stateLost) || a.chapter.has(restored) && (unproven[f.id.Volume] || f.chunks != nil)
+		return a.chapter.has(stateLost) || a.chapter.has(restored) && (unproven[f.id.Volume] || f.chunks != nil) // limits 3 and 9
 	})
 }
 
@@ -699,7 +699,7 @@ func (a advice) recoverMaster() bool {
 	chosen.stop()
 	all := append([]*host{chosen}, others...)
 	recovered := find(all, func(h *host) bool { return !strings.Contains(a.recoverOn(h), "--empty-names") })
-	if recovered == nil { // each has refused, for lack of names
+	if recovered == nil { // each has refused, for lack of metadata
 		recovered = chosen
 		a.recoverOn(chosen, "--empty-names")
 	}
@@ -713,7 +713,7 @@ func (a advice) recoverMaster() bool {
 	return true
 }
 
-// recoverMetadata follows the advice to recover the names alone, on the first of the masters that it names which can read them.
+// recoverMetadata follows the advice to recover only the metadata. It tries the masters that the advice names, until one can read it.
 func (a advice) recoverMetadata() bool {
 	a.Command = recoverMetadataPattern.FindString(a.First)
 	var named []*host

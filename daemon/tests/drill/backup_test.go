@@ -160,16 +160,16 @@ func (b *backups) saveLocked(a attempt, flags ...string) (run *savedRun, stderr 
 	}
 	run.ended, run.promised, run.s3 = time.Now(), promised, s3.end(w.objects)
 	w.checkObjectsAreSaved(run)
-	w.files.excuse(promised, func(f *file) bool {
+	w.files.allowAnyState(promised, func(f *file) bool {
 		switch {
-		case w.chapter.has(restored), f.retired, f.ttl > 0 && w.chapter.has(wrongClock):
+		case w.chapter.has(restored), f.retired, f.ttl > 0 && w.chapter.has(wrongClock): // limits 1, 3 and 7
 			return true
-		case w.chapter.has(stateLost) && (f.doomed || len(run.Missing) > 0 || wereCopiesOffline && len(w.addresses.Load().masters) == 1):
+		case w.chapter.has(stateLost) && (f.doomed || len(run.Missing) > 0 || wereCopiesOffline && len(w.addresses.Load().masters) == 1): // limit 3
 			return true
-		case f.doomed && f.chunks != nil && f.places == nil: // no check has seen which volumes have its chunks
+		case f.doomed && f.chunks != nil && f.places == nil: // no check has seen which volumes have its chunks (limit 5)
 			return true
 		}
-		return run.admitsLack(f) || f.doomed && w.operator.told(f) // then the operator may have given it up
+		return run.admitsLack(f) || f.doomed && w.operator.told(f) // then the operator may have given it up (limit 5)
 	})
 	b.runs = append(b.runs, run)
 	return run, stderr
@@ -257,8 +257,8 @@ func (s span) end() map[*file][]content {
 	return s.states
 }
 
-// excuse allows some files every state that they ever had.
-func (m *files) excuse(states map[*file][]content, some func(*file) bool) {
+// allowAnyState allows some files every state that they ever had.
+func (m *files) allowAnyState(states map[*file][]content, some func(*file) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for f := range states {

@@ -27,7 +27,7 @@ func (b *backups) check() {
 	w, quick := b.w, b.unhurried()
 	last, stderr := b.saveLocked(quick)
 	w.clients.pause()
-	if strings.Contains(stderr, backuprun.ErrOtherCluster.Error()) && w.chapter.ever&(stateLost|restored) != 0 { // no host may know the old id
+	if strings.Contains(stderr, backuprun.ErrOtherCluster.Error()) && w.chapter.ever&(stateLost|restored) != 0 { // no host may know the old id (limit 3)
 		b.checkAllLocked()
 		b.disk, b.runs = nil, nil
 		last, stderr = b.saveLocked(quick)
@@ -39,7 +39,7 @@ func (b *backups) check() {
 	b.checkAllLocked()
 }
 
-// unhurried returns the conditions under which a backup of a whole cluster must end.
+// unhurried returns the conditions under which a backup of a whole cluster must end. A low repair rate gets more time (limit 22).
 func (b *backups) unhurried() attempt {
 	a := attempt{limit: commandLimit, delay: time.Millisecond}
 	if slices.ContainsFunc(b.w.present(), (*host).hasLowRepairRate) {
@@ -97,7 +97,7 @@ func (b *backups) checkRunLocked(run *savedRun, s shape) {
 	}
 	listed, servers := other.list(checkBackup, !run.IsComplete), other.addresses.Load().servers
 	for i, f := range w.files.list() {
-		states, timed := run.statesOf(f), f.ttl > 0 && w.chapter.ever&(wrongClock|restored) == 0
+		states, timed := run.statesOf(f), f.ttl > 0 && w.chapter.ever&(wrongClock|restored) == 0 // limit 7
 		if f.ttl > 0 && (!timed || time.Since(f.firstSent) > f.ttl-ttlSlack) {
 			states = append(slices.Clone(states), gone)
 		}
@@ -149,7 +149,7 @@ func (b *backups) restoreAfterTrialLocked(run *savedRun, other *world) {
 	b.restoreIntoLocked(run, other, 0, "s3://", "--keys", "--replace-key", appKey.name)
 }
 
-// mayLackChunks reports whether a file was stored or deleted chunk by chunk during a run.
+// mayLackChunks reports whether a file was stored or deleted chunk by chunk during a run (limit 16).
 func mayLackChunks(f *file, states []content) bool { return f.chunks != nil && len(states) > 1 }
 
 func (w *world) readRestored(server string, f *file, states []content) reading {
@@ -167,6 +167,7 @@ func (w *world) checkNewID(other *world, collection string, run *savedRun) error
 		return err
 	}
 	for _, f := range w.files.list() {
+		// limits 2 and 3
 		if _, known := run.promised[f]; f.id.Key >= fresh.id.Key && (w.chapter.ever&(stateLost|restored) == 0 || known && !slices.Contains(run.statesOf(f), gone)) {
 			return fmt.Errorf("the new id %s is not above %s", fresh.id, f.id)
 		}

@@ -103,7 +103,7 @@ func (b *backups) passMonthLocked() {
 	b.w.journal.note("a month passes for the backups")
 }
 
-// harmLocked harms a third of the segments and names, and now and then the file of a run before the newest.
+// harmLocked harms a third of the segments and files of metadata, and now and then the file of a run before the newest.
 func (b *backups) harmLocked(h harm, r *rand.Rand) {
 	files, newest := b.disk.Files(), path.Join(backupDir, b.runs[len(b.runs)-1].File())
 	for _, file := range slices.Sorted(maps.Keys(files)) {

@@ -24,7 +24,7 @@ const (
 	checkSpace  = "space"  // small disks get their space back
 	checkList   = "ls"     // the listing has exactly the files
 
-	checkObjects = "objects" // S3 is linearizable, and each name has its bytes
+	checkObjects = "objects" // S3 is linearizable, and each object has its bytes
 	checkServed  = "served"  // S3 loses a host without failing a request
 
 	checkVersions  = "versions"  // versions and delete markers are linearizable
@@ -101,7 +101,7 @@ func (w *world) checkFiles() {
 	places := w.readDisks().contents()
 	w.files.assessTails()
 	for _, f := range w.files.list() {
-		if f.chunks != nil && (f.doomed || len(f.doubts) > 0) { // a deletion that failed halfway has to be repeated
+		if f.chunks != nil && (f.doomed || len(f.doubts) > 0) { // a deletion that failed halfway has to be repeated (limit 16)
 			w.clients.delete(servers[0], f)
 			f.doubts = append(f.doubts, f.acked)
 		}
@@ -118,17 +118,17 @@ func (w *world) checkFiles() {
 				w.fail(checkFiles, "%s has bytes that were never stored there: %s", f.id, r)
 			case r.content != first.content && f.ttl == 0:
 				w.fail(checkFiles, "the nodes disagree about %s: %s, and %s", f.id, first, r)
-			case f.ttl > 0 && w.chapter.has(wrongClock|restored):
+			case f.ttl > 0 && w.chapter.has(wrongClock|restored): // limit 7
 			case f.ttl > 0 && r.content != gone && time.Since(f.ackedAt) > f.ttl+ttlSlack:
 				w.fail(checkFiles, "%s has outlived its time to live: %s", f.id, r)
 			case slices.Contains(valid, r.content):
 			case !f.doomed:
 				w.fail(checkFiles, "%s is wrong, though a disk had it after every fault: %s, and %s was acknowledged", f.id, r, f.acked)
-			case !w.operator.told(f) && !w.chapter.has(restored|stateLost): // nothing knows what a lost master or a snapshot lacks
+			case !w.operator.told(f) && !w.chapter.has(restored|stateLost): // nothing knows what a lost master or a snapshot lacks (limits 1 and 3)
 				w.fail(checkFiles, "%s is lost, and the status never named it or its volume: %s, and %s was acknowledged", f.id, r, f.acked)
 			}
 		}
-		if f.ttl > 0 && w.chapter.has(wrongClock|restored) {
+		if f.ttl > 0 && w.chapter.has(wrongClock|restored) { // limit 7
 			w.clients.delete(servers[0], f)
 			first.content = gone
 		}
@@ -193,7 +193,7 @@ func inspect(w *world, _ *host, _ step) {
 	w.clients.pause()
 	w.operator.running.Wait()
 	w.sleep(noticeTime)
-	if view, healthy := w.operator.status(); healthy && !w.files.latent && !w.chapter.has(restored|stateLost) {
+	if view, healthy := w.operator.status(); healthy && !w.files.latent && !w.chapter.has(restored|stateLost) { // limits 1 and 3
 		err := w.readAnywhere(held)
 		if _, still := w.operator.status(); still && err != nil {
 			w.fail(checkStatus, "the cluster is healthy, and %v", err)
@@ -228,7 +228,7 @@ func (w *world) readAnywhere(held []ending) error {
 	return nil
 }
 
-// isCutFromServer reports whether each host with a copy of a volume has a bad link to some volume server.
+// isCutFromServer reports whether each host with a copy of a volume has a bad link to some volume server (limit 16).
 func (w *world) isCutFromServer(id volume.ID, held []ending) bool {
 	if !slices.ContainsFunc(held, func(e ending) bool { return strings.HasPrefix(e.what, "the link") }) {
 		return false

@@ -75,7 +75,7 @@ func (h *host) configure() config.Config {
 		}
 	} else if h.master {
 		add("[master]\nexpect = %d\ndefault_replication = %q", strings.Count(s.hosts, "m"), s.replication)
-		if w.chapter.has(stateLost) { // as the key's help advises for a single master
+		if w.chapter.has(stateLost) { // no excuse: the help of this setting advises it for a single master
 			add(`alone_after = "5s"`)
 		}
 		if !s.small {

@@ -97,7 +97,7 @@ func removeFiles(w *world, h *host, s step) {
 }
 
 // flipByte damages a file's data in a log, a shard, or one of a volume's small files. It spares
-// the headers of records in a log, which no checksum of the format covers.
+// the headers of records in a log, which no checksum of the format covers (limit 17).
 func flipByte(w *world, h *host, s step) {
 	d, files, names := victim(w.server(h), s.pick)
 	if s.pick%5 != 0 {
@@ -187,7 +187,7 @@ func withRows(records []record, index []byte) []record {
 }
 
 // writeBack syncs an index, as the kernel does within half a minute. Bytes decay later than that.
-// Without its row, recovery cannot tell a damaged record from a torn one (R4).
+// Without its row, recovery cannot tell a damaged record from a torn one (R4, limit 10).
 func writeBack(d *disk, index string) bool {
 	if d.failing != nil || d.delay > 0 {
 		return false
@@ -252,6 +252,7 @@ func restoreHost(w *world, h *host, s step) {
 	}
 	h.powerOff()
 	h.reap()
+	// No excuse: this only records the fault.
 	w.catalogRestored = w.catalogRestored || h.master && !slices.ContainsFunc(w.present(), func(o *host) bool { return o.master && o != h })
 	h.root = h.snapshot.root.Snapshot(0)
 	w.must(errors.Join(copyDir(h.raftDir(), h.snapshot.raft), copyDir(h.metadataDir(), h.snapshot.metadata)))

@@ -101,7 +101,7 @@ func takeSnapshot(w *world, h *host, _ step) {
 		h.reap()
 	}
 	synctest.Wait() // no daemon is in the middle of a write to raft's directory
-	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot", metadata: h.dataDir() + ".names", metadataKeptUntil: h.metadataKeptUntil()}
+	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot", metadata: h.dataDir() + ".metadata", metadataKeptUntil: h.metadataKeptUntil()}
 	s.mayHaveDamage = w.chapter.has(damaged)
 	for _, d := range h.disks {
 		s.disks = append(s.disks, d.fs.Snapshot(0))

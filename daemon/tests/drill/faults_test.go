@@ -93,7 +93,7 @@ func slowLink(w *world, h *host, s step) {
 }
 
 // setWrongClock restarts h with a wrong clock, which stays so until the status complains. It
-// takes three clocks to outvote one, so that is all that a story asks of the cluster.
+// takes three clocks to outvote one, so that is all that a story asks of the cluster (limit 7).
 func setWrongClock(w *world, h *host, s step) {
 	if len(w.present()) < 3 || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.clockAhead != 0 }) {
 		return

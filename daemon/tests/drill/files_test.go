@@ -46,7 +46,7 @@ type file struct {
 	busy    bool
 	acked   content // the last acknowledged write or deletion
 	ackedAt time.Time
-	doubts  []content // of requests that failed or are under way: they may take effect at any time
+	doubts  []content // of requests that failed or are under way: they may take effect at any time (limit 15)
 	past    []content // all that was ever sent or restored, in order
 	dropped bool      // its collection was deleted
 	retired bool      // nothing remembers its volume, whose number may go to another one; no client uses it
@@ -85,7 +85,7 @@ type files struct {
 	all        []*file
 	byID       map[volume.FileID]*file
 	damages    int                // calls of assess
-	broken     map[volume.ID]bool // these take writes, but a copy will not open again, or too few shards are left
+	broken     map[volume.ID]bool // these take writes, but a copy will not open again, or too few shards are left (limit 5)
 	doubted    map[string]bool    // collections whose deletion failed or is under way
 	deleted    []content          // the .wcopy files that were left when their collection was deleted
 	unanswered []content          // of uploads that have failed, so that no client knows their ids
@@ -127,7 +127,7 @@ func (m *files) insert(f *file) (twins []*file) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, other := range m.all {
-		isUnreported := m.w.catalogRestored && time.Since(other.ackedAt) < noticeTime/2 // a client has used a forgotten id again
+		isUnreported := m.w.catalogRestored && time.Since(other.ackedAt) < noticeTime/2 // a client has used a forgotten id again (limit 2)
 		if other.id.Volume == f.id.Volume && other.id.Key == f.id.Key && other.acked != gone && !other.doomed && !isUnreported {
 			twins = append(twins, other)
 		}
@@ -136,10 +136,10 @@ func (m *files) insert(f *file) (twins []*file) {
 	return twins
 }
 
-// mayForgetKey reports whether a restored master may issue the key of f again. It may if the host of f is away or has
+// mayForgetKey reports whether a restored master may issue the key of f again. It may if the host of f is down or has
 // only just started. It also may if no copy has f, and f may have been deleted or have expired.
 func (m *files) mayForgetKey(f *file) bool {
-	if !m.w.catalogRestored {
+	if !m.w.catalogRestored { // limit 2
 		return false
 	}
 	copies := m.w.readDisks()[f.id.Volume] // without the lock, since it waits for the clients
@@ -245,7 +245,7 @@ func (m *files) dropCollection(name string, request func() (acknowledged bool)) 
 	}
 }
 
-// missedDeletion reports whether the copy with this .wcopy was away when its collection was deleted.
+// missedDeletion reports whether the copy with this .wcopy was down when its collection was deleted.
 func (m *files) missedDeletion(copyFile []byte) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -283,8 +283,8 @@ func (m *files) assessSome(some func(*file) bool) {
 	}
 	doomed := 0
 	for _, f := range m.all {
-		f.retired = f.retired || m.w.chapter.has(stateLost|restored) && !f.hasVolume(disks)
-		if !f.doomed && some(f) && !f.survives(disks, contents, m.w.chapter.has(stateLost|restored)) {
+		f.retired = f.retired || m.w.chapter.has(stateLost|restored) && !f.hasVolume(disks)            // limit 3
+		if !f.doomed && some(f) && !f.survives(disks, contents, m.w.chapter.has(stateLost|restored)) { // limits 2 and 3
 			f.doomed = true
 			doomed++
 		}
@@ -296,7 +296,7 @@ func (m *files) assessSome(some func(*file) bool) {
 // a copy may not know that its last records were committed. If the volume has gone on without it, and
 // the other copy is restored, these records must be in cut/.
 func (m *files) assessTails() {
-	if !m.w.chapter.has(restored) {
+	if !m.w.chapter.has(restored) { // limit 9
 		return
 	}
 	tails := m.w.readTails(func(h *host) bool { return h.wasLeftBehind })
@@ -368,8 +368,8 @@ func (m *files) judge(f *file, r reading) {
 		if !chapter.has(^operated) && len(valid) == 1 && !f.dropped {
 			m.w.fail(checkFiles, "a read of %s fails without any fault: %s", f.id, r)
 		}
-	case slices.Contains(valid, r.content), f.ttl > 0 && chapter.has(wrongClock):
-	case chapter.has(restored | stateLost): // a restored copy is all that there is until it meets the others
+	case slices.Contains(valid, r.content), f.ttl > 0 && chapter.has(wrongClock): // limit 7
+	case chapter.has(restored | stateLost): // a restored copy is all that there is until it meets the others (limits 1 and 3)
 	case r.content == gone:
 		m.w.fail(checkFiles, "%s is missing: %s, and %s was acknowledged %v ago", f.id, r, f.acked, time.Since(f.ackedAt))
 	case !chapter.mayServeOldFiles():

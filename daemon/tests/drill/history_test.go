@@ -14,7 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// This file is the model of S3's names. It knows objects only by their ETags.
+// This file is the model of S3's metadata. It knows objects only by their ETags.
 
 const (
 	folderKeys = 3
@@ -32,11 +32,11 @@ type etags [folderKeys]string
 type result int
 
 const (
-	inDoubt     result = iota // it may take effect at any time
+	inDoubt     result = iota // it may take effect at any time (limit 15)
 	succeeded                 // it has taken effect
 	condFailed                // the key has an object, for which the condition does not hold
 	keyMissing                // the key has no object
-	hadNoEffect               // and it says nothing about the names
+	hadNoEffect               // and it says nothing about the metadata
 )
 
 // An access is a write, a read or a listing in a folder.
@@ -44,7 +44,7 @@ type access struct {
 	key      int
 	isWrite  bool
 	isList   bool
-	isFound  bool   // no client has sent this write: it is what the names had after they could forget
+	isFound  bool   // no client has sent this write: it is what the metadata had after it could forget
 	etag     string // what is written or was read; "" for no object
 	ifMatch  string
 	ifAbsent bool
@@ -105,7 +105,7 @@ type folder struct {
 	mu       sync.Mutex
 	accesses []*access
 	lastSeen etags
-	endedAt  time.Time // when a fault first allowed the names to forget; zero for never
+	endedAt  time.Time // when a fault first allowed the metadata to forget; zero for never
 }
 
 func (f *folder) path(key int) string { return fmt.Sprint(f.prefix, key) }

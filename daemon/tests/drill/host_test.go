@@ -40,11 +40,11 @@ type host struct {
 	snapshot       *snapshot
 	startedAt      time.Time
 	unpoweredSince time.Time // zero unless it has not started since a power cut
-	diskRestored   bool      // a disk went back in time without the ledger, which may have forgotten its copies
+	diskRestored   bool      // a disk was rolled back without the ledger, which may have forgotten its copies
 	wasLeftBehind  bool      // it once had no power for so long that its volumes went on without it
-	lacksMetadata  bool      // in this chapter it has had no names of S3, or damaged ones
+	lacksMetadata  bool      // in this chapter it has had no metadata of S3, or damaged metadata
 	hasCrashImage  bool      // see freezeMetadata
-	doomedUploads  int       // acknowledged ones behind a damaged entry of its log of the names
+	doomedUploads  int       // acknowledged ones behind a damaged entry of its log of the metadata
 
 	member    diskset.Member // if it is a disk of a machine
 	isRetired bool           // it was one, and a label says that it is no longer
@@ -218,7 +218,7 @@ func (h *host) stop() {
 }
 
 // awaitSlowDisks gives an operation that the store has abandoned the time to close its files. A real
-// process would not outlive the stop.
+// process would not outlive the stop (limit 22).
 func (h *host) awaitSlowDisks() {
 	const writes = 8 // of one operation
 	for _, d := range h.disks {

@@ -33,7 +33,7 @@ type journal struct {
 	lines     atomic.Int64 // of the daemons
 	second    atomic.Int64 // of the last line
 	burst     atomic.Int64 // lines in that second
-	installed atomic.Int64 // checkpoints of the names
+	installed atomic.Int64 // checkpoints of the metadata
 }
 
 // mostLines is how many lines all daemons together may log in one second.

@@ -22,6 +22,7 @@ func (w *world) list(check string, mayHaveLost bool) map[volume.FileID]bulk.File
 	all := map[volume.FileID]bulk.File{}
 	for _, name := range collections {
 		stdout, stderr, code := w.operator.exec(nil, w.operator.withMasters("ls", name, "--json")...)
+		// The backup has said that it lacks these files (limit 5).
 		isExcused := strings.Contains(stderr, "there is no collection") || mayHaveLost && (strings.Contains(stderr, "damaged or lost") || onlyLostChunks.MatchString(stderr))
 		if code != 0 && !isExcused {
 			w.fail(check, "weedd ls %s fails:\n%s%s", name, stdout, stderr)
@@ -49,7 +50,7 @@ func (w *world) checkListing() {
 		case !isListed && f.ttl > 0 && time.Since(f.firstSent) > f.ttl-ttlSlack: // a restore does not begin its life anew
 		case !slices.ContainsFunc(f.valid(), func(c content) bool { return isListed == (c != gone) && int64(c.size) == l.Size }):
 			w.fail(checkList, "%s must be one of %v, and is listed as %+v", f.id, f.valid(), l)
-		case isListed && (l.Chunks != len(f.chunks) || !f.expiresAt(l.Expires) && w.chapter.ever&(wrongClock|restored) == 0):
+		case isListed && (l.Chunks != len(f.chunks) || !f.expiresAt(l.Expires) && w.chapter.ever&(wrongClock|restored) == 0): // limit 7
 			w.fail(checkList, "%s has %d chunks and was stored at %v to live for %v, and is listed as %+v", f.id, len(f.chunks), f.firstSent, f.ttl, l)
 		}
 	}
@@ -60,7 +61,7 @@ func (w *world) checkListing() {
 	}
 }
 
-// readUnknown reads a file that no client knows. A manifest that was stored twice loses its chunks when the other is deleted.
+// readUnknown reads a file that no client knows. A manifest that was stored twice loses its chunks when the other is deleted (limit 16).
 func (w *world) readUnknown(id volume.FileID, listed bulk.File) reading {
 	if listed.Chunks > 0 {
 		defer w.journal.log.Expect("response interrupted", "request failed")()
@@ -69,7 +70,7 @@ func (w *world) readUnknown(id volume.FileID, listed bulk.File) reading {
 }
 
 // mayBeLeftOver reports whether a fault explains a file that no client knows. It may be of a request that has
-// failed, an attempt that /submit has repeated in another volume, or a chunk of a file that was taken apart.
+// failed, an attempt that /submit has repeated in another volume, or a chunk of a file that was taken apart (limits 15 and 16).
 func (m *files) mayBeLeftOver(l bulk.File, r reading) bool {
 	isIt := func(c content) bool { return int64(c.size) == l.Size && (c == r.content || r.content == gone) } // it may have expired since
 	if slices.ContainsFunc(m.unanswered, isIt) {

@@ -20,7 +20,7 @@ import (
 	"weedd/volume/base/vfs/faultfs"
 )
 
-// A machine is one computer with the key disks. Each of its disks is a host of the world, with one node. Package diskset
+// A machine is one computer with the setting disks. Each of its disks is a host of the world, with one node. Package diskset
 // decides which of them run, and how. The methods here stand in for the supervisor, whose processes cannot run in fake time.
 type machine struct {
 	w      *world

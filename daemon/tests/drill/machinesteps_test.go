@@ -38,7 +38,7 @@ func (m *machine) aim(v *verb, h *host) *host {
 	return m.faulty
 }
 
-// excuseFaulty lets the requests fail that the gateway on the faulty disk has taken.
+// excuseFaulty lets the requests fail that the gateway on the faulty disk has taken (limit 20).
 func (m *machine) excuseFaulty() {
 	c := &m.w.chapter
 	c.mu.Lock()

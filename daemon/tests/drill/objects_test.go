@@ -13,7 +13,7 @@ import (
 	"weedd/volume"
 )
 
-// objects is what S3 has promised, and what faults excuse. Safe for concurrent use.
+// objects is what S3 has promised, and what faults have taken from that. Safe for concurrent use.
 type objects struct {
 	mu      sync.Mutex
 	folders []*folder
@@ -24,8 +24,8 @@ type objects struct {
 	isSealing    bool             // encryption is on
 	mustBeSealed map[content]bool // by the first blob of each body
 
-	// forgetful says that a fault of this chapter allows the names to lose changes, but none that was
-	// acknowledged before keptUntil.
+	// forgetful says that a fault of this chapter allows the metadata to lose changes, but none that was
+	// acknowledged before keptUntil (limit 4).
 	forgetful  bool
 	everForgot bool
 	keptUntil  time.Time
@@ -154,7 +154,7 @@ func (m *objects) sureBefore(t time.Time) time.Time {
 	return t
 }
 
-// newChapter forgets the excuses. Clients go on in new folders if the old histories have ended.
+// newChapter forgets the faults. Clients go on in new folders if the old histories have ended.
 func (m *objects) newChapter() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

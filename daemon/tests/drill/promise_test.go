@@ -77,7 +77,7 @@ func (w *world) promiseService() {
 	defer c.mu.Unlock()
 	c.service.ended = time.Now()
 	c.earlier, c.service = append(c.earlier, c.service), service{level: allServed}
-	if w.shape.slots < 30 || w.shape.small || c.ever&disaster != 0 && w.machine == nil || w.replicationChanged { // a new volume may find no place
+	if w.shape.slots < 30 || w.shape.small || c.ever&disaster != 0 && w.machine == nil || w.replicationChanged { // a new volume may find no place (limit 21)
 		c.service.level = readsServed
 	}
 	c.service.hasPlace = c.service.level == allServed
@@ -106,7 +106,7 @@ func (w *world) blameStep(v *verb, h *host) {
 }
 
 // canLose reports whether the others are a majority of the masters, and can hold two copies or more as
-// the replication asks.
+// the replication asks (limit 20).
 func (w *world) canLose(h *host) bool {
 	if h.master && len(w.addresses.Load().masters) < 3 || w.shape.replication == "000" || w.replicationChanged {
 		return false

@@ -203,7 +203,7 @@ func (w *world) deleteFiles() {
 		return nil
 	})
 	w.setFreeSpace(diskSize)
-	if w.chapter.ever&(stateLost|restored) == 0 { // a volume that was taken over may get no new ids (R26)
+	if w.chapter.ever&(stateLost|restored) == 0 { // a volume that was taken over may get no new ids (R26, limit 3)
 		w.await("emptied volumes take no files", w.emptiedAreOpen)
 	}
 	w.await("an emptied cluster takes no files", func() error {
@@ -242,10 +242,10 @@ func (w *world) leftovers() (err error) {
 	for _, h := range w.present() {
 		for _, d := range h.disks {
 			for _, name := range slices.Sorted(maps.Keys(d.fs.Files())) {
-				if path.Ext(name) == format.ExtFailure && w.chapter.ever&damaged != 0 { // a copy has failed after its files were removed
+				if path.Ext(name) == format.ExtFailure && w.chapter.ever&damaged != 0 { // a copy has failed after its files were removed (limit 5)
 					continue
 				}
-				if !holdsRecords(name) && slices.Contains(d.removed, baseOf(name)) {
+				if !holdsRecords(name) && slices.Contains(d.removed, baseOf(name)) { // limit 5
 					continue
 				}
 				if !strings.HasPrefix(name, "/.weedd-") && !strings.HasPrefix(name, "/cut/") && name != "/vol_dir.uuid" &&

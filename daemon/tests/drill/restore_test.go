@@ -103,8 +103,8 @@ func (b *backups) continueRestoreLocked(a attempt) (output string) {
 	return string(stdout) + stderr
 }
 
-// repeatRestore follows the advice for a restore that stands still. Masters that have gone back in time may
-// wait for one that has ended; the operator gives that up, and also one whose slots other volumes have taken.
+// repeatRestore follows the advice for a restore that stands still. Masters that were rolled back may
+// wait for one that has ended; the operator gives that up, and also one whose slots other volumes have taken (limit 19).
 func (b *backups) repeatRestore() (mayHelp bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -124,8 +124,8 @@ func (b *backups) finish() bool {
 		return time.Since(began) > 0
 	}
 	output := b.continueRestoreLocked(attempt{limit: commandLimit})
-	mayRefuse := b.w.chapter.ever&(stateLost|restored) != 0 || b.w.shape.slots < 30 // the numbers, or the slots, went to other volumes
-	mayLackMark := b.w.chapter.ever&stateLost != 0 || b.w.catalogRestored           // only the catalog knows of an unfinished restore (rule R27)
+	mayRefuse := b.w.chapter.ever&(stateLost|restored) != 0 || b.w.shape.slots < 30 // the numbers, or the slots, went to other volumes (limit 19)
+	mayLackMark := b.w.chapter.ever&stateLost != 0 || b.w.catalogRestored           // only the catalog knows of an unfinished restore (R27, limit 19)
 	isUsedUnfinished := mayLackMark && strings.Contains(output, "it is in use, but has")
 	if r := b.unfinished; r != nil && r.past == nil && !mayLackMark && strings.Contains(output, "it is in use, but has") {
 		b.deleteCollectionLocked(r.run, r.collection) // the first deletion has failed, and a volume has lost files since
@@ -216,7 +216,7 @@ func restoreFiles(w *world, _ *host, s step) {
 func (b *backups) restoreNamedLocked(run *savedRun, named map[string]*file, a attempt, args []string) {
 	w, m, changes := b.w, b.w.files, map[*file]change{}
 	for _, f := range named {
-		if slices.Contains(f.valid(), gone) || f.doomed || w.chapter.has(restored|stateLost) {
+		if slices.Contains(f.valid(), gone) || f.doomed || w.chapter.has(restored|stateLost) { // limits 1 and 3
 			changes[f] = m.begin(run.statesOf(f)[0])
 			m.doubt(f, changes[f])
 		}

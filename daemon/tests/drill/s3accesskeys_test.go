@@ -26,7 +26,7 @@ const denyAll = `{"Statement": {"Effect": "Deny", "Action": "s3:*", "Resource": 
 // changeSecret gives a new key a second access key, removes the first, and then denies the key everything. Each change
 // must hold for the next request at every gateway.
 func changeSecret(w *world, _ *host, s step) {
-	if w.shape.protocol > 0 { // it would end the way back
+	if w.shape.protocol > 0 { // it would rule out a downgrade
 		return
 	}
 	c := w.s3
@@ -50,7 +50,7 @@ func changeSecret(w *world, _ *host, s step) {
 	})
 }
 
-// listEverywhere lists the bucket at each gateway. With a refusal, none may succeed, unless the names have forgotten.
+// listEverywhere lists the bucket at each gateway. With a refusal, none may succeed, unless the metadata has forgotten.
 func (c *s3Clients) listEverywhere(key credentials, refusal s3error.Code) {
 	var expected []s3error.Code
 	if refusal != "" {

@@ -29,7 +29,7 @@ func (w *world) beginMetadataPromise() metadataPromise {
 	return metadataPromise{began: time.Now(), hasBucket: w.s3.ready.Load(), hasTeam: w.team.isActive.Load(), revoked: slices.Clone(m.revoked)}
 }
 
-// end takes back what the names may have forgotten.
+// end takes back what the metadata may have forgotten.
 func (p metadataPromise) end(m *objects) metadataPromise {
 	p.sureBefore = m.sureBefore(p.began)
 	if m.isForgetful() {
@@ -148,7 +148,7 @@ func (w *world) checkRestoredObjects(run *savedRun, other *world, restored []met
 		if !run.Metadata.Missing.Any() {
 			f.insert(access{isList: true, listed: found[f], result: succeeded, began: run.s3.began, ended: run.ended})
 			if err := f.checkLinearizable(w.journal.began); err != nil {
-				w.fail(checkBackup, "backup %d has no single moment of the names: %v", run.Number, err)
+				w.fail(checkBackup, "backup %d has no single moment of the metadata: %v", run.Number, err)
 			}
 		}
 	}

@@ -190,7 +190,7 @@ func (b *modelBucket) checkWhole(gateway string, keptUntil time.Time) {
 		w.fail(b.check, "the history of %s: %v", b.name, err)
 	}
 	if hadEnded && h.began.Before(keptUntil) && !h.hasLateWrite() {
-		w.journal.note("compare %s with what the names had to keep", b.name)
+		w.journal.note("compare %s with what the metadata had to keep", b.name)
 		if err := h.checkMoment(b.at(gateway).observe(b.withLocks), keptUntil, time.Now(), w.now()); err != nil {
 			w.fail(b.check, "%s has lost more than its last changes: %v", b.name, err)
 		}

@@ -26,7 +26,7 @@ import (
 
 // This file checks S3 on a whole cluster. No client runs.
 
-// checkS3 holds names and bytes against the model, and ends all doubts.
+// checkS3 holds metadata and bytes against the model, and ends all doubts.
 func (w *world) checkS3(view cluster.View) {
 	if !w.hasS3 {
 		return
@@ -40,7 +40,7 @@ func (w *world) checkS3(view cluster.View) {
 	for _, f := range w.objects.list() {
 		w.checkFolder(f)
 	}
-	w.team.checkNames()
+	w.team.checkMetadata()
 	w.deleteLostObjects()
 	w.readAllObjects(w.addresses.Load().gateways)
 	w.checkBlobRedundancy(view)
@@ -73,16 +73,16 @@ func (w *world) checkHistories() {
 func (w *world) readRows(h *host, f func(metagroup.Snapshot) error) {
 	rows, err := h.process.Daemon().Metadata().Snapshot(context.Background())
 	if err != nil {
-		w.fail(checkStatus, "the cluster is whole, and %s has no names: %v", h, err)
+		w.fail(checkStatus, "the cluster is whole, and %s has no metadata: %v", h, err)
 	}
 	if err := errors.Join(f(rows), rows.Close()); err != nil {
-		w.fail(checkObjects, "the names of %s are wrong: %v", h, err)
+		w.fail(checkObjects, "the metadata of %s is wrong: %v", h, err)
 	}
 }
 
 // checkMembers checks that each master has rows that fit together, and that all have the same.
 func (w *world) checkMembers() {
-	w.await("the masters never have the same entries of the names", func() error {
+	w.await("the masters never have the same entries of the metadata", func() error {
 		sums := map[uint64]string{}
 		for _, h := range w.masters() {
 			w.readRows(h, func(rows metagroup.Snapshot) error {
@@ -135,7 +135,7 @@ func (w *world) exportAll() (items []metadata.Item) {
 	return items
 }
 
-// checkFolder checks what the histories cannot: what the names must keep although they may forget.
+// checkFolder checks what the histories cannot: what the metadata must keep although it may forget.
 func (w *world) checkFolder(f *folder) {
 	began := time.Now()
 	seen, r := w.s3.list(w.addresses.Load().gateways[0], f, "")
@@ -233,7 +233,7 @@ func (w *world) checkLoss(m collector.Missing, o *metadata.Object) {
 	if f, key := w.objects.findKey(m.Key); o != nil && m.Bucket != bucketName {
 		sent = w.team.firstSent(o.ETag)
 	} else if o != nil {
-		// A name that returns may find its bytes collected, if another write had replaced it, or resealing its blobs.
+		// An object that returns may find its bytes collected, if another write had replaced it, or resealing had replaced its blobs (limit 4).
 		sent = f.firstSent(key, o.ETag)
 		mayBeCollected = mayBeCollected && (f.wasContested(key, sent) || w.encryption.hasResealed.Load())
 	}
@@ -345,7 +345,7 @@ func (w *world) readObjectsWithout(h *host) {
 // garbageAfter is s3.garbage_after. It is so short that garbage is collected among the faults.
 const garbageAfter = 10 * time.Second
 
-// checkS3Rest lets two days pass. Then the disks must have exactly the blobs that have a name, and
+// checkS3Rest lets two days pass. Then the disks must have exactly the blobs that objects refer to, and
 // none once all objects are deleted.
 func (w *world) checkS3Rest() {
 	if !w.hasS3 {
@@ -364,11 +364,11 @@ func (w *world) checkS3Rest() {
 	if report, _ := w.runS3Check(); w.objects.everForgot && (report.Spared.Blobs > 0 || w.shape.team) { // lifecycle waits for it too
 		w.runS3Check("--sweep")
 	}
-	w.team.checkNames()
+	w.team.checkMetadata()
 	w.passTwoDays()
-	w.await("after two days, blobs have no name", func() error { return w.findUnnamedBlobs(collection) })
+	w.await("after two days, no object refers to these blobs", func() error { return w.findOrphans(collection) })
 	if report, passed := w.runS3Check(); !passed || report.Young.Blobs+report.Spared.Blobs+report.Orphans.Blobs > 0 {
-		w.fail(checkObjects, "each blob has a name, and weedd s3 check says: %+v", report)
+		w.fail(checkObjects, "an object refers to each blob, and weedd s3 check says: %+v", report)
 	}
 	if isResealed {
 		w.retireKeys()
@@ -383,7 +383,7 @@ func (w *world) checkS3Rest() {
 	}
 	w.await("deleted objects keep their space", func() error {
 		w.operator.request(w.addresses.Load().masters[0], "/vol/vacuum?garbageThreshold=0.001")
-		return errors.Join(w.findUnnamedBlobs(collection), w.findLargeRecords(collection))
+		return errors.Join(w.findOrphans(collection), w.findLargeRecords(collection))
 	})
 	w.checkMembers()
 	w.checkHistories()
@@ -411,7 +411,7 @@ func (w *world) skip(d time.Duration) {
 	w.skipped.Add(int64(d))
 }
 
-func (w *world) findUnnamedBlobs(collection string) (err error) {
+func (w *world) findOrphans(collection string) (err error) {
 	items := w.exportAll()
 	stored := w.readDisks().intactBlobs(func(c *storedCopy) bool { return c.collection == collection })
 	for _, item := range items {

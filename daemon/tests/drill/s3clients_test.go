@@ -158,7 +158,7 @@ func (c *s3Clients) explainsRefusal(code s3error.Code) bool {
 	case s3error.InvalidArgument: // a retention that is over by the store's time
 		return c.w.team.doubtsTime()
 	case s3error.RequestTimeTooSkewed:
-		return c.w.chapter.has(wrongClock)
+		return c.w.chapter.has(wrongClock) // limit 7
 	case s3error.RequestTimeout, s3error.IncompleteBody:
 		return c.w.chapter.has(partitioned)
 	}

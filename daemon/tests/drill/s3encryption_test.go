@@ -277,10 +277,10 @@ func (m *objects) noteFirstBlobLocked(etag string, data []byte) {
 	}
 }
 
-// checkNothingIsPlain reads all logs, with their deleted records. Masters that have lost their state, or went back in time,
+// checkNothingIsPlain reads all logs, with their deleted records. Masters that have lost their state, or were rolled back,
 // may not know that encryption was on.
 func (w *world) checkNothingIsPlain() {
-	if len(w.encryption.lines) == 0 || w.chapter.ever&(stateLost|restored) != 0 {
+	if len(w.encryption.lines) == 0 || w.chapter.ever&(stateLost|restored) != 0 { // limits 2 and 3
 		return
 	}
 	m := w.objects
@@ -324,7 +324,7 @@ func (w *world) resealAll() bool {
 	return succeeded
 }
 
-// versions returns the versions and the access keys by their names, without how they are sealed.
+// versions returns the versions and the keys by their names, without how they are sealed.
 func (w *world) versions() map[string]any {
 	all, bucket := map[string]any{}, ""
 	for _, item := range w.exportAll() {

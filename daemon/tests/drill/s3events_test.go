@@ -97,7 +97,7 @@ const notificationRule = `<NotificationConfiguration><QueueConfiguration><Id>all
 <Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event><Event>s3:ObjectTagging:*</Event><Event>s3:LifecycleExpiration:*</Event>
 </QueueConfiguration></NotificationConfiguration>`
 
-// prepare adds the webhook and the rules, unless the names still have them. The cluster is whole.
+// prepare adds the webhook and the rules, unless the metadata still has them. The cluster is whole.
 func (e *events) prepare() {
 	w := e.w
 	e.receiver.start()
@@ -167,7 +167,7 @@ func (e *events) deedOf(q s3Request) (key string, _ deed) {
 	return key, deed{}
 }
 
-// forget excuses the events of the changes that the names may have lost, and of all until the next prepare.
+// forget excuses the events of the changes that the metadata may have lost, and of all until the next prepare (limit 4).
 func (e *events) forget(keptUntil time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -265,7 +265,7 @@ func spanOf(a announcement, writes []write) (began, ended time.Time) {
 }
 
 // checkOrder wants the first deliveries in the order of their sequencers, and those in the order of the writes. After a
-// recovery only the store's time keeps that order.
+// recovery only the store's time keeps that order (limit 4).
 func (e *events) checkOrder(all []announcement, writes []write) error {
 	if e.w.team.doubtsTime() && e.w.objects.hasEverForgotten() {
 		return nil

@@ -20,7 +20,7 @@ import (
 
 const checkReadable = "readable"
 
-// checkLivingCopies reads at one gateway that has the names. No client runs, and the faults in held go on. It fails only
+// checkLivingCopies reads at one gateway that has the metadata. No client runs, and the faults in held go on. It fails only
 // for what lasts, since a copy may be dropped between the look at its disk and the read.
 func (w *world) checkLivingCopies(held []ending) {
 	if !w.s3.ready.Load() || w.objects.isForgetful() || w.chapter.has(moved) {
@@ -44,7 +44,7 @@ func (w *world) checkLivingCopies(held []ending) {
 	}
 }
 
-// readLivingObjects returns an error for the first object that a gateway does not serve, although it finds the name,
+// readLivingObjects returns an error for the first object that a gateway does not serve, although it finds the object,
 // and each blob has a living copy.
 func (w *world) readLivingObjects(gateway *host, held []ending) (isServed bool, _ error) {
 	items, ok := gateway.tryExport()
@@ -78,7 +78,7 @@ func (w *world) readLivingObjects(gateway *host, held []ending) (isServed bool, 
 	return true, nil
 }
 
-// tryExport returns the names, if h is up, has its keys of encryption, and reaches the leader of the names.
+// tryExport returns the metadata, if h is up, has its encryption keys, and reaches the leader of the metadata.
 func (h *host) tryExport() (items []metadata.Item, ok bool) {
 	if !h.responsive() || h.process.Daemon() == nil || h.wrongKeys != nil {
 		return nil, false

@@ -191,8 +191,8 @@ func (f *lockFeature) deleteUnlocked(gateway string) {
 // deleteLocked types the commands that would delete the locked versions with all others. Later reads show if one has.
 func deleteLocked(w *world, _ *host, s step) {
 	store := w.metadataState().Store
-	isAway := func(h *host) bool { return !h.responsive() } // the commands would only wait for a leader
-	if store == "" || !w.team.isActive.Load() || slices.ContainsFunc(w.masters(), isAway) {
+	isDown := func(h *host) bool { return !h.responsive() } // the commands would only wait for a leader
+	if store == "" || !w.team.isActive.Load() || slices.ContainsFunc(w.masters(), isDown) {
 		return
 	}
 	collection, master := volume.ReservedCollection(store), choose(s.pick, w.addresses.Load().masters...)

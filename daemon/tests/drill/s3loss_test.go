@@ -21,18 +21,18 @@ import (
 	"weedd/daemon/tests/warnings"
 )
 
-// This file follows the advice after S3 has lost bytes or names. The operator accepts only the loss that neither a
+// This file follows the advice after S3 has lost bytes or metadata. The operator accepts only the loss that neither a
 // backup nor the disks can undo.
 
 var (
 	restorePattern = regexp.MustCompile(`weedd restore DIR s3://( --[a-z-]+)*`)
 	salvagePattern = regexp.MustCompile(`weedd s3 salvage --bucket ([a-z0-9-]+)`)
 
-	// metadataLossTypes are the problems that tell of lost names.
+	// metadataLossTypes are the problems that tell of lost metadata.
 	metadataLossTypes = []string{"sweep-spares", "names-dropped", "s3-left-over"}
 )
 
-// hasWholeMetadata reports whether all masters have the names, and no error comes first.
+// hasWholeMetadata reports whether all masters have the metadata, and no error comes first.
 func (a advice) hasWholeMetadata() bool {
 	isError := func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError }
 	return a.view.S3 != nil && a.view.S3.IsWhole() && !slices.ContainsFunc(a.view.Problems, isError)
@@ -97,7 +97,7 @@ func (a advice) restoreLocked() (code int) {
 	return code
 }
 
-// enlargeDisks makes room for live data, or for a restore beside the blobs that have lost their names.
+// enlargeDisks makes room for live data, or for a restore beside the blobs that no object refers to any more.
 func (w *world) enlargeDisks() {
 	w.journal.note("enlarge the disks")
 	for _, h := range w.present() {
@@ -124,7 +124,7 @@ func (b *backups) passNightLocked() {
 	})
 	if b.unfinished != nil && !slices.Contains(b.runs, b.unfinished.run) {
 		b.w.journal.note("the restore of %s is given up, because its backup is pruned", b.unfinished.collection)
-		b.unfinished = nil // a prune cannot know that the operator meant to repeat a restore of that run
+		b.unfinished = nil // a prune cannot know that the operator meant to repeat a restore of that run (limit 19)
 	}
 }
 
@@ -160,7 +160,7 @@ func (w *world) findSaved(missing []collector.Missing, saved []backup.Object) (_
 	return collector.Missing{}, false
 }
 
-// recoverObjects follows the advice after a loss of names: it restores, then salvages, and only then gives up the blobs.
+// recoverObjects follows the advice after a loss of metadata: it restores, then salvages, and only then gives up the blobs.
 func (a advice) recoverObjects() bool {
 	if !a.hasWholeMetadata() {
 		return false
@@ -193,7 +193,7 @@ func (a advice) recoverObjects() bool {
 	return true
 }
 
-// checkKeptMetadata holds the names to what they had to keep, before a restore hides what they have lost.
+// checkKeptMetadata holds the metadata to what it had to keep, before a restore hides what it has lost.
 func (w *world) checkKeptMetadata() {
 	present := w.etagsByFolder()
 	for _, f := range w.objects.list() {
@@ -215,7 +215,7 @@ func (w *world) etagsByFolder() map[*folder]etags {
 	return all
 }
 
-// owedAfterLossLocked returns the objects of the last backup before the names could forget, as far as no client has
+// owedAfterLossLocked returns the objects of the last backup before the metadata could forget, as far as no client has
 // written them since.
 func (b *backups) owedAfterLossLocked() []backup.Object {
 	m := b.w.objects
@@ -239,7 +239,7 @@ func (a advice) salvage() bool {
 	owed, bucket := a.salvageable(), advised[1]
 	stdout, stderr, code := a.operator.exec(nil, a.operator.withMasters(strings.Fields(advised[0])[1:]...)...)
 	a.journal.note("$ %s\n%s%sexit code %d", advised[0], stdout, stderr, code)
-	if strings.Contains(stderr, "lacks the encryption key") { // the status knows only the keys of blobs with a name
+	if strings.Contains(stderr, "lacks the encryption key") { // the status knows only the encryption keys of blobs that an object refers to
 		a.handOutKeys(a.encryption.lines...)
 		return false
 	}
@@ -260,7 +260,7 @@ func (a advice) salvage() bool {
 	}
 	for _, path := range owed {
 		if succeeded {
-			a.fail(checkAdvice, "%s has lost its name, the disks have its bytes, and weedd s3 salvage has not found it", path)
+			a.fail(checkAdvice, "%s has lost its metadata, the disks have its bytes, and weedd s3 salvage has not found it", path)
 		}
 		a.journal.note("%s is not salvaged yet", path)
 	}
@@ -290,11 +290,11 @@ func (w *world) salvageIntoDirectory(owed map[string]string) (succeeded bool) {
 	return succeeded
 }
 
-// salvageable returns the paths of the acknowledged objects of one blob that have lost their names and kept their
-// bytes, by the MD5 of these. A disk that went back in time may have bytes that its volume no longer has.
+// salvageable returns the paths of the acknowledged objects of one blob that have lost their metadata and kept their
+// bytes, by the MD5 of these. A disk that was rolled back may have bytes that its volume no longer has.
 func (w *world) salvageable() map[string]string {
 	all := map[string]string{}
-	if w.chapter.has(restored) && slices.ContainsFunc(w.hosts, func(h *host) bool { return h.server && h.snapshot != nil }) {
+	if w.chapter.has(restored) && slices.ContainsFunc(w.hosts, func(h *host) bool { return h.server && h.snapshot != nil }) { // limit 1
 		return all
 	}
 	named := map[string]bool{}
@@ -345,7 +345,7 @@ func restoreBehindLaggard(w *world, h *host, s step) {
 	isReported := func(int) bool { view, _ := w.operator.status(); return len(view.S3.Losses()) > 0 }
 	// The witness learns of the fork only when the leader calls it, which may have waited since it was down.
 	if isStored && r.code() == s3error.NoSuchKey && !w.persist(3*noticeTime, isReported, 0) {
-		w.fail(checkStatus, "%s was acknowledged and has vanished, and the status tells of no lost names", f.path(0))
+		w.fail(checkStatus, "%s was acknowledged and has vanished, and the status tells of no lost metadata", f.path(0))
 	}
 	if isReported(0) {
 		w.site.holdMirror(true)

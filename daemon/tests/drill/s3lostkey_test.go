@@ -25,6 +25,7 @@ func addKeyLoss(seed uint64, s story) story {
 	return s
 }
 
+// mayLackRoom reports whether a new volume may find no place (limit 21).
 func (s shape) mayLackRoom() bool { return s.small || s.tight || s.slots < 30 }
 
 // A keyLoss has a directory of backups of its own, so that the other checks keep theirs.
@@ -108,7 +109,7 @@ func (l keyLoss) lose() {
 	l.awaitProblem("encryption-key-missing")
 }
 
-// awaitProblem waits until all masters have the names, and a problem that must hold up restarts.
+// awaitProblem waits until all masters have the metadata, and a problem that must hold up restarts.
 func (l keyLoss) awaitProblem(name string) {
 	w := l.w
 	var passes bool

@@ -15,9 +15,9 @@ import (
 	"weedd/daemon/s3/metadata/metagroup"
 )
 
-// This file has faults of the disk with the names. They need a whole cluster, so no seed draws them.
+// This file has faults of the disk with the metadata. These need a whole cluster, so no seed draws them.
 
-// fullMetadata leaves the names of one master nearly no space for a while. The others are a majority, so S3 must go on
+// fullMetadata leaves the metadata of one master nearly no space for a while. The others are a majority, so S3 must go on
 // under the lead of one of them.
 func fullMetadata(w *world, h *host, _ step) {
 	if !w.s3.ready.Load() || len(w.masters()) < 3 {
@@ -28,15 +28,15 @@ func fullMetadata(w *world, h *host, _ step) {
 	defer h.metadataNearlyFull.Store(false)
 	w.sleep(noticeTime)
 	if w.host(-1) == h {
-		w.fail(checkServed, "the disk with the names is nearly full on %s, and it still leads them after %v", h, noticeTime)
+		w.fail(checkServed, "the disk with the metadata is nearly full on %s, and it still leads the metadata after %v", h, noticeTime)
 	}
 	view, _ := w.operator.status()
 	if !slices.ContainsFunc(view.Problems, func(p cluster.ViewProblem) bool { return p.Type == "names-disk-full" }) {
-		w.fail(checkStatus, "the disk with the names is nearly full on %s, and the status does not say so", h)
+		w.fail(checkStatus, "the disk with the metadata is nearly full on %s, and the status does not say so", h)
 	}
 }
 
-// damageTable damages a table of a master's names where only the scrub reads: Pebble keeps the intact file open. After
+// damageTable damages a table of a master's metadata where only the scrub reads: Pebble keeps the intact file open. After
 // the scrub the table must be gone, or the status must tell.
 func damageTable(w *world, h *host, _ step) {
 	const firstScrub = time.Minute // after a start
@@ -64,7 +64,7 @@ func damageTable(w *world, h *host, _ step) {
 func (h *host) openTable() string {
 	w := h.w
 	w.growLog(34) // a checkpoint is due after 32 MiB
-	w.await("the names get no checkpoint", func() error {
+	w.await("the metadata gets no checkpoint", func() error {
 		if len(h.metadataFiles("checkpoints/*[0-9]")) == 0 {
 			return errors.New(h.String())
 		}

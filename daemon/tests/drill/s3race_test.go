@@ -23,8 +23,8 @@ const collectionTime = 2*garbageAfter + 2*time.Second
 // stalls are what happens while a backup stands still. Each may be nil.
 type stalls struct {
 	operator       *operator
-	beforeMetadata func() // it has listed the volumes, and has not asked for the names
-	afterMetadata  func() // it has the names, and has saved no volume
+	beforeMetadata func() // it has listed the volumes, and has not asked for the metadata
+	afterMetadata  func() // it has the metadata, and has saved no volume
 
 	before, after sync.Once
 	isExporting   atomic.Bool
@@ -53,7 +53,7 @@ func (c stalledConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// hang holds the sync of the names on the backup disk until afterMetadata has returned.
+// hang holds the sync of the metadata on the backup disk until afterMetadata has returned.
 func (s *stalls) hang(op faultfs.Op) <-chan struct{} {
 	if s.afterMetadata == nil || op.Kind != faultfs.Sync || !s.isExporting.Load() {
 		return nil
@@ -69,7 +69,7 @@ func (s *stalls) hang(op faultfs.Op) <-chan struct{} {
 	return done
 }
 
-// deleteDuringBackup deletes one object and replaces another, which a backup has the names of. The backup goes on only
+// deleteDuringBackup deletes one object and replaces another, whose metadata a backup has. The backup goes on only
 // when their blobs would have been collected.
 func deleteDuringBackup(w *world, _ *host, s step) {
 	b, c := w.backups, w.s3

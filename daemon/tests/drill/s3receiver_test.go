@@ -33,7 +33,7 @@ type announcement struct {
 // receiver takes the events, and checks their signatures. Safe for concurrent use.
 type receiver struct {
 	w       *world
-	process *faultnet.Host // nil while it is away; only the goroutine of the steps uses it
+	process *faultnet.Host // nil while it is down; only the goroutine of the steps uses it
 	server  *http.Server
 	key     int // of webhookKeys, which the webhook got last; likewise
 
@@ -174,7 +174,7 @@ func (r *receiver) setMood(m mood) (rejected string) {
 	return rejected
 }
 
-// upsetReceiver lets the receiver be erratic, frozen or away.
+// upsetReceiver lets the receiver be erratic, frozen or down.
 func upsetReceiver(w *world, _ *host, s step) {
 	if w.events == nil || w.events.receiver.process == nil {
 		return
@@ -190,7 +190,7 @@ func upsetReceiver(w *world, _ *host, s step) {
 		w.later(s.lasts, "the receiver is frozen", func() { p.Freeze(false) })
 	case 2:
 		r.stop()
-		w.later(s.lasts, "the receiver is away", r.start)
+		w.later(s.lasts, "the receiver is down", r.start)
 	}
 }
 

@@ -59,7 +59,7 @@ func (f *replicaFeature) noteLoss(string)                { f.hasLoss = true }
 func (f *replicaFeature) checkWhole(string, time.Time)   {} // site.check does
 func (f *replicaFeature) checkRestored(*savedRun, place) {}
 
-// prepare gives a new bucket null versions. After a loss of all names, the replica has other bytes under those ids.
+// prepare gives a new bucket null versions. After a loss of all metadata, the replica has other bytes under those ids.
 func (f *replicaFeature) prepare(gateway string) {
 	p := f.at(gateway)
 	p.create(false)
@@ -178,11 +178,11 @@ func (s *site) noteVersions() map[versionKey]metadata.Object {
 }
 
 // checkReplica compares the rows of both sites, and reads the bytes. A source that has forgotten a lock or a marker cannot
-// take it back.
+// take it back (limit 4).
 func (s *site) checkReplica() {
 	w := s.source
 	have, want, hasForgotten := s.noteVersions(), w.replicated(), w.objects.hasEverForgotten()
-	if hasForgotten && differInTags(have, want) { // as the guide advises after a restore
+	if hasForgotten && differInTags(have, want) { // only a comparison takes lost tags back (limit 4)
 		w.operator.run("s3", "target", "compare", replicaName, "--heal")
 		w.persist(recoveryLimit, func(int) bool { have = s.noteVersions(); return !differInTags(have, want) }, 0)
 	}
@@ -256,7 +256,7 @@ func (s *site) removeConflicts() {
 	}
 }
 
-// failOver promotes the replica while the link is cut, and both sites write. Then it takes the way back.
+// failOver promotes the replica while the link is cut, and both sites write. Then it fails back.
 func failOver(w *world, _ *host, _ step) {
 	s, first := w.site, w.team.at(replicaBucket)
 	w.clients.pause()
@@ -276,19 +276,19 @@ func failOver(w *world, _ *host, _ step) {
 	put(s.at(replicaBucket), "at-second")
 	w.endFaults()
 	w.awaitProblem("target-promoted", replicaName)
-	s.takeWayBack(first)
+	s.failBack(first)
 	w.awaitDelivery()
 	for _, have := range []map[versionKey]metadata.Object{w.replicated(), s.noteVersions()} {
 		for v, etag := range acked {
 			if have[v].ETag != etag {
-				w.fail(checkReplica, "%v was acknowledged, and after the way back a site lacks it", v)
+				w.fail(checkReplica, "%v was acknowledged, and after failing back a site lacks it", v)
 			}
 		}
 	}
 }
 
-// takeWayBack follows SECOND-SITE.md.
-func (s *site) takeWayBack(first place) {
+// failBack follows SECOND-SITE.md.
+func (s *site) failBack(first place) {
 	w := s.source
 	w.s3.addKey(sourceKey)
 	w.accept()

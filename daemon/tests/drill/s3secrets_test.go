@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// This file rotates the secret of the webhook. The receiver knows both keys, since names that go back in time bring
+// This file rotates the secret of the webhook. The receiver knows both keys, since metadata that is rolled back brings
 // back the one before.
 
 var webhookKeys = []string{"the key that signs the drill's events", "the key to which the drill rotates"}

@@ -30,7 +30,7 @@ const (
 
 var mirrorKey = newCredentials("mirror")
 
-// A site is a second cluster on the story's network, with a key of encryption of its own. It has the mirror and the
+// A site is a second cluster on the story's network, with an encryption key of its own. It has the mirror and the
 // replica, and no clients. It skips no days, since senders sign by the Date of its answers, which net/http takes from
 // fake time. Only the goroutine of the steps uses it.
 type site struct {
@@ -40,15 +40,15 @@ type site struct {
 	kept      map[versionKey]string // the ETag of each version that the replica ever had
 	leftovers map[string]bool       // keys that a fault may have left in the mirror
 	hold      *mirrorHold           // nil unless the mirror may have to stand still
-	founding  uint64                // of the names of the source, when the operator has last agreed
+	founding  uint64                // of the metadata of the source, when the operator has last agreed
 
-	mayMissRemovals bool // after an overflow or a restore of the site; no comparison makes up for them
+	mayMissRemovals bool // after an overflow or a restore of the site; no comparison makes up for them (limit 8)
 }
 
-// A mirrorHold is what the mirror had when its source went back in time.
+// A mirrorHold is what the mirror had when its source was rolled back.
 type mirrorHold struct {
 	objects map[string]metadata.Object
-	isDue   bool // else only if the source has taken the recovered names
+	isDue   bool // else only if the source has taken the recovered metadata
 }
 
 func (w *world) foundSite() {
@@ -116,7 +116,7 @@ func (s *site) mirrored() map[string]metadata.Object {
 }
 
 // checkMirror allows for a late request only after a fault. A comparison then heals what it has overwritten, and
-// leaves what it has brought back.
+// leaves what it has brought back (limit 8).
 func (s *site) checkMirror() {
 	w := s.source
 	hadFault := w.chapter.upsets > 0 || w.chapter.has(^operated) || w.objects.hasEverForgotten() || s.mayMissRemovals
@@ -151,7 +151,7 @@ func (s *site) compareMirror(want map[string]metadata.Object) error {
 	return nil
 }
 
-// holdMirror is called when the source has gone back in time, and before it can send anything.
+// holdMirror is called when the source was rolled back, and before it can send anything.
 func (s *site) holdMirror(isDue bool) {
 	if s != nil {
 		s.followAdvice()
@@ -164,11 +164,11 @@ func (s *site) holdMirror(isDue bool) {
 func (s *site) releaseMirror() {
 	founding := s.source.metadataState().Founding
 	if s.hold != nil && (s.hold.isDue || founding != s.founding) {
-		s.journal.note("compare the mirror with the %d objects that it had when its source went back in time", len(s.hold.objects))
+		s.journal.note("compare the mirror with the %d objects that it had when its source was rolled back", len(s.hold.objects))
 		have := s.mirrored()
 		for key, had := range s.hold.objects {
 			if have[key].ETag != had.ETag {
-				s.fail(checkMirror, "the source has gone back in time, and has changed %s from %q to %q without the operator", key, had.ETag, have[key].ETag)
+				s.fail(checkMirror, "the source was rolled back, and has changed %s from %q to %q without the operator", key, had.ETag, have[key].ETag)
 			}
 		}
 	}
@@ -224,7 +224,7 @@ func freezeSite(w *world, _ *host, s step) {
 	}
 }
 
-// killSite hits the leader of the second site's names.
+// killSite hits the leader of the second site's metadata.
 func killSite(w *world, _ *host, s step) {
 	if w.site != nil {
 		h := w.site.host(-1)

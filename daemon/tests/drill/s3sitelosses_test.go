@@ -16,7 +16,7 @@ import (
 // This file has the steps in which the second site loses what it has got. They need a whole source, and end with the
 // check of what its status claims.
 
-// The times of "What the status knows" in SECOND-SITE.md.
+// The times of "What the status knows" in SECOND-SITE.md (limit 8).
 const (
 	lossNoticed    = 2 * time.Minute
 	refusalNoticed = 5 * time.Minute
@@ -36,7 +36,7 @@ func addSiteLosses(seed uint64, s story) story {
 	return s
 }
 
-// restoreSite takes the second site back to a snapshot. With an odd pick, the leader of the source's names is down meanwhile.
+// restoreSite takes the second site back to a snapshot. With an odd pick, the leader of the source's metadata is down meanwhile.
 // Only the routine finds all that the mirror then lacks. So the operator heals it, or from pick 4 on a day passes.
 func restoreSite(w *world, _ *host, st step) {
 	s := w.site

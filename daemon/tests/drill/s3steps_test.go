@@ -22,7 +22,7 @@ import (
 	"weedd/volume/base/vnet/faultnet"
 )
 
-// This file has the steps that concern only S3, and what the other faults do to the names.
+// This file has the steps that concern only S3, and what the other faults do to the metadata.
 
 func (h *host) metadataDir() string { return filepath.Join(h.dataDir(), "names") }
 func (h *host) gatewayPort() int    { return 9000 + h.member.Slot }
@@ -39,7 +39,7 @@ func (w *world) masters() []*host {
 	return slices.DeleteFunc(w.present(), func(h *host) bool { return !h.master })
 }
 
-// metadataState returns the state of the names as the first master that runs finds it.
+// metadataState returns the state of the metadata as the first master that runs finds it.
 func (w *world) metadataState() cluster.NamesState {
 	for _, h := range w.masters() {
 		if h.responsive() && h.process.Daemon() != nil {
@@ -49,7 +49,7 @@ func (w *world) metadataState() cluster.NamesState {
 	return cluster.NamesState{}
 }
 
-// freezeMetadata copies the files of the names at the moment of a crash. They are on the real file system,
+// freezeMetadata copies the files of the metadata at the moment of a crash. The files are on the real file system,
 // where the dead daemon could still flush what it had in memory. thawMetadata undoes all that.
 func (h *host) freezeMetadata() {
 	if h.master && h.w.hasS3 && h.process != nil {
@@ -69,8 +69,8 @@ func (h *host) thawMetadata() {
 	}
 }
 
-// noteMetadataLost records that a host has no names any more, or none yet. All is lost if no master has any.
-// Enough masters without state may found a cluster while the others are down. That has none of the names.
+// noteMetadataLost records that a host has no metadata any more, or none yet. All is lost if no master has any.
+// Enough masters without state may found a cluster while the others are down. That has none of the metadata.
 func (h *host) noteMetadataLost() {
 	h.lacksMetadata = true
 	stateless := slices.DeleteFunc(h.w.masters(), (*host).hasState)
@@ -82,7 +82,7 @@ func (h *host) noteMetadataLost() {
 	}
 }
 
-// allowForgetting lets the names lose what was acknowledged since a time, until the cluster is whole.
+// allowForgetting lets the metadata lose what was acknowledged since a time, until the cluster is whole.
 func (w *world) allowForgetting(since time.Time) {
 	w.objects.allowForgetting(since)
 	w.team.endHistories()
@@ -129,7 +129,7 @@ func closeS3(w *world, _ *host, s step) {
 	w.later(s.lasts, "S3 has its ports again", func() { restartAll(false) })
 }
 
-// loseMetadata removes the directory of the names from a master, from all but that one, or from all.
+// loseMetadata removes the directory of the metadata from a master, from all but that one, or from all.
 func loseMetadata(w *world, h *host, s step) {
 	h = w.master(h)
 	for _, other := range w.masters() {
@@ -143,7 +143,7 @@ func loseMetadata(w *world, h *host, s step) {
 	}
 }
 
-// damageMetadata destroys a part of the files of a master's names.
+// damageMetadata destroys a part of the files of a master's metadata.
 func damageMetadata(w *world, h *host, s step) {
 	h = w.master(h)
 	h.kill()
@@ -160,7 +160,7 @@ func damageMetadata(w *world, h *host, s step) {
 	w.startLater(min(s.lasts, 3*time.Second), h)
 }
 
-// growLog adds entries of 1 MB to the log of the names. They delete long keys that do not exist, and bypass
+// growLog adds entries of 1 MB to the log of the metadata. The entries delete long keys that do not exist, and bypass
 // the gateway, whose XML would cost most of the time.
 func (w *world) growLog(entries int) {
 	h := find(w.masters(), (*host).responsive)
@@ -173,7 +173,7 @@ func (w *world) growLog(entries int) {
 	}
 }
 
-// outrunMaster kills a master, and lets the log of the names grow until that needs a checkpoint.
+// outrunMaster kills a master, and lets the log of the metadata grow until that needs a checkpoint.
 func outrunMaster(w *world, h *host, _ step) {
 	h = w.master(h)
 	h.kill()
@@ -190,19 +190,19 @@ func outrunMaster(w *world, h *host, _ step) {
 	})
 }
 
-// leadMetadata lets the leaders of the names hand over until a master leads, if that is possible.
+// leadMetadata lets the leaders of the metadata hand over until a master leads, if that is possible.
 func leadMetadata(w *world, h *host, _ step) {
 	for range 20 {
 		leader := w.host(-1)
 		if leader == w.master(h) || !leader.responsive() || leader.process.Daemon() == nil {
 			return
 		}
-		w.journal.note("%s hands the names over: %v", leader, leader.process.Daemon().Metadata().HandOver(context.Background()))
+		w.journal.note("%s hands the metadata over: %v", leader, leader.process.Daemon().Metadata().HandOver(context.Background()))
 		w.sleep(300 * time.Millisecond)
 	}
 }
 
-// depose has the leader of the names hand over while all that it hears comes late. So it learns of its successor
+// depose has the leader of the metadata hand over while all that it hears comes late. So it learns of its successor
 // only after that has deleted an object, and is asked for a listing meanwhile.
 func depose(w *world, _ *host, s step) {
 	const delay = 200 * time.Millisecond // less than a leader waits for responses
@@ -218,7 +218,7 @@ func depose(w *world, _ *host, s step) {
 	for _, other := range others {
 		w.link(other, old, faultnet.Link{Delay: delay}, time.Second)
 	}
-	w.operator.running.Go(func() { w.journal.note("%s hands the names over: %v", old, leader.HandOver(context.Background())) })
+	w.operator.running.Go(func() { w.journal.note("%s hands the metadata over: %v", old, leader.HandOver(context.Background())) })
 	time.Sleep(time.Millisecond)
 	if c.delete(gateway, f, access{}) {
 		time.Sleep(time.Millisecond) // requests of one instant count as concurrent

@@ -46,7 +46,7 @@ func addTargets(seed uint64, s story) story {
 
 func (s shape) hasTargets() bool { return s.events || s.site != "" }
 
-// upsetTarget notes a fault of a target. It excuses nothing in the cluster's service.
+// upsetTarget notes a fault of a target. That is no excuse for the cluster's service.
 func (w *world) upsetTarget() {
 	w.chapter.upsets++
 	w.journal.explained = append(w.journal.explained, w.journal.log.Expect(warnings.TargetAway...))
@@ -58,7 +58,7 @@ func (w *world) writeSecret(name, text string) (path string) {
 	return path
 }
 
-// targets returns the targets as the names have them.
+// targets returns the targets as the metadata has them.
 func (w *world) targets() (all []metadata.Target) {
 	w.readRows(w.masters()[0], func(rows metagroup.Snapshot) error {
 		answer, err := metadata.Ask(rows, metadata.Query{Caller: metadata.Caller{Admin: true}, Targets: new(struct{})})
@@ -79,14 +79,14 @@ func (w *world) mustRun(args ...string) {
 	}
 }
 
-// addTarget adds a target, unless the names have it.
+// addTarget adds a target, unless the metadata has it.
 func (w *world) addTarget(name string, flags ...string) {
 	if !w.hasTarget(name) {
 		w.mustRun(append([]string{"s3", "target", "add", name}, flags...)...)
 	}
 }
 
-// prepareTargets adds those that the names lack. The cluster is whole, and has its buckets.
+// prepareTargets adds those that the metadata lacks. The cluster is whole, and has its buckets.
 func (w *world) prepareTargets() {
 	if w.events != nil {
 		w.events.prepare()
@@ -96,10 +96,10 @@ func (w *world) prepareTargets() {
 	}
 }
 
-// longestKeyPause is how long the mirror may pause the largest object of a story, after many failures.
+// longestKeyPause is how long the mirror may pause the largest object of a story, after many failures (limit 22).
 const longestKeyPause = 25 * time.Minute
 
-// awaitDelivery waits until the names say that no target lacks anything. The checks that follow hold them to that.
+// awaitDelivery waits until the metadata says that no target lacks anything. The checks that follow hold it to that.
 func (w *world) awaitDelivery() {
 	var behind []metadata.Target
 	caughtUp := func(int) bool {
@@ -211,10 +211,10 @@ func noticeLag(w *world, _ *host, s step) {
 		return t.Name == name && t.Backlog > 0 && t.OldestSeconds >= 60 && t.LastError != ""
 	})
 	if !isShown || !strings.Contains(p.First, strings.Join(command, " ")) {
-		w.fail(checkStatus, "%s is away, and the status hides that: %s\n%+v", name, describe(p), view.S3.Targets)
+		w.fail(checkStatus, "%s is down, and the status hides that: %s\n%+v", name, describe(p), view.S3.Targets)
 	}
 	if _, stderr, code := w.operator.exec(nil, w.operator.withMasters(command...)...); code == 0 || !strings.Contains(stderr, "does not work") {
-		w.fail(checkAdvice, "%s is away, and its test exits with %d: %s", name, code, stderr)
+		w.fail(checkAdvice, "%s is down, and its test exits with %d: %s", name, code, stderr)
 	}
 	w.endFaults()
 	w.mustRun(command...)

@@ -26,11 +26,11 @@ type feature interface {
 	prepare(gateway string)
 	// act sends a request or a few.
 	act(r *rand.Rand, gateway string)
-	// endHistory is called before the names may forget.
+	// endHistory is called before the metadata may forget.
 	endHistory()
 	// noteLoss is called before a version of a key is deleted, because a fault has destroyed it.
 	noteLoss(key string)
-	// checkWhole checks the names. If they could forget, they have kept all before keptUntil, which may be zero.
+	// checkWhole checks the metadata. If it could forget, it has kept all before keptUntil, which may be zero.
 	checkWhole(gateway string, keptUntil time.Time)
 	// checkRestored checks the cluster into which a complete run was restored.
 	checkRestored(run *savedRun, restored place)
@@ -45,7 +45,7 @@ type team struct {
 	replica   *replicaFeature // nil without a second site
 	features  []feature
 
-	isActive      atomic.Bool // the buckets are prepared, and the names have not forgotten since
+	isActive      atomic.Bool // the buckets are prepared, and the metadata has not forgotten since
 	hadWrongClock atomic.Bool // a master
 	wasPrepared   bool
 	hasLoss       bool     // in this chapter
@@ -68,7 +68,7 @@ func (t *team) gateway() string { return choose(t.random.IntN(100), t.w.addresse
 
 func (t *team) at(bucket string) place { return place{t.w.s3, t.gateway(), bucket} }
 
-// doubtsTime reports whether a wrong clock may have been that of the only member of the names.
+// doubtsTime reports whether a wrong clock may have been that of the only member of the metadata (limit 7).
 func (t *team) doubtsTime() bool {
 	return t.hadWrongClock.Load() && (len(t.w.addresses.Load().masters) < 3 || t.w.objects.hasEverForgotten())
 }
@@ -145,13 +145,13 @@ func (t *team) endHistories() {
 	}
 }
 
-// checkNames ends the histories, and checks them. The cluster is whole, and no client runs.
-func (t *team) checkNames() {
+// checkMetadata ends the histories, and checks them. The cluster is whole, and no client runs.
+func (t *team) checkMetadata() {
 	if !t.wasPrepared {
 		return
 	}
 	var keptUntil time.Time
-	if m := t.w.objects; m.isForgetful() && !t.hasLoss && !t.w.chapter.has(restored) { // restored masters may decide anew
+	if m := t.w.objects; m.isForgetful() && !t.hasLoss && !t.w.chapter.has(restored) { // restored masters may decide anew (limit 2)
 		keptUntil = m.sureBefore(time.Now())
 	}
 	for _, f := range t.judged() {

@@ -113,7 +113,7 @@ func fillDisks(w *world, _ *host, _ step) {
 			stored++
 		}
 		least := room / 2
-		if w.shape.racks > 1 { // each volume may need a copy on the same host
+		if w.shape.racks > 1 { // each volume may need a copy on the same host (limit 21)
 			least = min(least, w.shape.disks*smallDisk/2/pieceSize)
 		}
 		if view, _ := w.operator.status(); stored < least || !view.RefusesUploads() {

@@ -28,7 +28,7 @@ func (s story) usesS3() bool {
 type shape struct {
 	seed        uint64 // of the clients, the network and the disks
 	hosts       string // the roles of each host, as in "mv,m,v"
-	machine     bool   // the hosts are the disks of one computer with the key disks
+	machine     bool   // the hosts are the disks of one computer with the setting disks
 	disks       int    // of each volume server
 	racks       int
 	replication string
@@ -46,7 +46,7 @@ type shape struct {
 	team        bool   // S3 is also used with versions, locks, lifecycle rules, quotas and policies
 	small       bool   // the disks are small, and volumes and garbage have their default limits
 	nightly     bool   // a backup and a prune come between a loss of S3 and the advice
-	names       bool   // each host has the key name
+	names       bool   // each host has the setting name
 	tried       bool   // the cluster for the last backup is tried out before the restore
 	sealed      bool   // encryption is on from the start
 	events      bool   // all buckets notify a webhook
@@ -90,7 +90,7 @@ func (s *shape) flags() *flag.FlagSet {
 type step struct {
 	verb  string
 	after time.Duration // the pause before it
-	host  int           // from 1; 0 is the leader of the masters, and -1 that of the names
+	host  int           // from 1; 0 is the leader of the masters, and -1 that of the metadata
 	pick  int           // chooses among disks, volumes, files and variants
 	lasts time.Duration // until the fault ends, or its host starts again
 }

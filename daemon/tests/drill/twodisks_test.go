@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// checkTwoDisks fails for an acknowledged upload that only one host has, although there was a place for a second copy.
+// checkTwoDisks fails for an acknowledged upload that only one host has, although there was a place for a second copy (limit 6).
 const checkTwoDisks = "two-disks"
 
 // oneHostFaults keep one host from taking copies, and leave the others alone.
@@ -65,7 +65,7 @@ func (d *disk) hasRecord(want content, ofS3 bool) bool {
 	return false
 }
 
-// addPairs begins a third of the further seeds with two faults in quick succession: one host is away for a moment,
+// addPairs begins a third of the further seeds with two faults in quick succession: one host is down for a moment,
 // and about when it returns, another one fails.
 func addPairs(seed uint64, s story) story {
 	hosts := strings.Count(s.shape.hosts, ",") + 1

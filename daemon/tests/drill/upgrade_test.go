@@ -11,7 +11,7 @@ func upgrade(w *world, _ *host, _ step) {
 	defer w.clients.start()
 	for i, h := range hosts {
 		if i == len(hosts)-1 {
-			w.clients.pause() // their conditional deletions would end the way back
+			w.clients.pause() // their conditional deletions would rule out a downgrade
 		}
 		if w.operator.run("finalize", "--yes") {
 			w.fail(checkStatus, "the upgrade was finalized before that of %s", h)
@@ -23,7 +23,7 @@ func upgrade(w *world, _ *host, _ step) {
 	}
 	for _, h := range w.masters() {
 		if len(h.metadataFiles("journal")) > 0 {
-			w.fail(checkStatus, "%s has begun a journal while the cluster can go back", h)
+			w.fail(checkStatus, "%s has begun a journal while the cluster can be downgraded", h)
 		}
 	}
 }

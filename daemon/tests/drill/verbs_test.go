@@ -23,13 +23,13 @@ const (
 	partitioned                   // nodes could not reach one another, or only slowly
 	diskTrouble                   // a disk was slow, full, read-only or failing
 	damaged                       // stored bytes were destroyed or misplaced
-	restored                      // a disk went back in time
+	restored                      // a disk was rolled back
 	stateLost                     // a data directory was lost
 	wrongClock
-	metadataLost // a master's names of S3 were lost or damaged
+	metadataLost // a master's metadata of S3 was lost or damaged
 	powerLost    // a record that was never acknowledged may be torn where no checksum shows it
 	moved        // a host has got another address, perhaps that of another host
-	lacksKey     // a master lacks a key of encryption
+	lacksKey     // a master lacks an encryption key
 )
 
 var verbs = []verb{

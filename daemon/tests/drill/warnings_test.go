@@ -11,7 +11,7 @@ import (
 // disaster is every cause by which stored bytes are gone.
 const disaster = damaged | restored | stateLost
 
-// entriesDropped is logged by a master whose names have entries that a restored leader lacks.
+// entriesDropped is logged by a master whose metadata has entries that a restored leader lacks.
 var entriesDropped = slices.Concat(warnings.MetadataLost, []string{"this master's metadata of S3 has stopped"})
 
 // explainedBy has the warnings and errors that each cause explains. Every other one fails the story.

@@ -91,7 +91,7 @@ func (c *chapter) has(causes cause) bool {
 }
 
 // mayServeOldFiles reports whether a copy may have missed writes and be unable to learn that.
-// It then serves the files that it has (R12).
+// It then serves the files that it has (R12, limit 14).
 func (c *chapter) mayServeOldFiles() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,7 +130,7 @@ func (w *world) now() time.Time { return time.Now().Add(time.Duration(w.skipped.
 // play runs a story in the present bubble. It ends the process if a check fails.
 func play(t *testing.T, s story, dir string) {
 	w := newWorld(s.shape, dir, newJournal(t), faultnet.New(s.shape.seed))
-	if s.shape.slots < 30 { // the last slot may go to another copy after the leader has chosen it
+	if s.shape.slots < 30 { // the last slot may go to another copy after the leader has chosen it (limit 21)
 		w.journal.log.Expect("could not create a volume", "copy is missing on this node", "deleting volumes", failedCopy)
 	}
 	if s.shape.small { // garbage stays until the disks are full
@@ -307,7 +307,7 @@ func (w *world) blame(causes cause) {
 		c.firstFault = time.Now()
 	}
 	if mayBeLastCopy := c.stops > 1 || w.shape.replication == "000" || c.ever&operated != 0; causes&stopped != 0 && mayBeLastCopy {
-		w.journal.explained = append(w.journal.explained, w.journal.log.Expect("response interrupted"))
+		w.journal.explained = append(w.journal.explained, w.journal.log.Expect("response interrupted")) // limit 20
 	}
 	if w.machine == nil || causes&^borne != 0 {
 		c.service.weaken(causes)
@@ -329,7 +329,7 @@ func (w *world) newChapter() {
 		w.site.newChapter()
 	}
 	w.journal.explainNothing()
-	if c.ever&damaged != 0 { // the bytes of a deleted or replaced file stay until a compaction
+	if c.ever&damaged != 0 { // the bytes of a deleted or replaced file stay until a compaction (limit 22)
 		w.journal.log.Expect(warnings.RecordDamaged...)
 	}
 }
@@ -367,7 +367,7 @@ func (w *world) supervise() {
 	if w.site != nil {
 		w.site.supervise()
 	}
-	w.clients.holdUploads.Store(w.chapter.has(stateLost) && w.areAllCopiesOffline())
+	w.clients.holdUploads.Store(w.chapter.has(stateLost) && w.areAllCopiesOffline()) // limit 3
 	if w.clients.holdUploads.Load() {
 		w.clients.holds.Add(1)
 	}

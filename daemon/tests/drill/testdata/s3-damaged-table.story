@@ -1,4 +1,4 @@
-# A table of the names is damaged where no request reads it. The scrub must find that, and the advice must work.
+# A table of the metadata is damaged where no request reads it. The scrub must find that, and the advice must work.
 cluster -seed=116 -s3 -hosts=mv -replication=000
 fill-bucket
 backup -after=1s

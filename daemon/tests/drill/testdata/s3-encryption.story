@@ -1,4 +1,4 @@
-# Encryption is turned on in a store with objects, and its key is rotated beside a backup. The leader of the names dies while
+# Encryption is turned on in a store with objects, and its key is rotated beside a backup. The leader of the metadata dies while
 # they are resealed, and a master gets a wrong key. No step reseals after the last rotation, so the end of the story must.
 cluster -seed=151 -s3 -hosts=mv,mv,mv
 fill-bucket -pick=1

@@ -1,4 +1,4 @@
-# The receiver rejects one key, is erratic while the leader of the names dies, and is frozen. Then it is away for a day,
+# The receiver rejects one key, is erratic while the leader of the metadata dies, and is frozen. Then it is down for a day,
 # while objects are restored and resealed, and the status must tell.
 cluster -seed=161 -s3 -team -events -sealed
 reject-key -for=8s

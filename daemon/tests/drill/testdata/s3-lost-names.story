@@ -1,4 +1,4 @@
-# One master loses its names, then a majority, then all. The first costs nothing, and the second only the last seconds.
+# One master loses its metadata, then a majority, then all. The first costs nothing, and the second only the last seconds.
 cluster -seed=102 -s3 -team
 fill-bucket
 damage-names -after=1s -host=-1 -for=1s

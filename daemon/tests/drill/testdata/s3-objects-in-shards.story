@@ -1,5 +1,5 @@
 # Objects in shards outlive a wiped master. A backup has them, and brings a deleted object back.
-# The master that was away, the new one and the wiped one catch up from checkpoints.
+# The master that was down, the new one and the wiped one catch up from checkpoints.
 cluster -seed=103 -s3 -shards=2+1
 fill-bucket -pick=1
 change-bucket -after=1s -pick=1

@@ -1,4 +1,4 @@
-# No request of S3 may fail while one host is away, whichever way it goes. The killed upload leaves an orphan.
+# No request of S3 may fail while one host is down, whichever way it goes. The killed upload leaves an orphan.
 cluster -seed=101 -s3
 fill-bucket -pick=2
 kill -after=1s -host=-1 -for=3s

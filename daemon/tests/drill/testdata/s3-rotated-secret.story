@@ -1,4 +1,4 @@
-# The webhook's secret is rotated with an overlap. Both secrets then outlive a new encryption key, and the leader of the names.
+# The webhook's secret is rotated with an overlap. Both secrets then outlive a new encryption key, and the leader of the metadata.
 cluster -seed=162 -s3 -events -sealed
 rotate-secret -after=1s
 rotate-key -after=1s -pick=1

@@ -1,5 +1,5 @@
-# The link to the second site is slow, cut and frozen, and the leaders of the names die on both sides. Each site has
-# its own key of encryption. Then the replica is promoted, and the first site takes the way back. Last, both feeds overflow.
+# The link to the second site is slow, cut and frozen, and the leaders of the metadata die on both sides. Each site has
+# its own encryption key. Then the replica is promoted, and the first site fails back. Last, both feeds overflow.
 cluster -seed=162 -s3 -sealed -site=mv,mv,mv
 fill-bucket -pick=2
 slow-site -after=1s -for=8s

@@ -1,5 +1,5 @@
 # Versions, locks, lifecycle rules, quotas and policies hold while leaders change. The wrong clock is 400 days ahead, and its
-# host leads the names. Then days pass, and the leader dies before it has deleted what is due.
+# host leads the metadata. Then days pass, and the leader dies before it has deleted what is due.
 cluster -seed=104 -s3 -team
 kill -after=5s -host=-1 -for=2s
 await-whole -after=3s
