@@ -297,7 +297,7 @@ func TestGenesisOperatorFreesFoundersOfAProposerThatIsGoneForEver(t *testing.T) 
 // again, there is one.
 func TestGenesisUnderRandomFaults(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(100) {
+	for seed := range shortOr[uint64](21, 100) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		n := 3 + int(seed%3)
 		v := newVillage(t, n, 3)

@@ -148,7 +148,7 @@ func drawChange(rng *rand.Rand, log raft.LogStore, step int) func(raft.LogStore)
 func TestAJournalKeepsWhatItHasAcknowledged(t *testing.T) {
 	t.Parallel()
 	returned := 0
-	for seed := range uint64(200) {
+	for seed := range shortOr[uint64](25, 200) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		disk, db, model := faultfs.New(seed), newMemoryDB(), newMemoryDB()
 		rate, beginsAt, step := oneOf(rng, 0, 0.05, 0.2), rng.IntN(10), 0

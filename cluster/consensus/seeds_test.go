@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,11 +22,19 @@ import (
 )
 
 var (
-	seedsFlag = flag.Int("sim.seeds", 60, "how many seeds TestSeeds runs")
+	seedsFlag = flag.Int("sim.seeds", 0, "how many seeds TestSeeds runs instead of the usual number")
 	seedFlag  = flag.Uint64("sim.seed", 0, "run this seed alone")
 	baseFlag  = flag.Uint64("sim.base", 1, "the first seed")
 	forFlag   = flag.Duration("sim.for", 0, "run seeds for this long instead of counting them, for make soak")
 )
+
+// shortOr returns short under -short, and whole otherwise.
+func shortOr[T any](short, whole T) T {
+	if testing.Short() {
+		return short
+	}
+	return whole
+}
 
 // TestSeeds runs real groups while single messages are delayed, dropped and reordered, single calls to
 // disks stall or fail, members crash, and elections are called. Odd seeds have a Machine like the catalog,
@@ -42,7 +51,7 @@ var (
 // A seed fixes the kinds and rates of faults. Go's scheduler and raft's timers differ from run to run.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	base, n, began := *baseFlag, *seedsFlag, time.Now()
+	base, n, began := *baseFlag, cmp.Or(*seedsFlag, shortOr(6, 60)), time.Now()
 	if *seedFlag != 0 {
 		base, n = *seedFlag, 1
 	}

@@ -278,7 +278,7 @@ func drawCopies(rng *rand.Rand, nodes []volume.NodeID) map[volume.NodeID]weedCop
 // newest state of each key. Copies that contradict each other stay as they are.
 func TestAdoptionUnderRandomCrashes(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range shortOr[uint64](6, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { adoptUnderCrashes(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

@@ -60,7 +60,7 @@ func (c *cluster) crash(id volume.NodeID, power bool, seed uint64) *faultfs.FS {
 // volume goes on with one of the two copies, and has all that was acknowledged (rule R9).
 func TestANodeDiesAtEachOperationOfAMove(t *testing.T) {
 	t.Parallel()
-	for at, died := 1, true; died && !t.Failed(); at++ {
+	for at, died := 1, true; died && !t.Failed(); at += shortOr(7, 1) {
 		for _, power := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) { died = dieInAMove(t, at, power) })
 			if t.Failed() {
@@ -113,7 +113,7 @@ func dieInAMove(t *testing.T, at int, power bool) bool {
 // work goes on. Package store has a crash at each operation of every single step.
 func TestANodeDiesWhileAVolumeIsCoded(t *testing.T) {
 	t.Parallel()
-	for at, died := 1, true; died && !t.Failed(); at += 7 {
+	for at, died := 1, true; died && !t.Failed(); at += shortOr(29, 7) {
 		synctest.Test(t, func(t *testing.T) { died = dieInCoding(t, at) })
 		if t.Failed() {
 			t.Fatalf("death at operation %d", at)

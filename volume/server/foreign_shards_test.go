@@ -144,7 +144,7 @@ const (
 // except that requests may then have to wait until all nodes are there.
 func TestShardsOverManyNodes(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
+	for _, seed := range shortOr([]uint64{2}, []uint64{0, 1, 2}) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

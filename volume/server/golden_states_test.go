@@ -92,7 +92,8 @@ func TestGoldenStatesAreServedAsSeaweedFSServesThemOrBetter(t *testing.T) {
 		t.Fatal(err)
 	}
 	byArchive := map[string][]goldenState{}
-	for _, s := range all.States {
+	for i := 0; i < len(all.States); i += shortOr(7, 1) {
+		s := all.States[i]
 		byArchive[s.From] = append(byArchive[s.From], s)
 	}
 	for archive, states := range byArchive {

@@ -41,6 +41,14 @@ const clusterID = "c1"
 // goldenPath has directories that SeaweedFS wrote.
 const goldenPath = "../store/testdata/vectors"
 
+// shortOr returns short under -short, and whole otherwise.
+func shortOr[T any](short, whole T) T {
+	if testing.Short() {
+		return short
+	}
+	return whole
+}
+
 // minFree is the room that the disks of nodes keep.
 const minFree = 1 << 20
 

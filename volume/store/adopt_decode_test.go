@@ -141,7 +141,7 @@ func TestDecodingUnderFaults(t *testing.T) {
 		must(t, fullCheck(fs, v))
 		must(t, write(v, record(t, v, 9, []byte("goes on"))))
 	}
-	for i, done := 0, false; !done; i++ {
+	for i, done := 0, false; !done; i += stride() {
 		fs := disk(1)
 		before := fs.Ops()
 		fs.FailAt(i)

@@ -63,7 +63,7 @@ func TestAdoptionUnderFaults(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for i, done := 0, false; !done; i++ {
+			for i, done := 0, false; !done; i += stride() {
 				fs := newDisk(t, 1)
 				dat := files(t, fs)
 				before := fs.Ops()
@@ -128,7 +128,7 @@ func TestMovingAsideUnderFaults(t *testing.T) {
 		must(t, s.Close())
 		return moved
 	}
-	for i, done := 0, false; !done; i++ {
+	for i, done := 0, false; !done; i += stride() {
 		fs := newDisk(t, 1)
 		dat := foreignFiles(t, fs, needle.V3)
 		before := fs.Ops()

@@ -226,7 +226,7 @@ func TestCompactionFailsAtEachOperation(t *testing.T) {
 		{lasts, SyncOS, faultfs.ErrInjected},
 		{lasts, SyncGroup, fmt.Errorf("%w: %w", faultfs.ErrInjected, syscall.ENOSPC)},
 	} {
-		for i := 0; ; i++ {
+		for i := 0; ; i += stride() {
 			fs := newDisk(t, uint64(i))
 			w := &compacting{workload: newWorkload(t, fs, c.mode)}
 			fails := failures{at: i, of: c.of, with: c.err}
@@ -250,7 +250,7 @@ func TestCompactionFailsAtEachOperation(t *testing.T) {
 // The same whenever the power goes, with what was not synced kept, lost or torn.
 func TestCompactionCrashesAtEachOperation(t *testing.T) {
 	t.Parallel()
-	for i := 0; ; i++ {
+	for i := 0; ; i += stride() {
 		done := false
 		for seed := range uint64(3) {
 			mode := SyncGroup

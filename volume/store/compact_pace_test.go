@@ -47,6 +47,7 @@ func TestACompactionRestsOnlyWhileNoUploadWaitsForIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			skipIfShortUnless(t, name, "beside a slow client", "beside a fast client")
 			synctest.Test(t, func(t *testing.T) {
 				fs, s, v := newVolume(t, func(o *Options) { o.Now, o.MinFree = func() time.Time { return clock }, minFree })
 				other, err := s.Create(8, volume.Spec{}, 80)

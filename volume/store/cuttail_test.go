@@ -96,7 +96,7 @@ func TestRecoveryKeepsTheIntactRecordsThatItCutsOff(t *testing.T) {
 func TestCutRecordsSurviveAFaultAtEachOperation(t *testing.T) {
 	t.Parallel()
 	anyKind := func(faultfs.Kind) bool { return true }
-	for i, hit := 0, true; hit; i++ {
+	for i, hit := 0, true; hit; i += stride() {
 		hit = false
 		for seed := range uint64(8) {
 			fs := withDamage(t, 0).fs

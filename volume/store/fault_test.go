@@ -12,7 +12,7 @@ import (
 func TestFailEachOperation(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []SyncMode{SyncGroup, SyncOS} {
-		for i := 0; ; i++ {
+		for i := 0; ; i += stride() {
 			fs := newDisk(t, uint64(i))
 			w := newWorkload(t, fs, mode)
 			before := fs.Ops()
@@ -77,7 +77,7 @@ func TestADirectoryIsMadeDurableByTheRunThatUsesIt(t *testing.T) {
 func TestCrashAtEachOperation(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []SyncMode{SyncGroup, SyncOS} {
-		for i := 0; ; i++ {
+		for i := 0; ; i += stride() {
 			done := false
 			for seed := range uint64(6) {
 				fs := newDisk(t, seed)

@@ -42,6 +42,7 @@ func TestHealthyShardsAreGood(t *testing.T) {
 		files int // that can be read
 	}{{"all", 1<<14 - 1, 13}, {"any ten", 1<<14 - 1 - 0b10110001, 13}, {"two of them", 0b101, 0}, {"parity alone", 1 << 12, 0}} {
 		t.Run(c.name, func(t *testing.T) {
+			skipIfShortUnless(t, c.name, "any ten", "two of them")
 			fs := cutBySeaweedFS(t, c.here)
 			before := prints(t, fs, "/d")
 			f := onlyVolume(t, fs, "/d")
@@ -101,6 +102,7 @@ func TestDamagedShardsAreFoundAndMended(t *testing.T) {
 	}{"with checksums": {true, 1<<14 - 1, true}, "without": {false, 1<<14 - 1, false}, "with too few others": {true, 0b1111111111, false}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			skipIfShortUnless(t, name, "with checksums")
 			fs := cutBySeaweedFS(t, c.here)
 			if !c.summed {
 				must(t, fs.Remove("/d/30.ecsum"))

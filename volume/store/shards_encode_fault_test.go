@@ -28,7 +28,7 @@ func TestCodingFailsAtEachOperation(t *testing.T) {
 		{lasts, SyncGroup, noRoom, true},
 		{func(k faultfs.Kind) bool { return k == faultfs.Sync }, SyncOS, faultfs.ErrInjected, false},
 	} {
-		for i := 0; ; i++ {
+		for i := 0; ; i += stride() {
 			w := newCodingRun(t, newDisk(t, uint64(i)), c.mode)
 			w.goesOn, w.fails = c.goesOn, failures{at: i, of: c.of, with: c.err}
 			err := w.run()
@@ -52,7 +52,7 @@ func TestCodingFailsAtEachOperation(t *testing.T) {
 // lost or torn.
 func TestCodingCrashesAtEachOperation(t *testing.T) {
 	t.Parallel()
-	for i, done := 0, false; !done; i++ {
+	for i, done := 0, false; !done; i += stride() {
 		for way := range uint64(4) {
 			if way == uint64(1+i%2) { // one of the two in which it is torn
 				continue
@@ -87,7 +87,7 @@ func TestCodingCrashesAtEachOperation(t *testing.T) {
 // crashes.
 func TestRandomCoding(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= 4; seed++ {
+	for seed := uint64(1); seed <= shortOr[uint64](1, 4); seed++ {
 		rng := rand.New(rand.NewPCG(seed, 11))
 		w := newCodingRun(t, newDisk(t, seed), SyncGroup)
 		for round := range 8 {
@@ -166,7 +166,7 @@ func TestARewriteCrashesAtEachOperationOfTheSwitch(t *testing.T) {
 		}
 		return st, v
 	}
-	for i, done := 0, false; !done; i++ {
+	for i, done := 0, false; !done; i += stride() {
 		fs := ready.Crash(0)
 		st, v := open(fs)
 		left := i

@@ -455,7 +455,7 @@ func TestReadersBesideCoding(t *testing.T) {
 		}
 	})
 	read := func() error { return snapshot.ReadDat(0, func([]byte) error { return nil }) }
-	for range 3 {
+	for range shortOr(1, 3) {
 		c := volume.Coding{End: v.Committed(), Data: 4, Parity: 2}
 		must(t, errors.Join(v.Coder().EncodeShards(t.Context(), c, c.All(), nil), v.Coder().Shed(), read(), v.Coder().Restore(t.Context(), nil), read(), v.Coder().RemoveShards()))
 	}

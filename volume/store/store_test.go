@@ -248,7 +248,7 @@ func TestCrashDuringRemoval(t *testing.T) {
 		"remove":    func(s *Store) error { return s.Remove(7, 70) },
 		"set aside": func(s *Store) error { return s.SetAsideCopy(7, 70, "why") },
 	} {
-		for i := 0; ; i++ {
+		for i := 0; ; i += stride() {
 			done := false
 			for seed := range uint64(4) {
 				fs, s, v := newVolume(t)

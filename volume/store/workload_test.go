@@ -309,7 +309,7 @@ func (f *failures) fault(op faultfs.Op) error {
 // checkpoints beside the writer and merges of the index, driven at random.
 func TestRandomCrashes(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= 4; seed++ {
+	for seed := uint64(1); seed <= shortOr[uint64](1, 4); seed++ {
 		rng := rand.New(rand.NewPCG(seed, 9))
 		w := newWorkload(t, newDisk(t, seed), SyncGroup)
 		s, err := w.open()

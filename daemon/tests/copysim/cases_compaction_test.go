@@ -396,7 +396,7 @@ func TestTheLogStaysWhileNewFilesAreFinished(t *testing.T) {
 // continues with the new files.
 func TestACrashWhileSwitching(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(8) {
+	for seed := range shortOr[uint64](2, 8) {
 		for after := range 14 {
 			w, id := littered(t, 3, 2)
 			w.lead.hold = 20 * ms
@@ -428,7 +428,7 @@ func TestACopyDiesAtEachOperationOfASwitch(t *testing.T) {
 	t.Parallel()
 	for _, node := range []volume.NodeID{"a", "b"} {
 		for power := range 2 {
-			for at := 1; dieInASwitch(t, node, power == 1, at); at++ {
+			for at := 1; dieInASwitch(t, node, power == 1, at); at += shortOr(3, 1) {
 			}
 		}
 	}

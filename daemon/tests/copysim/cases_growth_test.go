@@ -191,7 +191,7 @@ func TestAReturningPrimaryCutsItsTail(t *testing.T) {
 // can still follow it: the truncation is made durable before the list of epochs.
 func TestACrashWhileAttaching(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(8) {
+	for seed := range shortOr[uint64](2, 8) {
 		for after := range 12 {
 			w := crashWhileAttaching(t, seed, func(w *world, _ *run) {
 				for range after {
@@ -208,7 +208,7 @@ func TestACrashWhileAttaching(t *testing.T) {
 // The same with a crash at each file operation of attaching.
 func TestACopyDiesAtEachOperationOfAttaching(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(2) {
+	for seed := range shortOr[uint64](1, 2) {
 		for at, died := 1, true; died; at++ {
 			w := crashWhileAttaching(t, seed, func(w *world, a *run) {
 				a.node.dieIn = at

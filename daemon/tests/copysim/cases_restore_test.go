@@ -208,7 +208,7 @@ func (w *world) must(err error) {
 // compactions and rewrites. Nothing that was acknowledged may be lost.
 func TestRestoredSeeds(t *testing.T) {
 	t.Parallel()
-	for seed := range seeds(16) {
+	for seed := range seeds(shortOr(3, 16)) {
 		if w := restored(seed); w.broken != nil {
 			t.Fatalf("seed %d: %v\nreplay: go test ./daemon/tests/copysim -run TestRestoredSeeds -sim.seed %d\n%s\n%s", seed, w.broken, seed, w.story(), w.copiesNow())
 		}

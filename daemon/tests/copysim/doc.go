@@ -54,6 +54,5 @@
 //	go test ./daemon/tests/copysim -sim.seeds 5000          more seeds
 //	go test ./daemon/tests/copysim -sim.seed 17 -v          one seed, with its trace on failure
 //
-// The tests are not built with the race detector, which finds nothing in one goroutine.
 // testdata/protections.txt lists which case fails when a rule is removed from the code.
 package copysim

@@ -20,6 +20,14 @@ var (
 	baseFlag  = flag.Uint64("sim.base", 1, "the first seed")
 )
 
+// shortOr returns short under -short, and whole otherwise.
+func shortOr[T any](short, whole T) T {
+	if testing.Short() {
+		return short
+	}
+	return whole
+}
+
 // seeds returns the seeds of a test: the usual number of them, unless flags ask for others.
 func seeds(usual int) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
@@ -40,7 +48,7 @@ func seeds(usual int) iter.Seq[uint64] {
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	var ran, acks, compactions, rewrites, freezes, waiting int
-	for seed := range seeds(64) {
+	for seed := range seeds(shortOr(4, 64)) {
 		w, stuck := trouble(seed)
 		if w.broken != nil {
 			t.Fatalf("seed %d: %v\nreplay: go test ./daemon/tests/copysim -run TestSeeds -sim.seed %d\n%s\n%s", seed, w.broken, seed, w.story(), w.copiesNow())
@@ -55,7 +63,7 @@ func TestSeeds(t *testing.T) {
 // A failing seed is useful only if it fails again.
 func TestASeedReplays(t *testing.T) {
 	t.Parallel()
-	for seed := *baseFlag; seed < *baseFlag+2; seed++ {
+	for seed := *baseFlag; seed < *baseFlag+shortOr[uint64](1, 2); seed++ {
 		first, _ := trouble(seed)
 		again, _ := trouble(seed)
 		if a, b := first.story(), again.story(); a != b || first.acks != again.acks {

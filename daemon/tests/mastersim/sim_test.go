@@ -3,6 +3,7 @@
 package mastersim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	mathrand "math/rand"
@@ -13,7 +14,7 @@ import (
 )
 
 var (
-	seedsFlag = flag.Int("sim.seeds", usual, "how many seeds TestSeeds runs")
+	seedsFlag = flag.Int("sim.seeds", 0, "how many seeds TestSeeds runs instead of the usual number")
 	seedFlag  = flag.Uint64("sim.seed", 0, "run this seed alone")
 	baseFlag  = flag.Uint64("sim.base", 1, "the first seed")
 	storyFlag = flag.String("sim.story", "", "write the story of the last seed to this file")
@@ -24,7 +25,11 @@ var (
 // raft's timeouts come from one source for the whole process.
 func TestSeeds(t *testing.T) {
 	began := time.Now()
-	base, n, soak := *baseFlag, *seedsFlag, *forFlag
+	usual := 40
+	if testing.Short() {
+		usual = 8
+	}
+	base, n, soak := *baseFlag, cmp.Or(*seedsFlag, usual), *forFlag
 	switch {
 	case *seedFlag != 0:
 		base, n, soak = *seedFlag, 1, 0
