@@ -9,8 +9,9 @@
 // socket or another process. Processor time grows with fake time, so tests shorten long waits by
 // configuration.
 //
-// The race detector makes a cluster several times as costly. It runs the tests in which clients,
-// faults and background work overlap most. The other files have the constraint !race.
+// With -short, only the tests of the README's promises run. The race detector makes a cluster
+// several times as costly, so -overlapping adds only the tests in which it finds most. Both lists
+// are in promises_test.go.
 package daemontest
 
 import (
@@ -23,7 +24,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -53,13 +53,6 @@ func Run(t *testing.T, test func(t *testing.T)) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not wait for its last probe
 		test(t)
 	})
-}
-
-// Main is the TestMain of a package with clusters. Its tests are bound by the processor, and
-// frequent garbage collections would take a sixth of their time.
-func Main(m *testing.M) {
-	debug.SetGCPercent(400)
-	m.Run()
 }
 
 // TempDir is t.TempDir, but in memory if the machine has room there. No test here loses unsynced

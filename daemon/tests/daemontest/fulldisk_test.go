@@ -346,14 +346,18 @@ func (d smallDisks) keepsItsPromise(t *testing.T) {
 
 func TestSmallDisksGiveSpaceBackAndTakeOverwritesForEver(t *testing.T) {
 	t.Parallel()
-	for _, d := range []smallDisks{
+	cases := []smallDisks{
 		{nodes: 1, disk: scaledDisk, object: 128 << 10, way: byS3, writers: 4},
 		{nodes: 1, disk: scaledDisk, object: 128 << 10, way: byVersions, writers: 1},
 		{nodes: 1, disk: scaledDisk, object: 2 << 20, way: bySameID, writers: 1},
 		{nodes: 3, disk: scaledDisk, object: 256 << 10, way: byS3, writers: 2},
 		{nodes: 3, disk: scaledDisk, object: 256 << 10, way: byNewID, writers: 4},
 		{nodes: 3, disk: scaledDisk, object: 256 << 10, way: bySameID, writers: 2},
-	} {
+	}
+	if testing.Short() { // each case writes its disks three times over
+		cases = cases[:1]
+	}
+	for _, d := range cases {
 		t.Run(d.String(), func(t *testing.T) {
 			t.Parallel()
 			d.keepsItsPromise(t)

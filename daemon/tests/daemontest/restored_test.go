@@ -188,6 +188,9 @@ func TestARestoredHostLosesNothing(t *testing.T) {
 		"in shards":               {(*restoredCase).code, nothing, false},
 		"before it was in shards": {nothing, (*restoredCase).code, false},
 	} {
+		if testing.Short() && name != "the primary" {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			daemontest.Run(t, func(t *testing.T) {

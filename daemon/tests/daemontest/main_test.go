@@ -1,9 +1,0 @@
-package daemontest_test
-
-import (
-	"testing"
-
-	"weedd/daemon/tests/daemontest"
-)
-
-func TestMain(m *testing.M) { daemontest.Main(m) }
