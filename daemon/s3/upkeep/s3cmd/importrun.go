@@ -57,20 +57,20 @@ func (r *importRun) run(c *admin.Cluster) error {
 	if len(r.Buckets) == 0 && (r.abort || r.asIs) {
 		return fmt.Errorf("no bucket is being imported from %s; weedd status shows the unfinished imports", r.Server.Endpoint)
 	}
-	hasWork := len(r.Open()) > 0 || r.users != nil
+	hasWork := len(r.Pending()) > 0 || r.users != nil
 	err := r.work(ctx)
 	switch {
-	case ctx.Err() != nil && r.follow && r.rounds > 0: // that is how it ends
+	case ctx.Err() != nil && r.follow && r.rounds > 0: // Ctrl-C is the normal end of --follow
 		err = nil
 	case ctx.Err() != nil && err != nil:
 		err = errors.New("interrupted; the same command goes on with it")
 	case err == nil && !hasWork && !r.finish && len(r.Buckets) > 0:
 		err = errors.New("nothing was done, because an import changes neither a finished bucket, nor one that it has not created")
 	}
-	if command.ExitCode(err) == command.ExitUsage { // the operator has seen all, and has not agreed
+	if command.ExitCode(err) == command.ExitUsage { // the operator has seen the report already, and has declined
 		return err
 	}
-	r.complete()
+	r.updateReport()
 	err = cmp.Or(err, r.report.failure())
 	if err != nil {
 		r.report.Error = err.Error()
@@ -80,7 +80,7 @@ func (r *importRun) run(c *admin.Cluster) error {
 
 func (r *importRun) work(ctx context.Context) error {
 	switch {
-	case len(r.Open()) == 0:
+	case len(r.Pending()) == 0:
 		return r.addUsers(ctx)
 	case r.abort:
 		return r.abortAll(ctx)
@@ -88,12 +88,12 @@ func (r *importRun) work(ctx context.Context) error {
 		return r.askAndFinish(ctx)
 	}
 	// The last pass is to be short, so it does without a survey if it can.
-	if !r.finish || slices.ContainsFunc(r.Open(), func(b *s3import.Bucket) bool { return b.State == s3import.New }) {
+	if !r.finish || slices.ContainsFunc(r.Pending(), func(b *s3import.Bucket) bool { return b.State == s3import.New }) {
 		if err := r.survey(ctx); err != nil {
 			return err
 		}
 	}
-	if err := r.addUsers(ctx); err != nil || r.dryRun { // first, because the policy of a bucket may name them
+	if err := r.addUsers(ctx); err != nil || r.dryRun { // before the buckets, whose policies may name the users
 		return err
 	}
 	switch err := r.copy(ctx); {
@@ -107,7 +107,7 @@ func (r *importRun) work(ctx context.Context) error {
 	if r.LastPass() > 0 {
 		r.meter.Noticef("the last pass will take about %v", r.LastPass())
 	}
-	if err := r.watched("last pass", func() error { return r.Settle(ctx) }); err != nil {
+	if err := r.withProgress("last pass", func() error { return r.Settle(ctx) }); err != nil {
 		return fmt.Errorf("no bucket was finished: %w", err)
 	}
 	return r.askAndFinish(ctx)
@@ -120,7 +120,7 @@ func (r *importRun) survey(ctx context.Context) error {
 		round = s3import.DryRun
 	}
 	var sum s3import.Counts
-	err := r.watched("counting", func() (err error) {
+	err := r.withProgress("counting", func() (err error) {
 		sum, err = r.Run(ctx, round)
 		return err
 	})
@@ -164,7 +164,7 @@ func (r *importRun) addUsers(ctx context.Context) error {
 // copy makes one round, and says what it has changed and what has failed.
 func (r *importRun) copy(ctx context.Context) error {
 	var sum s3import.Counts
-	err := r.watched("copying", func() (err error) {
+	err := r.withProgress("copying", func() (err error) {
 		sum, err = r.Run(ctx, s3import.Copy)
 		return err
 	})
@@ -190,7 +190,7 @@ func (r *importRun) copy(ctx context.Context) error {
 
 // keepFollowing repeats rounds until the context ends. It outlasts a source or a cluster that is down.
 func (r *importRun) keepFollowing(ctx context.Context) error {
-	for len(r.Open()) > 0 {
+	for len(r.Pending()) > 0 {
 		if !pace.Sleep(ctx, followPause) {
 			return ctx.Err()
 		}
@@ -211,9 +211,9 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 		return fmt.Errorf("no bucket was finished: %w", err)
 	}
 	if !r.yes {
-		r.complete()
+		r.updateReport()
 		fmt.Fprintln(r.cmd.ErrOrStderr(), r.report.text())
-		action := "finish " + volume.Count(len(r.Open()), "bucket") + " for good"
+		action := "finish " + volume.Count(len(r.Pending()), "bucket") + " for good"
 		if r.asIs {
 			action += ", without what has not been copied yet"
 		}
@@ -221,8 +221,8 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 			return command.UsageError("no bucket was finished; to %s, answer yes at a terminal, or add --yes", action)
 		}
 	}
-	if !r.yes && !r.asIs { // the answer may have taken long
-		if err := r.watched("last look", func() error { return r.Recheck(ctx) }); err != nil {
+	if !r.yes && !r.asIs { // the source may have changed while the operator thought about the answer
+		if err := r.withProgress("last look", func() error { return r.Recheck(ctx) }); err != nil {
 			return fmt.Errorf("no bucket was finished: %w", err)
 		}
 	}
@@ -230,17 +230,17 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 }
 
 func (r *importRun) abortAll(ctx context.Context) error {
-	for _, b := range r.Open() {
+	for _, b := range r.Pending() {
 		r.meter.Noticef("bucket %s has %s (%s)", b.Name, volume.Count(b.Versions, "version"), command.FormatBytes(b.Bytes))
 	}
-	if err := command.Consent(r.cmd, r.yes, "delete "+volume.Count(len(r.Open()), "bucket")+" from weedd, with any locked versions"); err != nil {
+	if err := command.Consent(r.cmd, r.yes, "delete "+volume.Count(len(r.Pending()), "bucket")+" from weedd, with any locked versions"); err != nil {
 		return err
 	}
-	return r.watched("deleting", func() error { return r.Abort(ctx) })
+	return r.withProgress("deleting", func() error { return r.Abort(ctx) })
 }
 
-// watched shows the progress of work.
-func (r *importRun) watched(what string, work func() error) error {
+// withProgress runs work, and shows its progress.
+func (r *importRun) withProgress(what string, work func() error) error {
 	ctx, stop := context.WithCancel(r.cmd.Context())
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -265,8 +265,8 @@ func (r *importRun) watched(what string, work func() error) error {
 	return work()
 }
 
-// complete gives the report what the import knows by now.
-func (r *importRun) complete() {
+// updateReport gives the report what the import knows by now.
+func (r *importRun) updateReport() {
 	r.report.Ended, r.report.Buckets = time.Now().UTC().Truncate(time.Second), append([]*s3import.Bucket{}, r.Buckets...)
 	r.report.LastPassSeconds, r.report.Notes = 0, nil
 	if r.abort || r.asIs {

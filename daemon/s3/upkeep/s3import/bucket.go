@@ -29,11 +29,11 @@ type Bucket struct {
 	Finished time.Time `json:"finished,omitzero"`
 	Error    string    `json:"error,omitempty"` // why it is left alone, or why the latest step has failed
 
-	Settings []string `json:"settings,omitempty"` // the topics of those that come
+	Settings []string `json:"settings,omitempty"` // the topics of the settings that are imported
 	Notes    []Note   `json:"notes,omitempty"`
 
-	// Counts are of the latest pass, but its changes are those of all passes. In a dry run these are what would change.
-	// Before any pass, the counts say what weedd has.
+	// Counts are those of the latest pass, except that Copied, CopiedBytes, Removed and Updated add up all passes. In a dry run
+	// these say what would change. Before any pass, the counts say what weedd has.
 	Counts
 	Findings []Findings `json:"findings,omitempty"`
 
@@ -83,7 +83,8 @@ func (b *Bucket) record(r Result, round Round, isWhole bool) {
 	}
 	if isWhole {
 		b.Counts = r.Counts
-		b.lastPass, b.isMeasured = r.LastPass+2*r.Listing, round != Survey // one pass comes before the last, and one after the question
+		// --finish makes a quick pass before the thorough one, and another after the operator's answer. Both only list.
+		b.lastPass, b.isMeasured = r.LastPass+2*r.Listing, round != Survey
 	}
 	b.Copied, b.CopiedBytes, b.Removed, b.Updated = b.done.Copied, b.done.CopiedBytes, b.done.Removed, b.done.Updated
 	b.Findings = slices.DeleteFunc(b.Findings, func(f Findings) bool { return isWhole && isFoundAgain(f.Kind, round) })
@@ -91,7 +92,7 @@ func (b *Bucket) record(r Result, round Round, isWhole bool) {
 		i := slices.IndexFunc(b.Findings, func(old Findings) bool { return old.Kind == f.Kind })
 		if i < 0 {
 			b.Findings = append(b.Findings, f)
-		} else if f.Kind == OtherParts || f.Kind == OtherETag {
+		} else if f.Kind == OtherParts || f.Kind == OtherETag { // each pass finds other versions of these kinds
 			b.Findings[i].Count += f.Count
 		}
 	}
@@ -100,7 +101,8 @@ func (b *Bucket) record(r Result, round Round, isWhole bool) {
 	}
 }
 
-// isFoundAgain reports whether a round finds all of a kind that is still there.
+// isFoundAgain reports whether a whole pass of a round repeats each finding of a kind that still holds. Then the earlier findings
+// of that kind can be dropped.
 func isFoundAgain(kind Kind, round Round) bool {
 	switch kind {
 	case OtherParts, OtherETag:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/hex"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -56,7 +57,8 @@ func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (e
 	return err
 }
 
-// unlock lets a null version be replaced by itself at another place.
+// unlock takes the lock from a stored version that is about to be replaced, since the metadata replaces no locked one. That
+// is needed for a null version whose place in the history has changed. Its new copy gets the source's lock.
 func (r *run) unlock(ctx context.Context, stored metadata.Object) error {
 	if stored.Meta.Lock == (metadata.Lock{}) {
 		return nil
@@ -87,7 +89,7 @@ func (r *run) change(ctx context.Context, effect Counts, call func() error) erro
 	return nil
 }
 
-// transfer is the copying of one version that has bytes.
+// transfer is the copying of one version or delete marker.
 type transfer struct {
 	*run
 	*version
@@ -132,40 +134,40 @@ func hasOpaqueETag(header http.Header) bool {
 	return strings.HasPrefix(header.Get("X-Amz-Server-Side-Encryption"), "aws:kms")
 }
 
-// copyWhole copies the version in one piece, which the master stores only if it has the MD5 in the ETag. If that is no
-// MD5, the bytes must have that of another read.
+// errOpaque ends the first attempt of copyWhole before any bytes are sent.
+var errOpaque = errors.New("the ETag is no MD5")
+
+// copyWhole copies the version in one piece. The master stores the bytes only if they have the MD5 that is stated with them. The
+// first attempt states the one in the ETag. If the ETag is no MD5, or the bytes have another, copyWhole reads them once to
+// learn their MD5, and then again to store them.
 func (t *transfer) copyWhole(ctx context.Context, ofETag *[md5.Size]byte) error {
-	whole, isOpaque := span{size: t.Size}, ofETag == nil
-	write := func(sum *[md5.Size]byte) error {
-		return t.send(ctx, whole, func(d *download) error {
-			isOpaque = isOpaque || hasOpaqueETag(d.Header)
-			if isOpaque && sum == ofETag {
-				return errOpaque
-			}
-			if err := t.takeHeader(ctx, d.Header); err != nil {
-				return err
-			}
-			_, err := t.Bucket.Write(ctx, t.target(), sum, d)
-			return err
-		})
-	}
-	if err := write(ofETag); s3error.CodeOf(err) != s3error.BadDigest {
-		return err
+	whole := span{size: t.Size}
+	first := t.send(ctx, whole, func(d *download) error {
+		if ofETag == nil || hasOpaqueETag(d.Header) {
+			return errOpaque
+		}
+		return t.writeWhole(ctx, ofETag, d)
+	})
+	if first != errOpaque && s3error.CodeOf(first) != s3error.BadDigest {
+		return first
 	}
 	sum, err := t.Source.digest(ctx, &t.Object, whole)
-	if err != nil {
-		return err
+	if err == nil {
+		err = t.send(ctx, whole, func(d *download) error { return t.writeWhole(ctx, &sum, d) })
 	}
-	if err := write(&sum); err != nil {
-		return err
-	}
-	if !isOpaque && sum != *ofETag {
+	if err == nil && first != errOpaque && sum != *ofETag {
 		t.note(OtherETag, &t.Object, "")
 	}
-	return nil
+	return err
 }
 
-var errOpaque = s3error.New(s3error.BadDigest, "The ETag is no MD5.")
+func (t *transfer) writeWhole(ctx context.Context, sum *[md5.Size]byte, d *download) error {
+	if err := t.takeHeader(ctx, d.Header); err != nil {
+		return err
+	}
+	_, err := t.Bucket.Write(ctx, t.target(), sum, d)
+	return err
+}
 
 // takeHeader gives the version the headers, the user metadata, the lock and the checksum in an answer about all its bytes.
 func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err error) {
@@ -179,7 +181,7 @@ func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err erro
 	return t.setMeta(t.version, header, tags)
 }
 
-// send gives a span of the source's bytes to write, anew as long as either side fails in a way that may pass.
+// send gives a span of the source's bytes to write, and does so again after a transient failure of either side.
 func (t *transfer) send(ctx context.Context, of span, write func(*download) error) error {
 	if of.size >= longTransfer {
 		if err := t.long.Acquire(ctx, 1); err != nil {

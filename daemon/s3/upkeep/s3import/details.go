@@ -17,15 +17,16 @@ import (
 	"weedd/daemon/s3/targets/s3client"
 )
 
-// probe fails unless the credentials may read tags and locks. Without those rights, answers just leave them out.
-func (r *run) probe(ctx context.Context, v *version) error {
+// checkRights fails unless the credentials may read the tags and the lock of v. Without those rights, the source's answers would
+// leave them out without an error. It also sets lacksTags.
+func (r *run) checkRights(ctx context.Context, v *version) error {
 	type need struct{ query, rights string }
 	needs := []need{{"tagging", "s3:GetObjectTagging and s3:GetObjectVersionTagging"}}
 	if r.Locked {
 		needs = append(needs, need{"retention", "s3:GetObjectRetention"}, need{"legal-hold", "s3:GetObjectLegalHold"})
 	}
 	for _, need := range needs {
-		err := r.Source.Get(ctx, v.Key, about(&v.Object, need.query, ""), nil)
+		err := r.Source.Get(ctx, v.Key, versionQuery(&v.Object, need.query, ""), nil)
 		switch refusal := refusalOf(err); {
 		case refusal.Status == http.StatusForbidden:
 			return fmt.Errorf("the credentials need %s at the source, or tags and locks would be lost (%v)", need.rights, err)
@@ -38,7 +39,8 @@ func (r *run) probe(ctx context.Context, v *version) error {
 	return nil
 }
 
-// describe fills v.Meta, if the listing has all for it, or else if the source is to be asked. It reports whether it did.
+// describe fills v.Meta from the listing, if that has it. Otherwise it asks the source, but only in a thorough pass and for the
+// first sampleSize versions. It reports whether it has filled v.Meta.
 func (r *run) describe(ctx context.Context, v *version) (bool, error) {
 	if v.header != nil {
 		tags, err := s3request.ParseTagHeader(v.tags)
@@ -71,7 +73,7 @@ func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, e
 	var document struct {
 		Tags []struct{ Key, Value string } `xml:"TagSet>Tag"`
 	}
-	err = r.Source.Get(ctx, v.Key, about(&v.Object, "tagging", ""), &document)
+	err = r.Source.Get(ctx, v.Key, versionQuery(&v.Object, "tagging", ""), &document)
 	if s3client.HasCode(err, "NoSuchTagSet") {
 		return nil, nil
 	}
@@ -94,7 +96,7 @@ func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) erro
 		upper.Set(name, strings.ToUpper(header.Get(name)))
 	}
 	lock, err := s3request.ParseLock(upper)
-	if r.Locked { // otherwise the headers bind nobody
+	if r.Locked { // in a bucket without object lock, these headers have no effect
 		v.Meta.Lock = lock
 	}
 	if err := cmp.Or(err, metadata.CheckMeta(v.Meta)); err != nil {

@@ -11,7 +11,7 @@ import (
 // Kind says what is the matter with a version.
 type Kind string
 
-// Versions of these kinds count as left.
+// Versions of these kinds are left out for good; see Counts.Left.
 const (
 	Unstorable  Kind = "unstorable"
 	CustomerKey Kind = "customer-key"
@@ -19,7 +19,7 @@ const (
 	Kept        Kind = "kept"
 )
 
-// Versions of these kinds count as unsettled.
+// Versions of these kinds need another pass; see Counts.Unsettled.
 const (
 	Changed     Kind = "changed"
 	Failed      Kind = "failed"

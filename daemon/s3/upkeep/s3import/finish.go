@@ -18,7 +18,7 @@ const quietTime = 5 * time.Second
 // Changes returns how many versions the passes have changed, or would.
 func (c Counts) Changes() int64 { return c.Copied + c.Removed + c.Updated }
 
-// Settle makes the last pass, after one that has copied all. It fails unless that finds nothing more to copy.
+// Settle makes the last pass, after one that has copied all. It fails if the last pass still finds something to copy.
 func (m *Import) Settle(ctx context.Context) error {
 	if !pace.Sleep(ctx, quietTime) {
 		return ctx.Err()
@@ -26,9 +26,9 @@ func (m *Import) Settle(ctx context.Context) error {
 	if err := m.Select(ctx); err != nil { // the objects of a new bucket are changes too
 		return err
 	}
-	sum, err := m.Run(ctx, last)
-	if err == nil && sum.Updated > 0 && sum.Changes() == sum.Updated { // tags and locks may have changed long ago
-		sum, err = m.Run(ctx, last)
+	sum, err := m.Run(ctx, lastRound)
+	if err == nil && sum.Updated > 0 && sum.Changes() == sum.Updated { // only a thorough pass sees changed tags and locks, so these may be old changes
+		sum, err = m.Run(ctx, lastRound)
 	}
 	return m.checkQuiet(sum, err)
 }
@@ -52,14 +52,14 @@ func (m *Import) checkQuiet(sum Counts, err error) error {
 }
 
 func (m *Import) checkNoneFailed() error {
-	open := m.Open()
-	if i := slices.IndexFunc(open, func(b *Bucket) bool { return b.Error != "" }); i >= 0 {
-		return fmt.Errorf("bucket %s has failed; mend that, or name the other buckets after the URL", open[i].Name)
+	pending := m.Pending()
+	if i := slices.IndexFunc(pending, func(b *Bucket) bool { return b.Error != "" }); i >= 0 {
+		return fmt.Errorf("bucket %s has failed; mend that, or name the other buckets after the URL", pending[i].Name)
 	}
 	return nil
 }
 
-// Preview finds what the lifecycle rules of the open buckets would delete now.
+// Preview finds what the lifecycle rules of the pending buckets would delete now.
 func (m *Import) Preview(ctx context.Context) error {
 	err := m.each(ctx, func(b *Bucket) error {
 		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil || len(b.stored.Lifecycle) == 0 {
@@ -99,7 +99,7 @@ func (m *Import) Finish(ctx context.Context) error {
 	})
 }
 
-// Abort deletes the open buckets. Its progress counts their versions as removed.
+// Abort deletes the pending buckets. Its progress counts their versions as removed.
 func (m *Import) Abort(ctx context.Context) error {
 	return m.each(ctx, func(b *Bucket) error {
 		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {

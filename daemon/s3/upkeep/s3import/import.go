@@ -58,7 +58,7 @@ func (m *Import) SelectBegun(ctx context.Context) error {
 	return err
 }
 
-// listSource returns when each bucket of the source was created.
+// listSource returns when each bucket of the source was created. It also sets isMinIO.
 func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 	o := m.Server
 	o.VirtualHost = false
@@ -76,13 +76,13 @@ func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 		} `xml:"Buckets>Bucket"`
 	}
 	switch err := server.Get(ctx, "", nil, &list); {
-	case s3client.HasCode(err, "AccessDenied") && len(m.Names) > 0:
+	case s3client.HasCode(err, "AccessDenied") && len(m.Names) > 0: // the named buckets need no list
 	case s3client.HasCode(err, "AccessDenied"):
 		return nil, fmt.Errorf("the credentials are wrong, or may not list the buckets of the source; if so, name the buckets after the URL (%w)", err)
 	case err != nil:
 		return nil, fmt.Errorf("list the buckets of the source: %w", server.Explain(err))
 	}
-	m.isMinIO = list.Owner == "minio" // a proxy replaces the header Server
+	m.isMinIO = list.Owner == "minio" // the header Server does not tell, since a proxy replaces it
 	created := map[string]time.Time{}
 	for _, b := range list.Buckets {
 		created[b.Name] = b.CreationDate
@@ -130,15 +130,15 @@ func (m *Import) listStore(ctx context.Context) (map[string]*metadata.Bucket, er
 	return stored, nil
 }
 
-// Open returns the buckets that the import may still change.
-func (m *Import) Open() []*Bucket {
+// Pending returns the buckets that the import may still change.
+func (m *Import) Pending() []*Bucket {
 	return slices.DeleteFunc(slices.Clone(m.Buckets), func(b *Bucket) bool { return b.State != New && b.State != Importing })
 }
 
-// each does something for each open bucket, and notes in it whether that has failed. It stops at an error that
+// each does something for each pending bucket, and notes in it whether that has failed. It stops at an error that
 // concerns all buckets.
 func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
-	for _, b := range m.Open() {
+	for _, b := range m.Pending() {
 		err := do(b)
 		b.Error = ""
 		switch code := s3error.CodeOf(err); {
@@ -147,7 +147,7 @@ func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 			return ctx.Err()
 		case errors.Is(err, admin.ErrNoMaster):
 			return err
-		case code == s3error.BucketAlreadyExists, code == s3error.NoSuchImport, code == s3error.NoSuchBucket: // by another run
+		case code == s3error.BucketAlreadyExists, code == s3error.NoSuchImport, code == s3error.NoSuchBucket: // another run has created, finished or deleted it
 			b.leaveAlone(reason(err))
 		case errors.Is(err, errNoBucket) && b.State == Importing:
 			b.Error = errNoBucket.Error() + " any more; keep the copy with --finish --as-is, or delete it with --abort"
@@ -166,13 +166,13 @@ const (
 	Survey Round = iota // counts what there is to copy
 	DryRun              // also looks at each version
 	Copy
-	last // also compares the tags and the lock of each version
+	lastRound // also compares the tags and the lock of each version
 )
 
 func (r Round) onlyCounts() bool { return r == Survey || r == DryRun }
-func (r Round) isThorough() bool { return r == DryRun || r == last }
+func (r Round) isThorough() bool { return r == DryRun || r == lastRound }
 
-// Run reads the settings of each open bucket, and makes a pass. It returns the sums of these passes.
+// Run reads the settings of each pending bucket, and makes a pass. It returns the sums of these passes.
 func (m *Import) Run(ctx context.Context, round Round) (sum Counts, _ error) {
 	err := m.each(ctx, func(b *Bucket) error {
 		counts, err := m.pass(ctx, b, round)
@@ -194,7 +194,7 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 	if err := s.read(ctx, source, m.Server); err != nil {
 		return Counts{}, err
 	}
-	if source.isImporting(ctx) { // a copy never differs from itself
+	if source.isImporting(ctx) { // the import would compare the bucket with itself, and find it complete
 		return Counts{}, errors.New("the source's bucket is itself being imported, so its address probably leads to this weedd; let it lead to the old server until the import is finished")
 	}
 	b.Settings, b.Notes = s.topics, s.notes
@@ -229,7 +229,8 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Roun
 		return errors.New("the source's bucket has lost its versioning or its object lock, so it must be another one; delete the copy with --abort, and begin again")
 	}
 	change, differs := s.updateOf(&b.stored.Bucket)
-	isApplied := b.applied != nil && b.applied.HasSettingsOf(&s.Bucket) // weedd respells a policy that names missing keys
+	// weedd stores a policy that names missing keys in another spelling. It would differ, and be put again, in each pass.
+	isApplied := b.applied != nil && b.applied.HasSettingsOf(&s.Bucket)
 	if round.onlyCounts() || !differs || isApplied {
 		return nil
 	}
@@ -267,13 +268,13 @@ func (m *Import) Notes(withUsers bool) []Note {
 }
 
 // LastPass estimates how long the passes of Finish take, if little is left to copy. It returns 0 unless each
-// open bucket has had a dry run, or was copied to its end.
+// pending bucket has had a dry run, or was copied to its end.
 func (m *Import) LastPass() time.Duration {
-	total, open := quietTime, m.Open()
-	if len(open) == 0 || slices.ContainsFunc(open, func(b *Bucket) bool { return !b.isMeasured }) {
+	total, pending := quietTime, m.Pending()
+	if len(pending) == 0 || slices.ContainsFunc(pending, func(b *Bucket) bool { return !b.isMeasured }) {
 		return 0
 	}
-	for _, b := range open {
+	for _, b := range pending {
 		total += b.lastPass
 	}
 	return total.Round(time.Second)

@@ -18,14 +18,15 @@ import (
 type version struct {
 	metadata.Object
 	class  string      // of storage
-	header http.Header // what describes it, if the listing has that
-	tags   string      // with header, as in x-amz-tagging
+	header http.Header // its headers and user metadata; nil unless the listing has them
+	tags   string      // as in x-amz-tagging; known only if header is not nil
 
 	isEncrypted bool // by the source; known with its Meta
 	isMisplaced bool // it is called the latest, but is not the first of its key, as after racing writes at SeaweedFS
 }
 
-// hasID reports whether a version is neither the null version, nor in a bucket without versioning. Its bytes never change.
+// hasID reports whether a version has an id of its own, so that its bytes never change. The null version has none, nor
+// has an object in a bucket without versioning.
 func hasID(o *metadata.Object) bool { return o.Version != "" && o.Version != metadata.NullVersion }
 
 // page is a page of ListObjectVersions or of ListObjectsV2.
@@ -49,7 +50,7 @@ type entry struct {
 	Size                    int64
 	LastModified            time.Time
 
-	// MinIO adds these for metadata=true. Others may copy the last two, but leave out the lock.
+	// MinIO adds these for metadata=true. Other servers may send the last two without the lock, so they count only with Internal.
 	Internal     *struct{}
 	UserTags     string
 	UserMetadata struct {
@@ -68,25 +69,26 @@ type listing struct {
 	versioned bool
 	query     url.Values // for the next page; nil after the last
 
-	last      metadata.Object // the version before the next
-	lastPlace time.Time
-	// restarted gets a key that the source has begun to list anew. The rest of its versions are left out.
-	restarted func(*metadata.Object)
-	skipping  bool
+	last      metadata.Object // the version that was listed last
+	lastPlace time.Time       // of that version
+	// restarted has the last version of each key that the source has begun to list anew in the latest page.
+	restarted []metadata.Object
+	skipping  bool // the entries are of such a key, so they are left out
 }
 
-func (s *Source) list(versioned bool, prefix string, restarted func(*metadata.Object)) *listing {
+func (s *Source) list(versioned bool, prefix string) *listing {
 	query := url.Values{"encoding-type": {"url"}, "prefix": {prefix}, "list-type": {"2"}}
 	if versioned {
 		query = url.Values{"encoding-type": {"url"}, "prefix": {prefix}, "versions": {""}}
 	}
-	return &listing{source: s, versioned: versioned, query: query, restarted: restarted}
+	return &listing{source: s, versioned: versioned, query: query}
 }
 
 func (l *listing) hasMore() bool { return l.query != nil }
 
-// next returns the versions of the next page.
+// next returns the versions of the next page, and sets restarted.
 func (l *listing) next(ctx context.Context) (versions []*version, err error) {
+	l.restarted = nil
 	p, err := fetch(ctx, func() (*page, error) { return l.read(ctx) })
 	if err != nil {
 		return nil, err
@@ -98,11 +100,11 @@ func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 		if e.Key, err = p.decode(e.Key); err != nil {
 			return nil, err
 		}
-		// MinIO repeats a key if the version is gone with which a page has ended.
+		// If the last version of a page is deleted before the next page is read, MinIO lists that key again from its latest version.
 		isRestart := len(versions) == 0 && e.IsLatest && e.VersionID != "null" // SeaweedFS calls an old null version the latest
 		isRepeated := e.Key == l.last.Key && (l.skipping || isRestart || !l.versioned)
 		if isRepeated && !l.skipping {
-			l.restarted(&l.last)
+			l.restarted = append(l.restarted, l.last)
 		}
 		l.skipping = isRepeated
 		if !isRepeated {
@@ -112,8 +114,8 @@ func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 	return versions, l.advance(p)
 }
 
-// read makes one attempt at the next page. It first adds MinIO's metadata=true. A server may refuse that, and
-// MinIO answers with broken XML if an item has an odd name.
+// read makes one attempt at the next page. It first adds MinIO's metadata=true, and asks without that if
+// it fails: a server may refuse the parameter, and MinIO answers with broken XML if user metadata has an odd name.
 func (l *listing) read(ctx context.Context) (*page, error) {
 	described := maps.Clone(l.query)
 	described.Set("metadata", "true")
@@ -183,7 +185,7 @@ func (l *listing) versionOf(e entry) *version {
 	}
 	if v.Key == l.last.Key {
 		v.Replaced = l.last.Modified
-		v.isMisplaced = e.IsLatest && e.VersionID != "null" // SeaweedFS calls each null version so
+		v.isMisplaced = e.IsLatest && e.VersionID != "null" // SeaweedFS calls each null version the latest
 		if !place.Before(l.lastPlace) {
 			place = l.lastPlace.Add(-time.Microsecond)
 		}

@@ -16,9 +16,9 @@ type merge struct {
 	stored storedListing
 	strays strays
 
-	furthest  metadata.Object // the listed version that comes last in weedd's order
-	nullOfKey string          // the key of the last null version that was listed
-	hasProbed bool
+	furthest         metadata.Object // the listed version that comes last in weedd's order
+	nullOfKey        string          // the key of the last null version that was listed
+	hasCheckedRights bool
 }
 
 func newMerge(r *run) *merge {
@@ -31,11 +31,13 @@ func compareOrder(a, b *metadata.Object) int {
 }
 
 func (m *merge) walk(ctx context.Context) error {
-	restarted := func(o *metadata.Object) { m.note(Changed, o, "the source listed its key twice") }
-	for listed := m.Source.list(m.Versioned, "", restarted); listed.hasMore(); {
+	for listed := m.Source.list(m.Versioned, ""); listed.hasMore(); {
 		began := time.Now()
 		versions, err := listed.next(ctx)
 		m.timing.listing += time.Since(began)
+		for _, o := range listed.restarted {
+			m.note(Changed, &o, "the source listed its key twice")
+		}
 		if err != nil {
 			return fmt.Errorf("list the source: %w", err)
 		}
@@ -45,14 +47,14 @@ func (m *merge) walk(ctx context.Context) error {
 			}
 		}
 	}
-	if m.furthest.Key == "" {
+	if m.furthest.Key == "" { // the source lists nothing, which may be its fault, so nothing is removed
 		first, err := m.stored.peek(ctx)
 		if first != nil {
 			m.note(SourceEmpty, first, "")
 		}
 		return err
 	}
-	if _, err := m.passStored(ctx, nil); err != nil {
+	if _, err := m.advanceStored(ctx, nil); err != nil {
 		return err
 	}
 	return m.strays.finish(ctx)
@@ -72,16 +74,16 @@ func (m *merge) take(ctx context.Context, v *version) (err error) {
 	if v.isMisplaced {
 		m.note(OtherLatest, &v.Object, "")
 	}
-	if !m.hasProbed && !v.DeleteMarker {
-		m.hasProbed = true
-		if err := m.probe(ctx, v); err != nil {
+	if !m.hasCheckedRights && !v.DeleteMarker {
+		m.hasCheckedRights = true
+		if err := m.checkRights(ctx, v); err != nil {
 			return err
 		}
 	}
 	var stored *metadata.Object
 	if compareOrder(&v.Object, &m.furthest) > 0 {
 		m.furthest = v.Object
-		stored, err = m.passStored(ctx, &v.Object)
+		stored, err = m.advanceStored(ctx, &v.Object)
 		if v.Version == metadata.NullVersion { // it replaces the stored one, wherever that is
 			m.strays.forget(&v.Object)
 			m.nullOfKey = v.Key
@@ -95,6 +97,7 @@ func (m *merge) take(ctx context.Context, v *version) (err error) {
 	if err != nil || stored != nil && v.DeleteMarker && isSame(stored, &v.Object) {
 		return err
 	}
+	// weedd may have the null version at another place than the source has listed, so the merge has not met it.
 	mayHaveMoved := stored == nil && v.Version == metadata.NullVersion && m.stored.last != nil
 	m.start(ctx, &v.Object, func() (err error) {
 		if mayHaveMoved {
@@ -114,9 +117,9 @@ func checkStorable(v *version) error {
 	return metadata.CheckKey(v.Key)
 }
 
-// passStored goes through weedd's listing up to the place of o, or for nil to its end. It returns the version at
-// that place, if there is one. Those before it are strays.
-func (m *merge) passStored(ctx context.Context, o *metadata.Object) (*metadata.Object, error) {
+// advanceStored goes through weedd's listing up to the place of o, or for nil to its end. It returns the version at
+// that place, if there is one. It adds those before it to the strays.
+func (m *merge) advanceStored(ctx context.Context, o *metadata.Object) (*metadata.Object, error) {
 	for {
 		next, err := m.stored.peek(ctx)
 		if next == nil || o != nil && compareOrder(next, o) > 0 {
@@ -148,8 +151,8 @@ func (r *run) find(ctx context.Context, o *metadata.Object) (*metadata.Object, e
 	return &answer.Objects[0], nil
 }
 
-// storedListing reads the versions of weedd page by page. A pass writes only at places that it has passed, so it
-// does not meet what it has written.
+// storedListing reads the versions of weedd page by page. A pass writes only at places that this listing has left
+// behind, so the listing never returns what the pass has written.
 type storedListing struct {
 	*run
 	page []metadata.Object // what is left of it

@@ -67,8 +67,8 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count 
 		err = Repeat(ctx, func() error { return u.Complete(ctx) })
 	}
 	switch {
-	case kindOf(err) == Changed: // no pass would go on with it
-		_ = u.Abort(ctx) // or else the end of the import does that
+	case kindOf(err) == Changed: // the source has another object now, so no later pass would go on with this upload
+		_ = u.Abort(ctx) // if this fails, the end of the import drops the upload
 	case err != nil:
 	case isRecut:
 		t.note(OtherParts, &t.Object, "")
@@ -78,14 +78,14 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count 
 	return err
 }
 
-// partsAtSource returns the parts that the version has at the source, or nil if that does not tell them, or they do
-// not fit. Their numbers may have had gaps, for example.
+// partsAtSource returns the parts that the version has at the source, or nil if the source does not tell them, or if they do not
+// add up to the version, as when their numbers have gaps.
 func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, _ error) {
 	var start int64
 	for method := http.MethodHead; len(parts) < count; {
 		resp, err := t.Source.head(ctx, method, &t.Object, "partNumber", strconv.Itoa(len(parts)+1))
 		switch {
-		case refusalOf(err).Code != "" && !mayPass(err):
+		case refusalOf(err).Code != "" && !isTransient(err):
 			return nil, nil
 		case err != nil:
 			return nil, err

@@ -19,7 +19,7 @@ import (
 	"weedd/daemon/s3/upkeep/admincall"
 )
 
-// maxOutages is how many versions may fail for the whole patience, before the source counts as down.
+// maxOutages is for how many versions all retries may fail. With more, the source counts as down, and the pass ends.
 const maxOutages = 64
 
 // Pass makes the versions of an importing bucket those of its source.
@@ -112,7 +112,7 @@ func (r *run) start(ctx context.Context, o *metadata.Object, do func() error) {
 			return
 		}
 		kind := kindOf(err)
-		if kind == "" || mayPass(err) && r.outages.Add(1) > maxOutages {
+		if kind == "" || isTransient(err) && r.outages.Add(1) > maxOutages {
 			r.fail(fmt.Errorf("%q: %w", o.Key, r.Source.Explain(err)))
 			return
 		}

@@ -13,13 +13,13 @@ import (
 // patience is how long a call is repeated after its first failure.
 const patience = 2 * time.Minute
 
-// Repeat calls the source or the store until that succeeds, fails in a way that will not pass, or has failed for the
+// Repeat calls the source or the store until that succeeds, fails with an error that is not transient, or has failed for the
 // patience.
 func Repeat(ctx context.Context, call func() error) error {
 	var firstFailure time.Time
 	for pause := time.Duration(0); ; {
 		err := call()
-		if !mayPass(err) {
+		if !isTransient(err) {
 			return err
 		}
 		firstFailure = cmp.Or(firstFailure, time.Now())
@@ -39,9 +39,9 @@ func fetch[T any](ctx context.Context, call func() (T, error)) (result T, err er
 	return result, err
 }
 
-func mayPass(err error) bool {
+func isTransient(err error) bool {
 	if e, ok := errors.AsType[*sourceError](err); ok {
-		return e.mayPass
+		return e.isTransient
 	}
 	return err != nil && admincall.IsPassing(err)
 }

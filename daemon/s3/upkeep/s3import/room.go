@@ -49,7 +49,7 @@ func freeBytesOf(n cluster.ViewNode) (free int64) {
 	for _, d := range n.Disks {
 		if n.Alive && d.Fenced == "" && !d.Missing && !counted[d.Device] {
 			free += int64(d.FreeB)
-			counted[d.Device] = d.Device != ""
+			counted[d.Device] = d.Device != "" // directories on one device share its space; an unknown device is taken for a new one
 		}
 	}
 	return free

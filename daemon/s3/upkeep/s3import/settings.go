@@ -142,7 +142,7 @@ func isBlank(document []byte) bool {
 	}
 }
 
-// whole returns the function for a setting that comes only if the gateway would accept all of its document.
+// whole returns the take of a setting that comes only if the gateway would accept all of its document.
 func whole(setting buckets.Setting, take func(*settings, metadata.UpdateBucket) error) func(*settings, []byte) (bool, error) {
 	return func(s *settings, document []byte) (bool, error) {
 		change, err := setting.Parse(document, &s.Bucket)
@@ -153,7 +153,7 @@ func whole(setting buckets.Setting, take func(*settings, metadata.UpdateBucket) 
 	}
 }
 
-// leave returns the function for a setting that never comes.
+// leave returns the take of a setting that never comes.
 func leave(advice string) func(*settings, []byte) (bool, error) {
 	return func(*settings, []byte) (bool, error) { return false, sentence(advice) }
 }
@@ -205,7 +205,7 @@ func (s *settings) takeACL(document []byte) (bool, error) {
 		return false, err
 	case s.lacksGuard:
 		s.note("The ACL %s does not come, because a setting that restricts access does not.", *change.ACL)
-	case *change.ACL != rights.PublicRead: // stores differ in whom these admit
+	case *change.ACL != rights.PublicRead: // the other ACLs admit different people at different stores
 		s.note("The ACL %s does not come. If you want it, set it after the import: weedd s3 bucket set %s --acl %[1]s", *change.ACL, s.Name)
 	case s.Ownership.Check(*change.ACL) == nil:
 		s.ACL = *change.ACL

@@ -11,7 +11,7 @@ import (
 	"weedd/daemon/s3/targets/s3client"
 )
 
-// noteHabits notes differences that are in no setting. A source that refuses these requests gets no note.
+// noteHabits notes how the source behaves differently from weedd, apart from the bucket's settings. A source that refuses these requests gets no note.
 func (s *settings) noteHabits(ctx context.Context, source *Source) {
 	if s.Versioning != metadata.Unversioned {
 		s.topic = "versioning"

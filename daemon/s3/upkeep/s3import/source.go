@@ -19,7 +19,7 @@ const maxSetting = 16 << 20
 // Source is a bucket of the S3 that is imported, or its server. It can only be read. Safe for concurrent use.
 type Source struct {
 	client   *s3client.Client
-	answered atomic.Bool // so its address is right, and silence is worth waiting out
+	answered atomic.Bool // the source has answered once, so its address is right, and a later silence is transient
 }
 
 // OpenSource sends no request yet. Without a bucket it is for the list of buckets. The caller must call Close.
@@ -43,7 +43,7 @@ func (s *Source) Explain(err error) error {
 	return err
 }
 
-// Get reads a document of XML, or into a *[]byte any document. It repeats what may pass. The key is "" for the bucket.
+// Get reads a document of XML, or into a *[]byte any document. It retries after transient failures. The key is "" for the bucket.
 func (s *Source) Get(ctx context.Context, key string, query url.Values, document any) error {
 	return Repeat(ctx, func() error { return s.getOnce(ctx, key, query, document) })
 }
@@ -63,7 +63,7 @@ func (s *Source) getOnce(ctx context.Context, key string, query url.Values, docu
 	return s.outcome(err)
 }
 
-// isImporting reports whether the bucket is an unfinished import of a weedd. A source that refuses to say is taken for another.
+// isImporting reports whether the bucket is an unfinished import of a weedd. If the source refuses to say, it reports false.
 func (s *Source) isImporting(ctx context.Context) bool {
 	header, _ := fetch(ctx, func() (http.Header, error) {
 		header, err := s.client.Do(ctx, s3client.Request{Method: http.MethodHead}, nil)
@@ -72,8 +72,8 @@ func (s *Source) isImporting(ctx context.Context) bool {
 	return header.Get("X-Weedd-Importing") != ""
 }
 
-// about returns the query that names a version at the source, with the given names and values.
-func about(o *metadata.Object, pairs ...string) url.Values {
+// versionQuery returns the query that selects a version at the source. pairs are the names and values of further parameters.
+func versionQuery(o *metadata.Object, pairs ...string) url.Values {
 	query := url.Values{}
 	if o.SourceID != "" {
 		query.Set("versionId", o.SourceID)
@@ -87,7 +87,7 @@ func about(o *metadata.Object, pairs ...string) url.Values {
 // sourceError is an error of the source, and not of the store.
 type sourceError struct {
 	error
-	mayPass bool
+	isTransient bool
 }
 
 func (e *sourceError) Unwrap() error { return e.error }
@@ -97,7 +97,7 @@ var (
 	errCustomerKey = &sourceError{error: errors.New("it is encrypted with a key of its application")}
 )
 
-// outcome returns the error of a request as a *sourceError, or nil.
+// outcome returns the error of a request as a *sourceError. For nil it notes that the source has answered.
 func (s *Source) outcome(err error) error {
 	if err == nil {
 		s.answered.Store(true)

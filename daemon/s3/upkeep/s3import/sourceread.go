@@ -16,12 +16,12 @@ import (
 // open asks for a version, with further names and values for the query. It fails with errChanged unless the answer is
 // about the version as it was listed. So all answers for one version fit together. The caller closes the body.
 func (s *Source) open(ctx context.Context, method string, o *metadata.Object, header http.Header, query ...string) (*http.Response, error) {
-	resp, err := s.client.Send(ctx, s3client.Request{Method: method, Key: o.Key, Query: about(o, query...), Header: header})
+	resp, err := s.client.Send(ctx, s3client.Request{Method: method, Key: o.Key, Query: versionQuery(o, query...), Header: header})
 	if err = s.outcome(err); err != nil {
 		return nil, err
 	}
-	modified, undated := http.ParseTime(resp.Header.Get("Last-Modified"))
-	isRewritten := !hasID(o) && undated == nil && modified.Sub(o.Modified).Abs() >= time.Second
+	modified, dateErr := http.ParseTime(resp.Header.Get("Last-Modified"))
+	isRewritten := !hasID(o) && dateErr == nil && modified.Sub(o.Modified).Abs() >= time.Second
 	if isRewritten || unquoted(resp.Header.Get("Etag")) != o.ETag {
 		resp.Body.Close()
 		return nil, errChanged
@@ -33,11 +33,11 @@ func unquoted(etag string) string { return strings.Trim(etag, `"`) }
 
 var withChecksum = http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
 
-// head returns the answer about a version, without a body. It repeats what may pass.
+// head returns the answer about a version, without a body. It retries after transient failures.
 func (s *Source) head(ctx context.Context, method string, o *metadata.Object, query ...string) (*http.Response, error) {
 	resp, err := fetch(ctx, func() (*http.Response, error) { return s.open(ctx, method, o, withChecksum, query...) })
-	if method == http.MethodHead && refusalOf(err).Status != 0 && !mayPass(err) {
-		return s.head(ctx, http.MethodGet, o, query...) // only a body says why
+	if method == http.MethodHead && refusalOf(err).Status != 0 && !isTransient(err) {
+		return s.head(ctx, http.MethodGet, o, query...) // the answer to a HEAD has no body, so it lacks the code of the error
 	}
 	if err == nil {
 		resp.Body.Close()
@@ -68,7 +68,7 @@ func (s *Source) read(ctx context.Context, o *metadata.Object, of span) (*downlo
 	return &download{Response: resp, left: of.size}, nil
 }
 
-// digest returns the MD5 of a span. It repeats what may pass.
+// digest returns the MD5 of a span. It retries after transient failures.
 func (s *Source) digest(ctx context.Context, o *metadata.Object, of span) ([md5.Size]byte, error) {
 	return fetch(ctx, func() (sum [md5.Size]byte, err error) {
 		d, err := s.read(ctx, o, of)

@@ -15,7 +15,7 @@ import (
 // maxStrays bounds the strays for which the source has not been asked yet. A variable for tests.
 var maxStrays = 20_000
 
-// maxUndecided bounds those that wait for the end of the listing. The next pass gets to any more.
+// maxUndecided bounds the strays that wait for the end of the listing. Any more stay until the next pass.
 const maxUndecided = 20_000
 
 // errStrayStays is for a stray in a bucket whose import only adds.
@@ -33,9 +33,9 @@ func refOf(o *metadata.Object) versionRef { return versionRef{o.Key, o.Version} 
 type strays struct {
 	*run
 	waiting   map[versionRef]metadata.Object
-	undecided int             // of them, that settle has left
-	unlisted  int             // those that the source has, and has not listed so far
-	example   metadata.Object // of them
+	undecided int             // how many of those the last settle has left waiting
+	unlisted  int             // how many strays the source has, although it has not listed them so far
+	example   metadata.Object // of those
 }
 
 func (s *strays) add(ctx context.Context, o *metadata.Object) error {
@@ -47,16 +47,17 @@ func (s *strays) add(ctx context.Context, o *metadata.Object) error {
 	return s.settle(ctx, hasEnded)
 }
 
-func (s *strays) waits(ref versionRef) bool {
-	_, found := s.waiting[ref]
-	return found
+// isSettled reports whether a stored version needs no decision: it is no stray, or settle has counted it as unlisted.
+func (s *strays) isSettled(ref versionRef) bool {
+	_, waits := s.waiting[ref]
+	return !waits
 }
 
 func (s *strays) forget(o *metadata.Object) { delete(s.waiting, refOf(o)) }
 
 // listedLate takes back a stray that the source has listed after all.
 func (s *strays) listedLate(o *metadata.Object) {
-	if !s.waits(refOf(o)) && s.unlisted > 0 {
+	if s.isSettled(refOf(o)) && s.unlisted > 0 {
 		s.unlisted--
 	}
 	s.forget(o)
@@ -72,8 +73,9 @@ func (s *strays) finish(ctx context.Context) error {
 	return err
 }
 
-// settle removes the strays that are gone, and once the listing has ended those that have moved. Before that it is not
-// known which of two copies of a version the source will list, so they go on waiting.
+// settle removes the strays that the source no longer has. A stray that the source still has may have moved: its place in the
+// history has changed, so weedd has got a second copy of it. Until the listing has ended, it is not known which copy the
+// source will list, so such a stray goes on waiting. Afterwards it is removed, if the other copy stays.
 func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 	undecided := map[versionRef]metadata.Object{}
 	for key, present := range s.removeGone(ctx) {
@@ -83,7 +85,7 @@ func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 		}
 		for _, o := range present {
 			switch all := copies[o.SourceID]; {
-			case hasEnded && slices.ContainsFunc(all, func(ref versionRef) bool { return !s.waits(ref) }):
+			case hasEnded && slices.ContainsFunc(all, s.isSettled):
 				s.start(ctx, &o, func() error { return s.remove(ctx, &o) })
 			case !hasEnded && len(all) > 1 && len(undecided) < maxUndecided:
 				undecided[refOf(&o)] = o
@@ -125,12 +127,12 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 // a missing version from a missing bucket, or from a proxy that has lost its server.
 func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
 	if o.Version == metadata.NullVersion {
-		o.SourceID = string(o.Version) // it has none if it came before the bucket got versioning
-	} else if hasID(o) && o.SourceID == "" { // a restore has brought it back
+		o.SourceID = string(o.Version) // the stored one has no id if it came before the bucket got versioning
+	} else if hasID(o) && o.SourceID == "" { // it was restored from a backup, which lacks the source's id, so the source cannot be asked
 		return false, errStrayStays
 	}
 	err := Repeat(ctx, func() error {
-		request := s3client.Request{Method: http.MethodGet, Key: o.Key, Query: about(o), Header: http.Header{"Range": {"bytes=0-0"}}}
+		request := s3client.Request{Method: http.MethodGet, Key: o.Key, Query: versionQuery(o), Header: http.Header{"Range": {"bytes=0-0"}}}
 		_, err := s.Source.client.Do(ctx, request, nil)
 		return s.Source.outcome(err)
 	})
@@ -138,7 +140,7 @@ func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
 	case err == nil, isMarker(err), s3client.HasCode(err, "InvalidRange"), kind == CustomerKey, kind == Archived:
 		return false, nil
 	case o.DeleteMarker && s3client.HasCode(err, "NoSuchKey"): // SeaweedFS says so of markers that it has
-		listed, err := s.isListed(ctx, o)
+		listed, err := s.mayBeListed(ctx, o)
 		return !listed, err
 	case isMissing(err):
 		return true, nil
@@ -146,15 +148,18 @@ func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
 	return false, err
 }
 
-// isListed reports whether a version is in the source's listing of its key. In doubt it reports true.
-func (s *strays) isListed(ctx context.Context, o *metadata.Object) (listed bool, _ error) {
-	for l := s.Source.list(s.Versioned, o.Key, func(*metadata.Object) { listed = true }); l.hasMore() && l.last.Key <= o.Key; {
+// mayBeListed reports whether the source's listing of a key has a version. It also reports true if that is not known: after an
+// error, and if the source began to list a key anew, since the rest of that key's versions are then left out.
+func (s *strays) mayBeListed(ctx context.Context, o *metadata.Object) (listed bool, _ error) {
+	isWanted := func(v *version) bool { return v.Key == o.Key && v.SourceID == o.SourceID }
+	l := s.Source.list(s.Versioned, o.Key)
+	for l.hasMore() && l.last.Key <= o.Key { // longer keys with this prefix follow
 		versions, err := l.next(ctx)
 		if err != nil {
 			return true, err
 		}
-		for _, v := range versions {
-			listed = listed || v.Key == o.Key && v.SourceID == o.SourceID
+		if len(l.restarted) > 0 || slices.ContainsFunc(versions, isWanted) {
+			listed = true
 		}
 	}
 	return listed, nil

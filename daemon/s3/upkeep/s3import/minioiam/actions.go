@@ -46,13 +46,16 @@ var allowedBy = func() map[string][]string {
 var allActions = slices.Sorted(maps.Keys(allowedBy))
 
 // actionsOf returns the actions of weedd that a statement of MinIO allows or denies, sorted.
-func actionsOf(s statement) []string {
+func actionsOf(s statement) (actions []string) {
 	covers := func(action string) bool {
 		return (len(s.Action) == 0 && len(s.NotAction) > 0 || anyMatches(s.Action, action)) && !anyMatches(s.NotAction, action)
 	}
-	return slices.DeleteFunc(slices.Clone(allActions), func(action string) bool {
-		return !slices.ContainsFunc(allowedBy[action], covers) && !(s.Effect == deny && covers(action))
-	})
+	for _, action := range allActions {
+		if slices.ContainsFunc(allowedBy[action], covers) || s.Effect == deny && covers(action) {
+			actions = append(actions, action)
+		}
+	}
+	return actions
 }
 
 // anyMatches reports whether MinIO takes one of some patterns to name an action.

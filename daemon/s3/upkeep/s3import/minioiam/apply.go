@@ -51,7 +51,7 @@ func (e *Export) Apply(ctx context.Context, store metadata.Store, dryRun bool) (
 		return result, err
 	}
 	for _, planned := range e.keys {
-		delete(r.unnamed, planned.Key.Name)
+		delete(r.notInExport, planned.Key.Name)
 		key, err := r.add(ctx, planned)
 		if err != nil {
 			return result, fmt.Errorf("add key %s: %w", planned.Key.Name, err)
@@ -59,9 +59,9 @@ func (e *Export) Apply(ctx context.Context, store metadata.Store, dryRun bool) (
 		result.Keys = append(result.Keys, key)
 	}
 	slices.SortStableFunc(result.Keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
-	if len(r.unnamed) > 0 {
+	if len(r.notInExport) > 0 {
 		result.Notes = append(result.Notes, fmt.Sprintf("These keys with policies are not in the export, and stay as they are: %s. "+
-			"If one is of a user that MinIO no longer has, run weedd s3 key remove NAME.", strings.Join(sortedNames(r.unnamed), ", ")))
+			"If one is of a user that MinIO no longer has, run weedd s3 key remove NAME.", strings.Join(sortedNames(r.notInExport), ", ")))
 	}
 	bucket, err := firstNativeBucket(ctx, store)
 	if bucket != "" {
@@ -89,20 +89,20 @@ func firstNativeBucket(ctx context.Context, store metadata.Store) (string, error
 
 // run is one call of Apply.
 type run struct {
-	store   metadata.Store
-	dryRun  bool
-	present map[string]bool   // the names of the store's keys
-	holders map[string]string // the name of the key of each access key
-	unnamed map[string]bool   // those keys that have policies, as imported ones do, and that the export has not named yet
+	store       metadata.Store
+	dryRun      bool
+	present     map[string]bool   // the names of the store's keys
+	holders     map[string]string // the name of the key of each access key
+	notInExport map[string]bool   // the store's keys that have policies, as imported ones do; Apply removes those of the export
 }
 
 func (r *run) readKeys(ctx context.Context) error {
 	answer, err := metadata.ListKeys(ctx, r.store, admin, metadata.KeyPage{WithoutTags: true})
-	r.present, r.holders, r.unnamed = map[string]bool{}, map[string]string{}, map[string]bool{}
+	r.present, r.holders, r.notInExport = map[string]bool{}, map[string]string{}, map[string]bool{}
 	for _, key := range answer.Keys {
 		r.remember(key)
 		if len(key.Policies.Names) > 0 {
-			r.unnamed[key.Name] = true
+			r.notInExport[key.Name] = true
 		}
 	}
 	return err

@@ -80,7 +80,7 @@ func readAssets(path string, info os.FileInfo) (*assets, error) {
 	for _, file := range []struct {
 		name     string
 		content  any
-		optional bool // no denial is lost without it
+		optional bool // it has no denials, so no key gets more rights if it is missing
 	}{
 		{"users.json", &a.users, false},
 		{"policies.json", &a.policies, false},

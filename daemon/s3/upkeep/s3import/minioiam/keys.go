@@ -47,7 +47,7 @@ var ofRoot = policy{name: "root", statements: []statement{
 	{Effect: allow, Action: actionsOf(statement{Action: []string{"s3:*"}}), Resource: []string{arn + "*"}},
 }}
 
-// localClaims are all that a service account has, unless its user has signed in at an identity provider.
+// localClaims are the only claims of a service account, unless its user has signed in at an identity provider.
 var localClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}
 
 func translate(a *assets) *Export {
@@ -77,6 +77,8 @@ func translate(a *assets) *Export {
 
 func sortedNames[V any](byName map[string]V) []string { return slices.Sorted(maps.Keys(byName)) }
 
+// isForeign reports whether a service account has rights that the export does not show: from a group that its user has left,
+// or from an identity provider.
 func (a *assets) isForeign(account serviceAccount) bool {
 	if _, isOfUser := a.users[account.Parent]; isOfUser {
 		return slices.ContainsFunc(account.Groups, func(name string) bool { return !slices.Contains(a.groups[name].Members, account.Parent) })
@@ -109,7 +111,8 @@ func (a *assets) holderOfUser(name string) holder {
 	return h
 }
 
-// holderOfAccount returns a service account as a key of its own. It has no doubts if it can be an access key of its user instead.
+// holderOfAccount returns a service account as a key of its own. Its doubts say why it cannot simply be an access key of its
+// user. If there are none, translate makes it one.
 func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.AccessKey) holder {
 	h := holder{name: accessKey.ID, policies: []policy{ofRoot}}
 	var parent holder
@@ -217,7 +220,8 @@ func nameFor(name string) string {
 	return fmt.Sprintf("%.*s-%x", maxLength-hashLength-1, fit, hash[:hashLength/2])
 }
 
-// noteStrangers reports the policies that are attached to somebody whom MinIO does not keep itself.
+// noteStrangers reports the policies that are attached to users and groups of an identity provider. It removes all others from
+// the mappings of a.
 func (e *Export) noteStrangers(a *assets) {
 	maps.DeleteFunc(a.userPolicies, func(name string, _ mapping) bool { return a.users[name] != user{} })
 	maps.DeleteFunc(a.groupPolicies, func(name string, _ mapping) bool { return a.groups[name].Status != "" })

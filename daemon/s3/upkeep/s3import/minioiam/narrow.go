@@ -51,7 +51,7 @@ func intersection(a, b statement) (both statement, exists bool) {
 	return both, len(both.Action) > 0 && len(both.Resource) > 0
 }
 
-// within returns the patterns that match nothing but what one of the wider ones does.
+// within returns the patterns that one of the wider ones covers completely.
 func within(patterns, wider []string) []string {
 	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
 		return !slices.ContainsFunc(wider, func(wide string) bool {

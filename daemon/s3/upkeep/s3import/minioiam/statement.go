@@ -116,6 +116,7 @@ func (p *policy) resources(where string, patterns []string, grants bool) (transl
 			continue
 		}
 		bucket := head[:len(head)-1]
+		// As a resource, a bucket's name with a wildcard also matches objects, perhaps more than the pattern did.
 		addsObjects := hasWildcard(bucket) && path != strings.TrimSuffix(bucket, "*")+"*/*"
 		if strings.Contains(bucket, "/") || slices.Contains(patterns, arn+bucket) {
 			continue
