@@ -13,20 +13,20 @@ import (
 // every minute, and compares them now and then.
 const (
 	patrolEvery = time.Minute
-	// patrolGap lies between two looks, if more than the time calls for them.
+	// patrolGap is the least time between two looks. An event, such as the return of the target, causes a look before its time.
 	patrolGap = 2 * time.Second
-	// routineAfter is the time from the end of one comparison to a routine one, which takes one step with each patrolEvery.
+	// routineAfter is the time from the end of one comparison to a routine one, which takes one step in each patrolEvery.
 	routineAfter = 24 * time.Hour
-	// silenceLimit is how long looks may fail. Afterwards nothing is known of the target.
+	// silenceLimit is how long looks may fail. After that the target may have lost anything, so it is compared.
 	silenceLimit = 2 * time.Minute
-	// maxDoubtPause bounds the wait before the comparison for a doubt that comes again and again.
+	// maxDoubtPause bounds the wait before the comparison if the target is doubted again and again.
 	maxDoubtPause = 10 * time.Minute
 )
 
 // Sight is what a cheap look at a mirror or replica has shown.
 type Sight struct {
 	Loss     string        // a sign that it has lost something; "" for none
-	Steady   time.Duration // for how long it can have lost nothing; 0 if it does not say
+	Steady   time.Duration // the latest period in which it has certainly lost nothing; 0 if it does not say
 	Unproved bool          // it is a replica that cannot tell whether it has the bytes of its versions
 }
 
@@ -35,11 +35,12 @@ type patrol struct {
 	Comparer
 	*delivery
 
-	covered      time.Time // the last comparison has seen all that the target had lost by then
-	failingSince time.Time // of the looks; zero after one that has worked
-	doubtPause   time.Duration
+	covered      time.Time     // when the last comparison began; it has found all earlier losses
+	failingSince time.Time     // of the looks; zero after one that has worked
+	doubtPause   time.Duration // before the comparison for the next doubt
 }
 
+// newPatrol also asks for a first look, which follows after patrolGap.
 func newPatrol(d *delivery, comparer Comparer) *patrol {
 	pace.Wake(d.health.turned)
 	return &patrol{Comparer: comparer, delivery: d, covered: time.Now().Add(-d.sinceCompared(d.target))}
@@ -59,7 +60,8 @@ func (p *patrol) Compare(ctx context.Context, t metadata.Target) error {
 	return p.Comparer.Compare(ctx, t)
 }
 
-// round looks at the target, unless a comparison is needed anyway. A round on time also goes on with the routine comparison.
+// round looks at the target, unless a comparison is needed anyway. onTime says that patrolEvery has caused the round, and
+// no event. Only such a round also takes a step of the routine comparison.
 func (p *patrol) round(ctx context.Context, onTime bool) {
 	t, err := p.readTarget(ctx)
 	if err != nil || t.Feed.NeedsComparison() || t.Feed.BucketGone {
@@ -93,7 +95,8 @@ func (p *patrol) round(ctx context.Context, onTime bool) {
 	}
 }
 
-// doubt asks for a comparison, so that the status and the next leader know. It delays that comparison if the last has not helped.
+// doubt asks for a comparison, so that the status and the next leader know. If the last round has ended in a doubt too, it then
+// waits, which delays the comparison.
 func (p *patrol) doubt(ctx context.Context, why string) {
 	p.health.log.Info("a target of S3 may have lost objects, and is compared again", "why", why)
 	p.askForComparison(ctx)

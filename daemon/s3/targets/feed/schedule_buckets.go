@@ -10,10 +10,10 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// ownLanes is how many lanes each bucket gets although a webhook has maxLanes.
+// ownLanes is how many lanes a bucket may have even when its webhook has maxLanes in all.
 const ownLanes = 100
 
-// source is one bucket's part of a schedule. A webhook serves many, and none may hold up another.
+// source is one bucket's part of a schedule. A webhook serves many buckets, and none may hold up another.
 type source struct {
 	bucket string
 	lanes  int
@@ -21,7 +21,7 @@ type source struct {
 	parked []parkedRow // that wait for a lane, in order
 }
 
-// parkedRow is small, since a whole backlog may be parked.
+// parkedRow is a row that has no lane yet, because its bucket is crowded. It is small, since a whole backlog may be parked.
 type parkedRow struct {
 	key       uint64
 	sequencer [16]byte
@@ -34,6 +34,7 @@ func (s *schedule) sourceOf(bucket string) *source {
 	return s.sources[bucket]
 }
 
+// isCrowded reports whether a bucket of a webhook may get no further lane.
 func (s *schedule) isCrowded(b *source) bool {
 	return s.kind.IsChosenByRules() && len(s.lanes) >= maxLanes && b.lanes >= ownLanes
 }

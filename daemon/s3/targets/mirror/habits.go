@@ -18,13 +18,14 @@ const (
 	redirectHeader = "X-Amz-Website-Redirect-Location"
 )
 
-// optionalHeaders are those that an object goes without at a server that refuses them. Each has a value that is valid.
+// optionalHeaders are left out of uploads to a server that refuses them. Each has a valid value here, with which to test that.
 var optionalHeaders = map[string]string{taggingHeader: "weedd=test", redirectHeader: "/"}
 
 // addedHeaders are those that a server may give to an object which has none. They do not change what its bytes mean.
 var addedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Language", "Expires"}
 
-// habits is what a server has shown of itself. No address or setting tells, since a proxy may stand before any.
+// habits are the ways in which a server differs from Amazon. They are learnt from its answers, and not from its address,
+// since any server may be behind a proxy.
 type habits struct {
 	ownETags  atomic.Bool // it has given an object another ETag than the source's; see etagHeader
 	evenParts atomic.Bool // it has refused parts of different sizes
@@ -43,7 +44,7 @@ func isUnsupported(err error) bool {
 		(e.Status == http.StatusBadRequest || e.Status == http.StatusMethodNotAllowed || e.Status == http.StatusNotImplemented)
 }
 
-// refusesAnyOf reports whether the server takes no upload with one of the optional headers among these.
+// refusesAnyOf reports whether the server refuses every upload with one of the optional headers among these.
 func (m *Mirror) refusesAnyOf(ctx context.Context, header http.Header) bool {
 	for name := range optionalHeaders {
 		if header.Get(name) != "" && m.refusesHeader(ctx, name) {
@@ -53,8 +54,9 @@ func (m *Mirror) refusesAnyOf(ctx context.Context, header http.Header) bool {
 	return false
 }
 
-// refusesHeader reports whether the server takes no upload with an optional header, whatever its value. Then it
-// gives another reason for refusing a damaged upload with that header than for one without.
+// refusesHeader reports whether the server refuses every upload with an optional header, and remembers if so. To find out without
+// writing, it sends two uploads with a wrong MD5, one with the header and one without. If the two refusals have different
+// codes, the header is the cause of the first.
 func (m *Mirror) refusesHeader(ctx context.Context, name string) bool {
 	if m.habits.isRefused(name) {
 		return true
@@ -85,7 +87,8 @@ func (m *Mirror) putDamaged(ctx context.Context, header http.Header) error {
 	return err
 }
 
-// excuseHabits compares the metadata of a copy and its object, apart from what servers add or drop. It changes has.
+// excuseHabits compares the headers that a copy has with those that its object wants, apart from what servers add or drop.
+// It changes has.
 func excuseHabits(has, wants map[string]string) Verdict {
 	verdict := Same
 	for _, name := range addedHeaders {

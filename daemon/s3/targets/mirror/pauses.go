@@ -7,7 +7,8 @@ import (
 	"weedd/daemon/s3/targets/feed"
 )
 
-// The pause of a key whose attempts fail doubles. These are the bytes a second that the attempts cost, at first and in the end.
+// A failed attempt has moved its bytes in vain, so its key pauses in proportion to them. The first pause limits that waste to
+// firstWaste bytes a second. Each further pause is twice as long, until the waste is down to lastWaste.
 const (
 	firstWaste = 1 << 20
 	lastWaste  = 4 << 10
@@ -16,7 +17,7 @@ const (
 // pauses has the last pause, in seconds, of each key whose attempts have moved bytes in vain.
 type pauses struct{ byKey sync.Map }
 
-// after notes the outcome of an attempt that has moved so many bytes. It returns err, with the pause that those call for.
+// after notes the outcome of an attempt that has moved cost bytes. It returns err, as a feed.WaitError if the key must pause.
 func (p *pauses) after(key string, err error, cost int64) error {
 	if err == nil {
 		p.byKey.Delete(key)

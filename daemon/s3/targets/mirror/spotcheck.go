@@ -16,8 +16,9 @@ func (c Comparison) Look(ctx context.Context, t metadata.Target) (sight feed.Sig
 	return sight, err
 }
 
-// SpotCheck returns a sign that a target has lost something, or "". It calls check once, for two objects at most. They are
-// of the page that a routine comparison comes to next, so that this is not left alone with a large loss.
+// SpotCheck returns a sign that a target has lost something, or "". It calls check once, for two objects at most. It takes them
+// from the page that the routine comparison comes to next. That comparison is slow, so if it nears a large loss, the spot
+// check finds the loss first, and a fast comparison takes over.
 func (c Comparison) SpotCheck(ctx context.Context, t metadata.Target, check func(context.Context, []metadata.Object) ([]Verdict, error)) (string, error) {
 	position := t.Feed.Running.Position
 	if strings.HasPrefix(position, inTarget) {
@@ -49,11 +50,12 @@ func (c Comparison) SpotCheck(ctx context.Context, t metadata.Target, check func
 }
 
 // chooseSamples returns the oldest and the newest of the objects that the target must have by the state of its feed, which
-// was read after them. A target that was emptied lacks the first, and one that went back in time the second.
+// was read after them. A target that was emptied lacks the first, and one that was rolled back the second.
 func chooseSamples(objects []metadata.Object, f *metadata.Feed) []metadata.Object {
 	mayBeAbsent := func(o metadata.Object) bool {
-		mayWait := f.Backlog > 0 && !(o.Modified.Before(f.Oldest) && f.Compared.Ended.Before(f.Oldest)) // a comparison queues old objects
-		return mayWait || o.DeleteMarker                                                                // a replica's lifecycle rules remove lone markers
+		// An object that is older than the backlog was delivered, unless a comparison has queued it again since.
+		wasDelivered := f.Backlog == 0 || o.Modified.Before(f.Oldest) && f.Compared.Ended.Before(f.Oldest)
+		return !wasDelivered || o.DeleteMarker // a replica's lifecycle rules remove lone markers
 	}
 	objects = slices.DeleteFunc(objects, mayBeAbsent)
 	slices.SortStableFunc(objects, func(a, b metadata.Object) int { return a.Modified.Compare(b.Modified) })

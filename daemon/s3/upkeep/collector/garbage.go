@@ -111,7 +111,7 @@ func (l *garbageLoop) deleteDue(ctx context.Context, minAge func(context.Context
 	return err
 }
 
-// minAge returns how old garbage must be to be deleted, and whether the oldest is that old. The age is
+// minAge returns how old garbage must be to be deleted, and whether the oldest is that old. It also sets isCrowded. The age is
 // less once the disks get tight, so that compactions free space before a full disk holds up uploads. All
 // that garbage then goes at once: bit by bit, it would have each volume compacted for little.
 func (l *garbageLoop) minAge(ctx context.Context, s metadata.Summary) (age time.Duration, due bool) {
@@ -163,15 +163,16 @@ func (l *garbageLoop) collect(ctx context.Context, age time.Duration) error {
 	}
 }
 
-// collectPage deletes the blobs of a page, and then the rows of those contents that have no blob in a
-// volume that has failed.
+// collectPage deletes the blobs of a page, and then the rows of its contents. A content with a blob in a volume that has
+// failed keeps its row, so that a later pass tries again.
 func (l *garbageLoop) collectPage(ctx context.Context, page []metadata.Garbage) error {
 	l.deleteBlobs(ctx, page)
 	var done []metadata.GarbageRef
 	for _, g := range page {
-		if !slices.ContainsFunc(g.Blobs, func(b metadata.Blob) bool { return l.failed[b.ID.Volume] != nil }) {
-			done = append(done, g.Ref)
+		if slices.ContainsFunc(g.Blobs, l.isInFailedVolume) {
+			continue
 		}
+		done = append(done, g.Ref)
 	}
 	if len(done) > 0 {
 		if err := l.store.do(ctx, metadata.Command{Collected: &metadata.Collected{Garbage: done}}); err != nil {
@@ -181,6 +182,8 @@ func (l *garbageLoop) collectPage(ctx context.Context, page []metadata.Garbage) 
 	l.after = page[len(page)-1].Ref
 	return nil
 }
+
+func (l *garbageLoop) isInFailedVolume(b metadata.Blob) bool { return l.failed[b.ID.Volume] != nil }
 
 // deleteBlobs deletes the blobs of a page, and notes the volumes that fail.
 func (l *garbageLoop) deleteBlobs(ctx context.Context, page []metadata.Garbage) {

@@ -17,10 +17,10 @@ import (
 type Inventory struct {
 	volumes Collection
 	damaged map[volume.FileID]bool
-	pages   map[volume.ID][]blobpeer.File // the last of each volume; blobs of one upload or one time lie close together
+	pages   map[volume.ID][]blobpeer.File // the page that was last read of each volume, since blobs of one upload or time lie close together
 }
 
-// Inventory fails while any volume of the collection cannot be read.
+// Inventory returns a new Inventory. It fails while any volume of the collection cannot be read.
 func (c Collection) Inventory(ctx context.Context) (*Inventory, error) {
 	view, err := c.troubled(ctx)
 	for _, v := range view.Volumes {

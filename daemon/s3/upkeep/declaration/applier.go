@@ -98,8 +98,8 @@ func (a *Applier) Run(ctx context.Context) {
 	}
 }
 
-// Settle applies the declaration before a client's call, so that no early client hears that its key is unknown. It returns
-// an error only if the declaration is not applied but may be soon; one that needs the operator holds up no call.
+// Settle applies the declaration before a client's call, so that no early client hears that its key is unknown. It fails
+// while a later attempt may still apply the declaration. After an error that needs the operator it succeeds, so that calls go on.
 func (a *Applier) Settle(ctx context.Context) error {
 	if a.settled.Load() {
 		return nil
@@ -155,7 +155,7 @@ func (a *Applier) apply(ctx context.Context) (err error) {
 		if err != nil && !isLasting(err) {
 			return err
 		}
-		refused = cmp.Or(refused, err) // one key that needs the operator keeps no other out
+		refused = cmp.Or(refused, err) // a key that needs the operator does not stop the others
 	}
 	return refused
 }

@@ -37,10 +37,10 @@ func (a *Applier) storedKey(ctx context.Context, declared *metadata.Key) *metada
 	return answer.Key
 }
 
-// reportOtherAccessKeys logs those that still work after a key has got a declared secret. Whoever changes a secret
+// reportOtherAccessKeys logs the other access keys that still work after a key has got a declared secret. Whoever changes a secret
 // that has leaked would expect them to end too.
 func (a *Applier) reportOtherAccessKeys(ctx context.Context, name, declared string) {
-	answer, err := a.opts.Metadata.Ask(context.WithoutCancel(ctx), metadata.Query{Caller: admin, GetKey: &name}) // there is no second chance
+	answer, err := a.opts.Metadata.Ask(context.WithoutCancel(ctx), metadata.Query{Caller: admin, GetKey: &name}) // the secret is applied only once, so no later call would warn
 	if err != nil {
 		return
 	}

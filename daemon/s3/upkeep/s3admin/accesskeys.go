@@ -48,7 +48,7 @@ type AccessKeyChange struct {
 	Key       string `json:"key"` // its name
 	AccessKey string `json:"access_key"`
 	Secret    string `json:"secret,omitempty"` // for Add
-	Active    *bool  `json:"active,omitempty"` // Set needs it; a new one is, unless this says no
+	Active    *bool  `json:"active,omitempty"` // Set needs it; for Add, nil means true
 }
 
 func (s admin) changeAccessKey(ctx context.Context, c AccessKeyChange) (ChangedKey, error) {
@@ -98,7 +98,7 @@ func (s admin) planAccessKey(ctx context.Context, c AccessKeyChange, key Key) (*
 	return nil, unknownAction(c.Action)
 }
 
-// checkGone refuses an access key that some key has, so that nobody takes it for revoked.
+// checkGone fails if another key has the access key. Otherwise its removal from the wrong key would seem to have revoked it.
 func (s admin) checkGone(ctx context.Context, accessKey string) error {
 	a, err := s.ask(ctx, metadata.Query{Secret: &accessKey})
 	switch {
@@ -116,7 +116,7 @@ func (s admin) hasSecret(ctx context.Context, key Key, accessKey, secret string)
 		return false, nil
 	}
 	a, err := s.ask(ctx, metadata.Query{Secret: &accessKey})
-	if a.Key == nil { // one whose secret cannot be opened comes with the error, and may be changed
+	if a.Key == nil { // if the secret cannot be decrypted, the key comes with an error; that error must not keep the admin from changing it
 		return false, err
 	}
 	return subtle.ConstantTimeCompare([]byte(a.Key.Secret), []byte(secret)) == 1, nil

@@ -21,7 +21,7 @@ func (s server) storeRoutes() []web.Route {
 	return []web.Route{
 		{http.MethodPost, CheckPath, withBody(s.check)},
 		{http.MethodPost, ResetTimePath, withBody(s.resetTime)},
-		{http.MethodPost, listPath, withoutBody(s.list)}, // over plain HTTP, a browser does not say which page has sent a GET
+		{http.MethodPost, listPath, withoutBody(s.list)}, // a POST, so that the master can check its origin: over plain HTTP, a browser sends none with a GET
 	}
 }
 

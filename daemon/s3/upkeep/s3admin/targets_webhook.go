@@ -19,8 +19,10 @@ func (c TargetChange) applyToWebhook(next *metadata.Target, old metadata.Target,
 	if c.Buckets != nil {
 		next.Buckets = slices.Compact(slices.Sorted(slices.Values(*c.Buckets)))
 	}
-	// A webhook that has the form already keeps it as it is, since its receiver works with that.
-	next.Exact = *cmp.Or(c.Exact, new(next.Form == metadata.MinIOForm && (old.Exact || old.Form != metadata.MinIOForm)))
+	// By default, a webhook that gets MinIO's form gets the exact one. One that has the older, inexact form keeps that,
+	// since its receiver works with it.
+	wasInexact := old.Form == metadata.MinIOForm && !old.Exact
+	next.Exact = *cmp.Or(c.Exact, new(next.Form == metadata.MinIOForm && !wasInexact))
 
 	current, previous := old.Secrets()
 	secret := cmp.Or(c.Secret, current)

@@ -24,7 +24,7 @@ func newKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "key",
 		Short: "List, add, import, change, disable and remove keys",
-		Long:  `Manage keys. A key is an account, with a name, rights and policies. Its clients sign their
+		Long: `Manage keys. A key is an account, with a name, rights and policies. Its clients sign their
 requests with one of its access keys, each of which is an id with a secret. There is no
 default key.` + rightsHelp,
 		Example: `  weedd s3 key add app
@@ -248,7 +248,7 @@ func (o *keyOptions) run(cmd *cobra.Command, name string) error {
 	if change.Secret == "" || o.own.file != "" {
 		return o.print(cmd, done, outcome("key", name, o.action, done.Changed))
 	}
-	done.Secret, done.Changed = change.Secret, true // also if a lost attempt has done the work
+	done.Secret, done.Changed = change.Secret, true // also if an earlier attempt, whose answer was lost, has made the change
 	return o.printSecret(cmd, done, strings.TrimSpace(outcome("key", name, o.action, true)), metadata.AccessKey{ID: change.AccessKey, Secret: change.Secret})
 }
 

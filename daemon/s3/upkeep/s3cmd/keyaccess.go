@@ -103,7 +103,7 @@ secret is printed then, and you can safely repeat the command.` + adminHelp,
 				return err
 			}
 			if isDrawn {
-				done.Secret, done.Changed = a.Secret, true // also if a lost attempt has done the work
+				done.Secret, done.Changed = a.Secret, true // also if an earlier attempt, whose answer was lost, has added it
 				return o.printSecret(cmd, done, fmt.Sprintf("key %s got a further access key", args[0]), a)
 			}
 			if done.Changed {

@@ -94,7 +94,7 @@ func refuseTokens(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// hideTokenInFlagError is for a token that a flag cannot even parse.
+// hideTokenInFlagError replaces the error of a flag if that would quote a token. Flags are parsed before refuseTokens runs.
 func hideTokenInFlagError(cmd *cobra.Command, err error) error {
 	if issuer.ContainsToken(err.Error()) {
 		return errMisplacedToken
