@@ -27,7 +27,7 @@ func TestEachParameterOfTheModelIsTreatedAsThePageSays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // all labs have the same time
 		page, inputs, used := readParameterPage(t), readInputs(t), map[rowKey]bool{}
 		untouched := newModelLab(t).readAll()
-		for _, op := range allOperations() {
+		for i, op := range allOperations() {
 			if op.handle == nil || op.name == "PostObject" || strings.Contains(op.request, "?weedd-") { // the model has no forms, and none of our own operations
 				continue
 			}
@@ -42,6 +42,9 @@ func TestEachParameterOfTheModelIsTreatedAsThePageSays(t *testing.T) {
 				sample, ok := inputs.sample(op.name, p.path)
 				if !ok {
 					t.Errorf("inputs.txt lacks a sample of %v in %s", p.path, op.name)
+					continue
+				}
+				if testing.Short() && i%8 != 0 { // each call builds a store of its own
 					continue
 				}
 				with, without := call(merged(base, sample)), call(merged(base, removed(sample, p.path)))

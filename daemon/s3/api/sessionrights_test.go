@@ -183,7 +183,11 @@ func mayAllow(statements []string, try trial) (allowed bool) {
 func TestASessionDoesNoMoreThanItsKeyAndItsPolicyAllow(t *testing.T) {
 	t.Parallel()
 	trials, narrowed := allTrials(t), 0
-	for seed := range uint64(24) {
+	seeds := uint64(24)
+	if testing.Short() {
+		seeds = 4 // one for each right
+	}
+	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(words string) string { all := strings.Fields(words); return all[random.IntN(len(all))] }
 		s := scene{right: rights.Right(seed % 4), acl: rights.ACL(strings.Trim(pick("- - public-read public-read-write"), "-"))}

@@ -69,7 +69,8 @@ func TestMirrorKeepsUpWithAHotKey(t *testing.T) {
 }
 
 func TestFailingKeysBlockNoOther(t *testing.T) {
-	const bad = 2000
+	const manyBad = 2000
+	bad := share(manyBad, 200)
 	for _, c := range []struct {
 		name   string
 		answer answer
@@ -95,7 +96,7 @@ func TestFailingKeysBlockNoOther(t *testing.T) {
 					t.Errorf("the failing keys have cost %d attempts in a minute", n)
 				}
 				l.answerWith(accept)
-				l.pass(bad*retrySpacing + 2*maxKeyPause)
+				l.pass(manyBad*retrySpacing + 2*maxKeyPause)
 				l.wantAllDelivered()
 				l.wantLog(1, 1)
 			})
@@ -138,14 +139,15 @@ func TestOneFailingKeyDelaysNoEvent(t *testing.T) {
 func TestTargetThatIsDownForADay(t *testing.T) {
 	runLab(t, metadata.Webhook, func(l *lab) {
 		l.answerWith(fail(errors.New("refused\r\n\x1b[2J" + strings.Repeat("x", 5000))))
-		for hour := range 24 {
+		hours := share(24, 2)
+		for hour := range hours {
 			l.put(numbered(fmt.Sprint(hour%12, "/"), 20)...)
 			l.pass(time.Hour)
 			if n := l.attempts.Swap(0); n > int64(time.Hour/maxProbePause)+100 {
 				t.Fatalf("the target has got %d attempts in an hour", n)
 			}
 		}
-		if d := l.delivery(); d.FailingSeconds < 24*3600-1 || d.Rejected != 0 || len(d.LastError) > 500 || strings.ContainsAny(d.LastError, "\r\n\x1b") {
+		if d := l.delivery(); int(d.FailingSeconds) < hours*3600-1 || d.Rejected != 0 || len(d.LastError) > 500 || strings.ContainsAny(d.LastError, "\r\n\x1b") {
 			t.Errorf("the state is %+v", d)
 		}
 		if n := l.commands.Load(); n != 0 {
@@ -328,7 +330,7 @@ func TestANewTargetAwaitsNoLateRequests(t *testing.T) {
 }
 
 func TestEveryChangeArrivesInOrderThroughFaults(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range share[uint64](20, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			runLab(t, metadata.Webhook, func(l *lab) {
 				r := rand.New(rand.NewPCG(seed, 0))

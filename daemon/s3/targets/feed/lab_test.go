@@ -151,6 +151,14 @@ func (l *lab) put(keys ...string) {
 	}
 }
 
+// share returns all, or under -short the smaller part.
+func share[T any](all, short T) T {
+	if testing.Short() {
+		return short
+	}
+	return all
+}
+
 func numbered(prefix string, count int) (keys []string) {
 	for i := range count {
 		keys = append(keys, fmt.Sprint(prefix, i))

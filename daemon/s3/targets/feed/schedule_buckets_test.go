@@ -15,12 +15,12 @@ func changeIn(bucket string, i int, key string) metadata.Change {
 }
 
 // rejectAll adds rows of the bucket scratch, and rejects those that get a lane.
-func rejectAll(t *testing.T, s *schedule, count int, now time.Time) {
+func rejectAll(t *testing.T, s *schedule, count, keys int, now time.Time) {
 	for i := range count {
 		if !s.hasRoom() {
 			t.Fatalf("the feed is not read beyond row %d", i)
 		}
-		s.add(changeIn("scratch", i, fmt.Sprint(i%(maxLanes+500))))
+		s.add(changeIn("scratch", i, fmt.Sprint(i%keys)))
 		if l := s.next(now); l != nil {
 			s.fail(l, errRefused, now)
 		}
@@ -28,9 +28,10 @@ func rejectAll(t *testing.T, s *schedule, count int, now time.Time) {
 }
 
 func TestRejectedEventsOfOneBucketStopNoOther(t *testing.T) {
-	const rows = 5 * maxLanes
 	before, s, now := heapInUse(), newSchedule(metadata.Webhook), time.Now()
-	rejectAll(t, s, rows, now)
+	room, _ := leaveRoom(s)
+	rows := 5 * room
+	rejectAll(t, s, rows, room+500, now)
 	if used := heapInUse() - before; used > 40<<20 {
 		t.Errorf("%d rows take %d MiB", rows, used>>20)
 	}
@@ -52,9 +53,10 @@ func TestRejectedEventsOfOneBucketStopNoOther(t *testing.T) {
 }
 
 func TestParkedEventsArriveInOrder(t *testing.T) {
-	const keys, rows = maxLanes + 500, 2*maxLanes + 2000
 	s, now := newSchedule(metadata.Webhook), time.Now()
-	rejectAll(t, s, rows, now)
+	room, free := leaveRoom(s)
+	keys, rows := room+500, 2*room+2000
+	rejectAll(t, s, rows, keys, now)
 	now = now.Add(time.Hour)
 	seen := map[metadata.Sequencer]bool{}
 	for l := s.next(now); l != nil; l = s.next(now) {
@@ -65,6 +67,7 @@ func TestParkedEventsArriveInOrder(t *testing.T) {
 		seen[l.rows[0]] = true
 		s.succeed(l, now)
 	}
+	free()
 	if len(seen) != rows || len(s.lanes)+len(s.sources)+len(s.troubled)+s.failing != 0 {
 		t.Errorf("%d of %d rows were sent, and %d lanes are left", len(seen), rows, len(s.lanes))
 	}

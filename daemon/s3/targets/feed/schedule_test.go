@@ -21,6 +21,21 @@ func startAll(s *schedule) (started []*lane) {
 	return started
 }
 
+// leaveRoom returns how many lanes s has room for. Under -short it takes up all but a few, which is quicker than making them.
+// free gives those back.
+func leaveRoom(s *schedule) (room int, free func()) {
+	room = share(maxLanes, 2000)
+	taken := uint64(maxLanes - room)
+	for key := range taken {
+		s.lanes[key] = nil
+	}
+	return room, func() {
+		for key := range taken {
+			delete(s.lanes, key)
+		}
+	}
+}
+
 func heapInUse() int64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -45,11 +60,12 @@ func TestLongQueueOfOneKeyIsPassedInLittleMemory(t *testing.T) {
 
 func TestRejectedKeysTakeBoundedMemory(t *testing.T) {
 	before, s, now := heapInUse(), newSchedule(metadata.Mirror), time.Now()
+	room, _ := leaveRoom(s)
 	for i := 0; s.hasRoom() && i < metadata.MaxBacklog; i++ {
 		s.add(change(i, fmt.Sprintf("%0200d", i)))
 		s.fail(s.next(now), errRefused, now)
 	}
-	if used := heapInUse() - before; used > 24<<20 || s.failing != maxLanes {
+	if used := heapInUse() - before; used > 24<<20 || s.failing != room {
 		t.Errorf("%d keys take %d MiB", s.failing, used>>20)
 	}
 }

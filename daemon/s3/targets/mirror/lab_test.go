@@ -39,6 +39,14 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// share returns all, or under -short the smaller part.
+func share[T any](all, short T) T {
+	if testing.Short() {
+		return short
+	}
+	return all
+}
+
 func wantText(t *testing.T, got any, want string) {
 	t.Helper()
 	if !strings.Contains(fmt.Sprint(got), want) {

@@ -351,7 +351,7 @@ func TestAMirrorIsTestedWithoutATrace(t *testing.T) {
 // the comparison must then count.
 func TestWhateverFailsTheMirrorCatchesUp(t *testing.T) {
 	faults := slices.Sorted(maps.Keys(buckettest.Faults))
-	for seed := range uint64(8) {
+	for seed := range share[uint64](8, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inLab(t, func(l *lab) {
 				random, luck, overflows := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2)), seed%2 == 1
@@ -367,7 +367,7 @@ func TestWhateverFailsTheMirrorCatchesUp(t *testing.T) {
 					return buckettest.Faults[faults[luck.IntN(len(faults))]]
 				})
 				stop := l.lead()
-				for range 80 {
+				for range share(80, 40) {
 					l.changeAtRandom(random)
 					time.Sleep(time.Duration(random.IntN(3)) * time.Second)
 					if random.IntN(20) == 0 {

@@ -1,5 +1,3 @@
-// These tests let days pass, which takes a minute under the race detector. The daemons' tests run the patrol under it.
-
 package mirror_test
 
 import (
@@ -32,6 +30,9 @@ func (l *lab) pass(d time.Duration) {
 }
 
 func TestAMirrorIsComparedEachDayAtABoundedCost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs a look at several pages in each minute of a day")
+	}
 	inLab(t, func(l *lab) {
 		l.target.Deletes = true
 		stop := l.leadFilled(600)
@@ -64,6 +65,9 @@ func TestAMirrorIsComparedEachDayAtABoundedCost(t *testing.T) {
 }
 
 func TestALargeLossEndsTheSlowComparison(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs six pages of objects, and a look in each minute of a day")
+	}
 	inLab(t, func(l *lab) {
 		defer l.leadFilled(1500)()
 		for i := 250; i < 1500; i++ {
@@ -92,7 +96,7 @@ func TestAnObjectInTheBacklogIsNoSignOfALoss(t *testing.T) {
 		l.when(http.MethodPut, "0000", refusing(http.StatusBadRequest, "InvalidArgument"))
 		defer l.leadFilled(3)()
 		l.here.put("0000-new", "")
-		l.pass(time.Hour)
+		l.pass(share(time.Hour, 3*time.Minute))
 		if f := l.stored().Feed; f.Wanted != 1 || f.Backlog != 2 {
 			l.Errorf("the feed is %+v", f)
 		}

@@ -83,7 +83,11 @@ func TestEachProviderGetsEachObjectOnce(t *testing.T) {
 				l.here.put("packed", "x", "Content-Encoding", "gzip")
 				l.here.put("dated", "x", "Expires", "Wed, 01 Jan 2031 00:00:00 GMT", "Cache-Control", "no-cache", "X-Amz-Meta-Name", "Zoë")
 				l.here.put("moved", "x", redirectHeader, "/there")
-				l.here.putParts("uneven", numbered(metadata.MinPartSize), numbered(metadata.MinPartSize+1))
+				if testing.Short() { // TestUnevenPartsAreCutAnewAndStillChecked has large parts
+					l.here.putParts("uneven", "x")
+				} else {
+					l.here.putParts("uneven", numbered(metadata.MinPartSize), numbered(metadata.MinPartSize+1))
+				}
 				l.leadFor(5 * time.Minute)
 				l.wantBytes("before", "a b+ü/", "deleted", "tagged", "packed", "dated", "moved", "uneven")
 
@@ -236,6 +240,9 @@ func TestPausesGrowWithWhatAnAttemptCosts(t *testing.T) {
 		64 << 10: "[62.5ms 125ms 250ms 500ms 1s 2s 4s 8s 16s 16s]",
 		1 << 20:  "[1s 2s 4s 8s 16s 32s 1m4s 2m8s 4m16s 4m16s]",
 	} {
+		if testing.Short() && size == 1<<20 {
+			continue
+		}
 		inLab(t, func(l *lab) {
 			l.add()
 			for range 2 { // a success forgets the failures
@@ -262,9 +269,10 @@ func TestAnObjectThatNeverArrivesCostsLittleAndHoldsUpNoOther(t *testing.T) {
 		l.here.putParts("refused", fullPart)
 		sent := l.countUploads(refusing(400, "InvalidPart"))
 		defer l.lead()()
-		time.Sleep(time.Hour)
-		if attempts := sent.Load() / int64(len(fullPart)); attempts < 2 || attempts > 12 {
-			l.Errorf("%d attempts in an hour", attempts)
+		wait := share(time.Hour, 20*time.Second)
+		time.Sleep(wait)
+		if attempts := sent.Load() / int64(len(fullPart)); attempts < 2 || attempts > share[int64](12, 3) {
+			l.Errorf("%d attempts in %v", attempts, wait)
 		}
 		l.here.put("other", "x")
 		time.Sleep(time.Second)

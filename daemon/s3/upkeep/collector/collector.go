@@ -85,8 +85,9 @@ type Options struct {
 
 // Collector does the work of the metadata's leader on blobs. It outlives terms. Safe for concurrent use.
 type Collector struct {
-	opts    Options
-	metrics metrics
+	opts      Options
+	roomEvery time.Duration // how often makeRoom looks; a field for tests
+	metrics   metrics
 
 	stateMu sync.Mutex
 	state   State
@@ -94,7 +95,7 @@ type Collector struct {
 
 // New returns a Collector. It starts nothing.
 func New(o Options) *Collector {
-	c := &Collector{opts: o}
+	c := &Collector{opts: o, roomEvery: time.Second}
 	c.metrics = newMetrics(c.State)
 	return c
 }

@@ -168,6 +168,9 @@ func inLab(t *testing.T, test func(*testing.T, *lab)) {
 		l := &lab{t: t, metadata: &fakeMetadata{Store: metatest.New()},
 			volumes:   &fakeVolumes{ceiling: 1, files: map[volume.ID]map[volume.Key]int32{}, fails: map[volume.ID]error{}, deletes: map[volume.ID]int{}},
 			collector: collector.New(collector.Options{GarbageAfter: garbageAfter, Now: time.Now, Log: slog.New(slog.DiscardHandler)})}
+		if testing.Short() { // days pass in these tests, and a look in each second takes most of their time
+			l.collector.LookForRoomEvery(10 * time.Minute)
+		}
 		l.Store = collector.Store{Metadata: l.metadata, Volumes: l.volumes}
 		l.must(metadata.Command{CreateBucket: &metadata.CreateBucket{}, Bucket: photos})
 		test(t, l)

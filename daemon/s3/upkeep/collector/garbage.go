@@ -73,7 +73,7 @@ func (l *garbageLoop) makeRoom(ctx context.Context) {
 		oldest := l.oldest(s)
 		return min(max(oldest/2, leastAge), l.opts.GarbageAfter), s.Garbage > 0 && oldest >= leastAge
 	}
-	for pace.Sleep(ctx, pace.UntilTick(time.Second)) {
+	for pace.Sleep(ctx, pace.UntilTick(l.roomEvery)) {
 		if !l.store.Volumes.LacksOpenVolume() || !l.store.Volumes.Space(ctx).HasFullDisk {
 			continue
 		}

@@ -200,6 +200,7 @@ func TestAnIdleCollectorWritesNothing(t *testing.T) {
 
 func TestTheOlderGarbageGoesWhileUploadsWaitForRoom(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
+		l.collector = collector.New(collector.Options{GarbageAfter: garbageAfter, Now: time.Now, Log: slog.New(slog.DiscardHandler)}) // also under -short, it looks each second
 		defer l.start()()
 		old := l.discard(l.store(1))
 		l.pass(time.Minute)

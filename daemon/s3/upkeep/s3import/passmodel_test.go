@@ -159,7 +159,11 @@ func TestPassesLoseNothingAndEndTheSameAsTheSource(t *testing.T) {
 		{describes: true}, {describes: true, noPartSizes: true}, {timesInSteps: time.Second},
 		{likeSeaweed: true, timesInSteps: time.Second}, {likeGarage: true},
 	}
-	for seed := range uint64(20) {
+	seeds := 20
+	if testing.Short() {
+		seeds = len(servers)
+	}
+	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 71))

@@ -116,7 +116,7 @@ func TestEachSettingComesOrGetsANote(t *testing.T) {
 			metadata.Bucket{Website: metadata.Website{Index: "i.html"}}, []string{"no policy comes"},
 		},
 		"encryption":        {answers{"encryption": encrypted, "active key": "yes"}, metadata.Bucket{Encryption: metadata.BucketEncryption{Algorithm: "AES256"}}, nil},
-		"encryption is off": {answers{"encryption": encrypted}, metadata.Bucket{}, []string{"in plain"}},
+		"encryption is off": {answers{"encryption": encrypted}, metadata.Bucket{}, []string{"unencrypted"}},
 		"what never comes": {
 			answers{
 				"notification": "<NotificationConfiguration><QueueConfiguration><Queue>q</Queue></QueueConfiguration></NotificationConfiguration>",
