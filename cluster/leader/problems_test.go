@@ -106,8 +106,10 @@ func (l *lab) checkSummaries() {
 // sees waits until the problems are as wanted. Waits for master.repair_after are too long for it.
 func (l *lab) sees(what string, want func([]cluster.ViewProblem) bool) {
 	l.t.Helper()
+	began := time.Now()
 	testkit.AwaitWithin(l.t, 5*time.Minute, what, func() error {
 		if all := l.view().Problems; !want(all) {
+			time.Sleep(time.Since(began) / 20) // in fake time; a view is costly, so a long wait asks less often
 			return fmt.Errorf("there are %+v", all)
 		}
 		return nil

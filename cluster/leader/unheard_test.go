@@ -94,8 +94,8 @@ func TestNoVolumeIsJudgedBeforeItsServersAreHeard(t *testing.T) {
 // Any server may have a copy that no entry names.
 func TestNoAdviceGivesUpDataWhileAServerIsUnheard(t *testing.T) {
 	t.Parallel()
-	for _, c := range slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, s3Cases, s3LossCases, diskCases) {
-		if c.long {
+	for i, c := range slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases, s3Cases, s3LossCases, diskCases) {
+		if c.long || testing.Short() && i%5 != 0 {
 			continue
 		}
 		t.Run(c.is+" "+c.when, func(t *testing.T) {
