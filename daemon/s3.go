@@ -67,7 +67,22 @@ func (d *Daemon) listenS3() error {
 		return err
 	}
 	d.s3 = &s3Port{listener: l, leaving: make(chan struct{}), declared: declared, memory: d.opts.Memory}
-	return errors.Join(d.listenWebsite(), d.listenConsole())
+	var websiteErr, consoleErr error
+	d.s3.website, websiteErr = d.listenSide(d.cfg.WebsiteAddr(), "port of web sites (s3.website)")
+	d.s3.console, consoleErr = d.listenSide(d.cfg.ConsoleAddr(), "port of the console (s3.console)")
+	return errors.Join(websiteErr, consoleErr)
+}
+
+// listenSide opens a sidePort. It returns nil if addr is "".
+func (d *Daemon) listenSide(addr, what string) (*sidePort, error) {
+	if addr == "" {
+		return nil, nil
+	}
+	l, err := d.listen(addr, what)
+	if err != nil {
+		return nil, err
+	}
+	return &sidePort{listener: l}, nil
 }
 
 // startS3 connects the gateway with the metadata and the volumes. The master role must have been started.

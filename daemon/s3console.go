@@ -6,18 +6,6 @@ import (
 	"strings"
 )
 
-// listenConsole opens the port of the console, if there is to be one.
-func (d *Daemon) listenConsole() error {
-	if d.cfg.ConsoleAddr() == "" {
-		return nil
-	}
-	l, err := d.listen(d.cfg.ConsoleAddr(), "port of the console (s3.console)")
-	if err == nil {
-		d.s3.console = &sidePort{listener: l}
-	}
-	return err
-}
-
 // onlyConsole passes the console's requests to the handler of the master's port, and no others.
 func onlyConsole(master http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -8,18 +8,6 @@ import (
 	"weedd/daemon/s3/api"
 )
 
-// listenWebsite opens the port, if there is to be one.
-func (d *Daemon) listenWebsite() error {
-	if d.cfg.WebsiteAddr() == "" {
-		return nil
-	}
-	l, err := d.listen(d.cfg.WebsiteAddr(), "port of web sites (s3.website)")
-	if err == nil {
-		d.s3.website = &sidePort{listener: l}
-	}
-	return err
-}
-
 // websites returns where browsers find the sites.
 func (d *Daemon) websites(hasTLS bool) api.Websites {
 	if d.s3.website == nil {

@@ -27,7 +27,7 @@ const OrTrial = ", or, only to try weedd out, set disks_trial = true or WEEDD_DI
 // HasDisks reports whether the host runs one node for each of its disks.
 func (c Config) HasDisks() bool { return len(c.Disks) > 0 }
 
-// lastDiskPort returns the highest port that the nodes of the disks can have. A replacement needs the ports of one more.
+// lastDiskPort returns the highest port that the nodes of the disks can have. There are ports for one disk more, since a replacement gets new ones.
 func (c Config) lastDiskPort() int { return c.DiskPorts + (MaxDisks+1)*PortsPerDisk - 1 }
 
 // DiskPaths returns the absolute paths that the key disks names now. It touches none of them, since a disk may hang.
@@ -41,16 +41,11 @@ func (c Config) DiskPaths() (paths []string, err error) {
 			if path, err = filepath.Abs(path); err != nil {
 				return nil, err
 			}
-			paths = append(paths, expandStar(path)...)
+			isListed := func(match string) bool { return slices.Contains(paths, match) }
+			paths = append(paths, slices.DeleteFunc(expandStar(path), isListed)...)
 		}
 	}
-	var distinct []string
-	for _, path := range paths {
-		if !slices.Contains(distinct, path) {
-			distinct = append(distinct, path)
-		}
-	}
-	return distinct, nil
+	return paths, nil
 }
 
 // numberRange matches MinIO's {1...4}, and the {1..4} of a shell.
@@ -83,7 +78,7 @@ func expandStar(path string) (paths []string) {
 	if !hasStar {
 		return []string{path}
 	}
-	entries, _ := os.ReadDir(filepath.Dir(path)) // the start says that it has too few disks
+	entries, _ := os.ReadDir(filepath.Dir(path)) // after an error nothing matches, and the start reports too few disks
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), prefix) && !e.Type().IsRegular() && e.Name() != "lost+found" {
 			paths = append(paths, filepath.Join(filepath.Dir(path), e.Name()))
