@@ -6,15 +6,15 @@ import (
 	"weedd/cluster"
 )
 
-// What a volume server that is only down can do for data that the advice would give up.
+// The reasons to start a volume server that is down, before following advice that gives up data.
 const (
 	returnEndsLoss     = "if it has the data, nothing is lost once it is back"
 	returnSavesOlder   = "its copy is behind, but the files in it are saved once it is back"
 	returnHelpsSalvage = "its objects can be salvaged only while it runs"
 )
 
-// withDownServers makes the advice of problems begin with the volume servers of v that are only down. Any of them may
-// help: after a restore from a snapshot, no entry need name the copy that has the newer bytes.
+// withDownServers makes the advice of problems begin with starting the volume servers that are down and expected back.
+// It lists them all, because after a restore from a snapshot, the newer data may be in a copy that the catalog does not list.
 func withDownServers(v *cluster.View, why string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
 	a := adviser{view: v}
 	var down []string

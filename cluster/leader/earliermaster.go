@@ -7,19 +7,23 @@ import (
 	"weedd/cluster/catalog"
 )
 
-// Problems of a master of an earlier cluster. The others, without their state, have founded this one while it was down.
+// Problems of a master that belongs to an earlier cluster. While it was down, the other masters lost their state, and
+// began the present cluster without it.
 const (
 	masterSurvived problemType = "master-survived"
 	masterOutdated problemType = "master-outdated"
 )
 
-// earlierMasterProblems reports the running masters of other clusters that have no leader. While this cluster is
-// unused, recovering such a master keeps more than a takeover. Later it can only join, without its state. If it
-// has volumes, it must first be taken over, because that checks their numbers.
+// earlierMasterProblems reports each running master that belongs to another cluster, if that cluster has no leader.
+//
+// Until the present cluster has had a volume, the operator should return to that master's cluster: weedd takeover brings
+// back only the volumes, while the master also has the settings and the metadata of S3. Afterwards, the master can only
+// join with its state removed. A node that is also a volume server gets that advice only after weedd takeover, which
+// checks that the numbers of its volumes are not in use here.
 func earlierMasterProblems(cat *catalog.Catalog, members []cluster.Node) (problems []cluster.ViewProblem) {
 	for _, n := range members {
-		isOfOther := n.ClusterID != "" && n.ClusterID != cat.ClusterID()
-		if !isOfOther || !n.Alive || n.Roles&cluster.RoleMaster == 0 || cluster.HasLeader(members, n.ClusterID) {
+		isOfOtherCluster := n.ClusterID != "" && n.ClusterID != cat.ClusterID()
+		if !isOfOtherCluster || !n.Alive || n.Roles&cluster.RoleMaster == 0 || cluster.HasLeader(members, n.ClusterID) {
 			continue
 		}
 		switch isTakenOver := slices.Contains(cat.Inherited().Clusters, n.ClusterID); {

@@ -40,8 +40,8 @@ func (m *floatingMonitor) problems(addresses []cluster.ViewFloating, now time.Ti
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, f := range addresses {
-		switch moving := now.Sub(cmp.Or(m.wrongSince[f.Address], now)) < floatingMoveTime; {
-		case moving:
+		switch {
+		case now.Sub(cmp.Or(m.wrongSince[f.Address], now)) < floatingMoveTime: // keepalived may still be moving it
 		case len(f.Holders) == 0:
 			p := withHeadline(warnProblem(floatingUnheld, "the floating address %s: clients may not be able to connect", f), "the floating address has no holder")
 			out = append(out, withFirstStep(p, "run systemctl start weedd-floating on each master's host; if that runs already, check ADDRESS and HEALTH in /etc/weedd/floating.env, and run weedd doctor there"))

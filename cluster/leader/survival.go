@@ -8,7 +8,8 @@ import (
 	"weedd/volume"
 )
 
-// survival returns View.Survives for a view that has its totals. usual is the default replication.
+// survival returns View.Survives for a view that has its totals. That is "" for several hosts, and for one host
+// without the key disks if all its data has several copies. usual is the default replication.
 func survival(v *cluster.View, usual volume.Placement, depending singleHostCount) string {
 	isSingle := func(g cluster.ViewGroup) bool { return g.Spec.Placement.Copies() == 1 }
 	switch groups := v.Summary.Groups; {
@@ -21,7 +22,7 @@ func survival(v *cluster.View, usual volume.Placement, depending singleHostCount
 	return ""
 }
 
-// survivalOfDisks makes the promise of a host with the key disks, or gives the first reason why that does not hold.
+// survivalOfDisks says that a host with the key disks survives the loss of any one, or else the first reason why it does not.
 func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 	disks, faulty := v.Disks, v.Disks.Faulty()
 	voters := slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive || isOnFaultyDisk(v, m.ID) })

@@ -19,15 +19,15 @@ const placePatience = 2 * time.Second
 var errLagging = fmt.Errorf("%w: the node that could take a second copy is catching up", volume.ErrUnavailable)
 
 // refuseTwoCopies returns the answer to a request for two copies whose attempt has failed with err, or nil if the
-// request should wait. If there is no place, the answer is one that masters do not repeat.
+// request should wait. If no node can take the second copy, the answer is never volume.ErrUnavailable, which masters would retry.
 func (t *term) refuseTwoCopies(spec volume.Spec, err error) error {
-	passing := volume.IsAny(err, errLagging, errGrowBackoff, errFreeingSlots, volume.ErrRoomComing)
-	if !passing && !volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable) {
-		return err // it says nothing about places
+	isTemporary := volume.IsAny(err, errLagging, errGrowBackoff, errFreeingSlots, volume.ErrRoomComing)
+	if !isTemporary && !volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable) {
+		return err // the cause is not a lack of nodes or of space
 	}
 	awaitsReports := time.Since(t.began) < startupGrace && !t.topo.AllReported()
 	switch {
-	case (passing || awaitsReports) && t.shortages.age(spec, time.Now()) < placePatience:
+	case (isTemporary || awaitsReports) && t.shortages.age(spec, time.Now()) < placePatience:
 		return nil
 	case errors.Is(err, volume.ErrUnavailable):
 		return fmt.Errorf("%w now: %v", volume.ErrUnsatisfiable, err)

@@ -14,9 +14,9 @@ var giveUpData = []problemType{
 }
 
 // withUnheardServers takes back the advice to give up data, while a volume server is up and has not reported all its
-// copies. early says that the leader is new, so that it may not even have met a volume server.
-func (a *adviser) withUnheardServers(problems []cluster.ViewProblem, early bool) []cluster.ViewProblem {
-	if early && len(a.observed.Nodes) == 0 {
+// copies. leaderIsNew says that it may not even have met a volume server.
+func (a *adviser) withUnheardServers(problems []cluster.ViewProblem, leaderIsNew bool) []cluster.ViewProblem {
+	if leaderIsNew && len(a.observed.Nodes) == 0 {
 		return append(problems, withHeadline(warnProblem(nodeUnheard, "no volume server has reported to this leader yet"), "not known yet"))
 	}
 	var unheard []string

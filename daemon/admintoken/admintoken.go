@@ -46,7 +46,7 @@ func IsToken(text string) bool { return form.MatchString(text) }
 
 // Write replaces the file at path with one that only this user can read.
 func Write(path, token string) error {
-	_ = os.Remove(path + ".tmp") // files that are there may have got another mode, which the new one would keep
+	_ = os.Remove(path + ".tmp") // vfs.Replace would keep the mode of either file, and somebody may have widened that
 	if err := os.Chmod(path, 0o600); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -74,8 +74,9 @@ func Read(path string) (token string, owner int) {
 
 // candidates returns the tokens that this user can read: in the usual files, and in the one that a server has named.
 //
-// Any user can write a token of his own, and name it. That gains him nothing unless his proof stands in
-// for a certificate. So with strict, the named file must belong to this user or to root.
+// Any local user can run a server that names a token file of their own, and proves that token. With HTTPS, the proof
+// replaces the check of the certificate, so that user could pose as a node. Therefore, with strict, the named file must
+// belong to this user or to root.
 func candidates(named string, strict bool) (tokens []string) {
 	for _, pattern := range usualFiles {
 		paths, _ := filepath.Glob(pattern) // the patterns are valid

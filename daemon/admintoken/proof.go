@@ -52,7 +52,8 @@ func proofOf(token, challenge, connection string) string {
 }
 
 // nameConnection returns what both ends of a connection know, and no other server does: with TLS
-// its channel binding (RFC 9266), and otherwise the server's address. Loopback is another place on each host.
+// its channel binding (RFC 9266), and otherwise the server's address. A loopback address is the same on all hosts,
+// so it gets this host's boot id too.
 func nameConnection(secure *tls.ConnectionState, server net.Addr) (string, error) {
 	if secure != nil {
 		binding, err := secure.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, 32)

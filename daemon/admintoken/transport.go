@@ -32,7 +32,7 @@ type Transport struct {
 
 	mu    sync.Mutex
 	nodes map[string]*node // by keyOf; nil for a server that has asked for no token
-	found bool             // some server is a node
+	found bool             // some server has proven a token
 }
 
 // node is a server that has proven that it has a token.
@@ -82,10 +82,11 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // repeat sends a request once more, with the token, after it has ended in resp or err. If the
 // server proves no token that this user can read, or the body cannot be sent again, it returns that
-// failure. If only plain HTTP has hidden a node's refusal, it returns the refusal.
+// failure. But if r used plain HTTP at the TLS port of a node that demands a token, it returns the refusal
+// that the node gives with TLS, which says what to do.
 func (t *Transport) repeat(r *http.Request, resp *http.Response, err error) (*http.Response, error) {
-	n, closed := t.find(r.Context(), r.URL)
-	if n == nil && closed && r.URL.Scheme == "http" && (err != nil || resp.StatusCode != http.StatusUnauthorized) {
+	n, demandsToken := t.find(r.Context(), r.URL)
+	if n == nil && demandsToken && r.URL.Scheme == "http" && (err != nil || resp.StatusCode != http.StatusUnauthorized) {
 		discard(resp)
 		return refusalWithTLS(r), nil
 	}
@@ -103,7 +104,7 @@ func (t *Transport) repeat(r *http.Request, resp *http.Response, err error) (*ht
 }
 
 // mayNeedToken reports whether a request was refused for lack of the token, or has failed because of
-// TLS, which needs no settings with a token.
+// TLS. The token helps there too, since a server that proves it needs neither https:// nor a trusted certificate.
 func mayNeedToken(resp *http.Response, err error) bool {
 	if err != nil {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -173,9 +174,9 @@ func (t *Transport) record(u *url.URL, n *node) *node {
 }
 
 // find challenges the server at u, with TLS if plain HTTP fails. It returns nil unless the server
-// proves a token that this user can read. closed says that the server answers like a node that
-// demands a token.
-func (t *Transport) find(ctx context.Context, u *url.URL) (_ *node, closed bool) {
+// proves a token that this user can read. demandsToken says that the server answers like a node
+// with access.s3_only.
+func (t *Transport) find(ctx context.Context, u *url.URL) (_ *node, demandsToken bool) {
 	secure := u.Scheme == "https"
 	addr := u.Host
 	if u.Port() == "" {

@@ -22,10 +22,10 @@ type stored struct {
 	Damaged []uint32         `json:"damaged,omitempty"` // the markOf each damaged file, sorted
 }
 
-// add counts a file. Its name counts as a byte, so that an empty one does too.
+// add adds a file's size to its group, and one byte more, so that the sum also changes with an empty file.
 func (s stored) add(file string, size int64) { s.Sizes[groupOf(file)] += size + 1 }
 
-// groupOf returns the files whose sizes are summed: the segments of a volume, or the twins of a file of metadata.
+// groupOf returns the name of the group in which a file's size is summed: the segments of a volume, or the twins of a file of metadata.
 func groupOf(file string) string {
 	if folder := filepath.Dir(file); folder != metadataFolder {
 		return folder
@@ -112,7 +112,7 @@ func (s *Session) Inspect(ctx context.Context, now time.Time, o ProveOptions, pr
 	return in, err
 }
 
-// lastProof returns what the newest run says that has inspected the directory, and can still tell.
+// lastProof returns the proof and the stored files of the newest run that has a proof, and whose file is not damaged.
 func (d *Dir) lastProof(runs []Run) (Proof, stored, error) {
 	for _, r := range slices.Backward(runs) {
 		if r.Proof == nil {
@@ -173,7 +173,7 @@ func (in *Inspection) listParts() (parts []storedPart, err error) {
 	for _, p := range parts {
 		for i, f := range p.twins {
 			info, err := d.fs.Stat(d.join(f.path))
-			if err != nil && !errors.Is(readError(f.path, err), ErrDamaged) { // else its size has changed, so it is read
+			if err != nil && !errors.Is(readError(f.path, err), ErrDamaged) { // a damaged file counts as empty, which changes its group's sum, so it is read
 				return nil, err
 			}
 			p.twins[i].size = info.Size
@@ -199,8 +199,8 @@ func (d *Dir) verifierOf(s segment) func(context.Context, bool) error {
 	}
 }
 
-// inspect looks for an intact twin, if there is a reason to. It tries those last that were damaged before,
-// which somebody may have replaced.
+// inspect reads the twins of a part until one is intact, if the part is due, if its group's size has changed, or if all twins
+// were damaged. The twins that were damaged before come last; they are tried because somebody may have replaced them.
 func (in *Inspection) inspect(ctx context.Context, p storedPart, due, resized bool, progress Progress) error {
 	var trusted, doubted []storedFile
 	for _, f := range p.twins {

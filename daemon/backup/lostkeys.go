@@ -37,11 +37,11 @@ func HeldKeys(runs []Run) []seal.KeyID {
 	return nil
 }
 
-// applyWithKeys is Apply, after it has set Good to false for each run that needs a lost key. That never makes
-// a run go which would stay otherwise (rule R33).
+// applyWithKeys is Apply, after it has set Good to false for each run that needs a lost key. It also keeps
+// every run that Apply would keep if no key were lost (rule R33).
 func (p Retention) applyWithKeys(runs []Run, backups []Candidate) (reasons [][]string) {
 	ifKeysTurnUp, held := p.Apply(backups), HeldKeys(runs)
-	lastWithout, firstWith := -1, -1 // among the runs with metadata, if the newest of them needs a lost key
+	lastWithout, firstWith := -1, -1 // the last run with metadata that needs no lost key, and the first after it that needs one
 	for i, r := range runs {
 		switch {
 		case len(r.LostKeys(held))+len(r.LostKeys(p.HostKeys)) > 0:
@@ -58,8 +58,8 @@ func (p Retention) applyWithKeys(runs []Run, backups []Candidate) (reasons [][]s
 		switch {
 		case i == lastWithout && firstWith >= 0:
 			reasons[i] = append(reasons[i], "last that needs no lost key")
-		case len(reasons[i]) > 0:
-		case i == firstWith: // the key has encrypted the least of it
+		case len(reasons[i]) > 0: // it is kept already
+		case i == firstWith: // of the runs that need the lost key, this one has the least data that is encrypted with it
 			reasons[i] = []string{"first that needs a lost key"}
 		case len(ifKeysTurnUp[i]) > 0:
 			reasons[i] = []string{"its key may turn up"}

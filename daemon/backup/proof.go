@@ -10,11 +10,11 @@ const DefaultProveDays = 30
 
 // Proof says how far a run knows that the directory is intact. Its JSON is part of the format.
 //
-// Each stored part has a moment that returns every Days, and the first run after that moment reads it.
+// Each stored part is due once in Days, at a moment that follows from its checksum. The first run after that moment reads it.
 type Proof struct {
 	Days   int       `json:"days"`            // 0 if runs read no share
 	Since  time.Time `json:"since"`           // when runs began to go by these Days
-	At     time.Time `json:"at"`              // the moments up to this one have had their turn
+	At     time.Time `json:"at"`              // the parts that became due up to this time have been read
 	Proved time.Time `json:"proved,omitzero"` // all that was stored then has been read since; zero if there is no such time yet
 	Read   int64     `json:"read,omitempty"`  // the bytes of the files that this run has read whole
 	// Found counts the missing and damaged parts that earlier runs needed when this one began.

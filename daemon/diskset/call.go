@@ -1,6 +1,7 @@
 package diskset
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,7 +17,7 @@ import (
 type Request struct {
 	Change  *Change `json:"change,omitempty"` // without it, Step and Restart, the request only asks for the disks
 	Step    *Step   `json:"step,omitempty"`
-	Restart string  `json:"restart,omitempty"` // the path of a disk whose node is to find what was rescued
+	Restart string  `json:"restart,omitempty"` // the path of a disk whose node must restart, to open the copies that were rescued
 	DryRun  bool    `json:"dry_run,omitempty"`
 }
 
@@ -46,7 +47,7 @@ func Call(ctx context.Context, masterPort int, r Request) (a Answer, err error) 
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	_ = json.NewEncoder(conn).Encode(r) // a stranger is refused before that is read
+	_ = json.NewEncoder(conn).Encode(r) // it may fail because another user is refused unread; the answer says so
 	if err := json.NewDecoder(conn).Decode(&a); err != nil {
 		return a, fmt.Errorf("weedd has not answered: %w", err)
 	}
@@ -63,8 +64,6 @@ func PeerOf(conn net.Conn) (peer *unix.Ucred, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if lost := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); lost != nil {
-		return nil, lost
-	}
-	return peer, err
+	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	return peer, cmp.Or(controlErr, err)
 }

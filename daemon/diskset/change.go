@@ -110,7 +110,7 @@ func (c Change) findBlank(host cluster.HostDisks, sights []Sight) (Sight, error)
 	return sights[i], CheckBlank(sights[i], members, host.Trial)
 }
 
-// NoteUnfit sets cluster.HostDisk.Unfit for each blank path that findBlank would refuse, and for a member that is expected where nobody looks.
+// NoteUnfit sets cluster.HostDisk.Unfit for each blank path that findBlank would refuse, and for each missing member whose path is not configured.
 func NoteUnfit(disks []cluster.HostDisk, sights []Sight, host config.Config) {
 	for i, d := range disks {
 		if d.State == cluster.DiskMissing && !isWatched(d.Path, sights, host) {

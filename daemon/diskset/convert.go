@@ -44,7 +44,7 @@ func FindOldNode(files vfs.FS, host config.Config) (volume.NodeID, error) {
 	return volume.NodeID(id), nil
 }
 
-// BesideOldNode returns the sights without their objections to the files of the old node.
+// BesideOldNode returns the sights with Other cleared for each disk that holds a directory of the old node, so that a conversion may take it.
 func BesideOldNode(host config.Config, sights []Sight) []Sight {
 	sights = slices.Clone(sights)
 	for i, s := range sights {
@@ -59,7 +59,7 @@ func BesideOldNode(host config.Config, sights []Sight) []Sight {
 func Unconverted(old volume.NodeID, sights []Sight) cluster.HostDisks {
 	host := cluster.HostDisks{Converting: old}
 	for _, s := range sights {
-		state, why := new(Roster).stateOfStranger(s)
+		state, why := new(Roster).stateOfNonMember(s)
 		if state == cluster.DiskBlank {
 			why = "it waits for `weedd disk convert`"
 		}

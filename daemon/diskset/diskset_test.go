@@ -370,7 +370,7 @@ func TestAFormerDiskThatIsMountedReadOnlyCountsAsReplaced(t *testing.T) {
 	roster := fourDisks()
 	former := member(5, roster)
 	former.Trouble = cluster.DiskReadOnly
-	if state, _ := roster.stateOfStranger(former); state != cluster.DiskReplaced {
+	if state, _ := roster.stateOfNonMember(former); state != cluster.DiskReplaced {
 		t.Errorf("it is %s", state)
 	}
 }

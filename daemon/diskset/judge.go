@@ -37,15 +37,15 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	}
 	for i, s := range sights {
 		if !slices.Contains(found, &sights[i]) {
-			state, why := r.stateOfStranger(s)
+			state, why := r.stateOfNonMember(s)
 			disks = append(disks, cluster.HostDisk{Path: s.Path, State: state, Why: why})
 		}
 	}
 	return r, disks
 }
 
-// newest returns the newest roster of the store that has the best claim to this host. A crash can leave two of one
-// generation. Then one of them was never confirmed to the operator, and is on fewer disks.
+// newest returns the newest roster of the store that has the best claim to this host. A crash can leave two rosters of one
+// generation. The one on more disks wins, because the other was never confirmed to the operator.
 func newest(known *Roster, sights []Sight) *Roster {
 	rosters := []*Roster{known} // of equals, the first wins
 	for _, s := range sights {
@@ -70,8 +70,8 @@ func newest(known *Roster, sights []Sight) *Roster {
 }
 
 // claimsOfStores weighs the stores that have disks here, since an operator may mount those of an earlier one to use them
-// again. Each disk counts, and counts twice where it ran last. The store in effect stays while more than one of its
-// disks is here. A single one may only have been the first to respond.
+// again. A disk gives its store one point, or two if it is at the path in its label. The store in effect always wins
+// while two of its disks are here. With fewer it gets only one more point, since its disk may merely have been the first to respond.
 func claimsOfStores(known *Roster, sights []Sight) map[string]int {
 	claims, knownDisks := map[string]int{}, 0
 	for _, s := range sights {
@@ -103,10 +103,10 @@ func (r *Roster) HasMembersOf(other *Roster) bool {
 
 // locate sets the path of each member, and returns what is there; nil if that path is not configured. A member that
 // is nowhere is expected at a path that has no member, because the disks may have changed places. No path gets
-// two disks, since advice about the one would hit the other.
+// two disks, since the operator would then apply the advice for one of them to the other.
 func (r *Roster) locate(sights []Sight) []*Sight {
 	found := make([]*Sight, len(r.Disks))
-	for _, fits := range []func(Member, Sight) bool{
+	for _, fits := range []func(Member, Sight) bool{ // the surest match first
 		func(m Member, s Sight) bool { return s.Node == m.Node && s.Path == m.Path && !s.isOldCloneOf(m) },
 		func(m Member, s Sight) bool { return s.Node == m.Node && !s.isOldCloneOf(m) },
 		func(m Member, s Sight) bool { return s.Node == m.Node },
@@ -161,13 +161,13 @@ func (r *Roster) stateOfMember(m Member, s *Sight) (cluster.DiskState, string) {
 	case !s.IsUsed:
 		return cluster.DiskMissing, "no disk is mounted there, or a blank one"
 	}
-	_, why := r.stateOfStranger(*s)
+	_, why := r.stateOfNonMember(*s)
 	return cluster.DiskMissing, "another disk is there: " + why
 }
 
-func (r *Roster) stateOfStranger(s Sight) (cluster.DiskState, string) {
+func (r *Roster) stateOfNonMember(s Sight) (cluster.DiskState, string) {
 	switch m, isMember := r.Member(s.Node); {
-	case r.IsFormer(s): // it may be mounted read-only
+	case r.IsFormer(s): // before its trouble, since the operator may have mounted it read-only
 		return cluster.DiskReplaced, "it was replaced or removed"
 	case s.Trouble != "":
 		return s.Trouble, s.Why

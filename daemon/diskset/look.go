@@ -24,7 +24,7 @@ type Sight struct {
 	Node   volume.NodeID // "" until the disk is claimed
 	Roster *Roster       // nil without an intact label
 	IsUsed bool          // it has a label, or a node has run on it
-	Other  string        // why a blank disk must not be taken all the same; "" if it may
+	Other  string        // describes the files of another store, which keep a blank disk from being taken; "" for none
 
 	Place Place // Look leaves it to the caller
 }
@@ -33,7 +33,8 @@ type Sight struct {
 func (s Sight) isIdentified() bool { return s.Node != "" && s.Roster != nil }
 
 // Look examines the disk at path. It writes nothing, and after the first time reads only what the kernel has in memory,
-// so it lets a disk sleep. It hangs while the file system is frozen. The error says that this process cannot look now.
+// so it lets a disk sleep. It hangs while the file system is frozen. A fault of the disk is in the Sight; the error
+// says only that this process lacks descriptors or memory.
 func Look(files vfs.FS, path string) (Sight, error) {
 	s := Sight{Path: path}
 	err := s.read(files)
@@ -66,7 +67,7 @@ func whyReadOnly(path string) string {
 		"add ReadWritePaths=-" + path + " under [Service], and restart weedd; in a container, mount it without :ro"
 }
 
-// isReadOnlyView reports whether a writable file system is shown read-only. The options of the mount come before its own.
+// isReadOnlyView reports whether a writable file system is shown read-only. m.Options has those of the mount, and then those of the file system.
 func isReadOnlyView(m vfs.Mount) bool {
 	return slices.Index(m.Options, "ro") == 0 && slices.Contains(m.Options, "rw")
 }
@@ -96,8 +97,8 @@ func (s *Sight) read(files vfs.FS) error {
 	return nil
 }
 
-// checkWritable begins two changes that change nothing. The kernel refuses to open a file for writing once its file
-// system has given up. It holds up a removal while the file system is frozen, even that of a name which does not exist.
+// checkWritable tests for writes without writing. It opens the id's file for writing, which the kernel refuses once the
+// file system has failed. It also removes a file that does not exist, which hangs while the file system is frozen.
 func (s *Sight) checkWritable(files vfs.FS) error {
 	if s.Node != "" {
 		idFile := filepath.Join(NodeDir(s.Path), datadir.NodeFile)

@@ -15,8 +15,9 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// Survivor returns the configuration of the node that `weedd recover` continues with, and the nodes of the masters' disks
-// that are out of use, and of all that were replaced. chosen is the path of that node's disk, or "" if only one disk with a master is left.
+// Survivor returns the configuration of the node that `weedd recover` continues with, and the nodes that are lost: those
+// of the masters' disks that are out of use, and those of all disks that were replaced. chosen is the path of the
+// survivor's disk. It may be "" if only one disk with a master is left.
 func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Config, lost []volume.NodeID, err error) {
 	paths, _ := host.DiskPaths() // the configuration is valid
 	if chosen != "" {

@@ -14,7 +14,7 @@ import (
 
 // LocalSockets is a directory in which the nodes of one host have Unix sockets for gRPC and HTTP. These carry the
 // bytes of files, and TLS would take a fifth of their speed. The directory's mode takes the place of the
-// certificates: only this user may enter it, who can read the cluster key anyway. The zero value has no sockets.
+// certificates: only this user may enter it, and this user can read the cluster key anyway. The zero value has no sockets.
 type LocalSockets struct {
 	dir string // by way of its descriptor in /proc, since the path of a socket has at most 107 bytes
 }

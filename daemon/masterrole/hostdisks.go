@@ -37,7 +37,7 @@ func (m *Role) successor(id volume.NodeID) volume.NodeID {
 	return m.seen.successor(id)
 }
 
-// learnDisks keeps remoteDisks up to date until ctx ends. Any node of that host can tell, so one may hang.
+// learnDisks keeps remoteDisks up to date until ctx ends. Each time it asks a random node of the host with the disks, since one may hang.
 func (m *Role) learnDisks(ctx context.Context) {
 	for m.opts.HostDisks == nil {
 		members, changed := m.mesh.Watch()
@@ -75,7 +75,7 @@ func diskQuorumProblems(v cluster.View) []cluster.ViewProblem {
 	left := slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
 		return d.IsFaulty() || !d.Master || !slices.ContainsFunc(voters, func(m cluster.ViewMaster) bool { return m.ID == d.Node })
 	})
-	if slices.ContainsFunc(voters, func(m cluster.ViewMaster) bool { return m.ID == "" }) { // it may be on any disk that works
+	if slices.ContainsFunc(voters, func(m cluster.ViewMaster) bool { return m.ID == "" }) { // a voter without a known id may be on any disk that works
 		left = slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool { return d.IsFaulty() || !d.Master })
 	}
 	return v.Disks.ProblemsWithoutLeader(left, len(voters))

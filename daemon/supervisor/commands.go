@@ -39,7 +39,7 @@ func (s *supervisor) answer(c net.Conn) {
 	_ = json.NewEncoder(c).Encode(a) // the command may have been interrupted
 }
 
-// obey carries out the request on c. Only root and the supervisor's own user may send one, who can change the disks anyway.
+// obey carries out the request on c. Only root and the supervisor's own user may send one, since they can change the disks anyway.
 func (s *supervisor) obey(ctx context.Context, c net.Conn) (a diskset.Answer, err error) {
 	if peer, err := diskset.PeerOf(c); err != nil || peer.Uid != 0 && int(peer.Uid) != os.Geteuid() {
 		return a, errors.New("only root, and the user that runs weedd, may use this command")

@@ -11,23 +11,23 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// This file runs the old node of a store that has yet to be converted, and takes the steps of longer commands.
+// This file runs the old node of a store that has yet to be converted, and carries out each diskset.Step.
 
-// findOldNode adds a worker for the old node, if the store still has one, and reports whether it has. Only here does the
-// supervisor itself read from a disk. A store that needs no conversion never gets that far.
+// findOldNode adds a worker for the old node, if the store still has one, and reports whether it has. This is the only
+// place where the supervisor itself reads from a disk. It does not if the roster shows that no old node has to run.
 func (s *supervisor) findOldNode(roster *diskset.Roster, sights []diskset.Sight) (bool, error) {
 	if roster != nil && (roster.OldNode == "" || roster.IsOldNodeStopped) {
 		return false, nil
 	}
 	old, err := diskset.FindOldNode(vfs.OS{}, s.cfg)
-	hasThirdStore := slices.ContainsFunc(diskset.BesideOldNode(s.cfg, sights), func(s diskset.Sight) bool { return s.Other != "" })
+	hasUnrelatedStore := slices.ContainsFunc(diskset.BesideOldNode(s.cfg, sights), func(s diskset.Sight) bool { return s.Other != "" })
 	switch {
 	case roster != nil && old != roster.OldNode:
 		s.log.Error("the conversion needs the old node; set data and [[volume.disks]] as they were, and restart", "data", s.cfg.Data, "err", err)
 		return false, nil
 	case err != nil:
 		return false, &NoStoreError{[]string{err.Error()}}
-	case old == "" || roster == nil && hasThirdStore:
+	case old == "" || roster == nil && hasUnrelatedStore:
 		return false, nil
 	}
 	s.log.Warn("the store does not survive the loss of a disk until `weedd disk convert` has finished", "data", s.cfg.Data)

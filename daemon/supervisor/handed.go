@@ -60,9 +60,9 @@ func (n *handedNet) Listen(addr string, keepAlive net.KeepAliveConfig) (_ net.Li
 	return l, nil
 }
 
-// wouldReach reports whether a client that has come to a node's own port at one address is sure to reach the host's port,
-// which is bound to another or to all. The own port cannot simply be bound there too: the cluster tells hosts apart by the
-// addresses of these ports.
+// wouldReach reports whether a client that has called a node's own port at the address cameTo could also reach the host's
+// public port, which listens at bound. Other clients are refused, so that the own ports open no way around that binding.
+// The own port cannot listen at bound itself, because the cluster tells hosts apart by the addresses of these ports.
 func wouldReach(bound, client, cameTo net.IP) bool {
 	isOnThisHost := client.Equal(cameTo) // the kernel gives its own clients the address that they call
 	return isOnThisHost || bound == nil || bound.IsUnspecified() || bound.Equal(cameTo)

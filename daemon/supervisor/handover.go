@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"encoding/binary"
 	"net"
 	"sync"
@@ -40,10 +41,8 @@ func (h *handover) hand(port int, c *net.TCPConn) error {
 	if err != nil {
 		return err
 	}
-	if lost := raw.Control(func(fd uintptr) { err = h.send(port, int(fd)) }); lost != nil {
-		return lost
-	}
-	return err
+	controlErr := raw.Control(func(fd uintptr) { err = h.send(port, int(fd)) })
+	return cmp.Or(controlErr, err)
 }
 
 func (h *handover) send(port, fd int) error {
@@ -106,7 +105,7 @@ func (h *handover) forgetClosed() {
 func (h *handover) resetAll() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	nowhere := unix.RawSockaddr{Family: unix.AF_UNSPEC} // see connect(2)
+	nowhere := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connecting a TCP socket to this resets its connection
 	for number, fd := range h.open {
 		unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&nowhere)), unsafe.Sizeof(nowhere))
 		unix.Close(fd)

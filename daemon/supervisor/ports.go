@@ -58,7 +58,7 @@ func acceptAll(l net.Listener, got func(net.Conn)) {
 	}
 }
 
-// handOn gives a connection to a node. While none serves its port, it waits as a request does, and is then closed.
+// handOn gives a connection to a node. If none serves its port, the connection waits until that has lasted for limits.hold, and is then closed.
 func (s *supervisor) handOn(port int, c *net.TCPConn) {
 	defer c.Close()
 	for {
@@ -76,8 +76,8 @@ func (s *supervisor) handOn(port int, c *net.TCPConn) {
 	}
 }
 
-// choose returns where the next connection to a port should go; nil for nowhere. Then it is worth waiting for
-// a change until the given time.
+// choose returns where the next connection to a port should go; nil if no node serves it. If the caller cannot
+// hand the connection over, it should ask again when changed is closed, and give up at until.
 func (s *supervisor) choose(port int) (to *handover, changed <-chan struct{}, until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,13 +103,13 @@ func (s *supervisor) choose(port int) (to *handover, changed <-chan struct{}, un
 	return nil, s.changed, s.unservedSince[port].Add(s.cfg.Limits.Hold)
 }
 
-// How fit a worker is for new connections.
+// How fit a worker is for new connections. The fittest get them in turn.
 const (
-	unfit   = iota
-	running // it can at least say what is wrong
-	sound
-	ready
-	leading // the names of S3, so its requests need one call fewer, and share their syncs
+	unfit   = iota // it runs no node that serves the port
+	running        // its report is late, or its disk has trouble; its node may at least tell clients what is wrong
+	sound          // its disk answers, but its node is not ready, or does not use the disk
+	ready          // nothing is wrong
+	leading        // it also leads the metadata of S3, so its requests need one call fewer, and share their syncs
 )
 
 func (w *worker) fitnessFor(p port) int {

@@ -27,7 +27,7 @@ func (e *NoStoreError) Error() string {
 	return "the disks have no store, and a new one cannot begin on them. If they had one, mount them again. Nothing was lost:\n  " + strings.Join(e.Causes, "\n  ")
 }
 
-// open waits until each path is known, and makes a new store if there is none.
+// open waits until it is known what is at each path, and makes a new store if there is none.
 func (s *supervisor) open(ctx context.Context) error {
 	s.commands.Lock()
 	defer s.commands.Unlock()

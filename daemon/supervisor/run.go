@@ -17,11 +17,11 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// A run is the life of a worker's node. Its methods do nothing for nil.
+// A run is a worker's node, from its start to its end. It is nil before the start; follow and checkDisk then do nothing.
 type run struct {
 	work   *work
-	last   order         // that the node has been given
-	stages latest[stage] // ending, before finishing, stops this node alone
+	last   order         // the last whose configuration the node has applied
+	stages latest[stage] // finishing and then ending if the host stops; only ending if this node alone does
 }
 
 // start opens and runs the node of an order.
@@ -56,10 +56,12 @@ func (r *run) serve(o order, options daemon.Options) error {
 	return errors.Join(node.Run(ctx), node.Close())
 }
 
-// awaitEnd returns when the node is to end, with the cause for daemon.Daemon.Run.
+// awaitEnd returns when the node is to end, with the cause for daemon.Daemon.Run. If other nodes go on running, that is
+// nil, and the node hands its work over to them. If the whole cluster stops, the node lets its clients finish, and serves
+// the other nodes until theirs have finished too.
 func (r *run) awaitEnd(node *daemon.Daemon) error {
 	if <-r.stages == ending || node.KnowsOtherHosts() {
-		return nil // the planned stop hands the node's work to those that stay
+		return nil
 	}
 	node.FinishRequests()
 	r.work.change(func() { r.work.report.Finished = true })
@@ -68,7 +70,7 @@ func (r *run) awaitEnd(node *daemon.Daemon) error {
 	return daemon.ErrKilled
 }
 
-// follow applies a later order. Other roles need a restart, and so a new worker.
+// follow applies a later order. If that has another node or other roles, it ends the run, and the next process starts anew.
 func (r *run) follow(o order) {
 	switch {
 	case r == nil:
@@ -86,8 +88,8 @@ func (r *run) follow(o order) {
 
 var errUnmounted = errors.New("its disk is no longer mounted")
 
-// awaitUnmount returns when dir has gone, or is another one. A look that waits for a hung disk does not notice
-// that, and the node would go on writing, to the empty mount point or to the disk that is to replace its own.
+// awaitUnmount returns when dir has gone, or is another one. watchDisk cannot notice that while it waits for a hung disk,
+// and the node would go on writing, to the empty mount point or to the disk that is to replace its own.
 func awaitUnmount(dir string) error {
 	var first fs.FileInfo
 	for ; ; <-pace.AfterTick(reportInterval) {
@@ -95,7 +97,7 @@ func awaitUnmount(dir string) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return errUnmounted
-		case err != nil: // the look reports it
+		case err != nil: // watchDisk reports any other failure of the disk
 		case first == nil:
 			first = now
 		case !os.SameFile(first, now):
@@ -104,16 +106,17 @@ func awaitUnmount(dir string) error {
 	}
 }
 
-// checkDisk returns an error if the node's disk is gone. The node would otherwise keep the mount busy, or write to
-// whatever is at its path now. A disk that hangs may come back.
+// checkDisk returns an error if the node's disk has failed, or is no longer at its path. The node must then end, or it
+// would keep the mount busy, or write to whatever is there now. A disk that hangs is no error, since it may come back.
+//
+// The old node of a conversion keeps its id outside diskset.NodeDir, so the id in s is never its own.
 func (r *run) checkDisk(s diskset.Sight) error {
 	switch {
 	case r == nil || s.Trouble == cluster.DiskHanging:
 		return nil
 	case s.Trouble != "":
 		return errors.New(s.Why)
-	case r.last.Node == r.last.Host.Converting: // the old node's id is not where a disk has its own
-	case s.Node != r.last.Node:
+	case s.Node != r.last.Node && r.last.Node != r.last.Host.Converting:
 		return errUnmounted
 	}
 	return nil

@@ -1,8 +1,8 @@
 // Package supervisor runs one node for each disk of a host, behind one set of ports.
 //
 // The supervisor never touches a disk, because a process that waits for a hung one cannot be ended, and keeps its
-// ports. It has a process for each configured path instead: a worker. That looks at the path, writes the label, and runs
-// the node. supervisor.go and worker.go are the outside of a worker, and work.go and run.go its inside.
+// ports. Instead it starts a process for each configured path: a worker. The worker looks at the path, writes the label, and
+// runs the node. work.go, run.go and handed.go run in the worker's process, and link.go has the messages between the two.
 package supervisor
 
 import (
@@ -44,7 +44,7 @@ type supervisor struct {
 	reloads       int
 	workers       []*worker
 	roster        *diskset.Roster // nil while no store is found
-	oldNode       cluster.NodeID  // see findOldNode
+	oldNode       cluster.NodeID  // the node that had the store before a conversion; "" for none
 	host          cluster.HostDisks
 	stage         stage
 	changed       chan struct{} // closed and replaced at each change
@@ -95,7 +95,8 @@ func Run(ctx context.Context, cfg config.Config, o Options) error {
 // notify tells systemd something, if that runs the process.
 func notify(state string) { _, _ = sd.SdNotify(false, state) }
 
-// tick notices silence, ended pauses and new mount points, and feeds systemd's watchdog.
+// tick looks for new mount points, and feeds systemd's watchdog. Each findPaths also calls change, which notices
+// workers that have fallen silent, and those whose time to start again has come.
 func (s *supervisor) tick(ctx context.Context) {
 	for {
 		select {
@@ -144,7 +145,7 @@ func (s *supervisor) change(do func()) {
 	s.excuseOwnPause()
 	do()
 	s.tendProcesses()
-	if s.roster != nil || s.areAllKnown() { // the first disk to report may be one that was replaced
+	if s.roster != nil || s.areAllKnown() { // the first roster needs all labels, since a disk that was replaced has an outdated one
 		s.judge()
 	}
 	for _, w := range s.workers {
@@ -154,10 +155,10 @@ func (s *supervisor) change(do func()) {
 	s.changed = make(chan struct{})
 }
 
-// excuseOwnPause does not count as the workers' silence a time in which this process has not run, as in a paused
-// container. Otherwise the first master to report afterwards would have all others killed.
+// excuseOwnPause subtracts from each worker's silence a time in which this process has not run, as in a paused
+// container. Otherwise tendProcesses would kill all other workers as soon as one master has reported again.
 func (s *supervisor) excuseOwnPause() {
-	if pause := time.Since(s.changedAt); pause > lateAfter { // tick makes changes more often
+	if pause := time.Since(s.changedAt); pause > lateAfter { // while this process runs, tick calls change more often than that
 		for _, w := range s.workers {
 			w.heardAt = w.heardAt.Add(pause)
 		}
@@ -182,10 +183,10 @@ func (s *supervisor) await(ctx context.Context, holds func() bool) error {
 	}
 }
 
-// tendProcesses starts the processes that are missing, and deals with those that are silent. If all masters are, the whole
-// host has stalled, and clients have nowhere better to go.
+// tendProcesses starts the processes that are missing, resets the connections of those that hold up their clients, and kills
+// those that stay silent. It spares them while no master is sound: the whole host has then stalled, and clients have nowhere better to go.
 func (s *supervisor) tendProcesses() {
-	hasRefuge := slices.ContainsFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{forMasters: true}) >= sound })
+	hasSoundMaster := slices.ContainsFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{forMasters: true}) >= sound })
 	for _, w := range s.workers {
 		switch {
 		case w.process == nil && s.stage == serving && time.Now().After(w.spawnAt):
@@ -194,10 +195,10 @@ func (s *supervisor) tendProcesses() {
 				s.log.Error("cannot start the process of a disk", "disk", w.path, "err", err)
 			}
 		case w.process == nil:
-		case w.silence() > killAfter && hasRefuge:
+		case w.silence() > killAfter && hasSoundMaster:
 			_ = w.process.os.Kill() // it may have ended just now
 			fallthrough
-		case w.holdsUpClients() && hasRefuge || w.report.Failure != "":
+		case w.holdsUpClients() && hasSoundMaster || w.report.Failure != "":
 			w.process.handover.resetAll()
 		}
 	}
@@ -227,7 +228,7 @@ func (s *supervisor) judge() {
 	}
 	for i, d := range disks {
 		if w := s.workerAt(d.Path); d.State == cluster.DiskWorking {
-			w.refine(&disks[i])
+			w.setStateOfNode(&disks[i])
 		} else if w != nil {
 			w.failure, w.pause, w.startAt = "", 0, time.Time{} // the disk was the cause, so its node may start once it is back
 		}
@@ -245,12 +246,13 @@ func (s *supervisor) judge() {
 	}
 }
 
-// noteClones raises the roster's stamp when that is due. It also remembers the old clones that are in use, since they get new labels.
+// noteClones raises the roster's stamp at the start, and when a second disk with a member's id appears. It also keeps
+// the mark OldClone on a disk in use, which diskset.Judge no longer recognizes once the disk has got a new label.
 func (s *supervisor) noteClones(roster *diskset.Roster, disks []cluster.HostDisk) {
-	isNewTwin := func(d cluster.HostDisk) bool {
+	isNewDuplicate := func(d cluster.HostDisk) bool {
 		return d.State == cluster.DiskDuplicate && !slices.Contains(s.host.Disks, d)
 	}
-	if s.host.Set == "" || slices.ContainsFunc(disks, isNewTwin) {
+	if s.host.Set == "" || slices.ContainsFunc(disks, isNewDuplicate) {
 		roster.Stamp++
 	}
 	for i, d := range disks {

@@ -269,7 +269,7 @@ func TestAnOldFailureIsForgottenOnceANodeHasRun(t *testing.T) {
 	w.hear(report{Runs: true})
 	w.hear(report{}) // it restarts to get a master
 	d := cluster.HostDisk{State: cluster.DiskWorking}
-	w.refine(&d)
+	w.setStateOfNode(&d)
 	if d.State != cluster.DiskStarting {
 		t.Errorf("%+v", d)
 	}

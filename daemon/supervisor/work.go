@@ -31,7 +31,7 @@ type WorkOptions struct {
 // hangsAfter is how long a look at a disk may take.
 const hangsAfter = 2 * time.Second
 
-// work is the inside of a worker. Its goroutines may hang on the disk, except the one that runs Work.
+// work is the state of a worker, in its own process. Its goroutines may hang on the disk, except the one that runs Work.
 type work struct {
 	WorkOptions
 	path        string
@@ -92,12 +92,12 @@ func (w *work) obey(orders <-chan order, reports *gob.Encoder) error {
 		case <-w.news:
 		case <-pace.AfterTick(reportInterval):
 		}
-		r, isNews := w.newReport()
+		r, mustSend := w.newReport()
 		failure = cmp.Or(failure, running.checkDisk(r.Sight))
 		if failure != nil {
-			r.Failure, isNews = failure.Error(), true
+			r.Failure, mustSend = failure.Error(), true
 		}
-		if isNews {
+		if mustSend {
 			_ = reports.Encode(r) // if the supervisor is gone, orders is closed
 		}
 		if failure != nil {
@@ -162,8 +162,8 @@ func (w *work) watchDisk() {
 	}
 }
 
-// survey reports the copies on a disk that was just seen, if the order asks for them. It reads them only once: done and
-// the result are the node of the disk whose copies are reported.
+// survey puts the copies on a disk into the report, if the order asks for them. To read each disk only once, it returns the
+// id of the disk whose copies are in the report, and the caller passes that as done the next time.
 func (w *work) survey(o order, s diskset.Sight, done cluster.NodeID) cluster.NodeID {
 	switch {
 	case !o.Survey:
@@ -196,8 +196,8 @@ func (w *work) write(o order, s diskset.Sight) bool {
 	return err == nil
 }
 
-// mustRelabel reports whether a label is to be replaced. Mere paths wait until the node has locked the disk, since a
-// second weedd may see the same disks at other paths.
+// mustRelabel reports whether a label is to be replaced. If only paths or stamps differ, that waits until the node has
+// locked the disk: a second weedd may see the same disks at other paths, and must not write those into the labels.
 func (w *work) mustRelabel(has, wanted *diskset.Roster) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

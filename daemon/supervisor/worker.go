@@ -32,13 +32,13 @@ const (
 // A worker is the supervisor's view of the process that it keeps for a path. The supervisor's mutex guards it.
 type worker struct {
 	path    string
-	isOld   bool     // the path is that of the key data; see findOldNode
-	process *process // nil between two
+	isOld   bool     // it runs the old node of a conversion, and its path is that of the key data
+	process *process // nil from the end of one process to the start of the next
 	order   order    // the last that was sent
 	report  report   // the last that arrived; its Sight outlives the process
 	heardAt time.Time
 
-	isClaimed bool
+	isClaimed bool      // its disk is to get an id
 	isFresh   bool      // report is of the present process
 	spawnAt   time.Time // of the next process, at the earliest
 	startAt   time.Time // of the next node, at the earliest
@@ -106,7 +106,7 @@ func (s *supervisor) noteEnd(w *worker, exit error) {
 	if w.failure == "" && exit != nil {
 		w.failure = "its process has ended: " + exit.Error()
 	}
-	if w.report.Sight.Path == "" { // or the start of all disks would wait for this one
+	if w.report.Sight.Path == "" { // it has never reported, and open waits until something is known of each path
 		w.report.Sight = diskset.Sight{Path: w.path, Trouble: cluster.DiskFailing, Why: cmp.Or(w.failure, "its process has ended")}
 	}
 	w.pause = min(max(2*w.pause, firstPause), lastPause)
@@ -142,10 +142,10 @@ func (w *worker) sight() diskset.Sight {
 	return s
 }
 
-// isKnown reports whether sight has something to say.
+// isKnown reports whether the worker has reported what is at its path, or has been silent for so long that it counts as hanging.
 func (w *worker) isKnown() bool { return w.report.Sight.Path != "" || w.sight().Trouble != "" }
 
-// isStuck reports whether the process may never end.
+// isStuck reports whether the disk hangs, so that the process may never end.
 func (w *worker) isStuck() bool { return w.sight().Trouble == cluster.DiskHanging }
 
 // holdsUpClients reports whether its clients do better at another node. A master whose disk hangs cannot learn of
@@ -154,12 +154,12 @@ func (w *worker) holdsUpClients() bool {
 	return w.silence() > resetAfter || w.isStuck() && !w.report.Ready
 }
 
-// refine says how the node of a disk is, if nothing is wrong with the disk itself.
-func (w *worker) refine(d *cluster.HostDisk) {
+// setStateOfNode is for a disk that works. It marks the disk as failing or starting unless its node runs without trouble.
+func (w *worker) setStateOfNode(d *cluster.HostDisk) {
 	switch r := w.report; {
 	case r.Trouble != "":
 		d.State, d.Why = cluster.DiskFailing, r.Trouble
-	case r.Runs && r.Failure == "":
+	case r.Runs && r.Failure == "": // it stays DiskWorking
 	case r.Failure+r.WriteError != "":
 		d.State, d.Why = cluster.DiskFailing, r.Failure+r.WriteError
 	case w.failure != "":

@@ -11,7 +11,7 @@ import (
 	"weedd/volume"
 )
 
-// inspectionDelay is how old an inventory may be when the inspection ends.
+// inspectionDelay is how old an inventory may be when the inspection ends. After a longer one, the run asks for a new inventory.
 const inspectionDelay = 10 * time.Second
 
 // inspect looks for damage in the directory, and returns the inventory with which the run begins.
@@ -20,7 +20,7 @@ func (r *run) inspect(ctx context.Context, inventory cluster.Inventory) (_ clust
 	if c.inspection, err = c.dir.Inspect(ctx, inventory.Now, r.options.Prove, c.progress); err != nil {
 		return inventory, directoryError(err)
 	}
-	if c.inspection.Found > 0 { // the run may never get to its end
+	if c.inspection.Found > 0 { // report it now, in case the run fails later
 		r.reportProof(ctx)
 	}
 	if time.Since(r.began) < inspectionDelay {

@@ -160,7 +160,7 @@ func (o *diskRequester) call(ctx context.Context, r diskset.Request) (diskset.An
 		if strings.Contains(strings.Join(o.masters, ","), "https://") {
 			master = "https://" + master
 		}
-		o.masters = slices.Insert(o.masters, 0, master) // the last one names the port
+		o.masters = slices.Insert(o.masters, 0, master) // at the front, because call takes the port from the last
 	}
 	return a, err
 }
@@ -219,7 +219,7 @@ func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.Host
 	return nil
 }
 
-// remove empties a disk, takes it off the roster, ends its vote, and waits until the disk that takes over has one.
+// remove empties a disk, takes it off the roster, ends its vote, and waits until the master that takes over votes.
 func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	ctx := cmd.Context()
 	a, err := o.call(ctx, diskset.Request{Change: &o.change, DryRun: true})

@@ -65,7 +65,7 @@ func (o *diskRequester) setMasters(cmd *cobra.Command, count int) (diskset.Answe
 		switch {
 		case i < count && !d.Master:
 			a, err = o.step(cmd, diskset.Step{Kind: diskset.StartMaster, Node: d.Node})
-		case i >= count && (d.Master || hasSeat(v, d.Node)):
+		case i >= count && (d.Master || isListedMaster(v, d.Node)):
 			a, err = o.stopMaster(cmd, d.Node, diskset.StopMaster)
 		}
 		if err != nil {
@@ -90,7 +90,7 @@ func countOtherHosts(v cluster.View, here cluster.HostDisks) int {
 	return len(hosts)
 }
 
-func hasSeat(v cluster.View, node cluster.NodeID) bool {
+func isListedMaster(v cluster.View, node cluster.NodeID) bool {
 	return slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.ID == node })
 }
 
@@ -107,7 +107,7 @@ func (o *diskRequester) awaitMasters(cmd *cobra.Command, host cluster.HostDisks)
 	for began, sayAt := time.Now(), time.Now().Add(time.Minute); ; {
 		v, err := o.summary(cmd)
 		late := slices.IndexFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Master && !isSoundMaster(v, d.Node) })
-		isWarmingUp := hasSeat(v, "") && time.Since(began) < o.timeout // a leader that has just started knows no master that is down
+		isWarmingUp := isListedMaster(v, "") && time.Since(began) < o.timeout // a leader that has just started lists a master that is down without its id
 		if err != nil || late < 0 && !isWarmingUp {
 			return v, err
 		}
@@ -132,7 +132,7 @@ func (o *diskRequester) stopMaster(cmd *cobra.Command, node cluster.NodeID, kind
 		return a, err
 	}
 	a, err = o.step(cmd, diskset.Step{Kind: kind, Node: node})
-	if err != nil || !hasSeat(v, node) {
+	if err != nil || !isListedMaster(v, node) {
 		return a, err
 	}
 	return a, o.removeStoppingMaster(cmd, node)
