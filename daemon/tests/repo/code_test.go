@@ -13,34 +13,40 @@ import (
 
 // goCode is what the project's Go files declare.
 type goCode struct {
-	packages map[string]bool     // their names
-	names    map[string]bool     // "pkg.Name", "pkg.Type.member" and "Type.member"; not those of tests
-	comments map[string]string   // package comments on one line, by directory
-	tests    map[string][]string // tests, benchmarks and fuzz targets, by directory
+	packages  map[string]bool      // their names
+	names     map[string]bool      // "pkg.Name", "pkg.Type.member" and "Type.member"; not those of tests
+	comments  map[string]string    // package comments on one line, by directory
+	tests     map[string][]string  // tests, benchmarks and fuzz targets, by directory
+	files     map[string]*ast.File // by path
+	positions *token.FileSet
 }
 
 func newGoCode() *goCode {
-	return &goCode{packages: map[string]bool{}, names: map[string]bool{}, comments: map[string]string{}, tests: map[string][]string{}}
+	return &goCode{
+		packages: map[string]bool{}, names: map[string]bool{}, comments: map[string]string{}, tests: map[string][]string{},
+		files: map[string]*ast.File{}, positions: token.NewFileSet(),
+	}
 }
 
 // addFile notes what one Go file declares.
 func (c *goCode) addFile(name, text string) error {
-	dir, mode := path.Dir(name), parser.ParseComments|parser.SkipObjectResolution
-	if strings.HasSuffix(name, "_test.go") {
-		c.tests[dir] = append(c.tests[dir], matches(testFuncRE, text)...)
-		mode |= parser.PackageClauseOnly
-	}
-	file, err := parser.ParseFile(token.NewFileSet(), name, text, mode)
+	file, err := parser.ParseFile(c.positions, name, text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return err
 	}
+	c.files[name] = file
+	dir := path.Dir(name)
 	pkg := file.Name.Name
 	c.packages[pkg] = true
 	if comment := strings.Join(strings.Fields(file.Doc.Text()), " "); packageCommentRE.MatchString(comment) {
 		c.comments[dir] = comment
 	}
 	for _, decl := range file.Decls {
-		ast.Inspect(decl, func(n ast.Node) bool { return !c.addDeclaration(pkg, n) })
+		if !strings.HasSuffix(name, "_test.go") {
+			ast.Inspect(decl, func(n ast.Node) bool { return !c.addDeclaration(pkg, n) })
+		} else if f, ok := decl.(*ast.FuncDecl); ok && f.Recv == nil && testFuncRE.MatchString(f.Name.Name) {
+			c.tests[dir] = append(c.tests[dir], f.Name.Name)
+		}
 	}
 	return nil
 }

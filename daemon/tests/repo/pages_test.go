@@ -19,15 +19,16 @@ import (
 
 // source is the project's source tree, as far as pages refer to it.
 type source struct {
-	paths    map[string]bool   // of all files and directories, from the root
-	texts    map[string]string // of pages, Go files and the Makefile, by path
-	suffixes map[string]bool   // "a/b/c.go" is also here as "b/c.go" and "c.go"
+	paths    map[string]bool     // of all files and directories, from the root
+	texts    map[string]string   // of pages, Go files and the Makefile, by path
+	suffixes map[string]bool     // "a/b/c.go" is also here as "b/c.go" and "c.go"
+	anchors  map[string][]string // of the headings, by page
 	code     *goCode
 	commands *cobra.Command
 }
 
 var readSource = sync.OnceValues(func() (*source, error) {
-	s := &source{paths: map[string]bool{}, texts: map[string]string{}, suffixes: map[string]bool{}, code: newGoCode()}
+	s := &source{paths: map[string]bool{}, texts: map[string]string{}, suffixes: map[string]bool{}, anchors: map[string][]string{}, code: newGoCode()}
 	tree := os.DirFS(root)
 	return s, fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -45,6 +46,9 @@ var readSource = sync.OnceValues(func() (*source, error) {
 		}
 		b, err := fs.ReadFile(tree, name)
 		s.texts[name] = string(b)
+		if path.Ext(name) == ".md" {
+			s.anchors[name] = anchorsIn(s.texts[name])
+		}
 		if err != nil || path.Ext(name) != ".go" {
 			return err
 		}
@@ -76,7 +80,7 @@ var dataFiles = []string{"admin.token", "events.old"}
 var topLevel = []string{".ci", ".github", "ansible", "cluster", "configs", "daemon", "packaging", "volume"}
 
 var (
-	testFuncRE = regexp.MustCompile(`(?m)^func ((?:Test|Benchmark|Fuzz)\w+)\(`)
+	testFuncRE = regexp.MustCompile(`^(?:Test|Benchmark|Fuzz)\w`)
 	linkRE     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	headingRE  = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	blockRE    = regexp.MustCompile("(?ms)^ *```\\w*\n(.*?)^ *```")
@@ -159,9 +163,15 @@ func (s *source) hasTarget(page, link string) bool {
 	if anchor == "" {
 		return s.paths[page]
 	}
-	return slices.ContainsFunc(matches(headingRE, blockRE.ReplaceAllString(s.texts[page], "")), func(heading string) bool {
-		return anchor == anchorOf(heading)
-	})
+	return slices.Contains(s.anchors[page], anchor)
+}
+
+// anchorsIn returns the anchors of a page's headings.
+func anchorsIn(text string) (anchors []string) {
+	for _, heading := range matches(headingRE, blockRE.ReplaceAllString(text, "")) {
+		anchors = append(anchors, anchorOf(heading))
+	}
+	return anchors
 }
 
 // anchorOf returns the name by which a link reaches a heading.
@@ -278,8 +288,8 @@ func TestRulesThatAreCitedAreStated(t *testing.T) {
 	citedRE := regexp.MustCompile(`\b([RN][1-9]\d?)\b`)
 	for name, text := range s.texts {
 		for line := range strings.Lines(text) {
-			if !strings.ContainsAny(line, "RN") {
-				continue // the regexp is slow under the race detector
+			if !strings.ContainsAny(line, "RN") || !strings.ContainsAny(line, "123456789") {
+				continue // the regexp is slow
 			}
 			for _, rule := range matches(citedRE, line) {
 				if !stated[rule] {

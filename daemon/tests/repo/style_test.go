@@ -2,25 +2,15 @@ package repo
 
 import (
 	"go/ast"
-	"go/parser"
 	"go/token"
 	"go/types"
-	"regexp"
 	"strings"
 	"testing"
 )
 
-var generatedRE = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
-
 // effectsInHeads returns the places where the head of an if or a switch has a statement that a
 // reader may take for a part of the condition.
-func effectsInHeads(t *testing.T, name, text string) (places []token.Position) {
-	t.Helper()
-	files := token.NewFileSet()
-	file, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
-	if err != nil {
-		t.Fatal(err)
-	}
+func effectsInHeads(file *ast.File) (places []token.Pos) {
 	for n := range ast.Preorder(file) {
 		var head ast.Stmt
 		var condition ast.Expr
@@ -33,7 +23,7 @@ func effectsInHeads(t *testing.T, name, text string) (places []token.Position) {
 			head = n.Init
 		}
 		if head != nil && !declares(head) && !checksItsError(head, condition) {
-			places = append(places, files.Position(head.Pos()))
+			places = append(places, head.Pos())
 		}
 	}
 	return places
@@ -61,13 +51,14 @@ func checksItsError(head ast.Stmt, condition ast.Expr) bool {
 func TestNoHeadOfAnIfHasASideEffect(t *testing.T) {
 	t.Parallel()
 	checked := 0
-	for name, text := range projectSource(t).texts {
-		if !strings.HasSuffix(name, ".go") || strings.Contains(name, "/testdata/") || generatedRE.MatchString(text) {
+	code := projectSource(t).code
+	for name, file := range code.files {
+		if strings.Contains(name, "/testdata/") || ast.IsGenerated(file) {
 			continue
 		}
 		checked++
-		for _, place := range effectsInHeads(t, name, text) {
-			t.Errorf("%s: give the statement a line of its own, above the condition", place)
+		for _, place := range effectsInHeads(file) {
+			t.Errorf("%s: give the statement a line of its own, above the condition", code.positions.Position(place))
 		}
 	}
 	if checked == 0 {
@@ -90,7 +81,7 @@ func TestASideEffectInAHeadIsCaught(t *testing.T) {
 		"switch n = f(); n {}":               1,
 		"go func() { if c <- 1; good {} }()": 1,
 	} {
-		if got := effectsInHeads(t, "p.go", "package p; func _() { "+statement+" }"); len(got) != want {
+		if got := effectsInHeads(parseGo(t, "p.go", "package p; func _() { "+statement+" }")); len(got) != want {
 			t.Errorf("%s: %d found, want %d", statement, len(got), want)
 		}
 	}

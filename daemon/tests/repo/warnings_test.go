@@ -99,20 +99,21 @@ func TestDeclaredWarningsExist(t *testing.T) {
 	t.Parallel()
 	messages := raftWarnings(t)
 	declared := map[string][]string{} // by file
-	for name, text := range projectSource(t).texts {
+	s := projectSource(t)
+	for name, file := range s.code.files {
 		isTest := strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "daemon/tests/")
 		switch {
-		case !strings.HasSuffix(name, ".go"), strings.HasPrefix(name, "volume/base/testkit/"):
+		case strings.HasPrefix(name, "volume/base/testkit/"):
 		case name == "daemon/tests/warnings/warnings.go":
-			for _, d := range parseGo(t, name, text).Decls[1:] { // the first is the import
+			for _, d := range file.Decls[1:] { // the first is the import
 				declared[name] = append(declared[name], literalsIn(d)...)
 			}
 		case name == "daemon/config/exposure.go": // the daemon logs the text that it returns
-			messages = append(messages, literalsIn(parseGo(t, name, text))...)
+			messages = append(messages, literalsIn(file)...)
 		case !isTest:
-			messages = append(messages, warningsIn(parseGo(t, name, text))...)
-		case strings.Contains(text, `.Expect("`):
-			for _, call := range callsIn(parseGo(t, name, text))["Expect"] {
+			messages = append(messages, warningsIn(file)...)
+		case strings.Contains(s.texts[name], `.Expect("`):
+			for _, call := range callsIn(file)["Expect"] {
 				declared[name] = append(declared[name], literalsIn(call)...)
 			}
 		}
