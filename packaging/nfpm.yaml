@@ -155,12 +155,17 @@ contents:
   - {src: guide/INSTALL-BY-HAND.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL-BY-HAND.md, type: symlink}
   - {src: guide/INSTALL.md, dst: /usr/share/doc/weedd/daemon/docs/INSTALL.md, type: symlink}
   - {src: guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/OPERATE.md, type: symlink}
-  - {src: reference/OPERATING.md, dst: /usr/share/doc/weedd/daemon/docs/OPERATING.md, type: symlink}
+  - {src: guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/OPERATING.md, type: symlink}
+  - {src: ../guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/reference/OPERATING.md, type: symlink}
   - {src: guide/SECOND-SITE.md, dst: /usr/share/doc/weedd/daemon/docs/SECOND-SITE.md, type: symlink}
   - {src: guide/SESSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/SESSIONS.md, type: symlink}
   - {src: reference/TARGETS.md, dst: /usr/share/doc/weedd/daemon/docs/TARGETS.md, type: symlink}
   - {src: guide/VERSIONS.md, dst: /usr/share/doc/weedd/daemon/docs/VERSIONS.md, type: symlink}
   - {src: guide/WEBSITES.md, dst: /usr/share/doc/weedd/daemon/docs/WEBSITES.md, type: symlink}
   - {src: internals/METADATA.md, dst: /usr/share/doc/weedd/daemon/docs/METADATA.md, type: symlink}
+  - {src: reference/BACKUP-DETAILS.md, dst: /usr/share/doc/weedd/daemon/docs/BACKUP-DETAILS.md, type: symlink}
+  - {src: reference/FIGURES.md, dst: /usr/share/doc/weedd/daemon/docs/FIGURES.md, type: symlink}
+  - {src: reference/LIMITS.md, dst: /usr/share/doc/weedd/daemon/docs/LIMITS.md, type: symlink}
+  - {src: docs/README.md, dst: /usr/share/doc/weedd/daemon/README.md, type: symlink}
   # DISKS.md is taken above, so the pages of the guide link to theirs as ../guide/DISKS.md.
   - {src: reference/HOST-DISKS.md, dst: /usr/share/doc/weedd/daemon/docs/HOST-DISKS.md, type: symlink}
