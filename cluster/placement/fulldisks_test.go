@@ -143,7 +143,11 @@ func (s *smallStore) checkIsFull() {
 
 func TestVolumesMoveUntilSmallDisksAreFullTogether(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(120) {
+	seeds := uint64(120)
+	if testing.Short() {
+		seeds = 16
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := &smallStore{t: t, random: rand.New(rand.NewPCG(seed/2, 0)), isQuick: seed%2 == 1}
 			s.placement = volume.Placement(s.random.IntN(3))
