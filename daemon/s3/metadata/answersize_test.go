@@ -53,6 +53,9 @@ func largestMeta() metadata.Meta {
 }
 
 func TestAllKeysAreListedInAnswersThatFit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it stores more than the largest message holds")
+	}
 	t.Parallel()
 	const count = 210 // of the largest keys, which are more than a message
 	l, tags := newLab(t), longestTags(50)
@@ -92,6 +95,9 @@ func TestKeysAreListedBetweenMastersOfDifferentReleases(t *testing.T) {
 }
 
 func TestAllBucketsAreListedInAnswersThatFit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it stores more than the largest message holds")
+	}
 	t.Parallel()
 	const count = 210
 	l, tags := newLab(t), longestTags(50)
@@ -108,6 +114,9 @@ func TestAllBucketsAreListedInAnswersThatFit(t *testing.T) {
 }
 
 func TestTheLargestObjectsAndTheirEventsComeInAnswersThatFit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it stores more than the largest message holds")
+	}
 	t.Parallel()
 	l, hook := newLab(t), target("hook", metadata.Webhook)
 	hook.Form, hook.Exact = metadata.MinIOForm, true

@@ -70,7 +70,7 @@ func randomValue[T any](seed uint64) (v T) {
 }
 
 func roundTrips[M metadata.Message](t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range seeds(300, 30) {
 		want := randomValue[M](seed)
 		if got, err := metadata.Decode[M](metadata.Encode(want)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: got %#v, %v; want %#v", seed, got, err, want)

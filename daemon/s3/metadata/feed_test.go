@@ -28,7 +28,7 @@ var feedKeys = []string{"in/a.jpg", "in/b.png", "out/\x00ü +.jpg"}
 
 func TestFeedsHaveExactlyTheAcknowledgedChangesInOrder(t *testing.T) {
 	seen := map[metadata.Event]bool{}
-	for seed := range uint64(8) {
+	for seed := range seeds(8, 2) {
 		m := feedModel{lab: newLab(t), random: rand.New(rand.NewPCG(seed, 0)), want: map[string][]metadata.Change{}}
 		for _, name := range []string{"all", "jpg"} {
 			m.must(addTarget(target(name, metadata.Webhook)))

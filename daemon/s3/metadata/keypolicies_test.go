@@ -100,7 +100,7 @@ func TestTheDenialOfAKeyAlwaysWinsAndExplainAgrees(t *testing.T) {
 	actions := []policy.Action{policy.GetObject, policy.GetObjectTagging, policy.PutObject, policy.ListBucket, policy.GetBucketPolicy, policy.PutBucketPolicy, policy.DeleteBucket}
 	needs := []rights.Right{rights.Read, rights.Read, rights.Write, rights.Read, rights.Own, rights.Own, rights.Own}
 	reasons := map[string]bool{}
-	for seed := range uint64(200) {
+	for seed := range seeds(200, 50) {
 		random := rand.New(rand.NewPCG(seed, 14))
 		draw := func() (statements []string) { // each an effect and the beginning of some actions
 			for range random.IntN(3) {
@@ -223,7 +223,8 @@ func TestNoNameOrClaimReachesTheFolderOfAnother(t *testing.T) {
 		}
 		return ways
 	}
-	for seed := range uint64(3000) {
+	count := seeds(3000, 300)
+	for seed := range count {
 		random := rand.New(rand.NewPCG(seed, 18))
 		draw := func() (text string) {
 			for range random.IntN(3) {
@@ -246,7 +247,7 @@ func TestNoNameOrClaimReachesTheFolderOfAnother(t *testing.T) {
 			t.Fatalf("seed %d: %q reaches its own folder in %d ways", seed, mine, ways)
 		}
 	}
-	equal(t, reached > 1000, true)
+	equal(t, reached > int(count/3), true)
 	equal(t, reaches(namesake, "a")+reaches(l.signedIn(namesake, "b"), "a"), 0)
 	l.expect(s3error.MalformedPolicy, putKeyPolicy("staff", keyPolicy("keys", folderOf("people/${aws:username}")...)))
 }

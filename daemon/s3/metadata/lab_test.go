@@ -98,6 +98,14 @@ func (l *lab) expect(code s3error.Code, c metadata.Command) {
 	wantCode(l.t, err, code)
 }
 
+// seeds returns how many seeds a test runs: all, or with -short the first few.
+func seeds(all, short uint64) uint64 {
+	if testing.Short() {
+		return short
+	}
+	return all
+}
+
 func wantCode(t testing.TB, err error, code s3error.Code) {
 	t.Helper()
 	if s3error.CodeOf(err) != code || code == "" && err != nil {

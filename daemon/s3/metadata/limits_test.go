@@ -107,6 +107,9 @@ func (l *lab) fill(n int, command func(i int) metadata.Command) {
 }
 
 func TestTheNumbersOfThingsAreLimited(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it adds as many buckets as a store may have")
+	}
 	l := newLab(t)
 	addHold := func(i int) metadata.Command { return hold(metadata.Hold{ID: fmt.Sprint(i), For: time.Hour}) }
 	l.fill(metadata.MaxHolds, addHold)
@@ -135,6 +138,9 @@ func (b stateOnly) Set(key, value []byte) {
 }
 
 func TestKeysAndGrantsAreLimited(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it adds as many keys as a store may have")
+	}
 	l := newLab(t)
 	addKey := func(i int) metadata.Command {
 		name := fmt.Sprintf("k%05d", i)

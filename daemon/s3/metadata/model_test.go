@@ -199,7 +199,7 @@ func (m *model) checkListing(all []metadata.UploadRef, query func(metadata.ListU
 }
 
 func TestRandomCommandsAgreeWithAModel(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range seeds(6, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &model{
 				lab: newLab(t), random: rand.New(rand.NewPCG(seed, 0)), objects: map[string][]metadata.Content{},

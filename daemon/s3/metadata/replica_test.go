@@ -166,7 +166,7 @@ func TestAReplicaTakesOneKeyAndOneStore(t *testing.T) {
 
 // Rule N22.
 func TestNoChangeOfASourceDestroysAVersion(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range seeds(20, 3) {
 		l, random := newReplicaLab(t), rand.New(rand.NewPCG(seed, 0))
 		kept := map[metadata.VersionID]string{metadata.NullVersion: l.object("old").ETag}
 		for range 150 {

@@ -224,7 +224,7 @@ func (m *versionModel) checkVersionListing() {
 }
 
 func TestRandomVersionsAgreeWithAModel(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range seeds(5, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &versionModel{model: &model{lab: newLab(t), random: rand.New(rand.NewPCG(seed, 1)), stored: map[metadata.Blob]bool{}}}
 			for i := range 130 {

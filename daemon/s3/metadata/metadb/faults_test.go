@@ -65,6 +65,15 @@ func (d *crashingDisk) Link(from, to string) error {
 	return d.MemFS.Link(from, to)
 }
 
+// stride returns 1, or with -short the distance between the steps that a test tries. That is odd, because the tests
+// alternate between two kinds of fault.
+func stride() int {
+	if testing.Short() {
+		return 11
+	}
+	return 1
+}
+
 func TestCrashAtEveryStep(t *testing.T) {
 	c, stream := streamOf(t, 8)
 	type crash struct {
@@ -92,8 +101,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 	must(t, lifeOfMember(errorfs.Wrap(disk, errorfs.InjectorFunc(note)), c, stream, &durable))
 	_ = note(errorfs.Op{Kind: errorfs.OpCreate, Path: "the end"})
-	for _, c := range crashes {
-		expectUsable(t, c.disk, c.durable, c.before)
+	for i := 0; i < len(crashes); i += stride() {
+		expectUsable(t, crashes[i].disk, crashes[i].durable, crashes[i].before)
 	}
 	t.Logf("%d crashes", len(crashes))
 }
@@ -103,7 +112,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 func TestErrorAtEveryStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, stream := streamOf(t, 8)
-		for step := int64(1); ; step++ {
+		for step := int64(1); ; step += int64(stride()) {
 			var (
 				ops     atomic.Int64
 				failed  errorfs.Op

@@ -179,6 +179,10 @@ func TestFindRemainsForetellsARecovery(t *testing.T) {
 	}
 	logs := map[string]damage{"intact": {}, "zeroed": {"raft.db", zero}, "with a hole": {"raft.db", spoil(15)}}
 	tables := map[string]damage{"intact": {}, "shared": {"rows/*.sst", zero}, "manifest": {"rows/MANIFEST*", zero}, "header": {"checkpoints/*/checkpoint", zero}}
+	if testing.Short() {
+		logs = map[string]damage{"with a hole": logs["with a hole"]}
+		tables = map[string]damage{"shared": tables["shared"], "manifest": tables["manifest"]}
+	}
 	synctest.Test(t, func(t *testing.T) {
 		a := new(network).newLeader(t)
 		// The checkpoint is at entry 9 or 10, and the log ends at 18. One more entry could bring a

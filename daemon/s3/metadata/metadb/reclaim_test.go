@@ -14,6 +14,9 @@ import (
 )
 
 func TestDeletedRowsGiveTheirRoomBackWithoutFurtherWrites(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes and compacts megabytes")
+	}
 	const rows = 8000
 	key := func(i int) []byte { return fmt.Appendf(nil, "w%0100d", i) }
 	for name, remove := range map[string]func(metadata.Batch){

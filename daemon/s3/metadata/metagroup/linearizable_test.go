@@ -163,7 +163,11 @@ func TestOperationsThroughAllMastersAreLinearizableUnderFaults(t *testing.T) {
 			workers.Go(func() { h.work(t, ms.all[i%3], rand.New(rand.NewPCG(seed, i)), stop) })
 		}
 		random := rand.New(rand.NewPCG(seed, 99))
-		for _, i := range random.Perm(len(faults)) {
+		order := random.Perm(len(faults))
+		if testing.Short() {
+			order = order[:3]
+		}
+		for _, i := range order {
 			time.Sleep(2 * time.Second)
 			end := faults[i].begin(ms.leader())
 			time.Sleep(time.Duration(500+random.IntN(4000)) * time.Millisecond)

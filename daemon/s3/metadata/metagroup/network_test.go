@@ -81,6 +81,9 @@ func TestALeaderStaysUnlessOnlyItIsLate(t *testing.T) {
 
 // The backlog of a majority that cannot keep up ends with the requests that wait for it.
 func TestTheMetadataRecoversFromOverload(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes hundreds of requests to overload the masters")
+	}
 	withMasters(t, func(t *testing.T, leader, second, third *master) {
 		narrow := faultnet.Link{Delay: time.Millisecond, Rate: 8 << 10}
 		leader.degrade(narrow, second, third)

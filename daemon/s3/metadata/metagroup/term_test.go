@@ -134,6 +134,9 @@ func TestFullDisksRefuseNewDataButNoDeletion(t *testing.T) {
 }
 
 func TestTheLeadLeavesAFullDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes for many times the shortest lead")
+	}
 	withMasters(t, func(t *testing.T, first, second, third *master) {
 		// work writes for a while, and returns who has led, in order.
 		work := func(write func(), d time.Duration) (leaders []*master) {

@@ -137,6 +137,9 @@ func TestReadingsOfClocksCountOnlyWhileTheyAreOfThePresentVoters(t *testing.T) {
 }
 
 func TestARetentionOutlastsOneWrongClockWithAMasterDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits five times for the readings of the clocks to expire")
+	}
 	withMasters(t, func(t *testing.T, leader, second, third *master) {
 		lock := metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled), Lock: &metadata.BucketLock{Mode: metadata.Compliance, Days: 1}}
 		must(t, second.do(metadata.Command{Caller: admin, Bucket: bucket, UpdateBucket: &lock}))
