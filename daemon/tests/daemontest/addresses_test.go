@@ -4,7 +4,6 @@ package daemontest_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -53,15 +52,6 @@ func startAt(c *daemontest.Cluster, n *daemontest.Node, address string) {
 		}
 	}
 	n.Start()
-}
-
-func removeAll(t *testing.T, dirs ...string) {
-	t.Helper()
-	for _, dir := range dirs {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Fatal(err)
-		}
-	}
 }
 
 // wantOnlyDown checks for a while that a stopped node is not replaced, and keeps its votes.

@@ -44,11 +44,6 @@ func newBackupHost(t *testing.T, c *daemontest.Cluster) *backupHost {
 	return &backupHost{t: t, c: c, disk: faultfs.New(1), files: map[string][]byte{}}
 }
 
-func backupTest(t *testing.T, test func(t *testing.T)) {
-	t.Parallel()
-	daemontest.Run(t, test)
-}
-
 func (h *backupHost) node() *daemontest.Node { return h.c.Running()[0] }
 
 func (h *backupHost) try(ctx context.Context, line string) (exit int, stdout, stderr string) {
@@ -169,7 +164,7 @@ func backupSettings(_ int, c *config.Config) {
 // Backups hold files of every kind, and copy only what has changed. Then the operator lists, checks,
 // repairs and prunes them, following the printed advice.
 func TestBackupsOfAClusterFromFirstRunToPrune(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		dir := daemontest.TempDir(t)
 		seaweedVolume(t, dir, 50, 0, seaweedFile{key: 1, at: 10, data: "one"}, seaweedFile{key: 2, at: 20, data: "two"}, seaweedFile{key: 2, at: 30, data: "-"})
 		h := newBackupHost(t, daemontest.Start(t, 3, backupSettings, func(i int, c *config.Config) {
@@ -233,7 +228,7 @@ func TestBackupsOfAClusterFromFirstRunToPrune(t *testing.T) {
 }
 
 func TestABackupCopiesNothingAgainAfterCodingOrMoving(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newBackupHost(t, daemontest.Start(t, 3, backupSettings, func(_ int, c *config.Config) { c.Master.VolumeSizeLimit = 4 * config.MiB }))
 		var cold string
 		for in := map[volume.ID]int{}; cold == "" || in[volumeOf(t, cold)] < 7; in[volumeOf(t, cold)]++ {
@@ -248,10 +243,7 @@ func TestABackupCopiesNothingAgainAfterCodingOrMoving(t *testing.T) {
 		h.wantNothingAdded("after a move")
 		h.c.Operate(cluster.Operation{Drain: &cluster.Drain{Node: from.Self.VolumeHTTP, Undo: true}})
 
-		h.c.Await("shards save room", func() error {
-			_, err := h.c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
-			return err
-		})
+		h.c.OrderShards(id)
 		h.awaitEntry("it is in shards", id, func(e volume.Entry) bool { return e.Coding != nil && e.Coding.Stage == volume.CodingDone })
 		h.wantNothingAdded("after coding")
 
@@ -263,7 +255,7 @@ func TestABackupCopiesNothingAgainAfterCodingOrMoving(t *testing.T) {
 }
 
 func TestABackupOfForeignVolumes(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newBackupHost(t, overForeign(t, false))
 		h.expectAsServed(markedFile, fidOf(50, 1))
 		h.files[fidOf(50, 2)] = nil
@@ -279,7 +271,7 @@ func TestABackupOfForeignVolumes(t *testing.T) {
 }
 
 func TestABackupOfSeaweedFSsShardsAddsOnlyTombstones(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		c, _ := overShards(t, time.Hour)
 		h := newBackupHost(t, c)
 		h.expectAsServed(codedFiles...)
@@ -304,7 +296,7 @@ func TestABackupOfSeaweedFSsShardsAddsOnlyTombstones(t *testing.T) {
 }
 
 func TestABackupOfDamagedRecords(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newBackupHost(t, daemontest.Start(t, 3, backupSettings))
 		var fids []string
 		for range 8 {
@@ -353,7 +345,7 @@ func TestABackupKeepsItsPromiseWhateverHappensMeanwhile(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := newBackupHost(t, daemontest.Start(t, 3, backupSettings))
 				h.backUp()
 				for i := range 7 {
@@ -374,7 +366,7 @@ func TestABackupKeepsItsPromiseWhateverHappensMeanwhile(t *testing.T) {
 
 // Some of the volumes are being copied when they expire, and others are only described.
 func TestVolumesThatExpireDuringABackupAreLeftOut(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newBackupHost(t, daemontest.Start(t, 1, backupSettings))
 		h.backUp()
 		h.put("", 1000)
@@ -396,7 +388,7 @@ func TestVolumesThatExpireDuringABackupAreLeftOut(t *testing.T) {
 }
 
 func TestABackupThatIsInterruptedOrFindsTheDiskFull(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newBackupHost(t, daemontest.Start(t, 1, backupSettings))
 		h.backUp()
 		for range 30 {
@@ -422,7 +414,7 @@ func TestABackupThatIsInterruptedOrFindsTheDiskFull(t *testing.T) {
 }
 
 func TestABackupAfterAPromoteHasTheShorterLog(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		c := daemontest.New(t)
 		for i := range 3 {
 			c.Add(1, backupSettings, func(_ int, cfg *config.Config) {

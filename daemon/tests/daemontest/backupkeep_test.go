@@ -8,7 +8,7 @@ import (
 )
 
 func TestABackupPrunesInTheSameRun(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newBackupHost(t, daemontest.Start(t, 1, backupSettings))
 		h.put("", 100)
 		h.run(0, h.backupLine()+" --keep-last 2", "removed 0 backups of 1")

@@ -128,7 +128,7 @@ func TestTheNextBackupRepairsFilesThatAreCutOrMissing(t *testing.T) {
 		"bucket with age":    func(h *backupHost) *backupPlace { return bucketPlace(h).encrypted() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 1)
 				p, fid := open(h.backupHost), h.put("", 200_000)
 				h.s3("PUT", "/photos/cat.jpg", "a cat")
@@ -156,7 +156,7 @@ func TestTheNextBackupRepairsFilesThatAreCutOrMissing(t *testing.T) {
 func TestTheAdviceForBackupsThatCannotBeRepairedWorks(t *testing.T) {
 	for _, hasCopy := range []bool{true, false} {
 		t.Run(fmt.Sprint("with another copy: ", hasCopy), func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 1)
 				p, fid := directoryPlace(h.backupHost).encrypted(), h.put("", 100_000)
 				h.s3("PUT", "/photos/cat.jpg", "a cat")
@@ -190,7 +190,7 @@ func TestTheAdviceForBackupsThatCannotBeRepairedWorks(t *testing.T) {
 }
 
 func TestTheAdviceForOverdueBackupsWorks(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newBackupHost(t, daemontest.Start(t, 3, backupSettings, func(_ int, c *config.Config) { c.Master.BackupOverdue = time.Hour }))
 		p := directoryPlace(h)
 		h.put("", 100)

@@ -14,7 +14,7 @@ import (
 
 // While a restore waits for the bucket, its calls to the cluster stand still and fail. The key may only read.
 func TestARestoreOutlastsOutagesOfItsBucket(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		const address = "10.9.9.9:80"
 		h := newS3BackupHost(t, 1)
 		listener, err := h.c.Host("10.9.9.9").Listen(address, net.KeepAliveConfig{})

@@ -67,7 +67,7 @@ func advisedIn(t *testing.T, text, begins string) string {
 }
 
 func TestAPruneMakesRoomInAFullBucket(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		l := newVaultLab(t)
 		l.makeObsoleteBackup()
 		full := l.usage()
@@ -94,7 +94,7 @@ func TestAPruneMakesRoomInAFullBucket(t *testing.T) {
 }
 
 func TestAPruneInAVersionedBucketReportsOnlyWhatItHasFreed(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		const forEver = "no lifecycle rule expires them"
 		l := newVaultLab(t)
 		prune := func(flags string) (result struct{ Freed, Retained int64 }) {

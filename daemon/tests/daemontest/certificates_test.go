@@ -22,8 +22,8 @@ import (
 	"weedd/volume"
 )
 
-// certifiedFiles writes a certificate for the hosts that is its own authority.
-func certifiedFiles(t *testing.T, files config.TLS, hosts ...string) {
+// writeSelfSigned writes a certificate for the hosts that is its own authority.
+func writeSelfSigned(t *testing.T, files config.TLS, hosts ...string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestAClusterThatDemandsCertificatesServesOnlyTheirHolders(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c, dir := daemontest.New(t), daemontest.TempDir(t)
 		files := config.TLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "cert")}
-		certifiedFiles(t, files, c.Address(0), c.Address(1))
+		writeSelfSigned(t, files, c.Address(0), c.Address(1))
 		first := c.Add(1, func(_ int, cfg *config.Config) { cfg.TLS = files })
 		second := c.Add(1, func(_ int, cfg *config.Config) {
 			cfg.TLS, cfg.Gossip.Join = files, []string{"https://" + first.Self.MasterHTTP}

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"weedd/daemon/config"
 	"weedd/daemon/probe"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
@@ -45,7 +44,7 @@ func TestChaos(t *testing.T) {
 	t.Logf("seed %d", seed)
 	daemontest.Run(t, func(t *testing.T) {
 		const query = "replication=001"
-		c, rng := daemontest.Start(t, 3, daemontest.WithS3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 1 }), rand.New(rand.NewPCG(seed, 0))
+		c, rng := daemontest.Start(t, 3, daemontest.WithS3, twoCopies), rand.New(rand.NewPCG(seed, 0))
 		c.Expect("request failed") // a deletion whose primary fails has an unknown outcome
 		all := c.Endpoints(query)
 		load := testkit.StartLoad(t, testkit.LoadOptions{Endpoints: all, Client: c.HTTP, Pause: 50 * time.Millisecond, DeleteEvery: 4})

@@ -63,10 +63,7 @@ func TestAVolumeInShardsOutlivesAHost(t *testing.T) {
 				}
 			}
 		}
-		c.Await("its size is known, and that shards save room", func() error {
-			_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
-			return err
-		})
+		c.OrderShards(id)
 		// coded waits until the volume is only in shards, and all of them are on nodes.
 		coded := func(nodes ...*daemontest.Node) (e volume.Entry) {
 			t.Helper()

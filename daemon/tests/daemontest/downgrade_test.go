@@ -104,7 +104,7 @@ func (h *backupHost) wantOldest(release, after string) {
 }
 
 func TestNothingThatOnlyLooksRulesOutADowngrade(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		fid := h.put("collection=pics", 100)
 		h.upgrade()
@@ -238,7 +238,7 @@ func (h *backupHost) wantWarningFirst(line, oldest, needed string) {
 }
 
 func TestACommandOfS3SaysFirstThatItRulesOutADowngrade(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 3)
 		h.admin(0, "key add site --create-buckets=false")
 		time.Sleep(time.Minute)
@@ -264,7 +264,7 @@ func TestACommandOfS3SaysFirstThatItRulesOutADowngrade(t *testing.T) {
 
 // The bytes of a repair are a stream, which the command must send again.
 func TestARepairSaysFirstThatItRulesOutADowngrade(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		h.backUp()
 		h.loseBlobs()
@@ -276,7 +276,7 @@ func TestARepairSaysFirstThatItRulesOutADowngrade(t *testing.T) {
 }
 
 func TestACommandForVolumesSaysFirstThatItRulesOutADowngrade(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		small := func(_ int, c *config.Config) { c.Master.VolumeSizeLimit = config.MiB }
 		h := newBackupHost(t, daemontest.Start(t, 3, backupSettings, small))
 		id := volumeOf(t, h.put("collection=pics&replication=001", 100)).String()

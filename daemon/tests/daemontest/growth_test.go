@@ -20,7 +20,7 @@ func TestAStoreGrowsFromOneHostToThree(t *testing.T) {
 	}
 	_, procedure, _ := strings.Cut(string(page), "### From one host to three")
 	wait := regexp.MustCompile("weedd status --whole[^`]*").FindString(procedure)
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		d, first := s3Desk{h.c}, h.c.Nodes[0]
 		files := map[string][]byte{}

@@ -18,6 +18,23 @@ import (
 
 func fewVolumes(_ int, cfg *config.Config) { cfg.Master.WritableVolumes = 1 }
 
+func twoCopies(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 1 }
+
+// runParallel is daemontest.Run for a test that may run beside others.
+func runParallel(t *testing.T, test func(t *testing.T)) {
+	t.Parallel()
+	daemontest.Run(t, test)
+}
+
+func removeAll(t testing.TB, dirs ...string) {
+	t.Helper()
+	for _, dir := range dirs {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // readAll reads every file through every running node.
 func readAll(t *testing.T, c *daemontest.Cluster, fids map[string][]byte) {
 	t.Helper()

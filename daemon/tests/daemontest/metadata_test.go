@@ -98,9 +98,7 @@ func awaitMetadataPhase(c *daemontest.Cluster, n *daemontest.Node, phase cluster
 func loseDirs(t *testing.T, n *daemontest.Node, dirs ...string) {
 	t.Helper()
 	for _, dir := range dirs {
-		if err := os.RemoveAll(filepath.Join(n.Config.Data, dir)); err != nil {
-			t.Fatal(err)
-		}
+		removeAll(t, filepath.Join(n.Config.Data, dir))
 	}
 }
 

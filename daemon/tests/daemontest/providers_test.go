@@ -14,7 +14,7 @@ import (
 func TestBackupsAtEachProvider(t *testing.T) {
 	for provider, profile := range buckettest.Providers {
 		t.Run(provider, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				const address = "10.9.9.9:80"
 				h := newS3BackupHost(t, 1)
 				listener, err := h.c.Host("10.9.9.9").Listen(address, net.KeepAliveConfig{})

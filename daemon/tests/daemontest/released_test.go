@@ -80,7 +80,7 @@ func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 // 0.4.0 wrote the node in s3.tar.gz, and the backup beside it. Its metadata is in the journal. It has a
 // made-up encryption key, a disabled key, a web site, and a paused webhook with a backlog.
 func TestTheStoreOfS3OfAReleaseOpensWholeAndItsBackupIsRestored(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		dir := unpack(t, "s3.tar.gz")
 		keyFile := filepath.Join(dir, "sealing.key")
 		withKey := func(_ int, cfg *config.Config) { cfg.S3.EncryptionKey = keyFile }

@@ -14,6 +14,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/client"
+	"weedd/volume"
 	"weedd/volume/base/testkit"
 )
 
@@ -93,6 +94,16 @@ func (c *Cluster) TryOperate(op cluster.Operation) (cluster.Outcome, error) {
 	}
 	defer tool.Close()
 	return tool.Operate(context.Background(), op)
+}
+
+// OrderShards orders that a volume goes into shards. It repeats the order until the leader knows the
+// volume's size, and that shards save room. It does not wait for the shards.
+func (c *Cluster) OrderShards(id volume.ID) {
+	c.T.Helper()
+	c.Await("the volume may go into shards", func() error {
+		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
+		return err
+	})
 }
 
 // Load starts a client at each node, except those in without. They upload small files with a

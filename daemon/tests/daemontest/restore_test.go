@@ -185,14 +185,9 @@ func (d *restoreDesk) awaitNoCopy(fid string) {
 	})
 }
 
-func restoreTest(t *testing.T, test func(t *testing.T)) {
-	t.Parallel()
-	daemontest.Run(t, test)
-}
-
 // Three hosts burn down. Their backup goes to one host, and that one's backup to five.
 func TestABackupIsRestoredIntoClustersOfOtherShapes(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		seaweed := daemontest.TempDir(t)
 		seaweedVolume(t, seaweed, 50, 0, seaweedFile{key: 1, at: 10, data: "adopted"})
 		d := newRestoreDesk(t, 3, func(i int, c *config.Config) {
@@ -249,7 +244,7 @@ func TestABackupIsRestoredIntoClustersOfOtherShapes(t *testing.T) {
 }
 
 func TestADeletedCollectionReturnsFromABackup(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 3)
 		const pics = "collection=pics&replication=002"
 		kept := d.put(pics, 3000)
@@ -293,7 +288,7 @@ func TestADeletedCollectionReturnsFromABackup(t *testing.T) {
 }
 
 func TestAForgottenVolumeReturnsFromABackup(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 3)
 		fid := d.put("collection=single&replication=000", 100)
 		d.run(0, "backup DIR")
@@ -327,7 +322,7 @@ func TestAForgottenVolumeReturnsFromABackup(t *testing.T) {
 }
 
 func TestDeletedFilesReturnWhenTheyAreNamed(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 3)
 		const pics = "collection=pics&replication=001"
 		large, small, newer := d.put(pics+"&maxMB=1", 1<<20+100), d.put(pics, 100), d.put(pics, 100)
@@ -375,7 +370,7 @@ func TestDeletedFilesReturnWhenTheyAreNamed(t *testing.T) {
 }
 
 func TestAnInterruptedRestoreGoesOn(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 3)
 		d.Expect(warnings.Died...)
 		first := d.put("collection=pics&replication=002", 100)
@@ -462,7 +457,7 @@ func TestAnInterruptedRestoreGoesOn(t *testing.T) {
 }
 
 func TestADamagedBackupIsRestoredAsFarAsItIsIntact(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 1)
 		early, damaged := d.put("collection=a", 100), d.put("collection=b", 100)
 		d.put("collection=b", 100)
@@ -496,7 +491,7 @@ func TestADamagedBackupIsRestoredAsFarAsItIsIntact(t *testing.T) {
 }
 
 func TestAClusterWithOtherFilesUnderTheSameNumbersRefuses(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 1)
 		old := d.put("collection=old", 100)
 		d.put("collection=more", 100)
@@ -519,7 +514,7 @@ func TestAClusterWithOtherFilesUnderTheSameNumbersRefuses(t *testing.T) {
 
 // The masters lose their state after a restore: first in part, then all of it.
 func TestRecoverAndTakeoverAfterARestore(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 1)
 		fid := d.put("collection=pics", 3000)
 		d.run(0, "backup DIR")
@@ -564,7 +559,7 @@ func TestRecoverAndTakeoverAfterARestore(t *testing.T) {
 
 // A holder of shards is down while their collection is deleted and restored.
 func TestAVolumeReturnsToTheFormThatItHad(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 3)
 		cold, plain := d.put("collection=cold&replication=001", 7<<19), d.put("collection=plain&replication=001", 100)
 		d.AwaitWhole()
@@ -595,7 +590,7 @@ func TestAVolumeReturnsToTheFormThatItHad(t *testing.T) {
 }
 
 func TestVolumesThatWereNeverAdoptedAreRestoredIntoANewCluster(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		const vectors = "../../../volume/store/testdata/vectors/"
 		dirs := []string{volumetest.UnpackSome(t, vectors+"read-only/files.tar.gz", "marked/"), daemontest.TempDir(t), volumetest.UnpackSome(t, vectors+"ec-small/files.tar.gz", "encoded/")}
 		old := []*volumetest.Golden{volumetest.OpenGolden(t, vectors+"v1-basic", dirs[1]), volumetest.OpenGolden(t, vectors+"v2-basic", dirs[1])}
@@ -631,7 +626,7 @@ func TestVolumesThatWereNeverAdoptedAreRestoredIntoANewCluster(t *testing.T) {
 }
 
 func TestARestoredVolumeExpiresWhenItWouldHave(t *testing.T) {
-	restoreTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		d := newRestoreDesk(t, 1)
 		fid, written := d.put("ttl=1m", 100), time.Now()
 		d.run(0, "backup DIR")

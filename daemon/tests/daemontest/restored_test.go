@@ -159,10 +159,7 @@ func (c *restoredCase) compact() {
 }
 
 func (c *restoredCase) code() {
-	c.Await("the order to code", func() error {
-		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{c.id}}})
-		return err
-	})
+	c.OrderShards(c.id)
 	c.Await("the volume is only in shards", func() error {
 		for _, n := range c.Nodes {
 			if _, err := os.Stat(filepath.Join(n.Config.Volume.Disks[0].Path, c.id.String()+".dat")); err == nil {

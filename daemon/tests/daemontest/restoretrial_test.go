@@ -31,7 +31,7 @@ func (h *s3BackupHost) backUpFilesAndRebuild(hosts int, settings ...func(int, *c
 }
 
 func TestObjectsOfATrialMoveOutOfTheWayOfARestore(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		files := h.backUpFilesAndRebuild(3, twoCopies)
 		h.s3("PUT", "/trial", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
@@ -75,7 +75,7 @@ func TestObjectsOfATrialMoveOutOfTheWayOfARestore(t *testing.T) {
 }
 
 func TestAVolumeOfATrialStaysWhileAnObjectOrABackupNeedsIt(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		files := h.backUpFilesAndRebuild(1)
 		h.s3("PUT", "/trial", "")
@@ -106,7 +106,7 @@ func TestAVolumeOfATrialStaysWhileAnObjectOrABackupNeedsIt(t *testing.T) {
 }
 
 func TestAVolumeOfATrialStaysWhileAnUploadNeedsIt(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		files := h.backUpFilesAndRebuild(1)
 		h.s3("PUT", "/trial", "")
@@ -146,7 +146,7 @@ func (h *s3BackupHost) beginPut(target string, data []byte, first int) (finish f
 }
 
 func TestFilesOfATrialGiveTheirNumbersUpOnceTheyAreDeleted(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		files := h.backUpFilesAndRebuild(1)
 		h.put("collection=trial", 100)

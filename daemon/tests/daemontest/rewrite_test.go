@@ -16,7 +16,6 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
-	"weedd/volume"
 )
 
 func rewriteSettings(_ int, c *config.Config) {
@@ -36,10 +35,7 @@ func rewriteCluster(t *testing.T) (*daemontest.Cluster, map[string][]byte) {
 		}
 		files[fid] = data
 	}
-	c.Await("the volume may go into shards", func() error {
-		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{1}}})
-		return err
-	})
+	c.OrderShards(1)
 	c.Await("the volume is only in shards", func() error {
 		if logs := daemontest.Glob("1.wlog", c.Nodes...); len(logs) != 3 {
 			return fmt.Errorf("only %v", logs)

@@ -49,7 +49,7 @@ func (h *s3BackupHost) withoutMetadataLeader(f func(admin func(args string, says
 }
 
 func TestASecretChangesWithoutAGapAtEveryMaster(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		thisHour := time.Now().UTC().Format("2006-01-02 15:00-")
 		h.wantEverywhere(h.key, http.StatusOK, "")
@@ -113,7 +113,7 @@ func (h *s3BackupHost) lastUse(accessKey string) metadata.LastUse {
 }
 
 func TestAKeyReturnsWithItsAccessKeysAndItsDenials(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.backUp()
 		first, inactive := h.key, h.addAccessKey("INACTIVE")
@@ -168,7 +168,7 @@ func TestAKeyReturnsWithItsAccessKeysAndItsDenials(t *testing.T) {
 }
 
 func TestWhatIsNewOfKeysWaitsForAllMasters(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		denial := h.operatorsFile(`{"Statement": {"Effect": "Deny", "Action": "s3:*", "Resource": "*"}}`)
 		for _, args := range []string{"key add root --admin", "key access add app", "key access remove app AKapp", "key policy put app none " + denial} {

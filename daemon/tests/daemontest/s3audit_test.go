@@ -107,7 +107,7 @@ func changingRoutes(t *testing.T) (routes []string) {
 }
 
 func TestEveryRouteOfAnAdminIsAudited(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "audit.jsonl")
 		h := newS3BackupHost(t, 1, func(_ int, c *config.Config) { c.S3.AuditLog = path })
 		c, err := admin.New(admin.Options{Masters: []string{h.node().Self.MasterHTTP}, Dial: h.c.Dial})

@@ -41,8 +41,6 @@ func s3BackupSettings(i int, c *config.Config) {
 	c.S3.GarbageAfter, c.Master.RepairAfter, c.Limits.Hold = time.Second, time.Hour, 2*time.Second
 }
 
-func twoCopies(_ int, c *config.Config) { c.Master.DefaultReplication = 1 }
-
 func newS3BackupHost(t *testing.T, hosts int, change ...func(int, *config.Config)) *s3BackupHost {
 	h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, hosts, append(change, s3BackupSettings)...))}
 	h.key = h.c.AddS3Key("app")
@@ -209,7 +207,7 @@ func (h *s3BackupHost) runUntil(line string, bytes int64, event func(interrupt f
 // Clients replace and delete objects during a backup, garbage is due, and the volumes are compacted. Then
 // all hosts are lost. The new cluster has declared keys and buckets, and its restore is interrupted.
 func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		fid := h.put("", 100)
 		h.s3("PUT", "/photos/2026x", "garbage by the time of the backup")
@@ -275,7 +273,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 }
 
 func TestRestoreOfABucketAPrefixAndAnObject(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.fill()
 		h.backUp()
@@ -328,7 +326,7 @@ func TestRestoreOfABucketAPrefixAndAnObject(t *testing.T) {
 }
 
 func TestARestoreLosesNoWriteOfAClient(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/a", strings.Repeat("x", 2<<20))
 		h.backUp()
@@ -346,7 +344,7 @@ func TestARestoreLosesNoWriteOfAClient(t *testing.T) {
 }
 
 func TestABackupSaysWhatItLacksOfS3(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.fill()
 		h.backUp()
@@ -395,7 +393,7 @@ func (h *s3BackupHost) skipStoreTime(d time.Duration) {
 
 // A hold lasts for 30 minutes after its last renewal.
 func TestABackupKeepsItsHoldOrFails(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.backUp()
 		during := func(event func()) {
@@ -448,7 +446,7 @@ func (h *s3BackupHost) backUpWithFaults(at string, times int64) (exit int, said 
 }
 
 func TestABackupSavesTheVolumesIfTheMetadataCannotBeRead(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/a", "one")
 		if exit, said := h.backUpWithFaults(`{"store":`, 2); exit != 0 || !strings.Contains(said, "metadata of S3 again") {
@@ -482,7 +480,7 @@ func (h *s3BackupHost) damage(folder string, change func([]byte)) {
 }
 
 func TestBackupAndRestoreOfS3OutliveAMaster(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		h.s3("PUT", "/photos/large", strings.Repeat("x", 2<<20))
 		want := h.state()

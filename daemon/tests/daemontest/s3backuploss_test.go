@@ -10,7 +10,7 @@ import (
 
 // The timer goes on after the metadata was lost. Its backups must not take the place of the one that has the metadata.
 func TestABackupAfterALossOfMetadataHidesNoEarlierOne(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		n := h.node()
 		master := " --master " + n.Self.MasterHTTP

@@ -27,7 +27,7 @@ func (c requestWatch) Write(b []byte) (int, error) {
 // The first object, and so its volume, comes after the backup has listed the volumes, and before it has read the
 // metadata. The listed volumes are unchanged, so there is no second pass that would find the new one.
 func TestABackupHasTheVolumesThatAreNewerThanItsFirstList(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.backUp()
 		put := sync.OnceFunc(func() { h.s3("PUT", "/photos/late", "in a new volume") })

@@ -45,7 +45,7 @@ func (h *s3BackupHost) runFormats() map[string]string {
 }
 
 func TestEncryptedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		a, b := daemontest.KeyA.ID().String(), daemontest.KeyB.ID().String()
 		h := newS3BackupHost(t, 1)
 		fid := h.put("", 100)
@@ -127,7 +127,7 @@ func (h *s3BackupHost) loseMasters() {
 }
 
 func TestEncryptedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1)
 		want := map[string]string{"photos/plain": "plain", "photos/older": "sealed with the first key", "photos/large": numbered(1<<20 + 65_536)}
 		h.s3("PUT", "/photos/plain", want["photos/plain"])
@@ -158,7 +158,7 @@ func TestEncryptedObjectsAreSalvagedOnlyWithTheirKeys(t *testing.T) {
 
 // The backup is older than the key, so it can bring the objects back.
 func TestARestoreGoesOnAfterWhatALostKeyHasEncrypted(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1, declaring(rootWith("declared-before-encryption")))
 		h.s3("PUT", "/photos/deleted", "deleted")
 		h.s3("PUT", "/photos/locked-out", "locked out")

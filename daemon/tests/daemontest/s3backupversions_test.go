@@ -74,7 +74,7 @@ func (h *s3BackupHost) fillVersions() {
 }
 
 func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.fillVersions()
 		want := h.state()
@@ -140,7 +140,7 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 }
 
 func TestARestoredMarkerHidesNoObjectUnlessThatIsAskedFor(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 		h.putVersions("/photos/a", "brought back", "")
@@ -159,7 +159,7 @@ func TestARestoredMarkerHidesNoObjectUnlessThatIsAskedFor(t *testing.T) {
 }
 
 func TestARestoreIntoALiveBucketOnlyAddsVersions(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.putVersions("/photos/a", "before versioning")
 		h.backUp()

@@ -300,10 +300,7 @@ func TestBlobsAreReadPastDamageAndFromShards(t *testing.T) {
 		flip(t, copyOf(damaged, id), data[1<<20:][:100])
 		l.expect(damaged, "/long", data)
 
-		l.Await("shards save room", func() error {
-			_, err := l.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
-			return err
-		})
+		l.OrderShards(id)
 		l.Await("the volume is only in shards", func() error {
 			v, err := l.View()
 			for _, vol := range v.Volumes {

@@ -20,7 +20,7 @@ func (h *s3BackupHost) followBucketAdvice(wantExit int, line string, adviceSays 
 }
 
 func TestCommandsForCollectionsSayWhatToTypeForABucket(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		master := " --master " + h.node().Self.MasterHTTP
 		h.s3("PUT", "/photos/cat.jpg", "cat")
@@ -58,7 +58,7 @@ func TestCommandsForCollectionsSayWhatToTypeForABucket(t *testing.T) {
 }
 
 func TestLsListsTheObjectsOfARunningCluster(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		master := " --master " + h.node().Self.MasterHTTP
 		for i := range metadata.MaxPage + 1 {

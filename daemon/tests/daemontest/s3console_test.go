@@ -93,7 +93,7 @@ func startWithAdminKey(t *testing.T, hosts int, change ...func(int, *config.Conf
 const listRequest = "POST /cluster/s3/list"
 
 func TestThePortOfTheConsoleServesNothingElse(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h, boss := startWithAdminKey(t, 1, func(_ int, c *config.Config) { c.S3.Console = config.Listen{Port: 9001} })
 		page := h.consoleOf(boss)
 		page.master = h.node().Config.Address + ":9001"
@@ -121,7 +121,7 @@ func TestThePortOfTheConsoleServesNothingElse(t *testing.T) {
 }
 
 func TestASessionOfTheConsoleHoldsAtEveryMasterUntilItEnds(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h, boss := startWithAdminKey(t, 3)
 		ordinary, lasts := h.consoleOf(h.key).signIn()
 		admin, adminLasts := h.consoleOf(boss).signIn()
@@ -151,7 +151,7 @@ func TestASessionOfTheConsoleHoldsAtEveryMasterUntilItEnds(t *testing.T) {
 }
 
 func TestOnlyAnAdminKeyAndItsSignInManage(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h, boss := startWithAdminKey(t, 1)
 		ordinary, _ := h.consoleOf(h.key).signIn()
 		admin, _ := h.consoleOf(boss).signIn()
@@ -182,7 +182,7 @@ func TestOnlyAnAdminKeyAndItsSignInManage(t *testing.T) {
 }
 
 func TestAnAdminKeyReachesOnlyItsRoutes(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h, boss := startWithAdminKey(t, 1)
 		h.do(metadata.Command{PutTarget: &metadata.PutTarget{Restored: true, Target: metadata.Target{
 			Name: "hook", Kind: metadata.Webhook, URL: "http://hook.test/path-is-hush?query=hush", Secret: "whsec_hush",
@@ -213,7 +213,7 @@ func TestAnAdminKeyReachesOnlyItsRoutes(t *testing.T) {
 }
 
 func TestTheAuditLogNamesTheAdminKey(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "audit.jsonl")
 		h, boss := startWithAdminKey(t, 1, func(_ int, c *config.Config) { c.S3.AuditLog = path })
 		admin, _ := h.consoleOf(boss).signIn()
@@ -239,7 +239,7 @@ func TestTheAuditLogNamesTheAdminKey(t *testing.T) {
 }
 
 func TestSigningInRulesOutNoDowngrade(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		wantNoSession := func(when string) {
 			if session, _ := h.consoleOf(h.key).signIn(); session.signer.Token != "" {
@@ -259,7 +259,7 @@ func TestSigningInRulesOutNoDowngrade(t *testing.T) {
 }
 
 func TestACommandPrintsTheToken(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := startClosed(t, daemontest.New(t), 1, onlyS3(t))
 		token, _ := admintoken.Read(tokenPath(h.node()))
 		if out := h.run(0, "token --master "+h.c.MasterList()); out != token+"\n" {
@@ -269,7 +269,7 @@ func TestACommandPrintsTheToken(t *testing.T) {
 }
 
 func TestAnOpenStoreHasNoTokenToPrint(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.run(1, "token --master "+h.c.MasterList(), "access.s3_only is off")
 	})

@@ -133,7 +133,7 @@ func TestARestoreIntoADeclaredStore(t *testing.T) {
 		"another key's place": {nil, app, []signature.Signer{app, one}, two},
 	} {
 		t.Run(name, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, declaring(one, "gone")))}
 				h.key = h.c.AddS3Key("app")
 				h.s3("PUT", "/photos", "")
@@ -255,7 +255,7 @@ func TestADeclarationWaitsForOlderMastersOnlyWithWhatIsNew(t *testing.T) {
 }
 
 func TestARestoreIntoAStoreWithDeclaredKeys(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		same, old, gone := signerOf("same", "one"), signerOf("rotated", "one"), signerOf("gone", "one")
 		rotated, added := signerOf("rotated", "two"), signerOf("added", "one")
 		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, declaringKeys(t, false, same, old, gone)))}

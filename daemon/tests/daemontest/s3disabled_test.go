@@ -20,7 +20,7 @@ func (h *s3BackupHost) wantAtEveryMaster(want int) {
 }
 
 func TestADisabledKeyIsRefusedAtEveryMasterAndAfterARestore(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3)
 		h.s3("PUT", "/photos/cat", "a cat")
 		h.wantAtEveryMaster(http.StatusOK)

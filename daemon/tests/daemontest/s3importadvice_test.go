@@ -27,7 +27,7 @@ func (m *move) typeAdvice(wantExit int, bucket, ending string, says ...string) {
 }
 
 func TestTheAdviceForAnUnfinishedImportWorksAsTyped(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newS3BackupHost(t, 1))
 		m.admin(0, "key set app --all-buckets own")
 		m.imports(0, "")
@@ -41,7 +41,7 @@ func TestTheAdviceForAnUnfinishedImportWorksAsTyped(t *testing.T) {
 
 // Rule N12.
 func TestAnImportGoesOnAfterARestoreAndOnlyAdds(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newS3BackupHost(t, 1))
 		m.admin(0, "key set app --all-buckets own")
 		m.old.s3("PUT", "/logs/gone", "deleted later")
@@ -88,7 +88,7 @@ func TestAnImportGoesOnAfterARestoreAndOnlyAdds(t *testing.T) {
 
 // An operator may give weedd the name and the root user of the source before the finish.
 func TestAnImportIsNotFinishedAgainstItsOwnCopy(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newS3BackupHost(t, 1))
 		m.imports(0, "")
 		m.old.s3("PUT", "/logs/last", "only at the source")
@@ -105,7 +105,7 @@ func TestAnImportIsNotFinishedAgainstItsOwnCopy(t *testing.T) {
 }
 
 func TestADryRunSaysThatEncryptedObjectsWouldBeStoredInPlain(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newS3BackupHost(t, 1))
 		m.old.c.Encrypt(daemontest.KeyA)
 		m.old.s3("PUT", "/logs/secret", "sealed")

@@ -66,7 +66,7 @@ func (m *move) wantStatus(method, target string, want int) {
 }
 
 func TestAnImportFollowsItsSourceAndFinishesOnlyOnceThatIsStill(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newS3BackupHost(t, 3, twoCopies))
 		m.admin(0, "key set app --all-buckets own")
 		m.imports(0, "--dry-run", "12 B in 2 copies need 24 B", "That fits", "until 2040-01-01T00:00:00Z, in the mode COMPLIANCE", "versioning of vault: Versions get new ids")
@@ -123,7 +123,7 @@ func TestAnImportFollowsItsSourceAndFinishesOnlyOnceThatIsStill(t *testing.T) {
 }
 
 func TestAnImportLeavesOtherBucketsAloneAndCanBeUndone(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newS3BackupHost(t, 1))
 		m.admin(0, "key set app --all-buckets own")
 		m.s3("PUT", "/photos/cat", "mine")
@@ -164,7 +164,7 @@ func TestAnImportLeavesOtherBucketsAloneAndCanBeUndone(t *testing.T) {
 }
 
 func TestOnlyARealImportRulesOutADowngrade(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newStoreOfFirstVersion(t, 1))
 		m.upgrade()
 		m.imports(0, "--dry-run")

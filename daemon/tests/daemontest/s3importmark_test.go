@@ -97,7 +97,7 @@ func (b markedBucket) wantAddsOnly(o metadata.Object) {
 }
 
 func TestAnImportOutlastsAFailoverWithEncryptionAndIsAudited(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		dir := t.TempDir()
 		h := newS3BackupHost(t, 3, twoCopies, func(i int, c *config.Config) { c.S3.AuditLog = filepath.Join(dir, fmt.Sprint(i)) })
 		h.c.Expect(warnings.Died...)
@@ -162,7 +162,7 @@ func TestAnImportOutlastsAFailoverWithEncryptionAndIsAudited(t *testing.T) {
 
 // Rule N12.
 func TestAnImportThatABackupBringsBackDeletesNothing(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.beginMarked()
 		h.backUp() // of an empty bucket
@@ -194,7 +194,7 @@ func TestAnImportThatABackupBringsBackDeletesNothing(t *testing.T) {
 func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 	for _, way := range []string{"a recovery", "a snapshot", "a snapshot of the same term"} {
 		t.Run(way, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 3, twoCopies)
 				c := h.c
 				c.Expect(slices.Concat(warnings.MetadataLost, warnings.StateLost, []string{"metadata of S3 has stopped"})...)
@@ -250,7 +250,7 @@ func TestAnImportThatLostEntriesBringBackDeletesNothing(t *testing.T) {
 }
 
 func TestAnImportWaitsForOlderMastersAndWarnsFirst(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newStoreOfFirstVersion(t, 1)
 		if _, err := h.importClient(nil).BeginImport(t.Context(), "moved", formerStore, metadata.CreateBucket{}); err == nil || !strings.Contains(err.Error(), "upgrade") {
 			t.Errorf("with an older master: %v", err)

@@ -16,7 +16,7 @@ import (
 const idleDenial = `{"Statement": {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::photos"}}`
 
 func TestAStoredRestoredOrDeclaredDenialWithoutEffectIsNamed(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		const stored, warning = "a stored policy has a denial without effect", `Policy "keep": Statement 1 has a denial that no request can meet`
 		h := newS3BackupHost(t, 1)
 		h.admin(1, "key policy put app keep "+h.operatorsFile(idleDenial), warning)
@@ -50,7 +50,7 @@ func TestAStoredRestoredOrDeclaredDenialWithoutEffectIsNamed(t *testing.T) {
 }
 
 func TestANewDeclaredSecretNamesTheAccessKeysThatStillWork(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, func(i int, c *config.Config) {
 			declaring(rootWith("one"))(i, c)
 			c.S3.Admin = true
@@ -78,7 +78,7 @@ func TestANewDeclaredSecretNamesTheAccessKeysThatStillWork(t *testing.T) {
 }
 
 func TestKeysThatOutgrowAMessageAreListedAndRestoredAtAMasterThatDoesNotLead(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		const count = 210
 		h := newS3BackupHost(t, 3)
 		var tags []metadata.Pair

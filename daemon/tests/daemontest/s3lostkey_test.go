@@ -80,7 +80,7 @@ func (h *s3BackupHost) loseSecondKey(between func()) {
 
 // Rule R33. The key is lost after a reseal, and the timer goes on until the operator follows the guide.
 func TestTheGuideForALostKeyBringsBackWhatTheLastReadableBackupHas(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		d, lost := s3Desk{h.c}, daemontest.KeyB.ID().String()
 		h.loseSecondKey(func() {
@@ -134,7 +134,7 @@ func TestTheGuideForALostKeyBringsBackWhatTheLastReadableBackupHas(t *testing.T)
 
 // No backup has run since the loss, so no run knows of it.
 func TestAPruneOnAMastersHostKnowsOfALostKey(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.loseSecondKey(func() {})
 		config := secretFile(t, fmt.Sprintf("data = %q\naddress = '127.0.0.1'\nroles = ['master']\ncluster_key = %q\n[master]\nexpect = 1\n[s3]\nencryption_key = %q\n",
@@ -148,7 +148,7 @@ func TestAPruneOnAMastersHostKnowsOfALostKey(t *testing.T) {
 
 // The operator takes a key from the files that the store no longer needs, but the last backup does.
 func TestTheStatusCallsNoBackupGoodWhoseKeyIsGone(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		d := s3Desk{h.c}
 		h.c.Encrypt(daemontest.KeyA)
@@ -175,7 +175,7 @@ func TestTheStatusCallsNoBackupGoodWhoseKeyIsGone(t *testing.T) {
 }
 
 func TestTheGuideTurnsEncryptionOnAgainAfterATakeover(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.c.Encrypt(daemontest.KeyA)
 		h.s3("PUT", "/photos/cat", "a cat")
@@ -216,7 +216,7 @@ func TestEachAdviceToTurnEncryptionOnWorks(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 1)
 				h.node().SetEncryptionKeys(daemontest.KeyA)
 				h.obey(0, provoke(h), "s3 encryption")
@@ -230,7 +230,7 @@ func TestEachAdviceToTurnEncryptionOnWorks(t *testing.T) {
 
 // From a file that others may read and a master that is lost, to a store without a plain byte.
 func TestTheCommandsOfEncryptionLeadFromOneToTheNext(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies, daemontest.WithEncryptionKeys(daemontest.KeyA))
 		d, use := s3Desk{h.c}, "s3 encryption use --master "+h.node().Self.MasterHTTP
 		d.Expect(keyFileWarning)
@@ -258,7 +258,7 @@ func TestTheCommandsOfEncryptionLeadFromOneToTheNext(t *testing.T) {
 }
 
 func TestTheAdviceOfAPruneWorks(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.backUp()
 		h.backUp()
@@ -290,7 +290,7 @@ func TestAMirrorGoesOnOnceItsLostSecretIsGivenAgain(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 1)
 				far := &s3BackupHost{backupHost: newBackupHost(t, h.c.Neighbor().Start(1, s3BackupSettings))}
 				far.key = far.c.AddS3Key("app")

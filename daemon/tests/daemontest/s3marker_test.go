@@ -21,13 +21,11 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
-	"weedd/volume"
 )
 
 const (
@@ -159,10 +157,7 @@ func (l *markerLab) shard() {
 	l.awaitNoGarbage()
 	l.admin(0, "compact")
 	id := l.blobsOf("photos", "parts")[0][0].ID.Volume
-	l.c.Await("the volume may be coded", func() error {
-		_, err := l.c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
-		return err
-	})
+	l.c.OrderShards(id)
 	l.c.Await("the volume is only in shards", func() error {
 		if i := slices.IndexFunc(l.c.Nodes, func(n *daemontest.Node) bool { return copyOf(n, id) != "" }); i >= 0 {
 			return fmt.Errorf("node %d has a whole copy", i+1)
@@ -199,7 +194,7 @@ func runMarkerLab(t *testing.T, keys ...daemontest.EncryptionKey) *markerLab {
 }
 
 func TestNoFileOfAnEncryptedStoreHasItsBytesOrSecrets(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		l := runMarkerLab(t, daemontest.KeyA)
 		l.wantNothing()
 		l.rebuild(s3BackupSettings)
@@ -213,7 +208,7 @@ func TestNoFileOfAnEncryptedStoreHasItsBytesOrSecrets(t *testing.T) {
 
 // This is the control of the test above. Only a new secret helps against one that the masters once had plain.
 func TestAPlainStoreShowsItsBytesUntilItIsResealedAndCompacted(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		l := runMarkerLab(t)
 		for _, place := range []string{"marker in .dat", "marker in .ec", "marker in .seg", "secret in journal", "secret in .gz", "secret in .rows"} {
 			if !l.found[place] {

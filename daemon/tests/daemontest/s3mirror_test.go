@@ -12,7 +12,7 @@ import (
 
 // The source is lost, and restored from a backup that is older than its mirror.
 func TestAMirrorIsComparedAndOutlivesARestore(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		far := &s3BackupHost{backupHost: newBackupHost(t, h.c.Neighbor().Neighbor().Start(1, s3BackupSettings))}
 		far.key = far.c.AddS3Key("app")

@@ -2,12 +2,8 @@ package daemontest_test
 
 import (
 	"bufio"
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -94,7 +90,7 @@ func allPaths(t *testing.T, fid string) (paths []string) {
 }
 
 func TestAStrangerReachesNothingButS3(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		const listed, monitor = "10.1.0.1", "10.2.3.4"
 		h := startClosed(t, daemontest.New(t), 1, onlyS3(t), func(_ int, c *config.Config) {
 			c.Access.Allow, c.Access.Admin = []string{listed, "127.0.0.0/8"}, []string{listed}
@@ -177,7 +173,7 @@ func wantRefusedBeforeTheBody(t *testing.T, c *daemontest.Cluster, addr, path st
 }
 
 func TestAPersonSignsInWithTheToken(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := startClosed(t, daemontest.New(t), 1, onlyS3(t), func(_ int, c *config.Config) { c.ClusterKey, c.Alone = "", true })
 		n, browser := h.node(), clientAt(t, h.c, "127.0.0.6")
 		token, _ := admintoken.Read(tokenPath(n))
@@ -210,7 +206,7 @@ func TestAPersonSignsInWithTheToken(t *testing.T) {
 }
 
 func TestCommandsWorkInAStoreWithS3Alone(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := startClosed(t, daemontest.New(t), 3, onlyS3(t), twoCopies)
 		h.key = h.c.AddS3Key("app")
 		h.s3("PUT", "/photos", "")
@@ -252,7 +248,7 @@ func TestUnderSystemdTheTokenIsInTheRuntimeDirectory(t *testing.T) {
 }
 
 func TestARefusedCommandSaysHowToGetIn(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := startClosed(t, daemontest.New(t), 3, onlyS3(t), func(i int, c *config.Config) { c.Access.S3Only = i > 0 })
 		h.c.AwaitMetadata()
 		carried := tokenPath(h.c.Nodes[1]) + ".copy"
@@ -275,7 +271,7 @@ func TestARefusedCommandSaysHowToGetIn(t *testing.T) {
 }
 
 func TestCommandsNeedNoSettingsForTLS(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		files := config.TLS{Cert: filepath.Join(t.TempDir(), "cert.pem"), Key: filepath.Join(t.TempDir(), "key.pem")}
 		writeSelfSigned(t, files)
 		c := daemontest.New(t)
@@ -296,20 +292,8 @@ func TestCommandsNeedNoSettingsForTLS(t *testing.T) {
 	})
 }
 
-func writeSelfSigned(t *testing.T, files config.TLS) {
-	public, private, _ := ed25519.GenerateKey(nil)
-	template := &x509.Certificate{NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	key, _ := x509.MarshalPKCS8PrivateKey(private)
-	err = errors.Join(err, os.WriteFile(files.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600),
-		os.WriteFile(files.Key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestAnExportOfSecretsIsRecorded(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		audit := filepath.Join(t.TempDir(), "audit.jsonl")
 		h := newS3BackupHost(t, 1, func(_ int, c *config.Config) { c.S3.AuditLog = audit })
 		h.run(0, h.backupLine())
@@ -331,7 +315,7 @@ func TestAnExportOfSecretsIsRecorded(t *testing.T) {
 }
 
 func TestOpenPortsForFilesAreNotedOnce(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		c := daemontest.New(t)
 		c.Expect(warnings.OpenFilePorts...)
 		n := c.Start(1, daemontest.WithS3, func(_ int, c *config.Config) { c.Master.HTTP.Host, c.Insecure = "0.0.0.0", true }).Nodes[0]

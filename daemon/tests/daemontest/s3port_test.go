@@ -36,7 +36,7 @@ func (p portClient) expect(want int, n *daemontest.Node, method, target string, 
 func TestS3ThroughThreeNodes(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c := daemontest.Start(t, 3, daemontest.WithS3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 1 })
+		c := daemontest.Start(t, 3, daemontest.WithS3, twoCopies)
 		p := portClient{t, c.AddS3Key("app")}
 		p.expect(200, c.Nodes[0], "PUT", "/photos", nil)
 		// The lane answers the first two, and net/http the others.

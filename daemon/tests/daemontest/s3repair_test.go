@@ -62,7 +62,7 @@ func (h *s3BackupHost) follow(wantExit int, said, words string, says ...string) 
 }
 
 func TestARestoreRepairsVersionsOfEveryKind(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.fillVersions()
 		h.backUp()
@@ -80,7 +80,7 @@ func TestARestoreRepairsVersionsOfEveryKind(t *testing.T) {
 }
 
 func TestARepairBringsNothingElseBack(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.fill()
 		h.putInParts("/photos/large", strings.Repeat("x", metadata.MinPartSize), "the end of the object")
@@ -107,7 +107,7 @@ func TestARepairBringsNothingElseBack(t *testing.T) {
 }
 
 func TestARestoreTakesBytesFromTheBackupThatHasThem(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/a", "a cat")
 		h.s3("PUT", "/photos/b", "a dog")
@@ -131,7 +131,7 @@ func TestARestoreTakesBytesFromTheBackupThatHasThem(t *testing.T) {
 }
 
 func TestARepairTakesEachObjectFromAnyEarlierBackup(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		keys := keyFile(t, daemontest.KeyA, daemontest.KeyB)
 		h.s3("PUT", "/photos/plain", "a cat")
@@ -169,7 +169,7 @@ func TestARepairTakesEachObjectFromAnyEarlierBackup(t *testing.T) {
 
 // Metadata that was rolled back has such objects, too.
 func TestARepairFindsAnObjectThatTheNewestBackupDoesNotName(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/a", "a cat")
 		h.backUp()
@@ -184,7 +184,7 @@ func TestARepairFindsAnObjectThatTheNewestBackupDoesNotName(t *testing.T) {
 }
 
 func TestARestoreDoesNotCountObjectsOnAHostThatIsDown(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3)
 		for i := range 40 {
 			h.s3("PUT", fmt.Sprint("/photos/", i), "a cat")
@@ -204,7 +204,7 @@ func TestARestoreDoesNotCountObjectsOnAHostThatIsDown(t *testing.T) {
 }
 
 func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/a", "a cat")
 		auditor, reader := h.c.AddS3Key("auditor"), h.c.AddS3Key("reader")
@@ -245,15 +245,12 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 }
 
 func TestARestoreRepairsAnObjectWhoseShardsAreLost(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		data := strings.Repeat("12345678", 7<<16)
 		h.s3("PUT", "/photos/a", data)
 		id := h.blobsOf("photos", "a")[0][0].ID.Volume
-		h.c.Await("the volume goes into shards", func() error {
-			_, err := h.c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
-			return err
-		})
+		h.c.OrderShards(id)
 		h.awaitEntry("the volume is only in shards", id, func(e volume.Entry) bool { return e.Coding != nil && e.Coding.Stage == volume.CodingDone })
 		h.backUp()
 		h.restore(0, "s3:// --repair", "repaired 0 objects", "already: 1 object")

@@ -61,7 +61,7 @@ func (h *s3BackupHost) awaitOnlyKey(key daemontest.EncryptionKey) {
 }
 
 func TestResealingChangesNothingThatAClientSees(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		h.fillVersions()
 		upload := "/photos/open?uploadId=" + h.beginUpload("/photos/open")
@@ -112,7 +112,7 @@ func (h *s3BackupHost) metadataLeader() *daemontest.Node {
 }
 
 func TestADownloadAndABackupOutlastAReseal(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1)
 		large := numbered(6 << 20)
 		h.s3("PUT", "/photos/large", large)
@@ -138,7 +138,7 @@ func TestADownloadAndABackupOutlastAReseal(t *testing.T) {
 }
 
 func TestResealingGoesOnAfterWhatItCannotRead(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.s3("PUT", "/photos/lost", "its volume is forgotten")
 		h.loseBlobs()
@@ -166,7 +166,7 @@ func TestResealingGoesOnAtAMasterThatHasTheOldKey(t *testing.T) {
 		"1 secret":         func(h *s3BackupHost) { h.c.AddS3Key("sealed") },
 	} {
 		t.Run(what, func(t *testing.T) {
-			backupTest(t, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
 				h := newS3BackupHost(t, 3, twoCopies)
 				h.c.Encrypt(daemontest.KeyB)
 				h.admin(0, "encryption reseal")
@@ -184,7 +184,7 @@ func TestResealingGoesOnAtAMasterThatHasTheOldKey(t *testing.T) {
 
 // The disk cannot hold old and new blobs at once, and garbage has its default time.
 func TestResealingOnASmallDiskWaitsForRoom(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		c := daemontest.New(t)
 		c.DiskSize = 16 << 20
 		c.Expect("data directory is full", "could not create a volume")

@@ -42,7 +42,7 @@ func (h *s3BackupHost) wantFolder(prefix, want string) {
 }
 
 func TestTheDayAfterABadSync(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3, twoCopies)
 		master := " --master " + h.c.Nodes[0].Self.MasterHTTP + "," + h.c.Nodes[1].Self.MasterHTTP
 		rewind := "s3 rewind s3://photos/2026/ --at 90s" + master

@@ -118,7 +118,7 @@ func numbered(size int) string {
 
 // Promise 11, for objects.
 func TestObjectsAreSalvagedFromTheDisksAlone(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1)
 		long, longest, large := strings.Repeat("é", 150), strings.Repeat("k/", 511)+"kk", numbered(2<<20+7)
 		for _, o := range [][2]string{
@@ -194,7 +194,7 @@ func TestObjectsAreSalvagedFromTheDisksAlone(t *testing.T) {
 
 // The metadata of the present store is older than its blobs. Those are in shards, of which a host is down.
 func TestASalvageSkipsWhatTheMetadataKnows(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newSalvageHost(t, 3, twoCopies)
 		h.c.Expect(warnings.StateLost...)
 		h.s3("PUT", "/photos/known", "known")
@@ -241,7 +241,7 @@ func TestASalvageSkipsWhatTheMetadataKnows(t *testing.T) {
 }
 
 func TestASalvageSaysWhatItCannotReadAndGoesOnAfterAnInterruption(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1)
 		h.c.Expect(warnings.RecordDamaged...)
 		part := numbered(3 << 20)
@@ -290,7 +290,7 @@ func TestASalvageSaysWhatItCannotReadAndGoesOnAfterAnInterruption(t *testing.T) 
 
 // Without masters and without S3, the disks are still enough.
 func TestObjectsAreSalvagedAfterATakeover(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1)
 		h.c.Expect(warnings.StateLost...)
 		h.s3("PUT", "/photos/a", "kept")

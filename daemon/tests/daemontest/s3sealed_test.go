@@ -9,7 +9,6 @@ import (
 	"slices"
 	"testing"
 
-	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
@@ -66,10 +65,7 @@ func TestEncryptedAndPlainObjectsShareAVolumeThroughItsLife(t *testing.T) {
 		})
 		readAll()
 
-		l.Await("shards save room", func() error {
-			_, err := l.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
-			return err
-		})
+		l.OrderShards(id)
 		l.Await("the volume is only in shards", func() error {
 			if e := l.entryOf(id); e.Coding == nil || e.Coding.Stage != volume.CodingDone {
 				return fmt.Errorf("%+v", e)

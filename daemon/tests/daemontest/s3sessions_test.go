@@ -50,7 +50,7 @@ func (h *s3BackupHost) wantEverywhere(session signature.Signer, want int, text s
 }
 
 func TestSessionsAtEveryMaster(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		provider := issuertest.New("http://localhost:8000")
 		trusting := func(_ int, c *config.Config) { c.S3.Issuers = []config.Issuer{{URL: provider.URL}} }
 		h := newS3BackupHost(t, 3, trusting)
@@ -119,7 +119,7 @@ func serveAtEveryMaster(t *testing.T, c *daemontest.Cluster, p *issuertest.Provi
 }
 
 func TestEveryMasterSaysWhyASignInWasRefused(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		provider, down := issuertest.New("http://localhost:8000"), issuertest.New("http://localhost:8001")
 		h := newS3BackupHost(t, 3, func(i int, c *config.Config) {
 			c.S3.Issuers = []config.Issuer{{URL: down.URL}, {URL: provider.URL}}[:min(i+1, 2)]

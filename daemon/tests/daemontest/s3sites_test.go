@@ -29,7 +29,7 @@ type twoSites struct {
 }
 
 func inTwoSites(t *testing.T, kind metadata.TargetKind, test func(*twoSites)) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		s := &twoSites{t: t, here: newS3BackupHost(t, 1)}
 		s.here.c.Expect(warnings.TargetAway...)
 		s.far = &s3BackupHost{backupHost: newBackupHost(t, s.here.c.Neighbor().Neighbor().Start(1, s3BackupSettings))}

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"weedd/daemon/config"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/tests/daemontest"
@@ -75,7 +74,7 @@ func TestVersionsLocksAndPoliciesOutliveTheLeaderOfTheMetadata(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		const bypass = "X-Amz-Bypass-Governance-Retention: true"
-		c := daemontest.Start(t, 3, daemontest.WithS3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 1 })
+		c := daemontest.Start(t, 3, daemontest.WithS3, twoCopies)
 		r := &rotatingClient{c: c, key: c.AddS3Key("app"), nodes: c.Nodes}
 		r.expect(200, "PUT /vault", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
 		until := time.Now().Add(time.Minute)

@@ -46,7 +46,7 @@ func (h *s3BackupHost) webhook() metadata.Target {
 }
 
 func TestTheAdviceForAWebhookThatRejectsABucketWorks(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		h.c.Expect("a target of S3 fails")
 		var taken atomic.Int64
@@ -80,7 +80,7 @@ func TestTheAdviceForAWebhookThatRejectsABucketWorks(t *testing.T) {
 }
 
 func TestTheSettingsOfAWebhookAreEncryptedAndRestored(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1)
 		var signatures atomic.Int64
 		receive := func(_ http.ResponseWriter, r *http.Request) {
@@ -119,7 +119,7 @@ func TestTheSettingsOfAWebhookAreEncryptedAndRestored(t *testing.T) {
 }
 
 func TestWebhooksRuleOutADowngradeOnlyWhenTheyMust(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		c := daemontest.New(t)
 		c.Protocol = 4
 		c.Expect("a target of S3 fails")
@@ -163,7 +163,7 @@ func tableBytes(dir string) (total int64) {
 }
 
 func TestTheRoomOfDeletedMetadataReturns(t *testing.T) {
-	backupTest(t, func(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 3)
 		h.admin(0, "target add app --webhook "+hookURL)
 		h.admin(0, "target pause app")

@@ -38,10 +38,7 @@ func shardsStart(t *testing.T) *shardsCluster {
 		}
 		c.files[fid], c.id = data, id.Volume
 	}
-	c.Await("its size is known", func() error {
-		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{c.id}}})
-		return err
-	})
+	c.OrderShards(c.id)
 	c.Await("the volume is only in shards", func() error {
 		if logs := daemontest.Glob("*.wlog", c.Nodes...); len(logs) != 3 {
 			return fmt.Errorf("released: %v", logs)

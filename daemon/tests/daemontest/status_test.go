@@ -78,7 +78,7 @@ func (d *statusDesk) shows(line string, texts ...string) (exitCode int) {
 	d.Await(fmt.Sprintf("%s shows %q", line, texts), func() error {
 		var out string
 		out, exitCode = d.run(line)
-		if slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(out, s) }) {
+		if !hasAll(out, texts) {
 			return fmt.Errorf("it shows\n%s", out)
 		}
 		return nil
@@ -123,10 +123,7 @@ func (d *statusDesk) fill() {
 	for in := map[volume.ID]int{}; in[id] < 26; in[id]++ { // smaller volumes would save nothing as shards
 		_, id = d.put("replication=001&collection=cold", 128<<10)
 	}
-	d.Await("its size is known", func() error {
-		_, err := d.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{id}}})
-		return err
-	})
+	d.OrderShards(id)
 	d.Await("it is only in shards", func() error {
 		v, err := d.View()
 		for _, vol := range v.Volumes {
@@ -146,13 +143,6 @@ func (d *statusDesk) follower() *daemontest.Node {
 	return d.Nodes[slices.IndexFunc(d.Nodes, func(n *daemontest.Node) bool { return n != leader })]
 }
 
-func (d *statusDesk) remove(path string) {
-	d.T.Helper()
-	if err := os.RemoveAll(path); err != nil {
-		d.T.Fatal(err)
-	}
-}
-
 func (d *statusDesk) deadFollower() {
 	d.fill()
 	dead := d.follower()
@@ -168,7 +158,7 @@ func (d *statusDesk) deadFollower() {
 // comesBackNew restarts a killed node without its data directory.
 func (d *statusDesk) comesBackNew(n *daemontest.Node) {
 	d.Expect(warnings.RaftStateLost...)
-	d.remove(n.Config.Data)
+	removeAll(d.T, n.Config.Data)
 	n.Config.Gossip.Join = []string{d.Leader().Self.Gossip}
 	n.Start()
 }
@@ -177,7 +167,7 @@ func (d *statusDesk) wiped() {
 	d.fill()
 	n := d.follower()
 	n.Kill()
-	d.remove(n.Config.Volume.Disks[0].Path)
+	removeAll(d.T, n.Config.Volume.Disks[0].Path)
 	d.comesBackNew(n)
 	d.shows("weedd events", "has come back as a new node")
 	d.types("weedd status --whole --wait 60s")

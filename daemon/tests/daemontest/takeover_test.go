@@ -54,11 +54,7 @@ func takeoverWipe(c *daemontest.Cluster, paths ...string) {
 	c.T.Helper()
 	c.Expect("volumes taken over at an operator's request", "orders refused", "this node has left its cluster")
 	c.Expect(warnings.RaftStateLost...)
-	for _, path := range paths {
-		if err := os.RemoveAll(path); err != nil {
-			c.T.Fatal(err)
-		}
-	}
+	removeAll(c.T, paths...)
 }
 
 // takeoverDo repeats the operation until it is done, as weedd takeover does.

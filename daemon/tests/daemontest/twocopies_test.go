@@ -17,8 +17,6 @@ import (
 	"weedd/daemon/tests/daemontest"
 )
 
-func withTwoCopies(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 1 }
-
 // hostsWith returns how many nodes have data in a volume.
 func hostsWith(c *daemontest.Cluster, data []byte) (hosts int) {
 	for _, n := range c.Nodes {
@@ -51,7 +49,7 @@ func TestAnUploadDuringAStallIsOnTwoHosts(t *testing.T) {
 	for stalled := range 3 {
 		t.Run(fmt.Sprint(stalled), func(t *testing.T) {
 			daemontest.Run(t, func(t *testing.T) {
-				c := daemontest.Start(t, 3, daemontest.WithS3, withTwoCopies)
+				c := daemontest.Start(t, 3, daemontest.WithS3, twoCopies)
 				gateway, key := c.Nodes[(stalled+1)%3], c.AddS3Key("app")
 				mustPut(t, gateway, key, "/open", "")
 				mustPut(t, gateway, key, "/open/first", "the first object")
@@ -90,7 +88,7 @@ func TestAnUploadDuringAStallIsOnTwoHosts(t *testing.T) {
 func TestWithOneOfTwoHostsDownWritesAreCountedOrRefused(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.New(t)
-		left := c.Add(1, daemontest.WithS3, withTwoCopies)
+		left := c.Add(1, daemontest.WithS3, twoCopies)
 		other := c.Add(1, func(_ int, cfg *config.Config) { cfg.Roles = cluster.RoleVolume })
 		c.AwaitReady()
 		c.AwaitReported()
