@@ -147,6 +147,7 @@ func TestAKeyReturnsWithItsAccessKeysAndItsDenials(t *testing.T) {
 		}
 		wantAsSaved()
 
+		h.c.KillAll() // an hour of a running cluster would cost seconds
 		time.Sleep(time.Hour)
 		h.rebuild(s3BackupSettings)
 		h.c.AwaitMetadata()

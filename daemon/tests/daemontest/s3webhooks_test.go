@@ -97,7 +97,7 @@ func TestTheSettingsOfAWebhookAreEncryptedAndRestored(t *testing.T) {
 		}
 		h.admin(0, "target add app --form minio --buckets mine --webhook "+hookURL)
 		h.announcingBucket("mine")
-		h.admin(0, "target set app --rotate --overlap 10m")
+		h.admin(0, "target set app --rotate --overlap 2m")
 		want := h.webhook()
 		keys := h.c.Encrypt(daemontest.KeyA)
 		h.admin(0, "encryption reseal")
@@ -113,7 +113,7 @@ func TestTheSettingsOfAWebhookAreEncryptedAndRestored(t *testing.T) {
 			t.Errorf("the restored webhook is %+v", got)
 		}
 		wantSignatures(2)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(2 * time.Minute)
 		wantSignatures(1)
 	})
 }

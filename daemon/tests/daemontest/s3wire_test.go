@@ -44,7 +44,7 @@ func TestUploadsCrossTheNetworkSeldom(t *testing.T) {
 				return nil
 			})
 		}
-		const objects, size = 150, 128 << 10
+		const objects, size = 150, 64 << 10
 		var uploaded int64
 		upload := func(when string, most float64, gateways ...*daemontest.Node) {
 			before := c.BytesBetweenNodes()
