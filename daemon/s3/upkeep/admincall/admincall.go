@@ -57,12 +57,12 @@ type Client func(context.Context, Call) error
 
 // Ask implements metadata.Store.
 func (client Client) Ask(ctx context.Context, q metadata.Query) (metadata.Answer, error) {
-	return exchange[metadata.Answer](ctx, client, Call{Name: "query", Head: headOf(q)})
+	return messageOf[metadata.Answer](client.send(ctx, Call{Name: "query", Head: headOf(q)}))
 }
 
 // Do implements metadata.Store, for the commands of backups and restores that bring no blobs.
 func (client Client) Do(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	return exchange[metadata.Result](ctx, client, Call{Name: "command", Head: headOf(c)})
+	return messageOf[metadata.Result](client.send(ctx, Call{Name: "command", Head: headOf(c)}))
 }
 
 // headOf returns a message as the beginning of a request's body.
@@ -71,19 +71,26 @@ func headOf[M metadata.Message](m M) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
 }
 
-// exchange sends a call, and returns the message in its reply, or the metadata's refusal as the error.
-func exchange[M metadata.Message](ctx context.Context, client Client, call Call) (m M, err error) {
-	var r reply
+// send sends a call whose result is a reply. If that says that the call was refused, or a blob could not be read, that is the error.
+func (client Client) send(ctx context.Context, call Call) (r reply, _ error) {
 	call.Result = &r
-	if err := client(ctx, call); err != nil {
-		return m, err
+	switch err := client(ctx, call); {
+	case err != nil:
+		return r, err
+	case !r.MissingKey.IsZero():
+		return r, fmt.Errorf("%w: %w", ErrUnreadable, &seal.MissingKeyError{ID: r.MissingKey})
+	case r.Unreadable != "":
+		return r, fmt.Errorf("%w: %s", ErrUnreadable, r.Unreadable)
+	case r.Refusal != nil:
+		return r, r.Refusal
 	}
-	return messageOf[M](r)
+	return r, nil
 }
 
-func messageOf[M metadata.Message](r reply) (m M, err error) {
-	if r.Refusal != nil {
-		return m, r.Refusal
+// messageOf returns the message in the reply of a call, unless that has failed.
+func messageOf[M metadata.Message](r reply, err error) (m M, _ error) {
+	if err != nil {
+		return m, err
 	}
 	if m, err = metadata.Decode[M](r.Message); err != nil {
 		return m, fmt.Errorf("read the master's response; run the same build of weedd as it does: %w", err)
@@ -145,7 +152,8 @@ func (m *Master) Routes(h bulkhttp.Handler, more map[string]Func) (routes []web.
 type reply struct {
 	Message []byte         `json:"message,omitempty"`
 	Refusal *s3error.Error `json:"refusal,omitempty"`
-	MD5     []byte         `json:"md5,omitempty"` // of the bytes that a step of an import has brought
+	MD5     []byte         `json:"md5,omitempty"`   // of the bytes that a step of an import has brought
+	Bytes   *int64         `json:"bytes,omitempty"` // that Reseal has encrypted
 	// Unreadable says why a salvage could not read a blob. That does not fail the call, since another master would do no better.
 	Unreadable string     `json:"unreadable,omitempty"`
 	MissingKey seal.KeyID `json:"missing_key,omitzero"` // if that is the cause

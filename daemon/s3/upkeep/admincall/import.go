@@ -131,12 +131,9 @@ func (b *ImportedBucket) do(ctx context.Context, step metadata.Import) (metadata
 func (b *ImportedBucket) send(ctx context.Context, step metadata.Import, body io.Reader, size int64) (result metadata.Result, sum [md5.Size]byte, err error) {
 	step.Source = b.Import.Source
 	head := binary.BigEndian.AppendUint64(headOf(metadata.Command{Bucket: b.ref(), Import: &step}), uint64(size))
-	var r reply
-	if err := b.client(ctx, Call{Name: "import", Head: head, In: body, Result: &r}); err != nil {
-		return result, sum, err
-	}
+	r, err := b.client.send(ctx, Call{Name: "import", Head: head, In: body})
 	copy(sum[:], r.MD5)
-	result, err = messageOf[metadata.Result](r)
+	result, err = messageOf[metadata.Result](r, err)
 	return result, sum, err
 }
 

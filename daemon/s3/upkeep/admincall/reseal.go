@@ -1,6 +1,7 @@
 package admincall
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,22 +16,11 @@ import (
 	"weedd/volume/base/progress"
 )
 
-type resealReply struct {
-	Bytes int64 `json:"bytes"`
-	reply
-}
-
 // Reseal has the master give a content new blobs, which are encrypted with the active key, and returns their size. That is 0 if
 // the content is garbage. A refusal concerns only this content, and volume.ErrNoSpace may pass.
 func (client Client) Reseal(ctx context.Context, id metadata.ContentID) (size int64, _ error) {
-	var r resealReply
-	if err := client(ctx, Call{Name: "reseal", Head: headOf(metadata.Query{GetContent: &id}), Result: &r}); err != nil {
-		return 0, err
-	}
-	if r.Refusal != nil {
-		return 0, r.Refusal
-	}
-	return r.Bytes, nil
+	r, err := client.send(ctx, Call{Name: "reseal", Head: headOf(metadata.Query{GetContent: &id})})
+	return *cmp.Or(r.Bytes, new(int64)), err
 }
 
 // reseal re-encrypts the content that a query asks for. Any other query stands for the secrets.
@@ -47,7 +37,7 @@ func (m *Master) reseal(ctx context.Context, q metadata.Query, _ io.Reader, _ io
 	case err != nil:
 		return replyWith(metadata.Result{}, err)
 	}
-	return resealReply{Bytes: size}, nil
+	return reply{Bytes: &size}, nil
 }
 
 // ResealedSecrets is the result of keyring.ResealSecrets.

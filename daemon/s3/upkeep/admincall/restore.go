@@ -19,7 +19,7 @@ import (
 // Write sends a RestoreObject or a PutPart together with the size bytes of r, which the master stores as its blobs.
 // The command's content must have their MD5, and no blobs. It also sends a SwapBlobs, of which only Old is needed.
 func (client Client) Write(ctx context.Context, c metadata.Command, r io.Reader, size int64) error {
-	_, err := exchange[metadata.Result](ctx, client, Call{Name: "content", Head: binary.BigEndian.AppendUint64(headOf(c), uint64(size)), In: r})
+	_, err := messageOf[metadata.Result](client.send(ctx, Call{Name: "content", Head: binary.BigEndian.AppendUint64(headOf(c), uint64(size)), In: r}))
 	return err
 }
 
@@ -33,7 +33,7 @@ func (client Client) Verify(ctx context.Context, id metadata.ContentID) (found R
 // Vacate has the master move all objects and open uploads out of a volume that is read-only.
 func (client Client) Vacate(ctx context.Context, id volume.ID) error {
 	q := metadata.Query{BlobRows: &metadata.BlobRows{After: volume.FileID{Volume: id}}}
-	_, err := exchange[metadata.Result](ctx, client, Call{Name: "vacate", Head: headOf(q)})
+	_, err := messageOf[metadata.Result](client.send(ctx, Call{Name: "vacate", Head: headOf(q)}))
 	return err
 }
 

@@ -18,29 +18,15 @@ var ErrUnreadable = errors.New("its bytes cannot be read")
 // Read writes the bytes of blobs to w.
 func (client Client) Read(ctx context.Context, w io.Writer, blobs []metadata.Blob) error {
 	c := metadata.Command{PutPart: &metadata.PutPart{Content: metadata.Content{Blobs: blobs}}}
-	return client.salvage(ctx, Call{Name: "read", Head: headOf(c), Out: w})
+	_, err := client.send(ctx, Call{Name: "read", Head: headOf(c), Out: w})
+	return err
 }
 
 // Copy sends a RestoreObject or a PutPart whose content has blobs that no object refers to. The master
 // stores copies of them for the command, because the metadata refuses blobs from below its floor (rule N6).
 func (client Client) Copy(ctx context.Context, c metadata.Command) error {
-	return client.salvage(ctx, Call{Name: "copy", Head: headOf(c)})
-}
-
-func (client Client) salvage(ctx context.Context, call Call) error {
-	var r reply
-	call.Result = &r
-	switch err := client(ctx, call); {
-	case err != nil:
-		return err
-	case !r.MissingKey.IsZero():
-		return fmt.Errorf("%w: %w", ErrUnreadable, &seal.MissingKeyError{ID: r.MissingKey})
-	case r.Unreadable != "":
-		return fmt.Errorf("%w: %s", ErrUnreadable, r.Unreadable)
-	case r.Refusal != nil:
-		return r.Refusal
-	}
-	return nil
+	_, err := client.send(ctx, Call{Name: "copy", Head: headOf(c)})
+	return err
 }
 
 // readBlobs writes the bytes of the blobs of a command's content to out. It does not send the command.

@@ -29,8 +29,7 @@ encrypted, and their backups.`,
 }
 
 func newEncryptionStatusCommand() *cobra.Command {
-	var o common
-	cmd := &cobra.Command{
+	return listing(s3admin.EncryptionPath, describeEncryption, &cobra.Command{
 		Use:   "status",
 		Short: "Show which encryption keys are in use, and which each master has",
 		Long: `Show the active encryption key, how much each key has encrypted, and which keys each
@@ -42,16 +41,7 @@ or encrypted again, its old data still counts until s3.garbage_after has passed.
 Backups may need keys that the cluster no longer uses. "weedd backup list" shows them.` + adminHelp,
 		Example: `  weedd s3 encryption status
   weedd s3 encryption status --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var e s3admin.Encryption
-			if err := o.get(cmd, s3admin.EncryptionPath, &e); err != nil {
-				return err
-			}
-			return o.print(cmd, e, describeEncryption(e))
-		},
-	}
-	o.addFlags(cmd)
-	return cmd
+	})
 }
 
 func describeEncryption(e s3admin.Encryption) string {
