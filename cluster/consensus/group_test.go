@@ -122,7 +122,7 @@ func newPeer(t *testing.T, change ...func(*Options)) *peer {
 		c(&p.opt)
 	}
 	p.start()
-	t.Cleanup(p.stop)
+	cleanup(t, p.stop)
 	return p
 }
 
@@ -829,3 +829,7 @@ func TestACrashWhileFoundingIsNoEnd(t *testing.T) {
 		propose(t, []*peer{p}, "a")
 	})
 }
+
+// cleanup is t.Cleanup, but forgets f once it has run. Package testing keeps the cleanups of a finished test
+// until all parallel tests have ended, and they would keep every disk and buffer in memory.
+func cleanup(t testing.TB, f func()) { t.Cleanup(func() { f(); f = nil }) }

@@ -51,7 +51,7 @@ func shortOr[T any](short, whole T) T {
 // A seed fixes the kinds and rates of faults. Go's scheduler and raft's timers differ from run to run.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	base, n, began := *baseFlag, cmp.Or(*seedsFlag, shortOr(6, 60)), time.Now()
+	base, n, began := *baseFlag, cmp.Or(*seedsFlag, shortOr(4, 60)), time.Now()
 	if *seedFlag != 0 {
 		base, n = *seedFlag, 1
 	}

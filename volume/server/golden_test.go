@@ -112,7 +112,7 @@ func serveGolden(t *testing.T, dir string) *goldenNode {
 			}
 		}
 	})
-	t.Cleanup(n.close)
+	cleanup(t, n.close)
 	return n
 }
 

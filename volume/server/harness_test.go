@@ -124,7 +124,7 @@ func (c *cluster) start(ids ...volume.NodeID) *cluster {
 	for i, id := range ids {
 		c.boot(id, faultfs.New(uint64(i)))
 	}
-	c.t.Cleanup(func() {
+	cleanup(c.t, func() {
 		for _, id := range ids {
 			c.halt(id)
 		}
@@ -730,3 +730,7 @@ func (b *logBuffer) logger() *slog.Logger {
 }
 
 func testLog(t *testing.T) *slog.Logger { return newLogBuffer(t).logger() }
+
+// cleanup is t.Cleanup, but forgets f once it has run. Package testing keeps the cleanups of a finished test
+// until all parallel tests have ended, and they would keep every disk and buffer in memory.
+func cleanup(t testing.TB, f func()) { t.Cleanup(func() { f(); f = nil }) }

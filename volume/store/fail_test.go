@@ -26,7 +26,7 @@ func withLedger(t *testing.T, disk, home *faultfs.FS) (*Store, *ledger.Ledger) {
 	o.Ledger = l
 	s, err := Open(o)
 	must(t, err)
-	t.Cleanup(func() { s.Close() })
+	cleanup(t, func() { s.Close() })
 	return s, l
 }
 

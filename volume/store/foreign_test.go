@@ -163,7 +163,7 @@ func sparse(t *testing.T, at map[int64]*foreignBuilder) *os.File {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "7.dat"))
 	must(t, err)
-	t.Cleanup(func() { f.Close() })
+	cleanup(t, func() { f.Close() })
 	for off, a := range at {
 		_, err := f.WriteAt(a.dat[format.SuperBlockSize:], off)
 		must(t, err)

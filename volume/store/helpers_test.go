@@ -231,3 +231,7 @@ func keysIn(t testing.TB, v Served) (keys []volume.Key) {
 	}
 	return keys
 }
+
+// cleanup is t.Cleanup, but forgets f once it has run. Package testing keeps the cleanups of a finished test
+// until all parallel tests have ended, and they would keep every disk and buffer in memory.
+func cleanup(t testing.TB, f func()) { t.Cleanup(func() { f(); f = nil }) }

@@ -32,7 +32,7 @@ func newTwin(t *testing.T) *twin {
 	w := &twin{fs: faultfs.New(1)}
 	must(t, w.fs.Mkdir("/d"))
 	w.s = openStore(t, w.fs)
-	t.Cleanup(func() { must(t, w.s.Close()) })
+	cleanup(t, func() { must(t, w.s.Close()) })
 	var err error
 	w.v, err = w.s.Create(7, volume.Spec{}, 70)
 	must(t, err)

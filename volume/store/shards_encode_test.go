@@ -64,7 +64,7 @@ func newHolders(t *testing.T, n int) (h *holders, disks []*faultfs.FS) {
 		o.Small, o.RemoteShards = 32<<10, func(volume.ID) erasure.Remote { return h }
 		s, err := Open(o)
 		must(t, err)
-		t.Cleanup(func() { s.Close() })
+		cleanup(t, func() { s.Close() })
 		v, err := s.Create(7, volume.Spec{}, volume.CopyID(70+i))
 		must(t, err)
 		h.copies, disks = append(h.copies, v), append(disks, fs)

@@ -26,7 +26,7 @@ func newShedVolume(t *testing.T) *shedVolume {
 	t.Helper()
 	w := &shedVolume{seeder: newSeeder(t), fs: newDisk(t, 1)}
 	w.s = openStore(t, w.fs, func(o *Options) { o.Small, o.RemoteShards = smallBlocks, func(volume.ID) erasure.Remote { return w } })
-	t.Cleanup(func() { must(t, w.s.Close()) })
+	cleanup(t, func() { must(t, w.s.Close()) })
 	var err error
 	w.copy, err = w.make(t, w.s)
 	must(t, err)

@@ -27,7 +27,7 @@ func newSeeder(t *testing.T) *seeder {
 	w := newCodingRun(t, newDisk(t, 1), SyncGroup)
 	s, err := w.open()
 	must(t, err)
-	t.Cleanup(func() { must(t, s.Close()) })
+	cleanup(t, func() { must(t, s.Close()) })
 	v, err := s.Create(7, volume.Spec{Collection: "c", Placement: 1}, w.copy)
 	must(t, err)
 	must(t, w.enter(v))
@@ -165,7 +165,7 @@ func TestNoCopyIsMadeOfWhatDoesNotFit(t *testing.T) {
 	x := newSeeder(t)
 	fs := newDisk(t, 1)
 	s := openStore(t, fs, func(o *Options) { o.Small = smallBlocks })
-	t.Cleanup(func() { must(t, s.Close()) })
+	cleanup(t, func() { must(t, s.Close()) })
 	before := everything(t, fs, "/d")
 	spec := volume.Spec{Collection: "c", Placement: 1}
 	ended, stop := context.WithCancel(t.Context())

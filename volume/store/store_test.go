@@ -25,7 +25,7 @@ func openStore(t testing.TB, fs vfs.FS, change ...func(*Options)) *Store {
 	}
 	s, err := Open(o)
 	must(t, err)
-	t.Cleanup(func() { s.Close() }) // an error may be what the test wants
+	cleanup(t, func() { s.Close() }) // an error may be what the test wants
 	return s
 }
 

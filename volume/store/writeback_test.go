@@ -49,7 +49,7 @@ func watch(t *testing.T, s *Store) (look func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
 	watching.Go(func() { s.Watch(ctx, func([]Served) {}) })
-	t.Cleanup(func() { cancel(); watching.Wait() })
+	cleanup(t, func() { cancel(); watching.Wait() })
 	return func() {
 		time.Sleep(fileCheckEvery)
 		synctest.Wait()
