@@ -5,9 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"time"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metadb"
 	"weedd/volume"
 )
@@ -81,6 +83,9 @@ func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 	if have.Store != d.store || have.Founding != d.founding || have.Founder != c.self {
 		if why := c.whyNotRecover(ctx, have, d); why != "" {
 			c.log.Error("the recovered metadata of S3 is not used; this master joins the others instead", "reason", why)
+			if err := c.noteRecoveredCatalog(have, d); err != nil {
+				return err
+			}
 			_, err := c.dirs.setAside(d)
 			return err
 		}
@@ -93,6 +98,21 @@ func (c claimer) claimRecovered(ctx context.Context, d dir) error {
 	}
 	c.log.Info("the metadata of S3 continues from this master's", "store", d.store, "founding", d.founding)
 	return c.dirs.rename(d, dir{store: d.store, founding: d.founding}.String())
+}
+
+// noteRecoveredCatalog notes a possible loss if the catalog was recovered together with d, which is not used. Whatever has cost the
+// catalog its decisions may have rolled the other masters' metadata back too, so the sweep must wait for the operator (rule N10).
+func (c claimer) noteRecoveredCatalog(have catalog.Metadata, d dir) error {
+	wasCatalogRecovered := d.founding >= have.Founding+foundingsAhead
+	if !wasCatalogRecovered || have.Store != d.store {
+		return nil
+	}
+	inUse := dir{store: have.Store, founding: have.Founding}
+	if err := c.dirs.create(inUse); err != nil {
+		return err
+	}
+	const anyCeiling = 1 // lossReporter raises it to the catalog's
+	return c.dirs.writeLoss(inUse, metadata.NoteLoss{Ceiling: anyCeiling, Loss: metadata.Loss{At: time.Now().UTC()}})
 }
 
 // whyNotRecover returns why the recovered metadata in d must not replace the one that the catalog knows, or "" if it may.
