@@ -83,7 +83,7 @@ func serversOfLostClusters(cat *catalog.Catalog, members []cluster.Node) (server
 
 // takeoverProblems reports volumes and nodes that wait for weedd takeover. It is an error if this cluster is new
 // or began with a takeover, because the volumes are then probably its own data. In a cluster with volumes of its
-// own it is a warning: they came with somebody's disk. No takeover is advised while a master may have survived.
+// own it is a warning: they came with somebody's disk, unless they have this store's objects. No takeover is advised while a master may have survived.
 func takeoverProblems(cat *catalog.Catalog, view placement.View, members []cluster.Node) []cluster.ViewProblem {
 	e, ofMasters := findRemains(cat, view, members), earlierMasterProblems(cat, members)
 	hasSurvivor := slices.ContainsFunc(ofMasters, func(p cluster.ViewProblem) bool { return p.Type == string(masterSurvived) })
@@ -102,6 +102,9 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; this cluster is new, and gives out no file ids until it has taken them over", where, e.volumes)
 	case cat.Inherited().BeganWithTakeover():
 		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster that are not taken over yet, %d in all", where, e.volumes)
+	case slices.ContainsFunc(placement.UnknownCopies(view), func(s placement.Stray) bool { return cat.Metadata().HasCollection(s.Report.Spec.Collection) }):
+		p = errorProblem(unknownCopy, "the disks of %s hold volumes of this store that the masters have forgotten, %d in all, so the latest objects may be missing", where, e.volumes)
+		p = withHeadline(p, "metadata may be lost")
 	default:
 		p = warnProblem(unknownCopy, "the disks of %s hold volumes that the masters do not know, %d in all: they come from another cluster, or the masters have lost their record of them", where, e.volumes)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/catalog"
 	"weedd/cluster/leader"
 	"weedd/volume"
 )
@@ -131,5 +132,26 @@ func TestANodeIsNotTakenOverWithANumberThatBothClustersUsed(t *testing.T) {
 		if _, err := l.current().Operate(context.Background(), cluster.Operation{TakeOver: &cluster.TakeOver{}}); !errors.Is(err, volume.ErrBadRequest) {
 			t.Error(err)
 		}
+	})
+}
+
+// Only masters that were rolled back forget a volume of their own store.
+func TestAForgottenVolumeOfTheStoreIsAnError(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := withFiles(t, 0, "a")
+		found := catalog.MetadataChange{Step: catalog.FoundMetadata, Store: s3Store, Founding: 1, Founder: "a"}
+		if _, err := l.log.Propose(t.Context(), catalog.Command{Metadata: &found}); err != nil {
+			t.Fatal(err)
+		}
+		l.inherit("a", 900)
+		if p := l.takeoverProblem(); p.Severity != cluster.SeverityWarn {
+			t.Errorf("a volume of another cluster: %+v", p)
+		}
+		own := volume.Spec{Collection: volume.ReservedCollection(s3Store)}
+		l.server("a").set(volume.CopyReport{Volume: 901, Spec: own, Copy: volume.NewCopyID(), State: volume.CopyHealthy, Epoch: 3})
+		l.within(time.Second, "it is an error", func() bool {
+			p := l.takeoverProblem()
+			return p.Severity == cluster.SeverityError && p.Headline == "metadata may be lost"
+		})
 	})
 }
