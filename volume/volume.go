@@ -427,6 +427,8 @@ type CutTail struct {
 	Volume ID     `json:"volume"`
 	Path   string `json:"path"`           // of the folder that keeps it
 	Lost   bool   `json:"lost,omitempty"` // the disk was full, so that folder does not exist
+
+	Awaited bool `json:"awaited,omitempty"` // another copy may still bring the records back
 }
 
 // Orders is what the leader sends to a volume server: the entries that name the

@@ -14,6 +14,9 @@ func (l *Log) observeCutTails(n cluster.ViewNode) {
 	const what = "after a crash, intact records were cut off behind a bad one; unless files are missing, they were never acknowledged. "
 	topic := fmt.Sprintf("cut %s ", n.ID)
 	for _, t := range n.CutTails {
+		if t.Awaited {
+			continue
+		}
 		l.Observe(topic+t.Path, "noted", func(string) cluster.Note {
 			note := cluster.Note{Kind: cluster.EventCopy, Severity: cluster.SeverityInfo, Volumes: []volume.ID{t.Volume}, Nodes: []volume.NodeID{n.ID}}
 			note.What = fmt.Sprintf(what+"Save them with weedd volume export %[1]s --volume %[2]d, and delete them with rm -r %[1]s, both on", volume.ShellQuote(t.Path), t.Volume)

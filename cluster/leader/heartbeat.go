@@ -173,7 +173,7 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	s.keepAliveDue = s.keepAliveDue || now.Sub(s.sentAt) >= minKeepAliveInterval // a report gets an answer, but not too often
 	cat, _ := s.t.opt.Log.Catalog()
 	for _, tail := range r.CutTails {
-		if e, ok := cat.Volume(tail.Volume); ok {
+		if e, ok := cat.Volume(tail.Volume); ok && !tail.Awaited {
 			s.t.s3Doubts.note(e)
 		}
 	}

@@ -28,7 +28,7 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 		objects, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
 	p = withFirstStep(p, "%s, which repairs them; or upload them again, or delete them; a replica gets them from its source by itself; only after that, accept the loss of the rest", v.Backup.RestoreAdvice("s3:// --repair"))
 	if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return len(n.CutTails) > 0 }) {
-		p.First = "see weedd events, because a crash has cut off records that may have their bytes" + cluster.Then + p.First
+		p.First = "a crash has cut off records that may have their bytes; weedd events says how to save them, at most a minute after that node's start" + cluster.Then + p.First
 	}
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
 }

@@ -143,13 +143,12 @@ func (c *cutTails) settle(d *volumedir.Dir) {
 	}
 }
 
-// CutTails lists the tails with intact records that no other copy has brought back, by path. It does no I/O, so
+// CutTails lists the tails with intact records that no other copy has brought back yet, by path. It does no I/O, so
 // one that was deleted is listed until the next start.
 func (s *Store) CutTails() (list []volume.CutTail) {
 	for _, t := range s.opts.cuts.list() {
-		if t.copy == nil {
-			list = append(list, t.CutTail)
-		}
+		t.Awaited = t.copy != nil
+		list = append(list, t.CutTail)
 	}
 	slices.SortFunc(list, func(a, b volume.CutTail) int { return cmp.Compare(a.Path, b.Path) })
 	return list

@@ -161,7 +161,7 @@ func TestCutRecordsThatAnotherCopyBringsBackAreNotKept(t *testing.T) {
 			v, err := s.Volume(7)
 			must(t, err)
 			time.Sleep(returnPatience / 2)
-			if tails := s.CutTails(); len(tails) > 0 {
+			if tails := s.CutTails(); len(tails) != 1 || !tails[0].Awaited {
 				t.Errorf("before the other copy had time: %+v", tails)
 			}
 			want := ""

@@ -58,7 +58,7 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				d.await(wholeLine, 0, "  healthy")
 				cutPower(damaged)
 				n.Start()
-				d.awaitUnhealthy("objects are lost", "2 objects of S3 cannot be read for lack of 3 pieces", "see weedd events")
+				d.awaitUnhealthy("objects are lost", "2 objects of S3 cannot be read for lack of 3 pieces", "weedd events says how to save them")
 				l.expect(gateway, "/earlier", earlier)
 
 				advice := cutEvent.FindStringSubmatch(d.await("weedd events", 0, "intact records were cut off"))
