@@ -127,7 +127,15 @@ run it again.` + diskHelp,
 			if err != nil {
 				return err
 			}
-			return o.printDisks(cmd, a, a.Old.Path+" is no longer part of the store, and can be unmounted")
+			done := a.Old.Path + " is no longer part of the store, and can be unmounted"
+			isWhole, err := o.awaitRebuild(cmd)
+			if err != nil {
+				return fmt.Errorf("%s, but its data may not be rebuilt yet; weedd status shows that: %w", done, err)
+			}
+			if !isWhole {
+				done += "; some volumes lack copies, and weedd status says what they need"
+			}
+			return o.printDisks(cmd, a, done)
 		},
 	}
 	o.addFlags(cmd)
@@ -251,6 +259,26 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	now, err := o.call(ctx, diskset.Request{})
 	now.Old = a.Old
 	return now, err
+}
+
+// awaitRebuild waits until all volumes have their copies, and reports false if that needs the operator. A drain does not wait for
+// the copies of a dead disk that their volumes had given up before.
+func (o *diskRequester) awaitRebuild(cmd *cobra.Command) (isWhole bool, _ error) {
+	needsOperator := func(p cluster.ViewProblem) bool {
+		return p.Severity == cluster.SeverityError || p.Type == "repair-stuck" || p.Type == "shards-stuck"
+	}
+	for isTold := false; ; isTold = true {
+		v, err := o.summary(cmd)
+		if err != nil || v.Summary.NotWhole == 0 || slices.ContainsFunc(v.Problems, needsOperator) {
+			return v.Summary.NotWhole == 0, err
+		}
+		if !isTold {
+			command.Lines(cmd.ErrOrStderr()).Linef("waiting until all volumes are rebuilt; weedd status shows the progress")
+		}
+		if !pace.Sleep(cmd.Context(), drainPoll) {
+			return false, cmd.Context().Err()
+		}
+	}
 }
 
 // removeStoppingMaster ends the vote of a master. The leader refuses that until it has noticed the stop.
