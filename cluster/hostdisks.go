@@ -53,8 +53,9 @@ type HostDisk struct {
 	// DeviceUnknown says that the kernel does not tell which device it is on, so it may share one unnoticed.
 	DeviceUnknown bool `json:"device_unknown,omitempty"`
 
-	Replaces NodeID `json:"replaces,omitempty"`  // the node of the disk whose place it has taken
-	OldClone bool   `json:"old_clone,omitempty"` // it has the id of a disk that is out of use, but older contents
+	Duplicates string `json:"duplicates,omitempty"` // of a DiskDuplicate: the path at which the disk with its id is in use
+	Replaces   NodeID `json:"replaces,omitempty"`   // the node of the disk whose place it has taken
+	OldClone   bool   `json:"old_clone,omitempty"`  // it has the id of a disk that is out of use, but older contents
 }
 
 // DiskState says how a HostDisk is.

@@ -9,6 +9,7 @@ import (
 // The reasons to start a volume server that is down, before following advice that gives up data.
 const (
 	returnEndsLoss     = "if it has the data, nothing is lost once it is back"
+	returnMayEndLoss   = "it may have the data"
 	returnSavesOlder   = "its copy is behind, but the files in it are saved once it is back"
 	returnHelpsSalvage = "its objects can be salvaged only while it runs"
 )

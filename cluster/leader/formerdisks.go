@@ -2,6 +2,7 @@ package leader
 
 import (
 	"cmp"
+	"fmt"
 	"math/bits"
 	"slices"
 	"strings"
@@ -26,6 +27,11 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 		return nil
 	}
 	v.Disks.Former = a.neededCopies(v.Disks.Former)
+	isOutdated := func(c cluster.FormerCopy) bool { return c.Outdated }
+	if len(v.Disks.Faulty()) > 0 && slices.ContainsFunc(v.Disks.Former, isOutdated) { // taking it is final, and a faulty disk may have a newer one
+		v.Disks.Former = slices.DeleteFunc(v.Disks.Former, isOutdated)
+		replaceGivingUp(others, "first bring back or replace each faulty disk; an outdated copy on a former disk is offered after that")
+	}
 	for _, d := range v.Disks.Disks {
 		own := slices.DeleteFunc(slices.Clone(v.Disks.Former), func(c cluster.FormerCopy) bool { return c.Path != d.Path })
 		if len(own) > 0 {
@@ -61,11 +67,14 @@ func givesUpCopies(p cluster.ViewProblem) bool {
 // adviseOnDuplicate puts a step before all advice to give data up, since a disk and its clone may each have writes that the other
 // lacks. The one in use may go only once its writes have a second copy.
 func adviseOnDuplicate(problems []cluster.ViewProblem, d cluster.HostDisk) {
-	step := d.Path + " may have this data, since " + d.Why + "; unless you have tried it, first bring back or replace each faulty disk, and let the other volumes be rebuilt; " +
-		"only after that stop weedd, unmount the one of the two that is in use, start weedd, and see the status again"
+	steps := []string{
+		fmt.Sprintf("%s may have this data, since it is the original or a clone of %s; if you have exchanged the two already, skip this step and the next; "+
+			"otherwise bring back or replace each faulty disk, and wait until the other volumes are rebuilt", d.Path, d.Duplicates),
+		fmt.Sprintf("exchange them: stop weedd, unmount %s, start weedd, and see the status again", d.Duplicates),
+	}
 	for i, p := range problems {
 		if givesUpCopies(p) || problemType(p.Type) == objectsLost {
-			problems[i].First = strings.TrimSuffix(step+cluster.Then+p.First, cluster.Then)
+			problems[i].First = strings.TrimSuffix(strings.Join(append(steps, p.First), cluster.Then), cluster.Then)
 		}
 	}
 }

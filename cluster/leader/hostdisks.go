@@ -123,8 +123,10 @@ func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
 func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cluster.ViewProblem {
 	p := infoProblem(diskUnused, "%s is not used: %s", d.Path, d.Why)
 	switch faulty := len(v.Disks.Faulty()); {
+	case d.State == cluster.DiskDuplicate && isOldClone(v, d.Duplicates):
+		return withFirstStep(p, "it may have later writes than %s; keep its files until you know that the store lacks none; %s", d.Duplicates, howToExport(d))
 	case (d.State == cluster.DiskReplaced || d.State == cluster.DiskDuplicate) && mayBeNeeded:
-		return withFirstStep(p, "keep its files while the store may lack data; weedd volume export can read them")
+		return withFirstStep(p, "keep its files while the store may lack data; %s", howToExport(d))
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.State != cluster.DiskBlank:
@@ -137,6 +139,14 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 		return withReplaceCommand(v, p, d.Path)
 	}
 	return withCommand(p, remoteDiskHost(v), "weedd disk add", d.Path)
+}
+
+func isOldClone(v *cluster.View, path string) bool {
+	return slices.ContainsFunc(v.Disks.Disks, func(d cluster.HostDisk) bool { return d.Path == path && d.OldClone })
+}
+
+func howToExport(d cluster.HostDisk) string {
+	return fmt.Sprintf("weedd volume export reads them from %s/weedd-node/volumes", d.Path)
 }
 
 // diskHost returns the host that has v.Disks; "" if there is none.

@@ -245,7 +245,13 @@ func TestWhatAFormerDiskIsNeededFor(t *testing.T) {
 				t.Errorf("of %+v it needs %+v, and says %+v", c.mounted, v.Disks.Former, v.Problems)
 			}
 		}
+		l.mountFormer(older)
+		l.setDisk(l.view().Disks.Members()[0].Node, cluster.DiskMissing)
+		l.sees("a faulty disk may have a newer copy", func(all []cluster.ViewProblem) bool {
+			return advises("first bring back or replace each faulty disk")(all) && !advises("weedd forget")(all) && !advises("weedd disk rescue")(all)
+		})
 		l.mountFormer(inSync)
+		l.sees("a copy in sync waits for no disk", advises("weedd disk rescue"))
 		l.setDisk(l.view().Disks.Members()[0].Node, cluster.DiskStarting)
 		l.sees("it waits for the disk that starts", func(all []cluster.ViewProblem) bool {
 			return advises("wait: it is not known yet")(all) && !advises("weedd forget")(all) && !advises("weedd disk rescue")(all)

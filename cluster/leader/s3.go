@@ -51,7 +51,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		p := withHeadline(warnProblem(s3NoPort, "no client can reach the objects of S3: no master that is up has the section [s3]"), "S3 has no port")
 		problems = append(problems, withFirstStep(p, "start a master that has it; or add the section [s3] to the configuration of a master, and restart weedd there"))
 	}
-	problems = append(problems, withDownServers(v, returnEndsLoss, lostObjectProblems(v)...)...)
+	problems = append(problems, withDownServers(v, returnMayEndLoss, lostObjectProblems(v)...)...)
 	problems = append(problems, metadataHostProblems(v)...)
 	problems = append(problems, targetProblems(s.Targets)...)
 	if s.Contents != nil {

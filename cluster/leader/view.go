@@ -339,7 +339,7 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 			continue
 		}
 		if n.ReplacedBy != "" {
-			out = append(out, errorProblem(nodeReplaced, "volume server %s was replaced by a new one with its name or address; its copies are rebuilt from the others", name))
+			out = append(out, errorProblem(nodeReplaced, "volume server %s was replaced by a new one with its name or address; its copies are rebuilt where the others have the data", name))
 			continue
 		}
 		if !n.Alive {

@@ -37,8 +37,12 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	}
 	for i, s := range sights {
 		if !slices.Contains(found, &sights[i]) {
-			state, why := r.stateOfNonMember(s)
-			disks = append(disks, cluster.HostDisk{Path: s.Path, State: state, Why: why})
+			d := cluster.HostDisk{Path: s.Path}
+			d.State, d.Why = r.stateOfNonMember(s)
+			if m, _ := r.Member(s.Node); d.State == cluster.DiskDuplicate {
+				d.Duplicates = m.Path
+			}
+			disks = append(disks, d)
 		}
 	}
 	return r, disks

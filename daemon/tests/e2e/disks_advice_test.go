@@ -52,6 +52,8 @@ var adviceElsewhere = map[string]string{
 	"the store is not converted":                "TestEveryProblemEndsAsItSays",
 	"unless the conversion is running":          "TestEveryProblemEndsAsItSays",
 	"weedd disk convert":                        "converting",
+	// This needs a fourth lost disk.
+	"first bring back or replace each faulty disk": "TestWhatAFormerDiskIsNeededFor",
 	// These only say to wait, and last too short a time.
 	"wait: weedd starts it by itself": "TestEveryProblemEndsAsItSays",
 	"wait: it is not known yet":       "TestWhatAFormerDiskIsNeededFor",
@@ -442,6 +444,9 @@ func outdatedCopyReturns(p *patient) {
 	removed := p.unplug(first[0])
 	p.run(commandIn(p.told("do without it").First, "weedd disk remove"))
 	check(p.t, os.Remove(first[0]))
+	if lacking := p.status().Summary.NotWhole; lacking > 0 {
+		p.t.Errorf("the removal has returned while %d volumes lack copies", lacking)
+	}
 	early := len(p.objects.stored)
 	p.write(5)
 	_, lost := p.holders()
@@ -507,7 +512,8 @@ func originalReturns(p *patient) {
 	p.start()
 	p.told("5 objects of S3 cannot be read")
 	p.plug(original, p.disk(8))
-	p.told("5 objects of S3 cannot be read", p.disk(8), "unmount the one of the two that is in use")
+	p.told("5 objects of S3 cannot be read", p.disk(8), "unmount "+holders[0])
+	p.told("it may have later writes than " + holders[0])
 	p.undoDrains()
 	p.run(p.told("weedd disk replace " + holders[1]).Command)
 	p.awaitWhole()
