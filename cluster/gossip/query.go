@@ -76,6 +76,8 @@ func (m *Mesh) queryMasters(ctx context.Context, url string, at []netip.AddrPort
 		if gossip != "" {
 			m.gossipByURL[unknown[i].String()] = gossip
 			found = append(found, gossip)
+		} else if errs[i] == errPortCloses && m.gossipByURL[unknown[i].String()] != "" {
+			errs[i] = io.EOF // a master has answered there before, so the port is right, and needs no advice
 		}
 	}
 	if len(found) > 0 {
@@ -107,6 +109,9 @@ type wrongPortError struct{ what, instead string }
 func (e *wrongPortError) Error() string { return e.what + "; " + e.instead }
 
 const joinAdvice = "write http://HOST:PORT with that master's master.http port (default 9333), or HOST:PORT with its gossip port (default 7946)"
+
+// errPortCloses is also what a host with the key disks causes while none of its masters works.
+var errPortCloses = &wrongPortError{"that port does not speak HTTP, or no master works behind it now", joinAdvice}
 
 // queryMaster asks the master at one address of url for its gossip address. The response need
 // not be trusted: a host with another cluster key cannot be joined.
@@ -141,7 +146,7 @@ func queryMaster(ctx context.Context, network vnet.Net, url string, at netip.Add
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "", &wrongPortError{"that port does not use TLS", "write http:// before it"}
 	case errors.Is(err, io.EOF):
-		return "", &wrongPortError{"that port does not speak HTTP", joinAdvice}
+		return "", errPortCloses
 	case err != nil:
 		return "", err // it names the URL
 	}

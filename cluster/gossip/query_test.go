@@ -135,6 +135,26 @@ func TestWhatIsNoMasterIsNamedOnce(t *testing.T) {
 	}
 }
 
+// A host with the key disks keeps its port open while it has no master, and closes each connection.
+func TestAPortAtWhichAMasterHasAnsweredIsNotCalledWrongForClosing(t *testing.T) {
+	t.Parallel()
+	var isGone atomic.Bool
+	url, out := public(t, vnet.OS{}, false, func(w http.ResponseWriter, _ *http.Request) {
+		if isGone.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		_, _ = w.Write([]byte(`{"gossip":"127.0.0.1:1","node":"n"}`))
+	}), new(syncBuffer)
+	m := open(t, Options{Self: node(1), Log: slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+	if _, err := m.resolveJoin(t.Context(), url); err != nil {
+		t.Fatal(err)
+	}
+	isGone.Store(true)
+	if _, err := m.resolveJoin(t.Context(), url); err == nil || out.String() != "" {
+		t.Errorf("got %v, and the log has %q", err, out.String())
+	}
+}
+
 // Daemons that start together open their public ports before they serve them. Nobody waits for
 // that.
 func TestNobodyWaitsForPortsThatDoNotAnswerYet(t *testing.T) {

@@ -116,7 +116,6 @@ func growing(t *testing.T, binary string) {
 	seat := h.masterDisks()[0]
 	h.lose(seat)
 	h.awaitState(seat, cluster.DiskMissing)
-	h.logs.Expect("a node that gossip.join names cannot be joined") // no master is behind that port now
 	p := newPatient(h)
 	if _, status := p.typeIn(p.told("only other hosts have masters").Command); !strings.Contains(status, "weedd disk replace") {
 		t.Errorf("the status of another host:\n%s", status)
