@@ -163,7 +163,7 @@ func (h *s3BackupHost) getEveryRoute(fid string) {
 
 // readByS3 sends each GET and HEAD that the gateway has a handler for, as a browser would.
 func (h *s3BackupHost) readByS3(key signature.Signer) {
-	source, err := os.ReadFile("../../../cluster/s3/operations.go")
+	source, err := os.ReadFile("../../s3/api/operations.go")
 	reads := regexp.MustCompile(`request: "(GET|HEAD) (\S+)", handle`).FindAllStringSubmatch(string(source), -1)
 	if err != nil || len(reads) < 30 {
 		h.t.Fatalf("%d reads were found: %v", len(reads), err)
