@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"weedd/daemon/config"
-	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -30,22 +29,6 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 	c.AwaitReady()
 	c.AwaitReported()
 	c.AwaitMetadata()
-	withVersioning := metadata.Command{Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: "backups"}, CreateBucket: &metadata.CreateBucket{Lock: true}}
-	c.AddS3Key("london")
-	key := c.AddS3Key("mirror")
-	offsite := metadata.Target{
-		Name: "offsite", Kind: metadata.Mirror, Bucket: withVersioning.Bucket, URL: "http://" + c.Leader().S3Request(key, "GET", "/", nil).Host,
-		RemoteBucket: "copy", AccessKey: key.AccessKey, Secret: key.Secret,
-	}
-	for _, command := range []metadata.Command{
-		withVersioning, // only a client of S3 can turn that on
-		{Caller: withVersioning.Caller, Bucket: metadata.BucketRef{Name: "copy"}, CreateBucket: &metadata.CreateBucket{Owner: "mirror"}},
-		{Caller: withVersioning.Caller, PutTarget: &metadata.PutTarget{Target: offsite}},
-	} {
-		if _, err := c.Leader().Metadata().Do(t.Context(), command); err != nil {
-			t.Fatal(err)
-		}
-	}
 	page := strings.NewReplacer("localhost:9333", self.MasterHTTP, "localhost:8080", self.VolumeHTTP).Replace(string(b))
 	dir := t.TempDir()
 	script := "curl() { command curl --silent --show-error --fail \"$@\"; }\n"
