@@ -305,6 +305,11 @@ func routesIn(t *testing.T, file string) (paths []string) {
 		apart := "/" + strings.Replace(fileInTable, ",", "/", 1)
 		paths = []string{"/" + fileInTable, apart, apart + "/a.jpg"}
 	} else {
+		console, err := parser.ParseFile(token.NewFileSet(), "console.go", nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Decls = append(f.Decls, console.Decls...)
 		for _, route := range s3Routes() {
 			paths = append(paths, route.Path)
 		}
