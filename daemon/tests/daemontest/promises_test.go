@@ -47,8 +47,6 @@ var overlappingTests = []string{
 	"TestADownloadAndABackupOutlastAReseal",
 }
 
-var overlapping = flag.Bool("overlapping", false, "with -short, also run overlappingTests")
-
 // TestMain lets -short select the tests of the promises, unless -run selects others.
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -57,7 +55,7 @@ func TestMain(m *testing.M) {
 		for _, row := range promiseTests {
 			tests = append(tests, row...)
 		}
-		if *overlapping {
+		if os.Getenv("WEEDD_OVERLAPPING_TESTS") != "" {
 			tests = append(tests, overlappingTests...)
 		}
 		if err := flag.Set("test.run", "^("+strings.Join(tests, "|")+")$"); err != nil {

@@ -120,14 +120,25 @@ func tierTargets(t *testing.T) []string {
 	return matches(stepRE, projectFile(t, ".ci/run")+projectFile(t, ".ci/nightly"))
 }
 
-// A test that no tier runs never fails.
+// A test that no tier runs never fails, and neither does a target that selects nothing.
 func TestEveryTestBelongsToATier(t *testing.T) {
 	t.Parallel()
 	targets := tierTargets(t)
-	commands := slices.DeleteFunc(selections(projectFile(t, "Makefile")), func(s selection) bool { return !slices.Contains(targets, s.target) })
-	for _, f := range testFuncs(t) {
-		if !slices.ContainsFunc(commands, func(s selection) bool { return s.selects(t, f) }) {
+	commands, tests := selections(projectFile(t, "Makefile")), testFuncs(t)
+	for _, f := range tests {
+		if !slices.ContainsFunc(commands, func(s selection) bool { return slices.Contains(targets, s.target) && s.selects(t, f) }) {
 			t.Errorf("neither make ci nor make nightly runs %s in %s/%s", f.name, f.dir, f.file)
+		}
+	}
+	for _, s := range commands {
+		if s.run.String() == "-" { // it runs only benchmarks
+			continue
+		}
+		for _, dir := range s.packages { // go test itself refuses a package that does not exist
+			in := slices.DeleteFunc(slices.Clone(tests), func(f testFunc) bool { return f.dir != dir })
+			if len(in) > 0 && !slices.ContainsFunc(in, func(f testFunc) bool { return s.selects(t, f) }) {
+				t.Errorf("make %s selects no test in %s with -run %s and the tags %v", s.target, dir, s.run, s.tags)
+			}
 		}
 	}
 }
@@ -152,23 +163,6 @@ func TestEveryPartOfNightlyRuns(t *testing.T) {
 	}
 	if list := "part: [" + strings.Join(parts, ", ") + "]"; !strings.Contains(projectFile(t, ".github/workflows/nightly.yml"), list) {
 		t.Errorf("nightly.yml should have %s", list)
-	}
-}
-
-// A command that selects nothing never fails.
-func TestEveryTargetSelectsATest(t *testing.T) {
-	t.Parallel()
-	commands, tests := selections(projectFile(t, "Makefile")), testFuncs(t)
-	for _, s := range commands {
-		if s.run.String() == "-" { // it runs only benchmarks
-			continue
-		}
-		for _, dir := range s.packages { // go test itself refuses a package that does not exist
-			in := slices.DeleteFunc(slices.Clone(tests), func(f testFunc) bool { return f.dir != dir })
-			if len(in) > 0 && !slices.ContainsFunc(in, func(f testFunc) bool { return s.selects(t, f) }) {
-				t.Errorf("make %s selects no test in %s with -run %s and the tags %v", s.target, dir, s.run, s.tags)
-			}
-		}
 	}
 }
 
