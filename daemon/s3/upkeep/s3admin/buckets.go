@@ -33,11 +33,11 @@ const (
 
 func (s server) bucketRoutes() []web.Route {
 	return []web.Route{
-		{http.MethodGet, BucketsPath, withoutBody(s.listBuckets)},
-		{http.MethodPost, BucketsPath, withBody(s.changeBucket)},
-		{http.MethodPost, ReplicaPath, withBody(s.changeReplica)},
-		{http.MethodPost, LifecyclePath, withBody(s.dryRun)},
-		{http.MethodPost, RewindPath, s.rewind},
+		{Method: http.MethodGet, Path: BucketsPath, Handle: withoutBody(s.listBuckets)},
+		{Method: http.MethodPost, Path: BucketsPath, Handle: withBody(s.changeBucket)},
+		{Method: http.MethodPost, Path: ReplicaPath, Handle: withBody(s.changeReplica)},
+		{Method: http.MethodPost, Path: LifecyclePath, Handle: withBody(s.dryRun)},
+		{Method: http.MethodPost, Path: RewindPath, Handle: s.rewind},
 	}
 }
 

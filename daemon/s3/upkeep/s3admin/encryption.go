@@ -66,8 +66,8 @@ type Masters interface {
 
 func (s server) encryptionRoutes() []web.Route {
 	return []web.Route{
-		{http.MethodGet, EncryptionPath, withoutBody(s.encryption)},
-		{http.MethodPost, EncryptionPath, withBody(s.useKey)},
+		{Method: http.MethodGet, Path: EncryptionPath, Handle: withoutBody(s.encryption)},
+		{Method: http.MethodPost, Path: EncryptionPath, Handle: withBody(s.useKey)},
 	}
 }
 

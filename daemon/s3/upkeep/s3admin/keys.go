@@ -28,13 +28,13 @@ const (
 
 func (s server) keyRoutes() []web.Route {
 	return []web.Route{
-		{http.MethodGet, KeysPath, withoutBody(s.listKeys)},
-		{http.MethodPost, KeysPath, withBody(s.changeKey)},
-		{http.MethodPost, AccessKeysPath, withBody(s.changeAccessKey)},
-		{http.MethodPost, KeyPoliciesPath, withBody(s.changeKeyPolicy)},
-		{http.MethodPost, ExplainPath, withBody(s.explain)},
-		{http.MethodPost, ExplainTokenPath, withBody(s.explainToken)},
-		{http.MethodGet, SignInsPath, withoutBody(s.signIns)},
+		{Method: http.MethodGet, Path: KeysPath, Handle: withoutBody(s.listKeys)},
+		{Method: http.MethodPost, Path: KeysPath, Handle: withBody(s.changeKey)},
+		{Method: http.MethodPost, Path: AccessKeysPath, Handle: withBody(s.changeAccessKey)},
+		{Method: http.MethodPost, Path: KeyPoliciesPath, Handle: withBody(s.changeKeyPolicy)},
+		{Method: http.MethodPost, Path: ExplainPath, Handle: withBody(s.explain)},
+		{Method: http.MethodPost, Path: ExplainTokenPath, Handle: withBody(s.explainToken)},
+		{Method: http.MethodGet, Path: SignInsPath, Handle: withoutBody(s.signIns)},
 	}
 }
 

@@ -19,8 +19,8 @@ const (
 
 func (s server) storeRoutes() []web.Route {
 	return []web.Route{
-		{http.MethodPost, CheckPath, withBody(s.check)},
-		{http.MethodPost, ResetTimePath, withBody(s.resetTime)},
+		{Method: http.MethodPost, Path: CheckPath, Handle: withBody(s.check)},
+		{Method: http.MethodPost, Path: ResetTimePath, Handle: withBody(s.resetTime)},
 		{http.MethodPost, listPath, withoutBody(s.list)}, // a POST, so that the master can check its origin: over plain HTTP, a browser sends none with a GET
 	}
 }

@@ -56,11 +56,11 @@ type targets struct {
 func (s server) targetRoutes() []web.Route {
 	t := targets{s.admin, s.Targets}
 	return []web.Route{
-		{http.MethodGet, TargetsPath, withoutBody(t.list)},
-		{http.MethodPost, TargetsPath, withBody(t.change)},
-		{http.MethodPost, ConflictsPath, withBody(t.conflicts)},
-		{http.MethodPost, WatchPath, withBody(t.watch)},
-		{http.MethodPost, ComparePath, withBody(t.compare)},
+		{Method: http.MethodGet, Path: TargetsPath, Handle: withoutBody(t.list)},
+		{Method: http.MethodPost, Path: TargetsPath, Handle: withBody(t.change)},
+		{Method: http.MethodPost, Path: ConflictsPath, Handle: withBody(t.conflicts)},
+		{Method: http.MethodPost, Path: WatchPath, Handle: withBody(t.watch)},
+		{Method: http.MethodPost, Path: ComparePath, Handle: withBody(t.compare)},
 	}
 }
 
