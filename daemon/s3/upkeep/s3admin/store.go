@@ -21,7 +21,7 @@ func (s server) storeRoutes() []web.Route {
 	return []web.Route{
 		{Method: http.MethodPost, Path: CheckPath, Handle: withBody(s.check)},
 		{Method: http.MethodPost, Path: ResetTimePath, Handle: withBody(s.resetTime)},
-		{http.MethodPost, listPath, withoutBody(s.list)}, // a POST, so that the master can check its origin: over plain HTTP, a browser sends none with a GET
+		{Method: http.MethodPost, Path: listPath, Handle: withoutBody(s.list)}, // a POST, so that the master can check its origin: over plain HTTP, a browser sends none with a GET
 	}
 }
 
