@@ -68,7 +68,15 @@ func addSmallDisks(seed uint64, s story) story {
 	return s
 }
 
-// measuredSeeds are named in testdata/protections.txt. They get no step that changes the cluster.
+// measuredSeeds are known to meet a rare fault, so they get no step that changes the cluster:
+//
+//	1   a volume with damaged shards must be rewritten
+//	4   a restored primary must make way for a copy that has more (in some runs)
+//	7   an emptied volume must take files again
+//	9   deleted files in shards must give back their space on full disks
+//	12  a dead host that is drained must have no left-over copies
+//	20  a copy in the way of a new one must be deleted, not set aside
+//	30  files that are removed under a running daemon must be written back
 var measuredSeeds = []uint64{1, 4, 7, 9, 12, 20, 30}
 
 // addBackups puts backups and restores shortly before or after some steps. They have random numbers of

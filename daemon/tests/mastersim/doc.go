@@ -54,6 +54,4 @@
 // A seed determines the faults, the delays and raft's timeouts. If two goroutines wake at the
 // same moment, Go's scheduler decides which runs first, so a rare failure may need some
 // repeats. A freeze delays what a process sends, receives and writes, but not its timers.
-// testdata/protections.txt lists the rules that were removed from the code on purpose, and what
-// failed then.
 package mastersim

@@ -80,7 +80,7 @@ func TestProtectionsCompile(t *testing.T) {
 	}
 	t.Parallel()
 	s := projectSource(t)
-	all := runnableProtections(t, s)
+	all := allProtections(t, s)
 	packages := []string{"weedd/volume"}
 	for _, p := range all {
 		packages = append(packages, "weedd/"+p.in)

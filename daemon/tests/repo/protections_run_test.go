@@ -54,9 +54,9 @@ func selectedProtections(t *testing.T, s *source) []protection {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := slices.DeleteFunc(runnableProtections(t, s), func(p protection) bool { return !chosen.MatchString(p.title) })
+	all := slices.DeleteFunc(allProtections(t, s), func(p protection) bool { return !chosen.MatchString(p.title) })
 	if len(all) == 0 {
-		t.Fatalf("no protection that can be run matches %q", chosen)
+		t.Fatalf("no protection matches %q", chosen)
 	}
 	return all
 }
@@ -123,7 +123,7 @@ func (p protection) testFlags() []string {
 	for _, name := range p.fails {
 		patterns = append(patterns, "^"+strings.ReplaceAll(name, "/", "$/^")+"$")
 	}
-	return append([]string{"-test.v", "-test.failfast", "-test.timeout", "10m", "-test.run", strings.Join(patterns, "|")}, p.flags...)
+	return []string{"-test.v", "-test.failfast", "-test.timeout", "10m", "-test.run", strings.Join(patterns, "|")}
 }
 
 // runIn runs a program in a directory of the project, with its temporary files in scratch. If ctx ends, it kills

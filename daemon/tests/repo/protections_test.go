@@ -21,18 +21,13 @@ const protectionsFile = "testdata/protections.txt"
 //		in    cluster/catalog
 //		old   c.ceiling = b.To
 //		new   c.ceiling = b.From
-//
-// Without the last three lines it is a record of a change that was made by hand.
 type protection struct {
 	title string
 	dir   string   // of the tests
 	fails []string // tests, or stories of the drill as TestName/story
-	flags []string // of the test program
 	in    string   // the package to change
 	old   string   // occurs once in that package, outside its tests
 	new   string
-
-	chance string // why the tests notice the change only in some runs
 }
 
 func parseProtections(dir, text string) (all []protection, err error) {
@@ -54,21 +49,35 @@ func parseProtections(dir, text string) (all []protection, err error) {
 		switch keyword {
 		case "fails":
 			p.fails = strings.Fields(value)
-		case "flags":
-			p.flags = strings.Fields(value)
 		case "in":
 			p.in = value
 		case "old":
 			p.old = value
 		case "new":
 			p.new = value
-		case "chance":
-			p.chance = value
 		default:
 			return nil, fmt.Errorf("%q has an unknown keyword", content)
 		}
 	}
+	for _, p := range all {
+		if len(p.fails) == 0 || p.in == "" || p.old == "" || p.new == "" {
+			return nil, fmt.Errorf("%q cannot be run: it needs the lines fails, in, old and new", p.title)
+		}
+	}
 	return all, nil
+}
+
+func TestAProtectionThatCannotBeRunIsRefused(t *testing.T) {
+	t.Parallel()
+	lines := []string{"R1: a title", "fails TestOne", "in volume", "old a", "new b"}
+	if _, err := parseProtections("volume", strings.Join(lines, "\n\t")); err != nil {
+		t.Fatal(err)
+	}
+	for i := 1; i < len(lines); i++ {
+		if _, err := parseProtections("volume", strings.Join(slices.Concat(lines[:i], lines[i+1:]), "\n\t")); err == nil {
+			t.Errorf("an entry without %q is accepted", lines[i])
+		}
+	}
 }
 
 func allProtections(t *testing.T, s *source) (all []protection) {
@@ -88,8 +97,6 @@ func allProtections(t *testing.T, s *source) (all []protection) {
 }
 
 func (p protection) String() string { return fmt.Sprintf("%s/%s, %q", p.dir, protectionsFile, p.title) }
-
-func (p protection) isRunnable() bool { return p.in != "" || p.old != "" || p.new != "" }
 
 // findFile returns the file that has the old text.
 func (p protection) findFile(s *source) (file string, err error) {
@@ -113,11 +120,6 @@ func (p protection) apply(s *source) (file, changed string, err error) {
 	return file, strings.Replace(s.texts[file], p.old, p.new, 1), err
 }
 
-func runnableProtections(t *testing.T, s *source) []protection {
-	t.Helper()
-	return slices.DeleteFunc(allProtections(t, s), func(p protection) bool { return !p.isRunnable() })
-}
-
 // hasTest reports whether the package has a test, and the story that follows its name.
 func (p protection) hasTest(s *source, name string) bool {
 	test, story, hasStory := strings.Cut(name, "/")
@@ -131,16 +133,10 @@ func TestProtectionsNameWhatExists(t *testing.T) {
 	t.Parallel()
 	s := projectSource(t)
 	for _, p := range allProtections(t, s) {
-		if len(p.fails) == 0 {
-			t.Errorf("%s: no test is named", p)
-		}
 		for _, name := range p.fails {
 			if !p.hasTest(s, name) {
 				t.Errorf("%s: the package has no %s", p, name)
 			}
-		}
-		if !p.isRunnable() {
-			continue
 		}
 		if _, err := p.findFile(s); err != nil {
 			t.Errorf("%s: %v", p, err)
