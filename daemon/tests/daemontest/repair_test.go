@@ -61,7 +61,8 @@ func TestAHostIsReplacedAndAnotherIsDrained(t *testing.T) {
 		for i := range 4 {
 			c.Add(3, func(_ int, cfg *config.Config) {
 				cfg.Master.RepairAfter = time.Second
-				cfg.Master.WritableVolumes = 4 // so that each node has a copy of something
+				cfg.Master.WritableVolumes = 4  // so that each node has a copy of something
+				cfg.Master.GarbageThreshold = 0 // a replaced copy that has missed a compaction is set aside, not dropped
 				if i == 3 {
 					cfg.Roles = cluster.RoleVolume // three masters
 				}
