@@ -33,8 +33,9 @@ RACE_OPTIONS = atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824
 # One package more than processors is tested at a time, because some tests wait.
 TESTERS = $(shell expr $$(nproc) + 1)
 
-# $(call packages_with,REGEXP) lists the packages in whose Go files it occurs.
-packages_with = $(sort $(dir $(shell grep -rlE --include='*.go' '$(1)' ./cluster ./daemon ./volume)))
+# $(call packages_with,REGEXP) lists the packages in whose Go files it occurs, if they have tests without the tag e2e.
+packages_with = $(shell grep -rlE --include='*.go' '$(1)' ./cluster ./daemon ./volume | xargs dirname | sort -u | \
+	xargs $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}')
 
 # The package named first begins first: it takes the longest.
 CLUSTERS = ./daemon/tests/daemontest/
