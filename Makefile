@@ -66,7 +66,7 @@ test-long: ## the tests that make test shortens or leaves out: the other cluster
 
 # The detector gets one processor for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
 race: ## make test for the concurrent packages, with the race detector; needs a C compiler
-	WEEDD_OVERLAPPING_TESTS=1 CGO_ENABLED=1 GORACE='$(RACE_OPTIONS)' $(GO) test -race $(RACE_FLAGS) -p $(TESTERS) -cpu 1 -timeout 2h $(CLUSTERS) $(RACE_PACKAGES)
+	OVERLAPPING_TESTS=1 CGO_ENABLED=1 GORACE='$(RACE_OPTIONS)' $(GO) test -race $(RACE_FLAGS) -p $(TESTERS) -cpu 1 -timeout 2h $(CLUSTERS) $(RACE_PACKAGES)
 
 check: build ## gofmt, vet, staticcheck, build, the released Go API, generated files up to date
 	@files="$$(gofmt -l .)"; if [ -n "$$files" ]; then echo "not formatted (gofmt -w):" >&2; echo "$$files" >&2; exit 1; fi

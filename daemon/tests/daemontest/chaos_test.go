@@ -24,19 +24,19 @@ import (
 const longest = 5 * time.Second
 
 // TestChaos makes one node after another fail while clients of files and of S3 work at the others. The seed
-// determines the schedule, but not what the clients see. WEEDD_CHAOS_TIME sets for how much fake
-// time faults are injected, and draws a new seed. WEEDD_CHAOS_SEED repeats a schedule.
+// determines the schedule, but not what the clients see. CHAOS_TIME sets for how much fake
+// time faults are injected, and draws a new seed. CHAOS_SEED repeats a schedule.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	seed, length := uint64(1), 8*time.Second
 	var err error
-	if s := os.Getenv("WEEDD_CHAOS_TIME"); s != "" {
+	if s := os.Getenv("CHAOS_TIME"); s != "" {
 		seed = rand.Uint64()
 		if length, err = time.ParseDuration(s); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if s := os.Getenv("WEEDD_CHAOS_SEED"); s != "" {
+	if s := os.Getenv("CHAOS_SEED"); s != "" {
 		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
 			t.Fatal(err)
 		}

@@ -55,7 +55,7 @@ func TestMain(m *testing.M) {
 		for _, row := range promiseTests {
 			tests = append(tests, row...)
 		}
-		if os.Getenv("WEEDD_OVERLAPPING_TESTS") != "" {
+		if os.Getenv("OVERLAPPING_TESTS") != "" {
 			tests = append(tests, overlappingTests...)
 		}
 		if err := flag.Set("test.run", "^("+strings.Join(tests, "|")+")$"); err != nil {
