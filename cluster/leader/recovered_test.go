@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/volume"
 )
@@ -31,6 +32,29 @@ func TestAVolumeThatWasBeingMadeEndsWithARecovery(t *testing.T) {
 		})
 		if n := len(l.cat().Volumes()); n != stay {
 			t.Errorf("%d volumes, %d are to stay", n, stay)
+		}
+	})
+}
+
+func TestAPromotionEndsTheWaitOfACopyThatWasCatchingUp(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 1, "a", "b")
+		l.end()
+		e := l.cat().Volumes()[0]
+		lost, behind := e.InSync[0], e.InSync[1]
+		next := *e
+		next.Primary, next.InSync, next.Joining = lost.Node, []volume.Holder{lost}, []volume.Holder{behind}
+		cat, res := l.cat().Apply(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: e.Version, Next: next}}}})
+		if res.Err != nil {
+			t.Fatal(res.Err)
+		}
+		l.log.set(cat)
+		l.kill(lost.Node)
+		l.recoverWithout(lost.Node)
+		l.sees("it waits for an operator", advises("weedd promote "+e.Volume.String()))
+		l.operate(cluster.Operation{Promote: &cluster.Promote{Volume: e.Volume, Node: string(behind.Node)}})
+		if now, _ := l.cat().Volume(e.Volume); now.Unsure || now.Primary != behind.Node {
+			t.Errorf("after the promotion: %+v", now)
 		}
 	})
 }

@@ -127,7 +127,7 @@ func (p *planner) waitReasons(vol *Volume) (out []string) {
 		return out
 	}
 	if e.Unsure {
-		_, _, why := p.newestCopy(vol)
+		_, _, why := p.copyToContinue(vol)
 		addf("%s", why)
 		return out
 	}

@@ -24,7 +24,7 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	}
 	e := vol.Entry
 	switch {
-	case e.Unsure:
+	case e.Unsure && p.awaitsPromotion(vol) == "":
 		return refuse(volume.ErrUnavailable, "the masters were recovered and are waiting for reports on its copies; weedd recover --without declares a node lost")
 	case e.State == volume.StateNew:
 		return refuse(volume.ErrBadRequest, "it is new and has no files")
@@ -55,7 +55,7 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	return catalog.Change{
 		Version: e.Version, Next: next,
 		Sure:   max(c.report.Epoch, e.Epoch), // the new epoch begins above this one
-		Lost:   true,                         // the copies in sync are declared lost
+		Lost:   !e.Unsure,                    // the copies in sync are declared lost, unless a recovery has done that
 		Rewind: vol.isObsoleteCopy(c.report), // the volume goes back to older files
 	}, why, nil
 }

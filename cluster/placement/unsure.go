@@ -59,7 +59,7 @@ func (s *candidate) allDirsUsable() bool {
 // acknowledged, and the others cut their logs to a prefix of the primary's before they entered. A longer copy of an
 // earlier epoch is chosen only if the later epochs have added nothing to it.
 func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
-	best, others, why := p.newestCopy(vol)
+	best, others, why := p.copyToContinue(vol)
 	if why != "" {
 		return Step{}, false
 	}
@@ -197,6 +197,30 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 	return best, slices.Delete(all, chosen, chosen+1), ""
 }
 
+// awaitsPromotion returns the node with the newest copy of an unsure volume, if that copy was still catching up and no copy in sync
+// is left; otherwise "". Such a copy may have next to nothing, so only an operator continues with it (rule R7). A lost decision that
+// had put it in sync would have given it a later epoch than the entry has.
+func (p *planner) awaitsPromotion(vol *Volume) volume.NodeID {
+	e := vol.Entry
+	best, others, why := p.newestCopy(vol)
+	if why != "" || best.report == nil || e.Coding != nil || e.Restoring != nil || e.State == volume.StateNew {
+		return ""
+	}
+	wasJoining := slices.Contains(e.Joining, best.holder) && best.report.Epoch <= e.Epoch
+	if !wasJoining || slices.ContainsFunc(others, func(c reportedCopy) bool { return slices.Contains(e.InSync, c.holder) }) {
+		return ""
+	}
+	return best.holder.Node
+}
+
+// copyToContinue is newestCopy, except that it waits if that copy needs a promotion.
+func (p *planner) copyToContinue(vol *Volume) (best reportedCopy, others []reportedCopy, why string) {
+	if node := p.awaitsPromotion(vol); node != "" {
+		return best, nil, fmt.Sprintf("no copy in sync of volume %d is left, and the one on node %s was still catching up", vol.Entry.Volume, node)
+	}
+	return p.newestCopy(vol)
+}
+
 // awaitsSwitch reports whether c took part in the last compaction, and has not learned that the masters accepted it. It
 // has the new files ready (rule R13), and switches to them with the next entry.
 func (vol *Volume) awaitsSwitch(c reportedCopy) bool {
@@ -222,18 +246,21 @@ func outranks(older, newer *volume.CopyReport) bool {
 }
 
 // UnsureStatus describes the volumes that wait since the masters were recovered. At most one of the
-// last three fields is set: it says what an operator can do for the first of them.
+// remedies is set: it says what an operator can do for the first of them.
 type UnsureStatus struct {
 	Count   int
 	Why     string          // what the first waits for; "" if it is about to be resolved
 	Without []volume.NodeID // nodes to declare lost, sorted
 	Forget  []volume.ID     // volumes of which no node has a usable copy
 	Behind  volume.ID       // a volume whose newest copy has missed a compaction
+
+	Incomplete   volume.ID     // a volume whose newest copy was still catching up
+	IncompleteOn volume.NodeID // the node of that copy
 }
 
 // UnsureVolumes counts the volumes that are unsure since the masters were recovered, and says what the first waiting
 // one waits for. That volume also decides which one remedy is offered: declare nodes lost (Without), forget volumes
-// (Forget), or deal with a copy that has missed a compaction (Behind). Without and Forget cover all waiting volumes.
+// (Forget), promote a copy (Incomplete), or deal with one that has missed a compaction (Behind). Without and Forget cover all waiting volumes.
 func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
 	p := newPlanner(v, settings)
 	var allBlockers []volume.NodeID
@@ -245,7 +272,7 @@ func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
 			continue
 		}
 		w.Count++
-		_, _, why := p.newestCopy(vol)
+		_, _, why := p.copyToContinue(vol)
 		if why == "" {
 			continue
 		}
@@ -255,7 +282,7 @@ func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
 		}
 		forgettable := len(blockers) == 0 && p.whyNotForgettable(vol) == ""
 		if w.Why == "" {
-			firstWaiting, w.Why = vol.Entry.Volume, why
+			firstWaiting, w.Why, w.IncompleteOn = vol.Entry.Volume, why, p.awaitsPromotion(vol)
 			firstWaitsForNodes = len(blockers) > 0
 			firstHasNoCopy = forgettable || len(copies) == 0
 		}
@@ -266,6 +293,8 @@ func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
 	}
 	switch {
 	case len(p.awaited) > 0 && len(p.unreported) == 0: // no remedy: a node that is up is about to report, which may change everything
+	case w.IncompleteOn != "":
+		w.Incomplete = firstWaiting
 	case firstWaitsForNodes:
 		slices.Sort(allBlockers)
 		w.Without = slices.Compact(allBlockers)

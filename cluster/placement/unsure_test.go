@@ -33,6 +33,8 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 	two := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2"), Unsure: true}
 	compactedOnce := two
 	compactedOnce.Generation, compactedOnce.Compacted = 1, 5
+	catchingUp := two
+	catchingUp.InSync, catchingUp.Joining = hs("1.1"), hs("2.2")
 	young := two
 	young.State = volume.StateNew
 	adopted := young
@@ -69,6 +71,7 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 		"a lost copy may be the one":          {all, vol(two, at("1", 1, 4, 100), rep("2", 2, "lost")), nil, nil, "", 0, "node 2 is lost"},
 		"a failed copy may be the one":        {all, vol(two, at("1", 1, 4, 100), rep("2", 2, "failed")), nil, nil, "", 0, "node 2 is failed"},
 		"not if its node is waived":           {all, vol(two, at("1", 1, 4, 100), rep("2", 2, "lost")), nil, []volume.NodeID{"2"}, "1: 1.1 |  open", 4, ""},
+		"the last copy was catching up":       {all, vol(catchingUp, at("2", 2, 0, 8)), nil, nil, "", 0, "was still catching up"},
 		"the last copy has failed":            {all, vol(two, failed), nil, nil, "2: 2.2 |  open", 3, ""},
 		"and the other is lost":               {all, vol(two, rep("1", 1, "lost"), failed), nil, []volume.NodeID{"1", "2"}, "2: 2.2 |  open", 3, ""},
 		"the newest has an older generation":  {all, vol(compactedOnce, at("1", 1, 9, 100), compacted), nil, nil, "2: 2.2 | 1.1 open", 9, ""},
@@ -146,5 +149,27 @@ func TestAnUnsureVolumeWaitsForEveryNodeThatIsUp(t *testing.T) {
 				t.Errorf("the status while %s is waited for: %+v", name, w)
 			}
 		}
+	}
+}
+
+// Rule R7 holds after a recovery too.
+func TestOnlyAnOperatorContinuesWithACopyThatWasCatchingUp(t *testing.T) {
+	t.Parallel()
+	left := node("a/r/3", 9)
+	left.Reported = true
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1"), Joining: hs("3.3"), Unsure: true}
+	partial := rep("3", 3, "healthy")
+	v := placement.View{Nodes: []placement.Node{gone(node("a/r/1", 9), time.Hour), left}, Volumes: []placement.Volume{vol(entry, partial)}, Waived: []volume.NodeID{"1"}}
+	e := v.Volumes[0].Entry
+	partial.Report.Epoch = e.Epoch
+	if w := placement.UnsureVolumes(v, placement.Settings{}); w.Incomplete != e.Volume || w.IncompleteOn != "3" || w.Behind != 0 {
+		t.Errorf("it does not wait for an operator: %+v", w)
+	}
+	if change, _, err := placement.Promote(v, e.Volume, "3"); err != nil || change.Next.Primary != "3" || change.Sure == 0 {
+		t.Errorf("promote: %+v, %v", change, err)
+	}
+	partial.Report.Epoch++ // a lost decision may have put it in sync
+	if w := placement.UnsureVolumes(v, placement.Settings{}); w.Why != "" {
+		t.Errorf("with a later epoch: %+v", w)
 	}
 }
