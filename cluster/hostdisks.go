@@ -132,9 +132,13 @@ func (h HostDisks) Has(node NodeID) bool {
 func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProblem {
 	p := ViewProblem{Severity: SeverityError, What: fmt.Sprintf("no master leads: %d of the %d disks with the metadata %s in use", len(left), votes, volume.Agree(len(left), "is", "are"))}
 	mayReturn := slices.ContainsFunc(h.Faulty(), func(d HostDisk) bool { return d.Master })
+	original := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return len(left) > 0 && d.Duplicates == left[0].Path })
 	switch {
 	case len(left) > votes/2 || slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.Master && d.State == DiskStarting }):
 		p.What, p.First = "no master leads", "wait a moment for the election; if it does not end, weedd doctor checks the disks"
+	case len(left) > 0 && left[0].OldClone && original >= 0:
+		p.First = fmt.Sprintf("%s is an old clone, so put its original into use: stop weedd, unmount the clone, start weedd with the disk at %s, and see the status again",
+			left[0].Path, h.Disks[original].Path)
 	case len(left) > 0 && mayReturn:
 		p.First = "bring back one of the others, and nothing else is needed; only if they are permanently lost, stop weedd (see weedd recover --help)"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
@@ -145,6 +149,9 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 		p.First = "bring them back, and nothing else is needed; only if all are permanently lost, mount blank disks in their places, and run weedd disk replace --force for each"
 	default:
 		p.First, p.Command = "make sure that you want to go on without the buckets and objects of S3, which only a backup has now", "weedd takeover --without "+h.listMasters()
+	}
+	if p.Command != "" && len(left) > 0 && left[0].OldClone {
+		p.First = left[0].Path + " is an old clone, and lacks the latest metadata; if its original can be read, mount that at a free path, and see the status again" + Then + p.First
 	}
 	return append(h.FaultProblems(), p)
 }

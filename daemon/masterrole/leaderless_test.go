@@ -53,3 +53,16 @@ func TestRecoveryIsAdvisedOnlyWithoutAMajorityOfVotes(t *testing.T) {
 		}
 	}
 }
+
+func TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord(t *testing.T) {
+	t.Parallel()
+	clone := cluster.HostDisk{Path: "/mnt/a", Node: "a", Master: true, State: cluster.DiskWorking, OldClone: true}
+	host := cluster.HostDisks{Disks: []cluster.HostDisk{clone}}
+	if p := host.ProblemsWithoutLeader([]cluster.HostDisk{clone}, 3)[0]; !strings.HasPrefix(p.First, "/mnt/a is an old clone") || p.Command == "" {
+		t.Errorf("without its original: %+v", p)
+	}
+	host.Disks = append(host.Disks, cluster.HostDisk{Path: "/mnt/z", State: cluster.DiskDuplicate, Duplicates: "/mnt/a"})
+	if p := host.ProblemsWithoutLeader([]cluster.HostDisk{clone}, 3)[0]; !strings.Contains(p.First, "start weedd with the disk at /mnt/z") || p.Command != "" {
+		t.Errorf("beside its original: %+v", p)
+	}
+}
