@@ -220,7 +220,8 @@ func (a *adviser) adviseOnRescue(p cluster.ViewProblem, id volume.ID) cluster.Vi
 		if r.Promote != "" {
 			instead = fmt.Sprintf("weedd promote %d %s", id, volume.ShellQuote(a.address(r.Promote)))
 		}
-		return withFirstStep(p, "repair the disk of the failed copy, or add a directory on that host; the copy then continues by itself, at the latest after a restart of weedd there. If it cannot, save its files with weedd volume export, and give it up with %s", instead)
+		return withFirstStep(p, "if a damaged record is the cause, wait without a restart: the copy continues by itself within about three minutes, and only that file is lost; "+
+			"otherwise repair the disk of the failed copy, or add a directory on that host; the copy then continues by itself, at the latest after a restart of weedd there. If it cannot, save its files with weedd volume export, and give it up with %s", instead)
 	case r.Promote != "":
 		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", id.String(), a.address(r.Promote))
 	case r.Forget:
@@ -253,6 +254,8 @@ func (a *adviser) unsureProblem(w placement.UnsureStatus) cluster.ViewProblem {
 			names = append(names, id.String())
 		}
 		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", names...)
+	case w.Incomplete != 0:
+		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", w.Incomplete.String(), a.address(w.IncompleteOn))
 	case w.Behind != 0: // the newest copy of this volume has missed a compaction
 		return withFirstStep(p, "bring back a disk that has a newer copy of volume %d; or save its files with weedd volume export, stop weedd on the nodes that have a copy, and run weedd forget %[1]d", w.Behind)
 	}

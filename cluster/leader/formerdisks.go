@@ -68,9 +68,9 @@ func givesUpCopies(p cluster.ViewProblem) bool {
 // lacks. The one in use may go only once its writes have a second copy.
 func adviseOnDuplicate(problems []cluster.ViewProblem, d cluster.HostDisk) {
 	steps := []string{
-		fmt.Sprintf("%s may have this data, since it is the original or a clone of %s; if you have exchanged the two already, skip this step and the next; "+
-			"otherwise bring back or replace each faulty disk, and wait until the other volumes are rebuilt", d.Path, d.Duplicates),
-		fmt.Sprintf("exchange them: stop weedd, unmount %s, start weedd, and see the status again", d.Duplicates),
+		"bring back or replace each faulty disk, and wait until the other volumes are rebuilt",
+		fmt.Sprintf("%s may have this data, since it is the original or a clone of %s; unless you have tried it, "+
+			"stop weedd, unmount %s, start weedd, and see the status again", d.Path, d.Duplicates, d.Duplicates),
 	}
 	for i, p := range problems {
 		if givesUpCopies(p) || problemType(p.Type) == objectsLost {

@@ -45,7 +45,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		}
 		switch {
 		case d.IsFaulty():
-			problems = append(problems, faultyDiskProblem(v, d))
+			problems = append(problems, faultyDiskProblem(v, d, slices.ContainsFunc(others, isUnreadable)))
 		case d.IsMember() && a.isDraining(d.Node):
 			problems = append(problems, leavingDiskProblem(v, d))
 		case slices.ContainsFunc(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path }):
@@ -68,7 +68,10 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	return append(problems, others...)
 }
 
-func faultyDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
+func isUnreadable(p cluster.ViewProblem) bool { return problemType(p.Type) == volumeUnreadable }
+
+// faultyDiskProblem advises on a disk that is out of use. lacksSource says that some volume has no copy to rebuild from.
+func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cluster.ViewProblem {
 	step := "unmount it, and mount a blank disk there"
 	switch d.State {
 	case cluster.DiskMissing:
@@ -82,10 +85,13 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem 
 	if d.State != cluster.DiskDead {
 		step = d.HowToBringBack() + ", and nothing else is needed; if it is permanently lost, " + step
 	}
-	if len(v.Disks.Members()) > cluster.MetadataCopies && len(v.Disks.Faulty()) == 1 {
+	if len(v.Disks.Members()) > cluster.MetadataCopies && len(v.Disks.Faulty()) == 1 && !lacksSource {
 		step += fmt.Sprintf(" (or do without it: weedd disk remove %s moves all that it had)", volume.ShellQuote(d.Path))
 	}
 	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), "a disk is out of use")
+	if lacksSource && len(v.Disks.Faulty()) == 1 {
+		step += cluster.Then + "if the command refuses, add --force to give up what only that disk has"
+	}
 	return withReplaceCommand(v, withFirstStep(p, "%s", step), d.Path)
 }
 

@@ -203,6 +203,22 @@ func withLostVolume(t *testing.T) (*lab, cluster.FormerCopy) {
 	return l, cluster.FormerCopy{Path: "/mnt/old", Volume: e.Volume, Collection: e.Spec.Collection, Copy: e.InSync[0].Copy, Size: 1000}
 }
 
+func TestADiskWithTheLastCopyIsNotToBeRemoved(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := onDisks(t, 1, "a", "b", "c", "d", "e")
+		holders := l.view().Volumes[0].Entry.InSync
+		l.kill(holders[0].Node)
+		l.kill(holders[1].Node)
+		l.changeDisks(func(host *cluster.HostDisks) {
+			host.Disks = slices.DeleteFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Node == holders[0].Node })
+		})
+		l.setDisk(holders[1].Node, cluster.DiskMissing)
+		l.sees("it is to be brought back, or given up", func(all []cluster.ViewProblem) bool {
+			return advises("add --force to give up what only that disk has")(all) && !advises("weedd disk remove")(all)
+		})
+	})
+}
+
 func advises(text string) func([]cluster.ViewProblem) bool {
 	return func(all []cluster.ViewProblem) bool {
 		return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return strings.Contains(p.First+p.Command, text) })

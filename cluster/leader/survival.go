@@ -50,7 +50,7 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 	case slices.ContainsFunc(v.Summary.Dirs, func(d cluster.ViewDir) bool { return isOnFaultyDisk(v, d.Node) }):
 		return "no further disk yet: the copies on the faulty one are not rebuilt"
 	case len(voters) < cluster.MetadataCopies && len(faulty) > 0:
-		return "not every further disk: all data has its copies, but the metadata has only two of three, and the loss of one of those would stop the store"
+		return "not every further disk: all data has its copies, but the metadata has fewer than three, and the loss of one more would stop the store"
 	case len(voters) < cluster.MetadataCopies || v.S3 != nil && !v.S3.IsWhole():
 		return "not every dead disk yet: a copy of the metadata is not up to date"
 	case disks.AcceptsOneCopy:

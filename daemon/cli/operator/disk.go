@@ -19,6 +19,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
+	"weedd/volume"
 	"weedd/volume/base/pace"
 )
 
@@ -185,7 +186,7 @@ func (o *diskRequester) take(ctx context.Context, path string) (a diskset.Answer
 		a, err = o.call(ctx, check)
 	}
 	if err == nil && a.Old.IsMember() && !o.change.Force {
-		err = o.checkOthersHaveAll(ctx, a.Old)
+		err = o.checkOthersHaveAll(ctx, a.Old, "give --force")
 	}
 	if err != nil {
 		takeBack()
@@ -207,30 +208,39 @@ func handToOwner(dir string, a diskset.Answer) (takeBack func(), isHanded bool) 
 	return func() { _ = os.Chown(dir, 0, int(info.Sys().(*syscall.Stat_t).Gid)) }, true
 }
 
-// checkOthersHaveAll returns an error if only the old disk is up to date for some volume.
-func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.HostDisk) error {
+// checkOthersHaveAll returns an error if only the old disk is up to date for some volume. giveUp says how to go on without it.
+func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.HostDisk, giveUp string) error {
 	c, err := o.client(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	const otherwise = "bring that disk back if you can, or give --force"
+	otherwise := "bring that disk back if you can, or " + giveUp
 	v, err := c.Summary(ctx, cluster.ViewQuery{Problems: true, Limit: 10_000})
 	if err != nil {
 		return fmt.Errorf("no master can say whether the other disks have all that %s had; %s: %w", old.Path, otherwise, err)
 	}
 	for _, vol := range v.Volumes {
-		if inSync := vol.Entry.InSync; len(inSync) == 1 && inSync[0].Node == old.Node {
+		inSync := slices.DeleteFunc(slices.Clone(vol.Entry.InSync), func(h volume.Holder) bool { return isReplaced(v, h.Node) })
+		if len(inSync) == 1 && inSync[0].Node == old.Node {
 			return fmt.Errorf("only the disk that was at %s is known to have all of volume %s; %s", old.Path, vol.Entry.Volume, otherwise)
 		}
 	}
 	return nil
 }
 
+// isReplaced reports whether another node has taken the place of this one, whose copies are then gone.
+func isReplaced(v cluster.View, id cluster.NodeID) bool {
+	return slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == id && n.ReplacedBy != "" })
+}
+
 // remove empties a disk, takes it off the roster, ends its vote, and waits until the master that takes over votes.
 func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	ctx := cmd.Context()
 	a, err := o.call(ctx, diskset.Request{Change: &o.change, DryRun: true})
+	if err == nil && a.Old.IsFaulty() && !o.change.Force { // its drain would wait for ever
+		err = o.checkOthersHaveAll(ctx, a.Old, "replace it with weedd disk replace --force")
+	}
 	if err != nil {
 		return a, err
 	}

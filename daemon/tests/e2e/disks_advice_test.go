@@ -52,7 +52,10 @@ var adviceElsewhere = map[string]string{
 	"the store is not converted":                "TestEveryProblemEndsAsItSays",
 	"unless the conversion is running":          "TestEveryProblemEndsAsItSays",
 	"weedd disk convert":                        "converting",
-	// This needs a fourth lost disk.
+	// These need a further lost disk.
+	"%s is an old clone, so put":                   "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
+	" is an old clone, and lacks the latest":       "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
+	"if the command refuses, add --force":          "TestADiskWithTheLastCopyIsNotToBeRemoved",
 	"first bring back or replace each faulty disk": "TestWhatAFormerDiskIsNeededFor",
 	// These only say to wait, and last too short a time.
 	"wait: weedd starts it by itself": "TestEveryProblemEndsAsItSays",
@@ -444,8 +447,8 @@ func outdatedCopyReturns(p *patient) {
 	removed := p.unplug(first[0])
 	p.run(commandIn(p.told("do without it").First, "weedd disk remove"))
 	check(p.t, os.Remove(first[0]))
-	if lacking := p.status().Summary.NotWhole; lacking > 0 {
-		p.t.Errorf("the removal has returned while %d volumes lack copies", lacking)
+	if problems := p.status().Problems; slices.ContainsFunc(problems, func(problem cluster.ViewProblem) bool { return problem.Type == "volume-degraded" }) {
+		p.t.Errorf("the removal has returned before the rebuild: %+v", problems)
 	}
 	early := len(p.objects.stored)
 	p.write(5)
