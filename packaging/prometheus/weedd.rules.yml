@@ -398,7 +398,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "S3 does not delete the blobs that have no name"
+          summary: "S3 does not delete the blobs that belong to no object"
           description: >-
             The sweep waits for your consent, a volume refuses deletions, or the store's time is ahead. If the sweep
             has stopped without a recovery, metadata may have been lost.

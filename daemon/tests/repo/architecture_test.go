@@ -27,7 +27,7 @@ var layers = []layer{
 		"volume/base/membudget", "volume/bulk", "daemon/s3/metadata/positional", "daemon/s3/data/checksum", "daemon/s3/api/s3error",
 		"daemon/s3/access/policy", "daemon/s3/access/rights", "daemon/s3/api/s3rules", "daemon/s3/data/seal",
 	}},
-	{name: "the names of S3", packages: []string{"daemon/s3/metadata", "daemon/s3/access/lastuse", "daemon/s3/access/requestlimit"}},
+	{name: "the metadata of S3", packages: []string{"daemon/s3/metadata", "daemon/s3/access/lastuse", "daemon/s3/access/requestlimit"}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/reader", "volume/store/snapshot", "volume/store/ledger",
@@ -53,7 +53,7 @@ var layers = []layer{
 		"cluster/masterpeer", "cluster/events", "cluster/consensus", "cluster/gossip", "daemon/config", "daemon/datadir",
 		"daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/s3/api",
 	}},
-	{name: "the group of the names", packages: []string{"daemon/s3/metadata/metadb", "daemon/s3/metadata/metagroup"}},
+	{name: "the group of the metadata", packages: []string{"daemon/s3/metadata/metadb", "daemon/s3/metadata/metagroup"}},
 	{name: "parts of a node", closed: true, skips: []string{"parts of the engine", "engine", "parts of the volume role"}, packages: []string{
 		"daemon/certs", "daemon/front", "daemon/masterrole", "daemon/s3/metadata/metarole",
 	}},
