@@ -43,6 +43,9 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		if d.State == cluster.DiskDuplicate {
 			adviseOnDuplicate(others, d)
 		}
+		if d.IsMember() && d.State == cluster.DiskReadOnly {
+			replaceGivingUp(others, "disk "+d.Path+" can be read, and may have this data; first bring it back, or replace it and keep it mounted at a free path")
+		}
 		switch {
 		case d.IsFaulty():
 			problems = append(problems, faultyDiskProblem(v, d, slices.ContainsFunc(others, isUnreadable)))

@@ -219,6 +219,16 @@ func TestADiskWithTheLastCopyIsNotToBeRemoved(t *testing.T) {
 	})
 }
 
+func TestNoVolumeIsToBeForgottenWhileAFaultyDiskCanBeRead(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, _ := withLostVolume(t)
+		l.setDisk(l.view().Disks.Members()[0].Node, cluster.DiskReadOnly)
+		l.sees("the disk comes first", func(all []cluster.ViewProblem) bool {
+			return advises("can be read, and may have this data")(all) && !advises("weedd forget")(all)
+		})
+	})
+}
+
 func advises(text string) func([]cluster.ViewProblem) bool {
 	return func(all []cluster.ViewProblem) bool {
 		return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return strings.Contains(p.First+p.Command, text) })

@@ -55,6 +55,7 @@ var adviceElsewhere = map[string]string{
 	// These need a further lost disk.
 	"%s is an old clone, so put":                   "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
 	" is an old clone, and lacks the latest":       "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
+	" can be read, and may have this data":         "TestNoVolumeIsToBeForgottenWhileAFaultyDiskCanBeRead",
 	"if the command refuses, add --force":          "TestADiskWithTheLastCopyIsNotToBeRemoved",
 	"first bring back or replace each faulty disk": "TestWhatAFormerDiskIsNeededFor",
 	// These only say to wait, and last too short a time.
