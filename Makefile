@@ -140,11 +140,12 @@ publish: ## push the image that make release has built, and give its files to th
 check-packages: packages ## check units, packages and what they do to a host; needs systemd, lintian, rpm
 	NFPM=$(NFPM) packaging/check
 
-# What runs in parallel waits for most of its time, and measures nothing.
+# What runs in parallel measures nothing. But with more tests at once, two processors may leave a process waiting for so
+# long that its disk counts as hanging.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -tags e2e ./daemon/tests/bench/
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
-	$(GO) test -tags e2e -timeout $(E2ETIME) -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
+	$(GO) test -tags e2e -timeout $(E2ETIME) -count 1 -parallel 6 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/daemontest/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
