@@ -139,8 +139,12 @@ func TestAHostThatVanishesIsNoticed(t *testing.T) {
 	for _, p := range pairs {
 		for _, end := range []net.Conn{p.reader, p.writer} {
 			control(t, end, func(fd int) error { // drop all incoming packets
-				return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
+				err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
 					&unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET}})
+				if errors.Is(err, unix.EPERM) {
+					t.Skip("NOT CHECKED: a host that vanishes; this kernel lets only root filter the packets of a TCP socket")
+				}
+				return err
 			})
 		}
 	}
