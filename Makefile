@@ -62,7 +62,7 @@ test: ## every package's own tests, and a cluster test for each promise of the R
 	$(GO) test -short -p $(TESTERS) -timeout 10m $(CLUSTERS) ./...
 
 test-long: ## the tests that make test shortens or leaves out: the other clusters, and the long seeded runs
-	$(GO) test -p $(TESTERS) -timeout 20m $(CLUSTERS) $(call packages_with,testing\.Short)
+	$(GO) test -p $(TESTERS) -timeout 20m $(CLUSTERS) $(call packages_with,testing\.Short|pgregory.net/rapid)
 
 # The detector gets one processor for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
 race: ## make test for the concurrent packages, with the race detector; needs a C compiler

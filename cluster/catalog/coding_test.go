@@ -170,7 +170,7 @@ func TestWhateverIsProposedShardsHaveHolders(t *testing.T) {
 			}
 		}
 	})
-	if begun < 10 || ended < 5 {
+	if isWhole := !testing.Short(); isWhole && (begun < 10 || ended < 5) { // under -short, rapid runs a fifth of its cases
 		t.Errorf("a volume went into shards %d times and out %d times: this shows little", begun, ended)
 	}
 }
