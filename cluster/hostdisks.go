@@ -56,6 +56,8 @@ type HostDisk struct {
 	Duplicates string `json:"duplicates,omitempty"` // of a DiskDuplicate: the path at which the disk with its id is in use
 	Replaces   NodeID `json:"replaces,omitempty"`   // the node of the disk whose place it has taken
 	OldClone   bool   `json:"old_clone,omitempty"`  // it has the id of a disk that is out of use, but older contents
+	GivenUp    bool   `json:"given_up,omitempty"`   // weedd recover has given up its master, so its node waits for a leader
+	RanApart   bool   `json:"ran_apart,omitempty"`  // it has been in use with other masters than the store's present ones
 }
 
 // DiskState says how a HostDisk is.
@@ -93,6 +95,9 @@ func (d HostDisk) Fault() string { return fmt.Sprintf("disk %s is %s: %s", d.Pat
 
 // HowToBringBack says what may make a faulty disk work again. weedd then uses it by itself.
 func (d HostDisk) HowToBringBack() string {
+	if d.GivenUp {
+		return "wait until a master leads"
+	}
 	switch d.State {
 	case DiskMissing:
 		return "mount it again"
@@ -131,7 +136,8 @@ func (h HostDisks) Has(node NodeID) bool {
 // voting masters, and left lists the disks that have such a master and are not faulty.
 func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProblem {
 	p := ViewProblem{Severity: SeverityError, What: fmt.Sprintf("no master leads: %d of the %d disks with the metadata %s in use", len(left), votes, volume.Agree(len(left), "is", "are"))}
-	mayReturn := slices.ContainsFunc(h.Faulty(), func(d HostDisk) bool { return d.Master })
+	mayReturn := slices.ContainsFunc(h.Faulty(), func(d HostDisk) bool { return d.Master && !d.GivenUp })
+	givenUp := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return d.GivenUp })
 	original := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return len(left) > 0 && d.Duplicates == left[0].Path })
 	switch {
 	case len(left) > votes/2 || slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.Master && d.State == DiskStarting }):
@@ -145,6 +151,9 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 	case len(left) > 0:
 		p.First = "stop weedd (see weedd recover --help); waiting does not help, because a new disk gets its vote only from a leader"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
+	case givenUp >= 0:
+		p.First = "bring back the disk with which weedd recover has continued; only if it is permanently lost, stop weedd, and go back to the metadata from before that recovery"
+		p.Command = "weedd recover --disk " + volume.ShellQuote(h.Disks[givenUp].Path)
 	case mayReturn:
 		p.First = "bring them back, and nothing else is needed; only if all are permanently lost, mount blank disks in their places, and run weedd disk replace --force for each"
 	default:

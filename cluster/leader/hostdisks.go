@@ -18,6 +18,7 @@ const (
 	diskNeeded      problemType = "disk-needed"
 	diskLeaving     problemType = "disk-leaving"
 	diskCloned      problemType = "disk-cloned"
+	diskRanApart    problemType = "disk-ran-apart"
 	disksShared     problemType = "disks-shared"
 	disksConverting problemType = "disks-converting"
 )
@@ -39,6 +40,10 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	for _, d := range v.Disks.Disks {
 		if d.OldClone {
 			problems = append(problems, infoProblem(diskCloned, "disk %s is an old clone that has taken the place of its original, unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
+		}
+		if d.RanApart {
+			p := warnProblem(diskRanApart, "disk %s has been in use without the master that the store has continued with; what clients changed then may be lost", d.Path)
+			problems = append(problems, withFirstStep(p, "repeat the uploads of that time, and check the keys; this warning ends once the disk is unmounted, or weedd has restarted with it as a member"))
 		}
 		if d.State == cluster.DiskDuplicate {
 			adviseOnDuplicate(others, d)

@@ -149,6 +149,11 @@ var diskCases = []problemCase{
 		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].OldClone = true })
 		return l, func() { l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].OldClone = false }) }
 	}},
+	{is: "disk-ran-apart", says: "disk /mnt/b has been in use without", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].RanApart = true })
+		return l, func() { l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].RanApart = false }) }
+	}},
 	{is: "disks-shared", says: "weedd disk remove /mnt/b", cause: func(t *testing.T) (*lab, func()) {
 		l := onDisks(t, 1, "a", "b", "c")
 		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].Shares = "/mnt/a" })

@@ -75,6 +75,7 @@ collection.
 On a host with the key disks, stop weedd and run the command. It finds the disk whose master
 is left, and takes the other masters' disks for lost. After "weedd server", name that disk
 with --disk. Then start weedd, and replace each lost disk with "weedd disk replace --force".
+Do not move "raft" there: the other disks set their masters' state aside by themselves.
 
 If no master has its data directory any more, the volumes' disks are enough. Start all
 hosts with their disks as they are, and run "weedd takeover" instead of this command.
@@ -96,10 +97,12 @@ command line or the configuration is invalid, or --yes is missing.`,
 				cfg, err = config.Default(), nil
 				cfg.Address = "127.0.0.1"
 			}
+			var survivor diskset.Survivor
 			if err == nil && (cfg.HasDisks() || disk != "") {
-				if cfg, o.Without, err = diskset.Survivor(env.FS, cfg, disk); err != nil {
+				if survivor, err = diskset.FindSurvivor(env.FS, cfg, disk); err != nil {
 					return err
 				}
+				cfg, o.Without = survivor.Config, survivor.Lost
 			}
 			if !yes && err == nil {
 				fmt.Fprint(cmd.ErrOrStderr(), previewRecovery(env.FS, cfg, o))
@@ -124,6 +127,9 @@ command line or the configuration is invalid, or --yes is missing.`,
 				o.Without = append(o.Without, ids...)
 			}
 			done, err := daemon.Recover(env.FS, cfg, o)
+			if done.Recovered != nil {
+				err = errors.Join(err, survivor.GiveUpOthers(env.FS))
+			}
 			if err != nil {
 				return err
 			}

@@ -24,7 +24,7 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 		d := cluster.HostDisk{Path: m.Path, Node: m.Node, Name: m.Name, Master: m.Master, Replaces: m.Replaces}
 		d.State, d.Why = r.stateOfMember(m, found[i])
 		d.DeviceUnknown = d.State == cluster.DiskWorking && found[i].Place.IsOpaque
-		d.OldClone = found[i].isOldCloneOf(m)
+		d.OldClone, d.RanApart = found[i].isOldCloneOf(m), r.hasRunApart(found[i])
 		if d.State == cluster.DiskWorking && !d.OldClone && found[i].Roster != nil {
 			r.Disks[i].Stamp, r.Stamp = found[i].Roster.Stamp, max(r.Stamp, found[i].Roster.Stamp)
 		}
@@ -37,7 +37,7 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	}
 	for i, s := range sights {
 		if !slices.Contains(found, &sights[i]) {
-			d := cluster.HostDisk{Path: s.Path}
+			d := cluster.HostDisk{Path: s.Path, RanApart: r.hasRunApart(&s)}
 			d.State, d.Why = r.stateOfNonMember(s)
 			if m, _ := r.Member(s.Node); d.State == cluster.DiskDuplicate {
 				d.Duplicates = m.Path
@@ -101,7 +101,7 @@ func claimsOfStores(known *Roster, sights []Sight) map[string]int {
 // HasMembersOf reports whether two rosters differ at most in their paths.
 func (r *Roster) HasMembersOf(other *Roster) bool {
 	return r.Generation == other.Generation && slices.EqualFunc(r.Disks, other.Disks, func(a, b Member) bool {
-		return a.Node == b.Node && a.Master == b.Master
+		return a.Node == b.Node && a.Master == b.Master && a.GivenUp == b.GivenUp
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -25,6 +26,8 @@ type Sight struct {
 	Roster *Roster       // nil without an intact label
 	IsUsed bool          // it has a label, or a node has run on it
 	Other  string        // describes the files of another store, which keep a blank disk from being taken; "" for none
+
+	SetAside int // the Member.GivenUp that its node has obeyed
 
 	Place Place // Look leaves it to the caller
 }
@@ -81,6 +84,11 @@ func (s *Sight) read(files vfs.FS) error {
 		return err
 	}
 	s.Node = volume.NodeID(id)
+	setAside, err := datadir.Unlocked(files, NodeDir(s.Path)).Read(setAsideFile)
+	if err != nil {
+		return err
+	}
+	s.SetAside, _ = strconv.Atoi(setAside) // without the file, or with a damaged one, nothing counts as set aside
 	if s.Roster, err = readLabel(files, s.Path); err != nil {
 		return err
 	}

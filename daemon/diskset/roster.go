@@ -35,7 +35,8 @@ type Member struct {
 	Path   string        `json:"path"` // where it was seen last
 
 	Replaces volume.NodeID `json:"replaces,omitempty"`
-	Stamp    int           `json:"stamp,omitempty"` // the highest that was seen in its own label
+	Stamp    int           `json:"stamp,omitempty"`    // the highest that was seen in its own label
+	GivenUp  int           `json:"given_up,omitempty"` // the generation with which a recovery has last given up its master
 }
 
 // founders is how many disks of a new store have a master.
@@ -63,7 +64,7 @@ func (r *Roster) With(s Sight) *Roster {
 func (r *Roster) Replacing(old volume.NodeID, s Sight) *Roster {
 	next := r.next()
 	m := &next.Disks[r.index(old)]
-	m.Node, m.Replaces, m.Slot, m.Path, m.Stamp = s.Node, old, r.freeSlot(), s.Path, 0
+	*m = Member{Node: s.Node, Name: m.Name, Slot: r.freeSlot(), Master: m.Master, Path: s.Path, Replaces: old}
 	return next
 }
 

@@ -15,10 +15,17 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// Survivor returns the configuration of the node that `weedd recover` continues with, and the nodes that are lost: those
-// of the masters' disks that are out of use, and those of all disks that were replaced. chosen is the path of the
-// survivor's disk. It may be "" if only one disk with a master is left.
-func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Config, lost []volume.NodeID, err error) {
+// A Survivor is the disk whose master `weedd recover` continues with.
+type Survivor struct {
+	Config config.Config   // of its node
+	Lost   []volume.NodeID // the masters' disks that are out of use, and all disks that were replaced
+
+	path string
+	next *Roster // gives up the other masters; nil for a store that is not converted
+}
+
+// FindSurvivor looks at the host's disks. chosen is the path of the survivor. It may be "" if only one disk with a master is left.
+func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, err error) {
 	paths, _ := host.DiskPaths() // the configuration is valid
 	if chosen != "" {
 		chosen, _ = filepath.Abs(chosen) // without a working directory, "" is no disk
@@ -35,30 +42,49 @@ func Survivor(files vfs.FS, host config.Config, chosen string) (cfg config.Confi
 	}
 	roster, disks := Judge(nil, sights)
 	if old, _ := FindOldNode(files, host); roster == nil && chosen == "" && old != "" { // the store is not converted yet
-		return OldNodeConfig(host), nil, nil
+		return Survivor{Config: OldNodeConfig(host)}, nil
+	}
+	if roster != nil {
+		s.next = roster.next()
 	}
 	var left []string
-	for _, d := range disks {
+	for i, d := range disks { // the members come first, in the roster's order
 		if d.Replaces != "" {
-			lost = append(lost, d.Replaces)
+			s.Lost = append(s.Lost, d.Replaces)
 		}
 		switch {
-		case d.Master && d.State != cluster.DiskWorking:
-			lost = append(lost, d.Node)
-		case d.Master && (chosen == "" || chosen == d.Path) && hasJoined(files, d.Path):
-			m, _ := roster.Member(d.Node)
-			cfg, left = roster.NodeConfig(host, m), append(left, d.Path)
+		case !d.Master:
+		case d.State != cluster.DiskWorking:
+			s.Lost = append(s.Lost, d.Node)
+			s.next.Disks[i].GivenUp = s.next.Generation
+		case !hasJoined(files, d.Path):
+		case chosen == "" || chosen == d.Path:
+			s.Config, s.path, left = roster.NodeConfig(host, roster.Disks[i]), d.Path, append(left, d.Path)
+			s.next.Disks[i].GivenUp = 0
+		default:
+			s.next.Disks[i].GivenUp = s.next.Generation
 		}
 	}
 	switch {
 	case len(left) == 1:
-		return cfg, lost, nil
+		return s, nil
 	case len(left) > 1:
-		return cfg, nil, fmt.Errorf("%s each have a master, which is a majority unless their files are damaged; if they are, name the best one with --disk", strings.Join(left, " and "))
+		return s, fmt.Errorf("%s each have a master, which is a majority unless their files are damaged; if they are, name the best one with --disk", strings.Join(left, " and "))
 	case chosen != "":
-		return cfg, nil, fmt.Errorf("%s is no working disk with a master; `weedd disk list` shows those as holding metadata", chosen)
+		return s, fmt.Errorf("%s is no working disk with a master; `weedd disk list` shows those as holding metadata", chosen)
 	}
-	return cfg, nil, errors.New("no disk with a master is left; start weedd, replace each lost disk with `weedd disk replace --force PATH`, and run `weedd takeover --without PATH,PATH,PATH` with their paths")
+	return s, errors.New("no disk with a master is left; start weedd, replace each lost disk with `weedd disk replace --force PATH`, and run the `weedd takeover` that `weedd status` then prints")
+}
+
+// GiveUpOthers notes in the survivor's label that the other masters are given up. The next start copies that to all disks.
+func (s Survivor) GiveUpOthers(files vfs.FS) error {
+	if s.next == nil {
+		return nil
+	}
+	if err := WriteLabel(files, s.path, s.next); err != nil {
+		return fmt.Errorf("the master is recovered, but the label of %s does not say so; run the command again: %w", s.path, err)
+	}
+	return nil
 }
 
 // hasJoined reports whether the node of a disk belongs to a cluster. That of a new disk does only once it has met a leader.

@@ -25,15 +25,16 @@ const reportInterval = 500 * time.Millisecond
 
 // An order says what a worker should be doing.
 type order struct {
-	Claim   bool            // give the disk an id, if it is blank
-	Survey  bool            // report the copies on the disk
-	Label   *diskset.Roster // for the disk of Node; nil for none
-	Node    cluster.NodeID
-	Config  *config.Config // run Node with it; nil to run none
-	Memory  int64
-	Reloads int // rises when the files that Config names are to be read again
-	Host    cluster.HostDisks
-	Stage   stage
+	Claim    bool            // give the disk an id, if it is blank
+	SetAside int             // set the master's state aside for this diskset.Member.GivenUp; 0 for not
+	Survey   bool            // report the copies on the disk
+	Label    *diskset.Roster // for the disk of Node; nil for none
+	Node     cluster.NodeID
+	Config   *config.Config // run Node with it; nil to run none
+	Memory   int64
+	Reloads  int // rises when the files that Config names are to be read again
+	Host     cluster.HostDisks
+	Stage    stage
 }
 
 // A stage is how far the whole host has come with its stop.

@@ -74,7 +74,7 @@ func (r *run) awaitEnd(node *daemon.Daemon) error {
 func (r *run) follow(o order) {
 	switch {
 	case r == nil:
-	case o.Stage != serving:
+	case o.Stage != serving && o.Config != nil:
 		r.stages.put(o.Stage)
 	case o.Config == nil || o.Node != r.last.Node || o.Config.Roles != r.last.Config.Roles:
 		r.work.change(func() { r.work.report.Runs = false }) // so that new connections go elsewhere at once

@@ -227,13 +227,17 @@ func (s *supervisor) judge() {
 		return
 	}
 	for i, d := range disks {
-		if w := s.workerAt(d.Path); d.State == cluster.DiskWorking {
+		if w := s.workerAt(d.Path); d.State == cluster.DiskWorking && roster.Disks[i].MustSetAside(w.sight()) && !s.hasLeaderOf(roster) {
+			disks[i].GivenUp, disks[i].State = true, cluster.DiskFailing
+			disks[i].Why = "weedd recover has given up its master, which can only join the others anew"
+		} else if d.State == cluster.DiskWorking {
 			w.setStateOfNode(&disks[i])
 		} else if w != nil {
 			w.failure, w.pause, w.startAt = "", 0, time.Time{} // the disk was the cause, so its node may start once it is back
 		}
 	}
 	s.noteClones(roster, disks)
+	s.noteRunsApart(disks)
 	diskset.NoteUnfit(disks, s.sights(), s.cfg)
 	if !slices.Equal(disks, s.host.Disks) {
 		s.announce(disks)
@@ -259,6 +263,28 @@ func (s *supervisor) noteClones(roster *diskset.Roster, disks []cluster.HostDisk
 		wasClone := func(was cluster.HostDisk) bool { return was.OldClone && was.Node == d.Node && was.Path == d.Path }
 		disks[i].OldClone = d.OldClone || slices.ContainsFunc(s.host.Disks, wasClone)
 	}
+}
+
+// noteRunsApart logs the disks that have run apart, and keeps that mark on a member, which is about to get a new label.
+func (s *supervisor) noteRunsApart(disks []cluster.HostDisk) {
+	for i, d := range disks {
+		if slices.ContainsFunc(s.host.Disks, func(was cluster.HostDisk) bool { return was.RanApart && was.Node == d.Node && was.Path == d.Path }) {
+			disks[i].RanApart = d.RanApart || d.IsMember()
+		} else if d.RanApart {
+			s.log.Warn("a disk has been in use without the master that the store has continued with; what clients changed then may be lost", "disk", d.Path)
+		}
+	}
+}
+
+// runsGivenUpMaster reports whether a master still runs that the roster has given up, as when the disks with the newer labels
+// were mounted late. It could overwrite the state of any master that starts. One whose disk hangs may never end, and is not waited for.
+func (s *supervisor) runsGivenUpMaster(r *diskset.Roster) bool {
+	return slices.ContainsFunc(s.workers, func(w *worker) bool { return w.hasGivenUpMaster(r) && !w.isStuck() })
+}
+
+// hasLeaderOf reports whether the masters that the roster has not given up have a leader. Until then, `weedd recover` may need the state of the others.
+func (s *supervisor) hasLeaderOf(r *diskset.Roster) bool {
+	return s.isReady() && !s.runsGivenUpMaster(r)
 }
 
 // announce tells the log and systemd of the disks' new states.
@@ -291,6 +317,10 @@ func (s *supervisor) orderFor(w *worker) order {
 	if w.isOld {
 		return s.orderForOld(w, o)
 	}
+	if w.hasGivenUpMaster(s.roster) {
+		o.Stage = ending
+		return o
+	}
 	sight := w.sight()
 	o.Survey = s.roster.IsFormer(sight)
 	m, isMember := s.roster.Member(sight.Node)
@@ -298,8 +328,14 @@ func (s *supervisor) orderFor(w *worker) order {
 		return o
 	}
 	o.Node, o.Label = m.Node, s.roster
+	if m.MustSetAside(sight) {
+		if s.hasLeaderOf(s.roster) {
+			o.SetAside = m.GivenUp
+		}
+		return o
+	}
 	_, isLabelled := sight.Roster.Member(m.Node)
-	mayStart := isLabelled && sight.Trouble == "" && time.Now().After(w.startAt)
+	mayStart := isLabelled && sight.Trouble == "" && time.Now().After(w.startAt) && !s.runsGivenUpMaster(s.roster)
 	if (mayStart || w.order.Config != nil) && !w.mustRestart {
 		cfg := s.roster.NodeConfig(s.withKey(s.cfg), m)
 		o.Config, o.Memory = &cfg, s.roster.MemoryOf(m, s.memory)

@@ -289,3 +289,50 @@ func TestASecondWeeddLeavesTheLabelsAlone(t *testing.T) {
 		t.Error("a worker without a node must record a change of the disks")
 	}
 }
+
+// afterRecovery returns a supervisor whose first disk has continued without the other two, and the workers of all three.
+func afterRecovery() (s *supervisor, survivor, givenUp, other *worker) {
+	sights := []diskset.Sight{{Path: "/a", Node: "1111111111111111"}, {Path: "/b", Node: "2222222222222222"}, {Path: "/c", Node: "3333333333333333"}}
+	s = &supervisor{roster: diskset.NewRoster(sights), cfg: config.Default()}
+	s.roster.Generation++
+	s.roster.Disks[1].GivenUp, s.roster.Disks[2].GivenUp = s.roster.Generation, s.roster.Generation
+	for _, sight := range sights {
+		sight.Roster = s.roster
+		s.workers = append(s.workers, &worker{path: sight.Path, process: &process{}, report: report{Sight: sight}, isFresh: true, heardAt: time.Now().Add(time.Hour)})
+	}
+	return s, s.workers[0], s.workers[1], s.workers[2]
+}
+
+func TestAMasterThatWasGivenUpRunsOnlyAnewAndUnderALeader(t *testing.T) {
+	t.Parallel()
+	s, survivor, givenUp, _ := afterRecovery()
+	if o := s.orderFor(givenUp); o.Config != nil || o.SetAside != 0 {
+		t.Errorf("without a leader: %+v", o)
+	}
+	survivor.report.Runs, survivor.report.IsMaster, survivor.report.Ready = true, true, true
+	o := s.orderFor(givenUp)
+	if o.Config != nil || o.SetAside == 0 {
+		t.Errorf("with its old state: %+v", o)
+	}
+	givenUp.report.Sight.SetAside = o.SetAside
+	if o := s.orderFor(givenUp); o.Config == nil || o.SetAside != 0 {
+		t.Errorf("without its old state: %+v", o)
+	}
+}
+
+func TestNoNodeStartsBesideAMasterThatWasGivenUp(t *testing.T) {
+	t.Parallel()
+	s, survivor, givenUp, other := afterRecovery()
+	givenUp.process.master, givenUp.process.masterSince = givenUp.report.Sight.Node, s.roster.Generation-1
+	givenUp.report.Runs, givenUp.report.IsMaster, givenUp.report.Ready = true, true, true
+	if o := s.orderFor(givenUp); o.Stage != ending {
+		t.Errorf("it goes on: %+v", o)
+	}
+	if s.orderFor(survivor).Config != nil || s.orderFor(other).SetAside != 0 {
+		t.Error("another disk does not wait for its end")
+	}
+	givenUp.process = nil
+	if s.orderFor(survivor).Config == nil {
+		t.Error("the survivor waits for good")
+	}
+}

@@ -184,6 +184,8 @@ func (w *work) write(o order, s diskset.Sight) bool {
 		return false
 	case o.Claim && s.Node == "" && !s.IsUsed:
 		err = diskset.Claim(vfs.OS{}, w.path)
+	case o.SetAside != 0 && s.Node == o.Node && s.SetAside != o.SetAside:
+		err = diskset.SetMasterAside(vfs.OS{}, w.path, o.SetAside)
 	case o.Label != nil && s.Node == o.Node && w.mustRelabel(s.Roster, o.Label):
 		err = diskset.WriteLabel(vfs.OS{}, w.path, o.Label)
 	default:

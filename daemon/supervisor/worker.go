@@ -54,6 +54,9 @@ type process struct {
 	began    time.Time
 	orders   latest[order]
 	handover *handover
+
+	master      cluster.NodeID // the node that it was ordered to run as a master; "" for none
+	masterSince int            // the generation of the roster at that order
 }
 
 // spawn starts a process for w. It runs the supervisor's own build, even if an upgrade has replaced the file.
@@ -125,9 +128,17 @@ func (s *supervisor) noteEnd(w *worker, exit error) {
 // send gives the process an order, unless it has that one.
 func (w *worker) send(o order) {
 	if w.process != nil && !reflect.DeepEqual(o, w.order) {
+		if w.process.master == "" && o.Label != nil && o.Config != nil && o.Config.Has(cluster.RoleMaster) {
+			w.process.master, w.process.masterSince = o.Node, o.Label.Generation
+		}
 		w.order = o
 		w.process.orders.put(o)
 	}
+}
+
+// hasGivenUpMaster reports whether the process was ordered to run a master that the roster has given up since.
+func (w *worker) hasGivenUpMaster(r *diskset.Roster) bool {
+	return w.process != nil && w.process.master != "" && r.HasGivenUp(w.process.master, w.process.masterSince)
 }
 
 func (w *worker) silence() time.Duration { return time.Since(w.heardAt) }

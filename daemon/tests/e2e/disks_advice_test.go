@@ -31,6 +31,8 @@ import (
 var adviceStories = map[string]func(*patient){
 	"a move, and a removal that is interrupted": movedAndRemoved,
 	"two masters are replaced":                  twoMastersReplaced,
+	"given-up masters start first":              givenUpMastersReturn,
+	"a recovered master is lost too":            survivorIsLost,
 	"all masters are lost":                      allMastersLost,
 	"a replaced disk has the only copy":         onlyCopyReturns,
 	"a removed disk has an outdated copy":       outdatedCopyReturns,
@@ -366,6 +368,56 @@ func twoMastersReplaced(p *patient) {
 	p.run(p.told("weedd disk rescue").Command)
 	p.run(p.told("weedd s3 check --sweep").Command)
 	p.isWell()
+}
+
+// recoverFirstDisk loses the other two masters, continues without them, writes 5 objects, and stops. It returns their shelves.
+func (p *patient) recoverFirstDisk() (shelves []string) {
+	p.begin(5, true)
+	shelves = p.loseTogether(p.disk(2), p.disk(3))
+	recovery := p.told("bring back one of the others", "weedd recover --disk")
+	p.stop()
+	p.confirm(recovery.Command)
+	p.start()
+	p.write(5)
+	p.stop()
+	return shelves
+}
+
+func givenUpMastersReturn(p *patient) {
+	givenUp := p.recoverFirstDisk()
+	p.logs.Expect("a disk has been in use without the master")
+	first, fourth, fifth := p.unplug(p.disk(1)), p.unplug(p.disk(4)), p.unplug(p.disk(5))
+	p.plug(givenUp[0], p.disk(2))
+	p.plug(givenUp[1], p.disk(3))
+	p.start()
+	awaitReady(p.t, p.node) // no label tells of the recovery
+	p.plug(first, p.disk(1))
+	p.plug(fourth, p.disk(4))
+	p.plug(fifth, p.disk(5))
+	p.told("disk " + p.disk(2) + " has been in use without")
+	p.isWell()
+	p.stop()
+	p.startWhole()
+	p.isNotTold("repeat the uploads")
+	p.loseTogether(p.disk(1))
+	awaitReady(p.t, p.node)
+	p.objects.verify()
+}
+
+func survivorIsLost(p *patient) {
+	givenUp := p.recoverFirstDisk()
+	first := p.unplug(p.disk(1))
+	p.plug(givenUp[0], p.disk(2))
+	p.plug(givenUp[1], p.disk(3))
+	p.start()
+	p.told("disk "+p.disk(3), "has given up its master", "wait until a master leads")
+	recovery := p.told("bring back the disk with which weedd recover has continued")
+	p.stop()
+	p.confirm(recovery.Command)
+	p.plug(first, p.disk(1)) // its master would lead by itself
+	p.objects.stored = p.objects.stored[:len(p.objects.stored)-5]
+	p.startWhole()
+	p.objects.verify()
 }
 
 func allMastersLost(p *patient) {
