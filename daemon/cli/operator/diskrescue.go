@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,6 +48,15 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 	if err != nil {
 		return err
 	}
+	// A second rescue would delete the unfinished files of this one. The socket is a lock that ends with the process, and is on no disk.
+	lock, err := net.Listen("unix", "@weedd-rescue-"+a.Set)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return errors.New("another weedd disk rescue is running; once it has ended, weedd status says whether this disk is still needed")
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	v, err := o.summary(cmd)
 	if err != nil {
 		return err

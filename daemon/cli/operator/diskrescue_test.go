@@ -1,10 +1,16 @@
 package operator
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"weedd/cluster"
+	"weedd/daemon/cli/clitest"
+	"weedd/daemon/diskset"
 	"weedd/volume"
 )
 
@@ -29,4 +35,27 @@ func TestARescueTakesTheOtherShardsOfItsVolumesToo(t *testing.T) {
 	if got := copiesToTake(needed, "/a"); !slices.Equal(got, needed[:2]) {
 		t.Errorf("it takes %+v", got)
 	}
+}
+
+func TestOnlyOneRescueRunsAtATime(t *testing.T) {
+	t.Parallel()
+	var m clitest.Master
+	want := func(text string) {
+		if _, _, err := clitest.RunCommand(t, newDiskRescueCommand(), "-m", m.Addr, "/old"); err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("the rescue ends with %v, want %q", err, text)
+		}
+	}
+	var isAsked atomic.Bool
+	master := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !isAsked.Swap(true) { // the first rescue waits for this view
+			want("another weedd disk rescue is running")
+		}
+		_, _ = w.Write([]byte("{}"))
+	}))
+	m.Addr = master.Listener.Addr().String()
+	master.Start()
+	defer master.Close()
+	startSupervisor(t, &m, func(diskset.Request) diskset.Answer { return diskset.Answer{HostDisks: cluster.HostDisks{Set: m.Addr}} })
+	want("is not known to have data")
+	want("is not known to have data")
 }
