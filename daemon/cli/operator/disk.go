@@ -208,7 +208,7 @@ func handToOwner(dir string, a diskset.Answer) (takeBack func(), isHanded bool) 
 	return func() { _ = os.Chown(dir, 0, int(info.Sys().(*syscall.Stat_t).Gid)) }, true
 }
 
-// checkOthersHaveAll returns an error if only the old disk is up to date for some volume. giveUp says how to go on without it.
+// checkOthersHaveAll returns an error if some volume cannot do without the old disk. giveUp says how to go on without it.
 func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.HostDisk, giveUp string) error {
 	c, err := o.client(ctx)
 	if err != nil {
@@ -224,6 +224,10 @@ func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.Host
 		inSync := slices.DeleteFunc(slices.Clone(vol.Entry.InSync), func(h volume.Holder) bool { return isReplaced(v, h.Node) })
 		if len(inSync) == 1 && inSync[0].Node == old.Node {
 			return fmt.Errorf("only the disk that was at %s is known to have all of volume %s; %s", old.Path, vol.Entry.Volume, otherwise)
+		}
+		_, _, isHolder := vol.Entry.Holder(old.Node)
+		if shards, isCoded := vol.Shards(); isCoded && isHolder && !shards.Readable {
+			return fmt.Errorf("volume %s has too few shards without the disk that was at %s; %s", vol.Entry.Volume, old.Path, otherwise)
 		}
 	}
 	return nil
@@ -309,13 +313,14 @@ func (o *diskRequester) printDisks(cmd *cobra.Command, a diskset.Answer, done st
 	return command.Print(cmd.OutOrStdout(), o.json, a, func() string {
 		command.EscapeLines(&a.HostDisks)
 		if done == "" {
-			return diskTable(a.HostDisks)
+			return diskTable(a.HostDisks, "")
 		}
-		return diskTable(a.HostDisks) + "\n" + command.EscapeLine(done) + "\n"
+		return diskTable(a.HostDisks, command.EscapeLine(o.change.New)) + "\n" + command.EscapeLine(done) + "\n"
 	})
 }
 
-func diskTable(host cluster.HostDisks) string {
+// diskTable lists the disks. The one at newPath has just been taken, so it may have nothing yet.
+func diskTable(host cluster.HostDisks, newPath string) string {
 	var b strings.Builder
 	table := command.NewTable(&b)
 	fmt.Fprintln(table, "DISK\tHOLDS\tSTATE")
@@ -326,6 +331,9 @@ func diskTable(host cluster.HostDisks) string {
 		}
 		if d.Master {
 			holds = "data, metadata"
+		}
+		if d.Path == newPath {
+			holds = "will get " + holds
 		}
 		if d.Why != "" {
 			state += ": " + d.Why

@@ -6,6 +6,9 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"regexp"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -13,6 +16,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/cli/clitest"
 	"weedd/daemon/diskset"
+	"weedd/volume"
 )
 
 // startSupervisor answers the requests of weedd disk, on the host of a master.
@@ -81,5 +85,95 @@ func TestOnlyAConfiguredPathGetsAnotherOwner(t *testing.T) {
 		if _, isHanded := handToOwner(dir, a); isHanded != (dir == disk) {
 			t.Errorf("%s was handed over: %t", dir, isHanded)
 		}
+	}
+}
+
+// startWithDeadDisk starts a host whose disk /a is dead, and has no master. isChanged says whether a command has given that up.
+func startWithDeadDisk(t *testing.T, views ...cluster.View) (m *clitest.Master, isChanged *atomic.Bool) {
+	m, isChanged = clitest.StartMaster(t), new(atomic.Bool)
+	m.Respond(200, cluster.Outcome{Drain: &cluster.ViewDrain{Node: "a"}})
+	m.SetViews(views)
+	startSupervisor(t, m, func(r diskset.Request) diskset.Answer {
+		if r.Change != nil && !r.DryRun {
+			isChanged.Store(true)
+		}
+		return diskset.Answer{Old: cluster.HostDisk{Path: "/a", Node: "a", State: cluster.DiskDead}}
+	})
+	return m, isChanged
+}
+
+// drainedView shows that the drain of the node a is done, and that so many volumes lack copies.
+func drainedView(notWhole int, problems ...cluster.ViewProblem) cluster.View {
+	return cluster.View{Drains: []cluster.ViewDrain{{Node: "a", Done: true}}, Summary: &cluster.ViewSummary{NotWhole: notWhole}, Problems: problems}
+}
+
+func TestARemovalSaysWhatItsDrainWaitsFor(t *testing.T) {
+	t.Parallel()
+	moving := cluster.ViewDrain{Node: "a", Work: cluster.ViewWork{Copies: 2}}
+	stuck := moving
+	stuck.Stuck, stuck.Why = 1, "volume 7: no copy in sync can be reached"
+	var views []cluster.View
+	for _, d := range []cluster.ViewDrain{moving, stuck, stuck} {
+		views = append(views, cluster.View{Drains: []cluster.ViewDrain{d}})
+	}
+	m, _ := startWithDeadDisk(t, append(views, drainedView(0))...)
+	_, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "--force", "/a")
+	if err != nil || strings.Count(said, "waiting for the drain") != 2 || !strings.Contains(said, stuck.Why) {
+		t.Errorf("it says %q, %v", said, err)
+	}
+}
+
+func TestARemovalWaitsForTheRebuildUnlessThatNeedsTheOperator(t *testing.T) {
+	t.Parallel()
+	stuck := cluster.ViewProblem{Type: "repair-stuck", Severity: cluster.SeverityWarn}
+	for _, last := range []cluster.View{drainedView(0), drainedView(1, stuck)} {
+		m, _ := startWithDeadDisk(t, drainedView(2), drainedView(2), last) // the first view ends the drain
+		out, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "--force", "/a")
+		if err != nil || !strings.Contains(said, "waiting until all volumes are rebuilt") || strings.Contains(out, "some volumes lack copies") != (last.Summary.NotWhole > 0) {
+			t.Errorf("with %+v in the end, it prints %q and %q, %v", last.Problems, out, said, err)
+		}
+	}
+}
+
+func TestAFaultyDiskThatAVolumeNeedsIsNotGivenUp(t *testing.T) {
+	t.Parallel()
+	a, b := volume.Holder{Node: "a", Copy: 1}, volume.Holder{Node: "b", Copy: 2}
+	coded := func(onB uint32) *volume.Coding {
+		return &volume.Coding{Stage: volume.CodingDone, Data: 4, Parity: 2, Parts: []volume.Part{{Copy: 1, Shards: 0b11}, {Copy: 2, Shards: onB}}}
+	}
+	for name, c := range map[string]struct {
+		entry      volume.Entry
+		replacedBy cluster.NodeID // of b
+		refusal    string
+	}{
+		"another copy":                {entry: volume.Entry{InSync: []volume.Holder{a, b}}},
+		"another that is not in sync": {entry: volume.Entry{InSync: []volume.Holder{a}, Joining: []volume.Holder{b}}, refusal: "all of volume 7"},
+		"another on a replaced disk":  {entry: volume.Entry{InSync: []volume.Holder{a, b}}, replacedBy: "c", refusal: "all of volume 7"},
+		"enough other shards":         {entry: volume.Entry{InSync: []volume.Holder{a, b}, Coding: coded(0b111100)}},
+		"too few other shards":        {entry: volume.Entry{InSync: []volume.Holder{a, b}, Coding: coded(0b001100)}, refusal: "volume 7 has too few shards"},
+	} {
+		c.entry.Volume = 7
+		v := drainedView(0)
+		v.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "b"}, ReplacedBy: c.replacedBy}}
+		v.Volumes = []cluster.ViewVolume{{Entry: c.entry, Copies: []cluster.ViewCopy{{Node: "a", State: cluster.CopyAway}, {Node: "b", State: cluster.CopyUnheard}}}}
+		m, isChanged := startWithDeadDisk(t, v)
+		_, _, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a")
+		isBegun := isChanged.Load() || m.LastOperation().Drain != nil
+		if isBegun != (c.refusal == "") || isBegun != (err == nil) || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s: the removal has begun: %t, %v", name, isBegun, err)
+		}
+	}
+}
+
+func TestANewDiskIsNotSaidToHaveTheMetadata(t *testing.T) {
+	t.Parallel()
+	m := clitest.StartMaster(t)
+	startSupervisor(t, m, func(diskset.Request) (a diskset.Answer) {
+		a.Disks = []cluster.HostDisk{{Path: "/a", Node: "a", Master: true, State: cluster.DiskWorking}, {Path: "/b", Node: "b", Master: true, State: cluster.DiskWorking}}
+		return a
+	})
+	out, _, err := clitest.RunCommand(t, newDiskReplaceCommand(), "-m", m.Addr, "/b")
+	if err != nil || !regexp.MustCompile(`/a +data, metadata +working\n/b +will get data, metadata +working`).MatchString(out) {
+		t.Errorf("it prints %q, %v", out, err)
 	}
 }

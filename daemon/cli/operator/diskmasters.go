@@ -104,7 +104,7 @@ func isSoundMaster(v cluster.View, node cluster.NodeID) bool {
 
 // awaitMasters waits until the masters of all disks are sound, and returns the view that shows it.
 func (o *diskRequester) awaitMasters(cmd *cobra.Command, host cluster.HostDisks) (cluster.View, error) {
-	for began, sayAt := time.Now(), time.Now().Add(time.Minute); ; {
+	for began, sayAt := time.Now(), time.Now(); ; {
 		v, err := o.summary(cmd)
 		late := slices.IndexFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Master && !isSoundMaster(v, d.Node) })
 		isWarmingUp := isListedMaster(v, "") && time.Since(began) < o.timeout // a leader that has just started lists a master that is down without its id

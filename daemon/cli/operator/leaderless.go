@@ -54,7 +54,7 @@ func printOwnDisks(ctx context.Context, opt statusOptions, out io.Writer) error 
 		command.EscapeLines(&v)
 		var b strings.Builder
 		printProblems(&b, v.Problems, true)
-		return diskTable(*v.Disks) + b.String()
+		return diskTable(*v.Disks, "") + b.String()
 	})
 	return command.WithExitCode(command.ExitUnreachable, errors.Join(errors.New("no master answers"), err))
 }

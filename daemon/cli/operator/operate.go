@@ -155,7 +155,7 @@ why.` + adminHelp + exitCodesHelp,
 // drainPoll is how often awaitDrain checks.
 const drainPoll = time.Second
 
-// awaitDrain waits until a drain is complete or was undone.
+// awaitDrain waits until a drain is complete or was undone. It says so at first, and whenever the drain has a new obstacle.
 func (o *requester) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut io.Writer) (*cluster.ViewDrain, error) {
 	c, err := o.client(ctx)
 	if err != nil {
@@ -164,8 +164,8 @@ func (o *requester) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut 
 	defer c.Close()
 	bar := command.NewProgress(errOut, "draining", 0, true)
 	defer bar.Done()
-	began, seen := time.Now(), false
-	for {
+	began, seen, toldWhy := time.Now(), false, ""
+	for isFirst := true; ; isFirst = false {
 		v, err := c.Summary(ctx, cluster.ViewQuery{})
 		if err != nil {
 			return nil, command.WithExitCode(command.ExitUnreachable, err)
@@ -182,6 +182,10 @@ func (o *requester) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut 
 			return &d, nil
 		case !there && (seen || time.Since(began) > o.timeout): // the drain appears in the view some seconds after it began
 			return nil, fmt.Errorf("the drain of %s was undone", d.Node)
+		}
+		if isFirst || d.Why != toldWhy {
+			bar.Linef("waiting for the drain of %s; weedd status shows how it goes on", drainText(d, v.Names()))
+			toldWhy = d.Why
 		}
 		bar.Describe(drainText(d, v.Names()))
 		if !pace.Sleep(ctx, drainPoll) {
