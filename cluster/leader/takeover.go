@@ -84,7 +84,7 @@ func serversOfLostClusters(cat *catalog.Catalog, members []cluster.Node) (server
 // takeoverProblems reports volumes and nodes that wait for weedd takeover. It is an error if this cluster is new
 // or began with a takeover, because the volumes are then probably its own data. In a cluster with volumes of its
 // own it is a warning: they came with somebody's disk, unless they have this store's objects. No takeover is advised while a master may have survived.
-func takeoverProblems(cat *catalog.Catalog, view placement.View, members []cluster.Node) []cluster.ViewProblem {
+func takeoverProblems(cat *catalog.Catalog, view placement.View, members []cluster.Node, shown *cluster.View) []cluster.ViewProblem {
 	e, ofMasters := findRemains(cat, view, members), earlierMasterProblems(cat, members)
 	hasSurvivor := slices.ContainsFunc(ofMasters, func(p cluster.ViewProblem) bool { return p.Type == string(masterSurvived) })
 	if len(e.nodes) == 0 || hasSurvivor {
@@ -108,13 +108,13 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 	default:
 		p = warnProblem(unknownCopy, "the disks of %s hold volumes that the masters do not know, %d in all: they come from another cluster, or the masters have lost their record of them", where, e.volumes)
 	}
-	return append(ofMasters, adviseOnTakeover(p, cat, view, members, e))
+	return append(ofMasters, adviseOnTakeover(p, cat, view, members, e, shown))
 }
 
 // adviseOnTakeover adds advice to p, the problem that reports what a lost cluster has left behind. The advice is the
 // command weedd takeover, with a first step if that command would have to wait or leave files behind. If the command
 // would be refused or change nothing, p gets a step to do by hand instead.
-func adviseOnTakeover(p cluster.ViewProblem, cat *catalog.Catalog, view placement.View, members []cluster.Node, leftBehind remains) cluster.ViewProblem {
+func adviseOnTakeover(p cluster.ViewProblem, cat *catalog.Catalog, view placement.View, members []cluster.Node, leftBehind remains, shown *cluster.View) cluster.ViewProblem {
 	plan := placement.PlanTakeover(view, placement.Lost{})
 	ifAllLost := placement.PlanTakeover(view, placement.Lost{Hosts: math.MaxInt}) // the plan if the operator gave up every missing host
 	switch err := checkNumberClash(cat, view, members, leftBehind); {
@@ -128,12 +128,28 @@ func adviseOnTakeover(p cluster.ViewProblem, cat *catalog.Catalog, view placemen
 		why := ifAllLost.Left[slices.IndexFunc(ifAllLost.Left, func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) })]
 		p.What += fmt.Sprintf("; %s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
 		return withFirstStep(p, "bring back the missing disks, if there are any; or move the volume's files out of that directory, and restart weedd there")
+	case len(plan.Waits) > 0 && shown.IsOnlyDisks() && awaitsReports(shown):
+		p = withFirstStep(p, "wait until all disks have reported their volumes, and see the status again")
+	case len(plan.Waits) > 0 && shown.IsOnlyDisks():
+		p = withFirstStep(p, "bring back the missing disks, and see the status again; go on only if they are permanently lost (%s)", plan.Waits[0])
+		return withCommand(p, "", "weedd takeover --without", lostDisks(shown.Disks))
 	case len(plan.Waits) > 0:
 		p = withFirstStep(p, "bring back the missing disks, or name their hosts with --without (%s)", plan.Waits[0])
 	case len(plan.Left) > 0:
 		p = withFirstStep(p, "move the files that cannot be taken over out of the volume directories (%s)", plan.Left[0])
 	}
 	return withCommand(p, "", "weedd takeover")
+}
+
+// lostDisks returns the argument of --without on a host with disks: those that are faulty, or have replaced another.
+func lostDisks(host *cluster.HostDisks) string {
+	var paths []string
+	for _, d := range host.Members() {
+		if d.IsFaulty() || d.Replaces != "" {
+			paths = append(paths, d.Path)
+		}
+	}
+	return cmp.Or(strings.Join(paths, ","), "removed-disk") // such a disk has no path, and any name stands for one
 }
 
 // checkNumberClash returns an error if a node of a lost cluster has a volume whose number this cluster has used too.
@@ -199,12 +215,18 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	if err := checkNumberClash(cat, view, members, leftBehind); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
 	}
-	names := cluster.View{Nodes: t.topo.Nodes(time.Now())}.Names()
+	disks, without := t.opt.Disks(), slices.Clone(op.Without)
+	for _, d := range disks.Faulty() { // the path of a working disk fits no node, and so stands for its predecessor
+		if i := slices.Index(without, d.Path); i >= 0 {
+			without[i] = string(d.Node)
+		}
+	}
+	names := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: disks}.Names()
 	for _, id := range leftBehind.nodes {
 		out.Servers = append(out.Servers, names.Of(id))
 	}
 	slices.Sort(out.Servers)
-	plan := placement.PlanTakeover(view, resolveLostHosts(op.Without, view.Nodes))
+	plan := placement.PlanTakeover(view, resolveLostHosts(without, view.Nodes))
 	cmd := catalog.Command{TakeOver: &catalog.TakeOver{Clusters: leftBehind.clusters, Above: t.topo.HighestID(maxForeignID), Born: time.Now().Unix()}}
 	for _, v := range plan.Volumes {
 		cmd.TakeOver.Volumes = append(cmd.TakeOver.Volumes, v.TakenVolume)

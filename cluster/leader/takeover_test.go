@@ -155,3 +155,35 @@ func TestAForgottenVolumeOfTheStoreIsAnError(t *testing.T) {
 		})
 	})
 }
+
+func TestTheAdvisedTakeoverNamesTheLostDisks(t *testing.T) {
+	replace := func(l *lab) { l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].Replaces = "old" }) }
+	for without, lose := range map[string]func(*lab){
+		"/mnt/b":        replace,
+		"/mnt/b,/mnt/d": func(l *lab) { replace(l); l.setDisk("d", cluster.DiskDead) },
+		"removed-disk":  func(*lab) {},
+	} {
+		t.Run(without, func(t *testing.T) {
+			in(t, func(t *testing.T) {
+				l := newLab(t, "a", "b", "c", "d")
+				for _, id := range []volume.NodeID{"a", "b", "c", "d"} {
+					l.addDisk(id, id != "d")
+				}
+				l.server("a").set(volume.CopyReport{Volume: 5, Spec: volume.Spec{Placement: 1}, Copy: 1, State: volume.CopyHealthy, Epoch: 3})
+				lose(l)
+				l.setDisk("c", cluster.DiskStarting)
+				l.sees("a disk that starts may have the other copy", func(all []cluster.ViewProblem) bool {
+					return advises("wait until all disks have reported")(all) && !advises("--without")(all)
+				})
+				l.setDisk("c", cluster.DiskWorking)
+				l.sees("the disks are named", func([]cluster.ViewProblem) bool {
+					return l.takeoverProblem().Command == "weedd takeover --without "+without
+				})
+				out := l.operate(cluster.Operation{TakeOver: &cluster.TakeOver{Without: strings.Split(without, ",")}}).TakeOver
+				if !out.Done || !slices.Equal(out.Servers, []string{"/mnt/a"}) {
+					t.Errorf("%+v", out)
+				}
+			})
+		})
+	}
+}

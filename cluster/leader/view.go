@@ -116,7 +116,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		foreignProblems(foreign), foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(&v, cat, now),
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
-		wrongKey.problems(), noKeyProblems(t.opt.AdmitsAnyNode), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members),
+		wrongKey.problems(), noKeyProblems(t.opt.AdmitsAnyNode), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members, &v),
 		loneWriteProblems(members, troubled, &v), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)

@@ -62,7 +62,7 @@ if no master could be reached, or you did not confirm.`,
 	}
 	t.addFlags(cmd)
 	f := cmd.Flags()
-	f.StringSliceVar(&t.without, "without", nil, "addresses or node ids of hosts whose disks are permanently lost")
+	f.StringSliceVar(&t.without, "without", nil, "addresses or node ids of hosts whose disks are permanently lost, or paths in the key disks")
 	f.BoolVar(&t.yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&t.dryRun, "dry-run", false, "only show what would be taken over, and what is missing")
 	f.DurationVar(&t.wait, "wait", time.Minute, "how long to wait for missing disks")
@@ -96,11 +96,22 @@ func (t *takeover) run(cmd *cobra.Command) error {
 	case err != nil || t.dryRun || found.Nothing():
 		return err
 	case !found.Done:
-		return errors.New("nothing was taken over; start the hosts with the missing disks, or name the lost ones with --without")
+		return errors.New("nothing was taken over; " + t.howToGoOn(cmd))
 	case len(found.Left) > 0:
 		return errors.New("some volumes were not taken over; their files stay where they are")
 	}
 	return nil
+}
+
+// howToGoOn advises on missing disks. The status of a host with the key disks can name them.
+func (t *takeover) howToGoOn(cmd *cobra.Command) string {
+	v, _ := t.summary(cmd) // without a view, the general advice holds
+	for _, p := range v.Problems {
+		if strings.HasPrefix(p.Command, "weedd takeover --without") {
+			return "bring back the missing disks; only if they are permanently lost, run " + p.Command
+		}
+	}
+	return "start the hosts with the missing disks, or name the lost ones with --without"
 }
 
 // poll repeats the request until the response is good enough, or t.wait is over. It says what

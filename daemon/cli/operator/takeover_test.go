@@ -38,3 +38,14 @@ func TestTakeoverAsksFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestATakeoverThatMissesDisksNamesThem(t *testing.T) {
+	t.Parallel()
+	const advised = "weedd takeover --without /mnt/a,/mnt/d"
+	m := clitest.StartMaster(t)
+	m.Respond(200, cluster.Outcome{TakeOver: &cluster.TakenOver{Servers: []string{"/mnt/b"}, Waits: []string{"/mnt/d is down"}}})
+	m.SetViews([]cluster.View{{Problems: []cluster.ViewProblem{{Command: "weedd disk replace /mnt/d"}, {Command: advised}}}})
+	if _, _, err := clitest.RunCommand(t, newTakeoverCommand(), "-m", m.Addr, "--wait", "0"); err == nil || !strings.HasSuffix(err.Error(), advised) {
+		t.Error(err)
+	}
+}
