@@ -34,11 +34,25 @@ func (l *leftOverDrops) ordersFor(node volume.NodeID) []volume.Drop {
 	return l.drops[node]
 }
 
-func viewLeftOvers(v placement.View, settings placement.Settings) (out []cluster.ViewLeftOver) {
-	for _, l := range placement.LeftOvers(v, settings) {
+func (a *adviser) viewLeftOvers() (out []cluster.ViewLeftOver) {
+	for _, l := range placement.LeftOvers(a.observed, a.settings) {
+		if !l.Report.IsForeign() && !l.EarlierLife && a.lacksCopyInSync(l.Report.Volume) {
+			l.Why = "keep it, since its volume lacks a copy in sync and may need this one"
+		}
 		out = append(out, cluster.ViewLeftOver{Volume: l.Report.Volume, Node: l.Node, Path: l.Path, Why: l.Why, Ours: !l.Report.IsForeign()})
 	}
 	return out
+}
+
+// lacksCopyInSync reports whether a volume exists, and no copies or shards are known to have all its data.
+func (a *adviser) lacksCopyInSync(id volume.ID) bool {
+	vol := findVolume(a.observed, id)
+	if vol == nil {
+		return false
+	}
+	shown := a.alive.show(vol)
+	shards, isCoded := shown.Shards()
+	return vol.Entry.Unsure || shown.Count(cluster.CopyAvailable) == 0 || isCoded && !shards.Readable
 }
 
 // leftOverProblems reports copies in data directories that no longer belong to their volumes. All share one line,

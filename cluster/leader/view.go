@@ -89,7 +89,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	v.Drains = slices.DeleteFunc(v.Drains, func(d cluster.ViewDrain) bool { return t.isRemovedDisk(&v, cat, d.Node) })
 	coding, stuckConversions := t.conversions.status()
 	v.Balance, v.Coding, v.Oldest = t.moves.status(), coding, cluster.FirstRelease(cat.Version())
-	v.Adopting, v.LeftOvers = t.adopter.pendingAdoptions(observed), viewLeftOvers(observed, t.opt.Placement)
+	v.Adopting, v.LeftOvers = t.adopter.pendingAdoptions(observed), adv.viewLeftOvers()
 	v.LeftOvers = slices.DeleteFunc(v.LeftOvers, func(l cluster.ViewLeftOver) bool { return isOnFaultyDisk(&v, l.Node) })
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
