@@ -230,7 +230,7 @@ func (a *adviser) adviseOnRescue(p cluster.ViewProblem, id volume.ID) cluster.Vi
 		p.What += "; a copy is newer than the masters know, probably because one was restored from a snapshot"
 		return withRecovery(p, a.view.Leader.Address)
 	}
-	return withFirstStep(p, "save the files of the copies that are left with weedd volume export; then stop weedd on their hosts, give the volume up with weedd forget %d, and start weedd again", id)
+	return withFirstStep(p, "save the files of the copies that are left with weedd volume export; then stop weedd on their hosts, give the volume up with weedd forget %d, and start weedd on them again", id)
 }
 
 const allLostAdvice = "bring back a disk or data directory that has a copy in sync, and nothing else is needed; otherwise make sure that all are permanently lost, and add --yes once you have seen what is given up"

@@ -76,7 +76,9 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	return append(problems, others...)
 }
 
-func isUnreadable(p cluster.ViewProblem) bool { return problemType(p.Type) == volumeUnreadable }
+func isUnreadable(p cluster.ViewProblem) bool {
+	return problemType(p.Type) == volumeUnreadable || problemType(p.Type) == shardsTooFew
+}
 
 // faultyDiskProblem advises on a disk that is out of use. lacksSource says that some volume has no copy to rebuild from.
 func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cluster.ViewProblem {
