@@ -5,7 +5,9 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"net/netip"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,7 +18,11 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"weedd/cluster"
+	"weedd/cluster/masterpb"
+	"weedd/daemon/config"
 	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/tests/daemontest"
 )
 
@@ -67,12 +73,38 @@ func withRowsOf(page string, families map[string]*dto.MetricFamily) string {
 	})
 }
 
-// notHere lists metrics that a node shows only with certificates, drains, shards, quotas, request
-// limits, gRPC clients, a floating address, or the key disks. Their rows are written by hand.
-var notHere = []string{
-	"weedd_certificates_end_seconds", "weedd_grpc_call_seconds", "weedd_grpc_calls_total", "weedd_floating_address_held", "weedd_disk_state",
-	"weedd_master_drain_bytes", "weedd_master_drain_copies", "weedd_master_drain_done", "weedd_volume_coding_total",
-	"weedd_s3_limited_requests_total", "weedd_s3_bucket_quota_bytes", "weedd_s3_bucket_quota_objects", "weedd_s3_bucket_quota_used_ratio",
+// notHere lists the metrics that a single node cannot show: they need the supervisor of a host with
+// disks, or three hosts for shards. Their rows are written by hand.
+var notHere = []string{"weedd_disk_state", "weedd_volume_coding_total"}
+
+// startWithAllMetrics starts one node, and uses each feature whose metrics appear only then.
+func startWithAllMetrics(t *testing.T) *daemontest.Cluster {
+	c, dir := daemontest.New(t), daemontest.TempDir(t)
+	files := config.TLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key")}
+	writeSelfSigned(t, files, c.Address(0))
+	drained := filepath.Join(dir, "drained") // the metrics of the balance need a disk that stays
+	n := c.Add(1, daemontest.WithS3, func(_ int, cfg *config.Config) {
+		cfg.PKI = config.PKI{CA: files.Cert, Cert: files.Cert, Key: files.Key}
+		cfg.Master.FloatingAddress = netip.MustParseAddr("192.0.2.50")
+		cfg.Volume.Disks = append(cfg.Volume.Disks, config.Disk{Path: drained, Max: 40})
+	})
+	c.AwaitReady()
+	app := portClient{t, c.AddS3Key("app")}
+	putPublicObject(t, c, n, "open")
+	announceTo(t, n, "open", "http://10.9.9.9/events", 0) // which gets no event
+	if _, err := n.Read(n.MustSubmit("", []byte("hello"))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := masterClient(n).Ping(t.Context(), &masterpb.PingRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	limits := limitsLab{Cluster: c, t: t}
+	limits.change(s3admin.BucketsPath, `{"action":"set","name":"open","quota_bytes":1000}`)
+	limits.change(s3admin.KeysPath, `{"action":"set","name":"app","request_limit":1}`)
+	app.expect(200, n, "GET", "/", nil)
+	app.expect(503, n, "GET", "/", nil)
+	c.Operate(cluster.Operation{Drain: &cluster.Drain{Node: n.Self.VolumeHTTP, Dir: drained}})
+	return c
 }
 
 // daemon/docs/reference/METRICS.md lists exactly the metrics of a node with both roles and S3. Their names
@@ -80,13 +112,7 @@ var notHere = []string{
 func TestThePageOfMetricsIsRight(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
-		c := daemontest.Start(t, 1, daemontest.WithS3)
-		putPublicObject(t, c, c.Nodes[0], "open")
-		announceTo(t, c.Nodes[0], "open", "http://10.9.9.9/events", 0) // which gets no event
-		fid := c.Nodes[0].MustSubmit("", []byte("hello"))
-		if _, err := c.Nodes[0].Read(fid); err != nil {
-			t.Fatal(err)
-		}
+		c := startWithAllMetrics(t)
 		stored, err := os.ReadFile(metricsPage)
 		if err != nil {
 			t.Fatal(err)
