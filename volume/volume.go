@@ -12,6 +12,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -422,13 +423,27 @@ type SetAside struct {
 	Bare   bool   `json:"bare,omitempty"`  // only an index of shards, without any data
 }
 
-// CutTail describes the end of a copy's log that recovery has cut off, although it had intact records.
+// CutTail describes the end of a copy's log that was cut off, although it had intact records.
 type CutTail struct {
-	Volume ID     `json:"volume"`
-	Path   string `json:"path"`           // of the folder that keeps it
-	Lost   bool   `json:"lost,omitempty"` // the disk was full, so that folder does not exist
+	Volume     ID        `json:"volume"`
+	Collection string    `json:"collection,omitempty"`
+	Path       string    `json:"path"` // of the folder that keeps it
+	At         time.Time `json:"at"`   // when it was cut off
 
-	Awaited bool `json:"awaited,omitempty"` // another copy may still bring the records back
+	// Unshared says that it was cut off because the other copies lack it. Otherwise recovery has found it behind a bad record.
+	Unshared bool `json:"unshared,omitempty"`
+	Lost     bool `json:"lost,omitempty"`    // the disk was full, so the folder does not exist
+	Awaited  bool `json:"awaited,omitempty"` // another copy may still bring the records back
+}
+
+// ExportCommand returns the command that saves the files of t. Each folder gets a tar file of its own, since an export replaces none.
+func (t CutTail) ExportCommand() string {
+	return fmt.Sprintf("weedd volume export %s --volume %d --out cut-%[2]d-%08x.tar", ShellQuote(t.Path), t.Volume, crc32.ChecksumIEEE([]byte(t.Path)))
+}
+
+// Compare orders tails, the newest first.
+func (t CutTail) Compare(u CutTail) int {
+	return cmp.Or(u.At.Compare(t.At), cmp.Compare(t.Path, u.Path))
 }
 
 // Orders is what the leader sends to a volume server: the entries that name the

@@ -8,10 +8,9 @@ import (
 	"weedd/volume"
 )
 
-// observeCutTails adds one event for each end of a log that recovery has cut off although it had intact records. Most such
-// records are unacknowledged writes that a power cut has interrupted, so the event warns only if they could not be kept.
+// observeCutTails adds one event for each end of a log that was cut off although it had intact records. Most such records
+// are unacknowledged writes that a power cut or a failover has interrupted, so the event warns only if they could not be kept.
 func (l *Log) observeCutTails(n cluster.ViewNode) {
-	const what = "after a crash, intact records were cut off behind a bad one; unless files are missing, they were never acknowledged. "
 	topic := fmt.Sprintf("cut %s ", n.ID)
 	for _, t := range n.CutTails {
 		if t.Awaited {
@@ -19,7 +18,12 @@ func (l *Log) observeCutTails(n cluster.ViewNode) {
 		}
 		l.Observe(topic+t.Path, "noted", func(string) cluster.Note {
 			note := cluster.Note{Kind: cluster.EventCopy, Severity: cluster.SeverityInfo, Volumes: []volume.ID{t.Volume}, Nodes: []volume.NodeID{n.ID}}
-			note.What = fmt.Sprintf(what+"Save them with weedd volume export %[1]s --volume %[2]d, and delete them with rm -r %[1]s, both on", volume.ShellQuote(t.Path), t.Volume)
+			what := "after a crash, intact records were cut off behind a bad one"
+			if t.Unshared {
+				what = "records that the other copies lack were cut off, and are kept for a week"
+			}
+			what += "; unless files are missing, they were never acknowledged. "
+			note.What = fmt.Sprintf("%sSave them with %s, and delete them with rm -r %s, both on", what, t.ExportCommand(), volume.ShellQuote(t.Path))
 			if t.Lost {
 				note.Severity, note.What = cluster.SeverityWarn, what+"They could not be kept, because the disk was full on"
 			}

@@ -1,7 +1,10 @@
 package leader
 
 import (
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"weedd/cluster"
 	"weedd/volume"
@@ -27,10 +30,39 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	p := warnProblem(objectsLost, "%s of S3 cannot be read for lack of %s of data, %s in all; weedd s3 check lists them",
 		objects, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
 	p = withFirstStep(p, "%s, which repairs them; or upload them again, or delete them; a replica gets them from its source by itself; only after that, accept the loss of the rest", v.Backup.RestoreAdvice("s3:// --repair"))
-	if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return len(n.CutTails) > 0 }) {
-		p.First = "a crash has cut off records that may have their bytes; weedd events says how to save them, at most a minute after that node's start" + cluster.Then + p.First
-	}
+	p.First = strings.Join(append(cutTailSteps(v), p.First), cluster.Then)
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
+}
+
+// maxNamedTails limits the folders in cut/ that the advice names.
+const maxNamedTails = 5
+
+// cutTailSteps says how to save the records of S3 that were cut off, the newest first.
+func cutTailSteps(v *cluster.View) []string {
+	type nodeTail struct {
+		volume.CutTail
+		node volume.NodeID
+	}
+	var tails []nodeTail
+	for _, n := range v.Nodes {
+		for _, t := range n.CutTails {
+			if n.Alive && !t.Lost && t.Collection == volume.ReservedCollection(v.S3.Store) {
+				tails = append(tails, nodeTail{t, n.ID})
+			}
+		}
+	}
+	if len(tails) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(tails, func(a, b nodeTail) int { return a.Compare(b.CutTail) })
+	steps := []string{"records that were cut off may have their bytes; save them now, since weedd keeps them only for a week, unless their directory ends in -kept"}
+	for _, t := range tails[:min(len(tails), maxNamedTails)] {
+		steps = append(steps, fmt.Sprintf("for those cut off on %s, run on the host of node %s: %s", t.At.UTC().Format(time.DateOnly), t.node, t.ExportCommand()))
+	}
+	if more := len(tails) - maxNamedTails; more > 0 {
+		steps = append(steps, fmt.Sprintf("do the same for %d more, which weedd events --since 0 names", more))
+	}
+	return append(steps, `to put objects together from those files, follow "Records that were cut off" in TOOLS.md`)
 }
 
 // metadataDamageProblem reports a master that has found damage in its database of S3's metadata, and runs on until it

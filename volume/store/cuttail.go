@@ -1,9 +1,9 @@
 package store
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -78,7 +78,7 @@ func (v *Volume) keepTail(pos int64) error {
 		return err
 	}
 	// The name follows from the tail, so a recovery that is repeated keeps it once.
-	t := cutTail{CutTail: volume.CutTail{Volume: v.id, Path: v.dir.KeptTailFolder(v.base, fmt.Sprintf("%d-%d", last.appended, pos))}}
+	t := v.newCutTail(v.dir.KeptTailFolder(v.base, fmt.Sprintf("%d-%d", last.appended, pos)), v.opts.Now())
 	switch err := v.dir.KeepTail(t.Path, v.base, func(path string) error { return v.writeTail(path, v.dat(), pos, size) }); {
 	case volumedir.IsDiskFull(err):
 		t.Lost = true
@@ -95,9 +95,16 @@ func (v *Volume) keepTail(pos int64) error {
 	return nil
 }
 
-// cutTail is a tail that recovery has cut off. The other fields are set while another copy may bring it back.
+func (v *Volume) newCutTail(folder string, now time.Time) cutTail {
+	return cutTail{CutTail: volume.CutTail{Volume: v.id, Collection: v.spec.Collection, Path: folder, At: now}, dir: v.dir}
+}
+
+// cutTail is a tail that recovery has cut off, or SaveTail has saved.
 type cutTail struct {
 	volume.CutTail
+	dir *volumedir.Dir
+
+	// These are set while another copy may bring it back.
 	copy  *Volume
 	last  intactRecord
 	cutAt time.Time
@@ -130,26 +137,35 @@ func (c *cutTails) list() (all []cutTail) {
 	return all
 }
 
-// settle removes the tails in d whose records are back in their copy, and stops waiting for those that are overdue.
+// settle removes the tails in d that were deleted or whose records are back in their copy, and stops waiting for those that are overdue.
 func (c *cutTails) settle(d *volumedir.Dir) {
 	for _, t := range c.list() {
 		switch {
-		case t.copy == nil || t.copy.dir != d:
+		case t.dir != d:
+		case !t.Lost && d.IsDeleted(t.Path):
+			c.remove(t)
+		case t.copy == nil:
 		case t.last.isIn(t.copy) && volumedir.RemoveAll(d.FS(), t.Path) == nil:
 			c.remove(t)
 		case time.Since(t.cutAt) >= returnPatience:
-			c.add(cutTail{CutTail: t.CutTail})
+			c.add(cutTail{CutTail: t.CutTail, dir: d})
 		}
 	}
 }
 
-// CutTails lists the tails with intact records that no other copy has brought back yet, by path. It does no I/O, so
-// one that was deleted is listed until the next start.
+// maxCutTails limits the tails that a heartbeat lists.
+const maxCutTails = 256
+
+// CutTails lists the newest tails with intact records that no other copy has brought back yet. It does not use the
+// disks, so one that was deleted is listed for a moment longer.
 func (s *Store) CutTails() (list []volume.CutTail) {
 	for _, t := range s.opts.cuts.list() {
 		t.Awaited = t.copy != nil
+		if path, err := filepath.Abs(t.Path); err == nil { // the operator's shell has another working directory
+			t.Path = path
+		}
 		list = append(list, t.CutTail)
 	}
-	slices.SortFunc(list, func(a, b volume.CutTail) int { return cmp.Compare(a.Path, b.Path) })
-	return list
+	slices.SortFunc(list, volume.CutTail.Compare)
+	return list[:min(len(list), maxCutTails)]
 }

@@ -37,8 +37,8 @@ func (s *Store) loadDir(d *volumedir.Dir) (f dirContents) {
 	if f.moved, err = d.ListAside(); err != nil {
 		return dirContents{err: err}
 	}
-	for _, kept := range volumedir.KeptTails(s.opts.FS, d.Path) {
-		s.opts.cuts.add(cutTail{CutTail: kept.CutTail})
+	for _, t := range volumedir.Tails(s.opts.FS, d.Path) {
+		s.opts.cuts.add(cutTail{CutTail: t.CutTail, dir: d})
 	}
 	names = d.FindIndexes(names, s.opts.Dirs) // SeaweedFS may keep them in another folder
 	f.stray = strayShards(d, names)           // shards without an index next to them

@@ -2,11 +2,13 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
+	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
 	"weedd/volume/store/volumedir"
@@ -27,7 +29,7 @@ func TestATailIsKeptForAWeek(t *testing.T) {
 	})
 	v.SaveTail(from)
 	fs.SetFault(nil)
-	if names, _ := fs.ReadDir("/d/cut"); len(names) > 0 || v.Failed() != nil {
+	if names, _ := fs.ReadDir("/d/cut"); len(names) > 0 || len(s.CutTails()) > 0 || v.Failed() != nil {
 		t.Fatalf("on a full disk it left %v, and the copy has the failure %v", names, v.Failed())
 	}
 
@@ -51,5 +53,52 @@ func TestATailIsKeptForAWeek(t *testing.T) {
 	must(t, volumedir.RemoveOldTails(fs, "/d", now.Add(volumedir.TailRetention+time.Hour)))
 	if names, _ := fs.ReadDir("/d/cut"); len(names) > 0 {
 		t.Errorf("after a week, the tails are %v", names)
+	}
+}
+
+func TestATailIsListedWhileItsFolderExists(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name  string
+		apply func(fs vfs.FS, tail volume.CutTail) error
+		stay  int
+	}{
+		{"nothing happens", func(vfs.FS, volume.CutTail) error { return nil }, 1},
+		{"it is deleted", func(fs vfs.FS, tail volume.CutTail) error { return volumedir.RemoveAll(fs, tail.Path) }, 0},
+		{"it expires", func(fs vfs.FS, tail volume.CutTail) error {
+			return volumedir.RemoveOldTails(fs, "/d", tail.At.Add(volumedir.TailRetention+time.Hour))
+		}, 0},
+		{"its disk is unmounted", func(fs vfs.FS, tail volume.CutTail) error {
+			must(t, fs.Remove("/d/"+volumedir.MarkerName))
+			return volumedir.RemoveAll(fs, tail.Path)
+		}, 1},
+	} {
+		fs, s, v := newVolume(t)
+		from := v.End()
+		must(t, v.Append(record(t, v, 1, []byte("cut"))))
+		v.SaveTail(from)
+		must(t, v.Truncate(from))
+		before := s.CutTails()
+		s, v = reopen(t, fs, s)
+		after := s.CutTails()
+		if len(before) != 1 || len(after) != 1 || before[0].Compare(after[0]) != 0 || !before[0].Unshared || !after[0].Unshared {
+			t.Fatalf("the tails are %+v, and after a restart %+v", before, after)
+		}
+		must(t, c.apply(fs, after[0]))
+		s.opts.cuts.settle(v.dir)
+		if tails := s.CutTails(); len(tails) != c.stay {
+			t.Errorf("%s: the tails are %+v", c.name, tails)
+		}
+	}
+}
+
+func TestOnlyTheNewestTailsAreListed(t *testing.T) {
+	t.Parallel()
+	_, s, v := newVolume(t)
+	for i := range int64(maxCutTails + 1) {
+		s.opts.cuts.add(v.newCutTail(fmt.Sprint("cut/7-", i), time.Unix(0, i)))
+	}
+	if tails := s.CutTails(); len(tails) != maxCutTails || tails[0].At.UnixNano() != maxCutTails || !filepath.IsAbs(tails[0].Path) {
+		t.Errorf("%d tails, the first is %+v", len(tails), tails[0])
 	}
 }

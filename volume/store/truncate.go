@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/base/vfs"
@@ -114,19 +115,23 @@ func (v *Volume) truncateDat(end int64) error {
 // SaveTail saves the records from an offset on, before they are truncated. If it cannot, it only logs
 // that: a full disk must not keep a copy from following.
 func (v *Volume) SaveTail(from int64) {
-	path, err := v.saveTailFile(from)
+	now := v.opts.Now()
+	path, err := v.saveTailFile(from, now)
 	if err != nil {
 		v.log.Warn("cannot keep the records that are cut off", "volume", v.id, "from", from, "err", err)
 		return
 	}
 	v.log.Info("records that the primary does not have are cut off, and kept for a week", "volume", v.id, "bytes", v.End()-from, "path", path)
+	t := v.newCutTail(filepath.Dir(path), now)
+	t.Unshared = true
+	v.opts.cuts.add(t)
 }
 
 // saveTailFile writes the records from an offset on into a new folder, and returns the path of the
 // file.
-func (v *Volume) saveTailFile(from int64) (string, error) {
+func (v *Volume) saveTailFile(from int64, now time.Time) (string, error) {
 	fs, name := v.opts.FS, filepath.Base(v.base)
-	folder, err := v.dir.MakeTailFolder(v.base, v.opts.Now())
+	folder, err := v.dir.MakeTailFolder(v.base, now)
 	if err != nil {
 		return "", err
 	}

@@ -1,23 +1,32 @@
 package daemontest_test
 
 import (
+	"archive/tar"
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"weedd/cluster"
 	"weedd/daemon/cli"
 	"weedd/daemon/config"
+	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
+	"weedd/volume"
 )
 
 // preparePowerCut notes the checkpoint and the index of a copy. cut kills n, takes both back to that state, as a power
-// cut does, and damages the record with data.
+// cut does, and damages the record with data, unless that is nil.
 func preparePowerCut(t *testing.T, n *daemontest.Node, dat string) (cut func(data []byte)) {
 	t.Helper()
 	synced := map[string][]byte{}
@@ -36,11 +45,21 @@ func preparePowerCut(t *testing.T, n *daemontest.Node, dat string) (cut func(dat
 				t.Fatal(err)
 			}
 		}
-		flip(t, dat, data)
+		if data != nil {
+			flip(t, dat, data)
+		}
 	}
 }
 
 var cutEvent = regexp.MustCompile(`info .* Save them with weedd (volume export .*), and delete them with rm -r (\S+),`)
+
+// exportInto runs an advised export as if dir were the working directory, and returns the path of the tar file.
+func exportInto(t *testing.T, dir, command string) (daemontest.Output, string) {
+	args := strings.Fields(command)
+	out := &args[slices.Index(args, "--out")+1]
+	*out = filepath.Join(dir, *out)
+	return daemontest.Command(t.Context(), cli.Env{}, args...), *out
+}
 
 func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 	t.Parallel()
@@ -58,19 +77,19 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				d.await(wholeLine, 0, "  healthy")
 				cutPower(damaged)
 				n.Start()
-				d.awaitUnhealthy("objects are lost", "2 objects of S3 cannot be read for lack of 3 pieces", "weedd events says how to save them")
+				d.awaitUnhealthy("objects are lost", "2 objects of S3 cannot be read for lack of 3 pieces", "-kept --volume ")
 				l.expect(gateway, "/earlier", earlier)
 
 				advice := cutEvent.FindStringSubmatch(d.await("weedd events", 0, "intact records were cut off"))
 				if advice == nil {
 					t.Fatal("the event has no advice")
 				}
-				tar := filepath.Join(t.TempDir(), "saved.tar")
-				out := daemontest.Command(t.Context(), cli.Env{}, append(strings.Fields(advice[1]), "--out", tar)...)
+				d.awaitUnhealthy("weedd " + advice[1] + "\n")
+				out, path := exportInto(t, t.TempDir(), advice[1])
 				if out.Exit != 1 || !strings.Contains(out.Stderr, "wrote 2 files") {
 					t.Errorf("%s: %+v", advice[1], out)
 				}
-				if saved, err := os.ReadFile(tar); !bytes.Contains(saved, later[:labBlobSize]) || !bytes.Contains(saved, later[labBlobSize:]) {
+				if saved, err := os.ReadFile(path); !bytes.Contains(saved, later[:labBlobSize]) || !bytes.Contains(saved, later[labBlobSize:]) {
 					t.Errorf("the export lacks bytes of the later object: %v", err)
 				}
 				n.Stop()
@@ -127,6 +146,133 @@ func TestCutRecordsThatAnotherCopyHasLeaveNothingBehind(t *testing.T) {
 		l.expect(gateway, "/damaged", damaged)
 		if events := d.await("weedd events", 0); strings.Contains(events, "cut off") {
 			t.Errorf("the events are:\n%s", events)
+		}
+	})
+}
+
+// loseToSnapshot has write store something, and then cuts it off: the primary of the volume is restored from an earlier snapshot, and
+// the follower has lost power before its checkpoint covered the writes. It returns that follower.
+func loseToSnapshot(t *testing.T, c *restoredCase, write func()) *daemontest.Node {
+	c.AwaitWhole()
+	old, newer := c.holders()
+	restore, cutPower := c.snapshot(old), preparePowerCut(t, newer, copyOf(newer, c.id))
+	write()
+	cutPower(nil) // first, or the follower might become the primary
+	old.Kill()
+	restore()
+	c.awaitDown(old)
+	c.awaitDown(newer)
+	old.Start()
+	if !volume.IsReserved(c.entry().Spec.Collection) { // without a request, the other copy would stay in sync, and win
+		c.write(old, 0, 100)
+	}
+	c.Await("the restored copy leads alone", func() error {
+		if e := c.entry(); len(e.InSync) > 1 {
+			return fmt.Errorf("%+v", e)
+		}
+		return nil
+	})
+	newer.Start()
+	return newer
+}
+
+// piecesIn adds the files of an export to pieces, by the key of their object and their offset in it.
+func piecesIn(t *testing.T, path string, pieces map[string]map[int64][]byte) {
+	t.Helper()
+	saved, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for r := tar.NewReader(bytes.NewReader(saved)); ; {
+		h, err := r.Next()
+		if err != nil {
+			return
+		}
+		var label blobs.Label
+		if json.Unmarshal([]byte(h.PAXRecords["WEEDD.pairs"]), &label) == nil {
+			pieces[label.Key][label.Offset], _ = io.ReadAll(r)
+		}
+	}
+}
+
+func startWithTwoCopies(t *testing.T) *blobLab {
+	l := startBlobLab(t, []cluster.Role{cluster.RoleMaster, cluster.RoleVolume, cluster.RoleVolume}, func(cfg *config.Config) { cfg.Master.WritableVolumes = 1 })
+	l.Expect(warnings.CopyDiffers...)
+	l.must(l.Nodes[0], http.MethodPut, "/earlier", l.bytes(100))
+	return l
+}
+
+var advisedExport = regexp.MustCompile(`run on the host of \S+: weedd (volume export (\S+) .*)`)
+
+func TestObjectsThatARestoredHostHasCutOffComeBackAsAdvised(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startWithTwoCopies(t)
+		gateway, d := l.Nodes[0], s3Desk{l.Cluster}
+		c := &restoredCase{Cluster: l.Cluster, id: l.blobsOf("earlier")[0].ID.Volume}
+		objects, pieces := map[string][]byte{"first": l.bytes(2*labBlobSize + 1), "second": l.bytes(100)}, map[string]map[int64][]byte{}
+		var n *daemontest.Node
+		for _, key := range slices.Sorted(maps.Keys(objects)) {
+			n = loseToSnapshot(t, c, func() { l.must(gateway, http.MethodPut, "/"+key, objects[key]) })
+			pieces[key] = map[int64][]byte{}
+			l.Await("the status names each directory", func() error {
+				if _, out := d.try(wholeLine); len(advisedExport.FindAllString(out, -1)) != len(pieces) {
+					return errors.New(out)
+				}
+				return nil
+			})
+		}
+		n.Stop()
+		n.Start()
+		d.await("weedd s3 check", 1, "see weedd status, which names any directory in cut/")
+		d.await("weedd s3 salvage --dry-run", 0, "0 objects")
+		status, dir := d.await(wholeLine, 0, "2 objects of S3", "only for a week", "run on the host of "+n.Self.VolumeHTTP), t.TempDir()
+		for _, advice := range advisedExport.FindAllStringSubmatch(status, -1) {
+			out, saved := exportInto(t, dir, advice[1])
+			if err := errors.Join(out.Want(0), os.RemoveAll(advice[2])); err != nil {
+				t.Fatal(err)
+			}
+			piecesIn(t, saved, pieces)
+		}
+		l.Await("the status no longer names what was deleted", func() error {
+			if _, out := d.try(wholeLine); !strings.Contains(out, "2 objects of S3") || strings.Contains(out, "cut off") {
+				return errors.New(out)
+			}
+			return nil
+		})
+		for key, want := range objects {
+			var joined []byte
+			for _, offset := range slices.Sorted(maps.Keys(pieces[key])) {
+				joined = append(joined, pieces[key][offset]...)
+			}
+			l.must(gateway, http.MethodPut, "/"+key, joined)
+			l.expect(gateway, "/"+key, want)
+		}
+		d.await(wholeLine, 0, "  healthy")
+	})
+}
+
+// The status cannot tell these records from the unacknowledged ones that any failover cuts off.
+func TestFilesThatARestoredHostHasCutOffOnlyMakeAnEvent(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startWithTwoCopies(t)
+		gateway, d, data := l.Nodes[0], s3Desk{l.Cluster}, l.bytes(100)
+		id, err := volume.ParseFileID(gateway.AwaitSubmit("", l.bytes(100)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		loseToSnapshot(t, &restoredCase{Cluster: l.Cluster, id: id.Volume, files: map[string][]byte{}}, func() { gateway.MustSubmit("", data) })
+		advice := cutEvent.FindStringSubmatch(d.await("weedd events", 0, "were cut off, and are kept for a week"))
+		if advice == nil {
+			t.Fatal("the event has no advice")
+		}
+		out, path := exportInto(t, t.TempDir(), advice[1])
+		if saved, err := os.ReadFile(path); out.Exit != 0 || !bytes.Contains(saved, data) {
+			t.Errorf("the export lacks the file: %+v, %v", out, err)
+		}
+		if out := d.await(wholeLine, 0, "  healthy"); strings.Contains(out, "cut") {
+			t.Errorf("the status warns:\n%s", out)
 		}
 	})
 }

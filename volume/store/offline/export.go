@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
+	"weedd/volume/store/volumedir"
 )
 
 // ReadFiles calls do for the last version of every file of a volume, in the order of .dat, whatever the
@@ -51,6 +53,9 @@ func ReadFiles(ctx context.Context, fs vfs.FS, f Found, withDeleted bool, do fun
 		return do(sp.needle, isDeleted)
 	})
 	bad = append(check.Problems(), bad...)
+	if volumedir.IsTail(f.Base) { // it never has an index
+		bad = slices.DeleteFunc(bad, func(x Finding) bool { return x.isIndex })
+	}
 	if len(s.remoteKeys) > 0 { // files in shards on other nodes
 		missing := s.remoteFinding()
 		missing.Note = false // a problem here, since do was not given them

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/store/format"
 )
@@ -57,31 +55,9 @@ func writeKept(fs vfs.FS, path string, write func(path string) error) error {
 	return fs.SyncDir(folder)
 }
 
-// KeptTail is a folder that KeepTail has completed.
-type KeptTail struct {
-	volume.CutTail
-	dat vfs.Info
-}
-
-// KeptTails lists the kept tails that can be read in dir, the newest first.
-func KeptTails(fs vfs.FS, dir string) (list []KeptTail) {
-	parent := filepath.Join(dir, tailsName)
-	names, _ := fs.ReadDir(parent)
-	for _, name := range names {
-		if !strings.HasSuffix(name, keptSuffix) {
-			continue
-		}
-		folder := filepath.Join(parent, name)
-		files, _ := fs.ReadDir(folder)
-		for _, file := range files {
-			_, id, ok := format.ParseBase(strings.TrimSuffix(file, format.ExtDat))
-			if info, err := fs.Stat(filepath.Join(folder, file)); ok && err == nil {
-				list = append(list, KeptTail{volume.CutTail{Volume: id, Path: folder}, info})
-			}
-		}
-	}
-	slices.SortFunc(list, func(a, b KeptTail) int { return b.dat.Modified.Compare(a.dat.Modified) })
-	return list
+// KeptTails lists the tails in dir that KeepTail has completed, the newest first.
+func KeptTails(fs vfs.FS, dir string) []Tail {
+	return slices.DeleteFunc(Tails(fs, dir), func(t Tail) bool { return t.Unshared })
 }
 
 // removeSurplusKept removes the kept tails in dir that are beyond their limits, and older than TailRetention.
@@ -92,8 +68,8 @@ func removeSurplusKept(fs vfs.FS, dir string, now time.Time) error {
 	}
 	var bytes uint64
 	for i, t := range KeptTails(fs, dir) {
-		bytes += uint64(t.dat.Size)
-		if surplus := i >= maxKept || bytes > space.All/keptDivisor; surplus && now.Sub(t.dat.Modified) > TailRetention {
+		bytes += uint64(t.size)
+		if surplus := i >= maxKept || bytes > space.All/keptDivisor; surplus && now.Sub(t.At) > TailRetention {
 			err = errors.Join(err, RemoveAll(fs, t.Path))
 		}
 	}

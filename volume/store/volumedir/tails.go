@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"weedd/volume"
 	"weedd/volume/base/vfs"
+	"weedd/volume/store/format"
 )
 
 // A tail is the records that a follower has truncated. Each is kept in a folder of its own.
@@ -18,6 +21,58 @@ const (
 	tailsName     = "cut"              // directory of these folders
 	TailRetention = 7 * 24 * time.Hour // from the time in the name of a folder
 )
+
+// Tail is a folder with the .dat of a tail, also of a kept one.
+type Tail struct {
+	volume.CutTail
+	size int64
+}
+
+// Tails lists the tails that can be read in dir, the newest first.
+func Tails(fs vfs.FS, dir string) (list []Tail) {
+	parent := filepath.Join(dir, tailsName)
+	names, _ := fs.ReadDir(parent)
+	for _, name := range names {
+		at, unshared := timeInName(name)
+		if !unshared && !strings.HasSuffix(name, keptSuffix) {
+			continue
+		}
+		folder := filepath.Join(parent, name)
+		files, _ := fs.ReadDir(folder)
+		for _, file := range files {
+			collection, id, ok := format.ParseBase(strings.TrimSuffix(file, format.ExtDat))
+			if info, err := fs.Stat(filepath.Join(folder, file)); ok && err == nil {
+				if !unshared {
+					at = info.Modified
+				}
+				list = append(list, Tail{volume.CutTail{Volume: id, Collection: collection, Path: folder, At: at, Unshared: unshared}, info.Size})
+			}
+		}
+	}
+	slices.SortFunc(list, func(a, b Tail) int { return a.Compare(b.CutTail) })
+	return list
+}
+
+// IsTail reports whether the volume at base lies in the folder of a tail.
+func IsTail(base string) bool {
+	parent, folder := filepath.Split(filepath.Dir(base))
+	return filepath.Base(parent) == tailsName && strings.HasPrefix(folder, filepath.Base(base)+"-")
+}
+
+// timeInName returns the time at which a folder was made. Its name ends with that, unless it is a kept one.
+func timeInName(name string) (time.Time, bool) {
+	at, err := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 10, 64)
+	return time.Unix(0, at), err == nil
+}
+
+// IsDeleted reports whether a folder of d is gone. One on a disk that is unmounted is not.
+func (d *Dir) IsDeleted(folder string) bool {
+	if there, err := vfs.Exists(d.opts.FS, folder); there || err != nil {
+		return false
+	}
+	mounted, _ := vfs.Exists(d.opts.FS, filepath.Join(d.Path, MarkerName))
+	return mounted
+}
 
 // ExpireTails removes old tails, the records that truncations have saved, every hour, until ctx ends. It
 // does not wait for a disk that hangs.
@@ -43,8 +98,7 @@ func (d *Dir) ExpireTails(ctx context.Context, now func() time.Time) {
 	}
 }
 
-// RemoveOldTails removes the tails in dir that are older than TailRetention. The name of each folder
-// ends with the time at which it was made, unless it is a kept one.
+// RemoveOldTails removes the tails in dir that are older than TailRetention.
 func RemoveOldTails(fs vfs.FS, dir string, now time.Time) error {
 	parent := filepath.Join(dir, tailsName)
 	names, err := fs.ReadDir(parent)
@@ -52,8 +106,7 @@ func RemoveOldTails(fs vfs.FS, dir string, now time.Time) error {
 		return nil
 	}
 	for _, name := range names {
-		at, parseErr := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 10, 64)
-		if parseErr == nil && now.Sub(time.Unix(0, at)) > TailRetention {
+		if at, ok := timeInName(name); ok && now.Sub(at) > TailRetention {
 			err = errors.Join(err, RemoveAll(fs, filepath.Join(parent, name)))
 		}
 	}
