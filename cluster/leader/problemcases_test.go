@@ -241,6 +241,18 @@ var nodeCases = []problemCase{
 		l.isCalled("uploads are refused, 1 warning")
 		return l, func() { l.start("b") }
 	}},
+	{is: "uploads-refused", when: "with no slot for S3", says: "uploads to S3 are refused", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.with("a", func(s *server) { s.size = 4096 }) // empty volumes would give their slots up
+		l.reports("a", func(r *volume.Report) { r.Disks[0].Max = r.Disks[0].Used })
+		for _, step := range []catalog.MetadataStep{catalog.FoundMetadata, catalog.OpenMetadata} {
+			change := catalog.MetadataChange{Step: step, Store: s3Store, Founding: 1, Founder: "a"}
+			if _, err := l.log.Propose(t.Context(), catalog.Command{Metadata: &change}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return l, func() { l.start("b") }
+	}},
 	{is: "uploads-refused", when: "with too few servers", says: "placement 001 needs", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a")
 		l.replication = 1

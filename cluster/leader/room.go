@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
 	"weedd/volume"
 )
@@ -19,9 +20,23 @@ const (
 
 const freeSpaceAdvice = "free space on that disk, or add a disk or a volume server"
 
-// roomProblems reports the result of placement.WhyNoRoom for the default replication. It is only a
+// checkRoom reports if uploads with the usual replication have no room, or else if those to S3 have none. S3 needs volumes of its own.
+func (t *term) checkRoom(cat *catalog.Catalog, observed placement.View, usual volume.Placement, causes []fullCause, now time.Time) []cluster.ViewProblem {
+	whole := func() placement.View { return t.topo.View(cat, now) }
+	err := placement.WhyNoRoom(observed, whole, "", usual, t.opt.Now())
+	if err != nil || !cat.Metadata().IsOpen() {
+		return roomProblems("uploads with replication "+usual.String(), err, causes)
+	}
+	ofS3 := volume.ReservedCollection(cat.Metadata().Store)
+	if err := placement.WhyNoRoom(observed, whole, ofS3, cat.Replication(ofS3, t.opt.DefaultReplication), t.opt.Now()); errors.Is(err, volume.ErrNoSpace) {
+		return roomProblems("uploads to S3", err, causes)
+	}
+	return nil
+}
+
+// roomProblems reports the result of placement.WhyNoRoom for some uploads. It is only a
 // warning, as a full disk is, so that a full cluster can still be restarted host by host.
-func roomProblems(usual volume.Placement, err error, causes []fullCause) []cluster.ViewProblem {
+func roomProblems(uploads string, err error, causes []fullCause) []cluster.ViewProblem {
 	switch {
 	case err == nil:
 		return nil
@@ -30,10 +45,10 @@ func roomProblems(usual volume.Placement, err error, causes []fullCause) []clust
 			"add a volume server, or ask for fewer copies with master.default_replication or weedd replication")}
 	}
 	if i := slices.IndexFunc(causes, fullCause.isPassing); i >= 0 {
-		p := warnProblem(roomComing, "uploads with replication %s have to wait, or are told to slow down", usual)
+		p := warnProblem(roomComing, "%s have to wait, or are told to slow down", uploads)
 		return []cluster.ViewProblem{withHeadline(causes[i].addTo(p), "uploads wait for room")}
 	}
-	p := warnProblem(uploadsRefused, "uploads with replication %s are refused: no volume takes files, and a new one does not fit", usual)
+	p := warnProblem(uploadsRefused, "%s are refused: no volume takes files, and a new one does not fit", uploads)
 	if len(causes) > 0 {
 		return []cluster.ViewProblem{causes[0].addTo(p)}
 	}

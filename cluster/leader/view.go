@@ -94,11 +94,11 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
 
-	var noRoom error
+	var noRoom []cluster.ViewProblem
 	const defaultCollection = ""
 	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
 	if now.Sub(t.began) >= startupGrace { // until then uploads wait for volume servers
-		noRoom = placement.WhyNoRoom(observed, func() placement.View { return t.topo.View(cat, now) }, usual, t.opt.Now())
+		noRoom = t.checkRoom(cat, observed, usual, adv.causes, now)
 	}
 
 	names := v.Names()
@@ -117,7 +117,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(&v, cat, now),
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
 		wrongKey.problems(), noKeyProblems(t.opt.AdmitsAnyNode), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members, &v),
-		loneWriteProblems(members, troubled, &v), roomProblems(usual, noRoom, adv.causes), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
+		loneWriteProblems(members, troubled, &v), noRoom, t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
 	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted.singleHost)

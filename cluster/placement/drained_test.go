@@ -23,7 +23,7 @@ func TestNothingWaitsForADrainedNodeThatWasNeverMet(t *testing.T) {
 		if _, err := placement.ChooseNodes(v, placement.GrowRequest{}); errors.Is(err, volume.ErrNoSpace) != isDrained {
 			t.Errorf("drained %t: a new volume gets: %v", isDrained, err)
 		}
-		if err := placement.WhyNoRoom(v, func() placement.View { return v }, 0, time.Now()); (err != nil) != isDrained {
+		if err := placement.WhyNoRoom(v, func() placement.View { return v }, "", 0, time.Now()); (err != nil) != isDrained {
 			t.Errorf("drained %t: the status is told: %v", isDrained, err)
 		}
 		if err := placement.CheckReplication(v, volume.Spec{Placement: place(t, "001")}); (err != nil) != isDrained {

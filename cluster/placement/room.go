@@ -10,11 +10,11 @@ import (
 
 // WhyNoRoom says why uploads with placement p are refused until somebody acts: no volume takes them,
 // and none can be made. The error matches volume.ErrNoSpace or volume.ErrUnsatisfiable. It is nil if
-// there is room, or if nodes that are down may have some.
+// there is room, or if nodes that are down may have some. With a collection, only its volumes count.
 //
 // The first view may lack its volumes. The function whole returns a view that has them, and is called
 // only if no new volume fits. now is the masters' time.
-func WhyNoRoom(nodes View, whole func() View, p volume.Placement, now time.Time) error {
+func WhyNoRoom(nodes View, whole func() View, collection string, p volume.Placement, now time.Time) error {
 	req := GrowRequest{Spec: volume.Spec{Placement: p, Disk: usualDisk(nodes.Nodes)}}
 	_, err := ChooseNodes(View{Nodes: nodes.Nodes}, req)
 	if err == nil || errors.Is(err, ErrAway) {
@@ -23,7 +23,7 @@ func WhyNoRoom(nodes View, whole func() View, p volume.Placement, now time.Time)
 	v := whole()
 	c := newCandidates(v)
 	for vol := range v.eachVolume {
-		if vol.Entry.Spec.Placement == p {
+		if spec := vol.Entry.Spec; spec.Placement == p && (collection == "" || spec.Collection == collection) {
 			if writable, _ := c.writability(vol); writable || vol.Entry.State == volume.StateNew {
 				return nil
 			}
