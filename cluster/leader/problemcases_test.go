@@ -243,7 +243,7 @@ var nodeCases = []problemCase{
 	}},
 	{is: "uploads-refused", when: "with no slot for S3", says: "uploads to S3 are refused", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
-		l.with("a", func(s *server) { s.size = 4096 }) // empty volumes would give their slots up
+		l.with("a", func(s *server) { s.size = 200 }) // empty volumes would give their slots up
 		l.reports("a", func(r *volume.Report) { r.Disks[0].Max = r.Disks[0].Used })
 		for _, step := range []catalog.MetadataStep{catalog.FoundMetadata, catalog.OpenMetadata} {
 			change := catalog.MetadataChange{Step: step, Store: s3Store, Founding: 1, Founder: "a"}
