@@ -224,10 +224,14 @@ func (x *story) wipedHost() {
 // tooOld tries to downgrade to the first release, which knows neither shards nor S3.
 func (x *story) tooOld() {
 	before, good := x.state(), x.version
+	v, err := x.view(0)
+	if err != nil {
+		x.t.Fatal(err)
+	}
 	x.version = "old"
 	out, err := x.play("upgrade.yml")
 	x.version = good
-	if err == nil || !strings.Contains(out, "speaks protocol 1, but the cluster has used protocol 3") {
+	if err == nil || !strings.Contains(out, fmt.Sprintf("speaks protocol 1, but the cluster has used protocol %d,", v.Oldest.Protocol)) {
 		x.t.Errorf("the package was not refused as too old (%v):\n%s", err, out)
 	}
 	if after := x.state(); after != before {
