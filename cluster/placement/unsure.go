@@ -197,7 +197,7 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 	return best, slices.Delete(all, chosen, chosen+1), ""
 }
 
-// awaitsPromotion returns the node with the newest copy of an unsure volume, if that copy was still catching up and no copy in sync
+// awaitsPromotion returns the node with the newest copy of an unsure volume, if that copy was not in sync and no copy in sync
 // is left; otherwise "". Such a copy may have next to nothing, so only an operator continues with it (rule R7). A lost decision that
 // had put it in sync would have given it a later epoch than the entry has.
 func (p *planner) awaitsPromotion(vol *Volume) volume.NodeID {
@@ -206,8 +206,10 @@ func (p *planner) awaitsPromotion(vol *Volume) volume.NodeID {
 	if why != "" || best.report == nil || e.Coding != nil || e.Restoring != nil || e.State == volume.StateNew {
 		return ""
 	}
-	wasJoining := slices.Contains(e.Joining, best.holder) && best.report.Epoch <= e.Epoch
-	if !wasJoining || slices.ContainsFunc(others, func(c reportedCopy) bool { return slices.Contains(e.InSync, c.holder) }) {
+	wasInSync := func(c reportedCopy) bool { // its node may have got another id
+		return slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Copy == c.holder.Copy })
+	}
+	if best.report.Epoch > e.Epoch || wasInSync(best) || slices.ContainsFunc(others, wasInSync) {
 		return ""
 	}
 	return best.holder.Node
@@ -216,7 +218,7 @@ func (p *planner) awaitsPromotion(vol *Volume) volume.NodeID {
 // copyToContinue is newestCopy, except that it waits if that copy needs a promotion.
 func (p *planner) copyToContinue(vol *Volume) (best reportedCopy, others []reportedCopy, why string) {
 	if node := p.awaitsPromotion(vol); node != "" {
-		return best, nil, fmt.Sprintf("no copy in sync of volume %d is left, and the one on node %s was still catching up", vol.Entry.Volume, node)
+		return best, nil, fmt.Sprintf("no copy in sync of volume %d is left, and the one on node %s was behind", vol.Entry.Volume, node)
 	}
 	return p.newestCopy(vol)
 }
@@ -254,7 +256,7 @@ type UnsureStatus struct {
 	Forget  []volume.ID     // volumes of which no node has a usable copy
 	Behind  volume.ID       // a volume whose newest copy has missed a compaction
 
-	Incomplete   volume.ID     // a volume whose newest copy was still catching up
+	Incomplete   volume.ID     // a volume whose newest copy was not in sync
 	IncompleteOn volume.NodeID // the node of that copy
 }
 

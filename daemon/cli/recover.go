@@ -39,7 +39,7 @@ elected. If their disks may still come back, wait for them instead: then nothing
 
 The latest decisions of the lost masters may be lost with them. To be safe, file ids jump
 far ahead, and no volume gets a primary until every node that holds volumes has reported
-them. Each volume then continues from its most recent copy. If that was still catching up,
+them. Each volume then continues from its most recent copy. If that is known to be behind,
 the volume waits for a better one, or for "weedd promote".
 
 If volume servers are permanently lost too, name them with --without: by an address that
