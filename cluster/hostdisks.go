@@ -37,6 +37,7 @@ type FormerCopy struct {
 
 	Written  int64 `json:"written,omitempty"`  // in seconds since 1970; the copy has all that was written until then
 	Outdated bool  `json:"outdated,omitempty"` // the copy may lack later writes to the volume; only a leader sets it
+	Unknown  bool  `json:"unknown,omitempty"`  // the masters have lost their record of the volume; only a leader sets it
 }
 
 // HostDisk is a disk of the store, or a configured path that has none.

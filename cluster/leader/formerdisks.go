@@ -98,6 +98,10 @@ func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.Fo
 	}
 	for _, c := range slices.SortedStableFunc(slices.Values(former), bestFirst) {
 		vol := findVolume(a.observed, c.Volume)
+		c.Unknown = vol == nil && !a.deleted(c.Volume)
+		if c.Unknown && addsData(c, &volume.Entry{Unsure: true}, false, present[c.Volume]) { // as after a recovery, any copy counts
+			needed, present[c.Volume] = append(needed, c), append(present[c.Volume], reportOf(c))
+		}
 		if vol == nil || vol.Entry.Spec.Collection != c.Collection || vol.Entry.Restoring != nil {
 			continue
 		}

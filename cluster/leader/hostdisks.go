@@ -42,8 +42,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 			problems = append(problems, infoProblem(diskCloned, "disk %s is an old clone that has taken the place of its original, unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
 		}
 		if d.RanApart {
-			p := warnProblem(diskRanApart, "disk %s has been in use without the master that the store has continued with; what clients changed then may be lost", d.Path)
-			problems = append(problems, withFirstStep(p, "repeat the uploads of that time, and check the keys; this warning ends once the disk is unmounted, or weedd has restarted with it as a member"))
+			problems = append(problems, ranApartProblem(d))
 		}
 		if d.State == cluster.DiskDuplicate {
 			adviseOnDuplicate(others, d)
@@ -61,7 +60,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 			p := warnProblem(disksShared, "%s and %s are on one device, and would be lost together", d.Shares, d.Path)
 			problems = append(problems, withFirstStep(p, "add another disk with weedd disk add, and then run weedd disk remove %s", volume.ShellQuote(d.Path)))
 		case !d.IsMember() && d.State != cluster.DiskMissing && v.Disks.Converting == "":
-			problems = append(problems, unusedDiskProblem(v, d, mayLackData(v, others)))
+			problems = append(problems, unusedDiskProblem(v, d, d.RanApart || mayLackData(v, others)))
 		}
 	}
 	if v.IsOnlyDisks() && len(v.Disks.Faulty()) > 0 {
@@ -74,6 +73,15 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		}
 	}
 	return append(problems, others...)
+}
+
+// ranApartProblem reports a disk that may have changes which the store has never had, and so cannot count as lost.
+func ranApartProblem(d cluster.HostDisk) cluster.ViewProblem {
+	p := warnProblem(diskRanApart, "disk %s has been in use without the master that the store has continued with; what clients changed then may be lost", d.Path)
+	if d.IsMember() {
+		return withFirstStep(p, "repeat the uploads and the changes of keys of that time; this warning ends when weedd restarts")
+	}
+	return withFirstStep(p, "repeat the uploads and the changes of keys of that time, since neither a rescue nor a salvage may find them all; this warning ends when you unmount the disk")
 }
 
 func isUnreadable(p cluster.ViewProblem) bool {

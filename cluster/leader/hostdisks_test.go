@@ -261,12 +261,17 @@ func TestWhatAFormerDiskIsNeededFor(t *testing.T) {
 		ofAnother.Collection, ofAnother.Copy, ofAnother.Size = "well", 78, 1<<30
 		outdated := older
 		outdated.Outdated = true
+		unrecorded := inSync
+		unrecorded.Volume = 900
+		unknown := unrecorded
+		unknown.Unknown = true
 		longer := older // by writes that were never acknowledged
 		longer.Size = inSync.Size + 100
 		for _, c := range []struct{ mounted, want []cluster.FormerCopy }{
 			{[]cluster.FormerCopy{older, inSync}, []cluster.FormerCopy{inSync}},
 			{[]cluster.FormerCopy{longer, inSync}, []cluster.FormerCopy{inSync}},
 			{[]cluster.FormerCopy{older}, []cluster.FormerCopy{outdated}},
+			{[]cluster.FormerCopy{unrecorded, unrecorded}, []cluster.FormerCopy{unknown}},
 			{[]cluster.FormerCopy{unrelated}, nil},
 			{[]cluster.FormerCopy{ofAnother}, nil},
 		} {

@@ -30,6 +30,9 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	p := warnProblem(objectsLost, "%s of S3 cannot be read for lack of %s of data, %s in all; weedd s3 check lists them",
 		objects, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
 	p = withFirstStep(p, "%s, which repairs them; or upload them again, or delete them; a replica gets them from its source by itself; only after that, accept the loss of the rest", v.Backup.RestoreAdvice("s3:// --repair"))
+	if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return len(n.Aside) > 0 }) {
+		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it" + cluster.Then + p.First
+	}
 	p.First = strings.Join(append(cutTailSteps(v), p.First), cluster.Then)
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
 }

@@ -51,7 +51,7 @@ func (r *Roster) hasRunApart(s *Sight) bool {
 	if s == nil || s.Roster == nil || s.Roster.Set != r.Set {
 		return false
 	}
-	var present, absent []Member // at the start that has stamped the label
+	var present, absent []Member // when the label got its stamp
 	for _, m := range s.Roster.Disks {
 		if m.Master && m.Stamp == s.Roster.Stamp {
 			present = append(present, m)

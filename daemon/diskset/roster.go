@@ -19,7 +19,8 @@ type Roster struct {
 	Set        string   `json:"set"`
 	Generation int      `json:"generation"` // rises with each change, except one of paths
 	Disks      []Member `json:"disks"`
-	// Stamp rises at each start, and when a second disk with a member's id appears. So a clone of a disk, made earlier, has a lower one.
+	// Stamp rises at each start, when a second disk with a member's id appears, and when a master's disk goes out of use. So a clone
+	// of a disk, made earlier, has a lower one, and so has a disk that was away.
 	Stamp int `json:"stamp,omitempty"`
 
 	OldNode          volume.NodeID `json:"old_node,omitempty"` // while a conversion is under way; see convert.go

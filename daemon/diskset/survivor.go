@@ -71,7 +71,7 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 	case len(left) > 1:
 		return s, fmt.Errorf("%s each have a master, which is a majority unless their files are damaged; if they are, name the best one with --disk", strings.Join(left, " and "))
 	case chosen != "":
-		return s, fmt.Errorf("%s is no working disk with a master; `weedd disk list` shows those as holding metadata", chosen)
+		return s, fmt.Errorf("%s is no working disk with a master; name another, or leave --disk out; a clone counts only while its original is not mounted", chosen)
 	}
 	return s, errors.New("no disk with a master is left; start weedd, replace each lost disk with `weedd disk replace --force PATH`, and run the `weedd takeover` that `weedd status` then prints")
 }

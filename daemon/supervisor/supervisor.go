@@ -237,7 +237,7 @@ func (s *supervisor) judge() {
 		}
 	}
 	s.noteClones(roster, disks)
-	s.noteRunsApart(disks)
+	s.noteRunsApart(roster, disks)
 	diskset.NoteUnfit(disks, s.sights(), s.cfg)
 	if !slices.Equal(disks, s.host.Disks) {
 		s.announce(disks)
@@ -265,9 +265,14 @@ func (s *supervisor) noteClones(roster *diskset.Roster, disks []cluster.HostDisk
 	}
 }
 
-// noteRunsApart logs the disks that have run apart, and keeps that mark on a member, which is about to get a new label.
-func (s *supervisor) noteRunsApart(disks []cluster.HostDisk) {
+// noteRunsApart raises the roster's stamp when a master's disk goes out of use, so that the labels show which masters have gone on
+// without it. It logs the disks that have run apart, and keeps that mark on a member, which is about to get a new label.
+func (s *supervisor) noteRunsApart(roster *diskset.Roster, disks []cluster.HostDisk) {
 	for i, d := range disks {
+		wasInUse := func(was cluster.HostDisk) bool { return was.Node == d.Node && was.State == cluster.DiskWorking }
+		if d.Master && d.IsFaulty() && slices.ContainsFunc(s.host.Disks, wasInUse) {
+			roster.Stamp++
+		}
 		if slices.ContainsFunc(s.host.Disks, func(was cluster.HostDisk) bool { return was.RanApart && was.Node == d.Node && was.Path == d.Path }) {
 			disks[i].RanApart = d.RanApart || d.IsMember()
 		} else if d.RanApart {

@@ -85,8 +85,22 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 			taken[c.Volume] = append(taken[c.Volume], to)
 		}
 	}
-	if err := errors.Join(failures, o.useRescued(cmd, taken)); err != nil {
-		return err
+	if err := o.restartDisks(cmd, taken); err != nil {
+		return errors.Join(failures, err)
+	}
+	known := maps.Clone(taken)
+	for _, c := range copies {
+		if c.Unknown {
+			delete(known, c.Volume)
+		}
+	}
+	failures = errors.Join(failures, o.useRescued(cmd, known))
+	if unknown := len(taken) - len(known); unknown > 0 {
+		failures = errors.Join(failures, fmt.Errorf("one more step is needed: the masters have no record of %s that the disks have got; "+
+			"run the weedd takeover that weedd status prints, and keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(unknown, "volume"), path))
+	}
+	if failures != nil {
+		return failures
 	}
 	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(len(taken), "volume"), path))
 }
@@ -102,6 +116,9 @@ func copiesToTake(needed []cluster.FormerCopy, path string) []cluster.FormerCopy
 
 // takeCopy copies c to one of the disks, and returns that.
 func (o *diskRequester) takeCopy(cmd *cobra.Command, c cluster.FormerCopy, disks []cluster.HostDisk) (cluster.HostDisk, error) {
+	if c.Unknown {
+		return diskset.Rescue(cmd.Context(), c, disks)
+	}
 	v, err := o.viewOfVolume(cmd, c.Volume)
 	if err != nil {
 		return cluster.HostDisk{}, err
@@ -156,20 +173,24 @@ func (o *diskRequester) tellOfOutdated(cmd *cobra.Command, copies []cluster.Form
 // rescueWithin is how long the leader may take to use the copies that a disk has got.
 const rescueWithin = time.Minute
 
-// useRescued lets the disks find the copies that they have got, and waits until those volumes can be read.
-func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]cluster.HostDisk) (failures error) {
-	ids, isRestarted := slices.Sorted(maps.Keys(taken)), map[string]bool{}
-	for _, id := range ids {
-		for _, disk := range taken[id] {
-			if isRestarted[disk.Path] {
-				continue
-			}
-			isRestarted[disk.Path] = true
-			if _, err := o.call(cmd.Context(), diskset.Request{Restart: disk.Path}); err != nil {
-				return err
-			}
+// restartDisks lets the disks find the copies that they have got.
+func (o *diskRequester) restartDisks(cmd *cobra.Command, taken map[volume.ID][]cluster.HostDisk) error {
+	isRestarted := map[string]bool{}
+	for _, disk := range slices.Concat(slices.Collect(maps.Values(taken))...) {
+		if isRestarted[disk.Path] {
+			continue
+		}
+		isRestarted[disk.Path] = true
+		if _, err := o.call(cmd.Context(), diskset.Request{Restart: disk.Path}); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// useRescued waits until the volumes can be read whose copies the disks have got.
+func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]cluster.HostDisk) (failures error) {
+	ids := slices.Sorted(maps.Keys(taken))
 	if len(ids) > 0 {
 		command.Lines(cmd.ErrOrStderr()).Linef("waiting up to %v until they can be read", rescueWithin)
 	}

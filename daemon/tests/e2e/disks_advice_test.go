@@ -33,6 +33,7 @@ var adviceStories = map[string]func(*patient){
 	"two masters are replaced":                  twoMastersReplaced,
 	"given-up masters start first":              givenUpMastersReturn,
 	"a recovered master is lost too":            survivorIsLost,
+	"only lost masters knew a volume":           unknownVolumeReturns,
 	"all masters are lost":                      allMastersLost,
 	"a replaced disk has the only copy":         onlyCopyReturns,
 	"a removed disk has an outdated copy":       outdatedCopyReturns,
@@ -418,6 +419,34 @@ func survivorIsLost(p *patient) {
 	p.objects.stored = p.objects.stored[:len(p.objects.stored)-5]
 	p.startWhole()
 	p.objects.verify()
+}
+
+func unknownVolumeReturns(p *patient) {
+	p.begin(3, false)
+	first := p.unplug(p.disk(1))
+	p.told("disk " + p.disk(1) + " is missing")
+	p.run("echo kept >" + p.data + "/file && weedd upload --collection new --manifest " + p.data + "/list " + p.data + "/file")
+	shelves := p.loseTogether(p.disk(2), p.disk(3))
+	p.plug(first, p.disk(1))
+	recovery := p.told("bring back one of the others", "weedd recover --disk")
+	p.stop()
+	p.confirm(recovery.Command)
+	p.start()
+	awaitReady(p.t, p.node)
+	for _, path := range []string{p.disk(2), p.disk(3)} {
+		p.weedd("disk", "replace", "--force", path)
+	}
+	p.logs.Expect("a disk has been in use without the master")
+	p.plug(shelves[0], p.disk(8))
+	p.plug(shelves[1], p.disk(9))
+	p.told("disk "+p.disk(8)+" has been in use without", "when you unmount the disk")
+	if code, said := p.typeIn(p.told("weedd disk rescue").Command); code != 1 || !strings.Contains(said, "run the weedd takeover that weedd status prints") {
+		p.t.Fatalf("exit code %d\n%s", code, said)
+	}
+	p.run(p.told("weedd takeover --without").Command + " --yes")
+	p.isWell()
+	p.run("weedd download " + p.data + "/list " + p.data + "/back && grep -r kept " + p.data + "/back")
+	p.isNotTold("weedd disk rescue", "delete its directory")
 }
 
 func allMastersLost(p *patient) {
