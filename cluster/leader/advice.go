@@ -22,7 +22,7 @@ type adviser struct {
 	absent   map[volume.NodeID]bool // for so long that they may be lost
 	wrongKey wrongKeyHosts
 	rescues  map[volume.ID]placement.Rescue // nil until it is needed
-	deleted  func(volume.ID) bool           // by an operator, or because it was empty
+	catalog  *catalog.Catalog               // has all volumes; observed has none while the cluster is quiet
 	causes   []fullCause                    // of the directories that are full
 }
 

@@ -98,7 +98,8 @@ func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.Fo
 	}
 	for _, c := range slices.SortedStableFunc(slices.Values(former), bestFirst) {
 		vol := findVolume(a.observed, c.Volume)
-		c.Unknown = vol == nil && !a.deleted(c.Volume)
+		_, exists := a.catalog.Volume(c.Volume)
+		c.Unknown = !exists && !a.catalog.Deleted(c.Volume)
 		if c.Unknown && addsData(c, &volume.Entry{Unsure: true}, false, present[c.Volume]) { // as after a recovery, any copy counts
 			needed, present[c.Volume] = append(needed, c), append(present[c.Volume], reportOf(c))
 		}

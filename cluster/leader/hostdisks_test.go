@@ -250,6 +250,21 @@ func (l *lab) mountFormer(copies ...cluster.FormerCopy) {
 	})
 }
 
+// The status of a quiet store is made without a look at its volumes.
+func TestAQuietStoreNeedsNoFormerDisk(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := onDisks(t, 1, "a", "b", "c")
+		e := l.view().Volumes[0].Entry
+		l.mountFormer(cluster.FormerCopy{Path: "/mnt/old", Volume: e.Volume, Collection: e.Spec.Collection, Copy: 77, Size: 1000})
+		time.Sleep(time.Minute)
+		for range 2 {
+			if v, err := l.current().Summary(cluster.ViewQuery{}); err != nil || len(v.Disks.Former) > 0 {
+				t.Fatalf("%+v, %v", v.Problems, err)
+			}
+		}
+	})
+}
+
 func TestWhatAFormerDiskIsNeededFor(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l, inSync := withLostVolume(t)

@@ -82,7 +82,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	observed, counted := t.observe(cat, &v, q, now)
 	v.Volumes, v.Foreign, v.Summary = counted.page.Volumes, counted.page.Foreign, counted.page.Summary
 
-	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), deleted: cat.Deleted,
+	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
 		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
 	adv.causes = t.causesOfFullDisks(observed, &v)
 	stalledCopying := t.progress.fillView(&v, &adv)
