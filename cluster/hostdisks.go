@@ -157,6 +157,9 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 		p.Command = "weedd recover --disk " + volume.ShellQuote(h.Disks[givenUp].Path)
 	case mayReturn:
 		p.First = "bring them back, and nothing else is needed; only if all are permanently lost, mount blank disks in their places, and run weedd disk replace --force for each"
+	case slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.State == DiskReplaced }):
+		p.First = "a disk that was replaced may have the metadata; to go back to it, stop weedd, unmount the new disks at " + h.listMasters() +
+			", delete the file weedd-node/label on each disk that holds only data, start weedd, and see the status again; to go on without it, unmount it"
 	default:
 		p.First, p.Command = "make sure that you want to go on without the buckets and objects of S3, which only a backup has now", "weedd takeover --without "+h.listMasters()
 	}

@@ -462,6 +462,25 @@ func allMastersLost(p *patient) {
 	}
 	p.isWell()
 
+	shelves = p.loseTogether(masters...)
+	p.told("bring them back")
+	for _, path := range masters {
+		p.run("weedd disk replace --force " + path)
+	}
+	p.plug(shelves[0], p.disk(9))
+	p.told("a disk that was replaced may have the metadata", "weedd-node/label")
+	p.isNotTold("weedd takeover")
+	p.stop()
+	shelves[0] = p.unplug(p.disk(9))
+	check(p.t, os.Remove(p.disk(9)))
+	for i, path := range masters {
+		p.unplug(path)
+		p.plug(shelves[i], path)
+	}
+	p.run("rm " + p.disk(4) + "/weedd-node/label " + p.disk(5) + "/weedd-node/label")
+	p.start()
+	p.isWell()
+
 	_, out := p.typeIn("echo kept >" + p.data + "/file && weedd upload --manifest " + p.data + "/list " + p.data + "/file")
 	p.loseTogether(masters...)
 	for _, path := range masters {

@@ -74,6 +74,9 @@ func (o *checkOptions) run(cmd *cobra.Command) error {
 	if err := o.print(cmd, result, result.text(o.sweep)); err != nil {
 		return err
 	}
+	if o.sweep && len(result.Skipped) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "the sweep is allowed for the skipped volumes too: once they can be read, run weedd s3 salvage at once if you need their data that belongs to no object")
+	}
 	switch missing := int(result.Missing.Blobs); {
 	case missing > 0:
 		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s %s missing; if a volume server is down, start it, since its return may end this; a replica gets them from its source by itself; "+
