@@ -48,6 +48,7 @@ func TestATakeoverWaitsForAllDisks(t *testing.T) {
 	}{
 		"the longest of one epoch":      {all, both, none, "2: 2.2 | 1.1 open"},
 		"a newer epoch counts for more": {all, strays{at("1", 1, 6, 100), at("2", 2, 4, 200)}, none, "1: 1.1 | 2.2 open"},
+		"no copy has entered an epoch":  {all, strays{at("1", 1, 0, 8), at("2", 2, 0, 8)}, none, "1: 1.1 | 2.2 open"},
 		"a node is down":                {down, both, none, "waits: node 3 is down"},
 		"it is declared lost":           {down, both, placement.Lost{Nodes: []volume.NodeID{"3"}, Hosts: 1}, "2: 2.2 | 1.1 open"},
 		"its host is back":              {append(down[:2:2], replaced, anew), both, none, "2: 2.2 | 1.1 open"},

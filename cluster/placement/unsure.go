@@ -209,7 +209,8 @@ func (p *planner) awaitsPromotion(vol *Volume) volume.NodeID {
 	wasInSync := func(c reportedCopy) bool { // its node may have got another id
 		return slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Copy == c.holder.Copy })
 	}
-	if best.report.Epoch > e.Epoch || wasInSync(best) || slices.ContainsFunc(others, wasInSync) {
+	isTakeover := len(e.InSync) == 0 // no entry says which copies were in sync
+	if isTakeover || best.report.Epoch > e.Epoch || wasInSync(best) || slices.ContainsFunc(others, wasInSync) {
 		return ""
 	}
 	return best.holder.Node
