@@ -170,6 +170,7 @@ func TestTheAdvisedTakeoverNamesTheLostDisks(t *testing.T) {
 					l.addDisk(id, id != "d")
 				}
 				l.server("a").set(volume.CopyReport{Volume: 5, Spec: volume.Spec{Placement: 1}, Copy: 1, State: volume.CopyHealthy, Epoch: 3})
+				l.sees("all disks have reported", advises("weedd takeover --without"))
 				lose(l)
 				l.setDisk("c", cluster.DiskStarting)
 				l.sees("a disk that starts may have the other copy", func(all []cluster.ViewProblem) bool {
