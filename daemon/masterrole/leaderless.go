@@ -72,7 +72,7 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	case !m.group.HasState():
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.Reasons(), "; ")}}
 	case v.IsOnlyDisks():
-		v.Problems = diskQuorumProblems(v)
+		v.Problems = diskQuorumProblems(v, m.mesh.Members())
 	default:
 		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.WrongKeyHosts())
 	}

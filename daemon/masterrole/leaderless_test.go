@@ -46,7 +46,8 @@ func TestRecoveryIsAdvisedOnlyWithoutAMajorityOfVotes(t *testing.T) {
 			{Path: "/mnt/b", Node: "b", Master: true, State: cluster.DiskMissing}, c.third,
 			{Path: "/mnt/a b", Node: "a", Master: true, State: cluster.DiskWorking}, {Path: "/mnt/d", Node: "d", State: cluster.DiskDead},
 		}}}
-		for _, problems := range [][]cluster.ViewProblem{diskQuorumProblems(v), newDiskProblems(v, members)} {
+		withoutIDs := cluster.View{Masters: []cluster.ViewMaster{voters[0], {Voter: true}, {Voter: true}}, Disks: v.Disks}
+		for _, problems := range [][]cluster.ViewProblem{diskQuorumProblems(v, members), diskQuorumProblems(withoutIDs, members), newDiskProblems(v, members)} {
 			if last := problems[len(problems)-1]; problems[0].First != "mount it again" || last.Command != c.command || !strings.Contains(last.First, c.says) {
 				t.Errorf("with %+v: %+v", c.third, problems)
 			}
