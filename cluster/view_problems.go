@@ -112,6 +112,9 @@ func (a ProblemGroup) String() string {
 // Severity returns the severity that all of them share.
 func (a ProblemGroup) Severity() string { return a[0].Severity }
 
+// NotKnownYet begins the Health of a cluster that has yet to find out how it is.
+const NotKnownYet = "not known yet"
+
 // Health sums up the view in a few words. It says "healthy" only if every volume has the copies
 // that were asked for, there is room for more files, and no problem has a headline.
 func (v View) Health() string {
@@ -127,9 +130,9 @@ func (v View) Health() string {
 	case count[SeverityError] > 0:
 		return volume.Count(count[SeverityError], "error")
 	case slices.ContainsFunc(v.Nodes, ViewNode.Unheard):
-		return "not known yet: the new leader is waiting for reports"
+		return NotKnownYet + ": the new leader is waiting for reports"
 	case v.S3.IsPending():
-		return "not known yet: S3 is starting, or electing a leader"
+		return NotKnownYet + ": S3 is starting, or electing a leader"
 	case v.S3 != nil && !v.S3.IsServed():
 		return "S3 is not served, " + warnings
 	case headlined >= 0:
@@ -141,7 +144,7 @@ func (v View) Health() string {
 	case count[SeverityWarn] > 0 && v.hasDegraded():
 		return "degraded, " + warnings
 	case v.S3.IsUnchecked():
-		return "not known yet: the objects of S3 are being checked"
+		return NotKnownYet + ": the objects of S3 are being checked"
 	case count[SeverityWarn] > 0:
 		return "healthy, " + warnings
 	}

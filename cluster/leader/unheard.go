@@ -17,7 +17,7 @@ var giveUpData = []problemType{
 // copies. leaderIsNew says that it may not even have met a volume server.
 func (a *adviser) withUnheardServers(problems []cluster.ViewProblem, leaderIsNew bool) []cluster.ViewProblem {
 	if leaderIsNew && len(a.observed.Nodes) == 0 {
-		return append(problems, withHeadline(warnProblem(nodeUnheard, "no volume server has reported to this leader yet"), "not known yet"))
+		return append(problems, withHeadline(warnProblem(nodeUnheard, "no volume server has reported to this leader yet"), cluster.NotKnownYet))
 	}
 	var unheard []string
 	for _, n := range a.observed.Nodes {

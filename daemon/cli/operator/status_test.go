@@ -101,7 +101,7 @@ func TestStatusOfAWholeClusterLacksNothing(t *testing.T) {
 	masters := strings.Join(fake.Addrs(), ",")
 	whole := func() cluster.View {
 		v := clitest.SampleView(fake.Addrs()[0])
-		v.Nodes[1].Alive, v.Nodes[1].Ready, v.Problems = true, true, nil
+		v.Nodes[1].Alive, v.Nodes[1].Ready, v.Nodes[1].LastReportMS, v.Problems = true, true, 0, nil
 		v.Volumes[0].Copies[1].InSync = true
 		v.Volumes[0].Copies[1].Report = &volume.CopyReport{Volume: 7, State: volume.CopyHealthy}
 		return v

@@ -148,6 +148,7 @@ func TestTheStatusKnowsOfDamagedBlobsAndOfACopyThatWentBackInTime(t *testing.T) 
 			t.Fatalf("scrub: %d %s %v", status, body, err)
 		}
 		d.await(wholeLine, 0, "not known yet")
+		d.want(wholeLine+" --wait 1m", 0, "objects are lost")
 		d.awaitUnhealthy("lack of 1 piece ")
 		n.Stop()
 		n.Start()
